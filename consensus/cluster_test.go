@@ -347,7 +347,7 @@ func (c *cluster) until(limit time.Duration, what string, ok func() bool) time.D
 			for _, n := range c.all() {
 				c.t.Logf("%+v", n.Status())
 			}
-			c.t.Fatalf("not within %s: %s", limit, what)
+			c.t.Fatalf("timed out after %s waiting for: %s", limit, what)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}

@@ -31,7 +31,7 @@ func (c *cluster) awaitExit(id string) error {
 		n.stop()
 		return err
 	case <-time.After(10 * time.Second):
-		c.t.Fatalf("%s goes on", id)
+		c.t.Fatalf("%s did not stop", id)
 		return nil
 	}
 }
@@ -88,7 +88,7 @@ func TestVoterWithCorruptLogRecoversFromPeers(t *testing.T) {
 		n := c.run(victim)
 		synctest.Wait()
 		if !n.Status().Lost {
-			t.Error("it takes itself for whole")
+			t.Error("the node does not report its log as lost")
 		}
 		c.until(10*time.Second, "it to be whole", func() bool { return !n.Status().Lost && n.Status().Term > 0 })
 		c.settled(10*time.Second, 3, 0)
@@ -100,12 +100,12 @@ func TestVoterWithCorruptLogRecoversFromPeers(t *testing.T) {
 			reasons += e.Reason + "\n"
 		}
 		if !strings.Contains(reasons, "has lost its log") {
-			t.Errorf("the leader did: %s", reasons)
+			t.Errorf("the leader's events do not mention the lost log: %s", reasons)
 		}
 		// The next restart must be a normal one.
 		c.kill(victim)
 		if n = c.run(victim); n.Status().Lost {
-			t.Error("it has lost its log again")
+			t.Error("the node still reports a lost log after a restart")
 		}
 		c.settled(10*time.Second, 3, 0)
 	})
@@ -141,7 +141,7 @@ func TestNodeWithLostLogDoesNotVote(t *testing.T) {
 			time.Sleep(500 * time.Millisecond)
 			for _, n := range c.all() {
 				if s := n.Status(); s.Role == Leader {
-					t.Fatalf("%s leads without what was committed", s.Node)
+					t.Fatalf("%s became leader without the committed entries", s.Node)
 				}
 			}
 		}
@@ -190,13 +190,13 @@ func TestFlippedLogByteIsDetectedOrHarmless(t *testing.T) {
 		default:
 			for _, id := range acked {
 				if kept.State.Member(id) == nil {
-					t.Fatalf("byte %d: %s is lost, and nobody notices", at, id)
+					t.Fatalf("corrupt byte %d: member %s was lost without an error", at, id)
 				}
 			}
 		}
 	}
 	if noticed < 40 {
-		t.Errorf("%d of 60 were noticed", noticed)
+		t.Errorf("only %d of 60 corruptions were detected", noticed)
 	}
 }
 
@@ -265,24 +265,24 @@ func testFullDisk(t *testing.T, leads bool) {
 	}
 	for c.nodes[full].Status().Fault == nil {
 		if next > 400 {
-			t.Fatal("the disk does not fill")
+			t.Fatal("the disk did not fill up")
 		}
 		_ = add() // may fail, because the leader's disk may be the full one
 	}
 	t.Log(c.nodes[full].Status().Fault)
 	if err := c.nodes[full].Status().Fault; !errors.Is(err, ErrStorage) || !strings.Contains(err.Error(), c.dir(full)) && !strings.Contains(err.Error(), "store") {
-		t.Errorf("the fault: %v", err)
+		t.Errorf("unexpected storage fault: %v", err)
 	}
 	now := c.leader(5 * time.Second)
 	if leads && now == before {
-		t.Error("the leader without room leads")
+		t.Error("the node with a full disk is still the leader")
 	}
 	c.until(20*time.Second, "three voters without it", func() bool {
 		st := c.leader(time.Second).Status()
 		return len(st.Voters) == 3 && !isMember(st.Voters, full)
 	})
 	if err := add(); err != nil {
-		t.Errorf("the others: %v", err)
+		t.Errorf("the remaining nodes failed to commit: %v", err)
 	}
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
@@ -340,10 +340,10 @@ func TestLeaderWithHungDiskIsReplaced(t *testing.T) {
 		}()
 		next := c.leader(2*diskHangTimeout, hung.Status().Node)
 		if err := hung.Status().Fault; !errors.Is(err, ErrHangs) {
-			t.Errorf("its fault: %v", err)
+			t.Errorf("fault = %v, want ErrHangs", err)
 		}
 		if err := propose(next, memberOp("new")); err != nil {
-			t.Errorf("the others: %v", err)
+			t.Errorf("the remaining nodes failed to commit: %v", err)
 		}
 		close(answers)
 		if err := <-written; err != nil {

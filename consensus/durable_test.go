@@ -176,7 +176,7 @@ func TestSnapshotReplacesLog(t *testing.T) {
 		n = c.leader(5 * time.Second)
 		c.requireOps(n, acked)
 		if got := n.replica.configIndex(); got < index {
-			t.Errorf("membership of index %d, was %d", got, index)
+			t.Errorf("membership index went back to %d from %d", got, index)
 		}
 		c.run("n5")
 		c.settled(5*time.Second, 3, 2)
@@ -298,7 +298,7 @@ func TestRunRejectsLockedDataDir(t *testing.T) {
 		t.Error(err)
 	}
 	if err := q.Run(t.Context()); err == nil {
-		t.Error("ran twice")
+		t.Error("a second call to Run succeeded")
 	}
 }
 
@@ -358,11 +358,11 @@ func TestNewRejectsInvalidConfig(t *testing.T) {
 		{Node: "n", Dir: "d", Heartbeat: time.Millisecond},
 	} {
 		if _, err := New(cfg, tr); err == nil {
-			t.Errorf("%+v was taken", cfg)
+			t.Errorf("invalid config %+v was accepted", cfg)
 		}
 	}
 	if _, err := New(Config{Node: "n", Dir: "d", Nodes: func() []elect.Node { return nil }}, Transport{}); err == nil {
-		t.Error("no transport was taken")
+		t.Error("an empty transport was accepted")
 	}
 }
 
@@ -408,7 +408,7 @@ func TestFileDescriptorExhaustionIsNotCorruption(t *testing.T) {
 			return
 		}
 		if !errors.Is(err, ErrStorage) {
-			t.Errorf("with %d more files: %v", more, err)
+			t.Errorf("with %d more file descriptors: got %v, want ErrStorage", more, err)
 		}
 	}
 }

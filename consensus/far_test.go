@@ -29,13 +29,13 @@ func TestLeaderIsStableAcrossDistantSites(t *testing.T) {
 				first := cl.term()
 				time.Sleep(20 * time.Minute)
 				if last := cl.term(); last > first {
-					t.Errorf("in 20 quiet minutes terms went from %d to %d", first, last)
+					t.Errorf("the term rose from %d to %d during 20 minutes without faults", first, last)
 				}
-				t.Log("replaced after", cl.measureFailover(8*time.Second))
+				t.Log("time until the leader was replaced:", cl.measureFailover(8*time.Second))
 				cl.net.apart(nil)
 				time.Sleep(time.Minute)
 				cl.settled(time.Minute, 3, 0)
-				t.Log("on one site after", cl.measureFailover(time.Second))
+				t.Log("time until all voters were on one site:", cl.measureFailover(time.Second))
 			})
 		})
 	}
@@ -72,7 +72,7 @@ func TestLeaderIsStableOnSingleHighLatencyLink(t *testing.T) {
 					time.Sleep(time.Minute)
 				}
 				if last := cl.term(); last > first {
-					t.Errorf("within an hour terms went from %d to %d", first, last)
+					t.Errorf("the term rose from %d to %d within an hour", first, last)
 				}
 				cl.net.apart(nil) // drain in-flight data before shutdown
 				cl.net.delay(0)
@@ -90,7 +90,7 @@ func TestLeaderStepsDownWithOnlySideConnections(t *testing.T) {
 		cl.net.dropMain()
 		time.Sleep(leader.timing().rpcTimeout() + 3*leader.timing().Heartbeat)
 		if leader.Status().Role == Leader {
-			t.Error("it leads still")
+			t.Error("the node is still the leader")
 		}
 		cl.net.apart(nil) // drain in-flight data before shutdown
 		time.Sleep(time.Second)
@@ -132,7 +132,7 @@ func TestStateStaysReadableWhileTimeoutsChange(t *testing.T) {
 				}
 			}
 		}
-		t.Logf("raft was away for %d ms", changed)
+		t.Logf("Raft was unavailable for %d ms", changed)
 		for id, n := range cl.nodes {
 			fit := n.currentScale().fit
 			if fit <= 2 {
@@ -142,13 +142,13 @@ func TestStateStaysReadableWhileTimeoutsChange(t *testing.T) {
 			again := cl.run(id)
 			time.Sleep(100 * time.Millisecond)
 			if now := again.currentScale().fit; now != fit {
-				t.Errorf("timeouts of %s were %v times as long, and are %v after a restart", id, fit, now)
+				t.Errorf("timeout scale of %s was %v, but is %v after a restart", id, fit, now)
 			}
 			changed = -1
 			break
 		}
 		if changed >= 0 {
-			t.Error("nobody has noticed the distance")
+			t.Error("no node adapted its timeouts to the high latency")
 		}
 		cl.net.apart(nil) // drain in-flight data before shutdown
 		time.Sleep(time.Second)
@@ -166,12 +166,12 @@ func TestLeaderShortensTimeoutsAfterLatencyDrops(t *testing.T) {
 			cl.net.delay(0)
 			time.Sleep(20 * time.Minute)
 			if l := cl.leader(time.Second); l.timing().Heartbeat > slack*l.cfg.Heartbeat {
-				t.Errorf("long after round trips of %v the leader's heartbeat is %v", trip, l.timing().Heartbeat)
+				t.Errorf("long after round trips of %v ended, the leader's heartbeat is still %v", trip, l.timing().Heartbeat)
 			}
 			calm := cl.term()
 			time.Sleep(5 * time.Minute)
 			if now := cl.term(); now > calm {
-				t.Errorf("long after round trips of %v terms go on from %d to %d", trip, calm, now)
+				t.Errorf("long after round trips of %v ended, the term still rose from %d to %d", trip, calm, now)
 			}
 		})
 	}
@@ -193,7 +193,7 @@ func TestLeaderToleratesCongestedLinks(t *testing.T) {
 		cl.net.delay(100 * time.Millisecond)
 		time.Sleep(10 * time.Minute)
 		if now := cl.term(); now != before {
-			t.Errorf("term %d has become %d", before, now)
+			t.Errorf("the term changed from %d to %d", before, now)
 		}
 		cl.net.delay(0)
 		time.Sleep(time.Second)
@@ -223,7 +223,7 @@ func TestRestartedNodeIgnoresEarlyLatencySamples(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 			if now := again.currentScale().fit; before == 1 || now != before {
-				t.Fatalf("its timeouts were %v times as long, and are %v after %d s", before, now, i+1)
+				t.Fatalf("timeout scale was %v, but is %v after %d s", before, now, i+1)
 			}
 		}
 		cl.net.delay(0)
@@ -250,7 +250,7 @@ func TestVoterDoesNotDeposeLeaderItJustElected(t *testing.T) {
 			won := cl.term()
 			time.Sleep(10 * time.Second)
 			if now := cl.term(); won == before+1 && now != won { // a higher term means that the vote was split
-				t.Errorf("learnt %v late: the leader of term %d is followed by one of %d", late, won, now)
+				t.Errorf("failure detected %v late: the leader of term %d was succeeded in term %d", late, won, now)
 			}
 		})
 	}

@@ -38,7 +38,7 @@ func TestSimulatedHistories(t *testing.T) {
 			})
 		}
 	})
-	t.Logf("%d histories, %.0f a minute", seeds, float64(seeds)/time.Since(begin).Minutes())
+	t.Logf("ran %d histories, %.0f per minute", seeds, float64(seeds)/time.Since(begin).Minutes())
 }
 
 func playHistory(t *testing.T, seed uint64) {
@@ -208,7 +208,7 @@ func (h *faultRun) check() {
 		if first == nil {
 			first = state
 		} else if !bytes.Equal(first, state) {
-			h.t.Errorf("%s is not equal to n1", id)
+			h.t.Errorf("the state of %s differs from that of n1", id)
 		}
 		if err := errors.Join(n.Status().Fault); err != nil || n.Status().Lost {
 			h.t.Errorf("%s: %v, lost: %t", id, err, n.Status().Lost)

@@ -15,11 +15,11 @@ func TestTimeoutBackoffStabilizesSlowCluster(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		restless := c.term()
 		if restless < first+4 {
-			t.Errorf("terms %d to %d: nobody was deposed", first, restless)
+			t.Errorf("the term went only from %d to %d; want repeated leader changes", first, restless)
 		}
 		time.Sleep(2 * time.Minute)
 		if now := c.term(); now > restless+1 {
-			t.Errorf("terms go on from %d to %d", restless, now)
+			t.Errorf("the term kept rising, from %d to %d", restless, now)
 		}
 		if err := propose(c.leader(time.Second), memberOp("x")); err != nil {
 			t.Error(err)
@@ -37,11 +37,11 @@ func TestTimeoutBackoffStabilizesSlowCluster(t *testing.T) {
 			return true
 		})
 		if now := c.term(); now > lasts+1 { // one leadership transfer is allowed, to shorten the leader's timeouts
-			t.Errorf("terms go on from %d to %d though nobody is late any more", lasts, now)
+			t.Errorf("the term rose from %d to %d after the delays ended", lasts, now)
 		}
 		id := c.leader(time.Second).Status().Node
 		c.kill(id)
-		t.Log("replaced after", c.until(time.Second, "another leader", func() bool {
+		t.Log("time until the leader was replaced:", c.until(time.Second, "another leader", func() bool {
 			for _, n := range c.all() {
 				if n.Status().Role == Leader {
 					return true

@@ -25,7 +25,7 @@ func TestReleaseKeepsQuorumAvailable(t *testing.T) {
 		}
 		c.kill(victim) // as if all nodes now rejected it
 		if err := propose(l, memberOp("x")); err != nil {
-			t.Errorf("after its release: %v", err)
+			t.Errorf("proposal after releasing the member failed: %v", err)
 		}
 	})
 }
@@ -73,7 +73,7 @@ func TestLeaderAppliesLogBeforeChangingMembers(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			for _, e := range l.Status().Events {
 				if e.Time.After(began) && e.What != Leads {
-					t.Errorf("after a restart: %+v", e)
+					t.Errorf("unexpected event after a restart: %+v", e)
 				}
 			}
 		}
@@ -89,7 +89,7 @@ func TestReleaseRejectsVoterNeededForQuorum(t *testing.T) {
 		others := c.others(l)
 		c.kill(others[0])
 		if err := l.Release(t.Context(), others[1]); !errors.Is(err, ErrNeeded) {
-			t.Errorf("the second of two, while the third still looks alive: %v", err)
+			t.Errorf("releasing a needed voter before the third is detected as dead: got %v, want ErrNeeded", err)
 		}
 		c.until(5*time.Second, "its death", func() bool {
 			for _, m := range l.Status().Voters {
@@ -100,10 +100,10 @@ func TestReleaseRejectsVoterNeededForQuorum(t *testing.T) {
 			return false
 		})
 		if err := l.Release(t.Context(), others[1]); !errors.Is(err, ErrNeeded) {
-			t.Errorf("the second of two: %v", err)
+			t.Errorf("releasing a needed voter: got %v, want ErrNeeded", err)
 		}
 		if err := l.Release(t.Context(), others[0]); err != nil {
-			t.Errorf("the dead one: %v", err)
+			t.Errorf("failed to release the dead voter: %v", err)
 		}
 		if err := propose(l, memberOp("x")); err != nil {
 			t.Error(err)
@@ -129,7 +129,7 @@ func TestSimultaneousFailuresDoNotShrinkVoters(t *testing.T) {
 			for range 100 {
 				time.Sleep(l.cfg.Heartbeat / 10)
 				if now := l.Status(); len(now.Voters) != 3 {
-					t.Fatalf("cut %d: %d voters: %+v", i, len(now.Voters), now.Events[len(now.Events)-1])
+					t.Fatalf("partition %d: got %d voters, want 3: %+v", i, len(now.Voters), now.Events[len(now.Events)-1])
 				}
 			}
 			for _, id := range cut {
@@ -185,7 +185,7 @@ func TestVotersSpreadAcrossZonesWhenStable(t *testing.T) {
 			return len(in) == 3
 		}
 		if took := c.until(3*time.Minute, "a voter in each site", spread); took < 30*time.Second {
-			t.Errorf("the voters changed after %s, with no time of calm", took)
+			t.Errorf("the voters changed after only %s, without waiting for a stable period", took)
 		}
 		c.settled(5*time.Second, 3, 2)
 	})
@@ -196,12 +196,12 @@ func TestReaddBackoffGrowsWithEachRemoval(t *testing.T) {
 	var b readdBackoff
 	for i, want := range []time.Duration{10 * time.Second, 20 * time.Second, 40 * time.Second, 80 * time.Second, 160 * time.Second, 320 * time.Second, 10 * time.Minute, 10 * time.Minute} {
 		if b = b.next(now); b.until.Sub(now) != want {
-			t.Errorf("removal %d bars it for %s, want %s", i+1, b.until.Sub(now), want)
+			t.Errorf("removal %d excludes the node for %s, want %s", i+1, b.until.Sub(now), want)
 		}
 		now = b.until.Add(time.Minute)
 	}
 	if b = b.next(now.Add(2 * readdResetAfter)); b.times != 1 {
-		t.Errorf("after two hours without another it counts as removal %d", b.times)
+		t.Errorf("after two hours without a removal, the count is %d, want 1", b.times)
 	}
 }
 
@@ -226,20 +226,20 @@ func TestNewOperationKindRequiresAllMembersUpgraded(t *testing.T) {
 		l := c.leader(time.Second)
 		older.Store(true)
 		if err := propose(l, memberOp("x")); !errors.Is(err, registry.ErrTooNew) || l.State().Member("x") != nil {
-			t.Errorf("while one is older: %v", err)
+			t.Errorf("proposal while a node runs an older version: got %v, want ErrTooNew", err)
 		}
 		older.Store(false)
 		unmet.Store(true)
 		if err := propose(l, memberOp("x")); !errors.Is(err, registry.ErrTooNew) {
-			t.Errorf("while one may be older: %v", err)
+			t.Errorf("proposal while a node's version is unknown: got %v, want ErrTooNew", err)
 		}
 		unmet.Store(false)
 		if err := propose(l, memberOp("x")); err != nil {
-			t.Errorf("after its upgrade: %v", err)
+			t.Errorf("proposal after the upgrade failed: %v", err)
 		}
 		unmet.Store(true)
 		if err := propose(l, memberOp("y")); err != nil {
-			t.Errorf("once all knew it: %v", err)
+			t.Errorf("proposal failed although all nodes support it: %v", err)
 		}
 		unmet.Store(false)
 		c.run("n4") // n4 runs the older version

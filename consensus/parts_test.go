@@ -45,7 +45,7 @@ func TestDecodeGroupDetectsEveryFlippedBit(t *testing.T) {
 	}
 	for i := range b {
 		if _, err := decodeGroup(b[:i]); !errors.Is(err, errMalformed) {
-			t.Errorf("cut at %d: %v", i, err)
+			t.Errorf("input truncated at %d: got %v, want errMalformed", i, err)
 		}
 	}
 }
@@ -68,7 +68,7 @@ func FuzzDecodeGroup(f *testing.F) {
 	f.Fuzz(func(t *testing.T, rest []byte) {
 		b := seal(append([]byte{groupVersion, 0, 0, 0, 0}, rest...))
 		if ops, err := decodeGroup(b); err != nil && len(ops) > 0 {
-			t.Error("operations beside an error")
+			t.Error("returned both operations and an error")
 		}
 		_, _ = decodeGroup(rest)
 	})
@@ -118,7 +118,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 	l := h.list()
 	if len(l) != keptEvents || l[len(l)-1].Term != 3*keptEvents-1 || l[0].Term != 2*keptEvents {
-		t.Errorf("%d events, from %d to %d", len(l), l[0].Term, l[len(l)-1].Term)
+		t.Errorf("history has %d events, for terms %d to %d; want only the newest", len(l), l[0].Term, l[len(l)-1].Term)
 	}
 }
 

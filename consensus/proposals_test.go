@@ -37,11 +37,11 @@ func TestOperationsAreCommittedInGroupsAndInOrder(t *testing.T) {
 		wg.Wait()
 		for i, o := range order {
 			if i != o {
-				t.Fatalf("operation %d ended as number %d", o, i)
+				t.Fatalf("operation %d completed at position %d", o, i)
 			}
 		}
 		if entries := n.Status().LastIndex - before; entries > count/groupOps+20 {
-			t.Errorf("%d log entries for %d operations", entries, count)
+			t.Errorf("too many log entries: %d for %d operations", entries, count)
 		}
 		time.Sleep(time.Second)
 		for _, n := range c.all() {
@@ -71,7 +71,7 @@ func TestRejectedOperationDoesNotAffectItsGroup(t *testing.T) {
 			t.Error(err)
 		}
 		if s := n.State(); s.Member("x") == nil || s.Member("y") == nil {
-			t.Error("the others were not applied")
+			t.Error("the other operations were not applied")
 		}
 	})
 }
@@ -102,7 +102,7 @@ func TestProposeReturnsErrBusyWhenQueueIsFull(t *testing.T) {
 		}
 		wg.Wait()
 		if busy.Load() < 29 || uncertain.Load() < 1 || uncertain.Load()+refused.Load() > 21 {
-			t.Errorf("busy %d, uncertain %d, refused %d", busy.Load(), uncertain.Load(), refused.Load())
+			t.Errorf("unexpected results: %d busy, %d uncertain, %d refused", busy.Load(), uncertain.Load(), refused.Load())
 		}
 	})
 }

@@ -17,7 +17,7 @@ func TestBootstrappedNodeLeadsImmediately(t *testing.T) {
 		n := c.run("n1", initOp())
 		l := <-n.leads
 		if took := time.Since(begin); took > 10*time.Millisecond {
-			t.Errorf("leads after %s", took)
+			t.Errorf("took %s to become leader", took)
 		}
 		if l.state.Cluster().GetClusterId() != "test" {
 			t.Error("OnLead does not see the first operation")
@@ -33,7 +33,7 @@ func TestBootstrappedNodeLeadsImmediately(t *testing.T) {
 			t.Errorf("cause %v", err)
 		}
 		if context.Cause(l.ctx) != ErrStopped {
-			t.Error("context goes on")
+			t.Error("the leadership context was not canceled with ErrStopped")
 		}
 	})
 }
@@ -66,7 +66,7 @@ func TestQuorumGrowsToThreeVotersAndTwoStandbys(t *testing.T) {
 			}
 		}
 		if reasons != 6 { // four additions and two promotions
-			t.Errorf("%d changes with a reason", reasons)
+			t.Errorf("got %d changes with a reason, want 6", reasons)
 		}
 	})
 }
@@ -99,7 +99,7 @@ func TestKilledLeaderIsReplacedWithinASecond(t *testing.T) {
 			took := time.Since(begin)
 			worst = max(worst, took)
 			if term := old.Status().Term; next.Status().Term <= term {
-				t.Errorf("term %d after %d", next.Status().Term, term)
+				t.Errorf("new term %d is not greater than %d", next.Status().Term, term)
 			}
 			c.stop(id)
 			c.run(id)
@@ -124,14 +124,14 @@ func TestPartitionedLeaderStepsDownBeforeNextIsElected(t *testing.T) {
 			c.net.isolate(id, true)
 			<-l.ctx.Done()
 			if took := time.Since(begin); took > 2*old.cfg.lease() {
-				t.Errorf("went on for %s", took)
+				t.Errorf("the old leader kept leading for %s", took)
 			}
 			if err := context.Cause(l.ctx); err != ErrDeposed {
 				t.Errorf("cause %v", err)
 			}
 			for _, n := range c.all() {
 				if st := n.Status(); st.Role == Leader {
-					t.Errorf("%s leads already in term %d, %s ended term %d", st.Node, st.Term, id, l.term)
+					t.Errorf("%s was already leader in term %d when %s ended term %d", st.Node, st.Term, id, l.term)
 				}
 			}
 			c.leader(2*time.Second, id)
@@ -162,7 +162,7 @@ func TestDeadVoterIsReplacedWithinFourSeconds(t *testing.T) {
 					}
 					return false
 				})
-				t.Log("replaced after", time.Since(begin))
+				t.Log("time until the leader was replaced:", time.Since(begin))
 
 				c.run(id) // it is added back as a standby after its backoff
 				c.settled(20*time.Second, 3, 2)
@@ -187,7 +187,7 @@ func TestPartitionedLeaderRejoinsAsStandby(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := propose(old, memberOp("y")); !errors.Is(err, ErrNotLeader) {
-			t.Errorf("the old leader says %v", err)
+			t.Errorf("proposal on the old leader: got %v, want ErrNotLeader", err)
 		}
 
 		// Once it learns that it is no longer a voter, it rarely starts elections.
@@ -196,7 +196,7 @@ func TestPartitionedLeaderRejoinsAsStandby(t *testing.T) {
 		old.Heard(st.Term, st.Node, []string{st.Voters[0].ID, st.Voters[1].ID, st.Voters[2].ID})
 		time.Sleep(time.Second)
 		if d := old.running.Load().raft.ReloadableConfig().HeartbeatTimeout; d != excludedTimeout {
-			t.Errorf("asks for votes every %s", d)
+			t.Errorf("heartbeat timeout = %s, want excludedTimeout", d)
 		}
 
 		c.net.isolate(id, false)
@@ -204,10 +204,10 @@ func TestPartitionedLeaderRejoinsAsStandby(t *testing.T) {
 			return old.Status().Role == Standby && old.State().Member("x") != nil
 		})
 		if d := old.running.Load().raft.ReloadableConfig().HeartbeatTimeout; d != old.cfg.Heartbeat {
-			t.Errorf("as a standby it waits %s", d)
+			t.Errorf("heartbeat timeout as a standby = %s, want the configured value", d)
 		}
 		if term := c.leader(time.Second).Status().Term; term != st.Term {
-			t.Errorf("its return cost an election: term %d, then %d", st.Term, term)
+			t.Errorf("the node's return caused an election: term %d, then %d", st.Term, term)
 		}
 	})
 }
@@ -245,7 +245,7 @@ func TestLeaderTransfersLeadershipOnShutdown(t *testing.T) {
 			c.stop(id)
 			c.leader(time.Second)
 			if took := time.Since(begin); took > 200*time.Millisecond {
-				t.Errorf("handed over after %s", took)
+				t.Errorf("leadership transfer took %s", took)
 			}
 			c.run(id)
 			c.settled(5*time.Second, 3, 0)
@@ -287,7 +287,7 @@ func TestOnLeadCallsDoNotOverlap(t *testing.T) {
 		}
 		c.until(30*time.Second, "the next call", func() bool { return calls.Load() == 2 })
 		if most.Load() != 1 {
-			t.Errorf("%d at once", most.Load())
+			t.Errorf("%d calls ran concurrently, want 1", most.Load())
 		}
 	})
 }

@@ -15,7 +15,7 @@ import (
 func TestRecoverFromSingleNodeLog(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := Read(dir); !errors.Is(err, ErrNoLog) {
-		t.Errorf("an empty folder: %v", err)
+		t.Errorf("reading an empty directory: got %v, want ErrNoLog", err)
 	}
 	cfg := Config{Node: "a", Dir: dir, Standbys: -1}
 	q := open(t, cfg)
@@ -41,7 +41,7 @@ func TestRecoverFromSingleNodeLog(t *testing.T) {
 	led := make(chan uint64, 1)
 	cfg.OnLead = func(ctx context.Context, term uint64, s *registry.State) {
 		if s.Recovery().GetEpoch() != 1 || s.Member("b") == nil {
-			t.Errorf("leads with %v", s.Members())
+			t.Errorf("the new leader has the wrong state: %v", s.Members())
 		}
 		led <- term
 		<-ctx.Done()
@@ -54,10 +54,10 @@ func TestRecoverFromSingleNodeLog(t *testing.T) {
 	select {
 	case term := <-led:
 		if term <= termsApart {
-			t.Errorf("leads in term %d, which the lost voters may have reached", term)
+			t.Errorf("leader is in term %d, which the lost voters may have reached", term)
 		}
 	case <-ctx.Done():
-		t.Error("nobody leads")
+		t.Error("no leader was elected")
 	}
 	cancel()
 	if err := <-ended; err != nil {

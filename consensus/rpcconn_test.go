@@ -45,12 +45,12 @@ func TestWireFormatMatchesNetworkTransport(t *testing.T) {
 		switch r := rpc.Command.(type) {
 		case *raft.AppendEntriesRequest:
 			if !reflect.DeepEqual(*r, entries) {
-				t.Errorf("arrived as %+v", r)
+				t.Errorf("received a different request: %+v", r)
 			}
 			return raft.RPCResponse{Response: &appended}
 		case *raft.InstallSnapshotRequest:
 			if body, err := io.ReadAll(rpc.Reader); err != nil || string(body) != "registry" || !reflect.DeepEqual(*r, snapshot) {
-				t.Errorf("arrived as %+v with %q, %v", r, body, err)
+				t.Errorf("received a different snapshot: %+v with body %q, %v", r, body, err)
 			}
 			return raft.RPCResponse{Response: &installed}
 		}

@@ -64,7 +64,7 @@ func (c *cluster) sendRaw(from, to string, raw []byte) (answered bool) {
 	n, err := s.Read(make([]byte, 1))
 	var timeout net.Error
 	if errors.As(err, &timeout) && timeout.Timeout() {
-		c.t.Error("the stream is neither answered nor ended")
+		c.t.Error("the server neither responded nor closed the stream")
 	}
 	return n > 0
 }
@@ -111,7 +111,7 @@ func TestInvalidRequestsAreRejected(t *testing.T) {
 			"a list that claims to be long":  append([]byte{appendEntries, 0x81, 0xa7}, "Entries\xdd\xff\xff\xff\xff\xc1"...),
 		} {
 			if c.sendRaw("evil", leader.cfg.Node, raw) {
-				t.Errorf("%s is answered", name)
+				t.Errorf("the server responded to invalid request %s", name)
 			}
 			if now := leader.Status(); now.Role != Leader || now.Term != before.Term || now.LastIndex != last {
 				t.Fatalf("after %s: %+v", name, now)
@@ -150,7 +150,7 @@ func FuzzRequest(f *testing.F) {
 			select {
 			case rpc := <-in.calls:
 				if h := rpc.Command.(raft.WithRPCHeader).GetRPCHeader(); string(h.ID) != "a" {
-					t.Errorf("passed as %q", h.ID)
+					t.Errorf("the RPC was delivered with sender ID %q, want a", h.ID)
 				}
 				if r, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
 					for _, e := range r.Entries {
@@ -178,7 +178,7 @@ func TestShutdownWaitsForInFlightHeartbeat(t *testing.T) {
 		close(entered)
 		<-goOn
 		if closed.Load() {
-			t.Error("it writes to a log that is closed")
+			t.Error("wrote to the log after it was closed")
 		}
 	})
 	var both sync.WaitGroup
@@ -194,6 +194,6 @@ func TestShutdownWaitsForInFlightHeartbeat(t *testing.T) {
 	}
 	close(goOn)
 	if both.Wait(); in.dispatchHeartbeat(raft.RPC{}) {
-		t.Error("a heartbeat is taken after the end")
+		t.Error("a heartbeat was dispatched after shutdown")
 	}
 }

@@ -42,7 +42,7 @@ func TestLargeRequestsSucceedOverSlowLink(t *testing.T) {
 		large := make([]byte, 1<<20)
 		entries := &raft.AppendEntriesRequest{Entries: []*raft.Log{{Data: large}}}
 		if err := c.main.call("far", appendEntries, entries, &raft.AppendEntriesResponse{}); err != nil {
-			t.Errorf("an entry: %v", err)
+			t.Errorf("AppendEntries failed: %v", err)
 		}
 		snapshot := &raft.InstallSnapshotRequest{Size: int64(len(large))}
 		if err := c.InstallSnapshot("far", "far", snapshot, &raft.InstallSnapshotResponse{}, bytes.NewReader(large)); err != nil {

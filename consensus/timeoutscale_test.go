@@ -22,12 +22,12 @@ func TestFollowerDeathDoesNotShortenTimeouts(t *testing.T) {
 		c.net.kill(followers[0].cfg.Node)
 		time.Sleep(100 * time.Millisecond)
 		if now := patience(); now != left.cfg.Heartbeat {
-			t.Errorf("it gives the leader up after %v, where %v are usual", now, left.cfg.Heartbeat)
+			t.Errorf("heartbeat timeout = %v, want the default of %v", now, left.cfg.Heartbeat)
 		}
 		c.net.kill(c.leader(time.Second).cfg.Node)
 		time.Sleep(20 * time.Millisecond)
 		if now := patience(); now >= left.cfg.Heartbeat {
-			t.Error("it does not hurry when the leader's streams break")
+			t.Error("the heartbeat timeout was not shortened when the leader's streams broke")
 		}
 	})
 }

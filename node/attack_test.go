@@ -101,7 +101,7 @@ func startCluster(t *testing.T, edit func(*config.Config)) *testLeader {
 	t.Cleanup(func() {
 		cancel()
 		if err := <-ended; err != nil {
-			t.Errorf("the node ended: %v", err)
+			t.Errorf("the node stopped with an error: %v", err)
 		}
 	})
 	eventually(t, "it leads", func() bool { _, term := p.master.Leading(); return term != 0 })
@@ -130,7 +130,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); !ok(); {
 		if time.Now().After(deadline) {
-			t.Fatalf("in vain: %s", what)
+			t.Fatalf("timed out waiting for: %s", what)
 		}
 		time.Sleep(time.Millisecond) // polling interval
 	}
@@ -256,7 +256,7 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 				t.Errorf("%s: %s %s %s as %q: %d %s", role, c.method, c.path, c.body, c.credentials, status, answer)
 			}
 			if strings.Contains(answer, p.caKey()) {
-				t.Errorf("%s %s tells the authority's key", c.method, c.path)
+				t.Errorf("%s %s reveals the CA's private key", c.method, c.path)
 			}
 		}
 		leave, err := http.NewRequestWithContext(t.Context(), "DELETE", "http://leader"+admin.MembersPath+"/"+string(s.ID())+"?force=1", nil)
@@ -267,15 +267,15 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 			response.Body.Close()
 		}
 		if p.leader.Registered(string(s.ID())) != nil {
-			t.Errorf("%s: it cannot leave", role)
+			t.Errorf("%s: the node is still a member after leaving", role)
 		}
 	}
 	if p.leader.Registered(string(spare.ID())) == nil {
-		t.Error("a member was removed by another")
+		t.Error("a member was removed by another member without permission")
 	}
 	// A node that may vote can obtain the key anyway, so its own authentication of the operator is sufficient.
 	if status, answer := p.steal(registry.RoleAny).request("GET", admin.RegistryPath, "", ""); status != 200 {
-		t.Errorf("by way of a node that may vote: %d %s", status, answer)
+		t.Errorf("request through a node that may vote: got %d %s, want 200", status, answer)
 	}
 }
 
@@ -345,11 +345,11 @@ func TestLinksRequireMembership(t *testing.T) {
 		}
 	}
 	if r, _ := p.viewForMember("nobody")(); r != nil {
-		t.Error("a stranger is shown the view")
+		t.Error("a non-member was given the view")
 	}
 	for _, e := range p.peers.Electable() {
 		if e.ID == string(gateway.ID()) && e.Eligible {
-			t.Error("a gateway may be elected")
+			t.Error("a gateway is eligible for election")
 		}
 	}
 }
@@ -382,7 +382,7 @@ func TestRaftRequiresVoterRole(t *testing.T) {
 		_, _ = c.Write(request.Bytes()) // the stream may have been reset
 		n, _ := c.Read(make([]byte, 1))
 		if (n > 0) != want {
-			t.Errorf("a %s is answered: %v", role, n > 0)
+			t.Errorf("role %s: got a response = %v", role, n > 0)
 		}
 		_ = c.Reset()
 	}
@@ -429,18 +429,18 @@ func TestMalformedFramesCloseOnlyTheirStream(t *testing.T) {
 			_, err = io.Copy(io.Discard, c)
 			var late net.Error
 			if errors.As(err, &late) && late.Timeout() {
-				t.Errorf("%s: %s does not end its stream", protocol, name)
+				t.Errorf("%s: %s did not close its stream", protocol, name)
 			}
 			_ = c.Reset()
 		}
 	}
 	runtime.ReadMemStats(&after)
 	if _, now := p.master.Leading(); now != term {
-		t.Errorf("it led in term %d, and now in %d", term, now)
+		t.Errorf("the leader's term changed from %d to %d", term, now)
 	}
 	grown, told := (after.TotalAlloc-before.TotalAlloc)>>20, p.log.count("\n")-lines
-	t.Logf("%d frames on each protocol: %d MB allocated in all, %d lines", len(frames), grown, told)
+	t.Logf("%d frames per protocol: %d MB allocated in total, %d log lines", len(frames), grown, told)
 	if grown > 256 || told > 20 {
-		t.Errorf("%d MB, %d lines", grown, told)
+		t.Errorf("allocated %d MB and logged %d lines, want at most 256 and 20", grown, told)
 	}
 }

@@ -17,6 +17,6 @@ func TestFlagsUseMesosNames(t *testing.T) {
 		}
 	}
 	if told, there := flags["docker_config"]; there {
-		t.Errorf("secrets are told: %s", told)
+		t.Errorf("the flags reveal secrets: %s", told)
 	}
 }

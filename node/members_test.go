@@ -37,7 +37,7 @@ func TestJoinCanBeRetriedAfterLostResponse(t *testing.T) {
 		t.Error(err)
 	}
 	if err := join(filepath.Join(t.TempDir(), "another")); !errors.Is(err, identity.ErrTokenRefused) {
-		t.Errorf("another joins with it: %v", err)
+		t.Errorf("another node joining with the token: got %v, want ErrTokenRefused", err)
 	}
 }
 

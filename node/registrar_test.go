@@ -28,13 +28,13 @@ func TestRegistrarReportsStalledWrites(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 		if got := r.stalled(); got != 2*time.Minute {
-			t.Errorf("stalled for %v", got)
+			t.Errorf("stalled for %v, want 2m", got)
 		}
 		for _, done := range quorum.done {
 			done(consensus.ErrUncertain)
 		}
 		if time.Sleep(time.Minute); r.stalled() != 0 {
-			t.Errorf("stalled for %v without a write", r.stalled())
+			t.Errorf("reported a stall of %v without a pending write", r.stalled())
 		}
 	})
 }

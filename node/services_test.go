@@ -22,6 +22,6 @@ func TestRequestBodyIsConvertedToUTF8(t *testing.T) {
 	}
 	r := httptest.NewRequest(http.MethodPost, "/v2/apps", strings.NewReader(strings.Repeat("x", maxServiceCall+1)))
 	if _, err := readBodyUTF8(httptest.NewRecorder(), r); err == nil {
-		t.Error("a definition without an end is read")
+		t.Error("an endless request body was accepted")
 	}
 }

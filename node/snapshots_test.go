@@ -20,6 +20,6 @@ func TestPeriodicSnapshotsRequireKey(t *testing.T) {
 		}
 	}
 	if _, err := (config.Snapshots{SnapshotKey: "/is/not/there"}).SealingKey(); err != nil {
-		t.Errorf("without snapshots: %v", err)
+		t.Errorf("SealingKey with snapshots disabled failed: %v", err)
 	}
 }

@@ -39,7 +39,7 @@ func TestSuppressedRolesAreDeduplicated(t *testing.T) {
 		s.send(parse("call 1 s1 m1-0000"), &scheduler.Call{Type: scheduler.Call_SUPPRESS.Enum(), Suppress: &scheduler.Call_Suppress{Roles: repeat(1000, "a")}})
 	}
 	if got := s.w.core.Frameworks["m1-0000"].Suppressed; !slices.Equal(got, []string{"a"}) {
-		t.Errorf("%d are kept", len(got))
+		t.Errorf("%d suppressed roles are stored, want 1", len(got))
 	}
 }
 
@@ -59,7 +59,7 @@ func TestStatusMessageSizeIsLimited(t *testing.T) {
 		size += len(line)
 	}
 	if len(s.w.log) != 102 || size > 102*(cluster.MaxText+200) {
-		t.Errorf("%d answers of %d bytes", len(s.w.log), size)
+		t.Errorf("got %d responses with %d bytes in total", len(s.w.log), size)
 	}
 }
 
@@ -84,7 +84,7 @@ func TestReservationsPerAgentAreLimited(t *testing.T) {
 	call.Accept.OfferIds = []*mesos.OfferID{cluster.OfferID("m1-O1")}
 	s.send(parse("call 1 s1 m1-0000"), call)
 	if n := s.w.core.Agents["m1-S0"].Total.Parts(); n != validate.MaxParts {
-		t.Errorf("the agent has %d parts", n)
+		t.Errorf("the agent has %d resource parts, want MaxParts", n)
 	}
 	// Unreserving each part costs as much as the number of parts, so unreserving all of them exceeds maxConverted.
 	s.w.advance(10 * time.Second)
@@ -113,12 +113,12 @@ func TestQueuedCallsAreLimited(t *testing.T) {
 	s.w.log = nil
 	s.run("call 1 s2 m1-0000 :: type: REVIVE")
 	if got := s.w.takeLog(); !strings.Contains(got, "reply 503") {
-		t.Errorf("one more was answered %q", got)
+		t.Errorf("the call over the limit got %q, want 503", got)
 	}
 	s.w.hold = false
 	s.w.settle()
 	if got := s.w.takeLog(); strings.Count(got, "reply 202") != cluster.MaxQueuedCalls {
-		t.Errorf("those that waited were answered\n%s", got)
+		t.Errorf("not all queued calls were accepted:\n%s", got)
 	}
 }
 
@@ -169,7 +169,7 @@ func TestLargeInvalidCallsAreRejectedQuickly(t *testing.T) {
 		took += time.Since(began)
 	}
 	if took > 10*time.Second {
-		t.Errorf("they took %v", took)
+		t.Errorf("the calls took %v", took)
 	}
 }
 
@@ -193,9 +193,9 @@ func TestFrameworkInfoToAgentsIsRateLimited(t *testing.T) {
 		}}}})
 	}
 	if sent != 1 {
-		t.Errorf("sent %d times at once", sent)
+		t.Errorf("sent %d times immediately, want 1", sent)
 	}
 	if s.run("pass 1s"); sent != 2 {
-		t.Errorf("sent %d times in all, the last of them for those that came meanwhile", sent)
+		t.Errorf("sent %d times in total, want 2", sent)
 	}
 }

@@ -77,12 +77,12 @@ func TestClusterWideOperatorCallsScale(t *testing.T) {
 	}
 	do(Tick{})
 	if len(m.Inverse.Open) != agents {
-		t.Errorf("%d inverse offers", len(m.Inverse.Open))
+		t.Errorf("got %d inverse offers, want one per agent", len(m.Inverse.Open))
 	}
 	do(GatewayDisconnected{Link: 0})
 	took := time.Since(began) - enter
-	t.Logf("to enter took %v, the rest %v", enter, took)
+	t.Logf("setup took %v, the rest %v", enter, took)
 	if took > 10*enter {
-		t.Errorf("to enter took %v, the rest %v", enter, took)
+		t.Errorf("setup took %v, the rest %v", enter, took)
 	}
 }

@@ -33,7 +33,7 @@ func TestSameSeedGivesSameEffects(t *testing.T) {
 	for seed := range uint64(2) {
 		a, b := recorded(t, seed, 40, &recorder{t: t}), recorded(t, seed, 40, &recorder{t: t})
 		if !bytes.Equal(a.effects, b.effects) {
-			t.Fatalf("seed %d: two lives of one seed differ", seed)
+			t.Fatalf("seed %d: two runs with the same seed differ", seed)
 		}
 		replays(t, a)
 	}
@@ -186,7 +186,7 @@ func recorded(t *testing.T, seed uint64, rounds int, p *recorder) *recorder {
 	t.Helper()
 	offers.Simulate(t, seed, rounds, p)
 	if len(p.effects) < 10_000 {
-		t.Fatalf("only %d bytes of effects", len(p.effects))
+		t.Fatalf("got only %d bytes of effects", len(p.effects))
 	}
 	return p
 }
@@ -198,6 +198,6 @@ func replays(t *testing.T, p *recorder) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, p.effects) {
-		t.Fatalf("%d bytes of effects, then %d others", len(p.effects), len(got))
+		t.Fatalf("the effects differ: %d bytes, then %d bytes", len(p.effects), len(got))
 	}
 }

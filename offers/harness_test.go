@@ -118,7 +118,7 @@ func (w *world) settle() {
 		}
 		w.step(Tick{})
 	}
-	w.t.Fatal("the core never comes to rest: its deadline stays in the past")
+	w.t.Fatal("the core never becomes idle: its deadline stays in the past")
 }
 
 // commit commits the oldest proposal, or fails it if err is not nil.
@@ -147,7 +147,7 @@ func (w *world) advance(d time.Duration) {
 		}
 		w.now = next
 	}
-	w.t.Fatal("the core's deadlines do not let time pass")
+	w.t.Fatal("the core's deadlines prevent time from advancing")
 }
 
 func (w *world) step(in Input) {
@@ -184,7 +184,7 @@ func (w *world) step(in Input) {
 			if r := e.Message.GetReply(); r != nil {
 				w.replies[r.GetCallId()]++
 				if w.replies[r.GetCallId()] > w.asked[r.GetCallId()] && !w.lenient {
-					w.t.Fatalf("call %d was replied to more often than it was made", r.GetCallId())
+					w.t.Fatalf("call %d got more replies than requests", r.GetCallId())
 				}
 			}
 		}

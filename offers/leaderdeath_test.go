@@ -94,7 +94,7 @@ func TestSuccessfulCallsSurviveFailures(t *testing.T) {
 			_, none, _ := runWithFailure(t, make, -1, failure{})
 			steps, done, s := runWithFailure(t, make, 1000, failure{})
 			if none == done || s.answer/100 != 2 {
-				t.Fatalf("answered %d, and there is\n%s", s.answer, done)
+				t.Fatalf("got status %d, and the state is\n%s", s.answer, done)
 			}
 			unanswered := []string{none, done}
 			for _, part := range partialResults[name] {
@@ -105,11 +105,11 @@ func TestSuccessfulCallsSurviveFailures(t *testing.T) {
 				for _, how := range []failure{{}, {arrives: true}, {committed: true}, {arrives: true, committed: true}, {agent: true}} {
 					_, got, s := runWithFailure(t, make, at, how)
 					if got != done && (s.answer/100 == 2 || !slices.Contains(unanswered, got)) {
-						t.Errorf("died after step %d of %d: %+v; the call was answered %d, and there is\n%swhere that should be\n%sor without an answer\n%s",
+						t.Errorf("crash after step %d of %d: %+v; the call got status %d, and the state is\n%swant\n%sor, without a response,\n%s",
 							at, steps, how, s.answer, got, done, none)
 					}
 					if lie := map[bool]mesos.OperationState{true: mesos.OperationState_OPERATION_DROPPED, false: mesos.OperationState_OPERATION_FINISHED}[got != none]; slices.Contains(s.told, lie) {
-						t.Errorf("died after step %d of %d: %+v; the operation was said to be %v, and there is\n%s", at, steps, how, s.told, got)
+						t.Errorf("crash after step %d of %d: %+v; the operation was reported as %v, but the state is\n%s", at, steps, how, s.told, got)
 					}
 				}
 			}
@@ -377,7 +377,7 @@ func (s *steppedCluster) finalState() string {
 			}
 		}
 		if known != nil && !known.Total.Equal(a.total) {
-			s.t.Errorf("%s has %s, the leader knows %s", a.peer, a.total, known.Total)
+			s.t.Errorf("%s has %s, but the leader records %s", a.peer, a.total, known.Total)
 		}
 		add("%s is registered: %t, has %s and runs %d", a.peer, known != nil, a.total, has)
 	}

@@ -53,6 +53,6 @@ func TestMaintenanceStatusIsPublishedInBatches(t *testing.T) {
 		step(Tick{})
 	}
 	if told > 4 {
-		t.Errorf("it was told %d times", told)
+		t.Errorf("the framework was notified %d times, want at most 4", told)
 	}
 }

@@ -68,13 +68,13 @@ func TestBurstIsPacedByClientReads(t *testing.T) {
 	r.call(reconcileCall(burst))
 	for len(r.received) < burst {
 		if ahead := len(r.received) - r.read; ahead != outbox.Window {
-			t.Fatalf("%d events ahead of what was read, want %d", ahead, outbox.Window)
+			t.Fatalf("%d events were sent ahead of the reader, want %d", ahead, outbox.Window)
 		}
 		r.reads(1000)
 	}
 	for i, id := range r.received {
 		if id != fmt.Sprint("t", i) {
-			t.Fatalf("event %d is of %s", i, id)
+			t.Fatalf("event %d is for the wrong task %s", i, id)
 		}
 	}
 }
@@ -98,7 +98,7 @@ func TestStreamIsClosedIfClientNeverReads(t *testing.T) {
 	}
 	r.s.run("pass 1s")
 	if f := r.s.w.core.Frameworks["m1-0000"]; f.Session != nil {
-		t.Fatalf("%d events wait", f.Session.Outbox.Len())
+		t.Fatalf("the session is still open with %d events queued", f.Session.Outbox.Len())
 	}
 }
 
@@ -128,7 +128,7 @@ func TestReconciliationUsesStateAtSendTime(t *testing.T) {
 	r.reads(3 * outbox.Window)
 	r.reads(3 * outbox.Window)
 	if told := fmt.Sprint(r.received[2*outbox.Window:]); told != "[t1 t2]" { // t1 is reconciled; t2 has only its terminal update
-		t.Fatalf("told of %v after the burst", told)
+		t.Fatalf("unexpected events after the burst: %v", told)
 	}
 }
 
@@ -143,7 +143,7 @@ func TestLargestBacklogIsClosedFirst(t *testing.T) {
 	r.s.send(parse("call 1 s2 m1-0001"), reconcileCall(2*outbox.FairWeight))
 	r.s.run("pass 1s")
 	if full, other := r.s.w.core.Frameworks["m1-0000"], r.s.w.core.Frameworks["m1-0001"]; full.Session != nil || other.Session == nil {
-		t.Errorf("the first has its stream: %t, the other: %t", full.Session != nil, other.Session != nil)
+		t.Errorf("the first session is open: %t, the other: %t; want false, true", full.Session != nil, other.Session != nil)
 	}
 }
 
@@ -156,6 +156,6 @@ func TestQueuedExecutorMessagesAreLimited(t *testing.T) {
 			FrameworkId: cluster.FrameworkID("m1-0000"), ExecutorId: cluster.ExecutorID("e"), Data: make([]byte, 1<<20)}}}})
 	}
 	if s := r.s.w.core.Frameworks["m1-0000"].Session; s == nil || s.Outbox.Len() != 1 {
-		t.Errorf("the stream is there: %t; %d megabytes wait", s != nil, s.Outbox.Len())
+		t.Errorf("session is open: %t; %d MB are queued", s != nil, s.Outbox.Len())
 	}
 }

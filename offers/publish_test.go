@@ -33,13 +33,13 @@ func TestFrameworkTotalsArePublishedInBatches(t *testing.T) {
 			m.Dirty.Idle = c.idle
 			now := began.Add(c.after)
 			if got := countFrameworkEvents(m.Step(now, Tick{})); (got == c.frameworks) != c.told || got != 0 && !c.told {
-				t.Fatalf("%d frameworks of %d were told", got, c.frameworks)
+				t.Fatalf("published %d of %d frameworks", got, c.frameworks)
 			}
 			if m.Dirty.Resources() == c.told {
-				t.Fatalf("what waits: %v", m.Dirty.Waiting)
+				t.Fatalf("unexpected pending changes: %v", m.Dirty.Waiting)
 			}
 			if got := countFrameworkEvents(m.Step(now, Tick{})); (got == c.frameworks) == c.told {
-				t.Fatalf("with nothing else to do %d frameworks were told", got)
+				t.Fatalf("published %d frameworks on an idle tick", got)
 			}
 		})
 	}

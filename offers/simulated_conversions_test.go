@@ -26,19 +26,19 @@ type simOperation struct {
 func (s *simulation) apply(a *simAgent, m *protocol.ApplyOperation) {
 	key := string(m.GetOperationUuid())
 	if a.operations[key] != nil {
-		s.t.Fatalf("operation %x is to be applied twice", key)
+		s.t.Fatalf("operation %x was sent to the agent twice", key)
 	}
 	state := mesos.OperationState_OPERATION_FAILED
 	conversions, err := resource.Convert(m.GetInfo())
 	if err != nil {
-		s.t.Fatalf("told to apply %v: %v", m.GetInfo(), err)
+		s.t.Fatalf("failed to apply %v: %v", m.GetInfo(), err)
 	}
 	for i := range conversions {
 		conversions[i] = conversions[i].Unallocate()
 	}
 	if total, no := a.total.Apply(conversions...); no != nil {
 		if !a.failed {
-			s.t.Fatalf("agent %s of %s is told what it cannot do: %v", a.id, a.total, no)
+			s.t.Fatalf("agent %s on %s received an operation that it cannot apply: %v", a.id, a.total, no)
 		}
 	} else if s.reliable || s.r.IntN(12) > 0 {
 		a.total, state = total, mesos.OperationState_OPERATION_FINISHED
@@ -211,7 +211,7 @@ func (s *simulation) checkRevived(f *simFramework) {
 		why, _ := s.w.core.Allocator.Explain(s.w.now, f.id, role, "", func(string) string { return "" })
 		for _, finding := range why.Findings {
 			if finding.Reason == allocator.Refused {
-				s.t.Fatalf("framework %s is not offered %v under %s, which it refused before it revived", f.id, finding.Examples, role)
+				s.t.Fatalf("framework %s is not offered %v under %s, although it revived after declining", f.id, finding.Examples, role)
 			}
 		}
 	}
@@ -252,7 +252,7 @@ func (s *simulation) charged(role, kind string) (sum int64) {
 func (s *simulation) checkTotalsConserved() {
 	for _, a := range cluster.Sorted(s.w.core.Agents) {
 		if got, want := a.Total.Original(), s.set(s.machine(a).resources); !got.Equal(want) {
-			s.t.Fatalf("agent %s has %s, that is %s and not %s", a.ID, a.Total, got, want)
+			s.t.Fatalf("agent %s has %s, which reduces to %s, want %s", a.ID, a.Total, got, want)
 		}
 	}
 }

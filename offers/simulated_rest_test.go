@@ -28,7 +28,7 @@ func (s *simulation) checkSharing() {
 		s.setQuota(role, nil)
 	}
 	if left := s.w.core.Registry.Quotas(); len(left) > 0 {
-		s.t.Fatalf("quotas are left after all was undone: %v", left)
+		s.t.Fatalf("quotas remain after cleanup: %v", left)
 	}
 	for range 60 {
 		s.connect()
@@ -40,7 +40,7 @@ func (s *simulation) checkSharing() {
 	}
 	for _, a := range s.agents {
 		if want := s.set(a.machine.resources); !s.w.core.Agents[a.id].Capacity().Equal(want) || len(a.tasks) > 0 {
-			s.t.Fatalf("agent %s has %s and %d tasks after all was undone, it had %s", a.id, s.w.core.Agents[a.id].Capacity(), len(a.tasks), want)
+			s.t.Fatalf("agent %s has %s and %d tasks after cleanup, want %s", a.id, s.w.core.Agents[a.id].Capacity(), len(a.tasks), want)
 		}
 	}
 	for _, f := range s.frameworks {
@@ -49,13 +49,13 @@ func (s *simulation) checkSharing() {
 	s.setQuota("b", map[string]*mesos.Value_Scalar{"cpus": {Value: proto.Float64(5)}})
 	s.reoffer()
 	if got := s.charged("b", "cpus"); got < 5*resource.Milli {
-		s.t.Errorf("role b was promised 5 cpus and has %d thousandths", got)
+		s.t.Errorf("role b is guaranteed 5 CPUs but has %d millicores", got)
 	}
 	s.setQuota("b", nil)
 	weights := s.reoffer()
 	for _, a := range s.w.core.Agents {
 		if !a.Offered.Unallocate().Equal(a.Total) {
-			s.t.Errorf("of agent %s, which has %s, only %s is offered", a.ID, a.Total, a.Offered)
+			s.t.Errorf("agent %s has %s, but only %s is offered", a.ID, a.Total, a.Offered)
 		}
 	}
 	s.checkFair(weights)

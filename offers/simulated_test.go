@@ -63,13 +63,13 @@ func (s *simulation) toAgent(a *simAgent, m *protocol.MasterToAgent) {
 		for _, info := range m.RunTask.GetTasks() {
 			key := m.RunTask.GetFramework().GetId().GetValue() + "/" + info.GetTaskId().GetValue()
 			if a.tasks[key] != nil {
-				s.t.Fatalf("task %s is run twice", key)
+				s.t.Fatalf("task %s was launched twice", key)
 			}
 			t := &simTask{info: info, framework: m.RunTask.GetFramework(), state: mesos.TaskState_TASK_STAGING}
 			a.tasks[key] = t
 			if used := resource.Of(info.GetResources()...).Unallocate().NonRevocable(); !a.total.Contains(used) {
 				if !a.failed {
-					s.t.Fatalf("agent %s of %s is to run a task on %s", a.id, a.total, used)
+					s.t.Fatalf("agent %s on %s received a task with resources that it lacks: %s", a.id, a.total, used)
 				}
 				s.setTaskState(a, t, mesos.TaskState_TASK_DROPPED)
 			}

@@ -134,7 +134,7 @@ func (s *simulation) checkOffers() {
 		case !f.Caps.Revocable && !set.Revocable().Empty(), !f.Caps.Shared && !set.Shared().Empty():
 			s.t.Fatalf("framework %s (%v) was offered %s", f.ID, f.Info.GetCapabilities(), set)
 		case len(f.Requests) > 0 && !meets(f.Requests, o.Agent.ID, set) && s.requestsSatisfiable(f, o.Role):
-			s.t.Fatalf("framework %s asked for %v and was offered %s of %s", f.ID, f.Requests, set, peer)
+			s.t.Fatalf("framework %s requested %v but was offered %s on %s", f.ID, f.Requests, set, peer)
 		}
 		s.checkQuota(o)
 	}
@@ -159,7 +159,7 @@ func (s *simulation) suits(f *cluster.Framework, peer string, m simMachine, cons
 			return c.holds(peer, m)
 		}
 	}
-	s.t.Fatalf("nobody wishes %v", constraints)
+	s.t.Fatalf("no framework has the preference %v", constraints)
 	return false
 }
 

@@ -304,7 +304,7 @@ func TestSimulatedCluster(t *testing.T) {
 			s.runRounds(120)
 			s.healAndCheck()
 			if n := s.tally(); n[mesos.TaskState_TASK_FINISHED.String()] < s.tasks/2 {
-				t.Errorf("of %d tasks most did not finish: %v", s.tasks, n)
+				t.Errorf("most of the %d tasks did not finish: %v", s.tasks, n)
 			}
 			s.checkSharing()
 		})
@@ -325,7 +325,7 @@ func (s *simulation) healAndCheck() {
 		// Every accepted task must have a status (I8), unless it has only just been launched.
 		for _, id := range cluster.SortedKeys(f.accepted) {
 			if !slices.ContainsFunc(s.agents, func(a *simAgent) bool { return a.tasks[f.id+"/"+id] != nil }) {
-				s.t.Errorf("framework %d: task %s was accepted and never heard of", i, id)
+				s.t.Errorf("framework %d: task %s was accepted but never got a status update", i, id)
 			}
 		}
 		if f.dead {
@@ -336,7 +336,7 @@ func (s *simulation) healAndCheck() {
 	for _, a := range s.agents {
 		known := s.w.core.Agents[a.id]
 		if known == nil {
-			s.t.Fatalf("agent %s is not registered after all", a.id)
+			s.t.Fatalf("agent %s is not registered at the end", a.id)
 		}
 		for key := range a.tasks {
 			found := false
@@ -344,20 +344,20 @@ func (s *simulation) healAndCheck() {
 				found = found || t.Framework+"/"+t.ID == key
 			}
 			if !found {
-				s.t.Errorf("agent %s runs %s and the core does not know", a.id, key)
+				s.t.Errorf("agent %s runs %s, which is unknown to the core", a.id, key)
 			}
 		}
 		if len(known.Operations)+len(a.operations) > 0 {
-			s.t.Errorf("agent %s: %d operations are not acknowledged, the core knows %d", a.id, len(a.operations), len(known.Operations))
+			s.t.Errorf("agent %s has %d unacknowledged operations, and the core has %d", a.id, len(a.operations), len(known.Operations))
 		}
 		if !known.Total.Equal(a.total) || !known.Revocable.Equal(a.revocable) {
-			s.t.Errorf("agent %s has %s and lends %s, the core knows %s and %s", a.id, a.total, a.revocable, known.Total, known.Revocable)
+			s.t.Errorf("agent %s has %s and revocable %s, but the core records %s and %s", a.id, a.total, a.revocable, known.Total, known.Revocable)
 		}
 		if used := known.Allocated.Unallocate().NonShared().NonRevocable(); !known.Capacity().Contains(used) {
 			s.t.Errorf("agent %s has %s, but %s is used", a.id, known.Capacity(), used)
 		}
 		if len(known.Tasks) != len(a.tasks) {
-			s.t.Errorf("agent %s: the core knows %d tasks, it has %d", a.id, len(known.Tasks), len(a.tasks))
+			s.t.Errorf("agent %s: the core records %d tasks, but the agent has %d", a.id, len(known.Tasks), len(a.tasks))
 		}
 	}
 }

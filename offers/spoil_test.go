@@ -29,7 +29,7 @@ type event struct {
 func loadTraces(t testing.TB) []*scenarioTrace {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
-		t.Fatalf("no scenarios: %v", err)
+		t.Fatalf("found no scenario files: %v", err)
 	}
 	var out []*scenarioTrace
 	for _, file := range files {

@@ -150,23 +150,23 @@ func open(m *Mesh, p protocol.ID) bool {
 
 func TestProtocolsRejectUnauthenticatedPeers(t *testing.T) {
 	m, _ := founded(t)
-	m.Handle("raft/1", func(context.Context, host.Stream) { t.Error("a stranger reached raft") })
+	m.Handle("raft/1", func(context.Context, host.Stream) { t.Error("a non-member reached the Raft handler") })
 	v := hosttest.Visit(t, m.host)
 	for _, p := range protocols(m) {
 		if open(m, p) {
 			continue
 		}
 		if !strings.HasPrefix(string(p), "/muster/"+m.id.Cluster+"/") {
-			t.Errorf("a protocol that nobody guards: %s", p)
+			t.Errorf("protocol %s has no access check", p)
 			continue
 		}
 		s := v.Open(p)
 		if err := host.ReadWelcome(s); err == nil {
-			t.Errorf("a stranger is welcome to %s", p)
+			t.Errorf("a non-member was admitted to %s", p)
 		}
 	}
 	if _, err := client.Reserve(t.Context(), v.Host, peer.AddrInfo{ID: m.self}); err == nil || !strings.Contains(err.Error(), "PERMISSION_DENIED") {
-		t.Errorf("a stranger's reservation at a relay: %v", err)
+		t.Errorf("relay reservation by a non-member: got %v, want PERMISSION_DENIED", err)
 	}
 }
 
@@ -175,13 +175,13 @@ func TestRelayServesOnlyMembers(t *testing.T) {
 	m, f := founded(t)
 	v := intruder(t, m, f)
 	if _, err := client.Reserve(t.Context(), v.Host, peer.AddrInfo{ID: m.self}); err != nil {
-		t.Fatalf("a member's reservation: %v", err)
+		t.Fatalf("relay reservation by a member failed: %v", err)
 	}
 	m.host.Remove([]identity.PeerID{v.Peer})
 	hosttest.Eventually(t, "its connection is closed", func() bool { return v.Network().Connectedness(m.self) != network.Connected })
 	v.Return()
 	if _, err := client.Reserve(t.Context(), v.Host, peer.AddrInfo{ID: m.self}); err == nil || !strings.Contains(err.Error(), "PERMISSION_DENIED") {
-		t.Errorf("a removed member's reservation: %v", err)
+		t.Errorf("relay reservation by a removed member: got %v, want PERMISSION_DENIED", err)
 	}
 }
 
@@ -205,7 +205,7 @@ func TestMalformedFramesCloseTheirStreams(t *testing.T) {
 			_, _ = s.Write(raw) // the stream may already have been reset
 			_ = s.CloseWrite()
 			if got, err := io.ReadAll(io.LimitReader(s, directory.MaxAnnouncement)); len(got) == directory.MaxAnnouncement {
-				t.Errorf("%s answers %s with more than a frame: %v", p, name, err)
+				t.Errorf("%s responded to %s with more than one frame: %v", p, name, err)
 			}
 			_ = s.Reset()
 		}
@@ -268,7 +268,7 @@ func TestForgedAnnouncementsChangeNothing(t *testing.T) {
 	hosttest.Eventually(t, "an honest word is heard after them", func() bool { n, _ := m.directory.Node(v.Peer); return n.Name == "honest" })
 	for name, raw := range all {
 		if m.validate(t.Context(), v.ID(), &pubsub.Message{Message: &pb.Message{Data: raw}}) == pubsub.ValidationAccept {
-			t.Errorf("passed on: an announcement %s", name)
+			t.Errorf("forwarded an announcement %s", name)
 		}
 		s := v.Member(exchangeProtocol)
 		if err := host.WriteRaw(s, directory.MaxIndex, nil); err != nil {
@@ -279,14 +279,14 @@ func TestForgedAnnouncementsChangeNothing(t *testing.T) {
 		_ = s.CloseWrite()
 		_, _ = io.Copy(io.Discard, s)
 		if now, _ := m.directory.Leadership(); now.Term != 6 || now.Leader != l.Leader || !bytes.Equal(now.RemovedSum, l.RemovedSum) || now.Epoch != 0 {
-			t.Errorf("an announcement %s is believed: %+v", name, now)
+			t.Errorf("accepted an announcement %s: %+v", name, now)
 		}
 		if n, _ := m.directory.Node(m.id.Peer); n.Name != "one" && n.Name != "" && strings.Contains(n.Name, "taken") {
-			t.Errorf("an announcement %s is believed: %+v", name, n)
+			t.Errorf("accepted an announcement %s: %+v", name, n)
 		}
 	}
 	if m.host.IsRemoved(m.id.Peer) {
-		t.Error("the leader is removed")
+		t.Error("the leader was removed")
 	}
 }
 
@@ -305,12 +305,12 @@ func TestInvalidGossipIsLoggedOnce(t *testing.T) {
 	_ = v.Member(exchangeProtocol) // the peer is still served
 	junk = nil
 	grown := resident() - before
-	t.Logf("3000 rumours of 4 KB: %d KB more, %d lines", grown>>10, log.count("\n"))
+	t.Logf("3000 announcements of 4 KB: %d KB more memory, %d log lines", grown>>10, log.count("\n"))
 	if n := log.count("announcement refused"); n != 1 {
-		t.Errorf("logged %d times", n)
+		t.Errorf("logged %d times, want 1", n)
 	}
 	if grown > 32<<20 {
-		t.Errorf("they cost %d MB", grown>>20)
+		t.Errorf("memory grew by %d MB, want at most 32", grown>>20)
 	}
 }
 
@@ -327,7 +327,7 @@ func TestExchangesPerMemberAreLimited(t *testing.T) {
 		}
 	}
 	if served != maxExchangesEach {
-		t.Errorf("%d exchanges are answered at a time", served)
+		t.Errorf("served %d exchanges concurrently, want maxExchangesEach", served)
 	}
 	asked := make(chan struct{}, 1000)
 	v.SetStreamHandler(m.host.Protocol(exchangeProtocol), func(s network.Stream) { asked <- struct{}{} })
@@ -340,7 +340,7 @@ func TestExchangesPerMemberAreLimited(t *testing.T) {
 	}
 	<-asked
 	if len(asked) > 0 {
-		t.Errorf("%d more exchanges are asked for at a time", len(asked))
+		t.Errorf("requested %d more exchanges concurrently", len(asked))
 	}
 	v.Leave()
 }
@@ -366,7 +366,7 @@ func TestLeadershipRequiresValidWarrant(t *testing.T) {
 	}
 	forged := &directory.Leadership{Term: 1 << 50, Leader: thief.Peer, Voters: []identity.PeerID{thief.Peer}}
 	if err := tell(thief, forged); !errors.Is(err, identity.ErrNoWarrant) {
-		t.Errorf("before any leader is known: %v", err)
+		t.Errorf("before any leader is known: got %v, want ErrNoWarrant", err)
 	}
 	if err := tell(leader, warranted(t, f, 7, leader.Peer)); err != nil {
 		t.Fatal(err)
@@ -380,14 +380,14 @@ func TestLeadershipRequiresValidWarrant(t *testing.T) {
 		"with a warrant that it signed": {Term: 9, Leader: thief.Peer, Voters: []identity.PeerID{thief.Peer}, Warrant: []byte(`{"body":"e30=","signature":""}`)},
 	} {
 		if err := tell(thief, l); err == nil {
-			t.Errorf("believed: a leadership %s", name)
+			t.Errorf("accepted a leadership %s", name)
 		}
 	}
 	if err := tell(leader, warranted(t, f, 7+directory.MaxLeap+1, leader.Peer)); !errors.Is(err, directory.ErrLeap) {
-		t.Errorf("a leap of the term: %v", err)
+		t.Errorf("large jump in the term: got %v, want ErrLeap", err)
 	}
 	if l, _ := m.directory.Leadership(); l.Leader != leader.Peer || l.Term != 7 {
-		t.Errorf("%s leads in term %d", l.Leader, l.Term)
+		t.Errorf("unexpected leader %s in term %d", l.Leader, l.Term)
 	}
 }
 
@@ -403,7 +403,7 @@ func TestLeadershipFromWorkerRoleIsRejected(t *testing.T) {
 	v.Certificate = raw
 	err = m.handleAnnouncement(v.seal(m, directory.Announcement{Sequence: 1, Leadership: warranted(t, f, 1, v.Peer)}), true, time.Now())
 	if _, known := m.directory.Leadership(); known || !errors.Is(err, identity.ErrNoWarrant) {
-		t.Errorf("a worker leads: %v", err)
+		t.Errorf("leadership claimed by a worker: got %v, want ErrNoWarrant", err)
 	}
 }
 
@@ -418,7 +418,7 @@ func TestAnnouncementsStaySmall(t *testing.T) {
 		t.Fatal(err)
 	}
 	if size := len(m.directory.Own()[1].Raw); size > 4<<10 {
-		t.Errorf("%d removed members: %d bytes", len(l.Removed), size)
+		t.Errorf("with %d removed members the announcement has %d bytes, want at most 4 KiB", len(l.Removed), size)
 	}
 }
 
@@ -431,7 +431,7 @@ func TestJoinerFramesAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := io.ReadAll(s); err == nil && len(got) > 0 {
-			t.Errorf("%s answers a frame of 4 GB with %q", proto, got)
+			t.Errorf("%s responded to a 4 GB frame with %q", proto, got)
 		}
 	}
 }

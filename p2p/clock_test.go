@@ -40,6 +40,6 @@ func TestMeshToleratesClockSkew(t *testing.T) {
 	before := sent("directory")
 	pulses(60) // five heartbeats per pair, in both directions
 	if more := sent("directory") - before; more > 40 {
-		t.Errorf("%d more announcements were exchanged at rest", more)
+		t.Errorf("%d more announcements were exchanged while idle", more)
 	}
 }

@@ -42,11 +42,11 @@ func TestAllRemovedMembersAreRejected(t *testing.T) {
 	c.Stop(2)
 	c.Start(2)
 	if list, err := directory.Removed(c.Dir(2)); err != nil || len(list) != 1001 || list[0] != gone {
-		t.Errorf("it remembers %d: %v", len(list), err)
+		t.Errorf("stored %d removed members, want 1001: %v", len(list), err)
 	}
 	refused(2)
 	c.Stop(3)
 	if _, err := join.Meet(t.Context(), c.Dir(3), c.Mesh(1).Token().String(), join.Config{NoQUIC: true}); !errors.Is(err, host.ErrRemoved) {
-		t.Errorf("who was removed, and was away, is told %v", err)
+		t.Errorf("a member that was removed while offline got %v, want ErrRemoved", err)
 	}
 }

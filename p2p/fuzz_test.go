@@ -32,7 +32,7 @@ func FuzzPulse(f *testing.F) {
 		var p [heartbeatSize]byte
 		copy(p[:], raw)
 		if every := intervalOf(p); every < 0 || every > 20*time.Second {
-			t.Errorf("%x has its sender alive for %s", raw, every)
+			t.Errorf("heartbeat %x has the out-of-range interval %s", raw, every)
 		}
 	})
 }
@@ -58,7 +58,7 @@ func FuzzExchange(f *testing.F) {
 				return
 			}
 			if len(got) > len(raw) {
-				t.Fatalf("a frame of %d bytes in %d", len(got), len(raw))
+				t.Fatalf("read a frame of %d bytes from %d bytes of input", len(got), len(raw))
 			}
 			if a, err := directory.Unseal(id, got, time.Now()); err == nil && a.Peer != id.Peer {
 				t.Errorf("forged: %+v", a)

@@ -112,7 +112,7 @@ func TestJoinThroughAMemberThatDoesNotLead(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := join.Join(t.Context(), dir, tokenFor(c, 1).String(), joinConfig()); !errors.Is(err, identity.ErrHasIdentity) {
-		t.Errorf("joined twice: %v", err)
+		t.Errorf("second join: got %v, want ErrHasIdentity", err)
 	}
 	// The files that Join wrote are enough to find the other members and the leader.
 	m := run(t, p2p.Config{Dir: dir})
@@ -169,11 +169,11 @@ func TestWrongTokenIsRefusedOnBothSides(t *testing.T) {
 	dir := t.TempDir()
 	err := join.Join(t.Context(), dir, token.String(), joinConfig())
 	if !errors.Is(err, identity.ErrTokenRefused) || !strings.Contains(err.Error(), "join token refused: wrong secret") {
-		t.Errorf("the joiner hears: %v", err)
+		t.Errorf("the joining node got %v, want a wrong-secret error", err)
 	}
 	j.eventually(t, "join token refused: wrong secret")
 	if _, err := os.Stat(filepath.Join(dir, "membership.json")); err == nil {
-		t.Error("a refused node stored a membership")
+		t.Error("a rejected node stored a membership")
 	}
 }
 
@@ -191,7 +191,7 @@ func TestFailedJoinsAreRateLimited(t *testing.T) {
 	// While the address is blocked, even the correct token is rejected.
 	err := join.Join(t.Context(), filepath.Join(t.TempDir(), "n"), tokenFor(c, 0).String(), joinConfig())
 	if err == nil || !strings.Contains(err.Error(), "too many") {
-		t.Errorf("the right token: %v", err)
+		t.Errorf("valid token after too many failures: got %v, want a rate limit error", err)
 	}
 }
 
@@ -216,7 +216,7 @@ func TestSecretIsNotShownToAnotherCluster(t *testing.T) {
 		t.Errorf("joining: %v", err)
 	}
 	if len(s.asked) > 0 {
-		t.Errorf("the other cluster was asked: %+v", <-s.asked)
+		t.Errorf("the other cluster received join requests: %+v", <-s.asked)
 	}
 }
 
@@ -235,11 +235,11 @@ func TestClustersDoNotMix(t *testing.T) {
 	}
 	for _, c := range []*p2ptest.Cluster{ours, theirs} {
 		if n := len(c.Mesh(0).Directory().Nodes()); n != 1 {
-			t.Errorf("%d nodes known", n)
+			t.Errorf("the directory has %d nodes, want 1", n)
 		}
 	}
 	if n := a.count("belongs to another cluster"); n > 2 {
-		t.Errorf("logged %d times", n)
+		t.Errorf("logged %d times, want at most 2", n)
 	}
 }
 
@@ -253,7 +253,7 @@ func TestRestartKeepsIdentity(t *testing.T) {
 	})
 	m := c.Start(1)
 	if m.ID() != before {
-		t.Errorf("ID %s, was %s", m.ID(), before)
+		t.Errorf("ID is %s, want %s", m.ID(), before)
 	}
 	c.Connected()
 }
@@ -274,21 +274,21 @@ func TestRemovedMemberIsRefused(t *testing.T) {
 	c.Start(2)
 	j.eventually(t, "was removed from the cluster")
 	if _, err := c.Mesh(2).Dial(t.Context(), c.Mesh(0).ID(), "echo"); !errors.Is(err, host.ErrRemoved) {
-		t.Errorf("the removed member hears: %v", err)
+		t.Errorf("the removed member got %v, want ErrRemoved", err)
 	}
 }
 
 func TestIdentityIsCreatedOnce(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := p2p.New(p2p.Config{Dir: dir}); !errors.Is(err, identity.ErrNoIdentity) {
-		t.Errorf("mesh without identity: %v", err)
+		t.Errorf("mesh without an identity: got %v, want ErrNoIdentity", err)
 	}
 	f, err := identity.Init(dir, identity.InitConfig{Cluster: "prod", Name: "one"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := identity.Init(dir, identity.InitConfig{Name: "one"}); !errors.Is(err, identity.ErrHasIdentity) {
-		t.Errorf("second init: %v", err)
+		t.Errorf("second Init: got %v, want ErrHasIdentity", err)
 	}
 	c, err := identity.LoadCertificate(dir)
 	if err != nil || c.Name != "one" || c.Cluster != f.ClusterID || c.Peer != f.Peer {

@@ -71,7 +71,7 @@ func freeze(t *testing.T, cmd *exec.Cmd) {
 	}
 	var status syscall.WaitStatus
 	if _, err := syscall.Wait4(cmd.Process.Pid, &status, syscall.WUNTRACED, nil); err != nil || !status.Stopped() {
-		t.Fatalf("not stopped: %v, %v", status, err)
+		t.Fatalf("the process did not stop: %v, %v", status, err)
 	}
 }
 
@@ -87,7 +87,7 @@ func awaitAlive(t *testing.T, m *p2p.Mesh, p identity.PeerID, alive bool) time.D
 
 func TestFrozenAndKilledPeersAreNoticed(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes seconds")
+		t.Skip("slow test")
 	}
 	for _, tc := range []struct {
 		name string
@@ -114,19 +114,19 @@ func TestFrozenAndKilledPeersAreNoticed(t *testing.T) {
 			freeze(t, cmd)
 			began := time.Now()
 			if _, err := m.Dial(context.Background(), p, "echo"); !errors.Is(err, host.ErrUnreachable) {
-				t.Errorf("dial of a frozen peer: %v", err)
+				t.Errorf("dialling a frozen peer: got %v, want ErrUnreachable", err)
 			}
 			if took := time.Since(began); took > 4*time.Second {
 				t.Errorf("the dial hung for %s", took)
 			}
 			awaitAlive(t, m, p, false)
-			t.Logf("frozen: noticed after %s", time.Since(began))
+			t.Logf("freeze detected after %s", time.Since(began))
 
 			_ = cmd.Process.Signal(syscall.SIGCONT)
-			t.Logf("thawed: noticed after %s", awaitAlive(t, m, p, true))
+			t.Logf("thaw detected after %s", awaitAlive(t, m, p, true))
 
 			_ = cmd.Process.Kill()
-			t.Logf("killed: noticed after %s", awaitAlive(t, m, p, false))
+			t.Logf("kill detected after %s", awaitAlive(t, m, p, false))
 		})
 	}
 }
@@ -160,7 +160,7 @@ func TestBusyConnectionSurvivesMissedHeartbeats(t *testing.T) {
 // Over QUIC, a repeated handshake is the only sign that the peer's process has restarted.
 func TestRestartedPeerIsReachedPromptly(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes seconds")
+		t.Skip("slow test")
 	}
 	c := p2ptest.New(t, 1, func(c *p2p.Config) {
 		withDebugLog(c)
@@ -183,11 +183,11 @@ func TestRestartedPeerIsReachedPromptly(t *testing.T) {
 		cancel()
 		if err == nil {
 			_ = s.Close()
-			t.Logf("reached after %s", time.Since(began))
+			t.Logf("reconnected after %s", time.Since(began))
 			return
 		}
 		if time.Since(began) > 10*time.Second {
-			t.Fatalf("a peer that was started again is not reached: %v", err)
+			t.Fatalf("failed to reach a restarted peer: %v", err)
 		}
 	}
 }
@@ -209,7 +209,7 @@ func TestPartitionIsNoticedAndHeals(t *testing.T) {
 		})
 	}
 	if l, _ := c.Mesh(0).Directory().Leadership(); l.Term != 1 {
-		t.Errorf("the cut-off leader knows term %d", l.Term)
+		t.Errorf("the partitioned leader is at term %d, want 1", l.Term)
 	}
 	c.Heal()
 	c.Connected()
@@ -218,7 +218,7 @@ func TestPartitionIsNoticedAndHeals(t *testing.T) {
 		return l.Term == 2 && l.Leader == c.Mesh(1).ID()
 	})
 	if err := c.Mesh(0).Announce(c.Warranted(directory.Leadership{Term: 1, Leader: c.Mesh(0).ID(), Voters: []identity.PeerID{c.Mesh(0).ID()}})); err == nil {
-		t.Error("a deposed leader may announce its old term")
+		t.Error("a deposed leader was able to announce its old term")
 	}
 }
 
@@ -255,7 +255,7 @@ func TestRecordsReachEveryone(t *testing.T) {
 // When there are more nodes than each one connects to, gossip reaches the rest.
 func TestOverlayKnowsEveryone(t *testing.T) {
 	if testing.Short() {
-		t.Skip("many nodes")
+		t.Skip("slow test with many nodes")
 	}
 	c := p2ptest.New(t, 9, func(cfg *p2p.Config) { cfg.MaxPeers = 3 })
 	c.Lead(3, 1, 3, 4, 5)

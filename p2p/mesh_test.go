@@ -37,7 +37,7 @@ func TestStreamsReachMembers(t *testing.T) {
 			})
 			s := dial(t, c.Mesh(0), c.Mesh(1).ID(), "echo")
 			if s.RemotePeer() != c.Mesh(1).ID() {
-				t.Errorf("remote peer %s", s.RemotePeer())
+				t.Errorf("wrong remote peer %s", s.RemotePeer())
 			}
 			_, _ = s.Write([]byte("hello"))
 			_ = s.CloseWrite()
@@ -59,7 +59,7 @@ func TestAwaitDirectoryWaitsForAllNodesAfterRestart(t *testing.T) {
 		m.AwaitDirectory(t.Context())
 		// AwaitDirectory stops waiting after 3 s.
 		if known := m.Directory().Nodes(); len(known) != 3 && time.Since(began) < 3*time.Second {
-			t.Fatalf("it knows %v", known)
+			t.Fatalf("the directory has %v, want 3 nodes", known)
 		}
 		c.Connected()
 	}
@@ -97,15 +97,15 @@ func TestDialReturnsSpecificErrors(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	if _, err := c.Mesh(0).Dial(ctx, c.Mesh(0).ID(), "echo"); !errors.Is(err, host.ErrSelf) {
-		t.Errorf("to itself: %v", err)
+		t.Errorf("dialling itself: got %v, want ErrSelf", err)
 	}
 	if _, err := c.Mesh(0).Dial(ctx, c.Mesh(1).ID(), "echo"); !errors.Is(err, host.ErrNoProtocol) {
-		t.Errorf("unknown protocol: %v", err)
+		t.Errorf("unknown protocol: got %v, want ErrNoProtocol", err)
 	}
 	gone := c.Mesh(1).ID()
 	c.Stop(1)
 	if _, err := c.Mesh(0).Dial(ctx, gone, "echo"); !errors.Is(err, host.ErrUnreachable) {
-		t.Errorf("to a stopped node: %v", err)
+		t.Errorf("dialling a stopped node: got %v, want ErrUnreachable", err)
 	}
 }
 
@@ -131,7 +131,7 @@ func TestListenerAccepts(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := l.Accept(); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("accept after close: %v", err)
+		t.Errorf("Accept after Close: got %v, want ErrClosed", err)
 	}
 }
 
@@ -174,10 +174,10 @@ func TestEndedDetectsStoppedPeer(t *testing.T) {
 	c := p2ptest.New(t, 2, withDebugLog)
 	peer := c.Mesh(1).ID()
 	if c.Mesh(0).Ended(t.Context(), peer) {
-		t.Error("it lives")
+		t.Error("a running peer is reported as exited")
 	}
 	c.Stop(1)
 	if !c.Mesh(0).Ended(t.Context(), peer) {
-		t.Error("it has ended")
+		t.Error("an exited peer is not reported as exited")
 	}
 }

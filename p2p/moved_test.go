@@ -28,19 +28,19 @@ func TestRestartedNodeFindsMovedPeersThroughOneSavedPeer(t *testing.T) {
 		before := c.Mesh(i).Token().Addresses[0]
 		c.Stop(i)
 		if c.Start(i).Token().Addresses[0] == before {
-			t.Fatalf("node %d has not moved", i)
+			t.Fatalf("the address of node %d did not change", i)
 		}
 	}
 	c.Lead(1, 2, 1, 2, 3)
 	c.Connected()
 	m := run(t, p2p.Config{Dir: c.Dir(5), NoQUIC: true}) // no bootstrap addresses and no mDNS
 	if m.ID() != self {
-		t.Fatalf("it is %s, was %s", m.ID(), self)
+		t.Fatalf("ID is %s, want %s", m.ID(), self)
 	}
 	awaitNodesAlive(t, c, m, 5)
 	l, _ := m.Directory().Leadership()
 	if l.Term != 2 {
-		t.Errorf("it knows the leader of term %d", l.Term)
+		t.Errorf("the known leader has term %d, want 2", l.Term)
 	}
 }
 
@@ -90,7 +90,7 @@ func TestDialReturnsWhenPeerConnectsFirst(t *testing.T) {
 			return
 		}
 	}
-	t.Error("no dial was ended")
+	t.Error("no dial was canceled")
 }
 
 // When nodes 0 and 1 stop for the second time, their directories contain only each other, and the other nodes have only

@@ -100,7 +100,7 @@ func TestNodesBehindNATReachEachOther(t *testing.T) {
 	checkEcho(t, c.Mesh(4), c.Mesh(3))
 	for _, hp := range c.Mesh(2).Token().Addresses[:2] {
 		if hp != c.Mesh(0).Token().Addresses[0] && hp != c.Mesh(1).Token().Addresses[0] {
-			t.Errorf("a token begins with %s, which not everybody reaches", hp)
+			t.Errorf("the token's first address is %s, which is not publicly reachable", hp)
 		}
 	}
 	c.Stop(0) // node 0 is one of the relays
@@ -168,10 +168,10 @@ func TestRemovedMemberBehindNATIsRejected(t *testing.T) {
 		p2ptest.Eventually(t, c.Mesh(i), func() bool { _, known := c.Mesh(i).Directory().Node(gone); return !known })
 	}
 	if _, err := c.Mesh(1).Dial(t.Context(), gone, "echo"); err == nil {
-		t.Error("a removed member can be dialled by a relay")
+		t.Error("a removed member can be dialled through a relay")
 	}
 	if _, err := c.Mesh(2).Dial(t.Context(), c.Mesh(1).ID(), "echo"); err == nil {
-		t.Error("a removed member dials by a relay")
+		t.Error("a removed member can dial through a relay")
 	}
 }
 
@@ -184,6 +184,6 @@ func TestConfiguredReachabilityOverridesDetection(t *testing.T) {
 		awaitReachability(t, c.Mesh(2), c.Mesh(i).ID(), want)
 	}
 	if _, err := p2p.New(p2p.Config{Dir: filepath.Join(t.TempDir(), "n"), Reachability: "sometimes"}); err == nil {
-		t.Error("a mesh without identity")
+		t.Error("a mesh was created without an identity")
 	}
 }

@@ -33,7 +33,7 @@ func TestCertificateIsRenewedBeforeExpiry(t *testing.T) {
 	first := m.Certificate().NotAfter
 	for deadline := time.Now().Add(p2ptest.Patience); m.Certificate().NotAfter.Equal(first); {
 		if time.Now().After(deadline) {
-			t.Fatal("it is not renewed")
+			t.Fatal("the certificate was not renewed")
 		}
 		time.Sleep(10 * time.Millisecond) // polling interval; certificates use the real clock
 	}

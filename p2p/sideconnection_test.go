@@ -38,7 +38,7 @@ func sideStream(t *testing.T, from, to *p2p.Mesh) (s net.Conn) {
 		return err == nil
 	})
 	if want := fmt.Sprintln(from.ID(), from.ID()); said != want {
-		t.Errorf("the stream is said to be of %q, want %q", said, want)
+		t.Errorf("the stream's peer is %q, want %q", said, want)
 	}
 	return s
 }
@@ -48,7 +48,7 @@ func expectBroken(t *testing.T, what string, s net.Conn) {
 	_ = s.SetReadDeadline(time.Now().Add(hosttest.Patience)) // fails only if the stream is already broken
 	_, err := s.Read(make([]byte, 1))
 	if late, _ := err.(net.Error); err == nil || late != nil && late.Timeout() {
-		t.Errorf("%s goes on: %v", what, err)
+		t.Errorf("%s is still open: %v", what, err)
 	}
 }
 

@@ -106,10 +106,10 @@ func TestCARotationWithRunningMembers(t *testing.T) {
 	for name, token := range map[string]string{"old": ch.token(ch.old), "new": ch.token(ch.next)} {
 		dir := filepath.Join(t.TempDir(), name)
 		if err := join.Join(t.Context(), dir, token, joinConfig()); err != nil {
-			t.Fatalf("with a token of the %s authority: %v", name, err)
+			t.Fatalf("joining with a token of the %s CA failed: %v", name, err)
 		}
 		if ok, err := identity.Believes(dir, ch.next); !ok || err != nil {
-			t.Errorf("who joined with a token of the %s authority does not believe the next: %v", name, err)
+			t.Errorf("a node that joined with a token of the %s CA does not trust the new CA: %v", name, err)
 		}
 	}
 	// A node that was offline during the whole rotation still has its old certificate.
@@ -124,11 +124,11 @@ func TestCARotationWithRunningMembers(t *testing.T) {
 	c.Start(1) // it must have stored the new trust state
 	c.Connected()
 	if got := c.Mesh(1).ClusterID(); got != cluster {
-		t.Errorf("the cluster's ID is %s, was %s", got, cluster)
+		t.Errorf("the cluster ID is %s, want %s", got, cluster)
 	}
 
 	if err := join.Join(t.Context(), t.TempDir(), ch.token(ch.old), joinConfig()); err == nil || !strings.Contains(err.Error(), "CA of cluster") {
-		t.Errorf("with a token of before: %v", err)
+		t.Errorf("joining with a token from before the rotation: got %v, want a CA error", err)
 	}
 	var j journal
 	m, err := identity.LoadCertificate(away)
@@ -140,14 +140,14 @@ func TestCARotationWithRunningMembers(t *testing.T) {
 	stop()
 	<-ctx
 	if err := join.Join(t.Context(), away, ch.token(ch.old), joinConfig()); !errors.Is(err, identity.ErrHasIdentity) {
-		t.Errorf("joining again with a token of before: %v", err)
+		t.Errorf("rejoining with an old token: got %v, want ErrHasIdentity", err)
 	}
 	if err := join.Join(t.Context(), away, ch.token(ch.next), joinConfig()); err != nil {
 		t.Fatal(err)
 	}
 	again := run(t, p2p.Config{Dir: away, NoQUIC: true})
 	if again.ID() != m.Peer {
-		t.Errorf("it is %s, was %s", again.ID(), m.Peer)
+		t.Errorf("ID is %s, want %s", again.ID(), m.Peer)
 	}
 	p2ptest.Eventually(t, c.Mesh(0), func() bool { n, ok := c.Mesh(0).Directory().Node(m.Peer); return ok && n.Alive })
 }
@@ -203,7 +203,7 @@ func TestCARotationRequiresCASignature(t *testing.T) {
 	for i := range 2 {
 		for _, n := range c.Mesh(i).Directory().Nodes() {
 			if n.Trusts != 0 || n.Signer != 0 {
-				t.Errorf("%s believes authority %d", n.Name, n.Trusts)
+				t.Errorf("%s trusts CA %d, want 0", n.Name, n.Trusts)
 			}
 		}
 	}

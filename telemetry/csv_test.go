@@ -91,7 +91,7 @@ func TestEndedTasksAreBounded(t *testing.T) {
 		h.Keep(nil)
 	}
 	if len(h.ended) != maxEndedTasks || h.ended[0].id != fmt.Sprint(2*maxEndedTasks) || h.endedStepCount != maxEndedTasks {
-		t.Errorf("%d short ones, the first is %s, %d steps", len(h.ended), h.ended[0].id, h.endedStepCount)
+		t.Errorf("retained %d short tasks, starting with %s, with %d steps", len(h.ended), h.ended[0].id, h.endedStepCount)
 	}
 	for i := range 1000 {
 		for s := range steps + 1 {
@@ -100,7 +100,7 @@ func TestEndedTasksAreBounded(t *testing.T) {
 		h.Keep(nil)
 	}
 	if h.endedStepCount > maxEndedSteps || h.endedStepCount < maxEndedSteps-steps || h.ended[len(h.ended)-1].id != "long999" {
-		t.Errorf("%d steps of %d long ones", h.endedStepCount, len(h.ended))
+		t.Errorf("retained %d steps of %d long tasks", h.endedStepCount, len(h.ended))
 	}
 }
 
@@ -126,9 +126,9 @@ func TestHistoryUsesUnder7KBPerTask(t *testing.T) {
 		}
 	}
 	each := (heap() - before) / tasks
-	t.Logf("%d bytes a task: %d of 2 s, %d of 5 min", each, len(h.tasks["0"].recent.values), len(h.tasks["0"].day.values))
+	t.Logf("%d bytes per task: %d samples of 2 s, %d of 5 min", each, len(h.tasks["0"].recent.values), len(h.tasks["0"].day.values))
 	if each > most {
-		t.Errorf("a task takes %d bytes, more than %d", each, most)
+		t.Errorf("a task uses %d bytes, want at most %d", each, most)
 	}
 	runtime.KeepAlive(h)
 }
@@ -166,7 +166,7 @@ func FuzzLoadHistory(f *testing.F) {
 			t.Fatal(err)
 		}
 		if _, err := NewHistory(0, nil).Load(path); err != nil {
-			t.Fatalf("what was saved is not read: %v", err)
+			t.Fatalf("failed to load the saved history: %v", err)
 		}
 	})
 }

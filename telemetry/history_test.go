@@ -58,13 +58,13 @@ func TestHistoryIsBounded(t *testing.T) {
 		}
 	}
 	if got := fmt.Sprint(h.IDs()); got != "[a b]" || strings.Count(log.String(), "WARN") != 1 {
-		t.Errorf("remembers %s, said %q", got, log.String())
+		t.Errorf("retained %s and logged %q", got, log.String())
 	}
 	if _, day := h.Steps("a"); len(day) != steps {
 		t.Errorf("%d steps", len(day))
 	}
 	if size := reflect.TypeFor[Step]().Size()*uintptr(steps) + reflect.TypeFor[[2]float32]().Size()*uintptr(grains) + reflect.TypeFor[taskHistory]().Size(); size > 6500 {
-		t.Errorf("a task takes %d bytes", size)
+		t.Errorf("a task uses %d bytes, want at most 6500", size)
 	}
 	h.Keep(map[string]bool{"b": true})
 	h.Observe(noon, "c", Use{CPUs: 1})
@@ -80,7 +80,7 @@ func TestHistorySurvivesClockStep(t *testing.T) {
 	_, before := h.Steps("a")
 	observeSeries(h, "a", noon.Add(-6*time.Hour), 10*time.Minute, func(int) float64 { return 3 })
 	if _, day := h.Steps("a"); len(day) != len(before) {
-		t.Errorf("set back: %d steps, were %d", len(day), len(before))
+		t.Errorf("clock set back: got %d steps, want %d", len(day), len(before))
 	}
 	observeSeries(h, "a", noon.Add(2*time.Hour), 6*time.Minute, func(int) float64 { return 1 })
 	_, day := h.Steps("a")
@@ -91,14 +91,14 @@ func TestHistorySurvivesClockStep(t *testing.T) {
 		}
 	}
 	if len(day) != 25 || seen != 5 {
-		t.Errorf("set forward two hours: %d steps, %d seen", len(day), seen)
+		t.Errorf("clock set forward two hours: got %d steps, %d with samples; want 25 and 5", len(day), seen)
 	}
 	observeSeries(h, "a", noon.AddDate(30, 0, 0), 6*time.Minute, func(int) float64 { return 1 })
 	if _, day := h.Steps("a"); len(day) != steps {
-		t.Errorf("set forward 30 years: %d steps", len(day))
+		t.Errorf("clock set forward 30 years: got %d steps", len(day))
 	}
 	if cpus, _ := h.Recent("a"); cpus.Max != 1 {
-		t.Errorf("the minute holds what is older: %+v", cpus)
+		t.Errorf("the last minute includes older samples: %+v", cpus)
 	}
 }
 
@@ -124,16 +124,16 @@ func TestHistorySurvivesRestart(t *testing.T) {
 	}
 	observeSeries(again, "a", noon.Add(40*time.Minute), 6*time.Minute, func(s int) float64 { return 7 })
 	if last, day := again.Steps("a"); len(day) != 9 || day[7].Seen || day[8].CPUs != 7 || !last.Equal(noon.Add(40*time.Minute)) {
-		t.Errorf("it goes on with %d steps at %v: %+v", len(day), last, day)
+		t.Errorf("the restored history has %d steps, the last at %v: %+v", len(day), last, day)
 	}
 	if _, err := NewHistory(0, nil).Load(path + "-none"); err != nil {
-		t.Errorf("nothing to load: %v", err)
+		t.Errorf("loading a missing file failed: %v", err)
 	}
 	if err := h.Save(filepath.Join(path, "below-a-file"), nil); err == nil {
-		t.Error("saved where it cannot be")
+		t.Error("saving to an invalid path succeeded")
 	}
 	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(path), ".*")); len(left) > 0 {
-		t.Errorf("left behind: %v", left)
+		t.Errorf("temporary files were left behind: %v", left)
 	}
 }
 

@@ -19,7 +19,7 @@ func TestMachineIsReadFromProc(t *testing.T) {
 		}
 	}
 	if _, err := readMachine(dir, nil); err == nil {
-		t.Error("a machine without /proc was read")
+		t.Error("reading a machine without /proc succeeded")
 	}
 	write("stat", "cpu  100 20 30 5000 400 5 6 700 50 0\ncpu0 60 0 0 9 0 0 0 0\ncpu1 1 0 0 9 0 0 0 0\ncpu63 30 0 4 9 0 0 0 0\nintr 7 0\n")
 	write("meminfo", "MemTotal:  2048 kB\nMemFree: 1 kB\nMemAvailable: 1024 kB\nHugePages_Total: 0\n")
@@ -31,16 +31,16 @@ func TestMachineIsReadFromProc(t *testing.T) {
 		t.Errorf("%+v, want %v busy", m, want)
 	}
 	if m, err := readMachine(dir, []int{1, 2, 63}); err != nil || m.CPUs != 2 || m.Busy != 350*time.Millisecond {
-		t.Errorf("of some CPUs: %+v, %v", m, err)
+		t.Errorf("subset of CPUs: unexpected result %+v, %v", m, err)
 	}
 	for _, text := range []string{"", "cpu 1 2\n", "cpu a b c d e f g h\n"} {
 		write("stat", text)
 		if _, err := readMachine(dir, nil); err == nil {
-			t.Errorf("%q was taken for CPU times", text)
+			t.Errorf("%q was accepted as CPU times", text)
 		}
 	}
 	if m, err := ReadMachine(nil); err != nil || m.Busy == 0 {
-		t.Errorf("this machine: %+v, %v", m, err)
+		t.Errorf("failed to read this machine: %+v, %v", m, err)
 	}
 }
 
@@ -60,6 +60,6 @@ func TestCPUsIgnoresDaemonAffinity(t *testing.T) {
 		t.Errorf("bound to one CPU: %v, %v, want %v", got, err, all)
 	}
 	if err := unix.SchedGetaffinity(0, &after); err != nil || after != one {
-		t.Errorf("it is bound to %v afterwards, %v", after, err)
+		t.Errorf("the thread's affinity changed to %v, %v", after, err)
 	}
 }

@@ -93,7 +93,7 @@ func TestUsageHasRatesOverTheWindow(t *testing.T) {
 		}
 		u, ok := m.Usage("a")
 		if !ok || u.Rate.Window != 0 {
-			t.Errorf("at first: %+v %v", u, ok)
+			t.Errorf("unexpected first usage: %+v %v", u, ok)
 		}
 		time.Sleep(30 * time.Second)
 		synctest.Wait()
@@ -106,7 +106,7 @@ func TestUsageHasRatesOverTheWindow(t *testing.T) {
 			t.Errorf("rates %+v", r)
 		}
 		if r.WaitP50 != 128*time.Microsecond || r.WaitP99 != 8192*time.Microsecond {
-			t.Errorf("waits of %v and %v", r.WaitP50, r.WaitP99)
+			t.Errorf("unexpected wait percentiles %v and %v", r.WaitP50, r.WaitP99)
 		}
 	})
 }
@@ -125,7 +125,7 @@ func TestShortLivedContainerHasFinalUsage(t *testing.T) {
 			t.Errorf("final usage %+v %v", u, ok)
 		}
 		if all := m.All(); len(all) != 0 {
-			t.Errorf("still measured: %v", all)
+			t.Errorf("containers are still measured: %v", all)
 		}
 	})
 }
@@ -142,7 +142,7 @@ func TestFinalUsageIsEvictedOldestFirst(t *testing.T) {
 		}
 		for id, want := range map[string]bool{"0": false, "1": true, "2": true, "never": false} {
 			if _, ok := m.Usage(id); ok != want {
-				t.Errorf("usage of %s is kept: %v", id, ok)
+				t.Errorf("usage of %s is retained: %v", id, ok)
 			}
 		}
 	})
@@ -162,7 +162,7 @@ func TestAddAgainStartsANewWindow(t *testing.T) {
 			t.Errorf("rates %+v", u.Rate)
 		}
 		if len(m.All()) != 1 {
-			t.Error("not one container")
+			t.Error("want exactly one container")
 		}
 	})
 }
@@ -173,7 +173,7 @@ func TestAddRejectsVanishedContainer(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	if _, ok := m.Usage("gone"); ok {
-		t.Error("it has usage")
+		t.Error("a removed container still has usage")
 	}
 }
 
@@ -185,7 +185,7 @@ func TestFailingSourceIsReportedOnce(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
 		if src.reads > 0 {
-			t.Errorf("%d readings without a container", src.reads)
+			t.Errorf("the source was read %d times without any container", src.reads)
 		}
 		if err := m.Add(Container{ID: "a", Cgroups: someCgroup}); err != nil {
 			t.Fatal(err)
@@ -193,7 +193,7 @@ func TestFailingSourceIsReportedOnce(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
 		if n := strings.Count(text.String(), "no counters"); n != 1 || src.reads < 9 {
-			t.Errorf("reported %d times in %d readings", n, src.reads)
+			t.Errorf("logged %d times in %d readings, want once", n, src.reads)
 		}
 	})
 }
@@ -204,7 +204,7 @@ func TestDelayBuckets(t *testing.T) {
 		4 * time.Microsecond: 3, time.Millisecond: 10, time.Second: 20, time.Hour: 23,
 	} {
 		if got := DelayBucket(wait); got != want {
-			t.Errorf("%v is in bucket %d, not %d", wait, got, want)
+			t.Errorf("%v is in bucket %d, want %d", wait, got, want)
 		}
 	}
 }

@@ -31,11 +31,11 @@ func TestClusterArgumentsHaveCompletion(t *testing.T) {
 			return
 		}
 		if proposed++; c.ValidArgsFunction == nil {
-			t.Errorf("%s proposes nothing", c.CommandPath())
+			t.Errorf("%s has no argument completion", c.CommandPath())
 		}
 	}
 	if check(root()); proposed < 20 {
-		t.Errorf("only %d commands take something", proposed)
+		t.Errorf("found only %d commands with arguments", proposed)
 	}
 }
 

@@ -82,7 +82,7 @@ func TestNext(t *testing.T) {
 				t.Errorf("got %+v, want %s %s", got, test.want, test.node)
 			}
 			if got.Do != None && got.Reason == "" {
-				t.Error("no reason")
+				t.Error("the change has no reason")
 			}
 		})
 	}
@@ -183,23 +183,23 @@ func TestChangesPreserveQuorumAndTerminate(t *testing.T) {
 			r.Shuffle(len(shuffled.Members), reflect.Swapper(shuffled.Members))
 			r.Shuffle(len(shuffled.Nodes), reflect.Swapper(shuffled.Nodes))
 			if again := Next(shuffled); again != c {
-				t.Fatalf("%+v, but in another order %+v", c, again)
+				t.Fatalf("got %+v, but %+v with the nodes in another order", c, again)
 			}
 			if c.Do == None {
 				break
 			}
 			if live(v) < quorum(voters(v)) {
-				t.Fatalf("%+v without a quorum", c)
+				t.Fatalf("proposed %+v without a quorum", c)
 			}
 			if (c.Do == Remove || c.Do == Demote) && c.Node == v.Self {
-				t.Fatalf("the leader was to %+v", c)
+				t.Fatalf("the leader proposed to remove or demote itself: %+v", c)
 			}
 			v = step(v, c)
 			if live(v) < quorum(voters(v)) || voters(v) == 0 {
-				t.Fatalf("%+v leaves %d live of %d voters", c, live(v), voters(v))
+				t.Fatalf("%+v leaves only %d of %d voters alive", c, live(v), voters(v))
 			}
 			if n > 60 {
-				t.Fatalf("no end: now %+v", c)
+				t.Fatalf("changes did not converge; current view: %+v", c)
 			}
 		}
 	})
@@ -218,7 +218,7 @@ func TestHealthyClusterConvergesToTarget(t *testing.T) {
 		}
 		want := Target(n, v.Voters)
 		if voters(v) != want || len(v.Members)-want != min(v.Standbys, n-want) {
-			t.Fatalf("%d voters and %d standbys of %d nodes", voters(v), len(v.Members)-voters(v), n)
+			t.Fatalf("wrong membership: %d voters and %d standbys for %d nodes", voters(v), len(v.Members)-voters(v), n)
 		}
 	})
 }

@@ -37,7 +37,7 @@ func TestRemoteRegionAndAgentReconfiguration(t *testing.T) {
 	plain := subscribe(t, near, client.JSON, nil)
 	here := plain.offer("")
 	if text := string(near.muster("explain", plain.id(), "--agent", far.IP, "--api", near.API())); !strings.Contains(text, "REGION_AWARE") {
-		t.Errorf("muster explain: %s", text)
+		t.Errorf("muster explain does not mention REGION_AWARE: %s", text)
 	}
 	aware := subscribe(t, near, client.JSON, func(info *mesos.FrameworkInfo) {
 		info.Capabilities = append(info.Capabilities, &mesos.FrameworkInfo_Capability{Type: mesos.FrameworkInfo_Capability_REGION_AWARE.Enum()})
@@ -46,7 +46,7 @@ func TestRemoteRegionAndAgentReconfiguration(t *testing.T) {
 	for o, want := range map[*mesos.Offer]string{here: near.IP + " near/a", there: far.IP + " far/b"} {
 		domain := o.GetDomain().GetFaultDomain()
 		if got := o.GetHostname() + " " + domain.GetRegion().GetName() + "/" + domain.GetZone().GetName(); got != want {
-			t.Errorf("offered %s, not %s", got, want)
+			t.Errorf("got an offer from %s, want %s", got, want)
 		}
 	}
 	if err := aware.session.Accept(t.Context(), 0, []*mesos.OfferID{there.GetId()}, client.Launch(task(there, "stays", "sleep 1000"))); err != nil {
@@ -68,14 +68,14 @@ func TestRemoteRegionAndAgentReconfiguration(t *testing.T) {
 		return err == nil && agent != nil
 	})
 	if id := agent.GetAgentInfo().GetId().GetValue(); id != there.GetAgentId().GetValue() {
-		t.Errorf("the agent was %s and is %s", there.GetAgentId().GetValue(), id)
+		t.Errorf("the agent ID changed from %s to %s", there.GetAgentId().GetValue(), id)
 	}
 	if after := tasksOf(t, far, "stays"); after["stays"].PID != before["stays"].PID {
-		t.Errorf("the task was process %d and is %d", before["stays"].PID, after["stays"].PID)
+		t.Errorf("the task's PID changed from %d to %d", before["stays"].PID, after["stays"].PID)
 	}
 	o := aware.offer(far.IP)
 	if cpus, mem := scalar(o, "cpus"), scalar(o, "mem"); cpus != 1.95 || mem != 480 || o.GetDomain().GetFaultDomain().GetZone().GetName() != "c" {
-		t.Errorf("offered cpus %g, mem %g, %v", cpus, mem, o.GetDomain())
+		t.Errorf("unexpected offer: cpus %g, mem %g, %v", cpus, mem, o.GetDomain())
 	}
 }
 
@@ -155,7 +155,7 @@ func TestSplitOffersSharesAgent(t *testing.T) {
 	}
 	for _, f := range []*framework{first, second} {
 		if o := f.offer(""); scalar(o, "cpus") != 4 || scalar(o, "mem") != 2048 {
-			t.Errorf("offered cpus %g, mem %g of %g and %g", scalar(o, "cpus"), scalar(o, "mem"), scalar(all, "cpus"), scalar(all, "mem"))
+			t.Errorf("unexpected offer: cpus %g, mem %g; the agent has %g and %g", scalar(o, "cpus"), scalar(o, "mem"), scalar(all, "cpus"), scalar(all, "mem"))
 		}
 	}
 }
@@ -177,7 +177,7 @@ func TestAgentKeepsReservationsWhenSettingsChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	if log := d.Tail(2000); !strings.Contains(log, "no longer fit the configured resources") || !strings.Contains(log, "which lacks disk:1488") {
-		t.Errorf("it ended with %s", log)
+		t.Errorf("the daemon's log does not name the missing disk space: %s", log)
 	}
 	d.Args = []string{"--resources", "cpus:4;mem:2048;disk:4096;gold:3", "--attributes", "rack:b"}
 	d.start()
@@ -185,7 +185,7 @@ func TestAgentKeepsReservationsWhenSettingsChange(t *testing.T) {
 	got := string(d.muster("resources", d.Name, "--api", d.API()))
 	for _, want := range []string{"gold:3", "cpus:2 disk:2000", "v1"} {
 		if !strings.Contains(got, want) {
-			t.Errorf("resources without %q:\n%s", want, got)
+			t.Errorf("resources do not contain %q:\n%s", want, got)
 		}
 	}
 }

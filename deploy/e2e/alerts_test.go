@@ -28,7 +28,7 @@ func TestAlertRulesFire(t *testing.T) {
 	tests := observabilityFile(t, "muster.rules.test.yaml")
 	for _, alert := range alertNames.FindAllStringSubmatch(observabilityFile(t, "muster.rules.yaml"), -1) {
 		if !strings.Contains(tests, `alertname="`+alert[1]+`"`) {
-			t.Errorf("no test fires %s", alert[1])
+			t.Errorf("alert %s has no test that fires it", alert[1])
 		}
 	}
 }
@@ -52,11 +52,11 @@ func TestAlertAndDashboardMetricsAreExported(t *testing.T) {
 	shown := observabilityFile(t, "muster.rules.yaml") + observabilityFile(t, "muster.dashboard.json")
 	names := metricNames.FindAllString(shown, -1)
 	if len(names) < 20 {
-		t.Errorf("only %d names: %v", len(names), names)
+		t.Errorf("found only %d metric names: %v", len(names), names)
 	}
 	for _, name := range names {
 		if !strings.Contains(told, "\n"+name+" ") {
-			t.Errorf("no node tells %s", name)
+			t.Errorf("no node exports metric %s", name)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func TestLeaderIsAnnouncedInZooKeeper(t *testing.T) {
 		return strings.Contains(leader.Tail(1<<20), "failed to announce the leader in ZooKeeper")
 	})
 	if _, told := get(t, "http://"+c.other(leader).API()+"/muster/v1/announced?node="+leader.Name); !strings.Contains(told, `"kept":false`) || !strings.Contains(told, "could not connect") {
-		t.Errorf("what doctor asks for: %s", told)
+		t.Errorf("the endpoint that doctor reads does not report the connection failure: %s", told)
 	}
 	startZooKeeper(t, address)
 	await(t, "word of the server", func() bool { return strings.Contains(leader.Tail(1<<20), `"announced the leader in ZooKeeper"`) }) // the server is now accepting clients

@@ -64,7 +64,7 @@ func TestCARotationWhileTasksRun(t *testing.T) {
 	leader.Kill() // at an arbitrary step of the rotation
 	for _, args := range []string{"ca rotate", "ca rotate --overlap -1s"} {
 		if _, err := command(append(strings.Fields(args), "--api", c.other(leader).API())...); err == nil {
-			t.Errorf("%s, while one is under way", args)
+			t.Errorf("%s succeeded during a CA rotation", args)
 		}
 	}
 	start(t, leader)
@@ -74,7 +74,7 @@ func TestCARotationWhileTasksRun(t *testing.T) {
 		return a.Rotation != nil && a.Rotation.Step == "issuing" && len(a.Rotation.Behind) == 1 && a.Rotation.Behind[0].Name == away.Name
 	})
 	if _, err := next.join(old.Token); err != nil {
-		t.Errorf("a token of the old authority within the overlap: %v", err)
+		t.Errorf("joining with a token of the old CA during the overlap failed: %v", err)
 	}
 	start(t, away)
 	await(t, "its certificate", func() bool {
@@ -89,19 +89,19 @@ func TestCARotationWhileTasksRun(t *testing.T) {
 	await(t, "the end of the old authority", func() bool { a := next.authority(); return a.Number == 1 && a.Rotation == nil })
 	c.settled()
 	if s := f.status("stays").GetState(); s != mesos.TaskState_TASK_RUNNING {
-		t.Errorf("the task is %v", s)
+		t.Errorf("task state = %v, want TASK_RUNNING", s)
 	}
 	if _, err := next.join(old.Token); err == nil || !strings.Contains(err.Error(), "was rotated after the token was created") {
-		t.Errorf("a token of the old authority: %v", err)
+		t.Errorf("joining with a token of the old CA: got %v, want a rotation error", err)
 	}
 	if _, err := next.join(next.newToken().Token); err != nil {
-		t.Errorf("a token of the next authority: %v", err)
+		t.Errorf("joining with a token of the new CA failed: %v", err)
 	}
 	for _, d := range c.nodes {
 		d.Kill()
 	}
 	if _, err := command("snapshot", "restore", saved, "--dir", next.Dir, "--confirm", "muster"); err == nil || !strings.Contains(err.Error(), "before a CA rotation") {
-		t.Errorf("a registry of before: %v", err)
+		t.Errorf("restoring a snapshot from before the rotation: got %v, want a rotation error", err)
 	}
 	next.muster("recover", "--dir", next.Dir, "--confirm", "muster")
 	for _, d := range c.nodes {

@@ -90,12 +90,12 @@ func badCalls(t *testing.T, d *daemon) {
 
 	_, gone := subscribeByHand(t, url, plainSubscribe)
 	if gone == stream || len(gone) != 36 {
-		t.Errorf("stream %q after %q", gone, stream)
+		t.Errorf("got stream ID %q, want a new UUID that differs from %q", gone, stream)
 	}
 	notSubscribed(t, url)
 	garbage(t, d)
 	if code, text := post(t, url, stream, own(`"type":"TEARDOWN"`)); code != http.StatusAccepted {
-		t.Errorf("TEARDOWN after all that: %d %s", code, text)
+		t.Errorf("TEARDOWN after the invalid calls failed: %d %s", code, text)
 	}
 }
 
@@ -111,7 +111,7 @@ func refused(t *testing.T, url string, rows []badCall) {
 			t.Errorf("%s: %d %.300q, want %d %q", row.name, code, text, row.code, row.text)
 		}
 		if header.Get("Content-Length") == "" {
-			t.Errorf("%s: the answer has no length", row.name)
+			t.Errorf("%s: the response has no Content-Length", row.name)
 		}
 	}
 }
@@ -137,7 +137,7 @@ func notSubscribed(t *testing.T, url string) {
 		return code == http.StatusForbidden && text == "Framework is not subscribed"
 	})
 	if code, text := post(t, strings.TrimSuffix(url, "/scheduler"), "", `{"type":"TEARDOWN","teardown":{"framework_id":{"value":"`+framework+`"}}}`); code != http.StatusOK && code != http.StatusAccepted {
-		t.Errorf("an operator's TEARDOWN: %d %s", code, text)
+		t.Errorf("operator TEARDOWN failed: %d %s", code, text)
 	}
 }
 

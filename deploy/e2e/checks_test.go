@@ -62,7 +62,7 @@ func checksOverTheNetwork(t *testing.T, d *daemon) {
 	}
 	want := []mesos.TaskState{mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING, mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_KILLED}
 	if states := f.saw("web"); !slices.Equal(states, want) {
-		t.Errorf("went through %v", states)
+		t.Errorf("unexpected task states: %v", states)
 	}
 }
 

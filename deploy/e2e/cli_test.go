@@ -89,7 +89,7 @@ func runEnds(t *testing.T, d *daemon) {
 	}
 	p := begin(t, "run", "--api", "127.0.0.1:1", "--", "true")
 	if code := p.exit(); code != 1 || !strings.Contains(p.err.String(), "127.0.0.1:1") {
-		t.Errorf("without a daemon: %d %s", code, p.err.String())
+		t.Errorf("without a daemon: got exit code %d and %s, want 1 and the address", code, p.err.String())
 	}
 }
 
@@ -175,7 +175,7 @@ func logsFollow(t *testing.T, d *daemon) {
 		t.Errorf("%d, %q, %s", code, p.out.String(), p.err.String())
 	}
 	if _, err := command("logs", "no-such-task", "--api", d.API()); err == nil || !strings.Contains(err.Error(), `no task "no-such-task" is known`) {
-		t.Errorf("logs of no task: %v", err)
+		t.Errorf("logs of an unknown task: unexpected result %v", err)
 	}
 }
 
@@ -198,7 +198,7 @@ func eventsTell(t *testing.T, d *daemon) {
 			Type string `json:"type"`
 		}
 		if parse(t, []byte(line), &e); e.Type == "" {
-			t.Errorf("no event: %s", line)
+			t.Errorf("line is not an event: %s", line)
 		}
 	}
 }
@@ -234,11 +234,11 @@ func outputs(t *testing.T, d *daemon) {
 			}
 		}
 		if _, err := command(append([]string{name, "-o", "xml"}, args[3:]...)...); err == nil {
-			t.Errorf("%s has an output that is neither table nor json", name)
+			t.Errorf("%s accepted an output format other than table or json", name)
 		}
 	}
 	if _, err := command("nodes", "--api", "127.0.0.1:1"); err == nil || !strings.Contains(err.Error(), "check that its daemon is running") {
-		t.Errorf("nodes of nobody: %v", err)
+		t.Errorf("muster nodes without a daemon: unexpected result %v", err)
 	}
 	for _, shell := range []string{"bash", "zsh", "fish"} {
 		if len(d.muster("completion", shell)) < 1000 {

@@ -36,7 +36,7 @@ func TestThirdPartyFrameworkRunsThroughEveryPeer(t *testing.T) {
 		finished += n
 	}
 	if finished == 0 {
-		t.Error("no node counts the tasks that finished")
+		t.Error("no node's metrics count the finished tasks")
 	}
 	await(t, "the tasks in the operator's event stream", func() bool { return strings.Count(watched.String(), "TASK_FINISHED") >= before+3 })
 }
@@ -58,7 +58,7 @@ func TestThirdPartyFrameworkSeesTaskFailure(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	if out, err := exec.CommandContext(ctx, filepath.Join(clients, "msh"), "-silent", "-master", c.nodes[0].API(), "--", "/bin/false").CombinedOutput(); err == nil {
-		t.Errorf("msh takes a failed task for a success\n%s", out)
+		t.Errorf("msh reported a failed task as successful\n%s", out)
 	}
 }
 
@@ -107,7 +107,7 @@ func TestThirdPartyDrain(t *testing.T) {
 		t.Errorf("drained: %q", out)
 	}
 	if err := cmd.Wait(); err == nil || ctx.Err() != nil {
-		t.Errorf("msh after its task was killed: %v, %v", err, ctx.Err())
+		t.Errorf("msh did not fail after its task was killed: %v, %v", err, ctx.Err())
 	}
 }
 
@@ -178,7 +178,7 @@ func TestSchedulerAPIOverPlainJSON(t *testing.T) {
 		}
 	}
 	if offer["allocation_info"] != nil {
-		t.Errorf("a framework without MULTI_ROLE is told of an allocation: %v", offer["allocation_info"])
+		t.Errorf("a framework without MULTI_ROLE received allocation_info: %v", offer["allocation_info"])
 	}
 	accept := `{"framework_id":{"value":"` + framework + `"},"type":"ACCEPT","accept":{"offer_ids":[{"value":"` + value(offer["id"]) + `"}],
 	 "operations":[{"type":"LAUNCH","launch":{"task_infos":[{"name":"t","task_id":{"value":"t"},"agent_id":{"value":"` + agent + `"},
@@ -202,7 +202,7 @@ func TestSchedulerAPIOverPlainJSON(t *testing.T) {
 			break
 		}
 		if status["state"] != "TASK_STARTING" && status["state"] != "TASK_RUNNING" {
-			t.Fatalf("the task is %v: %v", status["state"], status["message"])
+			t.Fatalf("unexpected task state %v: %v", status["state"], status["message"])
 		}
 	}
 	if code, _ := post(t, url, id, `{"framework_id":{"value":"`+framework+`"},"type":"TEARDOWN"}`); code != http.StatusAccepted {
@@ -243,7 +243,7 @@ func subscribeByHand(t *testing.T, url, call string) (next func() map[string]any
 			t.Fatal(err)
 		}
 		if bytes.ContainsRune(record, '\n') {
-			t.Errorf("a record of several lines: %s", record)
+			t.Errorf("record contains a newline: %s", record)
 		}
 		var e map[string]any
 		if err := json.Unmarshal(record, &e); err != nil {

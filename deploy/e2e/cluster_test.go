@@ -43,7 +43,7 @@ func clusterOf(t *testing.T, cfg cluster.Config) *testCluster {
 	t.Helper()
 	isolatetest.NeedRoot(t)
 	if _, err := os.Stat(binary); err != nil {
-		t.Fatalf("the program is not built: run make build (%v)", err)
+		t.Fatalf("the binary is missing: run make build (%v)", err)
 	}
 	cfg.Muster, cfg.Dir = cmp.Or(cfg.Muster, binary), cmp.Or(cfg.Dir, t.TempDir())
 	started, err := cluster.Start(t.Context(), cfg)
@@ -92,7 +92,7 @@ func (c *testCluster) node(found *cluster.Daemon, err error) *daemon {
 			return d
 		}
 	}
-	c.t.Fatalf("%s is none of the test's", found.Name)
+	c.t.Fatalf("%s is not a node of this test", found.Name)
 	return nil
 }
 

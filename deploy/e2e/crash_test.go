@@ -71,7 +71,7 @@ func TestDaemonKilledAtEveryStep(t *testing.T) {
 	}
 	program, err := os.ReadFile(binary)
 	if err != nil || bytes.Contains(program, []byte(crash.Variable)) {
-		t.Fatalf("%s can be told to die (%v)", binary, err)
+		t.Fatalf("%s contains crash injection points (%v)", binary, err)
 	}
 	images := registry.New(t)
 	dir := t.TempDir()
@@ -107,10 +107,10 @@ func TestDaemonKilledAtEveryStep(t *testing.T) {
 	for _, id := range []string{steady, pod, "custom"} {
 		s := k.f.status(id)
 		if s.GetState() != mesos.TaskState_TASK_RUNNING || id != "custom" && k.runs(id) != 1 {
-			t.Errorf("what ran all the time: %v", s)
+			t.Errorf("a long-running task was disturbed: %v", s)
 		}
 		if _, err := os.Stat(fmt.Sprint("/proc/", s.GetContainerStatus().GetExecutorPid())); err != nil {
-			t.Errorf("the process of %s: %v", id, err)
+			t.Errorf("the process of %s is missing: %v", id, err)
 		}
 	}
 	await(t, "the end of the executor's task", func() bool {
@@ -197,10 +197,10 @@ func (k *crashTest) dies(t *testing.T, d death, pod bool) {
 	k.over(id)
 	s := k.f.status(id)
 	if d.kill && s.GetState() != mesos.TaskState_TASK_KILLED {
-		t.Errorf("a task that was killed: %v", s)
+		t.Errorf("the task should have been killed, got %v", s)
 	}
 	if d.shim != 0 && (s.GetState() != d.shim || s.GetMessage() == "") {
-		t.Errorf("its task: %v", s)
+		t.Errorf("unexpected status after the shim crashed: %v", s)
 	}
 }
 

@@ -49,7 +49,7 @@ func TestCredentialsAreRequired(t *testing.T) {
 	}
 	t.Setenv("MUSTER_SECRET", "wrong")
 	if _, err := command("nodes", "--api", d.API()); err == nil || !strings.Contains(err.Error(), "401") {
-		t.Errorf("nodes with a wrong secret: %v", err)
+		t.Errorf("muster nodes with a wrong secret: got %v, want 401", err)
 	}
 }
 

@@ -36,7 +36,7 @@ func TestManualCurlExamples(t *testing.T) {
 	} {
 		_, after, found := strings.Cut(rest, want)
 		if !found {
-			t.Fatalf("no %s in\n%s\nof\n%s", want, rest, out)
+			t.Fatalf("did not find %s in\n%s\noutput of\n%s", want, rest, out)
 		}
 		rest = after
 	}

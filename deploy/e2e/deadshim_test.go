@@ -83,7 +83,7 @@ func (f *framework) lost(pids map[string]int, ids ...string) {
 			f.t.Errorf("%v", s)
 		}
 		if n := f.count(func() int { return len(f.ends[id]) }); n != 1 {
-			f.t.Errorf("%d ends of %s", n, id)
+			f.t.Errorf("got %d terminal updates for %s, want 1", n, id)
 		}
 		await(f.t, "the process of "+id+" to end", func() bool { return arguments(fmt.Sprint("/proc/", pids[id])) == "" })
 	}

@@ -25,7 +25,7 @@ func TestDevelopmentCluster(t *testing.T) {
 		await(t, "two nodes", func() bool {
 			select {
 			case <-dev.done:
-				t.Fatalf("dev ended: %s%s", dev.out.String(), dev.err.String())
+				t.Fatalf("muster dev exited early: %s%s", dev.out.String(), dev.err.String())
 			default:
 			}
 			return strings.Contains(dev.out.String(), "127.0.0.2:5050") && strings.Contains(dev.out.String(), "Ctrl-C")
@@ -44,7 +44,7 @@ func TestDevelopmentCluster(t *testing.T) {
 		}
 		output(t, "run", "--api", "127.0.0.1:5050", "--", "true")
 		if _, err := command("dev", "--nodes", "1"); err == nil || !strings.Contains(err.Error(), "127.0.0.1:5050 is in use") {
-			t.Errorf("a second one beside it: %v", err)
+			t.Errorf("second muster dev: got %v, want an address-in-use error", err)
 		}
 		left := begin(t, "run", "--shell", "--", "echo up; sleep 1000")
 		await(t, "a task that stays", func() bool { return strings.Contains(left.err.String(), "RUNNING") })
@@ -55,14 +55,14 @@ func TestDevelopmentCluster(t *testing.T) {
 			t.Errorf("exit code %d: %s%s", code, dev.out.String(), dev.err.String())
 		}
 		if found := about(dir); len(found) > 0 {
-			t.Errorf("left behind: %v", found)
+			t.Errorf("leftovers after exit: %v", found)
 		}
 		if err := left.cmd.Process.Kill(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if _, err := command("dev", "--nodes", "0"); err == nil || !strings.Contains(err.Error(), "must be between") {
-		t.Errorf("no nodes: %v", err)
+		t.Errorf("invalid node count: got %v, want a range error", err)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestDevClusterIsReadyWithThreeVoters(t *testing.T) {
 	await(t, "it to be ready", func() bool { return strings.Contains(dev.out.String(), "Ctrl-C") })
 	var members cluster.Members
 	if parse(t, output(t, "nodes", "-o", "json"), &members); len(members.Voters()) != 3 {
-		t.Errorf("it is ready with the voters %v", members.Voters())
+		t.Errorf("muster dev reported ready with voters %v, want 3 voters", members.Voters())
 	}
 	if err := dev.cmd.Process.Signal(unix.SIGINT); err != nil {
 		t.Fatal(err)

@@ -59,7 +59,7 @@ func TestVoterRecoversFromCorruptLogAndFullDisk(t *testing.T) {
 	})
 	own := string(victim.muster("quorum", "--api", victim.API()))
 	if !strings.Contains(own, leader.Name) {
-		t.Errorf("what it tells of the quorum: %s", own)
+		t.Errorf("the quorum view does not name the leader: %s", own)
 	}
 	leader.muster("weight", "set", "db", "5", "--api", leader.API()) // the other voters still commit
 
@@ -166,14 +166,14 @@ func TestFrozenLeaderIsReplacedSafely(t *testing.T) {
 		}
 		return false
 	})
-	t.Logf("an offer of the next leader came after %v", time.Since(begin).Round(time.Millisecond))
+	t.Logf("the new leader's first offer arrived after %v", time.Since(begin).Round(time.Millisecond))
 	during := f.launch(gateway.IP, "during", 2, "sleep 1000")
 	f.in(mesos.TaskState_TASK_RUNNING, during...)
 
 	thaw()
 	now := c.settled()
 	if now == leader {
-		t.Fatal("the leader that was frozen leads")
+		t.Fatal("the frozen node is still the leader")
 	}
 	f.offered(leader.IP, true) // its agent has re-registered with the new leader
 	after := f.launch(leader.IP, "after", 2, "exit 0")
@@ -188,10 +188,10 @@ func TestFrozenLeaderIsReplacedSafely(t *testing.T) {
 		}
 	}
 	if q := leader.quorum(); q.Term <= term || len(q.Voters) != 3 {
-		t.Errorf("the quorum as it sees it: %+v", q)
+		t.Errorf("the old leader has a stale view of the quorum: %+v", q)
 	}
 	if n := f.count(func() int { return f.subscribed }); n != 1 {
-		t.Errorf("SUBSCRIBED came %d times", n)
+		t.Errorf("received SUBSCRIBED %d times, want 1", n)
 	}
 }
 

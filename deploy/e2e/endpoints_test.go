@@ -64,7 +64,7 @@ func oldEndpoints(t *testing.T, d *daemon) {
 			for _, method := range []string{http.MethodGet, http.MethodPost} {
 				code, header, text := send(t, method, "http://"+d.API()+url, nil, nil)
 				if code != http.StatusOK || header.Get("Content-Length") != strconv.Itoa(len(text)) {
-					t.Errorf("%s %s: %d, length %q of %d", method, url, code, header.Get("Content-Length"), len(text))
+					t.Errorf("%s %s: status %d, Content-Length %q, body of %d bytes", method, url, code, header.Get("Content-Length"), len(text))
 				}
 				var v any
 				if path != "/health" {
@@ -81,7 +81,7 @@ func oldEndpoints(t *testing.T, d *daemon) {
 	shapes(t, d, f)
 	code, header, text := send(t, http.MethodGet, "http://"+d.API()+"/state", map[string]string{"Accept-Encoding": "gzip"}, nil)
 	if code != http.StatusOK || header.Get("Content-Length") != strconv.Itoa(len(text)) {
-		t.Errorf("compressed: %d, length %q of %d", code, header.Get("Content-Length"), len(text))
+		t.Errorf("compressed response: status %d, Content-Length %q, body of %d bytes", code, header.Get("Content-Length"), len(text))
 	}
 }
 
@@ -105,7 +105,7 @@ func shapes(t *testing.T, d *daemon, f *framework) {
 	}
 	for _, framework := range state.Frameworks {
 		if pid, there := framework["pid"]; there {
-			t.Errorf("a framework with pid %q", pid)
+			t.Errorf("an HTTP framework has pid %q, want none", pid)
 		}
 	}
 	for query, n := range map[string]int{"": 1, "?framework_id=" + f.id(): 1, "?framework_id=nobody": 0, "?limit=0": 0, "?offset=1": 0, "?task_id=seen": 1, "?task_id=other": 0} {
@@ -113,7 +113,7 @@ func shapes(t *testing.T, d *daemon, f *framework) {
 		code, text := get(t, "http://"+d.API()+"/tasks"+query)
 		parse(t, []byte(text), &got)
 		if code != http.StatusOK || len(got.Tasks) < n || n == 0 && len(got.Tasks) > 0 && query != "?offset=1" {
-			t.Errorf("/tasks%s: %d, %d tasks", query, code, len(got.Tasks))
+			t.Errorf("/tasks%s: unexpected status %d or task count %d", query, code, len(got.Tasks))
 		}
 	}
 }
@@ -136,7 +136,7 @@ func agentEndpoints(t *testing.T, d *daemon) {
 		for _, url := range []string{path, path + "/", path + ".json", "/slave(1)" + path} {
 			code, header, text := send(t, http.MethodGet, "http://"+d.AgentAPI()+url, nil, nil)
 			if code != http.StatusOK || header.Get("Content-Length") != strconv.Itoa(len(text)) {
-				t.Errorf("%s: %d, length %q of %d: %.200s", url, code, header.Get("Content-Length"), len(text), text)
+				t.Errorf("%s: status %d, Content-Length %q, body of %d bytes: %.200s", url, code, header.Get("Content-Length"), len(text), text)
 			}
 			var v any
 			if path != "/health" {
@@ -168,7 +168,7 @@ func confinement(t *testing.T, d *daemon) {
 	base := "/frameworks/" + f.id() + "/executors/thief/runs/latest"
 	for _, name := range []string{"inside", "link", "dot/link", "hard"} {
 		if code, text := get(t, "http://"+d.AgentAPI()+"/files/download?path="+url.QueryEscape(base+"/"+name)); code != http.StatusOK || text != "mine\n" {
-			t.Errorf("%s, of the task's own: %d %q", name, code, text)
+			t.Errorf("failed to read the task's own file %s: %d %q", name, code, text)
 		}
 	}
 	var paths []string
@@ -195,7 +195,7 @@ func confinement(t *testing.T, d *daemon) {
 					}
 					code, answer := get(t, fmt.Sprintf("http://%s/files/%s?offset=0&path=%s", api, verb, text))
 					if code/100 != 4 || strings.Contains(answer, line) || strings.Contains(answer, "secret-of-another") || strings.Contains(answer, `"path"`) {
-						t.Errorf("%s of %.200q at %s: %d %.300q", verb, p, api, code, answer)
+						t.Errorf("%s of %.200q at %s: got %d %.300q, want a 4xx response", verb, p, api, code, answer)
 					}
 				}
 			}
@@ -211,6 +211,6 @@ func confinement(t *testing.T, d *daemon) {
 func fifoIsNoTrap(t *testing.T, d *daemon, f *framework) {
 	var st unix.Stat_t
 	if err := unix.Lstat(filepath.Join(d.sandbox(f.id(), "thief"), "fifo"), &st); err != nil || st.Mode&unix.S_IFMT != unix.S_IFIFO {
-		t.Errorf("no fifo: %v", err)
+		t.Errorf("the task did not create its FIFO: %v", err)
 	}
 }

@@ -36,17 +36,17 @@ func TestCommandsRunInTasks(t *testing.T) {
 	from := c.other(d)
 	paused := d.readLater("host", "--", "head", "-c", "20000000", "/dev/zero")
 	if out, errs, code := from.execIn("", "host", "--", "/bin/sh", "-c", "cat file; echo $MESOS_TASK_ID; tr '\\0' ' ' </proc/*/cmdline >/dev/null; pgrep -c sleep; echo bad >&2; exit 3"); out != "mine\nhost\n1\n" || !strings.Contains(errs, "bad") || code != 3 {
-		t.Errorf("wrote %q and %q, code %d", out, errs, code)
+		t.Errorf("got stdout %q, stderr %q, exit code %d", out, errs, code)
 	}
 	if out, errs, code := from.execIn("unread", "host", "--", "cat"); out != "" || code != 0 {
-		t.Errorf("a command that reads without -i: %q and %q, code %d", out, errs, code)
+		t.Errorf("command that reads stdin without -i: got stdout %q, stderr %q, exit code %d", out, errs, code)
 	}
 	large := strings.Repeat("0123456789abcdef", 20_000)
 	if out, errs, code := d.execIn(large, "-i", "host", "--", "cat"); out != large || code != 0 {
-		t.Errorf("cat gave %d of %d bytes back, %q, code %d", len(out), len(large), errs, code)
+		t.Errorf("cat returned %d of %d bytes, stderr %q, exit code %d", len(out), len(large), errs, code)
 	}
 	if _, errs, code := from.execIn("", "host", "--", "/no/such/program"); errs != "muster: exec \"/no/such/program\": no such file or directory\n" || code != 127 {
-		t.Errorf("a program that is not there: %s, code %d", errs, code)
+		t.Errorf("missing program: got %s and exit code %d, want 127", errs, code)
 	}
 	for _, bad := range []struct {
 		args []string
@@ -69,7 +69,7 @@ func TestCommandsRunInTasks(t *testing.T) {
 	}
 	for range cap(ended) {
 		if out := <-ended; out != "hello\n" {
-			t.Errorf("one of twenty wrote %q", out)
+			t.Errorf("one of 20 concurrent commands wrote %q, want hello", out)
 		}
 	}
 	gone := exec.Command(binary, "exec", "--api", d.API(), "host", "--", "sleep", "4321")
@@ -81,7 +81,7 @@ func TestCommandsRunInTasks(t *testing.T) {
 	_ = gone.Wait() // it was killed
 	await(t, "the end of a command whose client is gone", func() bool { return !running("4321") })
 	if n := <-paused; n != 20_000_000 {
-		t.Errorf("who paused while reading got %d bytes of 20000000", n)
+		t.Errorf("the reader that paused got %d of 20000000 bytes", n)
 	}
 }
 

@@ -84,7 +84,7 @@ func TestCustomExecutor(t *testing.T) {
 	agent := f.status("t1").GetAgentId()
 	first, second := f.status("t1").GetContainerStatus(), f.status("t2").GetContainerStatus()
 	if first.GetContainerId().GetValue() != second.GetContainerId().GetValue() {
-		t.Errorf("the tasks run in %v and %v", first.GetContainerId(), second.GetContainerId())
+		t.Errorf("the tasks run in different containers: %v and %v", first.GetContainerId(), second.GetContainerId())
 	}
 	f.tell(agent, "e", "hello")
 	await(t, "the message sent back", func() bool { return f.heard("hello") })
@@ -110,12 +110,12 @@ func TestCustomExecutor(t *testing.T) {
 	launch("t3")
 	pid := f.status("t3").GetContainerStatus().GetExecutorPid()
 	if pid != first.GetExecutorPid() || pid == 0 {
-		t.Errorf("the executor was %d and is %d", first.GetExecutorPid(), pid)
+		t.Errorf("the executor's PID changed from %d to %d", first.GetExecutorPid(), pid)
 	}
 	f.tell(agent, "e", "exit 3")
 	f.in(mesos.TaskState_TASK_FAILED, "t2", "t3")
 	if r := f.status("t2").GetReason(); r != mesos.TaskStatus_REASON_EXECUTOR_TERMINATED {
-		t.Errorf("t2 failed for %v", r)
+		t.Errorf("t2 failed with reason %v, want REASON_EXECUTOR_TERMINATED", r)
 	}
 	await(t, "FAILURE of the executor", func() bool { return f.count(func() int { return int(f.failed.GetStatus()) }) == 3<<8 })
 }
@@ -154,12 +154,12 @@ func TestExecutorAuthenticatesWithToken(t *testing.T) {
 	for _, v := range strings.Split(string(env), "\x00") {
 		if token, ok := strings.CutPrefix(v, "MESOS_EXECUTOR_AUTHENTICATION_TOKEN="); ok {
 			if code, _, text := send(t, http.MethodPost, url, with("Authorization", "Bearer "+token), strings.NewReader(call)); code != http.StatusForbidden {
-				t.Errorf("by another's token: %d %q", code, text)
+				t.Errorf("call with another executor's token: got %d %q, want 403", code, text)
 			}
 			return
 		}
 	}
-	t.Errorf("there is no token in %q", env)
+	t.Errorf("found no token in %q", env)
 }
 
 // The unmodified example framework and executor of mesos-go work with muster.

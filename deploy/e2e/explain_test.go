@@ -30,11 +30,11 @@ func TestConstraintsAndExplanations(t *testing.T) {
 		return string(near.muster(append([]string{"explain", "picky", "--api", near.API()}, args...)...))
 	}
 	if text := explain(); !strings.Contains(text, "has not answered 1 offer") || !strings.Contains(text, `HOSTNAME is "`+wanted.IP+`"`) {
-		t.Errorf("muster explain: %s", text)
+		t.Errorf("muster explain does not mention the constraint: %s", text)
 	}
 	if code, text := get(t, "http://"+near.API()+"/muster/v1/explain?framework=picky&agent="+other.IP); code != http.StatusOK ||
 		!strings.Contains(text, `"reason":"constraint"`) || !strings.Contains(text, `"hostname":"`+other.IP+`"`) {
-		t.Errorf("explain of one agent: %d %s", code, text)
+		t.Errorf("unexpected explanation for one agent: %d %s", code, text)
 	}
 	if _, text := get(t, "http://"+near.API()+"/hierarchical-allocator(1)/offer_constraints_debug"); !strings.Contains(text, `"excluded_by_attribute_constraints":{"*":["`) {
 		t.Errorf("offer_constraints_debug: %s", text)
@@ -58,7 +58,7 @@ func TestConstraintsAndExplanations(t *testing.T) {
 	}
 	call(http.StatusAccepted, "", `"type":"DECLINE","decline":{"offer_ids":[{"value":"`+value(first[0]["id"])+`"},{"value":"`+value(second[0]["id"])+`"}],"filters":{"refuse_seconds":1000}}`)
 	if text := explain("-o", "json"); !strings.Contains(text, `"reason": "refused"`) || !strings.Contains(text, `"ends_seconds": 9`) {
-		t.Errorf("after declining: %s", text)
+		t.Errorf("explanation after DECLINE does not show the filter: %s", text)
 	}
 	call(http.StatusBadRequest, "'request.requests[0]'", `"type":"REQUEST","request":{"requests":[{}]}`)
 	call(http.StatusAccepted, "", `"type":"REQUEST","request":{"requests":[{"agent_id":`+`{"value":"`+value(second[0]["agent_id"])+`"}}]}`)
@@ -67,13 +67,13 @@ func TestConstraintsAndExplanations(t *testing.T) {
 		t.Fatalf("offered %v", again)
 	}
 	if text := explain("--agent", wanted.IP); !strings.Contains(text, "not_requested") || !strings.Contains(text, "It requested anything on agent") {
-		t.Errorf("after REQUEST: %s", text)
+		t.Errorf("explanation after REQUEST does not show the request: %s", text)
 	}
 	call(http.StatusAccepted, "", `"type":"TEARDOWN"`)
 
 	bad, _ := subscribeByHand(t, url, `{"type":"SUBSCRIBE","subscribe":{`+info+`},`+host(`{}`)+`}}`)
 	if e := until(bad, "ERROR"); !strings.Contains(e["message"].(string), "Offer constraints are not valid") {
-		t.Errorf("a SUBSCRIBE with bad constraints: %v", e)
+		t.Errorf("SUBSCRIBE with invalid constraints: unexpected error %v", e)
 	}
 }
 

@@ -157,17 +157,17 @@ func TestLargeTransfersShareSlowLink(t *testing.T) {
 	}()
 	for len(done) == 0 {
 		if _, err := nodes.Variables(t.Context(), "/small"); err != nil {
-			t.Fatalf("a small read meanwhile: %v", err)
+			t.Fatalf("a concurrent small read failed: %v", err)
 		}
 	}
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
 	if info, err := os.Stat(saved); err != nil || info.Size() < int64(len(large.Value)) {
-		t.Errorf("the snapshot cannot have the variable: %v, %v", info, err)
+		t.Errorf("the snapshot is too small to contain the variable: %v, %v", info, err)
 	}
 	if now := follower.members().Term; now != term {
-		t.Errorf("term %d has become %d", term, now)
+		t.Errorf("the term changed from %d to %d", term, now)
 	}
 }
 

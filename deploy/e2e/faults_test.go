@@ -24,7 +24,7 @@ func TestFaultsViolateNoInvariant(t *testing.T) {
 	}
 	for _, nothing := range []string{"faults: none", "registry: none", " 0 ran", "looks at leaders: 0"} {
 		if strings.Contains(string(out), nothing) {
-			t.Errorf("the run proves nothing: %s", nothing)
+			t.Errorf("the run did not exercise the cluster: %s", nothing)
 		}
 	}
 	t.Logf("%s", out)

@@ -84,7 +84,7 @@ func TestFetchedArchiveIsCached(t *testing.T) {
 	f.in(mesos.TaskState_TASK_FINISHED, "second")
 	d.wrote(f.id(), "second", "stderr", "from the cache")
 	if n := asked.Load(); n != 1 {
-		t.Errorf("the server was asked %d times", n)
+		t.Errorf("the server got %d requests, want 1", n)
 	}
 	for name, want := range map[string]float64{
 		"containerizer/fetcher/task_fetches_succeeded": 1, "containerizer/fetcher/cache_size_used_bytes": float64(len(archive)),

@@ -32,7 +32,7 @@ func flood(t *testing.T, d *daemon) {
 	before := d.rss()
 	// A client that resumes reading in time receives the queued events, followed by the end of the stream.
 	if _, err := io.Copy(io.Discard, slowReader(t, d, dial(t, d)).Body); err != nil {
-		t.Errorf("the stream of a slow reader: %v", err)
+		t.Errorf("failed to read a slow reader's stream: %v", err)
 	}
 	var slow []*http.Response
 	for range readers {
@@ -47,17 +47,17 @@ func flood(t *testing.T, d *daemon) {
 	f.launchOne("among idlers", "true", rename("among-idlers"))
 	f.in(mesos.TaskState_TASK_FINISHED, "among-idlers")
 	crowded := d.rss()
-	t.Logf("resident: %d MB before, %d MB with slow readers, %d MB with %d connections too", before>>20, full>>20, crowded>>20, idlers)
+	t.Logf("RSS: %d MB at first, %d MB with slow readers, %d MB with %d more connections", before>>20, full>>20, crowded>>20, idlers)
 	if max(crowded, full) > bound {
-		t.Errorf("the daemon takes %d MB", max(crowded, full)>>20)
+		t.Errorf("the daemon uses too much memory: %d MB", max(crowded, full)>>20)
 	}
 	for _, r := range slow { // the server disconnects them after 30 seconds, before or after this read
 		if _, err := io.Copy(io.Discard, r.Body); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
-			t.Errorf("the stream of a slow reader does not end: %v", err)
+			t.Errorf("a slow reader's stream was not closed: %v", err)
 		}
 	}
 	if n, err := d.Metric(t.Context(), "master/frameworks_connected"); err != nil || n != 1 {
-		t.Errorf("%v frameworks are connected (%v)", n, err)
+		t.Errorf("%v frameworks are connected, want 1 (%v)", n, err)
 	}
 }
 
@@ -74,7 +74,7 @@ func burst(t *testing.T, f *framework) {
 	}
 	await(t, "all of a burst", func() bool { return f.count(func() int { return len(f.states) }) >= n })
 	if n := f.count(func() int { return f.subscribed }); n != 1 {
-		t.Errorf("SUBSCRIBED %d times", n)
+		t.Errorf("received SUBSCRIBED %d times, want 1", n)
 	}
 }
 

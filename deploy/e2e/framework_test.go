@@ -220,7 +220,7 @@ func (f *framework) end(ids ...string) {
 	var missing []string
 	defer func() {
 		if f.t.Failed() || len(missing) > 0 {
-			f.t.Logf("no terminal status of: %v", missing)
+			f.t.Logf("tasks without a terminal status: %v", missing)
 		}
 	}()
 	await(f.t, "a terminal status of every task", func() bool {

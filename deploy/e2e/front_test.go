@@ -62,7 +62,7 @@ func TestSingleNodeAPI(t *testing.T) {
 		})
 	})
 	if !d.Running() || d.PID() != pid {
-		t.Error("the daemon did not live through it")
+		t.Error("the daemon exited or restarted")
 	}
 }
 
@@ -100,7 +100,7 @@ func (d *daemon) sandbox(framework, task string) string {
 	d.t.Helper()
 	found, err := filepath.Glob(filepath.Join(d.Dir, "agent", "slaves", "*", "frameworks", framework, "executors", task, "runs", "latest"))
 	if err != nil || len(found) != 1 {
-		d.t.Fatalf("sandboxes of %s: %v %v", task, found, err)
+		d.t.Fatalf("want one sandbox for %s, got %v, %v", task, found, err)
 	}
 	return found[0]
 }

@@ -71,7 +71,7 @@ func TestNodeWithAFullDisk(t *testing.T) {
 	d.isFull()
 	out, err := command("doctor", "--dir", d.Dir, "--api", d.API(), "-o", "json")
 	if err == nil || !strings.Contains(err.Error(), "1 check failed") {
-		t.Errorf("muster doctor: %s, %v", out, err)
+		t.Errorf("muster doctor should report one failed check: %s, %v", out, err)
 	}
 
 	d.Kill()
@@ -81,7 +81,7 @@ func TestNodeWithAFullDisk(t *testing.T) {
 	again := subscribe(t, d, client.JSON, func(info *mesos.FrameworkInfo) { info.Id = f.session.FrameworkID() })
 	for _, id := range []string{"plain", "later", "nested"} {
 		if states := again.saw(id); slices.ContainsFunc(states, mesos.TaskState.Terminal) {
-			t.Errorf("%s went through %v, but its end could not be written", id, states)
+			t.Errorf("%s reported states %v, although its terminal state could not be checkpointed", id, states)
 		}
 	}
 	room()

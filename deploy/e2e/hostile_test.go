@@ -66,10 +66,10 @@ func hostile(t *testing.T, d *daemon) {
 		f.end(bomb, flood, storm, thief)
 	}
 	if s := f.status("neighbour").GetState(); s != mesos.TaskState_TASK_RUNNING || syscall.Kill(neighbour, 0) != nil {
-		t.Errorf("the neighbour is %v", s)
+		t.Errorf("the other task is %v, want it running", s)
 	}
 	if !d.Running() || d.PID() != pid {
-		t.Error("the daemon has ended")
+		t.Error("the daemon exited or restarted")
 	}
 }
 
@@ -85,7 +85,7 @@ func abstract(t *testing.T, d *daemon) {
 	own := make(map[string]bool)
 	files, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", d.PID()))
 	if err != nil || len(files) == 0 {
-		t.Fatalf("the daemon's files: %v, %v", files, err)
+		t.Fatalf("found no files of the daemon: %v, %v", files, err)
 	}
 	for _, file := range files {
 		if to, err := os.Readlink(file); err == nil { // files may be closed concurrently
@@ -133,13 +133,13 @@ func nestedEscape(t *testing.T, d *daemon) {
 		"command":{"value":"touch /mnt/etc/evil; touch evil"},"container":{"type":"MESOS","volumes":[{"mode":"RW","container_path":"/mnt/etc",
 		"source":{"type":"SANDBOX_PATH","sandbox_path":{"type":"PARENT","path":"etc"}}}]}}}`)
 	if code == 200 {
-		t.Errorf("launched through a link: %s", text)
+		t.Errorf("a task was launched through a symlink: %s", text)
 		post(t, url, "", `{"type":"WAIT_CONTAINER","wait_container":{"container_id":`+leaf+`}}`)
 	}
 	post(t, url, "", `{"type":"REMOVE_CONTAINER","remove_container":{"container_id":`+leaf+`}}`)
 	found, err := filepath.Glob(filepath.Join(victim, "*/*"))
 	if more, _ := filepath.Glob(filepath.Join(victim, "containers/leaf/*")); err != nil || len(found)+len(more) != 3 {
-		t.Errorf("the host has %v %v, %v", found, more, err)
+		t.Errorf("unexpected files on the host: %v %v, %v", found, more, err)
 	}
 	if err := os.Remove(link); err != nil {
 		t.Fatal(err)
@@ -157,7 +157,7 @@ func callsOfTasks(t *testing.T, d *daemon) {
 		d.API(), d.AgentAPI(), f.id(), strings.Replace(d.API(), ":", "/", 1), len("frameworkId="+f.id())))
 	out := d.wrote(f.id(), "caller", "stdout", "called")
 	if !strings.HasPrefix(out, "403\n403\n403\n200\nTasks may not call this API without credentials") {
-		t.Errorf("a task was answered:\n%s", out)
+		t.Errorf("the API accepted a task's request without credentials:\n%s", out)
 	}
 	f.launchOne("after", "true")
 	f.in(mesos.TaskState_TASK_FINISHED, "after")

@@ -87,7 +87,7 @@ func TestTasksRunImages(t *testing.T) {
 	d.wrote(f.id(), "mesos", "stdout", "/look "+sees+"cat /etc/passwd"+rest+"ann:x:700:701::/:/x\n")
 	d.wrote(f.id(), "docker", "stdout", "/look "+sees+"cat /none\n/own\nuid=5 gid=6 groups=[]\nOWN=task\nIMAGE=image\n.dockerenv dev etc look mnt own proc sys tmp\ncat: open /none: no such file or directory\n")
 	if n := r.Asked("GET /v2/tests/look/blobs/"); n != 3 {
-		t.Errorf("two tasks at once fetched %d blobs, want a configuration and two layers", n)
+		t.Errorf("two concurrent tasks fetched %d blobs, want a configuration and two layers", n)
 	}
 
 	// Move the tag. Only tasks that disable the cache see the new image.
@@ -120,7 +120,7 @@ func TestTasksRunImages(t *testing.T) {
 	told := string(d.muster("tasks", "--all", "--api", d.API(), "-o", "json")) + d.Tail(1<<20)
 	for _, secret := range []string{"s3cret", "wr0ng", "YW5uOn"} {
 		if strings.Contains(told, secret) {
-			t.Errorf("the password is told")
+			t.Errorf("the output contains the password")
 		}
 	}
 
@@ -138,7 +138,7 @@ func TestTasksRunImages(t *testing.T) {
 	}
 	parse(t, d.muster("images", "prune", "--exclude", "saved:2", "--api", d.API(), "-o", "json"), &left)
 	if len(left.Images) != 2 {
-		t.Errorf("prune left %+v", left)
+		t.Errorf("prune left %+v, want 2 images", left)
 	}
 	for _, i := range left.Images {
 		if i.Size < 1<<20 || len(i.Names) != 1 || (i.Names[0] == full) != (len(i.Containers) == 1) {
@@ -151,7 +151,7 @@ func TestTasksRunImages(t *testing.T) {
 	g.convert(o, client.Launch(imageTask(o, "mighty", mighty, "--", "cat", "/proc/self/status", "--", "attempt", "mount", "--", "attempt", "set the clock")))
 	g.in(mesos.TaskState_TASK_FINISHED, "mighty")
 	if out := d.wrote(g.id(), "mighty", "stdout", "clock: "); !strings.Contains(out, "NoNewPrivs:\t0\n") || !strings.Contains(out, "mount: done\n") || !strings.Contains(out, "clock: EPERM\n") {
-		t.Errorf("a privileged task saw\n%s", out)
+		t.Errorf("unexpected output of a privileged task:\n%s", out)
 	}
 	// Tear down through the operator API, because the stream closed with the daemon.
 	for _, f := range []*framework{f, g} {
@@ -166,7 +166,7 @@ func TestTasksRunImages(t *testing.T) {
 	}
 	await(t, "no container to have an image", unused)
 	if out := string(d.muster("run", "--image", full, "--follow", "--api", d.API(), "--", "/look", "args", "by hand")); !strings.Contains(out, "/look args by hand") {
-		t.Errorf("muster run wrote %q", out)
+		t.Errorf("unexpected output of muster run: %q", out)
 	}
 	await(t, "no container to have an image again", unused)
 	if _, err := d.at(d.AgentAPI(), client.JSON).Agent(t.Context(), &agentv1.Call{Type: agentv1.Call_PRUNE_IMAGES.Enum()}); err != nil {

@@ -167,7 +167,7 @@ func TestSparkCountsWhileTheLeaderDies(t *testing.T) {
 	}
 	count("at first")
 	if nodes := busy(t, leader); nodes != 3 {
-		t.Errorf("Spark runs on %d nodes", nodes)
+		t.Errorf("Spark runs on %d nodes, want 3", nodes)
 	}
 	if _, err := io.WriteString(in, "again\n"); err != nil {
 		t.Fatal(err)
@@ -179,7 +179,7 @@ func TestSparkCountsWhileTheLeaderDies(t *testing.T) {
 		t.Error(err)
 	}
 	if strings.Contains(log.String(), "TASK_LOST") || strings.Contains(log.String(), "TASK_FAILED") {
-		t.Error("tasks were lost")
+		t.Error("Spark's log reports lost or failed tasks")
 	}
 }
 
@@ -246,7 +246,7 @@ func TestLibmesosExportsAllNativeMethods(t *testing.T) {
 	for _, s := range needed {
 		major, minor := 0, 0
 		if _, err := fmt.Sscanf(s.Version, "GLIBC_%d.%d", &major, &minor); err == nil && (major != 2 || minor > 17) {
-			t.Errorf("%s asks for %s", s.Name, s.Version)
+			t.Errorf("%s requires symbol version %s, which is too new", s.Name, s.Version)
 		}
 	}
 	symbols, err := f.DynamicSymbols()
@@ -275,7 +275,7 @@ func TestLibmesosExportsAllNativeMethods(t *testing.T) {
 		}
 		listings := strings.Split(string(out), "Compiled from ")[1:]
 		if len(listings) != len(classes) {
-			t.Fatalf("javap tells of %d classes, not %d:\n%s", len(listings), len(classes), out)
+			t.Fatalf("javap listed %d classes, want %d:\n%s", len(listings), len(classes), out)
 		}
 		for i, class := range classes {
 			natives := nativeNames(class, listings[i])
@@ -341,7 +341,7 @@ func TestTablesAreJavas(t *testing.T) {
 		default:
 			if n, _ := fmt.Sscanf(line, "\tvoid *from%d[%d];", &from, &many); n == 2 {
 				if from != place {
-					t.Errorf("%s is at %d", strings.TrimSpace(line), place)
+					t.Errorf("%s is at the wrong position, %d", strings.TrimSpace(line), place)
 				}
 				place += many
 			}

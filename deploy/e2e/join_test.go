@@ -21,7 +21,7 @@ func TestInvalidJoinTokensAreRejected(t *testing.T) {
 			t.Errorf("join: %v, want %q", err, want)
 		}
 		if _, err := command("daemon", "--dir", dir, "--listen", "127.0.0.1"); err == nil || !strings.Contains(err.Error(), "does not belong to a cluster yet") {
-			t.Errorf("a daemon that was not admitted: %v", err)
+			t.Errorf("daemon that was not admitted: unexpected result %v", err)
 		}
 	}
 	join("nonsense", "join token")
@@ -30,20 +30,20 @@ func TestInvalidJoinTokensAreRejected(t *testing.T) {
 	own := c.Token
 	join(tampered(t, own), "revoked or used up, or belongs to another cluster")
 	if log := d.logged(); !strings.Contains(log, "revoked or used up") {
-		t.Errorf("the daemon tells nothing of the wrong secret: %s", log)
+		t.Errorf("the daemon did not log that the token was rejected: %s", log)
 	}
 
 	_, err := command("daemon", "--dir", d.Dir, "--listen", d.IP, "--api", d.IP+":6050", "--agent-api", d.IP+":6051", "--mesh-port", "6055")
 	if err == nil || !strings.Contains(err.Error(), "a daemon is already running in "+d.Dir) {
-		t.Errorf("a second daemon in one directory: %v", err)
+		t.Errorf("second daemon in the same directory: got %v, want an error", err)
 	}
 	for _, args := range [][]string{{"init", "--dir", d.Dir, "--listen", d.IP}, {"join", own, "--dir", d.Dir}} {
 		if _, err := command(args...); err == nil || !strings.Contains(err.Error(), "is already a member of a cluster") {
-			t.Errorf("%s once more: %v", args[0], err)
+			t.Errorf("repeating %s: got %v, want an already-a-member error", args[0], err)
 		}
 	}
 	if _, err := command("purge", "--dir", d.Dir); err == nil || !strings.Contains(err.Error(), "already running") {
-		t.Errorf("purge under a running daemon: %v", err)
+		t.Errorf("purge while the daemon runs: got %v, want an error", err)
 	}
 	if m, err := d.Members(t.Context()); err != nil || len(m.Nodes) != 1 {
 		t.Errorf("members: %+v %v", m, err)

@@ -29,7 +29,7 @@ var borrowers = fmt.Sprintf("muster/test-lending-%d", os.Getpid())
 func lender(t *testing.T, unit uint64, settings ...string) *daemon {
 	t.Helper()
 	if runtime.NumCPU() < 2 {
-		t.Skip("needs two CPUs: one for the tasks that suffer, one for those that are lent the rest")
+		t.Skip("needs two CPUs: one for non-revocable tasks and one for revocable tasks")
 	}
 	t.Setenv("MUSTER_CGROUPS_ROOT", borrowers) // also inherited by `muster purge`
 	resources := fmt.Sprintf("cpus(web):1.8;cpus:0.2;mem(web):%d;mem:%d;disk:4096", 6*unit, unit)
@@ -238,7 +238,7 @@ func (f *framework) evicted(id, why string) {
 	f.t.Helper()
 	f.in(mesos.TaskState_TASK_GONE, id)
 	if s := f.status(id); s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_PREEMPTED || s.GetSource() != mesos.TaskStatus_SOURCE_AGENT || !strings.Contains(s.GetMessage(), why) {
-		f.t.Errorf("%s ended as %v", id, s)
+		f.t.Errorf("%s has an unexpected final status: %v", id, s)
 	}
 }
 
@@ -250,7 +250,7 @@ func TestRevocableCPUIsReclaimedUnderContention(t *testing.T) {
 	web := owner(t, d)
 	o := web.wants(1.8, 6144, false)
 	if part(o, "cpus", 0.001, true) != nil {
-		t.Fatalf("a framework without the capability is offered %v", o.GetResources())
+		t.Fatalf("a framework without the capability was offered revocable resources: %v", o.GetResources())
 	}
 	// The busy tasks get a low CPU weight. The kernel divides the total container weight among the CPUs in proportion
 	// to the weights on each, and the nearly weightless revocable tasks must still get time on the second CPU.
@@ -262,19 +262,19 @@ func TestRevocableCPUIsReclaimedUnderContention(t *testing.T) {
 	b := batch(t, d)
 	o = b.wants(0.9, 128, true)
 	if got := scalarOf(o, "cpus", false); got > 0.2 {
-		t.Errorf("beside what is lent, cpus %v of others' reservations are offered", got)
+		t.Errorf("the offer also contains %v non-revocable CPUs that other tasks have reserved", got)
 	}
 	b.run(o, job(o, "old", fmt.Sprintf(spinning, 1), part(o, "cpus", 0.1, true), part(o, "mem", 64, true)),
 		job(o, "young", fmt.Sprintf(spinning, 1), part(o, "cpus", 0.8, true), part(o, "mem", 64, true)))
 	for _, id := range []string{"old", "young"} {
 		if how := d.idle(id); how == "" {
-			t.Errorf("%s runs at full weight", id)
+			t.Errorf("%s runs at full CPU weight", id)
 		} else {
 			t.Logf("%s has the lowest %s", id, how)
 		}
 	}
 	if how := d.idle("server"); how != "" {
-		t.Errorf("the owner's task has the lowest %s", how)
+		t.Errorf("the non-revocable task has the lowest %s", how)
 	}
 	b.wants(0.01, 0, true) // removes the offer from the list without declining it
 	rescinded := b.count(func() int { return b.rescinded })
@@ -302,11 +302,11 @@ func TestRevocableCPUIsReclaimedUnderContention(t *testing.T) {
 		}
 		at := l.place(action, task)
 		if at < 0 || l.Corrections[at].Reason == "" {
-			t.Fatalf("no %s %s among %+v", action, task, l.Corrections)
+			t.Fatalf("found no correction %s %s in %+v", action, task, l.Corrections)
 		}
 		c := l.Corrections[at]
 		if i < 3 && c.Cause != "server" && c.Cause != "rival" {
-			t.Errorf("%s because of %q", action, c.Cause)
+			t.Errorf("%s has unexpected cause %q", action, c.Cause)
 		}
 		t.Logf("%s %s after %v: %s", action, c.Task, c.Time.Sub(burst).Round(10*time.Millisecond), c.Reason)
 	}
@@ -317,10 +317,10 @@ func TestRevocableCPUIsReclaimedUnderContention(t *testing.T) {
 		t.Error("the older task was evicted first")
 	}
 	if l.Totals.Violations == 0 {
-		t.Error("no violation is counted")
+		t.Error("no violation was counted")
 	}
 	if n := b.count(func() int { return b.rescinded }); n == rescinded {
-		t.Error("an offer of what is no longer lent was not rescinded")
+		t.Error("an offer of withdrawn revocable resources was not rescinded")
 	}
 	web.wants(0.02, 0, false) // the reservation is still offered to its role
 	web.unhurt("server", "spare")
@@ -372,7 +372,7 @@ func TestLentMemoryEndsWithItsBorrowers(t *testing.T) {
 	var l lending
 	await(t, "the owner to have all that it wants", func() bool { l = d.lending(); return l.Now.Used.Mem >= float64(wanted) })
 	if l.place("evict", "younger") > l.place("evict", "older") {
-		t.Errorf("the older was evicted first: %+v", l.Corrections)
+		t.Errorf("the older task was evicted first: %+v", l.Corrections)
 	}
 	for _, c := range l.Corrections {
 		t.Logf("%s %s after %v: %s", c.Action, c.Task, c.Time.Sub(wants).Round(10*time.Millisecond), c.Reason)

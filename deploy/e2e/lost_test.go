@@ -38,14 +38,14 @@ func TestLostAgentReturnsWithItsTasks(t *testing.T) {
 		how.lose()
 		f.offered(lost.IP, false)
 		if s := f.status(ids[0]).GetState(); s != mesos.TaskState_TASK_RUNNING {
-			t.Errorf("%s: a task is %v at once", name, s)
+			t.Errorf("%s: a task became %v immediately, want TASK_RUNNING", name, s)
 		}
 		how.find()
 		f.offered(lost.IP, true)
 		after := tasksOf(t, lost, ids...)
 		for _, id := range ids {
 			if before[id].PID != after[id].PID || unix.Kill(after[id].PID, 0) != nil {
-				t.Errorf("%s: %s is process %d, was %d", name, id, after[id].PID, before[id].PID)
+				t.Errorf("%s: %s has PID %d, want %d", name, id, after[id].PID, before[id].PID)
 			}
 		}
 		reconciles(t, f, ids...)
@@ -109,7 +109,7 @@ func TestMajorityLost(t *testing.T) {
 	told := string(last.muster("quorum", "--api", last.API()))
 	for _, want := range []string{"No leader is known", "cannot make changes", "2 of 3 voters are required", "muster recover"} {
 		if !strings.Contains(told, want) {
-			t.Errorf("%q is not in what muster quorum tells: %s", want, told)
+			t.Errorf("muster quorum does not print %q: %s", want, told)
 		}
 	}
 	leader.start()
@@ -118,11 +118,11 @@ func TestMajorityLost(t *testing.T) {
 	f.in(mesos.TaskState_TASK_FINISHED, more...)
 	for id, u := range tasksOf(t, last, ids...) {
 		if u.PID != before[id].PID {
-			t.Errorf("%s is process %d, was %d", id, u.PID, before[id].PID)
+			t.Errorf("%s has PID %d, want %d", id, u.PID, before[id].PID)
 		}
 	}
 	if n := f.count(func() int { return f.subscribed }); n != 1 {
-		t.Errorf("SUBSCRIBED came %d times", n)
+		t.Errorf("received SUBSCRIBED %d times, want 1", n)
 	}
 
 	// Simulate a power failure, after which no running node has ever had contact with the missing voter.
@@ -137,9 +137,9 @@ func TestMajorityLost(t *testing.T) {
 	})
 	var all struct{ Away []struct{ Node string } }
 	if err := leader.JSON(t.Context(), "/muster/v1/oversubscription?node=*", &all); err != nil || len(all.Away) != 1 {
-		t.Fatalf("away are %+v, %v", all.Away, err)
+		t.Fatalf("unreachable nodes: got %+v, %v, want one", all.Away, err)
 	}
 	if err := leader.JSON(t.Context(), "/muster/v1/oversubscription?node="+all.Away[0].Node, &all); err == nil || !strings.Contains(err.Error(), "unresponsive") {
-		t.Errorf("asked by its name: %v", err)
+		t.Errorf("request for the node by name: got %v, want an unresponsive-node error", err)
 	}
 }

@@ -310,7 +310,7 @@ func TestTaskCommandsWorkFromEveryNode(t *testing.T) {
 			top.types("m", "by mem")
 			top.types("q", "\x1b[?1049l")
 			if code := top.exit(); code != 0 {
-				t.Errorf("top at %s ends with %d", from.name, code)
+				t.Errorf("muster top on %s exited with %d", from.name, code)
 			}
 		}
 	})
@@ -329,17 +329,17 @@ func TestTaskCommandsWorkFromEveryNode(t *testing.T) {
 			from.must("reserve", to, "ops", "mem:32,disk:32")
 			from.must("volume", "create", to, "ops", "data", "16")
 			if got := other.types("", "resources", to); !strings.Contains(got, "data") {
-				t.Errorf("a volume that %s made on %s is not seen at %s: %q", from.name, to, other.name, got)
+				t.Errorf("a volume that %s created on %s is not listed on %s: %q", from.name, to, other.name, got)
 			}
 			from.must("volume", "destroy", to, "data")
 			from.must("unreserve", to, "ops", "mem:32,disk:32")
 			from.must("deactivate", to)
 			if got := other.types("", "agents"); !strings.Contains(got, "deactivated") {
-				t.Errorf("%s deactivated %s, and %s has %q", from.name, to, other.name, got)
+				t.Errorf("%s deactivated %s, but %s shows %q", from.name, to, other.name, got)
 			}
 			from.must("reactivate", to)
 			if got := from.types("", "stop", "--no-wait", "shell-"+to); got != "shell-"+to+" stopping\n" { // the shell is slow to exit
-				t.Errorf("stop at %s of a task of %s: %q", from.name, to, got)
+				t.Errorf("muster stop on %s for a task on %s printed %q", from.name, to, got)
 			}
 		}
 		for _, m := range all {
@@ -358,13 +358,13 @@ func TestTaskCommandsWorkFromEveryNode(t *testing.T) {
 			f.end("of-" + to.name)
 			for _, m := range all {
 				if s := f.status("of-" + m.name); !drained[m.name] && s.GetState() != mesos.TaskState_TASK_RUNNING {
-					t.Errorf("%s was drained, and the task of %s is %v", to.name, m.name, s.GetState())
+					t.Errorf("after draining %s, the task on %s is %v, want TASK_RUNNING", to.name, m.name, s.GetState())
 				}
 			}
 			from.must("reactivate", to.name)
 		}
 		if got := all[0].types("", "drain", "trier"); !strings.Contains(got, `none is called "trier"; there are:`) || !strings.Contains(got, "bonn at 198.18.0.2") {
-			t.Errorf("drain of what is not there: %q", got)
+			t.Errorf("draining an unknown node printed %q", got)
 		}
 	})
 }
@@ -391,10 +391,10 @@ func TestMachineFailureIsReported(t *testing.T) {
 		t.Helper()
 		for _, m := range rest {
 			if got := m.types("", "tasks", "--all"); strings.Count(got, "past-") != 3 || strings.Count(got, "FINISHED") != 3 {
-				t.Errorf("%s %s does not know the 3 tasks that had ended:\n%s", when, m.name, got)
+				t.Errorf("%s %s does not list the 3 completed tasks:\n%s", when, m.name, got)
 			}
 			if got := m.types("", "frameworks", "--all"); !strings.Contains(got, "past@") {
-				t.Errorf("%s %s does not know the framework that had ended:\n%s", when, m.name, got)
+				t.Errorf("%s %s does not list the completed framework:\n%s", when, m.name, got)
 			}
 		}
 	}
@@ -402,14 +402,14 @@ func TestMachineFailureIsReported(t *testing.T) {
 	await(t, "the command", func() bool { return session.out.String() == "begun\n" })
 	dies.kill()
 	if code := session.exit(); code == 0 || !strings.Contains(session.err.String(), "node "+dies.name) {
-		t.Errorf("a command on a machine that died ends with %d: %s", code, session.err.String())
+		t.Errorf("a command on a machine that crashed exited with %d: %s", code, session.err.String())
 	}
 	next := settle(t, rest)
 	ended("after the leader's death")
 	for _, m := range rest {
 		for what, want := range map[string]string{"nodes": "awaited", "agents": "awaited", "tasks": "of-" + dies.name} {
 			if got := m.types("", what); !strings.Contains(got, want) {
-				t.Errorf("%s at %s does not tell %q:\n%s", what, m.name, want, got)
+				t.Errorf("%s on %s does not print %q:\n%s", what, m.name, want, got)
 			}
 		}
 	}
@@ -419,7 +419,7 @@ func TestMachineFailureIsReported(t *testing.T) {
 		}
 	}
 	if got := rest[0].types("", "logs", "of-"+dies.name); !strings.Contains(got, "node "+dies.name+" ") {
-		t.Errorf("the log of a task of a machine that is gone: %q", got)
+		t.Errorf("logs of a task on a lost machine: unexpected output %q", got)
 	}
 	dies.begin()
 	settle(t, all)
@@ -428,7 +428,7 @@ func TestMachineFailureIsReported(t *testing.T) {
 		return err == nil && n == 0
 	})
 	if got := rest[0].types("", "logs", "of-"+dies.name); got != "out of "+dies.name+"\n" {
-		t.Errorf("after its return: %q", got)
+		t.Errorf("logs after the machine returned: unexpected output %q", got)
 	}
 	ended("after its return")
 	// A partitioned machine cannot even close its connections.
@@ -436,7 +436,7 @@ func TestMachineFailureIsReported(t *testing.T) {
 	await(t, "the command", func() bool { return session.out.String() == "begun\n" })
 	dies.cut(netip.MustParseAddr(rest[0].address), netip.MustParseAddr(rest[1].address))
 	if code := session.exit(); code == 0 || !strings.Contains(session.err.String(), "node "+dies.name+" has been unresponsive since") {
-		t.Errorf("a command on a machine that fell silent ends with %d: %s", code, session.err.String())
+		t.Errorf("a command on an unresponsive machine exited with %d: %s", code, session.err.String())
 	}
 }
 

@@ -106,7 +106,7 @@ func TestEventsReportTokenAndCAChanges(t *testing.T) {
 	d.muster("ca", "rotate", "--api", d.API())
 	tells("AUTHORITY_CHANGED")
 	if out := told.out.String(); strings.Contains(out, "muster2-") {
-		t.Errorf("a secret is told: %s", out)
+		t.Errorf("the output contains a token secret: %s", out)
 	}
 }
 
@@ -120,13 +120,13 @@ func TestNodeLeaveAndForcedRemoval(t *testing.T) {
 	f.in(mesos.TaskState_TASK_RUNNING, "led")
 	_, err := command("leave", "--api", leader.API())
 	if err == nil || !strings.Contains(err.Error(), "1 tasks are running on this node") {
-		t.Fatalf("leave under a task: %v", err)
+		t.Fatalf("leave while a task is running: got %v, want an error", err)
 	}
 	leader.muster("leave", "--drain", "--api", leader.API())
 	await(t, "the end of its daemon", func() bool { return !leader.Running() })
 	for _, part := range []string{"identity", "quorum"} {
 		if _, err := os.Stat(filepath.Join(leader.Dir, part)); !os.IsNotExist(err) {
-			t.Errorf("%s is still there: %v", part, err)
+			t.Errorf("%s still exists: %v", part, err)
 		}
 	}
 	f.in(mesos.TaskState_TASK_KILLED, "led")
@@ -165,10 +165,10 @@ func TestLeaderCanBeForciblyRemoved(t *testing.T) {
 		return err
 	}
 	if err := remove(c.other(leader)); err == nil || !strings.Contains(err.Error(), "leads the cluster") {
-		t.Errorf("not forced: %v", err)
+		t.Errorf("removing the leader without --force: got %v, want an error", err)
 	}
 	if err := remove(leader, "--force"); err == nil || !strings.Contains(err.Error(), "use another node") {
-		t.Errorf("asked itself: %v", err)
+		t.Errorf("removing a node through its own API: got %v, want an error", err)
 	}
 	other := c.other(leader)
 	if err := remove(other, "--force"); err != nil {
@@ -181,7 +181,7 @@ func TestLeaderCanBeForciblyRemoved(t *testing.T) {
 	f.in(mesos.TaskState_TASK_GONE_BY_OPERATOR, "lost")
 	leader.hasNoContainer()
 	if _, err := command("join", other.newToken().Token, "--dir", leader.Dir, "--no-mdns"); err == nil || !strings.Contains(err.Error(), "already running") {
-		t.Errorf("join under its daemon: %v", err)
+		t.Errorf("join while the daemon runs: got %v, want an error", err)
 	}
 	leader.Kill()
 	leader.muster("join", other.newToken().Token, "--dir", leader.Dir, "--name", leader.Name, "--no-mdns")
@@ -232,7 +232,7 @@ func TestNodeRemovalPreservesQuorum(t *testing.T) {
 		leader := c.settled() // the leader may change
 		err := remove(c.other(leader), leader, "--force")
 		if err == nil {
-			t.Fatal("the second voter of two that answer was removed")
+			t.Fatal("one of the only two responsive voters was removed")
 		}
 		return strings.Contains(err.Error(), "the quorum cannot do without it: start the unresponsive voters")
 	})
@@ -251,7 +251,7 @@ func TestNodeRemovalPreservesQuorum(t *testing.T) {
 		t.Errorf("members: %v", names)
 	}
 	if _, err := command("leave", "--api", last.API()); err == nil || !strings.Contains(err.Error(), "no other member that may vote is responding") {
-		t.Errorf("the last one leaves: %v", err)
+		t.Errorf("leave on the last voter: got %v, want an error", err)
 	}
 	last.newToken() // it can still commit
 }
@@ -276,7 +276,7 @@ func TestDoctorReportsProblems(t *testing.T) {
 		t.Helper()
 		out, err := exec.Command(binary, append([]string{"doctor", "--api", d.API(), "-o", "json"}, args...)...).Output()
 		if wrong := strings.Contains(string(out), `"trouble"`); wrong != (err != nil) {
-			t.Errorf("doctor ends with %v after %s", err, out)
+			t.Errorf("doctor returned %v, which does not match its output %s", err, out)
 		}
 		var found []struct{ Check, Verdict, What string }
 		parse(t, out, &found)
@@ -301,17 +301,17 @@ func TestDoctorReportsProblems(t *testing.T) {
 		t.Fatal(err)
 	}
 	if frozen := verdicts("--dir", d.Dir); !strings.Contains(frozen["daemon"], "no response within") {
-		t.Errorf("of a daemon that stands still: %v", frozen)
+		t.Errorf("wrong verdicts for a frozen daemon: %v", frozen)
 	}
 	if err := d.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
 	nowhere := filepath.Join(t.TempDir(), "nowhere")
 	if lost := verdicts("--dir", nowhere); !strings.HasPrefix(lost["membership"], "trouble: ") || !strings.HasPrefix(lost["daemon"], "trouble: ") {
-		t.Errorf("without a node: %v", lost)
+		t.Errorf("wrong verdicts without a node: %v", lost)
 	}
 	if _, err := os.Stat(nowhere); !os.IsNotExist(err) {
-		t.Error("looking at a directory made it")
+		t.Error("doctor created the missing directory")
 	}
 }
 
@@ -339,10 +339,10 @@ func TestCloneOfLeaderIsRejected(t *testing.T) {
 		return strings.Contains(string(out), "another machine has the same identity")
 	})
 	if after := c.settled(); after != leader {
-		t.Errorf("%s leads, %s did", after.Name, leader.Name)
+		t.Errorf("the leader is %s, want %s", after.Name, leader.Name)
 	}
 	if now, err := leader.Members(t.Context()); err != nil || now.Term != before.Term {
-		t.Errorf("the copy cost an election: term %d, then %d (%v)", before.Term, now.Term, err)
+		t.Errorf("the duplicate node caused an election: term %d, then %d (%v)", before.Term, now.Term, err)
 	}
 }
 

@@ -55,6 +55,6 @@ next:
 		}
 	}
 	if told["master/elected"] != 0 || told["master/slaves_active"] != 3 {
-		t.Errorf("elected %v, agents %v of a node that follows", told["master/elected"], told["master/slaves_active"])
+		t.Errorf("a follower reports elected = %v and %v agents, want 0 and 3", told["master/elected"], told["master/slaves_active"])
 	}
 }

@@ -72,7 +72,7 @@ func TestNamesResolveToTheLANAddressDespiteBridges(t *testing.T) {
 			return strings.TrimSpace(m.reads("/v1/hosts/web.shop.mesos")) == want
 		})
 		if nodes := m.reads("/muster/v1/nodes"); strings.Contains(nodes, "/ip4/172.") {
-			t.Errorf("a bridge is announced to %s: %s", m.name, nodes)
+			t.Errorf("a bridge address was announced to %s: %s", m.name, nodes)
 		}
 	}
 	if tasks := bonn.reads("/tasks"); !strings.Contains(tasks, fmt.Sprintf(`"ip_address":%q`, bonn.address)) {

@@ -241,7 +241,7 @@ func TestSitesBehindNATPunchThrough(t *testing.T) {
 	await(t, "a direct connection", func() bool { return all[1].via("b-1") == "direct" && all[2].via("a-1") == "direct" })
 	for _, h := range all[1:3] {
 		if via := h.via("c-1"); via != "relay" {
-			t.Errorf("%s is connected with c-1: %q", h.name, via)
+			t.Errorf("%s is connected to c-1 via %q, want relay", h.name, via)
 		}
 	}
 	whole(t, all, "a-1", "b-1", "c-1", "public")

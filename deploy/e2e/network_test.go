@@ -111,7 +111,7 @@ func mappedPort(t *testing.T, d *daemon, f *framework, other isolatetest.OtherHo
 	d.wrote(f.id(), "web", "stdout", "serving")
 	infos := f.status("web").GetContainerStatus().GetNetworkInfos()
 	if len(infos) != 1 || infos[0].GetName() != "muster" || len(infos[0].GetIpAddresses()) != 1 {
-		t.Fatalf("told networks %v", infos)
+		t.Fatalf("unexpected networks in the status: %v", infos)
 	}
 	address := infos[0].GetIpAddresses()[0].GetIpAddress()
 	for _, at := range []string{"127.0.0.1:31000", "10.9.0.1:31000", address + ":80"} {
@@ -120,17 +120,17 @@ func mappedPort(t *testing.T, d *daemon, f *framework, other isolatetest.OtherHo
 		}
 	}
 	if out, errs, _ := d.execIn("", "web", "--", "hostname", "-I"); strings.TrimSpace(out) != address {
-		t.Errorf("a shell in it has the addresses %q: %s", out, errs)
+		t.Errorf("a shell in the container reports the wrong addresses %q: %s", out, errs)
 	}
 	err := other.Do(func() error {
 		got, err := hear("10.9.0.1:31000")
 		if err == nil && got != "web to 10.9.0.2" {
-			t.Errorf("another host hears %q", got)
+			t.Errorf("another host got response %q", got)
 		}
 		return err
 	})
 	if err != nil {
-		t.Errorf("from another host: %v", err)
+		t.Errorf("request from another host failed: %v", err)
 	}
 	// Another container can reach the task, but not the host's loopback listeners.
 	gateway := strings.TrimSuffix(address, address[strings.LastIndex(address, "."):]) + ".1"
@@ -139,11 +139,11 @@ func mappedPort(t *testing.T, d *daemon, f *framework, other isolatetest.OtherHo
 	f.in(mesos.TaskState_TASK_FINISHED, "peer")
 	out := d.wrote(f.id(), "peer", "stdout", "5051: ")
 	if strings.Count(out, ": web to ") != 2 || strings.Count(out, ": no: ") != 4 {
-		t.Errorf("another container hears %s", out)
+		t.Errorf("another container got unexpected responses: %s", out)
 	}
 	state := map[string]any{}
 	if err := d.JSON(t.Context(), "/state", &state); err != nil || !strings.Contains(fmt.Sprint(state), "ip_address:"+address) {
-		t.Errorf("/state does not tell %s: %v", address, err)
+		t.Errorf("/state does not report %s: %v", address, err)
 	}
 	f.launchOne("second", "true", withPorts(31001, 31001), in(&mesos.NetworkInfo{
 		Name:         proto.String("muster"),
@@ -151,7 +151,7 @@ func mappedPort(t *testing.T, d *daemon, f *framework, other isolatetest.OtherHo
 	}))
 	f.in(mesos.TaskState_TASK_FAILED, "second")
 	if m := f.status("second").GetMessage(); !strings.Contains(m, "host port 31000 is not among the task's resources") {
-		t.Errorf("the message is %q", m)
+		t.Errorf("unexpected status message %q", m)
 	}
 }
 
@@ -169,7 +169,7 @@ func podNetworks(t *testing.T, d *daemon, f *framework) {
 	f.in(mesos.TaskState_TASK_FINISHED, "first", "second", "apart")
 	one, two, other := d.podWrote(f.id(), "first", "stdout", "\n"), d.podWrote(f.id(), "second", "stdout", "\n"), d.podWrote(f.id(), "apart", "stdout", "\n")
 	if !strings.HasPrefix(one, "pod-1\n1") || one != two || !strings.HasPrefix(other, "apart\n1") || strings.HasSuffix(one, strings.TrimPrefix(other, "apart")) {
-		t.Errorf("tasks of a pod have %q, %q and apart %q", one, two, other)
+		t.Errorf("wrong addresses: %q and %q in the pod, %q outside it", one, two, other)
 	}
 }
 
@@ -188,17 +188,17 @@ func killedInTheMiddle(t *testing.T, c *testCluster, f *framework, dir string) *
 	again.in(mesos.TaskState_TASK_RUNNING, "plugged")
 	reconciles(t, again, "web")
 	if got := calls(); got != "ADD\nDEL\nADD\n" {
-		t.Errorf("the plugin was called to %q", got)
+		t.Errorf("the CNI plugin got calls %q, want ADD, DEL, ADD", got)
 	}
 	for id, want := range map[string]string{"plugged": "10.66.0.5", "web": "172."} {
 		infos := again.status(id).GetContainerStatus().GetNetworkInfos()
 		if len(infos) != 1 || !strings.HasPrefix(infos[0].GetIpAddresses()[0].GetIpAddress(), want) {
-			t.Errorf("%s: told networks %v", id, infos)
+			t.Errorf("%s: unexpected networks in the status: %v", id, infos)
 		}
 	}
 	d.wrote(f.id(), "plugged", "stdout", "nameserver 10.66.0.1\n")
 	if got, err := hear("10.9.0.1:31000"); err != nil || !strings.HasPrefix(got, "web to ") {
-		t.Errorf("after the daemon's death: %q, %v", got, err)
+		t.Errorf("request after the daemon was killed: got %q, %v", got, err)
 	}
 	return again
 }
@@ -235,9 +235,9 @@ func strayListener(t *testing.T, d *daemon, f *framework) {
 		t.Errorf("%v", s)
 	}
 	if got := f.status("honest").GetState(); got != mesos.TaskState_TASK_RUNNING {
-		t.Errorf("a task on its own port is %v", got)
+		t.Errorf("a task that listens on its own port is %v, want TASK_RUNNING", got)
 	}
 	if got, err := hear("127.0.0.1:31000"); err != nil || !strings.HasPrefix(got, "web to ") {
-		t.Errorf("a task in a network of its own: %q, %v", got, err)
+		t.Errorf("request to a task in a container network: got %q, %v", got, err)
 	}
 }

@@ -32,7 +32,7 @@ func TestDrainingOutlivesItsLeader(t *testing.T) {
 	}
 	for _, id := range ids {
 		if s := f.status(id); s.GetState() != mesos.TaskState_TASK_KILLED || s.GetReason() != mesos.TaskStatus_REASON_AGENT_DRAINING {
-			t.Errorf("%s ended as %v", id, s)
+			t.Errorf("%s has an unexpected final status: %v", id, s)
 		}
 	}
 	if text := string(other.muster("nodes", "--api", other.API())); !strings.Contains(text, "drained") {
@@ -80,7 +80,7 @@ func TestMachinesGoDownAndComeUp(t *testing.T) {
 		return len(r.GetGetAgents().GetAgents())
 	}
 	if n := agents(); n != 2 {
-		t.Errorf("%d agents while one machine is down", n)
+		t.Errorf("got %d agents while one machine is down, want 2", n)
 	}
 	if text := string(leader.muster(append([]string{"nodes"}, api...)...)); !strings.Contains(text, "down") {
 		t.Errorf("nodes: %s", text)

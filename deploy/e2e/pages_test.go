@@ -54,7 +54,7 @@ func (o *visitor) asks(question string, clicks []string, answer ...string) {
 		}
 		at.must(o.Sees(answer...))
 		if o.Clicks > 3 {
-			t.Errorf("it takes %d clicks", o.Clicks)
+			t.Errorf("needed %d clicks, want at most 3", o.Clicks)
 		}
 	})
 }

@@ -121,11 +121,11 @@ perl -MIO::Socket::INET -e 'print IO::Socket::INET->new("127.0.0.1:" . <>)->getl
 	f.in(mesos.TaskState_TASK_FINISHED, "server", "client")
 	out := strings.Split(d.podWrote(f.id(), "client", "stdout", ""), "\n")
 	if len(out) < 8 || out[0] != "hello over localhost" || out[1] != out[4] || out[2] != out[5] || out[3] == out[6] || len(out[7]) > 1 {
-		t.Errorf("the client wrote %q", out)
+		t.Errorf("unexpected client output %q", out)
 	}
 	for _, id := range []string{"server", "client"} {
 		if got := fmt.Sprint(f.saw(id)); got != "[TASK_STARTING TASK_RUNNING TASK_FINISHED]" {
-			t.Errorf("%s went through %s", id, got)
+			t.Errorf("%s had unexpected states %s", id, got)
 		}
 	}
 	if s := f.status("client").GetContainerStatus(); s.GetContainerId().GetParent() == nil || len(s.GetNetworkInfos()) == 0 {
@@ -144,7 +144,7 @@ func podFails(t *testing.T, d *daemon) {
 	f.in(mesos.TaskState_TASK_KILLED, "stays")
 	d.podWrote(f.id(), "stays", "stdout", "bye")
 	if m := f.status("fails").GetMessage(); !strings.Contains(m, "exited with status 3") {
-		t.Errorf("the message is %q", m)
+		t.Errorf("unexpected status message %q", m)
 	}
 	await(t, "the end of the pod", func() bool {
 		_, text := get(t, "http://"+d.AgentAPI()+"/containers?show_nested=true")
@@ -262,7 +262,7 @@ func podSurvives(t *testing.T, d *daemon, c *testCluster) {
 			}
 		}
 		if ends != 1 {
-			t.Errorf("%s went through %v after the restart", id, again.saw(id))
+			t.Errorf("%s had states %v after the restart, want one terminal state", id, again.saw(id))
 		}
 	}
 }

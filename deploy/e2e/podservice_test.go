@@ -58,7 +58,7 @@ volumes: [{name: between}]
 	d.muster("service", "run", file, "--api", d.API())
 	before := d.pod("shop/pod")
 	if before.Status != "STABLE" || len(before.Instances) != 1 || len(before.Instances[0].Containers) != 2 {
-		t.Fatalf("the pod runs, but it is %+v", before)
+		t.Fatalf("unexpected status of the running pod: %+v", before)
 	}
 	await(t, "what one container wrote and the other read", func() bool {
 		return strings.Contains(string(d.muster("service", "logs", "shop/pod", "--api", d.API())), "reader  hush of writer\n")
@@ -75,7 +75,7 @@ volumes: [{name: between}]
 	})
 	d.muster("service", "scale", "shop/pod", "2", "--api", d.API())
 	if now := d.pod("shop/pod"); now.Status != "STABLE" || len(now.Instances) != 2 {
-		t.Errorf("it was scaled to 2, and is %+v", now)
+		t.Errorf("unexpected pod status after scaling to 2: %+v", now)
 	}
 	d.muster("service", "stop", "shop/pod", "--api", d.API())
 }
@@ -111,11 +111,11 @@ func TestMassHealthCheckFailureKillsNoInstance(t *testing.T) {
 	now := d.service("web")
 	for _, task := range before.Tasks {
 		if !slices.Contains(now.Tasks, task) {
-			t.Errorf("%s has ended with the others: %+v", task.ID, now.Tasks)
+			t.Errorf("%s was stopped together with the others: %+v", task.ID, now.Tasks)
 		}
 	}
 	if list := string(d.muster("service", "list", "--api", d.API())); !strings.Contains(list, "unhealthy") {
-		t.Errorf("it is not told why the service is not ready:\n%s", list)
+		t.Errorf("the list does not show why the service is not ready:\n%s", list)
 	}
 	d.muster("service", "stop", "web", "--api", d.API())
 }

@@ -40,18 +40,18 @@ func TestPurgeLeavesNothing(t *testing.T) {
 	d.wrote(f.id(), "asked", "stdout", "ready")
 	asked := d.sandbox(f.id(), "asked")
 	if interfaces(t) == links || entries(t, d, "networks") == 0 || entries(t, d, "volume-secrets") != 1 || entries(t, d, "images/containers") != 1 {
-		t.Fatal("there is nothing to purge")
+		t.Fatal("the setup left nothing to purge")
 	}
 	d.Kill()
 	if out := string(d.muster("purge", "--grace", "5s", "--dir", d.Dir)); !strings.Contains(out, "Removed 6 containers") {
 		t.Errorf("purge: %s", out)
 	}
 	if body, err := os.ReadFile(filepath.Join(asked, "stdout")); err != nil || !strings.Contains(string(body), "asked to end") {
-		t.Errorf("a task was not asked to end: %q, %v", body, err)
+		t.Errorf("a task was not stopped gracefully: %q, %v", body, err)
 	}
 	d.spotless(t, links)
 	if out := string(d.muster("purge", "--dir", d.Dir)); !strings.Contains(out, "Removed 0 containers") {
-		t.Errorf("purge, done again: %s", out)
+		t.Errorf("unexpected output of a second purge: %s", out)
 	}
 	d.start()
 	c.settled()

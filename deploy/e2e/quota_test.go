@@ -43,7 +43,7 @@ func TestQuotaLimitSurvivesFailover(t *testing.T) {
 		o = f.offerWith("", 0)
 	}
 	if cpus, mem := scalar(o, "cpus"), scalar(o, "mem"); cpus != 0.1 || mem != 64 || o.GetHostname() == leader.IP {
-		t.Fatalf("offered cpus %g, mem %g of %s", cpus, mem, o.GetHostname())
+		t.Fatalf("unexpected offer: cpus %g, mem %g on %s", cpus, mem, o.GetHostname())
 	}
 	if err := f.session.Accept(t.Context(), 0, []*mesos.OfferID{o.GetId()}, client.Launch(task(o, "a", "sleep 1000"), task(o, "b", "sleep 1000"))); err != nil {
 		t.Fatal(err)
@@ -94,7 +94,7 @@ func TestQuotaLimitSurvivesFailover(t *testing.T) {
 		for _, o := range f.offers {
 			if o.GetAllocationInfo().GetRole() == "held" {
 				if cpus, mem := scalar(o, "cpus"), scalar(o, "mem"); len(f.offers) != 1 || cpus != 0.05 || mem != 32 {
-					t.Fatalf("%d offers, one of cpus %g, mem %g", len(f.offers), cpus, mem)
+					t.Fatalf("got %d offers, one with cpus %g and mem %g; want one with 0.05 and 32", len(f.offers), cpus, mem)
 				}
 				return true
 			}
@@ -123,7 +123,7 @@ func (f *framework) offeredOnlyTo(role string, n int, before map[string]bool) ma
 		clear(ids)
 		for id, o := range f.offers {
 			if got := o.GetAllocationInfo().GetRole(); got != role {
-				f.t.Fatalf("an offer to role %s", got)
+				f.t.Fatalf("got an offer for the wrong role %s", got)
 			}
 			if !before[id] {
 				ids[id] = true

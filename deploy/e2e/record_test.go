@@ -68,7 +68,7 @@ func TestRecordedDecisionsReplay(t *testing.T) {
 		}
 	}
 	if killed == 0 {
-		t.Error("three leaders were killed, and no recording says so")
+		t.Error("three leaders were killed, but no recording shows it")
 	}
 }
 

@@ -27,16 +27,16 @@ func TestStateIsRecoveredAfterQuorumLoss(t *testing.T) {
 	f.launchAt(last.IP, "survivor", "sleep 1000")
 	f.in(mesos.TaskState_TASK_RUNNING, "survivor")
 	if _, err := command("recover", "--dir", last.Dir); err == nil || !strings.Contains(err.Error(), "already running") {
-		t.Errorf("recover under a daemon: %v", err)
+		t.Errorf("recover while the daemon runs: got %v, want an error", err)
 	}
 	for _, d := range c.nodes {
 		d.Kill()
 	}
 	if _, err := command("recover", "--dir", last.Dir, "--confirm", "other"); err == nil || !strings.Contains(err.Error(), "does not match the cluster name") {
-		t.Errorf("recover of another cluster: %v", err)
+		t.Errorf("recover with another cluster's name: got %v, want an error", err)
 	}
 	if text := string(last.muster("recover", "--dir", last.Dir)); !strings.Contains(text, "Nothing has been changed") || !strings.Contains(text, "node1") {
-		t.Errorf("what is kept: %s", text)
+		t.Errorf("unexpected summary of the stored state: %s", text)
 	}
 	last.muster("recover", "--dir", last.Dir, "--confirm", "muster")
 	start(t, last)
@@ -63,7 +63,7 @@ func TestStateIsRecoveredAfterQuorumLoss(t *testing.T) {
 		d.Kill()
 	}
 	if _, err := command("snapshot", "restore", saved, "--dir", old.Dir); err == nil || !strings.Contains(err.Error(), "--confirm muster") {
-		t.Errorf("restore without a word: %v", err)
+		t.Errorf("restore without --confirm: got %v, want an error", err)
 	}
 	old.muster("snapshot", "restore", saved, "--dir", old.Dir, "--confirm", "muster")
 	for _, d := range c.nodes {
@@ -74,7 +74,7 @@ func TestStateIsRecoveredAfterQuorumLoss(t *testing.T) {
 		return err == nil && m.LeaderName() != "" && len(m.Voters()) == 3 && strings.Contains(string(last.muster("roles", "--api", last.API())), "web")
 	})
 	if text := string(last.muster("roles", "--api", last.API())); strings.Contains(text, "db") {
-		t.Errorf("what was given up is there: %s", text)
+		t.Errorf("state that the restore should discard still exists: %s", text)
 	}
 }
 

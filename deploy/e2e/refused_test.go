@@ -78,11 +78,11 @@ func TestDeniedEBPFLogsOneWarning(t *testing.T) {
 		return d.JSON(t.Context(), "/muster/v1/usage", &u) == nil && len(u.Tasks) == 1 && u.Tasks[0].CPUSeconds > .05
 	})
 	if u.Source != "cgroup" {
-		t.Errorf("measured by %s", u.Source)
+		t.Errorf("usage source = %s, want cgroup", u.Source)
 	}
 	await(t, "what the node lends", func() bool { return d.lending().Now.Allocated.CPUs > 0 })
 	if s := f.status("busy"); s.GetState() != mesos.TaskState_TASK_RUNNING {
-		t.Errorf("the task is %v", s)
+		t.Errorf("task state = %v, want TASK_RUNNING", s)
 	}
 	var warnings []string
 	for line := range strings.Lines(d.Tail(1 << 20)) {

@@ -49,7 +49,7 @@ func TestLostClusterIsRestoredOnNewMachine(t *testing.T) {
 	saved := left[len(left)-1]
 	restore := []string{"snapshot", "restore", saved, "--key", key, "--confirm", "muster"}
 	if _, err := essen.tries(restore...); err == nil || !strings.Contains(err.Error(), "the cluster is not lost") {
-		t.Errorf("restored while a standby knows more: %v", err)
+		t.Errorf("restore while a standby has newer state: got %v, want an error", err)
 	}
 	bonn.kill()
 	for _, m := range all {
@@ -70,7 +70,7 @@ func TestLostClusterIsRestoredOnNewMachine(t *testing.T) {
 		}
 	}
 	if said := string(essen.own(restore...)); !strings.Contains(said, "assumed lost") || !strings.Contains(said, "koeln") {
-		t.Errorf("it does not say who is silent: %s", said)
+		t.Errorf("the output does not name the unresponsive nodes: %s", said)
 	}
 	essen.begin()
 
@@ -79,23 +79,23 @@ func TestLostClusterIsRestoredOnNewMachine(t *testing.T) {
 		t.Errorf("%s leads", leader.name)
 	}
 	if is := trier.members().ClusterID; is != was || was == "" {
-		t.Errorf("the cluster was %q, and is %q", was, is)
+		t.Errorf("the cluster ID changed from %q to %q", was, is)
 	}
 	if text := string(trier.must("roles")); !strings.Contains(text, "web") {
 		t.Errorf("roles: %s", text)
 	}
 	if text := string(essen.must("tasks")); !strings.Contains(text, "survivor") || !strings.Contains(text, "RUNNING") {
-		t.Errorf("the task that went on: %s", text)
+		t.Errorf("the surviving task is not listed as running: %s", text)
 	}
 	if got := trier.types("", "run", "--follow", "--cpus", "0.1", "--mem", "32", "--", "echo", "hello"); !strings.Contains(got, "hello\n") {
-		t.Errorf("a new task: %s", got)
+		t.Errorf("unexpected output of a new task: %s", got)
 	}
 	var token struct{ Token string }
 	parse(t, essen.must("token", "create", "-o", "json"), &token)
 	neuss := newMachine(t, filepath.Dir(koeln.dir), "neuss", "198.18.0.5")
 	// While the cluster is alive, a new machine must join it instead of restoring a second cluster.
 	if _, err := neuss.tries(restore...); err == nil || !strings.Contains(err.Error(), "muster join") {
-		t.Errorf("restored beside the cluster: %v", err)
+		t.Errorf("restore while the cluster is running: got %v, want advice to join it", err)
 	}
 	neuss.own("join", token.Token)
 	neuss.begin()
@@ -125,7 +125,7 @@ func TestPartitionedNodeRevertsNoChanges(t *testing.T) {
 	rest[0].must("weight", "set", "web", "3")
 	await(t, "its log to miss a leader", func() bool { return strings.Contains(lone.tail(), `msg="this voter sees no leader" name=koeln for=`) })
 	if got, err := lone.tries("doctor"); err == nil || !strings.Contains(string(got), "on another member") || strings.Contains(string(got), "recover") {
-		t.Errorf("doctor where nobody answers: %s, %v", got, err)
+		t.Errorf("doctor with no responsive members: unexpected result %s, %v", got, err)
 	}
 	for name, least := range map[string]float64{"registrar/log/leaderless_secs": 10, "registrar/log/voters_silent": 2} {
 		if got, err := lone.daemon.Metric(t.Context(), name); err != nil || got < least {
@@ -145,7 +145,7 @@ func TestPartitionedNodeRevertsNoChanges(t *testing.T) {
 	lone.begin()
 	settle(t, all)
 	if got := string(lone.must("roles")); !strings.Contains(got, "web") {
-		t.Errorf("what the others decided: %s", got)
+		t.Errorf("the role that the other nodes committed is missing: %s", got)
 	}
 }
 

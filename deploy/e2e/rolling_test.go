@@ -27,7 +27,7 @@ func earlierMuster(t *testing.T) string {
 		t.Fatal(err)
 	}
 	if exec.Command("git", "-C", top, "rev-parse", "--verify", "--quiet", "HEAD~1").Run() != nil {
-		t.Skip("there is no earlier commit here: it takes a clone with its history")
+		t.Skip("no earlier commit is available; this test needs a clone with history")
 	}
 	dir := t.TempDir()
 	script := `git -C "$1" archive HEAD~1 | tar -x -C "$2" && make -s -C "$2" build VERSION=` + earlierVersion

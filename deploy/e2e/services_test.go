@@ -49,7 +49,7 @@ healthChecks: [{protocol: COMMAND, command: {value: test -e up}, delaySeconds: 0
 	other.muster("service", "run", file, "--api", other.API())
 	before := other.service("shop/web")
 	if before.Healthy != 3 || len(before.Deployments) != 0 {
-		t.Fatalf("the service runs, but it is %+v", before)
+		t.Fatalf("unexpected status of the running service: %+v", before)
 	}
 	pids := map[string]int{}
 	for _, d := range c.nodes {
@@ -73,14 +73,14 @@ healthChecks: [{protocol: COMMAND, command: {value: test -e up}, delaySeconds: 0
 	})
 	for _, task := range before.Tasks {
 		if task.ID != killed && (!slices.Contains(healed.Tasks, task) || unix.Kill(pids[task.ID], 0) != nil) {
-			t.Errorf("%s on %s was started anew, though it ran: %+v", task.ID, task.Host, healed.Tasks)
+			t.Errorf("%s on %s was restarted although it was running: %+v", task.ID, task.Host, healed.Tasks)
 		}
 	}
 
 	other.muster("service", "stop", "shop/web", "--api", other.API())
 	for id, pid := range pids {
 		if arguments(fmt.Sprint("/proc/", pid)) != "" { // an exited process has no arguments, even if its PID still exists
-			t.Errorf("%s runs after the end of its service", id)
+			t.Errorf("%s is still running after its service was deleted", id)
 		}
 	}
 }
@@ -102,7 +102,7 @@ func TestServiceKeepsItsData(t *testing.T) {
 		return string(d.muster("service", "logs", "db", "--api", d.API())) == "started\nstarted\n"
 	})
 	if _, err := command("service", "stop", "db", "--api", d.API()); err == nil || !strings.Contains(err.Error(), "--wipe") {
-		t.Errorf("data may be deleted by a slip: %v", err)
+		t.Errorf("deleting a service with data: got %v, want an error that mentions --wipe", err)
 	}
 	d.muster("service", "stop", "--wipe", "db", "--api", d.API())
 	await(t, "its room to be free again", func() bool {

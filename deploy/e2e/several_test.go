@@ -25,13 +25,13 @@ func TestCommandsFailOverToAnotherNode(t *testing.T) {
 	for args, want := range map[string]string{"stop": ids[0], "drain": other.Name, "explain": f.id(), "quota set": "*"} {
 		line := append([]string{"__complete"}, strings.Fields(args)...)
 		if told := string(other.muster(append(line, "--api", several, "")...)); !strings.Contains(told, want) {
-			t.Errorf("%s is completed by %s", args, told)
+			t.Errorf("wrong completion for %s: %s", args, told)
 		}
 		if told := string(other.muster(append(line, "--api", leader.API(), "")...)); strings.TrimSpace(told) != ":4" {
-			t.Errorf("%s is completed without a node, by %s", args, told)
+			t.Errorf("wrong completion for %s without a node: %s", args, told)
 		}
 	}
 	if _, err := command("tasks", "--api", leader.API()+",127.0.0.1:1"); err == nil || !strings.Contains(err.Error(), leader.API()) || !strings.Contains(err.Error(), "127.0.0.1:1") {
-		t.Errorf("without a node: %v", err)
+		t.Errorf("without a reachable node: got %v, want an error that names the address", err)
 	}
 }

@@ -58,7 +58,7 @@ func TestExampleSiteSurvivesUpdateAndFailure(t *testing.T) {
 	dies.begin("--agent-ping-timeout", "1s")
 	await(t, "the database", func() bool { return rest[0].daemon.JSON(t.Context(), "/v2/apps/db", &db) == nil && db.App.Healthy == 1 })
 	if next := visitor(rest[1]); next <= count {
-		t.Errorf("after %d visitors and the death of the database's machine there is number %d", count, next)
+		t.Errorf("the counter was %d before the database's machine failed, but is %d afterwards", count, next)
 	}
 	rest[0].must("job", "start", "backup")
 	await(t, "a whole backup", func() bool {
@@ -111,7 +111,7 @@ func updateUnderLoad(t *testing.T, all []*machine) {
 	clients.Wait()
 	for _, v := range asked {
 		if text, err := v.get(); err != nil || !strings.HasPrefix(text, "Hello, ") || len(v.failed) > 0 || len(v.answers) == 0 {
-			t.Errorf("%s, by a proxy %t, got %v, and failed with %q; after the update: %q, %v", v.m.name, v.proxied, v.answers, v.failed, text, err)
+			t.Errorf("%s (proxy: %t): responses %v, failures %q; after the update: %q, %v", v.m.name, v.proxied, v.answers, v.failed, text, err)
 		}
 	}
 }

@@ -23,14 +23,14 @@ func TestOperatorsStopTasks(t *testing.T) {
 		return p
 	}
 	if p := stop(ids[0], "nobody"); p.exit() == 0 || strings.Contains(p.err.String(), "stopping") || !strings.Contains(p.err.String(), `no task "nobody"`) {
-		t.Errorf("though one of them is not known it says %s", p.err.String())
+		t.Errorf("stop with an unknown task printed %s", p.err.String())
 	}
 	p := stop(ids[0])
 	if told := p.err.String(); p.exit() != 0 || !strings.Contains(told, "stopping "+ids[0]) || !strings.Contains(told, f.id()) || !strings.Contains(told, "node "+far.Name) {
 		t.Errorf("stop: %s", told)
 	}
 	if told := p.out.String(); !strings.Contains(told, ids[0]+" KILLED") {
-		t.Errorf("it ended so: %s", told)
+		t.Errorf("the output does not report the task as killed: %s", told)
 	}
 	f.in(mesos.TaskState_TASK_KILLED, ids[0])
 

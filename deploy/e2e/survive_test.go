@@ -31,22 +31,22 @@ func TestFrameworkKeepsItsStreamWhenTheLeaderIsKilled(t *testing.T) {
 	leader.Kill()
 	now := c.settled()
 	if now == leader {
-		t.Fatal("the killed leader leads")
+		t.Fatal("the killed node is still the leader")
 	}
 	await(t, "RESCIND of the dead leader's offers", func() bool { return f.count(func() int { return f.rescinded }) > rescinds })
 	after := f.launch(gateway.IP, "after", 2, "exit 0")
 	f.in(mesos.TaskState_TASK_FINISHED, after...)
 	if n := f.count(func() int { return f.subscribed }); n != 1 {
-		t.Errorf("SUBSCRIBED came %d times", n)
+		t.Errorf("received SUBSCRIBED %d times, want 1", n)
 	}
 	select {
 	case <-f.ended:
-		t.Fatal("the stream did not survive")
+		t.Fatal("the event stream was closed")
 	default:
 	}
 	for _, id := range before {
 		if s := f.status(id).GetState(); s != mesos.TaskState_TASK_RUNNING {
-			t.Errorf("%s is %v after the change of leader", id, s)
+			t.Errorf("%s is %v after the failover, want TASK_RUNNING", id, s)
 		}
 	}
 	reconciles(t, f, before...)
@@ -91,7 +91,7 @@ func TestEveryTaskAcceptedAroundAKillGetsAStatus(t *testing.T) {
 		if err != nil {
 			t.Logf("%s: %v", id, err) // the outcome of this call is unknown
 			if len(ids) < 10 {
-				t.Fatal("before the kill")
+				t.Fatal("too few tasks were launched before the kill")
 			}
 			continue
 		}
@@ -146,12 +146,12 @@ func TestTasksSurviveTheirDaemon(t *testing.T) {
 	after := pids(t, d)
 	for _, task := range long {
 		if before[task] != after[task] || after[task] == 0 {
-			t.Errorf("%s: process %d, was %d", task, after[task], before[task])
+			t.Errorf("%s: PID is %d, want %d", task, after[task], before[task])
 		}
 	}
 	reconciles(t, again, long...)
 	if out := string(d.muster("logs", "said", "--api", d.API())); out != "hello\n" { // only the agent still knows this task
-		t.Errorf("the log of a task that had ended before: %q", out)
+		t.Errorf("unexpected log of a task that exited earlier: %q", out)
 	}
 }
 
@@ -207,7 +207,7 @@ func TestForwardedCallsSurviveFailover(t *testing.T) {
 		return err == nil && len(why.Frameworks) == 1 && why.Frameworks[0].State == "active"
 	})
 	if !slices.Equal(why.Frameworks[0].SuppressedRoles, []string{"*"}) {
-		t.Errorf("the next leader knows %+v", why)
+		t.Errorf("the new leader lost the suppressed roles: %+v", why)
 	}
 }
 
@@ -235,7 +235,7 @@ func TestTasksOutliveTheNodeOfTheirFrameworksStream(t *testing.T) {
 		f = subscribe(t, gateway, client.Protobuf, func(info *mesos.FrameworkInfo) { info.Id, info.FailoverTimeout = id, nil })
 		reconciles(t, f, tasks...)
 		if t.Failed() {
-			t.Fatalf("a task did not outlive that the node was %s", name)
+			t.Fatalf("a task did not survive when the node was %s", name)
 		}
 	}
 }

@@ -33,11 +33,11 @@ func userAndEnvironment(t *testing.T, d *daemon) {
 	out := d.wrote(f.id(), "who", "stdout")
 	for _, want := range []string{"nobody\n/mnt/mesos/sandbox\ngood day\tto 'you', sh\n", "NoNewPrivs:\t1\n", "MESOS_SANDBOX=", "MESOS_TASK_ID=who\n"} {
 		if !strings.Contains(out, want) {
-			t.Errorf("no %q in %s", want, out)
+			t.Errorf("did not find %q in %s", want, out)
 		}
 	}
 	if strings.Contains(out, "writes") {
-		t.Error("a task may write to /etc")
+		t.Error("a task can write to /etc")
 	}
 	f.launchOne("argv", "", func(info *mesos.TaskInfo) {
 		info.Command = &mesos.CommandInfo{Shell: proto.Bool(false), Value: proto.String("/bin/echo"), Arguments: []string{"echo", "$HOME", "a  b"}}
@@ -47,7 +47,7 @@ func userAndEnvironment(t *testing.T, d *daemon) {
 	f.launchOne("stranger", "true", func(info *mesos.TaskInfo) { info.Command.User = proto.String("no such user") })
 	f.in(mesos.TaskState_TASK_FAILED, "stranger")
 	if m := f.status("stranger").GetMessage(); !strings.Contains(m, "no such user") {
-		t.Errorf("the message is %q", m)
+		t.Errorf("unexpected status message %q", m)
 	}
 }
 
@@ -60,7 +60,7 @@ func outOfMemory(t *testing.T, d *daemon) {
 		t.Errorf("%v", s)
 	}
 	if !strings.Contains(strings.ToLower(s.GetMessage()), "memory") {
-		t.Errorf("the message is %q", s.GetMessage())
+		t.Errorf("unexpected status message %q", s.GetMessage())
 	}
 }
 
@@ -85,12 +85,12 @@ func killing(t *testing.T, d *daemon) {
 	f.in(mesos.TaskState_TASK_KILLED, "polite")
 	f.in(mesos.TaskState_TASK_KILLED, "deaf")
 	if took := time.Since(begun); took < 1500*time.Millisecond {
-		t.Errorf("killed by force after %v", took)
+		t.Errorf("the task was killed after %v, before its grace period ended", took)
 	}
 	for _, id := range []string{"polite", "deaf"} {
 		states := f.saw(id)
 		if n := len(states); n < 3 || !slices.Equal(states[n-3:], []mesos.TaskState{mesos.TaskState_TASK_RUNNING, mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_KILLED}) {
-			t.Errorf("%s went through %v", id, states)
+			t.Errorf("%s had unexpected states %v", id, states)
 		}
 	}
 	d.wrote(f.id(), "polite", "stdout", "bye")
@@ -168,7 +168,7 @@ func measured(t *testing.T, d *daemon) {
 		kernel = cpuOf(t, got.ContainerID)
 		return math.Abs(got.CPUSeconds-kernel) <= 0.02*kernel && got.MemTotal >= 1<<20
 	})
-	t.Logf("%.3f s of CPU, the kernel says %.3f s; %.1f MB in use, %.1f MB in all", got.CPUSeconds, kernel, got.WorkingSet/(1<<20), got.MemTotal/(1<<20))
+	t.Logf("CPU: %.3f s reported, %.3f s according to the kernel; memory: %.1f MB in use, %.1f MB in total", got.CPUSeconds, kernel, got.WorkingSet/(1<<20), got.MemTotal/(1<<20))
 	if kernel < 0.3 {
 		t.Errorf("only %.3f s of CPU in 4 s", kernel)
 	}
@@ -204,7 +204,7 @@ func cpuOf(t *testing.T, container string) float64 {
 	}
 	n, err := strconv.ParseFloat(text, 64)
 	if err != nil {
-		t.Fatalf("the kernel's account of %s: %v", container, err)
+		t.Fatalf("failed to read the kernel's CPU accounting for %s: %v", container, err)
 	}
 	return n / unit
 }

@@ -143,7 +143,7 @@ func TestTerminals(t *testing.T) {
 		await(t, "the end of what was interrupted", func() bool { return !running("4322") })
 		p.types("exit 7\n", "exit 7")
 		if code := p.exit(); code != 7 {
-			t.Errorf("code %d, screen %q", code, p.screen())
+			t.Errorf("got exit code %d, want 7; screen: %q", code, p.screen())
 		}
 	})
 	t.Run("a client that vanishes", func(t *testing.T) {
@@ -158,7 +158,7 @@ func TestTerminals(t *testing.T) {
 		p := in("attach", "-it", "shell")
 		p.types("stty size\n", "30 90")
 		if other := in("attach", "-it", "shell"); other.exit() == 0 || !strings.Contains(other.screen(), "input is taken") {
-			t.Errorf("a second writer: %s", other.screen())
+			t.Errorf("a second writer was not rejected: %s", other.screen())
 		}
 		watches := begin(t, append([]string{"attach", "shell"}, api...)...)
 		await(t, "what is typed to be read elsewhere", func() bool {
@@ -168,16 +168,16 @@ func TestTerminals(t *testing.T) {
 		p.types("kept=1$kept; echo kept is $kept.\n", "kept is 1.")
 		p.types("\x10\x11", "detached from shell")
 		if code := p.exit(); code != 0 {
-			t.Errorf("code %d, screen %q", code, p.screen())
+			t.Errorf("got exit code %d, want 7; screen: %q", code, p.screen())
 		}
 		p = in("attach", "-it", "shell")
 		p.types("kept=1$kept; echo kept is $kept.\n", "kept is 11.")
 		p.types("exit 5\n", "exit 5")
 		if code := p.exit(); code != 5 {
-			t.Errorf("code %d, screen %q", code, p.screen())
+			t.Errorf("got exit code %d, want 7; screen: %q", code, p.screen())
 		}
 		if code := watches.exit(); code != 5 {
-			t.Errorf("who watches: code %d, %s", code, watches.err.String())
+			t.Errorf("the read-only session exited with %d, want 5: %s", code, watches.err.String())
 		}
 	})
 	t.Run("attach is refused", func(t *testing.T) {

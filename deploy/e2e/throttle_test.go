@@ -51,7 +51,7 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 					case code == http.StatusTooManyRequests && again > 0:
 						refused.Add(1)
 					default:
-						t.Errorf("the noisy framework: %d, again in %d s: %s", code, again, text)
+						t.Errorf("the noisy framework got status %d, retry after %d s: %s", code, again, text)
 						return
 					}
 				}
@@ -62,7 +62,7 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 		h := &http.Client{Timeout: patience, Transport: &http.Transport{}}
 		for range asked {
 			if code, _, text := revived(h, d, quiet); code != http.StatusAccepted {
-				t.Fatalf("the quiet framework: %d %s", code, text)
+				t.Fatalf("the quiet framework got %d %s, want 202", code, text)
 			}
 		}
 		during := taken.Load() + refused.Load() - before
@@ -72,9 +72,9 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 		// Each noisy connection should get about the same throughput as the quiet framework's single connection. The
 		// quiet framework would get much less if it were queued behind the noisy calls.
 		if share := float64(during) / asked; share > 4*callers {
-			t.Errorf("%.0f calls of the noisy framework were answered for each of the quiet one", share)
+			t.Errorf("the noisy framework completed %.0f calls per call of the quiet one", share)
 		} else {
-			t.Logf("at %s: %d taken, %d refused; %.0f answered for each call of the quiet framework", d.Name, taken.Load(), refused.Load(), share)
+			t.Logf("%s: %d calls accepted, %d rejected; %.0f completed per call of the quiet framework", d.Name, taken.Load(), refused.Load(), share)
 		}
 		for name, want := range map[string]bool{
 			"master/frameworks/noisy." + noisy.id() + "/calls_throttled": true,
@@ -85,10 +85,10 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 			}
 		}
 		if n, err := leader.Metric(t.Context(), "frameworks/quiet/messages_processed"); err != nil || n < asked {
-			t.Errorf("%g messages of the quiet framework were processed (%v)", n, err)
+			t.Errorf("only %g messages of the quiet framework were processed (%v)", n, err)
 		}
 		if n, err := d.Metric(t.Context(), "gateway/calls_throttled"); err != nil || n < float64(refused.Load()) {
-			t.Errorf("%s refused %g calls (%v)", d.Name, n, err)
+			t.Errorf("%s counted only %g rejected calls (%v)", d.Name, n, err)
 		}
 	}
 }

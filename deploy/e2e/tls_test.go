@@ -39,13 +39,13 @@ func TestOtherMachinesCallOverTLS(t *testing.T) {
 	for i, from := range all {
 		to := all[(i+1)%len(all)].address + ":5050"
 		if got := from.types("", "nodes", "--api", "https://"+to, "--ca", ca); !strings.Contains(got, "koeln") || !strings.Contains(got, "bonn") {
-			t.Errorf("over TLS: %s", got)
+			t.Errorf("unexpected node list over TLS: %s", got)
 		}
 		if got := from.types("", "nodes", "--api", "https://"+to); !strings.Contains(got, "muster ca export") {
-			t.Errorf("without the authority: %s", got)
+			t.Errorf("without the CA certificate: got %s, want advice to export it", got)
 		}
 		if got := from.types("", "nodes", "--api", to); !strings.Contains(got, "use https://"+to) {
-			t.Errorf("in the clear: %s", got)
+			t.Errorf("over plain HTTP: got %s, want advice to use https", got)
 		}
 		for _, name := range []string{to, "leader.mesos", "master.mesos", "mesos.example.org"} {
 			var out []byte
@@ -59,6 +59,6 @@ func TestOtherMachinesCallOverTLS(t *testing.T) {
 		}
 	}
 	if url := subscribe(t, all[0].daemon, client.Protobuf, nil).offer("bonn").GetUrl(); url.GetScheme() != "https" {
-		t.Errorf("the agent's URL in an offer: %v", url)
+		t.Errorf("the agent URL in the offer is not https: %v", url)
 	}
 }

@@ -63,13 +63,13 @@ func TestAgentTimeoutSpansFailovers(t *testing.T) {
 		return err == nil && n == 1
 	})
 	if time.Since(died) < 60*time.Second || time.Since(changed) >= 75*time.Second {
-		t.Errorf("given up %v after its death, and %v after the second leader's", time.Since(died), time.Since(changed))
+		t.Errorf("the node timed out %v after it died and %v after the second leader died", time.Since(died), time.Since(changed))
 	}
 	await(t, "the log to say so", func() bool { return strings.Contains(rest[0].tail()+rest[1].tail(), `msg="agent marked unreachable`) })
 	await(t, "the job to have failed", says("FAILED", "job", "show", "there"))
 	await(t, "the agent to be named", says("unreachable or gone: "+dies.name, "agents"))
 	if n, err := third.daemon.Metric(t.Context(), "registrar/log/voters_silent"); err != nil || n != 1 {
-		t.Errorf("%v voters are silent, %v", n, err)
+		t.Errorf("%v voters are unresponsive, want 1 (%v)", n, err)
 	}
 	dies.begin()
 	await(t, "the job's run to be reopened when its task is back", says("ACTIVE", "job", "show", "there"))
@@ -107,7 +107,7 @@ func TestLaunchBurstDoesNotBlockOtherFrameworks(t *testing.T) {
 		}
 	}
 	if before > len(ids)*3/4 {
-		t.Errorf("%d of the %d tasks of one framework had ended before the first of another ran", before, len(ids))
+		t.Errorf("%d of one framework's %d tasks finished before another framework's first task ran", before, len(ids))
 	}
 }
 
@@ -128,7 +128,7 @@ func TestUnresponsiveFrameworkHoldsFewOffers(t *testing.T) {
 	held := func() int { return silent.count(func() int { return len(silent.offers) }) }
 	await(t, "an offer of what is free again", func() bool { return held() > 0 })
 	if out := all[0].types("", "run", "--follow", "--", "echo", "hello"); out != "hello\n" || held() > 1 {
-		t.Errorf("beside a framework that is silent and holds %d offers: %q", held(), out)
+		t.Errorf("muster run failed while an unresponsive framework held %d offers: %q", held(), out)
 	}
 }
 
@@ -147,7 +147,7 @@ func TestDaemonSurvivesSIGHUPAndDoctorHandlesFreeze(t *testing.T) {
 	signal(syscall.SIGHUP)
 	await(t, "its log to tell of the hangup", func() bool { return strings.Contains(m.tail(), "received SIGHUP") })
 	if left, err := m.daemon.Metric(t.Context(), "mesh/certificate_remaining_secs"); err != nil || left < (24*time.Hour).Seconds() {
-		t.Errorf("its certificate is valid for %v s, %v", left, err)
+		t.Errorf("the certificate is valid for only %v s, %v", left, err)
 	}
 	await(t, "the end of its certificate for HTTPS", func() bool {
 		left, err := m.daemon.Metric(t.Context(), "tls/certificate_remaining_secs")
@@ -156,9 +156,9 @@ func TestDaemonSurvivesSIGHUPAndDoctorHandlesFreeze(t *testing.T) {
 	signal(syscall.SIGSTOP)
 	defer signal(syscall.SIGCONT)
 	if got, err := m.tries("doctor"); err == nil || !strings.Contains(string(got), "no response within") {
-		t.Errorf("doctor, of a daemon that stands still: %s, %v", got, err)
+		t.Errorf("doctor on a frozen daemon: unexpected result %s, %v", got, err)
 	}
 	if _, err := m.tries("nodes"); err == nil || !strings.Contains(err.Error(), "has not responded") {
-		t.Errorf("another command: %v", err)
+		t.Errorf("muster nodes on a frozen daemon: got %v, want a timeout", err)
 	}
 }

@@ -44,12 +44,12 @@ func TestBinaryIsReplacedWhileTasksRun(t *testing.T) {
 		reconciles(t, f, slices.Sorted(maps.Keys(pids))...)
 		for id, pid := range pids {
 			if got := int(f.status(id).GetContainerStatus().GetExecutorPid()); got != pid || syscall.Kill(pid, 0) != nil {
-				t.Errorf("%s was process %d and is %d", id, pid, got)
+				t.Errorf("the PID of %s changed from %d to %d", id, pid, got)
 			}
 		}
 		for id, pid := range shims {
 			if d.shims()[id] != pid {
-				t.Errorf("the shim of %s was %d: %v", id, pid, d.shims())
+				t.Errorf("the shim of %s is no longer PID %d: %v", id, pid, d.shims())
 			}
 		}
 	}
@@ -66,7 +66,7 @@ func TestBinaryIsReplacedWhileTasksRun(t *testing.T) {
 	for _, suffix := range []string{"-old", "-other"} {
 		parent := f.status("parent" + suffix).GetContainerStatus().GetContainerId().GetValue()
 		if suffix == "-old" && !strings.Contains(nested, parent) {
-			t.Errorf("the parent of %s is %s", nested, parent)
+			t.Errorf("%s has the wrong parent: %s", nested, parent)
 		}
 		call := fmt.Sprintf(`{"type":"%%s","%%s":{"container_id":{"value":"child","parent":{"value":"%s"}}}}`, parent)
 		for _, kind := range []string{"KILL_CONTAINER", "WAIT_CONTAINER"} {

@@ -65,7 +65,7 @@ func TestUsageIsExportedAndReplayed(t *testing.T) {
 		for _, r := range g.Rows {
 			// Every task uses a quarter of its allocation.
 			if r.Estimator == "oracle" && (r.Savings.Value < .7 || r.Savings.Value > .8) {
-				t.Errorf("%s: %.3f could have been saved", g.Resource, r.Savings.Value)
+				t.Errorf("%s: savings = %.3f, want 0.7 to 0.8", g.Resource, r.Savings.Value)
 			}
 		}
 	}
@@ -82,7 +82,7 @@ func TestUsageIsExportedAndReplayed(t *testing.T) {
 			}
 		}
 		if err := leader.at(address, client.JSON).GetJSON(t.Context(), "/muster/v1/oversubscription?node=*&points=1", &all); err != nil || len(all.Nodes) != 3 || len(all.Away) != 0 || len(all.Nodes[0].Past) != 1 {
-			t.Errorf("all through %s: %+v, %v", address, all, err)
+			t.Errorf("usage of all nodes via %s: unexpected result %+v, %v", address, all, err)
 		}
 	}
 	if text := string(output(t, append([]string{"oversubscription", "--since", "1h"}, api...)...)); strings.Count(text, "CPUs predicted peak") != 3 {
@@ -95,13 +95,13 @@ func TestUsageIsExportedAndReplayed(t *testing.T) {
 		return err != nil && strings.Contains(err.Error(), "node "+other.Name+" has been unresponsive since")
 	})
 	if _, err := export("-o", file); err == nil || !strings.Contains(err.Error(), "no node has usage history") || !strings.Contains(err.Error(), "skipped: node "+other.Name) {
-		t.Errorf("the nodes without tasks: %v", err)
+		t.Errorf("export from nodes without tasks: got %v, want them reported as skipped", err)
 	}
 	if _, err := export("--node", "nobody"); err == nil || !strings.Contains(err.Error(), `none is called "nobody"`) {
-		t.Errorf("no such node: %v", err)
+		t.Errorf("export from an unknown node: unexpected result %v", err)
 	}
 	if kept, err := filepath.Glob(filepath.Join(filepath.Dir(file), ".*")); err != nil || len(kept) > 0 {
-		t.Errorf("left behind: %v %v", kept, err)
+		t.Errorf("temporary files were left behind: %v %v", kept, err)
 	}
 	if err := leader.JSON(t.Context(), "/muster/v1/oversubscription?node=*", &all); err != nil || len(all.Nodes) != 2 || len(all.Away) != 1 || all.Away[0].Node != other.Name {
 		t.Errorf("without %s: %+v, %v", other.Name, all, err)

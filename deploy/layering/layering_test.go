@@ -251,7 +251,7 @@ func TestNoUnknownTopLevelEntries(t *testing.T) {
 			continue
 		}
 		if !slices.Contains(topLevel, name) {
-			t.Errorf("%s: the top level holds only %s", name, strings.Join(topLevel, " "))
+			t.Errorf("%s: only these entries are allowed at the top level: %s", name, strings.Join(topLevel, " "))
 		}
 	}
 }
@@ -280,7 +280,7 @@ func TestLargeLibrariesHaveOneImporter(t *testing.T) {
 		for _, i := range s.imports {
 			for lib, folder := range onlyIn {
 				if below(i, lib) && !below(s.dir, folder) {
-					t.Errorf("%s imports %s, which only %s may", s.file, i, folder)
+					t.Errorf("%s imports %s, which is only allowed in %s", s.file, i, folder)
 				}
 			}
 		}
@@ -301,11 +301,11 @@ func TestCoreIsPure(t *testing.T) {
 				continue // its JSON encoding cache is computed once and is deterministic
 			}
 			if !below(i, "muster/offers") && !slices.Contains(pureFolders, strings.TrimPrefix(i, "muster/")) && !below(i, "google.golang.org/protobuf") && !slices.Contains(pure, i) {
-				t.Errorf("%s imports %s: %s is pure", s.file, i, folder)
+				t.Errorf("%s imports %s, but %s must be free of side effects", s.file, i, folder)
 			}
 		}
 		for _, u := range s.uses {
-			t.Errorf("%s uses %q: %s is pure", s.file, u, folder)
+			t.Errorf("%s uses %q, but %s must be free of side effects", s.file, u, folder)
 		}
 	}
 }

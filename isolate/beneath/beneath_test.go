@@ -37,7 +37,7 @@ func TestOpenAndRemoveFollowNoSymlinks(t *testing.T) {
 		}
 		dir.Close()
 		if err := beneath.Remove(root, root+path+"/b"); strings.Contains(path, "link") && err == nil {
-			t.Errorf("removed through %q", path)
+			t.Errorf("Remove followed the symlink in %q", path)
 		}
 	}
 	if _, err := os.Stat(filepath.Join(outside, "b")); err != nil {
@@ -49,7 +49,7 @@ func TestOpenAndRemoveFollowNoSymlinks(t *testing.T) {
 	must(t, os.Rename(filepath.Join(root, "a"), filepath.Join(root, "moved")))
 	must(t, held.WriteFile("file", nil, 0o600))
 	if _, err := os.Stat(filepath.Join(root, "moved/file")); err != nil {
-		t.Errorf("what was opened is looked up again: %v", err)
+		t.Errorf("the open directory was resolved again by path: %v", err)
 	}
 }
 
@@ -83,7 +83,7 @@ func TestRemoveDeepTreeUsesFewDescriptors(t *testing.T) {
 	must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &old))
 	must(t, err)
 	if _, err := os.Lstat(top); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("it is still there: %v", err)
+		t.Errorf("the directory still exists: %v", err)
 	}
 }
 

@@ -45,7 +45,7 @@ func runs(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{} }
 func wantNoneLeft(t *testing.T, d *isolatetest.Driver) {
 	t.Helper()
 	if left, _ := d.List(); len(left) != 1 {
-		t.Errorf("left behind: %v", left)
+		t.Errorf("unexpected containers were left behind: %v", left)
 	}
 }
 
@@ -205,7 +205,7 @@ func TestHungCommandDoesNotBlockOtherProbes(t *testing.T) {
 			}
 			plans.Wait()
 			if seen != 6 || len(turns) != 0 {
-				t.Errorf("%s: %d answers in a minute, %d turns taken", name, seen, len(turns))
+				t.Errorf("%s: got %d results in a minute with %d slots still held, want 6 and 0", name, seen, len(turns))
 			}
 			if begins {
 				wantNoneLeft(t, d)

@@ -89,11 +89,11 @@ func TestCheckReportsOnlyChanges(t *testing.T) {
 		{nil, failed, Empty(mesos.CheckInfo_COMMAND)}, {nil, failed, nil}, {exited(3), nil, exited(3)},
 	} {
 		if got := c.Observe(step.status, step.err); !proto.Equal(got, step.want) || (got == nil) != (step.want == nil) {
-			t.Errorf("step %d: told %v, want %v", i, got, step.want)
+			t.Errorf("step %d: got %v, want %v", i, got, step.want)
 		}
 	}
 	if got := NewCheck(&mesos.CheckInfo{Type: mesos.CheckInfo_COMMAND.Enum()}, exited(3)).Observe(exited(3), nil); got != nil {
-		t.Errorf("told again after a restart: %v", got)
+		t.Errorf("the result was reported again after a restart: %v", got)
 	}
 }
 

@@ -208,7 +208,7 @@ func TestProbesEnterTheNetworkOfTheContainer(t *testing.T) {
 	n := Network{path: ns}
 	for range 20 {
 		if s, err := n.TCP(port, v4)(t.Context()); err != nil || !s.GetTcp().GetSucceeded() {
-			t.Fatalf("in the namespace: %v, %v", s, err)
+			t.Fatalf("TCP check inside the namespace failed: %v, %v", s, err)
 		}
 		if s, err := here().TCP(port, v4)(t.Context()); err != nil || s.GetTcp().GetSucceeded() {
 			t.Fatalf("outside: %v, %v", s, err)

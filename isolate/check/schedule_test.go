@@ -56,7 +56,7 @@ func TestPlanDefaultsMatchMesos(t *testing.T) {
 	}
 	far := PlanOf(&mesos.CheckInfo{DelaySeconds: proto.Float64(math.Inf(1)), IntervalSeconds: proto.Float64(math.NaN()), TimeoutSeconds: proto.Float64(1e300)})
 	if far != (Plan{Delay: math.MaxInt64, Timeout: math.MaxInt64}) {
-		t.Errorf("out of range: %+v", far)
+		t.Errorf("out-of-range values were not clamped: %+v", far)
 	}
 }
 
@@ -94,14 +94,14 @@ func TestZeroIntervalAndTimeoutDoNotBusyLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls, _ := probed(t, Plan{}, nil, time.Second, func(context.Context) (*mesos.CheckStatusInfo, error) { return exited(0), nil })
 		if len(calls) > 11 {
-			t.Errorf("probed %d times in a second", len(calls))
+			t.Errorf("probed %d times in a second, want at most 11", len(calls))
 		}
 		calls, reports := probed(t, Plan{}, nil, time.Hour, func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		})
 		if len(calls) != 1 || len(reports) != 0 {
-			t.Errorf("probes %v, reports %v", calls, reports)
+			t.Errorf("got probes %v and reports %v, want one probe and no reports", calls, reports)
 		}
 	})
 }

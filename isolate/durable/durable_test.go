@@ -33,12 +33,12 @@ func TestWritesAreAtomic(t *testing.T) {
 		return full
 	})
 	if !errors.Is(err, full) {
-		t.Errorf("a failed write says %v", err)
+		t.Errorf("a failed write returned the wrong error: %v", err)
 	}
 	if body, err := os.ReadFile(path); err != nil || string(body) == "half" {
 		t.Errorf("after a failed write the file holds %q, %v", body, err)
 	}
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {
-		t.Errorf("left in the directory: %v, %v", entries, err)
+		t.Errorf("unexpected files in the directory: %v, %v", entries, err)
 	}
 }

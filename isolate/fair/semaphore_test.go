@@ -30,10 +30,10 @@ func TestSemaphoreServesNewOwnerBeforeBacklog(t *testing.T) {
 		}
 		synctest.Wait()
 		if waited := work(t, s, "other"); waited != time.Second {
-			t.Errorf("it has waited %v", waited)
+			t.Errorf("waited %v, want 1s", waited)
 		}
 		if waited := work(t, s, "burst"); waited < 48*time.Second {
-			t.Errorf("an owner's last has overtaken its others: it has waited %v", waited)
+			t.Errorf("an owner's last request overtook its earlier ones: it waited only %v", waited)
 		}
 	})
 }
@@ -46,10 +46,10 @@ func TestCanceledAcquireHoldsNoSlot(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
 		if _, err := s.Acquire(ctx, "b"); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("the error is %v", err)
+			t.Errorf("got %v, want DeadlineExceeded", err)
 		}
 		if work(t, s, "b"); !s.slots.Idle() {
-			t.Error("a slot is taken")
+			t.Error("a slot was not released")
 		}
 	})
 }

@@ -133,11 +133,11 @@ func TestArchivesAreUnpacked(t *testing.T) {
 				want(t, s, f, "content")
 			}
 			if info, err := os.Stat(filepath.Join(s.Sandbox, "run")); err != nil || info.Mode() != 0o755 {
-				t.Errorf("%s: mode of run: %v %v", name, info.Mode(), err)
+				t.Errorf("%s: wrong mode of extracted file: %v %v", name, info.Mode(), err)
 			}
 			_, err := os.Stat(filepath.Join(s.Sandbox, name))
 			if kept := err == nil; kept == cache {
-				t.Errorf("%s, cached %v: the archive itself is there: %v", name, cache, kept)
+				t.Errorf("%s, cached %v: archive kept in the sandbox = %v", name, cache, kept)
 			}
 			_ = os.Chmod(filepath.Join(s.Sandbox, "closed"), 0o755) // so that the cleanup can remove it
 		}
@@ -155,7 +155,7 @@ func TestGzipFileIsUnpackedWithoutExtension(t *testing.T) {
 	prepare(t, newFetcher(t, 0), s)
 	want(t, s, "f.txt.gz", string(site.files["/f.txt.gz"]))
 	if _, err := os.Stat(filepath.Join(s.Sandbox, "f.txt")); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("unpacked though it was not to be: %v", err)
+		t.Errorf("the archive was extracted although extraction is off: %v", err)
 	}
 }
 
@@ -181,7 +181,7 @@ func TestArchivesCannotEscapeSandbox(t *testing.T) {
 			t.Errorf("%s: unpacked", what)
 		}
 		if got, err := os.ReadFile(target); err != nil || string(got) != "safe" {
-			t.Errorf("%s: outside is %q, %v", what, got, err)
+			t.Errorf("%s: the file outside the sandbox changed to %q, %v", what, got, err)
 		}
 	}
 	// A member replaces a symlink rather than its target, and an absolute name is relative to the sandbox.
@@ -191,7 +191,7 @@ func TestArchivesCannotEscapeSandbox(t *testing.T) {
 	want(t, s, "l", "mine")
 	want(t, s, "abs", "mine")
 	if got, _ := os.ReadFile(target); string(got) != "safe" {
-		t.Errorf("outside is %q", got)
+		t.Errorf("the file outside the sandbox changed to %q", got)
 	}
 }
 
@@ -206,7 +206,7 @@ func TestArchiveBombStopsAtDiskQuota(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	if info, err := os.Stat(filepath.Join(s.Sandbox, "bomb")); err == nil && info.Size() > 1<<20 {
-		t.Errorf("%d bytes were written", info.Size())
+		t.Errorf("wrote %d bytes, which exceeds the limit", info.Size())
 	}
 }
 
@@ -254,7 +254,7 @@ func TestConcurrentLargeArchivesAreLimited(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if err := f.Prepare(ctx, spec(t, uri(site.URL+"/a.zip"))); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("one more: %v", err)
+		t.Errorf("one more fetch: got %v, want DeadlineExceeded", err)
 	}
 }
 

@@ -114,7 +114,7 @@ func TestFilesAreFetched(t *testing.T) {
 		t.Errorf("executable: %v %v", info.Mode(), err)
 	}
 	if info, err := os.Stat(filepath.Join(s.Sandbox, "tool?x=1")); err != nil || info.Mode().Perm() != 0o644 {
-		t.Errorf("not executable: %v %v", info.Mode(), err)
+		t.Errorf("wrong mode for a non-executable file: %v %v", info.Mode(), err)
 	}
 	log, err := os.ReadFile(filepath.Join(s.Sandbox, "stderr"))
 	if err != nil || strings.Count(string(log), "Fetched '") != 5 {
@@ -175,7 +175,7 @@ func TestFetchErrorsNameTheURI(t *testing.T) {
 	}
 	err := newFetcher(t, 0).Prepare(t.Context(), spec(t, uri(secret)))
 	if err == nil || strings.Contains(err.Error(), "pass") {
-		t.Errorf("a password is told: %v", err)
+		t.Errorf("want an error without the password, got %v", err)
 	}
 }
 
@@ -224,7 +224,7 @@ func TestLocalFilesAreReadAsTheUser(t *testing.T) {
 	prepare(t, f, s)
 	var st unix.Stat_t
 	if err := unix.Stat(filepath.Join(s.Sandbox, "f"), &st); err != nil || st.Uid != 65534 {
-		t.Errorf("what was fetched belongs to %d, %v", st.Uid, err)
+		t.Errorf("the fetched file belongs to user %d, want 65534 (%v)", st.Uid, err)
 	}
 }
 
@@ -240,7 +240,7 @@ func TestFetchAsUserThatExistsOnlyInImage(t *testing.T) {
 	prepare(t, f, s)
 	var st unix.Stat_t
 	if err := unix.Stat(filepath.Join(s.Sandbox, "f"), &st); err != nil || st.Uid != 700 || st.Gid != 701 {
-		t.Errorf("what was fetched belongs to %d:%d, %v", st.Uid, st.Gid, err)
+		t.Errorf("the fetched file belongs to %d:%d, want 700:701 (%v)", st.Uid, st.Gid, err)
 	}
 	// The same ID may belong to a different user on the host.
 	private := filepath.Join(t.TempDir(), "private")
@@ -250,7 +250,7 @@ func TestFetchAsUserThatExistsOnlyInImage(t *testing.T) {
 	s.Command.Uris = []*mesos.CommandInfo_URI{uri(private)}
 	for _, s.User = range []string{"of-the-image", "700", "0"} {
 		if err := f.Prepare(t.Context(), s); !errors.Is(err, fs.ErrPermission) {
-			t.Errorf("a file of the host's user 700, for %s: %v", s.User, err)
+			t.Errorf("fetching a file of host user 700 as %s: got %v, want ErrPermission", s.User, err)
 		}
 	}
 }
@@ -264,7 +264,7 @@ func TestSecondFetchUsesCache(t *testing.T) {
 		want(t, s, "f", "content")
 	}
 	if n := site.asked.Load(); n != 1 {
-		t.Errorf("asked %d times", n)
+		t.Errorf("got %d requests, want 1", n)
 	}
 	again, err := New(f.cfg) // simulate a daemon restart
 	if err != nil {
@@ -278,10 +278,10 @@ func TestSecondFetchUsesCache(t *testing.T) {
 		prepare(t, again, other)
 	}
 	if n := site.asked.Load(); os.Geteuid() == 0 && n != 2 {
-		t.Errorf("asked %d times after a restart and for another user", n)
+		t.Errorf("got %d requests after a restart and a fetch by another user, want 2", n)
 	}
 	if got := again.Stats().CacheUsed; got > 14 || got < 7 {
-		t.Errorf("cache holds %d bytes", got)
+		t.Errorf("cache holds %d bytes, want 7 to 14", got)
 	}
 }
 
@@ -298,7 +298,7 @@ func TestConcurrentFetchesShareOneDownload(t *testing.T) {
 	first, leave := context.WithCancel(t.Context())
 	all.Go(func() { // the first caller cancels, and the others still get the file
 		if err := f.Prepare(first, spec(t, cached(server.URL+"/f"))); !errors.Is(err, context.Canceled) {
-			t.Errorf("who left: %v", err)
+			t.Errorf("canceled fetch: got %v, want context.Canceled", err)
 		}
 	})
 	<-asked
@@ -322,7 +322,7 @@ func TestConcurrentFetchesShareOneDownload(t *testing.T) {
 	close(go_on)
 	all.Wait()
 	if len(asked) != 0 {
-		t.Errorf("asked %d times more", len(asked))
+		t.Errorf("got %d unexpected extra requests", len(asked))
 	}
 }
 
@@ -369,10 +369,10 @@ func TestCacheRestartsAbandonedDownload(t *testing.T) {
 	awaited()
 	close(end)
 	if err := <-left; !errors.Is(err, context.Canceled) {
-		t.Errorf("the first: %v", err)
+		t.Errorf("first fetch: got %v, want context.Canceled", err)
 	}
 	if err := <-got; err != nil {
-		t.Errorf("the second: %v", err)
+		t.Errorf("second fetch failed: %v", err)
 	}
 }
 
@@ -391,11 +391,11 @@ func TestCacheEvictsLeastRecentlyUsed(t *testing.T) {
 	get("c") // evicts b
 	get("a")
 	if n := site.asked.Load(); n != 3 {
-		t.Errorf("asked %d times for a, b, a, c, a", n)
+		t.Errorf("got %d requests for a, b, a, c, a, want 3", n)
 	}
 	get("big") // larger than the cache, so it is fetched directly
 	if u := f.Stats().CacheUsed; u != 800 {
-		t.Errorf("cache holds %d bytes", u)
+		t.Errorf("cache holds %d bytes, want 7 to 14", u)
 	}
 	s := spec(t, cached(site.URL+"/a?chunked=1"))
 	site.files["/a"] = make([]byte, 100_000) // too long for net/http to send a Content-Length
@@ -419,7 +419,7 @@ func TestCacheEvictsLeastRecentlyUsed(t *testing.T) {
 	}
 	get("b")
 	if u := f.Stats().CacheUsed; u != 800 {
-		t.Errorf("cache holds %d bytes", u)
+		t.Errorf("cache holds %d bytes, want 7 to 14", u)
 	}
 }
 
@@ -443,7 +443,7 @@ func TestStalledDownloadTimesOut(t *testing.T) {
 			t.Errorf("%s: %v", u, err)
 		}
 		if _, err := os.Stat(filepath.Join(s.Sandbox, "body")); !errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("half a file is left: %v", err)
+			t.Errorf("a partial file was left behind: %v", err)
 		}
 	}
 }
@@ -493,6 +493,6 @@ func TestFIFOAtDestinationDoesNotBlockFetch(t *testing.T) {
 	}
 	defer reader.Close()
 	if err := newFetcher(t, 0).Prepare(t.Context(), s); err == nil {
-		t.Error("a pipe is taken for a file")
+		t.Error("a pipe was accepted as a file")
 	}
 }

@@ -72,7 +72,7 @@ func TestObjectsAreReadWithOneSetOfCredentials(t *testing.T) {
 		}
 	}
 	if len(by) != 3 {
-		t.Errorf("asked by %q, though there is a cache", by)
+		t.Errorf("a cached file was requested again; requests: %q", by)
 	}
 }
 
@@ -148,7 +148,7 @@ func TestFilesAreFetchedByFTP(t *testing.T) {
 	want(t, s, "f", "by ftp")
 	all := strings.Join(<-said, " ")
 	if !strings.Contains(all, "USER joe PASS pass") || !strings.Contains(all, "RETR dir/a file") {
-		t.Errorf("it was told %q", all)
+		t.Errorf("the FTP server got unexpected commands %q", all)
 	}
 }
 

@@ -63,10 +63,10 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		if !filepath.IsLocal(it.name) || it.name == "." || strings.HasSuffix(it.name, "/") {
-			t.Errorf("%q goes to %q", value, it.name)
+			t.Errorf("%q has the unsafe output name %q", value, it.name)
 		}
 		if (it.remote == nil) == (it.local == "") || it.local != "" && !filepath.IsAbs(it.local) {
-			t.Errorf("%q comes from %v and %q", value, it.remote, it.local)
+			t.Errorf("%q has the inconsistent sources %v and %q", value, it.remote, it.local)
 		}
 	})
 }

@@ -46,18 +46,18 @@ func TestDoEnforcesReadPermissions(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := nobody.Do(func() error { return open(secret) }); !errors.Is(err, fs.ErrPermission) {
-		t.Errorf("nobody opened root's file: %v", err)
+		t.Errorf("user nobody opened root's file: %v", err)
 	}
 	if err := nobody.Do(func() error { return open(shared) }); !errors.Is(err, fs.ErrPermission) {
-		t.Errorf("nobody opened another group's file: %v", err)
+		t.Errorf("user nobody opened another group's file: %v", err)
 	}
 	member := User{UID: nobody.UID, GID: nobody.GID, Groups: []int{12345}}
 	if err := member.Do(func() error { return open(shared) }); err != nil {
-		t.Errorf("a member of its group: %v", err)
+		t.Errorf("a member of the file's group failed to open it: %v", err)
 	}
 	for range 50 { // no thread may have kept the user's credentials
 		if err := open(secret); err != nil {
-			t.Fatalf("the daemon itself: %v", err)
+			t.Fatalf("the daemon's own user failed to open the file: %v", err)
 		}
 	}
 }
@@ -79,7 +79,7 @@ func TestDoCreatesFilesOwnedByUser(t *testing.T) {
 	}
 	var st unix.Stat_t
 	if err := unix.Stat(filepath.Join(dir, "made"), &st); err != nil || st.Uid != 1234 || st.Gid != 5678 {
-		t.Errorf("made by %d:%d, %v", st.Uid, st.Gid, err)
+		t.Errorf("file is owned by %d:%d, want 1234:5678 (%v)", st.Uid, st.Gid, err)
 	}
 }
 
@@ -103,6 +103,6 @@ func TestLookupAcceptsNamesAndNumbers(t *testing.T) {
 		t.Errorf("4711: %+v %v", u, err)
 	}
 	if _, err := Lookup("no-such-user"); err == nil || !strings.Contains(err.Error(), "no-such-user") {
-		t.Errorf("no-such-user: %v", err)
+		t.Errorf("unknown user: got %v, want an error that names the user", err)
 	}
 }

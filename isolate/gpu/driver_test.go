@@ -67,7 +67,7 @@ func TestFindDiscoversNVIDIADriver(t *testing.T) {
 	}
 	old, err := Find(machine(t, map[string]string{"dev/nvidia10": "", "dev/nvidia2": "", "dev/nvidiactl": ""}))
 	if err != nil || !reflect.DeepEqual(old.GPUs, []GPU{{File: "/dev/nvidia2"}, {File: "/dev/nvidia10"}}) {
-		t.Errorf("without the driver's word: %+v, %v", old, err)
+		t.Errorf("without information from the driver: unexpected GPUs %+v, %v", old, err)
 	}
 }
 
@@ -91,7 +91,7 @@ func TestLoadCreatesMissingDevices(t *testing.T) {
 	}
 	calls = nil
 	if err := Load(t.Context(), machine(t, divided), run); err != nil || len(calls) > 0 {
-		t.Errorf("%q, %v where all is there", calls, err)
+		t.Errorf("ran %q and got %v although all devices exist", calls, err)
 	}
 }
 
@@ -132,7 +132,7 @@ containerEdits:
 	two, ten := got.GPUs[0], got.GPUs[1]
 	if !slices.Equal(two.More, []string{"/dev/kfd", "/dev/ctl"}) || !slices.Equal(two.Edits.Groups, []int{44}) ||
 		!slices.Contains(ten.Edits.Nodes, Node{HostPath: "/dev/card10", Path: "/dev/gpu"}) {
-		t.Errorf("more files %v, edits %+v and %+v", two.More, two.Edits, ten.Edits)
+		t.Errorf("unexpected extra files %v or edits %+v and %+v", two.More, two.Edits, ten.Edits)
 	}
 	const libraries = "/usr/lib/lib.so.5:ro /usr/lib/lib.so.1:ro /usr/lib/lib.so:ro "
 	for edits, want := range map[*Edits]string{
@@ -175,7 +175,7 @@ func TestStepMountsRequestedDriverCapabilities(t *testing.T) {
 		var got []string
 		for _, v := range spec.Volumes {
 			if !v.ReadOnly {
-				t.Errorf("%+v can be written", v)
+				t.Errorf("mount %+v is writable", v)
 			}
 			got = append(got, strings.TrimPrefix(strings.TrimPrefix(v.Target, lib), bin))
 		}

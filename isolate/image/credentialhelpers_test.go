@@ -39,7 +39,7 @@ func TestCredentialsAreReloadedForEachPull(t *testing.T) {
 		"a.example": {Username: "ann", Password: "new"}, "b.example": {Username: "bob", Password: "of https://b.example"},
 	} {
 		if got, _ := s.credentialsFor(t.Context(), registry).of(registry + "/x"); got != want {
-			t.Errorf("%s: an account of %q that is not the one of now", registry, got.Username)
+			t.Errorf("%s: got outdated credentials for %q", registry, got.Username)
 		}
 	}
 
@@ -72,7 +72,7 @@ func TestRateLimitedRequestHonorsRetryAfter(t *testing.T) {
 	}
 	answer, err := w.RoundTrip(r)
 	if err != nil || answer.StatusCode != http.StatusOK || asked != 2 || len(told) != 1 || !strings.Contains(told[0], "rate limiting") {
-		t.Fatalf("%v, %v, asked %d times, told %q", answer, err, asked, told)
+		t.Fatalf("got %v, %v after %d requests, with messages %q", answer, err, asked, told)
 	}
 	answer.Body.Close()
 	for text, want := range map[string]time.Duration{"120": 2 * time.Minute, "": 30 * time.Second, "Mon, 02 Jan 2006 15:04:05 GMT": 0} {
@@ -107,7 +107,7 @@ func TestPaaSTADockerParametersAreAccepted(t *testing.T) {
 		t.Errorf("%v CPUs, %+v", got, o)
 	}
 	if got := o.limits(map[string]float64{"cpus": 2})["cpus"]; got != 2 {
-		t.Errorf("the task's own limit became %v", got)
+		t.Errorf("the task's own CPU limit changed to %v", got)
 	}
 }
 

@@ -17,7 +17,7 @@ func FuzzDockerVolumes(f *testing.F) {
 			err := set(o, text, nil)
 			asked := len(o.container.Volumes) + len(o.writable)
 			if (err == nil) != (asked == 1) {
-				t.Errorf("%s=%q asks for %d volumes, %v", name, text, asked, err)
+				t.Errorf("%s=%q produced %d volumes, %v", name, text, asked, err)
 			}
 			for _, v := range o.container.Volumes {
 				if !path.IsAbs(v.GetContainerPath()) || v.GetHostPath() == "" && v.GetSource().GetDockerVolume().GetName() == "" {

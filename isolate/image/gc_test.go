@@ -56,7 +56,7 @@ func TestPruneKeepsUsedAndExcludedImages(t *testing.T) {
 		t.Errorf("left %v", got)
 	}
 	if n := strings.Count(s.files(t), "layers/"); n != 3 {
-		t.Errorf("%d layers are left: %s", n, s.files(t))
+		t.Errorf("%d layers are left, want 3: %s", n, s.files(t))
 	}
 	// Reopen the store, as a restarted daemon would.
 	s = open(t, s.cfg)
@@ -77,7 +77,7 @@ func TestPruneKeepsUsedAndExcludedImages(t *testing.T) {
 		t.Errorf("left %s, %v", s.files(t), err)
 	}
 	if unused.ID == "" || s.Prune(t.Context(), []string{"Not A Name"}) == nil {
-		t.Error("a name that is none is excluded")
+		t.Error("an invalid image name was accepted as an exclusion")
 	}
 }
 
@@ -158,11 +158,11 @@ func TestCollectEvictsByAgeAndDiskPressure(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.Collect(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(stays, young)) {
-		t.Errorf("by age: %v, %v", s.ids(t), err)
+		t.Errorf("collection by age left the wrong images: %v, %v", s.ids(t), err)
 	}
 	s.cfg.GC.Headroom = 0.999999 // more than can ever be free
 	if err := s.Collect(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(stays)) {
-		t.Errorf("by need: %v, %v", s.ids(t), err)
+		t.Errorf("collection for free space left the wrong images: %v, %v", s.ids(t), err)
 	}
 }
 
@@ -181,7 +181,7 @@ func TestImagesOfServicesAndJobsAreEvictedLast(t *testing.T) {
 	s = open(t, cfg)
 	order := s.unused(nil, true)
 	if len(order) != 3 || order[0].ID != previous.ID || order[1].ID != other.ID {
-		t.Errorf("eviction order: %v", order)
+		t.Errorf("wrong eviction order: %v", order)
 	}
 	err := errors.Join(s.Collect(t.Context()), s.PruneUnretained(t.Context()))
 	if err != nil || !slices.Equal(s.ids(t), ids(current)) {
@@ -203,14 +203,14 @@ func TestPullEvictsUnusedImagesForSpace(t *testing.T) {
 	first, second := s.pulled(t, image("first:1", 3<<20)), s.pulled(t, image("second:1", 3<<20))
 	s.fails(t, image("huge:1", 16<<20), "not enough disk space for the image")
 	if !slices.Equal(s.ids(t), ids(first, second)) {
-		t.Errorf("what no room could be made for cost others: %v", s.ids(t))
+		t.Errorf("images were evicted for a pull that could not fit anyway: %v", s.ids(t))
 	}
 	if err := s.recordUse("c", "", ids(first)); err != nil {
 		t.Fatal(err)
 	}
 	third := s.pulled(t, image("third:1", 3<<20))
 	if !slices.Equal(s.ids(t), ids(first, third)) {
-		t.Errorf("left are %v, want first and third", s.ids(t))
+		t.Errorf("remaining images are %v, want first and third", s.ids(t))
 	}
 	if err := s.releaseContainer("c"); err != nil {
 		t.Error(err)
@@ -219,7 +219,7 @@ func TestPullEvictsUnusedImagesForSpace(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.Prune(t.Context(), nil); err != nil || len(s.ids(t)) != 0 {
-		t.Errorf("on a full disk: left are %v, %v", s.ids(t), err)
+		t.Errorf("prune on a full disk left %v, %v", s.ids(t), err)
 	}
 }
 
@@ -286,17 +286,17 @@ func TestFreeSpaceIsRecheckedDuringPull(t *testing.T) {
 		return err
 	}}
 	if _, err := fetched.Read(make([]byte, 1)); err != nil || unpack(1) != nil {
-		t.Fatal("there is no room", err)
+		t.Fatal("the write failed although there is free space", err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "fill"), make([]byte, 255<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	fetched.read = spaceCheckInterval
 	if _, err := fetched.Read(make([]byte, 1)); !errors.Is(err, unix.ENOSPC) {
-		t.Errorf("fetched all the same: %v", err)
+		t.Errorf("download on a full disk: got %v, want ENOSPC", err)
 	}
 	if err := unpack(100); !errors.Is(err, unix.ENOSPC) {
-		t.Errorf("unpacked all the same: %v", err)
+		t.Errorf("extraction on a full disk: got %v, want ENOSPC", err)
 	}
 }
 
@@ -317,7 +317,7 @@ func TestCollectEvictsWhenInodesRunOut(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{Dir: filepath.Join(dir, "images"), GC: GC{Headroom: .5}})
 	img := s.pulled(t, Request{Name: r.Push("x:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))})
 	if err := s.Collect(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(img)) {
-		t.Errorf("with room: %v, %v", s.ids(t), err)
+		t.Errorf("collection with enough free space left %v, %v", s.ids(t), err)
 	}
 	for i := range 100 {
 		if err := os.WriteFile(filepath.Join(dir, fmt.Sprint(i)), nil, 0o600); err != nil {
@@ -348,7 +348,7 @@ func TestScratchIsRemovedWithoutFreeInodes(t *testing.T) {
 		t.Error(err)
 	}
 	if got := s.files(t); got != "" {
-		t.Errorf("left %d bytes of names", len(got))
+		t.Errorf("leftover files (listing of %d bytes)", len(got))
 	}
 }
 
@@ -398,11 +398,11 @@ func TestPullIsCanceledWhenLastWaiterLeaves(t *testing.T) {
 	<-asked // a request is now in progress
 	first()
 	if err := <-firstErr; err == nil || len(ended) > 0 {
-		t.Errorf("first: %v, asked no more %d times", err, len(ended))
+		t.Errorf("first caller: got %v; the download was aborted %d times", err, len(ended))
 	}
 	second()
 	if err := <-secondErr; err == nil {
-		t.Error("second was not cancelled")
+		t.Error("the second caller was not cancelled")
 	}
 	<-ended
 	close(wait)

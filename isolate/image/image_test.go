@@ -63,7 +63,7 @@ func (s *Store) fails(t *testing.T, r Request, want string) error {
 		t.Errorf("%s: %v, want %q", r.Name, err, want)
 	}
 	if after := s.files(t); after != before {
-		t.Errorf("%s left %s, had %s", r.Name, after, before)
+		t.Errorf("%s changed the store's files to %s from %s", r.Name, after, before)
 	}
 	return err
 }
@@ -125,7 +125,7 @@ func TestLayersAreUnpackedForAnOverlay(t *testing.T) {
 		t.Errorf("opaque: %v", err)
 	}
 	if st := stat(dirs[0] + "/tmp"); st.Mode&0o7777 != 0o1777 || st.Uid != 3 {
-		t.Errorf("a directory that the layer does not name has not what it has below: %+v", st)
+		t.Errorf("an implicit directory did not inherit the lower layer's attributes: %+v", st)
 	}
 	if to, err := os.Readlink(dirs[1] + "/etc/link"); to != "/abs" {
 		t.Errorf("link: %q %v", to, err)
@@ -142,7 +142,7 @@ func TestPullSelectsPlatformFromIndex(t *testing.T) {
 			mutate.IndexAddendum{Add: ours, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: arch}}})
 	}
 	if img := s.pulled(t, Request{Name: r.PushIndex("many:1", index(platform.Architecture))}); img.Run.User != "ours" {
-		t.Errorf("got that of %q", img.Run.User)
+		t.Errorf("got the image for the wrong platform: %q", img.Run.User)
 	}
 	s.fails(t, Request{Name: r.PushIndex("many:2", index("mips"))}, platform.Architecture)
 }
@@ -168,7 +168,7 @@ func TestConcurrentRequestsShareOnePull(t *testing.T) {
 	close(wait)
 	all.Wait()
 	if n := r.Asked("GET /v2/one/blobs/"); n != 3 { // the configuration and two layers
-		t.Errorf("asked for %d blobs", n)
+		t.Errorf("requested %d blobs, want 3", n)
 	}
 }
 
@@ -188,7 +188,7 @@ func TestLayersAreShared(t *testing.T) {
 	before := r.Asked("/blobs/")
 	second := s.pulled(t, Request{Name: r.Push("y:1", registry.Image(t, v1.Config{}, base, text(t, "b", "2")))})
 	if n := r.Asked("/blobs/") - before; n != 2 || first.Layers[0] != second.Layers[0] {
-		t.Errorf("asked for %d blobs, layers %v and %v", n, first.Layers, second.Layers)
+		t.Errorf("requested %d blobs, want 2; layers %v and %v", n, first.Layers, second.Layers)
 	}
 	list := s.List()
 	if len(list) != 2 || list[0].Size != 5 || list[0].Shared != 4 {
@@ -218,7 +218,7 @@ func TestLayerWithWrongDigestIsRejected(t *testing.T) {
 	before := r.Asked("/blobs/")
 	s.pulled(t, Request{Name: full})
 	if n := r.Asked("/blobs/") - before; n > 3 {
-		t.Errorf("asked for %d blobs", n)
+		t.Errorf("requested %d blobs, want 3", n)
 	}
 }
 
@@ -236,7 +236,7 @@ func TestImageWithWrongDiffIDIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.fails(t, Request{Name: r.Push("lies:1", lies)}, "the image specifies"); !errors.Is(err, isolate.ErrStart) {
-		t.Errorf("whose fault: %v", err)
+		t.Errorf("got %v, want ErrStart", err)
 	}
 	c.RootFS.DiffIDs, c.Architecture = nil, "s390x"
 	foreign, err := mutate.ConfigFile(img, c)
@@ -269,7 +269,7 @@ func TestImplausibleManifestSizesAreRejected(t *testing.T) {
 		s.fails(t, Request{Name: full, Fresh: true}, want)
 	}
 	if n := r.Asked("/blobs/"); n > 0 {
-		t.Errorf("asked for %d blobs", n)
+		t.Errorf("requested %d blobs, want 3", n)
 	}
 }
 
@@ -321,7 +321,7 @@ func TestHostileArchives(t *testing.T) {
 		t.Errorf("outside: %v %v", entries, err)
 	}
 	if s.fails(t, Request{Name: r.Push("junk:1", registry.Image(t, v1.Config{}, registry.LayerOf(t, []byte(strings.Repeat("junk", 1000)))))}, "unpack") == nil {
-		t.Error("junk is a layer")
+		t.Error("an invalid layer was accepted")
 	}
 }
 
@@ -333,21 +333,21 @@ func TestMovedTagIsSeenOnlyByFreshPull(t *testing.T) {
 	r.Push("moves:1", registry.Image(t, v1.Config{User: "two"}, text(t, "a", "2")))
 	before := r.Asked("")
 	if img := s.pulled(t, Request{Name: full}); img.Run.User != "one" || r.Asked("") != before {
-		t.Errorf("cached: %q, asked %d times", img.Run.User, r.Asked("")-before)
+		t.Errorf("cached image: got %q after %d requests", img.Run.User, r.Asked("")-before)
 	}
 	if img := s.pulled(t, Request{Name: full, Fresh: true}); img.Run.User != "two" {
 		t.Errorf("fresh: %q", img.Run.User)
 	}
 	before = r.Asked("/blobs/")
 	if s.pulled(t, Request{Name: full, Fresh: true}); r.Asked("/blobs/") != before {
-		t.Error("fetched again though nothing has changed")
+		t.Error("blobs were fetched again although the image is unchanged")
 	}
 	digest, err := one.Digest()
 	if err != nil {
 		t.Fatal(err)
 	}
 	if img := s.pulled(t, Request{Name: r.Host + "/moves@" + digest.String()}); img.Run.User != "one" {
-		t.Errorf("by digest: %q", img.Run.User)
+		t.Errorf("pull by digest returned the wrong image: %q", img.Run.User)
 	}
 }
 
@@ -359,7 +359,7 @@ func TestPrivateRegistry(t *testing.T) {
 	s.fails(t, Request{Name: full}, "401 Unauthorized by registry "+r.Host+": no credentials")
 	err := s.fails(t, Request{Name: full, Auth: []byte(registry.Account(r.Host, "ann:wr0ng"))}, `401 Unauthorized by registry `+r.Host+`: it rejected the credentials of user "ann"`)
 	if strings.Contains(err.Error(), "wr0ng") {
-		t.Errorf("the password is told: %v", err)
+		t.Errorf("the error contains the password: %v", err)
 	}
 	s.fails(t, Request{Name: full, Auth: []byte(`{"auths":{"h":{"auth":"czNjcmV0"}}}`)}, `docker.config of image `)
 	s.pulled(t, Request{Name: full, Auth: []byte(registry.Account("http://"+r.Host+"/v2/", "ann:s3cret"))})
@@ -372,7 +372,7 @@ func TestPrivateRegistry(t *testing.T) {
 		open(t, Config{Auth: auth}).pulled(t, Request{Name: full})
 	}
 	if _, err := Open(Config{Dir: t.TempDir(), Auth: `{"auths":{"h":{"auth":"czNjcmV0"}}}`}, nil); err == nil || strings.Contains(err.Error(), "czNj") {
-		t.Errorf("bad docker_config: %v", err)
+		t.Errorf("invalid docker_config: got %v, want an error without the credentials", err)
 	}
 }
 
@@ -459,7 +459,7 @@ func TestBadNamesAndResponsesFail(t *testing.T) {
 			t.Fatal(err)
 		}
 		if answer, err := s.transport.RoundTrip(q); !errors.Is(err, errPlain) {
-			t.Errorf("%s was asked in the clear: %v %v", host, answer, err)
+			t.Errorf("%s was requested over plain HTTP: %v %v", host, answer, err)
 		}
 	}
 }

@@ -57,7 +57,7 @@ func TestInterruptedDownloadResumes(t *testing.T) {
 			defer response.Body.Close()
 			got, err := io.ReadAll(response.Body)
 			if !errors.Is(err, c.err) || err == nil && !bytes.Equal(got, layer) || asked.Load() != c.asked {
-				t.Errorf("%d of %d bytes by %d requests: %v", len(got), len(layer), asked.Load(), err)
+				t.Errorf("got %d of %d bytes in %d requests: %v", len(got), len(layer), asked.Load(), err)
 			}
 		})
 	}

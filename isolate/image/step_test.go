@@ -118,13 +118,13 @@ func TestFindUserReadsImageFiles(t *testing.T) {
 	}
 	linked := registry.Layer(t, registry.File{Name: "etc/passwd", Type: '2', Link: "/opt/users"}, registry.File{Name: "opt/users", Body: passwd})
 	if got, _, err := findUser(dirs(linked), "ann"); err != nil || got.UID != 700 {
-		t.Errorf("through a link: %+v %v", got, err)
+		t.Errorf("lookup through a symlink: got %+v, %v", got, err)
 	}
 	// Nix builds images like this.
 	store := registry.Layer(t, registry.File{Name: "store/etc/passwd", Body: "bob:x:1:1::/:/x\n"})
 	etc := registry.Layer(t, registry.File{Name: "etc", Type: '2', Link: "/store/etc"})
 	if got, _, err := findUser(dirs(store, etc), "bob"); err != nil || got.UID != 1 {
-		t.Errorf("through a link to a directory of another layer: %+v %v", got, err)
+		t.Errorf("lookup through a symlink into another layer: got %+v, %v", got, err)
 	}
 }
 
@@ -160,7 +160,7 @@ func TestStepAppliesImageConfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !proto.Equal(again.Container, given) || len(spec.Container.GetVolumes()) != 1 {
-		t.Errorf("volumes: %v of %v", spec.Container, again.Container)
+		t.Errorf("unexpected volumes: %v from %v", spec.Container, again.Container)
 	}
 	root := spec.Root
 	if spec.WorkDir != "/srv" || root.User.UID != 700 || len(root.Layers) != 1 || !strings.HasPrefix(root.Scratch, s.cfg.Dir) ||
@@ -229,7 +229,7 @@ func TestTaskUserPrecedence(t *testing.T) {
 				t.Errorf("%+v of type %v: user %d, want %d", c.container, kind, got, want)
 			}
 			if info, err := os.Stat(spec.Sandbox); err != nil || got != host && int(info.Sys().(*syscall.Stat_t).Uid) != got {
-				t.Errorf("%+v of type %v: the sandbox is not its user's: %v", c.container, kind, err)
+				t.Errorf("%+v of type %v: the sandbox is not owned by the container's user: %v", c.container, kind, err)
 			}
 			if err := s.Step().Cleanup(t.Context(), spec.ID); err != nil {
 				t.Error(err)
@@ -248,7 +248,7 @@ func TestImageCannotMapUserToRoot(t *testing.T) {
 		ofTask.User, ofTask.Command.User, ofFramework.User = who, &who, who
 		for _, spec := range []*isolate.Spec{ofTask, ofFramework} {
 			if err := s.Step().Prepare(t.Context(), spec); !errors.Is(err, isolate.ErrStart) {
-				t.Errorf("%s: %v, runs as %+v, or else %q", who, err, spec.Root.User, spec.User)
+				t.Errorf("%s: got %v and user %+v, expected result %q", who, err, spec.Root.User, spec.User)
 			}
 		}
 	}
@@ -321,7 +321,7 @@ func TestDockerParametersAreApplied(t *testing.T) {
 		t.Errorf("privileged: %+v", spec)
 	}
 	if _, err := prepare(parameter("security-opt", "no-new-privileges")); !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), "combined with docker.privileged") {
-		t.Errorf("privileged without new privileges: %v", err)
+		t.Errorf("privileged combined with no-new-privileges: got %v, want an error", err)
 	}
 	// DockerInfo applies only to containers of type DOCKER.
 	info.Type, info.Mesos = mesos.ContainerInfo_MESOS.Enum(), mesosImage(full).GetMesos()
@@ -347,7 +347,7 @@ func TestUnsupportedImagesAreRejected(t *testing.T) {
 	}
 	spec := container(t, nil)
 	if err := s.Step().Prepare(t.Context(), spec); err != nil || spec.Root != nil {
-		t.Errorf("no container: %v", err)
+		t.Errorf("task without a container: got %v, want no error and no root image", err)
 	}
 }
 
@@ -406,7 +406,7 @@ func TestImageWritesCountTowardsSandboxQuota(t *testing.T) {
 	}
 	for _, dir := range []string{spec.Root.Scratch, filepath.Dir(spec.Root.Scratch)} {
 		if u, err := quota.Of(dir); err != nil || u.Project != sandbox.Project {
-			t.Errorf("%s is of %v, %v; the sandbox of %v", dir, u.Project, err, sandbox.Project)
+			t.Errorf("%s has project %v (%v), but the sandbox has %v", dir, u.Project, err, sandbox.Project)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func TestWaitReturnsTheScriptedExitUntilDestroy(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := d.Wait(t.Context(), "a"); !errors.Is(err, isolate.ErrUnknownContainer) {
-		t.Fatalf("after destroy: %v", err)
+		t.Fatalf("Wait after Destroy: got %v, want ErrUnknownContainer", err)
 	}
 	if !d.Destroyed("a") {
 		t.Fatal("destroy was not recorded")
@@ -85,7 +85,7 @@ func TestNestedContainersExitWithParent(t *testing.T) {
 		}
 	}
 	if _, err := d.Start(t.Context(), isolate.Spec{ID: "d", Parent: "a"}); !errors.Is(err, isolate.ErrStart) {
-		t.Errorf("nested in what has ended: %v", err)
+		t.Errorf("nesting in an exited container: got %v, want ErrStart", err)
 	}
 }
 

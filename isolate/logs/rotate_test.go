@@ -95,7 +95,7 @@ func (r *rig) read() (text string, from int64) {
 		if first {
 			from, first = c.At, false
 		} else if c.At != at {
-			r.t.Fatalf("read at %d, not %d", c.At, at)
+			r.t.Fatalf("read at offset %d, want %d", c.At, at)
 		}
 		text += string(buf[:c.N])
 		if at = c.At + int64(c.N); at == c.End {
@@ -113,11 +113,11 @@ func (r *rig) whole() {
 	}
 	text, want := r.text(), all.String()
 	if !strings.HasSuffix(want, text) || text == "" {
-		r.t.Fatalf("of %d bytes %d are kept, which are not the last", len(want), len(text))
+		r.t.Fatalf("wrote %d bytes, but the %d retained bytes are not the most recent", len(want), len(text))
 	}
 	read, from := r.read()
 	if read != text || from != int64(len(want)-len(text)) {
-		r.t.Fatalf("Read finds %d bytes at %d, of %d kept", len(read), from, len(text))
+		r.t.Fatalf("Read returned %d bytes at offset %d, but %d are retained", len(read), from, len(text))
 	}
 }
 
@@ -147,7 +147,7 @@ func TestOldOutputMovesToNumberedFiles(t *testing.T) {
 	r.write(60 << 10)
 	r.rotate(small)
 	if r.size("stdout.1") != -1 {
-		t.Error("rotated below its limit")
+		t.Error("the file was rotated below its size limit")
 	}
 	for range 20 {
 		r.write(30 << 10)
@@ -158,11 +158,11 @@ func TestOldOutputMovesToNumberedFiles(t *testing.T) {
 		t.Errorf("kept %d bytes in stdout.3, %d in stdout.4", r.size("stdout.3"), r.size("stdout.4"))
 	}
 	if kept := len(r.text()); kept < 3*60<<10 || int64(kept) > 4*small.Size {
-		t.Errorf("%d bytes are kept", kept)
+		t.Errorf("%d bytes are retained, which is outside the limits", kept)
 	}
 	entries, _ := os.ReadDir(r.path)
 	if len(entries) != 4 {
-		t.Errorf("in the sandbox: %v", entries)
+		t.Errorf("unexpected files in the sandbox: %v", entries)
 	}
 }
 
@@ -172,13 +172,13 @@ func TestBurstIsTrimmedToRetentionLimit(t *testing.T) {
 	r.rotate(small)
 	r.whole()
 	if kept := int64(len(r.text())); kept < 3*small.Size || kept > 4*small.Size {
-		t.Errorf("%d bytes are kept", kept)
+		t.Errorf("%d bytes are retained, which is outside the limits", kept)
 	}
 	r.write(64 << 10)
 	r.rotate(small)
 	r.whole()
 	if kept := int64(len(r.text())); kept > 4*small.Size {
-		t.Errorf("%d bytes are kept", kept)
+		t.Errorf("%d bytes are retained, which is outside the limits", kept)
 	}
 }
 
@@ -189,7 +189,7 @@ func TestNothingIsKeptWithRotateZero(t *testing.T) {
 		r.rotate(Limit{Size: 64 << 10})
 		r.whole()
 		if r.size("stdout") > 4096 || r.size("stdout.1") != -1 {
-			t.Errorf("kept %d and %d bytes", r.size("stdout"), r.size("stdout.1"))
+			t.Errorf("too much output was retained: %d and %d bytes", r.size("stdout"), r.size("stdout.1"))
 		}
 	}
 	r.write(100 << 10)
@@ -223,7 +223,7 @@ func TestRotateFallsBackOnLimitedFileSystems(t *testing.T) {
 					all.WriteString(line(n))
 				}
 				if text := r.text(); !strings.HasSuffix(all.String(), text) || len(text) == 0 {
-					t.Fatalf("%d bytes are kept, which are not the last", len(text))
+					t.Fatalf("the %d retained bytes are not the most recent", len(text))
 				}
 				if Written(r.dir, "stdout") > 8<<10 {
 					t.Errorf("the file still holds %d bytes", Written(r.dir, "stdout"))
@@ -264,12 +264,12 @@ func TestCrashNeitherLosesNorDuplicatesOutput(t *testing.T) {
 						return nil
 					}
 					if err := r.Rotate(r.dir, "stdout", small); !errors.Is(err, errCrash) {
-						t.Fatalf("rotated to its end: %v", err)
+						t.Fatalf("Rotate returned %v, want the injected crash", err)
 					}
 					if modes&unix.FALLOC_FL_PUNCH_HOLE == 0 {
 						read, from := r.read()
 						if int64(r.written*lineSize) != from+int64(len(read)) {
-							t.Errorf("Read meanwhile: %d bytes from %d, of %d", len(read), from, r.written*lineSize)
+							t.Errorf("Read during rotation returned %d bytes from offset %d, but %d were written", len(read), from, r.written*lineSize)
 						}
 					}
 					r.write(meanwhile)
@@ -281,7 +281,7 @@ func TestCrashNeitherLosesNorDuplicatesOutput(t *testing.T) {
 						all.WriteString(line(n))
 					}
 					if text := r.text(); !strings.HasSuffix(all.String(), text) || int64(len(text)) < small.Size {
-						t.Errorf("%d bytes are kept, which are not the last", len(text))
+						t.Errorf("the %d retained bytes are not the most recent", len(text))
 					}
 					if modes&unix.FALLOC_FL_PUNCH_HOLE == 0 {
 						r.whole()
@@ -338,10 +338,10 @@ func TestConcurrentWritesAreNotLost(t *testing.T) {
 	r.written = lines
 	r.whole()
 	if len(r.text()) != lines*lineSize {
-		t.Errorf("%d bytes are kept", len(r.text()))
+		t.Errorf("%d bytes are retained, which is outside the limits", len(r.text()))
 	}
 	if text := <-followed; text != r.text() {
-		t.Errorf("followed %d bytes: …%q", len(text), text[max(len(text)-100, 0):])
+		t.Errorf("the follower read the wrong %d bytes: …%q", len(text), text[max(len(text)-100, 0):])
 	}
 }
 
@@ -417,16 +417,16 @@ func TestHolesDoNotCountTowardsLimit(t *testing.T) {
 	}
 	r.write(30 << 10)
 	if n := Written(r.dir, "stdout"); n > 100<<10 {
-		t.Errorf("holds %d bytes", n)
+		t.Errorf("the file still holds %d bytes", n)
 	}
 	r.rotate(small)
 	if r.size("stdout.1") != -1 {
-		t.Error("rotated for its hole")
+		t.Error("a sparse file was rotated because of its hole")
 	}
 	r.write(60 << 10)
 	r.rotate(small)
 	if n := r.size("stdout.1"); n < 60<<10 || n > 100<<10 {
-		t.Errorf("cut %d bytes", n)
+		t.Errorf("the rotated file has %d bytes, want 60 to 100 KiB", n)
 	}
 }
 
@@ -441,7 +441,7 @@ func TestHugeSparseFilesDoNotBlockRotation(t *testing.T) {
 	}
 	r.rotate(Default())
 	if r.size(".stdout.cut") != -1 {
-		t.Error("what is taken for a copy that was not needed is still there")
+		t.Error("the unneeded temporary copy still exists")
 	}
 }
 

@@ -130,7 +130,7 @@ func (b *bench) prepare(spec *isolate.Spec) *isolate.Network {
 	b.t.Helper()
 	b.must(b.Prepare(b.t.Context(), spec))
 	if spec.Network == nil {
-		b.t.Fatal("no network was made")
+		b.t.Fatal("no network was created")
 	}
 	return spec.Network
 }
@@ -200,7 +200,7 @@ func TestDockerNoneNetworkHasOnlyLoopback(t *testing.T) {
 			}
 		}
 		if all, err := os.ReadFile("/proc/sys/net/ipv4/ping_group_range"); err != nil || strings.Join(strings.Fields(string(all)), " ") != "0 2147483647" {
-			t.Errorf("who may ping: %q, %v", all, err)
+			t.Errorf("unexpected ping_group_range: %q, %v", all, err)
 		}
 		return err
 	}))
@@ -229,10 +229,10 @@ func TestPrepareReusesExistingNetwork(t *testing.T) {
 	again := b.spec("one", c)
 	again.Hostname = "web"
 	if m := b.prepare(again); address(m) != address(n) || inode() != before || again.Hostname != "web" {
-		t.Errorf("%s in %s, then %s in %s", address(n), before, address(m), inode())
+		t.Errorf("the network changed from %s in %s to %s in %s", address(n), before, address(m), inode())
 	}
 	if other := b.prepare(b.spec("two", named(network.Name))); address(other) == address(n) || !strings.HasSuffix(b.file(other, "hosts"), " two\n") {
-		t.Errorf("two has %s and hosts %q", address(other), b.file(other, "hosts"))
+		t.Errorf("the second container has unexpected address %s or hosts file %q", address(other), b.file(other, "hosts"))
 	}
 	for range 2 {
 		b.must(b.Cleanup(t.Context(), "one"))
@@ -267,7 +267,7 @@ func TestPartialNetworkIsRemoved(t *testing.T) {
 			t.Errorf("%s: listed: %v, %v", name, ids, err)
 		}
 		if n := b.prepare(spec()); address(n) == "" || !netns.Held(n.Namespace) {
-			t.Errorf("%s: not made again", name)
+			t.Errorf("%s: the network was not recreated", name)
 		}
 		damage()
 		b.Step = b.open()
@@ -302,11 +302,11 @@ func TestNestedContainersShareTheirParentsNetwork(t *testing.T) {
 		}
 	}
 	if m := b.prepare(nest("p.c", "p", named(network.Name))); m.Namespace == n.Namespace || address(m) == address(n) {
-		t.Errorf("one that asks for its own: %+v", m)
+		t.Errorf("a nested container did not get its own network: %+v", m)
 	}
 	b.must(b.Cleanup(t.Context(), "p.a"))
 	if !netns.Held(n.Namespace) {
-		t.Error("the parent's network went with a nested container")
+		t.Error("the parent's network was removed with a nested container")
 	}
 	debug := nest("check", "p", nil)
 	debug.Debug = true
@@ -353,7 +353,7 @@ func TestInvalidNetworkRequestsWrapErrStart(t *testing.T) {
 	nameless.NetworkInfos[0].Name = nil // selects the built-in network
 	b.prepare(b.spec("first", nameless))
 	if err := b.Prepare(t.Context(), b.spec("second", mapped(mapping(31000, 80, "tcp")))); !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), "31000/tcp is already mapped to container first") {
-		t.Errorf("a port twice: %v", err)
+		t.Errorf("mapping a port twice: got %v, want an error", err)
 	}
 	b.must(b.Cleanup(t.Context(), "first"))
 	b.nothing()
@@ -387,7 +387,7 @@ func TestPluginsReceiveMesosMetadata(t *testing.T) {
 		t.Errorf("told: %v", n.Infos)
 	}
 	if got := b.file(n, "resolv.conf"); got != "nameserver 10.5.0.1\nnameserver 10.5.0.1\nsearch five five\n" {
-		t.Errorf("resolv.conf %q", got)
+		t.Errorf("unexpected resolv.conf: %q", got)
 	}
 	var told struct {
 		Args map[string]json.RawMessage
@@ -401,13 +401,13 @@ func TestPluginsReceiveMesosMetadata(t *testing.T) {
 	body, err = os.ReadFile(filepath.Join(b.seen, "ADD-c-eth1"))
 	b.must(err)
 	if want := `"portMappings":[{"hostPort":8080,"containerPort":80,"protocol":"tcp"}]`; !strings.Contains(string(body), want) {
-		t.Errorf("told %s, not %s", body, want)
+		t.Errorf("the plugin received %s, want %s", body, want)
 	}
 	env, err := os.ReadFile(filepath.Join(b.seen, "env-ADD"))
 	b.must(err)
 	for _, want := range []string{"CNI_NETNS=" + n.Namespace, "CNI_PATH=" + b.cfg.Plugins, "CNI_CONTAINERID=c"} {
 		if !strings.Contains(string(env), want) {
-			t.Errorf("no %s in %s", want, env)
+			t.Errorf("did not find %s in %s", want, env)
 		}
 	}
 	// DEL uses the configuration from ADD, even if the file has been removed.
@@ -418,7 +418,7 @@ func TestPluginsReceiveMesosMetadata(t *testing.T) {
 	body, err = os.ReadFile(filepath.Join(b.seen, "DEL-c-eth0"))
 	b.must(err)
 	if !strings.Contains(string(body), `"network_info"`) || !strings.Contains(string(body), `"prevResult"`) {
-		t.Errorf("DEL was told %s", body)
+		t.Errorf("DEL received unexpected input %s", body)
 	}
 }
 
@@ -427,7 +427,7 @@ func TestPluginErrorsNameTheNetwork(t *testing.T) {
 	b.configure("a.conf", `{"name":"five","type":"five","cniVersion":"1.0.0"}`)
 	err := b.Prepare(t.Context(), b.spec("c", named("five")))
 	if err == nil || !strings.Contains(err.Error(), `"five"`) {
-		t.Errorf("no plugin: %v", err)
+		t.Errorf("missing plugin: got %v, want an error that names it", err)
 	}
 	b.plugin("five", `[ $CNI_COMMAND = DEL ] && exit 0; echo '{"cniVersion":"1.0.0","code":100,"msg":"out of addresses"}'; exit 1`)
 	if err := b.Cleanup(t.Context(), "c"); err != nil {
@@ -435,7 +435,7 @@ func TestPluginErrorsNameTheNetwork(t *testing.T) {
 	}
 	err = b.Prepare(t.Context(), b.spec("c", named("five")))
 	if err == nil || !strings.Contains(err.Error(), `CNI network "five": plugin type="five"`) || !strings.Contains(err.Error(), "out of addresses") {
-		t.Errorf("it fails: %v", err)
+		t.Errorf("failing plugin: got %v, want the plugin's error", err)
 	}
 	b.nothing()
 	b.plugin("five", answer) // fix the plugin without restarting the daemon
@@ -477,7 +477,7 @@ func TestHostsCanBeAdded(t *testing.T) {
 	}
 	n = b.prepare(b.spec("e", docker(mesos.ContainerInfo_DockerInfo_HOST, "add-host", "host.docker.internal=host-gateway")))
 	if got := b.file(n, "hosts"); !strings.HasSuffix(got, "\n127.0.0.1 host.docker.internal\n") {
-		t.Errorf("in the host's network: hosts %q", got)
+		t.Errorf("unexpected hosts file in the host network: %q", got)
 	}
 }
 

@@ -89,17 +89,17 @@ func TestWritesBeyondLimitFail(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !write(t, deep, "one", 1) || !write(t, scratch, "two", 2) {
-			t.Fatal("no room for what is within the limit")
+			t.Fatal("a write within the quota failed")
 		}
 		got := use(t, a)
 		if got != use(t, scratch) || got.Limit != 4<<20 || got.Used < 3<<20 || got.Used > 3<<20+1<<17 {
-			t.Errorf("%+v, the scratch %+v", got, use(t, scratch))
+			t.Errorf("unexpected usage %+v; scratch directory: %+v", got, use(t, scratch))
 		}
 		if write(t, scratch, "three", 2) {
-			t.Error("more was written than the limit")
+			t.Error("a write beyond the quota succeeded")
 		}
 		if !write(t, b, "free", 8) || use(t, b).Project == got.Project {
-			t.Error("another directory is bounded, too")
+			t.Error("the quota also applies to another directory")
 		}
 		bound(t, a, 16)
 		if !write(t, a, "four", 8) || use(t, a).Project != got.Project {
@@ -120,7 +120,7 @@ func TestProjectIDsAreReused(t *testing.T) {
 		}
 		bound(t, mkdir(t, a), 0) // the same name tries the same ID first
 		if use(t, a).Project == before {
-			t.Error("two directories have one project")
+			t.Error("two directories share a project ID")
 		}
 		if err := errors.Join(quota.Release(aside), quota.Release(a), os.RemoveAll(aside), os.RemoveAll(a)); err != nil {
 			t.Fatal(err)
@@ -141,7 +141,7 @@ func TestUncountableDirectoriesReturnErrNone(t *testing.T) {
 		full := mkdir(t, dir, "full")
 		write(t, full, "file", 1)
 		if err := quota.Bound(full, 1<<20); !errors.Is(err, quota.ErrNone) {
-			t.Errorf("a directory that is not empty: %v", err)
+			t.Errorf("non-empty directory: got %v, want ErrNone", err)
 		}
 		if _, err := quota.Of(full); !errors.Is(err, quota.ErrNone) {
 			t.Errorf("usage: %v", err)
@@ -153,6 +153,6 @@ func TestUncountableDirectoriesReturnErrNone(t *testing.T) {
 	memory := mkdir(t, "/dev/shm", filepath.Base(t.TempDir()))
 	defer os.Remove(memory)
 	if err := quota.Bound(memory, 1<<20); !errors.Is(err, quota.ErrNone) || quota.Bounds(memory) {
-		t.Errorf("a file system without projects: %v", err)
+		t.Errorf("file system without project quotas: got %v, want ErrNone", err)
 	}
 }

@@ -56,7 +56,7 @@ func TestAttachToInputAndOutput(t *testing.T) {
 	first, second := b.reads(spec.ID), b.reads(spec.ID)
 	in := b.writes(spec.ID)
 	if _, err := b.AttachInput(t.Context(), spec.ID); !errors.Is(err, isolate.ErrInputTaken) {
-		t.Errorf("a second writer: %v", err)
+		t.Errorf("second writer: got %v, want ErrInputTaken", err)
 	}
 	big := strings.Repeat("x", 300<<10)
 	if _, err := in.Write([]byte(big)); err != nil {
@@ -72,16 +72,16 @@ func TestAttachToInputAndOutput(t *testing.T) {
 	}()
 	stdout, stderr := b.all(first)
 	if other := <-seen; stdout != big || stderr != "bad\n" || other != [2]string{stdout, stderr} {
-		t.Errorf("read %d bytes, %q; the other %d bytes", len(stdout), stderr, len(other[0]))
+		t.Errorf("read %d bytes and stderr %q; the other reader got %d bytes", len(stdout), stderr, len(other[0]))
 	}
 	if exit := b.wait(spec); exit.Code != 3 {
-		t.Errorf("ended with %+v", exit)
+		t.Errorf("got exit %+v, want code 3", exit)
 	}
 	if got := b.output(spec); got != big+"bad\n" && got != big {
-		t.Errorf("kept %d bytes", len(got))
+		t.Errorf("unexpected stored output of %d bytes", len(got))
 	}
 	if _, err := b.AttachOutput(t.Context(), spec.ID); !errors.Is(err, isolate.ErrNotAttachable) {
-		t.Errorf("attach to one that has ended: %v", err)
+		t.Errorf("attach to an exited container: got %v, want ErrNotAttachable", err)
 	}
 }
 
@@ -113,7 +113,7 @@ func TestCommandHasResizableTerminal(t *testing.T) {
 	}
 	b.all(out)
 	if exit := b.wait(spec); exit.Signal != 2 && exit.Code != 130 {
-		t.Errorf("ended with %+v", exit)
+		t.Errorf("got exit %+v, want code 3", exit)
 	}
 }
 
@@ -128,10 +128,10 @@ func TestDebugContainerHoldsItsOutputForItsReader(t *testing.T) {
 		time.Sleep(50 * time.Millisecond) // longer than the command takes
 		stdout, _ := b.all(b.reads(spec.ID))
 		if !strings.HasPrefix(stdout, "early") || strings.Contains(stdout, "terminal") != terminal {
-			t.Errorf("terminal %v: read %q", terminal, stdout)
+			t.Errorf("terminal %v: unexpected output %q", terminal, stdout)
 		}
 		if exit := b.wait(spec); exit.Code != 4 {
-			t.Errorf("terminal %v: ended with %+v", terminal, exit)
+			t.Errorf("terminal %v: got exit %+v, want code 4", terminal, exit)
 		}
 	}
 }
@@ -158,6 +158,6 @@ func TestUnreadDebugContainerExitsWithParent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if exit := b.wait(spec); exit.Lost || exit.Signal != 9 {
-		t.Errorf("ended with %+v", exit)
+		t.Errorf("got exit %+v, want code 3", exit)
 	}
 }

@@ -184,9 +184,9 @@ func TestExitCodeIsKept(t *testing.T) {
 	begin := time.Now()
 	exit, out := b.run(b.shell("echo hello; exit 7"))
 	if exit.At.Before(begin) || exit.At.After(time.Now()) {
-		t.Errorf("it ended at %v, not after %v", exit.At, begin)
+		t.Errorf("exit time %v is not after %v", exit.At, begin)
 	}
 	if exit.Code != 7 || exit.Signal != 0 || exit.OOM || exit.Lost || exit.Message != "" || out != "hello\n" {
-		t.Fatalf("exit %+v, output %q", exit, out)
+		t.Fatalf("unexpected exit %+v or output %q", exit, out)
 	}
 }

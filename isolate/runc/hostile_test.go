@@ -48,7 +48,7 @@ var users = []string{"root", "nobody"}
 // The errors are checked, because an attempt that fails for another reason proves nothing.
 func TestForbiddenOperationsAreDenied(t *testing.T) {
 	if !seccomp.Available {
-		t.Skip("containers have no seccomp here")
+		t.Skip("seccomp is not available on this platform")
 	}
 	b := newBench(t)
 	refused := []string{"EPERM", "EACCES", "EROFS", "ENOSYS"}
@@ -59,7 +59,7 @@ func TestForbiddenOperationsAreDenied(t *testing.T) {
 		_, out := b.run(b.hostile(user, "$look attempt"))
 		got := outcomes(out)
 		if len(got) < 55 {
-			t.Fatalf("as %s, only %d attempts:\n%s", user, len(got), out)
+			t.Fatalf("user %s: only %d operations were attempted:\n%s", user, len(got), out)
 		}
 		for name, how := range got {
 			switch {
@@ -108,7 +108,7 @@ func TestOtherProcessesAreInaccessible(t *testing.T) {
 			}
 			for name, how := range got {
 				if how != "ESRCH" && how != "ENOENT" {
-					t.Errorf("as %s, process %d of the host, %s: %s", user, pid, name, how)
+					t.Errorf("user %s can see host process %d with %s: %s", user, pid, name, how)
 				}
 			}
 		}
@@ -116,15 +116,15 @@ func TestOtherProcessesAreInaccessible(t *testing.T) {
 		own := []string{"signal", "its limits", "its files"} // the list of open files may be visible, because none belongs to the host
 		for name, how := range outcomes(out) {
 			if how == "done" && !slices.Contains(own, name) {
-				t.Errorf("as %s, the container's first process, %s: %s", user, name, how)
+				t.Errorf("user %s can access the container's init process with %s: %s", user, name, how)
 			}
 		}
 		if !strings.Contains(out, "NoNewPrivs:\t1\nSeccomp:\t2\n") {
-			t.Errorf("as %s, the container's first process is not confined:\n%s", user, out)
+			t.Errorf("user %s: the container's init process is not confined:\n%s", user, out)
 		}
 	}
 	if syscall.Kill(status.PID, 0) != nil {
-		t.Fatal("the neighbour has ended")
+		t.Fatal("the other container has exited")
 	}
 }
 
@@ -142,10 +142,10 @@ func TestForkBombStopsAtPIDsLimit(t *testing.T) {
 		}
 		eventually(t, "the bomb to burst", func() bool { return b.output(spec) == "full\n" })
 		if in, err := state.Processes("/" + b.cfg.Cgroup + "/" + string(spec.ID)); err != nil || len(in) < 45 || len(in) > 50 {
-			t.Errorf("as %s: %d processes, %v", user, len(in), err)
+			t.Errorf("user %s: got %d processes, want 45 to 50 (%v)", user, len(in), err)
 		}
 		if exit, out := b.run(b.shell("true | cat; echo well")); exit.Code != 0 || out != "well\n" {
-			t.Errorf("beside the bomb: %+v, %q", exit, out)
+			t.Errorf("a container failed during the fork bomb: %+v, %q", exit, out)
 		}
 		if err := b.Destroy(t.Context(), spec.ID); err != nil {
 			t.Errorf("as %s: %v", user, err)
@@ -179,10 +179,10 @@ func TestTmpfsSizesAreLimited(t *testing.T) {
 	b.Driver = b.open()
 	out := b.lines("head -c 4M /dev/zero > /dev/shm/x 2> /dev/null || stat -c %s /dev/shm/x; head -c 1M /dev/zero > /dev/x 2>&1 || true; stat -c %s /dev/x 2> /dev/null || echo none")
 	if size, err := strconv.Atoi(out[0]); err != nil || size > 1<<20 {
-		t.Errorf("/dev/shm took %q", out)
+		t.Errorf("/dev/shm accepted too much data: %q", out)
 	}
 	if size, err := strconv.Atoi(out[len(out)-1]); err == nil && size > 64<<10 {
-		t.Errorf("/dev took %d bytes", size)
+		t.Errorf("/dev accepted %d bytes, want at most 64 KiB", size)
 	}
 }
 
@@ -213,12 +213,12 @@ func TestHostSetuidBinariesGrantNoPrivileges(t *testing.T) {
 	outside := exec.Command(program, "^Uid:", "/proc/self/status")
 	outside.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
 	if out, err := outside.CombinedOutput(); err != nil || strings.Fields(string(out))[2] != "0" {
-		t.Fatalf("outside a container it gives nothing either: %s, %v", out, err)
+		t.Fatalf("the setuid binary does not gain root outside a container either: %s, %v", out, err)
 	}
 	spec := b.shell(program + " ^Uid: /proc/self/status")
 	spec.User = "nobody"
 	if _, out := b.run(spec); out != "Uid:\t65534\t65534\t65534\t65534\n" {
-		t.Fatalf("user IDs: %q", out)
+		t.Fatalf("unexpected user IDs: %q", out)
 	}
 }
 
@@ -244,7 +244,7 @@ func TestOutputGoesOnlyToRegularSandboxFiles(t *testing.T) {
 			t.Errorf("%s: the host's file is now %q, %v", name, body, err)
 		}
 		if _, err := os.Lstat(victim + "-new"); err == nil {
-			t.Errorf("%s: a file of the host was made", name)
+			t.Errorf("%s: a file was created on the host", name)
 		}
 	}
 }
@@ -273,7 +273,7 @@ func TestNestedSandboxCannotBeASymlink(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := b.Start(t.Context(), spec); err == nil {
-			t.Errorf("%s may be a link", link)
+			t.Errorf("a symlink was accepted as %s", link)
 		}
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
@@ -313,7 +313,7 @@ func TestHiddenFilesAreEmptyAndTheirNeighboursAreNot(t *testing.T) {
 	spec := b.shell("cat " + dir + "/* /mnt/volume/*; (echo x >> " + dir + "/secrets) 2>/dev/null || echo kept; ls " + dir)
 	spec.Volumes = []isolate.Volume{{Source: dir, Within: "/var", Target: "/mnt/volume"}}
 	if _, out := b.run(spec); out != "text of other\ntext of other\nkept\nother\nsecrets\n" {
-		t.Errorf("it sees %q", out)
+		t.Errorf("the container sees unexpected files: %q", out)
 	}
 	direct := b.shell("cat /mnt/volume")
 	direct.Volumes = []isolate.Volume{{Source: filepath.Join(dir, "secrets"), Within: "/var", Target: "/mnt/volume"}}
@@ -359,11 +359,11 @@ func TestNothingIsMountedThroughALinkInAnOuterSandbox(t *testing.T) {
 	behind := leaf()
 	behind.Sandbox = filepath.Join(mid.Sandbox, "containers", "leaf")
 	if _, err := b.Start(t.Context(), behind); err == nil {
-		t.Error("a sandbox behind a link was taken")
+		t.Error("a sandbox path with a symlink was accepted")
 	}
 	if err := filepath.WalkDir(victim, func(path string, entry os.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
-			t.Errorf("%s was made on the host", path)
+			t.Errorf("%s was created on the host", path)
 		}
 		return err
 	}); err != nil {
@@ -385,15 +385,15 @@ func TestRawSocketsAreOnlyForOwnNetworks(t *testing.T) {
 	nested := b.shell(showCaps)
 	nested.Parent = own.ID
 	if _, out := b.run(nested); !strings.HasPrefix(out, "00000000a00425fb ") {
-		t.Errorf("nested in a container with a network of its own: %s", out)
+		t.Errorf("wrong capabilities when nested in a container with its own network: %s", out)
 	}
 	if out := b.output(own); !strings.HasPrefix(out, "00000000a00425fb ") {
-		t.Errorf("in a network of its own: %s", out)
+		t.Errorf("wrong capabilities in a container network: %s", out)
 	}
 	b.cfg.Rights.Bounding = caps(mesos.CapabilityInfo_NET_RAW)
 	b.Driver = b.open()
 	if _, out := b.run(b.with(&mesos.LinuxInfo{EffectiveCapabilities: raw}, showCaps)); !strings.HasPrefix(out, "0000000000002000 ") {
-		t.Errorf("where the settings allow it: %s", out)
+		t.Errorf("wrong capabilities when the settings allow them: %s", out)
 	}
 }
 
@@ -411,12 +411,12 @@ func TestSharedCgroupReservesPIDsForHost(t *testing.T) {
 	for _, root := range []string{"/sys/fs/cgroup/pids/", "/sys/fs/cgroup/"} {
 		if text, err := os.ReadFile(root + b.cfg.Cgroup + "/pids.max"); err == nil {
 			if n, err := strconv.Atoi(strings.TrimSpace(string(text))); err != nil || n > all*3/4 {
-				t.Errorf("all containers may have %s of %d processes, %v", text, all, err)
+				t.Errorf("the process limit for all containers is %s of %d, which is too high (%v)", text, all, err)
 			}
 			return
 		}
 	}
-	t.Error("all containers have no bound")
+	t.Error("there is no process limit for all containers together")
 }
 
 // Tasks do not inherit the daemon's OOM protection, and revocable tasks are killed first.
@@ -493,10 +493,10 @@ func TestSignalAndFileFloodsStayInContainer(t *testing.T) {
 			t.Fatal(err)
 		}
 		if exit, out := b.run(b.shell("echo well")); exit.Code != 0 || out != "well\n" {
-			t.Errorf("beside the storm: %+v, %q", exit, out)
+			t.Errorf("a container failed during the signal storm: %+v, %q", exit, out)
 		}
 		if exit := b.wait(spec); exit.Lost || exit.OOM || exit.Code != 0 {
-			t.Errorf("the storm as %s: %+v", user, exit)
+			t.Errorf("the signal storm as user %s exited with %+v", user, exit)
 		}
 	}
 }

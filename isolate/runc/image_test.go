@@ -60,7 +60,7 @@ func (b *bench) image(args string, layers ...string) isolate.Spec {
 func (b *bench) shows(spec isolate.Spec, want string) {
 	b.t.Helper()
 	if exit, out := b.run(spec); exit.Code != 0 || out != want {
-		b.t.Errorf("exit %+v, saw:\n%s\nwant:\n%s", exit, out, want)
+		b.t.Errorf("exit %+v, got:\n%s\nwant:\n%s", exit, out, want)
 	}
 }
 
@@ -100,7 +100,7 @@ func TestImageMountPointsAreNeverCreatedOnHost(t *testing.T) {
 		changing.Wait()
 	}
 	if made, err := os.ReadDir(outside); len(made) > 0 || err != nil {
-		t.Errorf("made on the host: %v, %v", made, err)
+		t.Errorf("files were created on the host: %v, %v", made, err)
 	}
 }
 
@@ -142,12 +142,12 @@ func TestImageSymlinksCannotEscapeRoot(t *testing.T) {
 	spec.Volumes = []isolate.Volume{{Source: data, Target: "/data"}}
 	b.shows(spec, "volume\nvolume\nreal\n")
 	if entries, err := os.ReadDir(outside); len(entries) > 0 || err != nil {
-		t.Errorf("outside of the image: %v, %v", entries, err)
+		t.Errorf("files were created outside the image: %v, %v", entries, err)
 	}
 	for _, dir := range []string{"dev", "proc", "sys"} {
 		spec := b.image("ls /", layer(t, map[string]string{dir: "->/etc"}))
 		if _, err := b.Start(t.Context(), spec); err == nil || !strings.Contains(err.Error(), "/"+dir+" is not a directory") {
-			t.Errorf("/%s is a link: %v", dir, err)
+			t.Errorf("image in which /%s is a symlink: got %v, want an error", dir, err)
 		}
 	}
 }

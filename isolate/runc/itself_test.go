@@ -15,6 +15,6 @@ func TestOwnBinaryCanBeTheShim(t *testing.T) {
 	b.cfg.Program = nil
 	b.Driver = b.open()
 	if exit, out := b.run(b.shell("echo hello; exit 3")); exit.Code != 3 || out != "hello\n" {
-		t.Fatalf("exit %+v, output %q", exit, out)
+		t.Fatalf("unexpected exit %+v or output %q", exit, out)
 	}
 }

@@ -84,10 +84,10 @@ func TestNestedContainerSharesNetworkIPCAndHostName(t *testing.T) {
 	}
 	deeper := b.in(nested, "uname -n")
 	if exit, out := b.run(deeper); out != "pod-1\n" || exit.Code != 0 {
-		t.Errorf("nested in the nested: %+v, %q", exit, out)
+		t.Errorf("doubly nested container: got %+v, %q", exit, out)
 	}
 	if exit, out := b.run(b.debug(nested, "cat /dev/shm/file")); out != "shared\n" || exit.Code != 0 {
-		t.Errorf("debug of the nested: %+v, %q", exit, out)
+		t.Errorf("debug container in a nested container: got %+v, %q", exit, out)
 	}
 }
 
@@ -100,11 +100,11 @@ func TestNestedContainerMayHaveANetworkOfItsOwn(t *testing.T) {
 	spec.Network, spec.Hostname = b.network(), "apart"
 	below := b.start(spec)
 	if namespace(t, above.PID, "net") == namespace(t, below.PID, "net") {
-		t.Error("it has its parent's network")
+		t.Error("the container shares its parent's network namespace")
 	}
 	eventually(t, "output", func() bool { return b.output(spec) == "apart\n" })
 	if _, out := b.run(b.in(spec, "uname -n; cat /etc/hostname")); out != "apart\nmade\n" {
-		t.Errorf("nested in it: %q", out)
+		t.Errorf("unexpected output of the nested container: %q", out)
 	}
 }
 
@@ -117,14 +117,14 @@ func TestNestedContainerHasLimitsOfItsOwn(t *testing.T) {
 		t.Errorf("exit %+v", exit)
 	}
 	if exit, out := b.run(b.debug(parent, "exit 7")); exit.Code != 7 {
-		t.Errorf("the parent is not there any more: %+v, %q", exit, out)
+		t.Errorf("the parent container is no longer usable: %+v, %q", exit, out)
 	}
 	small := b.shell("exec sleep 1000")
 	b.start(small)
 	hog := b.in(small, "exec tail /dev/zero")
 	hog.Resources = resources(t, "cpus:1;mem:256")
 	if exit, _ := b.run(hog); exit.Signal != int(syscall.SIGKILL) || exit.PeakMem > 65<<20 {
-		t.Errorf("beyond the limit of its parent: %+v", exit)
+		t.Errorf("a container that exceeds its parent's limit exited with %+v", exit)
 	}
 }
 
@@ -172,11 +172,11 @@ func TestDebugContainerJoinsParent(t *testing.T) {
 	below := b.start(debug)
 	for _, kind := range []string{"net", "ipc", "uts", "mnt", "cgroup"} {
 		if namespace(t, above.PID, kind) != namespace(t, below.PID, kind) {
-			t.Errorf("%s is not the parent's", kind)
+			t.Errorf("the %s namespace differs from the parent's", kind)
 		}
 	}
 	if namespace(t, above.PID, "pid_for_children") != namespace(t, below.PID, "pid_for_children") {
-		t.Error("processes are not the parent's")
+		t.Error("the PID namespace differs from the parent's")
 	}
 	eventually(t, "output", func() bool { return strings.Count(b.output(debug), "\n") >= 12 })
 	t.Log(b.output(debug))
@@ -325,7 +325,7 @@ func TestNestedContainersExitWithParent(t *testing.T) {
 			end(parent)
 			for _, spec := range []isolate.Spec{nested, deeper, debug} {
 				if exit := b.wait(spec); exit.Signal != int(syscall.SIGKILL) {
-					t.Errorf("%s ended with %+v", spec.ID, exit)
+					t.Errorf("%s exited with %+v, want SIGKILL", spec.ID, exit)
 				}
 			}
 			eventually(t, "the cgroups to go", func() bool {
@@ -334,7 +334,7 @@ func TestNestedContainersExitWithParent(t *testing.T) {
 			})
 			_, err := b.Start(t.Context(), b.in(parent, "true"))
 			if !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), "its parent "+string(parent.ID)) {
-				t.Errorf("start in what has ended: %v", err)
+				t.Errorf("start inside an exited container: got %v, want ErrStart", err)
 			}
 		})
 	}
@@ -386,7 +386,7 @@ func TestNestedContainerIsFrozenIndependently(t *testing.T) {
 		}
 	}
 	if exit, _ := b.run(b.debug(parent, "exit 5")); exit.Code != 5 {
-		t.Errorf("a nested one that stands still stops its parent: %+v", exit)
+		t.Errorf("a frozen nested container blocks its parent: %+v", exit)
 	}
 	if err := b.Signal(nested.ID, int(syscall.SIGTERM), true); err != nil {
 		t.Fatal(err)
@@ -434,7 +434,7 @@ func TestDaemonKilledAtAnyMomentOfANestedStart(t *testing.T) {
 		b.start(spec)
 		eventually(t, "the output", func() bool { return b.output(spec) != "" })
 		if out := b.output(spec); out != "run\n" {
-			t.Fatalf("after %v: output %q", after, out)
+			t.Fatalf("after %v: unexpected output %q", after, out)
 		}
 		if err := b.Destroy(t.Context(), spec.ID); err != nil {
 			t.Fatal(err)

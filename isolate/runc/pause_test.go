@@ -22,7 +22,7 @@ func TestPauseContainerHostsNestedContainers(t *testing.T) {
 		t.Fatalf("%+v, %q", exit, out)
 	}
 	if kb := private(t, status.PID); kb > 512 {
-		t.Errorf("it has %d KB for itself", kb)
+		t.Errorf("the pause process uses %d KB of private memory, want at most 512", kb)
 	}
 	if err := b.Signal(pod.ID, int(syscall.SIGTERM), false); err != nil {
 		t.Fatal(err)
@@ -31,6 +31,6 @@ func TestPauseContainerHostsNestedContainers(t *testing.T) {
 		t.Fatalf("%+v, %v", exit, err)
 	}
 	if _, err := b.Start(t.Context(), b.in(pod, "true")); err == nil {
-		t.Error("nested in one that has ended")
+		t.Error("a container was started inside an exited one")
 	}
 }

@@ -68,7 +68,7 @@ func TestPrivilegedContainerHasDaemonPrivileges(t *testing.T) {
 	}
 	for _, e := range entries {
 		if e.Type()&os.ModeDevice != 0 && e.Name() != "console" && !slices.Contains(strings.Fields(out), e.Name()) {
-			t.Errorf("/dev/%s is not there", e.Name())
+			t.Errorf("/dev/%s is missing", e.Name())
 		}
 	}
 
@@ -76,7 +76,7 @@ func TestPrivilegedContainerHasDaemonPrivileges(t *testing.T) {
 	spec = privileged(b.image("cat /proc/self/status"))
 	spec.Root.User = &isolate.User{UID: 1000, GID: 1000}
 	if _, out := b.run(spec); status(out)["CapEff"] != "0000000000000000" || status(out)["CapBnd"] != own || status(out)["NoNewPrivs"] != "0" {
-		t.Errorf("as another user:\n%s", out)
+		t.Errorf("wrong privileges as another user:\n%s", out)
 	}
 }
 
@@ -88,7 +88,7 @@ func TestPrivilegedContainersAreNotNested(t *testing.T) {
 	look := b.debug(parent, "")
 	look.Command = &mesos.CommandInfo{Shell: proto.Bool(false), Value: proto.String("/look"), Arguments: []string{"look", "cat", "/proc/self/status"}}
 	if _, out := b.run(look); status(out)["NoNewPrivs"] != "0" || status(out)["Seccomp"] != "0" {
-		t.Errorf("by hand:\n%s", out)
+		t.Errorf("wrong privileges in a debug container:\n%s", out)
 	}
 	nested := privileged(b.in(parent, "true"))
 	if _, err := b.Start(t.Context(), nested); !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), "docker.privileged") {

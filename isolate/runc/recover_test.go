@@ -114,7 +114,7 @@ func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); !ok(); {
 		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain for %s", what)
+			t.Fatalf("timed out waiting for %s", what)
 		}
 		syscall.Select(0, nil, nil, nil, &syscall.Timeval{Usec: 1000})
 	}
@@ -208,7 +208,7 @@ func TestDaemonKilledAtAnyMomentOfAStart(t *testing.T) {
 		}
 		eventually(t, "the output", func() bool { return b.output(spec) != "" })
 		if out := b.output(spec); out != "run\n" {
-			t.Fatalf("after %v: output %q", after, out)
+			t.Fatalf("after %v: unexpected output %q", after, out)
 		}
 		if err := b.Destroy(t.Context(), spec.ID); err != nil {
 			t.Fatal(err)
@@ -282,10 +282,10 @@ func TestDirectoryMayHaveAnyName(t *testing.T) {
 	}
 	b.Driver = b.open()
 	if _, err := os.Stat(left); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("what an earlier daemon put aside is there: %v", err)
+		t.Errorf("an earlier daemon's trash was not removed: %v", err)
 	}
 	if exit, out := b.run(b.shell("echo run")); exit.Code != 0 || out != "run\n" {
-		t.Errorf("exit %+v, output %q", exit, out)
+		t.Errorf("unexpected exit %+v or output %q", exit, out)
 	}
 }
 
@@ -320,11 +320,11 @@ func TestDeadShimIsLost(t *testing.T) {
 		return errors.Is(syscall.Kill(status.PID, 0), syscall.ESRCH)
 	})
 	if again := b.wait(spec); !again.Lost || !again.At.Equal(exit.At) {
-		t.Fatalf("second wait %+v, the first %+v", again, exit)
+		t.Fatalf("second Wait returned %+v, but the first returned %+v", again, exit)
 	}
 	// The command has run, so it must not run again.
 	if again, err := b.Start(t.Context(), spec); err != nil || again.PID != status.PID {
-		t.Fatalf("start again: %+v, %v", again, err)
+		t.Fatalf("second Start: got %+v, %v, want the same PID", again, err)
 	}
 }
 
@@ -339,7 +339,7 @@ func TestDeadStarterLosesNoContainer(t *testing.T) {
 		t.Fatal(err)
 	}
 	if exit, out := b.run(b.shell("echo another")); exit.Code != 0 || out != "another\n" {
-		t.Errorf("the next one: exit %+v, output %q", exit, out)
+		t.Errorf("next container: unexpected exit %+v or output %q", exit, out)
 	}
 	if err := os.WriteFile(filepath.Join(spec.Sandbox, "go"), nil, 0o644); err != nil {
 		t.Fatal(err)
@@ -364,7 +364,7 @@ func TestFailedStartReleasesLock(t *testing.T) {
 			t.Fatalf("started: %v", err)
 		}
 		if shim, err := state.Dir(dir).Shim(); err != nil || shim != nil {
-			t.Fatalf("held by %+v, %v", shim, err)
+			t.Fatalf("the directory is still locked by %+v, %v", shim, err)
 		}
 	}
 }
@@ -415,7 +415,7 @@ func TestShimIsSmallAndDetached(t *testing.T) {
 		}
 	}
 	var first, parent int
-	defer func() { t.Logf("private memory: shim %d KB, first process %d KB", parent, first) }()
+	defer func() { t.Logf("private memory: shim %d KB, init process %d KB", parent, first) }()
 	eventually(t, "the shim to be small", func() bool {
 		first, parent = private(t, status.PID), private(t, shim)
 		return first+parent < 300

@@ -97,7 +97,7 @@ func TestCapabilitiesThatDaemonLacksAreRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	if data[0].Permitted&(1<<unix.CAP_SYS_RESOURCE) != 0 {
-		t.Skip("this process lacks none")
+		t.Skip("this process already has CAP_SYS_RESOURCE")
 	}
 	b := newBench(t)
 	b.cfg.Rights.Bounding = caps(mesos.CapabilityInfo_SYS_RESOURCE)
@@ -152,12 +152,12 @@ func TestAllRlimitsAreSet(t *testing.T) {
 	spec = b.shell("ulimit -n")
 	spec.User, spec.Container = "nobody", limit(mesos.RLimitInfo_RLimit_RLMT_NOFILE, 100, 200)
 	if _, out := b.run(spec); out != "100\n" {
-		t.Errorf("of another user: %s", out)
+		t.Errorf("limit for another user = %s, want 100", out)
 	}
 	spec = b.shell("ulimit -Hc")
 	spec.Container = &mesos.ContainerInfo{RlimitInfo: &mesos.RLimitInfo{Rlimits: []*mesos.RLimitInfo_RLimit{{Type: mesos.RLimitInfo_RLimit_RLMT_CORE.Enum()}}}}
 	if _, out := b.run(spec); out != "unlimited\n" {
-		t.Errorf("neither soft nor hard: %s", out)
+		t.Errorf("with neither a soft nor a hard limit: got %s, want unlimited", out)
 	}
 }
 
@@ -229,7 +229,7 @@ func TestHostPIDNamespaceRequiresPermission(t *testing.T) {
 	if left, err := isolatetest.Processes("sleep 1000"); err == nil && len(left) > 0 {
 		for _, pid := range left {
 			if body, err := os.ReadFile("/proc/" + pid + "/cgroup"); err == nil && strings.Contains(string(body), b.cfg.Cgroup) {
-				t.Errorf("process %s runs on", pid)
+				t.Errorf("process %s is still running", pid)
 			}
 		}
 	}
@@ -259,7 +259,7 @@ func TestRequestedSeccompProfileIsApplied(t *testing.T) {
 	}
 	const try = "mkdir x 2>&1; grep Seccomp: /proc/self/status; unshare -U true 2>/dev/null && echo unshared"
 	if _, out := b.run(b.with(named("no-sync"), try)); !strings.Contains(out, "quota") || !strings.Contains(out, "Seccomp:\t2") {
-		t.Errorf("with the profile: %s", out)
+		t.Errorf("unexpected output with the profile: %s", out)
 	}
 	if _, out := b.run(b.with(&mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{Unconfined: proto.Bool(true)}}, "grep Seccomp: /proc/self/status")); out != "Seccomp:\t0\n" {
 		t.Errorf("unconfined: %s", out)
@@ -273,11 +273,11 @@ func TestRequestedSeccompProfileIsApplied(t *testing.T) {
 	b.cfg.Rights.SeccompProfile = "no-sync"
 	b.Driver = b.open()
 	if _, out := b.run(b.shell(try)); !strings.Contains(out, "quota") {
-		t.Errorf("the node's own profile: %s", out)
+		t.Errorf("unexpected output with the node's default profile: %s", out)
 	}
 	b.cfg.Rights.SeccompProfile = "broken"
 	if _, err := runc.New(b.cfg, nil); err == nil || !strings.Contains(err.Error(), "syscalls[0].action") {
-		t.Errorf("a node with a broken profile: %v", err)
+		t.Errorf("invalid default profile: got %v, want an error that names the field", err)
 	}
 }
 
@@ -303,12 +303,12 @@ func TestOnlyAllowedDevicesAreAccessible(t *testing.T) {
 	_, out := b.run(b.shell("stat -c '%F %a %Hr:%Lr' " + one + "; cat " + one + " 2>&1; echo x 2>&1 >" + one + "; ls " + other + " 2>&1; echo y >/dev/null && echo null"))
 	for _, want := range []string{"character special file 644 195:201\n", "No such device", "not permitted", "No such file", "null\n"} {
 		if !strings.Contains(out, want) {
-			t.Errorf("no %q in %s", want, out)
+			t.Errorf("did not find %q in %s", want, out)
 		}
 	}
 	b.cfg.Rights.Devices.AllowedDevices[0].Device.Path = proto.String("/dev/no-such-device")
 	if _, err := runc.New(b.cfg, nil); err == nil || !strings.Contains(err.Error(), "allowed_devices[0]") {
-		t.Errorf("a device that is not there: %v", err)
+		t.Errorf("missing device: got %v, want an error that names the entry", err)
 	}
 }
 
@@ -334,15 +334,15 @@ func TestGPUsAreGivenToOneContainerAtATime(t *testing.T) {
 	}
 	eventually(t, "its output", func() bool { return b.output(holder) != "" })
 	if out := b.output(holder); out != "ctl gpu0 " {
-		t.Errorf("the first has %q", out)
+		t.Errorf("the first container has the wrong devices: %q", out)
 	}
 	b.Driver = b.open() // the assignment survives a daemon restart
 	if _, out := b.run(gpus(1, pattern)); out != "ctl gpu1 part " {
-		t.Errorf("the second has %q", out)
+		t.Errorf("the second container has the wrong devices: %q", out)
 	}
 	b.refused(gpus(2, ""), "2 gpus were requested, but only 1 of 2 are free")
 	if err := b.Resize(holder.ID, gpus(2, "").Resources, nil); err == nil || !strings.Contains(err.Error(), "keeps the 1 that it started with") {
-		t.Errorf("a second GPU for one that runs: %v", err)
+		t.Errorf("adding a GPU to a running container: got %v, want an error", err)
 	}
 	b.refused(gpus(3, ""), "device files for only 2")
 	b.cfg.GPUWait = time.Minute
@@ -353,10 +353,10 @@ func TestGPUsAreGivenToOneContainerAtATime(t *testing.T) {
 		}
 	})
 	if _, out := b.run(gpus(2, pattern)); out != "ctl gpu0 gpu1 part " {
-		t.Errorf("afterwards one has %q", out)
+		t.Errorf("a later container has the wrong devices: %q", out)
 	}
 	if _, out := b.run(b.shell(pattern)); out != "" {
-		t.Errorf("a container without gpus has %q", out)
+		t.Errorf("a container without GPUs has devices %q", out)
 	}
 }
 

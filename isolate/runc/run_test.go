@@ -27,7 +27,7 @@ func TestArgumentsArePassedVerbatim(t *testing.T) {
 	}
 	spec.Env = append(spec.Env, "FOO=b=a r")
 	if exit, out := b.run(spec); exit.Code != 0 || out != "zero|a  b|b=a r\n" {
-		t.Fatalf("exit %+v, output %q", exit, out)
+		t.Fatalf("unexpected exit %+v or output %q", exit, out)
 	}
 }
 
@@ -49,7 +49,7 @@ func TestCommandRunsAsTheUser(t *testing.T) {
 		spec := b.shell("id -un; echo mine > file; stat -c %U file stdout")
 		spec.User = name
 		if exit, out := b.run(spec); exit.Code != 0 || out != "nobody\nnobody\nnobody\n" {
-			t.Fatalf("as %s: exit %+v, output %q", name, exit, out)
+			t.Fatalf("user %s: unexpected exit %+v or output %q", name, exit, out)
 		}
 	}
 }
@@ -82,7 +82,7 @@ func TestStartErrorGivesReason(t *testing.T) {
 			}
 			_, again := b.Start(t.Context(), spec)
 			if !errors.Is(again, isolate.ErrStart) {
-				t.Fatalf("start again: %v", again)
+				t.Fatalf("second Start: got %v, want ErrStart", again)
 			}
 		})
 	}
@@ -102,7 +102,7 @@ func TestFailedStartIsReportedUntilDestroy(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := b.Wait(t.Context(), spec.ID); !errors.Is(err, isolate.ErrUnknownContainer) {
-		t.Fatalf("wait after destroy: %v", err)
+		t.Fatalf("Wait after Destroy: got %v, want ErrUnknownContainer", err)
 	}
 }
 
@@ -121,7 +121,7 @@ func TestSIGTERMStopsCommandWithoutHandler(t *testing.T) {
 				t.Fatalf("%q, all %v: %+v", line, all, exit)
 			}
 			if err := b.Signal(spec.ID, int(syscall.SIGTERM), all); err != nil {
-				t.Fatalf("signal after the end: %v", err)
+				t.Fatalf("signal after exit failed: %v", err)
 			}
 		}
 	}
@@ -158,7 +158,7 @@ func TestCommandMayHandleSignals(t *testing.T) {
 		t.Fatal(err)
 	}
 	if exit := b.wait(spec); exit.Code != 5 || b.output(spec) != "got\n" || started.PID == 0 {
-		t.Fatalf("exit %+v, output %q", exit, b.output(spec))
+		t.Fatalf("unexpected exit %+v or output %q", exit, b.output(spec))
 	}
 }
 
@@ -223,7 +223,7 @@ func TestStartedTwiceRunsOnce(t *testing.T) {
 	first := <-pids
 	for range 3 {
 		if pid := <-pids; pid != first || pid == 0 {
-			t.Fatalf("PIDs %d and %d", first, pid)
+			t.Fatalf("got different PIDs %d and %d", first, pid)
 		}
 	}
 	status, err := b.Status(spec.ID)
@@ -262,7 +262,7 @@ func TestFiftyConcurrentContainers(t *testing.T) {
 	}
 	for i, spec := range specs {
 		if out := b.output(spec); out != strconv.Itoa(i)+"\n" {
-			t.Errorf("output of %d: %q", i, out)
+			t.Errorf("unexpected output of container %d: %q", i, out)
 		}
 	}
 	if ids, err := b.List(); err != nil || len(ids) != 50 {
@@ -281,6 +281,6 @@ func TestCommandsDoNotInheritIgnoredSignals(t *testing.T) {
 	_, inside := b.run(b.debug(spec, "grep SigIgn /proc/self/status"))
 	eventually(t, "output", func() bool { return b.output(spec) != "" })
 	if want := "SigIgn:\t0000000000000000\n"; b.output(spec) != want || inside != want {
-		t.Errorf("%q, and inside it %q", b.output(spec), inside)
+		t.Errorf("wrong signal masks: %q, and %q in a nested container", b.output(spec), inside)
 	}
 }

@@ -40,7 +40,7 @@ func TestHostIsReadOnly(t *testing.T) {
 		t.Skip(err)
 	}
 	if out[0] != strings.TrimSpace(string(host)) || len(out) < 2 {
-		t.Fatalf("the host's files are not seen: %q", out)
+		t.Fatalf("the host's files are not visible: %q", out)
 	}
 }
 
@@ -99,7 +99,7 @@ func testDataDirectoryIsHidden(t *testing.T, above string) {
 		t.Fatalf("seen: %q", out)
 	}
 	if _, err := os.Stat(filepath.Join(secret, "sandboxes", "y")); err == nil {
-		t.Fatal("a container wrote beside its sandbox")
+		t.Fatal("a container wrote outside its sandbox")
 	}
 }
 
@@ -113,7 +113,7 @@ func TestContainersRunOnlyOnConfiguredCPUs(t *testing.T) {
 	b.start(parent)
 	for _, spec := range []isolate.Spec{b.shell(ask), b.in(parent, ask), b.debug(parent, ask)} {
 		if exit, got := b.run(spec); exit.Code != 0 || got != "Cpus_allowed_list: 0 Mems_allowed_list: 0 " {
-			t.Errorf("%v: it sees %q", exit, got)
+			t.Errorf("%v: unexpected CPU set %q", exit, got)
 		}
 	}
 }
@@ -254,7 +254,7 @@ func TestSmallestTaskStarts(t *testing.T) {
 	}
 	spec.Resources = set
 	if exit, out := b.run(spec); out != "ran\n" || exit.OOM {
-		t.Fatalf("exit %+v, output %q", exit, out)
+		t.Fatalf("unexpected exit %+v or output %q", exit, out)
 	}
 	spec = b.shell("echo ran")
 	spec.Resources = resource.Set{}
@@ -289,7 +289,7 @@ func TestNamespacesAndPrivileges(t *testing.T) {
 	}
 	for _, gone := range []string{"sda", "vda", "kmsg", "mem"} {
 		if strings.Contains(out, gone) {
-			t.Errorf("device %s is there:\n%s", gone, out)
+			t.Errorf("device %s should not exist:\n%s", gone, out)
 		}
 	}
 }
@@ -365,7 +365,7 @@ func TestTerminalsPerContainerAreLimited(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell(`perl -e 'while (open($f, "+<", "/dev/ptmx")) { push @all, $f; undef $f } print scalar(@all)'`)
 	if _, out := b.run(spec); out != "256" {
-		t.Errorf("it has %s", out)
+		t.Errorf("got %s, want 256", out)
 	}
 }
 

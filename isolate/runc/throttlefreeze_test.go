@@ -144,7 +144,7 @@ func TestFrozenContainerUsesNoCPUUntilThawed(t *testing.T) {
 		// Each process stops at its next opportunity, which can take a while on a busy machine.
 		eventually(t, "the container to stand still", func() bool { return !used() })
 		if !state.Frozen(s.Cgroups) {
-			t.Error("it stands still, and is not frozen")
+			t.Error("the container is stopped, but not reported as frozen")
 		}
 	}
 	for range 2 {
@@ -154,7 +154,7 @@ func TestFrozenContainerUsesNoCPUUntilThawed(t *testing.T) {
 	}
 	eventually(t, "the container to go on", used)
 	if state.Frozen(s.Cgroups) {
-		t.Error("it goes on, and is frozen")
+		t.Error("the container is running, but reported as frozen")
 	}
 }
 
@@ -178,7 +178,7 @@ func TestControlDoesNotWaitForDestroy(t *testing.T) {
 	}
 	select {
 	case err := <-destroyed:
-		t.Errorf("it waited until the container was destroyed: %v", err)
+		t.Errorf("the call blocked until the container was destroyed: %v", err)
 	default:
 		if err := <-destroyed; err != nil {
 			t.Error(err)
@@ -207,13 +207,13 @@ func TestFrozenContainerCanBeKilled(t *testing.T) {
 			exit, err := b.Wait(t.Context(), spec.ID)
 			if name == "Destroy" {
 				if !errors.Is(err, isolate.ErrUnknownContainer) {
-					t.Fatalf("after Destroy: %+v, %v", exit, err)
+					t.Fatalf("after Destroy: got %+v, %v, want ErrUnknownContainer", exit, err)
 				}
 			} else if err != nil || exit.Signal == 0 {
 				t.Fatalf("exit %+v, %v", exit, err)
 			}
 			if err := b.Thaw("nosuch"); !errors.Is(err, isolate.ErrUnknownContainer) {
-				t.Fatalf("an unknown container thaws: %v", err)
+				t.Fatalf("Thaw of an unknown container: got %v, want ErrUnknownContainer", err)
 			}
 		})
 	}

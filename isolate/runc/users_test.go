@@ -37,7 +37,7 @@ func rootIsNobody(t *testing.T) {
 	status := b.start(spec)
 	own := namespace(t, status.PID, "user")
 	if own == namespace(t, os.Getpid(), "user") {
-		t.Fatal("it is in the host's user namespace")
+		t.Fatal("the container is in the host's user namespace")
 	}
 	for what, beside := range map[string]isolate.Spec{
 		"nested": b.in(spec, "readlink /proc/self/ns/user; id -u; echo x > mine"),
@@ -52,7 +52,7 @@ func rootIsNobody(t *testing.T) {
 	}
 	for file, owner := range map[string]uint32{filepath.Join(spec.Sandbox, "mine"): 1, filepath.Join(spec.Sandbox, "beside"): 0, filepath.Join(kept, "file"): 0} {
 		if info, err := os.Stat(file); err != nil || info.Sys().(*syscall.Stat_t).Uid != owner {
-			t.Errorf("%s is not user %d's on the host: %+v, %v", file, owner, info, err)
+			t.Errorf("%s is not owned by user %d on the host: %+v, %v", file, owner, info, err)
 		}
 	}
 }

@@ -53,7 +53,7 @@ func TestVolumesAreMountedAtTargets(t *testing.T) {
 		}
 	}
 	if mounts, err := os.ReadFile("/proc/self/mountinfo"); err != nil || strings.Contains(string(mounts), data) {
-		t.Errorf("mounted on the host, too (%v)", err)
+		t.Errorf("the volume is also mounted on the host (%v)", err)
 	}
 }
 
@@ -77,7 +77,7 @@ func TestVolumesCanBeNested(t *testing.T) {
 	spec = b.shell("true")
 	spec.Volumes = []isolate.Volume{{Source: outer, Target: "/srv-of-task"}, {Source: led, Target: "/srv-of-task/link/x"}}
 	if _, err := b.Start(t.Context(), spec); err == nil || !strings.Contains(err.Error(), "mount point") {
-		t.Errorf("led out of its volume by a link: %v", err)
+		t.Errorf("symlink that leads out of a volume: got %v, want a mount point error", err)
 	}
 }
 
@@ -145,13 +145,13 @@ func TestVolumeTargetCannotEscapeRoot(t *testing.T) {
 	spec := b.shell("cat /run/muster-test-volume/file")
 	spec.Volumes = []isolate.Volume{{Source: b.volume("v"), Target: "/var/run/muster-test-volume"}}
 	if info, err := os.Lstat("/var/run"); err != nil || info.Mode()&os.ModeSymlink == 0 {
-		t.Fatal("/var/run is no link, as it is on the systems muster is tested on")
+		t.Fatal("this test needs /var/run to be a symlink")
 	}
 	if exit, out := b.run(spec); exit.Code != 0 || out != "v\n" {
 		t.Errorf("%+v, output %q", exit, out)
 	}
 	if _, err := os.Stat("/run/muster-test-volume"); err == nil {
-		t.Error("a mount point was made on the host")
+		t.Error("a mount point was created on the host")
 	}
 }
 
@@ -164,7 +164,7 @@ func TestVolumeNeedsItsMountPoint(t *testing.T) {
 		t.Errorf("Start: %v", err)
 	}
 	if _, err := os.Lstat("/etc/muster-test-volume"); err == nil {
-		t.Error("a mount point was made on the host")
+		t.Error("a mount point was created on the host")
 	}
 }
 
@@ -219,7 +219,7 @@ func TestVolumeTargetCannotEscapeSandbox(t *testing.T) {
 		t.Errorf("Start: %v", err)
 	}
 	if _, err := os.Lstat(filepath.Join(outside, "b")); err == nil {
-		t.Error("a mount point was made outside of the sandbox")
+		t.Error("a mount point was created outside the sandbox")
 	}
 }
 
@@ -254,7 +254,7 @@ func TestVolumesInMemory(t *testing.T) {
 		t.Errorf("output %q", out)
 	}
 	if left, err := os.ReadDir(filepath.Join(spec.Sandbox, "scratch")); err != nil || len(left) > 0 {
-		t.Errorf("in the sandbox: %v, %v", left, err)
+		t.Errorf("the volume's files appear in the sandbox: %v, %v", left, err)
 	}
 }
 
@@ -268,7 +268,7 @@ func TestSecretIsPrivateAndInMemory(t *testing.T) {
 		t.Errorf("output %q", out)
 	}
 	if body, err := os.ReadFile(filepath.Join(spec.Sandbox, "key")); err != nil || len(body) > 0 {
-		t.Errorf("in the sandbox: %q, %v", body, err)
+		t.Errorf("the secret appears in the sandbox: %q, %v", body, err)
 	}
 	if body, err := os.ReadFile(file); string(body) != "v\n" {
 		t.Errorf("%q, %v", body, err)
@@ -334,10 +334,10 @@ func TestRemountChangesVolumesOfRunningContainer(t *testing.T) {
 	sees("cat a/two/file", "one\n")
 	for _, target := range []string{"/srv/x", "links/out/x", "../x"} {
 		if err := b.Remount(spec.ID, nil, []isolate.Volume{{Source: one, Target: target}}, nil); err == nil {
-			t.Errorf("volume at %s", target)
+			t.Errorf("a volume was mounted at the invalid target %s", target)
 		}
 	}
 	if mounts, err := os.ReadFile("/proc/self/mountinfo"); err != nil || strings.Contains(string(mounts), one) {
-		t.Errorf("mounted on the host, too (%v)", err)
+		t.Errorf("the volume is also mounted on the host (%v)", err)
 	}
 }

@@ -66,12 +66,12 @@ func prepared(t *testing.T, s *Step, v *mesos.Volume) (isolate.Volume, *isolate.
 	err := s.Prepare(t.Context(), sp)
 	if err != nil {
 		if !errors.Is(err, isolate.ErrStart) {
-			t.Errorf("not the fault of who asked: %v", err)
+			t.Errorf("got %v, want ErrStart", err)
 		}
 		return isolate.Volume{}, sp, err
 	}
 	if len(sp.Volumes) != 1 || len(sp.Container.GetVolumes()) != 0 {
-		t.Fatalf("volumes %v, still asked for %v", sp.Volumes, sp.Container.GetVolumes())
+		t.Fatalf("got mounts %v and unresolved volumes %v, want one and none", sp.Volumes, sp.Container.GetVolumes())
 	}
 	return sp.Volumes[0], sp, nil
 }
@@ -327,7 +327,7 @@ func TestNamedVolumesPersist(t *testing.T) {
 		wants(t, got, isolate.Volume{Source: filepath.Join(dir, "cache"), Target: "/data"}, err)
 		file := filepath.Join(dir, "cache", "kept")
 		if _, err := os.Stat(file); err != nil && driver == "" {
-			t.Error("the volume was made anew")
+			t.Error("the volume was recreated")
 		}
 		if err := os.WriteFile(file, nil, 0o600); err != nil {
 			t.Fatal(err)
@@ -389,7 +389,7 @@ func TestDefaultContainerInfoIsApplied(t *testing.T) {
 	}
 	asks := spec(t)
 	if err := s.Prepare(t.Context(), asks); err != nil || len(asks.Volumes) > 0 {
-		t.Errorf("one with a container of its own has %+v, %v", asks.Volumes, err)
+		t.Errorf("a task with its own container got volumes %+v, %v", asks.Volumes, err)
 	}
 	_, _, err = prepared(t, s, host("/etc", "/a", rw))
 	refused(t, err, "read-only")
@@ -415,7 +415,7 @@ func TestPrepareSkipsImagesAndKeepsCallersSpec(t *testing.T) {
 		t.Errorf("left %v", left)
 	}
 	if len(asked.Container.GetVolumes()) != 2 || len(asked.Volumes) != 0 {
-		t.Errorf("the caller's spec is now %+v", asked)
+		t.Errorf("the caller's spec was modified: %+v", asked)
 	}
 }
 

@@ -86,23 +86,23 @@ func TestContainerNestedInATask(t *testing.T) {
 			t.Fatalf("environment %q", spec.Env)
 		}
 		if known, err := r.launchContainer(id); !known || err != nil {
-			t.Fatalf("launched again: %v %v", known, err)
+			t.Fatalf("second launch: got %v, %v, want true, nil", known, err)
 		}
 		if err := r.driver.Exit(apicontainer.DriverID(id), isolate.Exit{Code: 3}); err != nil {
 			t.Fatal(err)
 		}
 		for range 2 { // a call after the exit gets the same result
 			if end, err := wait(); err != nil || end.GetExitStatus() != 3<<8 {
-				t.Fatalf("ended with %v, %v", end, err)
+				t.Fatalf("got exit %v, %v, want code 3", end, err)
 			}
 			wait = r.waitFor(id)
 		}
 		r.settle()
 		if !r.driver.Destroyed(apicontainer.DriverID(id)) {
-			t.Fatal("the driver still holds it")
+			t.Fatal("the container was not destroyed")
 		}
 		if _, err := r.launchContainer(id.Nested("grandchild")); !errors.Is(err, apicontainer.ErrLaunch) {
-			t.Fatalf("nested in one that has ended: %v", err)
+			t.Fatalf("nesting in an exited container: got %v, want ErrLaunch", err)
 		}
 	})
 }
@@ -133,7 +133,7 @@ func TestNestedContainersTerminateWithParent(t *testing.T) {
 				c.end(r)
 				end, err := wait()
 				if err != nil || end.GetExitStatus() != int32(syscall.SIGKILL) {
-					t.Fatalf("nested two deeper: %v, %v", end, err)
+					t.Fatalf("doubly nested container: got %v, %v, want SIGKILL", end, err)
 				}
 				r.settle()
 				var want []isolate.ID
@@ -144,7 +144,7 @@ func TestNestedContainersTerminateWithParent(t *testing.T) {
 					t.Fatalf("still running %v, want %v", running, want)
 				}
 				if n := len(r.agent.State().Containers); n != max(0, len(want)-1) {
-					t.Fatalf("%d containers are shown", n)
+					t.Fatalf("wrong number of containers in the state: %d", n)
 				}
 			})
 		})
@@ -167,7 +167,7 @@ func TestNestedContainersAreRemovedWithTask(t *testing.T) {
 		r.start(0)
 		defer r.end()
 		if n := len(r.agent.containers.Directories()); n != 0 {
-			t.Fatalf("%d containers after a restart", n)
+			t.Fatalf("%d containers remain after a restart", n)
 		}
 	})
 }
@@ -179,7 +179,7 @@ func TestRemovedContainerIDCanBeReused(t *testing.T) {
 		id := r.inside("t", "child")
 		r.mustLaunch(id, id.Nested("grandchild"))
 		if err := r.agent.RemoveContainer(t.Context(), id); !errors.Is(err, apicontainer.ErrRuns) {
-			t.Fatalf("removed while it runs: %v", err)
+			t.Fatalf("removing a running container: got %v, want ErrRuns", err)
 		}
 		if err := r.agent.KillContainer(t.Context(), id, int(syscall.SIGKILL)); err != nil {
 			t.Fatal(err)
@@ -192,10 +192,10 @@ func TestRemovedContainerIDCanBeReused(t *testing.T) {
 			}
 		}
 		if exists(filepath.Join(spec.Sandbox, "containers", "child")) {
-			t.Fatal("its sandbox is left")
+			t.Fatal("the container's sandbox was not removed")
 		}
 		if err := r.agent.KillContainer(t.Context(), id, 15); !errors.Is(err, apicontainer.ErrUnknown) {
-			t.Fatalf("kill of a removed container: %v", err)
+			t.Fatalf("killing a removed container: got %v, want ErrUnknown", err)
 		}
 		r.mustLaunch(id)
 	})
@@ -240,7 +240,7 @@ func TestNestedContainerCountIsLimited(t *testing.T) {
 			}
 		}
 		if launched != apicontainer.MaxNested {
-			t.Errorf("%d run in one", launched)
+			t.Errorf("launched %d nested containers, want MaxNested", launched)
 		}
 		r.mustLaunch(&mesos.ContainerID{Value: proto.String("apart")})
 	})
@@ -256,14 +256,14 @@ func TestStandaloneContainer(t *testing.T) {
 		}
 		r.mustLaunch(idOf([]string{"latest"})) // same name as the link in an executor's runs directory
 		if n := len(r.agent.State().Containers); n != 3 {
-			t.Fatalf("%d containers are shown", n)
+			t.Fatalf("wrong number of containers in the state: %d", n)
 		}
 		wait := r.waitFor(id)
 		if err := r.driver.Exit("alone", isolate.Exit{}); err != nil {
 			t.Fatal(err)
 		}
 		if end, err := wait(); err != nil || end.ExitStatus == nil || end.GetExitStatus() != 0 {
-			t.Fatalf("ended with %v, %v", end, err)
+			t.Fatalf("got exit %v, %v, want code 3", end, err)
 		}
 		r.settle()
 		if running := r.driver.Running(); len(running) != 1 {
@@ -273,7 +273,7 @@ func TestStandaloneContainer(t *testing.T) {
 			t.Fatal(err)
 		}
 		if exists(filepath.Join(r.cfg.Dir, "containers", "alone")) {
-			t.Fatal("its sandbox is left")
+			t.Fatal("the container's sandbox was not removed")
 		}
 		r.end()
 	})
@@ -307,7 +307,7 @@ func TestContainersSurviveTheDaemon(t *testing.T) {
 			defer r.end()
 			runs := slices.Contains(r.driver.Running(), apicontainer.DriverID(id))
 			if launched && !runs {
-				t.Fatalf("crash %d: answered, but it does not run", crash)
+				t.Fatalf("crash %d: the launch succeeded, but the container is not running", crash)
 			}
 			if n := r.driver.Starts(apicontainer.DriverID(id)); n > 1 {
 				t.Fatalf("crash %d: started %d times", crash, n)
@@ -345,7 +345,7 @@ func TestNestedContainerExitSurvivesRestart(t *testing.T) {
 		defer r.end()
 		end, err := r.agent.WaitContainer(t.Context(), id)
 		if err != nil || end.GetExitStatus() != 9 || end.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LIMITATION_MEMORY {
-			t.Fatalf("ended with %v, %v", end, err)
+			t.Fatalf("got exit %v, %v, want code 3", end, err)
 		}
 	})
 }
@@ -370,7 +370,7 @@ func TestSessionDoesNotOutliveTheDaemon(t *testing.T) {
 		r.connect()
 		defer r.end()
 		if !r.driver.Destroyed(apicontainer.DriverID(id)) || len(r.agent.containers.Directories()) != 0 {
-			t.Fatal("it is still there")
+			t.Fatal("the container was not removed")
 		}
 	})
 }
@@ -400,7 +400,7 @@ func TestDriverIDsAreUniqueFileNames(t *testing.T) {
 	for _, chain := range [][]string{{"a"}, {"a", "b"}, {"a b"}, {"a:b"}, {"a", "b:c"}, {"a", long}, {"a", long, "b"}, {long}, {"ä"}, {"a", "b", "c", long}} {
 		id := apicontainer.DriverID(idOf(chain))
 		if names[id] || len(id) > 150 || strings.HasPrefix(string(id), ".") || strings.ContainsAny(string(id), ":/ ") {
-			t.Errorf("%q is named %q", chain, id)
+			t.Errorf("%q has the invalid or duplicate name %q", chain, id)
 		}
 		names[id] = true
 	}
@@ -420,7 +420,7 @@ func TestNestedContainerHostnameRequiresOwnNetwork(t *testing.T) {
 		r.group(frameworkInfo(), defaultExecutor("e"), a, b)
 		for id, want := range map[string]string{"a": "", "b": "web"} {
 			if spec, _ := r.driver.Spec(r.container(id)); spec.Hostname != want {
-				t.Errorf("task %s of a pod is called %q, want %q", id, spec.Hostname, want)
+				t.Errorf("pod task %s has host name %q, want %q", id, spec.Hostname, want)
 			}
 		}
 		for name, c := range map[string]*mesos.ContainerInfo{"": named(), "web": named(apart)} {
@@ -429,7 +429,7 @@ func TestNestedContainerHostnameRequiresOwnNetwork(t *testing.T) {
 				t.Fatal(err)
 			}
 			if spec, _ := r.driver.Spec(apicontainer.DriverID(id)); spec.Hostname != name {
-				t.Errorf("a container of a call is called %q, want %q", spec.Hostname, name)
+				t.Errorf("a container launched through the API has host name %q, want %q", spec.Hostname, name)
 			}
 		}
 	})

@@ -142,7 +142,7 @@ func (p *fakeExecutor) container() isolate.ID {
 			return isolate.ID(e.ContainerID)
 		}
 	}
-	p.r.t.Fatalf("no executor %s", p.id)
+	p.r.t.Fatalf("executor %s not found", p.id)
 	return ""
 }
 
@@ -170,7 +170,7 @@ func TestTasksOfAnExecutorRunInItsContainer(t *testing.T) {
 		p := r.executor("e")
 		spec, _ := r.driver.Spec(p.container())
 		if spec.Command.GetValue() != "./executor" || spec.Resources.Scalar("cpus") != 600 || spec.Resources.Scalar("mem") != 96000 {
-			t.Errorf("runs %v with %v", spec.Command, spec.Resources)
+			t.Errorf("the executor runs %v with unexpected resources %v", spec.Command, spec.Resources)
 		}
 		r.wantStates("t1")
 		p.subscribe(nil).wantReceived("SUBSCRIBED", "LAUNCH t1")
@@ -179,12 +179,12 @@ func TestTasksOfAnExecutorRunInItsContainer(t *testing.T) {
 		r.runOn(frameworkInfo(), false, of(e, needs(command("t2"), "cpus:1;mem:100")))
 		p.wantReceived("LAUNCH t2")
 		if spec, _ := r.driver.Spec(p.container()); spec.Resources.Scalar("cpus") != 1600 || spec.Resources.Scalar("mem") != 196000 {
-			t.Errorf("with two tasks it has %v", spec.Resources)
+			t.Errorf("wrong executor resources with two tasks: %v", spec.Resources)
 		}
 		p.sendStatus("t2", finished)
 		p.wantReceived("ACKNOWLEDGED t2")
 		if spec, _ := r.driver.Spec(p.container()); spec.Resources.Scalar("cpus") != 600 {
-			t.Errorf("with one task again it has %v", spec.Resources)
+			t.Errorf("wrong executor resources after one task finished: %v", spec.Resources)
 		}
 		r.wantStates("t1", runs)
 		r.wantStates("t2", finished)
@@ -216,14 +216,14 @@ func TestTasksFailWithTheirExecutor(t *testing.T) {
 			t.Errorf("status %v", s)
 		}
 		if ends := r.executorExits(); len(ends) != 1 || ends[0].GetStatus() != 3<<8 || ends[0].GetExecutorId().GetValue() != "e" {
-			t.Errorf("leader heard of the ends %v", ends)
+			t.Errorf("the leader received unexpected executor exits: %v", ends)
 		}
 		if !r.driver.Destroyed(id) {
 			t.Error("container was not destroyed")
 		}
 		state := r.agent.State()
 		if len(state.Executors) != 0 || len(state.Ended) != 1 || len(state.Tasks) != 0 {
-			t.Errorf("executors %v, ended %v", state.Executors, state.Ended)
+			t.Errorf("got executors %v and completed tasks %v, want none and one", state.Executors, state.Ended)
 		}
 	})
 }
@@ -259,7 +259,7 @@ func TestExecutorOutlivesItsDaemon(t *testing.T) {
 		r.kill()
 		r.ready()
 		if got := r.leader.Registers(); len(got[len(got)-1].GetExecutors()) != 1 {
-			t.Errorf("registered with %v", got[len(got)-1].GetExecutors())
+			t.Errorf("the agent registered with %v, want one executor", got[len(got)-1].GetExecutors())
 		}
 		// t2 reached the executor and finished while the daemon was down. t3 never arrived.
 		lost := statusOf("t2", finished)
@@ -303,10 +303,10 @@ func TestExecutorTokenWorksAfterEnablingAuthentication(t *testing.T) {
 		call := proto.CloneOf(p.call)
 		call.Type, call.Subscribe = executorv1.Call_SUBSCRIBE.Enum(), &executorv1.Call_Subscribe{}
 		if _, err := r.agent.Subscribe(t.Context(), "", call); !errors.Is(err, ErrOtherExecutor) {
-			t.Errorf("without the token: %v", err)
+			t.Errorf("subscribing without the token: got %v, want ErrOtherExecutor", err)
 		}
 		if _, err := r.agent.Subscribe(t.Context(), token, call); token == "" || err != nil {
-			t.Errorf("with token %q: %v", token, err)
+			t.Errorf("subscribing with token %q failed: %v", token, err)
 		}
 	})
 }
@@ -368,7 +368,7 @@ func TestExecutorIsKilledAfterReregistrationTimeout(t *testing.T) {
 			t.Errorf("status %v", s)
 		}
 		if len(r.executorExits()) != 1 || len(r.driver.Running()) != 0 {
-			t.Errorf("ends %v, running %v", r.executorExits(), r.driver.Running())
+			t.Errorf("got executor exits %v and running containers %v, want one and none", r.executorExits(), r.driver.Running())
 		}
 	})
 }
@@ -454,7 +454,7 @@ func TestEachKillReachesTheExecutor(t *testing.T) {
 		p.subscribe(nil)
 		events := waitingEvents(p.events)
 		if last := events[len(events)-1]; last.GetKill().GetKillPolicy().GetGracePeriod().GetNanoseconds() != int64(time.Minute) {
-			t.Errorf("the next daemon says %v", last)
+			t.Errorf("unexpected event after the restart: %v", last)
 		}
 	})
 }
@@ -502,7 +502,7 @@ func TestTaskKilledBeforeItsExecutorSubscribes(t *testing.T) {
 			t.Errorf("status %v", r.last("t1"))
 		}
 		if n := len(r.driver.Running()); n != 0 {
-			t.Error("an executor without tasks runs on")
+			t.Error("an executor without tasks is still running")
 		}
 		if state := r.agent.State(); len(state.Executors) != 0 {
 			t.Errorf("executors %v", state.Executors)
@@ -534,7 +534,7 @@ func TestShutdownOfAnExecutor(t *testing.T) {
 				}
 				time.Sleep(4 * time.Second)
 				if n := len(r.driver.Running()); n != 1 {
-					t.Error("it has no time to end")
+					t.Error("the executor was killed before its grace period ended")
 				}
 				time.Sleep(2 * time.Second)
 				r.settle()
@@ -568,7 +568,7 @@ func TestFrameworkAndExecutorMessagesAreForwarded(t *testing.T) {
 			heard = heard || string(m.GetExecutorMessage().GetData()) == "pong"
 		}
 		if !heard {
-			t.Error("the leader did not hear the executor's message")
+			t.Error("the leader did not receive the executor's message")
 		}
 	})
 }
@@ -610,12 +610,12 @@ func TestFrameworkRemovalShutsDownExecutors(t *testing.T) {
 		time.Sleep(6 * time.Second)
 		r.settle()
 		if state := r.agent.State(); len(state.Tasks)+len(state.Executors) != 0 || len(r.driver.Running()) != 0 {
-			t.Errorf("left: tasks %v, executors %v", state.Tasks, state.Executors)
+			t.Errorf("tasks %v and executors %v were left behind", state.Tasks, state.Executors)
 		}
 		// The framework's resources are free again.
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), needs(command("big"), "cpus:3.5")))
 		if n := len(r.driver.Running()); n != 1 {
-			t.Error("its resources are not free")
+			t.Error("the executor's resources were not released")
 		}
 	})
 }
@@ -758,16 +758,16 @@ func TestStatusDataIsLimited(t *testing.T) {
 			return r.last("t1")
 		}
 		if got := say(runs, 1<<20); len(got.GetData()) != 1<<20 {
-			t.Errorf("the framework heard %d bytes", len(got.GetData()))
+			t.Errorf("the framework received %d bytes, want 1 MiB", len(got.GetData()))
 		}
 		r.agent.Disconnected()
 		r.connect()
 		all := r.leader.Registers()
 		if last := all[len(all)-1]; len(last.GetTasks()) != 1 || proto.Size(last) > 1<<16 {
-			t.Errorf("to register took %d bytes for %d tasks", proto.Size(last), len(last.GetTasks()))
+			t.Errorf("registration used %d bytes for %d tasks, want at most 64 KiB", proto.Size(last), len(last.GetTasks()))
 		}
 		if got := say(finished, 5<<20); got.GetState() != finished || len(got.GetData()) != 0 || !strings.Contains(got.GetMessage(), "5242") {
-			t.Errorf("last heard %v, %q with %d bytes", got.GetState(), got.GetMessage(), len(got.GetData()))
+			t.Errorf("unexpected last update: %v, %q with %d bytes", got.GetState(), got.GetMessage(), len(got.GetData()))
 		}
 		p.wantReceived("SUBSCRIBED", "LAUNCH t1", "ACKNOWLEDGED t1", "ACKNOWLEDGED t1")
 	})

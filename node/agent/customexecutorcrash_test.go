@@ -154,20 +154,20 @@ func checkSurvivor(t *testing.T, r *rig, s *survivingExecutor, launched map[stri
 		states := r.states(id)
 		switch {
 		case s.given[id] > 1:
-			t.Errorf("task %s was given %d times", id, s.given[id])
+			t.Errorf("task %s was delivered %d times", id, s.given[id])
 		case !unknown[id]:
-			t.Errorf("task %s is not over: %v", id, states)
+			t.Errorf("task %s is not terminal: %v", id, states)
 		case s.given[id] == 1 && !slices.Equal(states, []mesos.TaskState{runs, finished}):
-			t.Errorf("task %s, which has finished, went through %v", id, states)
+			t.Errorf("finished task %s had unexpected states %v", id, states)
 		case len(states) > 0 && !states[len(states)-1].Terminal():
-			t.Errorf("task %s went through %v", id, states)
+			t.Errorf("task %s did not reach a terminal state: %v", id, states)
 		}
 	}
 	if ids, err := r.driver.List(); err != nil || len(ids) != 0 {
 		t.Errorf("containers are left: %v, %v", ids, err)
 	}
 	if state := r.agent.State(); len(state.Executors)+len(state.Tasks) != 0 {
-		t.Errorf("left: executors %v, tasks %v", state.Executors, state.Tasks)
+		t.Errorf("executors %v and tasks %v were left behind", state.Executors, state.Tasks)
 	}
 }
 
@@ -195,14 +195,14 @@ func TestKilledTaskIsNotDeliveredAfterRestart(t *testing.T) {
 			r.connect()
 			if _, err := r.agent.findCustomExecutor(r.executor("e").call); err == nil {
 				if heard := r.executor("e").subscribe(nil).received(); slices.Contains(heard, "LAUNCH t1") {
-					t.Errorf("effect %d: the executor heard %q", at, heard)
+					t.Errorf("effect %d: the executor received the killed task: %q", at, heard)
 				}
 			}
 			r.wantStates("t1", wasKilled)
 		})
 	}
 	if !seen {
-		t.Error("no agent died between the kill and the end")
+		t.Error("no crash occurred between the kill and the terminal update")
 	}
 }
 
@@ -235,7 +235,7 @@ func TestExecutorOfRemovedFrameworkIsKilledAfterRestart(t *testing.T) {
 			time.Sleep(time.Minute)
 			r.settle()
 			if left := r.driver.Running(); len(left) > 0 {
-				t.Errorf("effect %d: %v run", at, left)
+				t.Errorf("effect %d: containers %v are still running", at, left)
 			}
 		})
 	}
@@ -264,7 +264,7 @@ func TestExecutorIsCheckpointedWithSecondTask(t *testing.T) {
 		r.ready()
 		defer r.end()
 		if s := r.agent.State(); len(s.Executors) != 1 || len(s.Tasks) != 1 {
-			t.Fatalf("the next agent has executors %v, tasks %v", s.Executors, s.Tasks)
+			t.Fatalf("the restarted agent has executors %v and tasks %v, want one of each", s.Executors, s.Tasks)
 		}
 		r.executor("e").subscribe(&executorv1.Call_Subscribe{UnacknowledgedTasks: []*mesos.TaskInfo{command("t2")}}).sendStatus("t2", finished)
 		r.wantStates("t2", finished)
@@ -283,7 +283,7 @@ func TestRecoveredExecutorIsKnownBeforeRun(t *testing.T) {
 		r.end()
 		r.make(0)
 		if _, id, known := r.agent.ExecutorIn(in); id != "e" || !known {
-			t.Errorf("in container %s there is executor %q", in, id)
+			t.Errorf("container %s has executor %q, want e", in, id)
 		}
 		r.run()
 	})

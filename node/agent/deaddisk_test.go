@@ -46,7 +46,7 @@ func TestDeadDiskStopsOffersButReportsExits(t *testing.T) {
 		r.wantStates("a", starting, runs, failed)
 		offered(true)
 		if n := len(r.agent.State().Tasks); n != 0 || len(r.driver.Running()) != 0 {
-			t.Errorf("%d tasks are left, %v run", n, r.driver.Running())
+			t.Errorf("%d tasks remain and containers %v are running, want none", n, r.driver.Running())
 		}
 	})
 }
@@ -74,7 +74,7 @@ func TestUncheckpointedExitIsListedAsEndedInRegistration(t *testing.T) {
 		}
 		for _, m := range since {
 			if len(m.GetTasks()) != 0 || len(m.GetEnded()) != 1 {
-				t.Errorf("it registers with the tasks %v, and as ended %v", m.GetTasks(), m.GetEnded())
+				t.Errorf("registered with running tasks %v and completed tasks %v, want none and one", m.GetTasks(), m.GetEnded())
 			}
 		}
 	})

@@ -184,7 +184,7 @@ func TestRetainedImagesAreEvictedOnlyInLastingShortage(t *testing.T) {
 			free.Store(0)
 		}
 		if evictions.Load() > 0 {
-			t.Error("short shortages evicted retained images")
+			t.Error("a brief disk shortage evicted retained images")
 		}
 		if r.pass(90 * time.Second); evictions.Load() == 0 {
 			t.Error("a lasting shortage did not evict retained images")
@@ -220,7 +220,7 @@ func TestUnusedDataIsDeletedBeforeKilling(t *testing.T) {
 		time.Sleep(6 * time.Second)
 		r.settle()
 		if exists(done.Sandbox) || !spared {
-			t.Errorf("the old sandbox is there: %v, others were asked: %v", exists(done.Sandbox), spared)
+			t.Errorf("old sandbox exists: %v; other caches were told to free space: %v", exists(done.Sandbox), spared)
 		}
 		time.Sleep(5 * time.Minute)
 		r.wantStates("runs", starting, runs)
@@ -255,7 +255,7 @@ func TestStartIsRetriedAfterFreeingDiskSpace(t *testing.T) {
 		r.launch(frameworkInfo(), command("large"))
 		r.wantStates("large", starting, runs)
 		if exists(old) || spared != 1 {
-			t.Errorf("the old sandbox is there: %v; others were asked %d times", exists(old), spared)
+			t.Errorf("old sandbox exists: %v; other caches were told to free space %d times", exists(old), spared)
 		}
 	})
 }

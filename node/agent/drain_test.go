@@ -39,7 +39,7 @@ func TestDrainKillsAllTasks(t *testing.T) {
 			}
 		}
 		if s := r.agent.State(); s.Drain != nil || len(s.Tasks) != 0 {
-			t.Errorf("it still drains: %+v", s)
+			t.Errorf("the agent is still draining: %+v", s)
 		}
 	})
 }
@@ -103,7 +103,7 @@ func TestDrainingAgentRejectsTasks(t *testing.T) {
 		r.launch(aware, command("t2"))
 		r.wantStates("t2", mesos.TaskState_TASK_DROPPED)
 		if s := r.last("t2"); s.GetReason() != drainingReason || s.GetMessage() != "Task was received while agent was already draining" {
-			t.Errorf("refused with %v", s)
+			t.Errorf("the task was rejected with unexpected status %v", s)
 		}
 		time.Sleep(time.Minute)
 		r.settle()
@@ -120,13 +120,13 @@ func TestDrainCompletesWithLastAcknowledgement(t *testing.T) {
 		r.leader.Acks = false
 		r.drain(0, false)
 		if s := r.agent.State(); s.Drain == nil || s.DrainStart.IsZero() || len(s.Tasks) != 1 {
-			t.Errorf("it does not drain: %+v", s)
+			t.Errorf("the agent is not draining: %+v", s)
 		}
 		r.leader.Acks = true
 		time.Sleep(r.agent.cfg.RetryMin)
 		r.settle()
 		if s := r.agent.State(); s.Drain != nil || len(s.Tasks) != 0 {
-			t.Errorf("it still drains: %+v", s)
+			t.Errorf("the agent is still draining: %+v", s)
 		}
 	})
 }
@@ -143,7 +143,7 @@ func TestDrainingSurvivesTheDaemon(t *testing.T) {
 		r.kill()
 		r.ready()
 		if s := r.agent.State(); !s.Drain.GetMarkGone() || !s.DrainStart.Equal(began) {
-			t.Errorf("it no longer drains: %+v", s)
+			t.Errorf("the agent is no longer draining: %+v", s)
 		}
 		r.launch(aware, command("t2"))
 		r.wantStates("t2", mesos.TaskState_TASK_DROPPED)
@@ -163,7 +163,7 @@ func TestDrainOfEmptyAgentHasNoEffect(t *testing.T) {
 		defer r.end()
 		r.drain(0, false)
 		if s := r.agent.State(); s.Drain != nil {
-			t.Errorf("it drains: %+v", s)
+			t.Errorf("the agent should not be draining: %+v", s)
 		}
 		r.launch(frameworkInfo(), command("t1"))
 		r.wantStates("t1", starting, runs)

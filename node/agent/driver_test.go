@@ -144,7 +144,7 @@ func TestStuckContainerTimesOutAndKeepsResources(t *testing.T) {
 		defer func() {
 			r.end()
 			if n := strings.Count(log.String(), "failed to destroy container"); n != 1 {
-				t.Errorf("that it cannot be destroyed is logged %d times", n)
+				t.Errorf("the failure to destroy the container was logged %d times, want 1", n)
 			}
 		}()
 		f := frameworkInfo()
@@ -165,7 +165,7 @@ func TestStuckContainerTimesOutAndKeepsResources(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		r.settle()
 		if s := r.last("early"); s.GetReason() != mesos.TaskStatus_REASON_INVALID_OFFERS {
-			t.Errorf("what it has was given to another task: %v", s)
+			t.Errorf("the container's resources were given to another task: %v", s)
 		}
 		time.Sleep(2 * time.Minute) // Destroy succeeds by now
 		r.launch(f, needs(command("late"), "cpus:3;mem:64"))
@@ -267,7 +267,7 @@ func TestStuckContainerKeepsResourcesAfterRestart(t *testing.T) {
 				time.Sleep(2 * time.Second)
 				r.settle()
 				if s := r.last(early); s.GetReason() != mesos.TaskStatus_REASON_INVALID_OFFERS {
-					t.Errorf("%v after the kill: what it has was given to another task: %v", after, s)
+					t.Errorf("%v after the kill, the container's resources were given to another task: %v", after, s)
 				}
 			}
 			time.Sleep(2 * time.Minute) // Destroy succeeds by now
@@ -282,7 +282,7 @@ func TestStuckContainerKeepsResourcesAfterRestart(t *testing.T) {
 				t.Fatal(err)
 			}
 			if err := journal.Close(); err != nil || len(state.Lingering) > 0 {
-				t.Errorf("still written down: %v, %v", state.Lingering, err)
+				t.Errorf("the container is still in the checkpoint: %v, %v", state.Lingering, err)
 			}
 		})
 	}
@@ -303,7 +303,7 @@ func TestStartsAreLimited(t *testing.T) {
 		time.Sleep(3500 * time.Millisecond)
 		r.settle()
 		if n := len(r.driver.Running()); n != 9 || d.mostStarting != 3 {
-			t.Errorf("%d run after three seconds, %d were started at a time", n, d.mostStarting)
+			t.Errorf("%d containers run after three seconds, want 9; %d started concurrently, want 3", n, d.mostStarting)
 		}
 		r.killTask("t11", nil) // while it is being started
 		time.Sleep(time.Minute)
@@ -358,18 +358,18 @@ func TestContainersAreMeasuredWhileTheyExist(t *testing.T) {
 		r.launch(frameworkInfo(), command("t1"))
 		id := string(r.container("t1"))
 		if !first.on[id] {
-			t.Error("not measured")
+			t.Error("the container is not being measured")
 		}
 		r.end()
 		second := &meter{on: make(map[string]bool)}
 		r.readyWith(r.driver, second)
 		defer r.end()
 		if !second.on[id] {
-			t.Error("not measured after a restart")
+			t.Error("the container is not being measured after a restart")
 		}
 		r.exit("t1", isolate.Exit{})
 		if len(second.on) != 0 {
-			t.Error("still measured")
+			t.Error("the container is still being measured")
 		}
 	})
 }

@@ -31,13 +31,13 @@ func TestUnacknowledgedUpdatesAreLimited(t *testing.T) {
 			}
 		}
 		if taken > 10 {
-			t.Errorf("%d updates of 1 MB are kept", taken)
+			t.Errorf("the agent accepted %d updates of 1 MB, want at most 10", taken)
 		}
 		p.sendStatus("t1", finished)
 		r.leader.Hush(false)
 		r.settle()
 		if last := r.last("t1").GetState(); last != finished {
-			t.Errorf("last told: %v", last)
+			t.Errorf("last reported state = %v, want TASK_FINISHED", last)
 		}
 		p.exit(isolate.Exit{})
 	})
@@ -55,7 +55,7 @@ func TestResentExecutorUpdatesAreNotForwarded(t *testing.T) {
 		p.sendStatus("t1", runs)
 		p.subscribe(&executorv1.Call_Subscribe{UnacknowledgedUpdates: []*executorv1.Call_Update{{Status: a}, {Status: b}}})
 		if n := len(r.leader.Updates("t1")); n != 3 {
-			t.Errorf("the framework heard %d updates of 3", n)
+			t.Errorf("the framework received %d updates, want 3", n)
 		}
 		p.wantReceived("SUBSCRIBED", "ACKNOWLEDGED t1", "ACKNOWLEDGED t1")
 	})

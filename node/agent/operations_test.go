@@ -123,13 +123,13 @@ func TestOperationsSurviveAKillAtEveryWrite(t *testing.T) {
 			_, err := os.Stat(filepath.Join(dir, "precious"))
 			switch {
 			case gone && (has || err == nil):
-				t.Errorf("killed at write %d: the volume was said to be gone: total %s, file %v", at, total, err)
+				t.Errorf("killed at write %d: the volume was reported as destroyed but exists: total %s, file %v", at, total, err)
 			case made && has && err != nil:
-				t.Errorf("killed at write %d: the volume is there without its file: %v", at, err)
+				t.Errorf("killed at write %d: the volume exists without its file: %v", at, err)
 			case made && !has && err == nil && r.operationState("d") != mesos.OperationState_OPERATION_FINISHED:
-				t.Errorf("killed at write %d: the volume is gone, its file is not", at)
+				t.Errorf("killed at write %d: the volume was destroyed, but its file remains", at)
 			case made && !has && r.operationState("d") != mesos.OperationState_OPERATION_FINISHED:
-				t.Errorf("killed at write %d: a volume that was told of was lost", at)
+				t.Errorf("killed at write %d: a volume that was reported as created was lost", at)
 			}
 			r.end()
 		})
@@ -137,7 +137,7 @@ func TestOperationsSurviveAKillAtEveryWrite(t *testing.T) {
 			return
 		}
 	}
-	t.Fatal("the agent never came to the end")
+	t.Fatal("the agent never completed the scenario")
 }
 
 // The next agent applies a DESTROY that was waiting for a task, and the operations queued behind it.
@@ -149,7 +149,7 @@ func TestOperationsThatWaitSurviveTheDaemon(t *testing.T) {
 			return
 		}
 	}
-	t.Fatal("the agent never came to the end")
+	t.Fatal("the agent never completed the scenario")
 }
 
 func destroyUnderATask(t *testing.T, at int) (complete bool) {
@@ -178,19 +178,19 @@ func destroyUnderATask(t *testing.T, at int) (complete bool) {
 		t.Errorf("operations %v", waiting)
 	}
 	if !exists(filepath.Join(r.cfg.Dir, volumeDir)) {
-		t.Error("the volume was removed under its task")
+		t.Error("the volume was removed while its task was running")
 	}
 	r.exit("user", isolate.Exit{})
 	for _, letter := range []string{"d", "e"} {
 		known := slices.ContainsFunc(waiting, func(o *mesos.Operation) bool { return string(o.GetUuid().GetValue()) == strings.Repeat(letter, 16) })
 		if promised[letter] && !known {
-			t.Errorf("killed at %d: operation %s was promised, and is not known", at, letter)
+			t.Errorf("killed at %d: operation %s was acknowledged, but is now unknown", at, letter)
 		}
 		if known && r.operationState(letter) != mesos.OperationState_OPERATION_FINISHED {
 			t.Errorf("killed at %d: operation %s is %v", at, letter, r.operationState(letter))
 		}
 		if letter == "d" && known == exists(filepath.Join(r.cfg.Dir, volumeDir)) {
-			t.Errorf("killed at %d: DESTROY is known: %v, but the volume is there: %v", at, known, !known)
+			t.Errorf("killed at %d: DESTROY is known: %v, but the volume exists: %v", at, known, !known)
 		}
 	}
 	return complete
@@ -227,7 +227,7 @@ func TestFailedOperationIsNotAppliedAfterRestart(t *testing.T) {
 			r.settle()
 		}
 		if exists(dir) {
-			t.Error("the next agent made the volume")
+			t.Error("the restarted agent created the volume")
 		}
 		r.end()
 	})
@@ -257,7 +257,7 @@ func TestOperationStatusIsResentWhenFrameworkReconnects(t *testing.T) {
 		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_UpdateFramework{UpdateFramework: &protocol.UpdateFramework{Framework: frameworkInfo()}}})
 		r.settle()
 		if after := told(); before == 0 || after != before+1 {
-			t.Errorf("it was told %d times, and then %d", before, after)
+			t.Errorf("the update was sent %d times before and %d times after, want one more", before, after)
 		}
 	})
 }
@@ -282,12 +282,12 @@ func TestTaskGetsItsVolumesAndWaitsForThem(t *testing.T) {
 		r.apply("d", destroyOp(v))
 		r.settle()
 		if s := r.operationState("d"); s != mesos.OperationState_OPERATION_UNKNOWN {
-			t.Errorf("the volume of a running task: DESTROY is %s", s)
+			t.Errorf("DESTROY of a running task's volume is %s, want OPERATION_UNKNOWN", s)
 		}
 		r.exit("t1", isolate.Exit{})
 		r.settle()
 		if s := r.operationState("d"); s != mesos.OperationState_OPERATION_FINISHED || exists(want.Source) {
-			t.Errorf("DESTROY is %s, directory there: %t", s, exists(want.Source))
+			t.Errorf("DESTROY is %s, directory exists: %t", s, exists(want.Source))
 		}
 		// A task that needs a missing volume is rejected.
 		task = needs(command("t2"), "cpus:1")
@@ -349,7 +349,7 @@ func TestSharedVolumeIsUsedByTwoTasks(t *testing.T) {
 				t.Errorf("%s: volumes %v, want %v", id, spec.Volumes, want)
 			}
 			if first := id == "t1"; slices.Contains(spec.Own, filepath.Join(r.cfg.Dir, volumeDir)) != first {
-				t.Errorf("%s: its user's becomes %v", id, spec.Own)
+				t.Errorf("%s: wrong directories to chown: %v", id, spec.Own)
 			}
 		}
 		r.exit("t1", isolate.Exit{})
@@ -360,12 +360,12 @@ func TestSharedVolumeIsUsedByTwoTasks(t *testing.T) {
 		r.apply("d", destroyOp(v))
 		r.settle()
 		if s := r.operationState("d"); s != mesos.OperationState_OPERATION_UNKNOWN || !exists(filepath.Join(r.cfg.Dir, volumeDir)) {
-			t.Errorf("the second task still has it: DESTROY is %s", s)
+			t.Errorf("DESTROY is %s while the second task still uses the volume", s)
 		}
 		r.exit("t2", isolate.Exit{})
 		r.settle()
 		if s := r.operationState("d"); s != mesos.OperationState_OPERATION_FINISHED || exists(filepath.Join(r.cfg.Dir, volumeDir)) {
-			t.Errorf("DESTROY is %s", s)
+			t.Errorf("DESTROY has unexpected state %s, or the volume still exists", s)
 		}
 	})
 }
@@ -388,7 +388,7 @@ func TestPodVolumeIsOwnedByTaskUser(t *testing.T) {
 		for id, want := range map[string]bool{"writes": true, "other": false} {
 			spec, _ := r.driver.Spec(r.container(id))
 			if slices.Contains(spec.Own, filepath.Join(r.cfg.Dir, volumeDir)) != want {
-				t.Errorf("%s: its user's becomes %v", id, spec.Own)
+				t.Errorf("%s: wrong directories to chown: %v", id, spec.Own)
 			}
 		}
 	})
@@ -494,7 +494,7 @@ func TestChangedResourcesMustCoverReservations(t *testing.T) {
 		cfg := r.cfg
 		cfg.Resources = "cpus:2;mem:100;disk:500;ports:[1-2]"
 		if _, err := New(cfg, r.driver, nil, r.world, r.log); err == nil || !strings.Contains(err.Error(), "which lacks cpus:1") {
-			t.Errorf("an agent with too few cpus: %v", err)
+			t.Errorf("agent with too few CPUs: got %v, want an error", err)
 		}
 	})
 }

@@ -73,14 +73,14 @@ func TestOutputsAreRotatedWhileRunningAndOnExit(t *testing.T) {
 			}
 		}
 		if n := sizeOf(dirs["own"], "stdout.1"); n > 16<<10 {
-			t.Errorf("of a limit of 16 KB and one file %d bytes are kept", n)
+			t.Errorf("retained %d bytes with a limit of 16 KB and one file", n)
 		}
 		appendOutput(t, dirs["t"], "stderr", 100) // the task exits before the next poll
 		r.exit("t", isolate.Exit{})
 		time.Sleep(1500 * time.Millisecond)
 		r.settle()
 		if n := sizeOf(dirs["t"], "stderr.1"); n < 124<<10 {
-			t.Errorf("after the end stderr.1 has %d bytes", n)
+			t.Errorf("stderr.1 has only %d bytes after the task exited", n)
 		}
 	})
 }
@@ -105,7 +105,7 @@ func TestInterruptedRotationResumesAfterRestart(t *testing.T) {
 		time.Sleep(1500 * time.Millisecond)
 		r.settle()
 		if n := sizeOf(spec.Sandbox, "stdout.1"); n != int64(len("cut off before")) {
-			t.Errorf("stdout.1 has %d bytes", n)
+			t.Errorf("stdout.1 has the wrong size: %d bytes", n)
 		}
 	})
 }

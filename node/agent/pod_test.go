@@ -58,7 +58,7 @@ func TestCommandTasksHaveNoExecutorID(t *testing.T) {
 		r.launch(frameworkInfo(), command("b"))
 		for _, task := range r.agent.State().Tasks {
 			if got, want := task.Task.GetExecutorId().GetValue(), map[string]string{"a": "e"}[task.Task.GetTaskId().GetValue()]; got != want {
-				t.Errorf("task %s: executor %q", task.Task.GetTaskId().GetValue(), got)
+				t.Errorf("task %s has the wrong executor %q", task.Task.GetTaskId().GetValue(), got)
 			}
 		}
 	})
@@ -84,7 +84,7 @@ func TestPodTasksAreNestedInOneContainer(t *testing.T) {
 			}
 			s := r.last(id)
 			if ip := workload.FirstAddress(s.GetContainerStatus().GetNetworkInfos()); ip == "" || !slices.Contains(spec.Env, "MESOS_CONTAINER_IP="+ip) {
-				t.Errorf("address %q, environment %q", ip, spec.Env)
+				t.Errorf("address %q is missing from the environment %q", ip, spec.Env)
 			}
 			if c := s.GetContainerStatus().GetContainerId(); c.GetParent().GetValue() != string(root.ID) || c.Path() != string(spec.ID) || s.GetExecutorId().GetValue() != "e" {
 				t.Errorf("status %v", s)
@@ -109,7 +109,7 @@ func TestPodExitsWithItsLastTask(t *testing.T) {
 		r.wantStates("a", tSTARTING, tRUNNING, tFINISHED)
 		r.wantStates("b", tSTARTING, tRUNNING) // b keeps running without a
 		if spec, _ := r.driver.Spec(root); spec.Resources.Scalar("mem") != 64*resource.Milli {
-			t.Fatalf("the pod has %v", spec.Resources)
+			t.Fatalf("the pod has unexpected resources %v", spec.Resources)
 		}
 		r.exit("b", isolate.Exit{})
 		r.wantStates("b", tSTARTING, tRUNNING, tFINISHED)
@@ -120,7 +120,7 @@ func TestPodExitsWithItsLastTask(t *testing.T) {
 			t.Fatalf("%+v, used %v", s, r.agent.inventory.Used())
 		}
 		if e := r.leader.Exited(); len(e) != 1 || e[0].GetExecutorId().GetValue() != "e" || e[0].GetStatus() != 0 {
-			t.Fatalf("the leader heard %v", e)
+			t.Fatalf("the leader received unexpected executor exits: %v", e)
 		}
 	})
 }
@@ -174,7 +174,7 @@ func TestGroupIsKilledWhenATaskFails(t *testing.T) {
 				r.group(f, defaultExecutor("e"), command("other"))
 				root := r.root("a")
 				if r.root("other") != root {
-					t.Fatal("the second group has another pod")
+					t.Fatal("the second group runs in a different pod")
 				}
 				pod, _ := r.driver.Spec(root)
 				if dir, err := r.agent.Sandbox("f", "e", "latest"); err != nil || dir != pod.Sandbox {
@@ -194,7 +194,7 @@ func TestGroupIsKilledWhenATaskFails(t *testing.T) {
 				r.wantStates("c", tSTARTING, tRUNNING, tFINISHED)
 				r.wantStates("other", tSTARTING, tRUNNING)
 				if !slices.Contains(r.driver.Running(), root) {
-					t.Fatal("the pod has ended")
+					t.Fatal("the pod's container has exited")
 				}
 			})
 		})
@@ -383,7 +383,7 @@ func TestPodSurvivesTheDaemon(t *testing.T) {
 				}
 				made.empty(t)
 				if left := r.driver.Running(); len(left) != 0 || !r.agent.inventory.Used().Empty() || len(r.agent.State().Executors) != 0 || len(r.agent.State().Tasks) != 0 {
-					t.Errorf("%s, crash %d: left: %v, %v, %v", end, crash, left, r.agent.inventory.Used(), r.agent.State().Tasks)
+					t.Errorf("%s, crash %d: left behind: %v, %v, %v", end, crash, left, r.agent.inventory.Used(), r.agent.State().Tasks)
 				}
 			})
 			if done || t.Failed() {
@@ -498,7 +498,7 @@ func TestTasksOfAPodShareADirectory(t *testing.T) {
 			}
 		}
 		if info, err := os.Stat(filepath.Join(root.Sandbox, "shared", "x")); err != nil || info.Mode().Perm() != 0o777 {
-			t.Errorf("the tasks' images may have different users, who share %v, %v", info, err)
+			t.Errorf("the shared volume must be writable for the users of all images, got %v, %v", info, err)
 		}
 		// A task can put symbolic links in a shared directory.
 		if err := os.RemoveAll(filepath.Join(root.Sandbox, "shared", "x")); err != nil {

@@ -133,7 +133,7 @@ func TestBurstDoesNotDelayOtherFrameworks(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		r.settle()
 		if !r.driver.Destroyed(of) {
-			t.Error("a container waits until those of another framework are gone")
+			t.Error("destroying a container was blocked by another framework's containers")
 		}
 	})
 }
@@ -186,7 +186,7 @@ func TestStuckDestroyDoesNotDelayOthers(t *testing.T) {
 		time.Sleep(90 * time.Minute) // in the middle of the second attempt
 		r.exit("t2", isolate.Exit{})
 		if !r.driver.Destroyed(other) {
-			t.Error("a container waits until another one is gone")
+			t.Error("destroying a container was blocked by another container")
 		}
 	})
 }

@@ -75,7 +75,7 @@ func TestTaskOnUnallocatedPortIsKilled(t *testing.T) {
 					t.Errorf("%v", s)
 				}
 				if !r.driver.Destroyed(id) {
-					t.Error("its container was not destroyed")
+					t.Error("the task's container was not destroyed")
 				}
 			})
 		})
@@ -127,7 +127,7 @@ func TestStatusesIncludeContainerNetworks(t *testing.T) {
 		r.exit("t", isolate.Exit{})
 		r.settle()
 		if got := r.last("t").GetContainerStatus().GetNetworkInfos()[0].GetIpAddresses()[0].GetIpAddress(); got != "172.30.0.9" {
-			t.Errorf("at its end it was told to be at %s", got)
+			t.Errorf("the final status has address %s, want 172.30.0.9", got)
 		}
 	})
 }

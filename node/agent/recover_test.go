@@ -32,7 +32,7 @@ func TestTasksOutliveTheirAgent(t *testing.T) {
 					r.kill()
 				}
 				if len(r.driver.Running()) != 2 {
-					t.Fatal("tasks did not outlive the agent")
+					t.Fatal("tasks did not survive the agent's restart")
 				}
 				if err := r.driver.Exit(b, isolate.Exit{Code: 4}); err != nil { // while the agent is down
 					t.Fatal(err)
@@ -44,14 +44,14 @@ func TestTasksOutliveTheirAgent(t *testing.T) {
 					t.Errorf("message %q", m)
 				}
 				if r.driver.Starts(a) != 1 {
-					t.Errorf("a was started %d times", r.driver.Starts(a))
+					t.Errorf("task a was started %d times, want 1", r.driver.Starts(a))
 				}
 				r.launch(frameworkInfo(), needs(command("c"), "cpus:4"))
 				r.wantStates("c", lost)
 				r.exit("a", isolate.Exit{})
 				r.wantStates("a", starting, runs, finished)
 				if n := len(r.agent.State().Completed); n != 2 {
-					t.Errorf("%d completed tasks are remembered", n)
+					t.Errorf("got %d completed tasks, want 2", n)
 				}
 			})
 		})
@@ -67,7 +67,7 @@ func TestContainersWithoutTasksAreDestroyed(t *testing.T) {
 		r.ready()
 		defer r.end()
 		if !r.driver.Destroyed("stray") {
-			t.Error("it is still there")
+			t.Error("the stray container was not destroyed")
 		}
 	})
 }
@@ -104,7 +104,7 @@ func TestReboot(t *testing.T) {
 			t.Errorf("status %v", s)
 		}
 		if len(r.driver.Running()) != 0 {
-			t.Error("it was run again")
+			t.Error("the task was started again")
 		}
 	})
 }
@@ -226,7 +226,7 @@ func TestFullDiskLosesNothing(t *testing.T) {
 		r.settle()
 		r.wantStates("a", starting, runs)
 		if len(r.agent.State().Tasks) != 1 {
-			t.Error("the task was let go")
+			t.Error("the task was removed from the agent's state")
 		}
 		r.world.fillDisk(nil)
 		time.Sleep(2 * time.Second)
@@ -333,17 +333,17 @@ func (r *rig) check(launched map[string]bool, ran map[string]map[isolate.ID]bool
 		}
 		for i := 1; i < len(states); i++ {
 			if from, to := rank[states[i-1]], rank[states[i]]; from == 0 || to != 0 && to <= from {
-				r.t.Errorf("task %s went through %v", id, states)
+				r.t.Errorf("task %s had states out of order: %v", id, states)
 			}
 		}
 		if !unknown[id] {
-			r.t.Errorf("task %s is not over: %v", id, states)
+			r.t.Errorf("task %s is not terminal: %v", id, states)
 		}
 		if len(ran[id]) == 0 && len(states) == 0 {
 			continue // the launch was never checkpointed, so the task is reported as unknown
 		}
 		if len(states) == 0 || states[len(states)-1] != want[id] {
-			r.t.Errorf("task %s went through %v, want %v at last", id, states, want[id])
+			r.t.Errorf("task %s had states %v, want the last to be %v", id, states, want[id])
 		}
 	}
 	if ids, err := r.driver.List(); err != nil || len(ids) != 0 {
@@ -356,10 +356,10 @@ func TestSecondAgentOnSameDirectoryFails(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		if _, err := New(r.cfg, r.driver, nil, r.leader, nil); err == nil || !strings.Contains(err.Error(), "in use") {
-			t.Errorf("second agent: %v", err)
+			t.Errorf("second agent in the same directory: got %v, want an in-use error", err)
 		}
 		if !errors.Is(r.agent.Receive(&protocol.MasterToAgent{}), ErrStaleTerm) {
-			t.Error("a message without a term was taken")
+			t.Error("a message without a term was accepted")
 		}
 	})
 }

@@ -37,10 +37,10 @@ func TestRegistration(t *testing.T) {
 		r.ready()
 		again := r.leader.Registers()[1]
 		if again.GetAgent().GetId().GetValue() != "S0" || again.GetIncarnation() == m.GetIncarnation() {
-			t.Errorf("registered again as %v", again)
+			t.Errorf("unexpected re-registration: %v", again)
 		}
 		if len(again.GetTasks()) != 1 || len(again.GetFrameworks()) != 1 {
-			t.Fatalf("tasks %v, frameworks %v", again.GetTasks(), again.GetFrameworks())
+			t.Fatalf("re-registered with tasks %v and frameworks %v, want one of each", again.GetTasks(), again.GetFrameworks())
 		}
 		task := again.GetTasks()[0]
 		if task.GetState() != runs || len(task.GetStatuses()) != 2 || task.GetStatusUpdateState() != starting ||
@@ -60,19 +60,19 @@ func TestCompletedTasksAreSentOnRequest(t *testing.T) {
 		}
 		r.kill()
 		if n := len(r.leader.Histories()); n != 0 {
-			t.Errorf("a leader that did not ask was told %d times", n)
+			t.Errorf("the history was sent %d times to a leader that did not request it", n)
 		}
 		r.leader.History = proto.Uint32(2)
 		r.ready()
 		told := r.leader.Histories()
 		if len(told) != 1 || len(told[0].GetTasks()) != 2 {
-			t.Fatalf("told of %v", told)
+			t.Fatalf("sent history %v, want one message with two tasks", told)
 		}
 		for i, id := range []string{"b", "c"} {
 			task := told[0].GetTasks()[i]
 			end := task.GetStatuses()[len(task.GetStatuses())-1]
 			if task.GetTaskId().GetValue() != id || task.GetState() != mesos.TaskState_TASK_FAILED || end.GetMessage() == "" || end.Timestamp == nil {
-				t.Errorf("told of %v", task)
+				t.Errorf("sent history %v, want one message with two tasks", task)
 			}
 		}
 	})
@@ -100,13 +100,13 @@ func TestHeartbeatsAreSentWhileRegistered(t *testing.T) {
 		time.Sleep(61 * time.Second)
 		synctest.Wait()
 		if n := beats(); n != 4 {
-			t.Errorf("%d heartbeats in a minute", n)
+			t.Errorf("got %d heartbeats in a minute, want 4", n)
 		}
 		r.agent.Disconnected()
 		time.Sleep(time.Hour)
 		synctest.Wait()
 		if n := beats(); n != 4 {
-			t.Errorf("%d heartbeats without a link", n-4)
+			t.Errorf("heartbeats were sent without a link: total %d, want 4", n-4)
 		}
 	})
 }
@@ -121,15 +121,15 @@ func TestDeposedLeadersAreRejected(t *testing.T) {
 		r.leader.Term = 7
 		r.connect()
 		if err := r.agent.Receive(old); !errors.Is(err, ErrStaleTerm) {
-			t.Errorf("a lower term: %v", err)
+			t.Errorf("message with a lower term: got %v, want ErrStaleTerm", err)
 		}
 		if err := r.agent.Receive(&protocol.MasterToAgent{Term: proto.Uint64(math.MaxUint64)}); err == nil || r.agent.term.Load() != 7 {
-			t.Errorf("a term that no link is of: %v", err)
+			t.Errorf("message with a term that matches no link: got %v, want it rejected", err)
 		}
 		r.kill()
 		r.start(0)
 		if err := r.agent.Receive(old); !errors.Is(err, ErrStaleTerm) {
-			t.Errorf("a lower term after a restart: %v", err)
+			t.Errorf("lower term after a restart: got %v, want ErrStaleTerm", err)
 		}
 		n := len(r.leader.Registers())
 		r.agent.Connected(6)
@@ -170,10 +170,10 @@ func TestGoneAgentKillsTasksAndRegistersWithNewID(t *testing.T) {
 		r.leader.Gone = true
 		r.connect()
 		if len(r.driver.Running()) != 1 {
-			t.Fatal("no grace period")
+			t.Fatal("the task was killed without a grace period")
 		}
 		if n := len(r.leader.Registers()); n != 2 {
-			t.Errorf("registered %d times while tasks ran", n)
+			t.Errorf("registered %d times while tasks were running, want 2", n)
 		}
 		time.Sleep(4 * time.Second)
 		r.settle()
@@ -182,7 +182,7 @@ func TestGoneAgentKillsTasksAndRegistersWithNewID(t *testing.T) {
 		}
 		all := r.leader.Registers()
 		if last := all[len(all)-1]; last.GetAgent().GetId() != nil || len(last.GetTasks()) != 0 {
-			t.Errorf("came back as %v", last)
+			t.Errorf("the agent re-registered with its old ID or tasks: %v", last)
 		}
 		if id := r.agent.State().Agent.GetId().GetValue(); id != "S1" {
 			t.Errorf("is %s", id)
@@ -191,7 +191,7 @@ func TestGoneAgentKillsTasksAndRegistersWithNewID(t *testing.T) {
 		r.leader.Gone = false
 		r.ready()
 		if id := r.agent.State().Agent.GetId().GetValue(); id != "S1" {
-			t.Errorf("is %s after a restart", id)
+			t.Errorf("agent ID after a restart = %s, want S1", id)
 		}
 	})
 }
@@ -210,15 +210,15 @@ func TestRegistrationSizeIsLimited(t *testing.T) {
 	}
 	trimRegistration(m)
 	if size := proto.Size(m); size > maxRegister {
-		t.Errorf("it has %d bytes", size)
+		t.Errorf("the registration has %d bytes, more than maxRegister", size)
 	}
 	for i, task := range m.Tasks {
 		if task.GetTaskId().GetValue() != fmt.Sprint(i) || task.GetState() != runs || m.Executors[i].GetExecutorId().GetValue() != fmt.Sprint(i) {
-			t.Errorf("task %d, or its executor, is not told of", i)
+			t.Errorf("task %d or its executor is missing from the registration", i)
 		}
 	}
 	if m.Tasks[7].Labels == nil {
-		t.Error("small labels are left out")
+		t.Error("small labels were omitted")
 	}
 }
 

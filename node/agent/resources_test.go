@@ -24,7 +24,7 @@ func TestAgentToleratesSmallDropInDetectedResources(t *testing.T) {
 	} {
 		made := reserved(t, c.reserved)
 		if _, err := machine.WithOperations(machine.Steady(own, c.text, made), made); (err == nil) != c.starts {
-			t.Errorf("told %q, with %s reserved: %v", c.text, c.reserved, err)
+			t.Errorf("configured %q with %s reserved: unexpected result %v", c.text, c.reserved, err)
 		}
 	}
 }

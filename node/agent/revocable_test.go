@@ -32,7 +32,7 @@ func TestRevocableTaskMustFitThePool(t *testing.T) {
 		f := frameworkInfo(mesos.FrameworkInfo_Capability_PARTITION_AWARE)
 		r.launch(f, revocableTask("early", "1"))
 		if s := r.last("early"); s.GetState() != mesos.TaskState_TASK_DROPPED || !strings.Contains(s.GetMessage(), "are now only {}") {
-			t.Errorf("nothing is lent: %v", s)
+			t.Errorf("launch without revocable resources: unexpected status %v", s)
 		}
 		r.agent.SetRevocable(revocable("cpus{REV}:1.5"))
 		r.settle()
@@ -41,18 +41,18 @@ func TestRevocableTaskMustFitThePool(t *testing.T) {
 		r.wantStates("two", mesos.TaskState_TASK_DROPPED)
 		spec, _ := r.driver.Spec(r.container("one"))
 		if !spec.Revocable {
-			t.Error("it runs at full weight")
+			t.Error("the revocable task runs at full CPU weight")
 		}
 		r.exit("one", isolate.Exit{})
 		r.launch(f, revocableTask("three", "1.5")) // a terminated task releases its revocable resources
 		r.wantStates("three", mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING)
 		if got := r.leader.Oversubscribed(); len(got) != 1 || got[0] != "cpus" {
-			t.Errorf("the leader heard %q", got)
+			t.Errorf("the leader received revocable resources %q, want cpus", got)
 		}
 		r.connect() // on a new link, the registration carries the revocable total
 		regs := r.leader.Registers()
 		if o := regs[len(regs)-1].GetOversubscribed(); len(o) != 1 || o[0].GetRevocable() == nil {
-			t.Errorf("registered with %v", o)
+			t.Errorf("registered with unexpected revocable resources %v", o)
 		}
 	})
 }
@@ -102,7 +102,7 @@ func TestRevocablePodIsOneUnit(t *testing.T) {
 			t.Fatalf("units %v", units)
 		}
 		if all, err := resource.FromProto(units[0].Task.GetResources()); err != nil || all.Revocable().Scalar("cpus") != 2*resource.Milli {
-			t.Errorf("it has %v, %v", all, err)
+			t.Errorf("the agent has unexpected resources %v, %v", all, err)
 		}
 		if n := len(s.Parts()); n != 3 {
 			t.Errorf("%d parts", n)
@@ -190,7 +190,7 @@ func TestRevocableChangeDuringRegistrationIsSent(t *testing.T) {
 		r.settle()
 		regs := r.leader.Registers()
 		if last := regs[len(regs)-1].GetOversubscribed(); len(last) != 1 || last[0].GetName() != "mem" {
-			t.Errorf("the leader knows of %v", last)
+			t.Errorf("the leader has revocable resources %v, want only mem", last)
 		}
 	})
 }

@@ -64,7 +64,7 @@ func TestSandboxesAreRemovedWhenOldEnough(t *testing.T) {
 				time.Sleep(2 * time.Minute)
 				r.settle()
 				if got := r.agent.State().Collected; got != (sandbox.Collected{Pending: 2}) || !exists(done.Sandbox) {
-					t.Fatalf("too early: %+v", got)
+					t.Fatalf("the sandbox was collected too early: %+v", got)
 				}
 				older.Store(int64(c.keep + time.Hour))
 				time.Sleep(2 * time.Minute)
@@ -73,10 +73,10 @@ func TestSandboxesAreRemovedWhenOldEnough(t *testing.T) {
 					t.Errorf("%+v", got)
 				}
 				if exists(done.Sandbox) || exists(filepath.Join(r.cfg.Dir, "slaves", "older")) {
-					t.Error("an old sandbox is there")
+					t.Error("an old sandbox was not removed")
 				}
 				if !exists(live.Sandbox) || !exists(outside) {
-					t.Error("what is in use, or is no sandbox, is gone")
+					t.Error("a sandbox in use or an unrelated file was removed")
 				}
 			})
 		})
@@ -100,7 +100,7 @@ func TestSandboxAgeStartsAtTaskExit(t *testing.T) {
 		r.settle()
 		after, err := os.Stat(spec.Sandbox)
 		if err != nil || !after.ModTime().After(before.ModTime()) {
-			t.Errorf("dated %v, before %v: %v", after.ModTime(), before.ModTime(), err)
+			t.Errorf("modification time %v is not after %v: %v", after.ModTime(), before.ModTime(), err)
 		}
 	})
 }

@@ -74,7 +74,7 @@ func (s *fakeStep) Cleanup(_ context.Context, id isolate.ID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if slices.Contains(s.driver.Running(), id) {
-		s.t.Errorf("the %s of %s is taken from it while it runs", s.name, id)
+		s.t.Errorf("the %s of %s was released while the container was running", s.name, id)
 	}
 	if s.stuck.Load() > 0 && s.held[s.name][id] {
 		s.stuck.Add(-1)
@@ -97,7 +97,7 @@ func (s *stepState) empty(t *testing.T) {
 	defer s.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(s.held)) {
 		if len(s.held[name]) > 0 {
-			t.Errorf("a %s is left for %v", name, slices.Sorted(maps.Keys(s.held[name])))
+			t.Errorf("a %s is still held for %v", name, slices.Sorted(maps.Keys(s.held[name])))
 		}
 	}
 }
@@ -118,7 +118,7 @@ func TestFailedCleanupIsRetried(t *testing.T) {
 		}
 		time.Sleep(15 * time.Second)
 		if s.stuck.Load() == 0 {
-			t.Fatal("it was not stuck for long")
+			t.Fatal("the container was not counted as stuck")
 		}
 		r.kill()
 		r.ready()
@@ -126,7 +126,7 @@ func TestFailedCleanupIsRetried(t *testing.T) {
 		r.settle()
 		s.empty(t)
 		if s.stuck.Load() != 0 || len(r.driver.Running()) != 0 {
-			t.Errorf("stuck %d, running %v", s.stuck.Load(), r.driver.Running())
+			t.Errorf("got %d stuck containers and running containers %v, want none", s.stuck.Load(), r.driver.Running())
 		}
 	})
 }
@@ -154,7 +154,7 @@ func TestPortsAreWithheldUntilCleanupSucceeds(t *testing.T) {
 		r.settle()
 		r.wantTotal(left)
 		if why := r.withheld(); len(why) != 1 || !strings.Contains(why[0], "device or resource busy") {
-			t.Errorf("withheld after a restart: %q", why)
+			t.Errorf("unexpected withheld resources after a restart: %q", why)
 		}
 		r.launch(f, needs(command("b"), "cpus:4;ports:[31002-31002]"))
 		r.wantStates("b", starting, runs)
@@ -166,7 +166,7 @@ func TestPortsAreWithheldUntilCleanupSucceeds(t *testing.T) {
 		s.empty(t)
 		r.wantTotal("cpus:4;mem:4096;disk:1000;ports:[31000-31010]")
 		if why := r.withheld(); len(why) != 0 {
-			t.Errorf("still withheld: %q", why)
+			t.Errorf("resources are still withheld: %q", why)
 		}
 	})
 }
@@ -201,7 +201,7 @@ func TestRebootCleansUpAllTaskKinds(t *testing.T) {
 		}
 		s.empty(t)
 		if state := r.agent.State(); len(state.Tasks)+len(state.Executors) != 0 || !r.agent.inventory.Used().Empty() {
-			t.Errorf("left: %v %v, used %v", state.Tasks, state.Executors, r.agent.inventory.Used())
+			t.Errorf("left behind: %v %v; resources in use: %v", state.Tasks, state.Executors, r.agent.inventory.Used())
 		}
 	})
 }

@@ -83,7 +83,7 @@ func (r *rig) seen(task string) []string {
 func (r *rig) wantSeen(task string, want ...string) {
 	r.t.Helper()
 	if got := r.seen(task); !slices.Equal(got, want) {
-		r.t.Errorf("heard of %s\n%s\nwant\n%s", task, strings.Join(got, "\n"), strings.Join(want, "\n"))
+		r.t.Errorf("updates of %s:\n%s\nwant\n%s", task, strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
 
@@ -122,12 +122,12 @@ func TestSeveralHealthChecks(t *testing.T) {
 		last := r.last("t1")
 		labels := append(failures(3, true), &mesos.Label{Key: proto.String("failures_by_check"), Value: proto.String("0,3")})
 		if last.GetHealthy() || last.GetState() != mesos.TaskState_TASK_RUNNING || fmt.Sprint(last.GetLabels().GetLabels()) != fmt.Sprint(labels) {
-			t.Errorf("one of two checks has failed 3 times, and the status is %v", last)
+			t.Errorf("wrong status after one of two checks failed 3 times: %v", last)
 		}
 		second.Store(0)
 		r.pass(time.Second)
 		if last = r.last("t1"); !last.GetHealthy() || last.Labels != nil {
-			t.Errorf("both succeed, and the status is %v", last)
+			t.Errorf("wrong status after both checks passed: %v", last)
 		}
 	})
 }
@@ -155,14 +155,14 @@ func TestUnhealthyTaskIsKilled(t *testing.T) {
 		r.pass(4 * time.Second)
 		want := []string{"RUNNING health -", "RUNNING health -", "RUNNING health -", "KILLING", "KILLED -"}
 		if got := r.seen("t1"); len(got) != 11 || !slices.Equal(got[6:], want) {
-			t.Errorf("heard %v, want %v at the end", got, want)
+			t.Errorf("got updates %v, want them to end with %v", got, want)
 		}
 		s := r.last("t1")
 		if m := s.GetMessage(); s.Reason != nil || m != "Command terminated with signal SIGTERM; it was killed because its COMMAND health check failed 3 times in a row: command exited with status 4" {
-			t.Errorf("reason %v, message %q", s.Reason, m)
+			t.Errorf("unexpected reason %v or message %q", s.Reason, m)
 		}
 		if left, _ := r.driver.List(); len(left) != 0 {
-			t.Errorf("left behind: %v", left)
+			t.Errorf("containers were left behind: %v", left)
 		}
 	})
 }
@@ -188,7 +188,7 @@ func TestUnhealthyTaskGetsKillGracePeriod(t *testing.T) {
 		r.pass(2 * time.Second)
 		r.wantSeen("t1", "STARTING", "RUNNING", "RUNNING health -", "KILLED -")
 		if took := time.Duration((r.last("t1").GetTimestamp() - float64(begun.UnixNano())/1e9) * 1e9).Round(time.Second); took != 8*time.Second {
-			t.Errorf("killed after %v", took)
+			t.Errorf("the task was killed after %v, want 8s", took)
 		}
 	})
 }
@@ -244,7 +244,7 @@ func TestCheckResultsAreReported(t *testing.T) {
 		code.Store(-1) // the check hangs, and is killed after 2 s
 		r.pass(6 * time.Second)
 		if n := len(r.runningChecks()); n > 1 {
-			t.Errorf("%d commands of one check run", n)
+			t.Errorf("%d commands of one check are running concurrently", n)
 		}
 		code.Store(0)
 		r.pass(12 * time.Second)
@@ -252,7 +252,7 @@ func TestCheckResultsAreReported(t *testing.T) {
 		r.wantSeen("t1", "STARTING exit=", "RUNNING exit=", "RUNNING check exit=0", "RUNNING check exit=7", "RUNNING check exit=",
 			"RUNNING check exit=0", "RUNNING health + exit=0", "KILLED exit=")
 		if left, _ := r.driver.List(); len(left) != 0 {
-			t.Errorf("left behind: %v", left)
+			t.Errorf("containers were left behind: %v", left)
 		}
 	})
 }
@@ -277,13 +277,13 @@ func TestChecksResumeAfterRestart(t *testing.T) {
 		defer r.end()
 		r.pass(5 * time.Second)
 		if ids := r.runningChecks(); len(ids) != 0 {
-			t.Errorf("commands of the earlier agent run: %v", ids)
+			t.Errorf("the previous agent's check commands are still running: %v", ids)
 		}
 		r.wantSeen("t1", before...) // nothing has changed
 		code.Store(3)
 		r.pass(5 * time.Second)
 		if s := r.last("t1"); s.GetState() != wasKilled || s.Healthy == nil || s.GetHealthy() {
-			t.Errorf("its grace period was over, as it was healthy once: %v", s)
+			t.Errorf("a task that was healthy once has no grace period and should be killed, got %v", s)
 		}
 	})
 }
@@ -325,20 +325,20 @@ func TestFlappingCheckDoesNotAccumulateStatuses(t *testing.T) {
 		r.launch(frameworkInfo(), withCheck(command("t1")))
 		r.pass(100 * time.Second)
 		if n := len(r.seen("t1")); n < 90 {
-			t.Errorf("%d updates in 100 s", n)
+			t.Errorf("got %d updates in 100 s, want at least 90", n)
 		}
 		if n := len(r.agent.State().Tasks[0].Task.GetStatuses()); n > 4 {
-			t.Errorf("%d statuses of one task are kept", n)
+			t.Errorf("%d statuses are stored for one task, want at most 4", n)
 		}
 		r.leader.Hush(true)
 		r.pass(100 * time.Second)
 		if n := len(r.agent.State().Tasks[0].Task.GetStatuses()); n > maxPendingCheckUpdates+4 {
-			t.Errorf("%d statuses of one task are kept for a framework that is away", n)
+			t.Errorf("too many statuses (%d) are stored for a task of a disconnected framework", n)
 		}
 		r.leader.Hush(false)
 		r.pass(30 * time.Second)
 		if got, want := r.last("t1").GetCheckStatus().GetCommand().GetExitCode(), runs.Load(); got < want-1 {
-			t.Errorf("the framework knows of %d, %d checks later it is back", got, want)
+			t.Errorf("the reconnected framework received the result of check %d, but %d checks have run", got, want)
 		}
 	})
 }
@@ -367,7 +367,7 @@ func TestUnhealthyPodTaskKillsItsGroup(t *testing.T) {
 		r.pass(5 * time.Second)
 		r.wantSeen("t1", "STARTING", "RUNNING", "RUNNING health +", "RUNNING health -", "RUNNING health -", "RUNNING health -", "KILLED -")
 		if s := r.last("t2"); s.GetState() != wasKilled {
-			t.Errorf("the other task: %v", s)
+			t.Errorf("the other task has status %v, want it killed", s)
 		}
 	})
 }
@@ -389,7 +389,7 @@ func TestFrozenTaskDoesNotFailHealthChecks(t *testing.T) {
 		r.agent.frozen.Set(id, false)
 		r.pass(30 * time.Second)
 		if s := r.last("t"); s.GetState() == mesos.TaskState_TASK_RUNNING {
-			t.Errorf("when it runs again its failures do not count: %v", s)
+			t.Errorf("check failures are ignored after the task resumes: %v", s)
 		}
 	})
 }

@@ -156,7 +156,7 @@ func TestKillImmediatelyAfterLaunch(t *testing.T) {
 			t.Errorf("states %v", got)
 		}
 		if len(r.driver.Running()) != 0 {
-			t.Error("it runs")
+			t.Error("the task is still running")
 		}
 	})
 }

@@ -57,13 +57,13 @@ func TestTaskRunsToCompletion(t *testing.T) {
 		}
 		state := r.agent.State()
 		if len(state.Tasks) != 0 || len(state.Completed) != 1 || state.Completed[0].Task.GetState() != finished {
-			t.Errorf("tasks %v, completed %v", state.Tasks, state.Completed)
+			t.Errorf("got running tasks %v and completed tasks %v, want one finished task", state.Tasks, state.Completed)
 		}
 		if state.Counts.Updates[finished] != 1 || state.Counts.Launches != 1 {
 			t.Errorf("counts %+v", state.Counts)
 		}
 		if !exists(filepath.Join(state.Completed[0].Directory, "stdout")) {
-			t.Error("sandbox is gone")
+			t.Error("the sandbox was removed")
 		}
 	})
 }
@@ -88,7 +88,7 @@ func TestSandboxAndEnvironment(t *testing.T) {
 			t.Errorf("sandbox %s", spec.Sandbox)
 		}
 		if to, err := os.Readlink(filepath.Join(runs, "latest")); err != nil || to != string(id) {
-			t.Errorf("latest is %q, %v", to, err)
+			t.Errorf("the latest symlink points to %q, %v", to, err)
 		}
 		for _, want := range []string{"PATH=/mine", "X=y", "JAVA_HOME=/jdk", "MESOS_SANDBOX=/mnt/mesos/sandbox", "MESOS_TASK_ID=t1", "MESOS_FRAMEWORK_ID=f",
 			"MESOS_EXECUTOR_ID=t1", "MESOS_AGENT_ID=S0", "MESOS_ALLOCATION_ROLE=*", "MESOS_AGENT_ENDPOINT=10.0.0.7:5051", "MESOS_CONTAINER_NAME=mesos-" + string(id)} {
@@ -97,7 +97,7 @@ func TestSandboxAndEnvironment(t *testing.T) {
 			}
 		}
 		if spec.Limits["mem"] != 64 || spec.Resources.Scalar("mem") != 32000 {
-			t.Errorf("limits %v of %v", spec.Limits, spec.Resources)
+			t.Errorf("unexpected limits %v or resources %v", spec.Limits, spec.Resources)
 		}
 		for _, run := range []string{"latest", string(id)} {
 			if dir, err := r.agent.Sandbox("f", "t1", run); err != nil || dir != spec.Sandbox {
@@ -105,7 +105,7 @@ func TestSandboxAndEnvironment(t *testing.T) {
 			}
 		}
 		if _, err := r.agent.Sandbox("f", "..", "latest"); !errors.Is(err, ErrNoSandbox) {
-			t.Errorf("a path got out: %v", err)
+			t.Errorf("path outside the sandboxes: got %v, want ErrNoSandbox", err)
 		}
 	})
 }
@@ -135,7 +135,7 @@ func TestExitsBecomeStates(t *testing.T) {
 				r.wantStates("t1", starting, runs, c.state)
 				s := r.last("t1")
 				if (s.Reason == nil) != (c.reason == nil) || c.reason != nil && *s.Reason != *c.reason || !strings.Contains(s.GetMessage(), c.message) {
-					t.Errorf("reason %v, message %q", s.Reason, s.GetMessage())
+					t.Errorf("unexpected reason %v or message %q", s.Reason, s.GetMessage())
 				}
 				if c.reason == &memory && s.GetLimitation().GetResources()[0].GetName() != "mem" {
 					t.Errorf("limitation %v", s.GetLimitation())
@@ -183,7 +183,7 @@ func TestUnknownUserFailsTheTask(t *testing.T) {
 		}
 		r.wantStates("t2", starting, runs)
 		if spec, _ := r.driver.Spec(r.container("t2")); spec.User != "me" {
-			t.Errorf("runs as %q", spec.User)
+			t.Errorf("the task runs as %q, want me", spec.User)
 		}
 	})
 }
@@ -284,7 +284,7 @@ func TestExecutorIDIsReusableAfterLastAcknowledgement(t *testing.T) {
 		r.leader.Hush(true)
 		r.exit("t1", isolate.Exit{})
 		if len(r.executorExits()) != 1 {
-			t.Fatal("the leader does not know that the executor has ended")
+			t.Fatal("the executor's exit was not reported to the leader")
 		}
 		us := r.leader.Updates("t1")
 		r.send(agenttest.Ack(us[len(us)-1]))
@@ -328,7 +328,7 @@ func TestTaskIsKilledAtMaxCompletionTime(t *testing.T) {
 		r.settle()
 		r.wantStates("t1", starting, runs, failed)
 		if s := r.last("t1"); s.GetReason() != mesos.TaskStatus_REASON_MAX_COMPLETION_TIME_REACHED || !strings.Contains(s.GetMessage(), "max_completion_time of 1m0s") {
-			t.Errorf("reason %v, message %q", s.GetReason(), s.GetMessage())
+			t.Errorf("unexpected reason %v or message %q", s.GetReason(), s.GetMessage())
 		}
 	})
 }

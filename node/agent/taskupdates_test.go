@@ -49,7 +49,7 @@ func TestEveryUpdateCarriesLatestState(t *testing.T) {
 		r.settle()
 		us := r.leader.Updates("t1")
 		if u := us[len(us)-1]; u.GetStatus().GetState() != starting || u.GetLatestState() != failed {
-			t.Errorf("told %v, latest %v", u.GetStatus().GetState(), u.GetLatestState())
+			t.Errorf("the update has state %v and latest state %v, want STARTING and FAILED", u.GetStatus().GetState(), u.GetLatestState())
 		}
 	})
 }
@@ -67,7 +67,7 @@ func TestTerminalStateIsSentDespiteBackoff(t *testing.T) {
 		r.settle()
 		us := r.leader.Updates("t1")
 		if u := us[len(us)-1]; u.GetStatus().GetState() != starting || u.GetLatestState() != failed {
-			t.Errorf("told %v, latest %v", u.GetStatus().GetState(), u.GetLatestState())
+			t.Errorf("the update has state %v and latest state %v, want STARTING and FAILED", u.GetStatus().GetState(), u.GetLatestState())
 		}
 	})
 }
@@ -133,7 +133,7 @@ func TestUpdatesAreResentWhenFrameworkReconnects(t *testing.T) {
 		time.Sleep(r.agent.cfg.RetryMin)
 		r.settle()
 		if now := len(r.leader.Updates("t1")); now != n+2 {
-			t.Errorf("%d updates were sent in the time after which it is sent again, want 2", now-n)
+			t.Errorf("%d updates were sent within the retry interval, want 2", now-n)
 		}
 	})
 }

@@ -105,7 +105,7 @@ func TestDestroyOfReplacedVolumeDoesNotBlockOthers(t *testing.T) {
 			t.Errorf("DESTROY is %v, and the agent has %s", s, r.total())
 		}
 		if s := r.operationState("e"); s != mesos.OperationState_OPERATION_FINISHED {
-			t.Errorf("the next operation is %v", s)
+			t.Errorf("the next operation is %v, want OPERATION_FINISHED", s)
 		}
 		if _, err := r.agent.AcceptVolume("v1"); err != nil {
 			t.Fatal(err)

@@ -68,7 +68,7 @@ func TestStatisticsOfRunningContainers(t *testing.T) {
 		var s any
 		get(t, h, path, &s)
 		if n := len(s.([]any)); n != 1 {
-			t.Fatalf("%s: %d entries for one measured container", path, n)
+			t.Fatalf("%s: got %d entries for one measured container", path, n)
 		}
 		for key, value := range map[string]any{
 			"framework_id": "F1", "executor_id": "run", "executor_name": "Command Executor (Task: run) (Command: sh -c 'while :; do ...')", "source": "run",
@@ -95,7 +95,7 @@ func TestContainers(t *testing.T) {
 	want(t, s, 100, 0, "statistics", "mem_total_bytes")
 	want(t, s, "10.1.1.1", 0, "status", "network_infos", 0, "ip_addresses", 0, "ip_address")
 	if _, there := at(t, s, 1).(map[string]any)["statistics"]; there {
-		t.Fatal("figures of a container that was not measured yet")
+		t.Fatal("got statistics for a container that has not been measured yet")
 	}
 }
 

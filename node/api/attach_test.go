@@ -54,10 +54,10 @@ func TestContainerOutputHasNoDeadlineAndAbortsOnError(t *testing.T) {
 				h.ServeHTTP(w, request("POST /api/v1", `{"type":"`+call+`","`+strings.ToLower(call)+`":{"container_id":{"value":"a","parent":{"value":"root"}}}}`, jsonType))
 			}()
 			if body := w.Body.String(); !strings.Contains(body, "d29yZA==") || !w.until.IsZero() {
-				t.Errorf("%s: answered %s, to be read until %v", call, body, w.until)
+				t.Errorf("%s: got response %s with read deadline %v", call, body, w.until)
 			}
 			if (how == nil) != whole || how != nil && how != http.ErrAbortHandler {
-				t.Errorf("%s, output that ends with %v: the answer ends with %v", call, end, how)
+				t.Errorf("%s: the output ended with %v, but the response ended with %v", call, end, how)
 			}
 		}
 	}
@@ -68,6 +68,6 @@ func TestLastAcceptHeaderSelectsRecordIO(t *testing.T) {
 	w := do(h, request("POST /api/v1", `{"type":"ATTACH_CONTAINER_OUTPUT","attach_container_output":{"container_id":{"value":"a"}}}`,
 		jsonType, "Accept: application/x-protobuf", "Accept: application/recordio", "Message-Accept: application/x-protobuf")) // the headers that mesos-go sends
 	if got := w.Header(); got.Get("Content-Type") != api.MediaRecordIO || got.Get("Message-Content-Type") != api.MediaProtobuf {
-		t.Fatalf("answered with %v", got)
+		t.Fatalf("unexpected response headers %v", got)
 	}
 }

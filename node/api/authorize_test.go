@@ -60,7 +60,7 @@ func TestReadsAreFilteredByACLs(t *testing.T) {
 			code, body := askAs(t, w.handler, who, line)
 			for _, task := range []string{"n-t1", "n-t0", "t-root", "t-other"} {
 				if want := strings.Contains(strings.Join(sees, " "), task); code != 200 || strings.Contains(body, `"`+strings.TrimPrefix(task, "n-")+`"`) != want {
-					t.Errorf("%s as %s: %d; %s is there: %t", line, who, code, task, !want)
+					t.Errorf("%s as %s: status %d; %s is listed: %t", line, who, code, task, !want)
 				}
 			}
 		}

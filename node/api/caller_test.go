@@ -50,7 +50,7 @@ func TestRequestsFromTasksAreRejected(t *testing.T) {
 		inside := func(client, server netip.AddrPort) (string, error) {
 			asked++
 			if client.Port() != 40000 || server.Port() != 5051 {
-				t.Errorf("asked of %v to %v", client, server)
+				t.Errorf("looked up the wrong connection: %v to %v", client, server)
 			}
 			return c.container, c.err
 		}
@@ -69,11 +69,11 @@ func TestRequestsFromTasksAreRejected(t *testing.T) {
 			if rec := do(h, r); rec.Code != c.code || !strings.Contains(rec.Body.String(), c.text) {
 				t.Errorf("%s from %q: %d %s, want %d %s", c.line, c.container, rec.Code, clip(rec.Body.String()), c.code, c.text)
 			} else if last := rec.Header().Get("Connection") == "close"; last != (c.err != nil) {
-				t.Errorf("%s: %v: the connection is closed: %t", c.line, c.err, last)
+				t.Errorf("%s: %v: connection closed = %t", c.line, c.err, last)
 			}
 		}
 		if asked != 1 {
-			t.Errorf("%s: the kernel was asked %d times about one connection", c.line, asked)
+			t.Errorf("%s: the connection's owner was looked up %d times, want 1", c.line, asked)
 		}
 	}
 }

@@ -78,13 +78,13 @@ func TestListenerHoldsABoundedNumberOfConnections(t *testing.T) {
 		go p.Dial()
 		synctest.Wait()
 		if len(accepted) != 1 {
-			t.Fatalf("%d connections beyond the bound", len(accepted)-1)
+			t.Fatalf("accepted %d connections at the limit, want 1", len(accepted)-1)
 		}
 		one.Close()
 		one.Close() // frees the slot only once
 		synctest.Wait()
 		if len(accepted) != 2 {
-			t.Fatal("a place that became free is not used")
+			t.Fatal("a freed connection slot was not reused")
 		}
 		l.Close()
 		if err := <-failed; !errors.Is(err, net.ErrClosed) {
@@ -122,7 +122,7 @@ func TestNoTaskTakesAllConnections(t *testing.T) {
 		}
 		synctest.Wait()
 		if n := len(accepted); n < 50 || n > 70 {
-			t.Errorf("a task has %d of 100 connections", n)
+			t.Errorf("a task holds %d of 100 connections, want 50 to 70", n)
 		}
 		from = "" // another client
 		before := len(accepted)
@@ -131,7 +131,7 @@ func TestNoTaskTakesAllConnections(t *testing.T) {
 		p.conns <- AddressedConn{there}
 		synctest.Wait()
 		if len(accepted) != before+1 {
-			t.Error("nobody else gets one")
+			t.Error("another client could not connect")
 		}
 		l.Close()
 	})

@@ -153,7 +153,7 @@ func TestNestedContainersAreListedOnRequest(t *testing.T) {
 			t.Errorf("%+v: %s", c, rec.Body)
 		}
 		if len(legacy) != n {
-			t.Errorf("%+v: /containers has %d", c, len(legacy))
+			t.Errorf("%+v: /containers lists the wrong number of containers: %d", c, len(legacy))
 		}
 		if c.nested && !c.standalone {
 			want(t, legacy, "child", 0, "container_id")

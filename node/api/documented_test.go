@@ -45,7 +45,7 @@ func TestAllDocumentedMesosEndpointsExist(t *testing.T) {
 			}
 		}
 		if asked < 15 {
-			t.Errorf("only %d endpoints are told of", asked)
+			t.Errorf("only %d endpoints are documented", asked)
 		}
 	}
 }

@@ -55,7 +55,7 @@ func TestExplain(t *testing.T) {
 			t.Errorf("%s: %d %s", test.query, got.Code, got.Body)
 		}
 		if (got.Header().Get("Retry-After") != "") != (test.code == http.StatusTooManyRequests) {
-			t.Errorf("%s: Retry-After %q", test.query, got.Header().Get("Retry-After"))
+			t.Errorf("%s: unexpected Retry-After %q", test.query, got.Header().Get("Retry-After"))
 		}
 	}
 }

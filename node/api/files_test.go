@@ -131,7 +131,7 @@ func TestPathsCannotEscapeSandbox(t *testing.T) {
 		wantSingle(t, readFile(h, "offset=0&path="+virtual+"/"+link), 403, "leads out of its sandbox")
 	}
 	if rec := readFile(h, "offset=0&path="+virtual+"/absolute"); strings.Contains(rec.Body.String(), filepath.Dir(dir)) {
-		t.Fatalf("an error tells of the host: %s", rec.Body)
+		t.Fatalf("the error reveals a host path: %s", rec.Body)
 	}
 }
 
@@ -140,7 +140,7 @@ func TestDeviceIsNotOpened(t *testing.T) {
 	h, dir := sandbox(t)
 	err := syscall.Mknod(filepath.Join(dir, "null"), syscall.S_IFCHR|0o666, 1<<8|3)
 	if errors.Is(err, syscall.EPERM) {
-		t.Skip("devices cannot be made here")
+		t.Skip("device files cannot be created here")
 	}
 	must(t, err)
 	wantSingle(t, readFile(h, "offset=0&path="+virtual+"/null"), 400, "neither a file nor a directory")
@@ -201,7 +201,7 @@ func TestReadWithOffsetAndLength(t *testing.T) {
 		wantSingle(t, readFile(h, query), 400, text)
 	}
 	if rec := readFile(h, "path="+virtual+"/large&offset=0&length=99999999999"); rec.Body.Len() > 4<<20+100 {
-		t.Fatalf("%d bytes at once", rec.Body.Len())
+		t.Fatalf("a single read returned %d bytes, which exceeds the limit", rec.Body.Len())
 	}
 }
 
@@ -278,7 +278,7 @@ func TestOutputIsReadByItsPosition(t *testing.T) {
 	} {
 		body, at, end, code := readOutput(h, c.path, c.position)
 		if code != 200 || body != c.body || at != c.at || end != c.end {
-			t.Errorf("%s from %s: %d %q at %s of %s", c.path, c.position, code, body, at, end)
+			t.Errorf("%s from %s: got status %d and %q at position %s of %s", c.path, c.position, code, body, at, end)
 		}
 	}
 	for path, want := range map[string]int{
@@ -290,6 +290,6 @@ func TestOutputIsReadByItsPosition(t *testing.T) {
 		}
 	}
 	if _, _, _, code := readOutput(h, virtual+"/stdout", "x"); code != 400 {
-		t.Errorf("a bad position: %d", code)
+		t.Errorf("invalid position: got status %d, want 400", code)
 	}
 }

@@ -52,7 +52,7 @@ func TestExecutorsManageOnlyNestedContainers(t *testing.T) {
 		r.Header.Set("Authorization", "Bearer "+c.token)
 		rec := do(h, r)
 		if got := strings.Join(asked.said, "; "); rec.Code != c.code || got != c.said {
-			t.Errorf("%s of %s: %d %s, want %d; the agent heard %q, want %q", c.call, c.payload, rec.Code, clip(rec.Body.String()), c.code, got, c.said)
+			t.Errorf("%s of %s: got %d %s, want %d; the agent received %q, want %q", c.call, c.payload, rec.Code, clip(rec.Body.String()), c.code, got, c.said)
 		}
 	}
 }

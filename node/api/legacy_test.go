@@ -86,7 +86,7 @@ func TestStateHasFieldsThatToolsRead(t *testing.T) {
 	f := at(t, s, "frameworks", 0).(map[string]any)
 	for _, absent := range []string{"pid", "role"} {
 		if _, there := f[absent]; there {
-			t.Fatalf("a multi-role HTTP framework has %q", absent)
+			t.Fatalf("a multi-role HTTP framework has the unexpected field %q", absent)
 		}
 	}
 }
@@ -146,7 +146,7 @@ func TestPartialStateEndpoints(t *testing.T) {
 		rec := do(w.handler, request(c.line, ""))
 		wantSingle(t, rec, 200, c.has)
 		if !json.Valid(rec.Body.Bytes()) {
-			t.Fatalf("%s: no JSON: %s", c.line, clip(rec.Body.String()))
+			t.Fatalf("%s: invalid JSON: %s", c.line, clip(rec.Body.String()))
 		}
 		if c.hasNot != "" && strings.Contains(rec.Body.String(), c.hasNot) {
 			t.Fatalf("%s: has %s: %s", c.line, c.hasNot, rec.Body)
@@ -291,7 +291,7 @@ func TestGzipFollowsAcceptEncoding(t *testing.T) {
 		rec := do(w.handler, request("GET /state", "", "Accept-Encoding: "+header))
 		wantSingle(t, rec, 200, "")
 		if got := rec.Header().Get("Content-Encoding") == "gzip"; got != packed {
-			t.Fatalf("Accept-Encoding %q: packed %t", header, got)
+			t.Fatalf("Accept-Encoding %q: compressed = %t", header, got)
 		}
 		var text io.Reader = rec.Body
 		if packed {
@@ -306,7 +306,7 @@ func TestGzipFollowsAcceptEncoding(t *testing.T) {
 		}
 	}
 	if rec := do(w.handler, request("GET /version", "", "Accept-Encoding: gzip")); rec.Header().Get("Content-Encoding") != "" {
-		t.Fatal("a few bytes were packed")
+		t.Fatal("a very small response was compressed")
 	}
 }
 

@@ -175,7 +175,7 @@ func TestOperatorStreamReportsChanges(t *testing.T) {
 		} {
 			w.views.Apply(c.e)
 			if got := s.next(); got != c.want {
-				t.Fatalf("%v told as %q, want %q", c.e, got, c.want)
+				t.Fatalf("%v was sent as %q, want %q", c.e, got, c.want)
 			}
 		}
 	})
@@ -191,7 +191,7 @@ func TestOperatorStreamSurvivesFailover(t *testing.T) {
 		w.views.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Reset_{Reset_: &protocol.Reset{}}})
 		pass(time.Minute) // without a leader
 		if n := strings.Count(s.rec.Body.String(), "HEARTBEAT"); n < 4 {
-			t.Fatalf("%d heartbeats in a minute without a leader", n)
+			t.Fatalf("got %d heartbeats in a minute without a leader, want at least 4", n)
 		}
 		// The new leader knows the agent only from the replicated state, and one framework is gone.
 		w.views.Apply(

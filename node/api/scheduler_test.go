@@ -78,10 +78,10 @@ func TestSchedulerCallsAreCheckedAsInMesos(t *testing.T) {
 			rec := do(w.handler, request(c.line, c.body, c.headers...))
 			wantSingle(t, rec, c.code, c.text)
 			if c.code >= 400 && rec.Header().Get("Content-Type") != api.TextPlain {
-				t.Fatalf("an error as %q", rec.Header().Get("Content-Type"))
+				t.Fatalf("the error has Content-Type %q, want plain text", rec.Header().Get("Content-Type"))
 			}
 			if c.code == 405 && rec.Header().Get("Allow") != "POST" {
-				t.Fatal("405 without Allow")
+				t.Fatal("the 405 response has no Allow header")
 			}
 		})
 	}
@@ -117,14 +117,14 @@ func TestCredentialsAreCheckedFirst(t *testing.T) {
 		rec := do(w.handler, request("GET /api/v1/scheduler", "", headers...))
 		wantSingle(t, rec, 401, "Authentication is required")
 		if rec.Header().Get("WWW-Authenticate") == "" {
-			t.Fatal("401 without WWW-Authenticate")
+			t.Fatal("the 401 response has no WWW-Authenticate header")
 		}
 	}
 	r := request("POST /api/v1/scheduler", revive, jsonType, "Mesos-Stream-Id: S")
 	r.SetBasicAuth("p", "s")
 	wantSingle(t, do(w.handler, r), 202, "")
 	if p := w.up.take()[0].GetCall().GetPrincipal(); p != "p" {
-		t.Fatalf("the leader was told of principal %q", p)
+		t.Fatalf("the leader received principal %q, want p", p)
 	}
 	for _, path := range []string{"/health", "/master/health", "/health/"} {
 		wantSingle(t, do(w.handler, request("GET "+path, "")), 200, "")
@@ -163,7 +163,7 @@ func TestThrottledClientsGetRetryAfter(t *testing.T) {
 		} {
 			rec := do(w.handler, request(c.line, c.body, c.headers...))
 			if rec.Code != c.code || rec.Header().Get("Retry-After") != "1" || !strings.Contains(rec.Body.String(), c.text) {
-				t.Errorf("%s: %d, again in %q s: %s", name, rec.Code, rec.Header().Get("Retry-After"), rec.Body)
+				t.Errorf("%s: got status %d, Retry-After %q: %s", name, rec.Code, rec.Header().Get("Retry-After"), rec.Body)
 			}
 		}
 	})
@@ -215,7 +215,7 @@ func TestSubscribeIsAStream(t *testing.T) {
 				t.Fatalf("%d %q", resp.StatusCode, resp.Header.Get("Content-Type"))
 			}
 			if resp.ContentLength >= 0 || len(resp.TransferEncoding) != 1 || resp.TransferEncoding[0] != "chunked" {
-				t.Fatalf("a stream of %d bytes, encoded %v", resp.ContentLength, resp.TransferEncoding)
+				t.Fatalf("the stream has length %d and encoding %v, want chunked", resp.ContentLength, resp.TransferEncoding)
 			}
 			if _, err := uuid.Parse(resp.Header.Get("Mesos-Stream-Id")); err != nil {
 				t.Fatal(err)
@@ -230,7 +230,7 @@ func TestSubscribeIsAStream(t *testing.T) {
 					t.Fatalf("%v, %v, want %v", &e, err, want)
 				}
 				if c.media == api.MediaJSON && bytes.ContainsAny(b, "\n\r") {
-					t.Fatalf("a JSON record of several lines: %q", b)
+					t.Fatalf("a JSON record contains a newline: %q", b)
 				}
 			}
 		})
@@ -266,7 +266,7 @@ func TestEachRecordIsAChunk(t *testing.T) {
 		}
 		frame, _, _ := strings.Cut(string(chunk), "\n")
 		if record, err = strconv.Atoi(frame); err != nil || len(frame)+1+record != size {
-			t.Fatalf("a chunk of %d bytes: %q", size, chunk)
+			t.Fatalf("a chunk of %d bytes is not exactly one record: %q", size, chunk)
 		}
 	}
 }
@@ -298,7 +298,7 @@ func TestSubscribeErrorIs200WithErrorEvent(t *testing.T) {
 		t.Fatalf("%d %s %v", resp.StatusCode, b, err)
 	}
 	if b, err := records.Next(); err == nil {
-		t.Fatalf("the stream goes on with %s", b)
+		t.Fatalf("the stream continued with %s", b)
 	}
 }
 
@@ -314,7 +314,7 @@ func TestClientThatDisconnectsEndsItsSession(t *testing.T) {
 			}
 		}
 		if time.Now().After(deadline) {
-			t.Fatal("the leader was not told")
+			t.Fatal("the leader was not notified")
 		}
 		time.Sleep(time.Millisecond)
 	}
@@ -335,7 +335,7 @@ func TestStreamHasHeartbeats(t *testing.T) {
 		cancel()
 		<-done
 		if n := strings.Count(rec.Body.String(), `"HEARTBEAT"`); n != 5 {
-			t.Fatalf("%d heartbeats in a minute, want one at once and 4 more", n)
+			t.Fatalf("got %d heartbeats in a minute, want one immediately and 4 more", n)
 		}
 	})
 }

@@ -63,7 +63,7 @@ func TestIncompleteHeaderTimesOut(t *testing.T) {
 			t.Fatal(err)
 		}
 		if took := time.Since(began); took > api.HeaderTimeout+time.Second {
-			t.Fatalf("left after %s", took)
+			t.Fatalf("the connection was closed only after %s", took)
 		}
 	})
 }
@@ -79,7 +79,7 @@ func TestIdleConnectionStaysOpen(t *testing.T) {
 			const call = `{"type":"GET_HEALTH"}`
 			resp := ask(t, c, fmt.Sprintf("POST /api/v1 HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n%s", jsonType, len(call), call))
 			if resp == nil || resp.StatusCode != 200 {
-				t.Fatalf("after a day: %+v", resp)
+				t.Fatalf("request after a day failed: %+v", resp)
 			}
 			if _, err := io.Copy(io.Discard, resp.Body); err != nil {
 				t.Fatal(err)
@@ -92,7 +92,7 @@ func TestIdleConnectionStaysOpen(t *testing.T) {
 		other := p.Dial()
 		defer other.Close()
 		if resp := ask(t, other, health); resp == nil || resp.StatusCode != 200 {
-			t.Error("those who are silent leave no room to others")
+			t.Error("idle connections block other clients")
 		}
 	})
 }
@@ -125,7 +125,7 @@ func TestRequestsThatAreTooLarge(t *testing.T) {
 				other := p.Dial()
 				defer other.Close()
 				if resp := ask(t, other, health); resp == nil || resp.StatusCode != 200 {
-					t.Fatal("the next client got no answer")
+					t.Fatal("the next client got no response")
 				}
 			})
 		})
@@ -184,14 +184,14 @@ func TestReaderThatDoesNotReadLosesItsConnection(t *testing.T) {
 		other := p.Dial()
 		defer other.Close()
 		if resp := ask(t, other, health); resp == nil {
-			t.Fatal("another client got no answer")
+			t.Fatal("another client got no response")
 		}
 		pass(api.StreamWrite + time.Second)
 		if _, err := io.ReadAll(c); err == nil && time.Since(began) < api.StreamWrite {
-			t.Fatal("the reader was waited for")
+			t.Fatal("the server kept waiting for a stalled reader")
 		}
 		if _, err := c.Write([]byte("x")); err == nil {
-			t.Fatal("the connection is still there")
+			t.Fatal("the connection is still open")
 		}
 	})
 }
@@ -225,11 +225,11 @@ func TestStreamOutlastsRequestTimeouts(t *testing.T) {
 		}()
 		pass(time.Hour)
 		if n := w.gateway.Counts().Sessions; n != 1 {
-			t.Fatalf("%d sessions after an hour", n)
+			t.Fatalf("got %d sessions after an hour, want 1", n)
 		}
 		c.Close()
 		if n := <-beats; n < 239 {
-			t.Fatalf("%d heartbeats in an hour", n)
+			t.Fatalf("got only %d heartbeats in an hour", n)
 		}
 	})
 }
@@ -244,7 +244,7 @@ func TestServeEndsWithItsStreams(t *testing.T) {
 		defer c.Close()
 		resp := ask(t, c, fmt.Sprintf("POST /api/v1/scheduler HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n%s", jsonType, len(subscribeJSON), subscribeJSON))
 		if resp == nil {
-			t.Fatal("no stream")
+			t.Fatal("the stream was not opened")
 		}
 		go io.Copy(io.Discard, resp.Body)
 		synctest.Wait()
@@ -255,7 +255,7 @@ func TestServeEndsWithItsStreams(t *testing.T) {
 		}
 		told := w.up.take()
 		if last := told[len(told)-1].GetClosed(); !last.GetCutOff() { // otherwise the framework's tasks would be killed
-			t.Errorf("the leader was told %v of a client that did not leave", last)
+			t.Errorf("the leader received %v for a client that did not disconnect", last)
 		}
 	})
 }

@@ -145,10 +145,10 @@ func wantSingle(t *testing.T, rec *httptest.ResponseRecorder, code int, text str
 		t.Fatalf("got %d %q, want %d %q", rec.Code, clip(rec.Body.String()), code, text)
 	}
 	if rec.Header().Get("Content-Length") == "" {
-		t.Fatal("an answer that is no stream has no Content-Length")
+		t.Fatal("a non-streaming response has no Content-Length")
 	}
 	if code == http.StatusAccepted && rec.Body.Len() != 0 {
-		t.Fatalf("202 with a body %q", rec.Body)
+		t.Fatalf("the 202 response has a body: %q", rec.Body)
 	}
 }
 

@@ -29,7 +29,7 @@ func TestMultiChunkResponseIsComplete(t *testing.T) {
 		}
 		body := w.Body.String()
 		if got := w.Header().Get("Content-Length"); got != strconv.Itoa(len(body)) {
-			t.Errorf("%q: %d bytes, said to be %s", query, len(body), got)
+			t.Errorf("%q: body has %d bytes, but Content-Length is %s", query, len(body), got)
 		}
 		var list []struct{ Number int }
 		if err := json.Unmarshal([]byte(body[len(around[0]):len(body)-len(around[1])]), &list); err != nil || len(list) != n {

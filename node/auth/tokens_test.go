@@ -86,7 +86,7 @@ func TestOnlyValidSignedTokensAreAccepted(t *testing.T) {
 	r := httptest.NewRequest("GET", "/", nil)
 	r.Header.Set("Authorization", "Bearer "+good)
 	if who, err := callers.Authenticate(r); who != "" || !errors.Is(err, ErrNobody) {
-		t.Errorf("without a key: %q, %v", who, err)
+		t.Errorf("without a key: got %q, %v, want ErrNobody", who, err)
 	}
 }
 
@@ -103,7 +103,7 @@ func TestExecutorTokensMatchMesos(t *testing.T) {
 		t.Errorf("%s, %v", payload, err)
 	}
 	if _, _, _, ok := tokens(t, strings.ToUpper(key)).ExecutorOf(token); ok {
-		t.Error("another key's token")
+		t.Error("a token signed with another key was accepted")
 	}
 }
 

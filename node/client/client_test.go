@@ -123,7 +123,7 @@ func TestConnectionErrorsWrapErrDisconnected(t *testing.T) {
 }
 
 func TestACallWithoutRequiredFieldsIsNotSent(t *testing.T) {
-	c := serve(t, client.Config{}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("it was sent") }))
+	c := serve(t, client.Config{}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the invalid call was sent") }))
 	_, err := c.Master(t.Context(), &master.Call{Type: master.Call_TEARDOWN.Enum(), Teardown: &master.Call_Teardown{}})
 	if !errors.Is(err, mesos.ErrMissingRequired) {
 		t.Errorf("%v", err)
@@ -248,7 +248,7 @@ func TestSessionReceivesEventsAndSendsCalls(t *testing.T) {
 			t.Fatal(err)
 		}
 		if s.FrameworkID() != nil || s.ID() == "" {
-			t.Errorf("before SUBSCRIBED: %v, %q", s.FrameworkID(), s.ID())
+			t.Errorf("before SUBSCRIBED: unexpected framework ID %v or stream ID %q", s.FrameworkID(), s.ID())
 		}
 		for _, want := range []scheduler.Event_Type{scheduler.Event_SUBSCRIBED, scheduler.Event_HEARTBEAT} {
 			if e, err := s.Next(); err != nil || e.GetType() != want {
@@ -264,7 +264,7 @@ func TestSessionReceivesEventsAndSendsCalls(t *testing.T) {
 		}
 		close(end)
 		if _, err := s.Next(); !errors.Is(err, client.ErrDisconnected) {
-			t.Errorf("after its end: %v", err)
+			t.Errorf("Next after the stream closed: got %v, want ErrDisconnected", err)
 		}
 		if err := s.Close(); err != nil {
 			t.Error(err)

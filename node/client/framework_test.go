@@ -145,7 +145,7 @@ func TestRunResubscribesAndReconciles(t *testing.T) {
 	next := &cluster{t: t}
 	next.subscribe = func(_ int, call *scheduler.Call, send func(...*scheduler.Event), gone <-chan struct{}) {
 		if id := call.GetFrameworkId().GetValue(); id != "f-0" || call.GetSubscribe().GetFrameworkInfo().GetId().GetValue() != id {
-			t.Errorf("subscribed again as %q", id)
+			t.Errorf("resubscribed with the wrong ID %q", id)
 		}
 		send(subscribed(), heartbeat())
 		<-gone
@@ -153,7 +153,7 @@ func TestRunResubscribesAndReconciles(t *testing.T) {
 	next.answer = func(call *scheduler.Call) int {
 		if call.GetType() == scheduler.Call_RECONCILE {
 			if tasks := call.GetReconcile().GetTasks(); len(tasks) != 1 || tasks[0].GetTaskId().GetValue() != "t" || tasks[0].GetAgentId().GetValue() != "a" {
-				t.Errorf("asked for %v", tasks)
+				t.Errorf("reconciled the wrong tasks: %v", tasks)
 			}
 			if len(next.made()) == 1 {
 				next.send(heartbeat()) // no reconciliation response yet
@@ -172,7 +172,7 @@ func TestRunResubscribesAndReconciles(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	if f.Info.GetId() != nil {
-		t.Error("the caller's FrameworkInfo was changed")
+		t.Error("the caller's FrameworkInfo was modified")
 	}
 }
 
@@ -285,7 +285,7 @@ func TestRunSupportsManualAcknowledgement(t *testing.T) {
 			return client.ErrUnacknowledged
 		case scheduler.Event_OFFERS:
 			if made := c.made(); len(made) != 0 {
-				t.Errorf("calls before any: %v", made)
+				t.Errorf("unexpected early calls: %v", made)
 			}
 			return errors.Join(client.ErrDone, s.Acknowledge(ctx, update(mesos.TaskState_TASK_FINISHED).GetUpdate().GetStatus()))
 		}
@@ -306,7 +306,7 @@ func TestRunResubscribesWithUpdatedSettings(t *testing.T) {
 	c.subscribe = func(n int, call *scheduler.Call, send func(...*scheduler.Event), _ <-chan struct{}) {
 		want := map[int]string{1: "f [a b] [a]", 2: "g [b c] [b c]", 3: "g [b c] [c]"}[n]
 		if s := call.GetSubscribe(); fmt.Sprint(s.GetFrameworkInfo().GetName(), s.GetFrameworkInfo().GetRoles(), s.GetSuppressedRoles()) != strings.Replace(want, " ", "", 1) {
-			t.Errorf("subscribed for the %dth time as %v, want %s", n, s, want)
+			t.Errorf("subscription %d is %v, want %s", n, s, want)
 		}
 		send(subscribed())
 	}

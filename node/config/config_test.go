@@ -88,7 +88,7 @@ func TestEveryFieldDeclaresUniqueSetting(t *testing.T) {
 		}
 	}
 	if fields != len(known) {
-		t.Errorf("%d fields, %d settings", fields, len(known))
+		t.Errorf("the config has %d fields but %d settings", fields, len(known))
 	}
 }
 
@@ -131,7 +131,7 @@ func TestWeightsAreRead(t *testing.T) {
 
 func TestAdvertisedAddressIsDialable(t *testing.T) {
 	if got := Advertised("127.0.0.2:5050"); got != "127.0.0.2:5050" {
-		t.Errorf("an address of its own became %s", got)
+		t.Errorf("an explicit address was changed to %s", got)
 	}
 	for _, listen := range []string{"0.0.0.0:5050", "[::]:5050"} {
 		got, err := netip.ParseAddrPort(Advertised(listen))
@@ -144,7 +144,7 @@ func TestAdvertisedAddressIsDialable(t *testing.T) {
 func TestAdvertiseAPIOverridesListenAddress(t *testing.T) {
 	c := set(t, Config{AdvertiseAPI: "203.0.113.5:80"})
 	if _, err := c.Defaults(); err != nil || c.AdvertisedAPI() != "203.0.113.5:80" || c.AdvertisedAgentAPI() != "127.0.0.1:5051" {
-		t.Errorf("told %s and %s, %v", c.AdvertisedAPI(), c.AdvertisedAgentAPI(), err)
+		t.Errorf("unexpected advertised addresses %s and %s, %v", c.AdvertisedAPI(), c.AdvertisedAgentAPI(), err)
 	}
 	for _, bad := range []string{"203.0.113.5", "0.0.0.0:5050", "name:5050", "203.0.113.5:0"} {
 		if _, err := (Config{AdvertiseAgentAPI: bad}).Defaults(); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), "advertise_agent_api") {

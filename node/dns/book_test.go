@@ -62,7 +62,7 @@ func TestBookKeepsItsLastRecords(t *testing.T) {
 		first := query("first query", 0)
 		time.Sleep(time.Hour)
 		if source.calls.Load() != 1 {
-			t.Error("an idle book was refreshed")
+			t.Error("the records were refreshed without a query")
 		}
 		last := query("after an idle hour", 0)
 		if last == first {

@@ -92,7 +92,7 @@ func TestServerFollowsTheProtocol(t *testing.T) {
 	}
 	m = send(t, "udp", localhost, question("example.org.", dns.TypeA))
 	if servers, failing := s.Forwarding(); m.Rcode != dns.RcodeServerFailure || servers != 0 || !failing {
-		t.Errorf("with only itself to forward to: %d servers, failing %v, %v", servers, failing, m)
+		t.Errorf("with only itself as upstream: got %d servers, failing %v, %v", servers, failing, m)
 	}
 	s.Answer(runBook(t, &fakeSource{cluster: largeService(t, 50)}))
 	if m := send(t, "udp", localhost, question(srv, dns.TypeSRV)); !m.Truncated {

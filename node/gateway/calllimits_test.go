@@ -47,22 +47,22 @@ func TestFloodUsesUpItsOwnPermitsOnly(t *testing.T) {
 		r.Connected(1)
 		noisy, quiet := r.session("noisy"), r.session("quiet")
 		if sent := r.flood(2*maxCalls, noisy.ID, "noisy", ""); sent != maxCalls {
-			t.Errorf("%d calls of the noisy framework were sent", sent)
+			t.Errorf("sent %d calls of the noisy framework, want maxCalls", sent)
 		}
 		// A client that knows a framework's ID, but not its stream ID or principal, cannot take its permits.
 		if sent := r.flood(maxCalls, "made up", "quiet", ""); sent != maxCalls {
-			t.Errorf("%d calls for a made up stream were sent", sent)
+			t.Errorf("sent %d calls for an unknown stream, want maxCalls", sent)
 		}
 		if sent := r.flood(maxCalls, "another", "quiet", ""); sent != 0 {
-			t.Errorf("%d calls for another made up stream were sent", sent)
+			t.Errorf("sent %d calls for another unknown stream, want 0", sent)
 		}
 		if sent := r.flood(2*maxCalls, quiet.ID, "quiet", "mallory"); sent != maxCalls {
-			t.Errorf("%d calls of another principal were sent", sent)
+			t.Errorf("sent %d calls of another principal, want maxCalls", sent)
 		}
 		r.stream = &quiet.ID
 		r.done(callOf("quiet", scheduler.Call_REVIVE), 202)
 		if n := r.Counts().Throttled; n != 3*maxCalls {
-			t.Errorf("%d calls were refused", n)
+			t.Errorf("wrong number of throttled calls: %d", n)
 		}
 		r.Disconnected()
 	})
@@ -89,11 +89,11 @@ func TestLargeCallsTakeSeveralPermits(t *testing.T) {
 			}
 		}
 		if refused != 6 {
-			t.Errorf("%d of ten calls of 15 MB were refused", refused)
+			t.Errorf("rejected %d of ten 15 MB calls, want 6", refused)
 		}
 		time.Sleep(leaderWait)
 		if synctest.Wait(); r.taken() != 0 {
-			t.Errorf("%d limits are still taken", r.taken())
+			t.Errorf("%d permits were not released", r.taken())
 		}
 	})
 }
@@ -104,20 +104,20 @@ func TestRemoteStreamIsVerifiedByFirstAcceptedCall(t *testing.T) {
 		r.stream = proto.String("s")
 		r.done(callOf("F", scheduler.Call_REVIVE), 403)
 		if r.known("s", "F", "") {
-			t.Error("a stream is known of which no call was taken")
+			t.Error("a stream counts as verified although none of its calls was accepted")
 		}
 		r.done(callOf("F", scheduler.Call_REVIVE), 202)
 		if !r.known("s", "F", "") {
-			t.Error("a stream is not known of which a call was taken")
+			t.Error("a stream does not count as verified although its call was accepted")
 		}
 		if r.known("s", "G", "") || r.known("s", "F", "p") || r.known("t", "F", "") {
-			t.Error("more is known than was taken")
+			t.Error("verification applies to another stream, framework or principal")
 		}
 		for i := range 2 * verifiedStreams {
 			r.verified.Add(verified{fmt.Sprint(i), owner{"F", ""}}, verifiedStreams)
 		}
 		if n := len(slices.Collect(r.verified.All())); n > 2*verifiedStreams || r.known("s", "F", "") {
-			t.Errorf("%d streams are remembered", n)
+			t.Errorf("%d verified streams are cached, which exceeds the limit", n)
 		}
 	})
 }
@@ -132,18 +132,18 @@ func TestUrgentCallsHaveHigherLimit(t *testing.T) {
 		synctest.Wait()
 		got := <-r.call(callOf("F", scheduler.Call_KILL))
 		if got.reply.Code != http.StatusTooManyRequests || got.reply.RetryAfter != 1 {
-			t.Fatalf("one too many: %+v", got)
+			t.Fatalf("call over the limit: got %+v, want 429", got)
 		}
 		sent := r.up.take()
 		if len(sent) != maxCalls {
-			t.Fatalf("%d calls went out", len(sent))
+			t.Fatalf("sent %d calls, want maxCalls", len(sent))
 		}
 		r.done(callOf("F", scheduler.Call_ACKNOWLEDGE), 202)
 		r.reply(sent[0].GetCall().GetCallId(), 202, "")
 		r.done(callOf("F", scheduler.Call_KILL), 202)
 		r.Disconnected()
 		if left := r.taken(); left != 0 {
-			t.Fatalf("%d limits are still taken", left)
+			t.Fatalf("%d permits were not released", left)
 		}
 		r.Close(s, nil)
 	})
@@ -159,27 +159,27 @@ func TestSubscribersAndOperatorsAreBounded(t *testing.T) {
 		}
 		synctest.Wait()
 		if _, err := r.Subscribe(ctx, "p", subscribeCall("")); !errors.Is(err, ErrTooManyCalls) {
-			t.Errorf("one SUBSCRIBE too many: %v", err)
+			t.Errorf("SUBSCRIBE over the limit: got %v, want ErrTooManyCalls", err)
 		}
 		for _, ask := range []func() (Reply, error){
 			func() (Reply, error) { return r.Operate(ctx, "p", &protocol.Operate{}) },
 			func() (Reply, error) { return r.Explain(ctx, &protocol.Explain{Principal: proto.String("p")}) },
 		} {
 			if reply, err := ask(); err != nil || reply.Code != http.StatusTooManyRequests || reply.RetryAfter != 1 {
-				t.Errorf("one operator too many: %+v, %v", reply, err)
+				t.Errorf("operator call over the limit: got %+v, %v, want 429", reply, err)
 			}
 		}
 		r.up.take()
 		got := r.subscribe(subscribeCall("")) // uses another principal
 		r.event(r.one().GetSubscribe().GetSessionId(), subscribedEvent("F"))
 		if b := <-got; b.err != nil {
-			t.Errorf("another principal: %v", b.err)
+			t.Errorf("another principal's call failed: %v", b.err)
 		}
 		cancel()
 		synctest.Wait()
 		r.Disconnected()
 		if left := r.taken(); left != 0 {
-			t.Errorf("%d limits are still taken", left)
+			t.Errorf("%d permits were not released", left)
 		}
 	})
 }
@@ -189,11 +189,11 @@ func TestCallWithoutLeaderReleasesPermit(t *testing.T) {
 		got := r.call(callOf("F", scheduler.Call_REVIVE))
 		synctest.Wait()
 		if r.taken() != 1 {
-			t.Fatal("it has no permit while it waits")
+			t.Fatal("the waiting call does not hold a permit")
 		}
 		a := <-got
 		if left := r.taken(); a.err == nil || left != 0 {
-			t.Fatalf("%+v, %d limits taken", a, left)
+			t.Fatalf("got %+v with %d permits still held", a, left)
 		}
 	})
 }
@@ -218,7 +218,7 @@ func TestLeaderRetryAfterIsForwarded(t *testing.T) {
 			t.Errorf("%+v", a)
 		}
 		if n := r.Counts().Throttled; n != 1 {
-			t.Errorf("%d calls were refused", n)
+			t.Errorf("wrong number of throttled calls: %d", n)
 		}
 		r.Close(s, nil)
 		pass(time.Second)

@@ -26,7 +26,7 @@ func TestSubscribeReturnsWithTheFirstEvent(t *testing.T) {
 		}
 		select {
 		case <-got:
-			t.Fatal("answered before the leader did")
+			t.Fatal("the gateway responded before the leader did")
 		default:
 		}
 		r.event(sub.GetSessionId(), subscribedEvent("F1"))
@@ -53,7 +53,7 @@ func TestSubscribeErrorIsDeliveredBeforeClose(t *testing.T) {
 				t.Fatalf("event %v", e)
 			}
 			if _, err := b.s.Next(t.Context(), nil); !errors.Is(err, errSessionClosed) {
-				t.Fatalf("after the error: %v", err)
+				t.Fatalf("Next after the error: got %v, want errSessionClosed", err)
 			}
 			r.Close(b.s, nil)
 			r.none()
@@ -81,7 +81,7 @@ func TestSubscribeSurvivesALeaderThatDiesBeforeItAnswers(t *testing.T) {
 		r.Connected(2)
 		again := r.one().GetSubscribe()
 		if again.GetSessionId() != first.GetSessionId() || again.Resume != nil {
-			t.Fatalf("announced as %v", again)
+			t.Fatalf("the session was announced incorrectly: %v", again)
 		}
 		r.event(again.GetSessionId(), subscribedEvent("F1"))
 		if b := <-got; b.err != nil {
@@ -133,7 +133,7 @@ func TestClientThatLeavesClosesItsSession(t *testing.T) {
 		r.Close(s, nil)
 		r.none()
 		if used := r.memory.Load(); used != 0 {
-			t.Fatalf("%d bytes are still counted", used)
+			t.Fatalf("%d bytes are still counted as queued", used)
 		}
 		r.event(s.ID, offersEvent("O2")) // was in flight when the client disconnected
 		if m := r.one(); m.GetClosed().GetSessionId() != s.ID {
@@ -169,11 +169,11 @@ func TestSessionIsResumedAndItsOffersRescinded(t *testing.T) {
 		sub := r.one().GetSubscribe()
 		if !sub.GetResume() || sub.GetSessionId() != s.ID || sub.GetCall().GetFrameworkId().GetValue() != "F1" ||
 			sub.GetCall().GetSubscribe().GetFrameworkInfo().GetId().GetValue() != "F1" {
-			t.Fatalf("resumed with %v", sub)
+			t.Fatalf("the session was resumed with the wrong framework ID: %v", sub)
 		}
 		r.Disconnected()
 		if events := r.events(s); len(events) != 0 {
-			t.Fatalf("rescinded twice: %v", events)
+			t.Fatalf("an offer was rescinded twice: %v", events)
 		}
 	})
 }
@@ -216,7 +216,7 @@ func TestSessionIsResumedWithCurrentState(t *testing.T) {
 		}
 		r.done(update, 200)
 		if got := suppressed(); !slices.Equal(got, []string{"d"}) {
-			t.Fatalf("after UPDATE_FRAMEWORK: %v", got)
+			t.Fatalf("suppressed roles after UPDATE_FRAMEWORK = %v, want [d]", got)
 		}
 	})
 }

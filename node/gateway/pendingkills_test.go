@@ -33,7 +33,7 @@ func TestKillsAreReplayedUntilTaskTerminates(t *testing.T) {
 			r.Connected(term)
 			got := []string{}
 			if first := r.up.take(); first[0].GetSubscribe() == nil || len(first) > 1+maxReplaysInFlight {
-				t.Errorf("sent at once: %v", first)
+				t.Errorf("unexpected first batch of messages: %v", first)
 			} else {
 				for sent := first[1:]; len(sent) > 0; sent = append(sent[1:], r.up.take()...) {
 					c := sent[0].GetCall()
@@ -42,7 +42,7 @@ func TestKillsAreReplayedUntilTaskTerminates(t *testing.T) {
 				}
 			}
 			if slices.Sort(got); !slices.Equal(got, want) {
-				t.Errorf("leader %d was told to end %v, want %v", term, got, want)
+				t.Errorf("leader %d received kills for %v, want %v", term, got, want)
 			}
 		}
 		status := func(task string, state mesos.TaskState) {

@@ -57,7 +57,7 @@ func TestTasksWithoutStatusAreReportedToNewLeader(t *testing.T) {
 		r.Disconnected()
 		r.Connected(3)
 		if got := r.pendings(); len(got) != 0 {
-			t.Fatalf("announced %v again", got)
+			t.Fatalf("pending tasks %v were announced again", got)
 		}
 	})
 }
@@ -86,7 +86,7 @@ func TestTasksOfUnknownOperationAreNotTracked(t *testing.T) {
 		r.Disconnected()
 		r.Connected(2)
 		if got := r.pendings(); len(got) != 0 {
-			t.Fatalf("announced %v, of which nothing is ever heard", got)
+			t.Fatalf("announced %v, which never gets a status update", got)
 		}
 	})
 }
@@ -108,7 +108,7 @@ func TestReplyIsAppliedAfterClientDisconnects(t *testing.T) {
 		r.Disconnected()
 		r.Connected(2)
 		if got := r.pendings(); len(got) != 0 {
-			t.Fatalf("a refused task was announced: %v", got)
+			t.Fatalf("a rejected task was announced: %v", got)
 		}
 	})
 }
@@ -140,7 +140,7 @@ func TestTasksConfirmedElsewhereAreNotReported(t *testing.T) {
 		r.up.take()
 		r.Connected(2)
 		if got := r.pendings(); len(got) != 0 {
-			t.Fatalf("announced %v, of which the next leader would say that they were lost", got)
+			t.Fatalf("announced %v, which the next leader would report as lost", got)
 		}
 	})
 }
@@ -158,6 +158,6 @@ func TestTasksBeyondLimitDoNotBlockGateway(t *testing.T) {
 		g.trackTasks(uint64(i), &inflight{call: acceptCall("F1", nil, tasks)})
 	}
 	if took := time.Since(began); took > 10*time.Second || len(g.pending) != pendingMax {
-		t.Errorf("it took %v, and %d are remembered", took, len(g.pending))
+		t.Errorf("took %v with %d pending tasks stored", took, len(g.pending))
 	}
 }

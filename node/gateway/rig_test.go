@@ -188,7 +188,7 @@ func (r *rig) session(framework string, roles ...string) *Session {
 	}
 	r.stream = &b.s.ID
 	if e := r.next(b.s); e.GetSubscribed().GetFrameworkId().GetValue() != framework {
-		r.t.Fatalf("first event %v", e)
+		r.t.Fatalf("first event is %v, want SUBSCRIBED", e)
 	}
 	return b.s
 }

@@ -29,7 +29,7 @@ func TestSlowClientLosesOnlyItsOwnStream(t *testing.T) {
 			t.Fatalf("sent %v", m)
 		}
 		if _, err := slow.Next(t.Context(), nil); !errors.Is(err, ErrSlowClient) {
-			t.Fatalf("the slow client's stream ended with %v", err)
+			t.Fatalf("the slow client's stream ended with %v, want ErrSlowClient", err)
 		}
 		r.event(quick.ID, updateEvent("t"))
 		r.next(quick)
@@ -37,7 +37,7 @@ func TestSlowClientLosesOnlyItsOwnStream(t *testing.T) {
 			t.Fatalf("counted %+v", c)
 		}
 		if used := r.memory.Load(); used != 0 {
-			t.Fatalf("%d bytes are still counted", used)
+			t.Fatalf("%d bytes are still counted as queued", used)
 		}
 	})
 }
@@ -54,16 +54,16 @@ func TestTotalQueuedBytesAreLimited(t *testing.T) {
 			r.up.take()
 		}
 		if used := r.memory.Load(); used > memoryBytes+(16<<20) {
-			t.Fatalf("%d bytes wait", used)
+			t.Fatalf("%d bytes are queued, which exceeds the limit", used)
 		}
 		if r.Counts().SlowClients == 0 {
-			t.Fatal("nobody was dropped")
+			t.Fatal("no slow client was disconnected")
 		}
 		for _, s := range sessions {
 			r.Close(s, nil)
 		}
 		if used := r.memory.Load(); used != 0 {
-			t.Fatalf("%d bytes are still counted", used)
+			t.Fatalf("%d bytes are still counted as queued", used)
 		}
 	})
 }
@@ -75,7 +75,7 @@ func TestOldOutstandingOffersAreEvicted(t *testing.T) {
 	}
 	all := o.all()
 	if len(all) > 2*offersKept || !slices.Contains(all, fmt.Sprint(5*offersKept-1)) {
-		t.Fatalf("%d offers are kept", len(all))
+		t.Fatalf("wrong number of outstanding offers stored: %d", len(all))
 	}
 }
 
@@ -102,7 +102,7 @@ func TestReadProgressIsReportedToLeader(t *testing.T) {
 		r.one() // the session is resumed, and the count restarts
 		read(reportEvery)
 		if p := r.one().GetProgress(); p.GetRead() != reportEvery {
-			t.Fatalf("told %v of the second link", p)
+			t.Fatalf("wrong progress report %v on the second link", p)
 		}
 		r.Close(s, nil)
 		r.one()

@@ -41,7 +41,7 @@ func TestFrameworkMetricsUseMesosNames(t *testing.T) {
 		}
 	}
 	if _, there := got["master/frameworks/c/f-2/calls/unknown"]; there {
-		t.Error("a call of no kind")
+		t.Error("there is a metric for calls of unknown type")
 	}
 }
 
@@ -52,7 +52,7 @@ func TestSystemMetrics(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 	if _, ok := got["system/load_15min"]; !ok {
-		t.Error("no load")
+		t.Error("the load metric is missing")
 	}
 }
 

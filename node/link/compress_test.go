@@ -42,7 +42,7 @@ func written(t *testing.T, hello *protocol.Hello, burst []proto.Message) []byte 
 		}
 	}
 	if cap(f.out) > keptSize {
-		t.Errorf("%d bytes are kept after the burst", cap(f.out))
+		t.Errorf("the buffer still holds %d bytes after the burst", cap(f.out))
 	}
 	return s.written.Bytes()
 }
@@ -77,17 +77,17 @@ func TestBurstsAreCompressedIfPeerSupportsIt(t *testing.T) {
 			}
 			sent := written(t, c.hello, c.burst)
 			if c.deflated && len(sent) > plain.Len()/5 || !c.deflated && !bytes.Equal(sent, plain.Bytes()) {
-				t.Fatalf("%d bytes are sent for %d", len(sent), plain.Len())
+				t.Fatalf("sent %d bytes for %d bytes of input", len(sent), plain.Len())
 			}
 			f := newFrames(bytesStream{bytes.NewReader(sent)})
 			for i, want := range c.burst {
 				got := want.ProtoReflect().New().Interface()
 				if _, err := f.read(got); err != nil || !proto.Equal(got, want) {
-					t.Fatalf("message %d is another: %v", i, err)
+					t.Fatalf("message %d differs: %v", i, err)
 				}
 			}
 			if err := f.next(); !errors.Is(err, io.EOF) {
-				t.Errorf("after the last: %v", err)
+				t.Errorf("read after the last frame: got %v, want EOF", err)
 			}
 		})
 	}
@@ -100,6 +100,6 @@ func TestDecompressedSizeIsLimited(t *testing.T) {
 	}
 	frame := append(binary.AppendUvarint(nil, uint64(body.Len())), body.Bytes()...)
 	if err := newFrames(bytesStream{bytes.NewReader(frame)}).next(); !errors.Is(err, errLarge) {
-		t.Errorf("the error is %v", err)
+		t.Errorf("got %v, want errLarge", err)
 	}
 }

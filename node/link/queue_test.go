@@ -17,10 +17,10 @@ func TestQueueEnforcesCapacity(t *testing.T) {
 		}
 	}
 	if err := q.push(3); !errors.Is(err, ErrSlow) {
-		t.Fatalf("push to a full queue: %v", err)
+		t.Fatalf("push to a full queue: got %v, want ErrSlow", err)
 	}
 	if err := q.push(4); !errors.Is(err, ErrClosed) {
-		t.Fatalf("push after the queue was full: %v", err)
+		t.Fatalf("push after an overflow: got %v, want ErrClosed", err)
 	}
 	for i := range 3 {
 		if v, err := q.pop(t.Context()); v != i || err != nil {
@@ -28,7 +28,7 @@ func TestQueueEnforcesCapacity(t *testing.T) {
 		}
 	}
 	if _, err := q.pop(t.Context()); !errors.Is(err, ErrSlow) {
-		t.Fatalf("pop after the last: %v", err)
+		t.Fatalf("pop after the last item: got %v, want ErrSlow", err)
 	}
 }
 
@@ -60,7 +60,7 @@ func TestQueueKeepsOrderOverManyItems(t *testing.T) {
 		next++
 	}
 	if next != 20_000 {
-		t.Fatalf("%d items came out", next)
+		t.Fatalf("popped %d items, want 20000", next)
 	}
 	if q.items != nil {
 		t.Fatal("an empty queue holds memory")
@@ -102,10 +102,10 @@ func testMessagesThatWait[M any](t *testing.T, message, other M) {
 			}
 		}
 		if taken != maxMessages>>20 {
-			t.Errorf("%d megabytes wait", taken)
+			t.Errorf("wrong amount queued: %d MB", taken)
 		}
 		if err := q.push(other); err != nil {
-			t.Errorf("another message: %v", err)
+			t.Errorf("pushing another message failed: %v", err)
 		}
 		for range taken + 1 {
 			if _, err := q.pop(t.Context()); err != nil {

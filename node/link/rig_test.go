@@ -185,7 +185,7 @@ func newWorld(t *testing.T) *world {
 		running.Wait()
 		w.serving.Wait()
 		if live, _, _ := w.user.state(); live {
-			t.Error("the user was not told that its link ended")
+			t.Error("the client was not notified that its link closed")
 		}
 	})
 	return w
@@ -214,7 +214,7 @@ func (w *world) wantLink(links int) {
 	w.t.Helper()
 	synctest.Wait()
 	if live, n, _ := w.user.state(); !live || n != links {
-		w.t.Fatalf("the user's link is up: %t, its %d. link; want link %d", live, n, links)
+		w.t.Fatalf("link is up: %t, link number %d; want link %d", live, n, links)
 	}
 }
 
@@ -222,10 +222,10 @@ func (w *world) wantNone() {
 	w.t.Helper()
 	synctest.Wait()
 	if live, _, _ := w.user.state(); live {
-		w.t.Fatal("there is a link")
+		w.t.Fatal("the link is unexpectedly up")
 	}
 	if err := w.uplink.Send(upward("x")); !errors.Is(err, ErrNoLeader) {
-		w.t.Fatalf("Send without a link: %v", err)
+		w.t.Fatalf("Send without a link: got %v, want ErrNoLeader", err)
 	}
 }
 

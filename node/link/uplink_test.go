@@ -107,7 +107,7 @@ func TestLeaderThatIsAheadOfTheDirectoryKeepsItsLink(t *testing.T) {
 		pass(time.Second)
 		w.wantLink(1)
 		if w.user.terms[0] != 7 {
-			t.Fatalf("the user was told of term %d", w.user.terms[0])
+			t.Fatalf("the client received term %d, want 7", w.user.terms[0])
 		}
 	})
 }
@@ -118,7 +118,7 @@ func TestImplausibleTermIsRejected(t *testing.T) {
 		w.compass.point("a", 5)
 		pass(time.Second)
 		if len(w.user.terms) > 0 {
-			t.Fatalf("the user was told of terms %d", w.user.terms)
+			t.Fatalf("the client received unexpected terms %d", w.user.terms)
 		}
 	})
 }
@@ -251,10 +251,10 @@ func TestSlowLeaderClosesLink(t *testing.T) {
 					err = w.uplink.Send(upward(big))
 				}
 				if !errors.Is(err, ErrSlow) {
-					t.Fatalf("Send to a leader that takes nothing: %v", err)
+					t.Fatalf("Send to a leader that does not read: got %v, want ErrSlow", err)
 				}
 				if err := w.uplink.Send(upward("x")); err == nil {
-					t.Fatal("a message was taken by a link that is over")
+					t.Fatal("a closed link accepted a message")
 				}
 				close(p.blocked)
 				pass(time.Second)
@@ -281,13 +281,13 @@ func TestSlowAgentLosesItsLink(t *testing.T) {
 			err = p.down().Send(downward(strings.Repeat("x", 8<<10)))
 		}
 		if !errors.Is(err, ErrSlow) {
-			t.Fatalf("Send to an agent that reads nothing: %v", err)
+			t.Fatalf("Send to an agent that does not read: got %v, want ErrSlow", err)
 		}
 		if err := <-served; !errors.Is(err, ErrSlow) {
-			t.Fatalf("Serve ended with %v", err)
+			t.Fatalf("Serve returned %v, want ErrSlow", err)
 		}
 		if _, _, closed := p.state(); len(closed) != 1 || !errors.Is(closed[0], ErrSlow) {
-			t.Fatalf("the port was told %v", closed)
+			t.Fatalf("the port was closed with %v, want ErrSlow", closed)
 		}
 		here.Close()
 	})
@@ -309,7 +309,7 @@ func TestLeaderCloseDeliversQueuedMessages(t *testing.T) {
 				}
 				d.Close(errors.New("gone"))
 				if err := d.Send(downward("late")); !errors.Is(err, ErrClosed) {
-					t.Fatalf("Send after Close: %v", err)
+					t.Fatalf("Send after Close: got %v, want ErrClosed", err)
 				}
 				pass(time.Second)
 				w.wantLink(2)
@@ -344,10 +344,10 @@ func TestServeTimesOutWithoutHello(t *testing.T) {
 		p := &port{term: 1}
 		began := time.Now()
 		if err := Serve(t.Context(), there, "mute", Port[up, down](p)); err == nil {
-			t.Fatal("served a mute caller")
+			t.Fatal("served a caller that sent no hello")
 		}
 		if took := time.Since(began); took > helloTimeout {
-			t.Fatalf("gave up after %s", took)
+			t.Fatalf("timed out only after %s", took)
 		}
 		if opened, _, _ := p.state(); opened != 0 {
 			t.Fatal("the port was opened")
@@ -373,7 +373,7 @@ func TestServeEndsWithItsContext(t *testing.T) {
 		stop := errors.New("the node stops")
 		cancel(stop)
 		if err := <-served; !errors.Is(err, stop) {
-			t.Fatalf("Serve ended with %v", err)
+			t.Fatalf("Serve returned %v, want ErrSlow", err)
 		}
 	})
 }
@@ -390,7 +390,7 @@ func (bytesStream) SetWriteDeadline(time.Time) error { return nil }
 func TestFrameLengthIsNotTrusted(t *testing.T) {
 	huge := binary.AppendUvarint(nil, maxFrame+1)
 	if _, err := newFrames(bytesStream{bytes.NewReader(huge)}).read(&protocol.Hello{}); !errors.Is(err, errLarge) {
-		t.Fatalf("a frame of more than maxFrame: %v", err)
+		t.Fatalf("frame larger than maxFrame: got %v, want errLarge", err)
 	}
 	short := append(binary.AppendUvarint(nil, maxFrame), 1, 2, 3)
 	f := newFrames(bytesStream{bytes.NewReader(short)})
@@ -398,7 +398,7 @@ func TestFrameLengthIsNotTrusted(t *testing.T) {
 		t.Fatal("a truncated frame was read")
 	}
 	if cap(f.buf) > 1<<20 {
-		t.Fatalf("%d bytes were set aside for 3", cap(f.buf))
+		t.Fatalf("allocated %d bytes for a frame with 3 bytes of data", cap(f.buf))
 	}
 }
 
@@ -448,7 +448,7 @@ func TestConnectionsToNewLeaderAreStaggered(t *testing.T) {
 					last = max(last, <-dialled)
 				}
 				if last < c.first || last > c.last {
-					t.Errorf("the last of %d dials after %s", c.followers, last)
+					t.Errorf("the last of %d dials came at an unexpected time, after %s", c.followers, last)
 				}
 				cancel()
 				all.Wait()
@@ -494,7 +494,7 @@ func TestLargeMessageOnSlowLinkDoesNotTimeOut(t *testing.T) {
 		pass(time.Minute)
 		w.wantLink(1)
 		if _, got, _ := p.state(); len(got) != 1 || got[0] != large {
-			t.Fatalf("%d messages arrived", len(got))
+			t.Fatalf("received %d messages, want only the large one", len(got))
 		}
 	})
 }

@@ -50,7 +50,7 @@ func TestSnapshotWaitsForCompleteView(t *testing.T) {
 		synctest.Wait()
 		select {
 		case <-got:
-			t.Fatal("half a view was handed out")
+			t.Fatal("an incomplete view was returned")
 		default:
 		}
 		r.Apply(agentEvent("b"), synced)
@@ -112,14 +112,14 @@ func TestOnlySlowWatcherIsDropped(t *testing.T) {
 		_, err = slow.Next(t.Context())
 	}
 	if !errors.Is(err, ErrSlow) {
-		t.Fatalf("the slow watcher was told %v", err)
+		t.Fatalf("the slow watcher got %v, want ErrSlow", err)
 	}
 	r.Apply(e)
 	if _, err := quick.Next(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if len(r.watchers) != 1 {
-		t.Fatalf("%d watchers are kept", len(r.watchers))
+		t.Fatalf("%d watchers are registered, want 1", len(r.watchers))
 	}
 }
 
@@ -143,7 +143,7 @@ func TestWatchEndsWhenViewIsRebuilt(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			cancel()
 			if _, err := r.Snapshot(ctx); err == nil {
-				t.Fatal("a view that is not whole was handed out")
+				t.Fatal("an incomplete view was returned")
 			}
 		})
 	}
@@ -270,7 +270,7 @@ func TestReadWaitsForLastReceivedPosition(t *testing.T) {
 				go func() { got <- read(t, n) }()
 				pass(time.Second)
 				if len(got) > 0 {
-					t.Fatalf("read %q, older than what was heard", <-got)
+					t.Fatalf("read %q, which is older than an update already seen", <-got)
 				}
 				r.Apply(agentEvent("y"))
 				wantStrings(t, <-got, "x", "y")
@@ -279,7 +279,7 @@ func TestReadWaitsForLastReceivedPosition(t *testing.T) {
 				go func() { got <- read(t, n) }()
 				pass(time.Second)
 				if len(got) > 0 {
-					t.Fatalf("read %q of an older leader than the one that was heard", <-got)
+					t.Fatalf("read %q from an older leader than the one already seen", <-got)
 				}
 				c.lead("c", 4, completeReplica("z"))
 				wantStrings(t, <-got, "z")
@@ -297,13 +297,13 @@ func TestReplicaIsKeptOnlyWhileItIsRead(t *testing.T) {
 		b := c.node("b")
 		pass(time.Minute)
 		if c.open() != 0 {
-			t.Fatal("a view that nobody reads was asked for")
+			t.Fatal("a view was requested although it has no readers")
 		}
 		wantStrings(t, read(t, b), "x")
 		pass(2 * idleAfter)
 		wantStrings(t, read(t, b), "x")
 		if c.open() != 2 {
-			t.Fatalf("%d streams for two reads far apart", c.open())
+			t.Fatalf("opened %d streams for two reads far apart, want 2", c.open())
 		}
 	})
 }
@@ -340,7 +340,7 @@ func TestWatchOfARemoteViewEndsWithItsLeader(t *testing.T) {
 		}
 		done()
 		if !errors.Is(err, ErrWatchEnded) {
-			t.Fatalf("the watch ended with %v", err)
+			t.Fatalf("the watch ended with %v, want ErrWatchEnded", err)
 		}
 		wantStrings(t, read(t, b), "x", "y")
 	})
@@ -366,7 +366,7 @@ func TestEndedReturnsPreviousLeadersCompletedTasks(t *testing.T) {
 			t.Helper()
 			synctest.Wait()
 			if got := b.Ended(); len(got) != want {
-				t.Errorf("%s it knows of %v", when, got)
+				t.Errorf("%s: unexpected completed tasks %v", when, got)
 			}
 		}
 		knows("before it was read", 0)
@@ -385,7 +385,7 @@ func TestReadWithoutALeaderEndsWithItsContext(t *testing.T) {
 		ctx, cancel := context.WithTimeoutCause(t.Context(), 5*time.Second, why)
 		defer cancel()
 		if _, err := b.Snapshot(ctx); !errors.Is(err, why) || errors.Is(err, ErrArriving) {
-			t.Fatalf("read without a leader: %v", err)
+			t.Fatalf("read without a leader: unexpected error %v", err)
 		}
 	})
 }
@@ -411,10 +411,10 @@ func TestAReaderWaitsForAViewThatLags(t *testing.T) {
 		soon, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := b.Snapshot(soon); !errors.Is(err, ErrArriving) {
-			t.Errorf("a reader without patience: %v", err)
+			t.Errorf("read with a short timeout: got %v, want ErrArriving", err)
 		}
 		if got := read(t, b); len(got) < 38 {
-			t.Errorf("%d agents, fewer than were heard of", len(got))
+			t.Errorf("the view has %d agents, fewer than were already reported", len(got))
 		}
 	})
 }
@@ -431,7 +431,7 @@ func TestLargeViewArrivesWhole(t *testing.T) {
 		r.Apply(synced)
 		c.lead("a", 1, r)
 		if got := read(t, c.node("b")); len(got) != 5000 {
-			t.Fatalf("%d of 5000 facts arrived", len(got))
+			t.Fatalf("received %d of 5000 facts", len(got))
 		}
 	})
 }
@@ -453,7 +453,7 @@ func TestViewLinkReleasesInitialSnapshot(t *testing.T) {
 		wantStrings(t, read(t, b), "x", "y")
 		runtime.GC()
 		if kept.Value() != nil {
-			t.Error("the view as it was when the link began is kept as long as the link")
+			t.Error("the link's initial view is never garbage collected")
 		}
 	})
 }

@@ -45,7 +45,7 @@ func TestCallsAreCountedOnlyForExistingFrameworks(t *testing.T) {
 		}
 		calls(id, scheduler.Call_TEARDOWN)
 		if list, all := r.Counts().Frameworks, r.Counts().Messages; len(list) != 0 || all["revive_offers"] != 3 || all["unregister_framework"] != 1 || all["register_framework"] != 1 {
-			t.Errorf("a framework that has ended: %+v, of all: %v", list, all)
+			t.Errorf("wrong counts for a removed framework: %+v; totals: %v", list, all)
 		}
 	})
 }
@@ -55,7 +55,7 @@ func TestQueuedInputsAreCounted(t *testing.T) {
 	f.says(1, call(1, "a", true), call(2, "a", true), call(3, "b", true))
 	must(t, f.fromAgent(t.Context(), offers.FromAgent{}))
 	if agents, gateways := f.length(); agents != 1 || gateways != 3 {
-		t.Errorf("%d inputs of agents wait, %d of gateways", agents, gateways)
+		t.Errorf("%d agent inputs and %d gateway inputs are queued, want 1 and 3", agents, gateways)
 	}
 }
 
@@ -139,7 +139,7 @@ func TestEachActionIsCountedOnce(t *testing.T) {
 		dropped := view.End{State: mesos.TaskState_TASK_LOST, Source: mesos.TaskStatus_SOURCE_MASTER, Reason: mesos.TaskStatus_REASON_INVALID_OFFERS}
 		failed := view.End{State: mesos.TaskState_TASK_FAILED, Source: mesos.TaskStatus_SOURCE_AGENT, Reason: mesos.TaskStatus_REASON_EXECUTOR_TERMINATED}
 		if c.Ends[dropped] != 1 || c.Unlaunched[mesos.TaskState_TASK_LOST] != 1 || ended[failed] != 1 {
-			t.Errorf("told by the leader: %v, %v; by agents: %v", c.Ends, c.Unlaunched, ended)
+			t.Errorf("wrong counts of terminal tasks: from the leader %v, %v; from agents %v", c.Ends, c.Unlaunched, ended)
 		}
 	})
 }

@@ -83,7 +83,7 @@ func TestQuietFrameworkWaitsForOneCallOfEachOther(t *testing.T) {
 	// The call is preceded by one call of the noisy framework and one of gateway 2's unverified streams, with an agent
 	// input between any two calls.
 	if at := slices.Index(f.order(), "quiet/1"); at > 5 {
-		t.Errorf("%d steps before it", at)
+		t.Errorf("the quiet framework's input waited for %d steps, want at most 5", at)
 	}
 }
 
@@ -104,7 +104,7 @@ func TestInboxPreservesOrderWithinLane(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	if len(f.lanes) > 0 {
-		t.Errorf("%d lanes are left", len(f.lanes))
+		t.Errorf("%d lanes were not removed", len(f.lanes))
 	}
 }
 

@@ -24,13 +24,13 @@ func TestNodeThatDoesNotLeadRefusesLinks(t *testing.T) {
 		refused := func() {
 			t.Helper()
 			if _, _, err := r.Agents().Open("p", &agentPeer{}); !errors.Is(err, link.ErrNotLeading) {
-				t.Fatalf("an agent: %v", err)
+				t.Fatalf("agent link on a follower: got %v, want ErrNotLeading", err)
 			}
 			if _, _, err := r.Gateways().Open("p", &gatewayPeer{}); !errors.Is(err, link.ErrNotLeading) {
 				t.Fatalf("a gateway: %v", err)
 			}
 			if replica, term := r.Leading(); replica != nil || term != 0 {
-				t.Fatal("there is a view")
+				t.Fatal("a follower has a leader's view")
 			}
 		}
 		refused()
@@ -47,17 +47,17 @@ func TestOfferGoesFromAgentToFramework(t *testing.T) {
 		must(t, fromAgent.Receive(register()))
 		got := a.take()
 		if len(got) == 0 || got[0].GetRegistered().GetAgentId().GetValue() == "" || got[0].GetTerm() != 5 {
-			t.Fatalf("the agent got %v", got)
+			t.Fatalf("the agent received unexpected messages %v", got)
 		}
 		must(t, fromGateway.Receive(subscribe("s")))
 		time.Sleep(time.Second)
 		types := events(g.take())
 		if len(types) != 2 || types[0] != scheduler.Event_SUBSCRIBED || types[1] != scheduler.Event_OFFERS {
-			t.Fatalf("the framework got %v", types)
+			t.Fatalf("the framework received %v, want SUBSCRIBED and OFFERS", types)
 		}
 		v := r.view()
 		if len(v.Agents()) != 1 || len(v.Frameworks()) != 1 || len(v.Offers()) != 1 || v.Master().GetTerm() != 5 {
-			t.Fatalf("the view: %d agents, %d frameworks, %d offers", len(v.Agents()), len(v.Frameworks()), len(v.Offers()))
+			t.Fatalf("the view has %d agents, %d frameworks and %d offers, want one of each", len(v.Agents()), len(v.Frameworks()), len(v.Offers()))
 		}
 		if r.Steps() == 0 {
 			t.Fatal("no step was counted")
@@ -82,7 +82,7 @@ func TestDroppedMessageIsReplacedByHeartbeat(t *testing.T) {
 			FrameworkId: id, ExecutorId: &mesos.ExecutorID{Value: proto.String("e")}, Data: []byte("x"),
 		}}}))
 		if got := g.take(); len(got) != 1 || got[0].GetEvent().GetSessionId() != "s" || got[0].GetEvent().GetEvent().GetType() != scheduler.Event_HEARTBEAT {
-			t.Errorf("the gateway got %v", got)
+			t.Errorf("the gateway received %v, want a heartbeat", got)
 		}
 	})
 }
@@ -93,16 +93,16 @@ func TestSlowQuorumDoesNotBlockCore(t *testing.T) {
 		a, fromAgent := r.agent()
 		must(t, fromAgent.Receive(register()))
 		if got := a.take(); len(got) != 0 {
-			t.Fatalf("answered before it was committed: %v", got)
+			t.Fatalf("the leader responded before the change was committed: %v", got)
 		}
 		g, fromGateway := r.gateway()
 		must(t, fromGateway.Receive(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Heartbeat{Heartbeat: &protocol.Heartbeat{}}}))
 		if got := g.take(); len(got) != 1 || got[0].GetHeartbeat() == nil {
-			t.Fatalf("a heartbeat was answered by %v", got)
+			t.Fatalf("unexpected response to a heartbeat: %v", got)
 		}
 		r.quorum.release()
 		if got := a.take(); len(got) == 0 || got[0].GetRegistered() == nil {
-			t.Fatalf("the agent got %v", got)
+			t.Fatalf("the agent received unexpected messages %v", got)
 		}
 	})
 }
@@ -118,12 +118,12 @@ func TestUnresponsiveAgentIsMarkedUnreachable(t *testing.T) {
 			must(t, fromAgent.Receive(beat))
 		}
 		if r.quorum.proposed(unreachable) {
-			t.Fatal("an agent with heartbeats was given up")
+			t.Fatal("an agent that sends heartbeats was marked unreachable")
 		}
 		time.Sleep(80 * time.Second)
 		synctest.Wait()
 		if !r.quorum.proposed(unreachable) || len(r.view().Agents()) != 0 || len(r.view().UnreachableAgents()) != 1 {
-			t.Fatal("a silent agent was not given up")
+			t.Fatal("an unresponsive agent was not marked unreachable")
 		}
 	})
 }
@@ -155,7 +155,7 @@ func TestSlowPeerDoesNotAffectOthers(t *testing.T) {
 		quick, fromQuick := r.gateway()
 		must(t, fromSlow.Receive(subscribe("s1")), fromQuick.Receive(subscribe("s2")))
 		if types := events(quick.take()); len(types) != 1 || types[0] != scheduler.Event_SUBSCRIBED {
-			t.Fatalf("the quick one got %v", types)
+			t.Fatalf("the responsive gateway received %v, want SUBSCRIBED", types)
 		}
 	})
 }
@@ -183,16 +183,16 @@ func TestLeadershipEndsWithAllItsLinksAndItsView(t *testing.T) {
 		must(t, err)
 		r.stop()
 		if a.end() == nil || g.end() == nil {
-			t.Fatal("a link outlives the leadership")
+			t.Fatal("a link is still open after leadership ended")
 		}
 		for err == nil {
 			_, err = w.Next(t.Context())
 		}
 		if !errors.Is(err, link.ErrWatchEnded) {
-			t.Fatalf("the watch ended with %v", err)
+			t.Fatalf("the watch ended with %v, want ErrWatchEnded", err)
 		}
 		if _, err := replica.Snapshot(t.Context()); err == nil {
-			t.Fatal("the view of a deposed leader is read")
+			t.Fatal("the view of a deposed leader is still readable")
 		}
 		// Later messages from the links are discarded and do not block.
 		for range 2 * agentInputs {
@@ -237,17 +237,17 @@ func TestPanicOnMessageClosesOnlyItsLink(t *testing.T) {
 		_, fromGateway, err := m.Gateways().Open("g", g)
 		must(t, err, fromAgent.Receive(register()))
 		if a.end() == nil {
-			t.Fatal("the link is still there")
+			t.Fatal("the link is still open")
 		}
 		fromAgent.Closed(nil)
 		must(t, fromGateway.Receive(subscribe("s")))
 		if len(g.take()) != 1 || g.end() != nil {
-			t.Fatal("another link was touched")
+			t.Fatal("another link was affected")
 		}
 		cancel()
 		running.Wait()
 		if len(f.links) != 0 {
-			t.Fatal("the core was not told that the link ended")
+			t.Fatal("the core was not notified that the link closed")
 		}
 	})
 }
@@ -314,13 +314,13 @@ func TestEachTermHasNewMasterID(t *testing.T) {
 		for term := uint64(5); term < 8; term++ {
 			r.lead(term)
 			if _, at := r.Leading(); at != term {
-				t.Fatalf("leads in term %d", at)
+				t.Fatalf("the node leads in the wrong term %d", at)
 			}
 			ids[r.view().Master().GetInfo().GetId()] = true
 			r.stop()
 		}
 		if len(ids) != 3 {
-			t.Fatalf("the leaderships are named %v", ids)
+			t.Fatalf("got leader IDs %v, want three different ones", ids)
 		}
 	})
 }

@@ -219,7 +219,7 @@ func (r *rig) view() *view.View {
 	synctest.Wait()
 	replica, _ := r.Leading()
 	if replica == nil {
-		r.t.Fatal("no view of a node that leads")
+		r.t.Fatal("the leader has no view")
 	}
 	v, err := replica.Snapshot(r.t.Context())
 	must(r.t, err)

@@ -42,7 +42,7 @@ func TestOffersResumeQuicklyAfterDistantLeaderFails(t *testing.T) {
 					led := time.Since(killed)
 					h.until(30*time.Second, "offers of it", func() bool { return h.framework.heldOf(h.leader()) })
 					took := time.Since(killed)
-					t.Logf("%s died: a leader after %v, offers after %v", dead.id, led, took)
+					t.Logf("%s died: new leader after %v, offers after %v", dead.id, led, took)
 					best = min(best, took)
 					dead.node.end()
 					h.start(t, dead.node)

@@ -55,7 +55,7 @@ func TestSimulatedHistories(t *testing.T) {
 		}
 	})
 	used = processorTime(t) - used
-	t.Logf("%d histories with %d leaders and %d tasks that ran; %.0f a minute, %v of processor time each",
+	t.Logf("ran %d histories with %d leaders and %d tasks; %.0f per minute, %v of CPU time each",
 		seeds, leaders.Load(), tasks.Load(), float64(seeds)/time.Since(begin).Minutes(), (used / time.Duration(seeds)).Round(time.Millisecond))
 }
 
@@ -120,7 +120,7 @@ func TestInvariantViolationsAreDetected(t *testing.T) {
 				time.Sleep(3 * time.Second)
 			})
 			if wrongs := strings.Join(c.truth.all(), "\n"); !strings.Contains(wrongs, rule+":") {
-				t.Errorf("not noticed:\n%s", wrongs)
+				t.Errorf("the injected violation was not detected:\n%s", wrongs)
 			}
 		})
 	}

@@ -164,7 +164,7 @@ func TestSizeLimitDeletesOldRecordingsThenEndsCurrent(t *testing.T) {
 	l.step(offers.Start{})
 	log := l.agents(2000).end()
 	if _, err := os.Stat(old); !errors.Is(err, os.ErrNotExist) {
-		t.Error("the old recording is still there")
+		t.Error("the old recording was not removed")
 	}
 	if _, err := os.Stat(other); err != nil {
 		t.Error(err)
@@ -199,7 +199,7 @@ func TestRecordingEndsWhenStepsComeTooFast(t *testing.T) {
 		t.Fatalf("%d steps, %v, %v\n%s", steps, end, err, log)
 	}
 	if checked >= steps || checked == 0 {
-		t.Errorf("%d of %d steps are checked: effects are to wait while the queue is half full", checked, steps)
+		t.Errorf("%d of %d steps have effects; effects should be skipped while the queue is half full", checked, steps)
 	}
 }
 
@@ -230,7 +230,7 @@ func TestTruncatedRecordingYieldsCompleteSteps(t *testing.T) {
 		}
 		steps, _, end, err := play(t, file)
 		if err != nil && !errors.Is(err, record.ErrTruncated) || end != nil || steps == 0 || steps > int(l.rec.number) {
-			t.Fatalf("cut by %d: %d steps, %v, %v", cut, steps, end, err)
+			t.Fatalf("truncated by %d: got %d steps, %v, %v", cut, steps, end, err)
 		}
 	}
 	damaged := append([]byte(nil), whole...)

@@ -35,7 +35,7 @@ func TestRecordsRoundTripWithAnyChunking(t *testing.T) {
 				}
 			}
 			if _, err := r.Next(); err != io.EOF {
-				t.Errorf("at the end: %v", err)
+				t.Errorf("Next after the last record: got %v, want EOF", err)
 			}
 		})
 	}
@@ -124,12 +124,12 @@ func FuzzReader(f *testing.F) {
 				return
 			}
 			if len(record) == 0 {
-				t.Fatal("an empty record")
+				t.Fatal("got an empty record")
 			}
 			rest := bytes.TrimLeft(stream[read:], "0")
 			frame := recordio.Append(nil, record)
 			if !bytes.HasPrefix(rest, frame) {
-				t.Fatalf("%q is not at %d of %q", frame, read, stream)
+				t.Fatalf("%q is not at offset %d of %q", frame, read, stream)
 			}
 			read = len(stream) - len(rest) + len(frame)
 		}

@@ -42,6 +42,6 @@ func TestRestoreEpochExceedsAllKnownEpochs(t *testing.T) {
 		o.addResult("worker", visited{view: peers.QuorumView{Epoch: epoch}}, released(t), false)
 	}
 	if got := o.nextEpoch(); got <= ahead {
-		t.Errorf("epoch %d follows %d", got, ahead)
+		t.Errorf("epoch %d is not greater than %d", got, ahead)
 	}
 }

@@ -43,15 +43,15 @@ func TestRestoreFirstReleaseSnapshotOnNewMachine(t *testing.T) {
 	}
 	c, err := node.Membership(cfg)
 	if err != nil || c.Cluster != id || c.Name != "new" || !registry.MayVote(c.Role) {
-		t.Errorf("its membership: %+v, %v", c, err)
+		t.Errorf("wrong restored membership: %+v, %v", c, err)
 	}
 	k, err := ReadKept(cfg)
 	if err != nil || k.Cluster != "far" || len(k.Voters) != 1 || k.Voters[0] != "new" || len(k.state.Members()) != 2 || len(k.state.Weights()) != 1 {
-		t.Errorf("its registry: %+v, %v", k, err)
+		t.Errorf("wrong restored registry: %+v, %v", k, err)
 	}
 	// A second machine that restores the same snapshot later gets a later epoch.
 	if later := clockEpoch(time.Now().Add(time.Hour)); later <= restored.Epoch {
-		t.Errorf("epoch %d, and an hour later %d", restored.Epoch, later)
+		t.Errorf("epoch is %d, but only %d an hour later", restored.Epoch, later)
 	}
 }
 
@@ -80,10 +80,10 @@ func TestRestoreOnSurvivingWorker(t *testing.T) {
 		t.Fatalf("%+v, %v", restored, err)
 	}
 	if c, err := node.Membership(cfg); err != nil || c.Peer != p || !registry.MayVote(c.Role) {
-		t.Errorf("its membership: %+v, %v", c, err)
+		t.Errorf("wrong restored membership: %+v, %v", c, err)
 	}
 	if k, err := ReadKept(cfg); err != nil || !registry.MayVote(k.state.Member(string(p)).GetRole()) {
-		t.Errorf("its registry: %+v, %v", k, err)
+		t.Errorf("wrong restored registry: %+v, %v", k, err)
 	}
 }
 

@@ -36,7 +36,7 @@ func TestSizeParsesCommonFormats(t *testing.T) {
 	}
 	for _, text := range []string{"", "64", "MB", "-1MB", "64i", "64km", "64 MB 3", "9999999TB", "1e3MB"} {
 		if got, err := Size(text); err == nil {
-			t.Errorf("%q is %d bytes", text, got)
+			t.Errorf("invalid size %q was parsed as %d bytes", text, got)
 		}
 	}
 }
@@ -49,11 +49,11 @@ func FuzzValues(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		if d, err := Duration(text); err == nil {
 			if again, err := Duration(d.String()); err != nil || again != d {
-				t.Errorf("%q is %v, which is %v, %v", text, d, again, err)
+				t.Errorf("%q parses as %v, which round-trips to %v, %v", text, d, again, err)
 			}
 		}
 		if n, err := Size(text); err == nil && n < 0 {
-			t.Errorf("%q is %d bytes", text, n)
+			t.Errorf("invalid size %q was parsed as %d bytes", text, n)
 		}
 		_, _ = Bool(text)
 		_, _ = Home(text)

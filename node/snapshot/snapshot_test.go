@@ -41,7 +41,7 @@ func TestSnapshotDecryptsOnlyWithItsKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := NewKey(secret); !errors.Is(err, os.ErrExist) {
-		t.Errorf("a key is written over another: %v", err)
+		t.Errorf("overwriting a key: got %v, want ErrExist", err)
 	}
 	other := filepath.Join(t.TempDir(), "other")
 	if _, err := NewKey(other); err != nil {
@@ -67,13 +67,13 @@ func TestSnapshotDecryptsOnlyWithItsKey(t *testing.T) {
 			t.Fatal(err)
 		}
 		if bytes.Contains(raw, body) {
-			t.Errorf("%s: it can be read", c.name)
+			t.Errorf("%s: the snapshot contains plaintext", c.name)
 		}
 		if sealed, phrase := Sealed(raw); !sealed || phrase != c.phrase {
-			t.Errorf("%s: sealed %v, by a passphrase %v", c.name, sealed, phrase)
+			t.Errorf("%s: encrypted = %v, uses a passphrase = %v", c.name, sealed, phrase)
 		}
 		if _, err := (Key{}).Open(raw); !errors.Is(err, ErrNoKey) {
-			t.Errorf("%s: opened without a key: %v", c.name, err)
+			t.Errorf("%s: Open without a key: got %v, want ErrNoKey", c.name, err)
 		}
 		got, err := key(t, c.opens).Open(raw)
 		if !errors.Is(err, c.err) || c.err == nil && !bytes.Equal(got, body) {
@@ -84,15 +84,15 @@ func TestSnapshotDecryptsOnlyWithItsKey(t *testing.T) {
 		}
 		raw[len(raw)-1] ^= 1
 		if _, err := key(t, c.opens).Open(raw); err == nil {
-			t.Errorf("%s: a damaged one opens", c.name)
+			t.Errorf("%s: a corrupt snapshot was decrypted", c.name)
 		}
 	}
 	if got, err := (Key{}).Open(body); err != nil || !bytes.Equal(got, body) {
-		t.Errorf("what is not sealed: %q, %v", got, err)
+		t.Errorf("Open of an unencrypted snapshot: got %q, %v", got, err)
 	}
 	for _, text := range []string{"", "\nno passphrase in the first line", "age1nonsense", "AGE-SECRET-KEY-1NONSENSE"} {
 		if _, err := ReadKey(keyFile(t, text)); err == nil {
-			t.Errorf("%q is a key", text)
+			t.Errorf("invalid key %q was accepted", text)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func TestAFolderKeepsTheLatestOfEachNode(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "made")
 	f := Folder{Dir: dir, Cluster: "far/off", ID: "b5r", Node: "a", Keep: 2}
 	if at, err := f.Latest(time.Now()); err != nil || !at.IsZero() {
-		t.Errorf("the latest of none: %v, %v", at, err)
+		t.Errorf("Latest in an empty directory = %v, %v, want the zero time", at, err)
 	}
 	begin := time.Date(2026, 12, 31, 23, 0, 0, 0, time.UTC)
 	for i := range 4 {
@@ -114,7 +114,7 @@ func TestAFolderKeepsTheLatestOfEachNode(t *testing.T) {
 		}
 	}
 	if at, err := f.Latest(begin.Add(24 * time.Hour)); err != nil || !at.Equal(begin.Add(3*time.Hour)) {
-		t.Errorf("the latest: %v, %v", at, err)
+		t.Errorf("Latest returned the wrong time: %v, %v", at, err)
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*"))
 	if err != nil || len(files) != 4 {
@@ -138,7 +138,7 @@ func TestFolderIgnoresOtherClustersAndFutureFiles(t *testing.T) {
 	}
 	files := []string{put(clone, now.Add(-time.Hour)), put(f, now.AddDate(1, 0, 0))}
 	if at, err := f.Latest(now); err != nil || !at.IsZero() {
-		t.Errorf("the latest: %v, %v", at, err)
+		t.Errorf("Latest returned the wrong time: %v, %v", at, err)
 	}
 	for _, file := range append(files, put(f, now)) {
 		if _, err := os.Stat(file); err != nil {
@@ -218,7 +218,7 @@ func FuzzKey(f *testing.F) {
 	f.Add("a passphrase\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		if k, err := parse([]byte(text)); err == nil && len(k.seals) == 0 {
-			t.Errorf("%q seals nothing", text)
+			t.Errorf("%q was accepted but has no encryption key", text)
 		}
 	})
 }

@@ -40,7 +40,7 @@ func issued(t *testing.T, dir string, a *Authority) *Issued {
 		t.Fatal(err)
 	}
 	if _, err := i.Certificate(); !errors.Is(err, ErrNone) {
-		t.Fatalf("a certificate before any was made: %v", err)
+		t.Fatalf("Certificate before one was issued: got %v, want ErrNone", err)
 	}
 	key, err := i.Key()
 	if err != nil {
@@ -90,7 +90,7 @@ func TestOnePortServesTLSAndPlainHTTP(t *testing.T) {
 		}
 		got, err := io.ReadAll(r.Body)
 		if err != nil || !bytes.Equal(got, sent) {
-			t.Errorf("%s: %d bytes came back, %v", scheme, len(got), err)
+			t.Errorf("%s: got %d bytes back, %v", scheme, len(got), err)
 		}
 		r.Body.Close()
 	}
@@ -104,7 +104,7 @@ func TestOnePortServesTLSAndPlainHTTP(t *testing.T) {
 		t.Fatal(err)
 	}
 	if b, err := bufio.NewReader(c).ReadByte(); err == nil && b != 21 { // 21 is a TLS alert
-		t.Errorf("the answer to nonsense begins with %d", b)
+		t.Errorf("the response to invalid input begins with byte %d, want a TLS alert", b)
 	}
 }
 
@@ -130,10 +130,10 @@ func TestCertificateContainsNodeNames(t *testing.T) {
 	next := x509.NewCertPool()
 	next.AppendCertsFromPEM(authority(t, 1).PEM())
 	if _, err := pair.Leaf.Verify(x509.VerifyOptions{DNSName: "n1", Roots: next}); err == nil {
-		t.Error("the next authority vouches for what it has not signed")
+		t.Error("the new CA verifies a certificate that it did not sign")
 	}
 	if again.Due(time.Now()) || !again.Due(time.Now().Add(Validity/2)) {
-		t.Error("it is to be renewed after a third of its time")
+		t.Error("the certificate should be due for renewal after a third of its lifetime")
 	}
 	key, err := again.Key()
 	if err != nil {
@@ -194,7 +194,7 @@ func TestCertificateFilesAreReloaded(t *testing.T) {
 	}
 	is("new")
 	if _, err := Open(certificate, key, slog.New(slog.DiscardHandler)); err == nil {
-		t.Error("a damaged key was taken at the start")
+		t.Error("a corrupt key was accepted at startup")
 	}
 }
 

@@ -43,7 +43,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		if again, err := Parse(p.String()); err != nil || again.Path != p.Path || !slices.Equal(again.Servers, p.Servers) {
-			t.Errorf("%q is %q, and that %q, %v", text, p, again, err)
+			t.Errorf("%q formats as %q, which parses as %q, %v", text, p, again, err)
 		}
 	})
 }
@@ -72,13 +72,13 @@ func TestUnresponsiveServerDoesNotBlockShutdown(t *testing.T) {
 	}()
 	<-asked
 	if a.State().Kept {
-		t.Error("a record that nobody keeps")
+		t.Error("the record is reported as published without a server")
 	}
 	cancel()
 	select {
 	case <-ended:
 	case <-time.After(30 * time.Second): // the ZooKeeper client alone would take a minute
-		t.Error("it waits for the server")
+		t.Error("the call is blocked on the unreachable server")
 	}
 	_ = l.Close() // the test is over
 }
@@ -95,6 +95,6 @@ func TestServersThatDoNotResolveAreSkipped(t *testing.T) {
 		t.Errorf("got %v, %v", got, err)
 	}
 	if _, err := resolve(t.Context(), []string{"gone:1"}, lookup); err == nil || !strings.Contains(err.Error(), "gone") {
-		t.Errorf("when none resolves: %v", err)
+		t.Errorf("no server resolves: got %v, want an error that names one", err)
 	}
 }

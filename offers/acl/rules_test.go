@@ -43,7 +43,7 @@ func TestFirstMatchingACLDecides(t *testing.T) {
 		}
 	}
 	if !a.Allows("bob", drainAgents, "") || !(*Rules)(nil).Allows("bob", RunTasks, "root") {
-		t.Error("what no ACL is about is allowed, unless they are not permissive")
+		t.Error("actions without an ACL must be allowed if and only if the ACLs are permissive")
 	}
 }
 
@@ -90,7 +90,7 @@ func TestFirstReleaseRulesStillAllowReads(t *testing.T) {
 			t.Errorf("%s: bob may read: %t", text, !reads)
 		}
 		if r.AuthorizeLaunch("bob", LaunchStandalone, "root") == nil {
-			t.Errorf("%s: who may run no tasks launches containers", text)
+			t.Errorf("%s: a principal that may not run tasks can launch containers", text)
 		}
 	}
 }
@@ -106,10 +106,10 @@ func TestContainerLaunchFallsBackToRunTasksACL(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := r.AuthorizeLaunch("ann", LaunchStandalone, ""); (err == nil) != want {
-			t.Errorf("%s: as root: %v", text, err)
+			t.Errorf("%s: launch as root: unexpected result %v", text, err)
 		}
 		if err := r.AuthorizeLaunch("ann", LaunchStandalone, "1000"); err == nil {
-			t.Errorf("%s: as a number that may be anybody's", text)
+			t.Errorf("%s: launch as a numeric user ID was allowed", text)
 		}
 	}
 }

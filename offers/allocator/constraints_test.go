@@ -129,17 +129,17 @@ func TestConstraintCacheMatchesEvaluation(t *testing.T) {
 						users[c.constraintSet.Key]++
 						for _, ag := range a.list {
 							if excludes, _ := c.constraintSet.excludes(ag); excludes != c.constraintSet.Excludes(ag.options.traits()) {
-								rt.Fatalf("%s remembers wrongly of %s", ag.id, f.id)
+								rt.Fatalf("%s has a stale cached result for %s", ag.id, f.id)
 							}
 						}
 					}
 				}
 				if len(users) != len(a.constraintSets.by) || len(a.constraintSets.by)+len(a.constraintSets.free) != a.constraintSets.next {
-					rt.Fatalf("%d expressions, %d screens, %d free of %d", len(users), len(a.constraintSets.by), len(a.constraintSets.free), a.constraintSets.next)
+					rt.Fatalf("inconsistent counts: %d expressions, %d constraint sets, %d free of %d", len(users), len(a.constraintSets.by), len(a.constraintSets.free), a.constraintSets.next)
 				}
 				for key, s := range a.constraintSets.by {
 					if s.users != users[key] {
-						rt.Fatalf("%d users, counted %d", s.users, users[key])
+						rt.Fatalf("reference count is %d, want %d", s.users, users[key])
 					}
 				}
 			},
@@ -176,18 +176,18 @@ func TestExpensivePatternsAreSpreadOverRuns(t *testing.T) {
 			got = append(got, f.Agents)
 		}
 		if !slices.Equal(got, want) {
-			t.Errorf("explained of %v agents: %+v", got, why.Findings)
+			t.Errorf("wrong explanation for %v agents: %+v", got, why.Findings)
 		}
 	}
 	explained(68, 32) // 68 agents are not evaluated yet, and 32 are excluded
 	runs := 0
 	for ; runs == 0 || !a.Next().After(now); runs++ {
 		if offers := a.Allocate(now); len(offers) > 0 || len(a.touched) > 100 {
-			t.Fatalf("%d offers of agents that are excluded; %d agents are left", len(offers), len(a.touched))
+			t.Fatalf("got %d offers for excluded agents; %d agents are still pending", len(offers), len(a.touched))
 		}
 	}
 	if runs != 3 {
-		t.Errorf("all agents were looked at in %d runs", runs)
+		t.Errorf("visiting all agents took %d runs, want 3", runs)
 	}
 	explained(100)
 }

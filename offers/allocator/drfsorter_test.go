@@ -75,7 +75,7 @@ func TestClearedFiltersAreCompacted(t *testing.T) {
 		now = now.Add(time.Millisecond)
 		offers := a.Allocate(now)
 		if len(offers) != 100 {
-			t.Fatalf("%d offers in round %d", len(offers), i)
+			t.Fatalf("got %d offers in round %d, want 100", len(offers), i)
 		}
 		refuse := time.Hour + time.Duration(i%7)*time.Minute
 		for _, o := range offers {
@@ -84,7 +84,7 @@ func TestClearedFiltersAreCompacted(t *testing.T) {
 		a.Revive(now, "f", nil)
 	}
 	if n := len(a.expiries); n > 2000 {
-		t.Errorf("%d ends of refusals are kept, none is in force", n)
+		t.Errorf("%d filter expiries are stored although no filter is active", n)
 	}
 	offers := slices.Clone(a.Allocate(now))
 	for i, o := range offers {
@@ -94,7 +94,7 @@ func TestClearedFiltersAreCompacted(t *testing.T) {
 	for i := len(offers) - 1; i >= 0; i-- {
 		now = now.Add(time.Minute)
 		if got := a.Allocate(now); len(got) != 1 || got[0].Agent != offers[i].Agent {
-			t.Fatalf("refusals do not end in order: %v", got)
+			t.Fatalf("filters did not expire in order: %v", got)
 		}
 	}
 }

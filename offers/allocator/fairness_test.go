@@ -53,7 +53,7 @@ func TestSharesDifferByAtMostOneAgent(t *testing.T) {
 				news[o.Role] = true
 			}
 			if held = append(held, offers...); len(held) != agents {
-				t.Fatalf("%d of %d agents are with somebody", len(held), agents)
+				t.Fatalf("only %d of %d agents are offered", len(held), agents)
 			}
 			for r := range news {
 				for s := range weights {

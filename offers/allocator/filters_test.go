@@ -25,7 +25,7 @@ func TestFiltersPerAgentAreLimited(t *testing.T) {
 	for i := range 1000 {
 		offers := a.Allocate(now)
 		if len(offers) != 1 {
-			t.Fatalf("%d offers after %d tasks", len(offers), i)
+			t.Fatalf("got %d offers after %d tasks, want 1", len(offers), i)
 		}
 		task := set(fmt.Sprint("mem:", i+1)).Allocate("r")
 		a.Recover(now, "f", "a", offers[0].Resources.Sub(task), &long)
@@ -33,10 +33,10 @@ func TestFiltersPerAgentAreLimited(t *testing.T) {
 		now = now.Add(time.Second)
 	}
 	if n := len(a.agents["a"].refusals); n > maxRefused+1 {
-		t.Errorf("%d sets are kept", n)
+		t.Errorf("%d declined sets are stored, which exceeds the limit", n)
 	}
 	a.Recover(now, "f", "a", a.Allocate(now)[0].Resources, &short)
 	if again := a.Allocate(now); len(again) > 0 {
-		t.Errorf("%v was offered again at once", again)
+		t.Errorf("%v was offered again immediately", again)
 	}
 }

@@ -50,7 +50,7 @@ func TestFreshTreeMatchesFullWalk(t *testing.T) {
 		}
 		for _, ag := range asked.list {
 			if !ag.quiet {
-				t.Fatalf("%s was refused by all and is not quiet", ag.id)
+				t.Fatalf("%s was declined by all frameworks, but is not marked quiet", ag.id)
 			}
 			ag.quiet = false
 		}
@@ -105,14 +105,14 @@ func TestRunStopsAtCheckLimitAndResumes(t *testing.T) {
 	a.Revive(now, "f", nil)
 	made := len(a.Allocate(now))
 	if made < agents/2 || made == agents || a.Next().After(now) {
-		t.Fatalf("%d offers, next at %v", made, a.Next())
+		t.Fatalf("got %d offers, with the next run at %v", made, a.Next())
 	}
 	a.AddAgent(now, "new", AgentOptions{Total: total, Hostname: "two"}, nil)
 	offers := a.Allocate(now)
 	if len(offers) != agents-made+1 || offers[0].Agent != "new" {
-		t.Fatalf("%d offers, then %d", made, len(offers))
+		t.Fatalf("unexpected offer counts: %d, then %d", made, len(offers))
 	}
 	if next := a.Next(); !next.IsZero() {
-		t.Fatalf("nothing is left, and a run is due at %v", next)
+		t.Fatalf("a run is due at %v although there is nothing to offer", next)
 	}
 }

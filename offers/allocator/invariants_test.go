@@ -17,7 +17,7 @@ func (s *simulation) checkExplained(t *rapid.T) {
 					t.Fatalf("%s under %s on %s: %v, %t", f.id, c.role.name, ag.id, why, known)
 				}
 				if known && c.in != nil && why.Findings[0].Reason == Due && ag.quiet && s.a.quotas == 0 {
-					t.Fatalf("%s is due to %s under %s after a run", ag.id, f.id, c.role.name)
+					t.Fatalf("%s is still due to be offered to %s under %s after a run", ag.id, f.id, c.role.name)
 				}
 			}
 		}
@@ -34,19 +34,19 @@ func (s *simulation) check(t *rapid.T) {
 // checkHoldings checks that the agents' totals and the frameworks' holdings match the simulation's own records.
 func (s *simulation) checkHoldings(t *rapid.T) {
 	if len(s.total) != len(s.a.agents) {
-		t.Fatalf("%d agents of %d", len(s.a.agents), len(s.total))
+		t.Fatalf("the model has %d agents, the allocator %d", len(s.a.agents), len(s.total))
 	}
 	for id, total := range s.total {
 		ag := s.a.agents[id]
 		if !ag.options.Total.Equal(total) {
-			t.Fatalf("%s has %s, not %s", id, total, ag.options.Total)
+			t.Fatalf("%s has %s, want %s", id, total, ag.options.Total)
 		}
 		all := resource.Set{}
 		for key, r := range s.have {
 			if key[1] == id {
 				all = all.Add(r)
 				if held := s.a.Held(key[0], id); !held.Equal(r) {
-					t.Fatalf("%v has %s, not %s", key, r, held)
+					t.Fatalf("%v has %s, want %s", key, r, held)
 				}
 			}
 		}
@@ -57,7 +57,7 @@ func (s *simulation) checkHoldings(t *rapid.T) {
 			}
 		}
 		if !all.Empty() {
-			t.Fatalf("%s of %s is held by nobody", all, id)
+			t.Fatalf("%s on %s is allocated, but has no holder", all, id)
 		}
 	}
 }

@@ -294,7 +294,7 @@ func (s *simulation) allocate(t *rapid.T) {
 		s.run(t)
 	}
 	if due() {
-		t.Fatalf("due at %v at once after a run at %v", s.a.Next(), s.now)
+		t.Fatalf("a run is due at %v immediately after the run at %v", s.a.Next(), s.now)
 	}
 	if err := s.a.Overlooked(); err != nil {
 		t.Fatal(err)
@@ -312,7 +312,7 @@ func (s *simulation) run(t *rapid.T) {
 	offers := s.a.Allocate(s.now)
 	s.checkQuotas(t, before)
 	if again := s.twin.Allocate(s.now); fmt.Sprint(offers) != fmt.Sprint(again) {
-		t.Fatalf("the same events gave %v and %v", offers, again)
+		t.Fatalf("the same events produced different offers: %v and %v", offers, again)
 	}
 	seen := map[string]int{}
 	for i, o := range offers {
@@ -320,13 +320,13 @@ func (s *simulation) run(t *rapid.T) {
 		s.have[key] = s.have[key].Add(o.Resources)
 		c := s.a.frameworks[o.Framework].find(o.Role)
 		if !c.framework.active || !c.subscribed || c.suppressed {
-			t.Fatalf("%v was offered to one that may not be", o)
+			t.Fatalf("%v was offered to an inactive or suppressed framework", o)
 		}
 		if r := o.Resources; !r.AllocatedTo(o.Role).Equal(r) || !r.Unallocate().AllocatableTo(o.Role).Equal(r.Unallocate()) {
-			t.Fatalf("%v is not for its role", o)
+			t.Fatalf("%v is not allocatable to the offer's role", o)
 		}
 		if last, some := seen[o.Framework]; some && last != i-1 {
-			t.Fatalf("offers are not gathered by framework: %v", offers)
+			t.Fatalf("offers are not grouped by framework: %v", offers)
 		}
 		seen[o.Framework] = i
 	}

@@ -30,6 +30,6 @@ func (s *simulation) checkQuotas(t *rapid.T, before quotaState) {
 		}
 	}
 	if missing := s.a.root.quota.owed.Sub(s.a.headroom); !before.missing.Contains(missing) {
-		t.Fatalf("%s is missing for guarantees, before it was %s", missing, before.missing)
+		t.Fatalf("the headroom for guarantees is short by %s, previously %s", missing, before.missing)
 	}
 }

@@ -54,7 +54,7 @@ func TestRequestsDoNotAffectOtherFrameworks(t *testing.T) {
 				t.Fatalf("%s was offered as %v, but it was due to %v", o.Agent, made, taker)
 			}
 			if unasked != taker && unasked.demand == nil {
-				t.Fatalf("%s lost %s to what others asked for", unasked.framework.id, o.Agent)
+				t.Fatalf("%s lost %s to other frameworks' requests", unasked.framework.id, o.Agent)
 			}
 			offers = append(offers, made...)
 		}
@@ -111,7 +111,7 @@ func TestDemandSearchIsSpreadOverBatches(t *testing.T) {
 	for range 1 + 2*roles*agents/maxSearchBudget {
 		a.Allocate(now)
 		if a.searchBudget < -1 {
-			t.Fatalf("%d looks too many", -a.searchBudget)
+			t.Fatalf("the search budget was exceeded: %d", -a.searchBudget)
 		}
 		now = now.Add(time.Second)
 	}

@@ -162,7 +162,7 @@ func TestPatternLimits(t *testing.T) {
 			t.Errorf("%.40s: %v", test.pattern, err)
 		}
 		if err != nil && len(err.Error()) > 6000 {
-			t.Errorf("%.40s: an error of %d bytes", test.pattern, len(err.Error()))
+			t.Errorf("%.40s: the error has %d bytes, want at most 6000", test.pattern, len(err.Error()))
 		}
 		if d := time.Since(begin); d > time.Second {
 			t.Errorf("%.40s: took %v", test.pattern, d)

@@ -13,7 +13,7 @@ func TestParseDurationAcceptsMesosFormat(t *testing.T) {
 		"90mins": 90 * time.Minute, "1500ms": 1500 * time.Millisecond, "1ns": 1, "0ns": 0, "-2hrs": -2 * time.Hour,
 	} {
 		if got, ok := mesos.ParseDuration(text); !ok || got != d {
-			t.Errorf("%s: read as %s, %t", text, got, ok)
+			t.Errorf("%s was parsed as %s, %t", text, got, ok)
 		}
 	}
 	if got, ok := mesos.ParseDuration("2.5m"); !ok || got != 150*time.Second {
@@ -21,7 +21,7 @@ func TestParseDurationAcceptsMesosFormat(t *testing.T) {
 	}
 	for _, text := range []string{"", "5", "mins", "5 mins", "1e3s", "1.2.3s", "NaNs", "99999999weeks", "s5"} {
 		if got, ok := mesos.ParseDuration(text); ok {
-			t.Errorf("%q was read as %s", text, got)
+			t.Errorf("invalid duration %q was parsed as %s", text, got)
 		}
 	}
 }

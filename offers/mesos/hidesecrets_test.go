@@ -42,7 +42,7 @@ func TestToldRemovesSecretValues(t *testing.T) {
 	}
 	for _, plain := range []*ContainerInfo{nil, {Type: ContainerInfo_MESOS.Enum()}} {
 		if plain.Told() != plain {
-			t.Errorf("%v was copied", plain)
+			t.Errorf("%v was copied although it has no secrets", plain)
 		}
 	}
 }

@@ -211,7 +211,7 @@ func TestUnmarshalLimitsDepthAndChecksRequiredFields(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := mesos.Unmarshal(b, &mesos.ContainerID{}); err == nil {
-		t.Error("a message nested 150 deep was read")
+		t.Error("a message nested 150 levels deep was accepted")
 	}
 	err = mesos.Unmarshal(nil, &mesos.TaskID{})
 	if err == nil || err.Error() != "Missing required fields: value" {
@@ -220,7 +220,7 @@ func TestUnmarshalLimitsDepthAndChecksRequiredFields(t *testing.T) {
 	// An enum number without a name counts as missing.
 	status := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: proto.String("t")}, State: mesos.TaskState(77).Enum()}
 	if err := mesos.CheckRequired(status); err == nil || err.Error() != "Missing required fields: state" {
-		t.Errorf("unnamed enum: %v", err)
+		t.Errorf("unknown value of a required enum: unexpected result %v", err)
 	}
 	known, unknown := mesos.CapabilityInfo_CHOWN, mesos.CapabilityInfo_Capability(77)
 	linux := &mesos.LinuxInfo{IpcMode: mesos.LinuxInfo_IpcMode(77).Enum(), EffectiveCapabilities: &mesos.CapabilityInfo{
@@ -229,23 +229,23 @@ func TestUnmarshalLimitsDepthAndChecksRequiredFields(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := mesos.Unmarshal(b, linux); err != nil || linux.IpcMode != nil || !slices.Equal(linux.GetEffectiveCapabilities().GetCapabilities(), []mesos.CapabilityInfo_Capability{known}) {
-		t.Errorf("unnamed optional enums: %v, %v", linux, err)
+		t.Errorf("unknown values of optional enums: unexpected result %v, %v", linux, err)
 	}
 	many := &scheduler.Call{Accept: &scheduler.Call_Accept{OfferIds: make([]*mesos.OfferID, 1000)}}
 	if err := mesos.CheckRequired(many); err == nil || len(err.Error()) > 2000 || !strings.HasSuffix(err.Error(), ", ...") {
-		t.Errorf("many missing: %v", err)
+		t.Errorf("many missing fields: got %v, want a truncated list", err)
 	}
 }
 
 func TestNilMessagesAreHandled(t *testing.T) {
 	if _, err := mesos.MarshalJSON(nil); err == nil {
-		t.Error("nil was written")
+		t.Error("encoding nil succeeded")
 	}
 	if err := mesos.UnmarshalJSON([]byte(`{}`), (*scheduler.Call)(nil)); err == nil {
-		t.Error("nil was read into")
+		t.Error("decoding into nil succeeded")
 	}
 	if b, err := mesos.MarshalJSON((*agent.Call)(nil)); err != nil || string(b) != "{}" {
-		t.Errorf("a nil message: %s, %v", b, err)
+		t.Errorf("nil message: got %s, %v, want {}", b, err)
 	}
 }
 

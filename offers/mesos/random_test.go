@@ -139,7 +139,7 @@ func checkJSON(t *testing.T, m proto.Message) {
 		t.Fatal(err)
 	}
 	if !json.Valid(text) || bytes.ContainsAny(text, "\n\r\u0085\u2028") {
-		t.Fatalf("not JSON in one line: %s", text)
+		t.Fatalf("output is not a single line of JSON: %s", text)
 	}
 	got := m.ProtoReflect().New().Interface()
 	if err := mesos.UnmarshalJSON(text, got); err != nil {
@@ -150,7 +150,7 @@ func checkJSON(t *testing.T, m proto.Message) {
 	}
 	again, err := mesos.MarshalJSON(got)
 	if err != nil || !bytes.Equal(text, again) && proto.Equal(m, got) {
-		t.Fatalf("written twice, it differs: %v\n%s\n%s", err, text, again)
+		t.Fatalf("the second encoding differs: %v\n%s\n%s", err, text, again)
 	}
 	// protojson is an independent decoder and must read the same message.
 	if bytes.Contains(text, []byte(`"max_grace_period"`)) || bytes.Contains(text, []byte(`"deadline"`)) {
@@ -193,6 +193,6 @@ func TestEncoderWithSharedListsMatchesMarshalJSON(t *testing.T) {
 		t.Errorf("only %d tasks had resources in common", common)
 	}
 	if _, err := encoder.AppendJSON(nil, nil); err == nil {
-		t.Error("nothing was written as a message")
+		t.Error("encoding nil succeeded")
 	}
 }

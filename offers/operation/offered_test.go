@@ -35,7 +35,7 @@ func TestLeftExcludesUsedResources(t *testing.T) {
 		t.Errorf("%s is used beyond the offer", more)
 	}
 	if made, declined := o.Left(); !made.Empty() || !declined.Equal(parse(t, "cpus:3")) {
-		t.Errorf("made %s, declined %s", made, declined)
+		t.Errorf("got converted %s and declined %s, want nothing and 3 CPUs", made, declined)
 	}
 }
 
@@ -48,7 +48,7 @@ func TestSharedVolumeCanBeUsedRepeatedly(t *testing.T) {
 		t.Errorf("the first use is %s beyond the offer", more)
 	}
 	if !o.Available().Contains(v) {
-		t.Error("no second task may use the volume")
+		t.Error("a second task cannot use the shared volume")
 	}
 	if more := o.Use(v); !more.Equal(v) {
 		t.Errorf("the second use is %s beyond the offer", more)
@@ -67,10 +67,10 @@ func TestResizedVolumeIsUnavailableInSameCall(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !o.Available().Empty() {
-		t.Errorf("%s may still be used", o.Available())
+		t.Errorf("%s is still available", o.Available())
 	}
 	if made, declined := o.Left(); !made.Contains(resource.Of(volume(6))) || !declined.Empty() {
-		t.Errorf("made %s, declined %s", made, declined)
+		t.Errorf("got converted %s and declined %s, want nothing and 3 CPUs", made, declined)
 	}
 	if err := o.Convert(op, conversions); err == nil {
 		t.Error("the volume was shrunk twice")

@@ -59,17 +59,17 @@ func TestWindowLimitsUnreadEvents(t *testing.T) {
 		}
 	}
 	if sent != Window || o.Len() != 2*Window {
-		t.Fatalf("%d sent, %d wait", sent, o.Len())
+		t.Fatalf("wrong counts: %d sent, %d queued", sent, o.Len())
 	}
 	if !o.Read(10) || o.Read(10) {
-		t.Error("what is read counts once")
+		t.Error("a repeated progress report should have no effect")
 	}
 	for _, ok := o.Next(true); ok; _, ok = o.Next(true) {
 		o.Sent()
 		sent++
 	}
 	if sent != Window+10 {
-		t.Errorf("%d sent after 10 were read", sent)
+		t.Errorf("wrong count: %d sent after 10 were read", sent)
 	}
 }
 
@@ -110,7 +110,7 @@ func TestOutboxPreservesOrderAndTotalWeight(t *testing.T) {
 			}
 		}
 		if sum.weight != want {
-			t.Fatalf("the sum is %d, not %d", sum.weight, want)
+			t.Fatalf("the sum is %d, want %d", sum.weight, want)
 		}
 	}
 }

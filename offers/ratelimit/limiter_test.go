@@ -21,10 +21,10 @@ func calls(l *Limiter, own *Bucket, from time.Time, length, step time.Duration) 
 func TestSustainedRateAndBurst(t *testing.T) {
 	l, own, start := New(Rate{QPS: 10, Capacity: 5}, nil, Rate{}), &Bucket{}, time.Unix(1000, 0)
 	if n := calls(l, own, start, 10*time.Second, time.Millisecond); n < 100 || n > 105 {
-		t.Errorf("%d calls in 10 s at 10 a second, 5 at once", n)
+		t.Errorf("allowed %d calls in 10 s at a rate of 10 with a burst of 5", n)
 	}
 	if n := calls(l, own, start.Add(time.Hour), 10*time.Millisecond, time.Millisecond); n != 5 {
-		t.Errorf("%d calls at once after a pause, not 5", n)
+		t.Errorf("allowed a burst of %d calls after a pause, want 5", n)
 	}
 }
 

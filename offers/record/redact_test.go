@@ -48,13 +48,13 @@ func TestEveryPossibleSecretFieldIsClassified(t *testing.T) {
 		suspect := f.Kind() == protoreflect.BytesKind || f.Kind() == protoreflect.StringKind && secretLikeName.MatchString(string(f.Name()))
 		harmless := f.ContainingMessage().IsMapEntry() || strings.Contains(string(f.Name()), "uuid")
 		if suspect && !harmless && !secret[name] && !notSecret[name] {
-			t.Errorf("%s goes into recordings as it is: blot it out in redact.go, or list it here as open", name)
+			t.Errorf("%s is written to recordings unredacted: redact it in redact.go, or list it here as not secret", name)
 		}
 	})
 	for _, list := range []map[protoreflect.FullName]bool{secret, notSecret} {
 		for name := range list {
 			if !found[name] {
-				t.Errorf("%s is listed, and no recording can hold it", name)
+				t.Errorf("%s is listed, but cannot occur in a recording", name)
 			}
 		}
 	}
@@ -103,11 +103,11 @@ func TestSecretsAreNotRecorded(t *testing.T) {
 			t.Errorf("%T: %q, %v", m, got, err)
 		}
 		if after, _ := (proto.MarshalOptions{AllowPartial: true}).Marshal(m); !bytes.Equal(before, after) {
-			t.Errorf("%T: the message itself was changed", m)
+			t.Errorf("%T: the original message was modified", m)
 		}
 	}
 	got := r.Redact(task).(*mesos.TaskInfo)
 	if got.GetName() != "shown" || got.GetCommand().GetArguments()[1] != "" || got.GetCommand().GetValue() != got.GetCommand().GetArguments()[0] {
-		t.Errorf("equal values are to stay equal, empty ones empty, names as they are: %v", got)
+		t.Errorf("redaction must preserve equality, empty values and names: %v", got)
 	}
 }

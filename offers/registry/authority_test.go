@@ -89,6 +89,6 @@ func TestIssuingCAAtEachRotationStep(t *testing.T) {
 		}
 	}
 	if got := s.Cluster(); got.GetClusterId() == "" || got.GetCaKey()[0] != 1 || string(s.Succession().GetRetirement()) != "r" || s.Rotation() != nil {
-		t.Errorf("at the end: %v %v %v", got, s.Succession(), s.Rotation())
+		t.Errorf("wrong final state: %v %v %v", got, s.Succession(), s.Rotation())
 	}
 }

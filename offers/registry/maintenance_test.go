@@ -77,15 +77,15 @@ func TestMaintenanceOperationsAreValidated(t *testing.T) {
 func TestAMachineThatComesUpLeavesTheSchedule(t *testing.T) {
 	s := state(t, schedule("a b", "c/10.0.0.1"), down("a c/10.0.0.1"), up("c/10.0.0.1"))
 	if w := s.MaintenanceSchedule().GetWindows(); len(w) != 1 || len(w[0].GetMachineIds()) != 2 {
-		t.Errorf("the schedule is %v", w)
+		t.Errorf("unexpected schedule %v", w)
 	}
 	if d := s.MachinesDown(); len(d) != 1 || d[0].GetHostname() != "a" {
-		t.Errorf("down are %v", d)
+		t.Errorf("down machines = %v, want only a", d)
 	}
 	c := s.Clone()
 	apply(t, s, up("a"))
 	if len(c.MachinesDown()) != 1 || len(s.MachinesDown()) != 0 {
-		t.Errorf("down are %v, in the clone %v", s.MachinesDown(), c.MachinesDown())
+		t.Errorf("down machines = %v, and %v in the clone", s.MachinesDown(), c.MachinesDown())
 	}
 }
 
@@ -130,7 +130,7 @@ func TestWindowOfAHost(t *testing.T) {
 		id, at := s.ScheduledAt(c.hostname, c.ip), windows.At(c.hostname, c.ip)
 		if c.machine == "" {
 			if id != nil || at != nil {
-				t.Errorf("%s at %s: %v, %v, and is on no machine", c.hostname, c.ip, id, at)
+				t.Errorf("%s at %s: got %v, %v, want no machine", c.hostname, c.ip, id, at)
 			}
 			continue
 		}

@@ -122,7 +122,7 @@ func TestStagedUpdateIsAtomic(t *testing.T) {
 				t.Fatal(err)
 			}
 			if s = again; s.Apply(op) != nil {
-				t.Fatalf("%s: %v does not fit", name, op)
+				t.Fatalf("%s: failed to apply %v", name, op)
 			}
 		}
 		got := map[string]string{}
@@ -134,7 +134,7 @@ func TestStagedUpdateIsAtomic(t *testing.T) {
 		}
 	}
 	if err := NewState().Apply(stage(1, true, entry("s", "a", "1"))); !errors.Is(err, ErrInvalid) {
-		t.Errorf("a part without those before it: %v", err)
+		t.Errorf("staged part without its predecessors: got %v, want ErrInvalid", err)
 	}
 }
 
@@ -252,20 +252,20 @@ func TestStateReflectsAppliedOps(t *testing.T) {
 	}
 	apply(t, s, unreachable("a", 4))
 	if a := s.Agent("a"); a.GetStatus() != Agent_UNREACHABLE || a.GetSince() != 4 || a.GetIncarnation() != "i" {
-		t.Errorf("unreachable agent: %v", a)
+		t.Errorf("wrong state of the unreachable agent: %v", a)
 	}
 	apply(t, s, reachable("a"))
 	if a := s.Agent("a"); a.GetStatus() != Agent_ADMITTED || a.Since != nil || a.GetPeerId() != "q" || a.GetInfo().GetHostname() != "back" {
-		t.Errorf("returned agent: %v", a)
+		t.Errorf("wrong state of the returned agent: %v", a)
 	}
 	apply(t, s, disconnected("f"))
 	apply(t, s, updateFramework("f"))
 	if f := s.Framework("f"); f.GetDeadline() != 77 || f.GetSessionId() != "s" || f.GetInfo().GetName() != "new" || f.GetPrincipal() != "p" {
-		t.Errorf("disconnected framework: %v", f)
+		t.Errorf("wrong state of the disconnected framework: %v", f)
 	}
 	apply(t, s, connected("f"))
 	if f := s.Framework("f"); f.Deadline != nil || f.GetSessionId() != "s2" {
-		t.Errorf("connected framework: %v", f)
+		t.Errorf("wrong state of the connected framework: %v", f)
 	}
 	apply(t, s, removeFramework("f"))
 	if s.Framework("f") != nil || !s.FrameworkRemoved("f") {
@@ -307,7 +307,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 	for i := range 5 {
 		if h.has(fmt.Sprint(i)) != (i >= 2) {
-			t.Errorf("%d is remembered: %t", i, h.has(fmt.Sprint(i)))
+			t.Errorf("history contains %d: %t", i, h.has(fmt.Sprint(i)))
 		}
 	}
 }
@@ -326,7 +326,7 @@ func TestOldestDepartedAgentsArePruned(t *testing.T) {
 		}
 	}
 	if s.departed != MaxDepartedAgents || len(s.agents) != MaxDepartedAgents {
-		t.Errorf("%d departed, %d agents", s.departed, len(s.agents))
+		t.Errorf("got %d departed and %d total agents, want MaxDepartedAgents", s.departed, len(s.agents))
 	}
 }
 
@@ -388,7 +388,7 @@ func TestDecodeReadsOlderVersions(t *testing.T) {
 				got.endedFrameworks = want.endedFrameworks // that version did not store them
 			}
 			if !bytes.Equal(encode(t, got), encode(t, want)) {
-				t.Errorf("the stored state reads as %v", got)
+				t.Errorf("the stored state decodes to an unexpected value: %v", got)
 			}
 			if got.departed != want.departed {
 				t.Errorf("%d departed agents, want %d", got.departed, want.departed)
@@ -404,7 +404,7 @@ func TestDecodeReadsOlderVersions(t *testing.T) {
 				b = b[1+n:]
 			}
 			if !bytes.Equal(encode(t, replayed), encode(t, want)) {
-				t.Error("the stored operations add up to another state")
+				t.Error("replaying the stored operations produces a different state")
 			}
 		})
 	}
@@ -472,7 +472,7 @@ func FuzzApply(f *testing.F) {
 			t.Fatal(err)
 		}
 		if !bytes.Equal(after, encode(t, again)) {
-			t.Error("a state does not survive its storage")
+			t.Error("the state changed in an encode and decode round trip")
 		}
 	})
 }

@@ -43,21 +43,21 @@ func TestVariablesAreBounded(t *testing.T) {
 		}
 	}
 	if n := fill("many", ""); n != MaxVariables {
-		t.Errorf("a principal has %d variables", n)
+		t.Errorf("a principal could store %d variables, want MaxVariables", n)
 	}
 	large := strings.Repeat("x", MaxVariable/2)
 	most := fill("large", large)
 	if most != MaxKept/(MaxVariable/2)-1 {
-		t.Errorf("a principal has %d large variables", most)
+		t.Errorf("a principal could store the wrong number of large variables: %d", most)
 	}
 	if err := s.Apply(store(variable("large", "0", "less", "w"), "v")); err != nil {
-		t.Errorf("who has too much cannot make it less: %v", err)
+		t.Errorf("a principal over its quota cannot shrink a variable: %v", err)
 	}
 	for n, i := most, 0; n == most; i++ {
 		n = fill(fmt.Sprint("p", i), large)
 	}
 	if s.variableBytes > MaxAllKept || s.variableBytes < MaxAllKept-MaxVariable {
-		t.Errorf("all have %d bytes", s.variableBytes)
+		t.Errorf("total size is %d bytes, want just under the limit", s.variableBytes)
 	}
 	for key, v := range s.Clone().variables {
 		if err := s.Apply(expunge(v)); err != nil {
@@ -65,6 +65,6 @@ func TestVariablesAreBounded(t *testing.T) {
 		}
 	}
 	if s.variableBytes != 0 || len(s.usageByPrincipal) != 0 {
-		t.Errorf("of nothing %d bytes are left, of %d principals", s.variableBytes, len(s.usageByPrincipal))
+		t.Errorf("after deleting everything, %d bytes and %d principals are still counted", s.variableBytes, len(s.usageByPrincipal))
 	}
 }

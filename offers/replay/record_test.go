@@ -68,7 +68,7 @@ func TestEverySettingIsRecorded(t *testing.T) {
 		case constraints.PatternLimits:
 			f.Set(reflect.ValueOf(constraints.PatternLimits{Memory: 5, ProgramSize: 6}))
 		default:
-			t.Fatalf("%s: say here how a setting of its type is set: is it recorded?", v.Type().Field(i).Name)
+			t.Fatalf("%s: add its type to this test, and check that the setting is recorded", v.Type().Field(i).Name)
 		}
 	}
 	h, err := RecordHeader(cfg, registry.NewState())
@@ -119,11 +119,11 @@ func TestEveryInputIsRecorded(t *testing.T) {
 		}
 		for _, cause := range causes {
 			if errors.Is(read, cause.is) != errors.Is(was.Err, cause.is) {
-				t.Errorf("%v was caused by %v: %t", was.Err, cause.is, errors.Is(was.Err, cause.is))
+				t.Errorf("errors.Is(%v, %v) = %t", was.Err, cause.is, errors.Is(was.Err, cause.is))
 			}
 		}
 	}
 	if _, _, err := fromStep(&record.Step{}); !errors.Is(err, record.ErrFormat) {
-		t.Errorf("an input of a later version: %v", err)
+		t.Errorf("input from a later version: got %v, want ErrFormat", err)
 	}
 }

@@ -38,7 +38,7 @@ func TestChopOfManyRanges(t *testing.T) {
 	}
 	s := Set{head: part{base: [numBase]int64{cpus: 4 * Milli}, ports: ports}}
 	if got := countRanges(s.Chop(limits(t, "cpus:2")).Ranges("ports")); got != 100_000 {
-		t.Errorf("%d ports are left", got)
+		t.Errorf("%d ports are left, want 100000", got)
 	}
 }
 

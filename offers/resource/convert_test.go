@@ -68,10 +68,10 @@ func TestOperationsPreserveQuantities(t *testing.T) {
 			continue
 		}
 		if !next.Quantities().Equal(s.Quantities()) || !next.Original().Equal(start) {
-			t.Fatalf("%s makes %s of %s, which was made of %s", op, next, s, start)
+			t.Fatalf("%s produced %s from %s, which was derived from %s", op, next, s, start)
 		}
 		if !next.Converted().Add(next.Sub(next.Converted())).Equal(next) {
-			t.Fatalf("%s is not what is converted of it and the rest", next)
+			t.Fatalf("%s is not the sum of its converted and unconverted parts", next)
 		}
 		s, done = next, done+1
 	}
@@ -127,7 +127,7 @@ func TestVolumeOfMountIsTheWholeDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := s.Apply(part...); err == nil {
-		t.Error("a volume was made of a part of a MOUNT disk")
+		t.Error("a volume was created from part of a MOUNT disk")
 	}
 	made := apply(t, s, &mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE.Enum(),
 		Create: &mesos.Offer_Operation_Create{Volumes: []*mesos.Resource{volumeOf("v", 200_000, mount, static)}}})

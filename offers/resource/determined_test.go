@@ -24,7 +24,7 @@ func TestValidationErrorIsDeterministic(t *testing.T) {
 		_, err := QuantitiesFromProto(wrong)
 		_, errLimits := LimitsFromProto(wrong)
 		if err == nil || err.Error() != first.Error() || errLimits == nil || errLimits.Error() != firstLimits.Error() {
-			t.Fatalf("%v, then %v; %v, then %v", first, err, firstLimits, errLimits)
+			t.Fatalf("errors are not deterministic: %v, then %v; %v, then %v", first, err, firstLimits, errLimits)
 		}
 	}
 }

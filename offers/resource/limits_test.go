@@ -28,17 +28,17 @@ func TestLimits(t *testing.T) {
 		}
 	}
 	if milli, bounded := l.Get("x"); milli != 0 || !bounded {
-		t.Error("a bound of zero is one")
+		t.Error("a limit of zero should count as a limit")
 	}
 	if _, bounded := l.Get("disk"); bounded || l.Empty() || !(Limits{}).Empty() {
-		t.Error("disk is not bounded")
+		t.Error("disk should have no limit")
 	}
 	if m := l.Min(limits(t, "cpus:1;disk:5;y:2")); m.String() != "cpus:0.5;mem:32;disk:5;x:0;y:2" {
 		t.Error(m)
 	}
 	for _, text := range []string{"cpus", "cpus:-1", "ports:[1-2]", "cpus(a):1", "cpus:1;cpus:2"} {
 		if _, err := ParseLimits(text); err == nil {
-			t.Errorf("%q is a limit", text)
+			t.Errorf("invalid limit %q was accepted", text)
 		}
 	}
 }

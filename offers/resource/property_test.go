@@ -142,11 +142,11 @@ func checkForm(t *rapid.T, s Set) {
 	for i, n := 0, s.len(); i < n; i++ {
 		p := s.at(i)
 		if p.empty() || i > 0 && s.at(i-1).compareLabel(p) >= 0 {
-			t.Fatalf("part %d of %s", i, s)
+			t.Fatalf("part %d of %s is empty or out of order", i, s)
 		}
 		for j := 1; j < len(p.ports); j++ {
 			if p.ports[j-1].touches(p.ports[j]) {
-				t.Fatalf("ports of %s", s)
+				t.Fatalf("the port ranges of %s are not merged", s)
 			}
 		}
 	}
@@ -160,7 +160,7 @@ func TestOperationsDoNotWriteToTheirArguments(t *testing.T) {
 		a.Sub(b).Add(a)
 		b.Add(a).Sub(b)
 		if x != a.String() || y != b.String() {
-			t.Fatalf("%s became %s, %s became %s", x, a, y, b)
+			t.Fatalf("operands were modified: %s became %s, %s became %s", x, a, y, b)
 		}
 	})
 }

@@ -21,10 +21,10 @@ func TestWrittenAsMatchesOnlyProtoOutput(t *testing.T) {
 			t.Skip()
 		}
 		if s.WrittenAs(rs) && !sameResources(s.Proto(), rs) {
-			t.Fatalf("%v is not how %v is written", rs, s)
+			t.Fatalf("WrittenAs accepted %v for %v", rs, s)
 		}
 		if !sameResources(s.ProtoLike(rs), s.Proto()) {
-			t.Fatalf("%v is told otherwise than %v", s, s.Proto())
+			t.Fatalf("ProtoLike returned %v, which differs from %v", s, s.Proto())
 		}
 	})
 }
@@ -36,7 +36,7 @@ func TestProtoLikeReusesEqualList(t *testing.T) {
 	}
 	rs := s.Proto()
 	if got := s.ProtoLike(rs); &got[0] != &rs[0] {
-		t.Error("a second list was made")
+		t.Error("ProtoLike copied the list unnecessarily")
 	}
 	for name, change := range map[string]func(*mesos.Resource){
 		"amount":             func(r *mesos.Resource) { r.Scalar = &mesos.Value_Scalar{Value: proto.Float64(1)} },
@@ -47,13 +47,13 @@ func TestProtoLikeReusesEqualList(t *testing.T) {
 	} {
 		rs := s.Proto()
 		if change(rs[0]); s.WrittenAs(rs) {
-			t.Errorf("not noticed: another %s", name)
+			t.Errorf("a change of %s was not detected", name)
 		}
 	}
 	if allocated := s.Allocate("a"); !allocated.WrittenAs(allocated.Proto()) || allocated.WrittenAs(s.Allocate("b").Proto()) {
-		t.Error("to whom it is allocated is not looked at")
+		t.Error("the allocation role is not compared")
 	}
 	if s.WrittenAs(rs[1:]) || s.WrittenAs(rs[:3]) || s.WrittenAs(nil) || s.Allocate("a").WrittenAs(rs) {
-		t.Error("what is missing, or allocated, was not noticed")
+		t.Error("missing or allocated resources were not detected")
 	}
 }

@@ -87,10 +87,10 @@ func TestVolumesAreIndivisible(t *testing.T) {
 			t.Fatal(err)
 		}
 		if whole.Contains(part) || !whole.Sub(part).Equal(whole) {
-			t.Errorf("a part was taken from %s", whole)
+			t.Errorf("a part was subtracted from indivisible %s", whole)
 		}
 		if !whole.Sub(whole).Empty() {
-			t.Errorf("%s was not taken whole", whole)
+			t.Errorf("%s was not subtracted completely", whole)
 		}
 	}
 	path := fromText(t, path1)
@@ -109,14 +109,14 @@ func TestSharedVolumeCountsUsesNotSizes(t *testing.T) {
 	once := fromText(t, shared1)
 	twice := once.Add(once)
 	if twice.Scalar("disk") != 64*Milli || twice.Quantities().Get("disk") != 64*Milli {
-		t.Errorf("two uses have size %d", twice.Scalar("disk"))
+		t.Errorf("two uses of a shared volume have the wrong size %d", twice.Scalar("disk"))
 	}
 	if once.Contains(twice) || !twice.Contains(once) || !twice.Sub(once).Equal(once) {
-		t.Error("uses are not counted")
+		t.Error("uses of a shared volume are not counted")
 	}
 	two := fromText(t, volume1, volume1)
 	if two.Scalar("disk") != 128*Milli {
-		t.Errorf("two exclusive volumes have size %d", two.Scalar("disk"))
+		t.Errorf("two exclusive volumes have the wrong size %d", two.Scalar("disk"))
 	}
 }
 
@@ -130,7 +130,7 @@ func TestEqualIgnoresVolumeAndPrincipal(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !a.Equal(other) || !a.Sub(other).Empty() {
-		t.Error("volume or principal of the persistence was compared")
+		t.Error("the volume or the persistence principal affected the comparison")
 	}
 }
 
@@ -169,7 +169,7 @@ func TestAllocate(t *testing.T) {
 		t.Errorf("roles %v", got)
 	}
 	if !a.AllocatedTo("a").Unallocate().Equal(s) {
-		t.Errorf("allocated to a: %s", a.AllocatedTo("a"))
+		t.Errorf("wrong resources allocated to a: %s", a.AllocatedTo("a"))
 	}
 	if got, want := a.Unallocate(), parse(t, "cpus:2;cpus(a):4;ports:[1-2]"); !got.Equal(want) {
 		t.Errorf("unallocated %s, want %s", got, want)
@@ -191,16 +191,16 @@ func TestReserve(t *testing.T) {
 		t.Errorf("unreserved %s, %v", back, err)
 	}
 	if _, err := s.Reserve(dynamic("b")); !errors.Is(err, ErrReservation) {
-		t.Errorf("b was stacked on a: %v", err)
+		t.Errorf("refining reservation a with b: got %v, want ErrReservation", err)
 	}
 	if _, err := s.Unreserve(); !errors.Is(err, ErrReservation) {
-		t.Errorf("the unreserved was unreserved: %v", err)
+		t.Errorf("unreserving unreserved resources: got %v, want ErrReservation", err)
 	}
 	if got := refined.Add(s).StripReservations(); !got.Equal(parse(t, "cpus:5")) {
 		t.Errorf("stripped %s", got)
 	}
 	if _, err := refined.PreRefinement(); !errors.Is(err, ErrReservation) {
-		t.Errorf("a refined reservation has an old form: %v", err)
+		t.Errorf("legacy format of a refined reservation: got %v, want ErrReservation", err)
 	}
 }
 
@@ -214,14 +214,14 @@ func TestBothWireFormatsAreEquivalent(t *testing.T) {
 	} {
 		before, after := fromText(t, c.before), fromText(t, c.after)
 		if !before.Equal(after) {
-			t.Errorf("%s is not %s", before, after)
+			t.Errorf("%s differs from %s", before, after)
 		}
 		old, err := after.PreRefinement()
 		if err != nil || len(old) != 1 || !proto.Equal(old[0], messages(t, c.before)[0]) {
-			t.Errorf("old form of %s: %v, %v", c.after, old, err)
+			t.Errorf("wrong legacy format of %s: %v, %v", c.after, old, err)
 		}
 		if got := after.Proto(); len(got) != 1 || !proto.Equal(got[0], messages(t, c.after)[0]) {
-			t.Errorf("new form of %s: %v", c.after, got)
+			t.Errorf("wrong current format of %s: %v", c.after, got)
 		}
 	}
 }
@@ -301,7 +301,7 @@ func TestParse(t *testing.T) {
 		"cpus:0x1p2", "[{]", `[{"name":"cpus"}]`, "ports:[-1-2]", "cpus(a)b:1",
 	} {
 		if s, err := Parse(text); err == nil {
-			t.Errorf("%q was read as %s", text, s)
+			t.Errorf("invalid resources %q were parsed as %s", text, s)
 		}
 	}
 }
@@ -320,7 +320,7 @@ func TestQuantities(t *testing.T) {
 	}
 	for _, text := range []string{"cpus:1;cpus:2", "ports:[1-2]", "cpus(a):1", "cpus:-1"} {
 		if _, err := ParseQuantities(text); err == nil {
-			t.Errorf("%q was read", text)
+			t.Errorf("invalid quantities %q were accepted", text)
 		}
 	}
 }

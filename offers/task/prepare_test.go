@@ -22,7 +22,7 @@ func TestCopyInfoKeepsEveryField(t *testing.T) {
 			v.Set(reflect.MakeMap(f.Type))
 		}
 		if reflect.ValueOf(copyInfo(info)).Elem().FieldByIndex(f.Index).IsNil() {
-			t.Errorf("%s is lost", f.Name)
+			t.Errorf("field %s was not copied", f.Name)
 		}
 	}
 }

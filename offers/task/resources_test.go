@@ -35,7 +35,7 @@ func TestInternSharesEqualResources(t *testing.T) {
 		}
 		set, written := x.Intern(r, r.Proto())
 		if !set.Equal(r) || !proto.Equal(&mesos.Offer{Resources: written}, &mesos.Offer{Resources: r.Proto()}) {
-			t.Errorf("%s is kept as %v, %v", c.text, set, written)
+			t.Errorf("%s is stored as %v, %v", c.text, set, written)
 		}
 		for i, shared := range c.shared {
 			if (i < len(last) && written[i] == last[i]) != shared {

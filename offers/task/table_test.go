@@ -46,7 +46,7 @@ func checkTable(t *rapid.T, table *Table, want map[string]*Task) {
 	}
 	for i, x := range list {
 		if want[x.ID] != x || i > 0 && list[i-1].ID >= x.ID {
-			t.Fatalf("%s does not belong at %d", x.ID, i)
+			t.Fatalf("%s is at the wrong position %d", x.ID, i)
 		}
 	}
 }

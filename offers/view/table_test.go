@@ -39,7 +39,7 @@ func TestTableBehavesAsOrderedMap(t *testing.T) {
 	for i, c := range append(clones, pair{tab, want}) {
 		keys := slices.Sorted(maps.Keys(c.want))
 		if !slices.Equal(c.table.keys(), keys) || c.table.size != len(keys) {
-			t.Fatalf("table %d has other keys than it should", i)
+			t.Fatalf("table %d has the wrong keys", i)
 		}
 		for j, v := range c.table.values() {
 			if v != c.want[keys[j]] {

@@ -241,7 +241,7 @@ func TestHistoryIsBounded(t *testing.T) {
 		t.Errorf("%d completed frameworks, the first is %v", len(fs), fs[0])
 	}
 	if v.Task("g009", "t") == nil || v.Task("g004", "t") != nil || v.Framework("g009") == nil || v.Framework("g004") != nil {
-		t.Error("tasks of completed frameworks are not kept as long as these")
+		t.Error("tasks of completed frameworks should be retained as long as their frameworks")
 	}
 	if done, killed := v.Ended(mesos.TaskState_TASK_FINISHED), v.Ended(mesos.TaskState_TASK_KILLED); done != tasks+10 || killed != frameworks+5 {
 		t.Errorf("%d tasks finished, %d were killed", done, killed)

@@ -69,28 +69,28 @@ func TestChangedIsClosedOnlyOnChange(t *testing.T) {
 		}
 	}
 	if _, err := d.Apply(recorded("a", now.Add(time.Second), "a"), true, now); err != nil || told() {
-		t.Errorf("the same record again: %v", err)
+		t.Errorf("duplicate record: got %v, want no error and no notification", err)
 	}
 	if _, err := d.Apply(recorded("a", now, "old"), true, now); !errors.Is(err, ErrStale) || told() {
-		t.Errorf("an older record: %v", err)
+		t.Errorf("older record: got %v, want ErrStale and no notification", err)
 	}
 	if _, err := d.Apply(recorded("a", now.Add(2*time.Second), "new"), true, now); err != nil || !told() {
-		t.Errorf("a new name: %v", err)
+		t.Errorf("new name: got %v, want no error and a notification", err)
 	}
 	d.Connected("a", now)
 	if !told() {
-		t.Error("alive, and nobody is told")
+		t.Error("no notification when the peer became alive")
 	}
 	d.Contact("a", time.Second, now)
 	if told() {
-		t.Error("told of a pulse")
+		t.Error("a heartbeat caused a notification")
 	}
 	d.Expire(now)
 	if told() {
-		t.Error("told although nothing changed")
+		t.Error("got a notification although nothing changed")
 	}
 	if d.Expire(now.Add(1500 * time.Millisecond)); !told() {
-		t.Error("dead, and nobody is told")
+		t.Error("no notification when the peer died")
 	}
 }
 
@@ -107,14 +107,14 @@ func TestLocalPauseDoesNotExpirePeers(t *testing.T) {
 		t.Errorf("silent: %v", silent)
 	}
 	if n, _ := d.Node("a"); !n.Alive {
-		t.Error("a peer is declared dead because this process stood still")
+		t.Error("a peer was declared dead because this process was paused")
 	}
 	now = now.Add(900 * time.Millisecond)
 	d.Expire(now)
 	now = now.Add(900 * time.Millisecond)
 	d.Expire(now)
 	if n, _ := d.Node("a"); n.Alive {
-		t.Error("a silent peer stays alive")
+		t.Error("an unresponsive peer is still considered alive")
 	}
 	now = now.Add(900 * time.Millisecond)
 	if silent, _ := d.Expire(now); len(silent) != 1 {
@@ -133,7 +133,7 @@ func TestOverlayInfersLivenessFromGossip(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := d.Apply(recorded("c", now.Add(-2*deleteAfter), "c"), false, now); !errors.Is(err, ErrStale) {
-		t.Errorf("a record of long ago: %v", err)
+		t.Errorf("expired record: got %v, want ErrStale", err)
 	}
 	alive := func(p identity.PeerID) bool { n, _ := d.Node(p); return n.Alive }
 	if !alive("a") || alive("b") {
@@ -143,7 +143,7 @@ func TestOverlayInfersLivenessFromGossip(t *testing.T) {
 		d.Expire(now.Add(step))
 	}
 	if nodes := d.Nodes(); len(nodes) != 0 {
-		t.Errorf("still known: %+v", nodes)
+		t.Errorf("nodes were not removed: %+v", nodes)
 	}
 }
 
@@ -155,7 +155,7 @@ func TestConnectedPeerIsAcceptedDespiteClockSkew(t *testing.T) {
 		d.Connected("a", now)
 		made := recorded("a", now.Add(skew), "a")
 		if _, err := d.Apply(made, false, now); err != nil {
-			t.Fatalf("a clock that is %s ahead: %v", skew, err)
+			t.Fatalf("record from a clock that is %s ahead was rejected: %v", skew, err)
 		}
 		d.Disconnected("a", now)
 		for range 3 * deleteAfter / time.Second { // the node must be deleted, but not too early
@@ -165,7 +165,7 @@ func TestConnectedPeerIsAcceptedDespiteClockSkew(t *testing.T) {
 			now = now.Add(time.Second)
 		}
 		if known := now.Sub(time.Unix(1e6, 0)); known < deleteAfter || known > deleteAfter+5*time.Minute {
-			t.Errorf("a clock that is %s ahead: it was known for %s", skew, known)
+			t.Errorf("record from a clock that is %s ahead was retained for %s", skew, known)
 		}
 	}
 }
@@ -176,17 +176,17 @@ func TestUnchangedPeerIsNotResyncedImmediately(t *testing.T) {
 	d.Connected("a", now)
 	newer := Version{Term: 3, Led: 7, Record: 9}
 	if !d.Misses("a", newer, now) {
-		t.Fatal("it has news, and is not asked")
+		t.Fatal("no sync with a peer that has newer data")
 	}
 	d.Answered("a", newer, now) // none of its announcements were accepted
 	if d.Misses("a", newer, now.Add(time.Second)) {
-		t.Error("it is asked again for the same")
+		t.Error("the same data was requested again")
 	}
 	if !d.Misses("a", Version{Term: 4, Led: 8, Record: 9}, now.Add(time.Second)) {
-		t.Error("it has other news, and is not asked")
+		t.Error("no sync with a peer that has other new data")
 	}
 	if !d.Misses("a", newer, now.Add(2*resyncInterval)) {
-		t.Error("it is never asked again")
+		t.Error("the sync was never retried")
 	}
 }
 
@@ -227,7 +227,7 @@ func TestHoldsMatchesOnlyCurrentAnnouncements(t *testing.T) {
 	want := func(raw string, held bool) {
 		t.Helper()
 		if d.Holds([]byte(raw)) != held {
-			t.Errorf("%s is held: %t", raw, !held)
+			t.Errorf("Holds(%s) = %t", raw, !held)
 		}
 	}
 	want("one", false)
@@ -274,19 +274,19 @@ func TestNodeReportedSilentByLeaderIsNotAlive(t *testing.T) {
 			t.Fatal(err)
 		}
 		if n, _ := d.Node("a"); n.Alive != tc.alive {
-			t.Errorf("after word %d: alive %t", i, n.Alive)
+			t.Errorf("after message %d: alive = %t", i, n.Alive)
 		}
 	}
 	if silent := d.Silent(now); len(silent) != 0 {
-		t.Errorf("%v are silent", silent)
+		t.Errorf("%v are reported as unresponsive", silent)
 	}
 	if silent := d.Silent(now.Add(2 * recordEvery)); len(silent) != 0 {
-		t.Errorf("%v are silent, and were heard of lately", silent)
+		t.Errorf("%v are reported as unresponsive although they were seen recently", silent)
 	}
 	d.Connected("a", now)
 	d.Disconnected("a", now)
 	if silent := d.Silent(now.Add(2 * linger)); len(silent) != 1 || silent[0] != "a" {
-		t.Errorf("%v are silent, not a, whose connection broke", silent)
+		t.Errorf("unresponsive peers = %v, want only a, whose connection broke", silent)
 	}
 }
 
@@ -298,7 +298,7 @@ func TestPeerWithoutRecordIsDeleted(t *testing.T) {
 	d.Expire(now.Add(deleteAfter / 2))
 	d.Expire(now.Add(deleteAfter + time.Minute))
 	if n := d.Len(); n != 0 {
-		t.Errorf("%d are known", n)
+		t.Errorf("the directory has %d nodes, want 0", n)
 	}
 }
 
@@ -316,12 +316,12 @@ func TestApartIgnoresReturnedNodeUntilDialFails(t *testing.T) {
 	announce()
 	announce()
 	if d.Apart(now) != 0 {
-		t.Error("it is apart by a dial of when it was down")
+		t.Error("the peer counts as partitioned because of a dial that failed while it was down")
 	}
 	if d.Unreachable("a", now); d.Apart(now) != 1 {
-		t.Error("it lives and cannot be dialled, but is not apart")
+		t.Error("a live peer that cannot be dialled does not count as partitioned")
 	}
 	if d.Connected("a", now); d.Apart(now) != 0 {
-		t.Error("it is connected, and apart")
+		t.Error("a connected peer counts as partitioned")
 	}
 }

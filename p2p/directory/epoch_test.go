@@ -34,6 +34,6 @@ func TestNewerEpochOverridesTerm(t *testing.T) {
 	restarted := New("me", time.Second)
 	restarted.epoch = 1
 	if _, err := restarted.Apply(led(9, "a", 12, "a"), true, now); !errors.Is(err, ErrStale) {
-		t.Errorf("after a restart: %v", err)
+		t.Errorf("after a restart: got %v, want ErrStale", err)
 	}
 }

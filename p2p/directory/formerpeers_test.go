@@ -30,7 +30,7 @@ func TestFormerPeersOutliveTheDirectory(t *testing.T) {
 		t.Errorf("tried %v", tried)
 	}
 	if got := a.Except(known, now.Add(formerPeerTTL-time.Hour)); !slices.Equal(got, []identity.PeerID{"gone"}) {
-		t.Errorf("a month later %v", got)
+		t.Errorf("former peers a month later = %v, want [gone]", got)
 	}
 	if got := Turn(nil, now); got != nil {
 		t.Errorf("nobody: %v", got)

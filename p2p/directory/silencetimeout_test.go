@@ -32,7 +32,7 @@ func TestSilenceTimeoutGrowsAfterFalseAlarms(t *testing.T) {
 		d.Connected("a", now)
 		took := silentFor(d, "a", now)
 		if took.Round(time.Second) != tc.want {
-			t.Errorf("connected again after %v, it is given up after %v, not %v", tc.away, took, tc.want)
+			t.Errorf("after reconnecting in %v, the peer timed out after %v, want %v", tc.away, took, tc.want)
 		}
 		now = now.Add(took)
 		d.Disconnected("a", now)

@@ -104,16 +104,16 @@ func TestUnauthenticatedPeerReachesNoHandler(t *testing.T) {
 	s := v.Open(m.Protocol("echo"))
 	var no *host.RefusedError
 	if err := host.ReadWelcome(s); !errors.As(err, &no) {
-		t.Errorf("a stranger is welcome: %v", err)
+		t.Errorf("a non-member was not rejected: %v", err)
 	}
 	if rest, _ := io.ReadAll(s); len(rest) > 0 {
-		t.Errorf("the stranger reads %q", rest)
+		t.Errorf("the non-member read %q", rest)
 	}
 	if len(reached) > 0 {
-		t.Error("a stranger reached a handler")
+		t.Error("a non-member reached a handler")
 	}
 	if code, text := refusal(v.Introduce(hello(m.founding.ClusterID, nil))); code != "not-member" {
-		t.Errorf("hello without a certificate: %s %q", code, text)
+		t.Errorf("hello without a certificate: got %s %q, want not-member", code, text)
 	}
 }
 
@@ -140,7 +140,7 @@ func TestHandshakeRejectsInvalidCertificates(t *testing.T) {
 		}
 	}
 	if answer := v.Introduce(hello(f.ClusterID, issue(f, v.Peer, 0))); answer.Refusal != nil {
-		t.Errorf("a good certificate is refused: %+v", answer.Refusal)
+		t.Errorf("a valid certificate was rejected: %+v", answer.Refusal)
 	}
 }
 
@@ -154,10 +154,10 @@ func TestHandshakeIsDroppedWhenConnectionCloses(t *testing.T) {
 	_ = v.Close()
 	hosttest.Eventually(t, "it has parted", func() bool { return m.HandshakeOn(v.ID()) == "" })
 	if !m.CompleteHandshake(conn) {
-		t.Fatal("it is greeted still")
+		t.Fatal("the handshake was not completed")
 	}
 	if m.HandshakeOn(v.ID()) != "" || m.directory.Len() > 0 {
-		t.Error("who has gone counts as connected")
+		t.Error("a disconnected peer still counts as connected")
 	}
 }
 
@@ -195,14 +195,14 @@ func TestDialEarlyWritesBeforeStreamIsAccepted(t *testing.T) {
 			close(spoken)
 			got := make([]byte, 5)
 			if _, rerr := io.ReadFull(s, got); string(got) != "hello" || rerr != nil {
-				t.Errorf("it reads %q, %v", got, rerr)
+				t.Errorf("read %q, %v, want hello", got, rerr)
 			}
 			return err
 		},
 		"refused": func(s host.Stream) error {
 			_, err := s.Write([]byte("hello"))
 			if _, rerr := s.Read(make([]byte, 1)); !errors.Is(rerr, host.ErrRemoved) {
-				t.Errorf("the refusal is %v", rerr)
+				t.Errorf("got %v, want ErrRemoved", rerr)
 			}
 			return err
 		},
@@ -226,12 +226,12 @@ func TestRecentTCPPeerIsNotDialedOverQUIC(t *testing.T) {
 	gate := host.Gate{ByTCP: m.ByTCP}
 	tcp, quic := ma.StringCast("/ip4/198.18.0.1/tcp/5055"), ma.StringCast("/ip4/198.18.0.1/udp/5055/quic-v1")
 	if !gate.InterceptAddrDial(v.ID(), quic) {
-		t.Error("a peer that was never connected before is not dialled by QUIC")
+		t.Error("a peer that was never connected is not dialled over QUIC")
 	}
 	_ = v.Close()
 	hosttest.Eventually(t, "it is dialled by TCP alone", func() bool { return !gate.InterceptAddrDial(v.ID(), quic) })
 	if !gate.InterceptAddrDial(v.ID(), tcp) {
-		t.Error("it is not dialled by TCP")
+		t.Error("the peer is not dialled over TCP")
 	}
 }
 
@@ -261,12 +261,12 @@ func TestUnauthenticatedStreamsAreLimited(t *testing.T) {
 	}
 	all, _, _ := m.Waiting().Count()
 	if all > host.MaxWaitingEach {
-		t.Errorf("%d streams of one address are served", all)
+		t.Errorf("served %d streams from one address, which exceeds the limit", all)
 	}
 	grown := resident() - before
-	t.Logf("%d streams: %d served, %d KB more", 3*each, all, grown>>10)
+	t.Logf("%d streams: %d served, %d KB more memory", 3*each, all, grown>>10)
 	if grown > 32<<20 {
-		t.Errorf("they cost %d MB", grown>>20)
+		t.Errorf("memory grew by %d MB, want at most 32", grown>>20)
 	}
 	v.Leave()
 	hosttest.Eventually(t, "what they held is free", func() bool { all, _, _ := m.Waiting().Count(); return all == 0 })
@@ -285,7 +285,7 @@ func TestRefusalsAreLoggedOnce(t *testing.T) {
 	}
 	hosttest.Eventually(t, "it is logged", func() bool { return m.log.count("peer refused") > 0 })
 	if n := m.log.count("level=WARN"); n != 1 {
-		t.Errorf("logged %d times:\n%s", n, m.log.text.String())
+		t.Errorf("logged %d times, want 1:\n%s", n, m.log.text.String())
 	}
 }
 
@@ -304,7 +304,7 @@ func TestOneAddressCannotLockOutOtherPeers(t *testing.T) {
 			taken++
 		}
 		if _, each, all := l.Count(); taken != each || !l.Enter("10.0.0.1") {
-			t.Errorf("one address has %d places of %d", taken, all)
+			t.Errorf("one address holds %d of %d slots", taken, all)
 		}
 		_, _, all := l.Count()
 		for i := range all { // then many other addresses use up the total quota
@@ -314,7 +314,7 @@ func TestOneAddressCannotLockOutOtherPeers(t *testing.T) {
 	stranger := hosttest.Visit(t, m.Host).Open(host.HelloProtocol)
 	if err := host.WriteFrame(stranger, host.MaxHello, host.Hello{}); err == nil {
 		if n, err := stranger.Read(make([]byte, 1)); err == nil {
-			t.Errorf("a stranger too many reads %d bytes", n)
+			t.Errorf("a non-member over the limit read %d bytes", n)
 		}
 	}
 	back.Return()

@@ -25,7 +25,7 @@ func TestConnectionResetDoesNotProveProcessExit(t *testing.T) {
 				}
 			}()
 			if got := connectionRefused(t.Context(), l.Addr().(*net.TCPAddr)); got != ends {
-				t.Errorf("nobody listens: %t", got)
+				t.Errorf("connectionRefused = %t", got)
 			}
 		})
 	}

@@ -24,7 +24,7 @@ func TestPeerWithExpiredCertificateIsNotMember(t *testing.T) {
 	p := peer.ID("p")
 	r.admit(p, &identity.Certificate{Peer: "x", NotBefore: now, NotAfter: now.Add(time.Minute)})
 	if !r.member(p, now.Add(time.Second)) || r.member(p, now.Add(2*time.Minute)) {
-		t.Error("a certificate counts beyond its end")
+		t.Error("an expired certificate is still accepted")
 	}
 }
 
@@ -36,29 +36,29 @@ func TestUnauthenticatedConnectionsAreLimited(t *testing.T) {
 	}
 	for i := range maxUnprovenEach {
 		if !add("s", i, "1.1.1.1") {
-			t.Fatalf("connection %d is one too many", i)
+			t.Fatalf("connection %d was rejected", i)
 		}
 	}
 	if add("t", 0, "1.1.1.1") {
-		t.Error("one address may have all connections")
+		t.Error("one address exceeded its connection limit")
 	}
 	for i := range maxUnproven - maxUnprovenEach {
 		if !add("u", i, fmt.Sprint("2.2.2.", i%100)) {
-			t.Fatalf("connection %d of others is one too many", i)
+			t.Fatalf("connection %d from other addresses was rejected", i)
 		}
 	}
 	if add("v", 0, "3.3.3.3") {
-		t.Error("a stranger too many")
+		t.Error("a non-member over the limit was accepted")
 	}
 	if !add("m", 0, "1.1.1.1") {
-		t.Error("a member is kept out by strangers")
+		t.Error("non-members' connections blocked a member")
 	}
 	u.drop("u0")
 	if !add("v", 0, "3.3.3.3") {
-		t.Error("no room although one has gone")
+		t.Error("a connection was rejected although a slot was freed")
 	}
 	known = func(p peer.ID) bool { return p[0] == 'm' || p[0] == 's' } // the first batch has now authenticated
 	if !add("t", 0, "1.1.1.1") {
-		t.Error("members are counted as strangers")
+		t.Error("members count against the limit for non-members")
 	}
 }

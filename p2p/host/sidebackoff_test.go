@@ -19,6 +19,6 @@ func TestSideConnectionDialsBackOff(t *testing.T) {
 		t.Errorf("dials at %v s, want %v", dials, want)
 	}
 	if s.drop("far"); !s.mayDial("far", began.Add(100*time.Second)) {
-		t.Error("the pause has outlived the main connection")
+		t.Error("the backoff was not reset when the main connection closed")
 	}
 }

@@ -17,7 +17,7 @@ func TestSideConnectionFromNonMemberIsClosed(t *testing.T) {
 	defer c.Close()
 	hosttest.Eventually(t, "it is closed", c.IsClosed)
 	if conns := m.Libp2p().Network().Conns(); len(conns) > 0 {
-		t.Errorf("the swarm has learnt of it: %v", conns)
+		t.Errorf("the side connection was added to the swarm: %v", conns)
 	}
 }
 
@@ -37,11 +37,11 @@ func TestMemberWithoutSideConnectionsStaysConnected(t *testing.T) {
 	hosttest.Eventually(t, "it is dialled in vain", func() bool {
 		_, err := m.DialSide(t.Context(), v.Peer, "side")
 		if !errors.Is(err, host.ErrNoSideConnection) {
-			t.Fatalf("the error is %v", err)
+			t.Fatalf("got %v, want ErrNoSideConnection", err)
 		}
 		return err != host.ErrNoSideConnection // the unwrapped error means that no dial was attempted
 	})
 	if !m.HandshakeDone(v.ID()) {
-		t.Error("it is connected no more")
+		t.Error("the peer is no longer connected")
 	}
 }

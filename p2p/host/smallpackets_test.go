@@ -36,7 +36,7 @@ func TestBothEndsSendSmallPackets(t *testing.T) {
 		var size int
 		fault := raw.Control(func(fd uintptr) { size, err = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_MAXSEG) })
 		if err != nil || fault != nil || size > segment {
-			t.Errorf("%s sends %d bytes at once: %v, %v", name, size, err, fault)
+			t.Errorf("%s sends segments of %d bytes: %v, %v", name, size, err, fault)
 		}
 	}
 }

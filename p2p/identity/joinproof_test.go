@@ -18,10 +18,10 @@ func TestJoinProofAdmitsOnlyItsPeer(t *testing.T) {
 	}
 	got, err := CheckProof(shown, token.Cluster(), joiner, "new")
 	if err != nil || !bytes.Equal(got, HashSecret(secret)) {
-		t.Fatalf("an honest request: %x %v", got, err)
+		t.Fatalf("valid request: got %x, %v, want the secret's hash", got, err)
 	}
 	if bytes.Contains(shown, secret) {
-		t.Error("the secret is shown")
+		t.Error("the request contains the secret")
 	}
 	for what, c := range map[string]struct {
 		shown   []byte

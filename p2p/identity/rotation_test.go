@@ -29,7 +29,7 @@ func TestOnlyFirstSuccessorCAIsTrusted(t *testing.T) {
 		}
 	}
 	if err := identity.Teach(dir, second); err == nil || !strings.Contains(err.Error(), "a different CA with the same number") {
-		t.Errorf("the rival: %v", err)
+		t.Errorf("conflicting CA: got %v, want an error", err)
 	}
 	for name, c := range map[string]struct {
 		a    identity.Authority

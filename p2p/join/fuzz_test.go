@@ -16,7 +16,7 @@ func FuzzAdmission(f *testing.F) {
 		_ = host.ReadFrame(bytes.NewReader(raw), maxAdmission, &request)
 		if host.ReadFrame(bytes.NewReader(raw), maxAdmission, &response) == nil && response.Refusal != nil {
 			if text := response.Refusal.Err().Error(); len(text) > 4<<10 {
-				t.Errorf("a refusal of %d bytes", len(text))
+				t.Errorf("the rejection has %d bytes, want at most 4 KiB", len(text))
 			}
 		}
 	})

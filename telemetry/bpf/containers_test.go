@@ -36,14 +36,14 @@ func TestRemovedAndVanishedContainersAreLeftOut(t *testing.T) {
 		t.Errorf("read %v", got)
 	}
 	if last := mustReadOne(t, s, "goes"); last.CPU < 50*time.Millisecond {
-		t.Errorf("cpu time of a vanished container: %v", last.CPU)
+		t.Errorf("CPU time of a removed container = %v, want at least 50ms", last.CPU)
 	}
 	s.Remove("goes")
 	if _, ok := s.ReadOne("goes"); ok {
 		t.Error("a removed container is still measured")
 	}
 	if err := s.Add(c.Container); !errors.Is(err, telemetry.ErrVanished) {
-		t.Errorf("adding a vanished container: %v", err)
+		t.Errorf("adding a removed container: got %v, want ErrVanished", err)
 	}
 	s.Remove("never added")
 }
@@ -56,11 +56,11 @@ func TestAddAgainResetsCounters(t *testing.T) {
 	p.begin().line()
 	p.done()
 	if mustReadOne(t, s, "again").TxBytes == 0 {
-		t.Fatal("nothing was counted")
+		t.Fatal("no traffic was counted")
 	}
 	add(t, s, b.Container)
 	if n := mustReadOne(t, s, "again").TxBytes; n != 0 {
-		t.Errorf("%d bytes remain", n)
+		t.Errorf("%d bytes of old traffic are still counted", n)
 	}
 	if err := s.Add(telemetry.Container{ID: "thief", Cgroups: b.Cgroups}); err == nil {
 		t.Error("two containers share one cgroup")
@@ -84,10 +84,10 @@ func TestNestedContainerIsPartOfItsOutermost(t *testing.T) {
 	p.done()
 	outer, within := mustReadOne(t, s, "outer"), mustReadOne(t, s, "inner")
 	if outer.CPU-before.CPU < 300*time.Millisecond || outer.Switches == before.Switches {
-		t.Errorf("the outer used %v in %d turns", outer.CPU-before.CPU, outer.Switches-before.Switches)
+		t.Errorf("the outer container used only %v in %d context switches", outer.CPU-before.CPU, outer.Switches-before.Switches)
 	}
 	if within.CPU < 300*time.Millisecond || within.CPU > outer.CPU+50*time.Millisecond {
-		t.Errorf("of the outer's %v the inner used %v", outer.CPU, within.CPU)
+		t.Errorf("the outer container used %v, of which the inner one used %v", outer.CPU, within.CPU)
 	}
 	all, err := s.Read()
 	if err != nil || all["inner"].CPU == 0 || len(all) != 2 {
@@ -108,7 +108,7 @@ func TestContainerOutsideCgroup2IsMeasuredFromItsFiles(t *testing.T) {
 	s := openOrSkip(t)
 	b := newTestCgroup(t, "old")
 	if b.v2() {
-		t.Skip("needs controllers of version 1")
+		t.Skip("needs cgroup v1 controllers")
 	}
 	p := b.start("spin 50")
 	delete(b.Cgroups, "")
@@ -130,10 +130,10 @@ func TestAttachFailureDisablesOnlyItsMetric(t *testing.T) {
 		t.Fatal(err)
 	}
 	if p.network || len(p.links) == 0 {
-		t.Errorf("network %v, %d programs run", p.network, len(p.links))
+		t.Errorf("network measurement = %v with %d programs attached", p.network, len(p.links))
 	}
 	if n := strings.Count(text.String(), "network traffic is not measured"); n != 1 {
-		t.Errorf("said %d times: %s", n, &text)
+		t.Errorf("logged %d times, want 1: %s", n, &text)
 	}
 	if err := p.close(); err != nil {
 		t.Error(err)
@@ -166,6 +166,6 @@ func TestSourceIsSafeForConcurrentUse(t *testing.T) {
 		t.Errorf("read %v %v", got, err)
 	}
 	if levels := s.levels; len(levels) != 0 {
-		t.Errorf("levels remain: %v", levels)
+		t.Errorf("cgroup levels were not released: %v", levels)
 	}
 }

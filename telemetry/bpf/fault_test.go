@@ -85,7 +85,7 @@ func TestFullMapMeasuresFromFiles(t *testing.T) {
 			t.Errorf("container %d: cpu time %v, %v, %v", i, all[b.ID].CPU, got.CPU, pulses[b.ID].CPU)
 		}
 		if counted := got.Switches > 0; counted != (i == 0) {
-			t.Errorf("container %d: counted %v", i, counted)
+			t.Errorf("container %d: counted by eBPF = %v", i, counted)
 		}
 	}
 	if n := strings.Count(log.String(), "level=WARN"); n != 1 {
@@ -96,7 +96,7 @@ func TestFullMapMeasuresFromFiles(t *testing.T) {
 	}
 	add(t, s, boxes[2].Container) // a place is free again
 	if s.all["full-2"].place == 0 {
-		t.Error("a freed place was not taken")
+		t.Error("a freed slot was not reused")
 	}
 }
 
@@ -144,7 +144,7 @@ func TestDescriptorExhaustionIsNotZeroUsage(t *testing.T) {
 		t.Fatal(err)
 	}
 	if added != nil || err != nil || len(all) != 0 || ok {
-		t.Errorf("without a file to open: added %v, read %v %v %v", added, all, err, ok)
+		t.Errorf("without free file descriptors: Add returned %v, reads returned %v %v %v", added, all, err, ok)
 	}
 	if all, err := s.Read(); err != nil || len(all) != 2 {
 		t.Errorf("then: %v, %v", all, err)

@@ -98,7 +98,7 @@ func (b *testCgroup) mkdir(controller, dir string) {
 	b.Cgroups[controller] = dir
 	b.t.Cleanup(func() {
 		if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			b.t.Errorf("cgroup remains: %v", err)
+			b.t.Errorf("failed to remove cgroup: %v", err)
 		}
 		_ = os.Remove(parent) // succeeds only if no other test is using it
 	})
@@ -132,7 +132,7 @@ func (b *testCgroup) start(job string, nested ...string) *process {
 	outW.Close()
 	p := &process{b.t, cmd, inW, bufio.NewScanner(outR), outR}
 	if p.line() != "ready" {
-		b.t.Fatal("worker does not start")
+		b.t.Fatal("the worker did not start")
 	}
 	for controller, dir := range b.Cgroups {
 		if controller == "" && len(nested) > 0 {
@@ -159,7 +159,7 @@ func (p *process) begin() *process {
 func (p *process) line() string {
 	p.t.Helper()
 	if !p.out.Scan() {
-		p.t.Fatalf("worker said nothing: %v", p.out.Err())
+		p.t.Fatalf("the worker printed nothing: %v", p.out.Err())
 	}
 	for p.busy() {
 	}
@@ -169,7 +169,7 @@ func (p *process) line() string {
 func (p *process) busy() bool {
 	stats, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.cmd.Process.Pid))
 	if err != nil || len(stats) == 0 {
-		p.t.Fatal("worker has gone")
+		p.t.Fatal("the worker has exited")
 	}
 	for _, file := range stats {
 		text, err := os.ReadFile(file)
@@ -186,7 +186,7 @@ func (p *process) schedstat() (waited time.Duration, times uint64) {
 	p.t.Helper()
 	files, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", p.cmd.Process.Pid))
 	if err != nil || len(files) == 0 {
-		p.t.Fatal("worker has gone")
+		p.t.Fatal("the worker has exited")
 	}
 	for _, file := range files {
 		text, err := os.ReadFile(file)

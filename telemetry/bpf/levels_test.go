@@ -51,12 +51,12 @@ func TestLevelOfADirectory(t *testing.T) {
 		{outside, "/cg/a", 2},
 	} {
 		if got, err := c.h.level(c.dir); err != nil || got != c.want {
-			t.Errorf("%s is at %d, not %d: %v", c.dir, got, c.want, err)
+			t.Errorf("%s is at level %d, want %d: %v", c.dir, got, c.want, err)
 		}
 	}
 	for _, dir := range []string{"/sys/fs/cgroup/unified", "/sys/fs/cgroup/cpu/a", "relative"} {
 		if got, err := host.level(dir); err == nil {
-			t.Errorf("%s is at %d", dir, got)
+			t.Errorf("%s is at level %d, want an error", dir, got)
 		}
 	}
 }

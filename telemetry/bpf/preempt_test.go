@@ -18,7 +18,7 @@ func (p *process) pin() *process {
 	first.Set(0)
 	tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", p.cmd.Process.Pid))
 	if err != nil || len(tasks) == 0 {
-		p.t.Fatal("worker has gone")
+		p.t.Fatal("the worker has exited")
 	}
 	for _, task := range tasks {
 		tid, err := strconv.Atoi(filepath.Base(task))
@@ -73,9 +73,9 @@ func (b *testCgroup) lowerWeight() {
 // preemption.
 func checkPreemptedShares(t *testing.T, own, had, foreign float64) {
 	t.Helper()
-	t.Logf("waits for others: %.2f of all beside its own, with %.2f of the CPU; %.2f beside another container", own, had, foreign)
+	t.Logf("share of waiting caused by other containers: %.2f when alone (using %.2f of the CPU), %.2f next to another container", own, had, foreign)
 	if foreign < .75 || own >= foreign || had > .8 && own > .4 {
-		t.Errorf("waits for others: %.2f of all beside its own, with %.2f of the CPU; %.2f beside another container", own, had, foreign)
+		t.Errorf("share of waiting caused by other containers: %.2f when alone (using %.2f of the CPU), %.2f next to another container", own, had, foreign)
 	}
 }
 
@@ -136,12 +136,12 @@ func TestPreemptedExcludesThrottling(t *testing.T) {
 	p.begin().line()
 	got := mustReadOne(t, s, "quota")
 	p.done()
-	t.Logf("throttled %v, waited %v, for others %v", got.Throttled, got.RunQueue, got.Preempted)
+	t.Logf("throttled %v, waited %v, preempted by other containers %v", got.Throttled, got.RunQueue, got.Preempted)
 	if got.Throttled < 500*time.Millisecond {
-		t.Fatalf("it was throttled for %v only", got.Throttled)
+		t.Fatalf("throttled for only %v, want at least 500ms", got.Throttled)
 	}
 	if most := got.RunQueue - got.Throttled*8/10; got.Preempted > most {
-		t.Errorf("throttled for %v, it is said to have waited %v for others, of %v in all", got.Throttled, got.Preempted, got.RunQueue)
+		t.Errorf("throttled for %v, but reported as preempted for %v of %v total waiting time", got.Throttled, got.Preempted, got.RunQueue)
 	}
 }
 
@@ -172,6 +172,6 @@ func TestPreemptedIsReportedWithoutCounters(t *testing.T) {
 		p.done()
 	}
 	if waited := after["late"].Preempted - before["late"].Preempted; err != nil || waited < 50*time.Millisecond {
-		t.Errorf("it waited %v for the other, %v", waited, err)
+		t.Errorf("preempted by the other container for only %v, %v", waited, err)
 	}
 }

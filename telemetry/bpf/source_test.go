@@ -100,7 +100,7 @@ func TestCPUTimeMatchesKernelAccounting(t *testing.T) {
 			}
 			// The system time may be 0 if no clock tick found the spinning worker in the kernel.
 			if got.CPUUser+got.CPUSys != got.CPU || got.CPUUser <= 0 || got.CPUSys < 0 {
-				t.Errorf("user %v and system %v of %v", got.CPUUser, got.CPUSys, got.CPU)
+				t.Errorf("user time %v and system time %v do not add up to %v", got.CPUUser, got.CPUSys, got.CPU)
 			}
 		})
 	}
@@ -121,7 +121,7 @@ func TestCPUTimeOfRunningTaskIsCurrent(t *testing.T) {
 	got := mustReadOne(t, s, "running").CPU
 	after := b.kernelCPU()
 	if slack := 10 * time.Millisecond; got < before-slack || got > after+slack {
-		t.Errorf("cpu time %v, the kernel says %v to %v", got, before, after)
+		t.Errorf("CPU time is %v, but the kernel reports %v to %v", got, before, after)
 	}
 }
 
@@ -168,7 +168,7 @@ func TestRunQueueShowsContention(t *testing.T) {
 		long += n
 	}
 	if long == 0 {
-		t.Error("no wait of milliseconds was seen")
+		t.Error("no wait of a millisecond or more was recorded")
 	}
 }
 
@@ -200,7 +200,7 @@ func TestFaultsAndMemoryAreReported(t *testing.T) {
 		t.Errorf("memory: %d total, %d rss, %d working set", got.MemTotal, got.MemRSS, got.MemWorkingSet)
 	}
 	if got.Processes == 0 {
-		t.Error("no process was seen")
+		t.Error("no process was counted")
 	}
 	p.done()
 }
@@ -225,7 +225,7 @@ func TestBlockIOIsCounted(t *testing.T) {
 	near(t, "written", float64(got.WriteBytes), written-writtenBefore, .02)
 	near(t, "read", float64(got.ReadBytes), read-readBefore, .02)
 	if min(got.WriteBytes, got.ReadBytes) < 15<<20 {
-		t.Errorf("of 16 MB %d bytes were written and %d read", got.WriteBytes, got.ReadBytes)
+		t.Errorf("counted %d bytes written and %d read, want about 16 MB", got.WriteBytes, got.ReadBytes)
 	}
 }
 
@@ -275,7 +275,7 @@ func TestNetworkTrafficIsCounted(t *testing.T) {
 	near(t, "sent", float64(got.TxBytes), 16<<20, .05)
 	near(t, "received", float64(got.RxBytes), 16<<20, .05)
 	if got.RxPackets == 0 || got.TxPackets == 0 {
-		t.Error("no packets were seen")
+		t.Error("no packets were counted")
 	}
 }
 
@@ -346,7 +346,7 @@ func TestSourcesDoNotDisturbEachOther(t *testing.T) {
 	p1.done()
 	p2.done()
 	if _, ok := s2.ReadOne("first"); ok {
-		t.Error("one source tells of the other's container")
+		t.Error("one source reports the other source's container")
 	}
 }
 

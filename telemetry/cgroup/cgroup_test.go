@@ -141,7 +141,7 @@ func TestSourceOmitsRemovedAndVanishedContainers(t *testing.T) {
 		}
 	}
 	if err := s.Add(telemetry.Container{ID: "x", Cgroups: map[string]string{"": "/nowhere"}}); !errors.Is(err, telemetry.ErrVanished) {
-		t.Errorf("adding a vanished container: %v", err)
+		t.Errorf("adding a removed container: got %v, want ErrVanished", err)
 	}
 	if got, err := s.Read(); err != nil || len(got) != 2 || got["a"].At.IsZero() {
 		t.Errorf("read %v %v", got, err)
@@ -150,7 +150,7 @@ func TestSourceOmitsRemovedAndVanishedContainers(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, ok := s.ReadOne("a"); ok {
-		t.Error("a vanished container was read")
+		t.Error("a removed container was read")
 	}
 	if got, err := s.Read(); err != nil || len(got) != 1 {
 		t.Errorf("read %v %v", got, err)
@@ -237,7 +237,7 @@ func TestOldThrottlingHidesNoWaits(t *testing.T) {
 		{4 * time.Second, time.Second, 3 * time.Second}, // a stale reading from another goroutine
 	} {
 		if got := c.estimatePreempted(time.Minute+step.waited, old+step.throttled) - before; got != step.want {
-			t.Errorf("after a wait of %v, throttled for %v: %v for others, want %v", step.waited, step.throttled, got, step.want)
+			t.Errorf("after waiting %v and being throttled for %v: preempted %v, want %v", step.waited, step.throttled, got, step.want)
 		}
 	}
 }
@@ -271,7 +271,7 @@ func TestDescriptorExhaustionIsNotZeroUsage(t *testing.T) {
 		t.Fatal(err)
 	}
 	if ok || err == nil || perr == nil {
-		t.Errorf("without a file to open it read %+v, %v and %v", one, all, pulses)
+		t.Errorf("without free file descriptors: read %+v, %v and %v, want failures", one, all, pulses)
 	}
 	if after, ok := s.ReadOne("c"); !ok || after.Switches >= 2*before.Switches {
 		t.Errorf("%d switches before, %d after", before.Switches, after.Switches)

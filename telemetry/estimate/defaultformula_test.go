@@ -43,7 +43,7 @@ func TestLearnedPredictsByItsFormula(t *testing.T) {
 		"nobody":   {NewNode(Config{}), 0},
 	} {
 		if got := NewLearned(Config{}).Predict(c.node); math.Abs(got[CPU]-c.want) > 1e-9 || got[CPU] != got[Mem] {
-			t.Errorf("%s: predicts %v, not %g", name, got, c.want)
+			t.Errorf("%s: predicted %v, want %g", name, got, c.want)
 		}
 	}
 }
@@ -62,12 +62,12 @@ func TestPredictionFallsAsTaskAges(t *testing.T) {
 		n.Close(start.Add(time.Duration(i+1) * 5 * time.Minute))
 		got := NewLearned(Config{}).Predict(n)[CPU]
 		if got > before && i != burst {
-			t.Fatalf("step %d: predicts %g after %g", i, got, before)
+			t.Fatalf("step %d: the prediction rose to %g from %g", i, got, before)
 		}
 		before = got
 	}
 	if before < 1+.58*5 || before > 5 {
-		t.Errorf("predicts %g of a task that used 6 of 10 CPUs this week, and else 1", before)
+		t.Errorf("predicted %g for a task that usually uses 1 of 10 CPUs and peaked at 6 this week", before)
 	}
 }
 
@@ -98,7 +98,7 @@ func TestPredictionIsMonotonicAndScaleInvariant(t *testing.T) {
 		more, double := surprised.Predict(all), NewLearned(cfg).Predict(doubled)
 		for k := range Kinds {
 			if less[k] > got[k]*ulps || got[k] > more[k]*ulps || double[k] != 2*got[k] {
-				t.Fatalf("step %d: predicts %g, of fewer tasks %g, after surprises %g, of twice as much %g", i, got[k], less[k], more[k], double[k])
+				t.Fatalf("step %d: predicted %g; with fewer tasks %g, after misses %g, with twice the usage %g", i, got[k], less[k], more[k], double[k])
 			}
 		}
 	}
@@ -114,7 +114,7 @@ func TestPredictionsFallWhileTheTargetRises(t *testing.T) {
 		for _, target := range []float64{1e-4, .002, .003, .01, .015, .05, .1, .2, .5} {
 			p := NewLearned(Config{Target: target}).Predict(n)
 			if p[CPU] > before[CPU]*ulps || p[Mem] > before[Mem]*ulps {
-				t.Fatalf("step %d, target %g: predicts %v after %v", i, target, p, before)
+				t.Fatalf("step %d, target %g: the prediction rose to %v from %v", i, target, p, before)
 			}
 			before = p
 		}
@@ -146,10 +146,10 @@ func TestMissRateMeetsTargetForRandomUsage(t *testing.T) {
 			}
 		}
 		if rate := float64(short) / steps; rate < .7*target || rate > 1.3*target {
-			t.Errorf("target %g: %g fell short", target, rate)
+			t.Errorf("target %g: the underprediction rate is %g", target, rate)
 		}
 		if off := int(score.Short) - short; off < -horizon || off > 0 {
-			t.Errorf("target %g: %d fell short, counted as %d", target, short, score.Short)
+			t.Errorf("target %g: %d underpredictions, but %d were counted", target, short, score.Short)
 		}
 	}
 }
@@ -179,7 +179,7 @@ func TestFullAllocationPredictionNeverMisses(t *testing.T) {
 		score.Note(n, l.Predict(n))
 	}
 	if score.Short > 0 || l.kinds[CPU].offset >= 0 {
-		t.Errorf("%d fell short, the margin changed by %g", score.Short, l.kinds[CPU].offset)
+		t.Errorf("got %d underpredictions, and the margin changed by %g", score.Short, l.kinds[CPU].offset)
 	}
 }
 
@@ -200,7 +200,7 @@ func TestNodesLearnFromEachOther(t *testing.T) {
 		return all[0].offset(CPU)
 	}
 	if one, many := shift(1), shift(25); !(one < -.05 && many < 2.5*one && many > 3.5*one) {
-		t.Errorf("one node changes its margin by %g, twenty-five by %g", one, many)
+		t.Errorf("the margin changes by %g with one node and by %g with 25", one, many)
 	}
 }
 
@@ -210,7 +210,7 @@ func TestSetPeersIgnoresImpossibleOffsets(t *testing.T) {
 	l.SetPeers(good)
 	for _, bad := range []Offsets{{Nodes: 3, Sum: Amounts{8, 0}}, {Nodes: -1}, {Nodes: 1, Sum: Amounts{0, math.NaN()}}, {Nodes: 0, Sum: Amounts{1, 0}}} {
 		if l.SetPeers(bad); l.peers != good {
-			t.Errorf("%+v is heard", bad)
+			t.Errorf("invalid offsets %+v were accepted", bad)
 		}
 	}
 }
@@ -237,11 +237,11 @@ func TestSecondPredictionInStepDoesNotLearn(t *testing.T) {
 		once.Predict(n)
 		twice.Predict(n)
 		if once.Predict(n) != twice.Predict(n) {
-			t.Fatal("they differ")
+			t.Fatal("the predictions differ")
 		}
 	}
 	if a, b := once.kinds[CPU].offset, twice.kinds[CPU].offset; a != b || a == 0 {
-		t.Errorf("learned %g and %g", a, b)
+		t.Errorf("learned offsets %g and %g, want them equal and non-zero", a, b)
 	}
 }
 
@@ -260,7 +260,7 @@ func TestStateSurvivesRestart(t *testing.T) {
 		restore(t, n, m)
 		restore(t, l, k)
 		if got := k.Predict(m); got != p {
-			t.Fatalf("step %d: predicts %v after the restart, %v before", i, got, p)
+			t.Fatalf("step %d: predicted %v after the restart, %v before it", i, got, p)
 		}
 		n, l = m, k
 	}
@@ -282,11 +282,11 @@ func restore(t *testing.T, from, to storable) {
 	}
 	again, err := to.MarshalBinary()
 	if err != nil || !bytes.Equal(text, again) {
-		t.Fatalf("stored again it differs (%v)", err)
+		t.Fatalf("the state differs when encoded again (%v)", err)
 	}
 	for _, cut := range []int{0, 1, 2, len(text) / 2, len(text) - 1} {
 		if err := to.UnmarshalBinary(text[:cut]); !errors.Is(err, ErrState) {
-			t.Errorf("cut to %d of %d bytes: %v", cut, len(text), err)
+			t.Errorf("truncated to %d of %d bytes: got %v, want ErrState", cut, len(text), err)
 		}
 	}
 }
@@ -303,7 +303,7 @@ func TestVersion1StateKeepsHistoryButNotOffsets(t *testing.T) {
 		t.Fatal(err)
 	}
 	if past := n.combinedHistory(CPU); len(past) != 39 || past[0] != 3 || n.Cold(CPU) != 2 || n.Used(CPU) != 1.5 || n.tasks[0].kinds[CPU].assumedPeak(0) != 3 {
-		t.Errorf("remembers %v, cold %g, used %g", past, n.Cold(CPU), n.Used(CPU))
+		t.Errorf("unexpected history %v, cold %g, used %g", past, n.Cold(CPU), n.Used(CPU))
 	}
 	if text, err = os.ReadFile("testdata/learned.v1"); err != nil {
 		t.Fatal(err)
@@ -311,10 +311,10 @@ func TestVersion1StateKeepsHistoryButNotOffsets(t *testing.T) {
 	l.SetPeers(Offsets{Nodes: 1, Sum: Amounts{1, 1}})
 	before := l.Predict(n)
 	if err := l.UnmarshalBinary(text); !errors.Is(err, ErrState) || !strings.Contains(err.Error(), "version 1 is incompatible") {
-		t.Errorf("what corrected the forests: %v", err)
+		t.Errorf("version 1 offsets: got %v, want an incompatibility error", err)
 	}
 	if l.Predict(n) != before || l.peers.Nodes != 1 {
-		t.Error("it changes predictions")
+		t.Error("the rejected state changed the predictions")
 	}
 }
 

@@ -59,7 +59,7 @@ func TestClassicalEstimators(t *testing.T) {
 	} {
 		got := c.of.Predict(warmNode())
 		if math.Abs(got[CPU]-c.want) > 1e-6 || math.Abs(got[Mem]-c.want*1e9) > 1e3 {
-			t.Errorf("%s: predicts %v, not %g", name, got, c.want)
+			t.Errorf("%s: predicted %v, want %g", name, got, c.want)
 		}
 	}
 }
@@ -69,14 +69,14 @@ func TestSamplesWithinAStepAreAveraged(t *testing.T) {
 	for i, used := range []float64{1, missing, 3, 8} {
 		at := start.Add(time.Duration(i) * 100 * time.Second)
 		if ended := n.Close(at); ended != (i == 3) {
-			t.Errorf("at sample %d a step has ended: %v", i, ended)
+			t.Errorf("at sample %d: step closed = %v", i, ended)
 		} else if ended && (n.Used(CPU) != 3 || n.tasks[0].kinds[CPU].level() != 2) {
-			t.Errorf("used %g, in the mean %g", n.Used(CPU), n.tasks[0].kinds[CPU].level())
+			t.Errorf("got usage %g and mean %g, want 3 and 2", n.Used(CPU), n.tasks[0].kinds[CPU].level())
 		}
 		n.Observe(at, []Sample{{Task: "a", Used: Amounts{used}, Limit: Amounts{10}}})
 	}
 	if got := n.combinedHistory(CPU); !slices.Equal(got, []float64{2}) || n.Used(CPU) != 8 {
-		t.Errorf("past %v, now %g", got, n.Used(CPU))
+		t.Errorf("got history %v and usage %g, want [2] and 8", got, n.Used(CPU))
 	}
 }
 
@@ -85,11 +85,11 @@ func TestAColdTaskCountsWithItsLimit(t *testing.T) {
 	cfg := Config{Warm: 15 * time.Minute}
 	n := replay(cfg, []float64{4, 6}, rows...)
 	if got := (Percentiles{Of: 1}).Predict(n)[CPU]; got != 1+6 || n.Cold(CPU) != 6 {
-		t.Errorf("predicts %g, cold %g", got, n.Cold(CPU))
+		t.Errorf("predicted %g with cold %g, want 7 and 6", got, n.Cold(CPU))
 	}
 	n = replay(cfg, []float64{4, 6}, append(rows, []float64{1, 3})...)
 	if got := (Percentiles{Of: 1}).Predict(n)[CPU]; got != 1+3 || n.Cold(CPU) != 0 {
-		t.Errorf("warm: predicts %g, cold %g", got, n.Cold(CPU))
+		t.Errorf("after warm-up: predicted %g with cold %g, want 4 and 0", got, n.Cold(CPU))
 	}
 }
 
@@ -127,7 +127,7 @@ func TestALongGapMakesTasksCold(t *testing.T) {
 			t.Errorf("known for %d steps, unseen for %d: cold %v", c.known, c.gap, cold)
 		}
 		if got := n.tasks[0].kinds[CPU].past.len(); got != c.known+min(c.gap, 3)+1 {
-			t.Errorf("known for %d steps, unseen for %d: %d are remembered", c.known, c.gap, got)
+			t.Errorf("known for %d steps, unseen for %d: the history has the wrong length %d", c.known, c.gap, got)
 		}
 	}
 }
@@ -139,14 +139,14 @@ func TestMoveShiftsHistoryWithClock(t *testing.T) {
 		at = at.Add(by)
 		moved.Move(by)
 		if moved.Close(at.Add(-time.Second)) {
-			t.Errorf("moved by %v: a step has ended", by)
+			t.Errorf("clock moved by %v: a step closed early", by)
 		}
 		if got, want := (Sigma{N: 2}).Predict(moved), (Sigma{N: 2}).Predict(n); got != want {
-			t.Errorf("moved by %v: predicts %v, not %v", by, got, want)
+			t.Errorf("clock moved by %v: predicted %v, want %v", by, got, want)
 		}
 	}
 	if !moved.Close(at) {
-		t.Error("the step does not end")
+		t.Error("the step was not closed")
 	}
 }
 
@@ -154,7 +154,7 @@ func TestTerminatedTaskIsDeleted(t *testing.T) {
 	n := warmNode()
 	n.Observe(start.Add(25*time.Minute), []Sample{{Task: "task1", Used: Amounts{1, 1e9}, Limit: Amounts{6, 6e9}}})
 	if got := (Percentiles{Of: 1}).Predict(n); got != (Amounts{4, 4e9}) || len(n.tasks) != 1 {
-		t.Errorf("predicts %v of %d tasks", got, len(n.tasks))
+		t.Errorf("predicted %v for %d tasks", got, len(n.tasks))
 	}
 }
 
@@ -173,7 +173,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 	w := &n.tasks[0].kinds[CPU].past
 	if len(w.ring) != 288 || len(w.sorted) != 288 || cap(w.ring) > 600 {
-		t.Errorf("%d values remembered, %d sorted", len(w.ring), len(w.sorted))
+		t.Errorf("the window has %d values and %d sorted values, want 288", len(w.ring), len(w.sorted))
 	}
 	if w.last() != 398%7 || w.at(287) != 111%7 || !slices.IsSorted(w.sorted) {
 		t.Errorf("last %g, first %g", w.last(), w.at(287))
@@ -191,10 +191,10 @@ func TestNamed(t *testing.T) {
 		}
 	}
 	if _, err := Named("crystal ball", Config{}); err == nil {
-		t.Error("a crystal ball is known")
+		t.Error("an unknown estimator name was accepted")
 	}
 	if _, err := Named("fixed", Config{}); err == nil {
-		t.Error("fixed to nothing is taken")
+		t.Error("the fixed estimator was accepted without a value")
 	}
 }
 
@@ -258,7 +258,7 @@ func TestTheOrderOfSamplesDoesNotMatter(t *testing.T) {
 		other.Observe(at, row)
 		for e := range these {
 			if a, b := these[e].Predict(one), those[e].Predict(other); a != b {
-				t.Fatalf("%T predicts %v and %v", these[e], a, b)
+				t.Fatalf("%T predicted different values: %v and %v", these[e], a, b)
 			}
 		}
 	}

@@ -51,7 +51,7 @@ func TestSnapshotHasMesosNames(t *testing.T) {
 	}
 	for name, value := range want {
 		if math.Abs(got[name]-value) > 1e-5 {
-			t.Errorf("%s is %v, not %v", name, got[name], value)
+			t.Errorf("%s is %v, want %v", name, got[name], value)
 		}
 	}
 	if len(got) != len(want) {
@@ -78,7 +78,7 @@ func TestPrometheusExportsDeclaredMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.Register(tasks); err == nil {
-		t.Error("registered twice")
+		t.Error("a duplicate collector was registered")
 	}
 	text := exposition(t, s)
 	for _, line := range []string{
@@ -94,7 +94,7 @@ func TestPrometheusExportsDeclaredMetrics(t *testing.T) {
 		"\nprocess_resident_memory_bytes ",
 	} {
 		if !strings.Contains(text, line) {
-			t.Errorf("not shown: %q", line)
+			t.Errorf("the output lacks %q", line)
 		}
 	}
 }
@@ -106,14 +106,14 @@ func TestCollidingPrometheusNamesAreExportedOnce(t *testing.T) {
 		emit("roles/a_b", 2)
 	})
 	if n := strings.Count(exposition(t, s), "\nmuster_roles_a_b "); n != 1 {
-		t.Errorf("shown %d times", n)
+		t.Errorf("the metric appears %d times, want 1", n)
 	}
 }
 
 func TestDeclaringTwicePanics(t *testing.T) {
 	defer func() {
 		if recover() == nil {
-			t.Error("no panic")
+			t.Error("expected a panic")
 		}
 	}()
 	s := declared()

@@ -103,20 +103,20 @@ func TestNoisyPlantSettles(t *testing.T) {
 				}
 				used /= float64(windows)
 				if share := float64(bad) / float64(windows); share > .04 {
-					t.Errorf("the server suffered in %.1f %% of all windows, 2 %% of which are noise", 100*share)
+					t.Errorf("the server had violations in %.1f %% of all windows, of which 2 %% are noise", 100*share)
 				}
 				// Each probe above the ceiling reverses the quota's direction twice. Probes should become less
 				// frequent.
 				if turns > 12 {
-					t.Errorf("the quota turned %d times in 25 minutes", turns)
+					t.Errorf("the quota changed direction %d times in 25 minutes", turns)
 				}
 				if used < .9 { // 4 × .75 − 1.2 − .1 would do no harm at all
 					t.Errorf("revocable tasks used %.2f CPUs of 1.7", used)
 				}
 				if evicted > 0 {
-					t.Errorf("%d tasks were evicted, although there was room", evicted)
+					t.Errorf("%d tasks were evicted although there was free capacity", evicted)
 				}
-				t.Logf("bad %.1f %%, %d turns, %.2f CPUs used", 100*float64(bad)/float64(windows), turns, used)
+				t.Logf("violations %.1f %%, %d direction changes, %.2f CPUs used", 100*float64(bad)/float64(windows), turns, used)
 			})
 		}
 	}
@@ -139,7 +139,7 @@ func TestSwingingLoadIsFollowed(t *testing.T) {
 		}
 	}
 	if share := float64(bad) / float64(windows); share > .08 {
-		t.Errorf("the server suffered in %.1f %% of all windows", 100*share)
+		t.Errorf("the server had violations in %.1f %% of all windows", 100*share)
 	}
 }
 
@@ -197,7 +197,7 @@ func TestRecoveryIsBounded(t *testing.T) {
 			step(0)
 		}
 		if took := p.at - gone; took > within {
-			t.Errorf("seed %d: all was as before after %s, not within %s", seed, took, within)
+			t.Errorf("seed %d: recovery took %s, want at most %s", seed, took, within)
 		}
 	}
 }
@@ -222,6 +222,6 @@ func TestManyFrozenTasksAreThawedQuickly(t *testing.T) {
 		step(0)
 	}
 	if took := p.at - gone; took > 30*time.Second {
-		t.Errorf("the last of %d tasks stood still for %s", len(p.tasks), took)
+		t.Errorf("the last of %d tasks stayed frozen for %s", len(p.tasks), took)
 	}
 }

@@ -27,10 +27,10 @@ func TestFinishedTaskIsNotAnOverload(t *testing.T) {
 		evicted := s.evicted
 		s.step(step, estimate.Share{Of: .1}, true)
 		if step == ends && (s.evicted == evicted || s.overloads.short > 0) {
-			t.Errorf("as a task ended %d were evicted, and %v steps are overloads", s.evicted-evicted, s.overloads.short)
+			t.Errorf("when a task exited, %d were evicted and %v steps counted as overloaded", s.evicted-evicted, s.overloads.short)
 		}
 	}
 	if s.overloads.short != 1 {
-		t.Errorf("%v steps are overloads", s.overloads.short)
+		t.Errorf("%v steps counted as overloaded, want 1", s.overloads.short)
 	}
 }

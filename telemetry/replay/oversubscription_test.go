@@ -88,7 +88,7 @@ func TestReadMergesCPUAndMemoryFiles(t *testing.T) {
 		t.Fatalf("%+v %v", traces, err)
 	}
 	if _, err := Read([]string{mem}); err == nil || !strings.Contains(err.Error(), "name the file of the same VMs' CPU too") {
-		t.Errorf("memory alone: %v", err)
+		t.Errorf("memory file without a CPU file: got %v, want an error", err)
 	}
 }
 
@@ -179,11 +179,11 @@ func TestCSVDialects(t *testing.T) {
 	const head = "task,node,time,cpu_used,cpu_limit\n"
 	gap, err := readOne(t, head+"a,n,0,1,4\na,n,300,1,4\na,n,9000,1,4\n")
 	if err != nil || len(gap.Tasks) != 2 || gap.Tasks[1].Start != 30 || gap.Steps() != 31 {
-		t.Errorf("two hours without a line: %+v %v", gap, err)
+		t.Errorf("two-hour gap in the trace: unexpected result %+v %v", gap, err)
 	}
 	moved, err := readOne(t, head+"a,n,0,1,4\na,m,300,1,4\n")
 	if err != nil || len(moved.Tasks) != 2 || moved.Tasks[1].Node != "m" {
-		t.Errorf("a task that moved: %+v %v", moved, err)
+		t.Errorf("task that moved to another node: unexpected result %+v %v", moved, err)
 	}
 }
 
@@ -287,7 +287,7 @@ func TestPlacementRespectsCapacityAndKeepsAllRuns(t *testing.T) {
 		}
 	}
 	if w.unplaced == 0 && total != 70*4032 {
-		t.Errorf("%d task-steps of %d", total, 70*4032)
+		t.Errorf("placed %d of %d task steps", total, 70*4032)
 	}
 }
 
@@ -311,7 +311,7 @@ func TestCandidatesIncludeDaemonEstimators(t *testing.T) {
 		if !slices.ContainsFunc(candidates(estimate.Config{}), func(c candidate) bool {
 			return strings.HasPrefix(c.family, name) && c.make().Predict(n) == want
 		}) {
-			t.Errorf("nobody else predicts what %s does, %v", name, want)
+			t.Errorf("no other estimator matches the prediction of %s, %v", name, want)
 		}
 	}
 }
@@ -341,11 +341,11 @@ func TestReplayUsesRecordedPlacement(t *testing.T) {
 		t.Errorf("%+v", w.machines)
 	}
 	if w := place(trace, Placement{Anew: true}); len(w.machines) != 1 {
-		t.Errorf("%d machines, made up", len(w.machines))
+		t.Errorf("got %d machines with synthetic placement, want 1", len(w.machines))
 	}
 	trace.Tasks[2].Node = ""
 	if w := place(trace, Placement{}); len(w.machines) != 1 {
-		t.Errorf("%d machines, where one task is nobody knows where", len(w.machines))
+		t.Errorf("got %d machines when one task has no node, want 1", len(w.machines))
 	}
 }
 
@@ -366,7 +366,7 @@ func TestRunRejectsOversizedTasks(t *testing.T) {
 	}
 	trace.Tasks[0].Limit[estimate.CPU] = 1e15
 	if w := place(trace, Placement{}); len(w.machines) != 1 || w.unplaced == 0 {
-		t.Errorf("%d machines, %d not placed", len(w.machines), w.unplaced)
+		t.Errorf("got %d machines and %d unplaced tasks", len(w.machines), w.unplaced)
 	}
 }
 
@@ -384,13 +384,13 @@ func TestLearnedEstimatorMeetsTargetOnSampleTrace(t *testing.T) {
 	g := report.Groups[0]
 	row, best := g.Learned(), g.Rows[len(g.Rows)-1]
 	if row.Savings.Value < .74 || row.Savings.Value > best.Savings.Value || best.Estimator != oracle || best.Violations.Value != 0 {
-		t.Errorf("saves %+v, the oracle %+v", row.Savings, best)
+		t.Errorf("unexpected savings %+v; oracle: %+v", row.Savings, best)
 	}
 	if v := row.Violations.Value; v < .005 || v > .015 {
-		t.Errorf("%g fell short", v)
+		t.Errorf("violation rate = %g, want 0.005 to 0.015", v)
 	}
 	if g.OverTuned.Value < 0 {
-		t.Errorf("over the best tuned: %+v", g.OverTuned)
+		t.Errorf("negative gain over the best tuned estimator: %+v", g.OverTuned)
 	}
 }
 
@@ -454,7 +454,7 @@ func TestSimultaneousBurstOverloadsOneStep(t *testing.T) {
 			case step < at:
 				limit, freed = s.node.Limit(estimate.CPU), max(freed, float64(len(s.tasks)))
 			case len(s.tasks) > 0:
-				t.Fatalf("machine %d, step %d: %d revocable tasks run beside the burst", i, step, len(s.tasks))
+				t.Fatalf("machine %d, step %d: %d revocable tasks still run during the burst", i, step, len(s.tasks))
 			}
 		}
 		if freed < limit/2 {
@@ -470,6 +470,6 @@ func TestRunStopsOnCanceledContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := Run(ctx, []*Trace{bursts(4, 100, 50)}, Config{}); err == nil {
-		t.Error("it ran to its end")
+		t.Error("Run completed although its context was canceled")
 	}
 }

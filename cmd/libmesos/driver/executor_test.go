@@ -44,7 +44,7 @@ func TestExecutorResendsStatusUpdates(t *testing.T) {
 	j.hears("disconnected")
 	again := next[*executor.Call](t, n.opened).GetSubscribe()
 	if len(again.GetUnacknowledgedTasks()) != 1 || len(again.GetUnacknowledgedUpdates()) != 1 {
-		t.Errorf("subscribed again with %v", again)
+		t.Errorf("unexpected second SUBSCRIBE call: %v", again)
 	}
 	n.send(registered())
 	j.hears("reregistered SlaveInfo")
@@ -52,7 +52,7 @@ func TestExecutorResendsStatusUpdates(t *testing.T) {
 	go func() { stopped <- d.Call("stop", nil) }()
 	n.send(&executor.Event{Type: executor.Event_ACKNOWLEDGED.Enum(), Acknowledged: &executor.Event_Acknowledged{TaskId: id("t"), Uuid: status.GetUuid()}})
 	if s := <-stopped; s != Stopped || len(d.out.calls)+len(d.out.tasks) != 0 {
-		t.Errorf("stopped: %d, with %d calls and %d tasks", s, len(d.out.calls), len(d.out.tasks))
+		t.Errorf("got status %d with %d calls and %d tasks queued, want Stopped with none", s, len(d.out.calls), len(d.out.tasks))
 	}
 }
 

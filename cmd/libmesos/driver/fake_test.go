@@ -35,7 +35,7 @@ type java struct {
 func watch(t *testing.T, o Object, act func(string) bool) *java {
 	j := &java{t, make(chan string, 100), act}
 	if !o.Callbacks().Enter() {
-		t.Fatal("there is a thread already")
+		t.Fatal("a callback thread is already running")
 	}
 	go func() {
 		defer close(j.heard)
@@ -176,7 +176,7 @@ func next[M any](t *testing.T, from chan proto.Message) M {
 	case m := <-from:
 		return m.(M)
 	case <-time.After(patience):
-		t.Fatal("no call came")
+		t.Fatal("timed out waiting for a call")
 		panic("unreachable")
 	}
 }

@@ -44,7 +44,7 @@ func TestV0MesosKeepsFrameworkInfoAndID(t *testing.T) {
 		j.hears("connected")
 		m.Call("send", parameters(t, subscribe(&mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("said")})))
 		if c := next[*scheduler.Call](t, n.opened); c.GetFrameworkId().GetValue() != known || c.GetSubscribe().GetFrameworkInfo().GetName() != "made" {
-			t.Errorf("subscribed as %v", c)
+			t.Errorf("unexpected SUBSCRIBE call: %v", c)
 		}
 		n.send(subscribed())
 		j.hears("received Event")

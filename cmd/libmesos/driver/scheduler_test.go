@@ -69,7 +69,7 @@ func TestSchedulerRunsTaskAndStops(t *testing.T) {
 	})
 	first := next[*scheduler.Call](t, n.opened)
 	if f := first.GetSubscribe().GetFrameworkInfo(); f.GetUser() != "me" || f.GetHostname() == "" {
-		t.Errorf("subscribed as %v", f)
+		t.Errorf("wrong user or missing host name in SUBSCRIBE: %v", f)
 	}
 	n.send(subscribed(), offer())
 	j.hears("registered FrameworkID MasterInfo", "resourceOffers Offer")
@@ -79,19 +79,19 @@ func TestSchedulerRunsTaskAndStops(t *testing.T) {
 	n.send(update(mesos.TaskState_TASK_FINISHED))
 	j.hears("statusUpdate TaskStatus")
 	if a := next[*scheduler.Call](t, n.calls); a.GetType() != scheduler.Call_ACKNOWLEDGE {
-		t.Errorf("after the status: %v", a)
+		t.Errorf("got %v after the status update, want ACKNOWLEDGE", a)
 	}
 	if s := d.Call("stop", parameters(t, false)); s != Stopped {
 		t.Errorf("stopped: %d", s)
 	}
 	if c := next[*scheduler.Call](t, n.calls); c.GetType() != scheduler.Call_TEARDOWN {
-		t.Errorf("at the end: %v", c)
+		t.Errorf("last call is %v, want TEARDOWN", c)
 	}
 	if s := d.Call("join", nil); s != Stopped {
 		t.Errorf("joined: %d", s)
 	}
 	if s := d.Call("killTask", parameters(t, id("t"))); s != Stopped {
-		t.Errorf("a call after the end: %d", s)
+		t.Errorf("call on a stopped driver returned %d, want Stopped", s)
 	}
 }
 
@@ -117,7 +117,7 @@ func TestSchedulerReregistersAfterDisconnect(t *testing.T) {
 	close(hold)
 	j.hears("disconnected", "statusUpdate TaskStatus")
 	if c := next[*scheduler.Call](t, n.opened); c.GetFrameworkId().GetValue() != "f-0" {
-		t.Errorf("subscribed again as %v", c.GetFrameworkId())
+		t.Errorf("resubscribed with the wrong framework ID: %v", c.GetFrameworkId())
 	}
 	n.send(subscribed())
 	j.hears("reregistered MasterInfo")
@@ -127,7 +127,7 @@ func TestSchedulerReregistersAfterDisconnect(t *testing.T) {
 	d.Call("stop", parameters(t, true))
 	select {
 	case c := <-n.calls:
-		t.Errorf("one more call: %v", c)
+		t.Errorf("unexpected extra call: %v", c)
 	default:
 	}
 }
@@ -152,7 +152,7 @@ func TestCallbackExceptionAbortsDriver(t *testing.T) {
 		t.Errorf("stopped: %d", s)
 	}
 	if c := next[*scheduler.Call](t, n.calls); c.GetType() != scheduler.Call_TEARDOWN {
-		t.Errorf("at the end: %v", c)
+		t.Errorf("last call is %v, want TEARDOWN", c)
 	}
 }
 
@@ -229,7 +229,7 @@ func TestMastersHonorsLibprocessTLSVariables(t *testing.T) {
 		t.Errorf("%v, %v", got, err)
 	}
 	if _, err := clients("h1:5050", nil); err == nil || !strings.Contains(err.Error(), "none.pem") {
-		t.Errorf("without the authority's file: %v", err)
+		t.Errorf("missing CA file: got %v, want an error that names the file", err)
 	}
 }
 
@@ -260,7 +260,7 @@ func FuzzMasters(f *testing.F) {
 		}
 		if _, err := clients(text, nil); err == nil {
 			if nodes, _ := masters(text); len(nodes) == 0 {
-				t.Errorf("%q names no node, and is no error", text)
+				t.Errorf("%q returned neither a node nor an error", text)
 			}
 		}
 	})
@@ -277,7 +277,7 @@ func FuzzCalls(f *testing.F) {
 		p := Parse(block)
 		for method := range schedulerCalls {
 			if c, err := schedulerCall(method, p); err == nil && c.Type == nil && method != "acknowledgeStatusUpdate" {
-				t.Errorf("%s makes no call", method)
+				t.Errorf("method %s did not produce a call", method)
 			}
 		}
 	})

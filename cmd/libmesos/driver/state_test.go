@@ -66,7 +66,7 @@ func TestStateChangeSucceedsAfterLostResponse(t *testing.T) {
 		t.Errorf("stored: %v, %v", stored, err)
 	}
 	if stored, err := s.set(t.Context(), client.Variable{Name: "v", Version: "2"}, "0"); stored || err != nil {
-		t.Errorf("stored over another: %v, %v", stored, err)
+		t.Errorf("write with a stale version: got %v, %v, want it rejected", stored, err)
 	}
 	if now, err := s.get(t.Context(), "v"); now.Version != "1" || string(now.Value) != "one" || err != nil {
 		t.Errorf("%+v, %v", now, err)
@@ -75,7 +75,7 @@ func TestStateChangeSucceedsAfterLostResponse(t *testing.T) {
 		t.Errorf("removed: %v, %v", removed, err)
 	}
 	if removed, err := s.remove(t.Context(), v); removed || err != nil {
-		t.Errorf("removed again: %v, %v", removed, err)
+		t.Errorf("second removal: got %v, %v, want false, nil", removed, err)
 	}
 	if err := s.close(); err != nil {
 		t.Error(err)

@@ -40,7 +40,7 @@ func TestExplainStartsWithNodeMessage(t *testing.T) {
 		}
 	}
 	if Explain(nil, nodes) != nil {
-		t.Error("no error is one")
+		t.Error("Explain(nil) returned an error")
 	}
 }
 

@@ -17,6 +17,6 @@ func TestRemovePrefersUnresponsiveMemberWithDuplicateName(t *testing.T) {
 		}
 	}
 	if m, err := memberToRemove(all, "b", true); err == nil {
-		t.Errorf("by force, which is for those that live: peer %s", m.Peer)
+		t.Errorf("forced removal selected peer %s, want an error", m.Peer)
 	}
 }

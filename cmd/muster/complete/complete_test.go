@@ -73,7 +73,7 @@ func TestCompletionSuggestsClusterObjects(t *testing.T) {
 			}
 			got := strings.ReplaceAll(strings.TrimSuffix(strings.TrimSuffix(out.String(), ":4\n"), "\n"), "\n", " ")
 			if got != want || strings.Contains(told.String(), "rror") {
-				t.Errorf("%s, %q: %q, want %q; told %s", c.use, c.args, got, want, told.String())
+				t.Errorf("%s, %q: got %q, want %q; messages: %s", c.use, c.args, got, want, told.String())
 			}
 		}
 	}

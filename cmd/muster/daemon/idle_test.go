@@ -33,7 +33,7 @@ func TestIdleDaemonReleasesMemory(t *testing.T) {
 			}
 		}
 		if cleaned != step.cleaned || r.idle != step.rests {
-			t.Errorf("%s: cleaned up %d times, want %d; it rests: %v", step.what, cleaned, step.cleaned, r.idle)
+			t.Errorf("%s: cleaned up %d times, want %d; idle: %v", step.what, cleaned, step.cleaned, r.idle)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestSIGHUPReopensLogFile(t *testing.T) {
 			break
 		}
 		if time.Now().After(end) {
-			t.Fatalf("the new file has %q, %v", body, err)
+			t.Fatalf("unexpected content in the new log file: %q, %v", body, err)
 		}
 	}
 	log.Info("after")
@@ -44,7 +44,7 @@ func TestSIGHUPReopensLogFile(t *testing.T) {
 	}
 	old, err := os.ReadFile(file + ".1")
 	if err != nil || !strings.Contains(string(old), "before") || strings.Contains(string(old), "after") {
-		t.Errorf("the old file has %q, %v", old, err)
+		t.Errorf("unexpected content in the old log file: %q, %v", old, err)
 	}
 }
 
@@ -56,7 +56,7 @@ func TestBlockedLogOutputDoesNotBlockDaemon(t *testing.T) {
 			log.Info("unread")
 		}
 		if took := time.Since(began); took != logWriteTimeout {
-			t.Errorf("a hundred lines took %v", took)
+			t.Errorf("writing 100 lines took %v, want one write timeout", took)
 		}
 		var read bytes.Buffer
 		go func() { _, _ = io.Copy(&read, from) }()
@@ -65,7 +65,7 @@ func TestBlockedLogOutputDoesNotBlockDaemon(t *testing.T) {
 		to.Close()
 		synctest.Wait()
 		if text := read.String(); strings.Count(text, "\n") != 3 || !strings.Contains(text, "dropped_lines=99") || !strings.Contains(text, "read again") {
-			t.Errorf("the log is %q", text)
+			t.Errorf("unexpected log content: %q", text)
 		}
 	})
 }

@@ -34,16 +34,16 @@ func TestDoctorReportsClockSkew(t *testing.T) {
 func TestDoctorSuggestsBootstrapWhenNoMemberResponds(t *testing.T) {
 	self := peers.NodeView{Name: "me", Alive: true, Self: true}
 	if f := examineMembers(peers.NodesView{Leader: "me", Nodes: []peers.NodeView{self}}); f.Verdict != fine {
-		t.Errorf("a lone member: %+v", f)
+		t.Errorf("wrong finding for a single member: %+v", f)
 	}
 	if f := examineMembers(peers.NodesView{Nodes: []peers.NodeView{self}}); f.Verdict != trouble || !strings.Contains(f.Do, "bootstrap") {
-		t.Errorf("one that others have left: %+v", f)
+		t.Errorf("wrong finding for a node that the others have left: %+v", f)
 	}
 	if f := examineMembers(peers.NodesView{Nodes: []peers.NodeView{self, {Name: "b"}, {Peer: "c"}}}); !strings.Contains(f.What, "(b, c)") || !strings.Contains(f.Do, "bootstrap") {
-		t.Errorf("one that was started alone: %+v", f)
+		t.Errorf("wrong finding for a node that was bootstrapped separately: %+v", f)
 	}
 	if f := examineMembers(peers.NodesView{Leader: "me", Nodes: []peers.NodeView{self, {Name: "b"}}}); f.Verdict != warning || !strings.HasSuffix(f.What, "1 of 2 members are unresponsive: b") {
-		t.Errorf("a member that did not come back: %+v", f)
+		t.Errorf("wrong finding for an unresponsive member: %+v", f)
 	}
 }
 
@@ -99,6 +99,6 @@ func TestDoctorReportsMixedVersions(t *testing.T) {
 		t.Errorf("%+v", f)
 	}
 	if f := judgeVersions(nodes[2:]); f != nil {
-		t.Errorf("all run one: %+v", f)
+		t.Errorf("unexpected finding when all nodes run the same version: %+v", f)
 	}
 }

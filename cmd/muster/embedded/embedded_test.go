@@ -18,6 +18,6 @@ func TestShimReturnsBinaryFallbackOrError(t *testing.T) {
 	case err == nil && program == nil && linked:
 	case err == nil && string(begin[:]) == "\x7fELF":
 	default:
-		t.Fatalf("a program that begins with %q, %v", begin, err)
+		t.Fatalf("embedded binary starts with unexpected bytes %q, %v", begin, err)
 	}
 }

@@ -61,7 +61,7 @@ func TestFlagsBecomeSettings(t *testing.T) {
 	}
 	for _, note := range []string{"zk=zk://10.0.0.1:2181/mesos", "agent_subsystems=memory", "unheard=1", "Mesos has no such flag", "requires `secrets`"} {
 		if !strings.Contains(text, note) {
-			t.Errorf("no word of %s:\n%s", note, text)
+			t.Errorf("output does not mention %s:\n%s", note, text)
 		}
 	}
 }
@@ -88,7 +88,7 @@ func TestFlagsOfTheSameNameAreSettings(t *testing.T) {
 	known := settings()
 	for name := range strings.FieldsSeq(same) {
 		if _, special := rules[name]; special || known[name].Key == "" {
-			t.Errorf("%s is no setting, or one of another meaning", name)
+			t.Errorf("%s is not a setting, or has a different meaning in muster", name)
 		}
 	}
 }
@@ -124,7 +124,7 @@ func TestManualListsAllFlags(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if b.String() != string(text) {
-		t.Errorf("%s is not what `muster migrate` does: go test ./cmd/muster/migrate -run Manual -update", page)
+		t.Errorf("%s is out of date: run go test ./cmd/muster/migrate -run Manual -update", page)
 	}
 }
 

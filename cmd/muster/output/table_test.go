@@ -28,7 +28,7 @@ func TestTableFitsTerminalWidth(t *testing.T) {
 			lines = append(lines, strings.Join(row, "|"))
 		}
 		if text := strings.Join(lines, "\n"); text != c.want || strings.Join(out, " ") != c.out {
-			t.Errorf("%d wide, without %q:\n%s\nwant\n%s", c.width, out, text, c.want)
+			t.Errorf("width %d, omitted columns %q: got\n%s\nwant\n%s", c.width, out, text, c.want)
 		}
 	}
 }
@@ -42,7 +42,7 @@ func TestTableLinesNeverExceedWidth(t *testing.T) {
 		width := rapid.IntRange(80, 200).Draw(t, "width")
 		got, _ := fit(rows, width, nil)
 		if w := sum(widthsOf(got)) + gap*(columns-1); w > width {
-			t.Fatalf("%d wide, not %d: %q", w, width, got)
+			t.Fatalf("table is %d columns wide, want at most %d: %q", w, width, got)
 		}
 	})
 }

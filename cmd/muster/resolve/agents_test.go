@@ -31,11 +31,11 @@ func TestMachinesResolvesNodesHostsAndIPs(t *testing.T) {
 			t.Errorf("%q: %v", text, err)
 		}
 		if _, err := Machines(list, []string{text}, true); (err != nil) != several {
-			t.Errorf("%q, taken for a host: %v", text, err)
+			t.Errorf("%q used as a host name: unexpected result %v", text, err)
 		}
 	}
 	if _, err := Machines(list, []string{"/"}, true); err == nil || !strings.Contains(err.Error(), "invalid machine") {
-		t.Error("/ names a machine")
+		t.Error("a lone slash was accepted as a machine name")
 	}
 }
 
@@ -50,11 +50,11 @@ func TestIsDownMatchesAgentHostAndIP(t *testing.T) {
 		{&mesos.MachineID{Ip: proto.String("10.0.0.2")}, false}, {&mesos.MachineID{Hostname: proto.String("h2")}, false},
 	} {
 		if isDown([]*mesos.MachineID{c.id}, n) != c.down {
-			t.Errorf("%v: down is %v", c.id, !c.down)
+			t.Errorf("%v: isDown = %v", c.id, !c.down)
 		}
 	}
 	if isDown([]*mesos.MachineID{{}}, peers.NodeView{}) {
-		t.Error("a node without an agent is down")
+		t.Error("a node without an agent is reported as down")
 	}
 }
 
@@ -66,10 +66,10 @@ func TestRevocableResourcesDoNotOvercommitAgent(t *testing.T) {
 	agent := &master.Response_GetAgents_Agent{Active: proto.Bool(true), TotalResources: []*mesos.Resource{cpus(2, nil)},
 		AllocatedResources: []*mesos.Resource{cpus(2, nil), cpus(1, lent)}} // the pool has shrunk since
 	if state := AgentState(agent); state != "" {
-		t.Errorf("it is %s", state)
+		t.Errorf("state = %s, want none", state)
 	}
 	agent.TotalResources, agent.AllocatedResources = append(agent.TotalResources, cpus(1, lent)), []*mesos.Resource{cpus(3, nil)}
 	if state := AgentState(agent); state != "overcommitted" {
-		t.Errorf("3 of 2 CPUs are allocated, and it is %q", state)
+		t.Errorf("with 3 of 2 CPUs allocated, state = %q, want overcommitted", state)
 	}
 }

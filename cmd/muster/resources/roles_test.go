@@ -18,7 +18,7 @@ func TestAmountsAreParsedAndFormatted(t *testing.T) {
 	}
 	for _, text := range []string{"cpus", "cpus:-1", "ports:[1-2]", "cpus:1,cpus:2"} {
 		if _, err := parseAmounts(text); err == nil {
-			t.Errorf("%q is an amount", text)
+			t.Errorf("invalid amount %q was accepted", text)
 		}
 	}
 	if got := amounts(map[string]float64{"cpus": 0, "mem": 1.5}, false); got != "mem:1.5" {

@@ -52,7 +52,7 @@ func TestRunSendsValuesAsTyped(t *testing.T) {
 func TestUnknownFieldsAreRejectedWithSuggestions(t *testing.T) {
 	const file = "id: /web\ncmd: serve\nimage: nginx\nreplicas: 3\nmemory: 512\nhealthCheck: {path: /}\n"
 	for _, command := range []string{"run", "plan"} {
-		_, err := execute(t, func(http.ResponseWriter, *http.Request) { t.Error("the file was sent") }, file, command, "-")
+		_, err := execute(t, func(http.ResponseWriter, *http.Request) { t.Error("the invalid file was sent to the server") }, file, command, "-")
 		for _, want := range []string{
 			`<stdin>:3: unknown field "image"; did you mean "container.docker.image"?`,
 			`<stdin>:4: unknown field "replicas"; did you mean "instances"?`,

@@ -40,6 +40,6 @@ func TestManualListsAllSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(text) != b.String() {
-		t.Errorf("%s is not what the daemon takes: go test ./cmd/muster/settings -run Manual -update", page)
+		t.Errorf("%s is out of date: run go test ./cmd/muster/settings -run Manual -update", page)
 	}
 }

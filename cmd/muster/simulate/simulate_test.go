@@ -30,10 +30,10 @@ func TestTrainingFlagsDoNothing(t *testing.T) {
 	}
 	for _, flag := range []string{"train", "train-seeds", "weights", "hold-out"} {
 		if !strings.Contains(out.String(), "--"+flag+" has been deprecated, it does nothing") {
-			t.Errorf("no word of --%s: %s", flag, out.String())
+			t.Errorf("no deprecation warning for --%s: %s", flag, out.String())
 		}
 	}
 	if _, err := os.Stat(weights); err == nil {
-		t.Error("weights were written")
+		t.Error("a weights file was written unexpectedly")
 	}
 }

@@ -34,7 +34,7 @@ func TestFrameworksAreFoundByIDAndName(t *testing.T) {
 		}
 	}
 	if _, err := findFramework(all, "old", false); err == nil {
-		t.Error("a completed framework is found among those that are not")
+		t.Error("a completed framework was returned when searching active frameworks")
 	}
 }
 

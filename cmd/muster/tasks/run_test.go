@@ -14,7 +14,7 @@ func TestOnlyCPUsAreRevocable(t *testing.T) {
 		t.Fatal(err)
 	}
 	if lent, firm := need.Revocable().String(), need.NonRevocable().String(); lent != "cpus{REV}:1.5" || firm != "mem:64" {
-		t.Errorf("asks for %s, and beside that for %s", lent, firm)
+		t.Errorf("wrong request: revocable %s, non-revocable %s", lent, firm)
 	}
 }
 
@@ -63,6 +63,6 @@ func TestRunUsesImageCommandByDefault(t *testing.T) {
 		t.Errorf("%v, %v", c, err)
 	}
 	if got := o.taskName(); got != "web" {
-		t.Errorf("its tasks are named %q", got)
+		t.Errorf("task name = %q, want web", got)
 	}
 }

@@ -24,7 +24,7 @@ func TestTaskListShowsStatusMessages(t *testing.T) {
 		}
 	}
 	if state, why := taskState(&mesos.Task{State: mesos.TaskState_TASK_STAGING.Enum()}), statusMessage(&mesos.Task{}); state != "STAGING" || why != "" {
-		t.Errorf("a task without a status is %q, %q", state, why)
+		t.Errorf("task without a status: got %q, %q, want STAGING and no reason", state, why)
 	}
 }
 

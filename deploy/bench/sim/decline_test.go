@@ -19,7 +19,7 @@ func TestEveryAgentIsOfferedUntilAllFrameworksRefused(t *testing.T) {
 	}
 	r.Decline()
 	if _, err := r.Cycle(); err == nil || len(r.offers) != 0 {
-		t.Errorf("%d offers after all refused", len(r.offers))
+		t.Errorf("got %d offers after all frameworks declined", len(r.offers))
 	}
 }
 
@@ -84,7 +84,7 @@ func BenchmarkAllRefused(b *testing.B) {
 	b.Run("batch", func(b *testing.B) {
 		for range b.N {
 			if _, err := r.Cycle(); err == nil || len(r.offers) > 0 {
-				b.Fatal("something was offered")
+				b.Fatal("got an unexpected offer")
 			}
 		}
 	})
@@ -94,7 +94,7 @@ func BenchmarkAllRefused(b *testing.B) {
 			r.allocator.DeactivateAgent(r.now, id)
 			r.allocator.ActivateAgent(r.now, id)
 			if len(r.allocator.Allocate(r.now)) > 0 {
-				b.Fatal("something was offered")
+				b.Fatal("got an unexpected offer")
 			}
 		}
 	})

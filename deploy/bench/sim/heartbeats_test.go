@@ -41,6 +41,6 @@ func TestLeaderlessFleetReportsMissingAgents(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
 	if _, err := (Heartbeats{Agents: 2}).Attend(ctx, "127.0.0.1:1", func() { t.Error("ready without a leader") }); err == nil {
-		t.Fatal("no error")
+		t.Fatal("got nil, want an error")
 	}
 }

@@ -41,7 +41,7 @@ func TestOverlay(t *testing.T) {
 			t.Fatal(err)
 		}
 		if max(r.Known, r.Record, r.Leader, r.Lost, r.All-2*time.Second) > patience {
-			t.Errorf("it took them long: %+v", r)
+			t.Errorf("the overlay converged too slowly: %+v", r)
 		}
 		if *nodes > 0 {
 			if err := json.NewEncoder(os.Stdout).Encode(r); err != nil {

@@ -37,7 +37,7 @@ func TestStateResponseIsComplete(t *testing.T) {
 		}
 	}
 	if _, _, err := s.Read(Read{Name: "nothing", Method: "GET", Path: "/nothing"}); err == nil {
-		t.Error("what is not there was read")
+		t.Error("reading a missing path succeeded")
 	}
 }
 

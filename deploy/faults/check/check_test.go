@@ -121,7 +121,7 @@ func TestEveryViolationIsDetected(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			broken := check.All(c.spoil(good()))
 			if !slices.ContainsFunc(broken, func(v check.Violation) bool { return strings.HasPrefix(v.Invariant, c.promise) }) {
-				t.Errorf("not seen; broken: %v", broken)
+				t.Errorf("the violation was not detected; got %v", broken)
 			}
 		})
 	}
@@ -158,7 +158,7 @@ func TestRestoreMayLoseOnlyWritesAfterSnapshot(t *testing.T) {
 	}
 	after := history.Record{At: 20 * second, Launch: &history.Launch{Task: "b", Accepted: true, Call: int64(19 * second)}}
 	if broken := check.All(append(slices.Clone(lost), after)); len(broken) != 1 || broken[0].Invariant != "I8" {
-		t.Errorf("a task of the restored cluster of which nobody heard: %v", broken)
+		t.Errorf("unknown task in the restored cluster: got %v, want a violation of I8", broken)
 	}
 }
 
@@ -173,7 +173,7 @@ func TestUnreadWritesDoNotHideViolations(t *testing.T) {
 	}
 	r = append(r, history.Record{At: 3 * time.Second, Op: &history.Op{Key: "k", Value: 1, Fresh: true, Call: 2 * time.Second}})
 	if broken := check.Registry(r); len(broken) != 1 || !strings.Contains(broken[0].What, "are not linearizable") {
-		t.Errorf("a write that is lost: %v", broken)
+		t.Errorf("lost write: got %v, want a linearizability violation", broken)
 	}
 }
 
@@ -192,7 +192,7 @@ func TestReadMayBeAsOldAsNodesLastWrite(t *testing.T) {
 	}
 	for _, value := range []int64{0, 1} {
 		if broken := check.Registry(append(slices.Clone(late), read(value, 1, 1001*ms))); len(broken) == 0 {
-			t.Errorf("it may read %d", value)
+			t.Errorf("reading %d was not reported as a violation", value)
 		}
 	}
 }

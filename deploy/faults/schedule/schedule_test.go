@@ -13,10 +13,10 @@ func TestSameSeedGivesSameSchedule(t *testing.T) {
 	cfg := Config{Nodes: 5, Duration: 10 * time.Minute}
 	a, b, c := New(7, cfg), New(7, cfg), New(8, cfg)
 	if !reflect.DeepEqual(a, b) {
-		t.Error("it does not")
+		t.Error("the same seed produced different schedules")
 	}
 	if reflect.DeepEqual(a, c) {
-		t.Error("another seed gives the same")
+		t.Error("different seeds produced the same schedule")
 	}
 }
 
@@ -27,7 +27,7 @@ func TestEveryFaultKindOccurs(t *testing.T) {
 	}
 	for _, k := range All {
 		if seen[k] == 0 {
-			t.Errorf("no %s in an hour", k)
+			t.Errorf("no %s fault was scheduled within an hour", k)
 		}
 	}
 	t.Log(seen)
@@ -43,7 +43,7 @@ func TestFaultsEndInTimeAndDoNotConflict(t *testing.T) {
 			}
 			for at := e.At; at <= e.End(); at += time.Second {
 				if at%(stretch+rest) > stretch {
-					t.Fatalf("%v is in a rest", e)
+					t.Fatalf("%v is scheduled during a pause", e)
 				}
 			}
 			for _, o := range events[:i] {
@@ -65,7 +65,7 @@ func TestUpgradeHasOneStepPerNode(t *testing.T) {
 	for _, s := range Steps([]Event{{At: time.Second, Kind: Upgrade, Nodes: []int{0, 1, 2}, For: 3 * turn}}) {
 		turns = append(turns, s.Node)
 		if s.Over {
-			t.Error("it has an end")
+			t.Error("the fault has an end time")
 		}
 	}
 	if !slices.Equal(turns, []int{0, 1, 2}) {
@@ -79,6 +79,6 @@ func TestKindsAreParsed(t *testing.T) {
 		t.Error(kinds, err)
 	}
 	if _, err := Parse("kill,flood"); err == nil {
-		t.Error("an unknown kind is taken")
+		t.Error("an unknown fault kind was accepted")
 	}
 }

@@ -70,7 +70,7 @@ func (h *host) clean() {
 		h.must(h.Release(id))
 	}
 	if got := h.kernel(); got != "" {
-		h.t.Errorf("left behind: %s", got)
+		h.t.Errorf("network state was left behind: %s", got)
 	}
 }
 
@@ -207,7 +207,7 @@ func TestUDPClientReachesAPortThatIsMappedLater(t *testing.T) {
 		return string(buf[:n]), err
 	}
 	if _, err := exchange(); !errors.Is(err, unix.ECONNREFUSED) {
-		t.Fatalf("before the port is mapped: %v", err)
+		t.Fatalf("before the port is mapped: got %v, want ECONNREFUSED", err)
 	}
 	h.serve(h.container("web", bridge.Port{Protocol: "udp", Host: 31000, Container: 80}), "web", 80)
 	if got, err := exchange(); err != nil || got != "web to 10.9.0.2" {
@@ -241,11 +241,11 @@ func TestMappedPortIsReachableFromEverywhere(t *testing.T) {
 			}
 		}
 		if got, err := h.ask("", network, "127.0.0.1:31001"); err == nil {
-			t.Errorf("%s to a port that leads nowhere: %q", network, got)
+			t.Errorf("%s request to an unmapped port got response %q", network, got)
 		}
 	}
 	if !strings.Contains(h.log.String(), "ip_forward") {
-		t.Errorf("nobody was told of the sysctl: %s", h.log.String())
+		t.Errorf("the sysctl change was not logged: %s", h.log.String())
 	}
 }
 
@@ -261,7 +261,7 @@ func TestOutboundTrafficIsMasqueraded(t *testing.T) {
 	h.must(netns.Do(c, func() error {
 		link, err := netlink.LinkByName("eth0")
 		if err == nil && link.Attrs().MTU != 1400 {
-			t.Errorf("MTU %d, the way out has 1400", link.Attrs().MTU)
+			t.Errorf("MTU = %d, want 1400 like the outgoing interface", link.Attrs().MTU)
 		}
 		return err
 	}))
@@ -276,7 +276,7 @@ func TestHostLoopbackIsUnreachableFromContainers(t *testing.T) {
 	defer l.Close()
 	for _, at := range []string{"127.0.0.1:5050", gateway.String() + ":5050", "10.9.0.1:5050"} {
 		if _, err := h.ask(c, "tcp4", at); err == nil {
-			t.Errorf("%s is reached from a container", at)
+			t.Errorf("%s is reachable from a container", at)
 		}
 	}
 	// A root user with more capabilities than containers have could route loopback addresses through the bridge.
@@ -297,7 +297,7 @@ func TestHostLoopbackIsUnreachableFromContainers(t *testing.T) {
 		return errors.Join(netlink.LinkSetDown(lo), netlink.RouteAdd(&netlink.Route{LinkIndex: eth.Attrs().Index, Dst: dst, Gw: gateway.AsSlice()}))
 	}))
 	if _, err := h.ask(c, "tcp4", "127.0.0.1:5050"); err == nil {
-		t.Error("127.0.0.1 of the host is reached through the bridge")
+		t.Error("the host's 127.0.0.1 is reachable through the bridge")
 	}
 }
 
@@ -370,10 +370,10 @@ func TestAddressesAreReusedAsLateAsPossible(t *testing.T) {
 		}
 	}
 	if _, err := h.Lease("more", "x", nil); !errors.Is(err, bridge.ErrFull) {
-		t.Errorf("a sixth of five: %v", err)
+		t.Errorf("sixth lease in a subnet of five addresses: got %v, want ErrFull", err)
 	}
 	if again := take("0"); again != "10.77.0.2" {
-		t.Errorf("another address for the same container: %s", again)
+		t.Errorf("the same container got a different address: %s", again)
 	}
 }
 
@@ -381,7 +381,7 @@ func TestSubnetsInUseAreNotChosen(t *testing.T) {
 	h := newHost(t)
 	h.cfg.Subnet = netip.MustParsePrefix("10.9.0.0/16")
 	if _, err := h.open().Lease("a", "x", nil); !errors.Is(err, bridge.ErrSubnet) || !strings.Contains(err.Error(), "10.9.0.0/24") {
-		t.Errorf("of the cable: %v", err)
+		t.Errorf("subnet that overlaps the host's network: got %v, want an error", err)
 	}
 	h.container("a")
 	first := h.leases["a"].Address.Masked()
@@ -390,7 +390,7 @@ func TestSubnetsInUseAreNotChosen(t *testing.T) {
 	h.must(err)
 	defer other.Release("b")
 	if l.Address.Masked().Overlaps(first) {
-		t.Errorf("two nodes of a machine have %s and %s", first, l.Address.Masked())
+		t.Errorf("two nodes on one machine have overlapping subnets %s and %s", first, l.Address.Masked())
 	}
 }
 
@@ -403,7 +403,7 @@ func TestRestartAdoptsLeasesAndSweepsTheRest(t *testing.T) {
 	h.Bridge = h.open()
 	h.must(h.Sweep())
 	if got := h.kernel(); strings.Contains(got, "musterxlost") {
-		t.Errorf("not swept: %s", got)
+		t.Errorf("a stale device was not removed: %s", got)
 	}
 	// The rules are restored after other software flushes them.
 	(&nftables.Conn{}).FlushRuleset()
@@ -440,7 +440,7 @@ func TestForeignFirewallRulesAreLoggedNotChanged(t *testing.T) {
 	h.container("a")
 	for _, who := range []string{"policy of chain FORWARD in nftables table filter", "last rule of chain filter_FORWARD in nftables table firewalld"} {
 		if !strings.Contains(h.log.String(), who) {
-			t.Errorf("not told of the %s: %s", who, h.log.String())
+			t.Errorf("the log does not mention the %s: %s", who, h.log.String())
 		}
 	}
 	chain, err := c.ListChain(table, "FORWARD")

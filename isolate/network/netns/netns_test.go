@@ -42,16 +42,16 @@ func TestNamespacePersistsUntilReleased(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = netns.Release(path) }) // in case the test fails early
 	if !netns.Held(path) {
-		t.Error("not held")
+		t.Error("the namespace is not mounted")
 	}
 	if after := links(t); len(after) != len(before) {
-		t.Errorf("this thread is elsewhere: it sees %v", after)
+		t.Errorf("the calling thread changed its namespace; its links are %v", after)
 	}
 	if err := netns.Do(path, func() error { _, err := netlink.LinkByName("inside"); return err }); err != nil {
 		t.Error(err)
 	}
 	if err := netns.Make(path, nil); !errors.Is(err, os.ErrExist) {
-		t.Errorf("made again: %v", err)
+		t.Errorf("second Make: got %v, want ErrExist", err)
 	}
 	for range 2 {
 		if err := netns.Release(path); err != nil {
@@ -59,7 +59,7 @@ func TestNamespacePersistsUntilReleased(t *testing.T) {
 		}
 	}
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("left behind: %v", err)
+		t.Errorf("the namespace file was left behind: %v", err)
 	}
 }
 
@@ -71,7 +71,7 @@ func TestFailedSetupLeavesNoNamespace(t *testing.T) {
 		t.Errorf("made: %v", err)
 	}
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("left behind: %v", err)
+		t.Errorf("the namespace file was left behind: %v", err)
 	}
 }
 
@@ -91,7 +91,7 @@ func TestAloneIsExclusive(t *testing.T) {
 	}()
 	select {
 	case <-second:
-		t.Fatal("two have the lock")
+		t.Fatal("two callers hold the lock")
 	default:
 	}
 	unlock()
@@ -123,7 +123,7 @@ func TestTaskCannotHoldNamespaceLock(t *testing.T) {
 			t.Error(err)
 		}
 	case <-time.After(10 * time.Second):
-		t.Error("it waits for a task")
+		t.Error("the lock is blocked by a task")
 		theirs.Close()
 		<-ours
 	}

@@ -89,7 +89,7 @@ func TestListeningGroupsPortsByCgroup(t *testing.T) {
 		all = append(all, found[i]...)
 	}
 	if !slices.Equal(all, []uint16{31999}) {
-		t.Errorf("ports %v of cgroups %v", all, inodes)
+		t.Errorf("unexpected ports %v for cgroups %v", all, inodes)
 	}
 }
 

@@ -42,7 +42,7 @@ func run(t *testing.T, code []unix.SockFilter, arch, number, arg uint32) uint32 
 			pc += int(in.Jf)
 		}
 	}
-	t.Fatal("ran past the end")
+	t.Fatal("the filter ran past its last instruction")
 	return 0
 }
 
@@ -101,7 +101,7 @@ func TestQuotaFilterDeniesAttributeChanges(t *testing.T) {
 		}
 	}
 	if own := append(denyAttributeChanges(), program()...); run(t, own, architecture, unix.SYS_MOUNT, 0) != deny || run(t, own, architecture, unix.SYS_IOCTL, 0) != allow {
-		t.Error("what is behind it does not count")
+		t.Error("the rules after the prefix were not evaluated")
 	}
 }
 

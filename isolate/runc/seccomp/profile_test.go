@@ -48,7 +48,7 @@ func interpret(t *testing.T, code []unix.SockFilter, arch, number uint32, args .
 			pc += int(in.Jf)
 		}
 	}
-	t.Fatal("ran past the end")
+	t.Fatal("the filter ran past its last instruction")
 	return 0
 }
 
@@ -117,7 +117,7 @@ func TestConditionsAreCombinedAsInRunc(t *testing.T) {
 		}
 	}
 	if got := interpret(t, code, unix.AUDIT_ARCH_MIPS, unix.SYS_READ, 1, 2); got != absent {
-		t.Errorf("another architecture: %#x", got)
+		t.Errorf("wrong action for another architecture: %#x", got)
 	}
 }
 
@@ -253,7 +253,7 @@ func FuzzCompile(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		code, err := Compile(body, nil)
 		if err == nil && (len(code) == 0 || len(code)%8 != 0 || len(code) > 8*maxFilter) {
-			t.Fatalf("%d bytes of filter", len(code))
+			t.Fatalf("invalid filter size of %d bytes", len(code))
 		}
 	})
 }

@@ -34,7 +34,7 @@ func unified(t *testing.T) string {
 		})
 		return dir
 	}
-	t.Fatal("cgroup2 is mounted neither at /sys/fs/cgroup nor below it: every machine that runs containers has it")
+	t.Fatal("cgroup2 is not mounted at or below /sys/fs/cgroup, which containers require")
 	return ""
 }
 
@@ -67,11 +67,11 @@ func TestFreezeSuspendsProcessesOnCgroupV2(t *testing.T) {
 			t.Fatal(err)
 		}
 		if Frozen(cgroups) != want {
-			t.Errorf("told to be frozen: %v", !want)
+			t.Errorf("Frozen does not match the requested state %v", !want)
 		}
 		for end := time.Now().Add(10 * time.Second); frozen(t, dir) != want; {
 			if time.Now().After(end) {
-				t.Fatalf("the kernel does not say frozen: %v", want)
+				t.Fatalf("the kernel does not report frozen = %v", want)
 			}
 		}
 	}
@@ -87,7 +87,7 @@ func TestCPUQuotaOnCgroupV2(t *testing.T) {
 			t.Errorf("%d: %q, %v", quota, got, err)
 		}
 		if got, err := cpuQuota(map[string]string{"": dir}); err != nil || got != quota {
-			t.Errorf("%d is read as %d, %v", quota, got, err)
+			t.Errorf("wrote quota %d, but read %d, %v", quota, got, err)
 		}
 	}
 	// Also test against the real kernel if the CPU controller is on cgroup v2.
@@ -97,7 +97,7 @@ func TestCPUQuotaOnCgroupV2(t *testing.T) {
 		_ = os.WriteFile(filepath.Join(above, "cgroup.subtree_control"), []byte("+cpu"), 0) // fails if the controller is on v1
 	}
 	if _, err := os.Stat(filepath.Join(dir, "cpu.max")); errors.Is(err, fs.ErrNotExist) && !Unified() {
-		t.Skip("the CPU controller is of version 1 here")
+		t.Skip("the CPU controller uses cgroup v1 on this machine")
 	}
 	if err := LimitCPU(map[string]string{"": dir}, 50_000); err != nil {
 		t.Fatal(err)

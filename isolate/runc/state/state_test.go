@@ -15,7 +15,7 @@ import (
 func TestRecordsAreReadBack(t *testing.T) {
 	d := Dir(filepath.Join(t.TempDir(), "c"))
 	if d.Exists() {
-		t.Fatal("exists before it was made")
+		t.Fatal("the directory exists before it was created")
 	}
 	if s, err := d.Started(); s != nil || err != nil {
 		t.Fatalf("started: %v, %v", s, err)
@@ -93,7 +93,7 @@ func TestLockIsInheritedByShim(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := d.Lock(); !errors.Is(err, ErrHeld) {
-		t.Fatalf("second lock: %v", err)
+		t.Fatalf("second Lock: got %v, want ErrHeld", err)
 	}
 	// Start a child that holds the lock and writes its PID, as a shim does.
 	child := exec.Command("sh", "-c", "printf $$ >&3; exec sleep 1000")
@@ -115,10 +115,10 @@ func TestLockIsInheritedByShim(t *testing.T) {
 		t.Fatal("child was not killed")
 	}
 	if shim, err := d.Shim(); shim != nil || err != nil {
-		t.Fatalf("shim after its death: %v, %v", shim, err)
+		t.Fatalf("Shim after the shim died: got %v, %v, want nil", shim, err)
 	}
 	if again, err := d.Lock(); err != nil {
-		t.Fatalf("lock after its death: %v", err)
+		t.Fatalf("Lock after the shim died failed: %v", err)
 	} else {
 		again.Close()
 	}
@@ -127,10 +127,10 @@ func TestLockIsInheritedByShim(t *testing.T) {
 func TestStartTimeIdentifiesProcess(t *testing.T) {
 	mine, alive := StartTime(os.Getpid())
 	if !alive || mine == 0 {
-		t.Fatalf("own start time %d, %v", mine, alive)
+		t.Fatalf("StartTime of this process = %d, %v", mine, alive)
 	}
 	if _, alive := StartTime(1 << 30); alive {
-		t.Fatal("no such process is alive")
+		t.Fatal("a nonexistent process is reported as alive")
 	}
 }
 
@@ -142,6 +142,6 @@ func TestBeganIsCorrectAfterClockStep(t *testing.T) {
 	}
 	s := Started{StartTime: uint64(time.Duration(up.Nano())/(10*time.Millisecond)) - 100, At: time.Unix(7, 0)}
 	if ran := time.Since(s.Began()).Round(time.Second); ran != time.Second {
-		t.Errorf("it has run for %v", ran)
+		t.Errorf("running time = %v, want 1s", ran)
 	}
 }

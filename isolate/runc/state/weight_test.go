@@ -31,11 +31,11 @@ func TestCgroupStaysWhileAContainerIsAboutToStartInIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := Leave(parent); err != nil || !there() {
-		t.Errorf("left: %v; it is there: %v", err, there())
+		t.Errorf("Leave returned %v; cgroup exists: %v, want true", err, there())
 	}
 	done()
 	if err := Leave(parent); err != nil || there() {
-		t.Errorf("left at last: %v; it is there: %v", err, there())
+		t.Errorf("last Leave returned %v; cgroup exists: %v, want false", err, there())
 	}
 }
 
@@ -63,7 +63,7 @@ func TestWeightScalesWithCPUs(t *testing.T) {
 		for _, dir := range []string{root, filepath.Join(root, "muster")} {
 			got, err := os.ReadFile(filepath.Join(dir, "cgroup.subtree_control"))
 			if passed := err == nil && string(got) == "+cpu"; passed == (c.controller == "cpu") {
-				t.Errorf("%s: version 2 has its controllers passed on, and only that: %q, %v", c.file, got, err)
+				t.Errorf("%s: controllers must be enabled for children on cgroup v2 only: %q, %v", c.file, got, err)
 			}
 		}
 	}

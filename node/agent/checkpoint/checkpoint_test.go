@@ -120,7 +120,7 @@ func checkSample(t *testing.T, s *State) {
 		t.Errorf("frameworks %v", s.Frameworks)
 	}
 	if sorted := s.Sorted(); len(sorted) != 2 || sorted[0] != r {
-		t.Errorf("order of tasks %v", sorted)
+		t.Errorf("wrong task order: %v", sorted)
 	}
 }
 
@@ -255,7 +255,7 @@ func TestTornWriteIsTruncated(t *testing.T) {
 		checkSample(t, read(t, dir))
 		torn, err := os.ReadFile(path + ".torn")
 		if err != nil || !bytes.Equal(torn, next[:cut]) {
-			t.Fatalf("set aside %q, %v", torn, err)
+			t.Fatalf("the saved torn record is %q, %v", torn, err)
 		}
 	}
 	j, _, stop = running(t, Config{Dir: dir})
@@ -264,7 +264,7 @@ func TestTornWriteIsTruncated(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s := read(t, dir); s.Tasks[Key{"f", "running"}].Acked != 2 {
-		t.Error("what was written after the cut is lost")
+		t.Error("a record written after the truncation was lost")
 	}
 }
 
@@ -302,7 +302,7 @@ func TestSecondOpenFails(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, _, err := Open(Config{Dir: dir}, nil); err == nil || !strings.Contains(err.Error(), "in use") {
-			t.Errorf("second Open: %v", err)
+			t.Errorf("second Open: got %v, want an in-use error", err)
 		}
 		time.AfterFunc(lockTimeout/2, func() {
 			if err := j.Close(); err != nil {
@@ -330,11 +330,11 @@ func TestManyRecordsShareAnFsync(t *testing.T) {
 		t.Fatal(err)
 	}
 	if f.syncs > 500 {
-		t.Errorf("%d fsyncs for 1000 records", f.syncs)
+		t.Errorf("%d fsyncs for 1000 records, want at most 500", f.syncs)
 	}
 	for i, n := range order {
 		if i != n {
-			t.Fatalf("record %d was reported at place %d", n, i)
+			t.Fatalf("record %d was reported at position %d", n, i)
 		}
 	}
 }
@@ -372,13 +372,13 @@ func TestWritesWaitForDirectorySyncAfterCompaction(t *testing.T) {
 		t.Error(err)
 	}
 	if left := j.write([]entry{late}); len(left) > 0 {
-		t.Error("it takes none when its directory can be synced")
+		t.Error("the journal rejects records although its directory can be synced again")
 	}
 	if err := j.Close(); err != nil {
 		t.Error(err)
 	}
 	if s := read(t, dir); s.Tasks[Key{"f", "late"}] == nil {
-		t.Error("what came after is lost")
+		t.Error("a later record was lost")
 	}
 }
 
@@ -399,11 +399,11 @@ func TestJournalIsCompacted(t *testing.T) {
 	}
 	info, err := os.Stat(filepath.Join(dir, "journal"))
 	if err != nil || info.Size() > 6<<20 {
-		t.Errorf("journal has %d bytes, %v", info.Size(), err)
+		t.Errorf("the journal is too large: %d bytes, %v", info.Size(), err)
 	}
 	s := read(t, dir)
 	if s.Tasks[Key{"f", "running"}].Acked != 1 || s.Tasks[Key{"f", "last"}] == nil || s.Frameworks["f"].Info == nil || !s.Frameworks["g"].Shutdown {
-		t.Errorf("compaction lost something: %+v", s)
+		t.Errorf("compaction lost data: %+v", s)
 	}
 }
 
@@ -461,13 +461,13 @@ func TestFailedWriteIsRetried(t *testing.T) {
 		j.Try(func(err error) { tried = err }, launchRecord("f", "other"))
 		synctest.Wait()
 		if !errors.Is(tried, syscall.ENOSPC) || done {
-			t.Errorf("Try %v, Append ended %t", tried, done)
+			t.Errorf("Try returned %v, want ENOSPC; Append returned early: %t", tried, done)
 		}
 		f.set(nil, nil)
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		if !done || appended != nil {
-			t.Errorf("Append ended %t with %v", done, appended)
+			t.Errorf("Append returned: %t, with error %v", done, appended)
 		}
 		if err := stop(); err != nil {
 			t.Fatal(err)
@@ -526,7 +526,7 @@ func TestReservedSpaceSurvivesRestart(t *testing.T) {
 	}
 	defer j.Close()
 	if after := taken(); before < reserve || after < before {
-		t.Errorf("%d bytes of disk were taken, and are %d", before, after)
+		t.Errorf("reserved disk space changed from %d to %d bytes", before, after)
 	}
 }
 
@@ -538,7 +538,7 @@ func TestOversizedRecordDoesNotFailOthers(t *testing.T) {
 	j.Try(func(err error) { done <- err }, large)
 	put(t, j, launchRecord("f", "small"))
 	if err := <-done; err == nil {
-		t.Error("it was taken")
+		t.Error("the record was accepted")
 	}
 	if err := stop(); err != nil {
 		t.Fatal(err)
@@ -576,7 +576,7 @@ func FuzzReplay(f *testing.F) {
 		}
 		again := NewState(3)
 		if n, err := replay(b[:good], again); err != nil || n != good {
-			t.Errorf("%d good bytes are %d, %v", good, n, err)
+			t.Errorf("replaying the %d valid bytes consumed %d, %v", good, n, err)
 		}
 		for _, r := range s.Records() {
 			again.Apply(r)

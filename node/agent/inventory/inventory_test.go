@@ -39,11 +39,11 @@ func TestReleaseFreesClaimedResources(t *testing.T) {
 	c := claim(t, "cpus:1.5;mem:60;cpus{REV}:1")
 	for range 2 {
 		if !i.Fits(c) || !i.HasRevocable(c.Revocable) {
-			t.Fatalf("%v does not fit beside %v", c.All, i.Used())
+			t.Fatalf("%v does not fit together with %v", c.All, i.Used())
 		}
 		i.Take(c, c)
 		if other := claim(t, "cpus:1"); i.Fits(other) || i.HasRevocable(c.Revocable) {
-			t.Errorf("all is taken by %v, and more fits", i.Used())
+			t.Errorf("another claim fits although %v uses all resources", i.Used())
 		}
 		if !i.Release(c) || i.Release(c) || !i.Used().Empty() || !i.RevocableUsed().Empty() {
 			t.Errorf("still used: %v and %v", i.Used(), i.RevocableUsed())
@@ -54,7 +54,7 @@ func TestReleaseFreesClaimedResources(t *testing.T) {
 func TestEmptyClaimIsNotStored(t *testing.T) {
 	i, c := of(t, "cpus:2"), new(Claim)
 	if i.Take(c); !c.Taken() || len(i.claims) != 0 {
-		t.Errorf("taken: %v; kept: %d", c.Taken(), len(i.claims))
+		t.Errorf("claim taken: %v; claims stored: %d, want 0", c.Taken(), len(i.claims))
 	}
 }
 
@@ -65,11 +65,11 @@ func TestLeavingResourcesFitOnlyOneWaitingClaim(t *testing.T) {
 	old, next, late := claim(t, "cpus:2"), claim(t, "cpus:2"), claim(t, "cpus:1")
 	i.Take(old)
 	if i.WillFit(next.Resources, nil) {
-		t.Error("promised what somebody keeps")
+		t.Error("WillFit counts resources that another task still holds")
 	}
 	old.Leaving = true
 	if i.Fits(next) || !i.WillFit(next.Resources, nil) || i.WillFit(late.Resources, []*Claim{next, next}) {
-		t.Errorf("now %t, later %t, then also %t", i.Fits(next), i.WillFit(next.Resources, nil), i.WillFit(late.Resources, []*Claim{next}))
+		t.Errorf("got Fits = %t, WillFit = %t, WillFit after the pending claims = %t", i.Fits(next), i.WillFit(next.Resources, nil), i.WillFit(late.Resources, []*Claim{next}))
 	}
 }
 
@@ -97,7 +97,7 @@ func TestVolumeIsExclusiveUnlessShared(t *testing.T) {
 		}
 		i.Take(claims[0])
 		if i.Fits(claims[1]) != shared || !i.InUse(claims[1].Volumes[0]) || i.InUse(claims[1].Volumes[0], claims[0]) {
-			t.Errorf("shared %t: fits %t", shared, i.Fits(claims[1]))
+			t.Errorf("shared %t: Fits = %t", shared, i.Fits(claims[1]))
 		}
 	}
 }
@@ -112,11 +112,11 @@ func TestLeftoverResourcesAreNotOffered(t *testing.T) {
 	}{{errors.New("it hangs"), "cpus:1;mem:90;ports:[1-1,4-9]"}, {fmt.Errorf("rules: %w", isolate.ErrCleanup), "cpus:2;mem:100;ports:[1-1,4-9]"}} {
 		left, known := i.Retain("c", has, c.why)
 		if known {
-			t.Fatalf("%v: nothing new", c.why)
+			t.Fatalf("%v: Retain reported no change", c.why)
 		}
 		i.SetLeftover("c", left)
 		if _, again := i.Retain("c", has, c.why); !again || !i.Offerable().Equal(parse(t, c.want)) || len(i.Withheld()) != 1 {
-			t.Errorf("%v: offers %v, says %q", c.why, i.Offerable(), i.Withheld())
+			t.Errorf("%v: offers %v, with reason %q", c.why, i.Offerable(), i.Withheld())
 		}
 	}
 	i.SetLeftover("c", Leftover{})

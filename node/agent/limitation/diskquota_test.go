@@ -14,7 +14,7 @@ func TestInodeUsageCountsAsDiskUsage(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=100m,nr_inodes=100")
 	if share := FileShare(dir); share != 0 {
-		t.Errorf("nothing is there, and a file is taken for %d bytes", share)
+		t.Errorf("each file counts as %d bytes on an empty file system, want 0", share)
 	}
 	for i := range 90 {
 		if err := os.WriteFile(filepath.Join(dir, fmt.Sprint(i)), nil, 0o644); err != nil {
@@ -22,9 +22,9 @@ func TestInodeUsageCountsAsDiskUsage(t *testing.T) {
 		}
 	}
 	if room, err := RoomOf(dir); err != nil || room.Free*10 > room.Size {
-		t.Errorf("%d of %d bytes are free, %v", room.Free, room.Size, err)
+		t.Errorf("too much space is free: %d of %d bytes, %v", room.Free, room.Size, err)
 	}
 	if used, err := usageOf(t.Context(), dir, FileShare(dir)); err != nil || used < 90<<20 {
-		t.Errorf("used are %d, %v", used, err)
+		t.Errorf("usage = %d, %v, want at least 90 MiB", used, err)
 	}
 }

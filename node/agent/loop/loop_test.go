@@ -37,7 +37,7 @@ func TestHangingJobReleasesSlot(t *testing.T) {
 		time.Sleep(time.Hour)
 		stop() // waits for the hanging job
 		if second != time.Minute || idle != 1 {
-			t.Errorf("the next one began after %v; idle %d times", second, idle)
+			t.Errorf("the second job started after %v, want 1m; idle was called %d times, want 1", second, idle)
 		}
 	})
 }
@@ -71,13 +71,13 @@ func TestSlotsAreSharedByOwners(t *testing.T) {
 		time.Sleep(time.Minute)
 		stop()
 		if got := starts["quiet"]; !slices.Equal(got, []int{10, 20}) {
-			t.Errorf("one job at a time began at %v", got)
+			t.Errorf("sequential jobs started at %v, want 10 and 20", got)
 		}
 		if got := starts["steady"]; !slices.Equal(got, []int{20, 21, 22, 23, 24}) {
-			t.Errorf("five jobs began at %v", got)
+			t.Errorf("five jobs started at %v, want 20 to 24", got)
 		}
 		if got := starts["burst"]; len(got) != 100 || got[19] != 9 || got[99] != 53 {
-			t.Errorf("the others began at %v", got)
+			t.Errorf("the burst of jobs started at unexpected times %v", got)
 		}
 	})
 }
@@ -98,7 +98,7 @@ func TestCanceledJobRunsWithoutSlot(t *testing.T) {
 		synctest.Wait()
 		stop()
 		if told != 1 {
-			t.Errorf("it was told %d times", told)
+			t.Errorf("the callback ran %d times, want 1", told)
 		}
 	})
 }

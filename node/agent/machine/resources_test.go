@@ -24,14 +24,14 @@ func TestResourcesAreDetectedUnlessNamed(t *testing.T) {
 		t.Errorf("resources %v, %v", all, err)
 	}
 	if bound, err := Resources("", dir, 3); err != nil || bound.Scalar("cpus") != 3000 {
-		t.Errorf("on three CPUs: %v, %v", bound, err)
+		t.Errorf("wrong resources with a limit of three CPUs: %v, %v", bound, err)
 	}
 	none, err := Resources("cpus:1;mem:10;disk:0;ports:[1-2]", dir, 0)
 	if err != nil || none.Scalar("disk") != 0 {
 		t.Errorf("resources %v, %v", none, err)
 	}
 	if _, err := Resources("cpus:x", dir, 0); err == nil {
-		t.Error("bad text was taken")
+		t.Error("invalid resource text was accepted")
 	}
 }
 
@@ -62,11 +62,11 @@ func TestAttributes(t *testing.T) {
 	}
 	one, err := Attributes(`[{"name":"rack","type":"TEXT","text":{"value":"a"}}]`)
 	if err != nil || len(one) != 1 || one[0].GetText().GetValue() != "a" {
-		t.Errorf("from JSON: %v, %v", one, err)
+		t.Errorf("wrong attributes parsed from JSON: %v, %v", one, err)
 	}
 	for _, bad := range []string{"rack", "rack:", ":a", "r:[1-]", "r:[1-2", "s:{a", `[{"name":"x"}]`, "[1"} {
 		if _, err := Attributes(bad); err == nil {
-			t.Errorf("%q was taken", bad)
+			t.Errorf("invalid attributes %q were accepted", bad)
 		}
 	}
 }

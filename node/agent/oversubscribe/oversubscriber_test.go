@@ -23,7 +23,7 @@ import (
 // Sub uses monotonic readings if both times have one, which would hide a jump of the wall clock.
 func TestDefaultClockHasNoMonotonicReading(t *testing.T) {
 	if now := (Config{}).withDefaults().Now(); now != now.Round(0) {
-		t.Errorf("%v has a monotonic reading", now)
+		t.Errorf("%v contains a monotonic clock reading", now)
 	}
 }
 
@@ -71,7 +71,7 @@ func TestRevocableTotalDoesNotGrowWhileUsageIsUnreadable(t *testing.T) {
 		b.proc.Store(true)
 		time.Sleep(time.Minute)
 		if now := l.Report().Now; before < .2 || now.Revocable.CPUs > before || math.Abs(now.System-1.5) > .1 {
-			t.Errorf("%v CPUs are lent, %v before, beside a system that uses %v", now.Revocable.CPUs, before, now.System)
+			t.Errorf("%v CPUs are revocable, previously %v, while the system uses %v", now.Revocable.CPUs, before, now.System)
 		}
 		b.proc.Store(false)
 		r.launch(frameworkInfo(partitionAware), revocableTask("batch", "0.2"))
@@ -80,13 +80,13 @@ func TestRevocableTotalDoesNotGrowWhileUsageIsUnreadable(t *testing.T) {
 			fails.Store(true)
 			time.Sleep(20 * time.Second)
 			if lent := l.Report().Now.Revocable.CPUs; lent > .2 {
-				t.Errorf("%v CPUs are lent while nobody can watch", lent)
+				t.Errorf("%v CPUs are revocable while usage cannot be measured", lent)
 			}
 			fails.Store(false)
 		}
 		time.Sleep(time.Minute)
 		if now := l.Report(); now.Now.Revocable.CPUs < before-.1 || len(now.Corrections) != 0 {
-			t.Errorf("then %v CPUs are lent, after %v", now.Now.Revocable.CPUs, now.Corrections)
+			t.Errorf("after measuring resumed, %v CPUs are revocable; previously %v", now.Now.Revocable.CPUs, now.Corrections)
 		}
 	})
 }
@@ -106,13 +106,13 @@ func TestTaskWithOnlyRevocableMemoryIsEvicted(t *testing.T) {
 		g.set(func() { g.waits[web], g.busy[string(cache)] = .2, 1 })
 		time.Sleep(10 * time.Second)
 		if cpus, frozen := r.driver.Limited(cache); frozen || !math.IsInf(cpus, 1) {
-			t.Errorf("its CPUs are its own, and it is limited to %v: %v", cpus, l.Report().Corrections)
+			t.Errorf("a task with non-revocable CPUs was limited to %v; frozen: %v", cpus, l.Report().Corrections)
 		}
 		g.set(func() { g.mem = .8 })
 		time.Sleep(5 * time.Second)
 		r.settle()
 		if s := r.last("cache"); s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_PREEMPTED {
-			t.Errorf("memory is short, and it is %v", s)
+			t.Errorf("under memory pressure the task has status %v, want it preempted", s)
 		}
 	})
 }
@@ -131,7 +131,7 @@ func TestMemoryPressureSparesTaskWithOnlyRevocableCPUs(t *testing.T) {
 		r.settle()
 		r.wantRuns("batch")
 		if now := l.Report().Now; now.Revocable.CPUs < 1 || now.Revocable.Mem != 0 {
-			t.Errorf("lent are %v", now.Revocable)
+			t.Errorf("unexpected revocable resources: %v", now.Revocable)
 		}
 	})
 }
@@ -167,12 +167,12 @@ func TestMonitoringUsesAtMostATenthOfACPU(t *testing.T) {
 		before := g.spent.Load()
 		time.Sleep(time.Minute)
 		if share := time.Duration(g.spent.Load() - before).Minutes(); share > .1 {
-			t.Errorf("it took %.0f %% of a CPU", 100*share)
+			t.Errorf("sampling used %.0f %% of a CPU", 100*share)
 		}
 		g.set(func() { g.waits[web] = .2 })
 		time.Sleep(3 * time.Second)
 		if n := l.Report().Violations.Count; n == 0 {
-			t.Error("nobody saw that a task suffers")
+			t.Error("no violation was detected")
 		}
 	})
 }
@@ -193,11 +193,11 @@ func TestSuspendDoesNotShiftHistory(t *testing.T) {
 		slept.Store(int64(8*time.Hour + 7*time.Minute))
 		time.Sleep(20 * time.Minute)
 		if now := l.Report().Now.Revocable.CPUs; before < 1 || now < before-.1 {
-			t.Errorf("%v CPUs are lent, %v before", now, before)
+			t.Errorf("%v CPUs are revocable, previously %v", now, before)
 		}
 		_, day := l.History().Steps(web)
 		if seen := slices.IndexFunc(day, func(s telemetry.Step) bool { return !s.Seen }); seen < 23 || seen > 25 || len(day)-seen < 8*12 {
-			t.Errorf("of %d steps the first %d were seen in a row", len(day), seen)
+			t.Errorf("the history has %d steps, of which the first %d are consecutive samples", len(day), seen)
 		}
 	})
 }
@@ -214,7 +214,7 @@ func TestRetiredAgentOffersNoRevocableResources(t *testing.T) {
 		l := r.oversubscribe(&fakeMachine{began: time.Now(), busy: map[string]float64{}, waits: map[string]float64{}}, Config{})
 		time.Sleep(time.Minute)
 		if now := l.Report().Now; now.Allocated.CPUs != 4 || now.Revocable != (Amounts{}) {
-			t.Errorf("of %v that tasks have, %v are lent", now.Allocated, now.Revocable)
+			t.Errorf("tasks are allocated %v, and %v is revocable; want nothing revocable", now.Allocated, now.Revocable)
 		}
 	})
 }
@@ -234,7 +234,7 @@ func TestNewTasksOfOldPodAreNotOversubscribed(t *testing.T) {
 		for range 20 {
 			time.Sleep(time.Minute)
 			if now := l.Report().Now; now.Revocable.CPUs > before+.1 || now.Allocated.CPUs < 3 {
-				t.Fatalf("%v CPUs are lent, %v before the task came: %+v", now.Revocable.CPUs, before, now)
+				t.Fatalf("%v CPUs are revocable, but only %v were before the task started: %+v", now.Revocable.CPUs, before, now)
 			}
 		}
 	})
@@ -252,17 +252,17 @@ func TestStaleReadingIsIgnored(t *testing.T) {
 		defer stop()
 		time.Sleep(2 * time.Hour)
 		if lent := l.Report().Now.Revocable.CPUs; lent < 1 {
-			t.Errorf("%v CPUs are lent", lent)
+			t.Errorf("only %v CPUs are revocable, want at least 1", lent)
 		}
 		u, _ := b.Usage(web)
 		b.stuck.Store(&u)
 		time.Sleep(2 * time.Minute)
 		if now := l.Report().Now; now.Used.CPUs < .9 {
-			t.Errorf("it is said to use %v CPUs", now.Used.CPUs)
+			t.Errorf("reported usage is %v CPUs, want at least 0.9", now.Used.CPUs)
 		}
 		time.Sleep(time.Hour)
 		if lent := l.Report().Now.Revocable.CPUs; lent != 0 {
-			t.Errorf("%v CPUs are lent an hour after the last reading", lent)
+			t.Errorf("%v CPUs are still revocable an hour after the last sample", lent)
 		}
 	})
 }
@@ -286,7 +286,7 @@ func TestTasksAreFrozenConcurrently(t *testing.T) {
 		began := time.Now()
 		l.restrainAll(d)
 		if took := time.Since(began); took > time.Second {
-			t.Errorf("it took %v, and nobody watched meanwhile", took)
+			t.Errorf("the call blocked sampling for %v", took)
 		}
 	})
 }
@@ -325,7 +325,7 @@ func TestFrozenTaskIsThawedWhenOversubscriptionIsOff(t *testing.T) {
 		go func() { done <- l.Run(ctx) }()
 		time.Sleep(5 * time.Second)
 		if _, frozen := r.driver.Limited(id); frozen {
-			t.Error("it stands still for ever")
+			t.Error("the task was never thawed")
 		}
 		stop()
 		if err := <-done; err != nil {
@@ -350,7 +350,7 @@ func TestFrozenStateOfRemovedTasksIsCleared(t *testing.T) {
 		time.Sleep(time.Second)
 		for i := range 100 {
 			if l.agent.Frozen().Since(strconv.Itoa(i), time.Now()) {
-				t.Errorf("%d is still said to be frozen", i)
+				t.Errorf("task %d is still reported as frozen", i)
 			}
 		}
 	})
@@ -377,7 +377,7 @@ func TestShortTasksCountAsCauseOfContention(t *testing.T) {
 			r.exit(id)
 		}
 		if now := l.Report().Now; now.Violations == 0 || now.Revocable.CPUs > .5 {
-			t.Errorf("a task waits 20 ms of 100 ms, and after %d violations %v CPUs are lent", now.Violations, now.Revocable.CPUs)
+			t.Errorf("a task waits 20 ms of every 100 ms, but got %d violations and %v revocable CPUs", now.Violations, now.Revocable.CPUs)
 		}
 	})
 }

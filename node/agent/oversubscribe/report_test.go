@@ -17,22 +17,22 @@ func TestReportKeepsOneDay(t *testing.T) {
 		b.addSample(Sample{At: began.Add(time.Duration(s) * time.Second)}, Violations{Count: uint64(s / 3600)})
 	}
 	if len(b.past) != pastKept || len(b.day) != dayKept || cap(b.day) > 2*dayKept {
-		t.Fatalf("%d of the hour, %d of the day", len(b.past), len(b.day))
+		t.Fatalf("retained %d samples for the last hour and %d for the last day", len(b.past), len(b.day))
 	}
 	r := l.Report()
 	for i, m := range r.Past[1:] {
 		if gap := m.At.Sub(r.Past[i].At); gap < pastEvery || gap > dayEvery+pastEvery {
-			t.Fatalf("%v between moments %d and %d", gap, i, i+1)
+			t.Fatalf("unexpected gap of %v between samples %d and %d", gap, i, i+1)
 		}
 	}
 	if back := r.Now.At.Sub(r.Past[0].At); back < 24*time.Hour || back > 26*time.Hour {
-		t.Errorf("it goes back by %v", back)
+		t.Errorf("the history covers %v, want 24 to 26 hours", back)
 	}
 	if hour := r.Since(r.Now.At.Add(-time.Hour)); len(hour.Past) != pastKept {
-		t.Errorf("%d moments in the last hour", len(hour.Past))
+		t.Errorf("got %d samples in the last hour, want pastKept", len(hour.Past))
 	}
 	if m := r.Past[len(r.Past)-1]; m.Violations != 29 {
-		t.Errorf("%d violations by then", m.Violations)
+		t.Errorf("the last sample has %d violations, want 29", m.Violations)
 	}
 }
 
@@ -49,7 +49,7 @@ func TestDamagedHistoryIsRenamed(t *testing.T) {
 		l := r.oversubscribe(&fakeMachine{began: time.Now()}, Config{})
 		r.settle()
 		if kept, err := os.ReadFile(file + ".unread"); err != nil || string(kept) != text {
-			t.Errorf("set aside: %q, %v", kept, err)
+			t.Errorf("the renamed history file contains %q, %v", kept, err)
 		}
 		var out strings.Builder
 		if err := l.History().WriteCSV(&out, "n"); err != nil || !strings.Contains(out.String(), "t/whole,n,946641600,1,1,1,0") {
@@ -67,14 +67,14 @@ func TestThinSpreadsSamplesEvenly(t *testing.T) {
 	for _, points := range []int{1, 7, 99, 100, 1000} {
 		thin := r.Thin(points).Past
 		if len(thin) != min(points, 100) || !thin[len(thin)-1].At.Equal(r.Past[99].At) {
-			t.Errorf("%d points: %d moments", points, len(thin))
+			t.Errorf("Thin(%d) returned %d samples", points, len(thin))
 		}
 	}
 	r.Past[0].At = began.AddDate(1, 0, 0) // the clock was set back after this sample
 	if thin := r.Thin(10).Past; len(thin) == 0 {
-		t.Error("nothing is left when the clock was set back")
+		t.Error("no samples remain after the clock was set back")
 	}
 	if len((Report{}).Thin(5).Past) != 0 {
-		t.Error("something out of nothing")
+		t.Error("thinning an empty report produced samples")
 	}
 }

@@ -118,7 +118,7 @@ func (r *rig) container(task string) isolate.ID {
 			return isolate.ID(t.ContainerID)
 		}
 	}
-	r.t.Fatalf("no task %s", task)
+	r.t.Fatalf("task %s not found", task)
 	return ""
 }
 
@@ -142,7 +142,7 @@ func (r *rig) last(task string) *mesos.TaskStatus {
 	r.t.Helper()
 	all := r.leader.Statuses(task)
 	if len(all) == 0 {
-		r.t.Fatalf("leader heard nothing of task %s", task)
+		r.t.Fatalf("the leader received no update for task %s", task)
 	}
 	return all[len(all)-1]
 }

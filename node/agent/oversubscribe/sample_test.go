@@ -134,22 +134,22 @@ func TestRevocableTaskIsThrottledReleasedAndEvicted(t *testing.T) {
 		g.set(func() { g.busy[string(batch)] = 1 })
 		time.Sleep(3 * time.Second)
 		if cpus, frozen := r.driver.Limited(batch); frozen || !math.IsInf(cpus, 1) {
-			t.Errorf("nobody suffers, and it is limited to %v", cpus)
+			t.Errorf("the task was limited to %v without a violation", cpus)
 		}
 		g.set(func() { g.waits[web] = .2 }) // 20 ms per 100 ms; the cumulative counter jumps once at this point
 		time.Sleep(1500 * time.Millisecond)
 		cpus, _ := r.driver.Limited(batch)
 		report := l.Report()
 		if cpus > .5 || len(report.Corrections) == 0 || report.Corrections[0].Action != string(qos.Withhold) || report.Corrections[0].Cause != "web" {
-			t.Errorf("limited to %v after %+v", cpus, report.Corrections)
+			t.Errorf("the task is limited to %v after %+v", cpus, report.Corrections)
 		}
 		if report.Now.Revocable.CPUs != 1 {
-			t.Errorf("%v CPUs are still lent", report.Now.Revocable.CPUs)
+			t.Errorf("%v CPUs are revocable, want 1", report.Now.Revocable.CPUs)
 		}
 		g.set(func() { g.waits[web] = 0 })
 		time.Sleep(2 * time.Minute)
 		if cpus, frozen := r.driver.Limited(batch); frozen || !math.IsInf(cpus, 1) {
-			t.Errorf("nobody suffers any more, and it is limited to %v: %+v", cpus, l.Report().Corrections)
+			t.Errorf("the task is still limited to %v after the violation ended: %+v", cpus, l.Report().Corrections)
 		}
 		g.set(func() { g.mem = .8 })
 		time.Sleep(2 * time.Second)
@@ -157,7 +157,7 @@ func TestRevocableTaskIsThrottledReleasedAndEvicted(t *testing.T) {
 		time.Sleep(time.Second)
 		r.settle()
 		if s := r.last("batch"); s.GetState() != mesos.TaskState_TASK_GONE || !strings.Contains(s.GetMessage(), "MB are in use") {
-			t.Errorf("memory is short, and it is %v", s)
+			t.Errorf("under memory pressure the task has status %v, want it evicted", s)
 		}
 	})
 }
@@ -226,7 +226,7 @@ func TestPoolShrinksImmediatelyAndGrowsSlowly(t *testing.T) {
 	} {
 		got, told := p.next(step.at, 15*time.Second, Amounts{CPUs: step.free})
 		if got.CPUs != step.want || told != step.told {
-			t.Errorf("at %v with %v free: %v, told %v", step.at, step.free, got.CPUs, told)
+			t.Errorf("at %v with %v free: got %v, reported %v", step.at, step.free, got.CPUs, told)
 		}
 	}
 }
@@ -249,10 +249,10 @@ func TestPredictionsUseStepAverages(t *testing.T) {
 			least, most = min(least, m.Predicted.CPUs), max(most, m.Used.CPUs)
 		}
 		if most < 1.9 || least < .98 || least > 2.4 {
-			t.Errorf("it uses one CPU in the mean and at most %v at a time; predicted is %v", most, least)
+			t.Errorf("for a mean of one CPU and a peak of %v, the prediction is %v", most, least)
 		}
 		if v := report.Violations; v.Missed != 0 || v.Predictions < 40 {
-			t.Errorf("%d of %d predictions were missed", v.Missed, v.Predictions)
+			t.Errorf("usage exceeded %d of %d predictions", v.Missed, v.Predictions)
 		}
 	})
 }
@@ -270,19 +270,19 @@ func TestNodesLearnFromEachOther(t *testing.T) {
 		time.Sleep(3*time.Hour + time.Minute)
 		told := r.leader.Heartbeat()
 		if own := told.GetMarginOffsets(); own.GetNodes() != 1 || !(own.GetCpus() < 0 && own.GetMem() < 0) || told.GetLessons() != nil {
-			t.Errorf("after hours in which nothing was missed it tells of %v", told)
+			t.Errorf("after hours of accurate predictions, the reported margin offsets are %v", told)
 		}
 		before := l.Report().Now.Predicted.CPUs
 		others := &protocol.Lessons{Nodes: proto.Uint32(3), Cpus: proto.Float64(4)}
 		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Heartbeat{Heartbeat: &protocol.Heartbeat{Lessons: others}}})
 		time.Sleep(10 * time.Minute)
 		if after := l.Report().Now.Predicted.CPUs; after > before {
-			t.Errorf("predicts %g where others were surprised by another formula, %g before", after, before)
+			t.Errorf("offsets from another formula raised the prediction to %g from %g", after, before)
 		}
 		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Heartbeat{Heartbeat: &protocol.Heartbeat{MarginOffsets: others}}})
 		time.Sleep(10 * time.Minute)
 		if after := l.Report().Now.Predicted.CPUs; after < before+.01 {
-			t.Errorf("predicts %g where others were often surprised, %g before", after, before)
+			t.Errorf("after frequent misses on other nodes, the prediction is %g, previously %g; want it higher", after, before)
 		}
 	})
 }
@@ -299,13 +299,13 @@ func TestPodIsCountedOnce(t *testing.T) {
 		l := r.oversubscribe(&fakeMachine{began: time.Now(), busy: busy, waits: map[string]float64{}}, Config{})
 		time.Sleep(11 * time.Minute)
 		if now := l.Report().Now; math.Abs(now.Used.CPUs-1.5) > .01 || math.Abs(now.Allocated.CPUs-.4) > .01 {
-			t.Errorf("%v used of %v", now.Used, now.Allocated)
+			t.Errorf("unexpected usage %v or allocation %v", now.Used, now.Allocated)
 		}
 		for id, want := range busy {
 			minute, _ := l.History().Recent(id)
 			day, _ := l.History().Day(id)
 			if math.Abs(minute.Mean-want) > .01 || math.Abs(day.P99-want) > .01 {
-				t.Errorf("%s used %v CPUs in the minute, %v in the day, not %v", id, minute.Mean, day.P99, want)
+				t.Errorf("%s used %v CPUs in the last minute and %v in the last day, want %v", id, minute.Mean, day.P99, want)
 			}
 		}
 	})
@@ -344,7 +344,7 @@ func TestOversubscriptionSurvivesClockJumps(t *testing.T) {
 	}
 	want := run()
 	if want.early != (Amounts{}) || want.late.CPUs < 1 || want.steps != 25 || !want.dated {
-		t.Errorf("with a clock that is not set: %+v", want)
+		t.Errorf("unexpected result with an unset clock: %+v", want)
 	}
 	const day = 24 * time.Hour
 	for name, jumps := range map[string][]time.Duration{
@@ -377,13 +377,13 @@ func TestOversubscriptionResumesAfterRestart(t *testing.T) {
 		time.Sleep(time.Minute) // the revocable total grows at most every 15 s
 		now := l.Report().Now
 		if math.Abs(now.Revocable.CPUs-before.Revocable.CPUs) > .1 || before.Revocable.CPUs < 1 {
-			t.Errorf("lends %v after the restart, %v before", now.Revocable, before.Revocable)
+			t.Errorf("%v is revocable after the restart, %v before it", now.Revocable, before.Revocable)
 		}
 		if past := l.Report().Past; len(past) < pastKept+6 {
-			t.Errorf("%d moments are remembered", len(past))
+			t.Errorf("only %d samples were restored", len(past))
 		}
 		if last, day := l.History().Steps(web); len(day) < 23 || last.After(time.Now()) {
-			t.Errorf("%d steps are remembered, the last at %v", len(day), last)
+			t.Errorf("restored %d steps, the last at %v", len(day), last)
 		}
 	})
 }

@@ -27,6 +27,6 @@ func TestRecreatingSandboxDoesNotFollowLinks(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := os.Lstat(outside); !errors.Is(err, fs.ErrNotExist) {
-		t.Fatalf("a link led out of the sandbox: %v", err)
+		t.Fatalf("a symlink out of the sandbox was followed: %v", err)
 	}
 }

@@ -25,7 +25,7 @@ func TestDestroyFollowsNoLink(t *testing.T) {
 			t.Fatal(err)
 		}
 		if left, _ := os.ReadDir(v.Dir); len(left) > 0 || exists(v.Dir) != whole || !exists(filepath.Join(outside, "file")) {
-			t.Errorf("whole disk %t: left %v", whole, left)
+			t.Errorf("whole disk %t: files were left behind: %v", whole, left)
 		}
 	}
 }

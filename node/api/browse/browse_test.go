@@ -147,7 +147,7 @@ func TestListsAreFilteredAndCounted(t *testing.T) {
 			t.Errorf("%s: %d %q, want %q", query, code, names, want)
 		}
 		if query == "tasks?state=staging" && (got.States["running"] != 2 || got.States["staging"] != 1) {
-			t.Errorf("a filter of states leaves no choice: %v", got.States)
+			t.Errorf("the state filter changed the counts per state: %v", got.States)
 		}
 	}
 	for query, want := range map[string]int{"tasks?sort=colour": 400, "tasks?limit=many": 400, "nothing": 404, "task?framework=F0&id=nobody": 404} {
@@ -214,7 +214,7 @@ func TestLastViewIsServedWithoutLeader(t *testing.T) {
 	}
 	var tasks listing.List
 	if code := r.get("tasks", &tasks); code != http.StatusServiceUnavailable {
-		t.Errorf("tasks that nobody told of: %d", code)
+		t.Errorf("tasks without a view: got status %d, want 503", code)
 	}
 	now = snapshot
 	r.get("tasks", &tasks)

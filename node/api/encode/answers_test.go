@@ -24,7 +24,7 @@ func TestAnswersAreSerializedAndEvicted(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, _, err := a.Make(ctx, "state", func(*Cache) ([][]byte, error) { return nil, nil }); err != context.DeadlineExceeded {
-			t.Errorf("a second answer was made meanwhile: %v", err)
+			t.Errorf("a second response was built concurrently: %v", err)
 		}
 		close(end)
 		if err := <-first; err != nil {
@@ -37,12 +37,12 @@ func TestAnswersAreSerializedAndEvicted(t *testing.T) {
 		}
 		time.Sleep(keepParts - time.Second)
 		if !kept() {
-			t.Error("forgotten too early")
+			t.Error("the response was evicted too early")
 		}
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		if kept() {
-			t.Error("kept for good")
+			t.Error("the response was never evicted")
 		}
 	})
 }
@@ -71,7 +71,7 @@ func TestPollingReadersAreThrottledTogether(t *testing.T) {
 						return
 					}
 					if of, err := time.ParseDuration(string(body[0])); err != nil || start.Add(of).Before(asked) {
-						t.Errorf("asked at %v, got the state of %s", asked.Sub(start), body[0])
+						t.Errorf("a request at %v got the stale state of %s", asked.Sub(start), body[0])
 					}
 					done()
 					got.Add(1)
@@ -80,7 +80,7 @@ func TestPollingReadersAreThrottledTogether(t *testing.T) {
 		}
 		readers.Wait()
 		if made != want || got.Load() < 9*want {
-			t.Errorf("%d answers were made, want %d; %d were got", made, want, got.Load())
+			t.Errorf("built %d responses, want %d; served %d", made, want, got.Load())
 		}
 	})
 }
@@ -161,22 +161,22 @@ func TestAnswerStaysValidUntilDone(t *testing.T) {
 			}
 		}
 		if made != changed {
-			t.Errorf("%d parts were made, and %d are new", made, changed)
+			t.Errorf("built %d parts, but only %d changed", made, changed)
 		}
 		time.Sleep(keepParts + time.Second)
 		synctest.Wait()
 		for i, body := range bodies {
 			if got := string(slices.Concat(body...)); got != wants[i] {
-				t.Errorf("answer %d has changed", i)
+				t.Errorf("response %d has changed", i)
 			}
 			ends[i]()
 		}
 		if len(stores) < 3 || len(stores) > 10 {
-			t.Errorf("%d stores were used for what changed seven times", len(stores))
+			t.Errorf("used %d stores for seven changes, want 3 to 10", len(stores))
 		}
 		for i, s := range stores {
 			if s.list != nil || len(s.free.chunks) > 0 {
-				t.Errorf("store %d is kept", i)
+				t.Errorf("store %d was not released", i)
 			}
 		}
 	})

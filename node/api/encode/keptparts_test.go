@@ -29,7 +29,7 @@ func TestRunsEncodedByManyCoresComeInOrder(t *testing.T) {
 			pieces = join(pieces, b)
 		}
 		if len(pieces) > len(numbers)/3/blockRuns+2 {
-			t.Errorf("%d runs are in %d pieces", len(e.parts), len(pieces))
+			t.Errorf("%d runs were split into too many pieces: %d", len(e.parts), len(pieces))
 		}
 		return slices.Concat(pieces...)
 	}
@@ -38,7 +38,7 @@ func TestRunsEncodedByManyCoresComeInOrder(t *testing.T) {
 	}
 	defer func() {
 		if r := recover(); r != "broken" {
-			t.Errorf("the reader heard of %v", r)
+			t.Errorf("the reader recovered %v, want the injected panic", r)
 		}
 	}()
 	read(func(dst []byte, x int) []byte {

@@ -62,7 +62,7 @@ func TestReservationsIncludeLegacyFields(t *testing.T) {
 	made := &mesos.Resource{Name: proto.String("cpus"), Reservations: []*mesos.Resource_ReservationInfo{
 		{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: proto.String("web"), Principal: proto.String("ops")}}}
 	if told := endpointForm([]*mesos.Resource{made})[0]; told.GetRole() != "web" || told.GetReservation().GetPrincipal() != "ops" || made.Role != nil {
-		t.Errorf("told %v of %v", told, made)
+		t.Errorf("got %v for %v", told, made)
 	}
 }
 

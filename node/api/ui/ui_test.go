@@ -37,11 +37,11 @@ func TestPageLoadsNoExternalResources(t *testing.T) {
 		}
 		packed += rec.Body.Len()
 		if again := get("/"+ref[1], "If-None-Match", rec.Header().Get("ETag")); again.Code != http.StatusNotModified {
-			t.Errorf("%s: %d for a browser that has it", ref[1], again.Code)
+			t.Errorf("%s: got status %d for a cached file, want 304", ref[1], again.Code)
 		}
 	}
 	if packed == 0 || packed > 100<<10 {
-		t.Errorf("the page is %d bytes", packed)
+		t.Errorf("the UI is %d bytes compressed, want at most 100 KiB", packed)
 	}
 }
 

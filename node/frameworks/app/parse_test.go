@@ -111,7 +111,7 @@ func TestChangesThatNeedNewInstances(t *testing.T) {
 	}
 	a = mustMerge(t, a, `{"readinessChecks":[{"portName":"p"}]}`)
 	if !a.Same(mustMerge(t, a, `{"readinessChecks":[{"portName":"p","httpStatusCodesForReady":[204]}]}`)) {
-		t.Error("other status codes restart the instances")
+		t.Error("changing the ready status codes restarts the instances")
 	}
 }
 

@@ -22,7 +22,7 @@ func BenchmarkScaling(b *testing.B) {
 					w.agents = nil
 					workload.run(w, n)
 					if len(w.launched) != n || w.s.Stats().ActiveRuns != 0 {
-						b.Fatalf("launched %d tasks, stats %+v", len(w.launched), w.s.Stats())
+						b.Fatalf("launched %d tasks, unexpected stats %+v", len(w.launched), w.s.Stats())
 					}
 				}
 			})

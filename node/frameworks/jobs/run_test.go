@@ -78,10 +78,10 @@ func TestStoppedRunFinishesImmediately(t *testing.T) {
 
 	w.loseCalls = 0
 	if w.pass(10 * time.Second); len(w.killed) != 1 {
-		t.Errorf("after a lost KILL, killed %q", w.killed)
+		t.Errorf("after a lost KILL, killed %q, want one task", w.killed)
 	}
 	if w.failOver(); len(w.killed) != 2 {
-		t.Errorf("after a change of leader, killed %q", w.killed)
+		t.Errorf("after a failover, killed %q, want two tasks", w.killed)
 	}
 	w.end("a", finished)
 	w.failOver()
@@ -255,17 +255,17 @@ func TestReturningTaskIsKilledIfItsJobWasStartedAgain(t *testing.T) {
 func TestNewLeaderSubscribesForLostTasks(t *testing.T) {
 	w := newWorld(t, nightly)
 	if !w.load().Idle() {
-		t.Error("not idle before the first run")
+		t.Error("the scheduler is not idle before the first run")
 	}
 	w.start("a")
 	w.partition()
 	if w.expect("a", counts{failed: 1}); w.load().Idle() {
-		t.Error("idle although a task may return")
+		t.Error("the scheduler is idle although an unreachable task may return")
 	}
 	_, err := w.s.Delete(w.now, "a", false)
 	w.check(err)
 	if w.settle(); w.load().Idle() {
-		t.Error("idle although a task of a deleted job may return")
+		t.Error("the scheduler is idle although a task of a deleted job may return")
 	}
 }
 

@@ -95,14 +95,14 @@ func TestOnlyARemovedFrameworkLosesItsTasks(t *testing.T) {
 func TestHealthReportsRejectionsQuarantineAndPanics(t *testing.T) {
 	leadRejected(t, "not allowed", func(t *testing.T, r *Runner[*busy, string]) {
 		if h := r.Health(); !h.Failing || !strings.Contains(h.SubscribeError, "not allowed") || len(h.Quarantined) != 1 {
-			t.Errorf("after a rejection: %+v", h)
+			t.Errorf("wrong health after a rejection: %+v", h)
 		}
 		if err := r.Do(t.Context(), func(*busy, time.Time) error { panic("boom") }); !errors.Is(err, errCrashed) {
-			t.Errorf("a panic returns %v", err)
+			t.Errorf("Do with a panic returned %v, want errCrashed", err)
 		}
 		synctest.Wait()
 		if h := r.Health(); h.Crashes != 1 || !strings.Contains(h.LastCrash, "boom") {
-			t.Errorf("after a panic: %+v", h)
+			t.Errorf("wrong health after a panic: %+v", h)
 		}
 	})
 }

@@ -52,7 +52,7 @@ func TestUnstoredChangeHasNoEffect(t *testing.T) {
 			Newer: func(e *registry.Entry) bool { return e.GetKey() == "n" },
 			Propose: func(op *registry.Op, done func(error)) {
 				if op.GetUpdateNewerEntries() == nil {
-					t.Errorf("an earlier version would take it for its own: %v", op)
+					t.Errorf("the write does not use the operation that earlier versions ignore: %v", op)
 				}
 				if refuse == nil {
 					done(stored.Apply(op))
@@ -63,7 +63,7 @@ func TestUnstoredChangeHasNoEffect(t *testing.T) {
 		})
 		count := func(c *counter, _ time.Time) error { c.n++; return nil }
 		if err := r.Do(t.Context(), count); !errors.Is(err, ErrAway) {
-			t.Errorf("before it leads: %v", err)
+			t.Errorf("Do before becoming leader: got %v, want ErrAway", err)
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
@@ -74,19 +74,19 @@ func TestUnstoredChangeHasNoEffect(t *testing.T) {
 		}
 		refuse = full
 		if err := r.Do(t.Context(), count); !errors.Is(err, ErrNotStored) || !errors.Is(err, full) {
-			t.Errorf("not stored: %v", err)
+			t.Errorf("failed write: got %v, want ErrNotStored", err)
 		}
 		refuse = nil
 		if err := r.Do(t.Context(), func(c *counter, _ time.Time) error {
 			if c.n != 1 {
-				t.Errorf("it has counted to %d, and 1 is stored", c.n)
+				t.Errorf("the counter is %d, want the stored value 1", c.n)
 			}
 			return nil
 		}); err != nil {
 			t.Error(err)
 		}
 		if told != 1 {
-			t.Errorf("%d events are told", told)
+			t.Errorf("published %d events, want 1", told)
 		}
 		stop()
 		running.Wait()
@@ -122,7 +122,7 @@ func TestLargeChangeIsStoredAtomically(t *testing.T) {
 						case old && op.GetStageEntries() != nil:
 							done(registry.ErrTooNew)
 						case !old && op.GetStageEntries() == nil:
-							t.Errorf("dead after %d operations: a part is proposed by itself", lives)
+							t.Errorf("crash after %d operations: a part was proposed without staging", lives)
 						case left == 0:
 							die()
 						default:
@@ -139,7 +139,7 @@ func TestLargeChangeIsStoredAtomically(t *testing.T) {
 				running.Wait()
 				n := len(stored.Entries("counts"))
 				if (err == nil) != (lives >= 3) || err != nil && !errors.Is(err, ErrNotStored) || (err == nil) != (n == 3) || n%3 != 0 && !old {
-					t.Errorf("dead after %d operations: answered %v, and %d of 3 entries are stored", lives, err, n)
+					t.Errorf("crash after %d operations: got %v with %d of 3 entries stored", lives, err, n)
 				}
 			})
 		}

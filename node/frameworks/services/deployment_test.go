@@ -63,7 +63,7 @@ func TestPlanFailsLikeDeployAndNeitherLeavesATrace(t *testing.T) {
 		}
 		writes, calls, events := w.s.Take()
 		if len(writes)+len(calls)+len(events) > 0 || state() != before || !maps.Equal(requested, u.Services) {
-			t.Errorf("%s: left a trace: %v %v %v", want, writes, calls, events)
+			t.Errorf("%s: the request had side effects: %v %v %v", want, writes, calls, events)
 		}
 	}
 }
@@ -137,7 +137,7 @@ func TestCancelLeavesEveryServiceWithTheDefinitionThatItRuns(t *testing.T) {
 		}
 	}
 	if err := w.s.Cancel(w.now, d.ID); !errors.Is(err, ErrUnknown) {
-		t.Errorf("cancelled twice: %v", err)
+		t.Errorf("second Cancel: got %v, want ErrUnknown", err)
 	}
 }
 
@@ -226,7 +226,7 @@ func TestDeploymentResumesAtItsStepAndLeavesNoEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := s.Deployments()[0].Current; got != 2 {
-		t.Errorf("resumed at step %d", got)
+		t.Errorf("resumed at step %d, want 2", got)
 	}
 	w.mustApply(Change{"/web": nil})
 	for key := range w.entries {

@@ -34,7 +34,7 @@ func TestNewerDefinitionsAreDetected(t *testing.T) {
 		}
 		writes, _, _ := w.s.Take()
 		if slices.ContainsFunc(writes, Newer) != want {
-			t.Errorf("%s is told to be newer: %t", text, !want)
+			t.Errorf("%s: Newer = %t", text, !want)
 		}
 	}
 }
@@ -44,7 +44,7 @@ func TestNewerDefinitionsAreDetected(t *testing.T) {
 func TestServicesOfEarlierVersionsKeepRunning(t *testing.T) {
 	files, err := filepath.Glob("testdata/stored/*.json")
 	if err != nil || len(files) == 0 {
-		t.Fatalf("nothing is stored: %v", err)
+		t.Fatalf("found no stored states: %v", err)
 	}
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
@@ -78,17 +78,17 @@ func TestServicesOfEarlierVersionsKeepRunning(t *testing.T) {
 					t.Fatal(err)
 				}
 				if len(sv.Instances) == sv.App.Instances && len(steps) > 0 {
-					t.Errorf("%s is as it was defined, and is to be changed: %v", sv.App.ID, steps)
+					t.Errorf("%s is unchanged, but has deployment steps: %v", sv.App.ID, steps)
 				}
 			}
 			s.Tick(now)
 			_, calls, _ := s.Take()
 			if len(calls) == 0 {
-				t.Error("nobody is asked for the tasks")
+				t.Error("no reconciliation was requested")
 			}
 			for _, c := range calls {
 				if c.GetKill() != nil {
-					t.Errorf("%s is killed", c.GetKill().GetTaskId().GetValue())
+					t.Errorf("%s was killed unexpectedly", c.GetKill().GetTaskId().GetValue())
 				}
 			}
 		})

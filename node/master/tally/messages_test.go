@@ -28,7 +28,7 @@ func TestMessagesHaveTheNamesOfMesos(t *testing.T) {
 	}
 	for call, name := range callNames {
 		if !slices.Contains(MessageNames, name) {
-			t.Errorf("%v: %s is no metric", call, name)
+			t.Errorf("%v: %s is not a metric", call, name)
 		}
 	}
 }

@@ -76,11 +76,11 @@ func TestSmallMessageOvertakesLargeTransfer(t *testing.T) {
 					must(pulse.Write([]byte{1}))
 					must(heard.Read(make([]byte, 1)))
 					if took := time.Since(sent); took > 300*time.Millisecond {
-						t.Errorf("a pulse took %v", took)
+						t.Errorf("a heartbeat took %v, want at most 300ms", took)
 					}
 				}
 				if !bytes.Equal(<-arrived, large) {
-					t.Error("the large one has changed on its way")
+					t.Error("the large message was corrupted in transit")
 				}
 			})
 		})
@@ -110,7 +110,7 @@ func TestBlockedWriteIsInterrupted(t *testing.T) {
 				}
 				time.Sleep(10 * time.Millisecond) // much less than one turn, which takes 250 ms
 				if len(failed) == 0 || <-failed == nil {
-					t.Error("it goes on")
+					t.Error("the write did not fail")
 				}
 			})
 		})
@@ -149,10 +149,10 @@ func TestSocketLimitsUnsentData(t *testing.T) {
 	}
 	unsent := 0
 	if err := c.(socket).raw.Control(func(fd uintptr) { unsent = must(unix.IoctlGetInt(int(fd), unix.SIOCOUTQNSD)) }); err != nil || unsent > 2*turn {
-		t.Errorf("%d bytes wait, %v", unsent, err)
+		t.Errorf("too many unsent bytes: %d, %v", unsent, err)
 	}
 	_ = c.Close()
 	if got := must(io.ReadAll(peer)); !bytes.Equal(got, sent) {
-		t.Errorf("of %d bytes %d arrive, or others", len(sent), len(got))
+		t.Errorf("sent %d bytes, but received %d different bytes", len(sent), len(got))
 	}
 }

@@ -184,11 +184,11 @@ func TestHealthResultsArePerCheck(t *testing.T) {
 	view := tasksOf(list[0])[0]
 	passing, failing := view.Health[0], view.Health[1]
 	if !passing.Alive || passing.LastSuccess < timestamp(time.Now().Add(-2*time.Minute)) || passing.LastFailure != "" {
-		t.Errorf("the passing check: %+v", passing)
+		t.Errorf("wrong result for the passing check: %+v", passing)
 	}
 	if failing.Alive || failing.Failures != 2 || failing.FirstSuccess != passing.FirstSuccess ||
 		failing.LastSuccess <= failing.FirstSuccess || failing.LastSuccess >= failing.LastFailure {
-		t.Errorf("the failing check: %+v", failing)
+		t.Errorf("wrong result for the failing check: %+v", failing)
 	}
 	if view.Ready(list[0].App) {
 		t.Error("the task counts as ready")
