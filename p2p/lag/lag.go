@@ -1,0 +1,50 @@
+package lag
+
+import (
+	"math"
+	"sync"
+	"time"
+)
+
+const (
+	halfLife = 10 * time.Second // time after which an observed delay counts half
+	// maxDelay caps one observation. After a long pause, such as a suspended machine, timeouts would otherwise stay
+	// long for minutes.
+	maxDelay = 10 * time.Second
+	// margin is how many times the recent delay a timeout is extended by, because one exchange needs several turns on
+	// the CPU.
+	margin = 3
+)
+
+// Meter tracks the largest recent delay. The zero value is ready for use, and it is safe for concurrent use.
+type Meter struct {
+	mu   sync.Mutex
+	peak time.Duration
+	at   time.Time // when peak was observed
+}
+
+// Observe records that an event which was due at the time due happened at the time now.
+func (m *Meter) Observe(due, now time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if late := min(now.Sub(due), maxDelay); late > m.decayed(now) {
+		m.peak, m.at = late, now
+	}
+}
+
+// Recent returns the largest recent delay. An observation counts half as much after every 10 s.
+func (m *Meter) Recent(now time.Time) time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.decayed(now)
+}
+
+// Extend returns timeout plus a margin for the recent delay.
+func (m *Meter) Extend(timeout time.Duration, now time.Time) time.Duration {
+	return timeout + margin*m.Recent(now)
+}
+
+func (m *Meter) decayed(now time.Time) time.Duration {
+	age := max(0, now.Sub(m.at))
+	return time.Duration(float64(m.peak) * math.Exp2(-float64(age)/float64(halfLife)))
+}
