@@ -60,7 +60,14 @@ func (j *job) recordOutcome(t *Task) {
 	case t.Status == Success:
 		j.failedAgents = slices.DeleteFunc(j.failedAgents, func(agent string) bool { return agent == t.Agent })
 	case t.Status == Failed && t.Killed.IsZero() && !t.Lost:
-		j.failedAgents = append(j.failedAgents[max(0, len(j.failedAgents)+1-maxFailedAgents):], t.Agent)
+		j.recordFailure(t.Agent)
+	}
+}
+
+// recordFailure counts a failed or rejected task against its agent. j may be nil.
+func (j *job) recordFailure(agent string) {
+	if j != nil {
+		j.failedAgents = append(j.failedAgents[max(0, len(j.failedAgents)+1-maxFailedAgents):], agent)
 	}
 }
 
@@ -110,6 +117,8 @@ func (r *run) waitReason(now time.Time) string {
 	switch {
 	case r.queue != nil && r.queue.refusal != "":
 		return "waiting for a suitable node; " + r.queue.refusal
+	case r.rejection != "":
+		return "waiting to try again; " + r.rejection
 	case r.queue != nil || len(r.Tasks) == 0:
 		return "waiting for an offer"
 	case now.Before(r.Until):
@@ -177,7 +186,7 @@ func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch) bool {
 		if limit := r.template.def.Run.MaxRunTime; limit > 0 && r.RunUntil.IsZero() {
 			r.RunUntil = s.now.Add(app.Duration(limit))
 		}
-		r.Tasks = append(r.Tasks, t)
+		r.Tasks, r.rejection = append(r.Tasks, t), ""
 		s.trackTask(r, &t)
 		s.markChanged(r)
 	}

@@ -83,6 +83,7 @@ type run struct {
 	since      time.Time // when it began to wait
 	avoidUntil time.Time // until then it may wait for an agent on which the job has not failed
 	awaitUntil time.Time // until then it waits for the status of lost tasks; zero if it has not asked yet
+	rejection  string    // why an agent rejected a task since the last launch, or ""
 
 	dirty   bool // in Scheduler.dirty
 	unsaved bool // in Scheduler.unsaved

@@ -143,6 +143,24 @@ func TestLostAcceptDoesNotFailTheRun(t *testing.T) {
 	}
 }
 
+func TestRejectedLaunchBacksOffAndMovesToAnotherNode(t *testing.T) {
+	w := newWorld(t, definition("a", ""))
+	w.agents, w.rejecting = []string{"broken", "good"}, "broken"
+	w.start("a")
+	const want = "waiting to try again; broken rejected its task: no room"
+	if got := w.view("a").Runs[0].Message; got != want {
+		t.Errorf("the run's message is %q, want %q", got, want)
+	}
+	for _, want := range [][]string{{"broken"}, {"broken", "broken"}, {"broken", "broken"}, {"broken", "broken", "good"}} {
+		if got := w.launchedOn(); !slices.Equal(got, want) {
+			t.Fatalf("launched on %q, want %q", got, want)
+		}
+		w.pass(time.Second)
+	}
+	w.end("a", finished)
+	w.expect("a", counts{succeeded: 1})
+}
+
 func TestDrainedTaskFollowsTheRestartPolicy(t *testing.T) {
 	for policy, want := range map[string]counts{onFailure: {runs: 1, tasks: 1}, "": {failed: 1}} {
 		w := newWorld(t, definition("a", policy))
@@ -283,10 +301,7 @@ func TestFailedStartsMoveToAnotherNode(t *testing.T) {
 				}
 				w.pass(2 * time.Second)
 			}
-			var agents []string
-			for _, task := range w.launched {
-				agents = append(agents, task.GetAgentId().GetValue())
-			}
+			agents := w.launchedOn()
 			if want := []string{"broken", "broken", "good"}; !slices.Equal(agents, want) {
 				t.Errorf("launched on %q, want %q", agents, want)
 			}

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -93,9 +94,9 @@ func isLost(state mesos.TaskState) bool {
 	return state == mesos.TaskState_TASK_UNREACHABLE || state == mesos.TaskState_TASK_UNKNOWN
 }
 
-// neverLaunched reports whether a status shows that a task that has not reported running never reached its agent:
-// the offer was gone, or the ACCEPT call was lost. An agent retains a task that it has received until the task's final
-// status is acknowledged, which happens only after that status is stored here.
+// neverLaunched reports whether a status shows that a task that has not reported running was never started: the offer
+// was gone, the ACCEPT call was lost, or the agent rejected the task. An agent retains a task that it has received
+// until the task's final status is acknowledged, which happens only after that status is stored here.
 func neverLaunched(status *mesos.TaskStatus) bool {
 	return status.GetState() == mesos.TaskState_TASK_DROPPED ||
 		status.GetState() == mesos.TaskState_TASK_GONE && status.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION
@@ -118,6 +119,11 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 	case t.Lost:
 		s.handleLostTaskStatus(r, t, status)
 	case t.Started.IsZero() && neverLaunched(status): // not a failure, so it does not use up the only attempt
+		if status.GetSource() == mesos.TaskStatus_SOURCE_AGENT {
+			r.rejection = fmt.Sprintf("%s rejected its task: %s", t.Host, statusMessage(status))
+			r.job.recordFailure(t.Agent)
+			r.backOff(s.now)
+		}
 		s.untrackTask(id)
 		if r.Tasks = slices.Delete(r.Tasks, i, i+1); len(r.Tasks) == 0 {
 			r.RunUntil = time.Time{}
@@ -205,18 +211,28 @@ func (s *Scheduler) endTask(r *run, t *Task, status, message string) {
 		s.untrackTask(t.ID)
 	}
 	r.job.recordOutcome(t)
-	// Parallel tasks that fail together lengthen the delay only once.
-	if status == Failed && r.Result == "" && !s.now.Before(r.Until) {
-		r.Delay = min(max(1, r.Delay*backoffFactor), r.template.def.Run.MaxLaunchDelay)
-		r.Until = s.now.Add(app.Duration(r.Delay))
+	if status == Failed {
+		r.backOff(s.now)
 	}
 	s.markChanged(r)
+}
+
+// backOff delays a run's next launch. Parallel tasks that fail together lengthen the delay only once.
+func (r *run) backOff(now time.Time) {
+	if r.Result == "" && !now.Before(r.Until) {
+		r.Delay = min(max(1, r.Delay*backoffFactor), r.template.def.Run.MaxLaunchDelay)
+		r.Until = now.Add(app.Duration(r.Delay))
+	}
 }
 
 func failureMessage(status *mesos.TaskStatus) string {
 	if status.GetReason() == mesos.TaskStatus_REASON_AGENT_DRAINING {
 		return "killed because its node was drained"
 	}
+	return statusMessage(status)
+}
+
+func statusMessage(status *mesos.TaskStatus) string {
 	message := cmp.Or(status.GetMessage(), status.GetState().String())
 	if len(message) > maxMessage {
 		message = strings.ToValidUTF8(message[:maxMessage], "") + "..."

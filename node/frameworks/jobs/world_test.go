@@ -35,6 +35,7 @@ type world struct {
 	leaders byte
 
 	agents     []string // those that are offered; earlier ones are larger
+	rejecting  string   // the agent that drops every task
 	suppressed bool
 	loseCalls  scheduler.Call_Type // calls of this type have no effect
 
@@ -181,11 +182,26 @@ func (w *world) call(c *scheduler.Call) {
 	case scheduler.Call_ACCEPT:
 		for _, op := range c.GetAccept().GetOperations() {
 			for _, t := range op.GetLaunch().GetTaskInfos() {
-				w.launched, w.running = append(w.launched, t), append(w.running, t.GetTaskId().GetValue())
+				if w.launched = append(w.launched, t); t.GetAgentId().GetValue() == w.rejecting {
+					w.send(&mesos.TaskStatus{
+						TaskId: t.GetTaskId(), State: mesos.TaskState_TASK_DROPPED.Enum(),
+						Source: mesos.TaskStatus_SOURCE_AGENT.Enum(), Message: proto.String("no room"),
+					})
+					continue
+				}
+				w.running = append(w.running, t.GetTaskId().GetValue())
 				w.report(t.GetTaskId().GetValue(), running)
 			}
 		}
 	}
+}
+
+// launchedOn returns the agent of each launch.
+func (w *world) launchedOn() (agents []string) {
+	for _, task := range w.launched {
+		agents = append(agents, task.GetAgentId().GetValue())
+	}
+	return agents
 }
 
 func offerOf(t testing.TB, agent string, cpus int) *mesos.Offer {

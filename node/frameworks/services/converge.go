@@ -51,7 +51,7 @@ func (s *Scheduler) converge(now time.Time, sv *Service) {
 // expire handles everything that depends only on time: kills that need repeating, and unreachable instances that are
 // given up. It also corrects stored times that lie in the future, which happens when the clock is set back.
 func (s *Scheduler) expire(now time.Time, sv *Service) {
-	if latest := now.Add(sv.Delay); sv.Until.After(latest) {
+	if latest := now.Add(max(sv.Delay, minLaunchInterval)); sv.Until.After(latest) {
 		sv.Until = latest
 	}
 	for _, i := range sv.sortedInstances() {

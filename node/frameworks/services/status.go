@@ -194,6 +194,9 @@ func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, statu
 			s.storeService(sv)
 		}
 	}
+	if i.Killed.IsZero() && !offerWasGone && state != mesos.TaskState_TASK_GONE_BY_OPERATOR {
+		sv.limitLaunchRate(now, i.Staged)
+	}
 	switch {
 	case i.Wipe, i.neverRan(status):
 		s.wipe(sv, i)
@@ -217,6 +220,17 @@ func (s *Scheduler) recordFailure(now time.Time, sv *Service, i *Instance, state
 	}
 	s.storeService(sv)
 	sv.failures.Add(now, i.Agent)
+}
+
+// minLaunchInterval is the least time from the launch of a task that ends by itself to the next launch.
+const minLaunchInterval = time.Second
+
+// limitLaunchRate prevents a busy loop where no backoff applies: the service has none, or its executor reports each
+// task as killed. launched is when the task that has just ended was launched.
+func (sv *Service) limitLaunchRate(now, launched time.Time) {
+	if next := launched.Add(minLaunchInterval); next.After(now) && next.After(sv.Until) {
+		sv.Until = next
+	}
 }
 
 // backOff delays the service's next start. The delay is reset once the service has run without a failure for longer

@@ -72,6 +72,7 @@ var faultMoves = []move{
 	template(3, "slow $start"),
 	template(3, "fail-next $phase"),
 	template(1, "break $node"),
+	template(1, "reject $node"),
 	template(1, "unmount $node"),
 	template(1, "lag $node $short"),
 	template(2, "partition $node"),

@@ -166,10 +166,12 @@ func (w *world) observeJobs(b *batch) {
 
 func (a *attempt) run() string { return a.env["METRONOME_RUN_ID"] }
 
+func (a *attempt) number() string { return a.env["MUSTER_TASK_NUMBER"] }
+
 // checkRetry requires that a task of a run starts again only after the scheduler was told that it failed or is lost.
 func (w *world) checkRetry(next *attempt, justFinished map[*attempt]bool) {
 	for _, a := range w.byOwner[next.owner] {
-		if a.run() != next.run() || a.env["MUSTER_TASK_NUMBER"] != next.env["MUSTER_TASK_NUMBER"] {
+		if a.run() != next.run() || a.number() != next.number() {
 			continue
 		}
 		switch {

@@ -40,6 +40,7 @@ func newModel() model {
 type attempt struct {
 	id     string // ID of the first task
 	serial uint64 // orders attempts
+	time   time.Time
 	owner  string // service ID or job ID
 	agent  string
 	env    map[string]string // environment of the first task
@@ -101,7 +102,8 @@ func (w *world) recordUpdates(b *batch, each func(*attempt)) {
 func (w *world) recordLaunches(b *batch, ownerVariable string, each func(*attempt)) {
 	add := func(executor *mesos.ExecutorInfo, tasks ...*mesos.TaskInfo) {
 		a := newAttempt(executor, tasks)
-		a.serial, a.owner = w.nextSerial(), a.env[ownerVariable]
+		a.serial, a.time, a.owner = w.nextSerial(), w.now, a.env[ownerVariable]
+		w.checkBackoff(a)
 		each(a)
 		for _, r := range a.reports {
 			if w.attempts[r.task] != nil {
@@ -120,6 +122,28 @@ func (w *world) recordLaunches(b *batch, ownerVariable string, each func(*attemp
 				add(g.GetExecutor(), g.GetTaskGroup().GetTasks()...)
 			}
 		}
+	}
+}
+
+// Users' requests and lost offers can cause a few launches in quick succession, but not this many.
+const (
+	maxLaunches  = 10
+	launchWindow = 5 * time.Second
+)
+
+// checkBackoff limits how often the same instance of a service, or the same task of a run, is launched.
+func (w *world) checkBackoff(next *attempt) {
+	launches := 1
+	for _, a := range slices.Backward(w.byOwner[next.owner]) {
+		if w.now.Sub(a.time) >= launchWindow {
+			break
+		}
+		if a.index() == next.index() && a.run() == next.run() && a.number() == next.number() {
+			launches++
+		}
+	}
+	if launches > maxLaunches {
+		w.fail("backoff", "task %s is launch %d within %v", next.id, launches, launchWindow)
 	}
 }
 

@@ -55,6 +55,7 @@ type node struct {
 
 	partitioned bool
 	broken      bool // every task fails while it starts
+	rejecting   bool // the agent rejects every task
 	unmounted   bool // the disk with the volumes is missing
 	lag         time.Duration
 }
@@ -323,7 +324,7 @@ func (n *node) partition() {
 }
 
 func (n *node) heal() {
-	n.broken, n.unmounted, n.lag = false, false, 0
+	n.broken, n.rejecting, n.unmounted, n.lag = false, false, false, 0
 	if n.partitioned {
 		n.partitioned = false
 		n.disconnect()

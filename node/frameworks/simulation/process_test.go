@@ -84,7 +84,7 @@ func (n *node) launch(m *protocol.RunTask) {
 		}
 	}
 	n.processes = append(n.processes, p)
-	if n.draining != nil || !n.total.Contains(needs) || n.w.injectFailure("staging") {
+	if n.rejecting || n.draining != nil || !n.total.Contains(needs) || n.w.injectFailure("staging") {
 		p.reason = mesos.TaskStatus_REASON_INVALID_OFFERS.Enum()
 		p.exit(mesos.TaskState_TASK_DROPPED)
 		return
@@ -197,6 +197,7 @@ func (t *task) status() *mesos.TaskStatus {
 	s := &mesos.TaskStatus{
 		TaskId: t.info.TaskId, State: p.state.Enum(), AgentId: t.info.AgentId, Uuid: p.node.w.uuid(), Reason: p.reason,
 		ExecutorId: p.executor.GetExecutorId(), Timestamp: proto.Float64(float64(p.node.w.now.UnixMilli()) / 1000),
+		Source: mesos.TaskStatus_SOURCE_AGENT.Enum(),
 	}
 	if p.node.draining != nil && (p.state.Terminal() || p.state == mesos.TaskState_TASK_KILLING) {
 		s.Reason = mesos.TaskStatus_REASON_AGENT_DRAINING.Enum()

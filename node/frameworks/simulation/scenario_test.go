@@ -133,6 +133,7 @@ var operations = map[string]operation{
 
 	// Node faults.
 	"break":     {"NODE", onNode(func(n *node, _ step) { n.broken = true })},
+	"reject":    {"NODE", onNode(func(n *node, _ step) { n.rejecting = true })},
 	"unmount":   {"NODE", onNode(func(n *node, _ step) { n.unmounted = true })},
 	"lag":       {"NODE DURATION", onNode(func(n *node, s step) { n.lag = s.duration(1) })},
 	"partition": {"NODE", onNode(func(n *node, _ step) { n.partition() })},
