@@ -88,6 +88,7 @@ func (n *Node) record() directory.Record {
 		Labels: map[string]string{peers.RoleLabel: n.role(), peers.VotersLabel: strconv.Itoa(n.cfg.Voters), peers.KindsLabel: strconv.Itoa(registry.NewestKind())},
 	}
 	r.Labels[peers.RankedLabel] = "yes"
+	r.Labels[jobDeltasLabel] = "yes"
 	for label, text := range map[string]string{peers.HostLabel: n.cfg.Hostname, peers.AgentLabel: n.agentID.Load().(string)} {
 		if text != "" && len(text) <= peers.LongestLabel {
 			r.Labels[label] = text

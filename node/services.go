@@ -62,7 +62,7 @@ func (n *Node) newServices() (*schedulers, error) {
 		return nil, err
 	}
 	s.run = newRunner(n, nodes, services.Store, services.New, services.Newer, func(list []services.Event) { s.api.Publish(list) })
-	s.jobs = newRunner(n, nodes, jobs.Store, jobs.New, nil, n.jobEventReporter())
+	s.jobs = newRunner(n, nodes, jobs.Store, n.newJobScheduler, nil, n.jobEventReporter())
 	may := func(r *http.Request, user string) error {
 		name, _ := acl.UserName(user)
 		return n.acls.Authorize(r.Header.Get(principalHeader), acl.RunTasks, name)

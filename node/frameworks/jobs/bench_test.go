@@ -30,6 +30,25 @@ func BenchmarkScaling(b *testing.B) {
 	}
 }
 
+// BenchmarkStatusUpdate reports the time and the stored bytes for each status update of a parallel run. Neither should
+// depend on the run's count.
+func BenchmarkStatusUpdate(b *testing.B) {
+	for _, count := range []int{100, maxCount} {
+		b.Run(fmt.Sprint(count), func(b *testing.B) {
+			var updates, written int
+			var elapsed time.Duration
+			for b.Loop() {
+				w := startParallelRun(b, count)
+				start := time.Now()
+				written += w.endOneByOne(finished)
+				updates, elapsed = updates+count, elapsed+time.Since(start)
+			}
+			b.ReportMetric(float64(elapsed.Nanoseconds())/float64(updates), "ns/update")
+			b.ReportMetric(float64(written)/float64(updates), "stored-B/update")
+		})
+	}
+}
+
 // drain runs all waiting tasks on one CPU, so that each task needs an offer of its own.
 func (w *world) drain() {
 	for offer := offerOf(w.t, "a", 1); ; {

@@ -53,7 +53,16 @@ func (s *Scheduler) addToHistory(r *run) {
 	}
 }
 
-// updateHistory refreshes the record of a finished run whose tasks have changed.
+// pastRun returns the run at a position of the history. The record there is refreshed only when the run is released,
+// so a run that can still change is copied instead.
+func (j *job) pastRun(i int) *Run {
+	if r := j.finished[j.history.Runs[i].ID]; r != nil {
+		return r.snapshot()
+	}
+	return j.history.Runs[i]
+}
+
+// updateHistory refreshes the record of a finished run.
 func (r *run) updateHistory() {
 	if i := r.historyIndex(); i >= 0 {
 		r.job.history.Runs[i] = r.snapshot()

@@ -119,7 +119,7 @@ func (r *run) waitReason(now time.Time) string {
 		return "waiting for a suitable node; " + r.queue.refusal
 	case r.rejection != "":
 		return "waiting to try again; " + r.rejection
-	case r.queue != nil || len(r.Tasks) == 0:
+	case r.queue != nil || r.tasks.len() == 0:
 		return "waiting for an offer"
 	case now.Before(r.Until):
 		return "waiting to restart after a failure"
@@ -157,15 +157,23 @@ func (s *Scheduler) handleOffers(offers []*mesos.Offer) {
 // lostTaskMayReport reports whether the agent of a lost task is back. Its offers can arrive before its status updates,
 // and the task may well have succeeded.
 func (r *run) lostTaskMayReport(offered map[string]bool) bool {
-	return r.awaitUntil.IsZero() &&
-		slices.ContainsFunc(r.newestTasks(), func(t *Task) bool { return t != nil && t.Lost && offered[t.Agent] })
+	if !r.awaitUntil.IsZero() {
+		return false
+	}
+	for number := range r.tasks.numbers(slotAnyLost) {
+		if offered[r.tasks.newest(number).Agent] {
+			return true
+		}
+	}
+	return false
 }
 
 // launchMissingTasks reports whether the run needs no more offers.
 func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch) bool {
 	defer s.trimTasks(r)
 	request := s.newRequest(r)
-	for _, number := range r.progress(s.now).missing {
+	missing, _ := r.classifySlots(s.now)
+	for number := range r.tasks.numbers(missing) {
 		offer := batch.Choose(request)
 		if offer == nil {
 			r.queue.recordRefusal(request.Refusals)
@@ -176,19 +184,19 @@ func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch) bool {
 			s.quarantine(r, err)
 			return true
 		}
-		t := Task{
+		t := r.tasks.add(Task{
 			ID: instance.Task, Number: number, Agent: instance.Agent, Host: instance.Host,
 			Status: Starting, Staged: s.now,
-		}
+		})
 		if r.template.spreads {
 			t.Attributes = offer.Node.Values(r.template.app.Constraints)
 		}
 		if limit := r.template.def.Run.MaxRunTime; limit > 0 && r.RunUntil.IsZero() {
 			r.RunUntil = s.now.Add(app.Duration(limit))
 		}
-		r.Tasks, r.rejection = append(r.Tasks, t), ""
-		s.trackTask(r, &t)
-		s.markChanged(r)
+		r.rejection = ""
+		s.trackTask(r, t)
+		s.markTaskChanged(r, t)
 	}
 	return true
 }
@@ -204,7 +212,7 @@ func (s *Scheduler) newRequest(r *run) *placement.Request {
 	for _, agent := range r.job.failedAgents {
 		request.Failures.Add(s.now, agent)
 	}
-	for _, t := range r.Tasks {
+	for t := range r.tasks.all() {
 		if t.active() {
 			request.Add(t.Agent, t.Attributes)
 		}

@@ -60,19 +60,11 @@ func (r *Run) Status() string {
 	return status
 }
 
-func (r *Run) snapshot() *Run {
-	c := *r
-	c.Tasks = slices.Clone(r.Tasks)
-	return &c
-}
-
-func (r *Run) hasActiveTasks() bool {
-	return slices.ContainsFunc(r.Tasks, func(t Task) bool { return t.active() })
-}
-
 // run is a Run that can still change: it is active, or it has finished and has tasks that are being killed or lost.
 type run struct {
-	Run
+	Run // its Tasks are nil
+	runStorage
+	tasks    *taskTable
 	job      *job // nil after the job was deleted
 	template *template
 	timer    *timers.Timer
@@ -85,9 +77,21 @@ type run struct {
 	awaitUntil time.Time // until then it waits for the status of lost tasks; zero if it has not asked yet
 	rejection  string    // why an agent rejected a task since the last launch, or ""
 
-	dirty   bool // in Scheduler.dirty
-	unsaved bool // in Scheduler.unsaved
+	dirty       bool // in Scheduler.dirty
+	tasksKilled bool // since it finished, KILL has been sent for all its active tasks
 }
+
+// snapshot returns a copy of the run with its tasks.
+func (r *run) snapshot() *Run {
+	c := r.Run
+	c.Tasks = make([]Task, 0, r.tasks.len())
+	for t := range r.tasks.all() {
+		c.Tasks = append(c.Tasks, t.Task)
+	}
+	return &c
+}
+
+func (r *run) hasActiveTasks() bool { return r.tasks.active > 0 }
 
 // createRun adds a run of a job. Its ID begins with the time at which it was due.
 func (s *Scheduler) createRun(j *job, due time.Time) *run {
@@ -100,7 +104,8 @@ func (s *Scheduler) createRun(j *job, due time.Time) *run {
 		}
 		id = string(text)
 	}
-	r := &run{Run: Run{ID: id, Job: j.ID, Created: s.now, Tasks: []Task{}}, job: j, template: j.template}
+	r := &run{Run: Run{ID: id, Job: j.ID, Created: s.now}, job: j, template: j.template}
+	r.tasks = newTaskTable(j.Run.count(), nil)
 	r.setRestartDeadline()
 	s.runs[id], j.active[id] = r, r
 	j.clock.Last, j.clock.Order = s.now, s.nextOrder()
@@ -117,28 +122,16 @@ func (r *run) setRestartDeadline() {
 	}
 }
 
-// progress describes the newest task of each number in a run.
-type progress struct {
-	missing   []int // numbers that need a task
-	failed    *Task // one that failed and is not restarted
-	succeeded bool  // all have succeeded
-}
-
-func (r *run) progress(now time.Time) progress {
-	restarts := r.template.def.Run.Restart.Policy == OnFailure && !reached(now, r.RestartUntil)
-	p := progress{succeeded: true}
-	for number, t := range r.newestTasks() {
-		p.succeeded = p.succeeded && t != nil && t.Status == Success
-		switch {
-		case t != nil && t.Status != Failed:
-		case t != nil && t.Lost && now.Before(r.awaitUntil):
-		case t == nil || restarts:
-			p.missing = append(p.missing, number)
-		case p.failed == nil:
-			p.failed = t
-		}
+// classifySlots returns the states in which a slot needs a task now, and those in which it fails the run.
+func (r *run) classifySlots(now time.Time) (missing, fatal slotState) {
+	failed := slotFailed
+	if !now.Before(r.awaitUntil) {
+		failed |= slotAnyLost
 	}
-	return p
+	if r.template.def.Run.Restart.Policy == OnFailure && !reached(now, r.RestartUntil) {
+		return slotEmpty | failed, 0
+	}
+	return slotEmpty, failed
 }
 
 // reached reports whether a deadline is set and has passed.
@@ -168,19 +161,21 @@ func (s *Scheduler) advanceActiveRun(r *run) {
 	if limit := s.now.Add(app.Duration(spec.MaxRunTime)); r.RunUntil.After(limit) {
 		r.RunUntil = limit
 	}
-	switch p := r.progress(s.now); {
-	case p.succeeded:
+	missing, fatal := r.classifySlots(s.now)
+	switch needsTasks := r.tasks.count(missing) > 0; {
+	case r.tasks.count(slotSucceeded) == len(r.tasks.slots):
 		s.finishRun(r, Success, "")
-	case p.failed != nil:
-		s.finishRun(r, Failed, fmt.Sprintf("task failed on %s: %s", p.failed.Host, p.failed.Message))
+	case r.tasks.count(fatal) > 0:
+		t := r.tasks.newest(slices.Collect(r.tasks.numbers(fatal))[0])
+		s.finishRun(r, Failed, fmt.Sprintf("task failed on %s: %s", t.Host, t.Message))
 	case reached(s.now, r.RunUntil):
 		s.abortRun(r, fmt.Sprintf("exceeded the maximum run time of %v", app.Duration(spec.MaxRunTime)))
-	case len(p.missing) > 0 && r.template.problem != "":
+	case needsTasks && r.template.problem != "":
 		s.abortRun(r, "the job is quarantined: "+r.template.problem)
-	case len(r.Tasks) == 0 && reached(s.now, r.StartUntil):
+	case r.tasks.len() == 0 && reached(s.now, r.StartUntil):
 		s.abortRun(r, "did not start within its starting deadline: "+r.waitReason(s.now))
 	default:
-		s.setWaiting(r, len(p.missing) > 0 && !s.now.Before(r.Until))
+		s.setWaiting(r, needsTasks && !s.now.Before(r.Until))
 		s.armRunTimer(r)
 	}
 }
@@ -211,6 +206,7 @@ func (s *Scheduler) abortRun(r *run, reason string) {
 func (s *Scheduler) finishRun(r *run, result, reason string) {
 	s.setWaiting(r, false)
 	r.Result, r.Message, r.Completed, r.Order, r.Until = result, reason, s.now, s.nextOrder(), time.Time{}
+	r.tasksKilled = false
 	s.markChanged(r)
 	s.stats.ActiveRuns--
 	if result == Success {
@@ -232,42 +228,44 @@ func (s *Scheduler) finishRun(r *run, result, reason string) {
 
 // cleanUpRun kills the remaining tasks of a finished run, and releases the run once it can no longer change.
 func (s *Scheduler) cleanUpRun(r *run) {
-	keep, inHistory := false, r.historyIndex() >= 0
-	for i := range r.Tasks {
-		t := &r.Tasks[i]
-		if t.active() && t.Killed.IsZero() {
-			t.Killed = s.now
-			s.killTask(t.ID, t.Agent)
-			s.markUnsaved(r)
-		}
-		keep = keep || t.active() || t.Lost && inHistory
-	}
-	if !keep {
-		for _, t := range r.Tasks {
-			s.untrackTask(t.ID)
-			if t.Lost && r.job == nil {
-				s.driver.Write(strayKey, true)
+	if !r.tasksKilled {
+		r.tasksKilled = true
+		for t := range r.tasks.all() {
+			if t.active() && t.Killed.IsZero() {
+				t.Killed = s.now
+				s.killTask(t.ID, t.Agent)
+				r.tasks.recount(t)
+				s.markTaskUnsaved(r, t)
 			}
 		}
-		r.Definition = nil
-		delete(s.runs, r.ID)
-		if r.job != nil {
-			delete(r.job.finished, r.ID)
-		}
+	}
+	if r.hasActiveTasks() || r.tasks.lost > 0 && r.historyIndex() >= 0 {
+		return
+	}
+	for t := range r.tasks.all() {
+		s.untrackTask(t.ID)
+	}
+	if r.tasks.lost > 0 && r.job == nil {
+		s.driver.Write(strayKey, true)
+	}
+	r.Definition = nil
+	delete(s.runs, r.ID)
+	if r.job != nil {
+		delete(r.job.finished, r.ID)
 	}
 	r.updateHistory()
+	s.markUnsaved(r)
 }
 
 // reopenRun makes a run active again that failed only because tasks were lost, if it can still succeed.
 func (s *Scheduler) reopenRun(r *run) {
-	beyondRecovery := func(t *Task) bool {
-		return t != nil && t.Status != Success && (!t.Killed.IsZero() || t.Status == Failed && !t.Lost)
-	}
-	if r.Result != Failed || r.Stopped || r.historyIndex() < 0 || slices.ContainsFunc(r.newestTasks(), beyondRecovery) {
+	const beyondRecovery = slotKilling | slotLostKilling | slotFailed
+	if r.Result != Failed || r.Stopped || r.historyIndex() < 0 || r.tasks.count(beyondRecovery) > 0 {
 		return
 	}
 	s.retractFailure(r)
 	r.Result, r.Message, r.Completed, r.Order = "", "", time.Time{}, 0
+	s.markChanged(r)
 	delete(r.job.finished, r.ID)
 	r.job.active[r.ID] = r
 	s.stats.ActiveRuns++

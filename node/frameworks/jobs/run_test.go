@@ -86,7 +86,7 @@ func TestStoppedRunFinishesImmediately(t *testing.T) {
 	w.end("a", finished)
 	w.failOver()
 	w.expect("a", counts{failed: 1})
-	if past, err := w.s.Run("a", r.ID); err != nil || past.hasActiveTasks() {
+	if past, err := w.s.Run("a", r.ID); err != nil || past.Tasks[0].active() {
 		t.Errorf("the finished run is %+v, %v", past, err)
 	}
 	_, err := w.s.Delete(w.now, "a", false)

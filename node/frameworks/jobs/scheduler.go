@@ -37,6 +37,7 @@ type Scheduler struct {
 
 	dirty         []*run // to be advanced before the current input returns
 	unsaved       []*run
+	useDelta      func(*run) bool // nil until EnableDeltas
 	events        []Event
 	stats         Stats
 	mayHaveStrays bool // tasks that are not in any run may still be running
@@ -123,13 +124,13 @@ func (s *Scheduler) Lost(now time.Time) {
 	s.advanceTo(now)
 	s.driver.Lost()
 	for _, r := range sortedRuns(s.runs) {
-		for i := range r.Tasks {
-			if t := &r.Tasks[i]; t.active() {
+		for t := range r.tasks.all() {
+			if t.active() {
 				s.endTask(r, t, Failed, "the framework was torn down")
 			} else if t.Lost {
 				t.Lost = false
 				s.untrackTask(t.ID)
-				s.markChanged(r)
+				s.markTaskChanged(r, t)
 			}
 		}
 	}
@@ -213,7 +214,14 @@ func (s *Scheduler) markDirty(r *run) {
 	}
 }
 
-// markChanged has a run advanced and stored.
+// markTaskChanged must follow every change of a task. It has the task stored, and its run advanced.
+func (s *Scheduler) markTaskChanged(r *run, t *task) {
+	r.tasks.recount(t)
+	s.markDirty(r)
+	s.markTaskUnsaved(r, t)
+}
+
+// markChanged has a run advanced and stored whole.
 func (s *Scheduler) markChanged(r *run) {
 	s.markDirty(r)
 	s.markUnsaved(r)

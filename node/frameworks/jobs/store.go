@@ -17,6 +17,7 @@ const (
 	countPrefix = "count/" // + job ID: its History without the runs
 	runPrefix   = "run/"   // + run ID: a Run that is active, or has tasks that are being killed
 	pastPrefix  = "past/"  // + job ID, slash, run ID: a finished Run
+	deltaPrefix = "delta/" // + run ID, slash, sequence number: changes since the run was stored
 
 	// strayKey exists once a job with lost tasks has been deleted. Every leader must then subscribe, in order to kill
 	// those tasks if they return.
@@ -35,39 +36,18 @@ func (s *Scheduler) storeJob(j *job)    { s.driver.Write(jobPrefix+j.ID, record{
 func (s *Scheduler) storeClock(j *job)  { s.driver.Write(clockPrefix+j.ID, j.clock) }
 func (s *Scheduler) storeCounts(j *job) { s.driver.Write(countPrefix+j.ID, j.history) }
 
-// markUnsaved has a run stored by the next Take. A run can be large, so it is encoded once per batch of inputs.
-func (s *Scheduler) markUnsaved(r *run) {
-	if !r.unsaved {
-		r.unsaved = true
-		s.unsaved = append(s.unsaved, r)
-	}
-}
-
-func (s *Scheduler) storeRuns() {
-	for _, r := range s.unsaved {
-		r.unsaved = false
-		if r.Result == "" || r.hasActiveTasks() {
-			s.driver.Write(runPrefix+r.ID, &r.Run)
-		} else {
-			s.driver.Write(runPrefix+r.ID, nil)
-		}
-		if r.historyIndex() >= 0 {
-			s.driver.Write(pastKey(r.Job, r.ID), &r.Run)
-		}
-	}
-	s.unsaved = nil
-}
-
 // load restores the state that an earlier Scheduler stored. No entry makes it fail: an unusable job is quarantined,
 // and any other unreadable entry is reported and discarded.
 func (s *Scheduler) load(entries map[string][]byte) {
-	keys := slices.Sorted(maps.Keys(entries))
+	keys, deltas := slices.Sorted(maps.Keys(entries)), storedDeltas{}
 	for _, kind := range []struct {
 		prefix string
 		load   func(id string, value []byte) error
 	}{
 		{jobPrefix, s.loadJob}, {clockPrefix, s.loadClock}, {countPrefix, s.loadCounts},
-		{runPrefix, s.loadRun}, {pastPrefix, s.loadPastRun},
+		{deltaPrefix, deltas.load},
+		{runPrefix, func(id string, value []byte) error { return s.loadRun(id, value, deltas) }},
+		{pastPrefix, func(path string, value []byte) error { return s.loadPastRun(path, value, deltas) }},
 	} {
 		for _, key := range keys {
 			id, ok := strings.CutPrefix(key, kind.prefix)
@@ -80,6 +60,7 @@ func (s *Scheduler) load(entries map[string][]byte) {
 			}
 		}
 	}
+	s.adoptDeltas(deltas)
 	_, s.mayHaveStrays = entries[strayKey]
 	for _, id := range slices.Sorted(maps.Keys(s.jobs)) {
 		j := s.jobs[id]
@@ -93,13 +74,12 @@ func (s *Scheduler) load(entries map[string][]byte) {
 		s.mayHaveStrays = s.mayHaveStrays || j.history.Failures > 0 // earlier releases did not mark lost tasks
 	}
 	for _, r := range sortedRuns(s.runs) {
-		for i := range r.Tasks {
-			t := &r.Tasks[i]
+		for t := range r.tasks.all() {
 			if t.active() || t.Lost {
 				s.trackTask(r, t)
 			}
 			if r.Result == "" && !t.active() {
-				r.job.recordOutcome(t)
+				r.job.recordOutcome(&t.Task)
 			}
 		}
 	}
@@ -149,70 +129,4 @@ func (s *Scheduler) loadCounts(id string, value []byte) error {
 		return errNoJob
 	}
 	return json.Unmarshal(value, &s.jobs[id].history)
-}
-
-func (s *Scheduler) loadRun(id string, value []byte) error {
-	stored, err := decodeRun(id, value)
-	if err == nil {
-		s.restoreRun(stored)
-	}
-	return err
-}
-
-func decodeRun(id string, value []byte) (*Run, error) {
-	r := &Run{}
-	if err := json.Unmarshal(value, r); err != nil {
-		return nil, err
-	}
-	r.ID = id
-	for _, t := range r.Tasks {
-		if t.Number < 0 || t.Number >= maxCount {
-			return nil, fmt.Errorf("task %s has the invalid number %d", t.ID, t.Number)
-		}
-	}
-	return r, nil
-}
-
-func (s *Scheduler) loadPastRun(path string, value []byte) error {
-	jobID, id, _ := strings.Cut(path, "/")
-	j := s.jobs[jobID]
-	if j == nil {
-		return errNoJob
-	}
-	stored, err := decodeRun(id, value)
-	if err != nil {
-		return err
-	}
-	if stored.Result == "" || stored.Job != jobID {
-		return errors.New("it is not a finished run of this job")
-	}
-	stored.Order = cmp.Or(stored.Order, stored.Completed.UnixNano()) // earlier releases stored none
-	s.order = max(s.order, stored.Order)
-	j.history.Runs = append(j.history.Runs, stored)
-	if s.runs[id] == nil && slices.ContainsFunc(stored.Tasks, func(t Task) bool { return t.Lost }) {
-		s.restoreRun(stored.snapshot())
-	}
-	return nil
-}
-
-func (s *Scheduler) restoreRun(stored *Run) {
-	r := &run{Run: *stored, job: s.jobs[stored.Job]}
-	s.runs[r.ID] = r
-	switch {
-	case r.job == nil:
-		r.template, r.Stopped = &template{def: &Job{ID: r.Job}}, true
-	case r.Definition != nil:
-		r.template = s.loadTemplate(r.Definition)
-	default:
-		r.template = r.job.template
-	}
-	r.setRestartDeadline()
-	if r.Result == "" {
-		s.stats.ActiveRuns++
-	}
-	if r.job != nil && r.Result == "" {
-		r.job.active[r.ID] = r
-	} else if r.job != nil {
-		r.job.finished[r.ID] = r
-	}
 }

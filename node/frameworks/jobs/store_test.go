@@ -77,16 +77,16 @@ func TestQuarantineLeavesRunningTasksAlone(t *testing.T) {
 
 func TestUnreadableEntriesAreReportedAndDiscarded(t *testing.T) {
 	w := newWorld(t, minutely)
-	for _, key := range []string{"clock/a", "count/a", "run/x", "past/a/x", "past/none/x"} {
+	for _, key := range []string{"clock/a", "count/a", "run/x", "past/a/x", "past/none/x", "delta/x/000000"} {
 		w.entries[key] = []byte("[")
 	}
 	w.entries["run/y"] = []byte(`{"job":"a","tasks":[{"number":-1}]}`)
-	if w.failOver(); len(w.events) != 6 {
+	if w.failOver(); len(w.events) != 7 {
 		t.Errorf("events: %+v", w.events)
 	}
 	w.pass(time.Minute)
 	w.expect("a", counts{runs: 1, tasks: 1})
-	if w.failOver(); len(w.events) != 6 {
+	if w.failOver(); len(w.events) != 7 {
 		t.Errorf("events after another change of leader: %+v", w.events)
 	}
 }

@@ -3,7 +3,6 @@ package jobs
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -41,39 +40,25 @@ const (
 
 func (t *Task) active() bool { return t.Status == Starting || t.Status == Active }
 
-// newestTasks returns the newest task of each number, with nil for numbers that have none.
-func (r *run) newestTasks() []*Task {
-	newest := make([]*Task, r.template.def.Run.count())
-	for i := range r.Tasks {
-		t := &r.Tasks[i]
-		for t.Number >= len(newest) { // the definition that the run began with is unknown
-			newest = append(newest, nil)
-		}
-		newest[t.Number] = t
-	}
-	return newest
-}
-
 // trimTasks drops the oldest tasks that have been replaced, so that a run that restarts forever stays small.
 func (s *Scheduler) trimTasks(r *run) {
-	newest := r.newestTasks()
-	excess := len(r.Tasks) - len(newest) - maxReplacedTasks
-	if excess <= 0 {
-		return
-	}
-	kept := make([]Task, 0, len(r.Tasks)-excess)
-	for i := range r.Tasks {
-		if t := &r.Tasks[i]; excess > 0 && !t.active() && newest[t.Number] != t {
-			excess--
-			s.untrackTask(t.ID)
-		} else {
-			kept = append(kept, *t)
+	for t := range r.tasks.all() {
+		if r.tasks.len() <= len(r.tasks.slots)+maxReplacedTasks {
+			return
+		}
+		if !t.active() && r.tasks.replaced(t) {
+			s.removeTask(r, t)
 		}
 	}
-	r.Tasks = kept
 }
 
-func (s *Scheduler) trackTask(r *run, t *Task) {
+func (s *Scheduler) removeTask(r *run, t *task) {
+	s.untrackTask(t.ID)
+	r.tasks.remove(t)
+	s.markTaskUnsaved(r, t)
+}
+
+func (s *Scheduler) trackTask(r *run, t *task) {
 	s.tasks[t.ID] = r
 	s.driver.Track(t.ID, t.Agent)
 }
@@ -114,8 +99,7 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 		}
 		return
 	}
-	i := slices.IndexFunc(r.Tasks, func(t Task) bool { return t.ID == id })
-	switch t := &r.Tasks[i]; {
+	switch t := r.tasks.byID[id]; {
 	case t.Lost:
 		s.handleLostTaskStatus(r, t, status)
 	case t.Started.IsZero() && neverLaunched(status): // not a failure, so it does not use up the only attempt
@@ -124,11 +108,10 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 			r.job.recordFailure(t.Agent)
 			r.backOff(s.now)
 		}
-		s.untrackTask(id)
-		if r.Tasks = slices.Delete(r.Tasks, i, i+1); len(r.Tasks) == 0 {
+		if s.removeTask(r, t); r.tasks.len() == 0 {
 			r.RunUntil = time.Time{}
 		}
-		s.markChanged(r)
+		s.markDirty(r)
 		s.driver.Revive()
 	case state == mesos.TaskState_TASK_FINISHED:
 		s.endTask(r, t, Success, "")
@@ -141,14 +124,14 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 		s.killTask(id, t.Agent)
 	case state == mesos.TaskState_TASK_RUNNING && t.Status != Active:
 		t.Status, t.Started = Active, cmp.Or(t.Started, s.now)
-		s.markChanged(r)
+		s.markTaskChanged(r, t)
 	}
 }
 
 // handleLostTaskStatus applies the status of a task whose node was unreachable. The task counts again unless another
 // one has been launched in its place.
-func (s *Scheduler) handleLostTaskStatus(r *run, t *Task, status *mesos.TaskStatus) {
-	state, replaced := status.GetState(), r.newestTasks()[t.Number] != t
+func (s *Scheduler) handleLostTaskStatus(r *run, t *task, status *mesos.TaskStatus) {
+	state, replaced := status.GetState(), r.tasks.replaced(t)
 	switch {
 	case isLost(state):
 		if !replaced && s.now.Before(r.awaitUntil) {
@@ -159,8 +142,8 @@ func (s *Scheduler) handleLostTaskStatus(r *run, t *Task, status *mesos.TaskStat
 	case state == mesos.TaskState_TASK_FINISHED:
 		t.Status, t.Message, t.Completed, t.Lost = Success, "", s.now, false
 		s.untrackTask(t.ID)
-		r.job.recordOutcome(t)
-		if !replaced {
+		r.job.recordOutcome(&t.Task)
+		if r.tasks.recount(t); !replaced {
 			s.reopenRun(r)
 		}
 	case state.Terminal():
@@ -179,9 +162,9 @@ func (s *Scheduler) handleLostTaskStatus(r *run, t *Task, status *mesos.TaskStat
 		if state == mesos.TaskState_TASK_RUNNING || !t.Started.IsZero() {
 			t.Status, t.Started = Active, cmp.Or(t.Started, s.now)
 		}
-		r.job.recordOutcome(t)
+		r.job.recordOutcome(&t.Task)
 	}
-	s.markChanged(r)
+	s.markTaskChanged(r, t)
 }
 
 // hasSuccessor reports whether another run has taken the place of a failed one: it was created after the failure, or
@@ -196,25 +179,24 @@ func (r *run) hasSuccessor() bool {
 // fail the run.
 func (s *Scheduler) awaitLostTasks(r *run) {
 	r.awaitUntil = s.now.Add(driver.RetryInterval)
-	for _, t := range r.newestTasks() {
-		if t != nil && t.Lost {
-			s.driver.Poll(s.now, t.ID, t.Agent)
-		}
+	for number := range r.tasks.numbers(slotAnyLost) {
+		t := r.tasks.newest(number)
+		s.driver.Poll(s.now, t.ID, t.Agent)
 	}
 	s.markDirty(r)
 }
 
 // endTask records the outcome of an active task. A failure delays the next launch.
-func (s *Scheduler) endTask(r *run, t *Task, status, message string) {
+func (s *Scheduler) endTask(r *run, t *task, status, message string) {
 	t.Status, t.Message, t.Completed = status, message, s.now
 	if !t.Lost {
 		s.untrackTask(t.ID)
 	}
-	r.job.recordOutcome(t)
+	r.job.recordOutcome(&t.Task)
 	if status == Failed {
 		r.backOff(s.now)
 	}
-	s.markChanged(r)
+	s.markTaskChanged(r, t)
 }
 
 // backOff delays a run's next launch. Parallel tasks that fail together lengthen the delay only once.

@@ -53,7 +53,7 @@ func (s *Scheduler) Run(job, id string) (Run, error) {
 		return s.viewRun(r), nil
 	}
 	if i := j.history.index(id); i >= 0 {
-		return *j.history.Runs[i], nil
+		return *j.pastRun(i), nil
 	}
 	return Run{}, unknown("run", id)
 }
@@ -61,6 +61,9 @@ func (s *Scheduler) Run(job, id string) (Run, error) {
 func (s *Scheduler) view(j *job) View {
 	v := View{Job: j.Job, Schedules: slices.Clone(j.schedules), History: j.history, Problem: j.template.problem}
 	v.History.Runs = slices.Clone(j.history.Runs)
+	for i := range v.History.Runs {
+		v.History.Runs[i] = j.pastRun(i)
+	}
 	if v.Next = make([]time.Time, len(j.schedules)); j.trigger != nil {
 		v.Next[0] = j.next
 	}

@@ -34,6 +34,9 @@ type world struct {
 	entries map[string][]byte
 	leaders byte
 
+	mixedVersions bool // an earlier release may become the leader
+	writtenBytes  int
+
 	agents     []string // those that are offered; earlier ones are larger
 	rejecting  string   // the agent that drops every task
 	suppressed bool
@@ -120,6 +123,7 @@ func (w *world) load() *Scheduler {
 	w.leaders++
 	s, err := New([32]byte{w.leaders}, maps.Clone(w.entries), w.policy)
 	w.check(err)
+	s.EnableDeltas(0, func() bool { return !w.mixedVersions })
 	return s
 }
 
@@ -150,6 +154,7 @@ func (w *world) applyEffects() {
 			return
 		}
 		for _, e := range writes {
+			w.writtenBytes += len(e.GetKey()) + len(e.GetValue())
 			if delete(w.entries, e.GetKey()); len(e.GetValue()) > 0 {
 				w.entries[e.GetKey()] = e.GetValue()
 			}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/placement"
 	"muster/offers/mesos"
 )
 
@@ -29,6 +30,15 @@ type runModel struct {
 	manual  bool
 	created uint64 // 0 until the run is stored
 	result  string
+}
+
+// newJobScheduler enables deltas for runs of any size, because the generated runs are small.
+func newJobScheduler(seed [32]byte, entries map[string][]byte, p placement.Policy) (*jobs.Scheduler, error) {
+	s, err := jobs.New(seed, entries, p)
+	if err == nil {
+		s.EnableDeltas(0, func() bool { return true })
+	}
+	return s, err
 }
 
 func (w *world) jobScheduler() *jobs.Scheduler { return w.jobs.core.(*jobs.Scheduler) }

@@ -110,7 +110,7 @@ func newWorld(sc scenario, trace io.Writer) *world {
 		now: epoch, registry: registry.NewState(), model: newModel(), hosts: map[string]*node{},
 	}
 	w.services = &framework{w: w, store: services.Store, load: loader(services.New), observe: w.observeServices}
-	w.jobs = &framework{w: w, store: jobs.Store, load: loader(jobs.New), observe: w.observeJobs}
+	w.jobs = &framework{w: w, store: jobs.Store, load: loader(newJobScheduler), observe: w.observeJobs}
 	w.frameworks = []*framework{w.services, w.jobs}
 	for i := range nodeNames {
 		w.nodes = append(w.nodes, newNode(w, i))

@@ -1,0 +1,252 @@
+package jobs
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// runRecord is a run as it is stored.
+type runRecord struct {
+	*Run
+	// Base means that the run's deltas apply to this record. An earlier release drops the field when it stores the run,
+	// which invalidates the deltas that it could not read.
+	Base bool `json:"base,omitempty"`
+}
+
+// delta holds the changes that one batch of inputs made to the tasks of a run, and the fields that depend on them.
+type delta struct {
+	Tasks    []Task    `json:"tasks,omitempty"`   // new or changed
+	Removed  []string  `json:"removed,omitempty"` // task IDs
+	RunUntil time.Time `json:"runUntil,omitzero"`
+	Until    time.Time `json:"until,omitzero"`
+	Delay    float64   `json:"delay,omitempty"`
+}
+
+// deltaKey returns the key of a run's nth delta. The keys sort in the order in which the deltas apply.
+func deltaKey(run string, n int) string { return fmt.Sprintf("%s%s/%06d", deltaPrefix, run, n) }
+
+// runStorage tracks how a run differs from its stored record.
+type runStorage struct {
+	unsaved bool    // in Scheduler.unsaved
+	changes []*task // added, changed or removed since the last Take
+	hasBase bool    // this Scheduler has stored the record, and deltas can express all changes since
+
+	deltaKeys  []string
+	deltaTasks int // number of task changes in the stored deltas
+}
+
+// EnableDeltas lets the Scheduler store only the changed tasks of a run that has at least minTasks tasks. Earlier
+// releases ignore such deltas and would launch finished tasks again, so supported must report whether every node that
+// can become the leader reads them. Take calls it.
+func (s *Scheduler) EnableDeltas(minTasks int, supported func() bool) {
+	s.useDelta = func(r *run) bool { return r.tasks.len() >= minTasks && supported() }
+}
+
+// markUnsaved has a whole run stored by the next Take.
+func (s *Scheduler) markUnsaved(r *run) {
+	r.hasBase = false
+	s.queueForStorage(r)
+}
+
+// markTaskUnsaved has a task that was added, changed or removed stored by the next Take.
+func (s *Scheduler) markTaskUnsaved(r *run, t *task) {
+	if !t.unsaved {
+		t.unsaved, r.changes = true, append(r.changes, t)
+	}
+	s.queueForStorage(r)
+}
+
+func (s *Scheduler) queueForStorage(r *run) {
+	if !r.unsaved {
+		r.unsaved, s.unsaved = true, append(s.unsaved, r)
+	}
+}
+
+// storeRuns writes the changed runs. A run is written whole once its deltas would be as large as its record, so the
+// amortized cost of a change is constant, and the deltas at most double the stored size.
+func (s *Scheduler) storeRuns() {
+	for _, r := range s.unsaved {
+		if r.hasBase && r.deltaTasks+len(r.changes) < r.tasks.len() && s.useDelta != nil && s.useDelta(r) {
+			s.storeDelta(r)
+		} else {
+			s.storeWholeRun(r)
+		}
+		for _, t := range r.changes {
+			t.unsaved = false
+		}
+		r.unsaved, r.changes = false, nil
+	}
+	s.unsaved = nil
+}
+
+func (s *Scheduler) storeDelta(r *run) {
+	d := delta{RunUntil: r.RunUntil, Until: r.Until, Delay: r.Delay}
+	for _, t := range r.changes {
+		if r.tasks.byID[t.ID] == nil {
+			d.Removed = append(d.Removed, t.ID)
+		} else {
+			d.Tasks = append(d.Tasks, t.Task)
+		}
+	}
+	key := deltaKey(r.ID, len(r.deltaKeys))
+	s.driver.Write(key, d)
+	r.deltaKeys, r.deltaTasks = append(r.deltaKeys, key), r.deltaTasks+len(r.changes)
+}
+
+func (s *Scheduler) storeWholeRun(r *run) {
+	record := runRecord{Run: r.snapshot(), Base: true}
+	if r.Result == "" || r.hasActiveTasks() {
+		s.driver.Write(runPrefix+r.ID, record)
+	} else {
+		s.driver.Write(runPrefix+r.ID, nil)
+	}
+	if r.historyIndex() >= 0 {
+		s.driver.Write(pastKey(r.Job, r.ID), record)
+	}
+	for _, key := range r.deltaKeys {
+		s.driver.Write(key, nil)
+	}
+	r.hasBase, r.deltaKeys, r.deltaTasks = true, nil, 0
+}
+
+// storedDeltas holds the deltas of each run while the Scheduler is loaded, by run ID.
+type storedDeltas map[string]*runDeltas
+
+type runDeltas struct {
+	keys    []string
+	deltas  []delta
+	applied bool
+}
+
+// load decodes a delta. It must be called in the order of the keys.
+func (all storedDeltas) load(path string, value []byte) error {
+	var d delta
+	if err := json.Unmarshal(value, &d); err != nil {
+		return err
+	}
+	if err := checkTaskNumbers(d.Tasks); err != nil {
+		return err
+	}
+	id, _, _ := strings.Cut(path, "/")
+	if all[id] == nil {
+		all[id] = &runDeltas{}
+	}
+	all[id].keys, all[id].deltas = append(all[id].keys, deltaPrefix+path), append(all[id].deltas, d)
+	return nil
+}
+
+// decodeRun decodes a run's record and applies its deltas.
+func (all storedDeltas) decodeRun(id string, value []byte) (*Run, error) {
+	record := runRecord{Run: &Run{}}
+	if err := json.Unmarshal(value, &record); err != nil {
+		return nil, err
+	}
+	record.ID = id
+	if own := all[id]; own != nil && record.Base {
+		record.apply(own.deltas)
+		own.applied = true
+	}
+	return record.Run, checkTaskNumbers(record.Tasks)
+}
+
+func checkTaskNumbers(tasks []Task) error {
+	for _, t := range tasks {
+		if t.Number < 0 || t.Number >= maxCount {
+			return fmt.Errorf("task %s has the invalid number %d", t.ID, t.Number)
+		}
+	}
+	return nil
+}
+
+func (r *Run) apply(deltas []delta) {
+	positions, removed := make(map[string]int, len(r.Tasks)), map[string]bool{}
+	for i, t := range r.Tasks {
+		positions[t.ID] = i
+	}
+	for _, d := range deltas {
+		r.RunUntil, r.Until, r.Delay = d.RunUntil, d.Until, d.Delay
+		for _, t := range d.Tasks {
+			if i, known := positions[t.ID]; known {
+				r.Tasks[i] = t
+			} else {
+				positions[t.ID], r.Tasks = len(r.Tasks), append(r.Tasks, t)
+			}
+		}
+		for _, id := range d.Removed {
+			removed[id] = true
+		}
+	}
+	r.Tasks = slices.DeleteFunc(r.Tasks, func(t Task) bool { return removed[t.ID] })
+}
+
+// adoptDeltas hands the loaded deltas to their runs, which delete them when they are next stored. It deletes the
+// deltas that apply to no run.
+func (s *Scheduler) adoptDeltas(all storedDeltas) {
+	for id, own := range all { // writes are sorted later, so the map's order has no effect
+		if r := s.runs[id]; r != nil && own.applied {
+			r.deltaKeys = own.keys
+			continue
+		}
+		for _, key := range own.keys {
+			s.driver.Write(key, nil)
+		}
+	}
+}
+
+func (s *Scheduler) loadRun(id string, value []byte, deltas storedDeltas) error {
+	stored, err := deltas.decodeRun(id, value)
+	if err == nil {
+		s.restoreRun(stored)
+	}
+	return err
+}
+
+func (s *Scheduler) loadPastRun(path string, value []byte, deltas storedDeltas) error {
+	jobID, id, _ := strings.Cut(path, "/")
+	j := s.jobs[jobID]
+	if j == nil {
+		return errNoJob
+	}
+	stored, err := deltas.decodeRun(id, value)
+	if err != nil {
+		return err
+	}
+	if stored.Result == "" || stored.Job != jobID {
+		return errors.New("it is not a finished run of this job")
+	}
+	stored.Order = cmp.Or(stored.Order, stored.Completed.UnixNano()) // earlier releases stored none
+	s.order = max(s.order, stored.Order)
+	j.history.Runs = append(j.history.Runs, stored)
+	if s.runs[id] == nil && slices.ContainsFunc(stored.Tasks, func(t Task) bool { return t.Lost }) {
+		s.restoreRun(stored)
+	}
+	return nil
+}
+
+func (s *Scheduler) restoreRun(stored *Run) {
+	r := &run{Run: *stored, job: s.jobs[stored.Job]}
+	s.runs[r.ID] = r
+	switch {
+	case r.job == nil:
+		r.template, r.Stopped = &template{def: &Job{ID: r.Job}}, true
+	case r.Definition != nil:
+		r.template = s.loadTemplate(r.Definition)
+	default:
+		r.template = r.job.template
+	}
+	r.tasks, r.Tasks = newTaskTable(r.template.def.Run.count(), stored.Tasks), nil
+	r.setRestartDeadline()
+	if r.Result == "" {
+		s.stats.ActiveRuns++
+	}
+	if r.job != nil && r.Result == "" {
+		r.job.active[r.ID] = r
+	} else if r.job != nil {
+		r.job.finished[r.ID] = r
+	}
+}

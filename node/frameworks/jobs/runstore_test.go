@@ -1,0 +1,128 @@
+package jobs
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/offers/mesos"
+)
+
+// startParallelRun returns a world in which all tasks of a run of job "a" are running.
+func startParallelRun(t testing.TB, count int) *world {
+	w := newWorld(t, definition("a", fmt.Sprintf(`"count":%d`, count)))
+	w.start("a")
+	w.expect("a", counts{runs: 1, tasks: count})
+	return w
+}
+
+// endOneByOne ends each running task in a batch of its own, and returns how many bytes were stored.
+func (w *world) endOneByOne(state mesos.TaskState) int {
+	before := w.writtenBytes
+	for _, task := range w.running {
+		w.report(task, state)
+		w.applyEffects()
+	}
+	w.running = nil
+	return w.writtenBytes - before
+}
+
+func (w *world) storedDeltas() (n int) {
+	for key := range w.entries {
+		n += oneIf(strings.HasPrefix(key, deltaPrefix))
+	}
+	return n
+}
+
+func TestStoredBytesPerUpdateDoNotDependOnCount(t *testing.T) {
+	for _, state := range []mesos.TaskState{finished, failed, unreachable} {
+		small, large := startParallelRun(t, 30), startParallelRun(t, 300)
+		if a, b := small.endOneByOne(state), large.endOneByOne(state); b > 12*a {
+			t.Errorf("%v: stored %d bytes for 30 tasks, and %d for 300", state, a, b)
+		}
+		if n := large.storedDeltas(); state != unreachable && n > 0 {
+			t.Errorf("%v: %d deltas remain after the run", state, n)
+		}
+	}
+}
+
+func TestNoDeltasAreStoredWhileAnEarlierReleaseMayLead(t *testing.T) {
+	w := startParallelRun(t, 8)
+	for i, mixed := range []bool{false, true, true} {
+		w.mixedVersions = mixed
+		w.report(w.running[i], finished)
+		if w.applyEffects(); (w.storedDeltas() == 0) != mixed {
+			t.Errorf("update %d: %d deltas", i, w.storedDeltas())
+		}
+	}
+	w.failOver()
+	w.expect("a", counts{runs: 1, tasks: 5})
+}
+
+func TestDeltasAreDiscardedIfAnEarlierReleaseStoredTheRun(t *testing.T) {
+	w := startParallelRun(t, 8)
+	w.report(w.running[0], unreachable)
+	w.applyEffects()
+	w.report(w.running[1], killed)
+	w.applyEffects()
+	r := *w.view("a").History.Runs[0]
+	r.Tasks[1].Message = "stored by an earlier release"
+	value, err := json.Marshal(r)
+	w.check(err)
+	w.entries[runPrefix+r.ID], w.entries[pastKey("a", r.ID)] = value, value
+	if w.storedDeltas() == 0 {
+		t.Fatal("no delta was stored")
+	}
+	w.s = w.load()
+	w.applyEffects()
+	if got := w.view("a").History.Runs[0].Tasks[1].Message; got != r.Tasks[1].Message || w.storedDeltas() > 0 {
+		t.Errorf("the task's message is %q, and %d deltas remain", got, w.storedDeltas())
+	}
+}
+
+func TestStoredRunsEqualThoseInMemory(t *testing.T) {
+	states := []mesos.TaskState{running, finished, finished, failed, unreachable, mesos.TaskState_TASK_DROPPED}
+	for seed := range uint64(8) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		w := newWorld(t, definition("a", []string{`"count":6`, `"count":6,"maxLaunchDelay":1,` + onFailure}[seed%2]))
+		for step := range 120 {
+			switch n := random.IntN(20); {
+			case len(w.s.runs) == 0:
+				w.start("a")
+			case n == 0:
+				w.failOver()
+			case n < 3:
+				w.rejecting = []string{"", "a"}[random.IntN(2)]
+				w.pass(time.Second)
+			default:
+				task := w.launched[len(w.launched)-1-random.IntN(min(len(w.launched), 12))]
+				w.report(task.GetTaskId().GetValue(), states[random.IntN(len(states))])
+				w.settle()
+			}
+			if want, got := w.encodeRuns(w.s), w.encodeRuns(w.load()); !bytes.Equal(got, want) {
+				t.Fatalf("seed %d, step %d: a new leader has\n%s\nwant\n%s", seed, step, got, want)
+			}
+		}
+		_, err := w.s.Delete(w.now, "a", true)
+		w.check(err)
+		if w.end("", killed); w.storedDeltas() > 0 {
+			t.Errorf("seed %d: %d deltas remain after the job was deleted", seed, w.storedDeltas())
+		}
+	}
+}
+
+// encodeRuns returns the active and finished runs of job "a" as JSON.
+func (w *world) encodeRuns(s *Scheduler) []byte {
+	v, err := s.Job("a")
+	w.check(err)
+	for i := range v.Runs {
+		v.Runs[i].Message = "" // why a run waits is not stored
+	}
+	encoded, err := json.Marshal([]any{v.Runs, v.History.Runs})
+	w.check(err)
+	return encoded
+}

@@ -1,0 +1,38 @@
+package node
+
+import (
+	"slices"
+
+	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/placement"
+	"muster/p2p/identity"
+)
+
+const (
+	// jobDeltasLabel is in the record of a node whose version reads the deltas of job runs.
+	jobDeltasLabel = "job-deltas"
+	// minDeltaTasks is the size from which a run is stored with deltas. A smaller run is only a few kilobytes.
+	minDeltaTasks = 32
+)
+
+func (n *Node) newJobScheduler(seed [32]byte, entries map[string][]byte, p placement.Policy) (*jobs.Scheduler, error) {
+	s, err := jobs.New(seed, entries, p)
+	if err == nil {
+		s.EnableDeltas(minDeltaTasks, n.quorumReadsJobDeltas)
+	}
+	return s, err
+}
+
+// quorumReadsJobDeltas reports whether all voters and standbys are known to read the deltas of job runs.
+func (n *Node) quorumReadsJobDeltas() bool {
+	status := n.quorum.Status()
+	for _, member := range slices.Concat(status.Voters, status.Standbys) {
+		if member.ID == status.Node {
+			continue
+		}
+		if d, known := n.mesh.Directory().Node(identity.PeerID(member.ID)); !known || d.Labels[jobDeltasLabel] == "" {
+			return false
+		}
+	}
+	return true
+}
