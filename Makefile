@@ -3,16 +3,23 @@ SHIM    := cmd/muster/embedded/muster-shim
 COMMIT  := $(shell git describe --always --dirty --exclude '*' 2>/dev/null || echo unknown)
 LDFLAGS := -s -w -X main.commit=$(COMMIT)
 # Packages that start no goroutines. The race detector would find nothing in them and take ten times as long.
-ALONE   := ./offers ./offers/allocator ./offers/mesos ./telemetry/estimate ./telemetry/replay ./node/frameworks/simulation
+NO_RACE := ./deploy/layering ./node/frameworks/placement ./node/frameworks/simulation ./offers ./offers/allocator \
+	./offers/mesos ./offers/resource ./telemetry/estimate ./telemetry/qos ./telemetry/replay
+PACKAGES      = $(patsubst muster/%,./%,$(shell go list ./...))
+LONG_PACKAGES = $(patsubst %/,%,$(sort $(dir $(shell grep -lE '^func Test\w+_Long\b' $(wildcard $(PACKAGES:=/*_test.go))))))
 
-.PHONY: all build install dist package package-arm64 clients java test test-vm test-service faults simulate faults-data lint demo up down bench generate deps clean
+.PHONY: all build muster install dist package package-arm64 clients java test test-long test-vm test-service faults \
+	simulate faults-data lint demo up down bench generate deps clean
 
 all: build
 
-# Builds bin/muster, which embeds the shim, and bin/libmesos.so for Java frameworks.
-build: deps
+# Builds bin/muster, which embeds the shim.
+muster: deps
 	CGO_ENABLED=1 go build -tags "netgo osusergo runc_nocriu" -trimpath -ldflags '-s -w -extldflags "-static"' -o $(SHIM) ./cmd/muster-shim
 	CGO_ENABLED=0 go build -trimpath -ldflags '$(LDFLAGS)' -o bin/muster ./cmd/muster
+
+# Builds bin/muster, and bin/libmesos.so for Java frameworks.
+build: muster
 	CGO_ENABLED=1 CGO_CFLAGS='-O2 -include $(CURDIR)/cmd/libmesos/glibc.h' go build -buildmode=c-shared -tags "netgo osusergo" -trimpath -ldflags '-s -w -extldflags -Wl,-soname,libmesos.so,-z,relro,-z,now' -o bin/libmesos.so ./cmd/libmesos
 
 # Installs below PREFIX [/usr/local]. It builds only if Go is on the PATH, which it often is not under sudo.
@@ -38,14 +45,24 @@ java:
 	@deploy/deps.sh java
 	@deploy/e2e/java/install.sh
 
-# Tests all packages, with the race detector where they use goroutines, and then runs the end-to-end tests. Build flags
-# match those of make build or make lint, which also runs vet. GORACE disables the race detector's one-second wait at
-# process exit.
-test: build clients java
+# run-tests tests the packages $(2) with the flags $(1): with the race detector where they use goroutines, and
+# deploy/e2e last, by itself. Build flags match those of make build or make lint, which also runs vet. GORACE disables
+# the race detector's one-second wait at process exit.
+define run-tests
+CGO_ENABLED=0 go test -trimpath -vet=off -count=1 $(1) $(filter $(NO_RACE),$(2))
+GORACE=atexit_sleep_ms=0 go run ./deploy/racetest -vet=off -count=1 -timeout=30m $(1) $(filter-out $(NO_RACE) ./deploy/e2e,$(2))
+CGO_ENABLED=0 go test -trimpath -vet=off -count=1 -timeout=45m $(1) ./deploy/e2e
+endef
+
+# Runs all tests except those whose names end in _Long.
+test: muster clients
 	@deploy/deps.sh test
-	CGO_ENABLED=0 go test -trimpath -vet=off -count=1 $(ALONE)
-	GORACE=atexit_sleep_ms=0 go run ./deploy/racetest -vet=off -count=1 -timeout=30m $$(go list ./... | grep -vxF "$$(go list $(ALONE) ./deploy/e2e)")
-	CGO_ENABLED=0 go test -trimpath -vet=off -count=1 -timeout 45m ./deploy/e2e
+	$(call run-tests,-skip='_Long$$',$(PACKAGES))
+
+# Runs the tests that make test leaves out: long scenarios, and those that need Java, a browser or a database.
+test-long: build clients java
+	@deploy/deps.sh test-long
+	$(call run-tests,-run='_Long$$',$(LONG_PACKAGES))
 
 # Runs the container and telemetry tests in a qemu VM that has only cgroup v2.
 test-vm:
@@ -75,7 +92,7 @@ lint:
 	GOFLAGS=-race go tool staticcheck ./...
 
 # Starts a local cluster, runs a third-party framework's tasks and kills the leader.
-demo: build clients
+demo: muster clients
 	deploy/demo.sh
 
 # Builds bin/muster_*.deb with the binary, the systemd units and the manual.
@@ -88,7 +105,7 @@ package-arm64:
 	GOARCH=arm64 CC=aarch64-linux-gnu-gcc $(MAKE) package
 
 # Starts a three-node cluster in the background, with the first API at http://127.0.0.1:5050.
-up: build
+up: muster
 	deploy/cluster.sh up
 
 down:

@@ -68,7 +68,7 @@ func (c *cluster) requireOps(n *node, ids []string) {
 	}
 }
 
-func TestCommitsSurviveMinorityFailureAndFullRestart(t *testing.T) {
+func TestCommitsSurviveMinorityFailureAndFullRestart_Long(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)

@@ -14,7 +14,7 @@ func (c *cluster) term() (highest uint64) {
 
 // With distant sites and 1% packet loss, the leader must be stable, and a killed leader must be replaced quickly. Once
 // the nodes are close again, failover must return to its normal speed.
-func TestLeaderIsStableAcrossDistantSites(t *testing.T) {
+func TestLeaderIsStableAcrossDistantSites_Long(t *testing.T) {
 	for name, trips := range map[string]map[string]time.Duration{
 		"all 200 ms apart":     {"n1n2": 200 * time.Millisecond, "n1n3": 200 * time.Millisecond, "n2n3": 200 * time.Millisecond},
 		"50, 200 and 400 ms":   {"n1n2": 50 * time.Millisecond, "n1n3": 200 * time.Millisecond, "n2n3": 400 * time.Millisecond},
@@ -54,7 +54,7 @@ func farVoters(t *testing.T) *cluster {
 
 // With one of three voters dead, the leader depends on a single link. It must survive packet loss and bursts of
 // traffic.
-func TestLeaderIsStableOnSingleHighLatencyLink(t *testing.T) {
+func TestLeaderIsStableOnSingleHighLatencyLink_Long(t *testing.T) {
 	for name, burst := range map[string]time.Duration{"lost packets": 0, "bursts": 4 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			virtual(t, func(t *testing.T) {
@@ -111,7 +111,7 @@ func (c *cluster) measureFailover(limit time.Duration) time.Duration {
 
 // A change in latency restarts Raft on each node, which must then learn the commit index from a leader. In between,
 // readers must still see the previous state.
-func TestStateStaysReadableWhileTimeoutsChange(t *testing.T) {
+func TestStateStaysReadableWhileTimeoutsChange_Long(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		cl := newCluster(t, nil)
 		cl.grow(3, 3, 0)
@@ -156,7 +156,7 @@ func TestStateStaysReadableWhileTimeoutsChange(t *testing.T) {
 }
 
 // After a period of high latency, the leader's timeouts must not stay much longer than those of its followers.
-func TestLeaderShortensTimeoutsAfterLatencyDrops(t *testing.T) {
+func TestLeaderShortensTimeoutsAfterLatencyDrops_Long(t *testing.T) {
 	for _, trip := range []time.Duration{200 * time.Millisecond, 400 * time.Millisecond, 700 * time.Millisecond} {
 		virtual(t, func(t *testing.T) {
 			cl := newCluster(t, nil)
@@ -178,7 +178,7 @@ func TestLeaderShortensTimeoutsAfterLatencyDrops(t *testing.T) {
 }
 
 // A large transfer fills the buffers of slow links for two minutes.
-func TestLeaderToleratesCongestedLinks(t *testing.T) {
+func TestLeaderToleratesCongestedLinks_Long(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		cl := newCluster(t, nil)
 		cl.grow(3, 3, 0)
@@ -233,7 +233,7 @@ func TestRestartedNodeIgnoresEarlyLatencySamples(t *testing.T) {
 
 // Voters detect the leader's exit at different times, so one's turn to start an election may come just after it has
 // voted for the other.
-func TestVoterDoesNotDeposeLeaderItJustElected(t *testing.T) {
+func TestVoterDoesNotDeposeLeaderItJustElected_Long(t *testing.T) {
 	for late := time.Duration(0); late <= time.Second; late += 50 * time.Millisecond {
 		virtual(t, func(t *testing.T) {
 			cl := farVoters(t)

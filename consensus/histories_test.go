@@ -16,11 +16,11 @@ import (
 // historyCount is the default number of histories. HISTORIES=N overrides it, and HISTORY=SEED replays a single one.
 const historyCount = 60
 
-// TestSimulatedHistories injects random faults into a three-node quorum, using real Raft and real logs in virtual time.
+// TestSimulatedHistories_Long injects random faults into a three-node quorum, using real Raft and real logs in virtual time.
 // After each history it checks that no acknowledged operation was lost (I4), that no term had two leaders (I1), and
 // that all nodes converge to the same state within a time limit. A seed determines the faults and their timing, but
 // goroutines still race within one instant.
-func TestSimulatedHistories(t *testing.T) {
+func TestSimulatedHistories_Long(t *testing.T) {
 	seeds := uint64(historyCount)
 	if n, err := strconv.ParseUint(os.Getenv("HISTORIES"), 10, 64); err == nil {
 		seeds = n

@@ -1,7 +1,8 @@
 #!/bin/sh
 # Installs the Debian packages that muster's build and tests need, or lists the missing ones.
 #   deps.sh            to build
-#   deps.sh test       to test, with a browser too
+#   deps.sh test       to run make test
+#   deps.sh test-long  to run make test-long
 #   deps.sh generate   to generate code too
 #   deps.sh vm         to run tests in a virtual machine
 #   deps.sh java       to test with Spark and other frameworks in Java
@@ -20,15 +21,17 @@ command -v go >/dev/null || { echo "muster needs Go 1.26 or newer on the PATH: h
 need gcc sh -c 'command -v gcc'
 need libc6-dev test -e /usr/include/stdlib.h
 need curl sh -c 'command -v curl'
-if [ "${1:-}" = test ] || [ "${1:-}" = bench ]; then
+if [ "${1:-}" = test ] || [ "${1:-}" = test-long ]; then
+	need systemd sh -c 'command -v systemd-analyze'
+	need busybox-static sh -c 'command -v busybox && ! ldd "$(command -v busybox)"'
+fi
+if [ "${1:-}" = test-long ] || [ "${1:-}" = bench ]; then
 	need chromium sh -c 'command -v chromium'
 	need chromium-driver sh -c 'command -v chromedriver'
 fi
-if [ "${1:-}" = test ]; then
+if [ "${1:-}" = test-long ]; then
 	need postgresql sh -c 'ls /usr/lib/postgresql/*/bin/postgres'
-	need systemd sh -c 'command -v systemd-analyze'
 	need haproxy sh -c 'command -v haproxy'
-	need busybox-static sh -c 'command -v busybox && ! ldd "$(command -v busybox)"'
 fi
 if [ "${1:-}" = generate ]; then
 	need protobuf-compiler sh -c 'command -v protoc'

@@ -124,7 +124,7 @@ func (l zstdLayer) Uncompressed() (io.ReadCloser, error) { return l.plain.Uncomp
 
 // The images imitate the configurations and layers of popular public images. Their commands must see what they would
 // see under `docker run`.
-func TestCommonImagesBehaveAsUnderDocker(t *testing.T) {
+func TestCommonImagesBehaveAsUnderDocker_Long(t *testing.T) {
 	r, d := registry.New(t), newDocker(t)
 	file := func(name, body string) registry.File { return registry.File{Name: name, Body: body} }
 	accounts := registry.Layer(t,

@@ -22,7 +22,7 @@ import (
 )
 
 // The same inputs must produce byte-identical effects, regardless of map iteration order.
-func TestSameInputsGiveSameEffects(t *testing.T) {
+func TestSameInputsGiveSameEffects_Long(t *testing.T) {
 	p := recorded(t, 7, 60, &recorder{t: t})
 	for range 4 {
 		replays(t, p)

@@ -10,7 +10,7 @@ import (
 )
 
 // A clock that is wrong by hours must neither hide its node nor cause repeated directory exchanges.
-func TestMeshToleratesClockSkew(t *testing.T) {
+func TestMeshToleratesClockSkew_Long(t *testing.T) {
 	skews := map[string]time.Duration{"1": -3 * time.Hour, "2": 3 * time.Hour}
 	c := p2ptest.New(t, 4, func(cfg *p2p.Config) {
 		withDebugLog(cfg)

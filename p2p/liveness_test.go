@@ -85,10 +85,7 @@ func awaitAlive(t *testing.T, m *p2p.Mesh, p identity.PeerID, alive bool) time.D
 	return time.Since(began)
 }
 
-func TestFrozenAndKilledPeersAreNoticed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow test")
-	}
+func TestFrozenAndKilledPeersAreNoticed_Long(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		edit func(*p2p.Config)
@@ -132,7 +129,7 @@ func TestFrozenAndKilledPeersAreNoticed(t *testing.T) {
 }
 
 // On a slow link, heartbeats can wait behind a large transfer. In this test they get no response at all.
-func TestBusyConnectionSurvivesMissedHeartbeats(t *testing.T) {
+func TestBusyConnectionSurvivesMissedHeartbeats_Long(t *testing.T) {
 	t.Parallel()
 	const alive = 2 * time.Second
 	c := p2ptest.New(t, 2, func(c *p2p.Config) { withDebugLog(c); c.AliveTimeout = alive })
@@ -159,9 +156,6 @@ func TestBusyConnectionSurvivesMissedHeartbeats(t *testing.T) {
 
 // Over QUIC, a repeated handshake is the only sign that the peer's process has restarted.
 func TestRestartedPeerIsReachedPromptly(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow test")
-	}
 	c := p2ptest.New(t, 1, func(c *p2p.Config) {
 		withDebugLog(c)
 		c.NoQUIC, c.NoTCP, c.AliveTimeout = false, true, time.Minute
@@ -253,10 +247,7 @@ func TestRecordsReachEveryone(t *testing.T) {
 }
 
 // When there are more nodes than each one connects to, gossip reaches the rest.
-func TestOverlayKnowsEveryone(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow test with many nodes")
-	}
+func TestOverlayKnowsEveryone_Long(t *testing.T) {
 	c := p2ptest.New(t, 9, func(cfg *p2p.Config) { cfg.MaxPeers = 3 })
 	c.Lead(3, 1, 3, 4, 5)
 	for i := range c.Len() {

@@ -116,7 +116,7 @@ func TestNodesBehindNATReachEachOther(t *testing.T) {
 }
 
 // All three nodes start out connected. Then two of them can no longer dial each other, but both can reach the third.
-func TestDisconnectedPairFallsBackToRelay(t *testing.T) {
+func TestDisconnectedPairFallsBackToRelay_Long(t *testing.T) {
 	var cut atomic.Bool
 	var hub atomic.Value // ID of the third node
 	c := p2ptest.New(t, 3, func(cfg *p2p.Config) {

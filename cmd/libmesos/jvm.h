@@ -1,5 +1,5 @@
 // The subset of the Java Native Interface that this library uses. The JNI specification fixes the position of each
-// function in the tables, so the build needs no JDK. TestTablesAreJavas compares the tables with those of a JDK.
+// function in the tables, so the build needs no JDK. TestTablesAreJavas_Long compares the tables with a JDK's.
 #ifndef JVM_H
 #define JVM_H
 #include <stddef.h>

@@ -18,7 +18,7 @@ import (
 
 // Clients that detect masters through ZooKeeper find the leader there, and its successor after a failover. A ZooKeeper
 // outage is reported and affects only the announcement.
-func TestLeaderIsAnnouncedInZooKeeper(t *testing.T) {
+func TestLeaderIsAnnouncedInZooKeeper_Long(t *testing.T) {
 	t.Parallel()
 	address := fmt.Sprintf("127.94.%d.%d:2181", os.Getpid()>>8&255, os.Getpid()&255) // unique to this process
 	place := "zk://" + address + "/site/mesos"

@@ -29,7 +29,7 @@ func (d *daemon) authority() (a authority) {
 
 // The leader dies during a CA rotation and its successor completes it. A member that was down rejoins within the
 // overlap period. Afterwards, tokens and snapshots that depend on the old key are rejected.
-func TestCARotationWhileTasksRun(t *testing.T) {
+func TestCARotationWhileTasksRun_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4)
 	leader := c.settled()

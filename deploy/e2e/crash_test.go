@@ -64,7 +64,7 @@ type crashTest struct {
 
 // Killing a daemon or a shim at any step of a task's lifecycle leaks nothing. Each task runs at most once, and its
 // framework receives exactly one terminal state.
-func TestDaemonKilledAtEveryStep(t *testing.T) {
+func TestDaemonKilledAtEveryStep_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return

@@ -35,7 +35,7 @@ func (d *daemon) quorum() (q quorumReport) {
 
 // A voter restarts with a corrupt log and a full disk. It reports both problems, does not disrupt the cluster, and
 // votes again once it has free space.
-func TestVoterRecoversFromCorruptLogAndFullDisk(t *testing.T) {
+func TestVoterRecoversFromCorruptLogAndFullDisk_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()

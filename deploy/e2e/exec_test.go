@@ -26,7 +26,7 @@ func (d *daemon) execIn(stdin string, args ...string) (stdout, stderr string, co
 }
 
 // `muster exec` enters a task's container, both from the task's node and from another node.
-func TestCommandsRunInTasks(t *testing.T) {
+func TestCommandsRunInTasks_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	d := c.settled()

@@ -48,7 +48,7 @@ func machinesOver(t *testing.T, distance *hosts.Distance, trip func(i, j int) ti
 	return all
 }
 
-func TestLeaderIsStableWithHighLatency(t *testing.T) {
+func TestLeaderIsStableWithHighLatency_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -69,7 +69,7 @@ func TestLeaderIsStableWithHighLatency(t *testing.T) {
 }
 
 // Operations that need many round trips, or more time than a small request is allowed, succeed over high-latency links.
-func TestOperationsSucceedWithHighLatency(t *testing.T) {
+func TestOperationsSucceedWithHighLatency_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -101,7 +101,7 @@ func TestOperationsSucceedWithHighLatency(t *testing.T) {
 }
 
 // In a cluster that spans two sites, a node at the leader's site replaces a remote voter.
-func TestVotersNearEachOtherArePreferred(t *testing.T) {
+func TestVotersNearEachOtherArePreferred_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -127,7 +127,7 @@ func allBut(all []*machine, one *machine) []*machine {
 }
 
 // On 0.5 Mbit/s links, large transfers complete through any node and do not block other traffic.
-func TestLargeTransfersShareSlowLink(t *testing.T) {
+func TestLargeTransfersShareSlowLink_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return

@@ -10,7 +10,7 @@ import (
 )
 
 // This test injects about twenty seconds of faults with a fixed seed. Use deploy/faults for longer runs.
-func TestFaultsViolateNoInvariant(t *testing.T) {
+func TestFaultsViolateNoInvariant_Long(t *testing.T) {
 	t.Parallel()
 	isolatetest.NeedRoot(t)
 	program := filepath.Join(t.TempDir(), "faults")

@@ -43,7 +43,7 @@ func packed(t *testing.T, name, program string) []byte {
 
 // A task's archive is downloaded, verified against its checksum and extracted. A second task gets it from the cache,
 // even after a daemon restart.
-func TestFetchedArchiveIsCached(t *testing.T) {
+func TestFetchedArchiveIsCached_Long(t *testing.T) {
 	t.Parallel()
 	archive := packed(t, "tools/greet", "#!/bin/sh\necho good day\n")
 	sum := sha256.Sum256(archive)

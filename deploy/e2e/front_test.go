@@ -21,7 +21,6 @@ func TestSingleNodeAPI(t *testing.T) {
 	c := newCluster(t, 1)
 	d := c.nodes[0]
 	pid := d.PID()
-	silent := neverRead(t, d)
 	for _, one := range []struct {
 		name string
 		test func(*testing.T, *daemon)
@@ -48,7 +47,6 @@ func TestSingleNodeAPI(t *testing.T) {
 		{"logs follow a task to its end", logsFollow},
 		{"events tell of a task as it happens", eventsTell},
 		{"every output in JSON parses", outputs},
-		{"a crowd of connections and slow readers is borne", flood},
 	} {
 		t.Run(one.name, func(t *testing.T) {
 			own := *d // a copy that reports failures to this subtest
@@ -56,13 +54,23 @@ func TestSingleNodeAPI(t *testing.T) {
 			one.test(t, &own)
 		})
 	}
-	t.Run("who does not read is cut off", func(t *testing.T) {
-		await(t, "the end of streams that are not read", func() bool {
-			return !slices.ContainsFunc(silent, func(c net.Conn) bool { return established(t, c) })
-		})
-	})
 	if !d.Running() || d.PID() != pid {
-		t.Error("the daemon exited or restarted")
+		t.Error("the daemon did not survive the subtests")
+	}
+}
+
+// The daemon keeps serving while clients flood it or stop reading, and it disconnects those that never read.
+func TestSingleNodeAPISurvivesFloodAndSlowReaders_Long(t *testing.T) {
+	t.Parallel()
+	d := newCluster(t, 1).nodes[0]
+	pid := d.PID()
+	unread := neverRead(t, d)
+	await(t, "the end of streams that are not read", func() bool {
+		return !slices.ContainsFunc(unread, func(c net.Conn) bool { return established(t, c) })
+	})
+	flood(t, d)
+	if !d.Running() || d.PID() != pid {
+		t.Error("the daemon did not survive the flood")
 	}
 }
 

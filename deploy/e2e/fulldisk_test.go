@@ -44,7 +44,7 @@ func fill(t *testing.T, dir string) (room func()) {
 
 // A node with a full disk is not offered and reports the reason. Tasks of any kind that exit in that time, even while
 // the daemon is down, are reported once there is free space.
-func TestNodeWithAFullDisk(t *testing.T) {
+func TestNodeWithAFullDisk_Long(t *testing.T) {
 	t.Parallel()
 	isolatetest.NeedRoot(t)
 	top := t.TempDir()

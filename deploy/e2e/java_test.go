@@ -50,7 +50,7 @@ func inJava(t *testing.T, ctx context.Context, version string, args ...string) *
 }
 
 // Frameworks built against the oldest and the newest org.apache.mesos run tasks, including with a custom executor.
-func TestFrameworksInJava(t *testing.T) {
+func TestFrameworksInJava_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	at := c.other(c.settled()).API()
@@ -77,7 +77,7 @@ func TestFrameworksInJava(t *testing.T) {
 }
 
 // State stored through the oldest and the newest org.apache.mesos.state stays correct when the leader is killed.
-func TestStateInJava(t *testing.T) {
+func TestStateInJava_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()
@@ -129,7 +129,7 @@ func keeper(t *testing.T, ctx context.Context, version string, args ...string) (
 }
 
 // Spark, connected through a follower, computes the correct result on three nodes while the leader is killed.
-func TestSparkCountsWhileTheLeaderDies(t *testing.T) {
+func TestSparkCountsWhileTheLeaderDies_Long(t *testing.T) {
 	t.Parallel()
 	c := clusterOf(t, cluster.Config{Nodes: 3, Resources: "cpus:1;mem:2048;disk:4096"}) // one executor fits on each node
 	leader := c.settled()
@@ -232,7 +232,7 @@ func busy(t *testing.T, d *daemon) int {
 }
 
 // The library loads with glibc 2.17 (from 2012) and exports every native method of the drivers.
-func TestLibmesosExportsAllNativeMethods(t *testing.T) {
+func TestLibmesosExportsAllNativeMethods_Long(t *testing.T) {
 	t.Parallel()
 	f, err := elf.Open(absolute(t, library))
 	if err != nil {
@@ -310,7 +310,7 @@ func nativeNames(class, listing string) (names [][2]string) {
 }
 
 // The function table offsets in cmd/libmesos/jvm.h match those of the JDK.
-func TestTablesAreJavas(t *testing.T) {
+func TestTablesAreJavas_Long(t *testing.T) {
 	t.Parallel()
 	javac, err := exec.LookPath("javac")
 	if err == nil {

@@ -245,7 +245,7 @@ func (f *framework) evicted(id, why string) {
 // Resources that role web has reserved but does not use are offered as revocable, and revocable tasks run on idle CPU
 // time. When web's tasks wait for CPU, revocable offers stop immediately, and revocable tasks are throttled, frozen and
 // evicted, youngest first. Web keeps its reservation and all of its tasks.
-func TestRevocableCPUIsReclaimedUnderContention(t *testing.T) {
+func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 	d := lender(t, 1024)
 	web := owner(t, d)
 	o := web.wants(1.8, 6144, false)
@@ -339,7 +339,7 @@ func scalarOf(o *mesos.Offer, name string, revocable bool) (sum float64) {
 // Oversubscribed memory cannot be taken from a running task. When its owner uses it and memory runs short, the
 // revocable tasks are evicted, the youngest first. A limit on the tasks' cgroup defines "short" here, so what other
 // processes allocate or free in the meantime does not count.
-func TestLentMemoryEndsWithItsBorrowers(t *testing.T) {
+func TestLentMemoryEndsWithItsBorrowers_Long(t *testing.T) {
 	const (
 		unit, mb            = 200 << 20, 200.
 		limit, wanted, held = 4 * unit, 3 * unit, unit / 10

@@ -14,7 +14,7 @@ import (
 )
 
 // The offers of a lost agent are rescinded, and its tasks are still running when it returns.
-func TestLostAgentReturnsWithItsTasks(t *testing.T) {
+func TestLostAgentReturnsWithItsTasks_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()
@@ -79,7 +79,7 @@ func (f *framework) offered(host string, want bool) {
 }
 
 // Without a quorum, calls fail with an explanation and tasks keep running. One returning voter restores service.
-func TestMajorityLost(t *testing.T) {
+func TestMajorityLost_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()

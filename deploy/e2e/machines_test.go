@@ -249,7 +249,7 @@ func (f *framework) outstanding() map[string]*mesos.Offer {
 }
 
 // With default settings, every task and agent command works from every machine for the tasks of every other.
-func TestTaskCommandsWorkFromEveryNode(t *testing.T) {
+func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -371,7 +371,7 @@ func TestTaskCommandsWorkFromEveryNode(t *testing.T) {
 
 // When a machine dies, sessions connected to it close with a reason. Even if it was the leader, all nodes immediately
 // list it as waiting to re-register, along with its tasks.
-func TestMachineFailureIsReported(t *testing.T) {
+func TestMachineFailureIsReported_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return

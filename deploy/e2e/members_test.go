@@ -153,7 +153,7 @@ func TestNodeLeaveAndForcedRemoval(t *testing.T) {
 }
 
 // A leader can be removed without its cooperation, because its machine may have been stolen.
-func TestLeaderCanBeForciblyRemoved(t *testing.T) {
+func TestLeaderCanBeForciblyRemoved_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()
@@ -268,7 +268,7 @@ func TestDrainedNodeTransfersLeadership(t *testing.T) {
 	})
 }
 
-func TestDoctorReportsProblems(t *testing.T) {
+func TestDoctorReportsProblems_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	d := c.settled()

@@ -207,7 +207,7 @@ func TestSitesBehindNATAreOneCluster(t *testing.T) {
 
 // Two sites with port-preserving NATs connect directly by hole punching. A site behind a symmetric NAT keeps using the
 // relay.
-func TestSitesBehindNATPunchThrough(t *testing.T) {
+func TestSitesBehindNATPunchThrough_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -284,7 +284,7 @@ func (h *host) cut(others ...netip.Addr) {
 }
 
 // When the leader and another site are partitioned, they connect through a third site that reaches both.
-func TestPartitionedSitesConnectThroughRelay(t *testing.T) {
+func TestPartitionedSitesConnectThroughRelay_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -298,7 +298,7 @@ func TestPartitionedSitesConnectThroughRelay(t *testing.T) {
 
 // A leader that reaches few nodes transfers its leadership. There are no relays, because all nodes are configured as
 // publicly reachable.
-func TestPoorlyConnectedLeaderTransfersLeadership(t *testing.T) {
+func TestPoorlyConnectedLeaderTransfersLeadership_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -329,7 +329,7 @@ func TestPoorlyConnectedLeaderTransfersLeadership(t *testing.T) {
 }
 
 // With mDNS, a node can join and a node without stored peers can rejoin, even though their known addresses are stale.
-func TestMembersDiscoverEachOtherByMDNS(t *testing.T) {
+func TestMembersDiscoverEachOtherByMDNS_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return

@@ -65,7 +65,7 @@ until [ -e %[1]s/go ]; do sleep 0.02; done
 echo '{"cniVersion":"1.0.0","ips":[{"address":"10.66.0.5/24"}],"dns":{"nameservers":["10.66.0.1"]}}'
 `
 
-func TestTasksInContainerNetworks(t *testing.T) {
+func TestTasksInContainerNetworks_Long(t *testing.T) {
 	if isolatetest.InOwnNetwork(t) {
 		return
 	}

@@ -16,7 +16,7 @@ import (
 // stubborn is a command that ignores SIGTERM.
 const stubborn = "trap '' TERM; while :; do sleep 1; done"
 
-func TestDrainingOutlivesItsLeader(t *testing.T) {
+func TestDrainingOutlivesItsLeader_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()

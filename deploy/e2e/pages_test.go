@@ -59,7 +59,7 @@ func (o *visitor) asks(question string, clicks []string, answer ...string) {
 	})
 }
 
-func TestPages(t *testing.T) {
+func TestPages_Long(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	c := newCluster(t, 3)
 	leader := c.settled()

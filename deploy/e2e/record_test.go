@@ -21,7 +21,7 @@ type replayed struct {
 }
 
 // Replaying each leader's recording reproduces its decisions byte for byte, including under load and with kills.
-func TestRecordedDecisionsReplay(t *testing.T) {
+func TestRecordedDecisionsReplay_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	dir := t.TempDir()

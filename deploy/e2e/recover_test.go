@@ -12,7 +12,7 @@ import (
 
 // Two of three voters are lost, and an operator recovers the cluster from the third. A lost voter that returns later
 // joins the recovered cluster.
-func TestStateIsRecoveredAfterQuorumLoss(t *testing.T) {
+func TestStateIsRecoveredAfterQuorumLoss_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()
@@ -80,7 +80,7 @@ func TestStateIsRecoveredAfterQuorumLoss(t *testing.T) {
 
 // A node that joined after a snapshot was saved rejoins the restored cluster automatically, because its certificate is
 // valid.
-func TestNodeNewerThanSnapshotRejoins(t *testing.T) {
+func TestNodeNewerThanSnapshotRejoins_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	first, late := c.nodes[0], c.nodes[2]
@@ -103,7 +103,7 @@ func TestNodeNewerThanSnapshotRejoins(t *testing.T) {
 }
 
 // Operators on each side of a partition may each recover from their own node. Only one recovery wins.
-func TestOneOfConcurrentRecoveriesWins(t *testing.T) {
+func TestOneOfConcurrentRecoveriesWins_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	for _, d := range c.nodes {

@@ -14,7 +14,7 @@ import (
 
 // This test follows the manual's "recovery" page. All voters are lost permanently; only an off-site snapshot, its key
 // and a worker with a running task remain.
-func TestLostClusterIsRestoredOnNewMachine(t *testing.T) {
+func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -109,7 +109,7 @@ func TestLostClusterIsRestoredOnNewMachine(t *testing.T) {
 }
 
 // A partitioned node refers its operator to the other nodes, and does not undo their changes when it returns.
-func TestPartitionedNodeRevertsNoChanges(t *testing.T) {
+func TestPartitionedNodeRevertsNoChanges_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return

@@ -39,7 +39,7 @@ func earlierMuster(t *testing.T) string {
 
 // A cluster is upgraded from the previous version one node at a time. At each step, regardless of the leader, both
 // versions run tasks, store operator changes and keep the existing state.
-func TestRollingUpgradeWithMixedVersions(t *testing.T) {
+func TestRollingUpgradeWithMixedVersions_Long(t *testing.T) {
 	t.Parallel()
 	isolatetest.NeedRoot(t)
 	program, err := filepath.Abs(binary)

@@ -54,7 +54,7 @@ func (d *daemon) serviceVolumes() (list []serviceVolume) {
 	return list
 }
 
-func TestVolumeStaysWithItsInstance(t *testing.T) {
+func TestVolumeStaysWithItsInstance_Long(t *testing.T) {
 	t.Parallel()
 	d := newCluster(t, 3).settled()
 	run := func(args ...string) []byte { return d.muster(append(args, "--api", d.API())...) }

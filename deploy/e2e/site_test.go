@@ -24,7 +24,7 @@ const site = "../examples/site/"
 
 // The manual's web service, nightly job and database run on three machines with default settings. An update drops no
 // requests, and a machine failure loses no data.
-func TestExampleSiteSurvivesUpdateAndFailure(t *testing.T) {
+func TestExampleSiteSurvivesUpdateAndFailure_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return

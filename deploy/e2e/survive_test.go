@@ -213,7 +213,7 @@ func TestForwardedCallsSurviveFailover(t *testing.T) {
 
 // A framework without a failover timeout is removed when its scheduler disconnects, but not when the node that carries
 // its stream dies.
-func TestTasksOutliveTheNodeOfTheirFrameworksStream(t *testing.T) {
+func TestTasksOutliveTheNodeOfTheirFrameworksStream_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()

@@ -22,7 +22,7 @@ import (
 
 // The leader's machine dies, and its successor is killed 55 s later. The third leader does not restart the agent's
 // timeout.
-func TestAgentTimeoutSpansFailovers(t *testing.T) {
+func TestAgentTimeoutSpansFailovers_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -75,7 +75,7 @@ func TestAgentTimeoutSpansFailovers(t *testing.T) {
 	await(t, "the job's run to be reopened when its task is back", says("ACTIVE", "job", "show", "there"))
 }
 
-func TestLaunchBurstDoesNotBlockOtherFrameworks(t *testing.T) {
+func TestLaunchBurstDoesNotBlockOtherFrameworks_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -111,7 +111,7 @@ func TestLaunchBurstDoesNotBlockOtherFrameworks(t *testing.T) {
 	}
 }
 
-func TestUnresponsiveFrameworkHoldsFewOffers(t *testing.T) {
+func TestUnresponsiveFrameworkHoldsFewOffers_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -132,7 +132,7 @@ func TestUnresponsiveFrameworkHoldsFewOffers(t *testing.T) {
 	}
 }
 
-func TestDaemonSurvivesSIGHUPAndDoctorHandlesFreeze(t *testing.T) {
+func TestDaemonSurvivesSIGHUPAndDoctorHandlesFreeze_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return

@@ -17,7 +17,7 @@ import (
 
 // A node is upgraded after SIGTERM and downgraded after SIGKILL while tasks of every kind run. Each task keeps its
 // process and its original shim, and the new daemon can control it.
-func TestBinaryIsReplacedWhileTasksRun(t *testing.T) {
+func TestBinaryIsReplacedWhileTasksRun_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	d := c.nodes[0]

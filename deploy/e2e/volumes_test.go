@@ -37,7 +37,7 @@ func persistent(role, id string, amount float64) *mesos.Resource {
 
 // A volume is created and used in one ACCEPT call. It outlives its task, the daemon and the leader, is available to a
 // later task, and is removed by DESTROY.
-func TestVolumeOutlivesTasksDaemonAndLeader(t *testing.T) {
+func TestVolumeOutlivesTasksDaemonAndLeader_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()

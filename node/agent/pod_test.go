@@ -343,8 +343,8 @@ func TestShutdownOfAPod(t *testing.T) {
 	}
 }
 
-// TestPodSurvivesTheDaemon kills the daemon before each side effect in a pod's life, and checks the recovery.
-func TestPodSurvivesTheDaemon(t *testing.T) {
+// TestPodSurvivesTheDaemon_Long kills the daemon before each side effect in a pod's life, and checks the recovery.
+func TestPodSurvivesTheDaemon_Long(t *testing.T) {
 	for _, end := range []string{"finish", "fail", "kill"} {
 		for crash := 1; ; crash++ {
 			done := false

@@ -237,9 +237,9 @@ func TestFullDiskLosesNothing(t *testing.T) {
 	})
 }
 
-// TestKilledAtAnyPoint kills the agent before each side effect on the disk, the containers or the link, and restarts
+// TestKilledAtAnyPoint_Long kills the agent before each side effect on the disk, the containers or the link, and restarts
 // it. No task may run twice, no terminal status may be lost, and updates must arrive in order.
-func TestKilledAtAnyPoint(t *testing.T) {
+func TestKilledAtAnyPoint_Long(t *testing.T) {
 	for at := 1; ; at++ {
 		complete := false
 		t.Run(fmt.Sprint("effect ", at), func(t *testing.T) {

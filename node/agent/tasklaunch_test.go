@@ -333,7 +333,7 @@ func TestTaskIsKilledAtMaxCompletionTime(t *testing.T) {
 	})
 }
 
-func TestThousandTasks(t *testing.T) {
+func TestThousandTasks_Long(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		r.cfg.Resources = "cpus:1000;mem:100000;disk:0;ports:[31000-32000]"

@@ -148,8 +148,8 @@ func (b *halfBody) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// TestUnfinishedBodiesCannotExhaustMemory sends many large bodies that never end.
-func TestUnfinishedBodiesCannotExhaustMemory(t *testing.T) {
+// TestUnfinishedBodiesCannotExhaustMemory_Long sends many large bodies that never end.
+func TestUnfinishedBodiesCannotExhaustMemory_Long(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, free := executorHandler(&calledExecutors{}, nil), make(chan struct{})
 		var read atomic.Int64

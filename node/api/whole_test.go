@@ -85,9 +85,9 @@ func changes() []*protocol.ViewEvent {
 	}
 }
 
-// TestCachedStateMatchesUncachedState reads the state three ways: uncached, from cached parts, and after changes. The
+// TestCachedStateMatchesUncachedState_Long reads the state three ways: uncached, from cached parts, and after changes. The
 // result must match both a single message built from the view and an API without a cache.
-func TestCachedStateMatchesUncachedState(t *testing.T) {
+func TestCachedStateMatchesUncachedState_Long(t *testing.T) {
 	w := newWorld(t)
 	w.views.Apply(append(large(), &protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{}}})...)
 	for i := range 4 {

@@ -28,10 +28,10 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // historyCount is the default number of histories. HISTORIES=N overrides it, and HISTORY=SEED runs a single one.
 const historyCount = 12
 
-// TestSimulatedHistories runs random histories of three-node clusters. After each one it checks that no invariant was
+// TestSimulatedHistories_Long runs random histories of three-node clusters. After each one it checks that no invariant was
 // violated and that the cluster converged in bounded time. A seed produces the same faults at the same times, but
 // goroutines still race within one instant.
-func TestSimulatedHistories(t *testing.T) {
+func TestSimulatedHistories_Long(t *testing.T) {
 	first, seeds := uint64(0), uint64(historyCount)
 	if n, err := strconv.ParseUint(os.Getenv("HISTORIES"), 10, 64); err == nil {
 		seeds = n

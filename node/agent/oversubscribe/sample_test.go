@@ -313,7 +313,7 @@ func TestPodIsCountedOnce(t *testing.T) {
 
 // A jump of the wall clock changes only timestamps. A task known for a minute is still not oversubscribed, one known
 // for hours still is, and no history is lost.
-func TestOversubscriptionSurvivesClockJumps(t *testing.T) {
+func TestOversubscriptionSurvivesClockJumps_Long(t *testing.T) {
 	type state struct {
 		early, late Amounts
 		steps       int
