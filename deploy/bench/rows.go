@@ -8,7 +8,7 @@ import (
 // rows returns all rows in table order. References are the best results of other systems on a machine of the same kind.
 func rows() []row {
 	var out []row
-	for _, group := range [][]row{decideRows(), growRows(), runRows(), serviceRows(), surviveRows(), javaRows(), meshRows(), measureRows(), pageRows()} {
+	for _, group := range [][]row{decideRows(), growRows(), runRows(), serviceRows(), surviveRows(), javaRows(), meshRows(), rigRows(), measureRows(), pageRows()} {
 		out = append(out, group...)
 	}
 	return out

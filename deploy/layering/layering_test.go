@@ -127,6 +127,7 @@ var mayImport = map[string][]string{
 	"node/client":      {"node/recordio", "offers/mesos"},
 	"node/variables":   {"offers/registry"},
 	"deploy/bench/sim": {"offers", "node", "p2p", "consensus", "telemetry/metrics", "telemetry/estimate"},
+	"deploy/bench/rig": {"node", "p2p/identity", "consensus", "telemetry", "offers/registry", "isolate/isolatetest", "deploy/e2e/cluster"},
 	"cmd":              {"node", "p2p", "consensus", "isolate", "telemetry", "offers"},
 	"cmd/muster-shim":  {"isolate"},
 	"cmd/libmesos":     {"node/client", "offers/mesos"},

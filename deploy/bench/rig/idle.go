@@ -1,0 +1,87 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/vishvananda/netlink"
+
+	"muster/deploy/e2e/cluster"
+)
+
+// idleSample holds the counters that the idle phase compares.
+type idleSample struct {
+	at        time.Time
+	processes samples
+	meshBytes []float64 // per daemon: payload of mesh streams, sent and received
+	wireBytes float64   // all packets in the namespace, with their headers
+}
+
+func (r *rig) sampleIdle(ctx context.Context, daemons ...*cluster.Daemon) (s idleSample, err error) {
+	for _, d := range daemons {
+		var metrics map[string]float64
+		if err := d.JSON(ctx, "/metrics/snapshot", &metrics); err != nil {
+			return s, err
+		}
+		sum := 0.0
+		for name, value := range metrics {
+			if strings.HasPrefix(name, "mesh/") && strings.Contains(name, "/bytes_") {
+				sum += value
+			}
+		}
+		s.meshBytes = append(s.meshBytes, sum)
+	}
+	lo, err := netlink.LinkByName("lo")
+	if err != nil {
+		return s, err
+	}
+	s.at, s.wireBytes = time.Now(), float64(lo.Attrs().Statistics.TxBytes)
+	s.processes, err = r.sampleAll()
+	return s, err
+}
+
+// measureIdle records what the leader, another voter and a worker use while nothing changes. It first waits for half
+// the duration of the measurement, so that the work of the previous phase can finish.
+func (r *rig) measureIdle(ctx context.Context) error {
+	if err := cluster.Pause(ctx, r.opts.idle/2); err != nil {
+		return err
+	}
+	leader, _, err := r.leader(ctx)
+	if err != nil {
+		return err
+	}
+	voter, err := r.voters.Other(leader)
+	if err != nil {
+		return err
+	}
+	before, err := r.sampleIdle(ctx, leader, voter)
+	if err != nil {
+		return err
+	}
+	if err := r.startProfiles(ctx); err != nil {
+		return err
+	}
+	if err := cluster.Pause(ctx, r.opts.idle); err != nil {
+		return err
+	}
+	after, err := r.sampleIdle(ctx, leader, voter)
+	if err := errors.Join(err, r.saveProfiles(ctx)); err != nil {
+		return err
+	}
+	seconds, nodes := after.at.Sub(before.at).Seconds(), float64(r.opts.nodes)
+	recordUsage := func(name string, count float64, pids ...int) {
+		used := after.processes.since(before.processes, pids...)
+		r.record(name+"-cpu", 100*used.cpu.Seconds()/seconds/count, "%")
+		r.record(name+"-memory", used.memory/1e6/count, "MB")
+		r.record(name+"-sockets", float64(used.sockets)/count, "")
+	}
+	recordUsage("leader", 1, leader.PID())
+	r.record("leader-traffic", (after.meshBytes[0]-before.meshBytes[0])/1e3/seconds, "kB/s")
+	recordUsage("voter", 1, voter.PID())
+	r.record("voter-traffic", (after.meshBytes[1]-before.meshBytes[1])/1e3/seconds, "kB/s")
+	recordUsage("worker", nodes, r.hostPIDs()...)
+	r.record("wire-traffic-per-worker", (after.wireBytes-before.wireBytes)/seconds/nodes, "B/s")
+	return r.awaitRegistered(ctx)
+}

@@ -1,0 +1,147 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/vishvananda/netlink"
+)
+
+// The rig executes itself in two roles, which this environment variable selects.
+const (
+	roleVariable = "RIG_ROLE"
+	roleDriver   = "driver" // runs the phases, inside the rig's namespaces
+	roleHost     = "host"   // runs workers
+)
+
+// maxNodes is the number of addresses in workerIP's range.
+const maxNodes = 250 * 256
+
+// options are the command-line flags.
+type options struct {
+	nodes, perProcess int
+	muster            string
+	phases            string
+	idle, timeout     time.Duration
+	profiles, logs    string
+	logLevel          string
+	output            string
+}
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	err := run(ctx, os.Args[1:])
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "rig:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, args []string) error {
+	role := os.Getenv(roleVariable)
+	if role == roleHost {
+		return runHost(ctx, os.Stdin)
+	}
+	opts, err := parseOptions(args)
+	switch {
+	case errors.Is(err, flag.ErrHelp):
+		return nil
+	case err != nil:
+		return err
+	case role == roleDriver:
+		return drive(ctx, opts)
+	}
+	return runInNamespaces(ctx, args)
+}
+
+func parseOptions(args []string) (o options, err error) {
+	flags := flag.NewFlagSet("rig", flag.ContinueOnError)
+	flags.IntVar(&o.nodes, "nodes", 2000, "number of workers")
+	flags.IntVar(&o.perProcess, "per-process", 500, "maximum number of workers in one process")
+	flags.StringVar(&o.muster, "muster", "bin/muster", "binary that the voters run")
+	flags.StringVar(&o.phases, "phases", defaultPhases, "phases to run after the workers have joined")
+	flags.DurationVar(&o.idle, "idle", 30*time.Second, "duration of the idle measurement")
+	flags.DurationVar(&o.timeout, "timeout", 5*time.Minute, "timeout for each phase")
+	flags.StringVar(&o.profiles, "profiles", "",
+		"directory for CPU and heap profiles of each phase; needs a -muster that was built with -tags profiling")
+	flags.StringVar(&o.logs, "logs", "", "directory in which to keep the logs")
+	flags.StringVar(&o.logLevel, "log-level", "warn", "log level of the workers")
+	flags.StringVar(&o.output, "o", "", "file for the measurements, as JSON")
+	if err := flags.Parse(args); err != nil {
+		return o, err
+	}
+	switch {
+	case flags.NArg() > 0:
+		return o, fmt.Errorf("unexpected argument %q", flags.Arg(0))
+	case o.nodes < 1 || o.nodes > maxNodes:
+		return o, fmt.Errorf("-nodes: %d is not between 1 and %d", o.nodes, maxNodes)
+	case o.perProcess < 1:
+		return o, fmt.Errorf("-per-process: %d is not positive", o.perProcess)
+	case o.idle <= 0:
+		return o, fmt.Errorf("-idle: %v is not positive", o.idle)
+	}
+	if _, err := selectPhases(o.phases); err != nil {
+		return o, err
+	}
+	if _, err := parseLevel(o.logLevel); err != nil {
+		return o, err
+	}
+	if o.muster, err = filepath.Abs(o.muster); err != nil {
+		return o, err
+	}
+	if _, err := os.Stat(o.muster); err != nil {
+		return o, fmt.Errorf("-muster: %w; run make build", err)
+	}
+	return o, nil
+}
+
+// runInNamespaces executes the rig again in new network and mount namespaces. The first isolates its addresses and
+// traffic counters, and the second its tmpfs.
+func runInNamespaces(ctx context.Context, args []string) error {
+	if os.Geteuid() != 0 {
+		return errors.New("creating namespaces needs root")
+	}
+	cmd := exec.CommandContext(ctx, "/proc/self/exe", args...)
+	cmd.Env = append(os.Environ(), roleVariable+"="+roleDriver)
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGTERM,
+	}
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets the driver stop the cluster
+	return cmd.Run()
+}
+
+// drive starts the cluster, runs the phases and stops the cluster. It saves the measurements even if a phase fails.
+func drive(ctx context.Context, opts options) (err error) {
+	lo, err := netlink.LinkByName("lo")
+	if err == nil {
+		err = netlink.LinkSetUp(lo)
+	}
+	if err != nil {
+		return fmt.Errorf("bring up the loopback interface: %w", err)
+	}
+	r, err := newRig(opts)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, r.close()) }()
+	if err := r.startVoters(ctx); err != nil {
+		return err
+	}
+	err = r.runPhases(ctx)
+	if opts.output == "" {
+		return err
+	}
+	text, jsonErr := json.MarshalIndent(r.measurements, "", "  ")
+	return errors.Join(err, jsonErr, os.WriteFile(opts.output, text, 0o644))
+}

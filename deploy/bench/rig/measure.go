@@ -1,0 +1,99 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// measurement is one result. The file that -o writes is a list of them.
+type measurement struct {
+	Name  string  `json:"name"` // the phase, a slash and the quantity
+	Value float64 `json:"value"`
+	Unit  string  `json:"unit"`
+}
+
+// record stores and prints a result of the running phase.
+func (r *rig) record(name string, value float64, unit string) {
+	m := measurement{r.phase + "/" + name, value, unit}
+	r.measurements = append(r.measurements, m)
+	fmt.Printf("%-32s %10.3f %s\n", m.Name, m.Value, m.Unit)
+}
+
+// usage is the resource usage of one or more processes.
+type usage struct {
+	cpu     time.Duration
+	memory  float64 // resident bytes
+	sockets int     // connections and listeners
+}
+
+// samples holds the usage of processes by their IDs.
+type samples map[int]usage
+
+// since returns the total usage of some processes, counting only the CPU time that they used after an earlier sample.
+func (s samples) since(before samples, pids ...int) (sum usage) {
+	for _, pid := range pids {
+		sum.cpu += s[pid].cpu - before[pid].cpu
+		sum.memory += s[pid].memory
+		sum.sockets += s[pid].sockets
+	}
+	return sum
+}
+
+func (r *rig) hostPIDs() (pids []int) {
+	for _, h := range r.hosts {
+		pids = append(pids, h.cmd.Process.Pid)
+	}
+	return pids
+}
+
+// sampleAll returns the usage of all running voters and hosts.
+func (r *rig) sampleAll() (samples, error) {
+	if err := r.checkHosts(); err != nil {
+		return nil, err
+	}
+	pids := r.hostPIDs()
+	for _, d := range r.voters.Running() {
+		pids = append(pids, d.PID())
+	}
+	all := samples{}
+	for _, pid := range pids {
+		u, err := readUsage(pid)
+		if err != nil {
+			return nil, err
+		}
+		all[pid] = u
+	}
+	return all, nil
+}
+
+// clockTick is the unit of CPU time in /proc.
+const clockTick = 10 * time.Millisecond
+
+func readUsage(pid int) (u usage, err error) {
+	dir := "/proc/" + strconv.Itoa(pid)
+	text, err := os.ReadFile(dir + "/stat")
+	if err != nil {
+		return u, err
+	}
+	// The fields follow the command name, which may contain any character. See proc_pid_stat(5).
+	fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
+	if len(fields) < 22 {
+		return u, fmt.Errorf("%s/stat is too short: %q", dir, text)
+	}
+	var user, system, pages int64
+	if _, err := fmt.Sscan(fields[11]+" "+fields[12]+" "+fields[21], &user, &system, &pages); err != nil {
+		return u, fmt.Errorf("%s/stat: %w", dir, err)
+	}
+	u.cpu, u.memory = time.Duration(user+system)*clockTick, float64(pages)*float64(os.Getpagesize())
+	files, err := os.ReadDir(dir + "/fd")
+	for _, f := range files {
+		// The link cannot be read if the file has been closed meanwhile.
+		if target, err := os.Readlink(dir + "/fd/" + f.Name()); err == nil && strings.HasPrefix(target, "socket:") {
+			u.sockets++
+		}
+	}
+	return u, err
+}

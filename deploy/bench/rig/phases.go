@@ -1,0 +1,212 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/deploy/e2e/cluster"
+	"muster/node/client"
+)
+
+// phase is one step of a run. It leaves the cluster complete and registered.
+type phase struct {
+	name string
+	run  func(*rig, context.Context) error
+}
+
+const defaultPhases = "idle,service,reads,dns,leader-killed,restart"
+
+var optionalPhases = []phase{
+	{"idle", (*rig).measureIdle}, {"service", (*rig).deployService}, {"reads", (*rig).measureReads},
+	{"dns", (*rig).resolveNames}, {"leader-killed", (*rig).killLeader}, {"restart", (*rig).restartAll},
+}
+
+// selectPhases returns the join phase, followed by the phases in a comma-separated list.
+func selectPhases(list string) ([]phase, error) {
+	phases := []phase{{"join", (*rig).join}}
+	for name := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
+		i := slices.IndexFunc(optionalPhases, func(p phase) bool { return p.name == name })
+		if i < 0 {
+			return nil, fmt.Errorf("-phases: %q is not one of %s", name, defaultPhases)
+		}
+		phases = append(phases, optionalPhases[i])
+	}
+	return phases, nil
+}
+
+func (r *rig) runPhases(ctx context.Context) error {
+	phases, err := selectPhases(r.opts.phases)
+	if err != nil {
+		return err
+	}
+	for _, p := range phases {
+		r.phase = p.name
+		phaseCtx, cancel := context.WithTimeoutCause(ctx, r.opts.timeout, fmt.Errorf("not done in %v", r.opts.timeout))
+		err := p.run(r, phaseCtx)
+		cancel()
+		if err != nil {
+			return fmt.Errorf("%s: %w", p.name, err)
+		}
+	}
+	return nil
+}
+
+// timed records the duration of start and wait together, and the CPU time that the processes used meanwhile. Profiles
+// cover only wait, so that start can replace processes.
+func (r *rig) timed(ctx context.Context, start func() error, wait func(context.Context) error) error {
+	before, err := r.sampleAll()
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := start(); err != nil {
+		return err
+	}
+	if err := r.startProfiles(ctx); err != nil {
+		return err
+	}
+	err = wait(ctx)
+	took := time.Since(began)
+	after, sampleErr := r.sampleAll()
+	if err := errors.Join(err, sampleErr, r.saveProfiles(ctx)); err != nil {
+		return err
+	}
+	leader, term, err := r.leader(ctx)
+	if err != nil {
+		return err
+	}
+	r.record("time", took.Seconds(), "s")
+	r.record("leader-cpu", after.since(before, leader.PID()).cpu.Seconds(), "s")
+	r.record("leader-memory", after[leader.PID()].memory/1e6, "MB")
+	r.record("worker-cpu", after.since(before, r.hostPIDs()...).cpu.Seconds()*1e3/float64(r.opts.nodes), "ms")
+	r.record("raft-term", float64(term), "")
+	return nil
+}
+
+// join starts all workers at the same moment, without identities, and waits until their agents are registered.
+func (r *rig) join(ctx context.Context) error { return r.timed(ctx, r.startHosts, r.awaitRegistered) }
+
+// killLeader kills the leader, and waits until all other agents are registered with a new one.
+func (r *rig) killLeader(ctx context.Context) error {
+	leader, _, err := r.leader(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.timed(ctx, func() error { leader.Kill(); return nil }, r.awaitRegistered); err != nil {
+		return err
+	}
+	if err := leader.Start(); err != nil {
+		return err
+	}
+	return r.awaitRegistered(ctx)
+}
+
+// restartAll simulates a power cut: it kills all voters and workers, which loses their containers, starts them at the
+// same moment, and waits until all agents are registered.
+func (r *rig) restartAll(ctx context.Context) error {
+	r.killHosts()
+	for _, d := range r.voters.Daemons {
+		d.Kill()
+	}
+	return r.timed(ctx, func() error {
+		for _, d := range r.voters.Daemons {
+			if err := d.Start(); err != nil {
+				return err
+			}
+		}
+		return r.startHosts()
+	}, r.awaitRegistered)
+}
+
+const serviceName = "everywhere"
+
+// deployService creates a service with one instance on each worker, and waits until all instances run.
+func (r *rig) deployService(ctx context.Context) error {
+	service := map[string]any{
+		"id": "/" + serviceName, "cmd": "sleep 100000", "instances": r.opts.nodes, "cpus": 0.1, "mem": 32,
+		"constraints": [][]string{{"hostname", "UNIQUE"}, {"kind", "IS", "rig"}},
+	}
+	return r.timed(ctx,
+		func() error { return post(ctx, r.voters.Daemons[0], "/v2/apps", service, new(any)) },
+		func(ctx context.Context) error { return r.awaitMetric(ctx, "master/tasks_running", r.opts.nodes) })
+}
+
+// reads lists requests of the CLI, the web UI and monitoring tools.
+var reads = []struct{ name, path string }{
+	{"nodes", "/muster/v1/nodes"}, {"state", "/state"}, {"metrics", "/metrics/snapshot"},
+	{"ui-overview", "/muster/v1/browse/overview"}, {"ui-nodes", "/muster/v1/browse/nodes"},
+	{"ui-tasks", "/muster/v1/browse/tasks"},
+}
+
+// measureReads times each read once at the leader, and once at a worker that has not served reads before.
+func (r *rig) measureReads(ctx context.Context) error {
+	leader, _, err := r.leader(ctx)
+	if err != nil {
+		return err
+	}
+	for _, at := range []struct{ name, api string }{{"leader", leader.API()}, {"worker", workerIP(0) + ":5050"}} {
+		for _, read := range reads {
+			began := time.Now()
+			if _, err := get(ctx, at.api, read.path); err != nil {
+				return fmt.Errorf("%s: %w", at.name, err)
+			}
+			r.record(at.name+"-"+read.name, time.Since(began).Seconds()*1e3, "ms")
+		}
+	}
+	return nil
+}
+
+func get(ctx context.Context, api, path string) ([]byte, error) {
+	c, err := client.New(client.Config{Address: api})
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	body, err := c.Download(ctx, path)
+	if err != nil {
+		return nil, fmt.Errorf("GET %s: %w", path, err)
+	}
+	defer body.Close()
+	return io.ReadAll(body)
+}
+
+// maxResolvers limits the workers that resolve names. Each of them builds the records of the whole cluster, which one
+// machine cannot do for thousands of workers.
+const maxResolvers = 50
+
+// resolveNames makes workers resolve the leader's name concurrently, for the first time since they started. The HTTP
+// route uses the same records as the DNS server.
+func (r *rig) resolveNames(ctx context.Context) error {
+	leader, _, err := r.leader(ctx)
+	if err != nil {
+		return err
+	}
+	resolvers := min(maxResolvers, r.opts.nodes)
+	r.record("resolvers", float64(resolvers), "")
+	return r.timed(ctx, func() error { return nil }, func(ctx context.Context) error {
+		results := make(chan error)
+		for i := range resolvers {
+			go func() { results <- resolveLeader(ctx, workerIP(r.opts.nodes-1-i), leader) }()
+		}
+		var first error
+		for range resolvers {
+			if err := <-results; first == nil {
+				first = err
+			}
+		}
+		return first
+	})
+}
+
+func resolveLeader(ctx context.Context, worker string, leader *cluster.Daemon) error {
+	body, err := get(ctx, worker+":5050", "/v1/hosts/leader.mesos")
+	if err == nil && !strings.Contains(string(body), `"`+leader.IP+`"`) {
+		err = fmt.Errorf("%s resolves leader.mesos to %s, not to %s", worker, body, leader.IP)
+	}
+	return err
+}

@@ -1,0 +1,247 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"muster/consensus"
+	"muster/deploy/e2e/cluster"
+	"muster/node/admin"
+	"muster/node/client"
+	"muster/node/peers"
+	"muster/offers/registry"
+	"muster/telemetry/profiling"
+)
+
+const (
+	voterCount       = 3
+	pollInterval     = 200 * time.Millisecond
+	progressInterval = 5 * time.Second
+)
+
+// rig is a cluster of voter daemons and host processes.
+type rig struct {
+	opts         options
+	dir          string
+	voters       *cluster.Cluster
+	token        string // admits workers, which can never vote
+	hosts        []*host
+	measurements []measurement
+
+	phase    string // name of the running phase
+	profiler profiler
+}
+
+// host is a process that runs workers.
+type host struct {
+	cmd    *exec.Cmd
+	log    string
+	exited chan struct{}
+}
+
+func newRig(opts options) (*rig, error) {
+	dir, err := os.MkdirTemp("", "muster-rig-")
+	if err != nil {
+		return nil, err
+	}
+	r := &rig{opts: opts, dir: dir, profiler: profiler{sockets: filepath.Join(dir, "sockets"), out: opts.profiles}}
+	// Real workers have a disk each. On one shared disk, the rig would measure their fsync calls.
+	err = errors.Join(os.Mkdir(r.workersDir(), 0o700), os.Mkdir(r.profiler.sockets, 0o700))
+	if err == nil {
+		err = syscall.Mount("tmpfs", r.workersDir(), "tmpfs", 0, "")
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("create the workers' directory: %w", err), os.RemoveAll(dir))
+	}
+	return r, nil
+}
+
+func (r *rig) workersDir() string { return filepath.Join(r.dir, "workers") }
+
+// env returns the additional environment variables of voters and hosts.
+func (r *rig) env() []string {
+	if r.opts.profiles == "" {
+		return nil
+	}
+	return []string{profiling.DirVariable + "=" + r.profiler.sockets}
+}
+
+// startVoters creates the cluster and a join token for workers.
+func (r *rig) startVoters(ctx context.Context) (err error) {
+	r.voters, err = cluster.Start(ctx, cluster.Config{Muster: r.opts.muster, Dir: r.dir, Nodes: voterCount, Env: r.env()})
+	if err != nil {
+		return err
+	}
+	var token admin.TokenView
+	err = post(ctx, r.voters.Daemons[0], admin.TokensPath, admin.TokenOrder{Role: registry.RoleWorker}, &token)
+	r.token = token.Token
+	return err
+}
+
+func post(ctx context.Context, d *cluster.Daemon, path string, body, response any) error {
+	c, err := d.Client(client.Config{})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return c.SendJSON(ctx, http.MethodPost, path, body, response)
+}
+
+// startHosts starts all workers.
+func (r *rig) startHosts() error {
+	for first := 0; first < r.opts.nodes; first += r.opts.perProcess {
+		err := r.startHost(hostConfig{
+			First: first, Count: min(r.opts.perProcess, r.opts.nodes-first),
+			Dir: r.workersDir(), Token: r.token, LogLevel: r.opts.logLevel,
+		})
+		if err != nil {
+			return fmt.Errorf("start a host: %w", err)
+		}
+	}
+	return nil
+}
+
+func (r *rig) startHost(cfg hostConfig) error {
+	h := &host{cmd: exec.Command("/proc/self/exe"), exited: make(chan struct{})}
+	h.log = filepath.Join(r.dir, fmt.Sprintf("host%d.log", len(r.hosts)+1))
+	log, err := os.OpenFile(h.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	h.cmd.Env = append(append(os.Environ(), r.env()...), roleVariable+"="+roleHost)
+	h.cmd.Stdout, h.cmd.Stderr = log, log
+	h.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C must reach only the driver
+	in, err := h.cmd.StdinPipe()
+	if err != nil {
+		return err
+	}
+	if err := h.cmd.Start(); err != nil {
+		return err
+	}
+	go func() {
+		_ = h.cmd.Wait() // the log explains an unexpected exit
+		close(h.exited)
+	}()
+	r.hosts = append(r.hosts, h)
+	return json.NewEncoder(in).Encode(cfg)
+}
+
+func (r *rig) killHosts() {
+	for _, h := range r.hosts {
+		_ = h.cmd.Process.Kill() // it may have exited already
+	}
+	for _, h := range r.hosts {
+		<-h.exited
+	}
+	r.hosts = nil
+}
+
+// checkHosts returns an error if a host has exited.
+func (r *rig) checkHosts() error {
+	for _, h := range r.hosts {
+		select {
+		case <-h.exited:
+			text, err := os.ReadFile(h.log)
+			return errors.Join(fmt.Errorf("a host exited; its log ends with:\n%s", text[max(0, len(text)-2000):]), err)
+		default:
+		}
+	}
+	return nil
+}
+
+// close stops all processes and removes their data.
+func (r *rig) close() error {
+	r.killHosts()
+	var err error
+	if r.voters != nil {
+		err = r.voters.Stop()
+	}
+	if r.opts.logs != "" {
+		err = errors.Join(err, copyLogs(r.dir, r.opts.logs))
+	}
+	if errors.Is(err, cluster.ErrLeft) {
+		return fmt.Errorf("%w\nits directory stays: %s", err, r.dir)
+	}
+	return errors.Join(err, syscall.Unmount(r.workersDir(), syscall.MNT_DETACH), os.RemoveAll(r.dir))
+}
+
+func copyLogs(from, to string) error {
+	if err := os.MkdirAll(to, 0o755); err != nil {
+		return err
+	}
+	logs, err := filepath.Glob(filepath.Join(from, "*.log"))
+	for _, log := range logs {
+		text, err := os.ReadFile(log)
+		if err == nil {
+			err = os.WriteFile(filepath.Join(to, filepath.Base(log)), text, 0o644)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// leader returns the voter that leads in the highest term, and that term.
+func (r *rig) leader(ctx context.Context) (leader *cluster.Daemon, term uint64, err error) {
+	errs := []error{errors.New("no voter leads")}
+	for _, d := range r.voters.Running() {
+		var q peers.QuorumView
+		if err := d.JSON(ctx, "/muster/v1/quorum", &q); err != nil {
+			errs = append(errs, err)
+		} else if q.Role == consensus.Leader && q.Term > term {
+			leader, term = d, q.Term
+		}
+	}
+	if leader == nil {
+		return nil, 0, errors.Join(errs...)
+	}
+	return leader, term, nil
+}
+
+// awaitMetric polls the leader until a metric has the wanted value.
+func (r *rig) awaitMetric(ctx context.Context, name string, want int) error {
+	return r.await(ctx, func() error {
+		leader, _, err := r.leader(ctx)
+		if err != nil {
+			return err
+		}
+		got, err := leader.Metric(ctx, name)
+		if err == nil && int(got) != want {
+			err = fmt.Errorf("%s is %.0f of %d", name, got, want)
+		}
+		return err
+	})
+}
+
+// awaitRegistered waits until the agents of all workers and all running voters are active at the leader.
+func (r *rig) awaitRegistered(ctx context.Context) error {
+	return r.awaitMetric(ctx, "master/slaves_active", r.opts.nodes+len(r.voters.Running()))
+}
+
+// await polls until check returns nil, and prints its errors as progress.
+func (r *rig) await(ctx context.Context, check func() error) error {
+	began, printed := time.Now(), time.Now()
+	for {
+		missing := check()
+		if missing == nil {
+			return nil
+		}
+		if err := errors.Join(r.checkHosts(), cluster.Pause(ctx, pollInterval)); err != nil {
+			return errors.Join(err, missing)
+		}
+		if time.Since(printed) >= progressInterval {
+			printed = time.Now()
+			fmt.Fprintf(os.Stderr, "%s: after %.0f s: %.200v\n", r.phase, time.Since(began).Seconds(), missing)
+		}
+	}
+}

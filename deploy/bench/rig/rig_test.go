@@ -1,0 +1,69 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"muster/isolate/isolatetest"
+)
+
+func TestMain(m *testing.M) {
+	if os.Getenv(roleVariable) != "" {
+		main()
+		return
+	}
+	os.Exit(m.Run())
+}
+
+func TestTwentyWorkersPassAllPhases(t *testing.T) {
+	isolatetest.NeedRoot(t)
+	output := filepath.Join(t.TempDir(), "rig.json")
+	err := run(t.Context(), []string{
+		"-muster", "../../../bin/muster", "-nodes", "20", "-per-process", "12", "-idle", "200ms", "-timeout", "2m",
+		"-o", output,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(output)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var list []measurement
+	if err := json.Unmarshal(text, &list); err != nil {
+		t.Fatal(err)
+	}
+	got := map[string]float64{}
+	for _, m := range list {
+		got[m.Name] = m.Value
+	}
+	for _, name := range []string{
+		"join/time", "join/worker-cpu", "service/time", "reads/worker-state", "dns/time", "leader-killed/time",
+		"restart/time", "idle/leader-memory", "idle/voter-memory", "idle/worker-memory",
+	} {
+		if got[name] <= 0 {
+			t.Errorf("%s = %v, want a positive value", name, got[name])
+		}
+	}
+	if got["idle/leader-sockets"] < 20 {
+		t.Errorf("the leader has %v sockets, fewer than workers", got["idle/leader-sockets"])
+	}
+	if before, after := got["dns/raft-term"], got["leader-killed/raft-term"]; after <= before {
+		t.Errorf("the Raft term is %v before the leader was killed, and %v after", before, after)
+	}
+}
+
+func TestInvalidOptionsAreRejected(t *testing.T) {
+	for args, want := range map[string]string{
+		"-nodes 0": "-nodes: 0", "-nodes 64001": "-nodes: 64001", "-per-process 0": "-per-process: 0",
+		"-phases idle,nap": `"nap"`, "-idle 0s": "-idle: 0s", "-log-level loud": `"loud"`,
+		"-muster /no/such/file": "make build", "2000": `"2000"`,
+	} {
+		if _, err := parseOptions(strings.Fields(args)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want an error with %s", args, err, want)
+		}
+	}
+}

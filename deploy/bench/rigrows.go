@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// rigNodes is the number of workers in the rig/ rows.
+const rigNodes = 2000
+
+// rigRows returns the rows that one shared run of deploy/bench/rig measures. Its DESIGN.md defines what is timed.
+func rigRows() []row {
+	var run rigRun
+	newRow := func(name, measurement, unit string, goal float64, notes ...string) row {
+		return row{
+			name: "rig/" + name, unit: unit, goal: goal, better: lower, root: true, patience: 30 * time.Minute,
+			measure: func(ctx context.Context, m *machine) (outcome, error) {
+				return run.outcome(ctx, m, measurement, notes)
+			},
+		}
+	}
+	return []row{
+		newRow("join", "join/time", "s", 60, "join/"),
+		newRow("restart", "restart/time", "s", 60, "restart/"),
+		newRow("leader-killed", "leader-killed/time", "s", 15, "leader-killed/"),
+		newRow("service", "service/time", "s", 30, "service/", "dns/"),
+		newRow("ui-nodes", "reads/leader-ui-nodes", "ms", 500, "reads/"),
+		newRow("leader-idle-cpu", "idle/leader-cpu", "%", 10, "idle/leader-", "idle/worker-", "idle/wire-"),
+		newRow("leader-memory", "idle/leader-memory", "MB", 1000),
+		newRow("voter-idle-cpu", "idle/voter-cpu", "%", 10, "idle/voter-"),
+	}
+}
+
+// rigRun is the result of running the rig. If a phase failed, it has the measurements of the earlier ones.
+type rigRun struct {
+	done         bool
+	err          error
+	measurements []struct {
+		Name, Unit string
+		Value      float64
+	}
+}
+
+// outcome returns one measurement, with those that start with one of the prefixes as a note. The first call runs the rig.
+func (r *rigRun) outcome(ctx context.Context, m *machine, name string, prefixes []string) (o outcome, err error) {
+	if !r.done {
+		r.done, r.err = true, r.run(ctx, m)
+	}
+	notes := []string{fmt.Sprintf("%d workers", rigNodes)}
+	for _, v := range r.measurements {
+		if v.Name == name {
+			o.samples = []float64{v.Value}
+		} else if slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(v.Name, p) }) {
+			notes = append(notes, strings.TrimSpace(v.Name+" "+quantity(v.Value, v.Unit)))
+		}
+	}
+	if o.samples == nil {
+		return o, r.err
+	}
+	o.notes = []string{strings.Join(notes, "; ")}
+	return o, nil
+}
+
+func (r *rigRun) run(ctx context.Context, m *machine) (err error) {
+	if _, err := os.Stat(m.muster); err != nil {
+		return cannot("muster is not built: run make build (%v)", err)
+	}
+	dir, err := os.MkdirTemp("", "muster-bench-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	binary, results := filepath.Join(dir, "rig"), filepath.Join(dir, "rig.json")
+	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", binary, "./deploy/bench/rig")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		return fmt.Errorf("build the rig: %w: %s", err, out)
+	}
+	cmd := exec.CommandContext(ctx, binary, "-muster", m.muster, "-nodes", strconv.Itoa(rigNodes), "-o", results)
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets the rig stop its cluster
+	out, runErr := cmd.CombinedOutput()
+	if runErr != nil {
+		runErr = fmt.Errorf("the rig: %w: %s", runErr, out[max(0, len(out)-3000):])
+	}
+	text, err := os.ReadFile(results)
+	if err == nil {
+		err = json.Unmarshal(text, &r.measurements)
+	}
+	return errors.Join(runErr, err)
+}
