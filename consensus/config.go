@@ -45,6 +45,10 @@ type Config struct {
 	Pending   int           // maximum number of operations queued for commit [8192]
 	Log       *slog.Logger  // destination of log messages [discard]
 
+	// NeverVotes is set on a node that can never be a Raft member. Run then does not start Raft, which would preallocate
+	// a log segment and run timers for nothing.
+	NeverVotes bool
+
 	// Nodes returns the cluster's current nodes from the peer directory. The leader calls it a few times per second. If
 	// Nodes is nil, the leader never changes the Raft membership.
 	Nodes func() []elect.Node

@@ -16,6 +16,11 @@ func (q *Quorum) Run(ctx context.Context) error {
 	if q.started.Swap(true) {
 		return errors.New("consensus: Run was called twice")
 	}
+	if q.cfg.NeverVotes {
+		err := q.tr.Listener.Close()
+		<-ctx.Done()
+		return err
+	}
 	if err := q.history.open(q.cfg.Dir); err != nil {
 		q.cfg.Log.Warn("failed to load saved quorum events", "err", err)
 	}

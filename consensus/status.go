@@ -50,6 +50,9 @@ func (q *Quorum) Status() Status {
 	q.mu.Unlock()
 	run := q.running.Load()
 	if run == nil {
+		if q.cfg.NeverVotes {
+			st.Role = Outsider
+		}
 		return st
 	}
 	st.Lost = run.store.lost.Load()

@@ -202,6 +202,8 @@ func (n *Node) newQuorum() (*consensus.Quorum, error) {
 	return consensus.New(consensus.Config{
 		Node: string(n.mesh.ID()), Dir: n.cfg.QuorumDir(),
 		Heartbeat: n.cfg.Heartbeat, Voters: n.cfg.Voters, Log: n.log,
+		// The role setting does not count here: a voter whose setting has changed needs Raft to be demoted.
+		NeverVotes: !registry.MayVote(n.mesh.Certificate().Role),
 		// n.peers is set before the quorum runs and calls these functions.
 		Nodes: func() []elect.Node { return n.peers.Electable() }, Knows: func(peer string) int { return n.peers.Knows(peer) }, OnLead: n.lead,
 	}, consensus.Transport{
