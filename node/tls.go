@@ -2,20 +2,20 @@ package node
 
 import (
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/netip"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
 	"muster/node/config"
 	"muster/node/tlscert"
 	"muster/offers/registry"
+	"muster/p2p/backoff"
 	"muster/p2p/directory"
 	"muster/telemetry/metrics"
 )
@@ -26,7 +26,7 @@ import (
 const (
 	rootsPath = "/muster/v1/ca.pem"
 
-	certifyRetry         = 2 * time.Second // retry interval while the node has no certificate
+	certifyRetry         = 2 * time.Second // delay before the first retry of a failed request
 	certifyCheckInterval = time.Minute     // average interval between checks for renewal
 )
 
@@ -89,48 +89,62 @@ func (n *Node) isLocal(r *http.Request) bool {
 }
 
 // renewCertificateLoop obtains this node's TLS certificate and renews it when it is due. It also requests a new one
-// when the daemon starts and at each step of a CA rotation.
+// when the node's names change and at each step of a CA rotation. A restart alone is no reason, because after a power
+// failure the leader would have to sign a certificate for every node while they all register.
 func (n *Node) renewCertificateLoop(ctx context.Context) error {
 	if n.issued == nil {
 		return nil
 	}
-	step, fullName, warned := "", "", false
-	var asked []string // the names requested for the last certificate
+	fullName, warned, first := "", false, true
+	retries := backoff.Backoff{Min: certifyRetry, Max: certifyCheckInterval / 4}
 	for wait := certifyRetry / 4; ; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-time.After(wait):
 		}
+		changed := n.mesh.Directory().Changed()
 		l, _ := n.mesh.Directory().Leadership()
+		if l.Leader == "" {
+			select {
+			case <-ctx.Done():
+			case <-changed:
+			}
+			continue
+		}
 		if fullName == "" {
 			fullName = fullHostname(ctx)
 		}
-		names, now := n.certificateNames(fullName), caRotationStep(l)
-		wait = certifyCheckInterval/2 + rand.N(certifyCheckInterval) // jitter spreads the members' requests
-		if l.Leader != "" && step == now && slices.Equal(names, asked) && !n.issued.Due(time.Now()) {
+		names := n.certificateNames(fullName)
+		request := n.describeCertificateRequest(l, names)
+		wait = backoff.Jitter(certifyCheckInterval)
+		// The leader withholds the names of other members. A restart tries them again, in case those have been removed.
+		withheld := first && !n.issued.Covers(names)
+		if n.issued.IssuedFor(request) && !withheld && !n.issued.Due(time.Now()) {
+			first = false
 			continue
 		}
-		if err := n.requestCertificate(ctx, names); err != nil {
-			if _, none := n.issued.Certificate(); none != nil {
-				wait = certifyRetry
-			}
-			if !warned && ctx.Err() == nil && l.Leader != "" {
+		if err := n.requestCertificate(ctx, names, request); err != nil {
+			wait = retries.Next()
+			if !warned && ctx.Err() == nil {
 				n.log.Warn("failed to obtain a TLS certificate for the HTTP APIs", "err", err)
 				warned = true
 			}
 			continue
 		}
-		step, asked, warned = now, names, false
+		warned, first = false, false
+		retries.Reset()
 	}
 }
 
-// caRotationStep returns a value that changes at each step of a CA rotation.
-func caRotationStep(l directory.Leadership) string {
-	return fmt.Sprint("step ", l.Issuing, len(l.Retirement), string(l.Handover))
+// describeCertificateRequest returns a digest of everything whose change requires a new certificate.
+func (n *Node) describeCertificateRequest(l directory.Leadership, names []string) []byte {
+	digest := sha256.Sum256(fmt.Appendln(nil, n.mesh.ClusterID(), n.mesh.ID(), l.Epoch, names,
+		l.Issuing, len(l.Retirement), l.Handover)) // the last three change with the steps of a CA rotation
+	return digest[:]
 }
 
-func (n *Node) requestCertificate(ctx context.Context, names []string) error {
+func (n *Node) requestCertificate(ctx context.Context, names []string, request []byte) error {
 	key, err := n.issued.Key()
 	if err != nil {
 		return err
@@ -139,7 +153,7 @@ func (n *Node) requestCertificate(ctx context.Context, names []string) error {
 	if err != nil {
 		return err
 	}
-	return n.issued.Take(certificate, roots)
+	return n.issued.Take(certificate, roots, request)
 }
 
 // fullHostname returns the machine's canonical name, as `hostname -f` does, or "" if it cannot be resolved now.

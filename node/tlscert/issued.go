@@ -1,6 +1,7 @@
 package tlscert
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -12,6 +13,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,13 +30,16 @@ type Issued struct {
 
 	mu      sync.Mutex
 	current *tls.Certificate
+	request []byte // the caller's description of the request that current was issued for
 	roots   []byte
 	pending *ecdsa.PrivateKey // the key for which a certificate has been requested
 }
 
 const (
-	ownFile   = "tls.pem" // certificate and key
+	ownFile   = "tls.pem" // the request's description, the certificate and the key
 	rootsFile = "ca.pem"
+
+	requestBlock = "MUSTER REQUEST" // PEM type of the request's description
 )
 
 // Kept loads the certificate that is stored in dir, if there is one.
@@ -52,6 +57,9 @@ func Kept(dir string) (*Issued, error) {
 	}
 	if pair, err := tls.X509KeyPair(own, own); err == nil { // a damaged certificate is requested again
 		i.current = &pair
+		if first, _ := pem.Decode(own); first.Type == requestBlock { // earlier releases do not store it
+			i.request = first.Bytes
+		}
 	}
 	return i, nil
 }
@@ -81,6 +89,19 @@ func (i *Issued) Due(now time.Time) bool {
 	return i.current == nil || i.roots == nil || i.current.Leaf.NotAfter.Sub(now) < Validity*2/3
 }
 
+// IssuedFor reports whether the certificate was stored with this description of its request.
+func (i *Issued) IssuedFor(request []byte) bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.current != nil && bytes.Equal(i.request, request)
+}
+
+// Covers reports whether there is a certificate that is valid for all names.
+func (i *Issued) Covers(names []string) bool {
+	c, err := i.Certificate()
+	return err == nil && !slices.ContainsFunc(names, func(name string) bool { return c.Leaf.VerifyHostname(name) != nil })
+}
+
 // Key generates the key for the next certificate and returns its public key.
 func (i *Issued) Key() ([]byte, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -93,15 +114,20 @@ func (i *Issued) Key() ([]byte, error) {
 	return x509.MarshalPKIXPublicKey(&key.PublicKey)
 }
 
-// Take stores the certificate for the most recent Key, and the CA certificates that clients should trust.
-func (i *Issued) Take(certificate, roots []byte) error {
+// Take stores the certificate for the most recent Key, and the CA certificates that clients should trust. request
+// is an opaque description of what was requested, for IssuedFor.
+func (i *Issued) Take(certificate, roots, request []byte) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	key, err := x509.MarshalPKCS8PrivateKey(i.pending)
 	if err != nil {
 		return err
 	}
-	own := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	own := slices.Concat(
+		pem.EncodeToMemory(&pem.Block{Type: requestBlock, Bytes: request}),
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}),
+	)
 	pair, err := tls.X509KeyPair(own, own)
 	if err != nil {
 		return fmt.Errorf("invalid certificate from the leader: %w", err)
@@ -115,6 +141,6 @@ func (i *Issued) Take(certificate, roots []byte) error {
 	if err := errors.Join(durable.WriteFile(filepath.Join(i.dir, rootsFile), roots, 0o644), durable.WriteFile(filepath.Join(i.dir, ownFile), own, 0o600)); err != nil {
 		return err
 	}
-	i.current, i.roots = &pair, roots
+	i.current, i.roots, i.request = &pair, roots, request
 	return nil
 }

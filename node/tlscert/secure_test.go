@@ -50,7 +50,7 @@ func issued(t *testing.T, dir string, a *Authority) *Issued {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := i.Take(certificate, a.PEM()); err != nil {
+	if err := i.Take(certificate, a.PEM(), []byte("request")); err != nil {
 		t.Fatal(err)
 	}
 	return i
@@ -231,5 +231,20 @@ func TestKeyPairErrorsNameTheCause(t *testing.T) {
 		if _, err := Open(chain, key, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("got %v, want %q", err, c.want)
 		}
+	}
+}
+
+func TestStoredCertificateRemembersItsRequest(t *testing.T) {
+	dir := t.TempDir()
+	issued(t, dir, authority(t, 0))
+	i, err := Kept(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !i.IssuedFor([]byte("request")) || i.IssuedFor([]byte("other")) {
+		t.Errorf("the stored request is %q", i.request)
+	}
+	if !i.Covers([]string{"n1", "127.0.0.1"}) || i.Covers([]string{"n1", "n2"}) {
+		t.Error("Covers does not match the certificate's names")
 	}
 }
