@@ -180,18 +180,94 @@ func TestWrongTokenIsRefusedOnBothSides(t *testing.T) {
 func TestFailedJoinsAreRateLimited(t *testing.T) {
 	c := p2ptest.New(t, 1, withDebugLog)
 	c.Lead(0, 1)
-	token := tokenFor(c, 0)
-	token.Secret = make([]byte, len(token.Secret))
+	joinWith := func(secret []byte) error {
+		token := tokenFor(c, 0)
+		token.Secret = secret
+		return join.Join(t.Context(), filepath.Join(t.TempDir(), "n"), token.String(), joinConfig())
+	}
+	wrong := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, len(c.Founding.Secret)) }
 	for i := range 12 {
-		err := join.Join(t.Context(), filepath.Join(t.TempDir(), "n"), token.String(), joinConfig())
-		if tooMany := strings.Contains(err.Error(), "too many"); tooMany != (i >= 10) {
-			t.Fatalf("attempt %d: %v", i, err)
+		err := joinWith(wrong(0))
+		if !errors.Is(err, identity.ErrTokenRefused) || strings.Contains(err.Error(), "too many") != (i >= 10) {
+			t.Fatalf("attempt %d with the same token: %v", i, err)
 		}
 	}
-	// While the address is blocked, even the correct token is rejected.
-	err := join.Join(t.Context(), filepath.Join(t.TempDir(), "n"), tokenFor(c, 0).String(), joinConfig())
-	if err == nil || !strings.Contains(err.Error(), "too many") {
-		t.Errorf("valid token after too many failures: got %v, want a rate limit error", err)
+	// Machines with an outdated token do not block those at the same address that have a valid one.
+	if err := joinWith(c.Founding.Secret); err != nil {
+		t.Fatalf("the right token: %v", err)
+	}
+	for i := 1; i < 12; i++ {
+		err := joinWith(wrong(i))
+		if !errors.Is(err, identity.ErrTokenRefused) || strings.Contains(err.Error(), "too many") != (i >= 10) {
+			t.Fatalf("token %d: %v", i, err)
+		}
+	}
+	// An address that guesses tokens is blocked, even for the right one.
+	if err := joinWith(c.Founding.Secret); err == nil || !strings.Contains(err.Error(), "too many") {
+		t.Errorf("the right token after guessing: %v", err)
+	}
+}
+
+// slowAdmitter holds all requests until release is closed.
+type slowAdmitter struct {
+	join.Admitter
+	entered, release chan struct{}
+}
+
+func (a slowAdmitter) Admit(ctx context.Context, r identity.AdmitRequest) ([]byte, error) {
+	a.entered <- struct{}{}
+	<-a.release
+	return a.Admitter.Admit(ctx, r)
+}
+
+// notifyingWriter closes a channel when a log line contains a text for the given number of times.
+type notifyingWriter struct {
+	text  string
+	count int
+	seen  chan struct{}
+}
+
+func (w *notifyingWriter) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte(w.text)) {
+		if w.count--; w.count == 0 {
+			close(w.seen)
+		}
+	}
+	return len(line), nil
+}
+
+func TestJoinOutlastsItsTimeoutWhileTheMemberIsBusy(t *testing.T) {
+	const slots = 32 // concurrent join requests that a member accepts from one address
+	c := p2ptest.New(t, 1, withDebugLog)
+	c.Lead(0, 1)
+	a := slowAdmitter{c.Admitter(), make(chan struct{}, 10*slots), make(chan struct{})}
+	c.Mesh(0).SetAdmitter(a)
+	joined := make(chan error, slots+1)
+	start := func(cfg join.Config) {
+		dir, token := t.TempDir(), tokenFor(c, 0).String()
+		go func() { joined <- join.Join(t.Context(), dir, token, cfg) }()
+	}
+	cfg := joinConfig()
+	cfg.Timeout = time.Minute
+	for range slots {
+		start(cfg)
+		<-a.entered
+	}
+	// The first ten delays add up to more than the timeout: at least 0.1 s, 0.2 s, and eight times 0.25 s.
+	busy := &notifyingWriter{text: "member is busy", count: 11, seen: make(chan struct{})}
+	cfg.Timeout, cfg.Log = 2*time.Second, slog.New(slog.NewTextHandler(busy, nil))
+	start(cfg)
+	select {
+	case <-busy.seen:
+	case err := <-joined:
+		t.Errorf("a join returned while the member was busy: %v", err)
+		joined <- nil
+	}
+	close(a.release)
+	for range slots + 1 {
+		if err := <-joined; err != nil {
+			t.Error(err)
+		}
 	}
 }
 

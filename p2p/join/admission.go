@@ -62,8 +62,6 @@ const (
 	maxAdmission   = 64 << 10
 	admitTimeout   = 15 * time.Second // timeout for one request, including the leader's commit
 	leaderWait     = 5 * time.Second  // how long to wait for a leader to be known
-	maxGuessers    = 1024             // maximum number of addresses whose failed attempts are tracked
-	maxGuesses     = 10               // failed attempts allowed per address and minute
 )
 
 // admitRequest is the wire format of an identity.AdmitRequest. Only the forwarding member sets Peer, to the ID that it
@@ -92,13 +90,30 @@ type Namesake struct {
 // maxNamesakes keeps the response well below maxAdmission.
 const maxNamesakes = 10
 
-func (srv *Server) findNamesakes(r admitRequest) (found []Namesake) {
-	for _, n := range srv.directory.Nodes() {
-		if n.Name == r.Name && n.Peer != r.Peer && len(found) < maxNamesakes {
-			found = append(found, Namesake{n.Peer, n.Alive})
+// maxSeedPeers is the number of members whose addresses a joining node receives, apart from the voters.
+const maxSeedPeers = 16
+
+// describeCluster adds what a joining node needs to know about the other members to a response.
+func (srv *Server) describeCluster(r admitRequest, response *admitResponse) {
+	response.Electors = srv.directory.LastVoters()
+	response.Peers = map[identity.PeerID][]string{srv.id.Peer: srv.addresses()}
+	others := srv.directory.Select(maxSeedPeers, func(identity.PeerID, *directory.Record, []string) bool { return true })
+	for _, voter := range response.Electors {
+		if n, known := srv.directory.Node(voter); known {
+			others = append(others, n)
 		}
 	}
-	return found
+	for _, n := range others {
+		if n.Peer != srv.id.Peer && n.Peer != r.Peer {
+			response.Peers[n.Peer] = n.Addresses
+		}
+	}
+	sameName := func(p identity.PeerID, record *directory.Record, _ []string) bool {
+		return record.Name == r.Name && p != r.Peer
+	}
+	for _, n := range srv.directory.Select(maxNamesakes, sameName) {
+		response.Namesakes = append(response.Namesakes, Namesake{n.Peer, n.Alive})
+	}
 }
 
 // handleJoin serves a join request from an unauthenticated peer. This is the only cluster protocol that such peers can
@@ -120,26 +135,36 @@ func (srv *Server) handleJoin(ctx context.Context, s network.Stream) {
 	}
 	r.Peer = identity.PeerOf(p)
 	from := remoteIP(s.Conn())
-	response := admitResponse{}
-	if srv.failures.tooMany(from, time.Now()) {
-		err = fmt.Errorf("%w: too many refused attempts from %s, try again in a minute", identity.ErrTokenRefused, from)
-	} else {
-		response.Certificate, err = srv.admit(ctx, r)
-	}
-	if errors.Is(err, identity.ErrTokenRefused) {
-		srv.failures.record(from, time.Now())
-	}
-	if err != nil {
-		response.Refusal = host.RefusalOf(err)
-		srv.host.TurnAway(p, fmt.Errorf("join of %q from %s: %w", r.Name, from, err))
-	} else {
-		response.Peers, response.Electors = srv.seedPeers(), srv.directory.LastVoters()
-		response.Namesakes = srv.findNamesakes(r)
+	response, err := srv.admitLimited(ctx, r, from)
+	switch {
+	case err == nil:
 		srv.log.Debug("joiner answered", "peer", r.Peer, "name", r.Name)
+	case isPermanent(err):
+		response = admitResponse{Refusal: host.RefusalOf(err)}
+		srv.host.TurnAway(p, fmt.Errorf("join of %q from %s: %w", r.Name, from, err))
+	default:
+		response = admitResponse{Refusal: host.RefusalOf(err)}
+		srv.log.Debug("join failed; the node will retry", "peer", r.Peer, "name", r.Name, "err", err)
 	}
 	if err := host.WriteFrame(s, maxAdmission, response); err != nil {
 		srv.log.Debug("failed to reply to joining node", "peer", r.Peer, "err", err)
 	}
+}
+
+// admitLimited calls admit, unless too many requests from the same address have been rejected.
+func (srv *Server) admitLimited(ctx context.Context, r admitRequest, from string) (admitResponse, error) {
+	token, err := identity.CheckProof(r.Claim, srv.id.Cluster, r.Peer, r.Name) // all invalid proofs count as one token
+	if blocked := srv.failures.check(from, string(token), time.Now()); blocked != nil {
+		return admitResponse{}, blocked
+	}
+	var response admitResponse
+	if err == nil {
+		response, err = srv.admit(ctx, r)
+	}
+	if errors.Is(err, identity.ErrTokenRefused) {
+		srv.failures.record(from, string(token), time.Now())
+	}
+	return response, err
 }
 
 // handleForwardedJoin serves a join request that another member has forwarded.
@@ -159,6 +184,8 @@ func (srv *Server) handleForwardedJoin(ctx context.Context, s host.Stream) {
 	response := admitResponse{}
 	if response.Certificate, err = srv.admitLocally(ctx, r); err != nil {
 		response.Refusal = host.RefusalOf(err)
+	} else {
+		srv.describeCluster(r, &response) // the forwarding member may know only a part of the cluster
 	}
 	if err := host.WriteFrame(s, maxAdmission, response); err != nil {
 		srv.log.Debug("failed to reply to relayed join request", "peer", s.RemotePeer(), "err", err)
@@ -166,22 +193,33 @@ func (srv *Server) handleForwardedJoin(ctx context.Context, s host.Stream) {
 }
 
 // admit handles a join request locally if this node is the leader, and otherwise forwards it to the leader.
-func (srv *Server) admit(ctx context.Context, r admitRequest) ([]byte, error) {
+func (srv *Server) admit(ctx context.Context, r admitRequest) (response admitResponse, err error) {
 	leader, err := srv.awaitLeader(ctx)
 	if err != nil {
-		return nil, err
+		return response, err
 	}
 	if leader == srv.id.Peer {
-		return srv.admitLocally(ctx, r)
+		response.Certificate, err = srv.admitLocally(ctx, r)
+	} else {
+		response, err = srv.callLeader(ctx, leader, relayProtocol, r)
 	}
-	return srv.callLeader(ctx, leader, relayProtocol, r)
+	if err != nil {
+		return response, err
+	}
+	if response.Peers == nil { // this node leads, or a leader of an earlier release has sent only the certificate
+		srv.describeCluster(r, &response)
+	}
+	response.Peers[srv.id.Peer] = srv.addresses()
+	return response, nil
 }
 
-// callLeader sends a request to the leader and returns the certificate that it issues. A nil request sends no message.
-func (srv *Server) callLeader(ctx context.Context, leader identity.PeerID, protocol string, request any) ([]byte, error) {
+// callLeader sends a request to the leader and returns its response. A nil request sends no message.
+func (srv *Server) callLeader(
+	ctx context.Context, leader identity.PeerID, protocol string, request any,
+) (response admitResponse, err error) {
 	s, err := srv.host.Dial(ctx, leader, protocol)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", host.ErrNoLeader, err)
+		return response, fmt.Errorf("%w: %w", host.ErrNoLeader, err)
 	}
 	defer s.Close()
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
@@ -189,17 +227,16 @@ func (srv *Server) callLeader(ctx context.Context, leader identity.PeerID, proto
 	if request != nil {
 		err = host.WriteFrame(s, maxAdmission, request)
 	}
-	var response admitResponse
 	if err == nil {
 		err = host.ReadFrame(s, maxAdmission, &response)
 	}
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("%w: it did not answer: %w", host.ErrNoLeader, err)
+		return response, fmt.Errorf("%w: it did not answer: %w", host.ErrNoLeader, err)
 	case response.Refusal != nil:
-		return nil, forwardedRefusal(response.Refusal)
+		return response, forwardedRefusal(response.Refusal)
 	}
-	return response.Certificate, nil
+	return response, nil
 }
 
 // admitLocally passes a request to this node's Admitter. It verifies the resulting certificate, because an invalid one
@@ -259,18 +296,6 @@ func (srv *Server) awaitLeader(ctx context.Context) (identity.PeerID, error) {
 			return "", host.ErrNoLeader
 		}
 	}
-}
-
-// seedPeers returns the addresses of some members for a joining node to connect to first.
-func (srv *Server) seedPeers() map[identity.PeerID][]string {
-	peers := map[identity.PeerID][]string{srv.id.Peer: srv.addresses()}
-	for p, addrs := range srv.directory.Addresses() {
-		if len(peers) == 32 {
-			break
-		}
-		peers[p] = addrs
-	}
-	return peers
 }
 
 // forwardedRefusal converts the leader's refusal to an error that keeps the leader's message, so that the forwarding

@@ -1,53 +1,70 @@
 package join
 
 import (
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"muster/p2p/identity"
+)
+
+const (
+	failureWindow       = time.Minute
+	maxFailuresPerToken = 10   // rejected attempts per address, token and failureWindow
+	maxRejectedTokens   = 10   // different rejected tokens per address and failureWindow
+	maxTrackedAddresses = 1024 // addresses whose failures are tracked
 )
 
 // joinFailures counts rejected tokens per IP address, so that an attacker can neither guess secrets quickly nor keep
-// the leader busy. It counts by address because peer IDs are free to create.
+// the leader busy. It counts by address because peer IDs are free to create. A whole site may share one address, so
+// machines that repeat an expired token block only that token, and not their neighbours that have a valid one.
 type joinFailures struct {
 	mu   sync.Mutex
-	from map[string]*failureCount
+	from map[string]*addressFailures
 }
 
-type failureCount struct {
-	count int
-	since time.Time
+type addressFailures struct {
+	since   time.Time
+	byToken map[string]int
 }
 
-func newJoinFailures() *joinFailures { return &joinFailures{from: map[string]*failureCount{}} }
+func newJoinFailures() *joinFailures { return &joinFailures{from: map[string]*addressFailures{}} }
 
-func (g *joinFailures) tooMany(from string, now time.Time) bool {
+// check returns an error if an address may not try a token now. token is the hash of the token's secret.
+func (g *joinFailures) check(from, token string, now time.Time) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	c := g.from[from]
-	if c != nil && now.Sub(c.since) > time.Minute {
+	switch f := g.from[from]; {
+	case f == nil:
+	case now.Sub(f.since) > failureWindow:
 		delete(g.from, from)
-		return false
+	case f.byToken[token] >= maxFailuresPerToken:
+		return fmt.Errorf("%w: too many refused attempts with this token from %s", identity.ErrTokenRefused, from)
+	case len(f.byToken) >= maxRejectedTokens:
+		return fmt.Errorf("%w: too many refused attempts from %s, try again in a minute", identity.ErrTokenRefused, from)
 	}
-	return c != nil && c.count >= maxGuesses
+	return nil
 }
 
-func (g *joinFailures) record(from string, now time.Time) {
+// record counts a rejection.
+func (g *joinFailures) record(from, token string, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	c := g.from[from]
-	if c == nil {
-		if len(g.from) >= maxGuessers {
+	f := g.from[from]
+	if f == nil {
+		if len(g.from) >= maxTrackedAddresses {
 			for old := range g.from {
 				delete(g.from, old)
 				break
 			}
 		}
-		c = &failureCount{since: now}
-		g.from[from] = c
+		f = &addressFailures{since: now, byToken: map[string]int{}}
+		g.from[from] = f
 	}
-	c.count++
+	f.byToken[token]++
 }
 
 func remoteIP(c network.Conn) string {

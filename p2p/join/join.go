@@ -5,14 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"sync"
 	"time"
 
 	libp2p "github.com/libp2p/go-libp2p/core/host"
-
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 
+	"muster/p2p/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
@@ -24,7 +28,7 @@ type Config struct {
 	NoMDNS  bool          // contact only the addresses in the token
 	NoQUIC  bool          // TCP only
 	NoTCP   bool          // QUIC only
-	Timeout time.Duration // how long to keep retrying [30s]
+	Timeout time.Duration // how long to keep retrying, unless members are busy [30s]
 	Log     *slog.Logger  // destination of log messages [discard]
 
 	OnNamesake func(Namesake) // called after joining, for each other member with this name; may be nil
@@ -34,7 +38,11 @@ func (c Config) transports() host.Transports {
 	return host.Transports{TCP: !c.NoTCP, QUIC: !c.NoQUIC}
 }
 
-const joinTimeout = 30 * time.Second
+const (
+	joinTimeout       = 30 * time.Second
+	busyTimeoutFactor = 20 // while members are busy, a join continues for up to this many times its timeout
+	maxRetryDelay     = 5 * time.Second
+)
 
 // Join makes the node in dir a member of the token's cluster. It tries the token's addresses and those found by
 // multicast DNS until a member admits the node. It fails immediately if the token is rejected or the node was removed
@@ -69,7 +77,7 @@ func Join(ctx context.Context, dir, token string, cfg Config) error {
 	if err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
-	j := &joiner{host: h, token: t, self: self, name: name, cfg: cfg, log: cfg.Log}
+	j := &joiner{host: h, token: t, self: self, name: name, cfg: cfg, log: cfg.Log, busyAt: map[string]peer.AddrInfo{}}
 	a, err := j.run(ctx)
 	if cerr := h.Close(); cerr != nil {
 		cfg.Log.Debug("failed to close the temporary host used for joining", "err", cerr)
@@ -106,34 +114,48 @@ type joiner struct {
 	name  string
 	cfg   Config
 	log   *slog.Logger
+
+	busyAt map[string]peer.AddrInfo // busy members by address; saves each retry the handshake that identifies them
 }
 
-// run tries the candidate members in rounds, until the node is admitted, is permanently rejected, or times out.
+// run tries the candidate members in rounds, until the node is admitted, is permanently rejected, or times out. A
+// member that is busy restarts the timeout, because thousands of nodes that join together have to take turns.
 func (j *joiner) run(ctx context.Context) (admission, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, j.cfg.Timeout, fmt.Errorf("no member admitted this node within %s: check that a member's daemon is running and that its port is reachable from this machine", j.cfg.Timeout))
-	defer cancel()
+	longest := busyTimeoutFactor * j.cfg.Timeout
+	ctx, stop := context.WithTimeoutCause(ctx, longest,
+		fmt.Errorf("the cluster was too busy to admit this node within %s", longest))
+	defer stop()
+	ctx, cancel := context.WithCancelCause(ctx)
+	timeout := time.AfterFunc(j.cfg.Timeout, func() {
+		cancel(fmt.Errorf("no member admitted this node within %s: check that a member's daemon is running and that "+
+			"its port is reachable from this machine", j.cfg.Timeout))
+	})
+	defer timeout.Stop()
 	near := make(chan peer.AddrInfo, 16)
-	looked := make(chan struct{})
-	go func() {
-		defer close(looked)
-		j.browseMDNS(ctx, near)
-	}()
-	defer func() { cancel(); <-looked }()
+	var browsing sync.WaitGroup
+	browsing.Go(func() { j.browseMDNS(ctx, near) })
+	defer func() { cancel(nil); browsing.Wait() }()
+	delays := backoff.Backoff{Min: 200 * time.Millisecond, Max: min(maxRetryDelay, j.cfg.Timeout/4)}
+	addresses := slices.Clone(j.token.Addresses)
 	var last error // errors of the last round that was not interrupted by the timeout
-	for round, pause := 1, 200*time.Millisecond; ; round, pause = round+1, min(2*pause, 3*time.Second) {
-		var errs []error
-		for _, a := range j.token.Addresses {
-			given, err := j.requestAdmissionAt(ctx, a)
-			if err == nil || isPermanent(err) {
-				return given, err
-			}
-			errs = append(errs, fmt.Errorf("%s: %w", a, err))
+	for round := 1; ; round++ {
+		given, errs := j.tryAddresses(ctx, addresses)
+		err := errors.Join(errs...)
+		switch {
+		case given != nil:
+			return *given, nil
+		case isPermanent(err):
+			return admission{}, errs[len(errs)-1]
+		case round >= 3 && allOtherCluster(errs):
+			return admission{}, err
+		case isBusy(err):
+			j.log.Info("member is busy; retrying", "err", err)
+			timeout.Reset(j.cfg.Timeout)
+			// Spread the waiting nodes over the members.
+			rand.Shuffle(len(addresses), func(a, b int) { addresses[a], addresses[b] = addresses[b], addresses[a] })
 		}
 		if ctx.Err() == nil || last == nil {
-			last = errors.Join(errs...)
-		}
-		if round >= 3 && allOtherCluster(errs) {
-			return admission{}, last
+			last = err
 		}
 		select {
 		case info := <-near:
@@ -142,11 +164,35 @@ func (j *joiner) run(ctx context.Context) (admission, error) {
 				return given, err
 			}
 			j.log.Debug("not admitted", "by", info, "err", err)
-		case <-time.After(pause):
+		case <-time.After(delays.Next()):
 		case <-ctx.Done():
 			return admission{}, errors.Join(context.Cause(ctx), last)
 		}
 	}
+}
+
+// tryAddresses requests admission at one address after another. It stops at a busy member, because trying all of them
+// would multiply the load.
+func (j *joiner) tryAddresses(ctx context.Context, addresses []string) (given *admission, errs []error) {
+	for _, addr := range addresses {
+		a, err := j.requestAdmissionAt(ctx, addr)
+		switch {
+		case err == nil:
+			return &a, nil
+		case isPermanent(err):
+			return nil, append(errs, err)
+		}
+		if errs = append(errs, fmt.Errorf("%s: %w", addr, err)); isBusy(err) {
+			break
+		}
+	}
+	return nil, errs
+}
+
+// isBusy reports whether a member has rejected a connection or a stream because it has too many.
+func isBusy(err error) bool {
+	return errors.Is(err, &network.StreamError{ErrorCode: network.StreamRateLimited, Remote: true}) ||
+		errors.Is(err, &network.ConnError{ErrorCode: network.ConnRateLimited, Remote: true})
 }
 
 // allOtherCluster reports whether every contacted node belongs to another cluster, in which case retrying is pointless.
@@ -180,11 +226,18 @@ func (j *joiner) browseMDNS(ctx context.Context, near chan<- peer.AddrInfo) {
 }
 
 func (j *joiner) requestAdmissionAt(ctx context.Context, addr string) (admission, error) {
-	info, err := host.WhoIsAt(ctx, j.host, addr, j.cfg.transports())
-	if err != nil {
-		return admission{}, err
+	info, known := j.busyAt[addr]
+	if !known {
+		var err error
+		if info, err = host.WhoIsAt(ctx, j.host, addr, j.cfg.transports()); err != nil {
+			return admission{}, err
+		}
 	}
-	return j.requestAdmission(ctx, info)
+	given, err := j.requestAdmission(ctx, info)
+	if delete(j.busyAt, addr); isBusy(err) {
+		j.busyAt[addr] = info
+	}
+	return given, err
 }
 
 // requestAdmission verifies that a peer is a member, and then sends it the join request.

@@ -31,7 +31,8 @@ func (srv *Server) requestRenewal(ctx context.Context) ([]byte, error) {
 	if leader == srv.id.Peer {
 		return srv.renewLocally(ctx, leader)
 	}
-	return srv.callLeader(ctx, leader, renewProtocol, nil)
+	response, err := srv.callLeader(ctx, leader, renewProtocol, nil)
+	return response.Certificate, err
 }
 
 // handleRenewal serves a member's request for a new certificate.
