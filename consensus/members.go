@@ -25,6 +25,10 @@ const (
 	readdResetAfter = time.Hour
 	// changeTimeout is how long a membership change waits for the previous one to complete.
 	changeTimeout = time.Second
+
+	// checkPausePerNode keeps the leader's share of CPU time for checking the membership constant, because a check
+	// examines every node. It delays a change by up to 5 s in a cluster of 10,000.
+	checkPausePerNode = 500 * time.Microsecond
 )
 
 // manageMembers adjusts the Raft membership while this node is the leader. It makes at most one change per tick.
@@ -46,8 +50,8 @@ func (l *leaderMonitor) manageMembers(n *leadership) {
 		if c := elect.Next(v); c.Do != elect.None {
 			l.change(n, c, v)
 		} else if time.Since(calm.since) > l.q.cfg.DeadAfter {
-			// In the steady state, check only on every other heartbeat.
-			pause(n.ctx, l.contacts.untilNextHeartbeat())
+			// In the steady state, check only on every other heartbeat, or less often in a large cluster.
+			pause(n.ctx, max(l.contacts.untilNextHeartbeat(), time.Duration(len(v.Nodes))*checkPausePerNode))
 		}
 		pause(n.ctx, l.contacts.untilNextHeartbeat()) // align with the heartbeats to avoid an extra wakeup
 	}
