@@ -14,6 +14,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"muster/deploy/bench/fleet"
 )
 
 func main() {
@@ -27,6 +29,15 @@ func main() {
 }
 
 func run(ctx context.Context) error {
+	if len(os.Args) > 1 {
+		switch os.Args[1] {
+		case "fleet":
+			return fleet.Command(ctx, os.Args[2:])
+		case fleet.ChildArg:
+			return fleet.Child(ctx)
+		}
+	}
+	verbose := flag.Bool("v", false, "print the progress of the fleet rows")
 	out := flag.String("o", "bench.json", "file for the results")
 	muster := flag.String("muster", "bin/muster", "the program that is measured")
 	child := flag.String("workload", "", "run one workload of the core and print what it took (used by this program itself)")
@@ -47,7 +58,7 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m := &machine{muster: program}
+	m := &machine{muster: program, chosen: chosen, verbose: *verbose}
 	fmt.Fprintln(os.Stderr, m.describe())
 	results := measureAll(ctx, m, chosen)
 	if len(results) == 0 {
@@ -64,6 +75,7 @@ func run(ctx context.Context) error {
 }
 
 func help() {
+	fmt.Fprintln(flag.CommandLine.Output(), "usage: bench fleet [flags] [PHASE…] runs one scenario; see bench fleet -h")
 	fmt.Fprintln(flag.CommandLine.Output(), "usage: bench [flags] [PATTERN…], such as 'decide/*'; the rows are:")
 	for _, r := range rows() {
 		fmt.Fprintln(flag.CommandLine.Output(), "  "+r.name)
@@ -148,7 +160,8 @@ func measureOne(ctx context.Context, m *machine, r row) result {
 		value = extreme(o.samples, r.better)
 	}
 	low, high := bounds(o.samples)
-	return result{row: r.here(o.reference), value: value, low: low, high: high, runs: len(o.samples), notes: o.notes}
+	return result{row: r.here(o.reference), value: value, low: low, high: high, runs: len(o.samples), notes: o.notes,
+		missed: o.missed}
 }
 
 // rowPatience is the default timeout for a row. It allows for a busy machine.
@@ -163,8 +176,11 @@ func cannot(format string, args ...any) error {
 
 // machine holds the binary under test and measurements that rows share.
 type machine struct {
-	muster string
-	idle   *idleUse // measured once for all idle rows
+	muster  string
+	idle    *idleUse // measured once for all idle rows
+	fleets  map[fleetCluster]fleetRun
+	chosen  []row
+	verbose bool
 }
 
 // describe returns the properties of this machine that affect the results.

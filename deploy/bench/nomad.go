@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"muster/deploy/bench/fleet"
 	"muster/deploy/e2e/cluster"
 )
 
@@ -51,7 +52,7 @@ func nomadDeploys(ctx context.Context) (rate float64, err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	job := filepath.Join(dir, "web.nomad")
-	err = errors.Join(os.WriteFile(job, fmt.Appendf(nil, nomadJob, count), 0o600), os.WriteFile(filepath.Join(dir, "agent.hcl"), []byte("disable_update_check = true\n"), 0o600))
+	err = errors.Join(os.WriteFile(job, fmt.Appendf(nil, nomadJob, count), 0o600), os.WriteFile(filepath.Join(dir, "agent.hcl"), []byte(fleet.NomadOffline), 0o600))
 	if err != nil {
 		return 0, err
 	}

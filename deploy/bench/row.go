@@ -21,6 +21,7 @@ type row struct {
 	root      bool          // needs root, for containers or eBPF
 	worst     bool          // report the worst sample instead of the median
 	patience  time.Duration // timeout [10m]
+	series    []fleetSeries // the fleet measurements that the row uses
 	measure   func(ctx context.Context, m *machine) (outcome, error)
 }
 
@@ -36,6 +37,7 @@ type outcome struct {
 	samples   []float64
 	notes     []string // additional observations, such as memory usage
 	reference float64  // reference value measured on this machine; 0 uses the published value
+	missed    bool     // the goal is missed whatever the samples are; a note gives the reason
 }
 
 // result is a row with its value, or the error that prevented measuring it.
@@ -44,11 +46,15 @@ type result struct {
 	value, low, high float64
 	runs             int
 	notes            []string
+	missed           bool
 	err              error
 }
 
 // met reports whether the value meets the goal.
 func (r result) met() bool {
+	if r.missed {
+		return false
+	}
 	if r.better == lower {
 		return r.value <= r.goal
 	}

@@ -8,7 +8,10 @@ import (
 // rows returns all rows in table order. References are the best results of other systems on a machine of the same kind.
 func rows() []row {
 	var out []row
-	for _, group := range [][]row{decideRows(), growRows(), runRows(), serviceRows(), surviveRows(), javaRows(), meshRows(), rigRows(), measureRows(), pageRows()} {
+	for _, group := range [][]row{
+		decideRows(), growRows(), runRows(), serviceRows(), surviveRows(), javaRows(), meshRows(), fleetRows(), rigRows(),
+		measureRows(), pageRows(),
+	} {
 		out = append(out, group...)
 	}
 	return out
@@ -82,7 +85,6 @@ func surviveRows() []row {
 func meshRows() []row {
 	return []row{
 		{name: "mesh/heartbeats-10k", unit: "%", goal: 50, better: lower, measure: workload("heartbeats-10k", 1)},
-		{name: "mesh/traffic", unit: "×", goal: 3, better: lower, measure: trafficGrowth},
 		{name: "mesh/nodes-50", unit: "s", goal: 15, better: lower, measure: workload("meshes-50", 1)},
 		{name: "mesh/overlay-300", unit: "s", goal: 1, better: lower, measure: overlay(300)},
 	}

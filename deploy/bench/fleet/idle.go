@@ -1,0 +1,109 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"muster/deploy/e2e/cluster"
+)
+
+// workers returns the nodes that are not voters.
+func (s *scenario) workers(st status) []*node {
+	return slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return slices.Contains(st.voters, n) })
+}
+
+// measureIdle measures what each daemon uses while it receives no requests.
+func (s *scenario) measureIdle(ctx context.Context, r *Result) error {
+	st, err := s.await(ctx, time.Now(), s.complete)
+	if err != nil {
+		return err
+	}
+	for _, n := range s.nodes {
+		n.client.CloseIdleConnections()
+	}
+	settle := min(s.Window/2, time.Minute)
+	s.progress("waiting %v, then measuring for %v", settle, s.Window)
+	if err := cluster.Pause(ctx, settle); err != nil {
+		return err
+	}
+	before, err := s.readCounters()
+	if err != nil {
+		return err
+	}
+	if err := cluster.Pause(ctx, s.Window); err != nil {
+		return err
+	}
+	after, err := s.readCounters()
+	if err != nil {
+		return err
+	}
+	var total float64
+	for i, n := range s.nodes {
+		a, b := after[i], before[i]
+		seconds := a.at.Sub(b.at).Seconds()
+		cpu, traffic := 100*(a.cpu-b.cpu).Seconds()/seconds, float64(a.bytes-b.bytes)/seconds
+		r.add(CPUPercent, cpu)
+		total += traffic / 2 // both the sender and the receiver count each byte
+		if slices.Contains(st.voters, n) {
+			role := "follower"
+			if n == st.leader {
+				role = "leader"
+			}
+			r.note("%s %s: %.3f %% of a core, %.0f IP bytes/s", role, n.name, cpu, traffic)
+			continue
+		}
+		r.add(WorkerCPUPercent, cpu)
+		r.add(Traffic, traffic)
+		r.add("packets/s", float64(a.packets-b.packets)/seconds)
+		r.add("context switches/s", float64(a.switches-b.switches)/seconds)
+		r.add("TCP connections", float64(a.connections))
+		r.add("private MB", float64(a.privateKB)*1024/1e6)
+	}
+	r.add(MeanTraffic, total/float64(len(s.nodes)))
+	worker := Median(r.Series[Traffic])
+	r.note("the median worker sends and receives %.0f IP bytes/s, or %.3g GB a month", worker, GBPerMonth(worker))
+	end, err := s.status(ctx)
+	if err != nil || !s.complete(end) || end.term != st.term {
+		return errors.Join(fmt.Errorf("the idle cluster was not stable; it started with %v", st), err)
+	}
+	return nil
+}
+
+func (s *scenario) readCounters() ([]counters, error) {
+	var all []counters
+	for _, n := range s.nodes {
+		c, err := readCounters(n.pid())
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", n.name, err)
+		}
+		all = append(all, c)
+	}
+	return all, nil
+}
+
+// cpuTimes returns the CPU time of each running daemon.
+func (s *scenario) cpuTimes() (map[*node]time.Duration, error) {
+	times := map[*node]time.Duration{}
+	for _, n := range s.nodes {
+		if n.daemon == nil {
+			continue
+		}
+		var err error
+		if times[n], err = cpuTime(n.pid()); err != nil {
+			return nil, fmt.Errorf("%s: %w", n.name, err)
+		}
+	}
+	return times, nil
+}
+
+// noteCPU records the CPU time of each daemon since before, or since its start if before is nil.
+func (s *scenario) noteCPU(r *Result, before map[*node]time.Duration) error {
+	after, err := s.cpuTimes()
+	for n, used := range after {
+		r.add("daemon cpu seconds", (used - before[n]).Seconds())
+	}
+	return err
+}

@@ -1,0 +1,196 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"muster/deploy/e2e/cluster"
+)
+
+// joinAll measures the time from creating the cluster until it is complete.
+func (s *scenario) joinAll(ctx context.Context, r *Result) error {
+	begin := time.Now()
+	limited, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	err := s.join(limited, r)
+	switch {
+	case err == nil:
+		_, err = s.await(ctx, begin, s.complete)
+	case ctx.Err() == nil && limited.Err() != nil:
+		err = fmt.Errorf("%w after %v: %w", errTimeout, s.Timeout, err)
+	}
+	r.add(Seconds, time.Since(begin).Seconds())
+	return errors.Join(err, s.noteCPU(r, nil))
+}
+
+// deployService measures the time until a sleeping task runs on every node.
+func (s *scenario) deployService(ctx context.Context, r *Result) error {
+	st, err := s.await(ctx, time.Now(), s.complete)
+	if err != nil {
+		return err
+	}
+	before, err := s.cpuTimes()
+	if err != nil {
+		return err
+	}
+	begin := time.Now()
+	app := fmt.Sprintf(`{"id": "/sleep", "cmd": "exec sleep 1000000", "instances": %d, "cpus": 0.1, "mem": 32,
+		"constraints": [["hostname", "UNIQUE"]]}`, len(s.nodes))
+	err = st.leader.request(ctx, http.MethodPost, musterAPI+"/v2/apps", strings.NewReader(app), &struct{}{})
+	if err != nil {
+		return err
+	}
+	s.tasks = len(s.nodes)
+	_, err = s.await(ctx, begin, s.complete)
+	r.add(Seconds, time.Since(begin).Seconds())
+	return errors.Join(err, s.noteCPU(r, before))
+}
+
+// killLeaders measures the time from killing the leader until all other agents are registered with its successor.
+func (s *scenario) killLeaders(ctx context.Context, r *Result) error {
+	const runs, rest = 3, 5 * time.Second
+	for range runs {
+		if err := cluster.Pause(ctx, rest); err != nil {
+			return err
+		}
+		old, err := s.await(ctx, time.Now(), s.complete)
+		if err != nil {
+			return err
+		}
+		s.progress("killing %s", old.leader.name)
+		begin := time.Now()
+		kill(old.leader)
+		next, err := s.await(ctx, begin, func(st status) bool { return st.agents >= len(s.nodes)-1 })
+		r.add(Seconds, time.Since(begin).Seconds())
+		if err != nil {
+			return err
+		}
+		r.add("terms", float64(next.term-old.term))
+		if err := old.leader.start(s.command(old.leader)); err != nil {
+			return err
+		}
+	}
+	_, err := s.await(ctx, time.Now(), s.complete)
+	return err
+}
+
+// restartAll kills all daemons, and measures the time from starting them together until the cluster is complete.
+func (s *scenario) restartAll(ctx context.Context, r *Result) error {
+	old, err := s.await(ctx, time.Now(), s.complete)
+	if err != nil {
+		return err
+	}
+	tasks, err := s.taskPIDs(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.beforeRestart(ctx); err != nil {
+		return err
+	}
+	kill(s.nodes...)
+	begin := time.Now()
+	if err := s.startAll(); err != nil {
+		return err
+	}
+	s.progress("all daemons started")
+	st, err := s.await(ctx, begin, s.complete)
+	r.add(Seconds, time.Since(begin).Seconds())
+	if err == nil && !s.Nomad {
+		r.add("terms", float64(st.term-old.term))
+	}
+	s.countKilled(r, tasks)
+	return errors.Join(err, s.noteCPU(r, nil))
+}
+
+// startAll starts all daemons concurrently. One after the other, each start would queue behind the running daemons.
+func (s *scenario) startAll() error {
+	var g errgroup.Group
+	for _, n := range s.nodes {
+		g.Go(func() error { return n.start(s.command(n)) })
+	}
+	return g.Wait()
+}
+
+const (
+	starveFor   = 60 * time.Second
+	starveShare = 0.0002           // of a core, per node: a tenth of the goal for an idle worker
+	stableFor   = 20 * time.Second // longer than an agent's heartbeat interval, so that late timeouts are seen
+)
+
+// starve throttles all daemons, and measures the time from lifting the limit until the cluster is complete and then
+// stays complete in the same Raft term.
+func (s *scenario) starve(ctx context.Context, r *Result) error {
+	old, err := s.await(ctx, time.Now(), s.complete)
+	if err != nil {
+		return err
+	}
+	tasks, err := s.taskPIDs(ctx)
+	if err != nil {
+		return err
+	}
+	var pids []int
+	for _, n := range s.nodes {
+		pids = append(pids, n.pid())
+	}
+	share := starveShare * float64(len(pids))
+	release, err := throttle(s.Cgroup+"-starved", pids, share)
+	if err != nil {
+		return err
+	}
+	r.note("all daemons together were limited to %.2g %% of a core for %v", 100*share, starveFor)
+	s.progress("starving")
+	if err := errors.Join(cluster.Pause(ctx, starveFor), release()); err != nil {
+		return err
+	}
+	begin := time.Now()
+	var stableSince time.Time
+	term := old.term
+	err = s.poll(ctx, begin, func() (bool, string) {
+		st, err := s.status(ctx)
+		if err != nil {
+			stableSince = time.Time{}
+			return false, err.Error()
+		}
+		switch {
+		case !s.complete(st):
+			stableSince = time.Time{}
+		case stableSince.IsZero() || st.term != term:
+			stableSince = time.Now()
+		}
+		term = st.term
+		return !stableSince.IsZero() && time.Since(stableSince) >= stableFor, st.String()
+	})
+	if err != nil {
+		stableSince = time.Now()
+	}
+	r.add(Seconds, stableSince.Sub(begin).Seconds())
+	r.add("terms", float64(term-old.term))
+	s.countKilled(r, tasks)
+	return err
+}
+
+// taskPIDs returns the processes of the service's tasks.
+func (s *scenario) taskPIDs(ctx context.Context) (pids []int, err error) {
+	err = cluster.Await(ctx, fmt.Sprintf("%d sleep processes", s.tasks), func() bool {
+		pids = sleepers(s.Cgroup)
+		return len(pids) >= s.tasks
+	})
+	return pids, err
+}
+
+// countKilled records how many of the given task processes no longer exist.
+func (s *scenario) countKilled(r *Result, before []int) {
+	if s.tasks == 0 {
+		return
+	}
+	after := sleepers(s.Cgroup)
+	gone := slices.DeleteFunc(before, func(pid int) bool { return slices.Contains(after, pid) })
+	r.add(TasksKilled, float64(len(gone)))
+}
