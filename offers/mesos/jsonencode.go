@@ -229,6 +229,9 @@ func AppendFloat(dst []byte, x float64) []byte {
 	if size := math.Abs(x); size != 0 && (size < 1e-6 || size >= 1e21) {
 		return strconv.AppendFloat(dst, x, 'e', -1, 64)
 	}
+	if x >= 1 && x < 1<<53 && x == math.Trunc(x) { // formatting with a fixed precision is slow
+		return append(strconv.AppendInt(dst, int64(x), 10), ".0"...)
+	}
 	if x == math.Trunc(x) {
 		return strconv.AppendFloat(dst, x, 'f', 1, 64)
 	}

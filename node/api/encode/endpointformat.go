@@ -2,22 +2,33 @@ package encode
 
 import (
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 )
+
+// The functions in this file copy messages field by field, because copying by reflection takes longer than encoding.
+// TestEndpointFormsKeepEveryField fails if a field is missing.
+
+var defaultRole = proto.String("*")
 
 // endpointForm returns the resources with the legacy role and reservation fields set, for clients that do not support
 // reservation refinement. Refined reservations have no legacy form. Mesos: src/common/resources_utils.cpp,
 // convertResourceFormat, ENDPOINT.
 func endpointForm(list []*mesos.Resource) []*mesos.Resource {
 	out := make([]*mesos.Resource, len(list))
-	for i, r := range list {
-		r = shallow(r)
+	for i, from := range list {
+		r := &mesos.Resource{
+			ProviderId: from.ProviderId, Name: from.Name, Type: from.Type,
+			Scalar: from.Scalar, Ranges: from.Ranges, Set: from.Set,
+			Role: from.Role, AllocationInfo: from.AllocationInfo,
+			Reservation: from.Reservation, Reservations: from.Reservations,
+			Disk: from.Disk, Revocable: from.Revocable, Shared: from.Shared,
+		}
+		copyUnknownFields(r, from)
 		switch all := r.GetReservations(); len(all) {
 		case 0:
-			r.Role = proto.String("*")
+			r.Role = defaultRole
 		case 1:
 			r.Role = all[0].Role
 			if all[0].GetType() == mesos.Resource_ReservationInfo_DYNAMIC {
@@ -29,28 +40,38 @@ func endpointForm(list []*mesos.Resource) []*mesos.Resource {
 	return out
 }
 
-// shallow returns a shallow copy of a message.
-func shallow[M proto.Message](m M) M {
-	from := m.ProtoReflect()
-	to := from.New()
-	from.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		to.Set(f, v)
-		return true
-	})
-	to.SetUnknown(from.GetUnknown())
-	return to.Interface().(M)
+func copyUnknownFields(to, from proto.Message) {
+	if unknown := from.ProtoReflect().GetUnknown(); len(unknown) > 0 {
+		to.ProtoReflect().SetUnknown(unknown)
+	}
 }
 
 // AgentForm returns a copy of an agent with its resources in the endpoint format.
 func AgentForm(a *master.Response_GetAgents_Agent) *master.Response_GetAgents_Agent {
-	a = shallow(a)
-	a.TotalResources, a.AllocatedResources, a.OfferedResources = endpointForm(a.TotalResources), endpointForm(a.AllocatedResources), endpointForm(a.OfferedResources)
-	return a
+	out := &master.Response_GetAgents_Agent{
+		AgentInfo: a.AgentInfo, Active: a.Active, Deactivated: a.Deactivated, Version: a.Version, Pid: a.Pid,
+		RegisteredTime: a.RegisteredTime, ReregisteredTime: a.ReregisteredTime,
+		Capabilities: a.Capabilities, ResourceProviders: a.ResourceProviders,
+		DrainInfo: a.DrainInfo, EstimatedDrainStartTime: a.EstimatedDrainStartTime, Withheld: a.Withheld,
+
+		TotalResources:     endpointForm(a.TotalResources),
+		AllocatedResources: endpointForm(a.AllocatedResources),
+		OfferedResources:   endpointForm(a.OfferedResources),
+	}
+	copyUnknownFields(out, a)
+	return out
 }
 
 // FrameworkForm returns a copy of a framework with its resources in the endpoint format.
 func FrameworkForm(f *master.Response_GetFrameworks_Framework) *master.Response_GetFrameworks_Framework {
-	f = shallow(f)
-	f.AllocatedResources, f.OfferedResources = endpointForm(f.AllocatedResources), endpointForm(f.OfferedResources)
-	return f
+	out := &master.Response_GetFrameworks_Framework{
+		FrameworkInfo: f.FrameworkInfo, Active: f.Active, Connected: f.Connected, Recovered: f.Recovered,
+		RegisteredTime: f.RegisteredTime, ReregisteredTime: f.ReregisteredTime, UnregisteredTime: f.UnregisteredTime,
+		Offers: f.Offers, InverseOffers: f.InverseOffers, OfferConstraints: f.OfferConstraints,
+
+		AllocatedResources: endpointForm(f.AllocatedResources),
+		OfferedResources:   endpointForm(f.OfferedResources),
+	}
+	copyUnknownFields(out, f)
+	return out
 }

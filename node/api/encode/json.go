@@ -5,6 +5,7 @@ import (
 	"iter"
 	"maps"
 	"math"
+	"reflect"
 	"slices"
 	"strconv"
 
@@ -107,10 +108,8 @@ func (w *Writer) Put(b []byte) {
 // EachRun calls one for each element of each run (an immutable slice of a view), and caches the output per run.
 func EachRun[T any](w *Writer, lists iter.Seq[[]T], one func(*Writer, T)) {
 	for part := range partsOf(w.Kept, lists, func() func([]byte, T) []byte {
-		var last sums
-		return func(dst []byte, x T) []byte {
-			return appended(dst, &last, func(p *Writer) { one(p, x) })
-		}
+		p := &Writer{last: &sums{}}
+		return func(dst []byte, x T) []byte { return p.appendTo(dst, func(p *Writer) { one(p, x) }) }
 	}) {
 		w.Put(part)
 	}
@@ -118,17 +117,18 @@ func EachRun[T any](w *Writer, lists iter.Seq[[]T], one func(*Writer, T)) {
 
 // Part writes the output of fill and caches it under of, which must be an immutable message or run.
 func (w *Writer) Part(of any, fill func(*Writer)) {
-	w.Put(w.Kept.Part(of, func(dst []byte) []byte { return appended(dst, nil, fill) }))
+	w.Put(w.Kept.Part(of, func(dst []byte) []byte { return new(Writer).appendTo(dst, fill) }))
 }
 
-// appended appends the output of fill to dst. fill writes directly into the spare capacity of dst if it fits.
-func appended(dst []byte, last *sums, fill func(*Writer)) []byte {
-	p := Writer{b: dst[len(dst):], due: true, last: last}
-	fill(&p)
-	if len(p.full) > 0 { // some chunks lie in the spare capacity of dst, where appending another would overwrite them
-		return append(dst, slices.Concat(p.Chunks()...)...)
+// appendTo resets w and appends the output of fill to dst. fill writes directly into the spare capacity of dst if it
+// fits.
+func (w *Writer) appendTo(dst []byte, fill func(*Writer)) []byte {
+	w.b, w.full, w.due = dst[len(dst):], nil, true
+	fill(w)
+	if len(w.full) > 0 { // some chunks lie in the spare capacity of dst, where appending another would overwrite them
+		return append(dst, slices.Concat(w.Chunks()...)...)
 	}
-	return append(dst, p.b...)
+	return append(dst, w.b...)
 }
 
 // Str writes a string.
@@ -137,9 +137,17 @@ func (w *Writer) Str(s string) {
 	w.b = appendString(w.b, s)
 }
 
+// needsEscape marks the bytes that encoding/json may not write as they are.
+var needsEscape = func() (table [256]bool) {
+	for c := range table {
+		table[c] = c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&'
+	}
+	return table
+}()
+
 func appendString(b []byte, s string) []byte {
 	for i := range len(s) {
-		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
+		if needsEscape[s[i]] {
 			quoted, err := json.Marshal(s)
 			if err != nil {
 				return append(b, `""`...) // unreachable: every string can be marshaled
@@ -199,7 +207,7 @@ func (w *Writer) Message(m proto.Message) {
 
 // Field writes m under the given key, unless m is nil.
 func (w *Writer) Field(name string, m proto.Message) {
-	if m.ProtoReflect().IsValid() {
+	if !reflect.ValueOf(m).IsNil() { // ProtoReflect would allocate for a nil message
 		w.Key(name).Message(m)
 	}
 }

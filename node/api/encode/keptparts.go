@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"muster/offers/mesos"
 )
 
 // A response that is not throttled is encoded by up to encoders goroutines, each taking blockRuns runs at a time.
@@ -94,11 +96,31 @@ func partsOf[T any](e *Cache, runs iter.Seq[[]T], encoder func() func(dst []byte
 }
 
 func appendRun[T any](dst []byte, run []T, one func(dst []byte, x T) []byte, pause func()) []byte {
+	if tasks, ok := any(run).([]*mesos.Task); ok {
+		prefetch(tasks)
+	}
 	for _, x := range run {
 		dst = one(dst, x)
 		pause()
 	}
 	return dst
+}
+
+// prefetch loads the tasks' scattered fields into the CPU cache. In a short loop the cache misses overlap, whereas an
+// encoder waits for them one at a time.
+func prefetch(tasks []*mesos.Task) {
+	var sum int
+	for _, t := range tasks {
+		sum += len(t.GetResources()) + len(t.GetStatuses()) + int(t.GetState())
+		for _, s := range [...]string{
+			t.GetName(), t.GetTaskId().GetValue(), t.GetFrameworkId().GetValue(), t.GetAgentId().GetValue(), t.GetUser(),
+		} {
+			if s != "" {
+				sum += int(s[0])
+			}
+		}
+	}
+	runtime.KeepAlive(sum) // otherwise the compiler drops the loads
 }
 
 // encodeAhead encodes the uncached runs in parallel, if there are many.

@@ -34,7 +34,7 @@ func (w *Writer) TaskFields(t *mesos.Task) {
 	w.Key("framework_id").Str(t.GetFrameworkId().GetValue())
 	w.Key("executor_id").Str(t.GetExecutorId().GetValue())
 	w.Key("slave_id").Str(t.GetAgentId().GetValue())
-	w.Key("state").Str(t.GetState().String())
+	w.Key("state").Str(stateName(t.GetState()))
 	w.Key("resources").Resources(t.GetResources())
 	if len(t.GetLimits()) > 0 {
 		w.Key("limits").Object(func() {
@@ -54,9 +54,17 @@ func (w *Writer) TaskFields(t *mesos.Task) {
 	w.Field("health_check", t.GetHealthCheck())
 }
 
+// stateName is a faster s.String().
+func stateName(s mesos.TaskState) string {
+	if name, ok := mesos.TaskState_name[int32(s)]; ok {
+		return name
+	}
+	return s.String()
+}
+
 func (w *Writer) status(s *mesos.TaskStatus) {
 	w.Object(func() {
-		w.Key("state").Str(s.GetState().String())
+		w.Key("state").Str(stateName(s.GetState()))
 		w.Key("timestamp").Num(s.GetTimestamp())
 		if s.GetMessage() != "" && s.GetState() != mesos.TaskState_TASK_FINISHED { // not in Mesos, but readers want to know why a task failed
 			w.Key("message").Str(s.GetMessage())

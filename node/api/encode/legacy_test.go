@@ -73,8 +73,8 @@ func TestCommandInAPartWithSpareCapacityIsValidJSON(t *testing.T) {
 			w.Str("after")
 		})
 	}
-	want := appended(nil, nil, fill)
-	if got := appended(make([]byte, 0, 1024), nil, fill); string(got) != string(want) || !json.Valid(got[len(","):]) {
+	want := new(Writer).appendTo(nil, fill)
+	if got := new(Writer).appendTo(make([]byte, 0, 1024), fill); string(got) != string(want) || !json.Valid(got[len(","):]) {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }

@@ -37,7 +37,7 @@ func (w *Writer) Resources(lists ...[]*mesos.Resource) {
 		return
 	}
 	if list := lists[0]; len(w.last.of) != len(list) || &w.last.of[0] != &list[0] {
-		*w.last = sums{list, appended(w.last.text[:0], nil, func(own *Writer) {
+		*w.last = sums{list, new(Writer).appendTo(w.last.text[:0], func(own *Writer) {
 			own.due = false
 			own.sums(list)
 		})}
