@@ -106,8 +106,8 @@ func (w *Writer) Put(b []byte) {
 }
 
 // EachRun calls one for each element of each run (an immutable slice of a view), and caches the output per run.
-func EachRun[T any](w *Writer, lists iter.Seq[[]T], one func(*Writer, T)) {
-	for part := range partsOf(w.Kept, lists, func() func([]byte, T) []byte {
+func EachRun[T comparable](w *Writer, lists iter.Seq[[]T], one func(*Writer, T)) {
+	for part := range partsOf(w.Kept, lists, func() elementFunc[T] {
 		p := &Writer{last: &sums{}}
 		return func(dst []byte, x T) []byte { return p.appendTo(dst, func(p *Writer) { one(p, x) }) }
 	}) {

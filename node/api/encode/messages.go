@@ -121,10 +121,15 @@ func must(b []byte, err error) []byte {
 	return b
 }
 
+type messagePointer interface {
+	comparable
+	proto.Message
+}
+
 // ListRuns writes a list that the view stores in runs. It applies form to each element.
-func ListRuns[M proto.Message](t MessageWriter, f Field, lists iter.Seq[[]M], form func(M) M) {
+func ListRuns[M messagePointer](t MessageWriter, f Field, lists iter.Seq[[]M], form func(M) M) {
 	t.List(f, func() {
-		for part := range partsOf(t.Cache(), lists, func() func([]byte, M) []byte {
+		for part := range partsOf(t.Cache(), lists, func() elementFunc[M] {
 			one := t.Elements(f)
 			return func(dst []byte, m M) []byte { return one(dst, form(m)) }
 		}) {

@@ -27,7 +27,8 @@ func TestSharedResourceListsAreEncodedCorrectly(t *testing.T) {
 			each(&want, list)
 		}
 	})
-	got.Array(func() { EachRun(&got, slices.Chunk(lists, len(lists)), each) })
+	indexes := slices.Values([][]int{{0, 1, 2, 3, 4, 5, 6, 7}})
+	got.Array(func() { EachRun(&got, indexes, func(w *Writer, i int) { each(w, lists[i]) }) })
 	if g, w := slices.Concat(got.Chunks()...), slices.Concat(want.Chunks()...); !slices.Equal(g, w) {
 		t.Errorf("got  %s\nwant %s", g, w)
 	}

@@ -2,6 +2,7 @@ package encode
 
 import (
 	"bytes"
+	"fmt"
 	"runtime"
 	"slices"
 	"strconv"
@@ -19,7 +20,7 @@ func TestRunsEncodedByManyCoresComeInOrder(t *testing.T) {
 		want = strconv.AppendInt(want, int64(i), 10)
 	}
 	read := func(one func([]byte, int) []byte) []byte {
-		encoder := func() func([]byte, int) []byte { return one }
+		encoder := func() elementFunc[int] { return one }
 		p := &Pace{}
 		p.Begin()
 		e := newCache(p)
@@ -47,4 +48,38 @@ func TestRunsEncodedByManyCoresComeInOrder(t *testing.T) {
 		}
 		return dst
 	})
+}
+
+// TestOnlyChangedElementsOfARunAreEncoded changes, inserts and removes elements at the ends and in the middle of runs.
+func TestOnlyChangedElementsOfARunAreEncoded(t *testing.T) {
+	p := &Pace{}
+	p.Begin()
+	e := newCache(p)
+	defer e.release()
+	for _, step := range []struct {
+		runs    [][]int
+		encoded []int
+	}{
+		{[][]int{{1, 2, 3}, {4, 5, 6}}, []int{1, 2, 3, 4, 5, 6}},
+		{[][]int{{1, 20, 3}, {400, 5, 6}}, []int{20, 400}},
+		{[][]int{{1, 7, 20, 30}, {5, 6}}, []int{7, 30}},
+		{[][]int{{1, 7}, {20, 30}, {5, 6}}, nil},
+		{[][]int{{8}}, []int{8}},
+	} {
+		var encoded []int
+		one := func(dst []byte, x int) []byte {
+			encoded = append(encoded, x)
+			return fmt.Append(dst, " ", x)
+		}
+		e.answer, e.used, e.size = e.answer+1, 0, 0
+		body := slices.Collect(partsOf(e, slices.Values(step.runs), func() elementFunc[int] { return one }))
+		e.store(body)
+		got, want := "["+string(slices.Concat(body...))[1:]+"]", fmt.Sprint(slices.Concat(step.runs...))
+		if got != want || !slices.Equal(encoded, step.encoded) {
+			t.Errorf("got %s by encoding %v, want %s by encoding %v", got, encoded, want, step.encoded)
+		}
+	}
+	if len(e.byEnd) != 1 {
+		t.Errorf("%d elements are indexed, want 1", len(e.byEnd))
+	}
 }
