@@ -152,7 +152,11 @@ func (f *frames) write(m proto.Message, flush bool) error {
 
 // writeHello sends this side's hello.
 func (f *frames) writeHello(term uint64) error {
-	return f.write(&protocol.Hello{Term: &term, Inflates: proto.Bool(true)}, true)
+	return f.write(newHello(term), true)
+}
+
+func newHello(term uint64) *protocol.Hello {
+	return &protocol.Hello{Term: &term, Inflates: proto.Bool(true)}
 }
 
 // readHello reads the peer's hello.

@@ -30,6 +30,8 @@ type Replica struct {
 	isComplete bool
 	ended      bool
 	watchers   map[*Watch]struct{}
+	log        eventLog
+	transfer   chan struct{} // held while a snapshot is sent to a follower
 
 	position uint64        // number of the leader's published events that this view reflects
 	awaited  uint64        // the lowest value of position that a reader is waiting for
@@ -38,7 +40,9 @@ type Replica struct {
 
 // NewReplica returns an empty replica. Readers block until it has received a complete view.
 func NewReplica() *Replica {
-	return &Replica{v: view.New(), synced: make(chan struct{}), watchers: map[*Watch]struct{}{}}
+	return &Replica{
+		v: view.New(), synced: make(chan struct{}), watchers: map[*Watch]struct{}{}, transfer: make(chan struct{}, 1),
+	}
 }
 
 // Watch is one watcher's queue of events since its snapshot.
@@ -90,6 +94,7 @@ func (r *Replica) Apply(events ...*protocol.ViewEvent) {
 	for _, e := range events {
 		r.apply(e)
 	}
+	r.log.add(r.v, events)
 	if r.reached != nil && r.isComplete && r.position >= r.awaited {
 		r.wake()
 	}
@@ -140,7 +145,7 @@ func (r *Replica) End() {
 		return
 	}
 	r.ended = true
-	r.v, r.snapshot = view.New(), nil
+	r.v, r.snapshot, r.log.events = view.New(), nil, nil
 	r.dropAll()
 	if !r.isComplete {
 		close(r.synced)
@@ -182,9 +187,14 @@ func (r *Replica) Watch(ctx context.Context) (*Watch, error) {
 		return nil, err
 	}
 	defer r.mu.Unlock()
-	w := &Watch{Snapshot: r.shared(), position: r.position, q: newQueue[*protocol.ViewEvent](watchSize), r: r}
+	return r.addWatch(r.shared()), nil
+}
+
+// addWatch starts a watch at the current position. The caller must hold the lock.
+func (r *Replica) addWatch(snapshot *view.View) *Watch {
+	w := &Watch{Snapshot: snapshot, position: r.position, q: newQueue[*protocol.ViewEvent](watchSize), r: r}
 	r.watchers[w] = struct{}{}
-	return w, nil
+	return w
 }
 
 // lockWhenComplete waits until the view is complete. On success it returns with the lock held.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
+	"time"
 
 	"muster/offers/protocol"
 )
@@ -11,7 +13,11 @@ import (
 // ViewProtocol is the mesh protocol of view streams.
 const ViewProtocol = "view/1"
 
-// ServeView streams the leader's view to s: first a full snapshot, then each change.
+// maxTransferTurn is how long one snapshot transfer delays the next, so that a slow link does not block the others.
+const maxTransferTurn = 2 * time.Second
+
+// ServeView streams the leader's view to s: first a snapshot or the events that the follower has missed, then each
+// change.
 func ServeView(ctx context.Context, s Stream, leading Leading) error {
 	defer s.Close()
 	ctx, abort := context.WithCancelCause(ctx)
@@ -20,13 +26,17 @@ func ServeView(ctx context.Context, s Stream, leading Leading) error {
 	defer stop()
 	f := newFrames(s)
 	var r *Replica
-	err := f.handshake(func() error {
-		if _, err := f.readHello(); err != nil {
+	var hello *protocol.Hello
+	err := f.handshake(func() (err error) {
+		if hello, err = f.readHello(); err != nil {
 			return fmt.Errorf("hello: %w", err)
 		}
 		var term uint64
 		if r, term = leading(); r == nil {
 			return errors.Join(ErrNotLeading, f.refuse(ErrNotLeading))
+		}
+		if term != hello.GetTerm() {
+			hello.ResumePublished = nil
 		}
 		return f.writeHello(term)
 	})
@@ -38,27 +48,65 @@ func ServeView(ctx context.Context, s Stream, leading Leading) error {
 		defer close(listening)
 		abort(drain(f, fresh[*protocol.Seek](), func(*protocol.Seek) error { return nil }))
 	}()
-	abort(streamView(ctx, f, r))
+	abort(streamView(ctx, f, r, hello))
 	<-listening
 	return context.Cause(ctx)
 }
 
-// streamView waits until r is complete, and then writes its snapshot and all later events.
-func streamView(ctx context.Context, f *frames, r *Replica) error {
-	w, err := r.Watch(ctx)
-	if err != nil {
-		return err
+// streamView brings a follower up to date, and then writes all later events.
+func streamView(ctx context.Context, f *frames, r *Replica, hello *protocol.Hello) error {
+	defer r.countLink()()
+	events, w := r.resume(hello)
+	endTurn := func() {}
+	if w == nil {
+		var err error
+		if endTurn, err = awaitTransferTurn(ctx, f, r); err != nil {
+			return err
+		}
+		defer endTurn()
+		if w, err = r.Watch(ctx); err != nil {
+			return err
+		}
+		events = w.Snapshot.Events()
+		events = events[:len(events)-1] // its Synced has no position
+		w.Snapshot = nil                // otherwise replaced entries would stay in memory as long as the link
 	}
 	defer w.Close()
-	events := w.Snapshot.Events()
-	w.Snapshot = nil // otherwise replaced entries would stay in memory as long as the link
-	for i, e := range events {
-		if e.GetSynced() != nil {
-			e = &protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{Published: &w.position}}}
-		}
-		if err := f.write(e, i == len(events)-1); err != nil {
+	for _, e := range events {
+		if err := f.write(e, false); err != nil {
 			return err
 		}
 	}
+	synced := &protocol.ViewEvent_Synced{Synced: &protocol.Synced{Published: &w.position}}
+	if err := f.write(&protocol.ViewEvent{Event: synced}, true); err != nil {
+		return err
+	}
+	endTurn()
 	return pump(ctx, f, w.q, &protocol.ViewEvent{})
+}
+
+// awaitTransferTurn waits until no other snapshot is being sent. Otherwise reads on many nodes at the same time would
+// take all of the leader's CPUs and memory. Meanwhile it sends resets, which tell the follower's readers to keep
+// waiting. end may be called repeatedly.
+func awaitTransferTurn(ctx context.Context, f *frames, r *Replica) (end func(), err error) {
+	tick := time.NewTicker(maxTransferTurn)
+	defer tick.Stop()
+	for {
+		select {
+		case r.transfer <- struct{}{}:
+			release := sync.OnceFunc(func() { <-r.transfer })
+			timeout := time.AfterFunc(maxTransferTurn, release)
+			return func() { timeout.Stop(); release() }, nil
+		case <-tick.C:
+			if err := f.write(resetEvent(), true); err != nil {
+				return nil, err
+			}
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+func resetEvent() *protocol.ViewEvent {
+	return &protocol.ViewEvent{Event: &protocol.ViewEvent_Reset_{Reset_: &protocol.Reset{}}}
 }

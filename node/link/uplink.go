@@ -239,7 +239,11 @@ func (l *attempt[Out, In]) remote(ctx context.Context) error {
 func (l *attempt[Out, In]) exchangeHellos(f *frames) error {
 	var hello *protocol.Hello
 	err := f.handshake(func() (err error) {
-		if err = f.writeHello(l.leader.Term); err == nil {
+		own := newHello(l.leader.Term)
+		if u, ok := l.user.(helloExtender); ok {
+			u.extendHello(own)
+		}
+		if err = f.write(own, true); err == nil {
 			hello, err = f.readHello()
 		}
 		return err

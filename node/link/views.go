@@ -36,7 +36,8 @@ type Views struct {
 	idleClosing bool          // the link is being closed because it is idle, not because it failed
 	previous    previousView
 
-	received atomic.Uint64 // snapshot events received, summed over all links
+	suspended suspendedView
+	received  atomic.Uint64 // snapshot events received, summed over all links
 }
 
 const (
@@ -170,6 +171,7 @@ func (v *Views) catchUp(ctx context.Context, r *Replica, term uint64, heard Hear
 // call done when it has finished.
 func (v *Views) replica() (r *Replica, term uint64, done func()) {
 	if r, term := v.leading(); r != nil {
+		v.suspended.discard() // it is from an earlier term
 		return r, term, func() {}
 	}
 	v.mu.Lock()
@@ -261,6 +263,8 @@ func (v *Views) idleSince(t time.Time) bool {
 // remoteUser feeds the replica from the link.
 type remoteUser Views
 
+func (u *remoteUser) extendHello(h *protocol.Hello) { u.suspended.restore(u.remote, h) }
+
 func (u *remoteUser) Connected(term uint64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -275,16 +279,20 @@ func (u *remoteUser) Receive(e *protocol.ViewEvent) error {
 		u.received.Add(1)
 	}
 	u.remote.Apply(e)
+	if e.GetSynced() != nil {
+		u.suspended.discard()
+	}
 	return nil
 }
 
 // Disconnected resets the replica, so that readers wait instead of getting stale data.
 func (u *remoteUser) Disconnected() {
 	u.mu.Lock()
-	resting := u.idleClosing
+	resting, term := u.idleClosing, u.follows
 	u.mu.Unlock()
+	u.suspended.save(u.remote, term)
 	if s := u.remote.last(); s != nil && !resting {
 		u.previous.set(s)
 	}
-	u.remote.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Reset_{Reset_: &protocol.Reset{}}})
+	u.remote.Apply(resetEvent())
 }

@@ -3567,9 +3567,13 @@ type Hello struct {
 	Term    *uint64                `protobuf:"varint,1,opt,name=term" json:"term,omitempty"`
 	Refused *string                `protobuf:"bytes,2,opt,name=refused" json:"refused,omitempty"`
 	// True if the sender accepts frames compressed with DEFLATE.
-	Inflates      *bool `protobuf:"varint,3,opt,name=inflates" json:"inflates,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Inflates *bool `protobuf:"varint,3,opt,name=inflates" json:"inflates,omitempty"`
+	// On a view link: the caller still has the view of this master ID, as of this number of published events. The leader
+	// may then send only the later events and Synced, instead of a snapshot.
+	ResumeMasterId  *string `protobuf:"bytes,20,opt,name=resume_master_id,json=resumeMasterId" json:"resume_master_id,omitempty"`
+	ResumePublished *uint64 `protobuf:"varint,21,opt,name=resume_published,json=resumePublished" json:"resume_published,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
@@ -3621,6 +3625,20 @@ func (x *Hello) GetInflates() bool {
 		return *x.Inflates
 	}
 	return false
+}
+
+func (x *Hello) GetResumeMasterId() string {
+	if x != nil && x.ResumeMasterId != nil {
+		return *x.ResumeMasterId
+	}
+	return ""
+}
+
+func (x *Hello) GetResumePublished() uint64 {
+	if x != nil && x.ResumePublished != nil {
+		return *x.ResumePublished
+	}
+	return 0
 }
 
 // Seek is the client's message type on a view link. It is empty because opening the link is itself the request.
@@ -5075,11 +5093,13 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\x05event\"\a\n" +
 	"\x05Reset\"&\n" +
 	"\x06Synced\x12\x1c\n" +
-	"\tpublished\x18\x01 \x01(\x04R\tpublished\"Q\n" +
+	"\tpublished\x18\x01 \x01(\x04R\tpublished\"\xa6\x01\n" +
 	"\x05Hello\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x18\n" +
 	"\arefused\x18\x02 \x01(\tR\arefused\x12\x1a\n" +
-	"\binflates\x18\x03 \x01(\bR\binflates\"\x06\n" +
+	"\binflates\x18\x03 \x01(\bR\binflates\x12(\n" +
+	"\x10resume_master_id\x18\x14 \x01(\tR\x0eresumeMasterId\x12)\n" +
+	"\x10resume_published\x18\x15 \x01(\x04R\x0fresumePublished\"\x06\n" +
 	"\x04SeekB\x18Z\x16muster/offers/protocol"
 
 var (

@@ -3,6 +3,7 @@ package view
 import (
 	"iter"
 	"maps"
+	"slices"
 
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -11,6 +12,15 @@ import (
 
 // Synced reports whether the view has received a complete snapshot.
 func (v *View) Synced() bool { return v.synced }
+
+// Len returns the number of agents, frameworks, tasks, executors and offers in the view.
+func (v *View) Len() int {
+	n := v.agents.size + v.recovered.size + v.executors.size + v.offers.size
+	for _, f := range slices.Concat(v.frameworks.values(), v.completed.values()) {
+		n += 1 + f.tasks.size + f.unreachable.size + f.completed.size
+	}
+	return n
+}
 
 // Master returns the current leader, or nil if it is not known yet.
 func (v *View) Master() *protocol.ViewEvent_Master { return v.master }

@@ -1,0 +1,116 @@
+package link
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/offers/mesos"
+	"muster/offers/protocol"
+	"muster/offers/view"
+)
+
+func masterEvent(id string) *protocol.ViewEvent {
+	return view.MasterEvent(&protocol.ViewEvent_Master{Info: &mesos.MasterInfo{
+		Id: &id, Ip: new(uint32), Port: new(uint32),
+	}})
+}
+
+func largeReplica(master string, agents int) *Replica {
+	r := NewReplica()
+	r.Apply(masterEvent(master))
+	for i := range agents {
+		r.Apply(agentEvent(fmt.Sprint(master, i)))
+	}
+	r.Apply(synced)
+	return r
+}
+
+func TestFollowerResumesFromItsLastPosition(t *testing.T) {
+	const agents = 1000
+	for _, c := range []struct {
+		name       string
+		pause      time.Duration
+		changes    int
+		term       uint64
+		nextMaster string
+		resumes    bool
+	}{
+		{name: "no changes", pause: 2 * idleAfter, resumes: true},
+		{name: "some changes", pause: resumeFor, changes: agents / 2, resumes: true},
+		{name: "more changes than entries", pause: 2 * idleAfter, changes: 2 * agents},
+		{name: "too late", pause: 2 * resumeFor, changes: 1},
+		{name: "new term", pause: 2 * idleAfter, term: 2, nextMaster: "n"},
+		{name: "new master in the same term", pause: 2 * idleAfter, term: 1, nextMaster: "n"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				nodes, r := newCluster(t), largeReplica("m", agents)
+				nodes.lead("a", 1, r)
+				b := nodes.node("b")
+				read(t, b)
+				for round := range 2 {
+					r.Apply(agentEvent(fmt.Sprint("while linked ", round)))
+					pass(c.pause)
+					if c.nextMaster != "" {
+						r = largeReplica(fmt.Sprint(c.nextMaster, round), agents+1)
+						nodes.lead("a", c.term, r)
+					}
+					for i := range c.changes {
+						r.Apply(agentEvent(fmt.Sprint(round, "-", i%10)))
+					}
+					before := b.received.Load()
+					if got, want := read(t, b), names(r.last()); !slices.Equal(got, want) {
+						t.Fatalf("read %d agents that differ from the leader's %d", len(got), len(want))
+					}
+					if got := int(b.received.Load() - before); (got == c.changes+1) != c.resumes {
+						t.Errorf("received %d events for %d changes; should resume: %v", got, c.changes, c.resumes)
+					}
+				}
+			})
+		})
+	}
+}
+
+// TestSnapshotsAreSentOneAtATime lets followers that never read take their turns. The reader behind them must be told
+// to keep waiting, and must get its view on the link that it first opened.
+func TestSnapshotsAreSentOneAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, r := newCluster(t), largeReplica("m", 1)
+		c.lead("a", 1, r)
+		const stalled = 3
+		var ends sync.WaitGroup
+		defer ends.Wait()
+		for range stalled {
+			here, there := net.Pipe()
+			defer here.Close()
+			ends.Go(func() {
+				end, err := awaitTransferTurn(t.Context(), newFrames(there), r)
+				if err == nil {
+					time.Sleep(time.Minute)
+					end()
+				}
+			})
+			ends.Go(func() {
+				for f := newFrames(here); f.next() == nil; { // discards the resets
+				}
+			})
+		}
+		synctest.Wait()
+		b, began := c.node("b"), time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_, err := b.Snapshot(ctx)
+		if waited := time.Since(began); err != nil || waited < maxTransferTurn || waited > stalled*maxTransferTurn {
+			t.Errorf("got %v after %v", err, waited)
+		}
+		if c.open() != 1 {
+			t.Errorf("%d links were opened", c.open())
+		}
+	})
+}
