@@ -42,6 +42,7 @@ func (s *nameSource) Cluster(ctx context.Context) (dns.Cluster, error) {
 	if err != nil {
 		return dns.Cluster{}, err
 	}
+	n.mesh.AwaitDirectory(ctx)
 	c := dns.Cluster{View: v, Awaited: n.views.Awaited(v), NameServer: n.machine.Names.For(netip.Addr{})}
 	leader, byHostname := n.peers.Leadership().Leader, map[string]netip.Addr{}
 	for _, d := range n.mesh.Directory().Nodes() {

@@ -77,7 +77,7 @@ type Node struct {
 	announcer         *zookeeper.Announcer   // nil if ZooKeeper registration is disabled
 	pendingMasterInfo chan *mesos.MasterInfo // the MasterInfo to register in ZooKeeper; capacity 1
 	announcing        sync.WaitGroup
-	names             *dns.Book
+	names             *dns.Resolver
 	services          *schedulers
 	acls              *acl.Rules
 	taskPolicy        placement.Policy
@@ -174,7 +174,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	if n.registers {
 		n.agentID.Store(n.agent.State().Agent.GetId().GetValue())
 	}
-	n.names = dns.NewBook(n.newNameSource())
+	n.names = n.newResolver()
 	if m.Names != nil {
 		m.Names.Answer(n.names)
 	}

@@ -3,6 +3,7 @@ package dns
 import (
 	"context"
 	"math/rand/v2"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -70,35 +71,35 @@ func (s *Server) reply(network string, q *dns.Msg) *dns.Msg {
 		question.Qtype == dns.TypeAXFR, question.Qtype == dns.TypeIXFR:
 		return failure(q, dns.RcodeRefused)
 	}
-	book := s.book.Load()
-	if book == nil {
+	resolver := s.resolver.Load()
+	if resolver == nil {
 		return failure(q, dns.RcodeServerFailure)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), firstRecordsWait)
 	defer cancel()
-	records, err := book.Records(ctx)
+	e, err := resolver.Lookup(ctx, question.Name)
 	if err != nil {
 		s.log.Debug("failed to answer a DNS query", "name", question.Name, "err", err)
 		return failure(q, dns.RcodeServerFailure)
 	}
-	return records.answer(q)
+	return e.answer(q)
 }
 
-// answer answers a query for a name in the zone.
-func (r *Records) answer(q *dns.Msg) *dns.Msg {
+// answer answers a query for the entry's name.
+func (e Entry) answer(q *dns.Msg) *dns.Msg {
 	m := new(dns.Msg).SetReply(q)
 	m.Authoritative, m.RecursionAvailable = true, true
 	asked, name := q.Question[0].Name, canonical(q.Question[0].Name)
 	wants := func(kind uint16) bool { return q.Question[0].Qtype == kind || q.Question[0].Qtype == dns.TypeANY }
-	m.Answer = r.addressRecords(name, asked, q.Question[0].Qtype)
+	m.Answer = addressRecords(e.Addresses, asked, q.Question[0].Qtype)
 	if wants(dns.TypeSRV) {
 		added := map[string]bool{}
-		for _, at := range r.services[name] {
+		for _, at := range e.Services {
 			srv := &dns.SRV{Hdr: header(asked, dns.TypeSRV), Target: at.Host, Port: at.Port, Weight: 1}
 			m.Answer = append(m.Answer, srv)
 			if !added[at.Host] {
 				added[at.Host] = true
-				m.Extra = append(m.Extra, r.addressRecords(at.Host, at.Host, dns.TypeANY)...)
+				m.Extra = append(m.Extra, addressRecords(e.Targets[at.Host], at.Host, dns.TypeANY)...)
 			}
 		}
 	}
@@ -108,11 +109,11 @@ func (r *Records) answer(q *dns.Msg) *dns.Msg {
 	}
 	if name == Zone && wants(dns.TypeNS) {
 		m.Answer = append(m.Answer, &dns.NS{Hdr: header(Zone, dns.TypeNS), Ns: nameServer})
-		m.Extra = r.addressRecords(nameServer, nameServer, dns.TypeANY)
+		m.Extra = addressRecords(e.Targets[nameServer], nameServer, dns.TypeANY)
 	}
 	if len(m.Answer) == 0 {
 		m.Ns = []dns.RR{soa()}
-		if !r.exists(name) { // NXDOMAIN would also deny all names below (RFC 8020)
+		if !e.Exists { // NXDOMAIN would also deny all names below (RFC 8020)
 			m.Rcode = dns.RcodeNameError
 		}
 	}
@@ -120,8 +121,8 @@ func (r *Records) answer(q *dns.Msg) *dns.Msg {
 }
 
 // addressRecords returns a host's A or AAAA records, or both, under the name as the client wrote it.
-func (r *Records) addressRecords(host, name string, kind uint16) (out []dns.RR) {
-	for _, a := range r.hosts[host] {
+func addressRecords(addresses []netip.Addr, name string, kind uint16) (out []dns.RR) {
+	for _, a := range addresses {
 		switch {
 		case a.Is4() && (kind == dns.TypeA || kind == dns.TypeANY):
 			out = append(out, &dns.A{Hdr: header(name, dns.TypeA), A: a.AsSlice()})

@@ -9,14 +9,19 @@ import (
 
 const (
 	freshFor       = time.Second
-	buildShare     = 20               // records stay fresh for at least this many times their build time
-	refreshTimeout = 10 * time.Second // for one attempt to get the cluster's state
+	missFreshFor   = 50 * time.Millisecond // for a name that does not exist: its task may have just started
+	buildShare     = 20                    // records stay fresh for at least this many times their build time
+	refreshTimeout = 10 * time.Second      // for one attempt to get the cluster's state
 
 	// A query waits for a refresh only this long after it began. A node that was queried within warmFor still has the
 	// leader's view and refreshes within milliseconds. Any other must fetch the view, and its records may be hours old.
 	warmWait = 100 * time.Millisecond
 	coldWait = time.Second
 	warmFor  = 30 * time.Second
+
+	// Entries are valid for longer in large clusters. A name that every machine keeps resolving then causes at most
+	// 2,000 requests a second in total.
+	validPerMachine = 500 * time.Microsecond
 )
 
 var errNoRecords = errors.New("this node has no DNS records yet: it has not reached a leader since it started")
@@ -37,7 +42,6 @@ type Book struct {
 
 	mu      sync.Mutex
 	records *Records
-	built   time.Time
 	cost    time.Duration // time to build the records, excluding the wait for the cluster's state
 	pending *refresh      // nil unless a refresh is requested or running
 }
@@ -45,6 +49,30 @@ type Book struct {
 type refresh struct {
 	began time.Time
 	done  chan struct{}
+}
+
+// wait waits until the refresh is done, ctx is done or the deadline passes, unless that is zero. r may be nil.
+func (r *refresh) wait(ctx context.Context, deadline time.Time) {
+	if r == nil {
+		return
+	}
+	if !deadline.IsZero() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline)
+		defer cancel()
+	}
+	select {
+	case <-r.done:
+	case <-ctx.Done():
+	}
+}
+
+// deadline returns how long a query waits for the refresh if it can fall back on data of the given age.
+func (r *refresh) deadline(age time.Duration) time.Time {
+	if age < warmFor {
+		return r.began.Add(warmWait)
+	}
+	return r.began.Add(coldWait)
 }
 
 // NewBook returns an empty book, which Run fills on demand.
@@ -74,7 +102,7 @@ func (b *Book) refresh(ctx context.Context) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if records != nil {
-		b.records, b.built, b.cost = records, time.Now(), time.Since(began)
+		b.records, records.built, b.cost = records, time.Now(), time.Since(began)
 	}
 	close(b.pending.done)
 	b.pending = nil
@@ -82,18 +110,32 @@ func (b *Book) refresh(ctx context.Context) {
 
 // Records returns the newest records, not to be modified. Without a leader it returns the last ones immediately.
 // It fails only if there have never been any, and none arrive before ctx is done or the refresh times out.
-func (b *Book) Records(ctx context.Context) (*Records, error) {
-	if pending, deadline := b.requestRefresh(b.source.HasLeader()); pending != nil {
-		if !deadline.IsZero() {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithDeadline(ctx, deadline)
-			defer cancel()
-		}
-		select {
-		case <-pending.done:
-		case <-ctx.Done():
-		}
+func (b *Book) Records(ctx context.Context) (*Records, error) { return b.newerThan(ctx, freshFor) }
+
+// Lookup returns the entry of a name for a client. It waits and fails as Records does.
+func (b *Book) Lookup(ctx context.Context, name string, c Client) (Entry, error) {
+	name, maxAge := canonical(name), freshFor
+	records, err := b.newerThan(ctx, maxAge)
+	if err != nil {
+		return Entry{}, err
 	}
+	e := records.entry(name, c)
+	if !e.Exists {
+		maxAge = missFreshFor
+		if records, err = b.newerThan(ctx, maxAge); err != nil {
+			return Entry{}, err
+		}
+		e = records.entry(name, c)
+	}
+	e.Age, e.Leaderless = time.Since(records.built), !b.source.HasLeader()
+	e.ValidFor = max(maxAge-e.Age, missFreshFor, min(time.Duration(records.size)*validPerMachine, ttl*time.Second))
+	return e, nil
+}
+
+// newerThan is Records with a given age at which the records are refreshed.
+func (b *Book) newerThan(ctx context.Context, maxAge time.Duration) (*Records, error) {
+	pending, deadline := b.requestRefresh(b.source.HasLeader(), maxAge)
+	pending.wait(ctx, deadline)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.records == nil {
@@ -104,22 +146,18 @@ func (b *Book) Records(ctx context.Context) (*Records, error) {
 
 // requestRefresh returns the refresh that a query should wait for, if any, and until when. The deadline is zero if
 // there are no records to fall back on.
-func (b *Book) requestRefresh(hasLeader bool) (*refresh, time.Time) {
+func (b *Book) requestRefresh(hasLeader bool, maxAge time.Duration) (*refresh, time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	age := time.Since(b.built)
-	if b.records != nil && (!hasLeader || age < max(freshFor, buildShare*b.cost)) {
+	if b.records != nil && (!hasLeader || time.Since(b.records.built) < max(maxAge, buildShare*b.cost)) {
 		return nil, time.Time{}
 	}
 	if b.pending == nil {
 		b.pending = &refresh{began: time.Now(), done: make(chan struct{})}
 		b.wanted <- struct{}{} // never blocks: Run has received the previous request
 	}
-	switch {
-	case b.records == nil:
+	if b.records == nil {
 		return b.pending, time.Time{}
-	case age < warmFor:
-		return b.pending, b.pending.began.Add(warmWait)
 	}
-	return b.pending, b.pending.began.Add(coldWait)
+	return b.pending, b.pending.deadline(time.Since(b.records.built))
 }

@@ -111,7 +111,7 @@ func TestWaitingClientDoesNotDelayOthers(t *testing.T) {
 
 func TestHTTPAPIMatchesMesosDNS(t *testing.T) {
 	mux := http.NewServeMux()
-	for pattern, h := range runBook(t, &fakeSource{cluster: example(t)}).Handlers("1") {
+	for pattern, h := range runVoter(t, example(t)).Handlers("1") {
 		mux.Handle(pattern, h)
 	}
 	get := func(path string) string {

@@ -7,38 +7,47 @@ import (
 	"strings"
 )
 
-// Handlers returns the HTTP endpoints of Mesos-DNS, by pattern.
-func (b *Book) Handlers(version string) map[string]http.Handler {
-	answer := func(of func(*Records, *http.Request) any) http.Handler {
-		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			records, err := b.Records(r.Context())
-			if err != nil {
-				http.Error(w, err.Error(), http.StatusServiceUnavailable)
-				return
-			}
-			w.Header().Set("Content-Type", "application/json")
-			_ = json.NewEncoder(w).Encode(of(records, r)) // the client may have gone
-		})
-	}
+// Handlers returns the HTTP endpoints of Mesos-DNS, by pattern. Only those that list the whole zone make a node that
+// is not a voter build the records.
+func (r *Resolver) Handlers(version string) map[string]http.Handler {
 	return map[string]http.Handler{
-		"GET /v1/version": answer(func(*Records, *http.Request) any {
+		"GET /v1/version": jsonHandler(func(*http.Request) (any, error) {
 			return map[string]string{
 				"Service": "Mesos-DNS", "Version": version, "URL": "https://github.com/mesosphere/mesos-dns",
-			}
+			}, nil
 		}),
-		"GET /v1/config": answer(func(*Records, *http.Request) any {
+		"GET /v1/config": jsonHandler(func(*http.Request) (any, error) {
 			return map[string]any{
 				"Domain": strings.TrimSuffix(Zone, "."), "TTL": ttl, "Port": port, "DnsOn": true, "HttpOn": true,
 				"EnumerationOn": true, "IPSources": []string{"netinfo", "host"},
-			}
+			}, nil
 		}),
-		"GET /v1/enumerate": answer(func(records *Records, _ *http.Request) any {
-			return map[string]any{"frameworks": records.frameworks}
-		}),
-		"GET /v1/axfr":               answer(zoneTransfer),
-		"GET /v1/hosts/{host}":       answer(hosts),
-		"GET /v1/services/{service}": answer(services),
+		"GET /v1/enumerate":          jsonHandler(r.enumerate),
+		"GET /v1/axfr":               jsonHandler(r.zoneTransfer),
+		"GET /v1/hosts/{host}":       jsonHandler(r.hosts),
+		"GET /v1/services/{service}": jsonHandler(r.services),
 	}
+}
+
+// jsonHandler responds with a value as JSON, or with 503 if there is an error.
+type jsonHandler func(*http.Request) (any, error)
+
+func (h jsonHandler) ServeHTTP(w http.ResponseWriter, request *http.Request) {
+	v, err := h(request)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(v) // the client may have gone
+}
+
+func (r *Resolver) enumerate(request *http.Request) (any, error) {
+	records, err := r.book.Records(request.Context())
+	if err != nil {
+		return nil, err
+	}
+	return map[string]any{"frameworks": records.frameworks}, nil
 }
 
 type hostView struct {
@@ -47,16 +56,17 @@ type hostView struct {
 }
 
 // hosts returns one empty element for an unknown name, as Mesos-DNS does. So does services.
-func hosts(records *Records, r *http.Request) any {
-	name := canonical(r.PathValue("host"))
+func (r *Resolver) hosts(request *http.Request) (any, error) {
+	name := canonical(request.PathValue("host"))
+	e, err := r.Lookup(request.Context(), name)
 	out := []hostView{}
-	for _, a := range records.hosts[name] {
+	for _, a := range e.Addresses {
 		out = append(out, hostView{name, a.String()})
 	}
 	if len(out) == 0 {
 		out = []hostView{{}}
 	}
-	return out
+	return out, err
 }
 
 type serviceView struct {
@@ -66,24 +76,30 @@ type serviceView struct {
 	Port    string `json:"port"`
 }
 
-func services(records *Records, r *http.Request) any {
+func (r *Resolver) services(request *http.Request) (any, error) {
+	name := request.PathValue("service")
+	e, err := r.Lookup(request.Context(), name)
 	out := []serviceView{}
-	for _, at := range records.services[canonical(r.PathValue("service"))] {
-		for _, a := range records.hosts[at.Host] {
-			out = append(out, serviceView{r.PathValue("service"), at.Host, a.String(), strconv.Itoa(int(at.Port))})
+	for _, at := range e.Services {
+		for _, a := range e.Targets[at.Host] {
+			out = append(out, serviceView{name, at.Host, a.String(), strconv.Itoa(int(at.Port))})
 		}
 	}
 	if len(out) == 0 {
 		out = []serviceView{{}}
 	}
-	return out
+	return out, err
 }
 
 // zoneTransfer returns all records, as Mesos-DNS's models.AXFR.
-func zoneTransfer(records *Records, _ *http.Request) any {
+func (r *Resolver) zoneTransfer(request *http.Request) (any, error) {
+	records, err := r.book.Records(request.Context())
+	if err != nil {
+		return nil, err
+	}
 	all := map[string]map[string][]string{"As": {}, "AAAAs": {}, "SRVs": {}}
-	for name, addrs := range records.hosts {
-		for _, a := range addrs {
+	for name := range records.hosts {
+		for _, a := range records.addresses(name, records.local) {
 			set := all[addressType(a)+"s"]
 			set[name] = append(set[name], a.String())
 		}
@@ -96,5 +112,5 @@ func zoneTransfer(records *Records, _ *http.Request) any {
 	return map[string]any{
 		"TTL": ttl, "Serial": serial(), "RefreshSeconds": refreshSeconds, "Mname": nameServer, "Rname": hostmaster,
 		"Domain": strings.TrimSuffix(Zone, "."), "Records": all,
-	}
+	}, nil
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"muster/offers/mesos"
 	"muster/offers/view"
@@ -35,18 +36,22 @@ type Machine struct {
 
 // Service is the target of an SRV record.
 type Service struct {
-	Host string // with the zone and its final dot
-	Port uint16
+	Host string `json:"host"` // with the zone and its final dot
+	Port uint16 `json:"port"`
 }
 
 func (s Service) String() string { return s.Host + ":" + strconv.Itoa(int(s.Port)) }
 
 // Records is the zone at one moment. Names are in lower case and have a final dot.
 type Records struct {
-	hosts      map[string][]netip.Addr
+	hosts      map[string][]address
 	services   map[string][]Service
 	ancestors  map[string]bool // parent domains of the names that have records
 	frameworks []Framework
+	machines   map[string]int32 // machine numbers by agent ID, starting at 1
+	size       int              // number of machines
+	local      Client           // this node
+	built      time.Time        // set by Book
 }
 
 // Framework, Task and Record list the records by owner, in the format of Mesos-DNS's /v1/enumerate.
@@ -78,8 +83,8 @@ type builder struct {
 	agents  map[string]Machine
 
 	// See insert.
-	manyHosts    map[entry[netip.Addr]]bool
-	manyServices map[entry[Service]]bool
+	manyHosts    map[member[address]]bool
+	manyServices map[member[Service]]bool
 }
 
 // Build returns the records of a cluster, in time proportional to their number.
@@ -92,11 +97,12 @@ func Build(c Cluster) *Records {
 	}
 	b := builder{
 		Records: &Records{
-			hosts: make(map[string][]netip.Addr, expected), services: map[string][]Service{},
+			hosts: make(map[string][]address, expected), services: map[string][]Service{},
 			ancestors: map[string]bool{Zone: true}, frameworks: []Framework{},
+			machines: map[string]int32{}, size: len(c.Machines), local: Client{NameServer: c.NameServer},
 		},
 		cluster: c, agents: map[string]Machine{},
-		manyHosts: map[entry[netip.Addr]]bool{}, manyServices: map[entry[Service]]bool{},
+		manyHosts: map[member[address]]bool{}, manyServices: map[member[Service]]bool{},
 	}
 	b.addMachines()
 	awaited := map[string][]*mesos.Task{}
@@ -119,7 +125,7 @@ func Build(c Cluster) *Records {
 func (b *builder) addMachines() {
 	b.addHost(nil, nameServer, b.cluster.NameServer)
 	masters := 0
-	for _, m := range b.cluster.Machines {
+	for i, m := range b.cluster.Machines {
 		if !m.NoVote {
 			b.addHost(nil, "master."+Zone, m.Address)
 			b.addHost(nil, fmt.Sprintf("master%d.%s", masters, Zone), m.Address)
@@ -132,7 +138,10 @@ func (b *builder) addMachines() {
 			b.addService(nil, "_leader._udp."+Zone, Service{"leader." + Zone, m.API})
 		}
 		if m.Agent != "" {
-			b.agents[m.Agent] = m
+			b.agents[m.Agent], b.machines[m.Agent] = m, int32(i+1)
+		}
+		if m.Local {
+			b.local.Agent = m.Agent
 		}
 	}
 	for _, a := range b.cluster.View.Agents() {
@@ -176,8 +185,15 @@ func (b *builder) addBuiltInScheduler(domain string) {
 }
 
 func (b *builder) addHost(owner *Task, name string, at netip.Addr) {
+	b.addAddress(owner, name, address{Addr: at})
+}
+
+func (b *builder) addAddress(owner *Task, name string, at address) {
 	if at.IsValid() && isValidName(name) && insert(b.hosts, b.manyHosts, name, at) {
-		b.noteAdded(owner, Record{name, at.String(), addressType(at)})
+		if at.scope != 0 && !at.validOn(b.machines[b.local.Agent]) {
+			owner = nil // /v1/enumerate lists the records as this node resolves them
+		}
+		b.noteAdded(owner, Record{name, at.String(), addressType(at.Addr)})
 	}
 }
 
@@ -187,21 +203,21 @@ func (b *builder) addService(owner *Task, name string, at Service) {
 	}
 }
 
-type entry[V comparable] struct {
+type member[V comparable] struct {
 	name  string
 	value V
 }
 
 // insert appends a value to a name's list and reports whether it was new. Most names have few values, so only those
 // beyond the first few are also kept in a set.
-func insert[V comparable](lists map[string][]V, overflow map[entry[V]]bool, name string, value V) bool {
+func insert[V comparable](lists map[string][]V, overflow map[member[V]]bool, name string, value V) bool {
 	const few = 4
 	list := lists[name]
-	if slices.Contains(list[:min(len(list), few)], value) || len(list) > few && overflow[entry[V]{name, value}] {
+	if slices.Contains(list[:min(len(list), few)], value) || len(list) > few && overflow[member[V]{name, value}] {
 		return false
 	}
 	if len(list) >= few {
-		overflow[entry[V]{name, value}] = true
+		overflow[member[V]{name, value}] = true
 	}
 	lists[name] = append(list, value)
 	return true
@@ -215,11 +231,6 @@ func (b *builder) noteAdded(owner *Task, r Record) {
 	if owner != nil {
 		owner.Records = append(owner.Records, r)
 	}
-}
-
-// exists reports whether a name or any name below it has records.
-func (r *Records) exists(name string) bool {
-	return r.hosts[name] != nil || r.services[name] != nil || r.ancestors[name]
 }
 
 func addressType(a netip.Addr) string {

@@ -121,7 +121,7 @@ func expectAnswers(t *testing.T, records *Records, want map[string]string) {
 	t.Helper()
 	for query, answer := range want {
 		kind, name, _ := strings.Cut(query, " ")
-		m := records.answer(new(dns.Msg).SetQuestion(name+".", dns.StringToType[kind]))
+		m := records.entry(canonical(name), records.local).answer(question(name+".", dns.StringToType[kind]))
 		if _, err := m.Pack(); err != nil || summary(m) != answer {
 			t.Errorf("%s: got %q, %v; want %q", query, summary(m), err, answer)
 		}
@@ -208,7 +208,7 @@ func FuzzRecordsCanBeEncoded(f *testing.F) {
 		r := Build(clusterOf(t, framework("f", domain, ""),
 			task("t", name, 1, "RUNNING", discovered(name)+indexed("0"))))
 		for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(r.hosts)), maps.Keys(r.services)) {
-			packed, err := r.answer(new(dns.Msg).SetQuestion(name, dns.TypeANY)).Pack()
+			packed, err := r.entry(name, r.local).answer(question(name, dns.TypeANY)).Pack()
 			if err == nil {
 				err = new(dns.Msg).Unpack(packed)
 			}
@@ -265,7 +265,7 @@ func cpuTime(b *testing.B) time.Duration {
 func TestBuiltInSchedulersListTheLeaderFirst(t *testing.T) {
 	c := clusterOf(t)
 	c.Machines[0].Leads, c.Machines[1].Leads = false, true
-	if got := fmt.Sprint(Build(c).hosts["marathon."+Zone]); got != "[10.0.0.2 10.0.0.1]" {
+	if got := fmt.Sprint(Build(c).addresses("marathon."+Zone, Client{})); got != "[10.0.0.2 10.0.0.1]" {
 		t.Errorf("got %s, want the leader 10.0.0.2 and then 10.0.0.1", got)
 	}
 }

@@ -55,7 +55,7 @@ func (c Config) addresses() (primary, secondary netip.Addr) {
 type Server struct {
 	address    netip.Addr // for tasks in the host's network
 	resolvConf string
-	book       atomic.Pointer[Book]
+	resolver   atomic.Pointer[Resolver]
 	forwarder  *forwarder
 	log        *slog.Logger
 
@@ -66,7 +66,7 @@ type Server struct {
 	closed   bool
 }
 
-// NewServer returns a server that is listening. It answers SERVFAIL for the zone until it has a book.
+// NewServer returns a server that is listening. It answers SERVFAIL for the zone until it has a resolver.
 func NewServer(cfg Config, log *slog.Logger) (*Server, error) {
 	primary, secondary := cfg.addresses()
 	s := &Server{address: primary, resolvConf: cfg.ResolvConf, log: log, open: map[netip.Addr][]*dns.Server{}}
@@ -89,8 +89,8 @@ func NewServer(cfg Config, log *slog.Logger) (*Server, error) {
 	return s, nil
 }
 
-// Answer makes the server answer from a book.
-func (s *Server) Answer(b *Book) { s.book.Store(b) }
+// Answer makes the server use r for the names in the zone.
+func (s *Server) Answer(r *Resolver) { s.resolver.Store(r) }
 
 // For returns the address at which containers behind a gateway reach the server, and listens there. Without a
 // gateway, it returns the address for the host's network. The result is invalid if there is no server.

@@ -42,7 +42,7 @@ func startServer(t *testing.T, servers string, c Cluster) *Server {
 			t.Error(err)
 		}
 	})
-	s.Answer(runBook(t, &fakeSource{cluster: c}))
+	s.Answer(runVoter(t, c))
 	return s
 }
 
@@ -94,7 +94,7 @@ func TestServerFollowsTheProtocol(t *testing.T) {
 	if servers, failing := s.Forwarding(); m.Rcode != dns.RcodeServerFailure || servers != 0 || !failing {
 		t.Errorf("with only itself as upstream: got %d servers, failing %v, %v", servers, failing, m)
 	}
-	s.Answer(runBook(t, &fakeSource{cluster: largeService(t, 50)}))
+	s.Answer(runResolver(t, &fakeSource{cluster: largeService(t, 50)}, &fakeVoters{}))
 	if m := send(t, "udp", localhost, question(srv, dns.TypeSRV)); !m.Truncated {
 		t.Errorf("answers were omitted without TC: %v", m)
 	}

@@ -119,8 +119,8 @@ func (b *builder) addTasks(tasks []*mesos.Task, domain string) []*Task {
 				b.addTask(out, t, name, domain)
 			}
 			if instance.index != wholeService && fit == best[instance] {
-				for _, a := range b.addresses(t) {
-					b.addHost(out, strconv.Itoa(instance.index)+"."+name+"."+domain+"."+Zone, a)
+				for _, a := range b.taskAddresses(t) {
+					b.addAddress(out, strconv.Itoa(instance.index)+"."+name+"."+domain+"."+Zone, a)
 				}
 			}
 		}
@@ -144,9 +144,9 @@ func taskNames(t *mesos.Task) []string {
 func (b *builder) addTask(out *Task, t *mesos.Task, name, domain string) {
 	own, onAgent := "."+domain+"."+Zone, "."+domain+".slave."+Zone
 	unique := uniqueName(name, out.ID, t.GetAgentId().GetValue())
-	for _, a := range b.addresses(t) {
-		b.addHost(out, name+own, a)
-		b.addHost(out, unique+own, a)
+	for _, a := range b.taskAddresses(t) {
+		b.addAddress(out, name+own, a)
+		b.addAddress(out, unique+own, a)
 	}
 	machine := b.agents[t.GetAgentId().GetValue()].Address
 	b.addHost(out, name+onAgent, machine)
@@ -178,24 +178,31 @@ func (b *builder) addTask(out *Task, t *mesos.Task, name, domain string) {
 	}
 }
 
-// addresses returns the addresses of a task's containers. It returns the machine's instead if the task is in the
-// host's network, has host ports mapped to it, or is behind another machine's bridge.
-func (b *builder) addresses(t *mesos.Task) (out []netip.Addr) {
-	machine := b.agents[t.GetAgentId().GetValue()]
+// taskAddresses returns the addresses of a task's containers. It returns the machine's instead if the task is in the
+// host's network or has host ports mapped to it. If the task is only behind a bridge, other machines get its machine's.
+func (b *builder) taskAddresses(t *mesos.Task) (out []address) {
+	agent, routable := t.GetAgentId().GetValue(), false
 	for _, n := range lastRunning(t).GetContainerStatus().GetNetworkInfos() {
-		if n.GetName() == "" || len(n.GetPortMappings()) > 0 || n.GetName() == bridgeNetwork && !machine.Local {
+		if n.GetName() == "" || len(n.GetPortMappings()) > 0 {
 			continue
+		}
+		var scope int32
+		if n.GetName() == bridgeNetwork {
+			scope = b.machines[agent]
 		}
 		for _, a := range n.GetIpAddresses() {
 			if ip, err := netip.ParseAddr(a.GetIpAddress()); err == nil {
-				out = append(out, ip.Unmap())
+				out, routable = append(out, address{ip.Unmap(), scope}), routable || scope == 0
 			}
 		}
 	}
-	if len(out) == 0 {
-		return []netip.Addr{machine.Address}
+	switch {
+	case routable:
+		return out
+	case len(out) > 0:
+		return append(out, address{b.agents[agent].Address, -b.machines[agent]})
 	}
-	return out
+	return []address{{Addr: b.agents[agent].Address}}
 }
 
 func allocatedPorts(t *mesos.Task) (out []uint16) {

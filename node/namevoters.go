@@ -1,0 +1,138 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"muster/consensus"
+	"muster/node/dns"
+	"muster/node/peers"
+	"muster/p2p/directory"
+)
+
+const (
+	dnsEntryPath    = "/muster/v1/dns-entry" // where voters serve a dns.Entry to other members
+	dnsEntryTimeout = 3 * time.Second        // for one voter
+	maxDNSEntrySize = 16 << 20               // bytes
+)
+
+var errNoVoter = errors.New("no voter is reachable")
+
+// nameVoters requests DNS entries from the voters.
+type nameVoters struct {
+	node      *Node
+	preferred atomic.Uint32 // selects the follower to ask first; starts at random, to spread the nodes over them
+}
+
+func (n *Node) newResolver() *dns.Resolver {
+	voters := &nameVoters{node: n}
+	voters.preferred.Store(rand.Uint32())
+	return dns.NewResolver(dns.NewBook(n.newNameSource()), voters)
+}
+
+func (v *nameVoters) IsVoter() bool {
+	if l, announced := v.node.mesh.Directory().Leadership(); announced { // cheaper than asking Raft
+		return l.Leader == v.node.mesh.ID() || slices.Contains(l.Voters, v.node.mesh.ID())
+	}
+	role := v.node.quorum.Status().Role
+	return role == consensus.Leader || role == consensus.Voter || role == consensus.Candidate
+}
+
+func (v *nameVoters) Self() dns.Client {
+	agent, _ := v.node.agentID.Load().(string)
+	return dns.Client{Agent: agent, NameServer: v.node.machine.Names.For(netip.Addr{})}
+}
+
+// Lookup asks one voter after another until one has current records. If none has, it returns the newest entry.
+func (v *nameVoters) Lookup(ctx context.Context, name string, c dns.Client) (dns.Entry, error) {
+	if len(v.node.peers.Leadership().Voters) == 0 { // the daemon has just started
+		v.node.leader.AwaitLeader(ctx)
+	}
+	var newest *dns.Entry
+	err := errNoVoter
+	for _, voter := range v.candidates() {
+		var e dns.Entry
+		if e, err = v.request(ctx, voter, name, c); err == nil && !e.Leaderless {
+			return e, nil
+		}
+		v.preferred.Store(rand.Uint32())
+		if err == nil && (newest == nil || e.Age < newest.Age) {
+			newest = &e
+		}
+	}
+	if newest != nil {
+		return *newest, nil
+	}
+	return dns.Entry{}, err
+}
+
+// candidates returns the responsive voters in the order in which they are asked. The leader is last, to spare it.
+func (v *nameVoters) candidates() (out []directory.Node) {
+	l, mesh := v.node.peers.Leadership(), v.node.mesh
+	var leader []directory.Node
+	for _, id := range l.Voters {
+		switch d, known := mesh.Directory().Node(id); {
+		case !known || !d.Alive || id == mesh.ID():
+		case id == l.Leader:
+			leader = append(leader, d)
+		default:
+			out = append(out, d)
+		}
+	}
+	first := v.preferred.Load() % uint32(max(len(out), 1))
+	return slices.Concat(out[first:], out[:first], leader)
+}
+
+func (v *nameVoters) request(ctx context.Context, to directory.Node, name string, c dns.Client) (dns.Entry, error) {
+	ctx, cancel := context.WithTimeout(ctx, dnsEntryTimeout)
+	defer cancel()
+	query := url.Values{"name": {name}, "agent": {c.Agent}}
+	if c.NameServer.IsValid() {
+		query.Set("server", c.NameServer.String())
+	}
+	what := &url.URL{Scheme: "http", Host: "member", Path: dnsEntryPath, RawQuery: query.Encode()}
+	response, err := v.node.peers.Ask(ctx, http.MethodGet, what, to)
+	if err != nil {
+		return dns.Entry{}, err
+	}
+	defer response.Body.Close()
+	var e dns.Entry
+	switch body, err := io.ReadAll(io.LimitReader(response.Body, maxDNSEntrySize)); {
+	case err != nil:
+		return e, fmt.Errorf("node %s: %w", to.Name, err)
+	case response.StatusCode == http.StatusNotFound: // it runs an earlier release
+		return e, fmt.Errorf("node %s: %w", to.Name, errors.ErrUnsupported)
+	case response.StatusCode != http.StatusOK:
+		return e, fmt.Errorf("node %s: %s", to.Name, strings.TrimSpace(string(body)))
+	default:
+		err = json.Unmarshal(body, &e)
+		return e, err
+	}
+}
+
+// serveDNSEntry resolves a name for another member.
+func (n *Node) serveDNSEntry(w http.ResponseWriter, r *http.Request) {
+	query := r.URL.Query()
+	c := dns.Client{Agent: query.Get("agent")}
+	if err := c.NameServer.UnmarshalText([]byte(query.Get("server"))); err != nil {
+		http.Error(w, "server: "+err.Error(), http.StatusBadRequest)
+		return
+	}
+	e, err := n.names.Book().Lookup(r.Context(), query.Get("name"), c)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	peers.WriteJSON(w, e)
+}
