@@ -52,7 +52,8 @@ func TestExecutorResendsStatusUpdates(t *testing.T) {
 	go func() { stopped <- d.Call("stop", nil) }()
 	n.send(&executor.Event{Type: executor.Event_ACKNOWLEDGED.Enum(), Acknowledged: &executor.Event_Acknowledged{TaskId: id("t"), Uuid: status.GetUuid()}})
 	if s := <-stopped; s != Stopped || len(d.out.calls)+len(d.out.tasks) != 0 {
-		t.Errorf("got status %d with %d calls and %d tasks queued, want Stopped with none", s, len(d.out.calls), len(d.out.tasks))
+		t.Errorf("got status %d with %d calls and %d tasks queued, want Stopped with none",
+			s, len(d.out.calls), len(d.out.tasks))
 	}
 }
 

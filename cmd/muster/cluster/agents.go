@@ -33,7 +33,7 @@ func agentsCommand() *cobra.Command {
 				})
 			}
 			for _, a := range r.GetGetAgents().GetRecoveredAgents() {
-				rows = append(rows, []string{a.GetId().GetValue(), a.GetHostname(), "awaited"})
+				rows = append(rows, []string{a.GetId().GetValue(), a.GetHostname(), resolve.AwaitedLabel})
 			}
 			out.Spare("API", "OFFERED")
 			out.Table([]string{"AGENT", "HOST", "STATE", "CPUS", "MEM MB", "DISK MB", "OFFERED", "API"}, rows)

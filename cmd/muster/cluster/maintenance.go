@@ -130,7 +130,7 @@ func showSchedule(c *cobra.Command, s *maintenance.Schedule) error {
 				rows = append(rows, []string{resolve.MachineName(id), time.Unix(0, u.GetStart().GetNanoseconds()).Local().Format(time.DateTime), length})
 			}
 		}
-		out.Table([]string{"MACHINE", "FROM", "FOR"}, rows)
+		out.Table([]string{"MACHINE", "START", "DURATION"}, rows)
 	})
 }
 
@@ -153,7 +153,7 @@ func maintenanceStatusCommand() *cobra.Command {
 			for _, id := range status.GetDownMachines() {
 				rows = append(rows, []string{resolve.MachineName(id), "down", ""})
 			}
-			out.Table([]string{"MACHINE", "STATE", "ANSWERS"}, rows)
+			out.Table([]string{"MACHINE", "STATE", "RESPONSES"}, rows)
 		})
 	})
 }

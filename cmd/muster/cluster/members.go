@@ -34,7 +34,7 @@ func nodeListCommand() *cobra.Command {
 			for _, m := range list {
 				state := "up"
 				if !m.Alive {
-					state = "silent"
+					state = "unresponsive"
 				}
 				rows = append(rows, []string{m.Name, m.Role, state, m.Joined.Local().Format(time.DateTime), m.Token, m.Peer})
 			}

@@ -23,11 +23,12 @@ func TestNodeEventsReportChanges(t *testing.T) {
 			edit(one, func(n *peers.NodeView) { n.Alive, n.Role = false, "voter" }),
 			edit(two, func(n *peers.NodeView) { n.Role = "leader" }),
 		}}, []string{"node one is unresponsive", "node one is now voter (was leader)", "node two is now leader (was voter)", "node two is the leader in term 3"}},
-		{"an upgrade, and one comes as another goes", peers.NodesView{Leader: "1", Term: 2, Nodes: []peers.NodeView{
-			edit(one, func(n *peers.NodeView) { n.Version, n.Started = "v2", time.Unix(9, 0) }),
-			{Peer: "3", Name: "three", Role: "standby", Alive: true},
-		}}, []string{"node one restarted", "node one now runs version v2 (was v1)", "node three joined as standby", "node two is no longer a member"}},
-		{"a full disk, while nobody leads", peers.NodesView{Nodes: []peers.NodeView{
+		{"an upgrade, with one node joining and one leaving",
+			peers.NodesView{Leader: "1", Term: 2, Nodes: []peers.NodeView{
+				edit(one, func(n *peers.NodeView) { n.Version, n.Started = "v2", time.Unix(9, 0) }),
+				{Peer: "3", Name: "three", Role: "standby", Alive: true},
+			}}, []string{"node one restarted", "node one now runs version v2 (was v1)", "node three joined as standby", "node two is no longer a member"}},
+		{"a full disk without a leader", peers.NodesView{Nodes: []peers.NodeView{
 			one, edit(two, func(n *peers.NodeView) { n.Fault = "no space left" }),
 		}}, []string{"node two is out of the quorum: no space left", "the cluster has no leader"}},
 	} {

@@ -25,7 +25,7 @@ func nodesCommand() *cobra.Command {
 			for _, n := range view.Nodes {
 				state := "up " + output.Since(n.Started)
 				if n.Refuses != "" {
-					state = "turns this node away"
+					state = "rejects this node"
 				} else if !n.Alive {
 					state = unresponsiveState(n)
 				}
@@ -54,7 +54,7 @@ func nodesCommand() *cobra.Command {
 // seen it since starting.
 func unresponsiveState(n peers.NodeView) string {
 	if n.LastSeen.IsZero() {
-		return "silent"
+		return "unresponsive"
 	}
-	return "silent for " + output.Since(n.LastSeen)
+	return "unresponsive for " + output.Since(n.LastSeen)
 }

@@ -14,6 +14,7 @@ import (
 
 	"muster/cmd/muster/ask"
 	"muster/cmd/muster/output"
+	"muster/consensus"
 	"muster/node/client"
 	"muster/node/peers"
 	"muster/p2p/identity"
@@ -151,7 +152,7 @@ func printQuorum(out *output.Printer, view quorumReport) {
 			if !m.LastContact.IsZero() {
 				contact = output.Duration(view.Since(m.LastContact))
 			}
-			up := "silent"
+			up := "unresponsive"
 			if m.Alive {
 				up = output.Since(m.Started)
 			}
@@ -161,7 +162,7 @@ func printQuorum(out *output.Printer, view quorumReport) {
 	add("voter", view.Voters)
 	add("standby", view.Standbys)
 	out.Spare("PEER", "TERM")
-	out.Table([]string{"NAME", "ROLE", "UP", "HEARD", "BEHIND", "ZONE", "WHY", "PEER"}, rows)
+	out.Table([]string{"NAME", "ROLE", "UP", "LAST CONTACT", "BEHIND", "ZONE", "REASON", "PEER"}, rows)
 	printQuorumEvents(out, view)
 }
 
@@ -182,11 +183,22 @@ func printLeaderless(out *output.Printer, view quorumReport) {
 	out.Line("Use `muster recover` only after confirming that a majority is permanently lost. It checks with the other members first.\n")
 }
 
+// changeLabel returns the text that the table shows for the kind of a quorum event.
+func changeLabel(what string) string {
+	switch what {
+	case consensus.Leads:
+		return "became leader"
+	case consensus.LeadsNoMore:
+		return "stepped down"
+	}
+	return what
+}
+
 func printQuorumEvents(out *output.Printer, view quorumReport) {
 	var rows [][]string
 	for _, e := range view.Events[max(0, len(view.Events)-eventsShown):] {
 		text := strings.TrimSpace(e.Reason + " " + e.Error)
-		rows = append(rows, []string{e.Time.Local().Format(time.DateTime), fmt.Sprint(e.Term), e.By, e.What, cmp.Or(view.names[e.Node], output.ShortID(e.Node)), text})
+		rows = append(rows, []string{e.Time.Local().Format(time.DateTime), fmt.Sprint(e.Term), e.By, changeLabel(e.What), cmp.Or(view.names[e.Node], output.ShortID(e.Node)), text})
 	}
 	if len(rows) > 0 {
 		out.Line("")

@@ -92,7 +92,7 @@ func tokenListCommand() *cobra.Command {
 				}
 				rows = append(rows, []string{t.ID, t.Role, tokenBounds(t), made})
 			}
-			out.Table([]string{"TOKEN", "ROLE", "USABLE", "MADE"}, rows)
+			out.Table([]string{"TOKEN", "ROLE", "USABLE", "CREATED"}, rows)
 			if len(rows) == 0 {
 				out.Line("\nThere are no valid tokens. To create one, run:  muster token create")
 			}

@@ -43,16 +43,16 @@ func TestTokenEventsReportLifecycle(t *testing.T) {
 		want []string
 	}{
 		{"nothing", before, nil},
-		{"one is made", admissions{append(without(""), admin.TokenView{ID: "new", Role: "worker", Uses: uses(1)}), before.members},
+		{"token created", admissions{append(without(""), admin.TokenView{ID: "new", Role: "worker", Uses: uses(1)}), before.members},
 			[]string{"TOKEN_ADDED token new was created for nodes that may run tasks but not vote; usable once, with no expiry"}},
-		{"its only use", admissions{without("once"), with(member("three", "once"))}, []string{"TOKEN_USED three joined with token once, which is used up"}},
-		{"not its only use", admissions{append(without("thrice"), admin.TokenView{ID: "thrice", Uses: uses(1)}), with(member("three", "thrice"), member("four", "thrice"))},
+		{"single-use token used", admissions{without("once"), with(member("three", "once"))}, []string{"TOKEN_USED three joined with token once, which is used up"}},
+		{"multi-use token used", admissions{append(without("thrice"), admin.TokenView{ID: "thrice", Uses: uses(1)}), with(member("three", "thrice"), member("four", "thrice"))},
 			[]string{"TOKEN_USED three, four joined with token thrice, usable once, with no expiry"}},
 		{"used, then revoked", admissions{without("thrice"), with(member("three", "thrice"))}, []string{"TOKEN_REVOKED token thrice was revoked"}},
-		{"revoked, for any number of uses", admissions{without("open"), with(member("three", "open"))}, []string{"TOKEN_REVOKED token open was revoked"}},
-		{"made and used up since", admissions{before.tokens, with(member("three", "brief"))},
+		{"unlimited token revoked", admissions{without("open"), with(member("three", "open"))}, []string{"TOKEN_REVOKED token open was revoked"}},
+		{"created and used up between polls", admissions{before.tokens, with(member("three", "brief"))},
 			[]string{"TOKEN_USED three joined with token brief, which was just created and is used up"}},
-		{"made and used since", admissions{append(without(""), admin.TokenView{ID: "new", Role: "worker", Uses: uses(1)}), with(member("three", "new"))},
+		{"created and used between polls", admissions{append(without(""), admin.TokenView{ID: "new", Role: "worker", Uses: uses(1)}), with(member("three", "new"))},
 			[]string{"TOKEN_ADDED token new was created for nodes that may run tasks but not vote; usable once, with no expiry", "TOKEN_USED three joined with token new, usable once, with no expiry"}},
 		{"too old", admissions{without("short"), before.members}, []string{"TOKEN_EXPIRED token short expired"}},
 	} {

@@ -18,12 +18,12 @@ func TestIdleDaemonReleasesMemory(t *testing.T) {
 		rests   bool
 	}{
 		{"its start", 5, time.Second, 20 * mb, 0, false},
-		{"not quiet for long enough", 9, 0, 20 * mb, 0, false},
+		{"not idle for long enough", 9, 0, 20 * mb, 0, false},
 		{"at rest", 1, 0, 20 * mb, 1, true},
 		{"nothing more to clean up", 100, 10 * time.Millisecond, 12 * mb, 0, true},
-		{"it has grown", 10, 0, 22 * mb, 1, true},
+		{"memory has grown", 10, 0, 22 * mb, 1, true},
 		{"work", 1, 60 * time.Millisecond, 22 * mb, 0, false},
-		{"it knows a large cluster", 10, 0, 700 * mb, 1, false},
+		{"large cluster", 10, 0, 700 * mb, 1, false},
 	} {
 		cleaned := 0
 		for range step.seconds {

@@ -132,7 +132,7 @@ func printFindings(out *output.Printer, found []finding) {
 			rows = append(rows, []string{"", "→", f.Do})
 		}
 	}
-	out.Table([]string{"CHECK", "VERDICT", "FOUND"}, rows)
+	out.Table([]string{"CHECK", "VERDICT", "FINDING"}, rows)
 }
 
 // A healthy daemon responds within daemonTimeout. All checks together, including those that query other nodes, may take

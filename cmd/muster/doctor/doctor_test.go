@@ -59,12 +59,12 @@ func TestDoctorDoesNotSuggestRecoveryWhenPartitioned(t *testing.T) {
 		view peers.NodesView
 		want string
 	}{
-		"no other answers":    {nodes(true, false, false), "on another member"},
-		"some others answer":  {nodes(true, true, false, false), "only after confirming"},
-		"there are no others": {nodes(true), "start the unresponsive voters"},
+		"no other member responds":   {nodes(true, false, false), "on another member"},
+		"some other members respond": {nodes(true, true, false, false), "only after confirming"},
+		"there are no others":        {nodes(true), "start the unresponsive voters"},
 	} {
 		f := leaderless(c.view)
-		if f.Verdict != trouble || !strings.Contains(f.Do, c.want) || name == "no other answers" && strings.Contains(f.Do, "recover") {
+		if f.Verdict != trouble || !strings.Contains(f.Do, c.want) || name == "no other member responds" && strings.Contains(f.Do, "recover") {
 			t.Errorf("%s: %+v", name, f)
 		}
 	}

@@ -56,7 +56,7 @@ func showJob(c *cobra.Command, nodes *client.Client, args []string) error {
 		out.Columns(j.facts())
 		out.Line("")
 		rows, notes := j.runRows()
-		out.Table([]string{"RUN", "STATUS", "AGE", "TOOK", "TASKS"}, rows)
+		out.Table([]string{"RUN", "STATUS", "AGE", "DURATION", "TASKS"}, rows)
 		if len(notes) > 0 {
 			out.Line("")
 			out.Columns(notes[:min(len(notes), maxNotes)])

@@ -21,6 +21,8 @@ const (
 	Away = "unreachable"
 	// Awaited is the state of an agent that is in the replicated state but has not re-registered with the leader.
 	Awaited = "awaited"
+	// AwaitedLabel is how tables show the state Awaited.
+	AwaitedLabel = "not re-registered"
 )
 
 // AgentState returns a one-word state of an agent, or "" if it is active and nothing is wrong.
@@ -66,7 +68,7 @@ func AgentStates(c *cobra.Command, nodes *client.Client, view peers.NodesView) (
 	}
 	states := map[string]string{}
 	for _, a := range r.GetGetAgents().GetRecoveredAgents() {
-		states[a.GetId().GetValue()] = Awaited
+		states[a.GetId().GetValue()] = AwaitedLabel
 	}
 	for _, a := range r.GetGetAgents().GetAgents() {
 		states[a.GetAgentInfo().GetId().GetValue()] = AgentState(a)

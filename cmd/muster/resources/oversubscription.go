@@ -42,9 +42,9 @@ revocable tasks.
   CPUS, MEM   total resources of the node
   ALLOCATED   allocated to non-revocable tasks, followed by their usage
   PEAK        predicted peak usage of non-revocable tasks
-  LENT        additional resources offered as revocable
-  BORROWED    revocable resources that are allocated, followed by their usage
-  SUFFERED    number of QoS violations of non-revocable tasks
+  REVOCABLE   additional resources offered as revocable
+  IN TASKS    revocable resources that are allocated, followed by their usage
+  VIOLATIONS  number of QoS violations of non-revocable tasks
   MISSED      share of predictions exceeded within the horizon (usage averaged per step)
 
 Use --since to show the history.`
@@ -58,8 +58,8 @@ func printOversubscription(out *output.Printer, views []node.OversubscriptionVie
 	for _, v := range views {
 		rows = append(rows, oversubscriptionRow(v))
 	}
-	out.Spare("MISSED", "SUFFERED", "PEAK", "PEAK", "QOS", "BORROWED", "BORROWED", "ALLOCATED", "ALLOCATED")
-	out.Table([]string{"NODE", "CPUS", "ALLOCATED", "USED", "PEAK", "LENT", "BORROWED", "USED", "MEM", "ALLOCATED", "USED", "PEAK", "LENT", "BORROWED", "USED", "QOS", "SUFFERED", "MISSED"}, rows)
+	out.Spare("MISSED", "VIOLATIONS", "PEAK", "PEAK", "QOS", "IN TASKS", "IN TASKS", "ALLOCATED", "ALLOCATED")
+	out.Table([]string{"NODE", "CPUS", "ALLOCATED", "USED", "PEAK", "REVOCABLE", "IN TASKS", "USED", "MEM", "ALLOCATED", "USED", "PEAK", "REVOCABLE", "IN TASKS", "USED", "QOS", "VIOLATIONS", "MISSED"}, rows)
 	for _, v := range views {
 		if why := systemLoadHint(v); why != "" {
 			out.Line("%s", why)
@@ -82,8 +82,8 @@ var sampleColumns = []struct {
 	{"allocated", func(m oversubscribe.Sample) oversubscribe.Amounts { return m.Allocated }},
 	{"used", func(m oversubscribe.Sample) oversubscribe.Amounts { return m.Used }},
 	{"predicted peak", func(m oversubscribe.Sample) oversubscribe.Amounts { return m.Predicted }},
-	{"lent", func(m oversubscribe.Sample) oversubscribe.Amounts { return m.Revocable }},
-	{"borrowed", func(m oversubscribe.Sample) oversubscribe.Amounts { return m.RevocableAllocated }},
+	{"revocable", func(m oversubscribe.Sample) oversubscribe.Amounts { return m.Revocable }},
+	{"revocable allocated", func(m oversubscribe.Sample) oversubscribe.Amounts { return m.RevocableAllocated }},
 	{"revocable used", func(m oversubscribe.Sample) oversubscribe.Amounts { return m.RevocableUsed }},
 }
 
@@ -91,7 +91,7 @@ func oversubscriptionRow(v node.OversubscriptionView) []string {
 	n, state := v.Now, v.Now.Level
 	switch {
 	case !v.On:
-		state = "lends nothing"
+		state = "no oversubscription"
 	case !v.QoS:
 		state = "off"
 	case n.Quota != nil:

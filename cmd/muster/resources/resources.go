@@ -235,7 +235,7 @@ func resourcesCommand() *cobra.Command {
 				for i, v := range views {
 					rows = append(rows, v.rows(list[i].label())...)
 				}
-				out.Table([]string{"NODE", "WHAT", "ROLE", "AMOUNT", "FREE", "DETAILS"}, rows)
+				out.Table([]string{"NODE", "TYPE", "ROLE", "AMOUNT", "FREE", "DETAILS"}, rows)
 			})
 		})
 	c.GroupID = "ask"

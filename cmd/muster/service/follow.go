@@ -26,7 +26,7 @@ const (
 var volatileText = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}|; the next start is delayed.*`)
 
 // noNode starts the reason for a service that no node can ever run as it is defined.
-const noNode = "no node can run it, now or later: "
+const noNode = "no node can ever run it: "
 
 // delayed is the reason why a service waits during its backoff.
 const delayed = "the next start is delayed after failures"
@@ -192,5 +192,5 @@ func whyWaiting(q marathon.QueueItem) string {
 	if never {
 		return noNode + strings.Join(parts, ", ")
 	}
-	return "it does not fit on " + strings.Join(parts, ", ")
+	return "no suitable offer on " + strings.Join(parts, ", ")
 }

@@ -36,23 +36,23 @@ func listCommand() *cobra.Command {
 						ready++
 					}
 				}
-				status := "runs"
+				status := "running"
 				switch text, waits := why[a.ID]; {
 				case a.Quarantine != "":
 					status = "quarantined: " + a.Quarantine
 				case waits:
-					status = "waits: " + strings.TrimPrefix(text, "; ")
+					status = "waiting: " + strings.TrimPrefix(text, "; ")
 					if f := a.LastFailure; f != nil && text == "; "+delayed {
 						status += "; last failure on " + f.Host + ": " + f.Message
 					}
 				case len(a.Deployments) > 0:
-					status = "is changed: " + state(&a)
+					status = "deploying: " + state(&a)
 				case a.Instances == 0:
 					status = "-"
 				case slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool { return t.FailingCheck() != nil }):
-					status = "is unhealthy: " + state(&a)
+					status = "unhealthy: " + state(&a)
 				case ready < a.Instances:
-					status = "runs: " + state(&a)
+					status = "running: " + state(&a)
 				}
 				rows = append(rows, []string{a.ID, fmt.Sprintf("%d/%d", ready, a.Instances), output.Since(parseTime(a.VersionInfo.LastConfigChange)), status})
 			}
@@ -87,8 +87,8 @@ func showCommand() *cobra.Command {
 		}{a, volumes}
 		return output.Show(c, shown, func(out *output.Printer) {
 			out.Columns([][]string{
-				{"service", a.ID}, {"runs", cmp.Or(a.Cmd, strings.Join(a.Args, " "), a.Image(), containers(a))},
-				{"state", state(a) + why}, {"dns", dnsNames(a)}, {"needs", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},
+				{"service", a.ID}, {"command", cmp.Or(a.Cmd, strings.Join(a.Args, " "), a.Image(), containers(a))},
+				{"state", state(a) + why}, {"dns", dnsNames(a)}, {"resources", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},
 				{"versions", strings.Join(known.Versions[:min(5, len(known.Versions))], " ")},
 			})
 			out.Line("")

@@ -195,7 +195,7 @@ func (t *trace) summary(s *replaySummary) error {
 	if t.json {
 		return output.WriteJSON(t.out, s, "")
 	}
-	verdict := "all as recorded"
+	verdict := "all match the recording"
 	switch {
 	case s.Difference != "":
 		verdict = "the last one differs"

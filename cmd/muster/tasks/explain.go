@@ -117,7 +117,7 @@ func printRole(p *output.Printer, r *protocol.Explanation_Role) {
 	}
 	if len(rows) > 0 {
 		p.Line("")
-		p.Table([]string{"AGENTS", "REASON", "ENDS", "DETAIL", "SUCH AS"}, rows)
+		p.Table([]string{"AGENTS", "REASON", "EXPIRES", "DETAIL", "EXAMPLE"}, rows)
 	}
 	rows = nil
 	for _, h := range r.GetHolders() {

@@ -10,6 +10,7 @@ import (
 
 	"muster/cmd/muster/ask"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -110,7 +111,7 @@ func printFramework(out *output.Printer, f *master.Response_GetFrameworks_Framew
 	}
 	if len(rows) > 0 {
 		out.Line("")
-		out.Table([]string{"TASK", "STATE", "RESOURCES", "SINCE", "WHY"}, rows)
+		out.Table([]string{"TASK", "STATE", "RESOURCES", "SINCE", "REASON"}, rows)
 	}
 	rows = nil
 	for _, o := range f.GetOffers() {
@@ -179,7 +180,7 @@ func frameworkState(f *master.Response_GetFrameworks_Framework) string {
 	case f.GetUnregisteredTime() != nil:
 		return "completed"
 	case f.GetRecovered():
-		return "awaited"
+		return resolve.AwaitedLabel
 	case !f.GetConnected():
 		return "disconnected"
 	case !f.GetActive():

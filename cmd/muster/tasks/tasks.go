@@ -51,7 +51,7 @@ func tasksCommand() *cobra.Command {
 			for _, t := range list {
 				state, framework := taskState(t), t.GetFrameworkId().GetValue()
 				if awaited[t.GetAgentId().GetValue()] && !t.GetState().Terminal() {
-					state += ", " + resolve.Awaited
+					state += ", agent " + resolve.AwaitedLabel
 				}
 				rows = append(rows, []string{
 					t.GetTaskId().GetValue(), state, host[t.GetAgentId().GetValue()],
@@ -59,7 +59,7 @@ func tasksCommand() *cobra.Command {
 				})
 			}
 			out.Spare("FRAMEWORK", "RESOURCES")
-			out.Table([]string{"TASK", "STATE", "HOST", "RESOURCES", "SINCE", "FRAMEWORK", "WHY"}, rows)
+			out.Table([]string{"TASK", "STATE", "HOST", "RESOURCES", "SINCE", "FRAMEWORK", "REASON"}, rows)
 			if n := len(r.GetGetTasks().GetCompletedTasks()); n > 0 && !all {
 				out.Line("\n%d completed: muster tasks --all", n)
 			}

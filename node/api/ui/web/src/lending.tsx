@@ -112,10 +112,10 @@ export function Lending() {
                 <>
                   <th scope="col">Protection</th>
                   <th scope="col" class="figures">
-                    Suffered
+                    Violations
                   </th>
                   <th scope="col" class="figures">
-                    Taken back
+                    Corrections
                   </th>
                 </>
               )}

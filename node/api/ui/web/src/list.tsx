@@ -4,7 +4,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { useRows } from "./api";
 import { number } from "./format";
-import { Loading, Problem, tone } from "./parts";
+import { Loading, Problem, tone, stateLabel } from "./parts";
 import { change, useRoute } from "./route";
 
 export interface Column<R> {
@@ -164,7 +164,7 @@ function Tools({ states, matched, total, caption }: { states: Record<string, num
         {names.length > 1 || chosen
           ? names.map(name => (
               <button class={`filter ${tone(name)}`} aria-pressed={name === chosen} onClick={() => change({ state: name === chosen ? "" : name, limit: "" })}>
-                {name} <b>{number(states?.[name] ?? 0)}</b>
+                {stateLabel(name)} <b>{number(states?.[name] ?? 0)}</b>
               </button>
             ))
           : null}

@@ -2,7 +2,7 @@
 import type { Told as Polled } from "./api";
 import { megabytes, number, plural } from "./format";
 import { EventList } from "./events";
-import { Ago, Loading, Meter, Problem, Section, tone } from "./parts";
+import { Ago, Loading, Meter, Problem, Section, tone, stateLabel } from "./parts";
 import { to } from "./route";
 import type { Overview as Told, Trouble } from "./things";
 
@@ -85,7 +85,7 @@ function Counts({ title, of, at, none }: { title: string; of: Record<string, num
         {states.length === 0 && <span class="dim">{none}</span>}
         {states.map(([state, n]) => (
           <a key={state} class={`state ${tone(state)}`} href={to([at], { state })}>
-            {number(n)} {state}
+            {number(n)} {stateLabel(state)}
           </a>
         ))}
       </p>

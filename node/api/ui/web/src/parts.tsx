@@ -8,12 +8,28 @@ import type { Amounts } from "./things";
 
 const good = ["running", "up", "connected", "healthy", "runs", "succeeded"];
 const bad = ["failed", "lost", "error", "dropped", "gone", "gone by operator", "unreachable", "unhealthy", "silent", "disconnected", "unknown", "quarantined"];
-const busy = ["staging", "starting", "killing", "awaited", "draining", "limited", "tightened", "freezing", "waits", "is changed", "not all ready"];
+const busy = ["staging", "starting", "killing", "pending", "awaited", "draining", "limited", "tightened", "freezing", "waits", "is changed", "not all ready"];
 
 export const tone = (state: string) => (good.includes(state) ? "good" : bad.includes(state) ? "bad" : busy.includes(state) ? "warn" : "");
 
+// Labels for the states whose names in the API do not read well.
+const labels = new Map([
+  ["silent", "unresponsive"],
+  ["fell silent", "became unresponsive"],
+  ["awaited", "not re-registered"],
+  ["runs", "running"],
+  ["waits", "waiting"],
+  ["is changed", "deploying"],
+  ["calm", "not limited"],
+  ["leads", "became leader"],
+  ["leads no more", "stepped down"],
+]);
+
+/** stateLabel returns the text that is shown for a state. */
+export const stateLabel = (state: string) => labels.get(state) ?? state;
+
 export function State({ of: state }: { of: string }) {
-  return <span class={`state ${tone(state)}`}>{state}</span>;
+  return <span class={`state ${tone(state)}`}>{stateLabel(state)}</span>;
 }
 
 /** useClock renders the component again at an interval in milliseconds, to keep relative times current. */

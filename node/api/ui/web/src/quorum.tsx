@@ -1,6 +1,6 @@
 // Quorum view: which nodes are voters, and why.
 import { usePoll } from "./api";
-import { Ago, Clock, Fact, Facts, Loading, Problem, Section, State } from "./parts";
+import { Ago, Clock, Fact, Facts, Loading, Problem, Section, State, stateLabel } from "./parts";
 import { to } from "./route";
 
 interface Member {
@@ -100,7 +100,7 @@ export function Quorum() {
                       <Clock at={Date.parse(e.time) / 1000} />
                     </td>
                     <td>
-                      {e.what} {name(e.node)}
+                      {stateLabel(e.what)} {name(e.node)}
                     </td>
                     <td>
                       <span class="why">

@@ -1,7 +1,7 @@
 // Global search by name.
 import { useEffect, useRef, useState } from "preact/hooks";
 import { ask, type Rows } from "./api";
-import { tone } from "./parts";
+import { tone, stateLabel } from "./parts";
 import { to } from "./route";
 import type { FrameworkRow, NodeRow, RoleRow, TaskRow } from "./things";
 
@@ -110,7 +110,7 @@ export function Search() {
           {hits.map((h, i) => (
             <li key={h.href} id={`hit${i}`} role="option" aria-selected={i === at}>
               <a href={h.href} onClick={close} tabIndex={-1}>
-                <small>{h.kind}</small> {h.name} {h.state && <span class={`state ${tone(h.state)}`}>{h.state}</span>}
+                <small>{h.kind}</small> {h.name} {h.state && <span class={`state ${tone(h.state)}`}>{stateLabel(h.state)}</span>}
               </a>
             </li>
           ))}

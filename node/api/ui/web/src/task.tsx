@@ -128,7 +128,7 @@ function check(task: Task) {
   const what = c.http ? `GET :${c.http.port ?? ""}${c.http.path ?? "/"}` : c.tcp ? `TCP :${c.tcp.port ?? ""}` : (c.command?.value ?? "");
   return (
     <>
-      <State of={healthy === undefined ? "awaited" : healthy ? "healthy" : "unhealthy"} /> <code>{what}</code> every {c.interval_seconds ?? 10} s
+      <State of={healthy === undefined ? "pending" : healthy ? "healthy" : "unhealthy"} /> <code>{what}</code> every {c.interval_seconds ?? 10} s
     </>
   );
 }
