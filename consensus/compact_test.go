@@ -24,7 +24,7 @@ func TestLogIsCompactedBySize(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.until(time.Minute, "the log to be cut", func() bool {
+	c.until(time.Minute, "the log to be compacted", func() bool {
 		first, err := l.running.Load().store.log.FirstIndex()
 		if err != nil {
 			t.Fatal(err)

@@ -90,7 +90,8 @@ func TestVoterWithCorruptLogRecoversFromPeers(t *testing.T) {
 		if !n.Status().Lost {
 			t.Error("the node does not report its log as lost")
 		}
-		c.until(10*time.Second, "it to be whole", func() bool { return !n.Status().Lost && n.Status().Term > 0 })
+		c.until(10*time.Second, "the node's log to recover",
+			func() bool { return !n.Status().Lost && n.Status().Term > 0 })
 		c.settled(10*time.Second, 3, 0)
 		acked := w.end()
 		time.Sleep(time.Second)
@@ -147,7 +148,7 @@ func TestNodeWithLostLogDoesNotVote(t *testing.T) {
 		}
 		c.run(st.Node)
 		c.requireOps(c.leader(20*time.Second), []string{"precious"})
-		c.until(20*time.Second, "no lost log", func() bool {
+		c.until(20*time.Second, "no node to report a lost log", func() bool {
 			return !slices.ContainsFunc(c.all(), func(n *node) bool { return n.Status().Lost })
 		})
 		c.settled(20*time.Second, 3, 0)
@@ -277,7 +278,7 @@ func testFullDisk(t *testing.T, leads bool) {
 	if leads && now == before {
 		t.Error("the node with a full disk is still the leader")
 	}
-	c.until(20*time.Second, "three voters without it", func() bool {
+	c.until(20*time.Second, "three voters without the failed node", func() bool {
 		st := c.leader(time.Second).Status()
 		return len(st.Voters) == 3 && !isMember(st.Voters, full)
 	})

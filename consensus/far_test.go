@@ -166,7 +166,8 @@ func TestLeaderShortensTimeoutsAfterLatencyDrops_Long(t *testing.T) {
 			cl.net.delay(0)
 			time.Sleep(20 * time.Minute)
 			if l := cl.leader(time.Second); l.timing().Heartbeat > slack*l.cfg.Heartbeat {
-				t.Errorf("long after round trips of %v ended, the leader's heartbeat is still %v", trip, l.timing().Heartbeat)
+				t.Errorf("long after round trips of %v ended, the leader's heartbeat is still %v",
+					trip, l.timing().Heartbeat)
 			}
 			calm := cl.term()
 			time.Sleep(5 * time.Minute)

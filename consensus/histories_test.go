@@ -55,7 +55,7 @@ func playHistory(t *testing.T, seed uint64) {
 			time.Sleep(time.Duration(h.random.Int64N(int64(1500 * time.Millisecond))))
 		}
 		h.heal()
-		c.until(30*time.Second, "an end of what was lost", func() bool { return !h.anyLost() })
+		c.until(30*time.Second, "all lost logs to recover", func() bool { return !h.anyLost() })
 		c.settled(30*time.Second, 3, 0)
 		close(h.stop)
 		writing.Wait()

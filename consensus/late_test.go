@@ -27,7 +27,7 @@ func TestTimeoutBackoffStabilizesSlowCluster(t *testing.T) {
 
 		c.net.delay(0)
 		lasts := c.term()
-		c.until(30*time.Minute, "the usual timeouts of all who wait for a leader", func() bool {
+		c.until(30*time.Minute, "all followers to return to the default timeouts", func() bool {
 			time.Sleep(10 * time.Second)
 			for _, n := range c.all() {
 				if n.Status().Role != Leader && n.timing().Heartbeat != n.cfg.Heartbeat {

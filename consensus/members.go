@@ -238,7 +238,7 @@ func (q *Quorum) release(node string, until time.Time) {
 }
 
 // errUnconfirmed means that a change was skipped because fresh responses from the members did not confirm it.
-var errUnconfirmed = errors.New("not all that it counts on answer")
+var errUnconfirmed = errors.New("not enough of the remaining voters respond")
 
 // change applies a membership change, provided that this node is still the leader, the membership has not changed in
 // the meantime, and fresh responses from the members lead to the same decision.

@@ -129,13 +129,14 @@ func TestSimultaneousFailuresDoNotShrinkVoters(t *testing.T) {
 			for range 100 {
 				time.Sleep(l.cfg.Heartbeat / 10)
 				if now := l.Status(); len(now.Voters) != 3 {
-					t.Fatalf("partition %d: got %d voters, want 3: %+v", i, len(now.Voters), now.Events[len(now.Events)-1])
+					t.Fatalf("partition %d: got %d voters, want 3: %+v",
+						i, len(now.Voters), now.Events[len(now.Events)-1])
 				}
 			}
 			for _, id := range cut {
 				c.net.isolate(id, false)
 			}
-			c.until(time.Minute, "an answer of each, and no change under way", func() bool {
+			c.until(time.Minute, "a response from every member and no pending change", func() bool {
 				st := l.Status()
 				if time.Since(st.Events[len(st.Events)-1].Time) < 3*l.cfg.Heartbeat {
 					return false

@@ -102,7 +102,8 @@ func TestProposeReturnsErrBusyWhenQueueIsFull(t *testing.T) {
 		}
 		wg.Wait()
 		if busy.Load() < 29 || uncertain.Load() < 1 || uncertain.Load()+refused.Load() > 21 {
-			t.Errorf("unexpected results: %d busy, %d uncertain, %d refused", busy.Load(), uncertain.Load(), refused.Load())
+			t.Errorf("unexpected results: %d busy, %d uncertain, %d refused",
+				busy.Load(), uncertain.Load(), refused.Load())
 		}
 	})
 }

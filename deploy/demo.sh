@@ -32,7 +32,7 @@ await() {
 	shift 2
 	until "$@" >/dev/null 2>&1; do
 		kill -0 "$dev" 2>/dev/null || { cat "$dir/dev.out" >&2; return 1; }
-		[ "$SECONDS" -lt "$end" ] || { echo "waited in vain for $what" >&2; return 1; }
+		[ "$SECONDS" -lt "$end" ] || { echo "timed out waiting for $what" >&2; return 1; }
 		sleep 0.1
 	done
 }

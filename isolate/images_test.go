@@ -149,10 +149,10 @@ func TestCommonImagesBehaveAsUnderDocker_Long(t *testing.T) {
 		arguments, parameters string
 		want                  string
 	}{
-		{like: "redis: a user by name, a volume, and a working directory that is his",
+		{like: "redis: a named user, a volume, and a working directory owned by that user",
 			image: look(v1.Config{User: "redis", Cmd: words("/look " + who + " -- write dump x -- ls ."), WorkingDir: "/data", Volumes: map[string]struct{}{"/data": {}}, ExposedPorts: map[string]struct{}{"6379/tcp": {}}}),
 			want:  "uid=999 gid=1000 groups=[29]; /data; HOME=/home/redis; USER=redis; dump"},
-		{like: "bitnami: a user by a number that has no name",
+		{like: "bitnami: a numeric user without a name",
 			image: look(v1.Config{User: "1001", Entrypoint: words("/look"), Cmd: words(who)}),
 			want:  "uid=1001 gid=0 groups=[]; /; HOME=/; USER=1001"},
 		{like: "grafana: user and group by number, and a working directory that is missing",
@@ -162,27 +162,28 @@ func TestCommonImagesBehaveAsUnderDocker_Long(t *testing.T) {
 			image: look(v1.Config{Entrypoint: words("/look args -- env NGINX_VERSION --"), Cmd: words("cat /etc/group"), Env: []string{"NGINX_VERSION=1.27", "EMPTY="}, StopSignal: "SIGQUIT",
 				Healthcheck: &v1.HealthConfig{Test: []string{"CMD-SHELL", "curl localhost"}, Interval: time.Minute}}),
 			arguments: "env PATH", want: "/look args -- env NGINX_VERSION -- env PATH; NGINX_VERSION=1.27; PATH=/usr/bin:/bin"},
-		{like: "one whose entrypoint was taken away", image: look(v1.Config{Entrypoint: []string{""}, Cmd: words("/look id")}), want: "uid=0 gid=0 groups=[]"},
-		{like: "python: a shell's command, found by the image's own PATH",
+		{like: "an image whose entrypoint is overridden", image: look(v1.Config{Entrypoint: []string{""}, Cmd: words("/look id")}), want: "uid=0 gid=0 groups=[]"},
+		{like: "python: a shell command that is found in the image's PATH",
 			image: look(v1.Config{Cmd: words("look env PATH"), Env: []string{"PATH=/nowhere:/"}}), want: "PATH=/nowhere:/"},
-		{like: "linuxserver.io: an init that must be the first process",
+		{like: "linuxserver.io: an init that must be PID 1",
 			image: look(v1.Config{Entrypoint: words("/init")}, registry.Layer(t, registry.File{Name: "init", Type: '2', Link: "look"})), arguments: "pid", want: "1"},
-		{like: "one that is told to be the first process, too", image: look(v1.Config{Entrypoint: words("/look")}), arguments: "pid", parameters: "init=false", want: "1"},
-		{like: "hadoop: a script that adds to the hosts, and asks for its own",
+		{like: "an image that is configured to run as PID 1", image: look(v1.Config{Entrypoint: words("/look")}), arguments: "pid", parameters: "init=false", want: "1"},
+		{like: "hadoop: a script that appends to /etc/hosts and reads its host name",
 			image: look(v1.Config{Entrypoint: words("/look append /etc/hosts 10.0.0.1\tnamenode -- append /etc/resolv.conf #x -- env HOSTNAME")}), want: "HOSTNAME=" + machine},
-		{like: "one whose script opens its output anew", image: look(v1.Config{Entrypoint: words("/look env A -- write /dev/stdout two -- append /dev/stderr x --")}), arguments: "env B", want: "A=; two; B="},
-		{like: "one in which cron writes to the output of the first process", image: look(v1.Config{Entrypoint: words("/look append /proc/1/fd/1 job")}), want: "job"},
-		{like: "elasticsearch: a program that looks for its disk, and for Docker", image: look(v1.Config{Entrypoint: words("/look mode /.dockerenv -- ls /etc")}),
+		{like: "an image whose script reopens its output", image: look(v1.Config{Entrypoint: words("/look env A -- write /dev/stdout two -- append /dev/stderr x --")}), arguments: "env B", want: "A=; two; B="},
+		{like: "an image in which cron writes to the output of PID 1", image: look(v1.Config{Entrypoint: words("/look append /proc/1/fd/1 job")}), want: "job"},
+		{like: "elasticsearch: a program that inspects its disk and detects Docker", image: look(v1.Config{Entrypoint: words("/look mode /.dockerenv -- ls /etc")}),
 			want: "-rwxr-xr-x 0:0 links=1; group hostname hosts mtab passwd resolv.conf"},
-		{like: "one that is read-only but for its volumes", parameters: "read-only",
+		{like: "an image that is read-only except for its volumes", parameters: "read-only",
 			image: look(v1.Config{Entrypoint: words("/look"), Cmd: words("write /data/x 1 -- cat /data/x -- write /x 1"), Volumes: map[string]struct{}{"/data": {}}}),
 			want:  "1; write: open /x: read-only file system"},
-		{like: "gitlab: what upper layers remove, replace and link", image: look(v1.Config{Entrypoint: words("/look")},
-			registry.Layer(t, file("a/old", "1"), file("a/kept", "2"), file("b/old", "3"), registry.File{Name: "su", Body: "x", Mode: 0o4755}, file("c", "file")),
-			registry.Layer(t, registry.File{Name: "a/.wh.old"}, registry.File{Name: "b/.wh..wh..opq"}, file("b/new", "4"), file("a/new", "5"), registry.File{Name: "a/hard", Type: '1', Link: "a/new"},
-				registry.File{Name: ".wh.c"}, registry.File{Name: "c/", Type: '5'}, file("c/now", "a directory"))),
+		{like: "gitlab: files that upper layers remove, replace and link",
+			image: look(v1.Config{Entrypoint: words("/look")},
+				registry.Layer(t, file("a/old", "1"), file("a/kept", "2"), file("b/old", "3"), registry.File{Name: "su", Body: "x", Mode: 0o4755}, file("c", "file")),
+				registry.Layer(t, registry.File{Name: "a/.wh.old"}, registry.File{Name: "b/.wh..wh..opq"}, file("b/new", "4"), file("a/new", "5"), registry.File{Name: "a/hard", Type: '1', Link: "a/new"},
+					registry.File{Name: ".wh.c"}, registry.File{Name: "c/", Type: '5'}, file("c/now", "a directory"))),
 			arguments: "ls /a -- ls /b -- cat /a/hard -- mode /a/new -- mode /su -- ls /c", want: "hard kept new; new; 5; -rwxr-xr-x 0:0 links=2; urwxr-xr-x 0:0 links=1; now"},
-		{like: "newer builders: layers of zstd", image: look(v1.Config{Entrypoint: words("/look")},
+		{like: "newer builders: zstd layers", image: look(v1.Config{Entrypoint: words("/look")},
 			packed(t, types.OCILayerZStd, file("oci", "1")), packed(t, "application/vnd.docker.image.rootfs.diff.tar.zstd", file("docker", "2"))), arguments: "cat /oci -- cat /docker", want: "1; 2"},
 		{like: "rocker: many layers", image: look(v1.Config{Entrypoint: words("/look")}, many...), arguments: "cat /last -- cat /n/0", want: "19; x"},
 	} {
@@ -195,9 +196,9 @@ func TestCommonImagesBehaveAsUnderDocker_Long(t *testing.T) {
 		}
 	}
 	for name, platforms := range map[string][]string{
-		"a list of Docker's":                       {"linux/s390x", "linux/OURS", "windows/OURS"},
-		"an index with attestations of BuildKit's": {"unknown/unknown", "linux/OURS", "unknown/unknown"},
-		"variants, the common one last":            {"linux/arm/v6", "linux/arm64/v9", "linux/amd64/v4", "linux/amd64/v3", "linux/OURS"},
+		"a Docker manifest list":              {"linux/s390x", "linux/OURS", "windows/OURS"},
+		"an index with BuildKit attestations": {"unknown/unknown", "linux/OURS", "unknown/unknown"},
+		"variants, the common one last":       {"linux/arm/v6", "linux/arm64/v9", "linux/amd64/v4", "linux/amd64/v3", "linux/OURS"},
 	} {
 		kind := types.OCIImageIndex
 		if strings.Contains(name, "Docker") {

@@ -171,7 +171,8 @@ func (p *testLeader) steal(role string) *attacker {
 			p.t.Error(err)
 		}
 	})
-	eventually(p.t, "it is met", func() bool { n, ok := p.mesh.Directory().Node(m.ID()); return ok && n.Alive })
+	eventually(p.t, "the peer to be discovered",
+		func() bool { n, ok := p.mesh.Directory().Node(m.ID()); return ok && n.Alive })
 	return s
 }
 
@@ -336,7 +337,7 @@ func TestLinksRequireMembership(t *testing.T) {
 		{"a gateway's agent", string(gateway.ID()), p.leader.RunsTasks, "not allowed to run tasks"},
 		{"a gateway", string(gateway.ID()), p.leader.IsMember, ""},
 		{"the founder's agent", string(p.mesh.ID()), p.leader.RunsTasks, ""},
-		{"a stranger's agent", "12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA", p.leader.RunsTasks, "a member of the cluster"},
+		{"a non-member's agent", "12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA", p.leader.RunsTasks, "a member of the cluster"},
 		{"a stranger", "12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA", p.leader.IsMember, "a member of the cluster"},
 	} {
 		err := c.may(c.peer)

@@ -45,8 +45,8 @@ func (x *acceptance) tryConvert(op *mesos.Offer_Operation) error {
 	}
 	parts := x.agent.Total.Parts()
 	if x.converted += parts * len(conversions); x.converted > maxConverted {
-		return mesos.Errorf("'accept.operations' converts too much at once: agent %s has %d different reservations and volumes; "+
-			"try this operation in a call of its own, or of fewer resources", x.agent.ID, parts)
+		return mesos.Errorf("'accept.operations' converts too many resources in one call: agent %s has %d different reservations and volumes; "+
+			"send this operation in a separate call, or with fewer resources", x.agent.ID, parts)
 	}
 	if err := x.left.Convert(own, conversions); err != nil {
 		return err
@@ -64,7 +64,8 @@ func (x *acceptance) validateFeedback(id string) error {
 		return mesos.Errorf("Invalid operation ID: %v", err)
 	}
 	if len(x.framework.Operations[id]) > 0 {
-		return mesos.Errorf("Operation ID '%s' is that of an operation which has not ended or was not acknowledged", id)
+		return mesos.Errorf("Operation ID '%s' is in use by an operation that has not finished or was not acknowledged",
+			id)
 	}
 	if !x.agent.Can(mesos.AgentInfo_Capability_AGENT_OPERATION_FEEDBACK) || !x.agent.Can(mesos.AgentInfo_Capability_RESOURCE_PROVIDER) {
 		return mesos.Errorf("Operation on agent default resources requested feedback, but agent %s does not have the required "+

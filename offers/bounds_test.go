@@ -95,7 +95,7 @@ func TestReservationsPerAgentAreLimited(t *testing.T) {
 	call = acceptCall([]*mesos.Offer_Operation{one, back})
 	call.Accept.OfferIds = []*mesos.OfferID{cluster.OfferID("m1-O2")}
 	s.send(parse("call 1 s1 m1-0000"), call)
-	want = "'accept.operations' converts too much at once: agent m1-S0 has 999 different reservations and volumes"
+	want = "'accept.operations' converts too many resources in one call: agent m1-S0 has 999 different reservations and volumes"
 	if got := strings.Join(s.w.log, "\n"); !strings.Contains(got, want) || s.w.core.Agents["m1-S0"].Total.Parts() != validate.MaxParts-1 {
 		t.Errorf("answered %.300s; want %s", got, want)
 	}

@@ -175,7 +175,7 @@ func (e *explanation) inactiveReason(id string) string {
 	case a.DiskFull:
 		return "its disk is full"
 	}
-	return "on its way out"
+	return "being removed"
 }
 
 func (e *explanation) role(role string) *protocol.Explanation_Role {

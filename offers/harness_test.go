@@ -263,7 +263,7 @@ func (m *Master) verifyI2() error {
 		}
 		for _, v := range offered.Shared().Proto() {
 			if !a.Total.Contains(resource.Of(v)) {
-				return fmt.Errorf("agent %s: I2: volume %s is not there, but offered", a.ID, resource.Of(v))
+				return fmt.Errorf("agent %s: I2: volume %s is offered but does not exist", a.ID, resource.Of(v))
 			}
 		}
 	}
@@ -280,7 +280,7 @@ func (m *Master) verify() error {
 		for _, o := range a.SortedOffers() {
 			offered = offered.Add(o.Resources)
 			if m.Offers[o.ID] != o || o.Framework.Offers[o.ID] != o {
-				fail("offer %s is not everywhere", o.ID)
+				fail("offer %s is missing from an index", o.ID)
 			}
 		}
 		for _, u := range a.UsedBy(nil) {
@@ -294,7 +294,7 @@ func (m *Master) verify() error {
 					continue
 				}
 				if inverse++; m.Inverse.Open[o.ID] != o || !o.Framework.Active() || !m.Active(a) {
-					fail("inverse offer %s of agent %s to framework %s should not be", o.ID, a.ID, o.Framework.ID)
+					fail("inverse offer %s of agent %s to framework %s should not exist", o.ID, a.ID, o.Framework.ID)
 				}
 			}
 		}
@@ -309,7 +309,7 @@ func (m *Master) verify() error {
 		}
 		for uuid, o := range a.Operations {
 			if f := m.Frameworks[o.Framework]; o.UUID != uuid || o.Agent != a.ID || f != nil && o.ID() != "" && !slices.Contains(f.Operations[o.ID()], o) {
-				fail("agent %s: operation %s is not where it should be", a.ID, o.ID())
+				fail("agent %s: operation %s is missing from an index", a.ID, o.ID())
 			}
 		}
 		if a.Link != nil && a.Link.Agent != a {
@@ -330,7 +330,7 @@ func (m *Master) verify() error {
 			fail("framework %s is subscribed in state %d", f.ID, f.State)
 		}
 		if f.Admitted() && f.Session == nil && f.Deadline == nil {
-			fail("framework %s has no stream and may stay away for ever", f.ID)
+			fail("framework %s has no stream and no failover deadline", f.ID)
 		}
 		if !f.Active() && len(f.Offers) > 0 && f.Session == nil {
 			fail("framework %s has offers and no stream", f.ID)
@@ -383,7 +383,7 @@ func (m *Master) verifyIndexes() error {
 		"maintenanceByFramework": reflect.DeepEqual(maintenanceByFramework, m.Inverse.ByFramework),
 	} {
 		if !same {
-			return fmt.Errorf("the index %q does not hold what there is", name)
+			return fmt.Errorf("the index %q is inconsistent", name)
 		}
 	}
 	return nil
@@ -401,7 +401,7 @@ func (m *Master) verifyAllocator() error {
 		}
 		for _, id := range cluster.SortedKeys(m.Frameworks) {
 			if got := m.Allocator.Held(id, a.ID); !got.Equal(held[id]) {
-				return fmt.Errorf("agent %s: framework %s uses and is offered %s, the allocator says %s", a.ID, id, held[id], got)
+				return fmt.Errorf("agent %s: framework %s uses and is offered %s, but the allocator records %s", a.ID, id, held[id], got)
 			}
 		}
 	}

@@ -88,7 +88,7 @@ func (m *Master) killForOperator(l cluster.Link, msg *protocol.Operate) {
 		t = f.Unreachable[k.GetTaskId().GetValue()]
 	}
 	if t == nil {
-		m.Reply(l, id, cluster.StatusNotFound, "No task '"+k.GetTaskId().GetValue()+"' of framework "+named+" is known, or its agent is still awaited")
+		m.Reply(l, id, cluster.StatusNotFound, "No task '"+k.GetTaskId().GetValue()+"' of framework "+named+" is known, or its agent has not re-registered yet")
 		return
 	}
 	if s := f.Session; s != nil && s.Link != nil { // the gateway repeats the kill to the next leader

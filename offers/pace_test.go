@@ -143,7 +143,8 @@ func TestLargestBacklogIsClosedFirst(t *testing.T) {
 	r.s.send(parse("call 1 s2 m1-0001"), reconcileCall(2*outbox.FairWeight))
 	r.s.run("pass 1s")
 	if full, other := r.s.w.core.Frameworks["m1-0000"], r.s.w.core.Frameworks["m1-0001"]; full.Session != nil || other.Session == nil {
-		t.Errorf("the first session is open: %t, the other: %t; want false, true", full.Session != nil, other.Session != nil)
+		t.Errorf("the first session is open: %t, the other: %t; want false, true",
+			full.Session != nil, other.Session != nil)
 	}
 }
 

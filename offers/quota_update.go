@@ -39,7 +39,7 @@ const maxQuotaCalls = 64
 // against the committed result of the earlier ones.
 func (r *roles) quotaCall(l cluster.Link, id uint64, call *master.Call) {
 	if len(r.waiting) >= maxQuotaCalls {
-		r.Reply(l, id, cluster.StatusUnavailable, "Too many changes of quotas wait: try again")
+		r.Reply(l, id, cluster.StatusUnavailable, "Too many quota changes are pending: try again")
 		return
 	}
 	r.waiting = append(r.waiting, func() {

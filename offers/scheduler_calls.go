@@ -20,7 +20,7 @@ func (m *Master) handleSchedulerCall(l cluster.Link, msg *protocol.Call) {
 		return
 	}
 	if call.GetType() == scheduler.Call_SUBSCRIBE {
-		refuse(cluster.StatusBadRequest, "Failed to validate scheduler::Call: a SUBSCRIBE call needs a stream of its own")
+		refuse(cluster.StatusBadRequest, "Failed to validate scheduler::Call: a SUBSCRIBE call needs its own stream")
 		return
 	}
 	id := call.GetFrameworkId().GetValue()

@@ -292,8 +292,8 @@ func (s *simulation) runRounds(rounds int) {
 }
 
 var (
-	seeds     = flag.Int("seeds", 6, "how many lives of the simulated cluster")
-	firstSeed = flag.Uint64("first-seed", 0, "of these lives")
+	seeds     = flag.Int("seeds", 6, "number of simulation runs")
+	firstSeed = flag.Uint64("first-seed", 0, "seed of the first run")
 )
 
 func TestSimulatedCluster(t *testing.T) {
@@ -357,7 +357,8 @@ func (s *simulation) healAndCheck() {
 			s.t.Errorf("agent %s has %s, but %s is used", a.id, known.Capacity(), used)
 		}
 		if len(known.Tasks) != len(a.tasks) {
-			s.t.Errorf("agent %s: the core records %d tasks, but the agent has %d", a.id, len(known.Tasks), len(a.tasks))
+			s.t.Errorf("agent %s: the core records %d tasks, but the agent has %d",
+				a.id, len(known.Tasks), len(a.tasks))
 		}
 	}
 }

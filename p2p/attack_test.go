@@ -250,22 +250,22 @@ func TestForgedAnnouncementsChangeNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := map[string][]byte{
-		"of who leads, signed by another":          v.seal(m, forged),
-		"in another's name":                        v.seal(m, inOthersName),
-		"of a member that is no voter":             v.seal(m, mine(directory.Leadership{Term: 9, Leader: v.Peer, Voters: []identity.PeerID{v.Peer}})),
-		"of an epoch without a mandate":            v.seal(m, mine(directory.Leadership{Term: 1, Leader: v.Peer, Voters: []identity.PeerID{v.Peer}, Epoch: 3})),
-		"that removes the leader":                  v.seal(m, mine(directory.Leadership{Term: 9, Leader: v.Peer, Voters: []identity.PeerID{v.Peer}, RemovedSum: directory.SumOf([]byte(`["` + m.id.Peer + `"]`))})),
-		"with a term that was changed on the way":  changed,
-		"of an earlier term, replayed":             old,
-		"of the last possible term":                v.seal(m, mine(directory.Leadership{Term: math.MaxUint64, Leader: v.Peer, Voters: []identity.PeerID{v.Peer}})),
-		"that is nothing":                          []byte("{}"),
-		"that is garbage":                          bytes.Repeat([]byte{0xfe}, 1000),
-		"that is too big":                          bytes.Repeat([]byte{' '}, directory.MaxAnnouncement+1),
-		"a record in another's name":               v.seal(m, directory.Announcement{Peer: m.id.Peer, Sequence: math.MaxUint64, Record: &directory.Record{Name: "taken over"}}),
-		"a record whose name is a terminal's code": v.seal(m, directory.Announcement{Sequence: now, Record: &directory.Record{Name: "\x1b[2J"}}),
+		"about the leader, signed by another node":                v.seal(m, forged),
+		"in another node's name":                                  v.seal(m, inOthersName),
+		"from a member that is not a voter":                       v.seal(m, mine(directory.Leadership{Term: 9, Leader: v.Peer, Voters: []identity.PeerID{v.Peer}})),
+		"for an epoch without a mandate":                          v.seal(m, mine(directory.Leadership{Term: 1, Leader: v.Peer, Voters: []identity.PeerID{v.Peer}, Epoch: 3})),
+		"that removes the leader":                                 v.seal(m, mine(directory.Leadership{Term: 9, Leader: v.Peer, Voters: []identity.PeerID{v.Peer}, RemovedSum: directory.SumOf([]byte(`["` + m.id.Peer + `"]`))})),
+		"with a term that was altered in transit":                 changed,
+		"replayed from an earlier term":                           old,
+		"with the highest possible term":                          v.seal(m, mine(directory.Leadership{Term: math.MaxUint64, Leader: v.Peer, Voters: []identity.PeerID{v.Peer}})),
+		"that is empty":                                           []byte("{}"),
+		"that is garbage":                                         bytes.Repeat([]byte{0xfe}, 1000),
+		"that is too big":                                         bytes.Repeat([]byte{' '}, directory.MaxAnnouncement+1),
+		"a record in another node's name":                         v.seal(m, directory.Announcement{Peer: m.id.Peer, Sequence: math.MaxUint64, Record: &directory.Record{Name: "taken over"}}),
+		"a record whose name contains a terminal escape sequence": v.seal(m, directory.Announcement{Sequence: now, Record: &directory.Record{Name: "\x1b[2J"}}),
 	}
 	v.gossip(m, append(slices.Collect(maps.Values(all)), v.seal(m, directory.Announcement{Sequence: now, Record: &directory.Record{Name: "honest"}}))...)
-	hosttest.Eventually(t, "an honest word is heard after them", func() bool { n, _ := m.directory.Node(v.Peer); return n.Name == "honest" })
+	hosttest.Eventually(t, "a valid announcement to be accepted afterwards", func() bool { n, _ := m.directory.Node(v.Peer); return n.Name == "honest" })
 	for name, raw := range all {
 		if m.validate(t.Context(), v.ID(), &pubsub.Message{Message: &pb.Message{Data: raw}}) == pubsub.ValidationAccept {
 			t.Errorf("forwarded an announcement %s", name)
@@ -376,8 +376,8 @@ func TestLeadershipRequiresValidWarrant(t *testing.T) {
 	later := warranted(t, f, 7, thief.Peer)
 	later.Term = 9
 	for name, l := range map[string]*directory.Leadership{
-		"without a warrant": forged, "with another's warrant": stolen, "with the warrant of another term": later,
-		"with a warrant that it signed": {Term: 9, Leader: thief.Peer, Voters: []identity.PeerID{thief.Peer}, Warrant: []byte(`{"body":"e30=","signature":""}`)},
+		"without a warrant": forged, "with another node's warrant": stolen, "with the warrant of another term": later,
+		"with a self-signed warrant": {Term: 9, Leader: thief.Peer, Voters: []identity.PeerID{thief.Peer}, Warrant: []byte(`{"body":"e30=","signature":""}`)},
 	} {
 		if err := tell(thief, l); err == nil {
 			t.Errorf("accepted a leadership %s", name)

@@ -74,7 +74,7 @@ func (m *Mesh) fetchRemoved(ctx context.Context) bool {
 		}
 		raw, err := m.requestRemoved(ctx, identity.PeerOf(p))
 		if err != nil {
-			m.log.Debug("removed members not told", "peer", identity.PeerOf(p), "err", err)
+			m.log.Debug("failed to fetch the list of removed members", "peer", identity.PeerOf(p), "err", err)
 			continue
 		}
 		if list, err := m.directory.SetRemoved(raw, l.RemovedSum); err == nil {
@@ -106,7 +106,7 @@ func (m *Mesh) answerRemoved(_ context.Context, s host.Stream) {
 		err = host.WriteRaw(s, directory.MaxRemovedList, raw)
 	}
 	if err != nil {
-		m.log.Debug("removed members not told", "peer", s.RemotePeer(), "err", err)
+		m.log.Debug("failed to fetch the list of removed members", "peer", s.RemotePeer(), "err", err)
 		_ = s.Reset()
 	}
 }

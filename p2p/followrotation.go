@@ -21,10 +21,10 @@ func (m *Mesh) applyRotation(introduced, retired []byte) (news bool) {
 	case errors.Is(err, identity.ErrRival) && m.invalidLog.Allow(m.id.Peer, time.Now()):
 		m.log.Error("conflicting CA rotations: one of the two new CAs was not created by the cluster's leader", "err", err)
 	case errors.Is(err, identity.ErrNotStored): // retried when the announcement is repeated
-		m.log.Error("the authority's change is not followed yet", "err", err)
+		m.log.Error("failed to apply the CA rotation, will retry", "err", err)
 	}
 	if err != nil {
-		m.log.Debug("not believed of the authority", "err", err)
+		m.log.Debug("ignoring an invalid CA update", "err", err)
 	}
 	if news {
 		oldest, newest := m.id.Authorities()

@@ -151,7 +151,7 @@ func TestBusyConnectionSurvivesMissedHeartbeats_Long(t *testing.T) {
 			t.Fatalf("after %v: %v", time.Since(began), err)
 		}
 	}
-	expectBroken(t, "a connection that carries nothing any more", s)
+	expectBroken(t, "a connection that no longer carries data", s)
 }
 
 // Over QUIC, a repeated handshake is the only sign that the peer's process has restarted.

@@ -63,11 +63,11 @@ func TestSideConnectionIsBidirectionalAndClosesWithMain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	expectBroken(t, "a stream that nobody listens for", unknown)
+	expectBroken(t, "a stream without a listener", unknown)
 
 	a.Disconnect(b.ID())
-	expectBroken(t, "the stream of who ended the main connection", there)
-	expectBroken(t, "the stream of its peer", back)
+	expectBroken(t, "the stream of the peer that closed the main connection", there)
+	expectBroken(t, "the other peer's stream", back)
 
 	c.Stop(1)
 	b = c.Start(1)

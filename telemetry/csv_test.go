@@ -91,7 +91,8 @@ func TestEndedTasksAreBounded(t *testing.T) {
 		h.Keep(nil)
 	}
 	if len(h.ended) != maxEndedTasks || h.ended[0].id != fmt.Sprint(2*maxEndedTasks) || h.endedStepCount != maxEndedTasks {
-		t.Errorf("retained %d short tasks, starting with %s, with %d steps", len(h.ended), h.ended[0].id, h.endedStepCount)
+		t.Errorf("retained %d short tasks, starting with %s, with %d steps",
+			len(h.ended), h.ended[0].id, h.endedStepCount)
 	}
 	for i := range 1000 {
 		for s := range steps + 1 {

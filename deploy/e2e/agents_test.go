@@ -58,7 +58,7 @@ func TestRemoteRegionAndAgentReconfiguration(t *testing.T) {
 	far.again("--region", "far", "--zone", "c", "--home-region", "near", "--attributes", "rack:y;disk:ssd", "--resources", "cpus:2;mem:512;disk:512")
 	c.settled()
 	var agent *master.Response_GetAgents_Agent
-	await(t, "the agent as it is now", func() bool {
+	await(t, "the agent's updated configuration", func() bool {
 		r, err := near.at(near.API(), client.JSON).Get(t.Context(), master.Call_GET_AGENTS)
 		for _, a := range r.GetGetAgents().GetAgents() {
 			if a.GetAgentInfo().GetHostname() == far.IP && len(a.GetAgentInfo().GetAttributes()) == 2 {
@@ -168,7 +168,7 @@ func TestAgentKeepsReservationsWhenSettingsChange(t *testing.T) {
 	d := c.nodes[0]
 	d.muster("reserve", d.Name, "keeper", "cpus:2,disk:2000", "--api", d.API(), "--principal", "ops")
 	d.muster("volume", "create", d.Name, "keeper", "v1", "1000", "--path", "data", "--api", d.API(), "--principal", "ops")
-	await(t, "the volume at its agent", func() bool {
+	await(t, "the volume to appear on its agent", func() bool {
 		_, text := get(t, "http://"+d.AgentAPI()+"/state")
 		return strings.Contains(text, `"persistence":{"id":"v1"`)
 	})

@@ -24,14 +24,14 @@ func TestLeaderIsAnnouncedInZooKeeper_Long(t *testing.T) {
 	place := "zk://" + address + "/site/mesos"
 	c := clusterOf(t, cluster.Config{Nodes: 3, Args: []string{"--announce", place}})
 	leader := c.settled()
-	await(t, "word of the silent server", func() bool {
+	await(t, "a log message about the unresponsive server", func() bool {
 		return strings.Contains(leader.Tail(1<<20), "failed to announce the leader in ZooKeeper")
 	})
 	if _, told := get(t, "http://"+c.other(leader).API()+"/muster/v1/announced?node="+leader.Name); !strings.Contains(told, `"kept":false`) || !strings.Contains(told, "could not connect") {
 		t.Errorf("the endpoint that doctor reads does not report the connection failure: %s", told)
 	}
 	startZooKeeper(t, address)
-	await(t, "word of the server", func() bool { return strings.Contains(leader.Tail(1<<20), `"announced the leader in ZooKeeper"`) }) // the server is now accepting clients
+	await(t, "a log message that the leader was announced", func() bool { return strings.Contains(leader.Tail(1<<20), `"announced the leader in ZooKeeper"`) }) // the server is now accepting clients
 	conn, events, err := zk.Connect([]string{address}, 10*time.Second, zk.WithLogInfo(false))
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +65,7 @@ func TestLeaderIsAnnouncedInZooKeeper_Long(t *testing.T) {
 	await(t, "the deleted record to be created again", func() bool { return found("json.info_") != "" })
 	leader.Kill()
 	next := c.settled()
-	await(t, "the next leader alone", func() bool { return strings.Contains(found("json.info_"), `"pid":"master@`+next.API()) })
+	await(t, "only the new leader to be announced", func() bool { return strings.Contains(found("json.info_"), `"pid":"master@`+next.API()) })
 }
 
 // startZooKeeper runs the ZooKeeper server that is bundled with Spark.

@@ -69,7 +69,7 @@ func TestCARotationWhileTasksRun_Long(t *testing.T) {
 	}
 	start(t, leader)
 	next := c.settled()
-	await(t, "certificates of the next authority", func() bool {
+	await(t, "certificates from the new CA", func() bool {
 		a := next.authority()
 		return a.Rotation != nil && a.Rotation.Step == "issuing" && len(a.Rotation.Behind) == 1 && a.Rotation.Behind[0].Name == away.Name
 	})
@@ -86,7 +86,7 @@ func TestCARotationWhileTasksRun_Long(t *testing.T) {
 		return true
 	})
 	next.muster("ca", "retire", "--api", away.API())
-	await(t, "the end of the old authority", func() bool { a := next.authority(); return a.Number == 1 && a.Rotation == nil })
+	await(t, "the old CA to be retired", func() bool { a := next.authority(); return a.Number == 1 && a.Rotation == nil })
 	c.settled()
 	if s := f.status("stays").GetState(); s != mesos.TaskState_TASK_RUNNING {
 		t.Errorf("task state = %v, want TASK_RUNNING", s)

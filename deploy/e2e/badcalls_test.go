@@ -54,9 +54,9 @@ func badCalls(t *testing.T, d *daemon) {
 		{"more than one value", "", with(), subscribe + subscribe, 400, "Failed to parse body into JSON: "},
 		{"deep JSON", "", with(), strings.Repeat(`{"x":`, 1<<20), 400, "Failed to "},
 		{"an array", "", with(), "[" + subscribe + "]", 400, "Failed to convert JSON into Call protobuf: "},
-		{"a text for a message", "", with(), `{"type":"SUBSCRIBE","subscribe":"x"}`, 400, "Failed to convert JSON into Call protobuf: "},
-		{"an array for one value", "", with(), own(`"type":["TEARDOWN"]`), 400, "Failed to convert JSON into Call protobuf: "},
-		{"an object for a text", "", with(), `{"type":"TEARDOWN","framework_id":{"value":{}}}`, 400, "Failed to convert JSON into Call protobuf: "},
+		{"a string instead of a message", "", with(), `{"type":"SUBSCRIBE","subscribe":"x"}`, 400, "Failed to convert JSON into Call protobuf: "},
+		{"an array instead of a single value", "", with(), own(`"type":["TEARDOWN"]`), 400, "Failed to convert JSON into Call protobuf: "},
+		{"an object instead of a string", "", with(), `{"type":"TEARDOWN","framework_id":{"value":{}}}`, 400, "Failed to convert JSON into Call protobuf: "},
 		{"required fields missing", "", with(), `{"type":"SUBSCRIBE","subscribe":{"framework_info":{"name":"x"}}}`, 400, "Missing required fields: "},
 		{"no protobuf", "", map[string]string{"Content-Type": mediaProtobuf}, subscribe, 400, "Failed to parse body into Call protobuf"},
 		{"truncated protobuf", "", map[string]string{"Content-Type": mediaProtobuf}, "\x08\x01\x1a\x7f\x0a", 400, "Failed to parse body into Call protobuf"},
@@ -67,14 +67,14 @@ func badCalls(t *testing.T, d *daemon) {
 		{"two IDs", "", with(), own(`"type":"SUBSCRIBE","subscribe":{"framework_info":{"user":"root","name":"x"}}`), 400,
 			"'framework_id' differs from 'subscribe.framework_info.id'"},
 		{"a short UUID", "", with(streamHeader, stream), own(`"type":"ACKNOWLEDGE","acknowledge":{"agent_id":{"value":"a"},"task_id":{"value":"t"},"uuid":"AAAA"}`), 400, "UUID"},
-		{"a type to come", "", with(streamHeader, stream), own(`"type":"UNKNOWN"`), 501, ""},
+		{"a type from a future version", "", with(streamHeader, stream), own(`"type":"UNKNOWN"`), 501, ""},
 		{"wrong Accept", "", with("Accept", "text/html"), subscribe, 406, "Expecting 'Accept' to allow "},
-		{"Accept of no interest", "", with("Accept", "text/html", streamHeader, stream), own(`"type":"REVIVE"`), 202, ""},
+		{"an irrelevant Accept header", "", with("Accept", "text/html", streamHeader, stream), own(`"type":"REVIVE"`), 202, ""},
 		{"SUBSCRIBE on a stream", "", with(streamHeader, stream), subscribe, 400, "Subscribe calls should not include the 'Mesos-Stream-Id' header"},
 		{"unknown framework", "", with(streamHeader, stream), `{"type":"TEARDOWN","framework_id":{"value":"nobody"}}`, 400, "Framework cannot be found"},
 		{"no stream", "", with(), own(`"type":"REVIVE"`), 400, "All non-subscribe calls should include the 'Mesos-Stream-Id' header"},
 		{"wrong stream", "", with(streamHeader, "5f7a2e0c-0000-4000-8000-000000000000"), own(`"type":"REVIVE"`), 400, "didn't match the stream ID currently associated with framework ID"},
-		{"a stream of no UUID", "", with(streamHeader, strings.Repeat("x", 4096)), own(`"type":"REVIVE"`), 400, "didn't match"},
+		{"a stream ID that is not a UUID", "", with(streamHeader, strings.Repeat("x", 4096)), own(`"type":"REVIVE"`), 400, "didn't match"},
 		{"a media type with parameters", "", with("Content-Type", "application/json; charset=utf-8", streamHeader, stream), own(`"type":"REVIVE"`), 202, ""},
 		{"leniency", "", with(streamHeader, stream), own(`"type":"DECLINE","unheard":{"of":[1]},"subscribe":null,"decline":{"offer_ids":[{"value":"o"}],"filters":{"refuse_seconds":"0.5"}}`), 202, ""},
 		{"20 MB", "", with(), `{"type":"` + strings.Repeat("x", 20<<20), 413, "larger than"},
@@ -132,7 +132,7 @@ func notSubscribed(t *testing.T, url string) {
 	_, rest, _ := strings.Cut(string(line[:n]), `"framework_id":{"value":"`)
 	framework, _, _ := strings.Cut(rest, `"`)
 	r.Body.Close()
-	await(t, "the end of a stream", func() bool {
+	await(t, "the stream to close", func() bool {
 		code, text := post(t, url, r.Header.Get(streamHeader), `{"framework_id":{"value":"`+framework+`"},"type":"REVIVE"}`)
 		return code == http.StatusForbidden && text == "Framework is not subscribed"
 	})
@@ -168,12 +168,12 @@ func badSubscriptions(t *testing.T, d *daemon) {
 	url := "http://" + d.API() + "/api/v1/scheduler"
 	info := func(rest string) string { return `{"user":"root","name":"x"` + rest + `}` }
 	for name, row := range map[string]struct{ body, text string }{
-		"a role with a slash at its end": {`{"framework_info":` + info(`,"role":"a/"`) + `}`, "/"},
-		"a role that goes up":            {`{"framework_info":` + info(`,"role":"a/../b"`) + `}`, ".."},
-		"roles without MULTI_ROLE":       {`{"framework_info":` + info(`,"roles":["a"]`) + `}`, "roles"},
-		"a role and MULTI_ROLE":          {`{"framework_info":` + info(`,"role":"a","capabilities":[{"type":"MULTI_ROLE"}]`) + `}`, "role"},
-		"a role twice":                   {`{"framework_info":` + info(`,"roles":["a","a"],"capabilities":[{"type":"MULTI_ROLE"}]`) + `}`, "uplicate"},
-		"a role of another suppressed":   {`{"framework_info":` + info(`,"role":"a"`) + `,"suppressed_roles":["b"]}`, "b"},
+		"a role with a slash at its end":              {`{"framework_info":` + info(`,"role":"a/"`) + `}`, "/"},
+		"a role that contains ..":                     {`{"framework_info":` + info(`,"role":"a/../b"`) + `}`, ".."},
+		"roles without MULTI_ROLE":                    {`{"framework_info":` + info(`,"roles":["a"]`) + `}`, "roles"},
+		"a role and MULTI_ROLE":                       {`{"framework_info":` + info(`,"role":"a","capabilities":[{"type":"MULTI_ROLE"}]`) + `}`, "role"},
+		"a role twice":                                {`{"framework_info":` + info(`,"roles":["a","a"],"capabilities":[{"type":"MULTI_ROLE"}]`) + `}`, "uplicate"},
+		"suppressing a role that the framework lacks": {`{"framework_info":` + info(`,"role":"a"`) + `,"suppressed_roles":["b"]}`, "b"},
 	} {
 		r, err := http.Post(url, mediaJSON, strings.NewReader(`{"type":"SUBSCRIBE","subscribe":`+row.body+`}`))
 		if err != nil {
@@ -199,9 +199,9 @@ func badOperatorCalls(t *testing.T, d *daemon) {
 			{"wrong type", "", with(), `{"type":"READ_FILE","read_file":7}`, 400, "Failed to convert JSON into Call protobuf"},
 			{"unknown type", "", with(), `{"type":"GET_RICH"}`, 400, "Expecting 'type' to be present"},
 			{"wrong Accept", "", with("Accept", "text/html"), `{"type":"GET_HEALTH"}`, 406, "Expecting 'Accept'"},
-			{"a good one", "", with(), `{"type":"GET_HEALTH"}`, 200, `{"type":"GET_HEALTH","get_health":{"healthy":true}}`},
-			{"a file that is not there", "", with(), `{"type":"READ_FILE","read_file":{"path":"/etc/passwd","offset":0}}`, 404, "not found"},
-			{"a huge one", "", with(), `{"type":"` + strings.Repeat("x", 20<<20), 413, "larger than"},
+			{"a valid call", "", with(), `{"type":"GET_HEALTH"}`, 200, `{"type":"GET_HEALTH","get_health":{"healthy":true}}`},
+			{"a missing file", "", with(), `{"type":"READ_FILE","read_file":{"path":"/etc/passwd","offset":0}}`, 404, "not found"},
+			{"a huge call", "", with(), `{"type":"` + strings.Repeat("x", 20<<20), 413, "larger than"},
 		})
 	}
 }

@@ -113,7 +113,7 @@ func TestDaemonKilledAtEveryStep_Long(t *testing.T) {
 			t.Errorf("the process of %s is missing: %v", id, err)
 		}
 	}
-	await(t, "the end of the executor's task", func() bool {
+	await(t, "the executor's task to terminate", func() bool {
 		_ = k.f.send(own.GetAgentId(), "e", "finish custom") // retried until the executor has resubscribed
 		return k.f.status("custom").GetState() == mesos.TaskState_TASK_FINISHED
 	})
@@ -126,11 +126,11 @@ func (k *crashTest) launch(verb string, pod bool) (id string) {
 	armed := !k.died()
 	for {
 		id = k.try(verb, pod)
-		await(k.T, "something to become of "+id, func() bool { return armed && k.died() || k.f.status(id) != nil })
+		await(k.T, "a status update for "+id, func() bool { return armed && k.died() || k.f.status(id) != nil })
 		if s := k.f.status(id); s == nil || s.GetSource() != mesos.TaskStatus_SOURCE_MASTER {
 			return id
 		}
-		k.Log("it went to the victim of before: ", k.f.status(id).GetMessage())
+		k.Log("the crash hit the previous victim: ", k.f.status(id).GetMessage())
 	}
 }
 
@@ -214,9 +214,9 @@ func (k *crashTest) over(id string) {
 			k.Logf("left: %v", left)
 		}
 	}()
-	await(k.T, "an end of what was made for "+id, func() bool { left = k.left(); return len(left) == 0 })
+	await(k.T, "the cleanup of the resources of "+id, func() bool { left = k.left(); return len(left) == 0 })
 	if n := k.f.count(func() int { return len(k.f.ends[id]) }); n != 1 {
-		k.Errorf("%d ends of %s: %v", n, id, k.f.saw(id))
+		k.Errorf("%d terminal updates for %s: %v", n, id, k.f.saw(id))
 	}
 	runs, last := k.runs(id), k.f.status(id).GetState()
 	if runs > 1 || last == mesos.TaskState_TASK_FINISHED && runs != 1 || last == mesos.TaskState_TASK_DROPPED && runs != 0 {

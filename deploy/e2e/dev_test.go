@@ -47,7 +47,7 @@ func TestDevelopmentCluster(t *testing.T) {
 			t.Errorf("second muster dev: got %v, want an address-in-use error", err)
 		}
 		left := begin(t, "run", "--shell", "--", "echo up; sleep 1000")
-		await(t, "a task that stays", func() bool { return strings.Contains(left.err.String(), "RUNNING") })
+		await(t, "a long-running task", func() bool { return strings.Contains(left.err.String(), "RUNNING") })
 		if err := dev.cmd.Process.Signal(unix.SIGINT); err != nil {
 			t.Fatal(err)
 		}
@@ -70,7 +70,7 @@ func TestDevClusterIsReadyWithThreeVoters(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	ownNetwork(t)
 	dev := begin(t, "dev", "--nodes", "3", "--dir", t.TempDir())
-	await(t, "it to be ready", func() bool { return strings.Contains(dev.out.String(), "Ctrl-C") })
+	await(t, "the cluster to be ready", func() bool { return strings.Contains(dev.out.String(), "Ctrl-C") })
 	var members cluster.Members
 	if parse(t, output(t, "nodes", "-o", "json"), &members); len(members.Voters()) != 3 {
 		t.Errorf("muster dev reported ready with voters %v, want 3 voters", members.Voters())

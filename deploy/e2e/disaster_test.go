@@ -53,8 +53,8 @@ func TestVoterRecoversFromCorruptLogAndFullDisk_Long(t *testing.T) {
 	ballast := onSmallDisk(t, dir)
 
 	victim.start()
-	await(t, "its complaint of the damage", func() bool { return strings.Contains(victim.logged(), "damaged") })
-	await(t, "its complaint of the disk, at another node", func() bool {
+	await(t, "a log message about the damaged log", func() bool { return strings.Contains(victim.logged(), "damaged") })
+	await(t, "another node to report the disk fault", func() bool {
 		return strings.Contains(string(leader.muster("nodes", "--api", leader.API())), "no space left on device")
 	})
 	own := string(victim.muster("quorum", "--api", victim.API()))

@@ -64,7 +64,8 @@ func oldEndpoints(t *testing.T, d *daemon) {
 			for _, method := range []string{http.MethodGet, http.MethodPost} {
 				code, header, text := send(t, method, "http://"+d.API()+url, nil, nil)
 				if code != http.StatusOK || header.Get("Content-Length") != strconv.Itoa(len(text)) {
-					t.Errorf("%s %s: status %d, Content-Length %q, body of %d bytes", method, url, code, header.Get("Content-Length"), len(text))
+					t.Errorf("%s %s: status %d, Content-Length %q, body of %d bytes",
+						method, url, code, header.Get("Content-Length"), len(text))
 				}
 				var v any
 				if path != "/health" {
@@ -81,7 +82,8 @@ func oldEndpoints(t *testing.T, d *daemon) {
 	shapes(t, d, f)
 	code, header, text := send(t, http.MethodGet, "http://"+d.API()+"/state", map[string]string{"Accept-Encoding": "gzip"}, nil)
 	if code != http.StatusOK || header.Get("Content-Length") != strconv.Itoa(len(text)) {
-		t.Errorf("compressed response: status %d, Content-Length %q, body of %d bytes", code, header.Get("Content-Length"), len(text))
+		t.Errorf("compressed response: status %d, Content-Length %q, body of %d bytes",
+			code, header.Get("Content-Length"), len(text))
 	}
 }
 
@@ -136,7 +138,8 @@ func agentEndpoints(t *testing.T, d *daemon) {
 		for _, url := range []string{path, path + "/", path + ".json", "/slave(1)" + path} {
 			code, header, text := send(t, http.MethodGet, "http://"+d.AgentAPI()+url, nil, nil)
 			if code != http.StatusOK || header.Get("Content-Length") != strconv.Itoa(len(text)) {
-				t.Errorf("%s: status %d, Content-Length %q, body of %d bytes: %.200s", url, code, header.Get("Content-Length"), len(text), text)
+				t.Errorf("%s: status %d, Content-Length %q, body of %d bytes: %.200s",
+					url, code, header.Get("Content-Length"), len(text), text)
 			}
 			var v any
 			if path != "/health" {

@@ -79,7 +79,7 @@ func TestCommandsRunInTasks_Long(t *testing.T) {
 	await(t, "the command of a client", func() bool { return running("4321") })
 	_ = gone.Process.Kill()
 	_ = gone.Wait() // it was killed
-	await(t, "the end of a command whose client is gone", func() bool { return !running("4321") })
+	await(t, "a command to exit after its client disconnected", func() bool { return !running("4321") })
 	if n := <-paused; n != 20_000_000 {
 		t.Errorf("the reader that paused got %d of 20000000 bytes", n)
 	}

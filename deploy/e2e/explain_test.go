@@ -29,7 +29,7 @@ func TestConstraintsAndExplanations(t *testing.T) {
 	explain := func(args ...string) string {
 		return string(near.muster(append([]string{"explain", "picky", "--api", near.API()}, args...)...))
 	}
-	if text := explain(); !strings.Contains(text, "has not answered 1 offer") || !strings.Contains(text, `HOSTNAME is "`+wanted.IP+`"`) {
+	if text := explain(); !strings.Contains(text, "has not responded to 1 offer") || !strings.Contains(text, `HOSTNAME is "`+wanted.IP+`"`) {
 		t.Errorf("muster explain does not mention the constraint: %s", text)
 	}
 	if code, text := get(t, "http://"+near.API()+"/muster/v1/explain?framework=picky&agent="+other.IP); code != http.StatusOK ||

@@ -94,7 +94,7 @@ func TestOperationsSucceedWithHighLatency_Long(t *testing.T) {
 	})
 	moved := allBut(all, leader)[0]
 	moved.kill()
-	await(t, "a member to find the others by it", func() bool {
+	await(t, "a member to find the others through this node", func() bool {
 		_, err := moved.tries("join", token.Token)
 		return err == nil
 	})
@@ -114,7 +114,7 @@ func TestVotersNearEachOtherArePreferred_Long(t *testing.T) {
 		}
 		return 100 * time.Millisecond
 	}, names...)
-	awaitFor(t, 6*patience, "a vote for all nodes beside the leader", func() bool {
+	awaitFor(t, 6*patience, "all nodes other than the leader to become voters", func() bool {
 		m, err := all[0].daemon.Members(t.Context())
 		return err == nil && m.LeaderName() != "" && !slices.ContainsFunc(m.Nodes, func(n cluster.Member) bool {
 			return site(n.Name) == site(m.LeaderName()) && n.Role != "leader" && n.Role != "voter"

@@ -22,7 +22,7 @@ func TestFaultsViolateNoInvariant_Long(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for _, nothing := range []string{"faults: none", "registry: none", " 0 ran", "looks at leaders: 0"} {
+	for _, nothing := range []string{"faults: none", "registry: none", " 0 ran", "samples of leaders: 0"} {
 		if strings.Contains(string(out), nothing) {
 			t.Errorf("the run did not exercise the cluster: %s", nothing)
 		}

@@ -24,7 +24,7 @@ func TestSandboxesAreDeletedUnderDiskPressure(t *testing.T) {
 	kept := d.sandbox(f.id(), "stays")
 	f.launchOne("goes", "echo done")
 	f.in(mesos.TaskState_TASK_FINISHED, "goes")
-	await(t, "the sandbox of the task that has ended to be removed", func() bool {
+	await(t, "the finished task's sandbox to be removed", func() bool {
 		found, err := filepath.Glob(filepath.Join(d.Dir, "agent", "slaves", "*", "frameworks", f.id(), "executors", "goes"))
 		return err == nil && len(found) == 0
 	})
@@ -58,7 +58,7 @@ func TestTaskOverDiskQuotaIsKilled(t *testing.T) {
 		len(s.GetLimitation().GetResources()) != 1 || s.GetLimitation().GetResources()[0].GetScalar().GetValue() != 8 {
 		t.Errorf("%v", s)
 	}
-	await(t, "the disk figures of a task", func() bool {
+	await(t, "a task's disk usage", func() bool {
 		var list []struct {
 			Statistics struct {
 				Used  uint64 `json:"disk_used_bytes"`

@@ -72,7 +72,7 @@ func burst(t *testing.T, f *framework) {
 	if err := f.session.Call(t.Context(), call); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "all of a burst", func() bool { return f.count(func() int { return len(f.states) }) >= n })
+	await(t, "all events of a burst", func() bool { return f.count(func() int { return len(f.states) }) >= n })
 	if n := f.count(func() int { return f.subscribed }); n != 1 {
 		t.Errorf("received SUBSCRIBED %d times, want 1", n)
 	}
@@ -176,7 +176,7 @@ func flooded(t *testing.T, d *daemon, framework, stream string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the end of a stream that is not read", func() bool {
+	await(t, "an unread stream to be closed", func() bool {
 		code, _, text := send(t, http.MethodPost, "http://"+d.API()+"/api/v1/scheduler",
 			map[string]string{"Content-Type": mediaProtobuf, streamHeader: stream}, strings.NewReader(string(body)))
 		if code != http.StatusAccepted && code != http.StatusForbidden && !strings.Contains(text, "cannot be found") {

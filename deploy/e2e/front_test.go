@@ -25,28 +25,28 @@ func TestSingleNodeAPI(t *testing.T) {
 		name string
 		test func(*testing.T, *daemon)
 	}{
-		{"bad calls are refused as Mesos does", badCalls},
-		{"errors of a subscription come as events", badSubscriptions},
-		{"bad calls of operators are refused", badOperatorCalls},
-		{"old endpoints answer under every name", oldEndpoints},
+		{"invalid calls are rejected as in Mesos", badCalls},
+		{"subscription errors arrive as events", badSubscriptions},
+		{"invalid operator calls are rejected", badOperatorCalls},
+		{"legacy endpoints respond under all their paths", oldEndpoints},
 		{"the agent shows its tasks", agentEndpoints},
-		{"files do not lead out of a sandbox", confinement},
+		{"file requests cannot escape a sandbox", confinement},
 		{"tasks have their user and environment", userAndEnvironment},
 		{"a task over its memory limit fails", outOfMemory},
 		{"hostile tasks harm neither their neighbours nor the daemon", hostile},
-		{"tasks do not call the APIs", callsOfTasks},
-		{"no link leads a nested container onto the host", nestedEscape},
-		{"a kill gives the grace it was told", killing},
-		{"a teardown ends the tasks", teardown},
-		{"checks over the network tell, and end what is unhealthy", checksOverTheNetwork},
-		{"checks by command see the files of their task", checksByCommand},
-		{"CPU time is the kernel's", measured},
-		{"run tells how its tasks end", runEnds},
-		{"run follows what its tasks write", runFollows},
+		{"tasks cannot call the APIs", callsOfTasks},
+		{"symlinks cannot lead a nested container onto the host", nestedEscape},
+		{"a kill honours its grace period", killing},
+		{"a teardown kills the tasks", teardown},
+		{"network checks report results and kill unhealthy tasks", checksOverTheNetwork},
+		{"command checks see the files of their task", checksByCommand},
+		{"CPU time matches the kernel's accounting", measured},
+		{"run reports how its tasks exit", runEnds},
+		{"run follows the output of its tasks", runFollows},
 		{"run kills its tasks on Ctrl-C", runInterrupted},
-		{"logs follow a task to its end", logsFollow},
-		{"events tell of a task as it happens", eventsTell},
-		{"every output in JSON parses", outputs},
+		{"logs follows a task until it exits", logsFollow},
+		{"events reports task updates as they happen", eventsTell},
+		{"all JSON output is valid", outputs},
 	} {
 		t.Run(one.name, func(t *testing.T) {
 			own := *d // a copy that reports failures to this subtest
@@ -65,7 +65,7 @@ func TestSingleNodeAPISurvivesFloodAndSlowReaders_Long(t *testing.T) {
 	d := newCluster(t, 1).nodes[0]
 	pid := d.PID()
 	unread := neverRead(t, d)
-	await(t, "the end of streams that are not read", func() bool {
+	await(t, "unread streams to be closed", func() bool {
 		return !slices.ContainsFunc(unread, func(c net.Conn) bool { return established(t, c) })
 	})
 	flood(t, d)

@@ -68,7 +68,7 @@ func TestClusterOverIPv6(t *testing.T) {
 	joiner := newHost(t, dir, "six4")
 	joiner.plug("eth0", "fd00:5055::4/64", "", nil, "wan")
 	joiner.must("join", made.Token, "--dir", joiner.dir, "--name", joiner.name, "--no-mdns")
-	await(t, "voters enough to do without one", func() bool { return len(first.members(api...).Voters()) == 3 })
+	await(t, "enough voters to tolerate one failure", func() bool { return len(first.members(api...).Voters()) == 3 })
 	first.kill()
 	for _, h := range all[1:] {
 		await(t, h.name+" to see the rest", func() bool { return h.sees([]string{"six2", "six3"}, api...) })

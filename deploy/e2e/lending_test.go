@@ -281,20 +281,21 @@ func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 
 	// Revocable tasks keep a fraction of their usage when throttled. If their usage were low, they would then be nearly
 	// idle and would not interfere with the server.
-	await(t, "the borrowers to keep a CPU busy", func() bool { return d.lending().Now.RevocableUsed.CPUs > 0.8 })
+	await(t, "the revocable tasks to keep a CPU busy", func() bool { return d.lending().Now.RevocableUsed.CPUs > 0.8 })
 	burst := time.Now()
 	d.tell(web, "server")
 	d.tell(web, "rival")
 	// The older task may never be frozen: once throttled this far, the revocable tasks can be ruled out as the cause of
 	// the server's waiting.
-	await(t, "the younger borrower to stand still", func() bool { return d.lending().place("freeze", "young") >= 0 })
+	await(t, "the younger revocable task to be frozen",
+		func() bool { return d.lending().place("freeze", "young") >= 0 })
 	// Stop the contention. If the server kept waiting despite the freeze, no task would be evicted for it.
 	if err := web.session.Kill(t.Context(), &mesos.TaskID{Value: proto.String("rival")}, nil); err != nil {
 		t.Fatal(err)
 	}
 	b.evicted("young", "Preempted: frozen; revocable tasks request ")
 	var l lending
-	await(t, "the record of it", func() bool { l = d.lending(); return l.place("evict", "young") >= 0 })
+	await(t, "the correction to be recorded", func() bool { l = d.lending(); return l.place("evict", "young") >= 0 })
 	for i, action := range []string{"withhold", "limit", "freeze", "evict"} {
 		task := ""
 		if i >= 2 {
@@ -360,17 +361,17 @@ func TestLentMemoryEndsWithItsBorrowers_Long(t *testing.T) {
 	b.run(o, job(o, "older", hold(held), part(o, "cpus", 0.1, true), part(o, "mem", .16*mb, true)),
 		job(o, "younger", hold(held), part(o, "cpus", 0.1, true), part(o, "mem", .16*mb, true)))
 	b.wants(0, 32, true)
-	await(t, "the borrowers to use what they were lent", func() bool { return d.lending().Now.RevocableUsed.Mem >= float64(2*held) })
+	await(t, "the revocable tasks to use their memory", func() bool { return d.lending().Now.RevocableUsed.Mem >= float64(2*held) })
 	rescinded := b.count(func() int { return b.rescinded })
 	wants := time.Now()
 	d.tell(web, "server")
 	b.evicted("younger", "MB are in use")
 	b.evicted("older", "MB are in use")
-	await(t, "no memory to be lent, and the offer of it to be taken back", func() bool {
+	await(t, "revocable memory to drop to zero and its offer to be rescinded", func() bool {
 		return d.lending().Now.Lent.Mem == 0 && b.count(func() int { return b.rescinded }) > rescinded
 	})
 	var l lending
-	await(t, "the owner to have all that it wants", func() bool { l = d.lending(); return l.Now.Used.Mem >= float64(wanted) })
+	await(t, "the non-revocable task to get all its memory", func() bool { l = d.lending(); return l.Now.Used.Mem >= float64(wanted) })
 	if l.place("evict", "younger") > l.place("evict", "older") {
 		t.Errorf("the older task was evicted first: %+v", l.Corrections)
 	}

@@ -66,7 +66,7 @@ func (d *daemon) signal(s unix.Signal) {
 // offered waits until the framework holds an offer from host or, if want is false, holds none.
 func (f *framework) offered(host string, want bool) {
 	f.t.Helper()
-	await(f.t, map[bool]string{true: "an offer of ", false: "the end of the offers of "}[want]+host, func() bool {
+	await(f.t, map[bool]string{true: "an offer of ", false: "the offers to be rescinded for "}[want]+host, func() bool {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		for _, o := range f.offers {
@@ -131,7 +131,7 @@ func TestMajorityLost_Long(t *testing.T) {
 	leader.start()
 	last.start()
 	c.settled()
-	await(t, "the one that did not come back to be named", func() bool {
+	await(t, "the missing node to be reported", func() bool {
 		m, err := leader.Members(t.Context())
 		return err == nil && len(m.Nodes) == 3 && slices.ContainsFunc(m.Nodes, func(n cluster.Member) bool { return !n.Alive && n.Name != "" })
 	})

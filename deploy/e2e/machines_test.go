@@ -275,8 +275,8 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 			return m.reads("/muster/v1/agents/" + of + "/files/download?path=" + sandbox(of) + "/stdout")
 		}, "out of %\n"},
 		{"usage", func(m *machine, of string) string { return m.reads("/muster/v1/usage?node=" + of) }, `"node":"%"`},
-		{"logs, by the end of an ID", func(m *machine, of string) string { return m.types("", "logs", "--framework", f.id(), "f-"+of) }, "out of %\n"},
-		{"exec, by the end of an ID", func(m *machine, of string) string { return m.types("", "exec", "f-"+of, "--", "cat", "stderr") }, "error of %\n"},
+		{"logs, by ID suffix", func(m *machine, of string) string { return m.types("", "logs", "--framework", f.id(), "f-"+of) }, "out of %\n"},
+		{"exec, by ID suffix", func(m *machine, of string) string { return m.types("", "exec", "f-"+of, "--", "cat", "stderr") }, "error of %\n"},
 		{"top", func(m *machine, of string) string { return m.types("", "top", "-o", "json") }, `"task_id": "of-%"`},
 		{"images", func(m *machine, of string) string { return m.types("", "images", of, "-o", "json") }, `"node": "%"`},
 		{"oversubscription", func(m *machine, of string) string { return m.types("", "oversubscription", of, "-o", "json") }, `"node": "%"`},
@@ -299,9 +299,9 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 		for i, from := range all {
 			to := all[(i+1)%len(all)].name
 			followed := from.beside("logs", "-f", "of-"+to)
-			await(t, "what was written", func() bool { return strings.Contains(followed.out.String(), "out of "+to) })
+			await(t, "the earlier output", func() bool { return strings.Contains(followed.out.String(), "out of "+to) })
 			from.types("", "exec", "of-"+to, "--", "sh", "-c", "echo more >>stdout")
-			await(t, "what is written now", func() bool { return strings.Contains(followed.out.String(), "more") })
+			await(t, "the new output", func() bool { return strings.Contains(followed.out.String(), "more") })
 			shell := from.sit("attach", "-it", "shell-"+to)
 			shell.types("stty size; echo in $MESOS_TASK_ID.\n", "30 90\r\nin shell-"+to+".")
 			shell.types("\x10\x11", "detached from shell-"+to)
@@ -323,7 +323,7 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 			}
 		}
 	})
-	t.Run("what operators change", func(t *testing.T) {
+	t.Run("operator changes", func(t *testing.T) {
 		for i, from := range all {
 			to, other := all[(i+1)%len(all)].name, all[(i+2)%len(all)]
 			from.must("reserve", to, "ops", "mem:32,disk:32")
@@ -358,7 +358,8 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 			f.end("of-" + to.name)
 			for _, m := range all {
 				if s := f.status("of-" + m.name); !drained[m.name] && s.GetState() != mesos.TaskState_TASK_RUNNING {
-					t.Errorf("after draining %s, the task on %s is %v, want TASK_RUNNING", to.name, m.name, s.GetState())
+					t.Errorf("after draining %s, the task on %s is %v, want TASK_RUNNING",
+						to.name, m.name, s.GetState())
 				}
 			}
 			from.must("reactivate", to.name)
@@ -381,7 +382,7 @@ func TestMachineFailureIsReported_Long(t *testing.T) {
 	rest := allBut(all, dies)
 	f := subscribe(t, rest[0].daemon, client.Protobuf, nil)
 	occupy(t, f, all)
-	await(t, "a quorum that can lose one", func() bool {
+	await(t, "a quorum that tolerates one failure", func() bool {
 		m, err := rest[0].daemon.Members(t.Context())
 		return err == nil && len(m.Voters()) == 3
 	})
@@ -407,7 +408,7 @@ func TestMachineFailureIsReported_Long(t *testing.T) {
 	next := settle(t, rest)
 	ended("after the leader's death")
 	for _, m := range rest {
-		for what, want := range map[string]string{"nodes": "awaited", "agents": "awaited", "tasks": "of-" + dies.name} {
+		for what, want := range map[string]string{"nodes": "not re-registered", "agents": "not re-registered", "tasks": "of-" + dies.name} {
 			if got := m.types("", what); !strings.Contains(got, want) {
 				t.Errorf("%s on %s does not print %q:\n%s", what, m.name, want, got)
 			}
@@ -423,7 +424,7 @@ func TestMachineFailureIsReported_Long(t *testing.T) {
 	}
 	dies.begin()
 	settle(t, all)
-	await(t, "nobody to be awaited", func() bool {
+	await(t, "all agents to re-register", func() bool {
 		n, err := next.daemon.Metric(t.Context(), "master/tasks_awaited")
 		return err == nil && n == 0
 	})

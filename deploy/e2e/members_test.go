@@ -123,7 +123,7 @@ func TestNodeLeaveAndForcedRemoval(t *testing.T) {
 		t.Fatalf("leave while a task is running: got %v, want an error", err)
 	}
 	leader.muster("leave", "--drain", "--api", leader.API())
-	await(t, "the end of its daemon", func() bool { return !leader.Running() })
+	await(t, "the node's daemon to exit", func() bool { return !leader.Running() })
 	for _, part := range []string{"identity", "quorum"} {
 		if _, err := os.Stat(filepath.Join(leader.Dir, part)); !os.IsNotExist(err) {
 			t.Errorf("%s still exists: %v", part, err)
@@ -131,7 +131,7 @@ func TestNodeLeaveAndForcedRemoval(t *testing.T) {
 	}
 	f.in(mesos.TaskState_TASK_KILLED, "led")
 	next := c.settled()
-	await(t, "the end of its agent", func() bool {
+	await(t, "the node's agent to be removed", func() bool {
 		return !strings.Contains(string(next.muster("agents", "--api", next.API())), leader.IP+":")
 	})
 	if names := next.members(); len(names) != 3 {
@@ -206,7 +206,7 @@ func TestNodeChangesNameAndRole(t *testing.T) {
 	}
 	d.Name, d.Args = "renamed", []string{"--role", "gateway"}
 	d.start()
-	await(t, "its agent, which has nothing to offer", func() bool {
+	await(t, "the node's agent, which has no resources to offer", func() bool {
 		return strings.Contains(string(leader.muster("agents", "--api", leader.API())), "overcommitted")
 	})
 	if names := leader.members(); !slices.Contains(names, "renamed") {
@@ -228,7 +228,7 @@ func TestNodeRemovalPreservesQuorum(t *testing.T) {
 		_, err := command(append([]string{"node", "remove", d.Name, "--api", by.API()}, force...)...)
 		return err
 	}
-	await(t, "the refusal to remove the second of two", func() bool {
+	await(t, "the removal of a needed voter to be rejected", func() bool {
 		leader := c.settled() // the leader may change
 		err := remove(c.other(leader), leader, "--force")
 		if err == nil {
@@ -236,8 +236,8 @@ func TestNodeRemovalPreservesQuorum(t *testing.T) {
 		}
 		return strings.Contains(err.Error(), "the quorum cannot do without it: start the unresponsive voters")
 	})
-	await(t, "the removal of the dead one", func() bool { return remove(dead, c.settled()) == nil })
-	await(t, "the removal of another", func() bool {
+	await(t, "the dead node to be removed", func() bool { return remove(dead, c.settled()) == nil })
+	await(t, "another node to be removed", func() bool {
 		leader := c.settled()
 		second := c.other(leader)
 		if remove(second, leader, "--force") != nil {
@@ -293,7 +293,7 @@ func TestDoctorReportsProblems_Long(t *testing.T) {
 		}
 	}
 	c.other(d).Kill()
-	await(t, "a warning of the silent node", func() bool {
+	await(t, "a warning about the unresponsive node", func() bool {
 		ill := verdicts("--dir", d.Dir)
 		return strings.HasPrefix(ill["members"], "warning: 1 of 3 members are unresponsive") && strings.HasPrefix(ill["quorum"], "warning: ")
 	})
@@ -334,7 +334,7 @@ func TestCloneOfLeaderIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer twin.Kill()
-	await(t, "doctor to say what is wrong", func() bool {
+	await(t, "doctor to report the problem", func() bool {
 		out, _ := exec.Command(binary, "doctor", "--dir", twin.Dir, "--api", twin.API()).Output()
 		return strings.Contains(string(out), "another machine has the same identity")
 	})
@@ -356,7 +356,7 @@ func TestQuorumLossIsDetected(t *testing.T) {
 			d.Kill()
 		}
 	}
-	await(t, "the end of the lead", func() bool { m, err := leader.Members(t.Context()); return err == nil && m.LeaderName() == "" })
+	await(t, "the node to lose leadership", func() bool { m, err := leader.Members(t.Context()); return err == nil && m.LeaderName() == "" })
 	out, err := exec.Command(binary, "doctor", "--dir", leader.Dir, "--api", leader.API()).Output()
 	if err == nil || !strings.Contains(string(out), "no other member responds:") || !strings.Contains(string(out), "not registered") {
 		t.Errorf("doctor: %v: %s", err, out)

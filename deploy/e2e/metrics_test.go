@@ -10,10 +10,10 @@ import (
 
 // without maps prefixes of documented Mesos metrics to the reason why they are absent here.
 var without = map[string]string{
-	"resource_providers/":                 "agents have no providers of CSI volumes",
+	"resource_providers/":                 "agents have no CSI volume providers",
 	"volume_gid_manager/":                 "a task's user owns its volumes",
-	"containerizer/mesos/disk/project_id": "numbers that nobody uses are found, not kept",
-	"registrar/state_fetch_ms":            "a leader has the registry in memory",
+	"containerizer/mesos/disk/project_id": "unused project IDs are discovered, not tracked",
+	"registrar/state_fetch_ms":            "the leader has the replicated state in memory",
 	"containerizer/docker/image_pull_ms":  "no image was pulled yet",
 	"containerizer/mesos/provisioner/":    "likewise",
 }
@@ -55,6 +55,7 @@ next:
 		}
 	}
 	if told["master/elected"] != 0 || told["master/slaves_active"] != 3 {
-		t.Errorf("a follower reports elected = %v and %v agents, want 0 and 3", told["master/elected"], told["master/slaves_active"])
+		t.Errorf("a follower reports elected = %v and %v agents, want 0 and 3",
+			told["master/elected"], told["master/slaves_active"])
 	}
 }

@@ -198,7 +198,7 @@ func TestSitesBehindNATAreOneCluster(t *testing.T) {
 	whole(t, all, "a-1", "a-2", "b-1", "public1", "public2")
 	crosses(t, a[0])
 
-	await(t, "a quorum that can lose one", func() bool { return len(first.members().Voters()) == 3 })
+	await(t, "a quorum that tolerates one failure", func() bool { return len(first.members().Voters()) == 3 })
 	first.kill()
 	rest := slices.DeleteFunc(all, func(h *host) bool { return h == first })
 	whole(t, rest, "a-1", "a-2", "b-1", "public2")
@@ -291,7 +291,7 @@ func TestPartitionedSitesConnectThroughRelay_Long(t *testing.T) {
 	}
 	all, addresses := public(t, nil, "a-1", "b-1", "c-1")
 	all[0].cut(addresses[1])
-	await(t, "a relay's connection", func() bool { return all[0].via("b-1") == "relay" })
+	await(t, "a relayed connection", func() bool { return all[0].via("b-1") == "relay" })
 	whole(t, all, "a-1", "b-1", "c-1")
 	crosses(t, all[0])
 }
@@ -322,7 +322,7 @@ func TestPoorlyConnectedLeaderTransfersLeadership_Long(t *testing.T) {
 		}
 	}
 	all[from].cut(lost...)
-	await(t, "a leader that all hear", func() bool {
+	await(t, "a leader that all nodes know", func() bool {
 		return !slices.ContainsFunc(all, func(h *host) bool { return leader(h.members()) != hub })
 	})
 	crosses(t, all[hub])

@@ -84,18 +84,18 @@ func TestTasksInContainerNetworks_Long(t *testing.T) {
 	}})
 	d := c.nodes[0]
 	f := subscribe(t, d, client.Protobuf, nil)
-	t.Run("a mapped port is reached from everywhere", func(t *testing.T) { mappedPort(t, d, f, other) })
-	t.Run("a pod has a network, and a task of it may have another", func(t *testing.T) { podNetworks(t, d, f) })
-	t.Run("a daemon that dies while a plugin works leaves nothing", func(t *testing.T) { f = killedInTheMiddle(t, c, f, dir) })
-	t.Run("a task that listens where it may not is ended", func(t *testing.T) { strayListener(t, d, f) })
-	t.Run("a network that cannot be taken down keeps its ports, and that is told", func(t *testing.T) { stuckNetwork(t, d, f, dir) })
+	t.Run("a mapped port is reachable from everywhere", func(t *testing.T) { mappedPort(t, d, f, other) })
+	t.Run("a pod has a network, and its tasks may have their own", func(t *testing.T) { podNetworks(t, d, f) })
+	t.Run("a daemon crash during a plugin call leaves nothing behind", func(t *testing.T) { f = killedInTheMiddle(t, c, f, dir) })
+	t.Run("a task that listens on an unallocated port is killed", func(t *testing.T) { strayListener(t, d, f) })
+	t.Run("a network that cannot be removed keeps its ports and is reported", func(t *testing.T) { stuckNetwork(t, d, f, dir) })
 	for _, id := range []string{"web", "plugged"} {
 		if err := f.session.Kill(t.Context(), &mesos.TaskID{Value: &id}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
 	f.end("web", "plugged")
-	await(t, "the end of all that was made", func() bool {
+	await(t, "all resources to be cleaned up", func() bool {
 		left, err := os.ReadDir(filepath.Join(d.Dir, "networks"))
 		mounts, _ := os.ReadFile("/proc/self/mounts")
 		devices, _ := net.Interfaces()
@@ -177,7 +177,7 @@ func killedInTheMiddle(t *testing.T, c *testCluster, f *framework, dir string) *
 	d := c.nodes[0]
 	calls := func() string { b, _ := os.ReadFile(filepath.Join(dir, "calls")); return string(b) }
 	f.launchOne("plugged", "cat /etc/resolv.conf; sleep 1000", in(&mesos.NetworkInfo{Name: proto.String("plugged")}))
-	await(t, "the plugin's work", func() bool { return calls() == "ADD\n" })
+	await(t, "the plugin to run", func() bool { return calls() == "ADD\n" })
 	d.Kill()
 	if err := os.WriteFile(filepath.Join(dir, "go"), nil, 0o644); err != nil {
 		t.Fatal(err)

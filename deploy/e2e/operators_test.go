@@ -53,7 +53,7 @@ func TestMachinesGoDownAndComeUp(t *testing.T) {
 	api := []string{"--api", leader.API()}
 	leader.muster(append([]string{"maintenance", "schedule", other.IP, "--at", "1h", "--for", "30m"}, api...)...)
 	var asked *mesos.InverseOffer // latest inverse offer that was accepted; a new leader sends another
-	await(t, "the answer in the status", func() bool {
+	await(t, "the framework's response to appear in the status", func() bool {
 		f.mu.Lock()
 		last := f.inverse
 		f.mu.Unlock()

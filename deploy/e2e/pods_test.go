@@ -93,8 +93,8 @@ func TestPods(t *testing.T) {
 		test func(*testing.T, *daemon)
 	}{
 		{"tasks of a pod share network, host name and a directory", podShares},
-		{"a task that fails ends its group", podFails},
-		{"usage tells what each task of a pod uses", podMeasured},
+		{"a failed task kills its group", podFails},
+		{"usage reports each task of a pod", podMeasured},
 		{"a container is launched into a task, and waited for", nestedByHand},
 		{"a pod survives its daemon", func(t *testing.T, d *daemon) { podSurvives(t, d, c) }},
 	} {
@@ -146,7 +146,7 @@ func podFails(t *testing.T, d *daemon) {
 	if m := f.status("fails").GetMessage(); !strings.Contains(m, "exited with status 3") {
 		t.Errorf("unexpected status message %q", m)
 	}
-	await(t, "the end of the pod", func() bool {
+	await(t, "the pod to exit", func() bool {
 		_, text := get(t, "http://"+d.AgentAPI()+"/containers?show_nested=true")
 		return strings.TrimSpace(text) == "[]"
 	})
@@ -158,7 +158,7 @@ func podMeasured(t *testing.T, d *daemon) {
 	f.begin("other", "sleep 1000")
 	f.in(mesos.TaskState_TASK_RUNNING, "busy", "idle", "other")
 	var text string
-	await(t, "the use of the last minute", func() bool {
+	await(t, "the usage of the last minute", func() bool {
 		var view struct {
 			Tasks []struct {
 				TaskID string `json:"task_id"`

@@ -60,7 +60,7 @@ volumes: [{name: between}]
 	if before.Status != "STABLE" || len(before.Instances) != 1 || len(before.Instances[0].Containers) != 2 {
 		t.Fatalf("unexpected status of the running pod: %+v", before)
 	}
-	await(t, "what one container wrote and the other read", func() bool {
+	await(t, "one container to read the other's output", func() bool {
 		return strings.Contains(string(d.muster("service", "logs", "shop/pod", "--api", d.API())), "reader  hush of writer\n")
 	})
 
@@ -105,7 +105,7 @@ func TestMassHealthCheckFailureKillsNoInstance(t *testing.T) {
 	if err := needed.Close(); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "one that was tried instead to end for its health", func() bool {
+	await(t, "the unhealthy replacement to be killed", func() bool {
 		return strings.Contains(string(d.muster("service", "show", "web", "-o", "json", "--api", d.API())), "lastTaskFailure")
 	})
 	now := d.service("web")

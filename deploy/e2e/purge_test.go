@@ -90,7 +90,7 @@ func entries(t *testing.T, d *daemon, dir string) (n int) {
 func (d *daemon) spotless(t *testing.T, links int) {
 	t.Helper()
 	var left []string
-	await(t, "the end of all that was made", func() bool {
+	await(t, "all resources to be cleaned up", func() bool {
 		left = nil
 		for _, dir := range []string{"containers", "networks", "volume-secrets", "images/containers"} {
 			if entries(t, d, dir) > 0 {

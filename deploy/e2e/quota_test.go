@@ -88,13 +88,14 @@ func TestQuotaLimitSurvivesFailover(t *testing.T) {
 
 	roles("held")
 	by("POST", "/api/v1", update("0.15", "96", ""), http.StatusOK, "")
-	await(t, "an offer of what the limit was raised by", func() bool {
+	await(t, "an offer of the resources that the raised limit allows", func() bool {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		for _, o := range f.offers {
 			if o.GetAllocationInfo().GetRole() == "held" {
 				if cpus, mem := scalar(o, "cpus"), scalar(o, "mem"); len(f.offers) != 1 || cpus != 0.05 || mem != 32 {
-					t.Fatalf("got %d offers, one with cpus %g and mem %g; want one with 0.05 and 32", len(f.offers), cpus, mem)
+					t.Fatalf("got %d offers, one with cpus %g and mem %g; want one with 0.05 and 32",
+						len(f.offers), cpus, mem)
 				}
 				return true
 			}

@@ -50,7 +50,7 @@ func TestStateIsRecoveredAfterQuorumLoss_Long(t *testing.T) {
 	// An old voter comes back with the log of the lost quorum.
 	old := c.nodes[0]
 	start(t, old)
-	await(t, "it in the new quorum", func() bool {
+	await(t, "the node to join the new quorum", func() bool {
 		m, err := old.Members(t.Context())
 		return err == nil && m.LeaderName() == last.Name && strings.Contains(old.logged(), "in the cluster's new epoch")
 	})
@@ -87,7 +87,7 @@ func TestNodeNewerThanSnapshotRejoins_Long(t *testing.T) {
 	saved := filepath.Join(t.TempDir(), "registry")
 	first.muster("snapshot", "save", saved, "--api", first.API())
 	late.muster("leave", "--drain", "--api", late.API())
-	await(t, "the end of its daemon", func() bool { return !late.Running() })
+	await(t, "the node's daemon to exit", func() bool { return !late.Running() })
 	late.Name = "late"
 	late.muster("join", c.Token, "--dir", late.Dir, "--name", late.Name, "--no-mdns")
 	start(t, late)

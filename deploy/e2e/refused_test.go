@@ -74,13 +74,13 @@ func TestDeniedEBPFLogsOneWarning(t *testing.T) {
 			CPUSeconds float64 `json:"cpu_seconds"`
 		}
 	}
-	await(t, "what the task uses", func() bool {
+	await(t, "the task's usage", func() bool {
 		return d.JSON(t.Context(), "/muster/v1/usage", &u) == nil && len(u.Tasks) == 1 && u.Tasks[0].CPUSeconds > .05
 	})
 	if u.Source != "cgroup" {
 		t.Errorf("usage source = %s, want cgroup", u.Source)
 	}
-	await(t, "what the node lends", func() bool { return d.lending().Now.Allocated.CPUs > 0 })
+	await(t, "the node's revocable resources", func() bool { return d.lending().Now.Allocated.CPUs > 0 })
 	if s := f.status("busy"); s.GetState() != mesos.TaskState_TASK_RUNNING {
 		t.Errorf("task state = %v, want TASK_RUNNING", s)
 	}

@@ -55,7 +55,7 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 	for _, m := range all {
 		m.cut(netip.MustParseAddr("198.18.0.3"), netip.MustParseAddr("198.18.0.4")) // the hosts are unreachable too
 	}
-	await(t, "the worker to miss its leader", func() bool { return trier.members().LeaderName() == "" })
+	await(t, "the worker to lose its leader", func() bool { return trier.members().LeaderName() == "" })
 
 	for _, c := range []struct {
 		args []string
@@ -118,12 +118,12 @@ func TestPartitionedNodeRevertsNoChanges_Long(t *testing.T) {
 	lone, rest := all[0], all[1:]
 	await(t, "three voters", func() bool { return len(lone.members().Voters()) == 3 })
 	lone.cut(netip.MustParseAddr(rest[0].address), netip.MustParseAddr(rest[1].address))
-	await(t, "a leader of the others", func() bool {
+	await(t, "the other nodes to elect a leader", func() bool {
 		name := rest[0].members().LeaderName()
 		return name != "" && name != lone.name
 	})
 	rest[0].must("weight", "set", "web", "3")
-	await(t, "its log to miss a leader", func() bool { return strings.Contains(lone.tail(), `msg="this voter sees no leader" name=koeln for=`) })
+	await(t, "the node to log that it has no leader", func() bool { return strings.Contains(lone.tail(), `msg="this voter sees no leader" name=koeln for=`) })
 	if got, err := lone.tries("doctor"); err == nil || !strings.Contains(string(got), "on another member") || strings.Contains(string(got), "recover") {
 		t.Errorf("doctor with no responsive members: unexpected result %s, %v", got, err)
 	}

@@ -98,14 +98,14 @@ func TestServiceKeepsItsData(t *testing.T) {
 	}
 	d.muster("service", "run", file, "--api", d.API())
 	d.muster("service", "restart", "db", "--api", d.API())
-	await(t, "what the first instance has written", func() bool {
+	await(t, "the first instance's output", func() bool {
 		return string(d.muster("service", "logs", "db", "--api", d.API())) == "started\nstarted\n"
 	})
 	if _, err := command("service", "stop", "db", "--api", d.API()); err == nil || !strings.Contains(err.Error(), "--wipe") {
 		t.Errorf("deleting a service with data: got %v, want an error that mentions --wipe", err)
 	}
 	d.muster("service", "stop", "--wipe", "db", "--api", d.API())
-	await(t, "its room to be free again", func() bool {
+	await(t, "the service's resources to be released", func() bool {
 		return !strings.Contains(string(d.muster("resources", d.Name, "--api", d.API())), "marathon_task_id")
 	})
 }

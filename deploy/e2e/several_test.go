@@ -19,7 +19,7 @@ func TestCommandsFailOverToAnotherNode(t *testing.T) {
 	f.in(mesos.TaskState_TASK_RUNNING, ids...)
 	leader.Kill()
 	several := leader.API() + "," + other.API()
-	await(t, "the task by way of the other node", func() bool {
+	await(t, "the task to be listed through the other node", func() bool {
 		return strings.Contains(string(other.muster("tasks", "--api", several)), ids[0]+"   RUNNING")
 	})
 	for args, want := range map[string]string{"stop": ids[0], "drain": other.Name, "explain": f.id(), "quota set": "*"} {

@@ -61,7 +61,7 @@ func TestExampleSiteSurvivesUpdateAndFailure_Long(t *testing.T) {
 		t.Errorf("the counter was %d before the database's machine failed, but is %d afterwards", count, next)
 	}
 	rest[0].must("job", "start", "backup")
-	await(t, "a whole backup", func() bool {
+	await(t, "a complete backup", func() bool {
 		return strings.Contains(rest[1].types("", "job", "logs", "backup"), "PostgreSQL database dump complete")
 	})
 }
@@ -106,7 +106,7 @@ func updateUnderLoad(t *testing.T, all []*machine) {
 		})
 	}
 	await(t, "the new instances to be healthy", func() bool { return !old("TASK_KILLING") })
-	await(t, "the old ones to end", func() bool { return !old() })
+	await(t, "the old instances to stop", func() bool { return !old() })
 	stop()
 	clients.Wait()
 	for _, v := range asked {

@@ -71,7 +71,7 @@ func reconciles(t *testing.T, f *framework, ids ...string) {
 	if err := f.session.Reconcile(context.Background(), tasks...); err != nil {
 		t.Fatalf("reconcile: %v", err)
 	}
-	await(t, "the answers to a reconciliation", func() bool { return f.count(answers) == len(ids) })
+	await(t, "the responses to a reconciliation", func() bool { return f.count(answers) == len(ids) })
 }
 
 // A leader that dies right after responding with 202 may not have sent the task to the agent. The framework must
@@ -130,7 +130,7 @@ func TestTasksSurviveTheirDaemon(t *testing.T) {
 	for _, task := range brief { // these exit while the daemon is down
 		d.touch(id.GetValue(), task, "go")
 	}
-	await(t, "the brief tasks' end", func() bool {
+	await(t, "the short tasks to finish", func() bool {
 		alive := 0
 		for _, pid := range before {
 			if syscall.Kill(pid, 0) == nil {
@@ -286,7 +286,7 @@ func TestDeadVoterIsReplaced(t *testing.T) {
 	told := begin(t, "events", "--api", leader.API())
 	await(t, "events", func() bool { return strings.Contains(told.out.String(), "4 agents") })
 	victim.Kill()
-	await(t, "a voter in the dead one's place", func() bool {
+	await(t, "a voter to replace the dead one", func() bool {
 		n, roles := 0, voters()
 		for _, d := range c.nodes {
 			if r := roles[d.Name]; d != victim && (r == "voter" || r == "leader") {
@@ -295,7 +295,7 @@ func TestDeadVoterIsReplaced(t *testing.T) {
 		}
 		return n == 3 && roles[victim.Name] != "voter"
 	})
-	await(t, "to be told of it", func() bool {
+	await(t, "the change to be reported", func() bool {
 		out := told.out.String()
 		return strings.Contains(out, "node "+victim.Name+" is unresponsive") && strings.Contains(out, " is now voter (was ")
 	})

@@ -117,7 +117,7 @@ func teardown(t *testing.T, d *daemon) {
 
 func gone(t *testing.T, pid int) {
 	t.Helper()
-	await(t, "the end of process "+strconv.Itoa(pid), func() bool { return unix.Kill(pid, 0) != nil })
+	await(t, "the exit of process "+strconv.Itoa(pid), func() bool { return unix.Kill(pid, 0) != nil })
 }
 
 // used is a task in /muster/v1/usage.
@@ -163,7 +163,7 @@ func measured(t *testing.T, d *daemon) {
 	d.wrote(f.id(), "busy", "stdout", "idle")
 	var got used
 	var kernel float64
-	await(t, "the kernel's figure, and the memory held", func() bool {
+	await(t, "the kernel's CPU time and the memory usage to be reported", func() bool {
 		got = tasksOf(t, d, "busy")["busy"]
 		kernel = cpuOf(t, got.ContainerID)
 		return math.Abs(got.CPUSeconds-kernel) <= 0.02*kernel && got.MemTotal >= 1<<20

@@ -140,7 +140,7 @@ func TestTerminals(t *testing.T) {
 		p.types("sleep 4322; echo after\n", "sleep 4322")
 		await(t, "the command that is interrupted", func() bool { return running("4322") })
 		p.types("\x03", "^C")
-		await(t, "the end of what was interrupted", func() bool { return !running("4322") })
+		await(t, "the interrupted command to exit", func() bool { return !running("4322") })
 		p.types("exit 7\n", "exit 7")
 		if code := p.exit(); code != 7 {
 			t.Errorf("got exit code %d, want 7; screen: %q", code, p.screen())
@@ -148,11 +148,11 @@ func TestTerminals(t *testing.T) {
 	})
 	t.Run("a client that vanishes", func(t *testing.T) {
 		p := sit(t, 30, 90, append(append([]string{"exec"}, api...), "-it", "plain", "--", "sh", "-c", "sleep 4323 & exec sleep 4324")...)
-		await(t, "what it began", func() bool { return running("4323") && running("4324") })
+		await(t, "the command's child processes to start", func() bool { return running("4323") && running("4324") })
 		if err := p.cmd.Process.Kill(); err != nil {
 			t.Fatal(err)
 		}
-		await(t, "the end of what it began", func() bool { return !running("4323") && !running("4324") })
+		await(t, "the command's child processes to exit", func() bool { return !running("4323") && !running("4324") })
 	})
 	t.Run("attach", func(t *testing.T) {
 		p := in("attach", "-it", "shell")
@@ -161,7 +161,7 @@ func TestTerminals(t *testing.T) {
 			t.Errorf("a second writer was not rejected: %s", other.screen())
 		}
 		watches := begin(t, append([]string{"attach", "shell"}, api...)...)
-		await(t, "what is typed to be read elsewhere", func() bool {
+		await(t, "the typed input to reach another client", func() bool {
 			p.types("echo bo''th\n", "both")
 			return strings.Contains(watches.out.String(), "both")
 		})

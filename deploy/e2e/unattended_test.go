@@ -58,16 +58,17 @@ func TestAgentTimeoutSpansFailovers_Long(t *testing.T) {
 	changed := time.Now()
 	second.begin()
 	third := settle(t, rest)
-	awaitFor(t, 2*patience, "the agent to be given up", func() bool {
+	awaitFor(t, 2*patience, "the agent to be marked unreachable", func() bool {
 		n, err := third.daemon.Metric(t.Context(), "master/slaves_unreachable")
 		return err == nil && n == 1
 	})
 	if time.Since(died) < 60*time.Second || time.Since(changed) >= 75*time.Second {
-		t.Errorf("the node timed out %v after it died and %v after the second leader died", time.Since(died), time.Since(changed))
+		t.Errorf("the node timed out %v after it died and %v after the second leader died",
+			time.Since(died), time.Since(changed))
 	}
-	await(t, "the log to say so", func() bool { return strings.Contains(rest[0].tail()+rest[1].tail(), `msg="agent marked unreachable`) })
+	await(t, "the log message about it", func() bool { return strings.Contains(rest[0].tail()+rest[1].tail(), `msg="agent marked unreachable`) })
 	await(t, "the job to have failed", says("FAILED", "job", "show", "there"))
-	await(t, "the agent to be named", says("unreachable or gone: "+dies.name, "agents"))
+	await(t, "the agent to be listed", says("unreachable or gone: "+dies.name, "agents"))
 	if n, err := third.daemon.Metric(t.Context(), "registrar/log/voters_silent"); err != nil || n != 1 {
 		t.Errorf("%v voters are unresponsive, want 1 (%v)", n, err)
 	}
@@ -126,7 +127,7 @@ func TestUnresponsiveFrameworkHoldsFewOffers_Long(t *testing.T) {
 	comes.offered("bonn", true)
 	comes.teardown()
 	held := func() int { return silent.count(func() int { return len(silent.offers) }) }
-	await(t, "an offer of what is free again", func() bool { return held() > 0 })
+	await(t, "an offer of the released resources", func() bool { return held() > 0 })
 	if out := all[0].types("", "run", "--follow", "--", "echo", "hello"); out != "hello\n" || held() > 1 {
 		t.Errorf("muster run failed while an unresponsive framework held %d offers: %q", held(), out)
 	}
@@ -145,11 +146,11 @@ func TestDaemonSurvivesSIGHUPAndDoctorHandlesFreeze_Long(t *testing.T) {
 		}
 	}
 	signal(syscall.SIGHUP)
-	await(t, "its log to tell of the hangup", func() bool { return strings.Contains(m.tail(), "received SIGHUP") })
+	await(t, "the daemon to log SIGHUP", func() bool { return strings.Contains(m.tail(), "received SIGHUP") })
 	if left, err := m.daemon.Metric(t.Context(), "mesh/certificate_remaining_secs"); err != nil || left < (24*time.Hour).Seconds() {
 		t.Errorf("the certificate is valid for only %v s, %v", left, err)
 	}
-	await(t, "the end of its certificate for HTTPS", func() bool {
+	await(t, "the node's TLS certificate expiry metric", func() bool {
 		left, err := m.daemon.Metric(t.Context(), "tls/certificate_remaining_secs")
 		return err == nil && left > (30*24*time.Hour).Seconds()
 	})

@@ -41,7 +41,7 @@ func figures(records []history.Record) string {
 	for _, state := range ended {
 		ends[state]++
 	}
-	return fmt.Sprintf("faults: %s; daemons ended by full disks or themselves: %d\nregistry: %s\ntasks: %d launched, %d ran; %s\nsessions: %d; terms: %d; looks at leaders: %d, at agents: %d\n%s",
+	return fmt.Sprintf("faults: %s; daemons that exited on a full disk or unexpectedly: %d\nregistry: %s\ntasks: %d launched, %d ran; %s\nsessions: %d; terms: %d; samples of leaders: %d, of agents: %d\n%s",
 		list(faults), died, list(ops), launched, ran, list(ends), sessions, len(terms), sights, loads, leaderships(records))
 }
 
@@ -58,7 +58,8 @@ func builtinFigures(records []history.Record) string {
 			notes[r.Note.Event]++
 		}
 	}
-	return fmt.Sprintf("requests to services and jobs: %s; their notes: %s", list(requests), list(notes))
+	return fmt.Sprintf("requests to services and jobs: %s; events that their tasks recorded: %s",
+		list(requests), list(notes))
 }
 
 func kind(op *history.Op) string {

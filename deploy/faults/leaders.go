@@ -127,7 +127,7 @@ func leaderships(records []history.Record) string {
 			continue // these faults interrupt the leader only briefly, if at all
 		}
 		times := slices.Sorted(slices.Values(took[o]))
-		text += fmt.Sprintf("\noffers again after %s of the leader, the others %v apart: %.2f s, at most %.2f s (%d times)",
+		text += fmt.Sprintf("\ntime to the next offer after %s of the leader, with the others %v apart: %.2f s, at most %.2f s (%d times)",
 			o.kind, o.trip, times[len(times)/2].Seconds(), times[len(times)-1].Seconds(), len(times))
 	}
 	return text

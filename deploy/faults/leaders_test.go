@@ -33,7 +33,7 @@ func TestUnexplainedLeaderChangesAreReported(t *testing.T) {
 	if !strings.HasPrefix(got, "leaders: 3 changes; without a fault at 50s, from node 1 to 2 in term 4\n") {
 		t.Error(got)
 	}
-	if !strings.HasSuffix(got, "after kill of the leader, the others 50ms apart: 2.00 s, at most 2.00 s (1 times)") {
+	if !strings.HasSuffix(got, "after kill of the leader, with the others 50ms apart: 2.00 s, at most 2.00 s (1 times)") {
 		t.Error(got)
 	}
 }

@@ -26,7 +26,7 @@ func main() {
 }
 
 // errBroken indicates that invariants were violated. The details have already been printed.
-var errBroken = errors.New("promises were broken")
+var errBroken = errors.New("invariants were violated")
 
 type options struct {
 	seed          uint64
@@ -46,24 +46,26 @@ type options struct {
 func parse(args []string, out io.Writer) (o options, err error) {
 	set := flag.NewFlagSet("faults", flag.ContinueOnError)
 	set.SetOutput(out)
-	set.Uint64Var(&o.seed, "seed", 1, "of the schedule and of what is done")
-	set.DurationVar(&o.duration, "duration", 10*time.Minute, "of the faults")
-	set.IntVar(&o.nodes, "nodes", 5, "of the cluster; from four on, the last is behind a NAT")
-	set.BoolVar(&o.far, "far", false, "nodes are on sites 50 to 400 ms apart, there and back, and 1 % of packets get lost; none has a NAT")
-	set.IntVar(&o.line, "line", 0, "KB a second that a line between far sites carries (default any)")
-	set.IntVar(&o.frameworks, "frameworks", 3, "that use it")
+	set.Uint64Var(&o.seed, "seed", 1, "random seed for the fault schedule and the workload")
+	set.DurationVar(&o.duration, "duration", 10*time.Minute, "how long to inject faults")
+	set.IntVar(&o.nodes, "nodes", 5, "number of nodes; with four or more, the last one is behind a NAT")
+	set.BoolVar(&o.far, "far", false, "put nodes on sites with round-trip times of 50 to 400 ms and 1 % packet loss, without a NAT")
+	set.IntVar(&o.line, "line", 0, "bandwidth between distant sites in KB/s (default: unlimited)")
+	set.IntVar(&o.frameworks, "frameworks", 3, "number of frameworks")
 	set.BoolVar(&o.builtin, "builtin", true, "also run services with volumes, and jobs; both versions must support them")
-	kinds := set.String("kinds", "", "of faults, as kill,cut (default all)")
-	set.StringVar(&o.muster, "muster", "bin/muster", "the program under test")
-	set.StringVar(&o.other, "other", "", "another version of it, for upgrades (default: they are restarts)")
-	set.StringVar(&o.dir, "dir", "", "new directory for everything (default below "+os.TempDir()+")")
-	set.BoolVar(&o.keep, "keep", false, "keep the directory though all went well")
-	set.StringVar(&o.check, "check", "", "only check this history.jsonl again")
+	kinds := set.String("kinds", "", "kinds of faults, such as kill,cut (default: all)")
+	set.StringVar(&o.muster, "muster", "bin/muster", "path of the binary under test")
+	set.StringVar(&o.other, "other", "",
+		"path of another version of the binary, for upgrades (default: upgrades are restarts)")
+	set.StringVar(&o.dir, "dir", "", "new directory for all state and logs (default: in "+os.TempDir()+")")
+	set.BoolVar(&o.keep, "keep", false, "keep the directory even if the run succeeds")
+	set.StringVar(&o.check, "check", "", "check this history.jsonl instead of running a cluster")
 	if err := set.Parse(args); err != nil {
 		return o, err
 	}
 	if set.NArg() > 0 || o.nodes < 1 || o.nodes > 50 || o.frameworks < 1 || o.duration <= 0 {
-		return o, fmt.Errorf("expecting flags, 1 to 50 nodes, a framework or more and a duration: %v", args)
+		return o, fmt.Errorf(
+			"expecting only flags, with 1 to 50 nodes, at least one framework and a positive duration: %v", args)
 	}
 	if o.line < 0 || o.line > 0 && !o.far {
 		return o, fmt.Errorf("--line %d: expecting KB a second, and --far", o.line)
@@ -79,7 +81,7 @@ func parse(args []string, out io.Writer) (o options, err error) {
 			return o, err
 		}
 		if _, err := os.Stat(*p); err != nil {
-			return o, fmt.Errorf("the program is not built: %w", err)
+			return o, fmt.Errorf("the binary is missing: %w", err)
 		}
 	}
 	return o, nil

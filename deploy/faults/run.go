@@ -66,7 +66,7 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 			err = errors.Join(err, os.RemoveAll(o.dir))
 			return
 		}
-		fmt.Fprintf(out, "seed %d: everything is in %s\n", o.seed, o.dir)
+		fmt.Fprintf(out, "seed %d: state and logs are in %s\n", o.seed, o.dir)
 	}()
 	file, err := os.Create(filepath.Join(o.dir, "history.jsonl"))
 	if err != nil {
@@ -237,7 +237,7 @@ func (t *trial) mend(ctx context.Context, stopWriting func()) error {
 		_, err = t.world.Settled(ctx)
 	}
 	if err != nil {
-		t.stuck("the cluster does not settle: " + err.Error())
+		t.stuck("the cluster did not settle: " + err.Error())
 	}
 	stopWriting()
 	if err := cluster.Pause(ctx, workload.Longest); err != nil { // let the last write complete
@@ -261,11 +261,11 @@ func (t *trial) finishBuiltin(ctx context.Context) error {
 	}
 	t.requests.Wait()
 	var succeeded []history.Note
-	t.await(ctx, "services and jobs do not converge", func() (err error) {
+	t.await(ctx, "services and jobs did not converge", func() (err error) {
 		succeeded, err = t.builtin.Converged(ctx)
 		return err
 	})
-	t.await(ctx, "services and jobs are not deleted", func() error { return t.builtin.Delete(ctx) })
+	t.await(ctx, "services and jobs were not deleted", func() error { return t.builtin.Delete(ctx) })
 	notes, err := t.builtin.Journal.Read()
 	for _, n := range slices.Concat(notes, succeeded) {
 		t.log.Add(history.Record{Note: &n})

@@ -14,7 +14,7 @@ func main() {
 	flags, packages := split(os.Args[1:])
 	crashed, err := test(flags, packages)
 	for _, p := range crashed {
-		fmt.Printf("\nThe race detector crashed in %s, no test failed: once more.\n", p)
+		fmt.Printf("\nThe race detector crashed in %s although no test failed; retrying.\n", p)
 	}
 	if len(crashed) > 0 {
 		_, again := test(flags, crashed)

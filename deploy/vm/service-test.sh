@@ -7,7 +7,7 @@ await() { # await SECONDS WHAT COMMAND…
 	shift 2
 	until "$@" >/dev/null 2>&1; do
 		left=$((left - 1))
-		[ "$left" -gt 0 ] || { echo "waited in vain for $what"; journalctl -u muster -n 30 --no-pager; exit 1; }
+		[ "$left" -gt 0 ] || { echo "timed out waiting for $what"; journalctl -u muster -n 30 --no-pager; exit 1; }
 		sleep 1
 	done
 }

@@ -179,7 +179,7 @@ func TestCheckOfUnknownTypeIsUnavailable(t *testing.T) {
 
 // A command that hangs, before or after it starts, must not keep other probes waiting for a turn.
 func TestHungCommandDoesNotBlockOtherProbes(t *testing.T) {
-	for name, begins := range map[string]bool{"runs": true, "does not begin": false} {
+	for name, begins := range map[string]bool{"runs": true, "does not start": false} {
 		synctest.Test(t, func(t *testing.T) {
 			var hangs isolatetest.Behaviour
 			if !begins {
@@ -205,7 +205,8 @@ func TestHungCommandDoesNotBlockOtherProbes(t *testing.T) {
 			}
 			plans.Wait()
 			if seen != 6 || len(turns) != 0 {
-				t.Errorf("%s: got %d results in a minute with %d slots still held, want 6 and 0", name, seen, len(turns))
+				t.Errorf("%s: got %d results in a minute with %d slots still held, want 6 and 0",
+					name, seen, len(turns))
 			}
 			if begins {
 				wantNoneLeft(t, d)

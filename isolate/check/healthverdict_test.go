@@ -26,11 +26,12 @@ func TestHealth(t *testing.T) {
 		{"every failure, the third is fatal", &mesos.HealthCheck{}, yes, "+---", "1-1 2-2 3-3!"},
 		{"a success in between", &mesos.HealthCheck{}, yes, "--+--+", "0-1 1-2 2+ 3-1 4-2 5+"},
 		{"in the grace period failures do not count", &mesos.HealthCheck{GracePeriodSeconds: proto.Float64(3)}, nil, "-------", "4-1 5-2 6-3!"},
-		{"unless it was healthy", &mesos.HealthCheck{GracePeriodSeconds: proto.Float64(100)}, nil, "-+---", "1+ 2-1 3-2 4-3!"},
+		{"unless the task was healthy once", &mesos.HealthCheck{GracePeriodSeconds: proto.Float64(100)}, nil, "-+---", "1+ 2-1 3-2 4-3!"},
 		{"also before the daemon restarted", &mesos.HealthCheck{GracePeriodSeconds: proto.Float64(100)}, yes, "---", "0-1 1-2 2-3!"},
 		{"unhealthy when the daemon restarted", &mesos.HealthCheck{GracePeriodSeconds: proto.Float64(100)}, no, "-+", "0-1 1+"},
 		{"no grace at all", &mesos.HealthCheck{GracePeriodSeconds: proto.Float64(0), ConsecutiveFailures: proto.Uint32(1)}, nil, "-", "0-1!"},
-		{"0 failures are 1", &mesos.HealthCheck{ConsecutiveFailures: proto.Uint32(0)}, yes, "-", "0-1!"},
+		{"a limit of 0 failures counts as 1",
+			&mesos.HealthCheck{ConsecutiveFailures: proto.Uint32(0)}, yes, "-", "0-1!"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			began := time.Unix(1000, 0)

@@ -78,13 +78,13 @@ func TestHTTPProbe(t *testing.T) {
 		err          string
 	}{
 		{"code", "http", portOf(t, plain), "/teapot?a=b", 418, ""},
-		{"a certificate that nobody knows", "https", portOf(t, secure), "/teapot?a=b", 418, ""},
+		{"an untrusted certificate", "https", portOf(t, secure), "/teapot?a=b", 418, ""},
 		{"redirect", "http", portOf(t, plain), "/moved", 418, ""},
 		{"redirect to a name", "http", portOf(t, plain), "/named", 418, ""},
-		{"redirect without a place", "http", portOf(t, plain), "/nowhere", 304, ""},
-		{"redirects without end", "http", portOf(t, plain), "/round", 0, "redirected more than 50 times"},
+		{"redirect without a location", "http", portOf(t, plain), "/nowhere", 304, ""},
+		{"endless redirects", "http", portOf(t, plain), "/round", 0, "redirected more than 50 times"},
 		{"no path", "http", portOf(t, plain), "", 404, ""},
-		{"half an answer", "http", portOf(t, plain), "/cut", 0, "read response"},
+		{"a truncated response", "http", portOf(t, plain), "/cut", 0, "read response"},
 		{"nobody listens", "http", closedPort(t), "/", 0, "connection refused"},
 		{"not HTTPS", "https", portOf(t, plain), "/", 0, "HTTP response"},
 		{"no such port", "http", 70000, "/", 0, "port 70000 does not exist"},

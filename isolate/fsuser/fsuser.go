@@ -60,17 +60,17 @@ func (u User) become() error {
 		return fmt.Errorf("set the groups of user %d: %w", u.UID, errno)
 	}
 	if _, err := unix.SetfsgidRetGid(u.GID); err != nil {
-		return fmt.Errorf("take group %d: %w", u.GID, err)
+		return fmt.Errorf("switch to group %d: %w", u.GID, err)
 	}
 	if _, err := unix.SetfsuidRetUid(u.UID); err != nil {
-		return fmt.Errorf("take user %d: %w", u.UID, err)
+		return fmt.Errorf("switch to user %d: %w", u.UID, err)
 	}
 	// setfsuid and setfsgid do not report failure, so read the values back.
 	if uid, _ := unix.SetfsuidRetUid(-1); uid != u.UID {
-		return fmt.Errorf("take user %d: %w", u.UID, unix.EPERM)
+		return fmt.Errorf("switch to user %d: %w", u.UID, unix.EPERM)
 	}
 	if gid, _ := unix.SetfsgidRetGid(-1); gid != u.GID {
-		return fmt.Errorf("take group %d: %w", u.GID, unix.EPERM)
+		return fmt.Errorf("switch to group %d: %w", u.GID, unix.EPERM)
 	}
 	return nil
 }

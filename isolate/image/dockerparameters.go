@@ -106,7 +106,7 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 		if v == "json-file" || v == "local" {
 			return nil // equivalent: the output is stored on this node and can be read
 		}
-		return fmt.Errorf("%q is not supported: what a container writes is kept in its sandbox", v)
+		return fmt.Errorf("%q is not supported: a container's writes are stored in its sandbox", v)
 	},
 	"volume-driver": func(_ *options, v string, _ *capabilities) error {
 		if v == "local" {

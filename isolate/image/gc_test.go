@@ -108,10 +108,10 @@ func TestStoreRecoversFromInterruptedOperations(t *testing.T) {
 		"in the middle of a fetch and an unpack": func() error {
 			return os.MkdirAll(s.path("part", "layer-1", "fs", "x"), 0o755)
 		},
-		"after a layer was put aside": func() error {
+		"after a layer was moved to the trash": func() error {
 			return os.Rename(s.layerDir(img.Layers[0]), s.path("part", "gone-x"))
 		},
-		"after images were forgotten, before their layers went": func() error {
+		"after images were removed, but before their layers": func() error {
 			return writeJSON(s.path("catalog.json"), catalog{Images: map[string]*Image{}, Names: map[string]nameEntry{}})
 		},
 		"before a container's use was written": func() error { return os.MkdirAll(s.path("containers", "c9"), 0o700) },
@@ -304,7 +304,7 @@ func TestDiskWithoutInodeCountsHasSpace(t *testing.T) {
 	for name, test := range map[string]struct {
 		files, free uint64
 		has         bool
-	}{"ext4": {1000, 500, true}, "ext4, all but full": {1000, 10, false}, "Btrfs": {0, 0, true}, "CephFS": {1000, 1<<64 - 1, true}} {
+	}{"ext4": {1000, 500, true}, "ext4, nearly full": {1000, 10, false}, "Btrfs": {0, 0, true}, "CephFS": {1000, 1<<64 - 1, true}} {
 		if got := diskSpaceOf(&unix.Statfs_t{Blocks: 1000, Bavail: 500, Bsize: 4096, Files: test.files, Ffree: test.free}); got.has(1) != test.has {
 			t.Errorf("%s: %+v", name, got)
 		}

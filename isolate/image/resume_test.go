@@ -33,8 +33,8 @@ func TestInterruptedDownloadResumes(t *testing.T) {
 		asked  int32
 		err    error
 	}{
-		"of a registry that sends ranges": {true, 9, nil}, // five parts, with a failed attempt between each two
-		"of one that does not":            {false, 3, io.ErrUnexpectedEOF},
+		"registry supports range requests":         {true, 9, nil}, // five parts, with a failed attempt between each two
+		"registry does not support range requests": {false, 3, io.ErrUnexpectedEOF},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var asked atomic.Int32

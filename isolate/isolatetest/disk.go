@@ -70,7 +70,7 @@ func QuotaDisk(t testing.TB, kind string) {
 		if more, err := mount("loop,ro"); err != nil {
 			t.Fatalf("mount: %v\n%s%s", err, out, more)
 		}
-		t.Skipf("this kernel heeds no quotas of %s", kind)
+		t.Skipf("this kernel does not enforce quotas on %s", kind)
 	}
 	t.Setenv("TMPDIR", mounted)
 }

@@ -88,7 +88,7 @@ type OtherHost struct{ Namespace string }
 func NewOtherHost(t testing.TB) OtherHost {
 	t.Helper()
 	if !Inside() {
-		t.Fatal("the machine's own network is not to be changed: see OwnNetwork")
+		t.Fatal("refusing to change the machine's own network: use OwnNetwork")
 	}
 	h := OtherHost{Namespace: filepath.Join(t.TempDir(), "other")}
 	err := netns.Make(h.Namespace, nil)
@@ -96,7 +96,7 @@ func NewOtherHost(t testing.TB) OtherHost {
 		err = h.cable()
 	}
 	if err != nil {
-		t.Fatalf("another host: %v", errors.Join(err, netns.Release(h.Namespace)))
+		t.Fatalf("create another host: %v", errors.Join(err, netns.Release(h.Namespace)))
 	}
 	t.Cleanup(func() {
 		link, err := netlink.LinkByName(cable)

@@ -58,11 +58,11 @@ func dataSpans(f *os.File, limit int64) ([]span, error) {
 			return []span{{0, limit}}, nil // the file system does not support SEEK_DATA
 		}
 		if err != nil {
-			return nil, fmt.Errorf("look for data: %w", err)
+			return nil, fmt.Errorf("seek to data: %w", err)
 		}
 		to, err := unix.Seek(int(f.Fd()), from, unix.SEEK_HOLE)
 		if err != nil {
-			return nil, fmt.Errorf("look for holes: %w", err)
+			return nil, fmt.Errorf("seek to a hole: %w", err)
 		}
 		if from < limit {
 			all = append(all, span{from, min(to, limit)})
@@ -92,7 +92,7 @@ func leadingHole(f *os.File) (int64, error) {
 	case errors.Is(err, unix.ENXIO), errors.Is(err, unix.EINVAL):
 		return 0, nil
 	case err != nil:
-		return 0, fmt.Errorf("look for data: %w", err)
+		return 0, fmt.Errorf("seek to data: %w", err)
 	}
 	return off, nil
 }

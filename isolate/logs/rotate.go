@@ -135,7 +135,7 @@ func (r *rotation) resume() error {
 // idempotent.
 func (r *rotation) finish(cut int64) error {
 	if err := r.punch(0, cut); err != nil {
-		return fmt.Errorf("clear its beginning: %w", err)
+		return fmt.Errorf("punch a hole at the start of the file: %w", err)
 	}
 	if err := r.at(cleared); err != nil {
 		return err
@@ -274,7 +274,7 @@ func (r *rotation) collapse() error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("shorten it: %w", err)
+		return fmt.Errorf("truncate the file: %w", err)
 	}
 	return nil
 }

@@ -269,7 +269,8 @@ func TestCrashNeitherLosesNorDuplicatesOutput(t *testing.T) {
 					if modes&unix.FALLOC_FL_PUNCH_HOLE == 0 {
 						read, from := r.read()
 						if int64(r.written*lineSize) != from+int64(len(read)) {
-							t.Errorf("Read during rotation returned %d bytes from offset %d, but %d were written", len(read), from, r.written*lineSize)
+							t.Errorf("Read during rotation returned %d bytes from offset %d, but %d were written",
+								len(read), from, r.written*lineSize)
 						}
 					}
 					r.write(meanwhile)

@@ -232,7 +232,8 @@ func TestPrepareReusesExistingNetwork(t *testing.T) {
 		t.Errorf("the network changed from %s in %s to %s in %s", address(n), before, address(m), inode())
 	}
 	if other := b.prepare(b.spec("two", named(network.Name))); address(other) == address(n) || !strings.HasSuffix(b.file(other, "hosts"), " two\n") {
-		t.Errorf("the second container has unexpected address %s or hosts file %q", address(other), b.file(other, "hosts"))
+		t.Errorf("the second container has unexpected address %s or hosts file %q",
+			address(other), b.file(other, "hosts"))
 	}
 	for range 2 {
 		b.must(b.Cleanup(t.Context(), "one"))
@@ -258,7 +259,7 @@ func TestPartialNetworkIsRemoved(t *testing.T) {
 		"a record that cannot be read": func() { b.must(os.WriteFile(record, []byte("{"), 0o600)) },
 		"no namespace":                 func() { b.must(netns.Release(filepath.Join(b.cfg.Dir, "c", "ns"))) },
 		"not done":                     func() { b.edit(record, "Done", false) },
-		"of another boot":              func() { b.edit(record, "Boot", "another") },
+		"from an earlier boot":         func() { b.edit(record, "Boot", "another") },
 	} {
 		b.prepare(spec())
 		damage()

@@ -27,7 +27,7 @@ func ownCapabilities() (capabilities, error) {
 	var data [2]unix.CapUserData
 	head := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	if err := unix.Capget(&head, &data[0]); err != nil {
-		return 0, fmt.Errorf("own capabilities: %w", err)
+		return 0, fmt.Errorf("read the daemon's capabilities: %w", err)
 	}
 	return capabilities(data[1].Permitted)<<32 | capabilities(data[0].Permitted), nil
 }

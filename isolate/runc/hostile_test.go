@@ -140,7 +140,7 @@ func TestForkBombStopsAtPIDsLimit(t *testing.T) {
 		if _, err := b.Start(t.Context(), spec); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the bomb to burst", func() bool { return b.output(spec) == "full\n" })
+		eventually(t, "the fork bomb to reach its limit", func() bool { return b.output(spec) == "full\n" })
 		if in, err := state.Processes("/" + b.cfg.Cgroup + "/" + string(spec.ID)); err != nil || len(in) < 45 || len(in) > 50 {
 			t.Errorf("user %s: got %d processes, want 45 to 50 (%v)", user, len(in), err)
 		}
@@ -227,9 +227,9 @@ func TestHostSetuidBinariesGrantNoPrivileges(t *testing.T) {
 func TestOutputGoesOnlyToRegularSandboxFiles(t *testing.T) {
 	b := newBench(t)
 	for name, plant := range map[string]func(path, victim string) error{
-		"a link":                func(path, victim string) error { return os.Symlink(victim, path) },
-		"a link to no file yet": func(path, victim string) error { return os.Symlink(victim+"-new", path) },
-		"a pipe":                func(path, _ string) error { return syscall.Mkfifo(path, 0o644) },
+		"a link":             func(path, victim string) error { return os.Symlink(victim, path) },
+		"a dangling symlink": func(path, victim string) error { return os.Symlink(victim+"-new", path) },
+		"a pipe":             func(path, _ string) error { return syscall.Mkfifo(path, 0o644) },
 	} {
 		spec := b.shell("echo evil")
 		victim := filepath.Join(t.TempDir(), "victim")

@@ -328,7 +328,7 @@ func TestNestedContainersExitWithParent(t *testing.T) {
 					t.Errorf("%s exited with %+v, want SIGKILL", spec.ID, exit)
 				}
 			}
-			eventually(t, "the cgroups to go", func() bool {
+			eventually(t, "the cgroups to be removed", func() bool {
 				left, err := filepath.Glob("/sys/fs/cgroup/*/" + b.cfg.Cgroup + "/" + string(parent.ID))
 				return err == nil && len(left) == 0
 			})

@@ -167,7 +167,7 @@ func TestShimRetriesRecordingExit(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(spec.Sandbox, "go"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the shim's complaint", func() bool {
+	eventually(t, "the shim's error message", func() bool {
 		log, err := os.ReadFile(dir.Log())
 		return err == nil && strings.Contains(string(log), "exit.json")
 	})
@@ -416,7 +416,7 @@ func TestShimIsSmallAndDetached(t *testing.T) {
 	}
 	var first, parent int
 	defer func() { t.Logf("private memory: shim %d KB, init process %d KB", parent, first) }()
-	eventually(t, "the shim to be small", func() bool {
+	eventually(t, "the shim's memory to shrink", func() bool {
 		first, parent = private(t, status.PID), private(t, shim)
 		return first+parent < 300
 	})

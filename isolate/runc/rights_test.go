@@ -59,15 +59,15 @@ func TestContainerGetsRequestedCapabilities(t *testing.T) {
 		user  string
 		want  string // effective, permitted, bounding, ambient
 	}{
-		"nothing asked: the usual within the bounds": {nil, "", "0000000000000021 0000000000000021 0000000000000021 0000000000000000"},
+		"nothing requested: defaults within the bounding set": {nil, "", "0000000000000021 0000000000000021 0000000000000021 0000000000000000"},
 		"some":   {&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_NET_ADMIN)}, "", "0000000000001000 0000000000001000 0000000000001000 0000000000000000"},
 		"none":   {&mesos.LinuxInfo{EffectiveCapabilities: caps()}, "", "0000000000000000 0000000000000000 0000000000000000 0000000000000000"},
 		"bounds": {&mesos.LinuxInfo{BoundingCapabilities: caps(mesos.CapabilityInfo_KILL)}, "", "0000000000000020 0000000000000020 0000000000000020 0000000000000000"},
-		"less than the bounds": {&mesos.LinuxInfo{BoundingCapabilities: caps(mesos.CapabilityInfo_KILL, mesos.CapabilityInfo_CHOWN), EffectiveCapabilities: caps(mesos.CapabilityInfo_KILL)}, "",
+		"fewer than the bounding set": {&mesos.LinuxInfo{BoundingCapabilities: caps(mesos.CapabilityInfo_KILL, mesos.CapabilityInfo_CHOWN), EffectiveCapabilities: caps(mesos.CapabilityInfo_KILL)}, "",
 			"0000000000000020 0000000000000020 0000000000000021 0000000000000000"},
-		"the old field":     {&mesos.LinuxInfo{CapabilityInfo: caps(mesos.CapabilityInfo_CHOWN)}, "", "0000000000000001 0000000000000001 0000000000000001 0000000000000000"},
-		"another user's":    {&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_NET_ADMIN)}, "nobody", "0000000000001000 0000000000001000 0000000000001000 0000000000001000"},
-		"unasked, not root": {nil, "nobody", "0000000000000000 0000000000000000 0000000000000021 0000000000000000"},
+		"the deprecated field":        {&mesos.LinuxInfo{CapabilityInfo: caps(mesos.CapabilityInfo_CHOWN)}, "", "0000000000000001 0000000000000001 0000000000000001 0000000000000000"},
+		"another user's":              {&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_NET_ADMIN)}, "nobody", "0000000000001000 0000000000001000 0000000000001000 0000000000001000"},
+		"nothing requested, not root": {nil, "nobody", "0000000000000000 0000000000000000 0000000000000021 0000000000000000"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			spec := b.with(c.linux, showCaps)
@@ -417,11 +417,11 @@ func TestGPUsOfNestedContainers(t *testing.T) {
 		spec isolate.Spec
 		has  string
 	}{
-		"a task of two":               {two, there("gpu0") + there("gpu1")},
-		"its neighbour":               {begin(pod.ID, "cpus:0.1;mem:32;gpus:1"), there("gpu2")},
-		"one without":                 {begin(pod.ID, "cpus:0.1;mem:32"), ""},
-		"nested, one of its parent's": {begin(two.ID, "cpus:0.1;mem:32;gpus:1"), there("gpu0")},
-		"nested, all that it shares":  {begin(two.ID, ""), there("gpu0") + there("gpu1")},
+		"a task with two GPUs":             {two, there("gpu0") + there("gpu1")},
+		"its neighbour":                    {begin(pod.ID, "cpus:0.1;mem:32;gpus:1"), there("gpu2")},
+		"one without":                      {begin(pod.ID, "cpus:0.1;mem:32"), ""},
+		"nested, one of its parent's GPUs": {begin(two.ID, "cpus:0.1;mem:32;gpus:1"), there("gpu0")},
+		"nested, all shared GPUs":          {begin(two.ID, ""), there("gpu0") + there("gpu1")},
 	} {
 		eventually(t, "the output of "+name, func() bool { return strings.HasSuffix(b.output(c.spec), "all\n") })
 		if out := b.output(c.spec); out != c.has+"all\n" {

@@ -64,14 +64,14 @@ func TestStartErrorGivesReason(t *testing.T) {
 		change func(*isolate.Spec)
 		want   string
 	}{
-		"no such file":       {func(s *isolate.Spec) { s.Command = argv("/no/such") }, `exec "/no/such": no such file or directory`},
-		"not in PATH":        {func(s *isolate.Spec) { s.Command = argv("nosuch") }, `exec "nosuch": no such file or directory`},
-		"not executable":     {func(s *isolate.Spec) { s.Command = argv("/etc/passwd") }, "permission denied"},
-		"unknown user":       {func(s *isolate.Spec) { s.User = "nosuchuser" }, `user "nosuchuser"`},
-		"no command":         {func(s *isolate.Spec) { s.Command = nil }, "needs a value"},
-		"an image":           {func(s *isolate.Spec) { s.Container = &mesos.ContainerInfo{Docker: &mesos.ContainerInfo_DockerInfo{}} }, "images"},
-		"ID no file name":    {func(s *isolate.Spec) { s.ID = "../x" }, "container ID"},
-		"ID of the driver's": {func(s *isolate.Spec) { s.ID = ".root" }, "container ID"},
+		"no such file":                 {func(s *isolate.Spec) { s.Command = argv("/no/such") }, `exec "/no/such": no such file or directory`},
+		"not in PATH":                  {func(s *isolate.Spec) { s.Command = argv("nosuch") }, `exec "nosuch": no such file or directory`},
+		"not executable":               {func(s *isolate.Spec) { s.Command = argv("/etc/passwd") }, "permission denied"},
+		"unknown user":                 {func(s *isolate.Spec) { s.User = "nosuchuser" }, `user "nosuchuser"`},
+		"no command":                   {func(s *isolate.Spec) { s.Command = nil }, "needs a value"},
+		"an image":                     {func(s *isolate.Spec) { s.Container = &mesos.ContainerInfo{Docker: &mesos.ContainerInfo_DockerInfo{}} }, "images"},
+		"ID is not a file name":        {func(s *isolate.Spec) { s.ID = "../x" }, "container ID"},
+		"ID is reserved by the driver": {func(s *isolate.Spec) { s.ID = ".root" }, "container ID"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			spec := b.shell("true")

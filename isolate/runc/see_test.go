@@ -220,7 +220,7 @@ func TestSharedCgroupHasWeightOfAllCPUs(t *testing.T) {
 	if _, err := b.Start(t.Context(), b.shell("exec sleep 1000")); err != nil {
 		t.Fatal(err)
 	}
-	weigh("changed by somebody", 150)
+	weigh("changed externally", 150)
 	b.open()
 	weigh("after a restart", want)
 

@@ -43,7 +43,7 @@ func loadProgram(source io.ReaderAt) (*program, error) {
 		fd, err = unix.MemfdCreate(state.Name, unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("memory file: %w", err)
+		return nil, fmt.Errorf("create in-memory file: %w", err)
 	}
 	f := os.NewFile(uintptr(fd), state.Name)
 	if _, err := io.Copy(f, io.NewSectionReader(source, 0, math.MaxInt64)); err != nil {

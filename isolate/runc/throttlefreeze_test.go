@@ -142,7 +142,7 @@ func TestFrozenContainerUsesNoCPUUntilThawed(t *testing.T) {
 			t.Fatal(err)
 		}
 		// Each process stops at its next opportunity, which can take a while on a busy machine.
-		eventually(t, "the container to stand still", func() bool { return !used() })
+		eventually(t, "the container to freeze", func() bool { return !used() })
 		if !state.Frozen(s.Cgroups) {
 			t.Error("the container is stopped, but not reported as frozen")
 		}
@@ -152,7 +152,7 @@ func TestFrozenContainerUsesNoCPUUntilThawed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "the container to go on", used)
+	eventually(t, "the container to resume", used)
 	if state.Frozen(s.Cgroups) {
 		t.Error("the container is running, but reported as frozen")
 	}
@@ -168,7 +168,7 @@ func TestControlDoesNotWaitForDestroy(t *testing.T) {
 	}
 	destroyed := make(chan error, 1)
 	go func() { destroyed <- b.Destroy(t.Context(), spec.ID) }()
-	eventually(t, "the command to end", func() bool { _, alive := state.StartTime(s.PID); return !alive })
+	eventually(t, "the command to exit", func() bool { _, alive := state.StartTime(s.PID); return !alive })
 	for name, do := range map[string]func() error{
 		"limit": func() error { return b.LimitCPU(spec.ID, .5) }, "freeze": func() error { return b.Freeze(spec.ID) }, "thaw": func() error { return b.Thaw(spec.ID) },
 	} {

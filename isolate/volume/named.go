@@ -45,7 +45,7 @@ func (s *Step) namedVolume(name string) (isolate.Volume, error) {
 		err = nil
 	}
 	if err != nil {
-		return isolate.Volume{}, fmt.Errorf("make volume %s: %w", name, err)
+		return isolate.Volume{}, fmt.Errorf("create volume %s: %w", name, err)
 	}
 	return isolate.Volume{Source: dir}, nil
 }

@@ -228,11 +228,11 @@ func (s *Step) secretVolume(id isolate.ID, asked *mesos.Secret, n int) (isolate.
 	}
 	dir := filepath.Join(s.dir, string(id))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return isolate.Volume{}, fmt.Errorf("keep secret: %w", err)
+		return isolate.Volume{}, fmt.Errorf("store secret: %w", err)
 	}
 	file := filepath.Join(dir, strconv.Itoa(n))
 	if err := os.WriteFile(file, text, 0o600); err != nil {
-		return isolate.Volume{}, fmt.Errorf("keep secret: %w", err)
+		return isolate.Volume{}, fmt.Errorf("store secret: %w", err)
 	}
 	return isolate.Volume{Source: file, Secret: true}, nil
 }

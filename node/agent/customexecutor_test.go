@@ -368,7 +368,8 @@ func TestExecutorIsKilledAfterReregistrationTimeout(t *testing.T) {
 			t.Errorf("status %v", s)
 		}
 		if len(r.executorExits()) != 1 || len(r.driver.Running()) != 0 {
-			t.Errorf("got executor exits %v and running containers %v, want one and none", r.executorExits(), r.driver.Running())
+			t.Errorf("got executor exits %v and running containers %v, want one and none",
+				r.executorExits(), r.driver.Running())
 		}
 	})
 }
@@ -764,10 +765,12 @@ func TestStatusDataIsLimited(t *testing.T) {
 		r.connect()
 		all := r.leader.Registers()
 		if last := all[len(all)-1]; len(last.GetTasks()) != 1 || proto.Size(last) > 1<<16 {
-			t.Errorf("registration used %d bytes for %d tasks, want at most 64 KiB", proto.Size(last), len(last.GetTasks()))
+			t.Errorf("registration used %d bytes for %d tasks, want at most 64 KiB",
+				proto.Size(last), len(last.GetTasks()))
 		}
 		if got := say(finished, 5<<20); got.GetState() != finished || len(got.GetData()) != 0 || !strings.Contains(got.GetMessage(), "5242") {
-			t.Errorf("unexpected last update: %v, %q with %d bytes", got.GetState(), got.GetMessage(), len(got.GetData()))
+			t.Errorf("unexpected last update: %v, %q with %d bytes",
+				got.GetState(), got.GetMessage(), len(got.GetData()))
 		}
 		p.wantReceived("SUBSCRIBED", "LAUNCH t1", "ACKNOWLEDGED t1", "ACKNOWLEDGED t1")
 	})

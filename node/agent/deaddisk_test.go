@@ -74,7 +74,8 @@ func TestUncheckpointedExitIsListedAsEndedInRegistration(t *testing.T) {
 		}
 		for _, m := range since {
 			if len(m.GetTasks()) != 0 || len(m.GetEnded()) != 1 {
-				t.Errorf("registered with running tasks %v and completed tasks %v, want none and one", m.GetTasks(), m.GetEnded())
+				t.Errorf("registered with running tasks %v and completed tasks %v, want none and one",
+					m.GetTasks(), m.GetEnded())
 			}
 		}
 	})

@@ -69,10 +69,10 @@ func TestDrainLimitsGracePeriod(t *testing.T) {
 		after time.Duration     // when SIGKILL is sent
 	}{
 		{"neither", nil, 0, 3 * time.Second},
-		{"the task's alone", policy(20 * time.Second), 0, 20 * time.Second},
-		{"the bound alone", nil, 10 * time.Second, 10 * time.Second},
-		{"the task's below the bound", policy(5 * time.Second), 10 * time.Second, 5 * time.Second},
-		{"the task's above the bound", policy(20 * time.Second), 10 * time.Second, 10 * time.Second},
+		{"only the task's grace period", policy(20 * time.Second), 0, 20 * time.Second},
+		{"only the drain's limit", nil, 10 * time.Second, 10 * time.Second},
+		{"task's grace period below the limit", policy(5 * time.Second), 10 * time.Second, 5 * time.Second},
+		{"task's grace period above the limit", policy(20 * time.Second), 10 * time.Second, 10 * time.Second},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

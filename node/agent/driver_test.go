@@ -303,7 +303,8 @@ func TestStartsAreLimited(t *testing.T) {
 		time.Sleep(3500 * time.Millisecond)
 		r.settle()
 		if n := len(r.driver.Running()); n != 9 || d.mostStarting != 3 {
-			t.Errorf("%d containers run after three seconds, want 9; %d started concurrently, want 3", n, d.mostStarting)
+			t.Errorf("%d containers run after three seconds, want 9; %d started concurrently, want 3",
+				n, d.mostStarting)
 		}
 		r.killTask("t11", nil) // while it is being started
 		time.Sleep(time.Minute)

@@ -34,7 +34,8 @@ func TestGroupTerminatesWithItsWaitingTask(t *testing.T) {
 				for _, id := range []string{"with", "without"} {
 					s := r.last(id)
 					if ran := r.driver.Destroyed(isolate.ID(s.GetContainerStatus().GetContainerId().Path())); ran || !s.GetState().Terminal() {
-						t.Errorf("%v, killed %t: task %s started: %t, final status: %v", e.GetType(), killed, id, ran, s)
+						t.Errorf("%v, killed %t: task %s started: %t, final status: %v",
+							e.GetType(), killed, id, ran, s)
 					}
 				}
 				if left := r.agent.State().Executors; len(left) > 0 {

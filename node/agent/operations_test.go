@@ -123,7 +123,8 @@ func TestOperationsSurviveAKillAtEveryWrite(t *testing.T) {
 			_, err := os.Stat(filepath.Join(dir, "precious"))
 			switch {
 			case gone && (has || err == nil):
-				t.Errorf("killed at write %d: the volume was reported as destroyed but exists: total %s, file %v", at, total, err)
+				t.Errorf("killed at write %d: the volume was reported as destroyed but exists: total %s, file %v",
+					at, total, err)
 			case made && has && err != nil:
 				t.Errorf("killed at write %d: the volume exists without its file: %v", at, err)
 			case made && !has && err == nil && r.operationState("d") != mesos.OperationState_OPERATION_FINISHED:

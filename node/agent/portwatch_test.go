@@ -44,12 +44,12 @@ func TestTaskOnUnallocatedPortIsKilled(t *testing.T) {
 		port  uint16
 		ended bool
 	}{
-		"its own port":           {limitation.PortRules{}, 31001, false},
-		"another port":           {limitation.PortRules{}, 80, true},
-		"another of the agent's": {limitation.PortRules{Own: true}, 31003, true},
-		"none of the agent's":    {limitation.PortRules{Own: true}, 80, false},
-		"within the range":       {limitation.PortRules{Range: []resource.Range{{Begin: 70, End: 90}}}, 80, true},
-		"outside of the range":   {limitation.PortRules{Range: []resource.Range{{Begin: 70, End: 90}}}, 31003, false},
+		"its own port":                     {limitation.PortRules{}, 31001, false},
+		"another port":                     {limitation.PortRules{}, 80, true},
+		"another port of the agent":        {limitation.PortRules{Own: true}, 31003, true},
+		"a port outside the agent's range": {limitation.PortRules{Own: true}, 80, false},
+		"within the range":                 {limitation.PortRules{Range: []resource.Range{{Begin: 70, End: 90}}}, 80, true},
+		"outside of the range":             {limitation.PortRules{Range: []resource.Range{{Begin: 70, End: 90}}}, 31003, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -129,7 +129,7 @@ func TestKillResumesAfterRestart(t *testing.T) {
 
 func TestKillOnFullDiskSurvivesRestart(t *testing.T) {
 	for name, kill := range map[string]func(*rig){
-		"in the room that is set aside": func(r *rig) {
+		"using the reserved space": func(r *rig) {
 			r.kill()
 			r.make(0)
 			r.world.onlyReserveLeft = true
@@ -137,7 +137,7 @@ func TestKillOnFullDiskSurvivesRestart(t *testing.T) {
 			r.connect()
 			r.killTask("a", policy(time.Minute))
 		},
-		"as soon as there is room": func(r *rig) {
+		"as soon as there is free space": func(r *rig) {
 			r.world.fillDisk(syscall.ENOSPC)
 			r.killTask("a", policy(time.Minute))
 			r.wantStates("a", starting, runs)

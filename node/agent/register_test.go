@@ -40,7 +40,8 @@ func TestRegistration(t *testing.T) {
 			t.Errorf("unexpected re-registration: %v", again)
 		}
 		if len(again.GetTasks()) != 1 || len(again.GetFrameworks()) != 1 {
-			t.Fatalf("re-registered with tasks %v and frameworks %v, want one of each", again.GetTasks(), again.GetFrameworks())
+			t.Fatalf("re-registered with tasks %v and frameworks %v, want one of each",
+				again.GetTasks(), again.GetFrameworks())
 		}
 		task := again.GetTasks()[0]
 		if task.GetState() != runs || len(task.GetStatuses()) != 2 || task.GetStatusUpdateState() != starting ||

@@ -84,8 +84,8 @@ func TestGracePeriod(t *testing.T) {
 		after    time.Duration     // when SIGKILL is sent
 	}{
 		{"default", nil, nil, 3 * time.Second},
-		{"of the task", policy(20 * time.Second), nil, 20 * time.Second},
-		{"of the kill", policy(20 * time.Second), policy(5 * time.Second), 5 * time.Second},
+		{"grace period of the task", policy(20 * time.Second), nil, 20 * time.Second},
+		{"grace period of the kill", policy(20 * time.Second), policy(5 * time.Second), 5 * time.Second},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

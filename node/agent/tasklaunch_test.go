@@ -57,7 +57,8 @@ func TestTaskRunsToCompletion(t *testing.T) {
 		}
 		state := r.agent.State()
 		if len(state.Tasks) != 0 || len(state.Completed) != 1 || state.Completed[0].Task.GetState() != finished {
-			t.Errorf("got running tasks %v and completed tasks %v, want one finished task", state.Tasks, state.Completed)
+			t.Errorf("got running tasks %v and completed tasks %v, want one finished task",
+				state.Tasks, state.Completed)
 		}
 		if state.Counts.Updates[finished] != 1 || state.Counts.Launches != 1 {
 			t.Errorf("counts %+v", state.Counts)

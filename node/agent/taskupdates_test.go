@@ -49,7 +49,8 @@ func TestEveryUpdateCarriesLatestState(t *testing.T) {
 		r.settle()
 		us := r.leader.Updates("t1")
 		if u := us[len(us)-1]; u.GetStatus().GetState() != starting || u.GetLatestState() != failed {
-			t.Errorf("the update has state %v and latest state %v, want STARTING and FAILED", u.GetStatus().GetState(), u.GetLatestState())
+			t.Errorf("the update has state %v and latest state %v, want STARTING and FAILED",
+				u.GetStatus().GetState(), u.GetLatestState())
 		}
 	})
 }
@@ -67,7 +68,8 @@ func TestTerminalStateIsSentDespiteBackoff(t *testing.T) {
 		r.settle()
 		us := r.leader.Updates("t1")
 		if u := us[len(us)-1]; u.GetStatus().GetState() != starting || u.GetLatestState() != failed {
-			t.Errorf("the update has state %v and latest state %v, want STARTING and FAILED", u.GetStatus().GetState(), u.GetLatestState())
+			t.Errorf("the update has state %v and latest state %v, want STARTING and FAILED",
+				u.GetStatus().GetState(), u.GetLatestState())
 		}
 	})
 }

@@ -69,8 +69,8 @@ func TestMesosDebugEndpoints(t *testing.T) {
 		{master, "GET /files/debug", 200, "{}"},
 		{agent, "GET /slave(1)/containerizer/debug", 200, `{"pending":[{"operation":"launch","args":{"containerId":"c-wait"}}]}`},
 		{master, "GET /profiler/start?duration=1secs", 501, "/profiler/start is not supported: "}, {agent, "GET /memory-profiler/download/raw", 501, "the Mesos binary"},
-		{master, "GET /monitor/statistics", 404, "/monitor/statistics is of this node's agent: ask at 127.0.0.1:5051"}, {master, "GET /slave(1)/state", 404, "127.0.0.1:5051"},
-		{agent, "GET /roles", 404, "/roles is of the cluster"}, {agent, "GET /nothing", 404, "Endpoint /nothing not found: see /help"}, {agent, "GET /muster/v1/nothing", 404, "404 page not found"},
+		{master, "GET /monitor/statistics", 404, "/monitor/statistics is part of this node's agent API: send the request to 127.0.0.1:5051"}, {master, "GET /slave(1)/state", 404, "127.0.0.1:5051"},
+		{agent, "GET /roles", 404, "/roles is part of the cluster API"}, {agent, "GET /nothing", 404, "Endpoint /nothing not found: see /help"}, {agent, "GET /muster/v1/nothing", 404, "404 page not found"},
 		{master, "GET /muster/v1/kill", 405, "Expecting one of { 'POST' }"}, {master, "POST /hierarchical-allocator(1)/offer_constraints_debug", 405, "Expecting one of { 'GET' }"},
 	} {
 		wantSingle(t, do(c.handler, request(c.line, "")), c.code, c.has)

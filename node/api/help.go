@@ -82,7 +82,7 @@ func (m *Router) Fallback(next http.Handler, whose, address string, endpoints []
 		}
 		for _, e := range endpoints {
 			if e.path != "" && (r.URL.Path == e.path || strings.HasPrefix(r.URL.Path, "/"+e.process+"/")) {
-				return Refuse(http.StatusNotFound, "%s is %s: ask at %s", r.URL.Path, whose, address)
+				return Refuse(http.StatusNotFound, "%s is %s: send the request to %s", r.URL.Path, whose, address)
 			}
 		}
 		next.ServeHTTP(w, r)

@@ -41,38 +41,38 @@ func TestSchedulerCallsAreCheckedAsInMesos(t *testing.T) {
 		code       int
 		text       string
 	}{
-		"a method that is not POST":     {"GET /api/v1/scheduler", "", nil, 405, "Expecting one of { 'POST' }, but received 'GET'"},
-		"HEAD":                          {"HEAD /api/v1/scheduler", "", nil, 405, ""},
-		"no content type":               {"POST /api/v1/scheduler", "nonsense", nil, 400, "Expecting 'Content-Type' to be present"},
-		"another content type":          {"POST /api/v1/scheduler", "nonsense", []string{"Content-Type: text/plain"}, 415, "Expecting 'Content-Type' of application/json or application/x-protobuf"},
-		"what is no JSON":               {"POST /api/v1/scheduler", "nonsense", []string{jsonType}, 400, "Failed to parse body into JSON: "},
-		"an empty body":                 {"POST /api/v1/scheduler", "", []string{jsonType}, 400, "Failed to parse body into JSON: "},
-		"JSON that is no call":          {"POST /api/v1/scheduler", `{"type":["REVIVE"]}`, []string{jsonType}, 400, "Failed to convert JSON into Call protobuf: "},
-		"JSON that lacks a field":       {"POST /api/v1/scheduler", `{"type":"KILL","framework_id":{"value":"F"},"kill":{}}`, []string{jsonType}, 400, "Failed to convert JSON into Call protobuf: Missing required fields: "},
-		"what is no protobuf":           {"POST /api/v1/scheduler", "\xff\xff", []string{protoType}, 400, "Failed to parse body into Call protobuf"},
-		"no type":                       {"POST /api/v1/scheduler", `{}`, []string{jsonType}, 400, "Failed to validate scheduler::Call: Expecting 'type' to be present"},
-		"a type that there is not":      {"POST /api/v1/scheduler", `{"type":"FOO"}`, []string{jsonType}, 400, "Failed to validate scheduler::Call: Expecting 'type' to be present: 'FOO' is none of UNKNOWN, SUBSCRIBE, "},
-		"no framework ID":               {"POST /api/v1/scheduler", `{"type":"REVIVE"}`, []string{jsonType}, 400, "Failed to validate scheduler::Call: Expecting 'framework_id' to be present"},
-		"no payload":                    {"POST /api/v1/scheduler", `{"type":"KILL","framework_id":{"value":"F"}}`, []string{jsonType}, 400, "Failed to validate scheduler::Call: Expecting 'kill' to be present"},
-		"IDs of SUBSCRIBE that differ":  {"POST /api/v1/scheduler", `{"type":"SUBSCRIBE","framework_id":{"value":"F"},"subscribe":{"framework_info":{"user":"u","name":"n"}}}`, []string{jsonType}, 400, "'framework_id' differs from 'subscribe.framework_info.id'"},
-		"SUBSCRIBE, no usable Accept":   {"POST /api/v1/scheduler", subscribeJSON, []string{jsonType, "Accept: text/html", stream}, 406, "Expecting 'Accept' to allow 'application/x-protobuf' or 'application/json'"},
-		"SUBSCRIBE with a stream ID":    {"POST /api/v1/scheduler", subscribeJSON, []string{jsonType, stream}, 400, "Subscribe calls should not include the 'Mesos-Stream-Id' header"},
-		"RECONCILE_OPERATIONS, Accept":  {"POST /api/v1/scheduler", `{"type":"RECONCILE_OPERATIONS","framework_id":{"value":"F"},"reconcile_operations":{}}`, []string{jsonType, "Accept: text/html", stream}, 406, "Expecting 'Accept'"},
-		"other calls whatever Accept":   {"POST /api/v1/scheduler", revive, []string{jsonType, "Accept: text/html", stream}, 202, ""},
-		"an unknown framework":          {"POST /api/v1/scheduler", `{"framework_id":{"value":"X"},"type":"REVIVE"}`, []string{jsonType}, 400, "Framework cannot be found"},
-		"no stream ID":                  {"POST /api/v1/scheduler", revive, []string{jsonType}, 400, "All non-subscribe calls should include the 'Mesos-Stream-Id' header"},
-		"another stream ID":             {"POST /api/v1/scheduler", revive, []string{jsonType, "Mesos-Stream-Id: X"}, 400, "didn't match the stream ID currently associated"},
-		"a stream ID that is no UUID":   {"POST /api/v1/scheduler", revive, []string{jsonType, "Mesos-Stream-Id: " + strings.Repeat("%", 300)}, 400, "didn't match"},
-		"an empty stream ID":            {"POST /api/v1/scheduler", revive, []string{jsonType, "Mesos-Stream-Id: "}, 400, "didn't match"},
-		"UNKNOWN":                       {"POST /api/v1/scheduler", `{"framework_id":{"value":"F"},"type":"UNKNOWN"}`, []string{jsonType, stream}, 501, "UNKNOWN is not supported"},
-		"success":                       {"POST /api/v1/scheduler", revive, []string{jsonType, stream}, 202, ""},
-		"UPDATE_FRAMEWORK":              {"POST /api/v1/scheduler", `{"type":"UPDATE_FRAMEWORK","framework_id":{"value":"F"},"update_framework":{"framework_info":{"user":"u","name":"n","id":{"value":"F"}}}}`, []string{jsonType, stream}, 200, ""},
-		"a charset":                     {"POST /api/v1/scheduler", revive, []string{"Content-Type: application/json; charset=utf-8", stream}, 202, ""},
-		"the prefix of C++ clients":     {"POST /master/api/v1/scheduler", revive, []string{jsonType, stream}, 202, ""},
-		"a trailing slash":              {"POST /api/v1/scheduler/", revive, []string{jsonType, stream}, 202, ""},
-		"doubled slashes":               {"POST //api//v1/scheduler", revive, []string{jsonType, stream}, 202, ""},
-		"credentials nobody asks for":   {"POST /api/v1/scheduler", revive, []string{jsonType, stream, "Authorization: Basic Og=="}, 202, ""},
-		"nulls, quoted numbers, extras": {"POST /api/v1/scheduler", `{"framework_id":{"value":"F","x":[1,{}]},"type":"DECLINE","decline":{"offer_ids":[{"value":"O"}],"filters":{"refuse_seconds":"5.5"}},"accept":null}`, []string{jsonType, stream}, 202, ""},
+		"a method that is not POST":         {"GET /api/v1/scheduler", "", nil, 405, "Expecting one of { 'POST' }, but received 'GET'"},
+		"HEAD":                              {"HEAD /api/v1/scheduler", "", nil, 405, ""},
+		"no content type":                   {"POST /api/v1/scheduler", "nonsense", nil, 400, "Expecting 'Content-Type' to be present"},
+		"another content type":              {"POST /api/v1/scheduler", "nonsense", []string{"Content-Type: text/plain"}, 415, "Expecting 'Content-Type' of application/json or application/x-protobuf"},
+		"invalid JSON":                      {"POST /api/v1/scheduler", "nonsense", []string{jsonType}, 400, "Failed to parse body into JSON: "},
+		"an empty body":                     {"POST /api/v1/scheduler", "", []string{jsonType}, 400, "Failed to parse body into JSON: "},
+		"JSON that is not a call":           {"POST /api/v1/scheduler", `{"type":["REVIVE"]}`, []string{jsonType}, 400, "Failed to convert JSON into Call protobuf: "},
+		"JSON that lacks a field":           {"POST /api/v1/scheduler", `{"type":"KILL","framework_id":{"value":"F"},"kill":{}}`, []string{jsonType}, 400, "Failed to convert JSON into Call protobuf: Missing required fields: "},
+		"invalid protobuf":                  {"POST /api/v1/scheduler", "\xff\xff", []string{protoType}, 400, "Failed to parse body into Call protobuf"},
+		"no type":                           {"POST /api/v1/scheduler", `{}`, []string{jsonType}, 400, "Failed to validate scheduler::Call: Expecting 'type' to be present"},
+		"an unknown type":                   {"POST /api/v1/scheduler", `{"type":"FOO"}`, []string{jsonType}, 400, "Failed to validate scheduler::Call: Expecting 'type' to be present: 'FOO' is none of UNKNOWN, SUBSCRIBE, "},
+		"no framework ID":                   {"POST /api/v1/scheduler", `{"type":"REVIVE"}`, []string{jsonType}, 400, "Failed to validate scheduler::Call: Expecting 'framework_id' to be present"},
+		"no payload":                        {"POST /api/v1/scheduler", `{"type":"KILL","framework_id":{"value":"F"}}`, []string{jsonType}, 400, "Failed to validate scheduler::Call: Expecting 'kill' to be present"},
+		"SUBSCRIBE with differing IDs":      {"POST /api/v1/scheduler", `{"type":"SUBSCRIBE","framework_id":{"value":"F"},"subscribe":{"framework_info":{"user":"u","name":"n"}}}`, []string{jsonType}, 400, "'framework_id' differs from 'subscribe.framework_info.id'"},
+		"SUBSCRIBE, no usable Accept":       {"POST /api/v1/scheduler", subscribeJSON, []string{jsonType, "Accept: text/html", stream}, 406, "Expecting 'Accept' to allow 'application/x-protobuf' or 'application/json'"},
+		"SUBSCRIBE with a stream ID":        {"POST /api/v1/scheduler", subscribeJSON, []string{jsonType, stream}, 400, "Subscribe calls should not include the 'Mesos-Stream-Id' header"},
+		"RECONCILE_OPERATIONS, Accept":      {"POST /api/v1/scheduler", `{"type":"RECONCILE_OPERATIONS","framework_id":{"value":"F"},"reconcile_operations":{}}`, []string{jsonType, "Accept: text/html", stream}, 406, "Expecting 'Accept'"},
+		"other calls ignore Accept":         {"POST /api/v1/scheduler", revive, []string{jsonType, "Accept: text/html", stream}, 202, ""},
+		"an unknown framework":              {"POST /api/v1/scheduler", `{"framework_id":{"value":"X"},"type":"REVIVE"}`, []string{jsonType}, 400, "Framework cannot be found"},
+		"no stream ID":                      {"POST /api/v1/scheduler", revive, []string{jsonType}, 400, "All non-subscribe calls should include the 'Mesos-Stream-Id' header"},
+		"another stream ID":                 {"POST /api/v1/scheduler", revive, []string{jsonType, "Mesos-Stream-Id: X"}, 400, "didn't match the stream ID currently associated"},
+		"a stream ID that is not a UUID":    {"POST /api/v1/scheduler", revive, []string{jsonType, "Mesos-Stream-Id: " + strings.Repeat("%", 300)}, 400, "didn't match"},
+		"an empty stream ID":                {"POST /api/v1/scheduler", revive, []string{jsonType, "Mesos-Stream-Id: "}, 400, "didn't match"},
+		"UNKNOWN":                           {"POST /api/v1/scheduler", `{"framework_id":{"value":"F"},"type":"UNKNOWN"}`, []string{jsonType, stream}, 501, "UNKNOWN is not supported"},
+		"success":                           {"POST /api/v1/scheduler", revive, []string{jsonType, stream}, 202, ""},
+		"UPDATE_FRAMEWORK":                  {"POST /api/v1/scheduler", `{"type":"UPDATE_FRAMEWORK","framework_id":{"value":"F"},"update_framework":{"framework_info":{"user":"u","name":"n","id":{"value":"F"}}}}`, []string{jsonType, stream}, 200, ""},
+		"a charset":                         {"POST /api/v1/scheduler", revive, []string{"Content-Type: application/json; charset=utf-8", stream}, 202, ""},
+		"the prefix of C++ clients":         {"POST /master/api/v1/scheduler", revive, []string{jsonType, stream}, 202, ""},
+		"a trailing slash":                  {"POST /api/v1/scheduler/", revive, []string{jsonType, stream}, 202, ""},
+		"doubled slashes":                   {"POST //api//v1/scheduler", revive, []string{jsonType, stream}, 202, ""},
+		"credentials that are not required": {"POST /api/v1/scheduler", revive, []string{jsonType, stream, "Authorization: Basic Og=="}, 202, ""},
+		"nulls, quoted numbers, extras":     {"POST /api/v1/scheduler", `{"framework_id":{"value":"F","x":[1,{}]},"type":"DECLINE","decline":{"offer_ids":[{"value":"O"}],"filters":{"refuse_seconds":"5.5"}},"accept":null}`, []string{jsonType, stream}, 202, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			rec := do(w.handler, request(c.line, c.body, c.headers...))
@@ -157,13 +157,14 @@ func TestThrottledClientsGetRetryAfter(t *testing.T) {
 			code       int
 			text       string
 		}{
-			"a scheduler's call": {"POST /api/v1/scheduler", revive, []string{jsonType, "Mesos-Stream-Id: T"}, 429, "too many calls are in progress on this node: the limit is 256 calls for streams not known here"},
-			"a SUBSCRIBE":        {"POST /api/v1/scheduler", subscribeJSON, []string{jsonType}, 503, "256 SUBSCRIBE calls that wait for an answer"},
-			"an operator's call": {"POST /api/v1", `{"type":"TEARDOWN","teardown":{"framework_id":{"value":"F"}}}`, []string{jsonType}, 429, "256 calls of operators"},
+			"a scheduler's call": {"POST /api/v1/scheduler", revive, []string{jsonType, "Mesos-Stream-Id: T"}, 429, "too many calls are in progress on this node: the limit is 256 calls for streams that this node does not know"},
+			"a SUBSCRIBE":        {"POST /api/v1/scheduler", subscribeJSON, []string{jsonType}, 503, "256 SUBSCRIBE calls waiting for a response"},
+			"an operator's call": {"POST /api/v1", `{"type":"TEARDOWN","teardown":{"framework_id":{"value":"F"}}}`, []string{jsonType}, 429, "256 operator calls"},
 		} {
 			rec := do(w.handler, request(c.line, c.body, c.headers...))
 			if rec.Code != c.code || rec.Header().Get("Retry-After") != "1" || !strings.Contains(rec.Body.String(), c.text) {
-				t.Errorf("%s: got status %d, Retry-After %q: %s", name, rec.Code, rec.Header().Get("Retry-After"), rec.Body)
+				t.Errorf("%s: got status %d, Retry-After %q: %s",
+					name, rec.Code, rec.Header().Get("Retry-After"), rec.Body)
 			}
 		}
 	})
@@ -215,7 +216,8 @@ func TestSubscribeIsAStream(t *testing.T) {
 				t.Fatalf("%d %q", resp.StatusCode, resp.Header.Get("Content-Type"))
 			}
 			if resp.ContentLength >= 0 || len(resp.TransferEncoding) != 1 || resp.TransferEncoding[0] != "chunked" {
-				t.Fatalf("the stream has length %d and encoding %v, want chunked", resp.ContentLength, resp.TransferEncoding)
+				t.Fatalf("the stream has length %d and encoding %v, want chunked",
+					resp.ContentLength, resp.TransferEncoding)
 			}
 			if _, err := uuid.Parse(resp.Header.Get("Mesos-Stream-Id")); err != nil {
 				t.Fatal(err)

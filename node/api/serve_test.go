@@ -103,15 +103,15 @@ func TestRequestsThatAreTooLarge(t *testing.T) {
 		raw  string
 		code int
 	}{
-		"a header bomb":        {"GET /health HTTP/1.1\r\nHost: x\r\nX: " + strings.Repeat("x", 2*api.MaxHeader) + "\r\n\r\n", 431},
-		"many headers":         {"GET /health HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("X: y\r\n", 50_000) + "\r\n", 431},
-		"a body that is named": {fmt.Sprintf("POST /api/v1 HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n", jsonType, api.MaxBody+1) + strings.Repeat(" ", api.MaxBody+1), 413},
-		"a body without end": {"POST /api/v1 HTTP/1.1\r\nHost: x\r\n" + jsonType + "\r\nTransfer-Encoding: chunked\r\n\r\n" +
+		"a header bomb":              {"GET /health HTTP/1.1\r\nHost: x\r\nX: " + strings.Repeat("x", 2*api.MaxHeader) + "\r\n\r\n", 431},
+		"many headers":               {"GET /health HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("X: y\r\n", 50_000) + "\r\n", 431},
+		"an oversized declared body": {fmt.Sprintf("POST /api/v1 HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n", jsonType, api.MaxBody+1) + strings.Repeat(" ", api.MaxBody+1), 413},
+		"an endless body": {"POST /api/v1 HTTP/1.1\r\nHost: x\r\n" + jsonType + "\r\nTransfer-Encoding: chunked\r\n\r\n" +
 			strings.Repeat("100000\r\n"+strings.Repeat(" ", 1<<20)+"\r\n", 20), 413},
 		"deep JSON":         {fmt.Sprintf("POST /api/v1 HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n%s", jsonType, len(deep), deep), 400},
 		"a bad header":      {"GET /health HTTP/1.1\r\nHost: x\r\nX\x00: y\r\n\r\n", 400},
 		"two lengths":       {"POST /api/v1 HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\n", 400},
-		"what is no HTTP":   {"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\r\n\r\n", 400},
+		"not HTTP":          {"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\r\n\r\n", 400},
 		"a negative length": {"POST /api/v1 HTTP/1.1\r\nHost: x\r\nContent-Length: -1\r\n\r\n", 400},
 	} {
 		t.Run(name, func(t *testing.T) {

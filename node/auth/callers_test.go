@@ -25,9 +25,9 @@ func TestCredentialsFileIsParsed(t *testing.T) {
 		"Mesos's JSON":               {"\uFEFF" + `{"credentials":[{"principal":"marathon","secret":"m s"},{"principal":"ops","secret":"o"}]}`, ""},
 		"no secret in it":            {`{"credentials":[{"principal":"a"}]}`, "credentials[0]: expecting a principal and its secret"},
 		"other JSON":                 {`{"principals":[]}`, `expecting JSON as {"credentials"`},
-		"the heading of a table":     {"principal secret\nops s3cret\n", "line 1: this looks like a table header"},
+		"a table header":             {"principal secret\nops s3cret\n", "line 1: this looks like a table header"},
 		"a hash in capitals":         {"a SHA256:41242B9FAE56FAD4E6E77DFE33CB18D1C3FC583F988CF25EF9F2D9BE0D440BBB\nb s2\n", ""},
-		"a hash of htpasswd":         {"a $2y$05$x\n", `the secret of "a" uses an unsupported hash`},
+		"an htpasswd hash":           {"a $2y$05$x\n", `the secret of "a" uses an unsupported hash`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "secrets")
@@ -62,18 +62,18 @@ func TestAuthenticate(t *testing.T) {
 		header       string
 		ok           bool
 	}{
-		"right":              {"a", "s1", "", true},
-		"colons":             {"b", "s2:with:colons", "", true},
-		"of a hash":          {"h", "s3", "", true},
-		"of one in capitals": {"u", "s3", "", true},
-		"the hash itself":    {"h", sumOfS3, "", false},
-		"another's secret":   {"a", "s2:with:colons", "", false},
-		"a prefix of it":     {"a", "s", "", false},
-		"nobody known":       {"c", "s1", "", false},
-		"empty credentials":  {"", "", "Basic Og==", false},
-		"none":               {"", "", "", false},
-		"another scheme":     {"", "", "Bearer YTpzMQ==", false},
-		"no base64":          {"", "", "Basic !!", false},
+		"right":                        {"a", "s1", "", true},
+		"colons":                       {"b", "s2:with:colons", "", true},
+		"secret of a hashed entry":     {"h", "s3", "", true},
+		"secret of an upper-case hash": {"u", "s3", "", true},
+		"the hash itself":              {"h", sumOfS3, "", false},
+		"another's secret":             {"a", "s2:with:colons", "", false},
+		"a prefix of it":               {"a", "s", "", false},
+		"nobody known":                 {"c", "s1", "", false},
+		"empty credentials":            {"", "", "Basic Og==", false},
+		"none":                         {"", "", "", false},
+		"another scheme":               {"", "", "Bearer YTpzMQ==", false},
+		"no base64":                    {"", "", "Basic !!", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := httptest.NewRequest("GET", "/", nil)

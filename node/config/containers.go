@@ -46,7 +46,7 @@ func (Isolation) Members(name, list string) ([]int, error) {
 		from, err := strconv.ParseUint(first, 10, 16)
 		to, errTo := strconv.ParseUint(last, 10, 16)
 		if err != nil || errTo != nil || to < from {
-			return nil, fmt.Errorf(`%s: %q is no list of numbers as "0-3,8"`, name, list)
+			return nil, fmt.Errorf(`%s: %q is not a list of numbers such as "0-3,8"`, name, list)
 		}
 		for n := from; n <= to; n++ {
 			out = append(out, int(n))

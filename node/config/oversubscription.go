@@ -71,7 +71,7 @@ func (c Config) fixed() (lent estimate.Amounts, err error) {
 	const field = "oversubscription_fixed"
 	if named := c.Estimator == "fixed"; named != (c.EstimateFixed != "") {
 		if named {
-			return lent, fmt.Errorf(`%w: %s: expecting what the estimator fixed lends, as "cpus:2;mem:1024"`, ErrConfig, field)
+			return lent, fmt.Errorf(`%w: %s: expecting the amount that the fixed estimator offers, such as "cpus:2;mem:1024"`, ErrConfig, field)
 		}
 		return lent, fmt.Errorf("%w: %s: requires oversubscription_estimator: fixed", ErrConfig, field)
 	}

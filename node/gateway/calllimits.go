@@ -17,10 +17,10 @@ type limitKey struct {
 type limitKind string
 
 const (
-	streamCalls     limitKind = "calls of this framework"                 // per verified stream
-	unverifiedCalls limitKind = "calls for streams not known here"        // per principal
-	subscribeCalls  limitKind = "SUBSCRIBE calls that wait for an answer" // per principal
-	operatorCalls   limitKind = "calls of operators"                      // per principal
+	streamCalls     limitKind = "calls of this framework"                        // per verified stream
+	unverifiedCalls limitKind = "calls for streams that this node does not know" // per principal
+	subscribeCalls  limitKind = "SUBSCRIBE calls waiting for a response"         // per principal
+	operatorCalls   limitKind = "operator calls"                                 // per principal
 )
 
 // Limits on concurrent calls, in permits. A call holds its permits while it waits for a leader and for the leader's

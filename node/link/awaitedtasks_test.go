@@ -48,12 +48,12 @@ func TestAwaitedTasksComeFromPreviousLeadersView(t *testing.T) {
 	first := viewOf("1", []string{"a", "b", "c"}, nil)
 	expect("before", first)
 	f.set(first)
-	expect("to who had read just before", first)
+	expect("for a reader that has just read", first)
 	expect("at once", viewOf("2", nil, []string{"a", "b", "c"}), "of a", "of b", "of c")
 	second := viewOf("2", []string{"a"}, []string{"b", "c"})
-	expect("when one is back", second, "of b", "of c")
+	expect("after one agent returns", second, "of b", "of c")
 	f.set(second)
-	expect("of a second leader that was lost, too", viewOf("3", nil, []string{"a", "b", "c"}), "of a", "of b", "of c")
-	expect("when all are back", viewOf("3", []string{"a", "b", "c"}, nil))
+	expect("after a second leader is lost", viewOf("3", nil, []string{"a", "b", "c"}), "of a", "of b", "of c")
+	expect("after all agents return", viewOf("3", []string{"a", "b", "c"}, nil))
 	expect("later", viewOf("3", []string{"a"}, []string{"b"})) // cannot happen in practice
 }

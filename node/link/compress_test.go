@@ -65,8 +65,8 @@ func TestBurstsAreCompressedIfPeerSupportsIt(t *testing.T) {
 		"an agent's history":       {today, []proto.Message{upward(strings.Repeat("task ", 200_000))}, true},
 		"for an earlier version":   {earlier, many(5000, event), false},
 		"a few events":             {today, many(10, event), false},
-		"more than anybody takes":  {today, []proto.Message{upward(strings.Repeat("x", maxDeflateSize))}, false},
-		"what agents are to start": {today, many(5000, func(id string) proto.Message { return downward(id) }), false},
+		"larger than the limit":    {today, []proto.Message{upward(strings.Repeat("x", maxDeflateSize))}, false},
+		"task launches for agents": {today, many(5000, func(id string) proto.Message { return downward(id) }), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var plain bytes.Buffer

@@ -139,7 +139,8 @@ func TestEachActionIsCountedOnce(t *testing.T) {
 		dropped := view.End{State: mesos.TaskState_TASK_LOST, Source: mesos.TaskStatus_SOURCE_MASTER, Reason: mesos.TaskStatus_REASON_INVALID_OFFERS}
 		failed := view.End{State: mesos.TaskState_TASK_FAILED, Source: mesos.TaskStatus_SOURCE_AGENT, Reason: mesos.TaskStatus_REASON_EXECUTOR_TERMINATED}
 		if c.Ends[dropped] != 1 || c.Unlaunched[mesos.TaskState_TASK_LOST] != 1 || ended[failed] != 1 {
-			t.Errorf("wrong counts of terminal tasks: from the leader %v, %v; from agents %v", c.Ends, c.Unlaunched, ended)
+			t.Errorf("wrong counts of terminal tasks: from the leader %v, %v; from agents %v",
+				c.Ends, c.Unlaunched, ended)
 		}
 	})
 }

@@ -27,7 +27,7 @@ func TestOffersResumeQuicklyAfterDistantLeaderFails(t *testing.T) {
 				h.framework.stopLaunching()
 				best := time.Hour // best of three, because a lost packet can delay a run
 				for range 3 {
-					h.until(30*time.Second, "a quorum of all", h.hasFullQuorum)
+					h.until(30*time.Second, "a quorum with all nodes", h.hasFullQuorum)
 					h.framework.revive()
 					h.until(30*time.Second, "offers", func() bool { return h.framework.held() > 0 })
 					time.Sleep(20 * time.Second)
@@ -40,7 +40,8 @@ func TestOffersResumeQuicklyAfterDistantLeaderFails(t *testing.T) {
 					dead.node.die(false)
 					h.until(30*time.Second, "another leader", func() bool { l := h.leader(); return l != nil && l != dead })
 					led := time.Since(killed)
-					h.until(30*time.Second, "offers of it", func() bool { return h.framework.heldOf(h.leader()) })
+					h.until(30*time.Second, "offers from the new leader",
+						func() bool { return h.framework.heldOf(h.leader()) })
 					took := time.Since(killed)
 					t.Logf("%s died: new leader after %v, offers after %v", dead.id, led, took)
 					best = min(best, took)

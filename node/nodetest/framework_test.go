@@ -138,7 +138,7 @@ func (f *framework) event(e *scheduler.Event) {
 		f.update(e.GetUpdate().GetStatus())
 	case scheduler.Event_ERROR:
 		if m := e.GetError().GetMessage(); strings.Contains(m, "removed") {
-			f.c.truth.wrong("I4: the framework was told %q", m)
+			f.c.truth.wrong("I4: the framework received error %q", m)
 		}
 	}
 }

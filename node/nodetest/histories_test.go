@@ -79,7 +79,7 @@ func TestInvariantViolationsAreDetected(t *testing.T) {
 			fence := h.nodes[0].running().orders
 			late := &protocol.MasterToAgent{Term: proto.Uint64(fence.highest.Load() - 1), Message: &protocol.MasterToAgent_Heartbeat{}}
 			if err := fence.Receive(late); err != nil {
-				h.truth.wrong("late order refused: %v", err)
+				h.truth.wrong("a late request was rejected: %v", err)
 			}
 		},
 		"I2": func(h *history) { // an agent is offered twice its resources
@@ -148,7 +148,7 @@ func play(t *testing.T, seed uint64, live func(*history)) (c *cluster) {
 		}
 		ctx, stop := context.WithCancel(context.Background())
 		var beside sync.WaitGroup
-		if h.until(30*time.Second, "a quorum of all", h.hasFullQuorum) {
+		if h.until(30*time.Second, "a quorum with all nodes", h.hasFullQuorum) {
 			beside.Go(func() { h.framework.run(ctx) })
 			writing, enough := context.WithCancel(ctx)
 			beside.Go(func() { c.proposeLoop(writing) })
@@ -207,7 +207,7 @@ func (h *history) injectFault(n *node) {
 	case n.running() == nil:
 		h.truth.note("%s comes back", n.id)
 		if err := n.start(); err != nil {
-			h.truth.wrong("%s does not come back: %v", n.id, err)
+			h.truth.wrong("%s failed to restart: %v", n.id, err)
 		}
 	case what == 0:
 		h.truth.note("%s stops", n.id)
@@ -217,13 +217,13 @@ func (h *history) injectFault(n *node) {
 		h.truth.note("%s is killed before effect %d, silently: %t", n.id, effects, silently)
 		n.kill(effects, silently)
 	case what == 3 && other != n:
-		h.truth.note("nothing gets from %s to %s", n.id, other.id)
+		h.truth.note("messages from %s to %s are dropped", n.id, other.id)
 		h.net.cut(direction{n.id, other.id})
 	case what <= 5:
 		h.truth.note("%s is cut off", n.id)
 		h.eachDirection(n, h.net.cut)
 	case what == 6:
-		h.truth.note("%s is reached again, and its disk has room", n.id)
+		h.truth.note("%s is reachable again, and its disk has free space", n.id)
 		h.eachDirection(n, h.net.heal)
 		n.full.Store(false)
 	case what == 7:
@@ -239,7 +239,7 @@ func (h *history) injectFault(n *node) {
 		n.full.Store(true)
 	default:
 		if d := h.leader(); d != nil {
-			h.truth.note("%s gives its leadership away", d.id)
+			h.truth.note("%s transfers its leadership", d.id)
 			d.abdicate()
 		}
 	}
@@ -264,7 +264,7 @@ func (h *history) eachDirection(n *node, do func(direction)) {
 
 // heal repairs all faults except clock jumps.
 func (h *history) heal(t *testing.T) {
-	h.truth.note("all is healed")
+	h.truth.note("all faults are healed")
 	for _, n := range h.nodes {
 		h.eachDirection(n, h.net.heal)
 		h.eachDirection(n, func(w direction) { h.net.setRoundTrip(w.from, w.to, 0) })
@@ -277,7 +277,7 @@ func (h *history) heal(t *testing.T) {
 
 // settle waits for the cluster to converge, with a time limit for each stage.
 func (h *history) settle() {
-	h.until(30*time.Second, "a quorum of all", h.hasFullQuorum)
+	h.until(30*time.Second, "a quorum with all nodes", h.hasFullQuorum)
 	h.until(30*time.Second, "all agents registered", func() bool {
 		d := h.leader()
 		if d == nil {
@@ -288,9 +288,9 @@ func (h *history) settle() {
 	})
 	h.framework.stopLaunching()
 	h.until(30*time.Second, "I8: a status for each accepted task", func() bool { return len(h.framework.withoutStatus()) == 0 })
-	h.until(30*time.Second, "I8: an end of each task whose KILL was accepted", func() bool { return len(h.framework.survivedKill()) == 0 })
+	h.until(30*time.Second, "I8: a terminal state for each task whose KILL was accepted", func() bool { return len(h.framework.survivedKill()) == 0 })
 	next := time.Now()
-	h.until(time.Minute, "I3: an end of each task", func() bool {
+	h.until(time.Minute, "I3: a terminal state for each task", func() bool {
 		if time.Now().Before(next) {
 			return false
 		}
@@ -299,7 +299,7 @@ func (h *history) settle() {
 	})
 	h.framework.revive()
 	h.until(time.Minute, "I2: all resources offered again", func() bool { return h.framework.held() == int64(len(h.nodes))*4000 })
-	h.until(30*time.Second, "I4: one registry on all nodes", h.replicasEqual)
+	h.until(30*time.Second, "I4: the same registry on all nodes", h.replicasEqual)
 	h.checkRegistry(h.framework.name())
 	if d := h.leader(); d != nil {
 		h.operator.check(d)
@@ -311,7 +311,7 @@ func (h *history) until(limit time.Duration, what string, ok func() bool) bool {
 	begin := time.Now()
 	for !ok() {
 		if time.Since(begin) > limit {
-			h.truth.wrong("%s: not within %v; tasks not over: %v, unheard: %v", what, limit, h.framework.unfinished(), h.framework.withoutStatus())
+			h.truth.wrong("%s: timed out after %v; non-terminal tasks: %v, tasks without updates: %v", what, limit, h.framework.unfinished(), h.framework.withoutStatus())
 			return false
 		}
 		time.Sleep(50 * time.Millisecond)

@@ -394,7 +394,8 @@ func (f *fence) Receive(m *protocol.MasterToAgent) error {
 	}
 	err := user.Receive(m)
 	if seen := f.highest.Load(); err == nil && term < seen {
-		f.d.c.truth.wrong("I1: the agent of %s took an order of term %d after it had heard of %d", f.d.id, term, seen)
+		f.d.c.truth.wrong("I1: the agent of %s accepted a message from term %d after it had seen term %d",
+			f.d.id, term, seen)
 	}
 	f.highest.Store(max(term, f.highest.Load()))
 	return err

@@ -91,7 +91,7 @@ func (t *truth) started(n *node, s isolate.Spec) {
 		}
 	}
 	if used > 4000 {
-		t.wrong("I2: %s runs containers with %d thousandths of 4 CPUs", n.id, used)
+		t.wrong("I2: %s runs containers with %d millicores on 4 CPUs", n.id, used)
 	}
 }
 
@@ -148,7 +148,7 @@ func (c *cluster) checkBooks(v *view.View) {
 		id := a.GetAgentInfo().GetId().GetValue()
 		total, err := resource.FromProto(a.GetTotalResources())
 		if err != nil || !total.Contains(used[id]) {
-			c.truth.wrong("I2: of agent %s with %v, %v is offered and allocated (%v)", id, total, used[id], err)
+			c.truth.wrong("I2: agent %s has %v, but %v is offered and allocated (%v)", id, total, used[id], err)
 		}
 	}
 }
@@ -205,7 +205,7 @@ func (c *cluster) checkRegistry(framework string) {
 		c.truth.mu.Unlock()
 		for _, id := range acked {
 			if state.Member(id) == nil {
-				c.truth.wrong("I4: %s lacks %s, which was answered", n.id, id)
+				c.truth.wrong("I4: %s lacks %s, which was acknowledged", n.id, id)
 				break
 			}
 		}

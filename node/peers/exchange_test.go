@@ -51,12 +51,12 @@ func TestExchangeTimeoutScalesWithSize(t *testing.T) {
 		member
 		want error
 	}{
-		"a small one is late":       {100, member{begins: 6 * time.Second}, errLate},
-		"a large one is not":        {1 << 20, member{begins: 4 * time.Minute}, nil},
-		"but at last":               {1 << 20, member{begins: 5 * time.Minute}, errLate},
-		"an answer takes any time":  {0, member{ends: time.Hour}, nil},
-		"connections are all taken": {0, member{connects: 20 * time.Second, begins: 4 * time.Second}, nil},
-		"for too long":              {0, member{connects: time.Minute}, errLate},
+		"a small request times out":             {100, member{begins: 6 * time.Second}, errLate},
+		"a large request gets more time":        {1 << 20, member{begins: 4 * time.Minute}, nil},
+		"a large request times out eventually":  {1 << 20, member{begins: 5 * time.Minute}, errLate},
+		"reading the response has no timeout":   {0, member{ends: time.Hour}, nil},
+		"all connections are busy":              {0, member{connects: 20 * time.Second, begins: 4 * time.Second}, nil},
+		"all connections are busy for too long": {0, member{connects: time.Minute}, errLate},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -76,7 +76,7 @@ type NameError struct {
 
 func (e *NameError) Error() string {
 	if e.Several {
-		return fmt.Sprintf("%q names %d nodes; use an ID of one:%s", e.Text, len(e.Choices), e.List())
+		return fmt.Sprintf("%q matches %d nodes; use one of these IDs:%s", e.Text, len(e.Choices), e.List())
 	}
 	return fmt.Sprintf("none is called %q; there are:%s", e.Text, e.List())
 }

@@ -27,8 +27,8 @@ func TestPickMatchesNamesAndIDs(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"Bonn":   `"Bonn" names 2 nodes; use an ID of one:` + "\n  bonn at 10.0.0.2 agent abc-S11 peer 12D3KooWBBBB\n  bonn-2 host Bonn agent abd-S2 peer 12D3KooWCCCC",
-		"aachen": "names 2 nodes", "trier": "names 2 nodes", "twin": "names 2 nodes", "1": "names 2 nodes",
+		"Bonn":   `"Bonn" matches 2 nodes; use one of these IDs:` + "\n  bonn at 10.0.0.2 agent abc-S11 peer 12D3KooWBBBB\n  bonn-2 host Bonn agent abd-S2 peer 12D3KooWCCCC",
+		"aachen": "matches 2 nodes", "trier": "matches 2 nodes", "twin": "matches 2 nodes", "1": "matches 2 nodes",
 		"nobody": `none is called "nobody"; there are:` + "\n  köln host k1.example.org at 10.0.0.1 agent abc-S1 peer 12D3KooWAAAA\n",
 		"":       `none is called ""`, "D": `none is called "D"`, "DDD": `none is called "DDD"`, "…": `none is called ""`,
 	} {

@@ -21,10 +21,10 @@ func TestRecordsRoundTripWithAnyChunking(t *testing.T) {
 		}
 	}
 	for name, cut := range map[string]func(io.Reader) io.Reader{
-		"whole":        func(r io.Reader) io.Reader { return r },
-		"byte by byte": iotest.OneByteReader,
-		"in halves":    iotest.HalfReader,
-		"with the end": iotest.DataErrReader,
+		"whole":                           func(r io.Reader) io.Reader { return r },
+		"byte by byte":                    iotest.OneByteReader,
+		"in halves":                       iotest.HalfReader,
+		"data returned together with EOF": iotest.DataErrReader,
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := recordio.NewReader(cut(bytes.NewReader(stream.Bytes())), 0)
@@ -48,19 +48,19 @@ func TestMalformedStreamsReturnErrors(t *testing.T) {
 		want   error
 		text   string
 	}{
-		"cut in the length":    {strings.NewReader("12"), io.ErrUnexpectedEOF, "read record length: unexpected EOF"},
-		"cut in the record":    {strings.NewReader("5\nab"), io.ErrUnexpectedEOF, "read record of 5 bytes: after 2: unexpected EOF"},
-		"no length":            {strings.NewReader("\n"), recordio.ErrFraming, `read record length: malformed record length: ""`},
-		"not a number":         {strings.NewReader("{}"), recordio.ErrFraming, `read record length: malformed record length: "{"`},
-		"a sign":               {strings.NewReader("1-\n"), recordio.ErrFraming, `read record length: malformed record length: "1-"`},
-		"nothing":              {strings.NewReader("0\n"), recordio.ErrFraming, `read record length: malformed record length: "0"`},
-		"too many digits":      {strings.NewReader(strings.Repeat("0", 21)), recordio.ErrFraming, `read record length: malformed record length: "` + strings.Repeat("0", 21) + `"`},
-		"too large":            {strings.NewReader("1001\n"), recordio.ErrTooLarge, "read record: record too large: 1001 bytes, at most 1000"},
-		"beyond 64 bits":       {strings.NewReader("99999999999999999999\n"), recordio.ErrTooLarge, "read record: record too large: 99999999999999999999 bytes, at most 1000"},
-		"lost":                 {iotest.ErrReader(failed), failed, "read record length: connection lost"},
-		"lost in the record":   {io.MultiReader(strings.NewReader("5\nab"), iotest.ErrReader(failed)), failed, "read record of 5 bytes: after 2: connection lost"},
-		"lost in the length":   {io.MultiReader(strings.NewReader("5"), iotest.ErrReader(failed)), failed, "read record length: connection lost"},
-		"a line feed too many": {strings.NewReader("1\na\n1\nb"), recordio.ErrFraming, `read record length: malformed record length: ""`},
+		"truncated in the length":       {strings.NewReader("12"), io.ErrUnexpectedEOF, "read record length: unexpected EOF"},
+		"truncated in the record":       {strings.NewReader("5\nab"), io.ErrUnexpectedEOF, "read record of 5 bytes: after 2: unexpected EOF"},
+		"no length":                     {strings.NewReader("\n"), recordio.ErrFraming, `read record length: malformed record length: ""`},
+		"not a number":                  {strings.NewReader("{}"), recordio.ErrFraming, `read record length: malformed record length: "{"`},
+		"a sign":                        {strings.NewReader("1-\n"), recordio.ErrFraming, `read record length: malformed record length: "1-"`},
+		"nothing":                       {strings.NewReader("0\n"), recordio.ErrFraming, `read record length: malformed record length: "0"`},
+		"too many digits":               {strings.NewReader(strings.Repeat("0", 21)), recordio.ErrFraming, `read record length: malformed record length: "` + strings.Repeat("0", 21) + `"`},
+		"too large":                     {strings.NewReader("1001\n"), recordio.ErrTooLarge, "read record: record too large: 1001 bytes, at most 1000"},
+		"beyond 64 bits":                {strings.NewReader("99999999999999999999\n"), recordio.ErrTooLarge, "read record: record too large: 99999999999999999999 bytes, at most 1000"},
+		"lost":                          {iotest.ErrReader(failed), failed, "read record length: connection lost"},
+		"connection lost in the record": {io.MultiReader(strings.NewReader("5\nab"), iotest.ErrReader(failed)), failed, "read record of 5 bytes: after 2: connection lost"},
+		"connection lost in the length": {io.MultiReader(strings.NewReader("5"), iotest.ErrReader(failed)), failed, "read record length: connection lost"},
+		"an extra line feed":            {strings.NewReader("1\na\n1\nb"), recordio.ErrFraming, `read record length: malformed record length: ""`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := recordio.NewReader(c.stream, 1000)

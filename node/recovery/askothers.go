@@ -155,7 +155,7 @@ func (o *Others) addResult(p identity.PeerID, a visited, state *registry.State, 
 	o.Epoch = max(o.Epoch, a.view.Epoch)
 	switch {
 	case errors.Is(a.err, host.ErrRemoved):
-		o.Refused = cmp.Or(o.Refused, name+" turns this node away: it "+host.ErrRemoved.Error())
+		o.Refused = cmp.Or(o.Refused, name+" rejects this node: it "+host.ErrRemoved.Error())
 	case a.err == nil && a.view.Leader != "" && o.Leader == "":
 		o.Leader, o.HeardFrom = state.MemberName(a.view.Leader), name
 		for _, v := range a.view.Voters {

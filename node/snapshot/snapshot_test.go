@@ -54,12 +54,12 @@ func TestSnapshotDecryptsOnlyWithItsKey(t *testing.T) {
 		err                error
 	}{
 		{"a pair", public, secret, false, nil},
-		{"the secret key alone", secret, secret, false, nil},
-		{"a file of the public key", keyFile(t, "# of ops\n"+public+"\n"), secret, false, nil},
+		{"only the secret key", secret, secret, false, nil},
+		{"a file with the public key", keyFile(t, "# of ops\n"+public+"\n"), secret, false, nil},
 		{"a passphrase", phrase, keyFile(t, "correct horse"), true, nil},
 		{"the public key", public, public, false, ErrPublic},
 		{"another pair", public, other, false, ErrWrongKey},
-		{"a key where it was a passphrase", phrase, secret, true, ErrWrongKey},
+		{"a key instead of the passphrase", phrase, secret, true, ErrWrongKey},
 		{"another passphrase", phrase, keyFile(t, "correct house"), true, ErrWrongKey},
 	} {
 		raw, err := key(t, c.seals).Seal(body)
@@ -169,13 +169,13 @@ func TestKeyIsIndependentOfFileEncoding(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct{ saved, opens string }{
-		"with a mark":               {mark + string(secret), string(secret)},
-		"in UTF-16":                 {wide(string(secret)), string(secret)},
-		"with spaces":               {strings.ReplaceAll(string(secret), "\n", "  \n"), string(secret)},
-		"the public key, marked":    {mark + public, string(secret)},
-		"as the command prints it":  {"secret opens what is sealed for " + public + "\n\nNodes need", string(secret)},
-		"a passphrase with a mark":  {mark + "correct horse\n", "correct horse"},
-		"a passphrase, to a marked": {"correct horse", mark + "correct horse\n"},
+		"with a byte order mark":                      {mark + string(secret), string(secret)},
+		"in UTF-16":                                   {wide(string(secret)), string(secret)},
+		"with spaces":                                 {strings.ReplaceAll(string(secret), "\n", "  \n"), string(secret)},
+		"the public key with a byte order mark":       {mark + public, string(secret)},
+		"as the command prints it":                    {"secret opens what is sealed for " + public + "\n\nNodes need", string(secret)},
+		"a passphrase with a byte order mark":         {mark + "correct horse\n", "correct horse"},
+		"a passphrase, opened with a byte order mark": {"correct horse", mark + "correct horse\n"},
 	} {
 		passes(name, key(t, keyFile(t, c.saved)), key(t, keyFile(t, c.opens)))
 	}
@@ -184,7 +184,7 @@ func TestKeyIsIndependentOfFileEncoding(t *testing.T) {
 		t.Fatal(err)
 	}
 	literal.seals[0].(*age.ScryptRecipient).SetWorkFactor(10)
-	passes("sealed by the mark too", literal, key(t, keyFile(t, mark+"correct horse\n")))
+	passes("encrypted with the byte order mark included", literal, key(t, keyFile(t, mark+"correct horse\n")))
 }
 
 // FuzzOpen checks that Open rejects arbitrary files.

@@ -23,7 +23,7 @@ func (r *Rules) AuthorizeTask(f *mesos.FrameworkInfo, t *mesos.TaskInfo, e *meso
 	for i, user := range users {
 		name, known := UserName(user)
 		if !known && r.Restricts(RunTasks) {
-			return mesos.Errorf("Principal '%s' is not authorized to launch as user '%s': where ACLs say who may run tasks, users are to be named", f.GetPrincipal(), user)
+			return mesos.Errorf("Principal '%s' is not authorized to launch as user '%s': when ACLs restrict who may run tasks, users must be given by name", f.GetPrincipal(), user)
 		}
 		users[i] = name
 	}
@@ -39,7 +39,7 @@ func (r *Rules) AuthorizeLaunch(principal string, do Action, user string) error 
 	}
 	name, known := UserName(user)
 	if !known && r.Restricts(do) {
-		return mesos.Errorf("Principal '%s' is not authorized to launch as user '%s': where ACLs say who may, users are to be named", principal, user)
+		return mesos.Errorf("Principal '%s' is not authorized to launch as user '%s': when ACLs restrict this action, users must be given by name", principal, user)
 	}
 	return r.Authorize(principal, do, name)
 }

@@ -54,7 +54,7 @@ func Parse(text []byte) (*Rules, error) {
 		do := cmp.Or(deprecatedNames[name], Action(name))
 		kind, known := actions[do]
 		if !known {
-			return nil, fmt.Errorf("ACLs: %s: there are none of this name", name)
+			return nil, fmt.Errorf("ACLs: %s: unknown ACL name", name)
 		}
 		var list []map[string]Entity
 		if err := json.Unmarshal(fields[name], &list); err != nil {

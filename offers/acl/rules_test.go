@@ -9,7 +9,7 @@ func TestParseRejectsUnenforceableACLs(t *testing.T) {
 	for text, want := range map[string]string{
 		`[]`:                  "ACLs",
 		`{"permissive":"no"}`: "permissive",
-		`{"run_task":[]}`:     "run_task: there are none of this name",
+		`{"run_task":[]}`:     "run_task: unknown ACL name",
 		`{"get_endpoints":[{"principals":{"type":"ANY"},"paths":{"values":["/state"]}}]}`: `get_endpoints[0]: paths: "/state" is not an authorizable path`,
 		`{"register_agents":[{"principals":{"type":"ANY"},"agents":{"type":"NONE"}}]}`:    "register_agents[0]: agents: agents register as cluster members",
 		`{"run_tasks":{}}`: "run_tasks",

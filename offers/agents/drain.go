@@ -48,7 +48,7 @@ func (m *Lifecycle) DrainAgent(l cluster.Link, id uint64, call *master.Call_Drai
 	config := &mesos.DrainConfig{MarkGone: proto.Bool(call.GetMarkGone())}
 	if g := call.GetMaxGracePeriod(); g != nil {
 		if !g.IsValid() || g.AsDuration() < 0 {
-			m.Reply(l, id, cluster.StatusBadRequest, "Failed to validate master::Call: 'drain_agent.max_grace_period' is no duration or negative")
+			m.Reply(l, id, cluster.StatusBadRequest, "Failed to validate master::Call: 'drain_agent.max_grace_period' must be a non-negative duration")
 			return
 		}
 		config.MaxGracePeriod = &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(g.AsDuration()))}
@@ -114,7 +114,7 @@ func (m *Lifecycle) commitAgentChange(l cluster.Link, id uint64, target string, 
 		m.Reply(l, id, cluster.StatusBadRequest, "Unknown agent '"+target+"'")
 		return
 	case m.Busy(target):
-		m.Reply(l, id, cluster.StatusConflict, "Agent "+target+" is just being admitted, removed or marked gone")
+		m.Reply(l, id, cluster.StatusConflict, "Agent "+target+" is currently being admitted, removed or marked gone")
 		return
 	}
 	m.commitAndReply(l, id, op, func() {

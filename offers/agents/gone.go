@@ -24,7 +24,7 @@ func (m *Lifecycle) MarkAgentGone(l cluster.Link, id uint64, call *master.Call_M
 		m.Reply(l, id, cluster.StatusOK, "")
 		return
 	case m.Busy(agent):
-		m.Reply(l, id, cluster.StatusUnavailable, "Agent "+agent+" is just being admitted or removed")
+		m.Reply(l, id, cluster.StatusUnavailable, "Agent "+agent+" is currently being admitted or removed")
 		return
 	}
 	m.markLeaving(agent)

@@ -26,7 +26,7 @@ func (m *Lifecycle) Register(l *cluster.Connection, reg *protocol.Register) {
 	}
 	id := info.GetId().GetValue()
 	if m.removedPeers[l.Peer] { // a leader whose own node was removed still has a link to its local agent
-		m.rejectAgent(l, "Node was shut out of the cluster", id != "")
+		m.rejectAgent(l, "Node was removed from the cluster", id != "")
 		return
 	}
 	if m.onDownMachine(info, reg.GetHttpAddress()) && !m.Remembers(id) {

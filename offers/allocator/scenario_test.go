@@ -16,7 +16,7 @@ import (
 	"muster/offers/resource"
 )
 
-var update = flag.Bool("update", false, "rewrite what the scenarios expect")
+var update = flag.Bool("update", false, "rewrite the expected output of the scenarios")
 
 // TestScenarios runs testdata/*.txt. Each block has commands, a line of dashes and the expected output, and ends at an
 // empty line. testdata/README.md lists the commands.

@@ -40,18 +40,20 @@ func (a *Allocator) verifyAgents() error {
 		}
 		available := total.NonShared().Sub(held.NonShared()).Add(total.Shared())
 		if !ag.available.Equal(available) || ag.overcommitted == total.Contains(held.NonShared()) {
-			return fmt.Errorf("agent %s: of %s %s is held, %s available", ag.id, total, held, ag.available)
+			return fmt.Errorf("agent %s: the total is %s, but %s is held and %s is available",
+				ag.id, total, held, ag.available)
 		}
 		if open := ag.active && !available.Empty(); open != (ag.open > 0) || open && a.open[ag.open-1] != ag {
-			return fmt.Errorf("agent %s is open: %v", ag.id, open)
+			return fmt.Errorf("agent %s should have open = %v", ag.id, open)
 		}
 		if ag.index != i || a.agents[ag.id] != ag {
-			return fmt.Errorf("agent %s is not where it should be", ag.id)
+			return fmt.Errorf("agent %s is at the wrong position in the list", ag.id)
 		}
 		sum = sum.Add(total.Quantities())
 	}
 	if len(a.list) != len(a.agents) || !sum.Equal(a.total) {
-		return fmt.Errorf("%d agents of %d, with %s of %s", len(a.list), len(a.agents), sum, a.total)
+		return fmt.Errorf("the list has %d agents and the map %d; their resources sum to %s, but the total is %s",
+			len(a.list), len(a.agents), sum, a.total)
 	}
 	return nil
 }
@@ -76,11 +78,11 @@ func (a *Allocator) verifyTree() error {
 		for _, c := range f.clients {
 			for _, it := range c.path() {
 				if !it.allocated.Equal(want[it]) {
-					return fmt.Errorf("%s %s has %s, not %s", c.role.name, it.name, want[it], it.allocated)
+					return fmt.Errorf("%s %s should have %s, but has %s", c.role.name, it.name, want[it], it.allocated)
 				}
 			}
 			if entitled := f.active && c.subscribed && !c.suppressed; entitled != (c.in == &c.role.clients) {
-				return fmt.Errorf("%s under %s is entitled: %v", f.id, c.role.name, entitled)
+				return fmt.Errorf("%s under %s has the wrong entitlement: %v", f.id, c.role.name, entitled)
 			} else if entitled {
 				clients[c.role]++
 			}
@@ -88,7 +90,8 @@ func (a *Allocator) verifyTree() error {
 	}
 	for _, r := range a.roles {
 		if len(r.clients.items) != clients[r] || r.users == 0 {
-			return fmt.Errorf("role %s: %d clients of %d, %d users", r.name, len(r.clients.items), clients[r], r.users)
+			return fmt.Errorf("role %s has inconsistent counts: %d of %d clients, %d users",
+				r.name, len(r.clients.items), clients[r], r.users)
 		}
 		if err := cmp.Or(r.clients.verify(a), r.children.verify(a)); err != nil {
 			return err
@@ -102,10 +105,10 @@ func (o *order) verify(a *Allocator) error {
 	var last *item
 	for it := range o.all {
 		if it.key != it.fairness(a) || it.pending || it.in != o {
-			return fmt.Errorf("%s is at %v, not %v", it.name, it.key, it.fairness(a))
+			return fmt.Errorf("%s has share %v, want %v", it.name, it.key, it.fairness(a))
 		}
 		if last != nil && compareItems(last, it) >= 0 {
-			return fmt.Errorf("%s is before %s", last.name, it.name)
+			return fmt.Errorf("%s is wrongly sorted before %s", last.name, it.name)
 		}
 		last = it
 	}
@@ -135,7 +138,7 @@ func (a *Allocator) verifyCharges() error {
 		}
 	}
 	if !headroom.Equal(a.headroom) {
-		return fmt.Errorf("headroom %s, not %s", headroom, a.headroom)
+		return fmt.Errorf("headroom should be %s, but is %s", headroom, a.headroom)
 	}
 	quotas, owed := 0, map[*role]resource.Quantities{}
 	for _, r := range a.roles {
@@ -144,7 +147,7 @@ func (a *Allocator) verifyCharges() error {
 			quotas++
 		}
 		if !r.quota.charged.Equal(charged[r]) {
-			return fmt.Errorf("%s is charged %s, not %s", r.name, charged[r], r.quota.charged)
+			return fmt.Errorf("%s should be charged %s, but is charged %s", r.name, charged[r], r.quota.charged)
 		}
 	}
 	for _, r := range a.roles {
@@ -153,7 +156,8 @@ func (a *Allocator) verifyCharges() error {
 		}
 	}
 	if !a.root.quota.owed.Equal(owed[a.root]) || quotas != a.quotas {
-		return fmt.Errorf("%s is needed, not %s; %d quotas, not %d", owed[a.root], a.root.quota.owed, quotas, a.quotas)
+		return fmt.Errorf("required headroom should be %s, but is %s; found %d quotas, but counted %d",
+			owed[a.root], a.root.quota.owed, quotas, a.quotas)
 	}
 	return nil
 }
@@ -180,7 +184,7 @@ func (a *Allocator) verifyFilters() error {
 				if !r.has(m.slot) || !slices.ContainsFunc(a.expiries, func(e expiry) bool {
 					return e.refusal == r && e.slot == m.slot && e.until == m.until
 				}) {
-					return fmt.Errorf("agent %s: a filter of %d never ends", ag.id, m.slot)
+					return fmt.Errorf("agent %s: a filter of slot %d never expires", ag.id, m.slot)
 				}
 			}
 		}
@@ -190,14 +194,15 @@ func (a *Allocator) verifyFilters() error {
 		n := a.slots.filters[slot]
 		free := slices.Contains(a.slots.free, uint32(slot))
 		if n != bySlot[uint32(slot)] || c != nil && !c.framework.active && n > 0 || free != (c == nil && n == 0) {
-			return fmt.Errorf("slot %d, free %t: %d filters, not %d", slot, free, bySlot[uint32(slot)], n)
+			return fmt.Errorf("slot %d, free %t: found %d filters, but counted %d", slot, free, bySlot[uint32(slot)], n)
 		}
 		if c == nil && n > 0 {
 			retired++
 		}
 	}
 	if filters != a.filters || forgiven != a.staleFilters || retired != a.slots.retired {
-		return fmt.Errorf("%d filters, not %d; %d forgiven, not %d; %d slots retired, not %d",
+		return fmt.Errorf(
+			"filters: found %d, counted %d; stale filters: found %d, counted %d; retired slots: found %d, counted %d",
 			filters, a.filters, forgiven, a.staleFilters, retired, a.slots.retired)
 	}
 	return nil

@@ -41,7 +41,7 @@ func (p *operations) ReplyWhenWritten(r *OperationReply) {
 	r.timeout = p.After(operationWriteTimeout, func() {
 		for _, uuid := range r.Operations {
 			if p.unwritten[uuid] == r {
-				p.recordOutcome(uuid, StatusUnavailable, "The agent does not answer: the operation may or may not be carried out")
+				p.recordOutcome(uuid, StatusUnavailable, "The agent is not responding: the operation may or may not be applied")
 			}
 		}
 	})

@@ -91,7 +91,7 @@ func (p *operations) remove(a *Agent, o *operation.Operation) {
 		}
 	}
 	p.Publish(view.OperationRemovedEvent(o.Agent, []byte(o.UUID)))
-	p.recordOutcome(o.UUID, StatusUnavailable, "The agent was lost: the operation may or may not be carried out")
+	p.recordOutcome(o.UUID, StatusUnavailable, "The agent was lost: the operation may or may not be applied")
 	p.LessOn(a)
 }
 

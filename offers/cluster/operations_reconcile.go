@@ -53,10 +53,10 @@ func (p *operations) unknownOperationState(f *Framework, op *scheduler.Call_Reco
 		return mesos.OperationState_OPERATION_RECOVERING, "Agent is recovered but has not re-registered"
 	case AgentRegistered:
 		if f.acknowledgedOperations.Has(op.GetOperationId().GetValue()) {
-			return mesos.OperationState_OPERATION_UNKNOWN, "Operation has ended, and that was acknowledged"
+			return mesos.OperationState_OPERATION_UNKNOWN, "Operation has finished and was acknowledged"
 		}
 		if f.FromEarlierLeader {
-			return mesos.OperationState_OPERATION_UNKNOWN, "Operation is unknown to the agent: it was lost with an earlier leader, or its end was acknowledged"
+			return mesos.OperationState_OPERATION_UNKNOWN, "Operation is unknown to the agent: it was lost with an earlier leader, or it finished and was acknowledged"
 		}
 		return mesos.OperationState_OPERATION_DROPPED, "Operation is unknown to the agent"
 	case AgentUnreachable:

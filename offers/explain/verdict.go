@@ -32,7 +32,7 @@ var reasonPhrases = map[string]string{
 func Verdict(r *protocol.Explanation_Role) string {
 	var out []string
 	if o := r.GetOutstanding(); o.GetOffers() > 0 {
-		out = append(out, fmt.Sprintf("It has not answered %s with %s, the oldest for %s.", pluralize(int(o.GetOffers()), "offer", "offers"), describe.Resources(o.GetResources()),
+		out = append(out, fmt.Sprintf("It has not responded to %s with %s, the oldest for %s.", pluralize(int(o.GetOffers()), "offer", "offers"), describe.Resources(o.GetResources()),
 			time.Duration(o.GetOldestSeconds()*float64(time.Second)).Round(time.Second)))
 	}
 	if len(r.GetFindings()) == 0 {

@@ -27,5 +27,5 @@ func ParseBytes(text string) (int64, error) {
 		}
 		return n << u.shift, nil
 	}
-	return 0, fmt.Errorf("%q is not a size: want a number and B, KB, MB, GB or TB, as 64MB", text)
+	return 0, fmt.Errorf("%q is not a size: expecting a number and B, KB, MB, GB or TB, such as 64MB", text)
 }

@@ -104,7 +104,7 @@ func readMessage(s *scanner, p *plan, v reflect.Value, depth int) *fieldError {
 		s.expect(':')
 		f := p.byName[string(name)]
 		if f == nil && p.duration { // e.g. DurationInfo's 'nanoseconds'; skipping it would yield a zero duration
-			return &fieldError{problem: "not a duration: '" + truncate(string(name)) + "' is none of its fields, 'seconds' and 'nanos'"}
+			return &fieldError{problem: "not a duration: '" + truncate(string(name)) + "' is not one of its fields, 'seconds' and 'nanos'"}
 		}
 		if f == nil && s.strict {
 			return &fieldError{path: truncate(string(name)), problem: "unknown: it is one of " + p.names()}

@@ -30,10 +30,10 @@ func TestPutSendsQueuesOrRejects(t *testing.T) {
 		{"its stream is ready", false, true, 0, asked("t"), Send},
 		{"its gateway is away", false, false, 0, asked("t"), Kept},
 		{"others wait", true, true, 3, asked("t"), Kept},
-		{"too many wait for the gateway", true, false, 10, asked("t"), Full},
-		{"more may wait for who reads", true, true, 10, asked("t"), Kept},
-		{"too much waits for who does not", true, true, MaxWeight, asked("t"), Full},
-		{"a message is too large to wait", true, false, 3, message, Lost},
+		{"too many events are queued for the gateway", true, false, 10, asked("t"), Full},
+		{"an active reader gets a higher limit", true, true, 10, asked("t"), Kept},
+		{"too much is queued for a stalled reader", true, true, MaxWeight, asked("t"), Full},
+		{"a message is too large to queue", true, false, 3, message, Lost},
 	} {
 		o := New(&Sum{}, c.paced)
 		for range c.have {

@@ -47,16 +47,16 @@ func (l *Limiter) Take(now time.Time, t scheduler.Call_Type, framework, principa
 			l.ofPrincipal[principal] = b
 		}
 		if wait := b.waitTime(now, rate); wait > 0 {
-			return fmt.Sprintf("Frameworks of principal '%s' make more than %g calls a second", principal, rate.QPS), wait
+			return fmt.Sprintf("Frameworks of principal '%s' exceed the limit of %g calls per second", principal, rate.QPS), wait
 		}
 		b.consume(now, rate)
 		return "", 0
 	}
 	if wait := own.waitTime(now, l.framework); wait > 0 {
-		return fmt.Sprintf("Framework %s makes more than %g calls a second", framework, l.framework.QPS), wait
+		return fmt.Sprintf("Framework %s exceeds the limit of %g calls per second", framework, l.framework.QPS), wait
 	}
 	if wait := l.ofOthers.waitTime(now, l.others); wait > 0 {
-		return fmt.Sprintf("Frameworks whose principal has no rate of its own make more than %g calls a second", l.others.QPS), wait
+		return fmt.Sprintf("Frameworks whose principal has no limit of its own exceed the shared limit of %g calls per second", l.others.QPS), wait
 	}
 	own.consume(now, l.framework)
 	l.ofOthers.consume(now, l.others)

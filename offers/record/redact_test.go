@@ -48,7 +48,8 @@ func TestEveryPossibleSecretFieldIsClassified(t *testing.T) {
 		suspect := f.Kind() == protoreflect.BytesKind || f.Kind() == protoreflect.StringKind && secretLikeName.MatchString(string(f.Name()))
 		harmless := f.ContainingMessage().IsMapEntry() || strings.Contains(string(f.Name()), "uuid")
 		if suspect && !harmless && !secret[name] && !notSecret[name] {
-			t.Errorf("%s is written to recordings unredacted: redact it in redact.go, or list it here as not secret", name)
+			t.Errorf("%s is written to recordings unredacted: redact it in redact.go, or list it here as not secret",
+				name)
 		}
 	})
 	for _, list := range []map[protoreflect.FullName]bool{secret, notSecret} {

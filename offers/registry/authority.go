@@ -27,7 +27,8 @@ func (s *State) beginRotation(o *BeginRotation) error {
 	case s.cluster == nil:
 		return fmt.Errorf("begin rotation: cluster: %w", ErrUnknown)
 	case s.rotation != nil:
-		return fmt.Errorf("begin rotation: one to authority %d is under way: it %w", s.rotation.GetNumber(), ErrExists)
+		return fmt.Errorf("begin rotation: a rotation to CA %d is in progress: it %w",
+			s.rotation.GetNumber(), ErrExists)
 	case r.GetNumber() != want:
 		return fmt.Errorf("begin rotation: %w: rotation.number %d is not %d", ErrInvalid, r.GetNumber(), want)
 	case len(r.GetCaCertificate()) == 0:
@@ -49,7 +50,7 @@ func (s *State) beginRotation(o *BeginRotation) error {
 // stale step of another rotation, and rotationTo returns an error.
 func (s *State) rotationTo(op string, number uint64) (*Rotation, error) {
 	if s.rotation == nil || s.rotation.GetNumber() != number {
-		return nil, fmt.Errorf("%s: rotation to authority %d: %w", op, number, ErrUnknown)
+		return nil, fmt.Errorf("%s: rotation to CA %d: %w", op, number, ErrUnknown)
 	}
 	return s.rotation, nil
 }
@@ -60,7 +61,7 @@ func (s *State) issueAnew(o *IssueAnew) error {
 	case err != nil:
 		return err
 	case r.Issued != nil:
-		return fmt.Errorf("issue anew: by authority %d: it %w", o.GetNumber(), ErrExists)
+		return fmt.Errorf("start issuing with CA %d: it %w", o.GetNumber(), ErrExists)
 	case s.recovery != nil && len(o.GetMandate()) == 0:
 		return missing("issue anew", "mandate")
 	}
@@ -95,7 +96,7 @@ func (s *State) retireAuthority(o *RetireAuthority) error {
 	case err != nil:
 		return err
 	case r.Issued == nil:
-		return fmt.Errorf("retire authority: %w: CA %d is not issuing certificates yet", ErrInvalid, o.GetNumber())
+		return fmt.Errorf("retire CA: %w: CA %d is not issuing certificates yet", ErrInvalid, o.GetNumber())
 	case len(o.GetRetirement()) == 0:
 		return missing("retire authority", "retirement")
 	}

@@ -65,7 +65,7 @@ func (s *State) stageEntries(o *StageEntries) error {
 	case o.GetStore() == "":
 		return missing("stage entries", "store")
 	case int(o.GetPart()) != len(before):
-		return fmt.Errorf("stage entries of %s: %w: part %d comes after %d others", o.GetStore(), ErrInvalid, o.GetPart(), len(before))
+		return fmt.Errorf("stage entries of %s: %w: got part %d after %d parts", o.GetStore(), ErrInvalid, o.GetPart(), len(before))
 	}
 	parts := append(slices.Clip(before), o) // clip, because clones of the State share the slice
 	if !o.GetLast() {

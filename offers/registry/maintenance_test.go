@@ -58,9 +58,9 @@ func TestMaintenanceOperationsAreValidated(t *testing.T) {
 		{"no schedule", nil, &Op{Op: &Op_UpdateMaintenanceSchedule{&UpdateMaintenanceSchedule{}}}, ErrInvalid},
 		{"a window without machines", nil, schedule(""), ErrInvalid},
 		{"a machine without a name", nil, schedule("/"), ErrInvalid},
-		{"a machine whose IP is none", nil, schedule("/x"), ErrInvalid},
+		{"a machine with an invalid IP", nil, schedule("/x"), ErrInvalid},
 		{"a machine twice", nil, schedule("a", "A"), ErrInvalid},
-		{"a window that is shorter than none", nil, negative, ErrInvalid},
+		{"a window with a negative duration", nil, negative, ErrInvalid},
 		{"a window without a start", nil, endless, ErrInvalid},
 		{"a machine goes down", []*Op{schedule("a b")}, down("a"), nil},
 		{"a machine goes down once", []*Op{schedule("a b"), down("a")}, down("b a"), ErrInvalid},
@@ -69,8 +69,8 @@ func TestMaintenanceOperationsAreValidated(t *testing.T) {
 		{"a machine named twice", []*Op{schedule("a")}, down("a a"), ErrInvalid},
 		{"a machine comes up", []*Op{schedule("a"), down("a")}, up("a"), nil},
 		{"a machine that was not down", []*Op{schedule("a")}, up("a"), ErrInvalid},
-		{"a schedule without what is down", []*Op{schedule("a b"), down("a")}, schedule("b"), ErrInvalid},
-		{"a schedule with what is down", []*Op{schedule("a b"), down("a")}, schedule("c", "a"), nil},
+		{"a schedule without the down machines", []*Op{schedule("a b"), down("a")}, schedule("b"), ErrInvalid},
+		{"a schedule with the down machines", []*Op{schedule("a b"), down("a")}, schedule("c", "a"), nil},
 	})
 }
 

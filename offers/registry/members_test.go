@@ -32,21 +32,21 @@ const founding, first = "03", "07070707" // IDs of the tokens from initCluster a
 func TestTokenUseLimitsAndRevocation(t *testing.T) {
 	begin := initCluster("c")
 	testApply(t, []applyTest{
-		{"a token is made", []*Op{begin}, addToken(7, nil), nil},
-		{"a token is made once", []*Op{begin, addToken(7, nil)}, addToken(7, nil), ErrExists},
+		{"a token is created", []*Op{begin}, addToken(7, nil), nil},
+		{"a token cannot be created twice", []*Op{begin, addToken(7, nil)}, addToken(7, nil), ErrExists},
 		{"a token needs a hash", []*Op{begin}, addToken(7, func(t *Token) { t.SecretHash = nil }), ErrInvalid},
-		{"a token is called by its hash", []*Op{begin}, addToken(7, func(t *Token) { t.Id = proto.String("x") }), ErrInvalid},
+		{"a token's ID must match its hash", []*Op{begin}, addToken(7, func(t *Token) { t.Id = proto.String("x") }), ErrInvalid},
 		{"a token needs a role", []*Op{begin}, addToken(7, func(t *Token) { t.Role = proto.String("king") }), ErrInvalid},
 		{"a node joins with a token", []*Op{begin, addToken(7, nil)}, admitWith("p", first), nil},
-		{"a node joins with the token of the founding", []*Op{begin}, admitWith("p", founding), nil},
-		{"nobody joins with a token that is unknown", []*Op{begin}, admitWith("p", first), ErrUnknown},
+		{"a node joins with the founding token", []*Op{begin}, admitWith("p", founding), nil},
+		{"an unknown token is rejected", []*Op{begin}, admitWith("p", first), ErrUnknown},
 		{"a token is revoked", []*Op{begin, addToken(7, nil)}, revoke(first), nil},
 		{"a token is revoked once", []*Op{begin, addToken(7, nil), revoke(first)}, revoke(first), ErrUnknown},
-		{"nobody joins with a token that was revoked", []*Op{begin, addToken(7, nil), revoke(first)}, admitWith("p", first), ErrUnknown},
-		{"nobody joins with the token of the founding once it was revoked", []*Op{begin, revoke(founding)}, admitWith("p", founding), ErrUnknown},
-		{"a token for one admits one", []*Op{begin, addToken(7, uses(1)), admitWith("p", first)}, admitWith("q", first), ErrUnknown},
-		{"a token for two admits two", []*Op{begin, addToken(7, uses(2)), admitWith("p", first)}, admitWith("q", first), nil},
-		{"and not three", []*Op{begin, addToken(7, uses(2)), admitWith("p", first), admitWith("q", first)}, admitWith("r", first), ErrUnknown},
+		{"a revoked token is rejected", []*Op{begin, addToken(7, nil), revoke(first)}, admitWith("p", first), ErrUnknown},
+		{"a revoked founding token is rejected", []*Op{begin, revoke(founding)}, admitWith("p", founding), ErrUnknown},
+		{"a single-use token admits one node", []*Op{begin, addToken(7, uses(1)), admitWith("p", first)}, admitWith("q", first), ErrUnknown},
+		{"a two-use token admits two nodes", []*Op{begin, addToken(7, uses(2)), admitWith("p", first)}, admitWith("q", first), nil},
+		{"a two-use token rejects a third node", []*Op{begin, addToken(7, uses(2)), admitWith("p", first), admitWith("q", first)}, admitWith("r", first), ErrUnknown},
 	})
 }
 

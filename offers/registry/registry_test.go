@@ -18,7 +18,7 @@ import (
 	"muster/offers/mesos/quota"
 )
 
-var update = flag.Bool("update", false, "write the golden files that are not there yet")
+var update = flag.Bool("update", false, "write missing golden files")
 
 func agentInfo(id, host string) *mesos.AgentInfo {
 	return &mesos.AgentInfo{Id: &mesos.AgentID{Value: proto.String(id)}, Hostname: proto.String(host)}
@@ -150,8 +150,8 @@ func expunge(v *Variable) *Op {
 
 func TestApplyAcceptsValidAndRejectsInvalidOps(t *testing.T) {
 	testApply(t, []applyTest{
-		{"a cluster begins", nil, initCluster("c"), nil},
-		{"a cluster begins once", []*Op{initCluster("c")}, initCluster("c"), ErrExists},
+		{"a cluster is initialized", nil, initCluster("c"), nil},
+		{"a cluster cannot be initialized twice", []*Op{initCluster("c")}, initCluster("c"), ErrExists},
 		{"a cluster needs an ID", nil, initCluster(""), ErrInvalid},
 		{"a member joins", nil, admitMember("p", "n"), nil},
 		{"a member is renewed", []*Op{admitMember("p", "n")}, admitMember("p", "m"), nil},
@@ -161,20 +161,22 @@ func TestApplyAcceptsValidAndRejectsInvalidOps(t *testing.T) {
 		{"an agent is admitted", nil, admitAgent("a"), nil},
 		{"an agent is admitted once", []*Op{admitAgent("a")}, admitAgent("a"), ErrExists},
 		{"an agent needs an ID", nil, admitAgent(""), ErrInvalid},
-		{"an agent falls silent", []*Op{admitAgent("a")}, unreachable("a", 1), nil},
-		{"an unknown agent cannot fall silent", nil, unreachable("a", 1), ErrUnknown},
-		{"an agent falls silent once", []*Op{admitAgent("a"), unreachable("a", 1)}, unreachable("a", 2), ErrExists},
-		{"a silent agent returns", []*Op{admitAgent("a"), unreachable("a", 1)}, reachable("a"), nil},
-		{"a forgotten agent returns", nil, reachable("a"), nil},
-		{"who returns needs an ID", nil, reachable(""), ErrInvalid},
+		{"an agent is marked unreachable", []*Op{admitAgent("a")}, unreachable("a", 1), nil},
+		{"an unknown agent cannot be marked unreachable", nil, unreachable("a", 1), ErrUnknown},
+		{"an agent cannot be marked unreachable twice",
+			[]*Op{admitAgent("a"), unreachable("a", 1)}, unreachable("a", 2), ErrExists},
+		{"an unreachable agent returns", []*Op{admitAgent("a"), unreachable("a", 1)}, reachable("a"), nil},
+		{"a pruned agent returns", nil, reachable("a"), nil},
+		{"a returning agent needs an ID", nil, reachable(""), ErrInvalid},
 		{"a gone agent does not return", []*Op{admitAgent("a"), gone("a")}, reachable("a"), ErrRemoved},
 		{"a gone agent is not admitted again", []*Op{admitAgent("a"), gone("a")}, admitAgent("a"), ErrExists},
-		{"a silent agent may be gone", []*Op{admitAgent("a"), unreachable("a", 1)}, gone("a"), nil},
-		{"an agent is gone once", []*Op{admitAgent("a"), gone("a")}, gone("a"), ErrRemoved},
-		{"an unknown agent is not gone", nil, gone("a"), ErrUnknown},
-		{"a gone agent falls not silent", []*Op{admitAgent("a"), gone("a")}, unreachable("a", 1), ErrRemoved},
-		{"an agent is forgotten", []*Op{admitAgent("a"), gone("a")}, removeAgent("a"), nil},
-		{"an unknown agent cannot be forgotten", nil, removeAgent("a"), ErrUnknown},
+		{"an unreachable agent can be marked gone", []*Op{admitAgent("a"), unreachable("a", 1)}, gone("a"), nil},
+		{"an agent cannot be marked gone twice", []*Op{admitAgent("a"), gone("a")}, gone("a"), ErrRemoved},
+		{"an unknown agent cannot be marked gone", nil, gone("a"), ErrUnknown},
+		{"a gone agent cannot be marked unreachable",
+			[]*Op{admitAgent("a"), gone("a")}, unreachable("a", 1), ErrRemoved},
+		{"an agent is removed", []*Op{admitAgent("a"), gone("a")}, removeAgent("a"), nil},
+		{"an unknown agent cannot be removed", nil, removeAgent("a"), ErrUnknown},
 		{"an agent changes", []*Op{admitAgent("a")}, updateAgent("a"), nil},
 		{"an unknown agent does not change", nil, updateAgent("a"), ErrUnknown},
 		{"a framework is admitted", nil, admitFramework("f"), nil},
@@ -190,17 +192,17 @@ func TestApplyAcceptsValidAndRejectsInvalidOps(t *testing.T) {
 		{"an unknown framework is not removed", nil, removeFramework("f"), ErrUnknown},
 		{"roles get quota", nil, updateQuota(quotaOf("r", 1, 2), quotaOf("s", 0, 0)), nil},
 		{"a role loses its quota", []*Op{updateQuota(quotaOf("r", 1, 2))}, updateQuota(&quota.QuotaConfig{Role: proto.String("r")}), nil},
-		{"a guarantee of nothing is no quota", []*Op{updateQuota(quotaOf("r", 1, 2))}, updateQuota(guaranteeOf("r", 0)), nil},
-		{"one quota without a role spoils them all", nil, updateQuota(quotaOf("r", 1, 2), quotaOf("", 1, 2)), ErrInvalid},
-		{"an update of no quota is none", nil, updateQuota(), ErrInvalid},
+		{"an empty guarantee removes the quota", []*Op{updateQuota(quotaOf("r", 1, 2))}, updateQuota(guaranteeOf("r", 0)), nil},
+		{"one quota without a role fails the whole update", nil, updateQuota(quotaOf("r", 1, 2), quotaOf("", 1, 2)), ErrInvalid},
+		{"an update without quotas is invalid", nil, updateQuota(), ErrInvalid},
 		{"roles get weights", nil, updateWeights(weight("r", 2), weight("s", 0.5)), nil},
 		{"a weight is positive", nil, updateWeights(weight("r", 2), weight("s", 0)), ErrInvalid},
 		{"a weight is a number", nil, updateWeights(weight("r", math.NaN())), ErrInvalid},
 		{"a weight is finite", nil, updateWeights(weight("r", math.Inf(1))), ErrInvalid},
 		{"a weight needs a role", nil, updateWeights(weight("", 1)), ErrInvalid},
-		{"an update of no weight is none", nil, updateWeights(), ErrInvalid},
-		{"nothing is no operation", nil, &Op{}, ErrInvalid},
-		{"nil is no operation", nil, nil, ErrInvalid},
+		{"an update without weights is invalid", nil, updateWeights(), ErrInvalid},
+		{"an empty operation is invalid", nil, &Op{}, ErrInvalid},
+		{"a nil operation is invalid", nil, nil, ErrInvalid},
 	})
 }
 

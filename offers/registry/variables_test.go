@@ -9,16 +9,17 @@ import (
 func TestVariableUpdateRequiresCurrentVersion(t *testing.T) {
 	a := store(variable("p", "a", "1", "v1"), "")
 	testApply(t, []applyTest{
-		{"a variable is new", nil, a, nil},
-		{"it is replaced by who has read it", []*Op{a}, store(variable("p", "a", "2", "v2"), "v1"), nil},
-		{"it is not by who has not", []*Op{a}, store(variable("p", "a", "2", "v2"), ""), ErrStale},
-		{"another's is another", []*Op{a}, store(variable("q", "a", "2", "v2"), ""), nil},
-		{"it needs a name", nil, store(variable("p", "", "1", "v1"), ""), ErrInvalid},
-		{"it needs a version", nil, store(variable("p", "a", "1", ""), ""), ErrInvalid},
-		{"it is expunged by who has read it", []*Op{a}, expunge(variable("p", "a", "", "v1")), nil},
-		{"it is not by who has not", []*Op{a}, expunge(variable("p", "a", "", "v2")), ErrStale},
-		{"none is not expunged", nil, expunge(variable("p", "a", "", "v1")), ErrStale},
-		{"it is too large", nil, store(variable("p", "a", strings.Repeat("x", MaxVariable), "v1"), ""), ErrFull},
+		{"a new variable is stored", nil, a, nil},
+		{"replacing with the current version succeeds", []*Op{a}, store(variable("p", "a", "2", "v2"), "v1"), nil},
+		{"replacing with a stale version fails", []*Op{a}, store(variable("p", "a", "2", "v2"), ""), ErrStale},
+		{"each principal has its own variables", []*Op{a}, store(variable("q", "a", "2", "v2"), ""), nil},
+		{"a variable needs a name", nil, store(variable("p", "", "1", "v1"), ""), ErrInvalid},
+		{"a variable needs a version", nil, store(variable("p", "a", "1", ""), ""), ErrInvalid},
+		{"expunging with the current version succeeds", []*Op{a}, expunge(variable("p", "a", "", "v1")), nil},
+		{"replacing with a stale version fails", []*Op{a}, expunge(variable("p", "a", "", "v2")), ErrStale},
+		{"a missing variable cannot be expunged", nil, expunge(variable("p", "a", "", "v1")), ErrStale},
+		{"a variable is too large",
+			nil, store(variable("p", "a", strings.Repeat("x", MaxVariable), "v1"), ""), ErrFull},
 	})
 }
 
@@ -65,6 +66,7 @@ func TestVariablesAreBounded(t *testing.T) {
 		}
 	}
 	if s.variableBytes != 0 || len(s.usageByPrincipal) != 0 {
-		t.Errorf("after deleting everything, %d bytes and %d principals are still counted", s.variableBytes, len(s.usageByPrincipal))
+		t.Errorf("after deleting everything, %d bytes and %d principals are still counted",
+			s.variableBytes, len(s.usageByPrincipal))
 	}
 }

@@ -67,7 +67,7 @@ func fromStep(s *record.Step) (time.Time, offers.Input, error) {
 	case *record.Step_Tick:
 		in = offers.Tick{}
 	default:
-		return now, nil, fmt.Errorf("step %d: %w: an input that this version does not know", s.GetNumber(), record.ErrFormat)
+		return now, nil, fmt.Errorf("step %d: %w: this version does not support the input", s.GetNumber(), record.ErrFormat)
 	}
 	return now, in, nil
 }

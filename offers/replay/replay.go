@@ -112,7 +112,7 @@ func (r *Player) difference(s *record.Step, got []*record.Effect) error {
 	if len(s.GetEffects()) == 0 && s.GetEffectCount() > 0 {
 		return &Difference{
 			Step: r.last, Effect: -1,
-			Recorded: fmt.Sprintf("%d effects with hash %016x (they are not kept: record with effects to see them)", s.GetEffectCount(), s.GetEffectsHash()),
+			Recorded: fmt.Sprintf("%d effects with hash %016x (not stored: set record_effects to see them)", s.GetEffectCount(), s.GetEffectsHash()),
 			Replayed: fmt.Sprintf("%d with %016x", len(got), record.Hash(r.bytes)),
 		}
 	}

@@ -53,13 +53,13 @@ func TestChopLaws(t *testing.T) {
 				t.Fatalf("%s: %s chopped to %s is %s", law, s, l, chopped)
 			}
 		}
-		hold("is a part", s.Contains(chopped))
+		hold("the result is a subset", s.Contains(chopped))
 		hold("stays within", l.Contains(left.Quantities()))
-		hold("leaves the rest alone", chopped.Sub(left).Equal(s.Sub(loose)))
-		hold("changes only what is beyond", l.Contains(loose.Quantities()) == chopped.Equal(s))
-		hold("is done when it is done", l.Contains(loose.Quantities()) || chopped.Chop(l).Equal(chopped))
+		hold("other resources are unchanged", chopped.Sub(left).Equal(s.Sub(loose)))
+		hold("only the excess changes", l.Contains(loose.Quantities()) == chopped.Equal(s))
+		hold("chopping is idempotent", l.Contains(loose.Quantities()) || chopped.Chop(l).Equal(chopped))
 		for name, milli := range l.Cap(loose.Quantities()).All {
-			hold("keeps what it can of "+name, name == "disk" || left.Scalar(name) == milli)
+			hold("keeps as much as possible of "+name, name == "disk" || left.Scalar(name) == milli)
 		}
 		if chopped.Equal(s) || loose.len() > 1 {
 			return

@@ -54,8 +54,8 @@ func TestLimitsAlgebra(t *testing.T) {
 			}
 		}
 		capped := l.Cap(q)
-		hold("what is capped is within", l.Contains(capped) && q.Contains(capped))
-		hold("cap changes only what is beyond", l.Contains(q) == capped.Equal(q))
+		hold("the capped amount is within the limits", l.Contains(capped) && q.Contains(capped))
+		hold("cap changes only the excess", l.Contains(q) == capped.Equal(q))
 		hold("limits - q + q", !l.Contains(q) || l.Sub(q).Add(q).Equal(l))
 		hold("room", l.Contains(q.Add(l.Sub(q).Cap(more))) || !l.Contains(q))
 		hold("min is symmetric", l.Min(more.Bound(more)).Equal(more.Bound(more).Min(l)))

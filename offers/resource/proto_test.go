@@ -39,11 +39,11 @@ func TestProtoLikeReusesEqualList(t *testing.T) {
 		t.Error("ProtoLike copied the list unnecessarily")
 	}
 	for name, change := range map[string]func(*mesos.Resource){
-		"amount":             func(r *mesos.Resource) { r.Scalar = &mesos.Value_Scalar{Value: proto.Float64(1)} },
-		"name":               func(r *mesos.Resource) { r.Name = proto.String("gpus") },
-		"role":               func(r *mesos.Resource) { r.Role = proto.String("*") },
-		"allocation":         func(r *mesos.Resource) { r.AllocationInfo = &mesos.Resource_AllocationInfo{Role: proto.String("*")} },
-		"more than is known": func(r *mesos.Resource) { r.ProtoReflect().SetUnknown([]byte{0x98, 0x6, 1}) },
+		"amount":         func(r *mesos.Resource) { r.Scalar = &mesos.Value_Scalar{Value: proto.Float64(1)} },
+		"name":           func(r *mesos.Resource) { r.Name = proto.String("gpus") },
+		"role":           func(r *mesos.Resource) { r.Role = proto.String("*") },
+		"allocation":     func(r *mesos.Resource) { r.AllocationInfo = &mesos.Resource_AllocationInfo{Role: proto.String("*")} },
+		"unknown fields": func(r *mesos.Resource) { r.ProtoReflect().SetUnknown([]byte{0x98, 0x6, 1}) },
 	} {
 		rs := s.Proto()
 		if change(rs[0]); s.WrittenAs(rs) {

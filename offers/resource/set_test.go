@@ -60,10 +60,11 @@ func TestAddAndSub(t *testing.T) {
 		{"ranges split", "ports:[1-10]", "ports:[3,5-6,10]", "ports:[1-10]", "ports:[1-2, 4-4, 7-9]"},
 		{"sets", "z:{a,b,c}", "z:{b,d}", "z:{a, b, c, d}", "z:{a, c}"},
 		{"custom names", "x:1;cpus:1", "x:0.5;y:1", "cpus:1; x:1.5; y:1", "cpus:1; x:0.5"},
-		{"reservations are apart", "cpus:1;cpus(a):2", "cpus(a):1;cpus(b):1",
+		{"reservations are not merged", "cpus:1;cpus(a):2", "cpus(a):1;cpus(b):1",
 			"cpus:1; cpus(reservations: [(STATIC,a)]):3; cpus(reservations: [(STATIC,b)]):1",
 			"cpus:1; cpus(reservations: [(STATIC,a)]):1"},
-		{"revocable is apart", "cpus:1;cpus{REV}:2", "cpus{REV}:1", "cpus:1; cpus{REV}:3", "cpus:1; cpus{REV}:1"},
+		{"revocable resources are not merged",
+			"cpus:1;cpus{REV}:2", "cpus{REV}:1", "cpus:1; cpus{REV}:3", "cpus:1; cpus{REV}:1"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a, b := parse(t, c.a), parse(t, c.b)

@@ -44,13 +44,13 @@ func validateAccept(call *scheduler.Call_Accept) error {
 	}
 	switch {
 	case conversions > maxConversions:
-		return mesos.Errorf("'accept.operations' has %d elements that launch nothing; at most %d are taken", conversions, maxConversions)
+		return mesos.Errorf("'accept.operations' has %d elements that launch nothing; the limit is %d", conversions, maxConversions)
 	case pieces > maxPieces:
-		return mesos.Errorf("'accept.operations' names %d resources, ranges and items of sets; at most %d are taken", pieces, maxPieces)
+		return mesos.Errorf("'accept.operations' names %d resources, ranges and items of sets; the limit is %d", pieces, maxPieces)
 	case tasks > maxLaunched:
-		return mesos.Errorf("'accept.operations' launches %d tasks; at most %d are taken", tasks, maxLaunched)
+		return mesos.Errorf("'accept.operations' launches %d tasks; the limit is %d", tasks, maxLaunched)
 	case carried > maxExecutorBytes:
-		return mesos.Errorf("'accept.operations' has task groups whose executors, once for each task, take %d bytes; at most %d are taken", carried, maxExecutorBytes)
+		return mesos.Errorf("'accept.operations' has task groups whose executors, counted once per task, total %d bytes; the limit is %d", carried, maxExecutorBytes)
 	}
 	return nil
 }

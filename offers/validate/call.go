@@ -107,7 +107,7 @@ const (
 
 func tooMany(field string, n, most int) error {
 	if n > most {
-		return mesos.Errorf("'%s' has %d elements; at most %d are taken", field, n, most)
+		return mesos.Errorf("'%s' has %d elements; the limit is %d", field, n, most)
 	}
 	return nil
 }

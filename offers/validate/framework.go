@@ -18,7 +18,7 @@ import (
 // Mesos: src/master/validation.cpp, framework::validate.
 func Framework(info *mesos.FrameworkInfo) error {
 	if n := proto.Size(info); n > maxFrameworkInfo {
-		return mesos.Errorf("'FrameworkInfo' has %d bytes; at most %d are taken", n, maxFrameworkInfo)
+		return mesos.Errorf("'FrameworkInfo' has %d bytes; the limit is %d", n, maxFrameworkInfo)
 	}
 	if err := validateRoles(info); err != nil {
 		return err

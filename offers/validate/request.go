@@ -18,7 +18,7 @@ const (
 // validateRequests validates the size and contents of a REQUEST call. Mesos accepts any request and ignores it.
 func validateRequests(call *scheduler.Call_Request) error {
 	if n := proto.Size(call); n > maxRequestBytes {
-		return mesos.Errorf("'request' has %d bytes; at most %d are taken", n, maxRequestBytes)
+		return mesos.Errorf("'request' has %d bytes; the limit is %d", n, maxRequestBytes)
 	}
 	return Requests(call.GetRequests())
 }

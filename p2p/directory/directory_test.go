@@ -19,14 +19,14 @@ func TestWhichLeadershipWins(t *testing.T) {
 		late time.Duration
 		want error
 	}{
-		"newer term, a voter":                      {next: led(6, "b", 1, "a", "b", "c")},
-		"newer term, same leader":                  {next: led(6, "a", 1, "a", "b")},
-		"same term, newer word":                    {next: led(5, "a", 11, "a", "b")},
-		"same term, same word":                     {next: led(5, "a", 10, "a", "b"), want: ErrStale},
-		"same term, another leader":                {next: led(5, "b", 99, "a", "b"), want: ErrStale},
-		"older term":                               {next: led(4, "b", 99, "a", "b"), want: ErrStale},
-		"newer term, no voter, the leader alive":   {next: led(9, "x", 1, "x"), want: ErrTakeover},
-		"newer term, no voter, the leader is gone": {next: led(9, "x", 1, "x"), late: 3 * time.Second},
+		"newer term, a voter":                       {next: led(6, "b", 1, "a", "b", "c")},
+		"newer term, same leader":                   {next: led(6, "a", 1, "a", "b")},
+		"same term, newer announcement":             {next: led(5, "a", 11, "a", "b")},
+		"same term, same announcement":              {next: led(5, "a", 10, "a", "b"), want: ErrStale},
+		"same term, another leader":                 {next: led(5, "b", 99, "a", "b"), want: ErrStale},
+		"older term":                                {next: led(4, "b", 99, "a", "b"), want: ErrStale},
+		"newer term from a non-voter, leader alive": {next: led(9, "x", 1, "x"), want: ErrTakeover},
+		"newer term from a non-voter, leader gone":  {next: led(9, "x", 1, "x"), late: 3 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := New("me", time.Second)
@@ -196,14 +196,14 @@ func TestAnnouncementsAreBounded(t *testing.T) {
 		many[i] = "a"
 	}
 	for name, a := range map[string]*Announcement{
-		"nothing":              {Peer: "a"},
-		"both":                 {Peer: "a", Record: &Record{Name: "n"}, Leadership: &Leadership{Leader: "a", Voters: []identity.PeerID{"a"}}},
-		"no name":              {Peer: "a", Record: &Record{}},
-		"control characters":   {Peer: "a", Record: &Record{Name: "a\x1b[31m"}},
-		"no multiaddr":         {Peer: "a", Record: &Record{Name: "n"}, Addresses: []string{"10.0.0.1"}},
-		"another's leadership": {Peer: "b", Leadership: &Leadership{Leader: "a", Voters: []identity.PeerID{"a"}}},
-		"leader is no voter":   {Peer: "a", Leadership: &Leadership{Leader: "a", Voters: []identity.PeerID{"b"}}},
-		"too many voters":      {Peer: "a", Leadership: &Leadership{Leader: "a", Voters: many}},
+		"nothing":               {Peer: "a"},
+		"both":                  {Peer: "a", Record: &Record{Name: "n"}, Leadership: &Leadership{Leader: "a", Voters: []identity.PeerID{"a"}}},
+		"no name":               {Peer: "a", Record: &Record{}},
+		"control characters":    {Peer: "a", Record: &Record{Name: "a\x1b[31m"}},
+		"no multiaddr":          {Peer: "a", Record: &Record{Name: "n"}, Addresses: []string{"10.0.0.1"}},
+		"another's leadership":  {Peer: "b", Leadership: &Leadership{Leader: "a", Voters: []identity.PeerID{"a"}}},
+		"leader is not a voter": {Peer: "a", Leadership: &Leadership{Leader: "a", Voters: []identity.PeerID{"b"}}},
+		"too many voters":       {Peer: "a", Leadership: &Leadership{Leader: "a", Voters: many}},
 	} {
 		if a.check(nil) == nil {
 			t.Errorf("%s: accepted", name)

@@ -49,7 +49,7 @@ func readPeers(raw []byte) (map[identity.PeerID][]string, error) {
 func SavePeers(dir string, known map[identity.PeerID][]string) error {
 	raw, err := json.Marshal(known)
 	if err != nil {
-		return fmt.Errorf("remember peers: %w", err)
+		return fmt.Errorf("save peers: %w", err)
 	}
 	path := filepath.Join(dir, peersFile)
 	if old, err := os.ReadFile(path); err == nil && string(old) == string(raw) {

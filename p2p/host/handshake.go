@@ -115,7 +115,7 @@ func (h *Host) sendHello(ctx context.Context, p peer.ID) error {
 		err = ReadFrame(s, MaxHello, &theirs)
 	}
 	if isUnsupported(err) {
-		err = fmt.Errorf("%w: it does not speak muster", identity.ErrNotMember)
+		err = fmt.Errorf("%w: it does not support the muster protocol", identity.ErrNotMember)
 		h.TurnAway(p, err)
 		return err
 	}

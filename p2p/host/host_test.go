@@ -152,7 +152,7 @@ func TestHandshakeIsDroppedWhenConnectionCloses(t *testing.T) {
 	v.Prove(m.founding)
 	conn := m.Libp2p().Network().ConnsToPeer(v.ID())[0]
 	_ = v.Close()
-	hosttest.Eventually(t, "it has parted", func() bool { return m.HandshakeOn(v.ID()) == "" })
+	hosttest.Eventually(t, "the peer has disconnected", func() bool { return m.HandshakeOn(v.ID()) == "" })
 	if !m.CompleteHandshake(conn) {
 		t.Fatal("the handshake was not completed")
 	}
@@ -166,10 +166,10 @@ func TestPeerIsDisconnectedWhenLastConnectionCloses(t *testing.T) {
 	m := listening(t)
 	v := hosttest.Visit(t, m.Host)
 	v.Prove(m.founding)
-	hosttest.Eventually(t, "it is connected", func() bool { return m.directory.Len() == 1 })
+	hosttest.Eventually(t, "the peer is connected", func() bool { return m.directory.Len() == 1 })
 	m.DropHandshake(v.ID())
 	_ = v.Close()
-	hosttest.Eventually(t, "it has parted", func() bool { return m.directory.Len() == 0 })
+	hosttest.Eventually(t, "the peer has disconnected", func() bool { return m.directory.Len() == 0 })
 }
 
 // Data written early is read once the stream is accepted, and a rejection is returned by Read.
@@ -229,7 +229,8 @@ func TestRecentTCPPeerIsNotDialedOverQUIC(t *testing.T) {
 		t.Error("a peer that was never connected is not dialled over QUIC")
 	}
 	_ = v.Close()
-	hosttest.Eventually(t, "it is dialled by TCP alone", func() bool { return !gate.InterceptAddrDial(v.ID(), quic) })
+	hosttest.Eventually(t, "the peer is dialled only over TCP",
+		func() bool { return !gate.InterceptAddrDial(v.ID(), quic) })
 	if !gate.InterceptAddrDial(v.ID(), tcp) {
 		t.Error("the peer is not dialled over TCP")
 	}
@@ -269,7 +270,8 @@ func TestUnauthenticatedStreamsAreLimited(t *testing.T) {
 		t.Errorf("memory grew by %d MB, want at most 32", grown>>20)
 	}
 	v.Leave()
-	hosttest.Eventually(t, "what they held is free", func() bool { all, _, _ := m.Waiting().Count(); return all == 0 })
+	hosttest.Eventually(t, "their resources are released",
+		func() bool { all, _, _ := m.Waiting().Count(); return all == 0 })
 }
 
 // A rejected peer that keeps retrying must not fill the log.
@@ -296,7 +298,7 @@ func TestOneAddressCannotLockOutOtherPeers(t *testing.T) {
 	back := hosttest.Visit(t, m.Host)
 	back.Prove(m.founding)
 	back.Leave()
-	hosttest.Eventually(t, "it has gone", func() bool { return !m.HandshakeDone(back.ID()) })
+	hosttest.Eventually(t, "the peer is gone", func() bool { return !m.HandshakeDone(back.ID()) })
 	const address = "127.0.0.1" // every peer in this test has this address
 	for _, l := range []*host.Limit{m.Waiting(), m.Joining()} {
 		taken := 0
@@ -354,8 +356,10 @@ func TestStreamsPerMemberAreLimited(t *testing.T) {
 			}
 		}
 	}
-	hosttest.Eventually(t, "as many as may be are held", func() bool { return most.Load() == host.MaxOfMember })
-	hosttest.Eventually(t, "as many as may be are accepted", func() bool { return len(accepted) == host.MaxOfMember })
+	hosttest.Eventually(t, "the maximum number of connections is held",
+		func() bool { return most.Load() == host.MaxOfMember })
+	hosttest.Eventually(t, "the maximum number of streams is accepted",
+		func() bool { return len(accepted) == host.MaxOfMember })
 	if err := l.Close(); err != nil {
 		t.Error(err)
 	}

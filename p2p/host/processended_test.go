@@ -6,7 +6,8 @@ import (
 )
 
 func TestConnectionResetDoesNotProveProcessExit(t *testing.T) {
-	for name, ends := range map[string]bool{"a process that is ending": true, "one that resets whoever comes": false} {
+	for name, ends := range map[string]bool{"a process that is ending": true,
+		"a listener that resets all connections": false} {
 		t.Run(name, func(t *testing.T) {
 			l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 			if err != nil {

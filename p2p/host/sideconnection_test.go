@@ -34,7 +34,7 @@ func TestMemberWithoutSideConnectionsStaysConnected(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.NoteAddresses(v.ID(), host.Dialable(v.Network().ListenAddresses()))
-	hosttest.Eventually(t, "it is dialled in vain", func() bool {
+	hosttest.Eventually(t, "the dial fails", func() bool {
 		_, err := m.DialSide(t.Context(), v.Peer, "side")
 		if !errors.Is(err, host.ErrNoSideConnection) {
 			t.Fatalf("got %v, want ErrNoSideConnection", err)

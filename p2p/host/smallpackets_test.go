@@ -28,7 +28,7 @@ func TestBothEndsSendSmallPackets(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer far.Close()
-	for name, c := range map[string]net.Conn{"who dials": near, "who is dialled": far} {
+	for name, c := range map[string]net.Conn{"who dials": near, "the dialled side": far} {
 		raw, err := c.(syscall.Conn).SyscallConn()
 		if err != nil {
 			t.Fatal(err)

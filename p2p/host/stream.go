@@ -102,7 +102,7 @@ func (h *Host) open(ctx context.Context, to peer.ID, proto protocol.ID) (network
 	}
 	_ = s.Reset()
 	if ctx.Err() != nil {
-		err = fmt.Errorf("no answer: %w", context.Cause(ctx))
+		err = fmt.Errorf("no response: %w", context.Cause(ctx))
 	}
 	return nil, DialError(to, proto, err)
 }

@@ -34,7 +34,7 @@ func TestCertificateIsBoundToPeerAndValidityPeriod(t *testing.T) {
 		"this clock is behind": {func(c *Certificate) { c.NotBefore = now.Add(time.Minute) }, f.CAKey, true},
 		"of another cluster":   {func(c *Certificate) { c.Cluster = "other" }, f.CAKey, false},
 		"of another peer":      {func(c *Certificate) { c.Peer = "other" }, f.CAKey, false},
-		"signed by itself":     {func(*Certificate) {}, own, false},
+		"self-signed":          {func(*Certificate) {}, own, false},
 	} {
 		signed := good
 		c.edit(&signed)

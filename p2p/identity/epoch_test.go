@@ -34,14 +34,14 @@ func TestEpochRequiresMandateFromCA(t *testing.T) {
 		mandate []byte
 		ok      bool
 	}{
-		"no epoch":                 {0, nil, true},
-		"signed":                   {3, mandateOf(ours, 3), true},
-		"no mandate":               {3, nil, false},
-		"of another epoch":         {4, mandateOf(ours, 3), false},
-		"of another cluster":       {3, mandateOf(Authority{CACertificate: otherCA, CAKey: otherKey}, 3), false},
-		"signed by a member":       {3, mandateOf(Authority{CACertificate: f.CACertificate, CAKey: id.Key}, 3), false},
-		"garbage":                  {3, []byte("{"), false},
-		"a certificate passed off": {3, id.Credential(), false},
+		"no epoch":                        {0, nil, true},
+		"signed":                          {3, mandateOf(ours, 3), true},
+		"no mandate":                      {3, nil, false},
+		"of another epoch":                {4, mandateOf(ours, 3), false},
+		"of another cluster":              {3, mandateOf(Authority{CACertificate: otherCA, CAKey: otherKey}, 3), false},
+		"signed by a member":              {3, mandateOf(Authority{CACertificate: f.CACertificate, CAKey: id.Key}, 3), false},
+		"garbage":                         {3, []byte("{"), false},
+		"a certificate used as a mandate": {3, id.Credential(), false},
 	} {
 		if err := id.CheckMandate(c.mandate, c.epoch); (err == nil) != c.ok {
 			t.Errorf("%s: %v", name, err)

@@ -232,7 +232,7 @@ func (srv *Server) callLeader(
 	}
 	switch {
 	case err != nil:
-		return response, fmt.Errorf("%w: it did not answer: %w", host.ErrNoLeader, err)
+		return response, fmt.Errorf("%w: it did not respond: %w", host.ErrNoLeader, err)
 	case response.Refusal != nil:
 		return response, forwardedRefusal(response.Refusal)
 	}

@@ -29,7 +29,7 @@ func Meet(ctx context.Context, dir, token string, cfg Config) (int, error) {
 		return 0, fmt.Errorf("meet: %w", err)
 	}
 	if id.Cluster != t.Cluster() {
-		return 0, fmt.Errorf("meet: the token is of %w", identity.ErrOtherCluster)
+		return 0, fmt.Errorf("contact members: the token %w", identity.ErrOtherCluster)
 	}
 	h, err := host.NewLibp2p(host.Libp2pConfig{Key: id.Key, Transports: cfg.transports()})
 	if err != nil {
@@ -39,7 +39,7 @@ func Meet(ctx context.Context, dir, token string, cfg Config) (int, error) {
 	j := &joiner{host: h, token: t, cfg: cfg, log: slog.New(slog.DiscardHandler)}
 	known, err := j.findMembers(ctx, id)
 	if len(known) == 0 {
-		return 0, fmt.Errorf("meet: no member is at the token's addresses: %w", err)
+		return 0, fmt.Errorf("contact members: none was found at the token's addresses: %w", err)
 	}
 	found := len(known)
 	before, _ := directory.LoadPeers(dir) // an unreadable file is overwritten

@@ -136,7 +136,7 @@ func (c *Cluster) Start(i int) *p2p.Mesh {
 	case <-mesh.Ready():
 	case err := <-n.ended:
 		n.ended <- err
-		c.t.Fatalf("node %d ended: %v", i, err)
+		c.t.Fatalf("node %d exited: %v", i, err)
 	}
 	return mesh
 }
@@ -157,7 +157,7 @@ func (c *Cluster) Stop(i int) {
 			c.t.Errorf("node %d: %v", i, err)
 		}
 	case <-time.After(Patience):
-		c.t.Errorf("node %d does not end", i)
+		c.t.Errorf("node %d did not stop", i)
 	}
 }
 

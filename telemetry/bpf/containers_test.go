@@ -84,7 +84,8 @@ func TestNestedContainerIsPartOfItsOutermost(t *testing.T) {
 	p.done()
 	outer, within := mustReadOne(t, s, "outer"), mustReadOne(t, s, "inner")
 	if outer.CPU-before.CPU < 300*time.Millisecond || outer.Switches == before.Switches {
-		t.Errorf("the outer container used only %v in %d context switches", outer.CPU-before.CPU, outer.Switches-before.Switches)
+		t.Errorf("the outer container used only %v in %d context switches",
+			outer.CPU-before.CPU, outer.Switches-before.Switches)
 	}
 	if within.CPU < 300*time.Millisecond || within.CPU > outer.CPU+50*time.Millisecond {
 		t.Errorf("the outer container used %v, of which the inner one used %v", outer.CPU, within.CPU)

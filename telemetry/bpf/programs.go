@@ -86,7 +86,7 @@ func (p *programs) makeMaps() error {
 	for name, m := range p.maps() {
 		made, err := ebpf.NewMap(p.spec.Maps[name])
 		if err != nil {
-			return fmt.Errorf("make map %s: %w", name, err)
+			return fmt.Errorf("create map %s: %w", name, err)
 		}
 		*m = made
 	}

@@ -95,7 +95,7 @@ func (c *counters) sum(place int) (total usage, err error) {
 func (c *counters) reset(place int, from usage) error {
 	for cpu := range c.cpus {
 		if _, err := c.mem.WriteAt(rawBytes(&from), c.offset(cpu, place)); err != nil {
-			return fmt.Errorf("begin counters: %w", err)
+			return fmt.Errorf("initialize counters: %w", err)
 		}
 	}
 	return nil

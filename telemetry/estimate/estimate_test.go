@@ -43,19 +43,19 @@ func TestClassicalEstimators(t *testing.T) {
 		of   Estimator
 		want float64
 	}{
-		"noop":                  {Noop{}, 10},
-		"fixed":                 {Fixed{Amounts{3, 3e9}}, 7},
-		"fixed, more than is":   {Fixed{Amounts{30, 30e9}}, 2},
-		"share":                 {Share{Of: .4}, 4},
-		"share below the use":   {Share{Of: .1}, 2},
-		"sigma":                 {Sigma{N: 2}, sigma},
-		"sigma of ten minutes":  {Sigma{N: 1, Over: 10 * time.Minute}, 3.5 + 1.5},
-		"sigma above the limit": {Sigma{N: 100}, 10},
-		"median of each":        {Percentiles{Of: .5}, 1 + 2},
-		"three quarters":        {Percentiles{Of: .75}, 2 + 2},
-		"most of each":          {Percentiles{Of: 1}, 2 + 4},
-		"max":                   {Max{Share{Of: .4}, Percentiles{Of: 1}, Sigma{N: 0}}, 6},
-		"max of none":           {Max{}, 2},
+		"noop":                              {Noop{}, 10},
+		"fixed":                             {Fixed{Amounts{3, 3e9}}, 7},
+		"fixed amount above the allocation": {Fixed{Amounts{30, 30e9}}, 2},
+		"share":                             {Share{Of: .4}, 4},
+		"share below the usage":             {Share{Of: .1}, 2},
+		"sigma":                             {Sigma{N: 2}, sigma},
+		"sigma of ten minutes":              {Sigma{N: 1, Over: 10 * time.Minute}, 3.5 + 1.5},
+		"sigma above the limit":             {Sigma{N: 100}, 10},
+		"median of each":                    {Percentiles{Of: .5}, 1 + 2},
+		"three quarters":                    {Percentiles{Of: .75}, 2 + 2},
+		"maximum of each":                   {Percentiles{Of: 1}, 2 + 4},
+		"max":                               {Max{Share{Of: .4}, Percentiles{Of: 1}, Sigma{N: 0}}, 6},
+		"max of none":                       {Max{}, 2},
 	} {
 		got := c.of.Predict(warmNode())
 		if math.Abs(got[CPU]-c.want) > 1e-6 || math.Abs(got[Mem]-c.want*1e9) > 1e3 {

@@ -17,7 +17,7 @@ const (
 )
 
 // ErrState is wrapped by the errors returned for state that cannot be stored or decoded.
-var ErrState = errors.New("stored state of the estimator")
+var ErrState = errors.New("invalid estimator state")
 
 // maxTasks and maxID limit the number of tasks and the length of a task ID in stored state.
 const maxTasks, maxID = 1 << 16, 1 << 12
@@ -205,7 +205,7 @@ func (r *reader) uint() uint64 {
 func (r *reader) count(most int) int {
 	n := r.uint()
 	if n > uint64(most) || n > uint64(len(r.rest)) {
-		r.fail("it holds too much")
+		r.fail("it exceeds a size limit")
 		return 0
 	}
 	return int(n)

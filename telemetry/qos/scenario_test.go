@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-var update = flag.Bool("update", false, "rewrite what the scenarios expect")
+var update = flag.Bool("update", false, "rewrite the expected output of the scenarios")
 
 // TestScenarios runs the scenarios in testdata/*.txt. See testdata/README.md for the format.
 func TestScenarios(t *testing.T) {

@@ -116,7 +116,8 @@ func TestNoisyPlantSettles(t *testing.T) {
 				if evicted > 0 {
 					t.Errorf("%d tasks were evicted although there was free capacity", evicted)
 				}
-				t.Logf("violations %.1f %%, %d direction changes, %.2f CPUs used", 100*float64(bad)/float64(windows), turns, used)
+				t.Logf("violations %.1f %%, %d direction changes, %.2f CPUs used",
+					100*float64(bad)/float64(windows), turns, used)
 			})
 		}
 	}

@@ -41,7 +41,7 @@ type violation struct {
 }
 
 func (c *violation) String() string {
-	return fmt.Sprintf("task %s waited %s of 100 ms for CPUs that others held (allowed %s, alone %s)",
+	return fmt.Sprintf("task %s waited %s per 100 ms for CPUs that other tasks were using (limit %s, baseline %s)",
 		cmp.Or(c.name, c.task), ms(c.waited), ms(c.allowed), ms(c.baseline))
 }
 

@@ -93,7 +93,7 @@ func readCSV(r io.Reader, comma rune, above int) (*Trace, error) {
 			continue
 		}
 		if err != nil {
-			return nil, fmt.Errorf("below line %d: %w", above+line, err)
+			return nil, fmt.Errorf("after line %d: %w", above+line, err)
 		}
 		if line == 1 {
 			_, err := strconv.ParseFloat(strings.Replace(f[c.columns["time"]], ",", ".", 1), 64)
@@ -111,7 +111,7 @@ func readCSV(r io.Reader, comma rune, above int) (*Trace, error) {
 		return nil, err
 	}
 	if len(c.order) == 0 {
-		return nil, errors.New("no samples below the header")
+		return nil, errors.New("no samples after the header")
 	}
 	return c.trace()
 }
@@ -124,12 +124,12 @@ func (c *csvReader) header() error {
 	for i, name := range head {
 		name = columnName(name)
 		if _, twice := c.columns[name]; twice && name != "" { // spreadsheets save empty columns
-			return fmt.Errorf("column %q is there twice", name)
+			return fmt.Errorf("duplicate column %q", name)
 		}
 		c.columns[name] = i
 	}
 	if _, ok := c.columns["time"]; !ok {
-		return errors.New("no column time")
+		return errors.New("the column time is missing")
 	}
 	for k := range estimate.Kinds {
 		_, used := c.columns[usedColumns[k]]
@@ -138,13 +138,14 @@ func (c *csvReader) header() error {
 		case used && limit:
 			c.kinds = append(c.kinds, k)
 		case used:
-			return fmt.Errorf("column %s without %s", usedColumns[k], limitColumns[k])
+			return fmt.Errorf("column %s requires column %s", usedColumns[k], limitColumns[k])
 		case limit:
-			return fmt.Errorf("column %s without %s", limitColumns[k], usedColumns[k])
+			return fmt.Errorf("column %s requires column %s", limitColumns[k], usedColumns[k])
 		}
 	}
 	if !slices.Contains(c.kinds, estimate.CPU) {
-		return errors.New("no columns cpu_used and cpu_limit: machines are filled by what is allocated of their CPUs")
+		return errors.New(
+			"the columns cpu_used and cpu_limit are required, because tasks are placed on machines by their CPU allocation")
 	}
 	return nil
 }
@@ -158,12 +159,12 @@ func (c *csvReader) sample(f []string) error {
 		return errors.New("task: empty")
 	}
 	if c.first, c.last = min(c.first, slot), max(c.last, slot); c.last-c.first >= maxSteps {
-		return fmt.Errorf("time %q: more than a year from the earliest sample to the latest", f[c.columns["time"]])
+		return fmt.Errorf("time %q: the samples span more than a year", f[c.columns["time"]])
 	}
 	t := c.run(f, slot)
 	at, length := slot-t.start, int64(t.Len())
 	if at < 0 || at < length-1 {
-		return fmt.Errorf("time %q: task %q has a later sample above; its samples must be in the order of time", f[c.columns["time"]], t.Name)
+		return fmt.Errorf("time %q: task %q has a later sample on an earlier line; its samples must be sorted by time", f[c.columns["time"]], t.Name)
 	}
 	if c.cells += int(max(0, at+1-length)) * len(c.kinds); c.cells > maxCells {
 		return errMuch
@@ -237,7 +238,7 @@ func (c *csvReader) slot(text string) (int64, error) {
 	if c.utc {
 		at, err := parseTime(text)
 		if err != nil {
-			return 0, fmt.Errorf("time: %q is neither a number of seconds nor like 2006-01-02T15:04:05Z, as the first", text)
+			return 0, fmt.Errorf("time: %q must have the format of the first sample: seconds, or a time such as 2006-01-02T15:04:05Z", text)
 		}
 		return at.Unix() / int64(csvStep/time.Second), nil
 	}
@@ -260,14 +261,14 @@ func (c *csvReader) plausible() error {
 		}
 	}
 	if limit > 0 && used > 4*limit {
-		return fmt.Errorf("cpu_used: all tasks together use %.0f times what they were allocated: expecting CPUs, as 0.62 for 31 %% of 2", used/limit)
+		return fmt.Errorf("cpu_used: total usage is %.0f times the allocation: expecting CPUs, such as 0.62 for 31 %% of 2 CPUs", used/limit)
 	}
 	return nil
 }
 
 func (c *csvReader) trace() (*Trace, error) {
 	if c.rare > 0 {
-		return nil, fmt.Errorf("most samples are more than %v after the one before: too rare to tell of peaks", held*csvStep)
+		return nil, fmt.Errorf("most samples are more than %v apart, which is too sparse to predict peaks", held*csvStep)
 	}
 	if err := c.plausible(); err != nil {
 		return nil, err

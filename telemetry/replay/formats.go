@@ -33,7 +33,7 @@ const (
 )
 
 var (
-	errLong = fmt.Errorf("a line of more than %d bytes, or a quote without its end", maxLine)
+	errLong = fmt.Errorf("a line is longer than %d bytes, or a quote is not closed", maxLine)
 	errMuch = fmt.Errorf("more than %d values", maxCells)
 )
 
@@ -56,7 +56,8 @@ func Read(names []string) ([]*Trace, error) {
 	}
 	for _, m := range memory {
 		if !slices.ContainsFunc(out, func(t *Trace) bool { return t.Name == m.Name && len(t.Kinds) == 1 && t.join(m) }) {
-			return nil, fmt.Errorf("%s: this is memory alone: name the file of the same VMs' CPU too", m.Files[0].Name)
+			return nil, fmt.Errorf("%s: this file has only memory usage: also specify the CPU file for the same VMs",
+				m.Files[0].Name)
 		}
 	}
 	return out, nil
@@ -79,7 +80,7 @@ func readFile(name string) (*Trace, error) {
 		return nil, err
 	}
 	if !t.tells() {
-		return nil, errors.New("no use was measured, or nothing was allocated")
+		return nil, errors.New("the trace contains no usage or no allocations")
 	}
 	if _, err := io.Copy(sum, f); err != nil { // hash any bytes that the parser did not read
 		return nil, err
@@ -193,7 +194,7 @@ var formats = []format{
 		task: func(f []string) (Task, float64, error) {
 			cores, err := amount(f[1])
 			if err == nil && cores > most[estimate.CPU] {
-				err = fmt.Errorf("%q are more CPUs than a machine has", f[1])
+				err = fmt.Errorf("%q is too many CPUs for one machine", f[1])
 			}
 			return Task{Name: f[0], Limit: estimate.Amounts{estimate.CPU: cores}}, cores / 1000, err
 		},
@@ -210,7 +211,8 @@ var formats = []format{
 		task: func(f []string) (Task, float64, error) {
 			return Task{Name: f[0] + "/" + f[1], Limit: estimate.Amounts{estimate.CPU: 1}}, 0.01, nil
 		},
-		synthetic: []string{"a limit of 1 CPU each", "the days follow each other, each VM-day at an hour of its own"},
+		synthetic: []string{"a limit of 1 CPU each",
+			"days are concatenated, with each VM-day starting at a different hour"},
 	}, {
 		name: "azure", kind: estimate.CPU, // vm;permille
 		fits: func(f []string) bool { return len(f) == 2 },
@@ -258,7 +260,7 @@ func readSeries(r io.Reader) (*Trace, error) {
 		if of == nil {
 			i := slices.IndexFunc(formats, func(g format) bool { return g.fits(f) })
 			if i < 0 {
-				return nil, fmt.Errorf("line %d: %d fields between semicolons fit no known format, and there is no heading of a CSV file with the columns task and time", n, len(f))
+				return nil, fmt.Errorf("line %d: %d semicolon-separated fields match no known format, and there is no CSV header with the columns task and time", n, len(f))
 			}
 			of = &formats[i]
 			t = &Trace{Name: of.name, Step: 5 * time.Minute, Kinds: []estimate.Kind{of.kind}, Synthetic: of.synthetic}
@@ -312,7 +314,7 @@ func series(text string, scale float64) ([]float32, error) {
 		}
 		v, err := strconv.ParseFloat(s, 64)
 		if err != nil || !(v >= 0 && v < 1e9) {
-			return nil, fmt.Errorf("value %d: %q is not a use of 0 or more", i+1, s)
+			return nil, fmt.Errorf("value %d: %q is not a usage of 0 or more", i+1, s)
 		}
 		out[i] = float32(v * scale)
 	}

@@ -57,8 +57,8 @@ func openLoop(ctx context.Context, t *Trace, cfg Config, list []candidate) (*jud
 		p.Seed = cfg.Placement.Seed + uint64(run)
 		w := place(t, p)
 		if judged := w.steps - horizonSteps(cfg.Estimate, t.Step) - int(cfg.Tuning*float64(w.steps)); judged < 1 {
-			return nil, fmt.Errorf("trace %s is %v long: nothing is left to judge after the part that tunes and before the last horizon: "+
-				"give a longer one, or a shorter horizon than %v", t.Name, time.Duration(w.steps)*t.Step, time.Duration(horizonSteps(cfg.Estimate, t.Step))*t.Step)
+			return nil, fmt.Errorf("trace %s is only %v long, which leaves nothing to evaluate between the tuning period and the last horizon: "+
+				"use a longer trace, or a horizon shorter than %v", t.Name, time.Duration(w.steps)*t.Step, time.Duration(horizonSteps(cfg.Estimate, t.Step))*t.Step)
 		}
 		if w.idle() {
 			return nil, fmt.Errorf("trace %s: none of its tasks fits on a machine of %g CPUs", t.Name, p.withDefaults().Cores)

@@ -87,7 +87,7 @@ func TestReadMergesCPUAndMemoryFiles(t *testing.T) {
 	if err != nil || len(traces) != 1 || len(traces[0].Tasks) != 3 || traces[0].Tasks[1].Limit != (estimate.Amounts{4, 2e9}) || traces[0].Tasks[0].Limit != (estimate.Amounts{4, 0}) {
 		t.Fatalf("%+v %v", traces, err)
 	}
-	if _, err := Read([]string{mem}); err == nil || !strings.Contains(err.Error(), "name the file of the same VMs' CPU too") {
+	if _, err := Read([]string{mem}); err == nil || !strings.Contains(err.Error(), "also specify the CPU file for the same VMs") {
 		t.Errorf("memory file without a CPU file: got %v, want an error", err)
 	}
 }
@@ -153,23 +153,23 @@ func utf16(text string) string {
 // Each case encodes the same samples in a different CSV dialect.
 func TestCSVDialects(t *testing.T) {
 	for name, text := range map[string]string{
-		"dates":                         "task,time,cpu_used,cpu_limit\na,2026-01-02T10:00:00Z,1,4\na,2026-01-02T10:10:00Z,2,4\n",
-		"dates of a table":              "task,time,cpu_used,cpu_limit\na,2026-01-02 10:00:00,1,4\na,2026-01-02 10:10:00,2,4\n",
-		"a spreadsheet":                 "\ufefftask;time;cpu_used;cpu_limit\r\na;0;1;4\r\na;600;2;4\r\n",
-		"what Excel calls Unicode text": utf16("task\ttime\tcpu_used\tcpu_limit\r\na\t0\t1\t4\r\na\t600\t2\t4\r\n"),
-		"blanks":                        "task,time,cpu_used,cpu_limit\na,0,1,4\n   \na , 600, 2 ,4\n",
-		"quotes":                        `"task","time","cpu_used","cpu_limit"` + "\n\"a\",0,1,4\n\"a\",600,2,4\n",
-		"capitals":                      "Task,Time,CPU_used,CPU_limit\na,0,1,4\na,600,2,4\n",
-		"a title":                       "Usage of our cluster\n\ntask,time,cpu_used,cpu_limit\na,0,1,4\n\na,600,2,4\n\n",
-		"another order":                 "time,task,cpu_limit,cpu_used\n0,a,4,1\n600,a,4,2\n",
-		"decimal commas":                "task;time;cpu_used;cpu_limit\na;0;1,000;4\na;600,5;2,0;4\n",
-		"quoted decimal commas":         "task,time,cpu_used,cpu_limit\na,0,\"1,0\",4\na,600,2,4\n",
-		"carriage returns":              "title\rtask,time,cpu_used,cpu_limit\ra,0,1,4\ra,600,2,4\r",
-		"no seconds":                    "task,time,cpu_used,cpu_limit\na,2026-01-02 10:00,1,4\na,2026-01-02 10:10,2,4\n",
-		"German dates":                  "task;time;cpu_used;cpu_limit\na;02.01.2026 23:55;1;4\na;03.01.2026 00:05;2;4\n",
-		"empty rows and columns":        "task;time;cpu_used;cpu_limit;;\n;;;;;\na;0;1;4;;\na;600;2;4;;\n;;;;;\n;;\n",
-		"empty cells between tabs":      "task\tnode\ttime\tcpu_used\tcpu_limit\na\t\t0\t1\t4\na\t\t600\t2\t4\n",
-		"a column more":                 "task,zone,time,cpu_used,cpu_limit\na,b,0,1,4\na,b,600,2,4\n",
+		"dates":                       "task,time,cpu_used,cpu_limit\na,2026-01-02T10:00:00Z,1,4\na,2026-01-02T10:10:00Z,2,4\n",
+		"spreadsheet dates":           "task,time,cpu_used,cpu_limit\na,2026-01-02 10:00:00,1,4\na,2026-01-02 10:10:00,2,4\n",
+		"a spreadsheet":               "\ufefftask;time;cpu_used;cpu_limit\r\na;0;1;4\r\na;600;2;4\r\n",
+		"Excel's Unicode text format": utf16("task\ttime\tcpu_used\tcpu_limit\r\na\t0\t1\t4\r\na\t600\t2\t4\r\n"),
+		"blanks":                      "task,time,cpu_used,cpu_limit\na,0,1,4\n   \na , 600, 2 ,4\n",
+		"quotes":                      `"task","time","cpu_used","cpu_limit"` + "\n\"a\",0,1,4\n\"a\",600,2,4\n",
+		"capitals":                    "Task,Time,CPU_used,CPU_limit\na,0,1,4\na,600,2,4\n",
+		"a title":                     "Usage of our cluster\n\ntask,time,cpu_used,cpu_limit\na,0,1,4\n\na,600,2,4\n\n",
+		"another order":               "time,task,cpu_limit,cpu_used\n0,a,4,1\n600,a,4,2\n",
+		"decimal commas":              "task;time;cpu_used;cpu_limit\na;0;1,000;4\na;600,5;2,0;4\n",
+		"quoted decimal commas":       "task,time,cpu_used,cpu_limit\na,0,\"1,0\",4\na,600,2,4\n",
+		"carriage returns":            "title\rtask,time,cpu_used,cpu_limit\ra,0,1,4\ra,600,2,4\r",
+		"no seconds":                  "task,time,cpu_used,cpu_limit\na,2026-01-02 10:00,1,4\na,2026-01-02 10:10,2,4\n",
+		"German dates":                "task;time;cpu_used;cpu_limit\na;02.01.2026 23:55;1;4\na;03.01.2026 00:05;2;4\n",
+		"empty rows and columns":      "task;time;cpu_used;cpu_limit;;\n;;;;;\na;0;1;4;;\na;600;2;4;;\n;;;;;\n;;\n",
+		"empty cells between tabs":    "task\tnode\ttime\tcpu_used\tcpu_limit\na\t\t0\t1\t4\na\t\t600\t2\t4\n",
+		"an extra column":             "task,zone,time,cpu_used,cpu_limit\na,b,0,1,4\na,b,600,2,4\n",
 	} {
 		trace, err := readOne(t, text)
 		if err != nil || !slices.Equal(trace.Tasks[0].Used[estimate.CPU], []float32{1, 1, 2}) {
@@ -190,31 +190,31 @@ func TestCSVDialects(t *testing.T) {
 func TestErrorsNameFileAndLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                       "trace: empty",
-		"what\n":                                 "line 1: 1 fields between semicolons fit no known format",
+		"what\n":                                 "line 1: 1 semicolon-separated fields match no known format",
 		"1;2;3;4\n1;2\n":                         "line 2: not in the format of the first line",
 		"1;-1;3;4\n":                             `line 1: "-1" is not an amount of 0 or more`,
-		"1;0;3;4\n":                              "no use was measured, or nothing was allocated",
-		"1;2;3;,\n":                              "no use was measured, or nothing was allocated",
-		"1;2;3;4,-1\n":                           `line 1: value 2: "-1" is not a use`,
-		header:                                   "no samples below the header",
+		"1;0;3;4\n":                              "the trace contains no usage or no allocations",
+		"1;2;3;,\n":                              "the trace contains no usage or no allocations",
+		"1;2;3;4,-1\n":                           `line 1: value 2: "-1" is not a usage`,
+		header:                                   "no samples after the header",
 		header + "a,0,1,4,1,2\na,0\n":            "line 3",
 		header + "a,0,x,4,1,2\n":                 `line 2: cpu_used: "x" is not an amount`,
 		header + "a,0,1,-4,1,2\n":                `line 2: cpu_limit: "-4" is not an amount`,
 		header + "a,0,1,4e9,1,2\n":               `line 2: cpu_limit: "4e9" is not an amount from 0 to 8192`,
-		header + "a,900,1,4,1,2\na,0,1,4,1,2\n":  `line 3: time "0": task "a" has a later sample above`,
-		header + "a,0,1,4,1,2\na,1e11,1,4,1,2\n": "line 3: time \"1e11\": more than a year",
-		header + "a,0,1,4,1,2\nb,1e9,1,4,1,2\n":  "line 3: time \"1e9\": more than a year",
-		header + "a,0,1,4,1,2\na,9e3,1,4,1,2\n":  "most samples are more than 1h0m0s after the one before",
-		header + "a,0,1,,1,2\n":                  "no use was measured, or nothing was allocated",
-		header + "a,0,,4,1,2\n":                  "no use was measured, or nothing was allocated",
+		header + "a,900,1,4,1,2\na,0,1,4,1,2\n":  `line 3: time "0": task "a" has a later sample on an earlier line`,
+		header + "a,0,1,4,1,2\na,1e11,1,4,1,2\n": "line 3: time \"1e11\": the samples span more than a year",
+		header + "a,0,1,4,1,2\nb,1e9,1,4,1,2\n":  "line 3: time \"1e9\": the samples span more than a year",
+		header + "a,0,1,4,1,2\na,9e3,1,4,1,2\n":  "most samples are more than 1h0m0s apart",
+		header + "a,0,1,,1,2\n":                  "the trace contains no usage or no allocations",
+		header + "a,0,,4,1,2\n":                  "the trace contains no usage or no allocations",
 		header + "a,0,1,4,1,2\na,soon,1,4,1,2\n": `line 3: time: "soon"`,
 		header + "a,0,1,4,\"1,024\",2048\n":      `"1,024" is ambiguous`,
 		header + "a,0,0.5,4,\"1,024\",2048\n":    `line 2: mem_used: the file has both "0.5" and "1,024"`,
 		header + ",0,1,4,1,2\n":                  "line 2: task: empty",
-		header + "a,0,31,2,,\na,300,26,2,,\n":    "cpu_used: all tasks together use 14 times what they were allocated: expecting CPUs",
-		"task,cpu_used,cpu_limit\n":              "line 1: no column time",
-		"task,time,cpu_used\n":                   "line 1: column cpu_used without cpu_limit",
-		"task,time,mem_used,mem_limit\n":         "line 1: no columns cpu_used and cpu_limit",
+		header + "a,0,31,2,,\na,300,26,2,,\n":    "cpu_used: total usage is 14 times the allocation: expecting CPUs",
+		"task,cpu_used,cpu_limit\n":              "line 1: the column time is missing",
+		"task,time,cpu_used\n":                   "line 1: column cpu_used requires column cpu_limit",
+		"task,time,mem_used,mem_limit\n":         "line 1: the columns cpu_used and cpu_limit are required",
 	} {
 		_, err := readOne(t, text)
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "/trace: ") {
@@ -354,7 +354,7 @@ func TestRunRejectsShortTrace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Run(t.Context(), []*Trace{trace}, Config{}); err == nil || !strings.Contains(err.Error(), "55m0s long: nothing is left to judge") || !strings.Contains(err.Error(), "shorter horizon than 1h0m0s") {
+	if _, err := Run(t.Context(), []*Trace{trace}, Config{}); err == nil || !strings.Contains(err.Error(), "only 55m0s long, which leaves nothing to evaluate") || !strings.Contains(err.Error(), "horizon shorter than 1h0m0s") {
 		t.Errorf("%v", err)
 	}
 }

@@ -38,8 +38,8 @@ func (r *Report) WriteSVG(w io.Writer) error {
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %d %d" font-family="Inter, Helvetica, Arial, sans-serif" font-size="11" fill="%s">`+"\n",
 		width, height, width, height, ink)
 	b.WriteString(`<rect width="100%" height="100%" fill="white"/>` + "\n")
-	text(&b, 24, 30, `font-size="17" font-weight="600"`, "What could be freed of what tasks were allocated, and how often that was too much")
-	text(&b, 24, 50, `fill="`+faint+`"`, fmt.Sprintf("Up and to the left is better. Target: real use exceeds what was predicted in %s of predictions. %s.", share(r.Target), placements(len(r.Seeds))))
+	text(&b, 24, 30, `font-size="17" font-weight="600"`, "Share of allocated resources that could be reclaimed, and how often the prediction was too low")
+	text(&b, 24, 50, `fill="`+faint+`"`, fmt.Sprintf("Up and to the left is better. Target: actual usage exceeds %s of predictions. %s.", share(r.Target), placements(len(r.Seeds))))
 	for i, g := range groups {
 		fmt.Fprintf(&b, `<g transform="translate(%d,%d)">`+"\n", i%columns*panelWidth, headHeight+i/columns*panelHeight)
 		r.panel(&b, g)
@@ -99,7 +99,7 @@ func (r *Report) panel(b *strings.Builder, g Group) {
 
 // subtitle returns a one-line summary of a group's results.
 func subtitle(g Group) string {
-	said := fmt.Sprintf("learned %.3f, %+.1f points on the best as tuned", g.Learned().Savings.Value, 100*g.OverTuned.Value)
+	said := fmt.Sprintf("learned %.3f, %+.1f points over the best tuned", g.Learned().Savings.Value, 100*g.OverTuned.Value)
 	if g.Shape == nil {
 		return said + "; mean of the groups"
 	}

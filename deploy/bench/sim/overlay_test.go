@@ -23,8 +23,8 @@ import (
 )
 
 var (
-	nodes = flag.Int("nodes", 0, "in the overlay, whose report is printed")
-	rest  = flag.Duration("rest", 0, "for which they are watched at rest")
+	nodes = flag.Int("nodes", 0, "number of nodes in the overlay; its report is printed")
+	rest  = flag.Duration("rest", 0, "how long to measure the idle overlay")
 )
 
 func TestOverlay(t *testing.T) {

@@ -105,7 +105,7 @@ func (w Suppress) Run() ([]SuppressRound, error) {
 		round.Cycle = elapsed(func() { r.offers = r.allocator.Allocate(r.now) })
 		round.Offers, round.Suppressed = len(r.offers), suppressed
 		if want := w.Agents; suppressed < w.Frameworks && round.Offers != want || suppressed == w.Frameworks && round.Offers > 0 {
-			return rounds, fmt.Errorf("%d offers of %d agents while %d of %d suppress", round.Offers, want, suppressed, w.Frameworks)
+			return rounds, fmt.Errorf("got %d offers for %d agents while %d of %d frameworks suppress offers", round.Offers, want, suppressed, w.Frameworks)
 		}
 		rounds = append(rounds, round)
 	}
@@ -162,7 +162,8 @@ func (w AddUpdate) Run() (AddUpdateReport, error) {
 		}
 	})
 	if report.Offers != 2*w.Agents {
-		return report, fmt.Errorf("%d offers of what %d agents have and lend", report.Offers, w.Agents)
+		return report, fmt.Errorf("got %d offers for %d agents with regular and revocable resources",
+			report.Offers, w.Agents)
 	}
 	return report, nil
 }

@@ -46,7 +46,7 @@ func Start(ctx context.Context, width, height int) (*Browser, error) {
 		return nil, err
 	}
 	if err := b.driver.Start(); err != nil {
-		return nil, errors.Join(fmt.Errorf("chromedriver, of Debian's package chromium-driver: %w", err), os.RemoveAll(dir))
+		return nil, errors.Join(fmt.Errorf("failed to start chromedriver (Debian package chromium-driver): %w", err), os.RemoveAll(dir))
 	}
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {
@@ -58,7 +58,7 @@ func Start(ctx context.Context, width, height int) (*Browser, error) {
 			return b, nil
 		}
 	}
-	return nil, errors.Join(errors.New("chromedriver does not start"), b.Close())
+	return nil, errors.Join(errors.New("chromedriver did not start"), b.Close())
 }
 
 func (b *Browser) open(driver string, width, height int) error {
@@ -166,7 +166,7 @@ func (b *Browser) Busy() (time.Duration, error) {
 			return time.Duration(m.Value * float64(time.Second)), err
 		}
 	}
-	return 0, errors.Join(errors.New("the browser does not tell how busy it is"), err)
+	return 0, errors.Join(errors.New("the browser does not report its CPU time"), err)
 }
 
 // until runs a script until it returns something other than false.
@@ -181,7 +181,7 @@ func (b *Browser) until(what, script string, args ...any) error {
 		}
 		if time.Now().After(end) {
 			text, _ := b.Text() // only used in the error message
-			return fmt.Errorf("%s: not in %v; the page says:\n%s", what, patience, text)
+			return fmt.Errorf("%s: timed out after %v; page text:\n%s", what, patience, text)
 		}
 		select {
 		case <-b.ctx.Done():

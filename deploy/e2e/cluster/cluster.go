@@ -43,7 +43,7 @@ const (
 )
 
 // ErrLeft indicates that cleanup failed. The cluster's directory may still contain mounts.
-var ErrLeft = errors.New("not all of the cluster could be ended")
+var ErrLeft = errors.New("failed to stop all nodes of the cluster")
 
 // Start creates a cluster with the muster CLI and joins all nodes to it. It returns when all nodes know the leader, all
 // agents are registered and the cluster has the expected number of voters. On failure, it stops everything that it
@@ -119,7 +119,7 @@ func (c *Cluster) Settled(ctx context.Context) (leader *Daemon, err error) {
 		return lacks == ""
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%w: it lacks %s", err, lacks)
+		return nil, fmt.Errorf("%w: still missing: %s", err, lacks)
 	}
 	return leader, nil
 }
@@ -127,7 +127,7 @@ func (c *Cluster) Settled(ctx context.Context) (leader *Daemon, err error) {
 // look returns the leader and, if the cluster has not settled, a description of what is missing.
 func (c *Cluster) look(ctx context.Context) (leader *Daemon, lacks string) {
 	if leader = c.agreed(ctx); leader == nil {
-		return nil, "a leader that all know"
+		return nil, "a leader known to all nodes"
 	}
 	running := len(c.Running())
 	if n, err := leader.Metric(ctx, "master/slaves_active"); err != nil || n != float64(running) {
@@ -179,7 +179,7 @@ func (c *Cluster) Other(d *Daemon) (*Daemon, error) {
 			return o, nil
 		}
 	}
-	return nil, fmt.Errorf("no daemon runs but %s", d.Name)
+	return nil, fmt.Errorf("no daemon is running other than %s", d.Name)
 }
 
 // Stop stops the daemons and then purges their tasks, which outlive a daemon. Any error wraps ErrLeft.
@@ -197,7 +197,7 @@ func (c *Cluster) Stop() error {
 		select {
 		case <-d.done:
 		case <-ctx.Done():
-			errs = append(errs, fmt.Errorf("%s does not stop", d.Name))
+			errs = append(errs, fmt.Errorf("%s did not stop", d.Name))
 			d.Kill()
 		}
 		_, err := d.Run(context.Background(), "purge", "--dir", d.Dir) // even if a daemon did not stop in time
@@ -226,7 +226,7 @@ func Await(ctx context.Context, what string, ok func() bool) error {
 
 // AwaitFor is like Await with a custom timeout, for operations that are slow by design.
 func AwaitFor(ctx context.Context, most time.Duration, what string, ok func() bool) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, most, fmt.Errorf("waited %v in vain for %s", most, what))
+	ctx, cancel := context.WithTimeoutCause(ctx, most, fmt.Errorf("timed out after %v waiting for %s", most, what))
 	defer cancel()
 	for {
 		begin := time.Now()

@@ -133,7 +133,7 @@ func (d *Daemon) Stop() error {
 	case <-d.done:
 		return nil
 	case <-time.After(Patience):
-		return fmt.Errorf("%s does not stop", d.Name)
+		return fmt.Errorf("%s did not stop", d.Name)
 	}
 }
 

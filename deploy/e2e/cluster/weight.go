@@ -24,7 +24,7 @@ func Outweigh(cgroup string) (restore func() error, err error) {
 		path := filepath.Join(root, cgroup, file)
 		text, err := os.ReadFile(path)
 		if err != nil {
-			return nil, fmt.Errorf("give the containers precedence: %w", err)
+			return nil, fmt.Errorf("raise the containers' CPU weight: %w", err)
 		}
 		before[path], now[path] = string(text), most
 	}
@@ -52,7 +52,7 @@ func weigh(files map[string]string) error {
 	for path, text := range files {
 		err := os.WriteFile(path, []byte(text), 0)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENODEV) {
-			return fmt.Errorf("weigh the containers: %w", err)
+			return fmt.Errorf("set the containers' CPU weight: %w", err)
 		}
 	}
 	return nil

@@ -121,7 +121,7 @@ func (h *Host) Readdress(device, cidr string) error {
 		return errors.Join(err, Up(device, cidr))
 	})
 	if err != nil {
-		return fmt.Errorf("another address for %s: %w", h.Name, err)
+		return fmt.Errorf("add an address to %s: %w", h.Name, err)
 	}
 	return nil
 }

@@ -36,12 +36,12 @@ func leaders(records []history.Record) (out []Violation) {
 			continue
 		}
 		if known, ok := of[s.Term]; ok && known != s.Leader {
-			out = append(out, Violation{"I1", fmt.Sprintf("at %v node %d: term %d is led by %s, and by %s", r.At, s.Node, s.Term, s.Leader, known)})
+			out = append(out, Violation{"I1", fmt.Sprintf("at %v on node %d: term %d has two leaders, %s and %s", r.At, s.Node, s.Term, s.Leader, known)})
 		}
 		of[s.Term] = s.Leader
 		l := life{s.Node, s.Life}
 		if s.Term < newest[l] {
-			out = append(out, Violation{"I1", fmt.Sprintf("at %v node %d knew term %d, and goes back to %d", r.At, s.Node, newest[l], s.Term)})
+			out = append(out, Violation{"I1", fmt.Sprintf("at %v, node %d went back from term %d to term %d", r.At, s.Node, newest[l], s.Term)})
 		}
 		newest[l] = max(newest[l], s.Term)
 	}
@@ -57,7 +57,7 @@ func loads(records []history.Record) (out []Violation) {
 		}
 		for _, name := range slices.Sorted(maps.Keys(l.Total)) {
 			if given := l.Allocated[name] + l.Offered[name]; given > l.Total[name] {
-				out = append(out, Violation{"I2", fmt.Sprintf("at %v node %d: %s has %d‰ of %s, %d allocated and %d offered",
+				out = append(out, Violation{"I2", fmt.Sprintf("at %v on node %d: %s has %d‰ of %s, but %d are allocated and %d offered",
 					r.At, l.Node, l.Agent, l.Total[name], name, l.Allocated[name], l.Offered[name])})
 			}
 		}
@@ -70,10 +70,10 @@ func loads(records []history.Record) (out []Violation) {
 func ends(records []history.Record) (out []Violation) {
 	for _, r := range records {
 		if d := r.Died; d != nil && !d.Full {
-			out = append(out, Violation{"a daemon goes on", fmt.Sprintf("at %v node %d ended by itself: %s", r.At, d.Node, d.Last)})
+			out = append(out, Violation{"daemons do not crash", fmt.Sprintf("at %v, node %d exited unexpectedly: %s", r.At, d.Node, d.Last)})
 		}
 		if s := r.Stuck; s != nil {
-			out = append(out, Violation{"what is whole again works again", fmt.Sprintf("at %v: %s", r.At, s.What)})
+			out = append(out, Violation{"the cluster recovers after faults", fmt.Sprintf("at %v: %s", r.At, s.What)})
 		}
 	}
 	return out

@@ -83,19 +83,19 @@ func TestEveryViolationIsDetected(t *testing.T) {
 	}{
 		{"a term with two leaders", "I1", also(history.Record{Sight: &history.Sight{Node: 2, Leader: "z", Term: 3}})},
 		{"a node that goes back to an older term", "I1", also(history.Record{Sight: &history.Sight{Node: 1, Leader: "x", Term: 2}})},
-		{"more given away than there is", "I2", also(history.Record{Load: &history.Load{Agent: "h", Total: map[string]int64{"mem": 10}, Offered: map[string]int64{"mem": 11}}})},
-		{"another state after the end", "I3", also(status("a", "TASK_RUNNING", "9", false))},
+		{"more allocated than the agent has", "I2", also(history.Record{Load: &history.Load{Agent: "h", Total: map[string]int64{"mem": 10}, Offered: map[string]int64{"mem": 11}}})},
+		{"another state after a terminal one", "I3", also(status("a", "TASK_RUNNING", "9", false))},
 		{"two ends", "I3", also(status("a", "TASK_FAILED", "9", true))},
 		{"a state out of order", "I3", func(r []history.Record) []history.Record {
 			i := slices.IndexFunc(r, func(r history.Record) bool { return r.Status != nil && r.Status.State == "TASK_STARTING" })
 			r[i].Status.State, r[i+1].Status.State, r[i+2].Status.State = "TASK_RUNNING", "TASK_STARTING", "TASK_STARTING"
 			return r
 		}},
-		{"an end that nobody was told of", "I3", without(func(r history.Record) bool { return r.Status != nil && r.Status.Task == "a" && r.Status.End })},
-		{"an end of what never ran", "I3", without(func(r history.Record) bool { return r.Run != nil && r.Run.Task == "a" })},
+		{"a terminal state that was never reported", "I3", without(func(r history.Record) bool { return r.Status != nil && r.Status.Task == "a" && r.Status.End })},
+		{"a terminal state for a task that never ran", "I3", without(func(r history.Record) bool { return r.Run != nil && r.Run.Task == "a" })},
 		{"a write that is lost", "I4", also(history.Record{Op: &history.Op{Key: "k", Value: 1, Fresh: true, Call: time.Second}})},
-		{"a value that nobody wrote", "I4", also(history.Record{Op: &history.Op{Key: "k", Value: 7, Call: time.Second}})},
-		{"a node whose read is older than its answer", "I4", func(r []history.Record) []history.Record {
+		{"a value that was never written", "I4", also(history.Record{Op: &history.Op{Key: "k", Value: 7, Call: time.Second}})},
+		{"a node reads an older value than it returned before", "I4", func(r []history.Record) []history.Record {
 			return append(r,
 				history.Record{At: time.Second, Op: &history.Op{Key: "k", Write: true, Value: 3, Node: 1, Call: time.Second - time.Millisecond}},
 				history.Record{At: 2 * time.Second, Op: &history.Op{Key: "k", Value: 2, Node: 1, Call: time.Second + time.Millisecond}})
@@ -104,19 +104,19 @@ func TestEveryViolationIsDetected(t *testing.T) {
 			r[len(r)-1].Run.Times = 2
 			return r
 		}},
-		{"a task that ended otherwise than it did", "I5", func(r []history.Record) []history.Record {
+		{"a task reported with the wrong terminal state", "I5", func(r []history.Record) []history.Record {
 			i := slices.IndexFunc(r, func(r history.Record) bool { return r.Status != nil && r.Status.State == "TASK_FINISHED" })
 			r[i].Status.State = "TASK_LOST"
 			return r
 		}},
-		{"a task that runs and is said to be gone", "I5", func(r []history.Record) []history.Record {
+		{"a running task reported as gone", "I5", func(r []history.Record) []history.Record {
 			i := slices.IndexFunc(r, func(r history.Record) bool { return r.Status != nil && r.Status.State == "TASK_FINISHED" })
 			r[i].Status.State, r[i].Status.Agent = "TASK_GONE", false
 			return r
 		}},
-		{"an accepted task of which nobody heard", "I8", also(history.Record{Launch: &history.Launch{Task: "d", Accepted: true}})},
-		{"a daemon that ended by itself", "a daemon goes on", also(history.Record{Died: &history.Died{Node: 1, Last: "panic"}})},
-		{"a cluster that does not settle", "what is whole again", also(history.Record{Stuck: &history.Stuck{What: "no leader"}})},
+		{"an accepted task without any update", "I8", also(history.Record{Launch: &history.Launch{Task: "d", Accepted: true}})},
+		{"a daemon that exited unexpectedly", "daemons do not crash", also(history.Record{Died: &history.Died{Node: 1, Last: "panic"}})},
+		{"a cluster that does not settle", "the cluster recovers", also(history.Record{Stuck: &history.Stuck{What: "no leader"}})},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			broken := check.All(c.spoil(good()))

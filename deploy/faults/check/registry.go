@@ -88,7 +88,7 @@ func Registry(records []history.Record) (out []Violation) {
 		case !op.Fresh:
 			back, own := lastBack(restores, op.Call), lastWritten(answered[at], op.Call)
 			if own > back && (op.Value == 0 || seen[value{op.Key, op.Value}] < own) {
-				out = append(out, Violation{"I4", fmt.Sprintf("%s: at %v node %d reads %d, which is older than what it has answered", op.Key, r.At, op.Node, op.Value)})
+				out = append(out, Violation{"I4", fmt.Sprintf("%s: at %v, node %d read %d, which is older than a value it returned earlier", op.Key, r.At, op.Node, op.Value)})
 			}
 			call = min(max(back, own)+1, op.Call)
 		}
@@ -100,7 +100,7 @@ func Registry(records []history.Record) (out []Violation) {
 		case porcupine.Illegal:
 			out = append(out, Violation{"I4", fmt.Sprintf("%s: its %d operations are not linearizable: %s", key, len(keys[key]), describe(keys[key]))})
 		case porcupine.Unknown:
-			out = append(out, Violation{"I4", fmt.Sprintf("%s: whether its %d operations are linearizable was not found out in %v", key, len(keys[key]), patience)})
+			out = append(out, Violation{"I4", fmt.Sprintf("%s: the linearizability check of its %d operations timed out after %v", key, len(keys[key]), patience)})
 		}
 	}
 	return out
@@ -162,7 +162,7 @@ func describe(ops []porcupine.Operation) (text string) {
 		if o.Write {
 			verb = "write"
 		}
-		text += fmt.Sprintf("\n\tnode %d %s %d, asked at %v, answered at %v %s", o.Node, verb, o.Value, o.Call, time.Duration(op.Return), o.Err)
+		text += fmt.Sprintf("\n\tnode %d %s %d, requested at %v, returned at %v %s", o.Node, verb, o.Value, o.Call, time.Duration(op.Return), o.Err)
 	}
 	return text
 }

@@ -74,7 +74,7 @@ func tasks(records []history.Record) (out []Violation) {
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		l := all[id]
 		add := func(invariant, format string, args ...any) {
-			out = append(out, Violation{invariant, fmt.Sprintf("task %s: ", id) + fmt.Sprintf(format, args...) + fmt.Sprintf(" (launched on %s, ran %d times, told %v)",
+			out = append(out, Violation{invariant, fmt.Sprintf("task %s: ", id) + fmt.Sprintf(format, args...) + fmt.Sprintf(" (launched on %s, ran %d times, reported states %v)",
 				l.launch.Host, l.run.Times, l.states())})
 		}
 		l.once(add)
@@ -121,9 +121,9 @@ func (l *life) ordered(add adder) {
 		}
 		switch {
 		case end != "":
-			add("I3", "%s comes after its end, %s", s.State, end)
+			add("I3", "%s was reported after the terminal state %s", s.State, end)
 		case r < newest:
-			add("I3", "%s comes late", s.State)
+			add("I3", "%s was reported out of order", s.State)
 		}
 		newest = max(newest, r)
 		if s.End {
@@ -149,17 +149,17 @@ func (l *life) endedAsTold(add adder) {
 	}
 	switch {
 	case end == nil && len(l.told) == 0 && l.launch.Accepted:
-		add("I8", "it was accepted, and nobody heard of it again")
+		add("I8", "it was accepted, but never got a status update")
 	case end == nil && (l.launch.Accepted || l.run.Times > 0):
-		add("I3", "nobody was told of its end")
+		add("I3", "its terminal state was never reported")
 	case end == nil:
 	case end.State == killed && l.asked:
 	case l.run.Times > 0 && end.State != l.launch.Want:
-		add("I5", "it ran, was to end as %q, and was told to have ended as %s: %s %s", l.launch.Want, end.State, end.Reason, end.Message)
+		add("I5", "it ran and should have ended as %q, but was reported as %s: %s %s", l.launch.Want, end.State, end.Reason, end.Message)
 	case l.run.Times == 0 && (end.State == finished || ran):
-		add("I3", "it did not run, and was told to have ended as %s", end.State)
+		add("I3", "it did not run, but was reported as %s", end.State)
 	case l.run.Times == 0 && end.State == gone && !end.Agent:
 	case l.run.Times == 0 && end.State != dropped && end.State != failed:
-		add("I3", "it did not run, and was told to have ended as %s: %s %s", end.State, end.Reason, end.Message)
+		add("I3", "it did not run, but was reported as %s: %s %s", end.State, end.Reason, end.Message)
 	}
 }

@@ -21,8 +21,8 @@ import (
 var workloads = map[string]func(context.Context, *site, time.Duration) error{"kafka": kafka, "hadoop": hadoop}
 
 func main() {
-	seed := flag.Uint64("seed", 1, "of the faults")
-	duration := flag.Duration("duration", 10*time.Minute, "of the faults")
+	seed := flag.Uint64("seed", 1, "random seed for the faults")
+	duration := flag.Duration("duration", 10*time.Minute, "how long to inject faults")
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, "usage: data [flags] kafka|hadoop")
 		flag.PrintDefaults()
@@ -70,7 +70,7 @@ func run(ctx context.Context, what string, seed uint64, duration time.Duration) 
 		if err == nil || errors.Is(err, context.Canceled) {
 			err = errors.Join(err, os.RemoveAll(dir))
 		} else {
-			fmt.Println("everything is in", dir)
+			fmt.Println("output directory:", dir)
 		}
 	}()
 	s, err := newSite(ctx, dir, seed)

@@ -121,7 +121,8 @@ func (s *site) json(ctx context.Context, path string, into any) error {
 }
 
 func (s *site) await(ctx context.Context, what string, ok func() bool) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("waited %v in vain for %s", patience, what))
+	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("timed out after %v waiting for %s",
+		patience, what))
 	defer cancel()
 	for !ok() {
 		if err := cluster.Pause(ctx, time.Second); err != nil {

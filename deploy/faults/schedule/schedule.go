@@ -190,7 +190,7 @@ func Parse(text string) (kinds []Kind, err error) {
 			continue
 		}
 		if !slices.Contains(All, Kind(name)) {
-			return nil, fmt.Errorf("%q is no kind of fault", name)
+			return nil, fmt.Errorf("unknown fault kind %q", name)
 		}
 		kinds = append(kinds, Kind(name))
 	}

@@ -17,9 +17,9 @@ import (
 )
 
 func main() {
-	seed := flag.Uint64("seed", 1, "of the faults")
-	duration := flag.Duration("duration", 10*time.Minute, "of the work")
-	spark := flag.String("spark", "bin/java/spark", "where pyspark is; not below /tmp, which tasks do not see")
+	seed := flag.Uint64("seed", 1, "random seed for the faults")
+	duration := flag.Duration("duration", 10*time.Minute, "how long the job runs")
+	spark := flag.String("spark", "bin/java/spark", "pyspark directory; must not be under /tmp, which tasks cannot see")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
@@ -49,7 +49,7 @@ func run(ctx context.Context, seed uint64, duration time.Duration, spark string)
 		if err = errors.Join(err, c.Stop()); err == nil {
 			err = os.RemoveAll(dir)
 		} else {
-			fmt.Println("everything is in", dir)
+			fmt.Println("output directory:", dir)
 		}
 	}()
 	ctx, cancel := context.WithTimeout(ctx, duration+10*time.Minute)

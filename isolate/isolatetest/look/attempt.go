@@ -97,7 +97,7 @@ func attempt(names []string) error {
 	for _, name := range names {
 		do := attempts[name]
 		if do == nil {
-			return fmt.Errorf("%q is none", name)
+			return fmt.Errorf("unknown attempt %q", name)
 		}
 		fmt.Printf("%s: %s\n", name, outcome(do()))
 	}
@@ -159,7 +159,7 @@ func setInterface() error {
 		return err
 	}
 	if err := unix.IoctlIfreq(fd, unix.SIOCGIFFLAGS, r); err != nil {
-		return fmt.Errorf("even its flags are not told: %v", err)
+		return fmt.Errorf("failed to read its flags: %v", err)
 	}
 	return unix.IoctlIfreq(fd, unix.SIOCSIFFLAGS, r)
 }
@@ -183,7 +183,7 @@ func addInterface() error {
 		return err
 	}
 	if n < unix.SizeofNlMsghdr+4 {
-		return fmt.Errorf("an answer of %d bytes", n)
+		return fmt.Errorf("a response of %d bytes", n)
 	}
 	if number := -*(*int32)(unsafe.Pointer(&answer[unix.SizeofNlMsghdr])); number != 0 {
 		return unix.Errno(number)

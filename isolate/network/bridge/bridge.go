@@ -169,7 +169,7 @@ func (b *Bridge) nextAddress() (netip.Addr, error) {
 			return next, nil
 		}
 	}
-	return netip.Addr{}, fmt.Errorf("network %s: %w: %d containers have one", b.subnet, ErrFull, len(b.leases))
+	return netip.Addr{}, fmt.Errorf("network %s: %w: %d containers hold addresses", b.subnet, ErrFull, len(b.leases))
 }
 
 // Gateway returns the host's address in the subnet of a lease.

@@ -226,13 +226,13 @@ func TestMappedPortIsReachableFromEverywhere(t *testing.T) {
 	for _, network := range []string{"tcp4", "udp4"} {
 		for _, c := range []struct{ from, ns, at, seen string }{
 			{"another host", h.other, "10.9.0.1:31000", "10.9.0.2"},
-			{"the host by 127.0.0.1", "", "127.0.0.1:31000", gateway},
-			{"the host by another loopback address", "", "127.0.0.7:31000", gateway},
-			{"the host by its address", "", "10.9.0.1:31000", "10.9.0.1"},
-			{"another container by the host", peer, "10.9.0.1:31000", gateway},
-			{"another container by the gateway", peer, gateway + ":31000", gateway},
+			{"the host via 127.0.0.1", "", "127.0.0.1:31000", gateway},
+			{"the host via another loopback address", "", "127.0.0.7:31000", gateway},
+			{"the host via its address", "", "10.9.0.1:31000", "10.9.0.1"},
+			{"another container via the host", peer, "10.9.0.1:31000", gateway},
+			{"another container via the gateway", peer, gateway + ":31000", gateway},
 			{"another container directly", peer, address + ":80", h.leases["peer"].Address.Addr().String()},
-			{"itself by the host", web, "10.9.0.1:31000", gateway},
+			{"itself via the host", web, "10.9.0.1:31000", gateway},
 			{"the host directly", "", address + ":80", gateway},
 		} {
 			got, err := h.ask(c.ns, network, c.at)

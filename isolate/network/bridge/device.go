@@ -125,7 +125,7 @@ func attachVeth(bridge netlink.Link, id string, lease Lease, namespace, device s
 	// Derive the MAC address from the IP address, so that ARP caches never hold a stale entry.
 	pair.PeerHardwareAddr = net.HardwareAddr{0x02, 0x6d, ip[0], ip[1], ip[2], ip[3]}
 	if err := netlink.LinkAdd(pair); err != nil {
-		return fmt.Errorf("make device %s: %w", lease.Link, err)
+		return fmt.Errorf("create device %s: %w", lease.Link, err)
 	}
 	if err := netlink.LinkSetAlias(pair, id); err != nil { // helps operators identify the device
 		return err
@@ -151,7 +151,7 @@ func attachVeth(bridge netlink.Link, id string, lease Lease, namespace, device s
 		// A network that was joined earlier may already provide the default route.
 		err = netlink.RouteAdd(&netlink.Route{LinkIndex: inside.Attrs().Index, Gw: gateway.AsSlice()})
 		if err != nil && !errors.Is(err, unix.EEXIST) {
-			return fmt.Errorf("route by %s: %w", gateway, err)
+			return fmt.Errorf("add a route via %s: %w", gateway, err)
 		}
 		return waitUntilUp(device)
 	})

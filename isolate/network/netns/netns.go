@@ -22,7 +22,7 @@ func Make(path string, setup func() error) error {
 	f.Close()
 	err = withNamespace(func() error { return unix.Unshare(unix.CLONE_NEWNET) }, func() error {
 		if err := unix.Mount(self, path, "", unix.MS_BIND, ""); err != nil {
-			return fmt.Errorf("hold it: %w", err)
+			return fmt.Errorf("bind-mount the namespace: %w", err)
 		}
 		if setup == nil {
 			return nil
@@ -100,7 +100,7 @@ const lockFile = "/proc/sys/net/ipv4/route/flush"
 func Alone() (unlock func(), err error) {
 	f, err := os.OpenFile(lockFile, os.O_WRONLY, 0)
 	if err != nil {
-		return nil, fmt.Errorf("lock of the network namespace: %w", err)
+		return nil, fmt.Errorf("lock the network namespace: %w", err)
 	}
 	for {
 		err = unix.Flock(int(f.Fd()), unix.LOCK_EX)
@@ -110,7 +110,7 @@ func Alone() (unlock func(), err error) {
 	}
 	if err != nil {
 		f.Close()
-		return nil, fmt.Errorf("lock of the network namespace: %w", err)
+		return nil, fmt.Errorf("lock the network namespace: %w", err)
 	}
 	return func() { f.Close() }, nil
 }

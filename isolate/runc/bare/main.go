@@ -23,7 +23,7 @@ const rounds, each = 5, 30
 
 func main() {
 	if len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: bare BUNDLE, which has a rootfs")
+		fmt.Fprintln(os.Stderr, "usage: bare BUNDLE (a directory that contains rootfs)")
 		os.Exit(2)
 	}
 	if os.Args[1] == "init" {

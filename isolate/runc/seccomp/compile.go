@@ -31,7 +31,7 @@ func Compile(body []byte, caps []string) ([]byte, error) {
 	}
 	var u unix.Utsname
 	if err := unix.Uname(&u); err != nil {
-		return nil, fmt.Errorf("the kernel's version: %w", err)
+		return nil, fmt.Errorf("read the kernel version: %w", err)
 	}
 	kernel, err := version(unix.ByteSliceToString(u.Release[:]))
 	if err != nil {
@@ -42,7 +42,7 @@ func Compile(body []byte, caps []string) ([]byte, error) {
 		return nil, err
 	}
 	if len(code) > maxFilter {
-		return nil, fmt.Errorf("makes %d instructions, and the kernel takes %d", len(code), maxFilter)
+		return nil, fmt.Errorf("compiles to %d instructions, but the kernel allows at most %d", len(code), maxFilter)
 	}
 	return encode(code), nil
 }
@@ -50,7 +50,7 @@ func Compile(body []byte, caps []string) ([]byte, error) {
 func (p *profile) compile(m machine) ([]unix.SockFilter, error) {
 	native, other := p.coveredArchitectures()
 	if !native {
-		return nil, fmt.Errorf("archMap: %s, this machine's, is not there", nativeName)
+		return nil, fmt.Errorf("archMap: this machine's architecture %s is missing", nativeName)
 	}
 	own := p.program(m, numbers)
 	code := append([]unix.SockFilter{

@@ -64,21 +64,21 @@ func TestFilterMatchesAllowList(t *testing.T) {
 
 func TestFilterChecksArgumentsAndArchitecture(t *testing.T) {
 	for name, c := range map[string]struct{ arch, number, arg, want uint32 }{
-		"a thread":                {architecture, unix.SYS_CLONE, unix.CLONE_VM | unix.CLONE_THREAD, allow},
-		"a user namespace":        {architecture, unix.SYS_CLONE, unix.CLONE_NEWUSER, deny},
-		"clone3":                  {architecture, unix.SYS_CLONE3, 0, absent},
-		"a TCP socket":            {architecture, unix.SYS_SOCKET, unix.AF_INET, allow},
-		"a socket to the machine": {architecture, unix.SYS_SOCKET, unix.AF_VSOCK, deny},
-		"the kernel's ciphers":    {architecture, unix.SYS_SOCKET, unix.AF_ALG, deny},
-		"plain Linux":             {architecture, unix.SYS_PERSONALITY, 0, allow},
-		"which personality":       {architecture, unix.SYS_PERSONALITY, 0xffffffff, allow},
-		"no random addresses":     {architecture, unix.SYS_PERSONALITY, 0x40000, deny},
-		"a later call":            {architecture, lastKnown + 1, 0, absent},
-		"another architecture":    {unix.AUDIT_ARCH_I386, unix.SYS_READ, 0, absent},
-		"x32":                     {architecture, 0x40000000, 0, absent},
-		"mount":                   {architecture, unix.SYS_MOUNT, 0, deny},
-		"bpf":                     {architecture, unix.SYS_BPF, 0, deny},
-		"io_uring":                {architecture, unix.SYS_IO_URING_SETUP, 0, deny},
+		"a thread":               {architecture, unix.SYS_CLONE, unix.CLONE_VM | unix.CLONE_THREAD, allow},
+		"a user namespace":       {architecture, unix.SYS_CLONE, unix.CLONE_NEWUSER, deny},
+		"clone3":                 {architecture, unix.SYS_CLONE3, 0, absent},
+		"a TCP socket":           {architecture, unix.SYS_SOCKET, unix.AF_INET, allow},
+		"a VM socket":            {architecture, unix.SYS_SOCKET, unix.AF_VSOCK, deny},
+		"a kernel crypto socket": {architecture, unix.SYS_SOCKET, unix.AF_ALG, deny},
+		"plain Linux":            {architecture, unix.SYS_PERSONALITY, 0, allow},
+		"which personality":      {architecture, unix.SYS_PERSONALITY, 0xffffffff, allow},
+		"no random addresses":    {architecture, unix.SYS_PERSONALITY, 0x40000, deny},
+		"a newer system call":    {architecture, lastKnown + 1, 0, absent},
+		"another architecture":   {unix.AUDIT_ARCH_I386, unix.SYS_READ, 0, absent},
+		"x32":                    {architecture, 0x40000000, 0, absent},
+		"mount":                  {architecture, unix.SYS_MOUNT, 0, deny},
+		"bpf":                    {architecture, unix.SYS_BPF, 0, deny},
+		"io_uring":               {architecture, unix.SYS_IO_URING_SETUP, 0, deny},
 	} {
 		if got := run(t, program(), c.arch, c.number, c.arg); got != c.want {
 			t.Errorf("%s: %#x, want %#x", name, got, c.want)

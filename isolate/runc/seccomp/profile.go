@@ -80,7 +80,7 @@ func parse(body []byte) (*profile, error) {
 		return nil, err
 	}
 	if d.More() {
-		return nil, errors.New("more follows the profile")
+		return nil, errors.New("unexpected data after the profile")
 	}
 	if p.DefaultAction == "" {
 		return nil, errors.New("defaultAction: is missing")
@@ -101,7 +101,7 @@ func parse(body []byte) (*profile, error) {
 
 func (r *rule) check() error {
 	if r.Name != "" && len(r.Names) > 0 {
-		return errors.New("name: is given beside names")
+		return errors.New("name: cannot be used together with names")
 	}
 	if r.Name == "" && len(r.Names) == 0 {
 		return errors.New("names: is empty")
@@ -114,7 +114,7 @@ func (r *rule) check() error {
 			return fmt.Errorf("args[%d].index: %d: a system call has arguments 0 to 5", i, c.Index)
 		}
 		if _, ok := operators[c.Op]; !ok {
-			return fmt.Errorf("args[%d].op: %q is none", i, c.Op)
+			return fmt.Errorf("args[%d].op: unknown operator %q", i, c.Op)
 		}
 	}
 	for field, w := range map[string]ruleScope{"includes": r.Includes, "excludes": r.Excludes} {
@@ -123,7 +123,7 @@ func (r *rule) check() error {
 		}
 		for i, c := range w.Caps {
 			if !strings.HasPrefix(c, "CAP_") {
-				return fmt.Errorf("%s.caps[%d]: %q is no capability", field, i, c)
+				return fmt.Errorf("%s.caps[%d]: unknown capability %q", field, i, c)
 			}
 		}
 	}
@@ -137,7 +137,7 @@ func action(name string, errno *uint32) (uint32, error) {
 		number = *errno
 	}
 	if number > 4095 {
-		return 0, fmt.Errorf("errno %d is none", number)
+		return 0, fmt.Errorf("invalid errno %d", number)
 	}
 	switch name {
 	case "SCMP_ACT_ALLOW":
@@ -170,7 +170,7 @@ func version(text string) ([2]int, error) {
 	a, err := strconv.Atoi(major)
 	b, err2 := strconv.Atoi(rest)
 	if err != nil || err2 != nil || !ok {
-		return [2]int{}, fmt.Errorf("%q is no version of a kernel, such as 4.8", text)
+		return [2]int{}, fmt.Errorf("invalid kernel version %q: expecting a version such as 4.8", text)
 	}
 	return [2]int{a, b}, nil
 }

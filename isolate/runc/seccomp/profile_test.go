@@ -101,16 +101,16 @@ func TestConditionsAreCombinedAsInRunc(t *testing.T) {
 		args   []uint64
 		want   uint32
 	}{
-		"both hold":           {unix.SYS_READ, []uint64{1, 2}, allow},
-		"one of two holds":    {unix.SYS_READ, []uint64{1, 3}, deny},
-		"either of one":       {unix.SYS_WRITE, []uint64{1}, allow},
-		"or the other":        {unix.SYS_WRITE, []uint64{2}, allow},
-		"the next rule":       {unix.SYS_WRITE, []uint64{3}, unix.SECCOMP_RET_LOG},
-		"none of them":        {unix.SYS_WRITE, []uint64{4}, deny},
-		"without a condition": {unix.SYS_CLOSE, []uint64{3}, allow},
-		"not named":           {unix.SYS_DUP, nil, deny},
-		"later than named":    {unix.SYS_WRITE + 400, nil, absent},
-		"x32":                 {x32 | unix.SYS_READ, []uint64{1, 2}, absent},
+		"both hold":                   {unix.SYS_READ, []uint64{1, 2}, allow},
+		"one of two conditions holds": {unix.SYS_READ, []uint64{1, 3}, deny},
+		"either of one":               {unix.SYS_WRITE, []uint64{1}, allow},
+		"or the other":                {unix.SYS_WRITE, []uint64{2}, allow},
+		"the next rule":               {unix.SYS_WRITE, []uint64{3}, unix.SECCOMP_RET_LOG},
+		"no rule matches":             {unix.SYS_WRITE, []uint64{4}, deny},
+		"without a condition":         {unix.SYS_CLOSE, []uint64{3}, allow},
+		"not named":                   {unix.SYS_DUP, nil, deny},
+		"later than named":            {unix.SYS_WRITE + 400, nil, absent},
+		"x32":                         {x32 | unix.SYS_READ, []uint64{1, 2}, absent},
 	} {
 		if got := interpret(t, code, architecture, c.number, c.args...); got != c.want {
 			t.Errorf("%s: %#x, want %#x", name, got, c.want)
@@ -139,8 +139,8 @@ func TestRulesHonorIncludesAndExcludes(t *testing.T) {
 		"not excluded":                {machine{}, unix.SYS_BPF, unix.SECCOMP_RET_ERRNO | 7},
 		"excluded":                    {machine{caps: []string{"CAP_BPF"}}, unix.SYS_BPF, usual},
 		"an old kernel":               {machine{kernel: [2]int{4, 7}}, unix.SYS_PTRACE, usual},
-		"that very kernel":            {machine{kernel: [2]int{4, 8}}, unix.SYS_PTRACE, allow},
-		"a newer one":                 {machine{kernel: [2]int{6, 1}}, unix.SYS_PTRACE, allow},
+		"exactly that kernel":         {machine{kernel: [2]int{4, 8}}, unix.SYS_PTRACE, allow},
+		"a newer kernel":              {machine{kernel: [2]int{6, 1}}, unix.SYS_PTRACE, allow},
 		"this architecture":           {machine{}, unix.SYS_SYNC, unix.SECCOMP_RET_KILL_PROCESS},
 		"all but this architecture's": {machine{}, unix.SYS_GETPID, usual},
 	} {
@@ -177,12 +177,12 @@ func TestRuleSemanticsMatchDocker(t *testing.T) {
 		{"names":["exit"],"action":"SCMP_ACT_ALLOW","includes":{"arches":["`+nativeArch+`"]}}]}`, machine{})
 	const exit32 = 1
 	for what, got := range map[string][2]uint32{
-		"an exception from the default":   {interpret(t, code, architecture, unix.SYS_PTRACE, 1), allow},
-		"none from it":                    {interpret(t, code, architecture, unix.SYS_PTRACE, 2), absent},
-		"an error without a number":       {interpret(t, code, architecture, unix.SYS_MOUNT), deny},
-		"a 32-bit program of the machine": {interpret(t, code, architecture32, exit32), allow},
+		"an exception from the default": {interpret(t, code, architecture, unix.SYS_PTRACE, 1), allow},
+		"no exception from the default": {interpret(t, code, architecture, unix.SYS_PTRACE, 2), absent},
+		"an error without a number":     {interpret(t, code, architecture, unix.SYS_MOUNT), deny},
+		"a 32-bit program":              {interpret(t, code, architecture32, exit32), allow},
 	} {
-		if len(numbers32) == 0 && what == "a 32-bit program of the machine" {
+		if len(numbers32) == 0 && what == "a 32-bit program" {
 			continue
 		}
 		if got[0] != got[1] {
@@ -203,11 +203,11 @@ func TestInvalidProfileErrorsNameTheField(t *testing.T) {
 		`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"action":"SCMP_ACT_ALLOW"}]}`: "syscalls[0].names: is empty",
 		`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"]}]}`:          "syscalls[0].action: is missing",
 		`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ALLOW","args":[{"index":6,"op":"SCMP_CMP_EQ"}]}]}`: "syscalls[0].args[0].index: 6",
-		`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ALLOW","args":[{"index":0,"op":"EQ"}]}]}`:          `syscalls[0].args[0].op: "EQ"`,
+		`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ALLOW","args":[{"index":0,"op":"EQ"}]}]}`:          `syscalls[0].args[0].op: unknown operator "EQ"`,
 		`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ALLOW","includes":{"minKernel":"four"}}]}`:         "syscalls[0].includes.minKernel",
 		`{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["read"],"action":"SCMP_ACT_ALLOW","excludes":{"caps":["SYS_ADMIN"]}}]}`:       "syscalls[0].excludes.caps[0]",
 		`{"defaultAction":"SCMP_ACT_ALLOW","archMap":[{"architecture":"SCMP_ARCH_S390X","subArchitectures":["SCMP_ARCH_S390"]}]}`:              "archMap",
-		`{"defaultAction":"SCMP_ACT_ALLOW"} {}`: "more follows",
+		`{"defaultAction":"SCMP_ACT_ALLOW"} {}`: "unexpected data after the profile",
 	} {
 		if _, err := Compile([]byte(body), nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", body, err, want)
@@ -239,7 +239,7 @@ func TestDockerProfileFitsKernelLimit(t *testing.T) {
 		"a personality":    {unix.SYS_PERSONALITY, 8, allow},
 		"another":          {unix.SYS_PERSONALITY, 0x40000, deny},
 		"a vsock":          {unix.SYS_SOCKET, unix.AF_VSOCK, deny},
-		"a socket of IP":   {unix.SYS_SOCKET, unix.AF_INET, allow},
+		"an IP socket":     {unix.SYS_SOCKET, unix.AF_INET, allow},
 		"ptrace since 4.8": {unix.SYS_PTRACE, 0, allow},
 	} {
 		if got := interpret(t, p, architecture, c.number, c.arg); got != c.want {

@@ -76,6 +76,6 @@ func (s *stager) makeDevice(d state.Device) {
 	if err == nil || errors.Is(err, unix.EEXIST) { // EEXIST: it is one of the default devices
 		err = errors.Join(os.Chmod(path, os.FileMode(d.Mode)), os.Chown(path, d.UID, d.GID)) // Chmod is not affected by the umask
 	}
-	s.recordError(err, "make device %s", d.Path)
+	s.recordError(err, "create device %s", d.Path)
 	s.shiftOwner(path)
 }

@@ -27,7 +27,7 @@ func startDebug(dir state.Dir, task *state.Task) (*container, error) {
 	c := &container{task: task, dir: dir}
 	// Adopt the command if the first process is killed, so that killRemaining can reap it.
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
-		return c, fmt.Errorf("inherit orphans: %w", err)
+		return c, fmt.Errorf("become a child subreaper: %w", err)
 	}
 	own, err := state.Track(task.Cgroup, task.Parent.Cgroups)
 	if err != nil {

@@ -62,7 +62,7 @@ func openOutput(path, dir string) (*os.File, error) {
 		Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS,
 	})
 	if err != nil {
-		return nil, &os.PathError{Op: "open output, which must be a file of its own,", Path: path, Err: err}
+		return nil, &os.PathError{Op: "open output (must be a regular file with one link)", Path: path, Err: err}
 	}
 	var s unix.Stat_t
 	if err = unix.Fstat(fd, &s); err == nil {

@@ -23,7 +23,7 @@ import (
 func stage(task *state.Task, users *os.File) (root string, err error) {
 	// Make unmounts propagate from the host to this namespace, but no mounts in the other direction.
 	if err := unix.Mount("", "/", "", unix.MS_SLAVE|unix.MS_REC, ""); err != nil {
-		return "", fmt.Errorf("leave the host's mounts: %w", err)
+		return "", fmt.Errorf("stop mount propagation to the host: %w", err)
 	}
 	s := stager{root: filepath.Join(task.Stage, "root"), outer: task.Outer, users: users, rootID: int(task.Users)}
 	s.mount("tmpfs", task.Stage, unix.MS_NOSUID, "mode=755,size=4m")

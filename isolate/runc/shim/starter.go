@@ -68,7 +68,7 @@ func (d driver) next() (request, error) {
 	}
 	messages, err := unix.ParseSocketControlMessage(control[:given])
 	if err != nil || len(messages) != 1 {
-		return request{}, fmt.Errorf("a request without a lock: %w", err)
+		return request{}, fmt.Errorf("received a request without a lock file: %w", err)
 	}
 	files, err := unix.ParseUnixRights(&messages[0])
 	if err != nil {

@@ -42,7 +42,7 @@ func ReadFrame(r io.Reader) (kind byte, payload []byte, err error) {
 	}
 	size := binary.BigEndian.Uint32(head[1:])
 	if size > maxFrame {
-		return 0, nil, fmt.Errorf("a frame of %d bytes", size)
+		return 0, nil, fmt.Errorf("invalid frame size of %d bytes", size)
 	}
 	payload = make([]byte, size)
 	if _, err := io.ReadFull(r, payload); err != nil {

@@ -77,7 +77,7 @@ func Branch(cgroup string) error {
 		}
 		// Retry on EBUSY, which means that a process was forked during the move.
 		if err != nil && (!errors.Is(err, unix.EBUSY) || time.Now().After(deadline)) {
-			return fmt.Errorf("make room for nested cgroups: %w", err)
+			return fmt.Errorf("prepare the cgroup for nested containers: %w", err)
 		}
 	}
 	return nil

@@ -69,11 +69,11 @@ func setParentPidsLimit(roots map[string]string, parent string) error {
 	for _, name := range []string{"pid_max", "threads-max"} {
 		text, err := os.ReadFile("/proc/sys/kernel/" + name)
 		if err != nil {
-			return fmt.Errorf("processes of all containers: %w", err)
+			return fmt.Errorf("set the process limit of all containers: %w", err)
 		}
 		n, err := strconv.Atoi(strings.TrimSpace(string(text)))
 		if err != nil {
-			return fmt.Errorf("processes of all containers: %s: %w", name, err)
+			return fmt.Errorf("set the process limit of all containers: %s: %w", name, err)
 		}
 		if most == 0 || n < most {
 			most = n
@@ -91,16 +91,16 @@ func setCommon(roots map[string]string, controller, parent, file string, value i
 	for name := range strings.SplitSeq(strings.Trim(parent, "/"), "/") {
 		if !v1 {
 			if err := writeCgroup(dir, "cgroup.subtree_control", "+"+controller); err != nil {
-				return fmt.Errorf("%s of all containers: %w", file, err)
+				return fmt.Errorf("set %s of all containers: %w", file, err)
 			}
 		}
 		dir = filepath.Join(dir, name)
 		if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
-			return fmt.Errorf("%s of all containers: %w", file, err)
+			return fmt.Errorf("set %s of all containers: %w", file, err)
 		}
 	}
 	if err := writeCgroup(dir, file, strconv.Itoa(value)); err != nil {
-		return fmt.Errorf("%s of all containers: %w", file, err)
+		return fmt.Errorf("set %s of all containers: %w", file, err)
 	}
 	return nil
 }

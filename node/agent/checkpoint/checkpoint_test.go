@@ -26,7 +26,7 @@ import (
 	"muster/offers/mesos/agent"
 )
 
-var update = flag.Bool("update", false, "write testdata/v1.journal anew")
+var update = flag.Bool("update", false, "regenerate testdata/v1.journal")
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
@@ -361,10 +361,10 @@ func TestWritesWaitForDirectorySyncAfterCompaction(t *testing.T) {
 	late := entry{records: []*Record{launchRecord("f", "late")}}
 	err = fsuser.Nobody.Do(func() error {
 		if left := j.write(entries); len(left) > 0 {
-			return fmt.Errorf("%d records are not written", len(left))
+			return fmt.Errorf("%d records were not written", len(left))
 		}
 		if left := j.write([]entry{late}); len(left) != 1 {
-			return errors.New("a journal takes records that may have no name after a crash")
+			return errors.New("the journal accepted records although its directory entry is not durable")
 		}
 		return nil
 	})

@@ -7,7 +7,7 @@ import (
 )
 
 // ErrHangs means that a write has neither succeeded nor failed in time, as happens on a dead mount.
-var ErrHangs = errors.New("it hangs")
+var ErrHangs = errors.New("the write is not completing")
 
 // writeTimeout is how long a write may take before Err returns ErrHangs.
 const writeTimeout = 10 * time.Second

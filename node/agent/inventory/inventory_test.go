@@ -109,7 +109,7 @@ func TestLeftoverResourcesAreNotOffered(t *testing.T) {
 	for _, c := range []struct {
 		why  error
 		want string
-	}{{errors.New("it hangs"), "cpus:1;mem:90;ports:[1-1,4-9]"}, {fmt.Errorf("rules: %w", isolate.ErrCleanup), "cpus:2;mem:100;ports:[1-1,4-9]"}} {
+	}{{errors.New("the write is not completing"), "cpus:1;mem:90;ports:[1-1,4-9]"}, {fmt.Errorf("rules: %w", isolate.ErrCleanup), "cpus:2;mem:100;ports:[1-1,4-9]"}} {
 		left, known := i.Retain("c", has, c.why)
 		if known {
 			t.Fatalf("%v: Retain reported no change", c.why)

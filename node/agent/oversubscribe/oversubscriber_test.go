@@ -86,7 +86,8 @@ func TestRevocableTotalDoesNotGrowWhileUsageIsUnreadable(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		if now := l.Report(); now.Now.Revocable.CPUs < before-.1 || len(now.Corrections) != 0 {
-			t.Errorf("after measuring resumed, %v CPUs are revocable; previously %v", now.Now.Revocable.CPUs, now.Corrections)
+			t.Errorf("after measuring resumed, %v CPUs are revocable; previously %v",
+				now.Now.Revocable.CPUs, now.Corrections)
 		}
 	})
 }
@@ -214,7 +215,8 @@ func TestRetiredAgentOffersNoRevocableResources(t *testing.T) {
 		l := r.oversubscribe(&fakeMachine{began: time.Now(), busy: map[string]float64{}, waits: map[string]float64{}}, Config{})
 		time.Sleep(time.Minute)
 		if now := l.Report().Now; now.Allocated.CPUs != 4 || now.Revocable != (Amounts{}) {
-			t.Errorf("tasks are allocated %v, and %v is revocable; want nothing revocable", now.Allocated, now.Revocable)
+			t.Errorf("tasks are allocated %v, and %v is revocable; want nothing revocable",
+				now.Allocated, now.Revocable)
 		}
 	})
 }
@@ -234,7 +236,8 @@ func TestNewTasksOfOldPodAreNotOversubscribed(t *testing.T) {
 		for range 20 {
 			time.Sleep(time.Minute)
 			if now := l.Report().Now; now.Revocable.CPUs > before+.1 || now.Allocated.CPUs < 3 {
-				t.Fatalf("%v CPUs are revocable, but only %v were before the task started: %+v", now.Revocable.CPUs, before, now)
+				t.Fatalf("%v CPUs are revocable, but only %v were before the task started: %+v",
+					now.Revocable.CPUs, before, now)
 			}
 		}
 	})

@@ -282,7 +282,8 @@ func TestNodesLearnFromEachOther(t *testing.T) {
 		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Heartbeat{Heartbeat: &protocol.Heartbeat{MarginOffsets: others}}})
 		time.Sleep(10 * time.Minute)
 		if after := l.Report().Now.Predicted.CPUs; after < before+.01 {
-			t.Errorf("after frequent misses on other nodes, the prediction is %g, previously %g; want it higher", after, before)
+			t.Errorf("after frequent misses on other nodes, the prediction is %g, previously %g; want it higher",
+				after, before)
 		}
 	})
 }
@@ -305,7 +306,8 @@ func TestPodIsCountedOnce(t *testing.T) {
 			minute, _ := l.History().Recent(id)
 			day, _ := l.History().Day(id)
 			if math.Abs(minute.Mean-want) > .01 || math.Abs(day.P99-want) > .01 {
-				t.Errorf("%s used %v CPUs in the last minute and %v in the last day, want %v", id, minute.Mean, day.P99, want)
+				t.Errorf("%s used %v CPUs in the last minute and %v in the last day, want %v",
+					id, minute.Mean, day.P99, want)
 			}
 		}
 	})

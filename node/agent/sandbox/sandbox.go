@@ -67,12 +67,12 @@ func FileName(id string) bool {
 
 func (s *Sandboxes) makeOutermost(dir, user string, disk int64) error {
 	if err := s.makeDir(dir); err != nil {
-		return fmt.Errorf("make sandbox: %w", err)
+		return fmt.Errorf("create sandbox: %w", err)
 	}
 	s.Bound(dir, disk) // set the quota while the directory is still empty
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return fmt.Errorf("make sandbox: %w", err)
+		return fmt.Errorf("create sandbox: %w", err)
 	}
 	defer root.Close()
 	return s.populate(root, ".", user)
@@ -113,12 +113,12 @@ func linkLatest(dir string) error {
 func (s *Sandboxes) makeNested(spec isolate.Spec, user string) error {
 	root, err := spec.OpenSandbox(spec.ParentSandbox)
 	if err != nil {
-		return fmt.Errorf("make sandbox: %w", err)
+		return fmt.Errorf("create sandbox: %w", err)
 	}
 	defer root.Close()
 	inside := Nested("", filepath.Base(spec.Sandbox))
 	if err := root.MkdirAll(inside, 0o755); err != nil {
-		return fmt.Errorf("make sandbox: %w", err)
+		return fmt.Errorf("create sandbox: %w", err)
 	}
 	if err := s.populate(root, inside, user); err != nil {
 		return err
@@ -136,7 +136,7 @@ func (s *Sandboxes) populate(root *os.Root, dir, user string) error {
 			err = f.Close()
 		}
 		if err != nil && !errors.Is(err, fs.ErrExist) {
-			return fmt.Errorf("make sandbox: %w", err)
+			return fmt.Errorf("create sandbox: %w", err)
 		}
 		all = append(all, filepath.Join(dir, name))
 	}

@@ -25,11 +25,11 @@ func (v Volume) makeDirectory() error {
 		return named("disk of the volume", err)
 	}
 	if err := os.MkdirAll(v.Dir, 0o755); err != nil {
-		return fmt.Errorf("make volume: %w", err)
+		return fmt.Errorf("create volume: %w", err)
 	}
 	d, err := os.OpenFile(v.Dir, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_DIRECTORY, 0)
 	if err != nil {
-		return fmt.Errorf("make volume: %w", err)
+		return fmt.Errorf("create volume: %w", err)
 	}
 	defer d.Close()
 	if left, _ := d.Readdirnames(1); len(left) > 0 {
@@ -37,7 +37,7 @@ func (v Volume) makeDirectory() error {
 	}
 	for dir := v.Dir; filepath.Base(dir) != "volumes"; dir = filepath.Dir(dir) {
 		if err := durable.SyncDir(dir); err != nil {
-			return fmt.Errorf("make volume: %w", err)
+			return fmt.Errorf("create volume: %w", err)
 		}
 	}
 	return nil

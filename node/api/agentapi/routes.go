@@ -87,7 +87,7 @@ func (h *agentAPI) endpoints(extra map[string]http.Handler) http.Handler {
 	h.files.Routes(mux.Route)
 	mux.Route("/files/debug", h.cfg.Authorized("/files/debug", h.sandboxes))
 	mux.Help(api.SharedEndpoints, api.AgentEndpoints)
-	mux.Fallback(http.HandlerFunc(api.NotFound), "of the cluster, which every node's other API tells", h.cfg.Flags["api"], api.MasterEndpoints)
+	mux.Fallback(http.HandlerFunc(api.NotFound), "part of the cluster API, which every node serves on another address", h.cfg.Flags["api"], api.MasterEndpoints)
 	return mux
 }
 

@@ -16,9 +16,9 @@ func TestAReadWaitsWhileItsViewArrives(t *testing.T) {
 		arrives, whole, took time.Duration
 		want                 error
 	}{
-		"over a thin line":  {time.Hour, 42 * time.Second, 42 * time.Second, nil},
-		"until it breaks":   {12 * time.Second, time.Hour, 15 * time.Second, gateway.ErrNoLeader},
-		"not if none comes": {0, time.Hour, readWait, gateway.ErrNoLeader},
+		"over a slow link":               {time.Hour, 42 * time.Second, 42 * time.Second, nil},
+		"until the link breaks":          {12 * time.Second, time.Hour, 15 * time.Second, gateway.ErrNoLeader},
+		"no wait if no view is arriving": {0, time.Hour, readWait, gateway.ErrNoLeader},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -85,7 +85,7 @@ func New(cfg api.Config, g *gateway.Gateway, v Views, files *files.Files, set *m
 	api.DaemonEndpoints(mux, cfg, set, extra)
 	files.Routes(mux.Route)
 	mux.Help(api.SharedEndpoints, api.MasterEndpoints)
-	mux.Fallback(pagesOr(api.NotFound), "of this node's agent", cfg.Flags["agent_api"], api.AgentEndpoints)
+	mux.Fallback(pagesOr(api.NotFound), "part of this node's agent API", cfg.Flags["agent_api"], api.AgentEndpoints)
 	g.Measure(set)
 	set.Gauge("master/operator_event_stream_subscribers", func() float64 { return float64(m.subscribers.count()) })
 	return api.Alias("/master", openPages(cfg, api.Guard(cfg, "mesos-master-readwrite", mux)))

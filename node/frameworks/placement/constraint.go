@@ -108,7 +108,7 @@ func (r *Request) violation(c app.Constraint, value string) string {
 	switch c[1] {
 	case "UNIQUE":
 		if counts[value] > 0 {
-			return "an instance is there already"
+			return "an instance already runs there"
 		}
 	case "CLUSTER":
 		if want == "" && len(counts) > 0 && counts[value] == 0 {
@@ -119,11 +119,11 @@ func (r *Request) violation(c app.Constraint, value string) string {
 		}
 	case "MAX_PER":
 		if limit, _ := strconv.Atoi(want); counts[value] >= limit {
-			return fmt.Sprintf("%d instances are there already", counts[value])
+			return fmt.Sprintf("%d instances already run there", counts[value])
 		}
 	case "GROUP_BY":
 		if counts[value] > r.smallestGroup(c[0], want) {
-			return "others have fewer instances"
+			return "other nodes have fewer instances"
 		}
 	case "IS":
 		if !equalValues(value, want) {

@@ -62,7 +62,7 @@ func disks(free resource.Set, a *app.App) (chosen []*mesos.Resource, used resour
 		} else if r = v.disk(free, a); r != nil {
 			part = resource.Of(r)
 		} else {
-			short = fmt.Sprintf("disk: none of the type %s is free that has %g MiB", v.Type, v.Size)
+			short = fmt.Sprintf("disk: no free disk of type %s has %g MiB", v.Type, v.Size)
 		}
 		if short != "" {
 			return nil, resource.Set{}, short

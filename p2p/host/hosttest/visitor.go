@@ -112,7 +112,7 @@ func (v *Visitor) Prove(f *identity.Founding) {
 	if err := host.WriteFrame(s, host.MaxHello, host.Hello{}); err != nil {
 		v.t.Fatal(err)
 	}
-	Eventually(v.t, "it is greeted", func() bool { return v.to.HandshakeDone(v.ID()) })
+	Eventually(v.t, "the handshake to complete", func() bool { return v.to.HandshakeDone(v.ID()) })
 }
 
 func (v *Visitor) exchange(s io.ReadWriter, h host.Hello, answer *host.Hello) {
@@ -131,7 +131,7 @@ func Eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(Patience); !ok(); {
 		if time.Now().After(deadline) {
-			t.Fatalf("in vain: %s", what)
+			t.Fatalf("timed out waiting for: %s", what)
 		}
 		time.Sleep(time.Millisecond) // polling interval
 	}

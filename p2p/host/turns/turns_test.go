@@ -92,7 +92,7 @@ func TestBlockedWriteIsInterrupted(t *testing.T) {
 		"by a deadline": func(_ network.MuxedConn, s network.MuxedStream) error {
 			return s.SetWriteDeadline(time.Now().Add(time.Millisecond))
 		},
-		"by one that has passed": func(_ network.MuxedConn, s network.MuxedStream) error { return s.SetDeadline(time.Unix(1, 0)) },
+		"by an expired deadline": func(_ network.MuxedConn, s network.MuxedStream) error { return s.SetDeadline(time.Unix(1, 0)) },
 		"by a reset":             func(_ network.MuxedConn, s network.MuxedStream) error { return s.Reset() },
 		"with its stream":        func(_ network.MuxedConn, s network.MuxedStream) error { return s.Close() },
 	} {

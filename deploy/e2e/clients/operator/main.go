@@ -43,7 +43,7 @@ func (o operator) run(ctx context.Context, args []string) error {
 	case len(args) == 1 && args[0] == "drain":
 		return o.drain(ctx)
 	}
-	return errors.New("neither quota ROLE CPUS MEM nor drain")
+	return errors.New("usage: quota ROLE CPUS MEM, or drain")
 }
 
 func (o operator) quota(ctx context.Context, role, cpus, mem string) error {

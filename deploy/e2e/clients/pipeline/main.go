@@ -27,7 +27,7 @@ const (
 
 func main() {
 	master := flag.String("master", "127.0.0.1:5050", "HOST:PORT of the API")
-	role := flag.String("role", "pipeline", "for which to reserve")
+	role := flag.String("role", "pipeline", "role to reserve resources for")
 	flag.Parse()
 	if err := run(context.Background(), *master, *role); err != nil {
 		log.Fatal(err)

@@ -159,7 +159,7 @@ func TestResponses(t *testing.T) {
 		{"PUT /v2/groups/shop?force=true", `{"scaleBy":1.5}`, 200, `"version"`},
 		{"GET /v2/apps/shop/web", "", 200, `"instances":5`},
 		{"PUT /v2/apps?dryRun=true", `[{"id":"/all","groups":[{"id":"a","dependencies":["../b"],"apps":[{"id":"web","cmd":"x"}]},{"id":"b","apps":[{"id":"db","cmd":"x"}]}]}]`, 200, `{"actions":[{"action":"ScaleApplication","app":"/all/b/db"}]},{"actions":[{"action":"ScaleApplication","app":"/all/a/web"}]}`},
-		{"GET /muster/v1/browse/services?search=WEB&state=waits", "", 200, `"id":"/shop/web","state":"waits","why":"no node has been offered yet`},
+		{"GET /muster/v1/browse/services?search=WEB&state=waits", "", 200, `"id":"/shop/web","state":"waits","why":"no offers received yet`},
 		{"GET /muster/v1/browse/services?limit=0", "", 200, `{"total":1,"matched":1,"states":{"waits":1},"rows":[]}`},
 		{"GET /muster/v1/browse/services?sort=colour", "", 400, `colour`},
 		{"GET /muster/v1/browse/service?id=/shop/web", "", 200, `"ready":0,"instances":5`},

@@ -186,7 +186,7 @@ func whyWaiting(s services.Summary, machines []placement.Machine) string {
 	}
 	all := placement.Explain(s.App, slices.Collect(maps.Values(s.Refusals)), machines, time.Time{})
 	if len(all) == 0 {
-		return "no node has been offered yet: the page of the marathon framework may show why"
+		return "no offers received yet: the page of the marathon framework may show why"
 	}
 	slices.SortFunc(all, func(a, b placement.Refusal) int {
 		return cmp.Or(b.Time.Compare(a.Time), strings.Compare(a.Host, b.Host))
@@ -195,9 +195,9 @@ func whyWaiting(s services.Summary, machines []placement.Machine) string {
 	for _, no := range all[:min(named, len(all))] {
 		parts = append(parts, no.Host+" ("+no.Text+")")
 	}
-	text := "it does not fit on "
+	text := "no suitable offer on "
 	if all[0].Never {
-		text = "no node can run it, now or later: "
+		text = "no node can ever run it: "
 	}
 	text += strings.Join(parts, ", ")
 	if more := len(all) - named; more > 0 {
