@@ -9,6 +9,10 @@ import (
 	"time"
 )
 
+// newConnGrace is how long a new connection is safe from eviction. During a burst of connections, it counts as idle
+// although its request has arrived and is only waiting to be read.
+const newConnGrace = time.Second
+
 // limited is a listener with a limit on open connections. Once a quarter of the slots are in use, a container may hold
 // only as many as remain free for others. When all are in use, the connection that has been idle for longest is closed.
 type limited struct {
@@ -17,24 +21,35 @@ type limited struct {
 	caller Caller
 	once   sync.Once
 	done   chan struct{}
+	idled  chan struct{} // signaled when a connection becomes idle
 
-	mu    sync.Mutex
-	held  map[string]int      // open connections by container; "" for other or unidentified clients
-	idle  map[net.Conn]uint64 // idle connections, with the sequence number at which they became idle
-	turns uint64
+	mu   sync.Mutex
+	held map[string]int         // open connections by container; "" for other or unidentified clients
+	idle map[net.Conn]time.Time // idle connections, and from when they may be evicted
 }
 
 func newLimited(l net.Listener, n int, caller Caller) *limited {
-	return &limited{Listener: l, slots: make(chan struct{}, n), caller: caller, done: make(chan struct{}), held: map[string]int{}, idle: map[net.Conn]uint64{}}
+	return &limited{
+		Listener: l, slots: make(chan struct{}, n), caller: caller,
+		done: make(chan struct{}), idled: make(chan struct{}, 1),
+		held: map[string]int{}, idle: map[net.Conn]time.Time{},
+	}
 }
 
 func (l *limited) Accept() (net.Conn, error) {
 	for {
+		var retry <-chan time.Time
 		if len(l.slots) == cap(l.slots) {
-			l.evictIdle()
+			if wait := l.evictIdle(); wait > 0 {
+				retry = time.After(wait)
+			}
 		}
 		select {
 		case l.slots <- struct{}{}:
+		case <-l.idled:
+			continue
+		case <-retry:
+			continue
 		case <-l.done:
 			return nil, net.ErrClosed
 		}
@@ -56,27 +71,39 @@ func (l *limited) Accept() (net.Conn, error) {
 func (l *limited) trackState(c net.Conn, state http.ConnState) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.turns++; state == http.StateNew || state == http.StateIdle {
-		l.idle[c] = l.turns
-	} else {
+	switch state {
+	case http.StateNew:
+		l.idle[c] = time.Now().Add(newConnGrace)
+	case http.StateIdle:
+		l.idle[c] = time.Now()
+		select {
+		case l.idled <- struct{}{}:
+		default:
+		}
+	default:
 		delete(l.idle, c)
 	}
 }
 
-// evictIdle closes the connection that has been idle for longest, if there is one.
-func (l *limited) evictIdle() {
+// evictIdle closes the connection that has been idle for longest, if there is one. If that connection is too new, it
+// returns how long to wait instead.
+func (l *limited) evictIdle() (wait time.Duration) {
 	var longest net.Conn
+	var from time.Time
 	l.mu.Lock()
-	for c, since := range l.idle {
-		if longest == nil || since < l.idle[longest] {
-			longest = c
+	for c, at := range l.idle {
+		if longest == nil || at.Before(from) {
+			longest, from = c, at
 		}
 	}
-	delete(l.idle, longest)
+	if wait = time.Until(from); wait <= 0 {
+		delete(l.idle, longest)
+	}
 	l.mu.Unlock()
-	if longest != nil {
+	if longest != nil && wait <= 0 {
 		_ = longest.Close() // the connection is discarded either way
 	}
+	return wait
 }
 
 // containerOf returns the container that a connection comes from. It returns "" if there are enough free slots to skip

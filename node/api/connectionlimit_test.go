@@ -1,7 +1,10 @@
 package api
 
 import (
+	"bufio"
+	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -11,6 +14,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"go.uber.org/goleak"
 )
@@ -134,6 +138,43 @@ func TestNoTaskTakesAllConnections(t *testing.T) {
 			t.Error("another client could not connect")
 		}
 		l.Close()
+	})
+}
+
+// TestBurstOfKeepAliveClientsIsServed sends more concurrent requests than there are slots, as when every node queries
+// the leader. The clients keep their connections open afterwards.
+func TestBurstOfKeepAliveClientsIsServed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const slots, clients, each = 4, 40, 10 * time.Millisecond
+		p := NewPipes()
+		ctx, stop := context.WithCancel(t.Context())
+		served := make(chan error)
+		slow := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(each) })
+		go func() { served <- Serve(ctx, p, slow, slots, nil, nil) }()
+		began := time.Now()
+		var all sync.WaitGroup
+		for range clients {
+			all.Go(func() {
+				c := p.Dial()
+				t.Cleanup(func() { c.Close() })
+				time.Sleep(each)
+				_, err := io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
+				if err == nil {
+					_, err = http.ReadResponse(bufio.NewReader(c), nil)
+				}
+				if err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		all.Wait()
+		if took := time.Since(began); took > 2*each*clients/slots {
+			t.Errorf("took %v", took)
+		}
+		stop()
+		if err := <-served; err != nil {
+			t.Error(err)
+		}
 	})
 }
 
