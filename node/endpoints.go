@@ -52,6 +52,7 @@ func (n *Node) serveMembers(ctx context.Context) error {
 		}
 	}
 	mux.Handle("GET "+browse.Path+"{what}", n.browse(nil)) // only for callers that may view everything
+	n.peers.HandleGathers(mux, n.reports())
 	mux.HandleFunc("GET "+dnsEntryPath, n.serveDNSEntry)
 	mux.Handle("GET "+clusterMetricsPath, peers.Report(n.clusterMetricsView))
 	return api.Serve(ctx, n.mesh.Listener(peers.TellProtocol), admin.FromMembers(mux), peers.TellAtOnce, nil, n.log)

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"muster/consensus"
 	"muster/p2p"
 )
@@ -16,7 +18,8 @@ type Peers struct {
 	mesh      *p2p.Mesh
 	quorum    *consensus.Quorum
 	log       *slog.Logger
-	transport *http.Transport // for requests to other members
+	transport *http.Transport    // for requests to other members
+	gathers   singleflight.Group // queries of all nodes that are in progress, by URL
 
 	leaderless atomic.Pointer[time.Time] // since when this voter has had no leader; nil if it has one or is not a voter
 }
@@ -25,6 +28,6 @@ type Peers struct {
 func New(name string, mesh *p2p.Mesh, quorum *consensus.Quorum, log *slog.Logger) *Peers {
 	p := &Peers{name: name, mesh: mesh, quorum: quorum, log: log}
 	p.transport = p.Transport(TellProtocol)
-	p.transport.MaxConnsPerHost = maxConnsPerMember
+	p.transport.MaxConnsPerHost, p.transport.MaxIdleConns = maxConnsPerMember, maxIdleConns
 	return p
 }

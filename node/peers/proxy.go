@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"sync"
 	"time"
 
 	"muster/node/api"
@@ -26,11 +25,11 @@ import (
 const TellProtocol = "tell/1"
 
 const (
-	AskPatience          = 5 * time.Second // how long to wait for a node's response headers
-	maxConcurrentQueries = 16              // nodes that are queried concurrently for one client
-	maxConnsPerMember    = 32              // connections to one node; further requests wait
-	TellAtOnce           = 128             // limit on connections from other members
-	maxReportSize        = 16 << 20        // maximum bytes of one node's part of a combined response
+	AskPatience       = 5 * time.Second // how long to wait for a node's response headers
+	maxConnsPerMember = 32              // connections to one node; further requests wait
+	maxIdleConns      = 256             // idle connections to all nodes together
+	TellAtOnce        = 128             // limit on connections from other members
+	maxReportSize     = 16 << 20        // maximum bytes of one node's part of a combined response
 )
 
 // ErrNoLeader means that a request requires the leader and none is reachable.
@@ -106,54 +105,6 @@ func (p *Peers) Ask(ctx context.Context, method string, what *url.URL, to direct
 		return nil, err
 	}
 	return p.forward(request, to)
-}
-
-// Everyone holds the responses of all nodes, sorted by node name.
-type Everyone[T any] struct {
-	Nodes []T      `json:"nodes"`
-	Away  []Absent `json:"away"`
-}
-
-// Absent describes a node that did not respond.
-type Absent struct {
-	Node   string `json:"node"`
-	Reason string `json:"reason"`
-}
-
-// gather queries every member and responds with an Everyone.
-func (p *Peers) gather(w http.ResponseWriter, r *http.Request, own Report) {
-	mine, err := own(r.URL.Query())
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
-		return
-	}
-	ctx, cancel := context.WithTimeoutCause(r.Context(), 2*AskPatience, errLate)
-	defer cancel()
-	members := p.everyMember(ctx)
-	answers, errs := make([]json.RawMessage, len(members)), make([]error, len(members))
-	slots := make(chan struct{}, maxConcurrentQueries)
-	var asked sync.WaitGroup
-	for i, d := range members {
-		if d.Peer == p.mesh.ID() {
-			answers[i], errs[i] = json.Marshal(mine)
-			continue
-		}
-		asked.Go(func() {
-			slots <- struct{}{}
-			answers[i], errs[i] = p.AskJSON(ctx, r.URL, d)
-			<-slots
-		})
-	}
-	asked.Wait()
-	out := Everyone[json.RawMessage]{Nodes: []json.RawMessage{}, Away: []Absent{}}
-	for i, d := range members {
-		if errs[i] != nil {
-			out.Away = append(out.Away, Absent{d.Name, errs[i].Error()})
-			continue
-		}
-		out.Nodes = append(out.Nodes, answers[i])
-	}
-	WriteJSON(w, out)
 }
 
 // AskJSON sends a GET request to one member and returns its JSON response.

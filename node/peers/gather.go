@@ -1,0 +1,138 @@
+package peers
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"muster/p2p/directory"
+)
+
+const (
+	// gatherPrefix precedes the path of a report that a member asks the leader to collect from all nodes.
+	gatherPrefix = "/all"
+
+	// maxDirectGather is the largest cluster in which a node queries all others itself. In larger ones it asks the
+	// leader, which is already connected to every node, instead of opening thousands of connections.
+	maxDirectGather = 64
+
+	// A twentieth of the nodes are queried concurrently, within these limits.
+	minConcurrentQueries, maxConcurrentQueries = 16, 256
+
+	maxGatherTime = 20 * time.Second
+)
+
+// Everyone holds the responses of all nodes, sorted by node name.
+type Everyone[T any] struct {
+	Nodes []T      `json:"nodes"`
+	Away  []Absent `json:"away"`
+}
+
+// Absent describes a node that did not respond.
+type Absent struct {
+	Node   string `json:"node"`
+	Reason string `json:"reason"`
+}
+
+// HandleGathers registers, for each GET pattern of a Report, the route through which members collect it from all nodes.
+func (p *Peers) HandleGathers(mux *http.ServeMux, reports map[string]http.Handler) {
+	for pattern, h := range reports {
+		path, isGet := strings.CutPrefix(pattern, "GET ")
+		if own, isReport := h.(Report); isGet && isReport {
+			mux.Handle("GET "+gatherPrefix+path, Report(func(query url.Values) (any, error) {
+				return p.collect(&url.URL{Path: path, RawQuery: query.Encode()}, own)
+			}))
+		}
+	}
+}
+
+// gather queries every member and responds with an Everyone.
+func (p *Peers) gather(w http.ResponseWriter, r *http.Request, own Report) {
+	if p.mesh.Directory().Len() > maxDirectGather && p.gatherAtLeader(w, r) {
+		return
+	}
+	Report(func(url.Values) (any, error) { return p.collect(r.URL, own) }).ServeHTTP(w, r)
+}
+
+// gatherAtLeader forwards a query of all nodes to the leader. It returns false, without responding, if this node must
+// query them itself.
+func (p *Peers) gatherAtLeader(w http.ResponseWriter, r *http.Request) bool {
+	leader := p.Leadership().Leader
+	if leader == "" || leader == p.mesh.ID() {
+		return false
+	}
+	query := r.URL.Query()
+	query.Del("node")
+	u := url.URL{
+		Scheme: "http", Host: net.JoinHostPort(string(leader), "0"),
+		Path: gatherPrefix + r.URL.Path, RawQuery: query.Encode(),
+	}
+	request, err := http.NewRequestWithContext(r.Context(), http.MethodGet, u.String(), nil)
+	var response *http.Response
+	if err == nil {
+		response, err = Exchange(p.transport, request, maxGatherTime+AskPatience)
+	}
+	switch {
+	case err != nil:
+		http.Error(w, "failed to query all nodes through the leader: "+err.Error(), http.StatusServiceUnavailable)
+	case response.StatusCode == http.StatusNotFound: // it runs an earlier release
+		_ = response.Body.Close() // the body is not needed
+		return false
+	default:
+		PassOn(w, response)
+	}
+	return true
+}
+
+// collect returns the Everyone for a report. In a large cluster, concurrent requests for the same URL share one result.
+func (p *Peers) collect(what *url.URL, own Report) (any, error) {
+	query := func() (any, error) {
+		mine, err := own(what.Query())
+		if err != nil {
+			return nil, err
+		}
+		timeout := min(2*AskPatience+time.Duration(p.mesh.Directory().Len())*time.Millisecond, maxGatherTime)
+		ctx, cancel := context.WithTimeoutCause(context.Background(), timeout, errLate)
+		defer cancel()
+		return queryAll(p.everyMember(ctx), func(d directory.Node) (json.RawMessage, error) {
+			if d.Peer == p.mesh.ID() {
+				return json.Marshal(mine)
+			}
+			return p.AskJSON(ctx, what, d)
+		}), nil
+	}
+	if p.mesh.Directory().Len() <= maxDirectGather {
+		return query()
+	}
+	all, err, _ := p.gathers.Do(what.String(), query)
+	return all, err
+}
+
+// queryAll calls query for each member concurrently.
+func queryAll(members []directory.Node, query func(directory.Node) (json.RawMessage, error)) Everyone[json.RawMessage] {
+	answers, errs := make([]json.RawMessage, len(members)), make([]error, len(members))
+	var g errgroup.Group
+	g.SetLimit(min(max(len(members)/20, minConcurrentQueries), maxConcurrentQueries))
+	for i, d := range members {
+		g.Go(func() error {
+			answers[i], errs[i] = query(d)
+			return nil
+		})
+	}
+	_ = g.Wait() // no goroutine returns an error
+	out := Everyone[json.RawMessage]{Nodes: []json.RawMessage{}, Away: []Absent{}}
+	for i, d := range members {
+		if errs[i] != nil {
+			out.Away = append(out.Away, Absent{d.Name, errs[i].Error()})
+			continue
+		}
+		out.Nodes = append(out.Nodes, answers[i])
+	}
+	return out
+}
