@@ -3,8 +3,6 @@ package cluster
 import (
 	"cmp"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -38,7 +36,7 @@ func agentsCommand() *cobra.Command {
 			out.Spare("API", "OFFERED")
 			out.Table([]string{"AGENT", "HOST", "STATE", "CPUS", "MEM MB", "DISK MB", "OFFERED", "API"}, rows)
 			if names := unresponsiveNodes(c, nodes, rows); len(names) > 0 {
-				out.Line("\nUnresponsive nodes whose agents are unreachable or gone: %s. See `muster nodes`.", strings.Join(names, ", "))
+				out.Line("\nUnresponsive nodes whose agents are unreachable or gone: %s. See `muster nodes`.", output.Abridge(names, ", "))
 			}
 			for _, a := range r.GetGetAgents().GetAgents() {
 				for _, why := range a.GetWithheld() {
@@ -53,8 +51,12 @@ func agentsCommand() *cobra.Command {
 // agents.
 func unresponsiveNodes(c *cobra.Command, nodes *client.Client, rows [][]string) (names []string) {
 	view, _ := resolve.Nodes(c.Context(), nodes) // a caller who may not list nodes still gets the agents
+	listed := map[string]bool{}
+	for _, row := range rows {
+		listed[row[0]] = true
+	}
 	for _, n := range view.Nodes {
-		if !n.Alive && n.AgentID != "" && !slices.ContainsFunc(rows, func(row []string) bool { return row[0] == n.AgentID }) {
+		if !n.Alive && n.AgentID != "" && !listed[n.AgentID] {
 			names = append(names, n.Name)
 		}
 	}

@@ -260,7 +260,7 @@ func judgeClocks(self identity.PeerID, clocks []node.ClockView) finding {
 		off = append(off, fmt.Sprintf("the clock of %s is %s %s the others", name, ahead, where))
 	}
 	if len(off) > 0 {
-		f.Verdict, f.What = warning, strings.Join(off, "; ")
+		f.Verdict, f.What = warning, output.Abridge(off, "; ")
 		f.Do = "run an NTP client on those nodes: tokens, certificates, offers and maintenance depend on the clock"
 	}
 	return f
@@ -283,13 +283,13 @@ func examineMembers(view peers.NodesView) finding {
 	}
 	if len(refusing) > 0 && view.Leader != "" { // some members reject this node, but it still has a leader
 		return finding{
-			Check: "members", Verdict: warning, What: fmt.Sprintf("%s (of %d other members) rejected this node, %s", strings.Join(refusing, ", "), len(view.Nodes)-1, reason),
+			Check: "members", Verdict: warning, What: fmt.Sprintf("%s (of %d other members) rejected this node, %s", output.Abridge(refusing, ", "), len(view.Nodes)-1, reason),
 			Do: "the other members accept it: run `muster doctor` on the rejecting nodes, and check their clocks first",
 		}
 	}
 	if len(refusing) > 0 {
 		return finding{
-			Check: "members", Verdict: trouble, What: fmt.Sprintf("%s (of %d other members) rejected this node, %s", strings.Join(refusing, ", "), len(view.Nodes)-1, reason),
+			Check: "members", Verdict: trouble, What: fmt.Sprintf("%s (of %d other members) rejected this node, %s", output.Abridge(refusing, ", "), len(view.Nodes)-1, reason),
 			Do: "stop the daemon and join again with a new token; if this node is a copy of another, use an empty directory",
 		}
 	}
@@ -302,7 +302,7 @@ func examineMembers(view peers.NodesView) finding {
 	f := finding{Check: "members", Verdict: fine, What: fmt.Sprintf("all %d members respond", len(view.Nodes))}
 	if len(silent) > 0 {
 		f.Verdict = warning
-		f.What = fmt.Sprintf("%d of %d members are unresponsive: %s", len(silent), len(view.Nodes), strings.Join(silent, ", "))
+		f.What = fmt.Sprintf("%d of %d members are unresponsive: %s", len(silent), len(view.Nodes), output.Abridge(silent, ", "))
 		f.Do = "start their daemons, or check that TCP and UDP port 5055 is reachable; remove permanently lost members with `muster node remove`"
 	}
 	return f
@@ -323,7 +323,7 @@ func judgeVersions(nodes []peers.NodeView) []finding {
 	var others []string
 	for _, version := range slices.Sorted(maps.Keys(by)) {
 		if version != usual {
-			others = append(others, fmt.Sprintf("%s runs %s", strings.Join(by[version], ", "), version))
+			others = append(others, fmt.Sprintf("%s runs %s", output.Abridge(by[version], ", "), version))
 		}
 	}
 	if len(others) == 0 {
@@ -339,7 +339,7 @@ func inBrackets(names []string) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return " (" + strings.Join(names, ", ") + ")"
+	return " (" + output.Abridge(names, ", ") + ")"
 }
 
 // leaderless returns the finding for a node that knows no leader. It does not claim that the cluster has none: if the

@@ -23,3 +23,14 @@ func ShortID(id string) string {
 	}
 	return id
 }
+
+// maxListed is how many items Abridge shows.
+const maxListed = 10
+
+// Abridge joins items with sep. It shows only the first few of a long list, and counts the rest.
+func Abridge(items []string, sep string) string {
+	if len(items) <= maxListed {
+		return strings.Join(items, sep)
+	}
+	return fmt.Sprintf("%s%sand %d more", strings.Join(items[:maxListed], sep), sep, len(items)-maxListed)
+}

@@ -103,6 +103,10 @@ type usageResult struct {
 	err error
 }
 
+// intervalPerNode lengthens the refresh interval in large clusters, in which the leader queries every node for each
+// refresh.
+const intervalPerNode = 3 * time.Millisecond
+
 // pollUsage fetches the usage repeatedly. The interval starts after each response, so requests to a slow cluster never
 // overlap.
 func pollUsage(ctx context.Context, nodes *client.Client, every time.Duration) <-chan usageResult {
@@ -110,6 +114,9 @@ func pollUsage(ctx context.Context, nodes *client.Client, every time.Duration) <
 	go func() {
 		for {
 			u, err := fetchUsage(ctx, nodes)
+			if err == nil {
+				every = max(every, time.Duration(len(u.Nodes))*intervalPerNode)
+			}
 			select {
 			case looks <- usageResult{u, err}:
 			case <-ctx.Done():

@@ -20,9 +20,10 @@ func clipRows(length, most int) (shown int, more string) {
 
 // show prints the node and task tables in at most the given number of lines. Zero means no limit.
 func (u *Use) show(out *output.Printer, lines int) {
-	nodes, tasks := len(u.Nodes), len(u.Tasks)
+	nodes, tasks, away := len(u.Nodes), len(u.Tasks), len(u.Away)
 	if lines > 0 {
-		room := max(2, lines-3-len(u.Away)) // lines left after two headers and a blank line
+		away = min(away, max(2, lines/4))
+		room := max(2, lines-3-away) // lines left after two headers and a blank line
 		nodes = min(nodes, max(room-tasks, room/2))
 		tasks = max(0, room-nodes)
 	}
@@ -48,8 +49,12 @@ func (u *Use) show(out *output.Printer, lines int) {
 	if more != "" {
 		out.Line("%s", more)
 	}
-	for _, a := range u.Away {
+	shown, more = clipRows(len(u.Away), away)
+	for _, a := range u.Away[:shown] {
 		out.Line("%s", a.Reason)
+	}
+	if more != "" {
+		out.Line("%s", more)
 	}
 }
 

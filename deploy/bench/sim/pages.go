@@ -73,7 +73,10 @@ func (w Pages) change(ctx context.Context, s *StateRun) {
 			for range w.Changes / int(time.Second/changesEvery) {
 				i, j := next/w.Tasks%w.Agents, next%w.Tasks
 				old := s.run.registration(i).GetRegister().GetTasks()[j]
-				status := &mesos.TaskStatus{State: old.State, Timestamp: proto.Float64(float64(now.UnixMilli()) / 1e3), Healthy: proto.Bool(next%50 != 0)}
+				status := &mesos.TaskStatus{
+					TaskId: old.TaskId, State: old.State,
+					Timestamp: proto.Float64(float64(now.UnixMilli()) / 1e3), Healthy: proto.Bool(next%50 != 0),
+				}
 				old.Statuses = []*mesos.TaskStatus{status}
 				s.replica.Apply(view.TaskEvent(old, status, false))
 				next += 7919 // a prime stride spreads the changes over the cluster

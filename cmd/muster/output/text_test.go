@@ -1,0 +1,17 @@
+package output
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestAbridgeCountsTheRestOfALongList(t *testing.T) {
+	for items, want := range map[string]string{
+		"": "", "ab": "a, b", "abcdefghij": "a, b, c, d, e, f, g, h, i, j",
+		"abcdefghijkl": "a, b, c, d, e, f, g, h, i, j, and 2 more",
+	} {
+		if got := Abridge(strings.Split(items, ""), ", "); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
