@@ -30,6 +30,7 @@ for arch in "$@"; do
 	install -m 644 -t "$dir" README.md LICENSE
 	install -D -m 644 -t "$dir/deploy/systemd" deploy/systemd/*.service
 	install -D -m 644 -t "$dir/deploy/docs" deploy/docs/*
+	install -D -m 644 -t "$dir/deploy/observability" deploy/observability/muster.rules.yaml deploy/observability/muster.dashboard.json
 	cp -r --no-preserve=mode deploy/examples "$dir/deploy"
 	GOARCH=$arch deploy/licenses.sh >"$dir/third-party-licenses"
 	tar -C "$stage" --sort=name --owner=0 --group=0 --numeric-owner \

@@ -3,14 +3,31 @@
 #   PREFIX   where to install [/usr/local]
 #   DESTDIR  a staging directory to prepend to all paths, for packaging
 set -eu
-cd "$(dirname "$0")"
-[ -e bin/muster ] || cd ..
-[ -e bin/muster ] || { echo "bin/muster is missing: run make build first" >&2; exit 1; }
-prefix=${PREFIX:-/usr/local}
-root=${DESTDIR:-}$prefix
-if ! mkdir -p "$root/bin" 2>/dev/null || [ ! -w "$root/bin" ]; then
-	echo "cannot write to $root/bin: run this as root, or set PREFIX" >&2
+umask 022
+fail() {
+	echo "$*" >&2
 	exit 1
+}
+prefix=${PREFIX:-/usr/local}
+case $prefix in # it is written into the systemd units, unquoted
+[!/]* | *[!A-Za-z0-9/._+-]*) fail "PREFIX \"$prefix\" must be an absolute path of letters, digits and the characters /._+-" ;;
+esac
+prefix=${prefix%/}
+case ${DESTDIR:-/} in
+/*) root=${DESTDIR:-}$prefix ;;
+*) root=$PWD/$DESTDIR$prefix ;;
+esac
+
+cd "$(dirname "$0")"
+[ -d deploy ] || cd .. # the script is at the top of a tarball, and in deploy/ of a clone
+for file in bin/muster bin/libmesos.so; do
+	[ -e $file ] || fail "$file is missing: run make build first"
+done
+if [ -z "${DESTDIR:-}" ] && ! bin/muster version >/dev/null 2>&1; then
+	fail "bin/muster does not run on this machine: check that it was built for $(uname -m)"
+fi
+if ! mkdir -p "$root/bin" 2>/dev/null || [ ! -w "$root/bin" ]; then
+	fail "cannot write to $root/bin: run this as root, or set PREFIX"
 fi
 
 # install replaces a file instead of writing into it, so this is safe while the daemon runs.
@@ -20,8 +37,12 @@ for unit in deploy/systemd/*.service; do
 	sed "s|/usr/bin/muster|$prefix/bin/muster|g; s|/usr/share/doc/|$prefix/share/doc/|g" "$unit" |
 		install -D -m 644 /dev/stdin "$root/lib/systemd/system/${unit##*/}"
 done
-install -D -m 644 -t "$root/share/doc/muster" README.md LICENSE
-install -D -m 644 -t "$root/share/doc/muster/deploy/docs" deploy/docs/*
+doc=$root/share/doc/muster
+install -D -m 644 -t "$doc" README.md LICENSE
+[ ! -e third-party-licenses ] || install -m 644 -t "$doc" third-party-licenses
+install -D -m 644 -t "$doc/deploy/docs" deploy/docs/*
+install -D -m 644 -t "$doc/deploy/observability" deploy/observability/muster.rules.yaml deploy/observability/muster.dashboard.json
+cp -r --no-preserve=mode deploy/examples "$doc/deploy"
 
 echo "installed $root/bin/muster"
 [ -z "${DESTDIR:-}" ] || exit 0

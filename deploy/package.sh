@@ -95,7 +95,7 @@ set -e
 [ "$1" = configure ] && [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
 deb-systemd-invoke try-restart muster.service # unless the administrator's policy-rc.d forbids it
-[ -d /var/lib/muster ] || echo "found a cluster with \`muster init\`, or join one with \`muster join TOKEN\`; then: systemctl enable --now muster"
+[ -d /var/lib/muster ] || echo "create a cluster with \`muster init\`, or join one with \`muster join TOKEN\`; then: systemctl enable --now muster"
 POSTINST
 cat >"$root/DEBIAN/prerm" <<'PRERM'
 #!/bin/sh
@@ -119,9 +119,9 @@ discard() { # discard DIR WHAT
 	rm -rf --one-file-system "$1" || echo "muster: not all of $1 could be deleted" >&2
 }
 if [ -e /var/lib/muster/identity ]; then
-	echo "muster: the cluster of this node goes on counting it: \`muster node remove\` on another node ends that"
+	echo "muster: this node is still a member of its cluster: run \`muster node remove\` on another node"
 fi
-discard /var/lib/muster "this node's key and registry, sandboxes, images and persistent volumes"
+discard /var/lib/muster "this node's key, replicated state, sandboxes, images and persistent volumes"
 discard /etc/muster "settings and secrets"
 rm -f /etc/systemd/system/multi-user.target.wants/muster.service
 POSTRM
