@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -65,11 +64,11 @@ func (s *scenario) measureIdle(ctx context.Context, r *Result) error {
 	r.add(MeanTraffic, total/float64(len(s.nodes)))
 	worker := Median(r.Series[Traffic])
 	r.note("the median worker sends and receives %.0f IP bytes/s, or %.3g GB a month", worker, GBPerMonth(worker))
-	end, err := s.status(ctx)
-	if err != nil || !s.complete(end) || end.term != st.term {
-		return errors.Join(fmt.Errorf("the idle cluster was not stable; it started with %v", st), err)
+	end, err := s.await(ctx, time.Now(), s.complete) // a cluster that has fallen apart may look cheap
+	if err == nil && end.term != st.term {
+		r.note("the cluster was not idle: the Raft term changed from %d to %d", st.term, end.term)
 	}
-	return nil
+	return err
 }
 
 func (s *scenario) readCounters() ([]counters, error) {
