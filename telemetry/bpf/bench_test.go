@@ -95,7 +95,8 @@ func BenchmarkSwitch(b *testing.B) {
 	s := openOrSkip(b)
 	box := newTestCgroup(b, "switch")
 	add(b, s, box.Container)
-	program, err := programOf(s.p.links[0])
+	const switchLink = 1 // attached after the egress program
+	program, err := programOf(s.p.links[switchLink])
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -112,12 +113,12 @@ func BenchmarkSwitch(b *testing.B) {
 	var off, added []float64
 	for b.Loop() {
 		with := measure()
-		if err := s.p.links[0].Close(); err != nil {
+		if err := s.p.links[switchLink].Close(); err != nil {
 			b.Fatal(err)
 		}
 		off = append(off, measure())
 		added = append(added, with-off[len(off)-1])
-		if s.p.links[0], err = tracing(program); err != nil {
+		if s.p.links[switchLink], err = tracing(program); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -1,6 +1,7 @@
 package bpf
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -55,6 +56,11 @@ func load(cgroupRoot string, o options, log *slog.Logger) (_ *programs, err erro
 	if err := p.makeMaps(); err != nil {
 		return nil, err
 	}
+	// The egress program comes first, because it is cheap to load: it does not need the kernel's BTF.
+	egressErr := p.attach(usageProgEgress, egressOf(cgroupRoot))
+	if err := checkCopies(cgroupRoot, cmp.Or(o.copies, maxCopies), egressErr); err != nil {
+		return nil, err
+	}
 	if err := p.attach(usageProgSchedSwitch, tracing); err != nil {
 		return nil, err
 	}
@@ -70,9 +76,7 @@ func load(cgroupRoot string, o options, log *slog.Logger) (_ *programs, err erro
 	} else {
 		p.oom = true
 	}
-	if err := errors.Join(
-		p.attach(usageProgIngress, ingressOf(cgroupRoot)),
-		p.attach(usageProgEgress, egressOf(cgroupRoot))); err != nil {
+	if err := errors.Join(p.attach(usageProgIngress, ingressOf(cgroupRoot)), egressErr); err != nil {
 		log.Warn("network traffic is not measured", "err", err)
 	} else {
 		p.network = true

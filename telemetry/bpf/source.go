@@ -68,6 +68,7 @@ func Open(log *slog.Logger) (*Source, error) { return open(log, options{}) }
 // options lets tests simulate kernel limits and failures.
 type options struct {
 	places      int    // maximum number of containers plus one [the size of the map]
+	copies      int    // maximum number of daemons that attach the programs [maxCopies]
 	failProgram string // name of a program that fails to load
 }
 

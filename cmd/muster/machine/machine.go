@@ -19,9 +19,7 @@ import (
 	"muster/node"
 	"muster/node/config"
 	"muster/node/dns"
-	"muster/telemetry"
 	"muster/telemetry/bpf"
-	"muster/telemetry/cgroup"
 )
 
 // openDriver creates the container driver.
@@ -109,11 +107,7 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	if err != nil {
 		return node.Machine{}, nil, errors.Join(err, driver.Close())
 	}
-	var source telemetry.Source
-	if source, err = bpf.Open(log); err != nil {
-		log.Warn("eBPF is not available, collecting task metrics from cgroup files", "err", err)
-		source = cgroup.New()
-	}
+	source := bpf.NewOnDemand(log)
 	fetcher, err := openFetcher(cfg)
 	if err != nil {
 		return node.Machine{}, nil, errors.Join(err, source.Close(), driver.Close())
@@ -135,9 +129,21 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 		return images.Collect(ctx)
 	}
 	return node.Machine{
-		Driver: isolate.WithSteps(driver, steps...), Control: driver, Attacher: driver, Source: source, Fetched: fetcher.Stats, Images: images, Names: server, Spare: spare,
+		Driver:  measuredDriver{isolate.WithSteps(driver, steps...), source},
+		Control: driver, Attacher: driver, Source: source, Fetched: fetcher.Stats, Images: images, Names: server, Spare: spare,
 		SpareRetained: images.CollectRetained,
 	}, done, nil
+}
+
+// measuredDriver loads the eBPF programs before the first container starts.
+type measuredDriver struct {
+	*isolate.Stepwise
+	source *bpf.OnDemand
+}
+
+func (d measuredDriver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, error) {
+	d.source.Load()
+	return d.Stepwise.Start(ctx, spec)
 }
 
 // openFetcher creates the fetcher that downloads the URIs of tasks.

@@ -1,0 +1,45 @@
+package bpf
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/cilium/ebpf"
+	"github.com/cilium/ebpf/link"
+	"golang.org/x/sys/unix"
+)
+
+// maxCopies is the number of daemons on one kernel that may attach the programs. Every copy runs on every context
+// switch, so a few hundred daemons, as in a test cluster, would make each switch ten times as slow.
+const maxCopies = 32
+
+// ErrCrowded is returned when too many other daemons on this machine have attached the programs.
+var ErrCrowded = errors.New("too many muster daemons on this machine use eBPF")
+
+// checkCopies returns ErrCrowded if more than limit daemons have attached their egress program to a cgroup. Each daemon
+// attaches its own program before it counts, so daemons that start together cannot exceed the limit. attachErr is the
+// result of that attempt.
+func checkCopies(cgroup string, limit int, attachErr error) error {
+	if errors.Is(attachErr, unix.E2BIG) { // the kernel allows 64 programs per cgroup and direction
+		return fmt.Errorf("%w: %w", ErrCrowded, attachErr)
+	}
+	if attachErr != nil {
+		return nil // without cgroup programs, there is nothing to count
+	}
+	dir, err := os.Open(cgroup)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	attached, err := link.QueryPrograms(link.QueryOptions{Target: int(dir.Fd()), Attach: ebpf.AttachCGroupInetEgress})
+	if err != nil {
+		return fmt.Errorf("list the eBPF programs of %s: %w", cgroup, err)
+	}
+	// Other software attaches few programs to the root cgroup, so they are counted too. Telling them apart would need
+	// CAP_SYS_ADMIN.
+	if len(attached.Programs) > limit {
+		return fmt.Errorf("%w: the limit is %d", ErrCrowded, limit)
+	}
+	return nil
+}

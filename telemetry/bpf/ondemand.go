@@ -1,0 +1,88 @@
+package bpf
+
+import (
+	"log/slog"
+	"sync"
+
+	"muster/telemetry"
+	"muster/telemetry/cgroup"
+)
+
+// OnDemand is a source that loads the eBPF programs when they are first needed, and uses cgroup files if that fails.
+// Loading takes tens of milliseconds of CPU time, and the programs slow down every context switch and packet on the
+// machine, so a node that runs no tasks does without them. It is safe for concurrent use.
+type OnDemand struct {
+	log  *slog.Logger
+	open func(*slog.Logger) (*Source, error)
+
+	mu     sync.Mutex
+	source fullSource // cgroup files until loaded is set
+	loaded bool       // loading has been tried, or the source is closed
+}
+
+type fullSource interface {
+	telemetry.Source
+	telemetry.Final
+	telemetry.Pulser
+}
+
+// NewOnDemand returns a source that has not loaded anything yet.
+func NewOnDemand(log *slog.Logger) *OnDemand {
+	return &OnDemand{log: log, open: Open, source: cgroup.New()}
+}
+
+// Load loads the programs on its first call. Call it before a container starts, so that they count from the start.
+func (o *OnDemand) Load() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.loaded {
+		return
+	}
+	o.loaded = true
+	source, err := o.open(o.log)
+	if err != nil {
+		o.log.Warn("eBPF is not available, collecting task metrics from cgroup files", "err", err)
+		return
+	}
+	o.source = source
+}
+
+func (o *OnDemand) current() fullSource {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.source
+}
+
+// Name loads the programs, because that is the only way to know whether they work, and returns "ebpf" or "cgroup".
+func (o *OnDemand) Name() string {
+	o.Load()
+	return o.current().Name()
+}
+
+// Add loads the programs and starts measuring c.
+func (o *OnDemand) Add(c telemetry.Container) error {
+	o.Load()
+	return o.current().Add(c)
+}
+
+// Remove stops measuring a container.
+func (o *OnDemand) Remove(id string) { o.current().Remove(id) }
+
+// Read samples all containers.
+func (o *OnDemand) Read() (map[string]telemetry.Sample, error) { return o.current().Read() }
+
+// ReadOne samples one container.
+func (o *OnDemand) ReadOne(id string) (telemetry.Sample, bool) { return o.current().ReadOne(id) }
+
+// Pulse returns the CPU time and preemption time of the given containers.
+func (o *OnDemand) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
+	return o.current().Pulse(ids)
+}
+
+// Close unloads the programs, and prevents them from being loaded later.
+func (o *OnDemand) Close() error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.loaded = true
+	return o.source.Close()
+}

@@ -1,0 +1,51 @@
+package bpf
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"muster/telemetry"
+)
+
+func TestOnDemandLoadsOnceAndFallsBack(t *testing.T) {
+	var log bytes.Buffer
+	o, loads := NewOnDemand(slog.New(slog.NewTextHandler(&log, nil))), 0
+	o.open = func(*slog.Logger) (*Source, error) {
+		loads++
+		return nil, ErrCrowded
+	}
+	if samples, err := o.Read(); err != nil || len(samples) != 0 || loads != 0 {
+		t.Errorf("Read without containers = %v, %v after %d loads", samples, err, loads)
+	}
+	gone := telemetry.Container{ID: "gone", Cgroups: map[string]string{"": t.TempDir() + "/gone"}}
+	if err := o.Add(gone); !errors.Is(err, telemetry.ErrVanished) || loads != 1 {
+		t.Errorf("Add = %v after %d loads", err, loads)
+	}
+	if name := o.Name(); name != "cgroup" || loads != 1 || strings.Count(log.String(), ErrCrowded.Error()) != 1 {
+		t.Errorf("source %q after %d loads, log: %s", name, loads, &log)
+	}
+}
+
+func TestOnDemandUsesTheProgramsUnlessClosed(t *testing.T) {
+	openOrSkip(t) // skips the test if eBPF is unavailable
+	used, unused := NewOnDemand(slog.New(slog.DiscardHandler)), NewOnDemand(slog.New(slog.DiscardHandler))
+	if name := used.Name(); name != "ebpf" {
+		t.Errorf("source is %q", name)
+	}
+	if err := errors.Join(used.Close(), unused.Close()); err != nil {
+		t.Error(err)
+	}
+	if name := unused.Name(); name != "cgroup" {
+		t.Errorf("a closed source has loaded %q", name)
+	}
+}
+
+func TestOpenFailsOnCrowdedMachine(t *testing.T) {
+	openOrSkip(t) // the first copy
+	if s, err := open(nil, options{copies: 1}); !errors.Is(err, ErrCrowded) {
+		t.Errorf("open with a limit of one copy = %v, %v", s, err)
+	}
+}
