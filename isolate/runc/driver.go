@@ -87,7 +87,7 @@ func New(cfg Config, log *slog.Logger) (*Driver, error) {
 	cfg.Dir = dir
 	d := &Driver{cfg: cfg, rights: rights, log: log,
 		locks: locks{held: make(map[isolate.ID]*lock)}, changes: locks{held: make(map[isolate.ID]*lock)}}
-	if d.program, err = loadProgram(cfg.Program); err != nil {
+	if d.program, err = newProgram(cfg.Program); err != nil {
 		return nil, fmt.Errorf("shim: %w", err)
 	}
 	if d.host, err = newHostRoot(append(cfg.Hidden, dir)); err != nil {

@@ -19,7 +19,11 @@ import (
 // program holds the shim's binary in a sealed memfd, and the pool of starters that run it. Without the sealed copy,
 // libcontainer would copy the binary at every start to stop containers from modifying it.
 type program struct {
-	file *os.File
+	file   *os.File
+	source io.ReaderAt // nil means this process's own binary
+
+	loadMu sync.Mutex
+	loaded bool // file is complete and sealed
 
 	mu        sync.Mutex
 	idle      []*starter
@@ -27,16 +31,9 @@ type program struct {
 	busy      map[state.Dir]int // PIDs to reap: starters that are starting a container or acting as its shim
 }
 
-// loadProgram copies source, or this process's own binary if source is nil, into a sealed memfd.
-func loadProgram(source io.ReaderAt) (*program, error) {
-	if source == nil {
-		self, err := os.Open("/proc/self/exe")
-		if err != nil {
-			return nil, err
-		}
-		defer self.Close()
-		source = self
-	}
+// newProgram creates an empty memfd for source, or for this process's own binary if source is nil. It fails if the
+// machine forbids executable memfds.
+func newProgram(source io.ReaderAt) (*program, error) {
 	const mfdExec = 0x10 // MFD_EXEC, since Linux 6.3; older kernels reject it
 	fd, err := unix.MemfdCreate(state.Name, unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING|mfdExec)
 	if errors.Is(err, unix.EINVAL) {
@@ -45,22 +42,39 @@ func loadProgram(source io.ReaderAt) (*program, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create in-memory file: %w", err)
 	}
-	f := os.NewFile(uintptr(fd), state.Name)
-	if _, err := io.Copy(f, io.NewSectionReader(source, 0, math.MaxInt64)); err != nil {
-		f.Close()
-		return nil, err
+	return &program{file: os.NewFile(uintptr(fd), state.Name), source: source, busy: map[state.Dir]int{}}, nil
+}
+
+// load copies the binary into the memfd and seals it, unless that has been done. It is called before the memfd is first
+// executed, so a daemon that starts no container saves the time and the memory. A failed call can be repeated.
+func (p *program) load() error {
+	p.loadMu.Lock()
+	defer p.loadMu.Unlock()
+	if p.loaded {
+		return nil
 	}
-	collapseToHugePages(f)
+	source := p.source
+	if source == nil {
+		self, err := os.Open("/proc/self/exe")
+		if err != nil {
+			return err
+		}
+		defer self.Close()
+		source = self
+	}
+	if _, err := io.Copy(io.NewOffsetWriter(p.file, 0), io.NewSectionReader(source, 0, math.MaxInt64)); err != nil {
+		return err
+	}
+	collapseToHugePages(p.file)
 	// Make it executable for everyone, because a container's first process runs as the task's user.
-	if err := f.Chmod(0o555); err != nil {
-		f.Close()
-		return nil, err
+	if err := p.file.Chmod(0o555); err != nil {
+		return err
 	}
-	if err := seal(f); err != nil {
-		f.Close()
-		return nil, fmt.Errorf("seal: %w", err)
+	if err := seal(p.file); err != nil {
+		return fmt.Errorf("seal: %w", err)
 	}
-	return &program{file: f, busy: map[state.Dir]int{}}, nil
+	p.loaded = true
+	return nil
 }
 
 // collapseToHugePages tries to back a memfd with huge pages. Executing it then takes a few page faults instead of a

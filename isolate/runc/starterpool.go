@@ -102,6 +102,9 @@ func (p *program) acquireStarter(dir state.Dir, stays bool) (*starter, error) {
 
 // launch starts a new starter process, whose output goes to dir.Log.
 func (p *program) launch(dir state.Dir, stays bool) (*starter, error) {
+	if err := p.load(); err != nil {
+		return nil, fmt.Errorf("load the shim: %w", err)
+	}
 	args := []string{state.Name, "start"}
 	if stays {
 		args = append(args, string(dir))
