@@ -9,7 +9,7 @@ import (
 
 // Config configures a Monitor.
 type Config struct {
-	Interval time.Duration // time between polls of all containers [1s]
+	Interval time.Duration // time between polls of all containers, unless they are all idle [1s]
 	Window   time.Duration // period over which rates are computed [10s]
 	Kept     int           // number of removed containers whose final usage is retained [1000]
 }
@@ -30,16 +30,21 @@ func (c Config) withDefaults() Config {
 // Monitor polls a Source and keeps a short window of samples per container. Its methods are safe for concurrent use,
 // whether or not Run is running.
 type Monitor struct {
-	cfg   Config
-	src   Source
-	log   *slog.Logger
-	added chan struct{} // wakes Run
+	cfg Config
+	src Source
+	log *slog.Logger
+
+	pollMu sync.Mutex // serializes polls
+	polled time.Time  // start of the last poll
 
 	mu      sync.Mutex // guards the fields below; never held while the source is sampled
 	live    map[string]*window
 	gone    map[string]Usage
 	order   []string // keys of gone, oldest first
 	failing bool     // the last poll failed and the error has been logged
+
+	activeAt time.Time     // when a container was last added, removed or found busy
+	idle     chan struct{} // see Idle
 }
 
 // NewMonitor returns a Monitor that reads from src. The caller remains responsible for closing src.
@@ -47,32 +52,76 @@ func NewMonitor(cfg Config, src Source, log *slog.Logger) *Monitor {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &Monitor{cfg: cfg.withDefaults(), src: src, log: log, added: make(chan struct{}, 1),
+	return &Monitor{cfg: cfg.withDefaults(), src: src, log: log, idle: make(chan struct{}),
 		live: map[string]*window{}, gone: map[string]Usage{}}
 }
 
 // Source returns the name of the measurement source: "ebpf" or "cgroup".
 func (m *Monitor) Source() string { return m.src.Name() }
 
-// Run polls the source until ctx is canceled. Polling pauses while there are no containers.
+// Run polls the source until ctx is canceled. It polls less often while all containers are idle, and not at all while
+// there are none.
 func (m *Monitor) Run(ctx context.Context) error {
 	tick := time.NewTicker(m.cfg.Interval)
 	defer tick.Stop()
-	for {
-		due := tick.C
-		if m.empty() {
-			due = nil
+	for ctx.Err() == nil {
+		if active := m.Idle(); active != nil {
+			tick.Stop()
+			m.runIdle(ctx, active)
+			tick.Reset(m.cfg.Interval)
+			continue
 		}
 		select {
 		case <-ctx.Done():
-			return nil
-		case <-m.added:
-			if due == nil {
-				tick.Reset(m.cfg.Interval)
-			}
-		case <-due:
-			m.poll()
+		case <-tick.C:
+			m.poll(0)
 		}
+	}
+	return nil
+}
+
+// runIdle polls once per window, unless a reader has done so, until active is closed or ctx is canceled.
+func (m *Monitor) runIdle(ctx context.Context, active <-chan struct{}) {
+	var due <-chan time.Time
+	if !m.empty() {
+		due = time.Tick(m.cfg.Window)
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-active:
+			return
+		case <-due:
+			m.poll(m.cfg.Window / 2)
+		}
+	}
+}
+
+// idleCPUs is the share of a core below which a container is idle.
+const idleCPUs = 0.01
+
+// Idle returns nil unless all containers, if there are any, have been idle for a whole window. Otherwise it returns a
+// channel that is closed when a container is added or removed, or when a poll finds one that is not idle.
+func (m *Monitor) Idle() <-chan struct{} {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.idle
+}
+
+// markActive ends the idle state. The caller must hold m.mu.
+func (m *Monitor) markActive() {
+	m.activeAt = time.Now()
+	if m.idle != nil {
+		close(m.idle)
+		m.idle = nil
+	}
+}
+
+// refresh polls for a reader while Run polls rarely, so that readers always get recent samples.
+func (m *Monitor) refresh() {
+	if m.Idle() != nil {
+		m.poll(m.cfg.Interval)
 	}
 }
 
@@ -95,10 +144,7 @@ func (m *Monitor) Add(c Container) error {
 	defer m.mu.Unlock()
 	m.live[c.ID] = w
 	delete(m.gone, c.ID)
-	select {
-	case m.added <- struct{}{}:
-	default:
-	}
+	m.markActive()
 	return nil
 }
 
@@ -118,6 +164,7 @@ func (m *Monitor) Remove(id string) {
 		w.push(last, m.cfg.Window)
 	}
 	delete(m.live, id)
+	m.markActive()
 	u, ok := w.usage()
 	if !ok {
 		return
@@ -128,6 +175,7 @@ func (m *Monitor) Remove(id string) {
 
 // Usage returns the usage of a container that is being measured or was removed recently.
 func (m *Monitor) Usage(id string) (Usage, bool) {
+	m.refresh()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if w := m.live[id]; w != nil {
@@ -141,6 +189,7 @@ func (m *Monitor) Usage(id string) (Usage, bool) {
 
 // All returns the usage of every container that is currently being measured.
 func (m *Monitor) All() map[string]Usage {
+	m.refresh()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	all := make(map[string]Usage, len(m.live))
@@ -168,8 +217,19 @@ func (m *Monitor) Pulse(ids []string) (map[string]Pulse, error) {
 	return pulses, nil
 }
 
-func (m *Monitor) poll() {
-	samples, err := m.src.Read()
+// poll samples all containers, unless the last poll is more recent than maxAge.
+func (m *Monitor) poll(maxAge time.Duration) {
+	m.pollMu.Lock()
+	defer m.pollMu.Unlock()
+	if time.Since(m.polled) < maxAge {
+		return
+	}
+	m.polled = time.Now()
+	var samples map[string]Sample
+	var err error
+	if !m.empty() {
+		samples, err = m.src.Read()
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err != nil {
@@ -183,8 +243,14 @@ func (m *Monitor) poll() {
 	for id, s := range samples {
 		// Ignore a sample taken before the container was re-added, because it belongs to the previous container.
 		if w := m.live[id]; w != nil && !s.At.Before(w.added) {
+			if !w.idleUntil(s) {
+				m.markActive()
+			}
 			w.push(s, m.cfg.Window)
 		}
+	}
+	if m.idle == nil && time.Since(m.activeAt) >= m.cfg.Window {
+		m.idle = make(chan struct{})
 	}
 }
 
@@ -231,6 +297,15 @@ func (w *window) push(s Sample, keep time.Duration) {
 	if drop > 0 {
 		w.samples = append(w.samples[:0], w.samples[drop:]...)
 	}
+}
+
+// idleUntil reports whether the container was idle between its latest sample and s.
+func (w *window) idleUntil(s Sample) bool {
+	if len(w.samples) == 0 {
+		return false
+	}
+	last := w.samples[len(w.samples)-1]
+	return (s.CPU - last.CPU).Seconds() <= idleCPUs*s.At.Sub(last.At).Seconds()
 }
 
 func (w *window) usage() (Usage, bool) {

@@ -17,12 +17,15 @@ import (
 type Gauge interface {
 	Usage(id string) (telemetry.Usage, bool)
 	Pulse(ids []string) (map[string]telemetry.Pulse, error)
+	// Idle returns nil unless all containers are idle. Otherwise it returns a channel that is closed when that changes.
+	Idle() <-chan struct{}
 }
 
 // sampleInterval is how often the usage of all tasks is sampled.
 const sampleInterval = time.Second
 
-// idleSampleInterval is how often the machine's usage is sampled while there are no tasks.
+// idleSampleInterval is how often the machine's usage is sampled while there are no tasks. If oversubscription is off,
+// it also applies to tasks while they are all idle.
 const idleSampleInterval = 5 * sampleInterval
 
 // Oversubscriber records the usage of an agent's tasks, offers their predicted unused resources as revocable, and
@@ -45,6 +48,7 @@ type Oversubscriber struct {
 	slept    time.Duration // machine's suspend time when anchor was last adjusted
 	sampled  time.Duration // time of the last task sample, relative to began
 	measured time.Duration // time of the last machine sample, relative to began
+	slowed   bool          // samples were skipped since the last one, because all tasks were idle
 	saved    time.Time     // history step of the last save
 	writing  chan error    // receives the result of the latest save; nil if there is none
 	before   map[string]reading
@@ -109,6 +113,7 @@ func (o *Oversubscriber) Run(ctx context.Context) error {
 	o.sample()
 	timer := time.NewTimer(o.cfg.Window)
 	defer timer.Stop()
+	var active <-chan struct{} // not nil while sampling is slowed down
 	for {
 		select {
 		case <-ctx.Done():
@@ -117,9 +122,26 @@ func (o *Oversubscriber) Run(ctx context.Context) error {
 			o.awaitSave()
 			return nil
 		case <-timer.C:
-			timer.Reset(o.tick())
+			delay := o.tick()
+			if active = o.idle(); active != nil {
+				delay = idleSampleInterval
+			}
+			o.slowed = active != nil
+			timer.Reset(delay)
+		case <-active:
+			active = nil
+			timer.Reset(o.cfg.Window) // the agent publishes a new task after it has added it to the gauge
 		}
 	}
+}
+
+// idle returns nil if usage must be sampled at the full rate. Otherwise it returns a channel that is closed when the
+// tasks change or become busy. Revocable resources always need the full rate, because they are reclaimed immediately.
+func (o *Oversubscriber) idle() <-chan struct{} {
+	if !o.cfg.Off || o.protecting() || o.now.RevocableAllocated != (Amounts{}) {
+		return nil
+	}
+	return o.gauge.Idle()
 }
 
 // tick does the work that is due and returns the delay until the next call.

@@ -8,8 +8,13 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// sample measures and records the usage of all tasks, and updates the revocable total.
+// sample measures and records the usage of all tasks, and updates the revocable total. The history and the estimator
+// give each sample the same weight, so a sample is also recorded for each second that was skipped before it.
 func (o *Oversubscriber) sample() {
+	skipped := 0
+	if o.slowed {
+		skipped = int(min(time.Since(o.began)-o.sampled, idleSampleInterval)/sampleInterval) - 1
+	}
 	o.sampled = time.Since(o.began)
 	at := o.clock()
 	now := o.agent.State()
@@ -24,7 +29,11 @@ func (o *Oversubscriber) sample() {
 		}
 		known[t.ContainerID] = true
 		use, measured := o.use(t, before)
+		_, old := o.before[t.ContainerID]
 		if measured {
+			for i := skipped; old && i > 0; i-- {
+				o.history.Observe(at.Add(-time.Duration(i)*sampleInterval), t.ContainerID, use)
+			}
 			o.history.Observe(at, t.ContainerID, use)
 		}
 		if use.Nested {
@@ -38,6 +47,9 @@ func (o *Oversubscriber) sample() {
 	}
 	o.before = before
 	o.history.Keep(known)
+	for i := skipped; i > 0; i-- {
+		o.observe(at.Add(-time.Duration(i)*sampleInterval), samples)
+	}
 	o.observe(at, samples)
 	if step := at.Truncate(telemetry.StepLen); !step.Equal(o.saved) {
 		if !o.saved.IsZero() {

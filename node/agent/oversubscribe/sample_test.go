@@ -49,6 +49,8 @@ func (g *fakeMachine) Usage(id string) (telemetry.Usage, bool) {
 	return telemetry.Usage{Sample: telemetry.Sample{At: time.Now(), CPU: cpu, Preempted: waited, MemWorkingSet: 64 << 20}}, true
 }
 
+func (*fakeMachine) Idle() <-chan struct{} { return nil }
+
 func (g *fakeMachine) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
 	out := map[string]telemetry.Pulse{}
 	for _, id := range ids {

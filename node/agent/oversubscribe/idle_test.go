@@ -1,0 +1,64 @@
+package oversubscribe
+
+import (
+	"math"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/telemetry"
+)
+
+// idleMachine is a machine whose only task is idle until busyFrom, and then uses one CPU.
+type idleMachine struct {
+	*fakeMachine
+	busyFrom time.Time
+	active   chan struct{} // closed at busyFrom
+	reads    atomic.Int64
+}
+
+func newIdleMachine(idleFor time.Duration) *idleMachine {
+	g := &idleMachine{fakeMachine: &fakeMachine{}, busyFrom: time.Now().Add(idleFor), active: make(chan struct{})}
+	time.AfterFunc(idleFor, func() { close(g.active) })
+	return g
+}
+
+func (g *idleMachine) Idle() <-chan struct{} {
+	if time.Now().Before(g.busyFrom) {
+		return g.active
+	}
+	return nil
+}
+
+func (g *idleMachine) Usage(string) (telemetry.Usage, bool) {
+	g.reads.Add(1)
+	return telemetry.Usage{Sample: telemetry.Sample{At: time.Now(), CPU: max(0, time.Since(g.busyFrom))}}, true
+}
+
+func TestIdleTasksAreSampledRarelyWithoutSkewingTheMean(t *testing.T) {
+	for _, c := range []struct {
+		name      string
+		off       bool
+		idleReads float64
+	}{{"oversubscription off", true, 36}, {"oversubscription on", false, 180}} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newRig(t).ready()
+				defer r.end()
+				r.launch(frameworkInfo(), needs(command("web"), "cpus:4;mem:512"))
+				g := newIdleMachine(3 * time.Minute)
+				o, stop := r.oversubscribeWith(g, g.machine, Config{Off: c.off})
+				defer stop()
+				time.Sleep(3 * time.Minute)
+				if n := float64(g.reads.Load()); math.Abs(n-c.idleReads) > 2 {
+					t.Errorf("the idle task was sampled %v times in 3 minutes, want %v", n, c.idleReads)
+				}
+				time.Sleep(time.Minute)
+				if cpus, _ := o.History().Day(string(r.container("web"))); math.Abs(cpus.Mean-0.25) > 0.02 {
+					t.Errorf("mean usage is %v CPUs after 3 idle minutes and 1 busy minute, want 0.25", cpus.Mean)
+				}
+			})
+		})
+	}
+}
