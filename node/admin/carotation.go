@@ -180,10 +180,19 @@ func (l *Leader) ChangeAuthority(ctx context.Context) error {
 	defer tick.Stop()
 	var since time.Time // when this node became the leader
 	for {
+		changed, due := l.quorum.Changed(), tick.C
+		if l.quorum.Status().Role == consensus.Leader {
+			changed = nil
+		} else {
+			since, due = time.Time{}, nil // other nodes do not wake up
+		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-tick.C:
+		case <-changed:
+			tick.Reset(authorityTick)
+			continue
+		case <-due:
 		}
 		if _, term := l.master.Leading(); term == 0 {
 			since = time.Time{}
