@@ -18,7 +18,7 @@ var small = sim.Decline{Agents: 30, Frameworks: 10}
 func TestRowsAreUniqueAndComplete(t *testing.T) {
 	seen := map[string]bool{}
 	for _, r := range rows() {
-		if seen[r.name] || r.unit == "" || r.goal <= 0 || r.better != lower && r.better != higher || r.measure == nil {
+		if seen[r.name] || r.unit == "" || (r.goal > 0) == r.noGoal || r.better != lower && r.better != higher || r.measure == nil {
 			t.Errorf("%+v", r)
 		}
 		if (r.reference.of == "") != (r.reference.value == 0) {

@@ -48,6 +48,9 @@ func (r result) shown() string {
 }
 
 func (r result) shownGoal() string {
+	if r.noGoal {
+		return "-"
+	}
 	sign, verdict := "≤ ", ""
 	if r.better == higher {
 		sign = "≥ "
@@ -102,7 +105,7 @@ type record struct {
 	Name   string  `json:"name"`
 	Value  float64 `json:"value"`
 	Unit   string  `json:"unit"`
-	Goal   float64 `json:"goal"`
+	Goal   float64 `json:"goal"` // 0 if the row has no goal
 	Better string  `json:"better"`
 	Runs   int     `json:"runs"`
 	Spread float64 `json:"spread"` // highest sample minus lowest sample

@@ -19,6 +19,7 @@ type row struct {
 	better    string // lower or higher
 	reference reference
 	root      bool          // needs root, for containers or eBPF
+	noGoal    bool          // the value is only reported, and goal is 0
 	worst     bool          // report the worst sample instead of the median
 	patience  time.Duration // timeout [10m]
 	series    []fleetSeries // the fleet measurements that the row uses
@@ -54,6 +55,9 @@ type result struct {
 func (r result) met() bool {
 	if r.missed {
 		return false
+	}
+	if r.noGoal {
+		return true
 	}
 	if r.better == lower {
 		return r.value <= r.goal

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -261,7 +262,8 @@ func idlePrivateMemory(ctx context.Context, m *machine) (outcome, error) {
 	if err != nil {
 		return outcome{}, err
 	}
-	return outcome{samples: u.private, notes: []string{"RssAnon; the worst of three daemons"}}, nil
+	note := "RssAnon of the worst of three daemons; the largest RSS is " + quantity(slices.Max(u.rss), "MB")
+	return outcome{samples: u.private, notes: []string{note}}, nil
 }
 
 func idleCPU(ctx context.Context, m *machine) (outcome, error) {

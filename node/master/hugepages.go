@@ -16,13 +16,14 @@ const (
 // MakeRoom prepares the Go heap for the given number of agents re-registering at the same time, as they do after a
 // failover. It does two things for which Go has no setting:
 //
-// It backs the heap with huge pages. Otherwise 40,000 agents fault in 100,000 small pages, which takes a quarter of all
-// CPU time. MakeRoom allocates the memory, advises the kernel to use huge pages for it, and frees it untouched for the
-// heap to reuse.
+// It backs the heap with huge pages. Otherwise 40,000 agents fault in 100,000 small pages. MakeRoom allocates the
+// memory, advises the kernel to use huge pages for it, and frees it untouched for the heap to reuse.
 //
 // It postpones garbage collection, since there is hardly any garbage. Otherwise the collector marks the whole heap each
-// time it doubles, which takes a third of all CPU time. An untouched ballast uses no physical memory but counts toward
-// the heap size, and it is kept until the agents have re-registered.
+// time it doubles. An untouched ballast uses no physical memory but counts toward the heap size, and it is kept until
+// the agents have re-registered.
+//
+// The benchmark row decide/reregister-40k shows the effect of both; see deploy/docs/benchmarks.md.
 func MakeRoom(agents int) {
 	size := agents * memoryOfAgent
 	if size < minPreallocation {

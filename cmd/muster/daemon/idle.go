@@ -121,10 +121,10 @@ func setIdleMode(idle bool) {
 
 // setTimerSlack allows the kernel to wake this process's threads late by the given times.
 //
-// The Go runtime's monitor thread (sysmon) polls every 20 µs after any activity, which is a quarter of an idle leader's
-// CPU time, so it gets more slack. It is assumed to be the second thread, because runtime.main starts it first. If a
-// later Go release changes that, another thread gets the larger slack while idle, and the daemon only uses more CPU.
-// The same happens if the process may not write to /proc.
+// The Go runtime's monitor thread (sysmon) polls every 20 µs after any activity, so it gets more slack. It is assumed
+// to be the second thread, because runtime.main starts it first. If a later Go release changes that, another thread
+// gets the larger slack while idle, and the daemon only uses more CPU. The same happens if the process may not write to
+// /proc. deploy/docs/benchmarks.md compares the CPU usage with and without each slack.
 func setTimerSlack(all, sysmon time.Duration) {
 	entries, err := os.ReadDir("/proc/self/task")
 	if err != nil {
