@@ -37,6 +37,8 @@ type network struct {
 	far       map[string]time.Duration // extra one-way delay per pair of nodes, keyed by their sorted names
 	loss      *rand.Rand               // if set, 1% of delayed packets are lost and retransmitted
 	stalled   time.Time                // main connections deliver nothing until this time
+	jitter    float64                  // each delay is lengthened by a random fraction of at most this much; needs loss
+	frozen    map[string]time.Time     // until when each node's process does not run
 	dropped   bool                     // main connections drop all data
 }
 
@@ -56,8 +58,12 @@ func (p *pipe) RemoteAddr() net.Addr { return peerAddr(p.to) }
 
 // Write applies the simulated delay, and drops data to or from an isolated node.
 func (p *pipe) Write(b []byte) (int, error) {
+	p.net.awaitThaw(p.from)
 	p.net.mu.Lock()
 	lost, late := p.net.off[p.from] || p.net.off[p.to], p.net.late+p.net.far[min(p.from, p.to)+max(p.from, p.to)]
+	if p.net.jitter > 0 && p.net.loss != nil {
+		late += time.Duration(p.net.loss.Float64() * p.net.jitter * float64(late))
+	}
 	for trip := 2 * late; trip > 0 && p.net.loss != nil && p.net.loss.IntN(100) == 0; {
 		late += trip + 200*time.Millisecond // TCP retransmission timeout
 	}
@@ -71,7 +77,23 @@ func (p *pipe) Write(b []byte) (int, error) {
 	if lost {
 		return len(b), nil
 	}
+	p.net.awaitThaw(p.to)
 	return p.Conn.Write(b)
+}
+
+// freeze simulates that a node's process gets no CPU time for d.
+func (n *network) freeze(node string, d time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.frozen[node] = time.Now().Add(d)
+}
+
+// awaitThaw blocks while a node is frozen.
+func (n *network) awaitThaw(node string) {
+	n.mu.Lock()
+	until := n.frozen[node]
+	n.mu.Unlock()
+	time.Sleep(time.Until(until))
 }
 
 type listener struct {
@@ -106,7 +128,10 @@ func (l *listener) Close() error {
 func (l *listener) Addr() net.Addr { return peerAddr(l.node) }
 
 func newNetwork() *network {
-	return &network{listeners: map[string]*listener{}, off: map[string]bool{}, killed: map[string]bool{}, pipes: map[*pipe]struct{}{}}
+	return &network{
+		listeners: map[string]*listener{}, off: map[string]bool{}, killed: map[string]bool{},
+		frozen: map[string]time.Time{}, pipes: map[*pipe]struct{}{},
+	}
 }
 
 func (n *network) transport(node string) Transport {
@@ -295,6 +320,10 @@ func (c *cluster) run(id string, first ...*registry.Op) *node {
 			c.t.Fatal(err)
 		}
 	}
+	q.wakeTime = func() time.Time {
+		c.net.awaitThaw(id)
+		return time.Now()
+	}
 	n.Quorum = q
 	ctx, cancel := context.WithCancel(context.Background())
 	n.stop = cancel
@@ -410,6 +439,9 @@ func (c *cluster) lag(st Status) (lag uint64) {
 	}
 	return lag
 }
+
+// timing returns a node's current timeouts for its slowest link to a voter.
+func (n *node) timing() Config { return n.delays.timing(votersOf(n.running.Load().raft)...) }
 
 // propose proposes an operation and waits for its result.
 func propose(n *node, op *registry.Op) error {

@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"context"
-	"errors"
 
 	"github.com/hashicorp/raft"
 )
@@ -13,29 +12,18 @@ const (
 	trailingFew  = 64       // replaces trailingLogs when the snapshot was triggered by largeLog
 )
 
-// reloadConfig applies change to Raft's reloadable configuration.
-func (q *Quorum) reloadConfig(r *raft.Raft, change func(*raft.ReloadableConfig)) error {
-	q.reloads.Lock()
-	defer q.reloads.Unlock()
-	rc := r.ReloadableConfig()
-	change(&rc)
-	return r.ReloadConfig(rc)
-}
-
 // compactLoop takes a snapshot and truncates the log after every largeLog bytes. Raft's own threshold only counts
 // entries, which is not enough when a framework keeps overwriting a 1 MB variable.
-func (q *Quorum) compactLoop(ctx context.Context, r *raft.Raft) {
+func (q *Quorum) compactLoop(ctx context.Context, r *raft.Raft, timers *raftTimers) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-q.replica.large:
 		}
-		err := q.reloadConfig(r, func(rc *raft.ReloadableConfig) { rc.TrailingLogs = trailingFew })
-		if err == nil {
-			err = r.Snapshot().Error()
-		}
-		err = errors.Join(err, q.reloadConfig(r, func(rc *raft.ReloadableConfig) { rc.TrailingLogs = trailingLogs }))
+		timers.update(func(c *raft.Config) { c.TrailingLogs = trailingFew })
+		err := r.Snapshot().Error()
+		timers.update(func(c *raft.Config) { c.TrailingLogs = trailingLogs })
 		if err != nil && ctx.Err() == nil {
 			q.cfg.Log.Warn("failed to compact the Raft log", "err", err)
 		}

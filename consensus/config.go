@@ -37,7 +37,7 @@ var (
 type Config struct {
 	Node      string        // this node's peer ID
 	Dir       string        // directory for the log and snapshots; created if missing
-	Heartbeat time.Duration // heartbeat timeout after which the leader is replaced [500ms]
+	Heartbeat time.Duration // base of all timeouts; a leader is replaced after 1.5 times this long [500ms]
 	DeadAfter time.Duration // time after which an unresponsive member may be replaced [4 × Heartbeat]
 	CalmAfter time.Duration // how long membership must be stable before voters are rebalanced [60 × Heartbeat]
 	Voters    int           // target number of voters; must be odd [3]
@@ -49,8 +49,8 @@ type Config struct {
 	// a log segment and run timers for nothing.
 	NeverVotes bool
 
-	// Nodes returns the cluster's current nodes from the peer directory. The leader calls it a few times per second. If
-	// Nodes is nil, the leader never changes the Raft membership.
+	// Nodes returns the cluster's current nodes from the peer directory. The leader calls it twice per second, and less
+	// often in a large cluster. If Nodes is nil, the leader never changes the Raft membership.
 	Nodes func() []elect.Node
 
 	// Knows returns the newest operation kind that a member's version supports, or 0 if that is unknown. Kinds newer
@@ -112,30 +112,30 @@ func (c Config) scaled(times float64) Config {
 	return c
 }
 
-// latencyFactor returns the factor by which timeouts must grow for the given round-trip time. The lease must be long
-// enough to send a heartbeat and receive its response despite one retransmitted packet, plus a 50% margin for busy
-// machines.
-func (c Config) latencyFactor(roundTrip time.Duration) float64 {
-	if roundTrip == 0 {
-		return 1
-	}
-	const resent = 200 * time.Millisecond // TCP retransmits after at least this long plus one round trip
-	answered := c.heartbeatInterval() + 2*roundTrip + min(resent, 10*(roundTrip-nearby))
+// delayFactor returns the factor by which timeouts must grow for the given round-trip time or scheduling delay. The
+// lease must be long enough to send a heartbeat and receive its response despite one retransmitted packet, plus a 50%
+// margin for busy machines.
+func (c Config) delayFactor(delay time.Duration) float64 {
+	const (
+		resent = 200 * time.Millisecond // TCP retransmits after at least this long plus one round trip
+		margin = 1.5
+	)
+	answered := c.heartbeatInterval() + 2*delay + min(resent, 10*max(0, delay-nearby))
 	return max(1, float64(answered)*margin/float64(c.lease()))
 }
-
-const margin = 1.5
-
-// lease returns how long a leader keeps leading without contact with a majority.
-func (c Config) lease() time.Duration { return c.Heartbeat * 17 / 20 }
 
 // heartbeatInterval returns the time between heartbeats to a peer. A heartbeat may be late by the rest of the lease.
 func (c Config) heartbeatInterval() time.Duration { return c.Heartbeat / 2 }
 
-// shortTimeout returns the heartbeat timeout that a follower uses when the leader has probably died. It is longer than
-// the lease, so a leader that is still alive has stepped down by then. Raft also rejects a timeout that is shorter than
-// the lease, so the two must be changed together.
-func (c Config) shortTimeout() time.Duration { return c.lease() + c.Heartbeat/10 }
+// lease returns how long a leader keeps leading without contact with a majority.
+func (c Config) lease() time.Duration { return c.Heartbeat * 7 / 5 }
+
+// leaderTimeout returns how long a follower waits for its leader. It is longer than the lease, so a leader that is
+// still alive has stepped down by then.
+func (c Config) leaderTimeout() time.Duration { return c.Heartbeat * 3 / 2 }
+
+// standbyLease returns how long a leader keeps contacting standbys without contact with a majority.
+func (c Config) standbyLease() time.Duration { return 8 * c.Heartbeat }
 
 // rpcTimeout returns the timeout for one RPC to a peer.
 func (c Config) rpcTimeout() time.Duration { return max(5*c.Heartbeat, time.Second) }

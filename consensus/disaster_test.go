@@ -248,6 +248,7 @@ func testFullDisk(t *testing.T, leads bool) {
 		full = "n1" // n1 bootstraps the cluster, so it is the leader
 	}
 	disk(t, c.dir(full), 24<<20)
+	defer c.stop(full) // before its disk is unmounted
 	c.grow(4, 3, 1)
 	c.until(20*time.Second, "the vote", func() bool { return isMember(c.leader(time.Second).Status().Voters, full) })
 	before := c.leader(time.Second)

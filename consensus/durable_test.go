@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 
 	"muster/consensus/elect"
@@ -149,11 +150,7 @@ func TestSnapshotReplacesLog(t *testing.T) {
 		index := n.replica.configIndex()
 		for _, n := range c.all() { // take a snapshot on every node and truncate the whole log
 			r := n.running.Load().raft
-			rc := r.ReloadableConfig()
-			rc.TrailingLogs = 0
-			if err := r.ReloadConfig(rc); err != nil {
-				t.Fatal(err)
-			}
+			n.running.Load().timers.update(func(c *raft.Config) { c.TrailingLogs = 0 })
 			if err := r.Snapshot().Error(); err != nil {
 				t.Fatal(err)
 			}

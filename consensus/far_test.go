@@ -109,53 +109,7 @@ func (c *cluster) measureFailover(limit time.Duration) time.Duration {
 	return took
 }
 
-// A change in latency restarts Raft on each node, which must then learn the commit index from a leader. In between,
-// readers must still see the previous state.
-func TestStateStaysReadableWhileTimeoutsChange_Long(t *testing.T) {
-	virtual(t, func(t *testing.T) {
-		cl := newCluster(t, nil)
-		cl.grow(3, 3, 0)
-		if err := propose(cl.leader(time.Second), memberOp("somebody")); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(10 * time.Second)
-		cl.net.apart(map[string]time.Duration{"n1n2": 300 * time.Millisecond, "n1n3": 300 * time.Millisecond, "n2n3": 300 * time.Millisecond})
-		changed := 0
-		for range 60_000 {
-			time.Sleep(time.Millisecond)
-			for id, n := range cl.nodes {
-				if n.running.Load() == nil {
-					changed++
-				}
-				if n.State().Member("somebody") == nil {
-					t.Fatalf("%s has an empty registry", id)
-				}
-			}
-		}
-		t.Logf("Raft was unavailable for %d ms", changed)
-		for id, n := range cl.nodes {
-			fit := n.currentScale().fit
-			if fit <= 2 {
-				continue // this node has not adjusted to the latency
-			}
-			cl.kill(id)
-			again := cl.run(id)
-			time.Sleep(100 * time.Millisecond)
-			if now := again.currentScale().fit; now != fit {
-				t.Errorf("timeout scale of %s was %v, but is %v after a restart", id, fit, now)
-			}
-			changed = -1
-			break
-		}
-		if changed >= 0 {
-			t.Error("no node adapted its timeouts to the high latency")
-		}
-		cl.net.apart(nil) // drain in-flight data before shutdown
-		time.Sleep(time.Second)
-	})
-}
-
-// After a period of high latency, the leader's timeouts must not stay much longer than those of its followers.
+// After a period of high latency, the leader's timeouts return to normal.
 func TestLeaderShortensTimeoutsAfterLatencyDrops_Long(t *testing.T) {
 	for _, trip := range []time.Duration{200 * time.Millisecond, 400 * time.Millisecond, 700 * time.Millisecond} {
 		virtual(t, func(t *testing.T) {
@@ -165,7 +119,7 @@ func TestLeaderShortensTimeoutsAfterLatencyDrops_Long(t *testing.T) {
 			time.Sleep(4 * time.Minute)
 			cl.net.delay(0)
 			time.Sleep(20 * time.Minute)
-			if l := cl.leader(time.Second); l.timing().Heartbeat > slack*l.cfg.Heartbeat {
+			if l := cl.leader(time.Second); l.timing().Heartbeat > l.cfg.Heartbeat {
 				t.Errorf("long after round trips of %v ended, the leader's heartbeat is still %v",
 					trip, l.timing().Heartbeat)
 			}
@@ -183,7 +137,6 @@ func TestLeaderToleratesCongestedLinks_Long(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		cl := newCluster(t, nil)
 		cl.grow(3, 3, 0)
-		// Raise the latency in steps, because a sudden increase would double the timeouts.
 		for _, delay := range []time.Duration{20 * time.Millisecond, 100 * time.Millisecond} {
 			cl.net.delay(delay)
 			time.Sleep(10 * time.Minute)
@@ -195,37 +148,6 @@ func TestLeaderToleratesCongestedLinks_Long(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		if now := cl.term(); now != before {
 			t.Errorf("the term changed from %d to %d", before, now)
-		}
-		cl.net.delay(0)
-		time.Sleep(time.Second)
-	})
-}
-
-func TestRestartedNodeIgnoresEarlyLatencySamples(t *testing.T) {
-	virtual(t, func(t *testing.T) {
-		cl := newCluster(t, nil)
-		cl.grow(3, 3, 0)
-		cl.net.delay(100 * time.Millisecond)
-		time.Sleep(2 * time.Minute)
-		id := "n1"
-		if cl.leader(time.Second).Status().Node == id {
-			id = "n2"
-		}
-		before := cl.nodes[id].currentScale().fit
-		cl.kill(id)
-		again := cl.run(id)
-		cl.net.isolate(id, true)
-		time.Sleep(time.Minute) // the node reaches its peers only some time after it starts
-		cl.net.delay(200 * time.Millisecond)
-		cl.net.isolate(id, false)
-		for i := range 60 {
-			if i == 19 {
-				cl.net.delay(100 * time.Millisecond)
-			}
-			time.Sleep(time.Second)
-			if now := again.currentScale().fit; before == 1 || now != before {
-				t.Fatalf("timeout scale was %v, but is %v after %d s", before, now, i+1)
-			}
 		}
 		cl.net.delay(0)
 		time.Sleep(time.Second)

@@ -10,8 +10,8 @@ import (
 )
 
 // fastFailover lets a voter replace a leader whose process has exited without waiting for the leader's lease to expire.
-// That wait makes up most of the failover time, and it grows with the latency between voters. Only timeoutLoop uses a
-// fastFailover.
+// That wait makes up most of the failover time, and it grows with the latency between voters. Only failureDetector uses
+// a fastFailover.
 type fastFailover struct {
 	q     *Quorum
 	raft  *raft.Raft
@@ -41,12 +41,12 @@ func (s *fastFailover) stop() {
 // probeLeader checks in the background whether the leader's process has exited, and sends the result on s.ended.
 func (s *fastFailover) probeLeader() {
 	_, leader := s.raft.LeaderWithID()
-	if s.busy || leader == "" || s.q.tr.Ended == nil {
+	if s.busy || leader == "" || s.raft.State() != raft.Follower || s.q.tr.Ended == nil {
 		return
 	}
 	s.busy, s.term = true, s.raft.CurrentTerm()
 	s.probes.Go(func() {
-		ctx, cancel := context.WithTimeout(s.ctx, s.q.timing().Heartbeat)
+		ctx, cancel := context.WithTimeout(s.ctx, s.q.delays.timing(leader).Heartbeat)
 		defer cancel()
 		if !s.q.tr.Ended(ctx, string(leader)) {
 			leader = ""
@@ -61,8 +61,20 @@ func (s *fastFailover) scheduleElection(dead raft.ServerID) {
 	if s.dead = dead; dead != "" && s.next {
 		s.startElection()
 	} else if dead != "" {
-		s.due.Reset(s.q.electionDelay(s.raft))
+		s.due.Reset(s.electionDelay())
 	}
+}
+
+// electionDelay returns how long this voter delays its election to avoid a split vote. Voters go in the order of their
+// IDs, and each one allows enough time for every earlier voter to win an election.
+func (s *fastFailover) electionDelay() time.Duration {
+	voters, before := votersOf(s.raft), 0
+	for _, id := range voters {
+		if id != s.dead && id < s.trans.self {
+			before++
+		}
+	}
+	return time.Duration(before) * (s.q.cfg.Heartbeat/10 + 3*s.q.delays.longest(voters...))
 }
 
 // observeCandidate handles a vote request from another voter. If the candidate's log is behind this node's, this node

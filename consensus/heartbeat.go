@@ -10,7 +10,7 @@ import (
 // heartbeat waits until the next heartbeat to the peer is due, and then sends it.
 func (c *raftTransport) heartbeat(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (err error) {
 	time.Sleep(c.heartbeatDelay(id))
-	if *resp, err = c.sendHeartbeat(context.Background(), id, to, *req); err == nil {
+	if *resp, err = c.sendHeartbeat(context.Background(), id, to, *req); err == nil && resp.Term <= req.Term {
 		c.recordContact(id, 0)
 	}
 	return err
@@ -18,14 +18,14 @@ func (c *raftTransport) heartbeat(id raft.ServerID, to raft.ServerAddress, req *
 
 // sendHeartbeat sends a heartbeat immediately and records its round-trip time.
 func (c *raftTransport) sendHeartbeat(ctx context.Context, id raft.ServerID, to raft.ServerAddress, req raft.AppendEntriesRequest) (resp raft.AppendEntriesResponse, err error) {
-	began := time.Now()
-	if c.side == nil {
-		err = c.main.call(to, appendEntries, &req, &resp)
+	var took time.Duration
+	if c.side != nil && c.delays.distant(id) {
+		resp, took, err = c.sendOnBoth(ctx, to, req)
 	} else {
-		resp, err = c.sendOnBoth(ctx, to, req)
+		took, err = c.main.timedCall(to, appendEntries, &req, &resp)
 	}
 	if err == nil {
-		c.trips.record(id, time.Since(began), time.Now())
+		c.delays.recordRoundTrip(id, took)
 	}
 	return resp, err
 }
@@ -51,9 +51,10 @@ func (c *raftTransport) untilNextHeartbeat() time.Duration {
 // connection stalls during a burst of traffic, and either one stalls when a packet is lost twice, but they rarely stall
 // together. After a heartbeat has timed out on the main connection, responses on the side connection are ignored,
 // because a leader that cannot replicate must step down.
-func (c *raftTransport) sendOnBoth(ctx context.Context, to raft.ServerAddress, req raft.AppendEntriesRequest) (raft.AppendEntriesResponse, error) {
+func (c *raftTransport) sendOnBoth(ctx context.Context, to raft.ServerAddress, req raft.AppendEntriesRequest) (raft.AppendEntriesResponse, time.Duration, error) {
 	type answer struct {
 		resp raft.AppendEntriesResponse
+		took time.Duration
 		err  error
 	}
 	answered := make(chan struct{})
@@ -67,9 +68,9 @@ func (c *raftTransport) sendOnBoth(ctx context.Context, to raft.ServerAddress, r
 				return
 			}
 			var a answer
-			began := time.Now()
-			a.err = way.call(to, appendEntries, &req, &a.resp)
-			lane.timedOut.Store(a.err != nil && time.Since(began) >= way.timeout)
+			began, timeout := time.Now(), way.timeout(to)
+			a.took, a.err = way.timedCall(to, appendEntries, &req, &a.resp)
+			lane.timedOut.Store(a.err != nil && time.Since(began) >= timeout)
 			<-lane.turn
 			got <- a
 		}()
@@ -79,13 +80,13 @@ func (c *raftTransport) sendOnBoth(ctx context.Context, to raft.ServerAddress, r
 	for {
 		select {
 		case a := <-main:
-			return a.resp, a.err
+			return a.resp, a.took, a.err
 		case a := <-side:
 			if a.err == nil && !c.main.lane(to).timedOut.Load() {
-				return a.resp, nil
+				return a.resp, a.took, nil
 			}
 		case <-ctx.Done():
-			return raft.AppendEntriesResponse{}, context.Cause(ctx)
+			return raft.AppendEntriesResponse{}, 0, context.Cause(ctx)
 		}
 	}
 }

@@ -60,7 +60,8 @@ func (l *leaderMonitor) watch(ctx context.Context) {
 	defer l.stopLeading(ErrStopped)
 	for {
 		hangs := l.suspendIfDiskHangs()
-		term, leads := l.term()
+		term, state := termAndState(l.raft)
+		leads := state == raft.Leader
 		if l.current != nil && (!leads || l.current.term != term || l.current.ctx.Err() != nil && !hangs) {
 			l.stopLeading(ErrDeposed)
 		}
@@ -96,24 +97,11 @@ func (l *leaderMonitor) suspendIfDiskHangs() bool {
 	return true
 }
 
-// term returns Raft's current term and whether this node is the leader in it. Raft steps down before it increments the
-// term, so the two results are consistent if the term is the same before and after reading the state.
-func (l *leaderMonitor) term() (uint64, bool) {
-	for {
-		term := l.raft.CurrentTerm()
-		leads := l.raft.State() == raft.Leader
-		if l.raft.CurrentTerm() == term {
-			return term, leads
-		}
-	}
-}
-
 func (l *leaderMonitor) startLeading(term uint64) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	n := &leadership{term: term, ctx: ctx, cancel: cancel}
 	before, done := l.last, make(chan struct{})
 	l.current, l.last = n, done
-	l.contacts.reset()
 	l.q.recordEvent(Event{Term: term, What: Leads})
 	l.q.cfg.Log.Info("elected", "term", term)
 	l.calls.Go(func() {

@@ -14,15 +14,10 @@ const highWaterInterval = time.Second
 // highWaterLoop periodically records the log's high-water mark. On a node that has lost its log, it also re-enables
 // voting once that is safe.
 func (q *Quorum) highWaterLoop(ctx context.Context, r *raft.Raft, s *store) {
-	tick := time.NewTicker(highWaterInterval)
-	defer tick.Stop()
-	longest := q.cfg.scaled(maxTimeoutScale).lease() // longest time for which a deposed leader can keep leading
 	var since time.Time
-	for {
-		select {
-		case <-ctx.Done():
+	for q.awaitMembership(ctx, r) {
+		if pause(ctx, highWaterInterval); ctx.Err() != nil {
 			return
-		case <-tick.C:
 		}
 		if err := s.recordHighWater(r.AppliedIndex()); err != nil {
 			q.cfg.Log.Warn("failed to record the last Raft log index", "err", err)
@@ -35,18 +30,19 @@ func (q *Quorum) highWaterLoop(ctx context.Context, r *raft.Raft, s *store) {
 			since = time.Time{}
 		case since.IsZero():
 			since = time.Now()
-		case time.Since(since) > max(q.cfg.DeadAfter, longest*5/4):
+		case r.LastContact().Sub(since) > max(q.cfg.DeadAfter, q.cfg.standbyLease()*5/4):
 			q.allowVoting(s)
 		}
 	}
 }
 
 // caughtUpAsStandby reports whether this node has been demoted since it lost its log: it has applied all entries that
-// were committed when it first had contact with the leader, and they make it a standby. A deposed leader may be unaware
-// that it was deposed for up to one lease, so the condition must hold for longer than that before the node votes again.
+// were committed when it first had contact with the leader, and they make it a standby. A deposed leader may keep
+// contacting standbys for up to standbyLease, so the condition must hold for longer before the node votes again.
 func (q *Quorum) caughtUpAsStandby(r *raft.Raft) bool {
 	run := q.running.Load()
-	if run == nil || time.Since(r.LastContact()) > q.timing().Heartbeat {
+	_, leader := r.LeaderWithID()
+	if run == nil || time.Since(r.LastContact()) > q.delays.timing(leader).Heartbeat {
 		return false
 	}
 	first := run.contacts.firstCommit.Load()

@@ -28,12 +28,17 @@ type logStore struct {
 	late   atomic.Int32  // number of in-flight writes that have exceeded diskHangTimeout
 	stuck  chan struct{} // signaled when late changes; capacity 1
 
+	hangTimeout func() time.Duration // how long a write may take
+
 	mu       sync.Mutex
 	writeErr error
 }
 
 func newLogStore(w *wal.WAL, lost *atomic.Bool) *logStore {
-	return &logStore{WAL: w, broken: make(chan error, 1), lost: lost, stuck: make(chan struct{}, 1)}
+	return &logStore{
+		WAL: w, broken: make(chan error, 1), lost: lost, stuck: make(chan struct{}, 1),
+		hangTimeout: func() time.Duration { return diskHangTimeout },
+	}
 }
 
 // write performs one write, unless an earlier write has failed.
@@ -66,9 +71,13 @@ var ErrHangs = errors.New("the disk is unresponsive")
 // therefore stops sending heartbeats after this timeout, and the other voters elect a new one.
 const diskHangTimeout = 10 * time.Second
 
+// diskHangTimeout extends the constant of that name by the scheduling delay, because a write on an overloaded machine
+// also waits for the CPU, once for each of its system calls.
+func (q *Quorum) diskHangTimeout() time.Duration { return diskHangTimeout + 10*q.delays.longest() }
+
 // watchForHang calls do, and counts the call in l.late for as long as it runs past diskHangTimeout.
 func (l *logStore) watchForHang(do func() error) error {
-	alarm := time.AfterFunc(diskHangTimeout, func() { l.addLate(1) })
+	alarm := time.AfterFunc(l.hangTimeout(), func() { l.addLate(1) })
 	defer func() {
 		if !alarm.Stop() {
 			l.addLate(-1)

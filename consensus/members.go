@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 
 	"muster/consensus/elect"
 	"muster/offers/registry"
+	"muster/p2p/backoff"
 )
 
 const (
@@ -25,10 +27,12 @@ const (
 	readdResetAfter = time.Hour
 	// changeTimeout is how long a membership change waits for the previous one to complete.
 	changeTimeout = time.Second
-
-	// checkPausePerNode keeps the leader's share of CPU time for checking the membership constant, because a check
-	// examines every node. It delays a change by up to 5 s in a cluster of 10,000.
-	checkPausePerNode = 500 * time.Microsecond
+	// slowMemberFactor is how many times longer the leader waits for an unresponsive member while the directory still
+	// reports it as alive. Such a member is more likely overloaded than dead.
+	slowMemberFactor = 5
+	// scanDelayPerNode spaces the scans of the directory while the members are unchanged, so that the leader spends the
+	// same share of its time on them in a cluster of any size.
+	scanDelayPerNode = time.Millisecond
 )
 
 // manageMembers adjusts the Raft membership while this node is the leader. It makes at most one change per tick.
@@ -44,17 +48,50 @@ func (l *leaderMonitor) manageMembers(n *leadership) {
 		}
 	}
 	calm := stability{since: time.Now()}
+	retry := backoff.Backoff{Min: l.q.cfg.Heartbeat / 4, Max: 4 * l.q.cfg.Heartbeat}
+	var last directoryScan
 	for n.ctx.Err() == nil {
-		v := l.view()
-		v.Calm = calm.stableFor(v.Members, time.Now()) > l.q.timing().CalmAfter
-		if c := elect.Next(v); c.Do != elect.None {
-			l.change(n, c, v)
-		} else if time.Since(calm.since) > l.q.cfg.DeadAfter {
-			// In the steady state, check only on every other heartbeat, or less often in a large cluster.
-			pause(n.ctx, max(l.contacts.untilNextHeartbeat(), time.Duration(len(v.Nodes))*checkPausePerNode))
+		var c elect.Change
+		var v elect.View
+		if members := l.q.membersOf(l.raft, l.contacts, nil); last.outdated(members, l.q.releases()) {
+			releases := l.q.releases()
+			v = l.view()
+			v.Calm = calm.stableFor(v.Members, time.Now()) > l.q.delays.timing().CalmAfter
+			c = elect.Next(v)
+			last = newDirectoryScan(v, members, releases)
+		}
+		switch {
+		case c.Do == elect.None:
+			if time.Since(calm.since) > l.q.cfg.DeadAfter {
+				pause(n.ctx, l.contacts.untilNextHeartbeat()) // in the steady state, skip every other heartbeat
+			}
+		case l.change(n, c, v):
+			last = directoryScan{}
+			retry.Reset()
+		default:
+			last = directoryScan{}
+			pause(n.ctx, retry.Next())
 		}
 		pause(n.ctx, l.contacts.untilNextHeartbeat()) // align with the heartbeats to avoid an extra wakeup
 	}
+}
+
+// directoryScan records the circumstances of the last scan of all nodes.
+type directoryScan struct {
+	next     time.Time      // when the next scan is due; zero if it is due immediately
+	members  []elect.Member // judged by their responses only
+	releases int            // see Quorum.releases
+}
+
+func newDirectoryScan(v elect.View, members []elect.Member, releases int) directoryScan {
+	if !slices.Equal(members, v.Members) {
+		return directoryScan{} // the directory decides whether some member is dead
+	}
+	return directoryScan{time.Now().Add(time.Duration(len(v.Nodes)) * scanDelayPerNode), members, releases}
+}
+
+func (s directoryScan) outdated(members []elect.Member, releases int) bool {
+	return !time.Now().Before(s.next) || releases != s.releases || !slices.Equal(members, s.members)
 }
 
 // stability tracks how long the members and their states have been unchanged.
@@ -84,14 +121,19 @@ func (b readdBackoff) next(now time.Time) readdBackoff {
 	return readdBackoff{b.times + 1, now.Add(min(minReaddDelay<<min(b.times, 16), maxReaddDelay))}
 }
 
-// membersOf returns the Raft members, with their liveness and replication progress as seen by the leader.
-func membersOf(r *raft.Raft, contacts *raftTransport, cfg Config) (out []elect.Member) {
-	last, now := r.LastIndex(), time.Now()
-	for _, s := range r.GetConfiguration().Configuration().Servers {
+// membersOf returns the Raft members, with their liveness and replication progress as seen by the leader. nodes is the
+// directory's view, and may be nil.
+func (q *Quorum) membersOf(r *raft.Raft, contacts *raftTransport, nodes []elect.Node) (out []elect.Member) {
+	last := r.LastIndex()
+	for _, s := range serversOf(r) {
 		m := elect.Member{ID: string(s.ID), Voter: s.Suffrage == raft.Voter, Alive: true, CaughtUp: true}
-		if m.ID != cfg.Node {
-			c := contacts.lastOrReset(s.ID)
-			m.Alive = now.Sub(c.at) <= cfg.DeadAfter
+		if m.ID != q.cfg.Node {
+			c := contacts.last(s.ID)
+			limit := q.cfg.DeadAfter + 2*(q.delays.timing(s.ID).leaderTimeout()-q.cfg.leaderTimeout())
+			if c.silence > limit && slices.ContainsFunc(nodes, func(n elect.Node) bool { return n.ID == m.ID && n.Alive }) {
+				limit *= slowMemberFactor
+			}
+			m.Alive = c.silence <= limit
 			m.CaughtUp = c.match > 0 && c.match+lagAllowed >= last
 		}
 		out = append(out, m)
@@ -101,15 +143,18 @@ func membersOf(r *raft.Raft, contacts *raftTransport, cfg Config) (out []elect.M
 
 // view builds the input to elect.Next from the Raft membership and the peer directory.
 func (l *leaderMonitor) view() elect.View {
-	cfg := l.q.timing()
-	v := elect.View{Self: cfg.Node, Voters: cfg.Voters, Standbys: cfg.Standbys, Members: membersOf(l.raft, l.contacts, cfg)}
+	cfg := l.q.cfg
+	nodes := cfg.Nodes()
+	v := elect.View{
+		Self: cfg.Node, Voters: cfg.Voters, Standbys: cfg.Standbys,
+		Members: l.q.membersOf(l.raft, l.contacts, nodes), Nodes: make([]elect.Node, 0, len(nodes)),
+	}
 	now := time.Now()
 	out := l.q.excluded(v.Members, now)
 	least := l.q.newestCommonKind(v.Members)
-	listed := map[string]bool{}
-	for _, node := range cfg.Nodes() {
-		listed[node.ID] = true
-		if b, ok := l.backoffs[node.ID]; ok && now.Sub(b.until) < readdResetAfter {
+	maps.DeleteFunc(l.backoffs, func(_ string, b readdBackoff) bool { return now.Sub(b.until) > readdResetAfter })
+	for _, node := range nodes {
+		if b, ok := l.backoffs[node.ID]; ok {
 			node.Alive = node.Alive && now.After(b.until)
 			if b.until.After(node.Since) {
 				node.Since = b.until // the process stayed up, but a network outage also resets its uptime
@@ -117,11 +162,10 @@ func (l *leaderMonitor) view() elect.View {
 		}
 		node.Eligible = node.Eligible && !out[node.ID] && (cfg.Knows == nil || cfg.Knows(node.ID) >= least)
 		v.Nodes = append(v.Nodes, node)
+		delete(out, node.ID)
 	}
-	for id := range out {
-		if !listed[id] {
-			v.Nodes = append(v.Nodes, elect.Node{ID: id})
-		}
+	for id := range out { // not in the directory
+		v.Nodes = append(v.Nodes, elect.Node{ID: id})
 	}
 	return v
 }
@@ -215,11 +259,11 @@ func (q *Quorum) TransferLeadership(ctx context.Context) error {
 // confirmLive reports whether enough returns true within one heartbeat timeout when only members that respond after
 // this call count as alive. The check is needed because a member that died a moment ago still appears to be alive.
 func (q *Quorum) confirmLive(ctx context.Context, r *raft.Raft, contacts *raftTransport, enough func([]elect.Member) bool) bool {
-	began, cfg := time.Now(), q.timing()
+	began, cfg := time.Now(), q.delays.timing(votersOf(r)...)
 	for {
-		members := membersOf(r, contacts, cfg)
+		members := q.membersOf(r, contacts, nil)
 		for i, m := range members {
-			members[i].Alive = m.ID == q.cfg.Node || contacts.lastOrReset(raft.ServerID(m.ID)).at.After(began)
+			members[i].Alive = m.ID == q.cfg.Node || contacts.last(raft.ServerID(m.ID)).at.After(began)
 		}
 		switch {
 		case enough(members):
@@ -235,25 +279,40 @@ func (q *Quorum) release(node string, until time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.released[node] = until
+	q.releaseCount++
+}
+
+// releases returns a counter that changes whenever Release excludes a node or stops doing so.
+func (q *Quorum) releases() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.releaseCount
 }
 
 // errUnconfirmed means that a change was skipped because fresh responses from the members did not confirm it.
-var errUnconfirmed = errors.New("not enough of the remaining voters respond")
+var errUnconfirmed = errors.New("a member that the change relies on is not responding")
 
 // change applies a membership change, provided that this node is still the leader, the membership has not changed in
-// the meantime, and fresh responses from the members lead to the same decision.
-func (l *leaderMonitor) change(n *leadership, c elect.Change, v elect.View) {
+// the meantime, and fresh responses from the members lead to the same decision. It reports whether it did.
+func (l *leaderMonitor) change(n *leadership, c elect.Change, v elect.View) bool {
 	index := l.q.replica.configIndex()
+	checked, confirmed := v.Members, true // the latest result, because Next is expensive in a large cluster
 	same := func(members []elect.Member) bool {
-		now := v
-		now.Members = members
-		next := elect.Next(now)
-		return next.Do == c.Do && next.Node == c.Node
+		if slices.Equal(members, v.Members) {
+			return true
+		}
+		if !slices.Equal(members, checked) {
+			now := v
+			now.Members = members
+			next := elect.Next(now)
+			checked, confirmed = members, next.Do == c.Do && next.Node == c.Node
+		}
+		return confirmed
 	}
 	// A member that responded recently must not be removed as dead, and a member that does not respond now must not be
 	// relied on.
 	still := func(answering []elect.Member) bool {
-		return same(answering) && same(membersOf(l.raft, l.contacts, l.q.cfg))
+		return same(answering) && same(l.q.membersOf(l.raft, l.contacts, v.Nodes))
 	}
 	err := l.raft.VerifyLeader().Error()
 	if err == nil && !l.q.confirmLive(n.ctx, l.raft, l.contacts, still) {
@@ -262,11 +321,9 @@ func (l *leaderMonitor) change(n *leadership, c elect.Change, v elect.View) {
 	if err == nil {
 		err = l.apply(c, index)
 	}
-	if err == nil && c.Do == elect.Remove {
-		l.contacts.removePeer(raft.ServerID(c.Node))
-		if slices.ContainsFunc(v.Members, func(m elect.Member) bool { return m.ID == c.Node && !m.Alive }) {
-			l.backoffs[c.Node] = l.backoffs[c.Node].next(time.Now())
-		}
+	dead := slices.ContainsFunc(v.Members, func(m elect.Member) bool { return m.ID == c.Node && !m.Alive })
+	if err == nil && c.Do == elect.Remove && dead {
+		l.backoffs[c.Node] = l.backoffs[c.Node].next(time.Now())
 	}
 	e := Event{Term: n.term, What: string(c.Do), Node: c.Node, Reason: c.Reason}
 	log := l.q.cfg.Log.With("peer", c.Node, "change", string(c.Do), "reason", c.Reason)
@@ -274,13 +331,14 @@ func (l *leaderMonitor) change(n *leadership, c elect.Change, v elect.View) {
 	case err == nil:
 		log.Info("quorum changed")
 	case n.ctx.Err() != nil:
-		return
+		return false
 	default:
 		e.Err = err.Error()
 		log.Warn("failed to change quorum membership", "err", err)
 	}
 	l.q.recordEvent(e)
 	l.q.signal()
+	return err == nil
 }
 
 func (l *leaderMonitor) apply(c elect.Change, index uint64) error {

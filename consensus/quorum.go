@@ -20,21 +20,20 @@ type Quorum struct {
 	replica            *replica
 	history            history
 	started            atomic.Bool
-	scale              atomic.Pointer[timeoutScale] // nil means that the configured timeouts apply unscaled
-	trips              *roundTrips
+	delays             *delays
+	wakeTime           func() time.Time // time.Now; tests replace it to simulate a process that gets no CPU time
 	running            atomic.Pointer[running]
-	reloads            sync.Mutex        // serializes read-modify-write updates of Raft's configuration
 	streamBroken       chan struct{}     // signaled when a stream from a leader or candidate breaks; capacity 1
 	announcements      chan announcement // most recent leader announcement; capacity 1
 	candidateLastIndex chan uint64       // last log index of a candidate, for fastFailover; capacity 1
-	scaling            scaleState        // owned by timeoutLoop
 
 	mu      sync.Mutex
 	open    *proposals    // proposal queue of the current term; nil unless OnLead is running
 	changed chan struct{} // closed at the next change
 	fault   error         // why the running node is not participating in Raft; nil if it is
 
-	released map[string]time.Time // nodes passed to Release, and until when they are excluded
+	released     map[string]time.Time // nodes passed to Release, and until when they are excluded
+	releaseCount int                  // number of changes to released
 }
 
 // running holds the objects that exist only while Raft is running.
@@ -42,6 +41,7 @@ type running struct {
 	raft     *raft.Raft
 	contacts *raftTransport
 	store    *store
+	timers   *raftTimers
 }
 
 // announcement summarizes a leader announcement that was passed to Heard.
@@ -63,25 +63,21 @@ func New(cfg Config, tr Transport) (*Quorum, error) {
 	q := &Quorum{
 		cfg: cfg, tr: tr, raftLog: newRaftLog(cfg.Log),
 		streamBroken: make(chan struct{}, 1), announcements: make(chan announcement, 1), candidateLastIndex: make(chan uint64, 1), changed: make(chan struct{}),
-		released: map[string]time.Time{}, trips: newRoundTrips(), history: history{added: make(chan struct{}, 1)},
+		released: map[string]time.Time{}, delays: newDelays(cfg), wakeTime: time.Now, history: history{added: make(chan struct{}, 1)},
 	}
 	q.replica = newReplica(q.onConfiguration)
 	return q, nil
 }
 
-// timing returns the configuration with the current timeout scale applied.
-func (q *Quorum) timing() Config { return q.cfg.scaled(q.currentScale().times()) }
-
+// raftConfig returns the configuration with which Raft starts. Its timeouts are parked; see failureDetector.
 func (q *Quorum) raftConfig() *raft.Config {
-	now, c := q.timing(), raft.DefaultConfig()
+	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(q.cfg.Node)
 	c.Logger = q.raftLog
-	c.HeartbeatTimeout = now.Heartbeat
-	c.ElectionTimeout = now.Heartbeat
-	c.LeaderLeaseTimeout = now.lease()
+	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = never, never, never
 	// New entries are sent immediately. CommitTimeout only determines when an idle follower learns that the last entry
 	// is committed, which takes at most twice this long.
-	c.CommitTimeout = now.Heartbeat * 4 / 5
+	c.CommitTimeout = q.cfg.Heartbeat * 4 / 5
 	c.ShutdownOnRemove = false // a removed node must be able to rejoin without a restart
 	c.SnapshotInterval = time.Minute
 	c.SnapshotThreshold = 4096
@@ -148,19 +144,6 @@ func (q *Quorum) Heard(term uint64, leader string, voters []string) {
 		default:
 		}
 	}
-}
-
-// isOnlyVoter reports whether this node is the only voter.
-func (q *Quorum) isOnlyVoter(r *raft.Raft) bool {
-	voters := 0
-	self := false
-	for _, s := range r.GetConfiguration().Configuration().Servers {
-		if s.Suffrage == raft.Voter {
-			voters++
-			self = self || s.ID == raft.ServerID(q.cfg.Node)
-		}
-	}
-	return self && voters == 1
 }
 
 // standForElection makes this node start an election immediately. A single voter, for example, has no reason to wait

@@ -136,7 +136,7 @@ func TestPartitionedLeaderStepsDownBeforeNextIsElected(t *testing.T) {
 			}
 			c.leader(2*time.Second, id)
 			c.net.isolate(id, false)
-			c.settled(5*time.Second, 3, 0)
+			c.settled(20*time.Second, 3, 0) // the simulated network never resends, so requests must time out first
 		}
 	})
 }
@@ -195,7 +195,7 @@ func TestPartitionedLeaderRejoinsAsStandby(t *testing.T) {
 		st := c.leader(time.Second, id).Status()
 		old.Heard(st.Term, st.Node, []string{st.Voters[0].ID, st.Voters[1].ID, st.Voters[2].ID})
 		time.Sleep(time.Second)
-		if d := old.running.Load().raft.ReloadableConfig().HeartbeatTimeout; d != excludedTimeout {
+		if d := old.running.Load().raft.ReloadableConfig().ElectionTimeout; d != excludedTimeout {
 			t.Errorf("heartbeat timeout = %s, want excludedTimeout", d)
 		}
 
@@ -203,12 +203,11 @@ func TestPartitionedLeaderRejoinsAsStandby(t *testing.T) {
 		c.until(20*time.Second, "its return", func() bool {
 			return old.Status().Role == Standby && old.State().Member("x") != nil
 		})
-		if d := old.running.Load().raft.ReloadableConfig().HeartbeatTimeout; d != old.cfg.Heartbeat {
-			t.Errorf("heartbeat timeout as a standby = %s, want the configured value", d)
-		}
 		if term := c.leader(time.Second).Status().Term; term != st.Term {
 			t.Errorf("the node's return caused an election: term %d, then %d", st.Term, term)
 		}
+		c.net.isolate(id, true)
+		c.until(time.Second, "the normal leader timeout", func() bool { return old.Status().Leader == "" })
 	})
 }
 

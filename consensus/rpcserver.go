@@ -31,10 +31,11 @@ var errWrongSender = errors.New("the sender ID does not match the authenticated 
 
 // rpcServer validates incoming RPCs and passes them to Raft.
 type rpcServer struct {
-	streams *streams
-	log     hclog.Logger
-	term    func() uint64 // returns this node's current term
-	calls   chan raft.RPC
+	streams  *streams
+	log      hclog.Logger
+	term     func() uint64 // returns this node's current term
+	calls    chan raft.RPC
+	preVotes preVotes
 
 	heartbeatMu sync.RWMutex   // read-locked while onHeartbeat runs
 	onHeartbeat func(raft.RPC) // Raft's heartbeat handler; nil while Raft is not running
@@ -115,6 +116,7 @@ func (in *rpcServer) dispatch(rpc raft.RPC) (response raft.RPCResponse, ok bool)
 	}
 	select {
 	case response = <-responses:
+		in.preVotes.review(rpc.Command, response.Response)
 		return response, true
 	case <-in.streams.ctx.Done():
 		return response, false

@@ -29,11 +29,8 @@ func (q *Quorum) Run(ctx context.Context) error {
 	keeper.Go(func() { q.saveHistoryLoop(noting) })
 	defer keeper.Wait()
 	defer noted()
-	if err := q.loadFit(); err != nil {
-		q.cfg.Log.Warn("failed to load saved election timeout scale", "err", err)
-	}
 	front := newSharedListener(q.tr.Listener)
-	err := q.runWithRestarts(ctx, front)
+	err := q.runRaft(ctx, front)
 	for errors.Is(err, ErrStorage) && ctx.Err() == nil {
 		q.cfg.Log.Error("data directory is not writable; this node is out of the quorum until it is", "dir", q.cfg.Dir, "err", err)
 		q.recordEvent(Event{What: OutOfService, Err: err.Error()})
@@ -44,7 +41,7 @@ func (q *Quorum) Run(ctx context.Context) error {
 		}
 		q.cfg.Log.Info("data directory is writable again", "dir", q.cfg.Dir)
 		q.recordEvent(Event{What: BackAgain})
-		err = q.runWithRestarts(ctx, front)
+		err = q.runRaft(ctx, front)
 	}
 	if err = errors.Join(err, front.close()); err != nil {
 		return fmt.Errorf("consensus: %w", err)
@@ -52,54 +49,47 @@ func (q *Quorum) Run(ctx context.Context) error {
 	return nil
 }
 
-// errRescale stops a Raft instance so that it can be restarted with new timeouts. Raft reads its lease timeout only at
-// startup.
-var errRescale = errors.New("adjusting Raft timeouts")
-
-// runWithRestarts calls runRaft, and calls it again each time the timeouts change.
-func (q *Quorum) runWithRestarts(ctx context.Context, front *sharedListener) (err error) {
-	for again := true; again && err == nil && ctx.Err() == nil; {
-		again, err = q.runRaft(ctx, front)
-	}
-	return err
-}
-
-// runRaft runs one Raft instance on the data directory until ctx is done or an error occurs. It returns again = true if
-// Raft must be restarted with different timeouts.
-func (q *Quorum) runRaft(ctx context.Context, front *sharedListener) (again bool, err error) {
+// runRaft runs one Raft instance on the data directory until ctx is done or an error occurs.
+func (q *Quorum) runRaft(ctx context.Context, front *sharedListener) error {
 	store, err := openStore(q.cfg.Dir, q.raftLog)
 	if err != nil {
-		return false, err
+		return err
 	}
+	store.log.hangTimeout = q.diskHangTimeout
 	q.replica.reset()
-	streams := newStreams(q.cfg.Node, Transport{Dial: q.tr.Dial, DialSide: q.tr.DialSide, Listener: front.open()}, q.onStreamBroken, q.onCandidate)
-	trans := newRaftTransport(streams, q.raftLog, q.timing().rpcTimeout(), q.trips, q.cfg.heartbeatInterval(), q.term, q.replica.fail)
-	if q.currentScale().fit > 1 && q.tr.DialSide != nil {
-		trans.side = newPool(streams.DialSide, trans.main.timeout)
-	}
+	tr := Transport{Dial: q.tr.Dial, DialSide: q.tr.DialSide, Listener: front.open()}
+	streams := newStreams(q.cfg.Node, tr, q.onStreamBroken, q.onCandidate)
+	trans := q.newRaftTransport(streams, store.lost)
 	if store.lost.Load() {
 		defer trans.watchFirstCommit()()
 	}
 	r, err := q.startRaft(store, trans)
-	if err == nil {
-		q.running.Store(&running{r, trans, store})
-		q.setFault(nil)
-		lead := &leaderMonitor{q: q, raft: r, contacts: trans, store: store, backoffs: map[string]readdBackoff{}}
-		if err = q.serve(ctx, lead, store); err == errRescale {
-			again, err = true, nil
-		}
-		applied := r.AppliedIndex()
-		stopped := r.Shutdown()
-		// Close all streams before waiting, so that a hung peer cannot delay the shutdown.
-		err = errors.Join(err, streams.Close(), stopped.Error())
-		trans.SetHeartbeatHandler(nil)
-		if !errors.Is(err, ErrStorage) {
-			err = errors.Join(err, store.recordHighWater(applied))
-		}
-		lead.wait()
-		q.running.Store(nil)
+	if err != nil {
+		return errors.Join(err, streams.Close(), store.close())
 	}
-	return again, errors.Join(err, streams.Close(), store.close())
+	lead := &leaderMonitor{q: q, raft: r, contacts: trans, store: store, backoffs: map[string]readdBackoff{}}
+	var pings sync.WaitGroup
+	pinging, stopPings := context.WithCancel(ctx)
+	timers, err := newRaftTimers(r)
+	if err == nil {
+		q.running.Store(&running{r, trans, store, timers})
+		q.setFault(nil)
+		pings.Go(func() { q.measureLoop(pinging, r, trans) })
+		err = q.serve(ctx, lead, timers)
+	}
+	stopPings()
+	applied := r.AppliedIndex()
+	stopped := r.Shutdown()
+	// Close all streams before waiting, so that a hung peer cannot delay the shutdown.
+	err = errors.Join(err, streams.Close(), stopped.Error())
+	pings.Wait()
+	trans.SetHeartbeatHandler(nil)
+	if !errors.Is(err, ErrStorage) {
+		err = errors.Join(err, store.recordHighWater(applied))
+	}
+	lead.wait()
+	q.running.Store(nil)
+	return errors.Join(err, store.close())
 }
 
 // term returns the current Raft term, or 0 if Raft is not running.
@@ -139,27 +129,26 @@ func (q *Quorum) startRaft(s *store, trans *raftTransport) (r *raft.Raft, err er
 	return r, nil
 }
 
-// serve runs the background goroutines of a Raft instance until ctx is done, the replica or the log fails, or the
-// timeouts change. When it returns, only OnLead may still be running.
-func (q *Quorum) serve(ctx context.Context, lead *leaderMonitor, store *store) (err error) {
-	r := lead.raft
-	ctx, stop := context.WithCancel(ctx)
+// serve runs the background goroutines of a Raft instance until ctx is done or the replica or the log fails. When it
+// returns, only OnLead may still be running.
+func (q *Quorum) serve(ctx context.Context, lead *leaderMonitor, timers *raftTimers) (err error) {
+	r, store := lead.raft, lead.store
 	var wg sync.WaitGroup
-	retime := make(chan struct{})
-	wg.Go(func() { q.timeoutLoop(ctx, r, lead.contacts, retime) })
+	// The detector outlives ctx, because the pending operations of a partitioned leader fail only when it steps down.
+	detecting, stopDetecting := context.WithCancel(context.WithoutCancel(ctx))
+	detector := &failureDetector{q: q, raft: r, trans: lead.contacts, timers: timers}
+	wg.Go(func() { detector.run(detecting) })
+	ctx, stop := context.WithCancel(ctx)
 	wg.Go(func() {
 		defer stop()
 		select {
-		case <-retime:
-			err = errRescale
 		case err = <-q.replica.failed:
 		case err = <-store.log.broken:
 		case <-ctx.Done():
 		}
 	})
 	wg.Go(func() { q.highWaterLoop(ctx, r, store) })
-	wg.Go(func() { q.compactLoop(ctx, r) })
-	wg.Go(func() { q.measureLoop(ctx, r, lead.contacts) })
+	wg.Go(func() { q.compactLoop(ctx, r, timers) })
 	if q.isOnlyVoter(r) {
 		q.standForElection(r, lead.contacts)
 	}
@@ -171,6 +160,7 @@ func (q *Quorum) serve(ctx context.Context, lead *leaderMonitor, store *store) (
 		}
 	}
 	stop()
+	stopDetecting()
 	wg.Wait()
 	return err
 }

@@ -16,14 +16,14 @@ const pooled = 3
 // pool sends requests over one kind of connection (main or side) and reuses idle streams.
 type pool struct {
 	dial    func(raft.ServerAddress, time.Duration) (net.Conn, error)
-	timeout time.Duration // response timeout for a small request
+	timeout func(raft.ServerAddress) time.Duration // timeout for a dial, or for the response to a small request
 
 	mu    sync.Mutex
 	idle  map[raft.ServerAddress][]*rpcConn
 	lanes map[raft.ServerAddress]*lane
 }
 
-func newPool(dial func(raft.ServerAddress, time.Duration) (net.Conn, error), timeout time.Duration) *pool {
+func newPool(dial func(raft.ServerAddress, time.Duration) (net.Conn, error), timeout func(raft.ServerAddress) time.Duration) *pool {
 	return &pool{dial: dial, timeout: timeout, idle: map[raft.ServerAddress][]*rpcConn{}, lanes: map[raft.ServerAddress]*lane{}}
 }
 
@@ -31,28 +31,41 @@ func newPool(dial func(raft.ServerAddress, time.Duration) (net.Conn, error), tim
 // pooled streams to it are broken, which must not cause an election or a leadership transfer to fail. All Raft requests
 // are safe to retry.
 func (p *pool) call(peer raft.ServerAddress, kind byte, request, response any) error {
-	err := p.callOnce(peer, kind, request, response)
-	for i := 0; i < pooled && errors.Is(err, errBroken); i++ {
-		err = p.callOnce(peer, kind, request, response)
-	}
+	_, err := p.timedCall(peer, kind, request, response)
 	return err
 }
 
-func (p *pool) callOnce(peer raft.ServerAddress, kind byte, request, response any) error {
+// timedCall is like call, and also returns the round-trip time, which excludes the time to open a stream.
+func (p *pool) timedCall(peer raft.ServerAddress, kind byte, request, response any) (time.Duration, error) {
+	took, err := p.callOnce(peer, kind, request, response)
+	for i := 0; i < pooled && errors.Is(err, errBroken); i++ {
+		took, err = p.callOnce(peer, kind, request, response)
+	}
+	return took, err
+}
+
+func (p *pool) callOnce(peer raft.ServerAddress, kind byte, request, response any) (time.Duration, error) {
 	conn, err := p.acquire(peer)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	_ = conn.SetDeadline(p.deadline(request)) // fails only on a broken stream, which the call then reports
+	began := time.Now()
+	_ = conn.SetDeadline(p.deadline(peer, request)) // fails only on a broken stream, which the call then reports
 	err = conn.call(kind, request, nil, response)
+	took := time.Since(began)
+	p.lane(peer).backOff.Store(isTimeout(err))
 	var refused remoteError
 	if err == nil || errors.As(err, &refused) {
 		p.release(peer, conn)
 	} else {
 		_ = conn.Close()
 	}
-	return err
+	return took, err
 }
+
+// timeoutBackoff is the factor by which the timeout grows after a request has timed out. Only responses lengthen the
+// timeouts for good, so a peer that has become very slow must get the time to send one.
+const timeoutBackoff = 3
 
 // minBandwidth is the lowest throughput that timeouts allow for, in bytes per second. One TCP connection carries about
 // 20 KB/s with a 700 ms round trip and 1% packet loss, and other streams share the connection.
@@ -66,7 +79,7 @@ func TransferTime(size int64) time.Duration {
 // deadline returns the response deadline for a request that is sent now. It grows with the request's size, because Raft
 // resends a timed-out request from the start, so a large one would otherwise never arrive. A peer that becomes
 // unresponsive in the meantime is still detected, because its connection is closed.
-func (p *pool) deadline(request any) time.Time {
+func (p *pool) deadline(peer raft.ServerAddress, request any) time.Time {
 	var size int64
 	switch r := request.(type) {
 	case *raft.AppendEntriesRequest:
@@ -76,7 +89,11 @@ func (p *pool) deadline(request any) time.Time {
 	case *raft.InstallSnapshotRequest:
 		size = r.Size
 	}
-	return time.Now().Add(p.timeout + TransferTime(size))
+	timeout := p.timeout(peer)
+	if p.lane(peer).backOff.Load() {
+		timeout *= timeoutBackoff
+	}
+	return time.Now().Add(timeout + TransferTime(size))
 }
 
 // acquire returns an idle stream to a peer, or opens a new one.
@@ -89,7 +106,7 @@ func (p *pool) acquire(peer raft.ServerAddress) (*rpcConn, error) {
 		return conn, nil
 	}
 	p.mu.Unlock()
-	conn, err := p.dial(peer, p.timeout)
+	conn, err := p.dial(peer, p.timeout(peer))
 	if err != nil {
 		return nil, err
 	}
@@ -106,10 +123,11 @@ func (p *pool) release(peer raft.ServerAddress, conn *rpcConn) {
 	}
 }
 
-// lane tracks the heartbeats to one peer on one connection.
+// lane tracks the requests to one peer on one connection.
 type lane struct {
 	turn     chan struct{} // semaphore for one heartbeat in flight; more would only queue behind it
 	timedOut atomic.Bool   // whether the last heartbeat timed out
+	backOff  atomic.Bool   // whether the last request of any kind timed out
 }
 
 func (p *pool) lane(peer raft.ServerAddress) *lane {

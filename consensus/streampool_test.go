@@ -38,7 +38,8 @@ func TestLargeRequestsSucceedOverSlowLink(t *testing.T) {
 			}()
 			return near, nil
 		}
-		c := &raftTransport{main: newPool(dial, 2500*time.Millisecond), peers: map[raft.ServerID]contact{}}
+		timeout := func(raft.ServerAddress) time.Duration { return 2500 * time.Millisecond }
+		c := &raftTransport{main: newPool(dial, timeout), peers: map[raft.ServerID]contact{}}
 		large := make([]byte, 1<<20)
 		entries := &raft.AppendEntriesRequest{Entries: []*raft.Log{{Data: large}}}
 		if err := c.main.call("far", appendEntries, entries, &raft.AppendEntriesResponse{}); err != nil {

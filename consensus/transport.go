@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
@@ -15,9 +14,10 @@ import (
 // here; group commit makes it unnecessary anyway.
 type raftTransport struct {
 	main        *pool
-	side        *pool // for heartbeats between distant sites; nil if the voters are close
+	side        *pool // for heartbeats to distant members; nil if the Transport has no side connections
 	self        raft.ServerID
-	trips       *roundTrips
+	delays      *delays
+	lost        *atomic.Bool  // this node has lost its log and cannot vote
 	beat        time.Duration // interval between heartbeats to a responsive peer
 	damaged     func(error)   // called when an entry in the local log is found to be corrupt
 	firstCommit atomic.Uint64 // first commit index received from a leader; see watchFirstCommit
@@ -30,18 +30,22 @@ type raftTransport struct {
 	peers map[raft.ServerID]contact
 }
 
-type contact struct {
-	at    time.Time
-	match uint64 // highest index at which the peer's log matches the leader's
-}
-
-func newRaftTransport(s *streams, log hclog.Logger, timeout time.Duration, trips *roundTrips, beat time.Duration, term func() uint64, damaged func(error)) *raftTransport {
-	in := &rpcServer{streams: s, log: log, term: term, calls: make(chan raft.RPC)}
+func (q *Quorum) newRaftTransport(s *streams, lost *atomic.Bool) *raftTransport {
+	in := &rpcServer{
+		streams: s, log: q.raftLog, term: q.term, calls: make(chan raft.RPC),
+		preVotes: preVotes{delays: q.delays, rivals: map[raft.ServerID]*campaign{}},
+	}
 	go in.serve()
-	return &raftTransport{
-		main: newPool(s.Dial, timeout), self: raft.ServerID(s.self), trips: trips, beat: beat, damaged: damaged, incoming: in, consumed: in.calls,
+	timeout := func(peer raft.ServerAddress) time.Duration { return q.delays.timing(raft.ServerID(peer)).rpcTimeout() }
+	c := &raftTransport{
+		main: newPool(s.Dial, timeout), self: raft.ServerID(s.self), delays: q.delays, lost: lost,
+		beat: q.cfg.heartbeatInterval(), damaged: q.replica.fail, incoming: in, consumed: in.calls,
 		since: time.Now(), peers: map[raft.ServerID]contact{},
 	}
+	if q.tr.DialSide != nil {
+		c.side = newPool(s.DialSide, timeout)
+	}
+	return c
 }
 
 // LocalAddr returns this node's peer ID, which serves as its Raft address.
@@ -61,53 +65,6 @@ func (c *raftTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress)
 // SetHeartbeatHandler sets the handler for heartbeats, which bypass the queue of other requests.
 func (c *raftTransport) SetHeartbeatHandler(f func(raft.RPC)) { c.incoming.setHeartbeatHandler(f) }
 
-// reset clears all recorded contacts, so that a new leader gives every member the full timeout to respond.
-func (c *raftTransport) reset() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.since = time.Now()
-	clear(c.peers)
-}
-
-// last returns the last contact with a peer, or the zero value if there has been none since the last reset.
-func (c *raftTransport) last(id raft.ServerID) contact {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.peers[id]
-}
-
-// lastOrReset is like last, but returns the time of the last reset if the peer has not responded since.
-func (c *raftTransport) lastOrReset(id raft.ServerID) contact {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	p := c.peers[id]
-	if p.at.Before(c.since) {
-		p.at = c.since
-	}
-	return p
-}
-
-func (c *raftTransport) recordContact(id raft.ServerID, match uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.peers[id] = contact{time.Now(), max(match, c.peers[id].match)}
-}
-
-// removePeer deletes the contact record of a peer that is no longer a member.
-func (c *raftTransport) removePeer(id raft.ServerID) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.peers, id)
-}
-
-func (c *raftTransport) RequestVote(_ raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	return c.main.call(to, requestVote, req, resp)
-}
-
-func (c *raftTransport) RequestPreVote(_ raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	return c.main.call(to, requestPreVote, req, resp)
-}
-
 func (c *raftTransport) TimeoutNow(_ raft.ServerID, to raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
 	return c.main.call(to, timeoutNow, req, resp)
 }
@@ -116,6 +73,9 @@ func (c *raftTransport) TimeoutNow(_ raft.ServerID, to raft.ServerAddress, req *
 func (c *raftTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if c.hangs.Load() {
 		return ErrHangs
+	}
+	if err := c.checkStandbyLease(id); err != nil {
+		return err
 	}
 	if len(req.Entries) == 0 && req.PrevLogEntry == 0 {
 		return c.heartbeat(id, to, req, resp)
@@ -133,7 +93,9 @@ func (c *raftTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, r
 	if resp.Success {
 		match = req.PrevLogEntry + uint64(len(req.Entries))
 	}
-	c.recordContact(id, match)
+	if resp.Term <= req.Term {
+		c.recordContact(id, match)
+	}
 	return nil
 }
 
@@ -143,7 +105,7 @@ func (c *raftTransport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress,
 		return err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(c.main.deadline(req)) // fails only on a broken stream, which the call then reports
+	_ = conn.SetDeadline(c.main.deadline(to, req)) // fails only on a broken stream, which the call then reports
 	err = conn.call(installSnapshot, req, data, resp)
 	if err == nil && resp.Success {
 		c.recordContact(id, req.LastLogIndex)

@@ -1,0 +1,82 @@
+package consensus
+
+import (
+	"errors"
+	"maps"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// contact is the leader's record of one other member.
+type contact struct {
+	at      time.Time     // time of the last response; zero if there has been none in this term
+	match   uint64        // highest index at which the peer's log matches the leader's
+	silence time.Duration // how long the leader has been running since that response, or since it added the member
+	voter   bool
+	standby bool // both are false until addSilence has seen the member
+}
+
+// reset clears all recorded contacts, so that a new leader gives every member the full timeout to respond.
+func (c *raftTransport) reset() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.since = time.Now()
+	clear(c.peers)
+}
+
+// last returns the last contact with a peer, or the zero value if there has been none since the last reset.
+func (c *raftTransport) last(id raft.ServerID) contact {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.peers[id]
+}
+
+func (c *raftTransport) recordContact(id raft.ServerID, match uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.peers[id]
+	p.at, p.match, p.silence = time.Now(), max(match, p.match), 0
+	c.peers[id] = p
+}
+
+// addSilence adds the time for which the leader has been running to the silence of each member. It deletes the records
+// of nodes that are no longer members.
+func (c *raftTransport) addSilence(members []raft.Server, ran time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.peers, func(id raft.ServerID, _ contact) bool { return !containsServer(members, id) })
+	for _, s := range members {
+		if p := c.peers[s.ID]; s.ID != c.self {
+			p.silence = min(p.silence+ran, time.Since(p.at))
+			p.voter, p.standby = s.Suffrage == raft.Voter, s.Suffrage != raft.Voter
+			c.peers[s.ID] = p
+		}
+	}
+}
+
+var errNoMajority = errors.New("not sent to a standby while no majority of the voters responds")
+
+// checkStandbyLease returns an error if the peer is a standby and no majority has responded within standbyLease. A node
+// that has lost its log relies on this limit (see caughtUpAsStandby), so it is measured in elapsed time and not scaled.
+func (c *raftTransport) checkStandbyLease(id raft.ServerID) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	oldest := time.Now().Add(-c.delays.base.standbyLease())
+	if !c.peers[id].standby || c.since.After(oldest) {
+		return nil
+	}
+	voters, responsive := 1, 1
+	for _, p := range c.peers {
+		if p.voter {
+			voters++
+		}
+		if p.voter && p.at.After(oldest) {
+			responsive++
+		}
+	}
+	if responsive <= voters/2 {
+		return errNoMajority
+	}
+	return nil
+}

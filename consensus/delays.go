@@ -1,0 +1,172 @@
+package consensus
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"muster/p2p/lag"
+)
+
+const (
+	maxTimeoutScale = 16 // largest factor by which timeouts are scaled
+
+	sampleInterval        = 5 * time.Second        // time between a follower's pings
+	initialSampleInterval = 100 * time.Millisecond // time between the first pings after the voters have changed
+	minSamples            = 3                      // more than one, because the first may include stream setup
+
+	nearby = 10 * time.Millisecond // round-trip times up to this value count as the same site
+)
+
+// delays tracks how late this process and each other member have recently been, and derives the timeouts from that. A
+// timeout grows with the first late event, and shrinks again over some tens of seconds.
+type delays struct {
+	base Config // unscaled timeouts
+
+	mu      sync.Mutex
+	local   peakDelay // lateness of this process's timers
+	links   map[raft.ServerID]*linkDelay
+	doubled int // see elect.Tempo
+}
+
+// linkDelay describes the link to one member, including the time that the member takes to respond.
+type linkDelay struct {
+	peak    peakDelay
+	trips   [minSamples]time.Duration // ring buffer of the latest round-trip times
+	samples int                       // total number of round-trip times recorded
+}
+
+// roundTrip returns the shortest of the latest round-trip times, or 0 if there are too few. Any time above that is
+// caused by load or packet loss, not by distance.
+func (l *linkDelay) roundTrip() time.Duration { return slices.Min(l.trips[:]) }
+
+// peakDelay is a decaying maximum that limits the effect of a single outage. A process that was suspended once, or a
+// link that was down once, is not slow, and must not delay the next failover by as long as the outage lasted.
+type peakDelay struct {
+	lag.Meter
+	raised time.Time // when a delay was last cut to the limit
+}
+
+// observe records a delay from began to now, and returns how much of it counts. A delay counts in full up to limit.
+// Beyond that it can at most double the peak, and delays that overlap in time do so only once.
+func (p *peakDelay) observe(began, now time.Time, limit time.Duration) time.Duration {
+	peak := p.Recent(now)
+	if !began.Before(p.raised) {
+		peak *= 2
+	}
+	delay := now.Sub(began)
+	if limit = max(limit, peak); delay > limit {
+		delay, p.raised = limit, now
+	}
+	p.Observe(now.Add(-delay), now)
+	return delay
+}
+
+func newDelays(base Config) *delays {
+	return &delays{base: base, links: map[raft.ServerID]*linkDelay{}}
+}
+
+// link returns the entry for a member, creating it if necessary. The caller must hold d.mu.
+func (d *delays) link(id raft.ServerID) *linkDelay {
+	if d.links[id] == nil {
+		d.links[id] = new(linkDelay)
+	}
+	return d.links[id]
+}
+
+// recordRoundTrip records that a member has just responded to a small request after the given time.
+func (d *delays) recordRoundTrip(id raft.ServerID, took time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	l, now := d.link(id), time.Now()
+	l.trips[l.samples%minSamples] = l.peak.observe(now.Add(-took), now, d.base.Heartbeat)
+	l.samples++
+}
+
+// recordLateHeartbeat records that a heartbeat from the leader has arrived after it was due.
+func (d *delays) recordLateHeartbeat(leader raft.ServerID, due, arrived time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.link(leader).peak.observe(due, arrived, d.base.Heartbeat)
+}
+
+// recordWakeup records when a timer of this process was due and when it was handled.
+func (d *delays) recordWakeup(due, now time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.local.observe(due, now, d.base.Heartbeat)
+}
+
+func (d *delays) setDoubled(times int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.doubled = times
+}
+
+// retain deletes the measurements of nodes that are no longer members.
+func (d *delays) retain(members []raft.Server) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	maps.DeleteFunc(d.links, func(id raft.ServerID, _ *linkDelay) bool { return !containsServer(members, id) })
+}
+
+// longest returns the longest recent delay of this process and of its links to the given members.
+func (d *delays) longest(peers ...raft.ServerID) time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	now := time.Now()
+	delay := d.local.Recent(now)
+	for _, id := range peers {
+		if l := d.links[id]; l != nil {
+			delay = max(delay, l.peak.Recent(now), l.roundTrip())
+		}
+	}
+	return delay
+}
+
+// timing returns the configuration with its timeouts scaled for an exchange with the given members.
+func (d *delays) timing(peers ...raft.ServerID) Config {
+	factor := d.base.delayFactor(d.longest(peers...))
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.base.scaled(min(factor*float64(int(1)<<d.doubled), maxTimeoutScale))
+}
+
+// distant reports whether a member is at another site: its round-trip time is long, and this process's own scheduling
+// delay does not explain that.
+func (d *delays) distant(id raft.ServerID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	l := d.links[id]
+	return l != nil && l.roundTrip() > 2*nearby && l.roundTrip() > d.local.Recent(time.Now())
+}
+
+// measureLoop periodically pings the voters, except on the leader, which gets samples from its heartbeats. It sleeps
+// while this node is not a Raft member.
+func (q *Quorum) measureLoop(ctx context.Context, r *raft.Raft, c *raftTransport) {
+	const staleTerm = 1 // the bootstrap term, which precedes every election
+	var known []raft.ServerID
+	for rounds := 0; q.awaitMembership(ctx, r); rounds++ {
+		q.delays.retain(serversOf(r))
+		voters := votersOf(r)
+		if !slices.Equal(voters, known) {
+			known, rounds = voters, 0
+		}
+		var pings sync.WaitGroup
+		for _, id := range voters {
+			if id != c.self && r.State() != raft.Leader && r.CurrentTerm() > staleTerm {
+				pings.Go(func() { c.ping(ctx, id, staleTerm) })
+			}
+		}
+		pings.Wait()
+		if rounds < minSamples {
+			pause(ctx, initialSampleInterval)
+		} else {
+			pause(ctx, sampleInterval)
+		}
+	}
+}

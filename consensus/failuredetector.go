@@ -1,0 +1,222 @@
+package consensus
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"muster/consensus/elect"
+)
+
+// excludedTimeout is the election timeout of a node that lost its voter status while it was offline. It is long so that
+// the node rarely requests votes that it cannot get.
+const excludedTimeout = 30 * time.Second
+
+// failureDetector decides when a follower gives up on its leader, and when a leader steps down. It replaces Raft's own
+// timers for two reasons. Its timeouts follow the measured delays from one moment to the next. And it counts only time
+// in which this process was running: it sleeps in short steps, and a step that ends late counts only as long as it was
+// planned. Only the goroutine of run accesses it.
+type failureDetector struct {
+	q      *Quorum
+	raft   *raft.Raft
+	trans  *raftTransport
+	timers *raftTimers
+
+	state    raft.RaftState // as of the last check
+	term     uint64         // as of the last check
+	tempo    elect.Tempo
+	election time.Duration // election timeout that Raft has; 0 while its timers are parked
+	timedOut bool          // this node has given up on a leader, or stepped down, and has seen no leader since
+	excluded bool          // a leader's announcement has omitted this node, and it has seen no leader since
+
+	contact leaderContact // a follower's last contact
+	silence time.Duration // how long this follower has been running since then
+}
+
+type leaderContact struct {
+	at     time.Time
+	leader raft.ServerID // empty if the contact was a vote or this node's own stepping down
+	term   uint64
+}
+
+// run checks the timeouts until ctx is done. It also drives the fast failover.
+func (d *failureDetector) run(ctx context.Context) {
+	changes := make(chan raft.Observation, 16)
+	observer := raft.NewObserver(changes, false, func(o *raft.Observation) bool {
+		switch o.Data.(type) {
+		case raft.LeaderObservation, raft.RaftState:
+			return true
+		}
+		return false
+	})
+	d.raft.RegisterObserver(observer)
+	defer d.raft.DeregisterObserver(observer)
+	failover := d.q.newFastFailover(ctx, d.raft, d.trans)
+	defer failover.stop()
+	timer := time.NewTimer(never)
+	defer timer.Stop()
+
+	for ran := time.Duration(0); ; {
+		step := d.check(ctx, ran)
+		began := time.Now()
+		timer.Reset(step)
+		select {
+		case <-ctx.Done():
+			return
+		case <-timer.C:
+		case o := <-changes:
+			if _, ok := o.Data.(raft.LeaderObservation); ok {
+				d.q.signal()
+			}
+		case <-d.q.streamBroken:
+			failover.probeLeader()
+		case dead := <-failover.ended:
+			failover.scheduleElection(dead)
+		case last := <-d.q.candidateLastIndex:
+			failover.observeCandidate(last)
+		case <-failover.due.C:
+			failover.startElection()
+		case a := <-d.q.announcements:
+			d.handleAnnouncement(a)
+		}
+		now := d.q.wakeTime()
+		if ran = now.Sub(began); ran > step {
+			d.q.delays.recordWakeup(began.Add(step), now)
+			ran = step
+		}
+	}
+}
+
+func (d *failureDetector) handleAnnouncement(a announcement) {
+	_, leader := d.raft.LeaderWithID()
+	switch {
+	case a.term > d.raft.CurrentTerm() && d.raft.State() == raft.Leader:
+		d.raft.VerifyLeader() // Raft steps down if it has been deposed
+	case a.term >= d.raft.CurrentTerm() && leader == "":
+		d.excluded = a.excluded
+	}
+}
+
+// check acts on the timeouts, given that this process has been running for ran since the last check. It returns the
+// time until the next check.
+func (d *failureDetector) check(ctx context.Context, ran time.Duration) time.Duration {
+	term, state := termAndState(d.raft)
+	entered := state != d.state || state == raft.Leader && term != d.term
+	d.updateBackoff(term)
+	d.state, d.term = state, term
+	if entered {
+		ran, d.silence = 0, 0
+	}
+	switch state {
+	case raft.Leader:
+		if entered {
+			d.timedOut, d.excluded = false, false
+			d.trans.reset()
+		}
+		d.armTimers()
+		return d.checkLease(ctx, ran)
+	case raft.Candidate:
+		d.armTimers()
+		return d.election / 2 // the responses to a pre-vote may show that the vote needs more time
+	default:
+		return d.checkLeader(ran)
+	}
+}
+
+// updateBackoff lengthens all timeouts if they keep causing new terms, and shortens them again later.
+func (d *failureDetector) updateBackoff(term uint64) {
+	now, before := time.Now(), d.tempo.Doubled
+	if term != d.term && d.timedOut {
+		d.tempo.Term(now)
+	}
+	if d.tempo.Pass(now); d.tempo.Doubled != before {
+		d.q.delays.setDoubled(d.tempo.Doubled)
+		d.q.cfg.Log.Info("adjusting Raft timeouts", "factor", 1<<d.tempo.Doubled, "term", term)
+	}
+}
+
+// armTimers lets Raft run elections and send heartbeats. Arming postpones a candidate's next attempt, so small changes
+// of the election timeout are ignored.
+func (d *failureDetector) armTimers() {
+	election := d.q.delays.timing(votersOf(d.raft)...).Heartbeat
+	if d.excluded {
+		election = max(election, excludedTimeout)
+	}
+	if election > d.election*5/4 || election < d.election/2 {
+		d.election = election
+		d.timers.arm(d.q.cfg.Heartbeat, election)
+	}
+}
+
+func (d *failureDetector) parkTimers() {
+	if d.election != 0 {
+		d.election = 0
+		d.timers.park()
+	}
+}
+
+// checkLeader makes a follower's Raft time out if the leader has been unresponsive for too long. A voter then starts an
+// election.
+func (d *failureDetector) checkLeader(ran time.Duration) time.Duration {
+	interval := d.q.cfg.heartbeatInterval()
+	overdue := interval * 5 / 2 // while the leader is healthy, wake up only for every other heartbeat
+	_, leader := d.raft.LeaderWithID()
+	if latest := (leaderContact{d.raft.LastContact(), leader, d.term}); !latest.at.Equal(d.contact.at) {
+		sameLeader := leader != "" && leader == d.contact.leader && d.term == d.contact.term
+		if sameLeader && (d.silence >= overdue || d.timedOut) {
+			d.q.delays.recordLateHeartbeat(leader, d.contact.at.Add(interval), latest.at)
+		}
+		if leader != "" {
+			d.timedOut, d.excluded = false, false
+		}
+		d.contact, d.silence = latest, 0
+	}
+	d.silence = min(d.silence+ran, time.Since(d.contact.at))
+
+	peers := []raft.ServerID{leader}
+	if leader == "" {
+		if peers = votersOf(d.raft); !slices.Contains(peers, d.trans.self) {
+			d.parkTimers()
+			return never // nothing can happen until a leader contacts this node
+		}
+	}
+	timeout := d.q.delays.timing(peers...).leaderTimeout()
+	if d.silence >= timeout {
+		d.timedOut = true
+		d.armTimers()
+		return interval
+	}
+	d.parkTimers()
+	return max(overdue-d.silence, min(timeout-d.silence, interval))
+}
+
+// checkLease makes the leader step down unless a majority has responded within the lease. Each voter has its own lease,
+// which depends on the same link as that voter's timeout.
+func (d *failureDetector) checkLease(ctx context.Context, ran time.Duration) time.Duration {
+	servers := serversOf(d.raft)
+	d.trans.addSilence(servers, ran)
+	var left []time.Duration
+	for _, s := range servers {
+		switch {
+		case s.Suffrage != raft.Voter:
+		case s.ID == d.trans.self:
+			left = append(left, never)
+		default:
+			left = append(left, d.q.delays.timing(s.ID).lease()-d.trans.last(s.ID).silence)
+		}
+	}
+	next := d.trans.untilNextHeartbeat() // aligned with the heartbeats to avoid an extra wakeup
+	if len(left) == 0 {
+		return next
+	}
+	slices.Sort(left)
+	if lease := left[(len(left)-1)/2]; lease > 0 {
+		return min(lease, next)
+	}
+	d.q.cfg.Log.Warn("no response from a majority of the voters, stepping down", "term", d.term)
+	d.timedOut = true
+	d.trans.incoming.stepDown(ctx, d.term)
+	return next
+}

@@ -1,0 +1,201 @@
+package consensus
+
+import (
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"muster/consensus/elect"
+)
+
+// virtualCluster runs a test in virtual time on n nodes that have just settled on three voters.
+func virtualCluster(t *testing.T, n int, test func(*testing.T, *cluster)) {
+	dir := memTempDir(t)
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		c.root = dir
+		c.grow(n, 3, min(n-3, 2))
+		test(t, c)
+	})
+}
+
+// starve lets each of the nodes run only for an instant at a time, after pauses of up to longest.
+func (c *cluster) starve(total, longest time.Duration, nodes ...string) {
+	var all sync.WaitGroup
+	end := time.Now().Add(total)
+	for _, id := range nodes {
+		random := rand.New(rand.NewPCG(uint64(longest), uint64(id[1])))
+		all.Go(func() {
+			for time.Now().Before(end) {
+				d := time.Duration(random.Int64N(int64(longest)))
+				c.net.freeze(id, d)
+				time.Sleep(d + 3*time.Millisecond)
+			}
+		})
+	}
+	all.Wait()
+}
+
+// membershipChanges returns the membership changes that any node has made since the given time.
+func (c *cluster) membershipChanges(since time.Time) (changes []Event) {
+	for _, n := range c.all() {
+		for _, e := range n.Status().Events {
+			if e.Time.After(since) && e.Node != "" && e.Err == "" {
+				changes = append(changes, e)
+			}
+		}
+	}
+	return changes
+}
+
+func TestStarvationCausesNoElectionStorm(t *testing.T) {
+	for _, longest := range []time.Duration{300 * time.Millisecond, time.Second, 3 * time.Second, 10 * time.Second} {
+		t.Run(longest.String(), func(t *testing.T) {
+			virtualCluster(t, 6, func(t *testing.T, c *cluster) {
+				began, before := time.Now(), c.term()
+				c.starve(time.Minute, longest, c.others(nil)...)
+				if err := propose(c.leader(15*time.Second), memberOp("x")); err != nil {
+					t.Errorf("after the starvation: %v", err)
+				}
+				time.Sleep(30 * time.Second)
+				if elections := c.term() - before; elections > 1 {
+					t.Errorf("%d elections, want at most 1", elections)
+				}
+				if changes := c.membershipChanges(began); len(changes) > 0 {
+					t.Errorf("the members changed: %+v", changes)
+				}
+				time.Sleep(time.Minute)
+				id := c.leader(time.Second).cfg.Node
+				c.net.isolate(id, true)
+				c.leader(time.Second, id) // the timeouts are short again
+			})
+		})
+	}
+}
+
+// All nodes are suspended, as when their hypervisor stalls, and resume one after another.
+func TestSuspendedTimeDoesNotCount(t *testing.T) {
+	virtualCluster(t, 5, func(t *testing.T, c *cluster) {
+		for round := range 5 {
+			began, before := time.Now(), c.term()
+			for i, id := range slices.Sorted(slices.Values(c.others(nil))) {
+				c.net.freeze(id, time.Minute+time.Duration((i+round)%5)*300*time.Millisecond)
+			}
+			time.Sleep(2 * time.Minute)
+			if changes := c.membershipChanges(began); c.term() != before || len(changes) > 0 {
+				t.Fatalf("round %d: %d elections, membership changes %+v", round, c.term()-before, changes)
+			}
+		}
+	})
+}
+
+func TestSuspendedLeaderIsReplacedAndStepsDownWhenItResumes(t *testing.T) {
+	virtualCluster(t, 3, func(t *testing.T, c *cluster) {
+		old := c.leader(time.Second)
+		c.net.freeze(old.cfg.Node, 5*time.Second)
+		c.leader(time.Second, old.cfg.Node)
+		term := c.term()
+		c.until(5*time.Second, "the old leader to step down", func() bool { return old.Status().Role != Leader })
+		time.Sleep(10 * time.Second)
+		if c.term() != term {
+			t.Errorf("the old leader's return caused %d elections", c.term()-term)
+		}
+	})
+}
+
+func TestSlowVoterIsNotReplaced(t *testing.T) {
+	virtualCluster(t, 5, func(t *testing.T, c *cluster) {
+		st, began := c.leader(time.Second).Status(), time.Now()
+		slow := other(st.Voters, st.Node)
+		c.starve(time.Minute, 8*time.Second, slow)
+		if changes := c.membershipChanges(began); c.term() != st.Term || len(changes) > 0 {
+			t.Errorf("%d elections, membership changes %+v", c.term()-st.Term, changes)
+		}
+
+		time.Sleep(time.Minute)
+		c.net.freeze(slow, 30*time.Second) // the directory keeps reporting it as alive
+		c.until(15*time.Second, "the replacement of a voter that hangs", func() bool {
+			return !isMember(c.leader(time.Second).Status().Voters, slow)
+		})
+		time.Sleep(30 * time.Second)
+	})
+}
+
+func TestNewStandbyGetsTimeToRespond(t *testing.T) {
+	virtualCluster(t, 3, func(t *testing.T, c *cluster) {
+		time.Sleep(time.Minute)
+		began := time.Now()
+		for _, id := range []string{"n4", "n5", "n6"} {
+			c.net.freeze(id, 5*time.Second)
+			c.run(id)
+		}
+		time.Sleep(30 * time.Second)
+		changes := c.membershipChanges(began)
+		if len(changes) != 2 || slices.ContainsFunc(changes, func(e Event) bool { return e.What != string(elect.AddStandby) }) {
+			t.Errorf("membership changes %+v, want two added standbys", changes)
+		}
+	})
+}
+
+// Whichever node leads loses its link for 1.5 s at a time. Dropped packets yield no measurement of a delay.
+func TestRepeatedElectionsLengthenTimeouts(t *testing.T) {
+	virtualCluster(t, 3, func(t *testing.T, c *cluster) {
+		for range 5 {
+			id := c.leader(time.Second).cfg.Node
+			c.net.isolate(id, true)
+			time.Sleep(1500 * time.Millisecond)
+			c.net.isolate(id, false)
+			time.Sleep(10 * time.Second)
+		}
+		for _, wantScale := range []time.Duration{2, 1} {
+			for id, n := range c.nodes {
+				if got, want := n.timing().Heartbeat, wantScale*n.cfg.Heartbeat; got != want {
+					t.Errorf("%s has a heartbeat timeout of %v, want %v", id, got, want)
+				}
+			}
+			time.Sleep(2 * time.Minute)
+		}
+	})
+}
+
+// A node that has lost its log takes prolonged contact as proof that the leader has not been deposed.
+func TestLeaderWithoutMajorityStopsContactingStandbys(t *testing.T) {
+	virtualCluster(t, 4, func(t *testing.T, c *cluster) {
+		leader := c.leader(time.Second)
+		st := leader.Status()
+		leader.delays.setDoubled(4) // the longest lease
+		for _, v := range st.Voters {
+			c.net.isolate(v.ID, v.ID != st.Node)
+		}
+		began := time.Now()
+		time.Sleep(10 * time.Second)
+		if role := leader.Status().Role; role != Leader {
+			t.Fatalf("the leader is a %s before its lease has expired", role)
+		}
+		last := c.nodes[st.Standbys[0].ID].Status().LastContact.Sub(began)
+		if limit := leader.cfg.standbyLease() * 5 / 4; last >= limit {
+			t.Errorf("the standby was contacted after %v, want less than %v", last, limit)
+		}
+	})
+}
+
+func TestSingleOutageBarelyLengthensTimeouts(t *testing.T) {
+	const limit = 500 * time.Millisecond
+	var p peakDelay
+	now := time.Now()
+	for range 3 { // three requests were waiting during the same outage
+		if got := p.observe(now.Add(-time.Minute), now, limit); got != limit {
+			t.Errorf("an outage counts as %v, want %v", got, limit)
+		}
+	}
+	var got time.Duration
+	for range 5 {
+		got = p.observe(now, now.Add(3*time.Second), limit)
+		now = now.Add(3 * time.Second)
+	}
+	if got != 3*time.Second {
+		t.Errorf("a lasting delay of 3s counts as %v", got)
+	}
+}

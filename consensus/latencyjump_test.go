@@ -1,0 +1,76 @@
+package consensus
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+// slowLinks returns the round-trip time trip for every pair of nodes that includes one of the given nodes.
+func (c *cluster) slowLinks(trip time.Duration, nodes ...string) map[string]time.Duration {
+	trips := map[string]time.Duration{}
+	for _, a := range nodes {
+		for b := range c.nodes {
+			if a != b {
+				trips[min(a, b)+max(a, b)] = trip
+			}
+		}
+	}
+	return trips
+}
+
+// A site fails over from a LAN to a mobile link with jitter and 1% packet loss, and later back.
+func TestLatencyJumpCausesAtMostOneElection_Long(t *testing.T) {
+	for _, voters := range []int{3, 5} {
+		for _, slow := range []string{"all", "leader", "follower"} {
+			for _, ms := range []time.Duration{200, 400, 800, 1500} {
+				trip := ms * time.Millisecond
+				t.Run(fmt.Sprintf("%d voters/%s/%v", voters, slow, trip), func(t *testing.T) {
+					t.Parallel()
+					dir := memTempDir(t)
+					virtual(t, func(t *testing.T) {
+						c := newCluster(t, func(cfg *Config) { cfg.Voters = voters })
+						c.root = dir
+						c.grow(voters, voters, 0)
+						checkLatencyJump(c, slow, trip)
+					})
+				})
+			}
+		}
+	}
+}
+
+func checkLatencyJump(c *cluster, slow string, trip time.Duration) {
+	time.Sleep(5*time.Second + trip/7) // vary the phase relative to the heartbeats
+	leader := c.leader(time.Second)
+	nodes := map[string][]string{
+		"all": c.others(nil), "leader": {leader.cfg.Node}, "follower": c.others(leader)[:1],
+	}[slow]
+	before := c.term()
+	c.net.apart(c.slowLinks(trip, nodes...))
+	c.net.mu.Lock()
+	c.net.jitter, c.net.loss = 0.25, rand.New(rand.NewPCG(uint64(trip), uint64(len(nodes))))
+	c.net.mu.Unlock()
+	time.Sleep(90 * time.Second)
+	allowed := uint64(1)
+	if slow == "follower" {
+		allowed = 0
+	}
+	if elections := c.term() - before; elections > allowed {
+		c.t.Errorf("%d elections after the jump, want at most %d", elections, allowed)
+	}
+	if err := propose(c.leader(time.Second), memberOp("x")); err != nil {
+		c.t.Errorf("after the jump: %v", err)
+	}
+
+	before = c.term()
+	c.net.apart(nil)
+	time.Sleep(45 * time.Second)
+	if elections := c.term() - before; elections > 0 {
+		c.t.Errorf("%d elections after the return to the LAN, want none", elections)
+	}
+	id := c.leader(time.Second).cfg.Node
+	c.net.isolate(id, true)
+	c.leader(2*time.Second, id) // the timeouts are short again
+}
