@@ -75,6 +75,7 @@ func surviveRows() []row {
 		{name: "survive/leader-killed-25", unit: "s", goal: 1, better: lower, measure: leaderKilled(25, 3)},
 		{name: "survive/leader-killed-50", unit: "s", goal: 1, better: lower, measure: leaderKilled(50, 3)},
 		{name: "survive/far-sites", unit: "s", goal: 2.5, better: lower, root: true, patience: 30 * time.Minute, measure: farSites},
+		{name: "survive/latency-jump", unit: "elections", goal: 1, better: lower, root: true, worst: true, measure: latencyJump},
 		{name: "survive/rolling-restart", unit: "s", goal: 2, better: lower, worst: true, measure: rollingRestart},
 		{name: "survive/voter-lost", unit: "s", goal: 4, better: lower, measure: voterLost},
 		{name: "survive/daemon-killed-100", unit: "s", goal: 0.7, better: lower, reference: reference{"Nomad, 20 tasks", 1.2}, root: true, measure: daemonKilled},

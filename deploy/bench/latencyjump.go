@@ -1,0 +1,39 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"muster/deploy/e2e/cluster"
+	"muster/deploy/e2e/hosts"
+)
+
+const (
+	jumpSettle  = 10 * time.Second // time on the LAN before the jump
+	jumpObserve = time.Minute      // time for which elections are counted after it
+)
+
+// latencyJump counts the elections after the round-trip time between three voters has jumped from that of a LAN, as
+// when a site fails over to a mobile link. Each sample is from a new cluster and a different round-trip time.
+func latencyJump(ctx context.Context, m *machine) (o outcome, err error) {
+	for _, trip := range []time.Duration{farTrip, 4 * farTrip} {
+		between := hosts.NewDistance(0, 0)
+		err := withSites(ctx, m, between, func(c *cluster.Cluster) error {
+			elections, err := countElections(ctx, c, jumpSettle, jumpObserve, func() {
+				for i := range siteCount {
+					for j := range i {
+						between.Apart(siteAddress(i), siteAddress(j), trip/2)
+					}
+				}
+			})
+			o.samples = append(o.samples, float64(elections))
+			o.notes = append(o.notes, fmt.Sprintf("elections within %v of a jump to %v: %d", jumpObserve, trip, elections))
+			return err
+		})
+		if err != nil {
+			return o, err
+		}
+	}
+	return o, nil
+}
