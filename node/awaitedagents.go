@@ -44,7 +44,7 @@ const maxNodesForViewRetention = 1000
 // the cluster. Only announceLoop may call it.
 func (n *Node) updateViewRetention() {
 	role := n.quorum.Status().Role
-	keep := (role == consensus.Voter || role == consensus.Candidate) && n.mesh.Directory().Len() <= maxNodesForViewRetention
+	keep := (role == consensus.Voter || role == consensus.Candidate) && n.mesh.Directory().Size() <= maxNodesForViewRetention
 	switch {
 	case keep && n.releaseView == nil:
 		n.releaseView = n.views.Hold()
@@ -62,6 +62,9 @@ func (n *Node) awaitedView() (AwaitedView, error) {
 	v, err := n.views.Snapshot(ctx)
 	if err != nil {
 		return out, err
+	}
+	if len(v.RecoveredAgents()) > 0 {
+		n.mesh.AwaitDirectory(ctx)
 	}
 	nodes := map[string]directory.Node{}
 	for _, d := range n.mesh.Directory().Nodes() {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"net/http"
 
 	"muster/node/api/browse"
@@ -44,7 +45,7 @@ func (n *Node) viewElsewhere() (directory.Node, bool) {
 
 // browseMembers returns the cluster members in the form that the web UI displays.
 func (n *Node) browseMembers() []browse.Member {
-	nodes := n.peers.Nodes().Nodes
+	nodes := n.peers.Nodes(context.Background()).Nodes
 	out := make([]browse.Member, 0, len(nodes))
 	for _, v := range nodes {
 		out = append(out, browse.Member{

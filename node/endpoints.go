@@ -85,7 +85,7 @@ func (n *Node) musterHandlers() map[string]http.Handler {
 	maps.Copy(out, n.names.Handlers(n.cfg.Version))
 	out["GET "+browse.Path+"{what}"] = n.browseAnywhere()
 	out["GET "+rootsPath] = http.HandlerFunc(n.roots)
-	out["GET /muster/v1/nodes"] = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { peers.WriteJSON(w, n.peers.Nodes()) })
+	out["GET /muster/v1/nodes"] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { peers.WriteJSON(w, n.peers.Nodes(r.Context())) })
 	return out
 }
 

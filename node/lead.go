@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/consensus"
 	"muster/offers/registry"
 )
 
@@ -34,12 +35,25 @@ func (n *Node) lastSeenOfDeadMembers() map[string]time.Time {
 	return out
 }
 
+// A quorum member's record says how many members it reaches. Every node receives each change of a voter's record, so the
+// interval between counts grows with the cluster.
+const recountInterval, recountEach = time.Second, 30 * time.Millisecond
+
 // announceLoop keeps the quorum and the mesh directory in sync. It announces this node's leadership again whenever the
 // quorum changes, passes other leaders' announcements to the quorum, and republishes this node's record when its labels
 // (such as a disk fault) change.
 func (n *Node) announceLoop(ctx context.Context) error {
+	var counted time.Time
 	for {
-		quorum, directory := n.quorum.Changed(), n.mesh.Directory().Changed()
+		quorum, directory := n.quorum.Changed(), n.mesh.Directory().CoreChanged()
+		var recount <-chan time.Time
+		if n.quorum.Status().Role != consensus.Outsider {
+			every := max(recountInterval, time.Duration(n.mesh.Directory().Size())*recountEach)
+			if time.Since(counted) >= every {
+				n.reaches, counted = n.mesh.Directory().CountResponding(time.Now()), time.Now()
+			}
+			recount = time.After(every - time.Since(counted))
+		}
 		if _, term := n.master.Leading(); term != 0 {
 			n.leader.Announce(ctx)
 		}
@@ -66,6 +80,7 @@ func (n *Node) announceLoop(ctx context.Context) error {
 			return nil
 		case <-quorum:
 		case <-directory:
+		case <-recount:
 		case <-n.agentIDChanged:
 		}
 	}

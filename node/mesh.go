@@ -29,9 +29,9 @@ func (c leaderLocator) Leader() (link.Leadership, bool) {
 	return link.Leadership{Peer: string(l.Leader), Term: l.Term}, ok
 }
 
-func (c leaderLocator) Followers() int { return c.d.Len() }
+func (c leaderLocator) Followers() int { return c.d.Size() }
 
-func (c leaderLocator) Changed() <-chan struct{} { return c.d.Changed() }
+func (c leaderLocator) Changed() <-chan struct{} { return c.d.CoreChanged() }
 
 func (n *Node) dialLink(ctx context.Context, peer, protocol string) (link.Stream, error) {
 	return n.mesh.DialEarly(ctx, identity.PeerID(peer), protocol)
@@ -106,8 +106,8 @@ func (n *Node) record() directory.Record {
 	case s.Lost:
 		r.Labels[peers.LostLabel] = "yes"
 	case s.Role == consensus.Leader || s.Role == consensus.Voter || s.Role == consensus.Standby:
-		if count := peers.Answering(n.mesh.Directory().Nodes()); count > 0 {
-			r.Labels[peers.ReachesLabel] = strconv.Itoa(1 << (bits.Len(uint(count)) - 1))
+		if n.reaches > 0 {
+			r.Labels[peers.ReachesLabel] = strconv.Itoa(1 << (bits.Len(uint(n.reaches)) - 1))
 		}
 	}
 	return r

@@ -92,6 +92,7 @@ type Node struct {
 
 	isLeaving   atomic.Bool
 	labels      map[string]string // the labels last published; owned by announceLoop after Run starts
+	reaches     int               // number of members that responded to this node at the last count; owned like labels
 	releaseView func()            // releases the leader's view; nil if not held; owned by announceLoop
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"muster/p2p/directory"
@@ -30,8 +29,8 @@ func (m *Mesh) Publish(r directory.Record) error {
 	return nil
 }
 
-// Announce announces this node as the leader, and repeats the announcement until Resign is called or a newer leader is
-// known. Call it again when the voters change. The mesh must be running.
+// Announce announces this node as the leader. Call it again when the voters change; a call that changes nothing sends
+// nothing. The mesh must be running.
 func (m *Mesh) Announce(l directory.Leadership) error {
 	if !m.host.Up() {
 		return errors.New("announce: the mesh is not running yet")
@@ -42,6 +41,9 @@ func (m *Mesh) Announce(l directory.Leadership) error {
 	}
 	if err := m.setRemoved(&l); err != nil {
 		return fmt.Errorf("announce: %w", err)
+	}
+	if known, _ := m.directory.Leadership(); known.Equal(l) && m.leads() {
+		return nil
 	}
 	m.mu.Lock()
 	m.leading = &l
@@ -59,6 +61,14 @@ func (m *Mesh) Resign() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.leading = nil
+}
+
+// leads reports whether this node has announced itself as the leader, has not resigned and knows of no successor.
+func (m *Mesh) leads() bool {
+	leader := m.directory.Leader()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.leading != nil && leader == m.id.Peer
 }
 
 func (m *Mesh) nextSequence() uint64 {
@@ -80,7 +90,7 @@ func (m *Mesh) announceRecord() error {
 	if err := a.Seal(m.id); err != nil {
 		return err
 	}
-	_, err := m.directory.Apply(a, false, time.Now())
+	_, err := m.directory.Apply(a, time.Now())
 	return err
 }
 
@@ -109,12 +119,14 @@ func (m *Mesh) renewLeadership() (a *directory.Announcement, news bool, err erro
 		return nil, false, nil
 	}
 	l := *leading
-	l.Silent = m.directory.Silent(time.Now())
+	if m.legacyPeers() {
+		l.Silent = m.directory.Silent(time.Now())
+	}
 	a = &directory.Announcement{Sequence: m.nextSequence(), Leadership: &l}
 	if err := a.Seal(m.id); err != nil {
 		return nil, false, err
 	}
-	news, err = m.directory.Apply(a, false, time.Now())
+	news, err = m.directory.Apply(a, time.Now())
 	if errors.Is(err, directory.ErrStale) {
 		m.mu.Lock()
 		if m.leading == leading { // unless Announce has replaced it in the meantime
@@ -125,62 +137,33 @@ func (m *Mesh) renewLeadership() (a *directory.Announcement, news bool, err erro
 	return a, news, err
 }
 
-// announceLoop gossips this node's announcements whenever they change, and repeats them periodically.
+// announceLoop gossips this node's leadership whenever it changes. Records travel in sessions and in the feed, and are
+// gossiped only for legacy nodes.
 func (m *Mesh) announceLoop(ctx context.Context, g *gossip) error {
-	lead, record := time.NewTicker(directory.LeadershipEvery), time.NewTimer(0)
-	defer lead.Stop()
-	defer record.Stop()
-	var soon []time.Duration // delays of the next record announcements, before the normal interval applies again
-	var sent [2]uint64       // sequence numbers of the last record and the last leadership that were sent
+	publish := func(a *directory.Announcement) {
+		if err := g.topic.Publish(ctx, a.Raw); err != nil && ctx.Err() == nil {
+			m.log.Warn("failed to send announcement", "err", err)
+		}
+	}
+	var sentRecord, sentLeadership *directory.Announcement
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-m.announceNow:
 		case <-m.reach.Changed():
-			if err := m.announceRecord(); err != nil {
-				m.log.Warn("failed to announce node record", "err", err)
-			}
-		case <-lead.C:
-			if err := m.announceLeadership(); err != nil && !errors.Is(err, directory.ErrStale) {
-				m.log.Warn("failed to announce leadership", "err", err)
-			}
-		case <-record.C:
-			if err := m.announceRecord(); err != nil {
-				m.log.Warn("failed to announce node record", "err", err)
-			}
-			every := m.directory.Interval()
-			if len(soon) > 0 {
-				every, soon = soon[0], soon[1:]
-			}
-			record.Reset(every + rand.N(every/5))
-		case <-m.reannounce:
-			// Nodes that are not connected to this one yet, such as those that joined at the same time, learn about it
-			// only through gossip, and have missed everything it sent earlier. So repeat the record a few times. When
-			// many nodes connect at once this case fires often, so triggers are coalesced over a period that grows with
-			// the cluster size. Otherwise the gossip would starve the handshakes.
-			if len(soon) == 0 {
-				record.Reset(directory.FirstMeeting)
-			}
-			later := m.directory.Meeting()
-			soon = []time.Duration{5 * later, 15 * later}
+			m.republishRecord()
+		case a := <-m.forward:
+			publish(a)
 		}
-		for i, a := range m.directory.Own() {
-			if a == nil || a.Sequence == sent[i] {
-				continue
-			}
-			sent[i] = a.Sequence
-			if err := g.topic.Publish(ctx, a.Raw); err != nil && ctx.Err() == nil {
-				m.log.Warn("failed to send announcement", "err", err)
-			}
+		record, leadership := m.directory.Own()
+		if record != sentRecord && m.legacyPeers() {
+			sentRecord = record
+			publish(record)
 		}
-	}
-}
-
-// poke wakes the goroutine that waits on c, without blocking. The signal stays pending if nothing is waiting yet.
-func poke(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+		if leadership != nil && leadership != sentLeadership {
+			sentLeadership = leadership
+			publish(leadership)
+		}
 	}
 }

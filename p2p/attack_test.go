@@ -331,12 +331,12 @@ func TestExchangesPerMemberAreLimited(t *testing.T) {
 	}
 	asked := make(chan struct{}, 1000)
 	v.SetStreamHandler(m.host.Protocol(exchangeProtocol), func(s network.Stream) { asked <- struct{}{} })
-	var pulse [heartbeatSize]byte
+	var pulse [pulseSize]byte
 	for i := range pulse {
 		pulse[i] = 0xff
 	}
 	for range 1000 {
-		m.handleHeartbeat(v.ID(), time.Second, pulse)
+		m.handlePulse(v.ID(), time.Second, pulse)
 	}
 	<-asked
 	if len(asked) > 0 {
@@ -362,7 +362,7 @@ func TestLeadershipRequiresValidWarrant(t *testing.T) {
 	now := uint64(time.Now().UnixNano())
 	tell := func(v visitor, l *directory.Leadership) error {
 		now++
-		return m.handleAnnouncement(v.seal(m, directory.Announcement{Sequence: now, Leadership: l}), true, time.Now())
+		return m.handleAnnouncement(v.seal(m, directory.Announcement{Sequence: now, Leadership: l}), viaGossip, time.Now())
 	}
 	forged := &directory.Leadership{Term: 1 << 50, Leader: thief.Peer, Voters: []identity.PeerID{thief.Peer}}
 	if err := tell(thief, forged); !errors.Is(err, identity.ErrNoWarrant) {
@@ -401,7 +401,7 @@ func TestLeadershipFromWorkerRoleIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	v.Certificate = raw
-	err = m.handleAnnouncement(v.seal(m, directory.Announcement{Sequence: 1, Leadership: warranted(t, f, 1, v.Peer)}), true, time.Now())
+	err = m.handleAnnouncement(v.seal(m, directory.Announcement{Sequence: 1, Leadership: warranted(t, f, 1, v.Peer)}), viaGossip, time.Now())
 	if _, known := m.directory.Leadership(); known || !errors.Is(err, identity.ErrNoWarrant) {
 		t.Errorf("leadership claimed by a worker: got %v, want ErrNoWarrant", err)
 	}
@@ -417,7 +417,8 @@ func TestAnnouncementsStaySmall(t *testing.T) {
 	if err := m.Announce(l); err != nil {
 		t.Fatal(err)
 	}
-	if size := len(m.directory.Own()[1].Raw); size > 4<<10 {
+	_, leadership := m.directory.Own()
+	if size := len(leadership.Raw); size > 4<<10 {
 		t.Errorf("with %d removed members the announcement has %d bytes, want at most 4 KiB", len(l.Removed), size)
 	}
 }

@@ -31,15 +31,16 @@ func TestMeshToleratesClockSkew_Long(t *testing.T) {
 		}
 		return n
 	}
-	pulses := func(n uint64) {
-		for begin := sent("pulse"); sent("pulse") < begin+n; {
+	heartbeats := func(n uint64) {
+		for begin := sent("session"); sent("session") < begin+n; {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}
-	pulses(30) // let the remaining handshakes finish
-	before := sent("directory")
-	pulses(60) // five heartbeats per pair, in both directions
-	if more := sent("directory") - before; more > 40 {
+	heartbeats(20) // let the remaining handshakes finish
+	before := sent("directory") + sent("feed")
+	heartbeats(40) // five heartbeats with the leader and between the voters, in both directions
+	if more := sent("directory") + sent("feed") - before; more > 10 {
 		t.Errorf("%d more announcements were exchanged while idle", more)
 	}
+	c.Connected()
 }

@@ -20,7 +20,6 @@ type Config struct {
 	NoQUIC       bool         // TCP only
 	NoTCP        bool         // QUIC only
 	Reachability string       // whether others can dial this node: public, private, or auto to detect it [auto]
-	MaxPeers     int          // cluster size up to which this node connects to every member [64]
 	Log          *slog.Logger // destination of log messages [discard]
 
 	AliveTimeout       time.Duration // approximate time after which an unresponsive peer counts as dead [2s]
@@ -30,15 +29,14 @@ type Config struct {
 
 	Allow       func(identity.PeerID) bool // for tests: filters every connection [allow all]
 	AllowDirect func(identity.PeerID) bool // for NAT tests: filters dials that bypass relays [allow all]
+	Legacy      bool                       // for upgrade tests: uses only the protocols of legacy nodes with its peers
 	Clock       func() time.Time           // for clock skew tests: time source of announcements [time.Now]
 	Transport   host.Transport             // for simulations: replaces TCP
 	Verify      identity.Verify            // for simulations: replaces the signature check [ed25519.Verify]
 }
 
 const (
-	dialTimeout       = 3 * time.Second // timeout for establishing one connection
 	defaultListen     = "0.0.0.0:5055"
-	defaultMaxPeers   = 64
 	defaultAlive      = 2 * time.Second
 	defaultNegotiated = 2 * time.Second
 )
@@ -46,9 +44,6 @@ const (
 func (c *Config) defaults() {
 	if len(c.Listen) == 0 {
 		c.Listen = []string{defaultListen}
-	}
-	if c.MaxPeers == 0 {
-		c.MaxPeers = defaultMaxPeers
 	}
 	if c.AliveTimeout == 0 {
 		c.AliveTimeout = defaultAlive

@@ -2,11 +2,9 @@ package p2p
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"io"
-	"slices"
 	"sync"
 	"time"
 
@@ -26,46 +24,8 @@ const (
 	exchangeQueueTimeout = 300 * time.Millisecond // how long to wait for another outgoing exchange to finish
 )
 
-// A directory exchange sends each side the announcements that it lacks. It runs when two nodes connect, so that a new
-// node learns the leader immediately, and when a heartbeat shows that the peer knows a newer leadership.
-
-// firstExchange tracks the first exchange after startup. Until it completes, the node knows few members or none.
-type firstExchange struct {
-	made <-chan struct{}
-	done func()
-	due  time.Time // callers stop waiting at this time even if no exchange has completed
-}
-
-// firstExchangeWithin is the time needed to connect, handshake and exchange directories between distant sites.
-const firstExchangeWithin = 3 * time.Second
-
-func newFirstExchange() firstExchange {
-	made := make(chan struct{})
-	return firstExchange{made: made, done: sync.OnceFunc(func() { close(made) }), due: time.Now().Add(firstExchangeWithin)}
-}
-
-func (f firstExchange) pending() bool {
-	select {
-	case <-f.made:
-		return false
-	default:
-		return true
-	}
-}
-
-// AwaitDirectory blocks until this node has received another member's complete directory, so that a node missing from
-// the directory is really unknown. It blocks only during the first seconds after startup, and not at all if this node
-// has never known another member.
-func (m *Mesh) AwaitDirectory(ctx context.Context) {
-	if !m.first.pending() || !m.Met() {
-		return
-	}
-	select {
-	case <-m.first.made:
-	case <-time.After(time.Until(m.first.due)):
-	case <-ctx.Done():
-	}
-}
+// A directory exchange sends each side the announcements that it lacks. It replaces the feed in a small cluster that has
+// no leader, and is the only way to synchronize with a legacy node.
 
 // exchange runs a directory exchange with a peer, and reports whether it received everything that the peer had to send.
 func (m *Mesh) exchange(ctx context.Context, with peer.ID) bool {
@@ -123,7 +83,11 @@ func (m *Mesh) syncAnnouncements(s host.Stream, indexes func() ([]byte, error)) 
 		_ = s.Reset()
 		return false
 	}
-	mine, news := m.directory.Own()[0], m.directory.Except(index)
+	news := m.directory.Core()
+	// A node that has just joined may not know yet that the cluster is too large for this.
+	if id, _ := s.RemotePeer().Decode(); m.host.IsLegacy(id) || m.directory.Size() <= directory.LegacyFullMesh {
+		news = m.directory.Except(index)
+	}
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		if err := writeAll(s, news); err != nil {
@@ -134,13 +98,9 @@ func (m *Mesh) syncAnnouncements(s host.Stream, indexes func() ([]byte, error)) 
 		_ = s.CloseWrite() // a failure here also makes the read fail
 	})
 	if whole = m.receive(s); whole {
-		m.first.done()
+		m.exchanged.Store(true)
 	}
 	wg.Wait()
-	// If the peer knew other nodes but not this one, other nodes probably lack this node's record too.
-	if mine != nil && len(index) != directory.IndexEach && slices.ContainsFunc(news, func(raw []byte) bool { return bytes.Equal(raw, mine.Raw) }) {
-		poke(m.reannounce)
-	}
 	return whole
 }
 
@@ -163,7 +123,7 @@ func (m *Mesh) receive(s host.Stream) (whole bool) {
 			return true
 		}
 		if err == nil {
-			err = m.handleAnnouncement(raw, false, time.Now())
+			err = m.handleAnnouncement(raw, viaExchange, time.Now())
 		}
 		switch {
 		case err == nil, errors.Is(err, directory.ErrStale), errors.Is(err, directory.ErrTakeover), errors.Is(err, identity.ErrNoWarrant), errors.Is(err, identity.ErrUnknownSigner), errors.Is(err, directory.ErrLeap):

@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"time"
@@ -12,6 +13,8 @@ import (
 // The leader announces a CA rotation in steps (see identity/rotation.go). Each node applies the steps and reports its
 // progress in its record.
 
+const rotationRetry = 4 * time.Second
+
 // applyRotation applies a signed CA handover and retirement, and reports whether the set of trusted CAs changed.
 func (m *Mesh) applyRotation(introduced, retired []byte) (news bool) {
 	news, err := m.id.Believe(introduced, retired)
@@ -20,11 +23,12 @@ func (m *Mesh) applyRotation(introduced, retired []byte) (news bool) {
 		poke(m.renewing)
 	case errors.Is(err, identity.ErrRival) && m.invalidLog.Allow(m.id.Peer, time.Now()):
 		m.log.Error("conflicting CA rotations: one of the two new CAs was not created by the cluster's leader", "err", err)
-	case errors.Is(err, identity.ErrNotStored): // retried when the announcement is repeated
-		m.log.Error("failed to apply the CA rotation, will retry", "err", err)
+	case errors.Is(err, identity.ErrNotStored):
+		m.log.Error("failed to store the CA rotation, will retry", "err", err)
+		poke(m.unstoredRotation)
 	}
 	if err != nil {
-		m.log.Debug("ignoring an invalid CA update", "err", err)
+		m.log.Debug("CA rotation rejected", "err", err)
 	}
 	if news {
 		oldest, newest := m.id.Authorities()
@@ -45,6 +49,23 @@ func (m *Mesh) followRotation(l *directory.Leadership) {
 	}
 }
 
+// retryRotationLoop applies the leader's CA rotation state again after it could not be stored.
+func (m *Mesh) retryRotationLoop(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-m.unstoredRotation:
+		}
+		if !sleep(ctx, rotationRetry) {
+			return nil
+		}
+		if l, known := m.directory.Leadership(); known {
+			m.followRotation(&l)
+		}
+	}
+}
+
 // certificateOutdated reports whether this node's certificate was signed by an older CA than the one that now issues
 // certificates.
 func (m *Mesh) certificateOutdated() bool {
@@ -59,6 +80,7 @@ func (m *Mesh) republishRecord() {
 		m.log.Warn("failed to announce node record", "err", err)
 	}
 	poke(m.announceNow)
+	m.sessions.wakeAll() // the directory notifies its watchers only if the record's content has changed
 }
 
 // learnCAFrom applies the CA handover in a leadership announcement that could not be verified, because the announcement

@@ -26,10 +26,10 @@ func fuzzIdentity(f *testing.F) (*identity.Identity, *identity.Founding) {
 }
 
 func FuzzPulse(f *testing.F) {
-	f.Add(bytes.Repeat([]byte{0xff}, heartbeatSize))
-	f.Add(make([]byte, heartbeatSize))
+	f.Add(bytes.Repeat([]byte{0xff}, pulseSize))
+	f.Add(make([]byte, pulseSize))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		var p [heartbeatSize]byte
+		var p [pulseSize]byte
 		copy(p[:], raw)
 		if every := intervalOf(p); every < 0 || every > 20*time.Second {
 			t.Errorf("heartbeat %x has the out-of-range interval %s", raw, every)
@@ -63,6 +63,21 @@ func FuzzExchange(f *testing.F) {
 			if a, err := directory.Unseal(id, got, time.Now()); err == nil && a.Peer != id.Peer {
 				t.Errorf("forged: %+v", a)
 			}
+		}
+	})
+}
+
+func FuzzSessionFrame(f *testing.F) {
+	f.Add(frame{kind: pongFrame, leads: true, needed: true, digest: 7}.appendTo(nil))
+	f.Add(frame{kind: ownRecordFrame, announcement: []byte("{}")}.appendTo(nil))
+	f.Add([]byte{byte(announcementFrame), 0xff, 0xff, 0xff, 0xff})
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		got, err := readFrame(bytes.NewReader(raw))
+		if err != nil {
+			return
+		}
+		if again := got.appendTo(nil); !bytes.Equal(again[1:], raw[1:len(again)]) {
+			t.Errorf("%x was decoded as %+v", raw, got)
 		}
 	})
 }

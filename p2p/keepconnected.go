@@ -3,12 +3,16 @@ package p2p
 import (
 	"cmp"
 	"context"
+	"errors"
 	"hash/maphash"
 	"maps"
-	"math/rand/v2"
+	"math"
 	"slices"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"muster/p2p/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
@@ -18,195 +22,208 @@ const (
 	firstBackoff       = 200 * time.Millisecond
 	lastBackoff        = 10 * time.Second
 	maxConcurrentDials = 16
-	tag                = "muster"
-	overlayPeerDivisor = 5 // in clusters larger than MaxPeers, a node chooses MaxPeers divided by this many non-voters
+	minConnectPause    = 10 * time.Millisecond // minimum time between two passes of connectLoop
+
+	// In a large cluster, workers spread their dials over these times for each member.
+	leaderDialEach  = 500 * time.Microsecond // to the leader
+	reserveDialEach = 30 * time.Millisecond  // to the other voters, and through relays
 )
 
-// attempt holds the dial backoff for one peer or address.
+// target is a peer or an address that this node should be connected to.
+type target struct {
+	delay time.Duration // how long after the connection is first missed to dial it
+	// dial connects to the target, which has been missing for the given time.
+	dial func(ctx context.Context, missing time.Duration) error
+}
+
+// attempt holds the dial backoff for one target.
 type attempt struct {
-	pause time.Duration
+	since time.Time // when the connection was first missed
 	next  time.Time
+	retry backoff.Backoff
 	busy  bool
 }
 
-// outcome is the result of a dial.
-type outcome struct {
-	key string
-	err error
-}
-
-// connectLoop maintains this node's connections. In a small cluster it connects to every member, and in a large one to
-// the voters and a sample of the others. While no member is connected, it also dials the bootstrap addresses. The loop
-// owns the backoff state. Each dial runs in its own goroutine, so that an unresponsive peer does not delay the others.
+// connectLoop maintains this node's connections to the voters. While no member is connected, it also dials the
+// bootstrap addresses. The loop owns the backoff state. Each dial runs in its own goroutine, so that an unresponsive
+// peer does not delay the others.
 func (m *Mesh) connectLoop(ctx context.Context) error {
-	attempts, outcomes := map[string]*attempt{}, make(chan outcome)
-	saved := time.Now()
+	attempts, finished := map[string]*attempt{}, make(chan *attempt)
+	var leader identity.PeerID
 	for {
-		now := time.Now()
-		next := m.dialWanted(attempts, outcomes, now)
-		m.host.CloseStrangers()
-		if now.Sub(saved) > savePeersInterval {
-			m.savePeers()
-			saved = now
+		changed := m.directory.CoreChanged()
+		if now := m.directory.Leader(); now != leader {
+			leader = now
+			if a := attempts[string(leader)]; a != nil && !a.busy {
+				delete(attempts, string(leader)) // it is evidently back
+			}
 		}
+		next := m.dialWanted(attempts, finished, time.Now())
 		select {
 		case <-ctx.Done():
 			return nil
+		case <-changed:
 		case <-m.redial:
-		case o := <-outcomes:
-			a := attempts[o.key]
-			a.busy = false
-			if o.err == nil {
-				*a = attempt{pause: firstBackoff}
-			} else {
-				a.next = time.Now().Add(a.pause/2 + rand.N(a.pause))
-				a.pause = min(2*a.pause, lastBackoff)
-			}
-		case <-time.After(max(time.Until(next), directory.MinPause)):
+		case <-next:
+		case a := <-finished:
+			a.busy, a.next = false, time.Now().Add(a.retry.Next())
 		}
+		sleep(ctx, minConnectPause)
 	}
 }
 
-// dialWanted starts the dials that are due and returns when the next one is due.
-func (m *Mesh) dialWanted(attempts map[string]*attempt, outcomes chan<- outcome, now time.Time) time.Time {
-	next, busy := now.Add(lastBackoff), 0
-	wanted := m.wanted()
+// dialWanted starts the dials that are due. It returns a channel that fires when the next one is due, or nil.
+func (m *Mesh) dialWanted(attempts map[string]*attempt, finished chan<- *attempt, now time.Time) <-chan time.Time {
+	wait, busy := time.Duration(math.MaxInt64), 0
+	wanted := m.wanted(now)
 	for key, a := range attempts {
-		if a.busy {
+		if _, still := wanted[key]; a.busy {
 			busy++
-		} else if wanted[key] == nil {
+		} else if !still {
 			delete(attempts, key)
 		}
 	}
-	for key, dial := range wanted {
+	for key, t := range wanted {
 		a := attempts[key]
 		if a == nil {
-			a = &attempt{pause: firstBackoff}
+			a = &attempt{since: now, next: now, retry: backoff.Backoff{Min: firstBackoff, Max: m.scaled(lastBackoff, 2*time.Millisecond)}}
 			attempts[key] = a
 		}
-		switch {
+		switch due := max(a.next.Sub(now), a.since.Add(t.delay).Sub(now)); {
 		case a.busy || busy >= maxConcurrentDials:
-		case now.Before(a.next):
-			next = earlier(next, a.next)
+		case due > 0:
+			wait = min(wait, due)
 		default:
 			busy++
+			missing := now.Sub(a.since)
 			a.busy = m.host.Go(func(ctx context.Context) {
+				if err := t.dial(ctx, missing); err != nil {
+					m.log.Debug("failed to connect", "to", key, "err", err)
+				}
 				select {
-				case outcomes <- outcome{key, dial(ctx)}:
+				case finished <- a:
 				case <-ctx.Done():
 				}
 			})
 		}
 	}
-	return next
+	if wait == math.MaxInt64 {
+		return nil
+	}
+	return time.After(wait)
 }
 
-func earlier(a, b time.Time) time.Time {
-	if b.Before(a) {
-		return b
-	}
-	return a
-}
-
-// wanted returns a dial function for each peer or address that this node should be connected to but is not.
-func (m *Mesh) wanted() map[string]func(context.Context) error {
-	all := m.directory.Addresses()
-	m.former.Note(all, time.Now())
-	m.host.Sightings.AddTo(all, time.Now())
-	m.directory.SetOverlay(len(all) > m.cfg.MaxPeers)
-	want := map[string]func(context.Context) error{}
-	now := time.Now()
-	met := m.host.Connected()
-	lost := directory.Turn(m.former.Except(all, now), now)
-	for _, p := range slices.Concat(m.choosePeers(slices.Collect(maps.Keys(all)), met, now), m.directory.Doubtful(now), lost) {
-		if met[p] || m.host.IsRemoved(p) {
+// wanted returns the peers and addresses that this node should be connected to but is not.
+func (m *Mesh) wanted(now time.Time) map[string]target {
+	want := map[string]target{}
+	voters := m.shuffled(m.directory.LastVoters())
+	anyVoter, rank := slices.ContainsFunc(voters, m.connectedTo), 0
+	for _, p := range voters {
+		if p == m.id.Peer || m.connectedTo(p) || m.host.IsRemoved(p) {
 			continue
 		}
-		id, err := p.Decode()
-		if err != nil {
-			continue
+		t := target{dial: func(ctx context.Context, missing time.Duration) error {
+			return m.connect(ctx, p, missing >= m.spread(reserveDialEach))
+		}}
+		switch {
+		case p == m.directory.Leader():
+			t.delay = m.spread(leaderDialEach)
+		case anyVoter: // that voter reports the next leader, so this connection is not urgent
+			t.delay = m.spread(reserveDialEach)
+		case m.spread(leaderDialEach) > 0: // one voter is enough to begin with
+			t.delay = m.spread(leaderDialEach) + time.Duration(rank)*host.DialTimeout
+			rank++
 		}
-		addrs := all[p]
-		if addrs == nil {
-			addrs = m.former.Addresses(p)
-		}
-		want[string(p)] = func(ctx context.Context) error {
-			m.host.NoteAddresses(id, addrs)
-			return m.host.Meet(ctx, id)
+		want[string(p)] = t
+	}
+	if m.probing(now) {
+		for _, p := range m.probedPeers() {
+			if _, voter := want[string(p)]; !voter && !m.connectedTo(p) {
+				want[string(p)] = target{dial: func(ctx context.Context, _ time.Duration) error { return m.connect(ctx, p, true) }}
+			}
 		}
 	}
-	m.fullyConnected.Store(len(all) > m.cfg.MaxPeers && len(want) == 0)
-	if len(met) == 0 {
-		for _, a := range slices.Concat(m.cfg.Bootstrap, m.formerAddresses(all, now)) {
-			want[a] = func(ctx context.Context) error { return m.bootstrap(ctx, a) }
+	if !anyVoter && !m.host.AnyConnected() {
+		for _, a := range m.cfg.Bootstrap {
+			want[a] = target{dial: func(ctx context.Context, _ time.Duration) error { return m.bootstrap(ctx, a) }}
 		}
 	}
 	return want
 }
 
-// formerAddresses returns the addresses of one known member, cycling through the members over time. A different member
-// may be there now, for example after a lost cluster was restored on a new machine.
-func (m *Mesh) formerAddresses(all map[identity.PeerID][]string, now time.Time) (places []string) {
-	for _, p := range directory.Turn(slices.Sorted(maps.Keys(all)), now) {
-		for _, a := range host.DirectAddrs(all[p]) {
-			if at, ok := host.TextHostPort(a); ok && !slices.Contains(places, at) {
-				places = append(places, at)
-			}
-		}
-	}
-	return places
+// needs reports whether this node wants to stay connected to a peer.
+func (m *Mesh) needs(id peer.ID) bool {
+	d, now := m.directory, time.Now()
+	leader := d.Leader()
+	return leader == m.id.Peer || d.IsVoter(identity.PeerOf(id)) || m.reach.IsRelay(id) || m.probing(now) ||
+		d.Size() <= directory.SmallCluster && !d.Alive(leader, now) || // searchLoop would dial it again
+		slices.ContainsFunc(m.host.OpenProtocols(id), func(name string) bool { return name == host.Relaying || isApplication(name) })
 }
 
-var peerChoiceSeed = maphash.MakeSeed()
-
-// choosePeers returns the members to stay connected to. In a small cluster, that is all of them. Otherwise it is the
-// voters and a sample of the others, preferring those already connected; about as many nodes choose this one. The
-// sample is stable while its members are being dialed, because a changing sample would create extra connections.
-func (m *Mesh) choosePeers(all []identity.PeerID, met map[identity.PeerID]bool, now time.Time) []identity.PeerID {
-	if len(all) <= m.cfg.MaxPeers {
-		return all
-	}
-	l, _ := m.directory.Leadership()
-	living := m.directory.Living(now)
-	type place struct {
-		rank int
-		lot  uint64
-	}
-	places := make(map[identity.PeerID]place, len(all))
-	for _, p := range all {
-		at := place{3, maphash.Comparable(peerChoiceSeed, [2]identity.PeerID{m.id.Peer, p})}
-		switch {
-		case slices.Contains(l.Voters, p):
-			at.rank = 0
-		case met[p]:
-			at.rank = 1
-		case living[p]:
-			at.rank = 2
-		}
-		places[p] = at
-	}
-	slices.SortFunc(all, func(a, b identity.PeerID) int {
-		return cmp.Or(cmp.Compare(places[a].rank, places[b].rank), cmp.Compare(places[a].lot, places[b].lot))
-	})
-	return all[:min(len(all), len(l.Voters)+max(1, m.cfg.MaxPeers/overlayPeerDivisor))]
+func (m *Mesh) connectedTo(p identity.PeerID) bool {
+	id, err := p.Decode()
+	return err == nil && m.host.HandshakeDone(id)
 }
 
-// bootstrap connects to the peer at an address, whose ID is not known in advance.
-func (m *Mesh) bootstrap(ctx context.Context, addr string) error {
-	ctx, cancel := context.WithTimeout(ctx, host.MeetTimeout)
-	defer cancel()
-	info, err := host.WhoIsAt(ctx, m.host.Libp2p(), addr, m.cfg.transports())
+// connect dials a member at all its known addresses. If that fails and mayRelay is true, it asks its other peers for a
+// relayed connection.
+func (m *Mesh) connect(ctx context.Context, p identity.PeerID, mayRelay bool) error {
+	id, err := p.Decode()
 	if err != nil {
-		m.log.Debug("failed to connect to bootstrap address", "address", addr, "err", err)
 		return err
 	}
-	if info.ID == m.self {
-		return host.ErrSelf
+	if !m.host.HandshakeDone(id) {
+		m.host.NoteAddresses(id, m.addressesOf(p))
 	}
-	if err := m.host.Libp2p().Connect(ctx, info); err != nil {
-		return err
+	if err = m.host.Meet(ctx, id); mayRelay && needsRelay(err) && m.reach.DialThroughPeer(ctx, id) == nil {
+		return m.host.Meet(ctx, id)
 	}
-	return m.host.Meet(ctx, info.ID)
+	return err
+}
+
+// needsRelay reports whether a dial failed for want of a network path. A relay does not help with a slow peer.
+func needsRelay(err error) bool {
+	return errors.Is(err, host.ErrUnreachable) && !errors.Is(err, host.ErrSlow)
+}
+
+// addressesOf returns the addresses at which a member may be. Those in its record are outdated if it has moved.
+func (m *Mesh) addressesOf(p identity.PeerID) []string {
+	addrs := m.former.Addresses(p)
+	if a := m.directory.RecordOf(p); a != nil {
+		addrs = a.Addresses
+	}
+	return slices.Concat(addrs, m.host.Sightings.Addresses(p))
+}
+
+// knownPeers returns the other members that are in the directory or have been sighted, in this node's order.
+func (m *Mesh) knownPeers() []identity.PeerID {
+	all := m.directory.Addresses()
+	m.host.Sightings.AddTo(all, time.Now())
+	delete(all, m.id.Peer)
+	return m.shuffled(slices.DeleteFunc(slices.Collect(maps.Keys(all)), m.host.IsRemoved))
+}
+
+// shuffled returns peers in an order that is random but the same on every call, so that different nodes prefer
+// different peers.
+func (m *Mesh) shuffled(peers []identity.PeerID) []identity.PeerID {
+	return slices.SortedFunc(slices.Values(peers), func(a, b identity.PeerID) int {
+		return cmp.Compare(maphash.Comparable(m.seed, a), maphash.Comparable(m.seed, b))
+	})
+}
+
+// scaled returns the duration each for every member of the cluster, but at least least.
+func (m *Mesh) scaled(least, each time.Duration) time.Duration {
+	return max(least, time.Duration(m.directory.Size())*each)
+}
+
+// spread returns this node's delay for an action that all workers of a large cluster take together, such that they are
+// on average the duration each apart. It is zero for voters and in small clusters.
+func (m *Mesh) spread(each time.Duration) time.Duration {
+	size := m.directory.Size()
+	if size <= directory.SmallCluster || m.directory.IsVoter(m.id.Peer) {
+		return 0
+	}
+	return time.Duration(1+maphash.Comparable(m.seed, m.id.Peer)%directory.MaxNodes) * each * time.Duration(size) / directory.MaxNodes
 }
 
 // evictRemoved deletes removed members from the directory, closes their connections and rejects them from then on.
@@ -214,36 +231,4 @@ func (m *Mesh) evictRemoved(removed []identity.PeerID) {
 	m.directory.ForgetAll(removed)
 	m.former.Forget(removed)
 	m.host.Remove(removed)
-}
-
-// busyGrace is how much longer to wait for a peer's heartbeats while other data is arriving from it. On a slow link,
-// heartbeats can wait for seconds behind a large transfer, and closing the connection would restart that transfer.
-const busyGrace = 15 * time.Second
-
-// watchLiveness periodically re-evaluates which peers are alive. It closes the connections of peers that stay
-// unresponsive, so that streams to them fail and callers can fail over.
-func (m *Mesh) watchLiveness(ctx context.Context) error {
-	var busy map[identity.PeerID]time.Time // when each peer that is still sending data first missed its heartbeats
-	for {
-		now, before := time.Now(), busy
-		silent, next := m.directory.Expire(now)
-		busy = make(map[identity.PeerID]time.Time, len(silent))
-		for _, p := range silent {
-			id, err := p.Decode()
-			if err != nil {
-				continue
-			}
-			if since := cmp.Or(before[p], now); now.Sub(since) < busyGrace && now.Sub(m.host.Heard(id)) < m.cfg.AliveTimeout {
-				busy[p] = since
-				continue
-			}
-			m.log.Info("closing connection to unresponsive peer", "peer", p)
-			m.host.Go(func(context.Context) { _ = m.host.Libp2p().Network().ClosePeer(id) })
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(time.Until(next)):
-		}
-	}
 }

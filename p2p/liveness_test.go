@@ -132,7 +132,7 @@ func TestFrozenAndKilledPeersAreNoticed_Long(t *testing.T) {
 func TestBusyConnectionSurvivesMissedHeartbeats_Long(t *testing.T) {
 	t.Parallel()
 	const alive = 2 * time.Second
-	c := p2ptest.New(t, 2, func(c *p2p.Config) { withDebugLog(c); c.AliveTimeout = alive })
+	c := p2ptest.New(t, 2, func(c *p2p.Config) { withDebugLog(c); c.AliveTimeout, c.Legacy = alive, true })
 	for i := range 2 {
 		c.Mesh(i).Handle("pulse/1", func(_ context.Context, s host.Stream) { _, _ = io.Copy(io.Discard, s); _ = s.Reset() })
 	}
@@ -243,21 +243,5 @@ func TestRecordsReachEveryone(t *testing.T) {
 			n, ok := c.Mesh(i).Directory().Node(c.Mesh(2).ID())
 			return ok && n.Name == "renamed" && n.API == r.API && n.AgentAPI == r.AgentAPI && n.Labels["zone"] == "a" && len(n.Addresses) > 0
 		})
-	}
-}
-
-// When there are more nodes than each one connects to, gossip reaches the rest.
-func TestOverlayKnowsEveryone_Long(t *testing.T) {
-	c := p2ptest.New(t, 9, func(cfg *p2p.Config) { cfg.MaxPeers = 3 })
-	c.Lead(3, 1, 3, 4, 5)
-	for i := range c.Len() {
-		p2ptest.Eventually(t, c.Mesh(i), func() bool {
-			l, ok := c.Mesh(i).Directory().Leadership()
-			return ok && l.Leader == c.Mesh(3).ID()
-		})
-	}
-	c.Mesh(0).Handle("echo", func(_ context.Context, s host.Stream) { _ = s.Close() })
-	for i := 1; i < c.Len(); i++ {
-		_ = dial(t, c.Mesh(i), c.Mesh(0).ID(), "echo").Close()
 	}
 }

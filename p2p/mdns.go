@@ -3,67 +3,106 @@ package p2p
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/p2p/discovery/mdns"
 
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
 )
 
-const addressCheckInterval = 5 * time.Second // how often to check whether this node's addresses have changed
+// Every node on a LAN receives every multicast DNS query and every response, so the cost grows with the product of the
+// nodes that query and the nodes that respond. A node therefore queries only when it has had no leader for a while. In
+// a large cluster, only the voters respond.
 
-// advertiseMDNS advertises this node by multicast DNS. When the node's addresses change, it restarts the advertisement
-// and announces a new record.
-func (m *Mesh) advertiseMDNS(ctx context.Context) error {
-	for {
-		at, stop := host.Dialable(m.host.Libp2p().Addrs()), func() {}
+const (
+	addressCheckInterval = 5 * time.Second        // how often to check whether this node's addresses have changed
+	browseAfter          = time.Second            // how long a node is without a leader before it sends queries
+	browseAfterEach      = 500 * time.Millisecond // in a large cluster, the workers start this far apart
+)
+
+// watchAddresses announces a new record when this node's addresses change, and runs multicast DNS.
+func (m *Mesh) watchAddresses(ctx context.Context) error {
+	advertiser, browser := toggle{start: m.advertise}, toggle{start: func() func() { return m.browse(ctx) }}
+	defer advertiser.set(false)
+	defer browser.set(false)
+	addrs, ledAt := host.Dialable(m.host.Libp2p().Addrs()), time.Now()
+	for leaderless := true; ; {
+		changed, now := m.directory.CoreChanged(), time.Now()
+		if current := host.Dialable(m.host.Libp2p().Addrs()); !slices.Equal(addrs, current) {
+			m.log.Info("node addresses changed", "before", addrs, "now", current)
+			addrs = current
+			advertiser.set(false)
+			browser.set(false)
+			m.republishRecord()
+		}
+		if !leaderless {
+			ledAt = now
+		}
+		leaderless = !m.leads() && !m.followsLeader()
+		wait, untilBrowse := addressCheckInterval, ledAt.Add(browseAfter+m.spread(browseAfterEach)).Sub(now)
+		if leaderless && untilBrowse > 0 {
+			wait = min(wait, untilBrowse)
+		}
 		if !m.cfg.NoMDNS {
-			stop = m.startMDNS()
+			browser.set(leaderless && untilBrowse <= 0)
+			fed, _ := m.directory.Feed(now) // a node that has just joined learns the size of the cluster from the feed
+			small := m.directory.Size() <= directory.SmallCluster && (fed || m.probing(now) || browser.on() || advertiser.on())
+			advertiser.set(small || m.directory.IsVoter(m.id.Peer))
 		}
-		moved := m.awaitAddressChange(ctx, at)
-		stop()
-		if !moved {
-			return nil
-		}
-		m.log.Info("node addresses changed", "before", at, "now", host.Dialable(m.host.Libp2p().Addrs()))
-		m.republishRecord()
-	}
-}
-
-// awaitAddressChange blocks until the node's addresses differ from at. It returns false if ctx is done first.
-func (m *Mesh) awaitAddressChange(ctx context.Context, at []string) bool {
-	tick := time.NewTicker(addressCheckInterval)
-	defer tick.Stop()
-	for slices.Equal(at, host.Dialable(m.host.Libp2p().Addrs())) {
 		select {
 		case <-ctx.Done():
-			return false
-		case <-tick.C:
+			return nil
+		case <-changed:
+		case <-time.After(wait):
 		}
 	}
-	return true
 }
 
-// startMDNS advertises this node's current addresses and records the members that it discovers, until stop is called.
-// If multicast is unavailable, as in some containers and restricted networks, the mesh works without it.
-func (m *Mesh) startMDNS() (stop func()) {
-	s := mdns.NewMdnsService(m.host.Libp2p(), host.MDNSService(m.id.Cluster), found(func(info peer.AddrInfo) {
-		m.noteSeen(info)
-	}))
-	if err := s.Start(); err != nil {
+// toggle starts and stops a background activity.
+type toggle struct {
+	start func() (stop func())
+	stop  func() // nil while the activity is off
+}
+
+func (t *toggle) on() bool { return t.stop != nil }
+
+func (t *toggle) set(on bool) {
+	switch {
+	case on && !t.on():
+		t.stop = t.start()
+	case !on && t.on():
+		t.stop()
+		t.stop = nil
+	}
+}
+
+// advertise responds to queries until stop is called. If multicast is unavailable, as in some containers and restricted
+// networks, the mesh works without it.
+func (m *Mesh) advertise() (stop func()) {
+	stop, err := m.host.Advertise()
+	if err != nil {
 		m.log.Info("multicast DNS discovery is unavailable", "err", err)
+		return func() {}
 	}
-	return func() {
-		if err := s.Close(); err != nil {
-			m.log.Debug("failed to stop multicast DNS", "err", err)
-		}
-	}
+	return stop
 }
 
-func (m *Mesh) noteSeen(info peer.AddrInfo) {
+// browse sends queries and visits the members that respond, until stop is called.
+func (m *Mesh) browse(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		if err := host.LookAround(ctx, m.id.Cluster, m.handleDiscovered); err != nil {
+			m.log.Debug("multicast DNS query failed", "err", err)
+		}
+	})
+	return func() { cancel(); wg.Wait() }
+}
+
+func (m *Mesh) handleDiscovered(info peer.AddrInfo) {
 	if info.ID == m.self || len(info.Addrs) == 0 {
 		return
 	}
@@ -71,12 +110,11 @@ func (m *Mesh) noteSeen(info peer.AddrInfo) {
 	for _, a := range info.Addrs[:min(len(info.Addrs), directory.MaxAddresses)] {
 		addrs = append(addrs, a.String())
 	}
-	if m.host.Sightings.Note(identity.PeerOf(info.ID), addrs, time.Now()) {
-		poke(m.redial)
+	p := identity.PeerOf(info.ID)
+	if m.host.Sightings.Note(p, addrs, time.Now()) && !m.connectedTo(p) && m.discoveries.Enter(string(p)) {
+		m.host.Go(func(ctx context.Context) {
+			defer m.discoveries.Leave(string(p))
+			_ = m.visit(ctx, p) // searchLoop tries again
+		})
 	}
 }
-
-type found func(peer.AddrInfo)
-
-// HandlePeerFound implements mdns.Notifee.
-func (f found) HandlePeerFound(info peer.AddrInfo) { f(info) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"log/slog"
 	"net"
 	"slices"
@@ -11,13 +12,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/p2p/host"
-
 	"github.com/libp2p/go-libp2p/core/peer"
-	ma "github.com/multiformats/go-multiaddr"
 	"golang.org/x/sync/errgroup"
 
 	"muster/p2p/directory"
+	"muster/p2p/host"
 	"muster/p2p/identity"
 	"muster/p2p/join"
 	"muster/p2p/reach"
@@ -36,17 +35,22 @@ type Mesh struct {
 	reach     *reach.Reach
 	admission *join.Server
 	wakers    // channels that wake the background goroutines
+	sessions  sessions
+	watch     watch
+	created   time.Time
+	seed      maphash.Seed // determines this node's order of peers and its place in staggered actions
 
 	invalidLog        host.LogLimiter // rate-limits log messages about invalid announcements
+	discoveries       *host.Limit     // limits the visits that multicast DNS triggers
 	incomingExchanges *host.Limit     // limits incoming directory exchanges
-	outgoingExchanges *host.Limit     // limits the outgoing exchanges that heartbeats trigger
+	outgoingExchanges *host.Limit     // limits the outgoing exchanges that pulses trigger
 	exchangeSem       chan struct{}   // semaphore held during an outgoing exchange
-	first             firstExchange
+	exchanged         atomic.Bool     // an exchange has completed since startup
 
-	issuing        atomic.Uint64 // number of the CA that currently issues certificates
-	fullyConnected atomic.Bool   // in overlay mode, whether all chosen peers are connected
-	started        atomic.Bool
-	announcing     sync.Mutex // held while creating and applying this node's own announcements; acquired before mu
+	lastPulse  atomic.Pointer[time.Time] // when a legacy peer last sent a heartbeat
+	issuing    atomic.Uint64             // number of the CA that currently issues certificates
+	started    atomic.Bool
+	announcing sync.Mutex // held while creating and applying this node's own announcements; acquired before mu
 
 	mu       sync.Mutex
 	record   directory.Record
@@ -56,16 +60,24 @@ type Mesh struct {
 
 // wakers holds the channels that signal work to a Mesh's background goroutines.
 type wakers struct {
-	redial       chan struct{} // wakes connectLoop
-	announceNow  chan struct{} // wakes announceLoop to send a changed announcement
-	reannounce   chan struct{} // wakes announceLoop to repeat the record for new peers
-	renewing     chan struct{} // wakes renewCertificateLoop
-	outdatedList chan struct{} // wakes fetchRemovedLoop
+	redial           chan struct{} // wakes connectLoop
+	research         chan struct{} // wakes searchLoop
+	refollow         chan struct{} // wakes followLoop
+	announceNow      chan struct{} // wakes announceLoop to send a changed announcement
+	legacyMet        chan struct{} // wakes repeatLoop
+	renewing         chan struct{} // wakes renewCertificateLoop
+	outdatedList     chan struct{} // wakes fetchRemovedLoop
+	unstoredRotation chan struct{} // wakes retryRotationLoop
+
+	forward chan *directory.Announcement // records for announceLoop to gossip to legacy nodes
 }
 
 func newWakers() wakers {
 	one := func() chan struct{} { return make(chan struct{}, 1) }
-	return wakers{redial: one(), announceNow: one(), reannounce: one(), renewing: one(), outdatedList: one()}
+	return wakers{
+		redial: one(), research: one(), refollow: one(), announceNow: one(), legacyMet: one(), renewing: one(),
+		outdatedList: one(), unstoredRotation: one(), forward: make(chan *directory.Announcement, 64),
+	}
 }
 
 // New loads the node's identity and returns a Mesh. The Mesh neither listens nor dials until Run is called.
@@ -91,7 +103,8 @@ func New(cfg Config) (*Mesh, error) {
 	m := &Mesh{
 		cfg: cfg, log: cfg.Log, id: id, self: self, directory: directory.New(id.Peer, cfg.AliveTimeout), wakers: newWakers(),
 		incomingExchanges: host.NewLimit(maxExchangesEach, maxExchanges), outgoingExchanges: host.NewLimit(1, maxExchanges),
-		exchangeSem: make(chan struct{}, 1), first: newFirstExchange(), record: directory.Record{Name: cfg.Name},
+		exchangeSem: make(chan struct{}, 1), record: directory.Record{Name: cfg.Name},
+		discoveries: host.NewLimit(1, maxConcurrentDials), created: time.Now(), seed: maphash.MakeSeed(),
 	}
 	if m.host, err = m.newHost(); err != nil {
 		return nil, fmt.Errorf("mesh: %w", err)
@@ -127,7 +140,7 @@ func (m *Mesh) newHost() (*host.Host, error) {
 	return host.New(host.Config{
 		Identity: m.id, Directory: m.directory, Listen: listen, Advertise: advertise, Transports: m.cfg.transports(), Transport: m.cfg.Transport,
 		Negotiation: m.cfg.NegotiationTimeout, Began: m.cfg.Clock(), Allow: m.cfg.Allow, AllowDirect: m.cfg.AllowDirect,
-		Notify: m.handleHostEvent, Log: m.log,
+		Legacy: m.cfg.Legacy, Notify: m.handleHostEvent, Log: m.log,
 	}), nil
 }
 
@@ -135,30 +148,46 @@ func (m *Mesh) newHost() (*host.Host, error) {
 func (m *Mesh) registerHandlers() {
 	m.host.HandleLimited(exchangeProtocol, m.incomingExchanges, m.answerExchange)
 	m.host.HandleLimited(removedProtocol, m.incomingExchanges, m.answerRemoved)
-	m.host.Handle(heartbeatProtocol, m.answerHeartbeats)
+	m.host.HandleLimited(sessionProtocol, host.NewLimit(maxFeedsEach, 4*directory.MaxNodes), m.runSession)
+	m.host.HandleLimited(feedProtocol, host.NewLimit(maxFeedsEach, 4*directory.MaxNodes), m.serveFeed)
+	m.host.Handle(pulseProtocol, m.answerPulses)
 }
 
 // handleHostEvent reacts to changes in this node's connections.
 func (m *Mesh) handleHostEvent(e host.Event) {
 	switch e := e.(type) {
 	case host.Met:
-		m.reach.Wake()
-		if e.Dialled {
+		m.handleConnectionChange(e.Peer)
+		legacy := m.host.IsLegacy(e.Peer)
+		if legacy && e.Dialled {
 			m.host.Go(func(ctx context.Context) { m.exchange(ctx, e.Peer) })
 		}
-		if m.self < e.Peer {
-			m.host.Go(func(ctx context.Context) { m.heartbeatLoop(ctx, e.Peer, e.Conn) })
+		switch {
+		case m.self > e.Peer:
+		case legacy:
+			m.host.Go(func(ctx context.Context) { m.pulseLoop(ctx, e.Peer, e.Conn) })
+		default:
+			m.host.Go(func(ctx context.Context) { m.openSessions(ctx, e.Peer, e.Conn) })
 		}
 	case host.Parted:
-		m.reach.Wake()
-		poke(m.redial)
-	case host.Lost:
-		poke(m.reannounce) // the peer may be alive and can then learn about this node through gossip
-		m.reach.Forget(e.Peer)
+		m.handleConnectionChange(e.Peer)
+		if p := identity.PeerOf(e.Peer); m.leads() && !m.connectedTo(p) && m.directory.Alive(p, time.Now()) {
+			m.host.Go(func(ctx context.Context) { m.checkEnded(ctx, p) })
+		}
 	case host.Introduced:
 		if m.applyRotation(e.Handover, nil) {
 			m.republishRecord()
 		}
+	}
+}
+
+// handleConnectionChange wakes the goroutines that depend on whether a peer is connected.
+func (m *Mesh) handleConnectionChange(p peer.ID) {
+	m.reach.Wake()
+	poke(m.redial)
+	if identity.PeerOf(p) == m.directory.Leader() {
+		poke(m.refollow)
+		poke(m.research)
 	}
 }
 
@@ -189,12 +218,12 @@ func (m *Mesh) Run(ctx context.Context) error {
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return m.announceLoop(ctx, gossip) })
-	g.Go(func() error { return m.connectLoop(ctx) })
-	g.Go(func() error { return m.watchLiveness(ctx) })
-	g.Go(func() error { return m.renewCertificateLoop(ctx) })
-	g.Go(func() error { return m.reach.Run(ctx) })
-	g.Go(func() error { return m.fetchRemovedLoop(ctx) })
-	g.Go(func() error { return m.advertiseMDNS(ctx) })
+	for _, loop := range []func(context.Context) error{
+		m.connectLoop, m.searchLoop, m.followLoop, m.watchLiveness, m.reach.Run, m.watchAddresses, m.saveLoop,
+		m.renewCertificateLoop, m.retryRotationLoop, m.fetchRemovedLoop, m.repeatLoop,
+	} {
+		g.Go(func() error { return loop(ctx) })
+	}
 	return g.Wait()
 }
 
@@ -228,14 +257,31 @@ func (m *Mesh) Handle(protocol string, f func(ctx context.Context, s host.Stream
 // Listener returns a net.Listener for the incoming streams of a protocol.
 func (m *Mesh) Listener(protocol string) net.Listener { return m.host.Listener(protocol) }
 
-// Dial opens a stream to a member.
+// Dial opens a stream to a member. It connects to the member if necessary, through a relay if there is no other way.
 func (m *Mesh) Dial(ctx context.Context, to identity.PeerID, protocol string) (host.Stream, error) {
-	return m.host.Dial(ctx, to, protocol)
+	return m.dial(ctx, to, protocol, m.host.Dial)
 }
 
 // DialEarly is like Dial, but does not wait for the member to accept the stream. Use it when the dialer writes first.
 func (m *Mesh) DialEarly(ctx context.Context, to identity.PeerID, protocol string) (host.Stream, error) {
-	return m.host.DialEarly(ctx, to, protocol)
+	return m.dial(ctx, to, protocol, m.host.DialEarly)
+}
+
+type dialFunc func(ctx context.Context, to identity.PeerID, protocol string) (host.Stream, error)
+
+func (m *Mesh) dial(ctx context.Context, to identity.PeerID, protocol string, open dialFunc) (host.Stream, error) {
+	id, _ := to.Decode() // open reports an invalid ID
+	// connectLoop looks after the voters. If all workers asked for a relay to a dead leader, they would delay the election.
+	onDemand := id != "" && to != m.id.Peer && !m.directory.IsVoter(to) && !m.host.HandshakeDone(id)
+	if live, complete := m.directory.Feed(time.Now()); onDemand && live && !complete && m.directory.RecordOf(to) == nil {
+		m.AwaitDirectory(ctx)
+	}
+	s, err := open(ctx, to, protocol)
+	if onDemand && needsRelay(err) && m.directory.Alive(to, time.Now()) && m.reach.DialThroughPeer(ctx, id) == nil {
+		s, err = open(ctx, to, protocol)
+	}
+	m.sessions.wake(id)
+	return s, err
 }
 
 // DialSide is like DialEarly, but uses a separate connection for small messages that must not wait behind other
@@ -299,45 +345,6 @@ func (m *Mesh) Addresses() []string {
 	default:
 		return nil
 	}
-}
-
-// Token returns a join token with the secret that this node joined with. That secret may have expired.
-func (m *Mesh) Token() identity.Token { return m.TokenWith(m.id.Secret) }
-
-// TokenWith builds a join token from a secret and the addresses of the live members. This node comes first, except that
-// nodes that need a relay come last.
-func (m *Mesh) TokenWith(secret []byte) identity.Token {
-	var addrs []string
-	add := func(texts []string) {
-		for _, text := range texts {
-			a, err := ma.NewMultiaddr(text)
-			if err != nil {
-				continue
-			}
-			if hp, ok := host.TextHostPort(a); ok && !slices.Contains(addrs, hp) {
-				addrs = append(addrs, hp)
-			}
-		}
-	}
-	nodes := slices.DeleteFunc(m.directory.Nodes(), func(n directory.Node) bool { return !n.Alive || n.Peer == m.id.Peer })
-	relayed := func(n directory.Node) bool { return n.Reach == directory.ReachRelayed }
-	mine := directory.Node{Addresses: m.Addresses(), Reach: m.reach.Verdict()}
-	nodes = append([]directory.Node{mine}, nodes...)
-	slices.SortStableFunc(nodes, func(a, b directory.Node) int {
-		switch {
-		case relayed(a) == relayed(b):
-			return 0
-		case relayed(b):
-			return -1
-		}
-		return 1
-	})
-	for _, n := range nodes {
-		if len(addrs) < identity.MaxTokenAddrs {
-			add(n.Addresses)
-		}
-	}
-	return m.id.Token(secret, addrs)
 }
 
 // SetAdmitter sets the Admitter that handles join requests while this node is the leader.

@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"time"
@@ -9,9 +10,7 @@ import (
 	"muster/p2p/identity"
 )
 
-const (
-	savePeersInterval = 2 * time.Second // minimum time between saves; unchanged files are not rewritten
-)
+const savePeersInterval = 2 * time.Second // minimum time between saves; unchanged files are not rewritten
 
 // loadPeers loads the member addresses saved by an earlier run. They let the node connect before it has received the
 // directory.
@@ -21,39 +20,53 @@ func (m *Mesh) loadPeers() {
 		m.log.Warn("failed to load saved peers", "err", err)
 	}
 	for p, addrs := range known {
-		id, err := p.Decode()
-		if err != nil || p == m.id.Peer {
-			continue
+		m.remember(p, addrs)
+	}
+	m.host.Prioritize(m.directory.LastVoters())
+}
+
+// remember records the addresses of a member whose record this node does not have.
+func (m *Mesh) remember(p identity.PeerID, addrs []string) {
+	id, err := p.Decode()
+	if err != nil || p == m.id.Peer {
+		return
+	}
+	m.host.Sightings.Note(p, addrs, time.Now())
+	m.former.Note(map[identity.PeerID][]string{p: addrs}, time.Now())
+	m.host.NoteAddresses(id, addrs)
+}
+
+// saveLoop saves the peers after each change of the directory.
+func (m *Mesh) saveLoop(ctx context.Context) error {
+	for {
+		changed := m.directory.Changed()
+		m.savePeers()
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
 		}
-		m.host.Sightings.Note(p, addrs, time.Now())
-		m.former.Note(map[identity.PeerID][]string{p: addrs}, time.Now())
-		m.host.NoteAddresses(id, addrs)
+		sleep(ctx, m.scaled(savePeersInterval, time.Millisecond))
 	}
 }
 
 // Met reports whether this node knows another member, or knew one before it restarted.
 func (m *Mesh) Met() bool {
-	return m.host.Sightings.Any() || len(m.directory.Nodes()) > 1
+	return m.host.Sightings.Any() || len(m.directory.Addresses()) > 0
 }
 
 // savePeers saves the known leadership and up to directory.MaxRemembered member addresses. Voters come first, then the
 // other current members, then members that have dropped out of the directory.
 func (m *Mesh) savePeers() {
 	if err := m.directory.Save(m.cfg.Dir); err != nil {
-		m.log.Warn("not remembered", "err", err)
+		m.log.Warn("failed to save leadership", "err", err)
 	}
 	all := m.directory.Addresses()
-	l, _ := m.directory.Leadership()
-	peers := slices.DeleteFunc(slices.Clone(l.Voters), func(p identity.PeerID) bool { return all[p] == nil })
-	peers = append(peers, slices.Sorted(maps.Keys(all))...)
-	for _, p := range m.former.Except(all, time.Now()) {
-		all[p] = m.former.Addresses(p)
-		peers = append(peers, p)
-	}
+	m.former.Note(all, time.Now())
 	known := map[identity.PeerID][]string{}
-	for _, p := range peers {
-		if len(known) < directory.MaxRemembered {
-			known[p] = all[p]
+	for _, p := range slices.Concat(m.directory.LastVoters(), slices.Sorted(maps.Keys(all)), m.former.Except(all, time.Now())) {
+		if addrs := m.former.Addresses(p); len(addrs) > 0 && len(known) < directory.MaxRemembered {
+			known[p] = addrs
 		}
 	}
 	if len(known) == 0 {

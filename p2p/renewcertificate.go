@@ -65,7 +65,7 @@ func (m *Mesh) renewCertificateLoop(ctx context.Context) error {
 
 // renewSpread returns a random delay that spreads the renewals of all members over time.
 func (m *Mesh) renewSpread() time.Duration {
-	return rand.N(time.Duration(1+len(m.directory.Nodes())) * renewEach)
+	return rand.N(time.Duration(1+m.directory.Size()) * renewEach)
 }
 
 // renew requests a new certificate from the leader and stores it.

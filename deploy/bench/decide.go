@@ -42,7 +42,7 @@ var workloads = map[string]func() (taken, error){
 	"register-10k":       admission,
 	"state-40k":          state,
 	"read-interference":  interference,
-	"meshes-50":          func() (taken, error) { return meshes(50, 0) },
+	"meshes-50":          func() (taken, error) { return meshes(50) },
 	"heartbeats-1k":      func() (taken, error) { return heartbeats(1000) },
 	"heartbeats-10k":     func() (taken, error) { return heartbeats(10_000) },
 	"page-first-paint":   func() (taken, error) { return looking(firstPaint) },

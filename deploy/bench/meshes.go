@@ -12,7 +12,7 @@ import (
 
 // meshes runs the meshes of many nodes in one process. It measures the seconds until every node knows all others, and
 // the cost per node.
-func meshes(nodes, peers int) (taken, error) {
+func meshes(nodes int) (taken, error) {
 	if err := manyFiles(); err != nil {
 		return taken{}, err
 	}
@@ -26,7 +26,7 @@ func meshes(nodes, peers int) (taken, error) {
 	var used []time.Duration
 	var resident float64
 	var failed error
-	report, err := sim.Meshes{Nodes: nodes, Peers: peers, Dir: dir}.Run(ctx, func() {
+	report, err := sim.Meshes{Nodes: nodes, Dir: dir}.Run(ctx, func() {
 		now, err := ownCPU()
 		if err == nil {
 			resident, err = statusMB("/proc/self/status", "VmRSS")

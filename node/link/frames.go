@@ -16,15 +16,18 @@ import (
 )
 
 const (
-	keepalive    = 2500 * time.Millisecond // interval between empty frames on an idle link
-	silence      = 8 * time.Second         // the link is closed if nothing is received for this long
-	helloTimeout = 3 * time.Second         // for dialing and for the handshake
-	writeTimeout = 10 * time.Second        // for writing one chunk
-	chunkSize    = 16 << 10                // size of a chunk in bytes
-	burstSize    = 64 << 10                // frames are batched up to this many bytes
-	keptSize     = 4 << 10                 // buffer size of an idle link in bytes, per direction
-	queueSize    = 16384                   // maximum number of queued messages per link
-	maxFrame     = 64 << 20                // bytes
+	keepalive = 2500 * time.Millisecond // interval between empty frames on an idle link that the mesh does not monitor
+	silence   = 8 * time.Second         // such a link is closed if nothing is received for this long
+	// The mesh detects a dead peer, so these timeouts only need to catch a stuck one. They are long because giving up on
+	// a busy leader would only make it repeat its work.
+	helloTimeout = 30 * time.Second // for dialing and for the handshake
+	writeTimeout = time.Minute      // for writing one chunk
+
+	chunkSize = 16 << 10 // size of a chunk in bytes
+	burstSize = 64 << 10 // frames are batched up to this many bytes
+	keptSize  = 4 << 10  // buffer size of an idle link in bytes, per direction
+	queueSize = 16384    // maximum number of queued messages per link
+	maxFrame  = 64 << 20 // bytes
 )
 
 // errLarge means that a frame is larger than any that this version writes.
@@ -38,6 +41,7 @@ type frames struct {
 	buf []byte // body of the most recently read frame
 	out []byte // frames that are batched for the next write
 
+	monitored    bool // the mesh on both nodes monitors the connection, so the link needs no keepalives
 	peerInflates bool
 	inflated     bytes.Reader // decompressed frames, which are read before the stream
 }
@@ -152,18 +156,24 @@ func (f *frames) write(m proto.Message, flush bool) error {
 
 // writeHello sends this side's hello.
 func (f *frames) writeHello(term uint64) error {
-	return f.write(newHello(term), true)
+	return f.write(f.newHello(term), true)
 }
 
-func newHello(term uint64) *protocol.Hello {
-	return &protocol.Hello{Term: &term, Inflates: proto.Bool(true)}
+func (f *frames) newHello(term uint64) *protocol.Hello {
+	return &protocol.Hello{Term: &term, Inflates: proto.Bool(true), Monitored: proto.Bool(isMonitored(f.s))}
+}
+
+// isMonitored reports whether the mesh closes s when its peer stops responding.
+func isMonitored(s Stream) bool {
+	_, monitored := s.(interface{ Monitored() })
+	return monitored
 }
 
 // readHello reads the peer's hello.
 func (f *frames) readHello() (*protocol.Hello, error) {
 	hello := &protocol.Hello{}
 	_, err := f.read(hello)
-	f.peerInflates = hello.GetInflates()
+	f.peerInflates, f.monitored = hello.GetInflates(), hello.GetMonitored() && isMonitored(f.s)
 	return hello, err
 }
 
@@ -178,17 +188,23 @@ func (f *frames) handshake(exchange func() error) error {
 	return f.s.SetDeadline(time.Time{})
 }
 
-// pump writes the messages from q until q is closed and empty. It sends keepalives while it is idle.
+// pump writes the messages from q until q is closed and empty. It sends keepalives while it is idle, unless
+// the link is monitored.
 func pump[M proto.Message](ctx context.Context, f *frames, q *queue[M], empty M) error {
 	idle := time.NewTimer(keepalive)
 	defer idle.Stop()
+	if f.monitored {
+		idle.Stop()
+	}
 	for {
 		m, ok, more, err := q.tryPop()
 		if err != nil {
 			return err
 		}
 		if !ok {
-			idle.Reset(keepalive)
+			if !f.monitored {
+				idle.Reset(keepalive)
+			}
 			select {
 			case <-ctx.Done():
 				return context.Cause(ctx)
@@ -206,7 +222,9 @@ func pump[M proto.Message](ctx context.Context, f *frames, q *queue[M], empty M)
 
 // drain passes incoming messages to r until the stream is closed or times out.
 func drain[M proto.Message](f *frames, fresh func() M, r func(M) error) error {
-	f.p.silence = silence
+	if !f.monitored {
+		f.p.silence = silence
+	}
 	for {
 		m := fresh()
 		some, err := f.read(m)

@@ -13,7 +13,7 @@ import (
 )
 
 // Stream is a connection between two nodes, authenticated by the mesh. If it also has a method Reset() error, that
-// method is used to abort the link.
+// method is used to abort the link. A method Monitored() marks a stream that needs no keepalives.
 type Stream interface {
 	io.ReadWriteCloser
 	SetDeadline(t time.Time) error

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/protocol"
+	"muster/p2p/backoff"
 )
 
 // ErrNoLeader means that there is currently no link to a leader.
@@ -89,10 +90,11 @@ func (u *Uplink[Out, In]) set(s *sender[Out]) {
 // with lower terms afterwards, so a bogus term would lock them out.
 const maxAhead = 1000
 
-// Backoff between attempts to connect to a leader.
+// Backoff between attempts to connect to a leader. In a large cluster both limits grow with the number of nodes, which
+// all retry at the same time.
 const (
-	backoffFirst = 20 * time.Millisecond
-	backoffLast  = time.Second
+	backoffFirst, backoffFirstEach = 20 * time.Millisecond, 500 * time.Microsecond
+	backoffLast, backoffLastEach   = time.Second, 2 * time.Millisecond
 )
 
 // Connections to a new leader are staggered: connectBurst nodes may connect immediately, and the rest at about
@@ -128,20 +130,21 @@ func (u *Uplink[Out, In]) staggerConnect(ctx context.Context, leader Leadership)
 
 // Run maintains the link until ctx is canceled.
 func (u *Uplink[Out, In]) Run(ctx context.Context, user User[In]) error {
-	backoff := backoffFirst
+	var retry backoff.Backoff
 	var met Leadership
 	for ctx.Err() == nil {
 		changed := u.locator.Changed()
 		leader, ok := u.locator.Leader()
 		if !ok {
-			wait(ctx, changed, time.Second)
+			wait(ctx, changed, time.Minute)
 			continue
 		}
 		if leader != met {
 			if !u.staggerConnect(ctx, leader) {
 				continue
 			}
-			met, backoff = leader, backoffFirst // a new leader may need a moment before it accepts links
+			met = leader
+			retry.Reset() // a new leader may need a moment before it accepts links
 		}
 		began := time.Now()
 		err := u.connect(ctx, leader, user)
@@ -149,11 +152,12 @@ func (u *Uplink[Out, In]) Run(ctx context.Context, user User[In]) error {
 			break
 		}
 		u.log.Debug("link ended", "peer", leader.Peer, "term", leader.Term, "err", err)
-		if time.Since(began) > backoffLast {
-			backoff = backoffFirst
+		nodes := time.Duration(u.locator.Followers())
+		retry.Min, retry.Max = max(backoffFirst, nodes*backoffFirstEach), max(backoffLast, nodes*backoffLastEach)
+		if time.Since(began) > retry.Max {
+			retry.Reset()
 		}
-		wait(ctx, changed, backoff+rand.N(backoff))
-		backoff = min(2*backoff, backoffLast)
+		wait(ctx, changed, retry.Next())
 	}
 	return nil
 }
@@ -239,7 +243,7 @@ func (l *attempt[Out, In]) remote(ctx context.Context) error {
 func (l *attempt[Out, In]) exchangeHellos(f *frames) error {
 	var hello *protocol.Hello
 	err := f.handshake(func() (err error) {
-		own := newHello(l.leader.Term)
+		own := f.newHello(l.leader.Term)
 		if u, ok := l.user.(helloExtender); ok {
 			u.extendHello(own)
 		}

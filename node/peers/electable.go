@@ -2,6 +2,7 @@ package peers
 
 import (
 	"strconv"
+	"time"
 
 	"muster/consensus/elect"
 	"muster/node/config"
@@ -57,11 +58,10 @@ func wantedVoters(d directory.Node) int {
 // Electable returns the nodes to consider when choosing voters, each marked as eligible or not.
 func (p *Peers) Electable() []elect.Node {
 	var nodes []elect.Node
-	all := p.mesh.Directory().Nodes()
-	for _, d := range all {
+	for _, d := range p.mesh.Directory().Nodes() {
 		reaches, _ := strconv.Atoi(d.Labels[ReachesLabel]) // 0 if the label is missing
 		if d.Peer == p.mesh.ID() {
-			reaches = Answering(all)
+			reaches = p.mesh.Directory().CountResponding(time.Now())
 		}
 		nodes = append(nodes, elect.Node{
 			ID: string(d.Peer), Alive: d.Alive && d.Labels[FaultLabel] == "", Since: d.Started, Zone: d.Labels[ZoneLabel],
@@ -78,14 +78,4 @@ func (p *Peers) Electable() []elect.Node {
 		}
 	})
 	return nodes
-}
-
-// Answering returns the number of nodes that this node sees as alive.
-func Answering(nodes []directory.Node) (count int) {
-	for _, d := range nodes {
-		if d.Alive {
-			count++
-		}
-	}
-	return count
 }

@@ -122,7 +122,7 @@ func (p *Peers) Find(ctx context.Context, text string) (directory.Node, error) {
 	if text == "" || text == string(self) {
 		return directory.Node{Peer: self}, nil
 	}
-	if d, known := p.mesh.Directory().Node(identity.PeerID(text)); known {
+	if d, known := p.mesh.Directory().Node(identity.PeerID(text)); known && d.Alive {
 		return d, nil
 	}
 	d, err := p.pick(ctx, text)
@@ -134,6 +134,7 @@ func (p *Peers) Find(ctx context.Context, text string) (directory.Node, error) {
 
 // pick searches the directory first, and then all members.
 func (p *Peers) pick(ctx context.Context, text string) (directory.Node, error) {
+	p.mesh.AwaitDirectory(ctx)
 	if d, err := Pick(p.mesh.Directory().Nodes(), CalledAs, text); err == nil {
 		return d, nil
 	}

@@ -2,6 +2,7 @@ package peers
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"sync"
 	"time"
@@ -49,7 +50,8 @@ func (v NodesView) TurnedAway() bool {
 }
 
 // Nodes returns the members that this node knows.
-func (p *Peers) Nodes() NodesView {
+func (p *Peers) Nodes(ctx context.Context) NodesView {
+	p.mesh.AwaitDirectory(ctx)
 	leadership, quorum := p.Leadership(), p.quorum.Status()
 	out := NodesView{ClusterID: p.mesh.ClusterID(), Cluster: p.mesh.ClusterName(), Leader: leadership.Leader, Term: leadership.Term, Nodes: []NodeView{}}
 	role := map[identity.PeerID]string{}

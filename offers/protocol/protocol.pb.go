@@ -3568,6 +3568,8 @@ type Hello struct {
 	Refused *string                `protobuf:"bytes,2,opt,name=refused" json:"refused,omitempty"`
 	// True if the sender accepts frames compressed with DEFLATE.
 	Inflates *bool `protobuf:"varint,3,opt,name=inflates" json:"inflates,omitempty"`
+	// True if the sender needs no keepalives, because its mesh monitors the connection.
+	Monitored *bool `protobuf:"varint,4,opt,name=monitored" json:"monitored,omitempty"`
 	// On a view link: the caller still has the view of this master ID, as of this number of published events. The leader
 	// may then send only the later events and Synced, instead of a snapshot.
 	ResumeMasterId  *string `protobuf:"bytes,20,opt,name=resume_master_id,json=resumeMasterId" json:"resume_master_id,omitempty"`
@@ -3623,6 +3625,13 @@ func (x *Hello) GetRefused() string {
 func (x *Hello) GetInflates() bool {
 	if x != nil && x.Inflates != nil {
 		return *x.Inflates
+	}
+	return false
+}
+
+func (x *Hello) GetMonitored() bool {
+	if x != nil && x.Monitored != nil {
+		return *x.Monitored
 	}
 	return false
 }
@@ -5093,11 +5102,12 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\x05event\"\a\n" +
 	"\x05Reset\"&\n" +
 	"\x06Synced\x12\x1c\n" +
-	"\tpublished\x18\x01 \x01(\x04R\tpublished\"\xa6\x01\n" +
+	"\tpublished\x18\x01 \x01(\x04R\tpublished\"\xc4\x01\n" +
 	"\x05Hello\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x18\n" +
 	"\arefused\x18\x02 \x01(\tR\arefused\x12\x1a\n" +
-	"\binflates\x18\x03 \x01(\bR\binflates\x12(\n" +
+	"\binflates\x18\x03 \x01(\bR\binflates\x12\x1c\n" +
+	"\tmonitored\x18\x04 \x01(\bR\tmonitored\x12(\n" +
 	"\x10resume_master_id\x18\x14 \x01(\tR\x0eresumeMasterId\x12)\n" +
 	"\x10resume_published\x18\x15 \x01(\x04R\x0fresumePublished\"\x06\n" +
 	"\x04SeekB\x18Z\x16muster/offers/protocol"

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/p2p/identity"
+	"muster/p2p/lag"
 )
 
 // MaxNodes is the maximum number of nodes in a directory.
@@ -29,55 +30,59 @@ type Node struct {
 	Trusts    uint64 // number of the newest CA that the node trusts
 	Signer    uint64 // number of the CA that issued the node's certificate
 	LastSeen  time.Time
-	Alive     bool          // responds to this node or, if it is not connected, has announced itself recently
+	Alive     bool          // responds to this node, or the leader reports that it responds
 	RoundTrip time.Duration // round-trip time from this node; 0 if not measured
 }
 
-// Directory is this node's view of the cluster's members and its leader. It is safe for concurrent use.
+// Directory is this node's view of the cluster's members and its leader. On a worker of a large cluster it holds only
+// the voters and the connected peers, unless a reader has asked for more. It is safe for concurrent use.
 type Directory struct {
-	self    identity.PeerID
-	alive   time.Duration // how long a peer counts as alive after it connects
+	self  identity.PeerID
+	alive time.Duration // how long a peer counts as alive after it connects
+	lag   lag.Meter     // how late this process's own timers fire
+
 	mu      sync.Mutex
 	entries map[identity.PeerID]*entry
 	held    map[[sha256.Size]byte]identity.PeerID // maps the hash of each stored record to its peer
-	leading *Announcement                         // latest leadership announcement
-	// leadershipSeq is the sequence number of the announcement that last changed the leadership.
-	leadershipSeq uint64
-	leadershipAt  time.Time // when the latest leadership announcement arrived
-	changed       chan struct{}
-	checked       time.Time         // when Expire last ran
-	epoch         uint64            // latest known epoch of the cluster
-	voters        []identity.PeerID // voters of the latest leadership, possibly restored from disk
-	saved         savedLeadership   // copy of the data on disk; owned by the caller of Save
-	removed       removedMembers
-	overlay       bool // the cluster is too large for this node to connect to every member
-	silence       silenceTimeout
+	epoch   uint64                                // latest known epoch of the cluster
+	voters  []identity.PeerID                     // voters of the latest leadership, possibly restored from disk
+	saved   savedLeadership                       // copy of the data on disk; owned by the caller of Save
+	removed removedMembers
+	leaderState
+	reports
+	changes
+	nextCheck time.Time // when Expire asked to be called next
+	silence   silenceTimeout
 }
 
 type entry struct {
-	record        *Announcement // nil if the peer is connected but its record has not arrived yet
-	since         uint64        // sequence number of the announcement that last changed the record
-	connected     bool
-	until         time.Time // the peer counts as alive until this time
-	heard         time.Time // when the record arrived (or was issued, if unknown); zero after a disconnect
-	seen          time.Time
-	isAlive       bool        // liveness as last reported to watchers
-	syncedVersion Version     // version in the peer's heartbeat at the last completed sync
-	syncedAt      time.Time   // time of the last completed sync with the peer
-	trips         *roundTrips // nil if the peer has never been connected
+	record         *Announcement // nil if the peer is connected but its record has not arrived yet
+	since          uint64        // sequence number of the announcement that last changed the record
+	learned        time.Time     // when the record arrived
+	recordRevision uint64        // the directory's revision at the last change of the record
+	aliveRevision  uint64        // the directory's revision at the last change of isAlive
 
-	failed          bool      // the last dial failed and the peer is not connected
-	gossipSightings int       // announcements from the peer received through gossip since a dial failed
-	lastSighting    time.Time // time of the last such announcement
-	failedAlive     bool      // a dial failed even after gossip had shown that the peer is alive
+	connected   bool
+	contacted   bool        // a heartbeat has arrived on the current connection
+	lastContact time.Time   // when this node last heard from the peer directly
+	until       time.Time   // the peer counts as alive until this time, by direct contact
+	report      report      // what the leader reports about the peer
+	reportFeed  uint64      // the feed that carried report
+	seen        time.Time   // when the peer was last known to be alive
+	isAlive     bool        // liveness as last reported to watchers
+	timedOutAt  time.Time   // when the peer's connections were last closed because it was unresponsive
+	trips       *roundTrips // nil if the peer has never been connected
 
-	missed     bool      // the leader reports the peer as unresponsive
-	timedOutAt time.Time // when the peer's connections were last closed because it was unresponsive
+	syncedVersion Version   // version in a legacy peer's heartbeat at the last completed sync
+	syncedAt      time.Time // time of that sync
 }
 
 // New returns an empty directory for node self. A peer counts as alive for the duration alive after it connects.
 func New(self identity.PeerID, alive time.Duration) *Directory {
-	return &Directory{self: self, alive: alive, silence: silenceTimeout{least: alive}, entries: map[identity.PeerID]*entry{}, held: map[[sha256.Size]byte]identity.PeerID{}, changed: make(chan struct{})}
+	return &Directory{
+		self: self, alive: alive, silence: silenceTimeout{least: alive}, changes: newChanges(),
+		entries: map[identity.PeerID]*entry{}, held: map[[sha256.Size]byte]identity.PeerID{},
+	}
 }
 
 // SetEpoch sets the cluster's epoch. Leadership announcements from earlier epochs are rejected.
@@ -92,14 +97,6 @@ func (d *Directory) Epoch() uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.epoch
-}
-
-// Changed returns a channel that is closed at the next change of the leadership, a record or a node's liveness. To
-// avoid missing a change, get the channel before reading the directory, and then wait on it.
-func (d *Directory) Changed() <-chan struct{} {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.changed
 }
 
 // Nodes returns the members whose records are known, including this node, sorted by name.
@@ -118,7 +115,7 @@ func (d *Directory) Nodes() []Node {
 	return nodes
 }
 
-// Len returns the number of known members.
+// Len returns the number of members in this directory. See Size for the number in the cluster.
 func (d *Directory) Len() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -148,63 +145,35 @@ func (d *Directory) node(p identity.PeerID, e *entry) Node {
 	return n
 }
 
-// notifyChanged wakes all goroutines that are waiting on Changed. The caller must hold d.mu.
-func (d *Directory) notifyChanged() {
-	close(d.changed)
-	d.changed = make(chan struct{})
-}
-
 // Apply adds a verified announcement to the directory and reports whether it changed the record or the leadership. It
-// returns an error if the announcement is stale or is rejected. gossiped is true if the announcement has just arrived
-// through gossip, and false if it came from a directory sync and may be old.
-func (d *Directory) Apply(a *Announcement, gossiped bool, now time.Time) (news bool, err error) {
+// returns an error if the announcement is stale or is rejected.
+func (d *Directory) Apply(a *Announcement, now time.Time) (news bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if a.Leadership != nil {
-		news, err = d.applyLeadership(a, now)
-	} else {
-		news, err = d.applyRecord(a, gossiped, now)
+		return d.applyLeadership(a, now)
 	}
-	if e := d.entries[a.Peer]; err == nil && gossiped && e != nil && e.failed {
-		e.gossipSightings, e.lastSighting = e.gossipSightings+1, now
-	}
-	return news, err
+	return d.applyRecord(a, false, now)
 }
 
-// minGossipSightings is how many announcements prove that an undialable node is alive. One is not enough, because it
-// may have been in flight when the node died.
-const minGossipSightings = 2
-
-// Apart returns the number of nodes that this node cannot dial although gossip shows that they are alive. A node that
-// was down during the last dial and has since come back is not counted, except in overlay mode, where it may never be
-// dialed again.
-func (d *Directory) Apart(now time.Time) (n int) {
+// ApplyFromLeader is like Apply, but lets the leader's copy of an unconnected node's record replace one with a higher
+// sequence number. That number is from before the node's clock was set back.
+func (d *Directory) ApplyFromLeader(a *Announcement, now time.Time) (news bool, err error) {
+	if a.Leadership != nil {
+		return d.Apply(a, now)
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, e := range d.entries {
-		if (e.failedAlive || d.overlay) && e.gossipSightings >= minGossipSightings && now.Sub(e.lastSighting) < 5*d.recordEvery()/2 {
-			n++
-		}
-	}
-	return n
+	e := d.entries[a.Peer]
+	return d.applyRecord(a, e != nil && !e.connected, now)
 }
 
-func (d *Directory) applyRecord(a *Announcement, gossiped bool, now time.Time) (bool, error) {
-	e := d.entries[a.Peer]
-	// Reject an old record, because its node may be long gone. If the node is connected, the record only looks old
-	// because one of the two clocks is wrong.
-	here := a.Peer == d.self || e != nil && e.connected
-	if !here && now.Sub(a.issued()) > deleteAfter {
-		return false, fmt.Errorf("record of %s: %w", a.Peer.Short(), ErrStale)
+func (d *Directory) applyRecord(a *Announcement, replace bool, now time.Time) (bool, error) {
+	if d.entries[a.Peer] == nil && len(d.entries) >= MaxNodes {
+		return false, fmt.Errorf("record of %s: more than %d nodes", a.Peer.Short(), MaxNodes)
 	}
-	if e == nil {
-		if len(d.entries) >= MaxNodes {
-			return false, fmt.Errorf("record of %s: more than %d nodes", a.Peer.Short(), MaxNodes)
-		}
-		e = new(entry)
-		d.entries[a.Peer] = e
-	}
-	if e.record != nil && e.record.Sequence >= a.Sequence {
+	e := d.entryOf(a.Peer)
+	if e.record != nil && e.record.Sequence >= a.Sequence && !replace {
 		return false, fmt.Errorf("record of %s: %w", a.Peer.Short(), ErrStale)
 	}
 	news := e.record == nil || !sameRecord(e.record, a)
@@ -212,22 +181,36 @@ func (d *Directory) applyRecord(a *Announcement, gossiped bool, now time.Time) (
 		delete(d.held, sha256.Sum256(e.record.Raw))
 	}
 	d.held[sha256.Sum256(a.Raw)] = a.Peer
-	if e.record = a; news {
-		e.since = a.Sequence
+	e.record, e.learned = a, now
+	if issued := a.issued(); issued.After(e.seen) && !issued.After(now) {
+		e.seen = issued
 	}
-	heard := a.issued()
-	if gossiped || here || heard.After(now) {
-		heard = now
+	if news {
+		e.since, e.recordRevision = a.Sequence, d.notifyChanged(a.Peer)
 	}
-	e.missed = e.missed && !gossiped // the leader receives the same gossip and can report the peer again
-	if heard.After(e.seen) {
-		e.seen = heard
-	}
-	e.heard = heard
-	if d.updateLiveness(e, now) || news {
-		d.notifyChanged()
-	}
+	d.updateLiveness(a.Peer, e, now)
 	return news, nil
+}
+
+// RecordOf returns the announcement of a node's record, or nil if the directory has none.
+func (d *Directory) RecordOf(p identity.PeerID) *Announcement {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if e := d.entries[p]; e != nil {
+		return e.record
+	}
+	return nil
+}
+
+// Own returns this node's latest announcements: its record and, if it is the leader, its leadership.
+func (d *Directory) Own() (record, leadership *Announcement) {
+	record = d.RecordOf(d.self)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.leading != nil && d.leading.Peer == d.self {
+		leadership = d.leading
+	}
+	return record, leadership
 }
 
 // Holds reports whether the directory contains a verified announcement with exactly these bytes.
@@ -238,12 +221,24 @@ func (d *Directory) Holds(raw []byte) bool {
 	return held || d.leading != nil && bytes.Equal(d.leading.Raw, raw)
 }
 
+// entryOf returns a peer's entry, creating it if necessary. The caller must hold d.mu.
+func (d *Directory) entryOf(p identity.PeerID) *entry {
+	e := d.entries[p]
+	if e == nil {
+		e = new(entry)
+		d.entries[p] = e
+	}
+	return e
+}
+
 // deleteEntry removes a peer from the directory. The caller must hold d.mu.
 func (d *Directory) deleteEntry(p identity.PeerID) {
-	if e := d.entries[p]; e != nil && e.record != nil {
-		delete(d.held, sha256.Sum256(e.record.Raw))
-	}
+	e := d.entries[p]
 	delete(d.entries, p)
+	if e != nil && e.record != nil {
+		delete(d.held, sha256.Sum256(e.record.Raw))
+		d.notifyChanged(p)
+	}
 }
 
 func sameRecord(a, b *Announcement) bool {

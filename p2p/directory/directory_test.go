@@ -2,6 +2,8 @@ package directory
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -30,11 +32,11 @@ func TestWhichLeadershipWins(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := New("me", time.Second)
-			if _, err := d.Apply(led(5, "a", 10, "a", "b", "c"), true, now); err != nil {
+			if _, err := d.Apply(led(5, "a", 10, "a", "b", "c"), now); err != nil {
 				t.Fatal(err)
 			}
 			d.Connected("a", now)
-			if _, err := d.Apply(tc.next, true, now.Add(tc.late)); !errors.Is(err, tc.want) {
+			if _, err := d.Apply(tc.next, now.Add(tc.late)); !errors.Is(err, tc.want) {
 				t.Fatalf("got %v, want %v", err, tc.want)
 			}
 			want := tc.next.Leadership.Term
@@ -55,7 +57,7 @@ func recorded(p identity.PeerID, at time.Time, name string) *Announcement {
 func TestChangedIsClosedOnlyOnChange(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", time.Second)
-	if _, err := d.Apply(recorded("a", now, "a"), true, now); err != nil {
+	if _, err := d.Apply(recorded("a", now, "a"), now); err != nil {
 		t.Fatal(err)
 	}
 	changed := d.Changed()
@@ -68,13 +70,13 @@ func TestChangedIsClosedOnlyOnChange(t *testing.T) {
 			return false
 		}
 	}
-	if _, err := d.Apply(recorded("a", now.Add(time.Second), "a"), true, now); err != nil || told() {
+	if _, err := d.Apply(recorded("a", now.Add(time.Second), "a"), now); err != nil || told() {
 		t.Errorf("duplicate record: got %v, want no error and no notification", err)
 	}
-	if _, err := d.Apply(recorded("a", now, "old"), true, now); !errors.Is(err, ErrStale) || told() {
+	if _, err := d.Apply(recorded("a", now, "old"), now); !errors.Is(err, ErrStale) || told() {
 		t.Errorf("older record: got %v, want ErrStale and no notification", err)
 	}
-	if _, err := d.Apply(recorded("a", now.Add(2*time.Second), "new"), true, now); err != nil || !told() {
+	if _, err := d.Apply(recorded("a", now.Add(2*time.Second), "new"), now); err != nil || !told() {
 		t.Errorf("new name: got %v, want no error and a notification", err)
 	}
 	d.Connected("a", now)
@@ -97,7 +99,7 @@ func TestChangedIsClosedOnlyOnChange(t *testing.T) {
 func TestLocalPauseDoesNotExpirePeers(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", time.Second)
-	if _, err := d.Apply(recorded("a", now, "a"), true, now); err != nil {
+	if _, err := d.Apply(recorded("a", now, "a"), now); err != nil {
 		t.Fatal(err)
 	}
 	d.Expire(now)
@@ -109,35 +111,74 @@ func TestLocalPauseDoesNotExpirePeers(t *testing.T) {
 	if n, _ := d.Node("a"); !n.Alive {
 		t.Error("a peer was declared dead because this process was paused")
 	}
-	now = now.Add(900 * time.Millisecond)
-	d.Expire(now)
-	now = now.Add(900 * time.Millisecond)
-	d.Expire(now)
-	if n, _ := d.Node("a"); n.Alive {
-		t.Error("an unresponsive peer is still considered alive")
-	}
-	now = now.Add(900 * time.Millisecond)
-	if silent, _ := d.Expire(now); len(silent) != 1 {
-		t.Errorf("silent: %v", silent)
+	d.Contact("a", time.Second, now)
+	if after := closedAfter(t, d, "a", now); after < 10*time.Second || after > time.Minute {
+		t.Errorf("right after a pause, an unresponsive peer was closed after %s, want a longer timeout", after)
 	}
 }
 
-func TestOverlayInfersLivenessFromGossip(t *testing.T) {
+// closedAfter calls Expire on schedule, and returns how long it takes until the connection to p is to be closed.
+func closedAfter(t *testing.T, d *Directory, p identity.PeerID, start time.Time) time.Duration {
+	t.Helper()
+	for now := start; now.Sub(start) < time.Hour; {
+		silent, next := d.Expire(now)
+		if slices.Contains(silent, p) {
+			return now.Sub(start)
+		}
+		now = next
+	}
+	t.Fatalf("%s was never closed", p)
+	return 0
+}
+
+func TestConnectionsAreClosedLaterWhenOverloadIsLikely(t *testing.T) {
+	const size = 100
+	for name, tc := range map[string]struct {
+		silent      int // number of peers that stop responding, starting with peer 0
+		leader      identity.PeerID
+		least, most time.Duration
+	}{
+		"one worker":            {silent: 1, leader: "me", least: 2 * time.Second, most: 3 * time.Second},
+		"a small site":          {silent: 20, leader: "me", least: 2 * time.Second, most: 3 * time.Second},
+		"half of the cluster":   {silent: 50, leader: "me", least: 30 * time.Second, most: 33 * time.Second},
+		"the leader, by worker": {silent: 1, leader: "0", least: 7 * time.Second, most: 9 * time.Second},
+	} {
+		now := time.Unix(10000, 0)
+		d := New("me", time.Second)
+		if _, err := d.Apply(led(1, tc.leader, 1, tc.leader), now); err != nil {
+			t.Fatal(err)
+		}
+		for i := range size {
+			p, holds := identity.PeerID(fmt.Sprint(i)), 2*time.Hour
+			if i < tc.silent {
+				holds = time.Second
+			}
+			d.Connected(p, now)
+			d.Contact(p, holds, now)
+		}
+		if after := closedAfter(t, d, "0", now); after < tc.least || after > tc.most {
+			t.Errorf("%s: closed after %s, want %s to %s", name, after, tc.least, tc.most)
+		}
+	}
+}
+
+// A legacy leader reports no liveness, but the nodes under it repeat their records.
+func TestGossipShowsLivenessUnderLegacyLeader(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", time.Second)
-	d.SetOverlay(true)
-	if _, err := d.Apply(recorded("a", now, "a"), true, now); err != nil {
-		t.Fatal(err)
+	for i := range LegacyFullMesh + 1 {
+		if _, err := d.Apply(recorded(identity.PeerID(fmt.Sprint(i)), now, "n"), now); err != nil {
+			t.Fatal(err)
+		}
 	}
-	if _, err := d.Apply(recorded("b", now.Add(-3*recordEvery), "b"), false, now); err != nil {
-		t.Fatal(err)
+	if !d.Outdated(recorded("c", now.Add(-2*deleteAfter), "c"), now) {
+		t.Error("a record from two hours ago is not outdated")
 	}
-	if _, err := d.Apply(recorded("c", now.Add(-2*deleteAfter), "c"), false, now); !errors.Is(err, ErrStale) {
-		t.Errorf("expired record: got %v, want ErrStale", err)
+	if d.Gossiped("0", now); !d.Alive("0", now) || d.Alive("1", now) {
+		t.Errorf("alive: gossiped %t, other %t", d.Alive("0", now), d.Alive("1", now))
 	}
-	alive := func(p identity.PeerID) bool { n, _ := d.Node(p); return n.Alive }
-	if !alive("a") || alive("b") {
-		t.Errorf("a %v, b %v", alive("a"), alive("b"))
+	if silent := d.Silent(now); len(silent) != LegacyFullMesh || slices.Contains(silent, "0") {
+		t.Errorf("silent = %v, want all but 0", silent)
 	}
 	for step := time.Duration(0); step <= deleteAfter+time.Minute; step += time.Second {
 		d.Expire(now.Add(step))
@@ -154,7 +195,7 @@ func TestConnectedPeerIsAcceptedDespiteClockSkew(t *testing.T) {
 		d := New("me", time.Second)
 		d.Connected("a", now)
 		made := recorded("a", now.Add(skew), "a")
-		if _, err := d.Apply(made, false, now); err != nil {
+		if _, err := d.Apply(made, now); err != nil {
 			t.Fatalf("record from a clock that is %s ahead was rejected: %v", skew, err)
 		}
 		d.Disconnected("a", now)
@@ -220,7 +261,7 @@ func TestHoldsMatchesOnlyCurrentAnnouncements(t *testing.T) {
 	}
 	take := func(a *Announcement) {
 		t.Helper()
-		if _, err := d.Apply(a, false, now); err != nil {
+		if _, err := d.Apply(a, now); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -247,49 +288,6 @@ func TestHoldsMatchesOnlyCurrentAnnouncements(t *testing.T) {
 	}
 }
 
-// In overlay mode, a node learns from the leader which members are unresponsive.
-func TestNodeReportedSilentByLeaderIsNotAlive(t *testing.T) {
-	now := time.Unix(10000, 0)
-	d := New("me", time.Second)
-	d.SetOverlay(true)
-	misses := func(sequence uint64, silent ...identity.PeerID) *Announcement {
-		a := led(5, "leader", sequence, "leader")
-		a.Leadership.Silent = silent
-		return a
-	}
-	record := func(after time.Duration) *Announcement { return recorded("a", now.Add(after), "a") }
-	for i, tc := range []struct {
-		word  *Announcement
-		alive bool
-	}{
-		{record(0), true},
-		{misses(1), true},
-		{misses(2, "a", "b"), false},
-		{misses(3, "a"), false},
-		{record(time.Second), true}, // a new announcement shows that it is back
-		{misses(4, "a"), false},
-		{misses(5), true},
-	} {
-		if _, err := d.Apply(tc.word, true, now); err != nil {
-			t.Fatal(err)
-		}
-		if n, _ := d.Node("a"); n.Alive != tc.alive {
-			t.Errorf("after message %d: alive = %t", i, n.Alive)
-		}
-	}
-	if silent := d.Silent(now); len(silent) != 0 {
-		t.Errorf("%v are reported as unresponsive", silent)
-	}
-	if silent := d.Silent(now.Add(2 * recordEvery)); len(silent) != 0 {
-		t.Errorf("%v are reported as unresponsive although they were seen recently", silent)
-	}
-	d.Connected("a", now)
-	d.Disconnected("a", now)
-	if silent := d.Silent(now.Add(2 * linger)); len(silent) != 1 || silent[0] != "a" {
-		t.Errorf("unresponsive peers = %v, want only a, whose connection broke", silent)
-	}
-}
-
 // An entry without a record occurs when a member's last heartbeat arrives while it is being removed.
 func TestPeerWithoutRecordIsDeleted(t *testing.T) {
 	now := time.Unix(10000, 0)
@@ -299,29 +297,5 @@ func TestPeerWithoutRecordIsDeleted(t *testing.T) {
 	d.Expire(now.Add(deleteAfter + time.Minute))
 	if n := d.Len(); n != 0 {
 		t.Errorf("the directory has %d nodes, want 0", n)
-	}
-}
-
-func TestApartIgnoresReturnedNodeUntilDialFails(t *testing.T) {
-	now := time.Unix(10000, 0)
-	d := New("me", time.Second)
-	announce := func() {
-		now = now.Add(time.Second)
-		if _, err := d.Apply(recorded("a", now, "a"), true, now); err != nil {
-			t.Fatal(err)
-		}
-	}
-	announce()
-	d.Unreachable("a", now)
-	announce()
-	announce()
-	if d.Apart(now) != 0 {
-		t.Error("the peer counts as partitioned because of a dial that failed while it was down")
-	}
-	if d.Unreachable("a", now); d.Apart(now) != 1 {
-		t.Error("a live peer that cannot be dialled does not count as partitioned")
-	}
-	if d.Connected("a", now); d.Apart(now) != 0 {
-		t.Error("a connected peer counts as partitioned")
 	}
 }

@@ -18,7 +18,7 @@ func TestNewerEpochOverridesTerm(t *testing.T) {
 	d := New("me", time.Second)
 	take := func(a *Announcement, want error) {
 		t.Helper()
-		if _, err := d.Apply(a, true, now); !errors.Is(err, want) {
+		if _, err := d.Apply(a, now); !errors.Is(err, want) {
 			t.Fatalf("got %v, want %v", err, want)
 		}
 	}
@@ -33,7 +33,7 @@ func TestNewerEpochOverridesTerm(t *testing.T) {
 	}
 	restarted := New("me", time.Second)
 	restarted.epoch = 1
-	if _, err := restarted.Apply(led(9, "a", 12, "a"), true, now); !errors.Is(err, ErrStale) {
+	if _, err := restarted.Apply(led(9, "a", 12, "a"), now); !errors.Is(err, ErrStale) {
 		t.Errorf("after a restart: got %v, want ErrStale", err)
 	}
 }

@@ -10,10 +10,7 @@ import (
 	"muster/p2p/identity"
 )
 
-const (
-	formerPeerTTL = 30 * 24 * time.Hour // how long a member is retained after it has left the directory
-	turnInterval  = 5 * time.Second     // how often Turn moves on to the next member
-)
+const formerPeerTTL = 30 * 24 * time.Hour // how long a member is retained after it has left the directory
 
 // FormerPeers retains members' addresses for much longer than the directory does. This lets two sites find each other
 // again after a partition of a day, even if all their nodes have restarted in the meantime.
@@ -63,13 +60,4 @@ func (f *FormerPeers) Addresses(p identity.PeerID) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.met[p].addrs
-}
-
-// Turn returns the one peer to dial now. It cycles through all as time passes.
-func Turn(all []identity.PeerID, now time.Time) []identity.PeerID {
-	if len(all) == 0 {
-		return nil
-	}
-	i := int(now.Unix()/int64(turnInterval/time.Second)) % len(all)
-	return all[i : i+1]
 }

@@ -19,20 +19,7 @@ func TestFormerPeersOutliveTheDirectory(t *testing.T) {
 	if got := a.Except(known, now); !slices.Equal(got, []identity.PeerID{"gone", "old"}) || a.Addresses("old")[0] != "1" {
 		t.Errorf("got %v", got)
 	}
-	tried := map[identity.PeerID]bool{}
-	for range 2 {
-		for _, p := range Turn(a.Except(known, now), now) {
-			tried[p] = true
-		}
-		now = now.Add(turnInterval)
-	}
-	if len(tried) != 2 {
-		t.Errorf("tried %v", tried)
-	}
 	if got := a.Except(known, now.Add(formerPeerTTL-time.Hour)); !slices.Equal(got, []identity.PeerID{"gone"}) {
 		t.Errorf("former peers a month later = %v, want [gone]", got)
-	}
-	if got := Turn(nil, now); got != nil {
-		t.Errorf("nobody: %v", got)
 	}
 }

@@ -20,7 +20,7 @@ const (
 	// a recovery raises it to the next million.
 	MaxLeap = 1 << 32
 
-	takeoverGrace = LeadershipEvery * 3 / 2
+	takeoverGrace = LeadershipEvery * 3 / 2 // how long an announcement shows that its sender still leads
 )
 
 // Reasons for rejecting a leadership announcement.
@@ -35,8 +35,7 @@ type Leadership struct {
 	Leader  identity.PeerID   `json:"leader"`
 	Voters  []identity.PeerID `json:"voters"` // the Raft voters, including the leader
 	Removed []identity.PeerID `json:"-"`      // removed members, which all nodes must reject; input to Announce
-	// Silent lists the members that have recently stopped responding to the leader. It is used only in clusters that
-	// are not fully connected, and is filled in by Announce.
+	// Silent lists the members that have recently stopped responding to the leader. Only legacy nodes read it.
 	Silent []identity.PeerID `json:"silent,omitempty"`
 	// RemovedSum is the digest of Removed. Nodes whose list has a different digest fetch the list from a peer.
 	RemovedSum []byte `json:"removed_sum,omitempty"`
@@ -51,6 +50,15 @@ type Leadership struct {
 	Handover   []byte `json:"handover,omitempty"`   // introduces the newest CA
 	Issuing    uint64 `json:"issuing,omitempty"`    // number of the CA that currently issues certificates
 	Retirement []byte `json:"retirement,omitempty"` // retires all CAs before the newest
+}
+
+// leaderState is what a Directory knows about the leader.
+type leaderState struct {
+	leading            *Announcement // latest leadership announcement
+	leadershipSeq      uint64        // sequence number of the announcement that last changed the leadership
+	leadershipRevision uint64        // the directory's revision at that change
+	leaderSince        time.Time     // when this node learned of the current leader
+	leadsUntil         time.Time     // the leader has shown that it still leads until this time
 }
 
 // Check verifies that the leadership is signed by its leader, that the leader is one of the voters, and that all fields
@@ -80,7 +88,8 @@ func (l Leadership) Clone() Leadership {
 	return l
 }
 
-func (l Leadership) equal(o Leadership) bool {
+// Equal reports whether two leaderships are the same, apart from Silent.
+func (l Leadership) Equal(o Leadership) bool {
 	return l.Term == o.Term && l.Leader == o.Leader && slices.Equal(l.Voters, o.Voters) && l.Epoch == o.Epoch &&
 		bytes.Equal(l.RemovedSum, o.RemovedSum) && bytes.Equal(l.Warrant, o.Warrant) &&
 		l.Issuing == o.Issuing && bytes.Equal(l.Mandate, o.Mandate) && bytes.Equal(l.Handover, o.Handover) && bytes.Equal(l.Retirement, o.Retirement)
@@ -112,7 +121,7 @@ func (d *Directory) applyLeadership(a *Announcement, now time.Time) (bool, error
 	case l.Term < k.Term, l.Term == k.Term && (l.Leader != k.Leader || a.Sequence <= known.Sequence):
 		return false, fmt.Errorf("leadership of %s in term %d: %w", l.Leader.Short(), l.Term, ErrStale)
 	case l.Term > k.Term && a.Peer != d.self && !slices.Contains(k.Voters, l.Leader) &&
-		d.aliveNow(k.Leader, now) && now.Sub(d.leadershipAt) < takeoverGrace:
+		d.aliveNow(k.Leader, now) && now.Before(d.leadsUntil):
 		return false, fmt.Errorf("leadership of %s in term %d: %w", l.Leader.Short(), l.Term, ErrTakeover)
 	case l.Term > k.Term && l.Term-k.Term > MaxLeap:
 		return false, fmt.Errorf("leadership of %s in term %d after %d: %w", l.Leader.Short(), l.Term, k.Term, ErrLeap)
@@ -121,21 +130,47 @@ func (d *Directory) applyLeadership(a *Announcement, now time.Time) (bool, error
 }
 
 func (d *Directory) setLeadership(a *Announcement, now time.Time) (bool, error) {
-	news := d.leading == nil || !d.leading.Leadership.equal(*a.Leadership)
-	var before []identity.PeerID
-	if d.leading != nil {
-		before = d.leading.Leadership.Silent
+	news := d.leading == nil || !d.leading.Leadership.Equal(*a.Leadership)
+	if d.leading == nil || d.leading.Peer != a.Peer {
+		d.leaderSince = now
 	}
-	missed := d.applySilentList(before, a.Leadership.Silent, now)
-	d.leading, d.leadershipAt, d.epoch, d.voters = a, now, a.Leadership.Epoch, a.Leadership.Voters
+	d.leading, d.leadsUntil, d.epoch, d.voters = a, now.Add(takeoverGrace), a.Leadership.Epoch, a.Leadership.Voters
+	if e := d.entries[a.Peer]; e != nil { // only direct contact shows whether the leader is alive
+		e.report = unreported
+		d.updateLiveness(a.Peer, e, now)
+	}
 	if news {
-		d.leadershipSeq = a.Sequence
-	}
-	if news || missed {
-		d.notifyChanged()
+		d.leadershipSeq, d.leadershipRevision = a.Sequence, d.notifyChanged(a.Peer)
 	}
 	return news, nil
 }
+
+// ConfirmLeader records that a peer's heartbeat claims that it still leads. The claim holds for as long as the
+// heartbeat keeps the peer alive.
+func (d *Directory) ConfirmLeader(p identity.PeerID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if e := d.entries[p]; e != nil && d.leading != nil && d.leading.Peer == p {
+		d.leadsUntil = e.until
+	}
+}
+
+// Leader returns the node that last announced itself as the leader, or "" if there is none.
+func (d *Directory) Leader() identity.PeerID {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.leader()
+}
+
+func (d *Directory) leader() identity.PeerID {
+	if d.leading == nil {
+		return ""
+	}
+	return d.leading.Peer
+}
+
+// IsVoter reports whether a node is one of the last known voters.
+func (d *Directory) IsVoter(p identity.PeerID) bool { return slices.Contains(d.LastVoters(), p) }
 
 func (d *Directory) aliveNow(p identity.PeerID, now time.Time) bool {
 	e := d.entries[p]

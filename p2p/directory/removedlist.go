@@ -72,15 +72,10 @@ func (r *removedMembers) replace(list []identity.PeerID) (sum []byte, news bool,
 func (d *Directory) ForgetAll(removed []identity.PeerID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	changed := false
 	for _, p := range removed {
-		if p != d.self && d.entries[p] != nil {
+		if p != d.self {
 			d.deleteEntry(p)
-			changed = true
 		}
-	}
-	if changed {
-		d.notifyChanged()
 	}
 }
 

@@ -22,6 +22,7 @@ type savedLeadership struct {
 	Voters []identity.PeerID `json:"electors,omitempty"`
 	// Removed is the list of removed members, in the exact encoding that the digest covers.
 	Removed json.RawMessage `json:"removed,omitempty"`
+	Size    int             `json:"size,omitempty"` // approximate number of members
 	sum     []byte          // digest of Removed
 }
 
@@ -75,15 +76,19 @@ func (d *Directory) Restore(dir string) (removed []identity.PeerID, err error) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.voters, d.saved = saved.Voters, saved
+	d.voters, d.saved, d.reportedSize = saved.Voters, saved, min(saved.Size, MaxNodes)
 	return removed, nil
 }
 
-// Save stores the voters and the removed members in dir, if they have changed. It must not be called concurrently.
+// Save stores the voters, the removed members and the size of the cluster in dir, if they have changed. It must not be
+// called concurrently.
 func (d *Directory) Save(dir string) error {
 	now := savedLeadership{Voters: d.LastVoters()}
+	if size := d.Size(); size > SmallCluster {
+		now.Size = size
+	}
 	now.Removed, now.sum = d.removed.get()
-	if slices.Equal(now.Voters, d.saved.Voters) && bytes.Equal(now.sum, d.saved.sum) {
+	if slices.Equal(now.Voters, d.saved.Voters) && bytes.Equal(now.sum, d.saved.sum) && similarSize(now.Size, d.saved.Size) {
 		return nil
 	}
 	if err := now.store(dir); err != nil {

@@ -23,18 +23,18 @@ type Sightings struct {
 	of map[identity.PeerID]sighting
 }
 
-// Note records a sighting and reports whether the node was previously unknown.
+// Note records a sighting and reports whether the node or its addresses were previously unknown.
 func (s *Sightings) Note(p identity.PeerID, addrs []string, now time.Time) (news bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, known := s.of[p]
+	before, known := s.of[p]
 	if known || len(s.of) < maxSeen {
 		if s.of == nil {
 			s.of = map[identity.PeerID]sighting{}
 		}
 		s.of[p] = sighting{addrs, now}
 	}
-	return !known
+	return !known || !slices.Equal(before.addrs, addrs)
 }
 
 // Has reports whether a node has been seen.
@@ -50,6 +50,13 @@ func (s *Sightings) Any() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.of) > 0
+}
+
+// Addresses returns the addresses at which a node was last seen.
+func (s *Sightings) Addresses(p identity.PeerID) []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.of[p].addrs
 }
 
 // AddTo adds the sighted addresses to all. The addresses in a node's record may be outdated if the node has moved.

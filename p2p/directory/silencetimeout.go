@@ -1,19 +1,41 @@
 package directory
 
 import (
+	"slices"
 	"time"
+
+	"muster/p2p/identity"
 )
 
 const (
 	falseAlarmWindow  = 10 * time.Second // a timed-out peer that reconnects within this time was only slow
 	maxSilenceTimeout = 30 * time.Second
 	silenceResetAfter = time.Minute
+
+	// minMassSilence is how many peers must stop responding together, and a quarter of all, to suggest overload.
+	minMassSilence = 8
+	// leaderPatienceEach is how much longer a worker waits for the leader for each member of the cluster.
+	leaderPatienceEach = 50 * time.Millisecond
 )
 
-// silenceTimeout is how long a peer that counts as dead may stay unresponsive before its connections are closed. The
-// timeout doubles after each false alarm. On a CPU-starved machine every peer responds late, and reconnecting costs
-// more CPU than anything else (10 ms per connection). With a fixed timeout, 50 daemons on two cores never formed a
-// mesh.
+// closeTimeout returns how long a peer that counts as dead may stay unresponsive before its connections are closed.
+// Of this node's connected peers, overdue are unresponsive. Reconnecting costs more CPU than anything else, so the
+// timeout is long wherever overload is a likelier cause than a failure. The caller must hold d.mu.
+func (d *Directory) closeTimeout(p identity.PeerID, overdue, connected int, now time.Time) time.Duration {
+	timeout := d.silence.now(now)
+	switch {
+	case !d.entries[p].contacted: // the connection is still being set up
+		timeout = max(timeout, maxSilenceTimeout)
+	case overdue >= minMassSilence && 4*overdue > connected:
+		timeout = max(timeout, maxSilenceTimeout)
+	case p == d.leader() && !slices.Contains(d.voters, d.self) && d.size() > SmallCluster:
+		// All workers would reconnect to a leader that is already late. If it is dead, its successor announces itself.
+		timeout += min(time.Duration(d.size())*leaderPatienceEach, maxSilenceTimeout)
+	}
+	return d.lag.Extend(timeout, now)
+}
+
+// silenceTimeout is the base of closeTimeout. It doubles after each false alarm.
 type silenceTimeout struct {
 	least, grown time.Duration
 	last         time.Time // time of the last false alarm

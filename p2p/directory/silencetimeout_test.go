@@ -20,16 +20,18 @@ func silentFor(d *Directory, p identity.PeerID, from time.Time) time.Duration {
 func TestSilenceTimeoutGrowsAfterFalseAlarms(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", 2*time.Second)
-	if _, err := d.Apply(recorded("a", now, "a"), true, now); err != nil {
+	if _, err := d.Apply(recorded("a", now, "a"), now); err != nil {
 		t.Fatal(err)
 	}
 	for _, tc := range []struct{ away, want time.Duration }{
 		{0, 4 * time.Second}, {time.Second, 6 * time.Second}, {time.Second, 10 * time.Second}, {time.Second, 18 * time.Second},
 		{time.Second, 32 * time.Second}, {time.Second, 32 * time.Second}, {2 * silenceResetAfter, 4 * time.Second},
 	} {
-		now = now.Add(tc.away)
-		d.Expire(now)
+		for back := now.Add(tc.away); now.Before(back); now = now.Add(100 * time.Millisecond) {
+			d.Expire(now)
+		}
 		d.Connected("a", now)
+		d.Contact("a", 2*time.Second, now)
 		took := silentFor(d, "a", now)
 		if took.Round(time.Second) != tc.want {
 			t.Errorf("after reconnecting in %v, the peer timed out after %v, want %v", tc.away, took, tc.want)

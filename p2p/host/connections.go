@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	circuit "github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"muster/p2p/identity"
@@ -16,8 +18,12 @@ import (
 
 const tag = "muster" // connection manager tag for members
 
-// DialTimeout is the timeout for establishing one connection.
+// DialTimeout is how long a peer's machine has to accept a connection, and how long a caller waits for one.
 const DialTimeout = 3 * time.Second
+
+// slowPeerTimeout is how long a peer's process has to complete a connection that its machine has accepted. A busy peer
+// would otherwise spend its CPU on handshakes that the dialers have already abandoned.
+const slowPeerTimeout = 30 * time.Second
 
 // MeetTimeout is the timeout for connecting to an unknown peer by address. That takes two connections and two
 // handshakes, or about ten round trips.
@@ -54,7 +60,7 @@ func (h *Host) onDisconnected(n network.Network, c network.Conn) {
 	if greeted := h.roster.dropHandshake(p, c.ID()); (greeted || h.IsMember(p)) && n.Connectedness(p) != network.Connected {
 		h.onPeerDisconnected(p)
 	}
-	h.cfg.Notify(Parted{})
+	h.cfg.Notify(Parted{p})
 }
 
 // onPeerDisconnected is called when a member's last connection has closed.
@@ -78,32 +84,59 @@ func (h *Host) onHandshakeDone(c network.Conn, dialled bool) {
 		if h.libp2p.Network().Connectedness(p) != network.Connected {
 			h.onPeerDisconnected(p)
 		}
-		h.cfg.Notify(Parted{})
+		h.cfg.Notify(Parted{p})
 	}
 }
 
-// connect dials a peer unless it is already connected. It clears libp2p's dial backoff, because the mesh has its own
-// and the caller needs the peer now.
+// connect dials a peer unless it is already connected. If the peer is slow, connect returns ErrSlow after DialTimeout,
+// and the dial continues in the background.
 func (h *Host) connect(ctx context.Context, p peer.ID) error {
 	if h.libp2p.Network().Connectedness(p) == network.Connected {
 		return nil
 	}
-	if s, ok := h.libp2p.Network().(*swarm.Swarm); ok {
-		s.Backoff().Clear(p)
+	result := make(chan error, 2)
+	if !h.Go(func(ctx context.Context) { result <- h.dialPeer(ctx, p, func() { result <- ErrSlow }) }) {
+		return ErrClosed
 	}
-	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
-	defer cancel()
-	leave := h.waiters.await(p, cancel)
-	defer leave()
-	err := h.libp2p.Connect(ctx, peer.AddrInfo{ID: p})
+	var err error
+	select {
+	case err = <-result:
+	case <-ctx.Done():
+		err = context.Cause(ctx)
+	}
 	if err != nil && h.libp2p.Network().Connectedness(p) != network.Connected {
-		if h.directory.Unreachable(identity.PeerOf(p), time.Now()) {
-			h.cfg.Notify(Lost{identity.PeerOf(p)})
-		}
 		return fmt.Errorf("%w: %s: %w", ErrUnreachable, identity.PeerOf(p).Short(), err)
 	}
 	return nil
 }
+
+// dialPeer runs one dial. It calls slow if the peer's machine has responded but the connection is not complete after
+// DialTimeout. It clears libp2p's dial backoff, because the mesh has its own and the caller needs the peer now.
+func (h *Host) dialPeer(ctx context.Context, p peer.ID, slow func()) error {
+	if s, ok := h.libp2p.Network().(*swarm.Swarm); ok {
+		s.Backoff().Clear(p)
+	}
+	ctx, cancel := context.WithTimeout(network.WithDialPeerTimeout(ctx, slowPeerTimeout), slowPeerTimeout)
+	defer cancel()
+	defer h.waiters.await(p, cancel)()
+	ctx, expire := context.WithCancelCause(ctx)
+	defer expire(nil)
+	defer time.AfterFunc(h.directory.Extend(DialTimeout), func() {
+		if h.Slow(p) {
+			slow()
+		} else {
+			expire(context.DeadlineExceeded)
+		}
+	}).Stop()
+	_, err := h.libp2p.Network().DialPeer(ctx, p)
+	if err != nil && h.libp2p.Network().Connectedness(p) != network.Connected {
+		h.directory.Unreachable(identity.PeerOf(p), time.Now())
+	}
+	return cmp.Or(context.Cause(ctx), err)
+}
+
+// Slow reports whether a peer's machine has accepted a connection that its process has not completed yet.
+func (h *Host) Slow(p peer.ID) bool { return h.upgrades.pending(p) != nil }
 
 // NoteAddresses records the addresses at which to dial a peer.
 func (h *Host) NoteAddresses(p peer.ID, texts []string) {
@@ -178,11 +211,33 @@ func (h *Host) Disconnect(p identity.PeerID) {
 	}
 }
 
-// Protect prevents libp2p's connection manager from closing the connections to the given members.
-func (h *Host) Protect(all []identity.PeerID) {
-	for _, p := range all {
+// Prioritize gives the voters precedence: their handshakes do not queue behind those of workers, and libp2p's
+// connection manager does not close their connections.
+func (h *Host) Prioritize(voters []identity.PeerID) {
+	var addrs []ma.Multiaddr
+	for _, p := range voters {
 		if id, err := p.Decode(); err == nil {
 			h.libp2p.ConnManager().Protect(id, tag)
+			addrs = append(addrs, h.libp2p.Peerstore().Addrs(id)...)
 		}
 	}
+	h.upgrades.prioritize(addrs)
 }
+
+// OpenProtocols returns the names of the protocols of the open streams to a peer, as in Traffic, except that relayed
+// connections of other nodes count as Relaying.
+func (h *Host) OpenProtocols(p peer.ID) (names []string) {
+	for _, c := range h.libp2p.Network().ConnsToPeer(p) {
+		for _, s := range c.GetStreams() {
+			if id := s.Protocol(); id == circuit.ProtoIDv2Hop || id == circuit.ProtoIDv2Stop {
+				names = append(names, Relaying)
+			} else {
+				names = append(names, h.traffic.name(id))
+			}
+		}
+	}
+	return names
+}
+
+// Relaying is the name that OpenProtocols returns for a stream that carries a relayed connection.
+const Relaying = "relay"

@@ -29,6 +29,7 @@ const (
 // processes tracks the processes that have used one identity. They are identified by Hello.Process.
 type processes struct {
 	current    int64
+	legacy     bool    // the latest process runs a release without sessions
 	duplicates []int64 // rejected until they restart
 }
 
@@ -79,7 +80,7 @@ func startedBefore(a, b Hello) bool {
 // probe asks the process at the other end of conn to introduce itself. It sends a joining node's hello, which every
 // release answers without changing any state.
 func (h *Host) probe(conn network.Conn) (Hello, error) {
-	ctx, cancel := context.WithTimeout(h.ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(h.ctx, h.directory.Extend(probeTimeout))
 	defer cancel()
 	s, err := conn.NewStream(ctx)
 	if err != nil {
@@ -116,7 +117,16 @@ func (h *Host) verifyProcess(conn network.Conn, theirs Hello) (*identity.Certifi
 	if err := h.rejectDuplicate(conn, theirs); err != nil {
 		return nil, fmt.Errorf("peer %s: %w", identity.PeerOf(conn.RemotePeer()), err)
 	}
+	h.roster.setLegacy(conn.RemotePeer(), !theirs.Sessions || h.cfg.Legacy)
 	return c, nil
+}
+
+func (r *roster) setLegacy(p peer.ID, legacy bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	of := r.processes[p]
+	of.legacy = legacy
+	r.processes[p] = of
 }
 
 func (r *roster) processesOf(p peer.ID) processes {

@@ -8,6 +8,7 @@ var (
 	ErrRemoved     = errors.New("was removed from the cluster")
 	ErrTwin        = errors.New("another machine has the same identity, and used it first")
 	ErrUnreachable = errors.New("peer unreachable")
+	ErrSlow        = errors.New("the peer is slow to respond") // always wrapped together with ErrUnreachable
 	ErrNoProtocol  = errors.New("the peer does not support this protocol")
 	ErrClosed      = errors.New("mesh closed")
 	ErrNoLeader    = errors.New("the cluster has no leader at the moment")

@@ -28,6 +28,10 @@ type Hello struct {
 	Process int64    `json:"process,omitempty"` // start time of the sender's process, in Unix nanoseconds
 	Refusal *Refusal `json:"refusal,omitempty"` // why the sender rejects the receiver
 
+	// Sessions means that the sender speaks the mesh's session and feed protocols. Without it, the sender is a legacy
+	// node.
+	Sessions bool `json:"sessions,omitempty"`
+
 	Uptime time.Duration `json:"uptime,omitempty"` // uptime of the sender's process
 	// Duplicate means that the receiver has rejected the sender's process as a clone before. The receiver may have
 	// restarted since, and must not admit the clone just because it connects before the original.
@@ -51,6 +55,8 @@ func (h *Host) Meet(ctx context.Context, p peer.ID) error {
 	if err := h.connect(ctx, p); err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeoutCause(ctx, h.directory.Extend(DialTimeout), ErrSlow)
+	defer cancel()
 	return h.handshake(ctx, p)
 }
 
@@ -66,7 +72,7 @@ func (h *Host) handshake(ctx context.Context, p peer.ID) error {
 	}
 	g, mine := h.roster.beginHandshake(p)
 	if mine && !h.Go(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+		ctx, cancel := context.WithTimeout(ctx, h.directory.Extend(handshakeTimeout))
 		defer cancel()
 		h.roster.finishHandshake(p, g, h.sendHello(ctx, p))
 	}) {
@@ -154,7 +160,7 @@ func (h *Host) sendHello(ctx context.Context, p peer.ID) error {
 func (h *Host) introduction(to peer.ID) Hello {
 	return Hello{
 		Introduction: h.id.Introduction(), Process: h.cfg.Began.UnixNano(), Uptime: time.Since(h.created),
-		Duplicate: h.roster.rejectedAsDuplicate(to),
+		Duplicate: h.roster.rejectedAsDuplicate(to), Sessions: !h.cfg.Legacy,
 	}
 }
 
@@ -162,7 +168,7 @@ func (h *Host) introduction(to peer.ID) Hello {
 func (h *Host) answerHello(s network.Stream) {
 	defer s.Close()
 	p := s.Conn().RemotePeer()
-	if err := s.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
+	if err := s.SetDeadline(time.Now().Add(h.directory.Extend(handshakeTimeout))); err != nil {
 		_ = s.Reset()
 		return
 	}

@@ -36,6 +36,7 @@ type Config struct {
 	Began       time.Time                  // start time of this process, by the node's clock
 	Allow       func(identity.PeerID) bool // filters all connections [allow all]
 	AllowDirect func(identity.PeerID) bool // filters connections that bypass relays [allow all]
+	Legacy      bool                       // for tests: presents this node as a legacy node
 
 	Notify func(Event) // called for each event; must not block
 	Log    *slog.Logger
@@ -51,17 +52,14 @@ type (
 		Conn    string
 		Dialled bool // this node started the handshake
 	}
-	// Parted reports that a connection has closed.
-	Parted struct{}
-	// Lost reports that a previously reachable peer can no longer be dialed.
-	Lost struct{ Peer identity.PeerID }
+	// Parted reports that a connection to a peer has closed.
+	Parted struct{ Peer peer.ID }
 	// Introduced reports that a peer with a certificate from an untrusted CA has presented a CA handover.
 	Introduced struct{ Handover []byte }
 )
 
 func (Met) event()        {}
 func (Parted) event()     {}
-func (Lost) event()       {}
 func (Introduced) event() {}
 
 // Host manages a node's connections. It is safe for concurrent use. Methods that need the network block until the host
@@ -77,6 +75,7 @@ type Host struct {
 	limits    // limits on the resources that peers can use
 	waiters   connectWaiters
 	sides     sides
+	upgrades  *upgrades
 
 	Sightings directory.Sightings // possible members, which are exempt from the limits for unknown peers
 
@@ -98,7 +97,7 @@ type Host struct {
 func New(cfg Config) *Host {
 	return &Host{
 		cfg: cfg, log: cfg.Log, id: cfg.Identity, directory: cfg.Directory, roster: newRoster(cfg.Identity),
-		traffic: newTraffic("/muster/" + cfg.Identity.Cluster + "/"), limits: newLimits(), created: time.Now(),
+		traffic: newTraffic("/muster/" + cfg.Identity.Cluster + "/"), limits: newLimits(), upgrades: newUpgrades(cfg.Directory.Extend), created: time.Now(),
 		ready: make(chan struct{}), done: make(chan struct{}), handlers: map[string]network.StreamHandler{}, listeners: map[string]*listener{},
 		lastIP: map[peer.ID]net.IP{}, overTCP: map[peer.ID]time.Time{},
 	}
@@ -114,7 +113,8 @@ func (h *Host) Start(ctx context.Context) error {
 	l, err := newLibp2p(Libp2pConfig{
 		Key: h.id.Key, Addrs: h.cfg.Advertise, choose: choose, Transports: h.cfg.Transports,
 		Gate: Gate{Any: h.cfg.Allow, Direct: h.cfg.AllowDirect, ByTCP: h.recentlyOnTCP}, Relayed: true, traffic: h.traffic, Transport: h.cfg.Transport,
-		side: func(c transport.CapableConn) { h.addSideConnection(c, network.DirInbound) },
+		upgrades: h.upgrades,
+		side:     func(c transport.CapableConn) { h.addSideConnection(c, network.DirInbound) },
 	})
 	if err != nil {
 		return err

@@ -41,6 +41,7 @@ type Libp2pConfig struct {
 	Relayed    bool                        // enables incoming and outgoing connections through relays
 	traffic    *traffic                    // counts the bytes on streams [not counted]
 	Transport  Transport                   // optional replacement for TCP
+	upgrades   *upgrades                   // paces and tracks the security handshakes [a private one]
 	side       func(transport.CapableConn) // receives incoming side connections [none are accepted]
 }
 
@@ -60,6 +61,9 @@ func newLibp2p(cfg Libp2pConfig) (*libp2pHost, error) {
 	key, err := crypto.UnmarshalEd25519PrivateKey(cfg.Key)
 	if err != nil {
 		return nil, fmt.Errorf("node key: %w", err)
+	}
+	if cfg.upgrades == nil {
+		cfg.upgrades = newUpgrades(func(timeout time.Duration) time.Duration { return timeout })
 	}
 	limits, err := resourceManager()
 	if err != nil {
@@ -108,7 +112,7 @@ func newBasicHost(key crypto.PrivKey, limits network.ResourceManager, cfg Libp2p
 	}
 	opts := []swarm.Option{
 		swarm.WithConnectionGater(cfg.Gate), swarm.WithResourceManager(limits),
-		swarm.WithDialRanker(Rank), swarm.WithDialTimeout(DialTimeout), swarm.WithDialTimeoutLocal(DialTimeout),
+		swarm.WithDialRanker(Rank), swarm.WithDialTimeout(slowPeerTimeout), swarm.WithDialTimeoutLocal(slowPeerTimeout),
 		swarm.WithUDPBlackHoleSuccessCounter(nil), swarm.WithIPv6BlackHoleSuccessCounter(nil),
 	}
 	if cfg.traffic != nil {

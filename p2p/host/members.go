@@ -20,8 +20,18 @@ func (h *Host) HandshakeDone(p peer.ID) bool { return h.roster.handshakeDone(p, 
 // none.
 func (h *Host) HandshakeOn(p peer.ID) string { return h.roster.handshakeConn(p) }
 
+// IsLegacy reports whether a peer ran a release without sessions at its last handshake.
+func (h *Host) IsLegacy(p peer.ID) bool { return h.roster.processesOf(p).legacy }
+
 // Connected returns all members for which HandshakeDone is true.
 func (h *Host) Connected() map[identity.PeerID]bool { return h.roster.connectedMembers(time.Now()) }
+
+// AnyConnected reports whether a handshake has completed on any open connection.
+func (h *Host) AnyConnected() bool {
+	h.roster.mu.Lock()
+	defer h.roster.mu.Unlock()
+	return len(h.roster.handshakes) > 0
+}
 
 // Renewed replaces a member's cached certificate if c is newer.
 func (h *Host) Renewed(c *identity.Certificate) { h.roster.renewed(c) }

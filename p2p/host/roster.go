@@ -15,7 +15,7 @@ const (
 	rejectionLogInterval   = time.Minute      // a rejected peer is logged at most once per interval
 	rejectionTTL           = 2 * time.Second  // how long a rejection is cached before the handshake is retried
 	maxMembers             = 1 << 16          // maximum number of cached certificates
-	handshakeTimeout       = 3 * time.Second  // timeout for one exchange of certificates
+	handshakeTimeout       = 10 * time.Second // timeout for one exchange of certificates
 	unauthenticatedTimeout = 30 * time.Second // connections without a certificate are closed after this time
 )
 

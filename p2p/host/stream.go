@@ -40,6 +40,9 @@ func (s stream) LocalAddr() net.Addr         { return Addr{identity.PeerOf(s.Con
 func (s stream) RemoteAddr() net.Addr        { return Addr{identity.PeerOf(s.Conn().RemotePeer())} }
 func (s stream) RemotePeer() identity.PeerID { return identity.PeerOf(s.Conn().RemotePeer()) }
 
+// Monitored marks a stream that needs no keepalives, because the mesh closes it when the peer stops responding.
+func (stream) Monitored() {}
+
 // A member stream starts with a status byte, which the accepting side sends after it has checked the dialer. A
 // rejection is followed by a frame with the reason. This costs a round trip, but lets Dial report three failures: a
 // rejection, a frozen peer, and an unsupported protocol, which libp2p's lazy negotiation would otherwise report later.
@@ -54,7 +57,7 @@ const (
 func (h *Host) authenticate(ctx context.Context, s network.Stream) error {
 	remote := s.Conn().RemotePeer()
 	err := h.verifyPeer(ctx, remote)
-	if derr := s.SetWriteDeadline(time.Now().Add(h.cfg.Negotiation)); err == nil {
+	if derr := s.SetWriteDeadline(time.Now().Add(h.directory.Extend(h.cfg.Negotiation))); err == nil {
 		err = derr
 	}
 	if err != nil {
@@ -75,7 +78,7 @@ func (h *Host) newStream(ctx context.Context, to peer.ID, proto protocol.ID) (ne
 	if err := h.Meet(ctx, to); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, h.cfg.Negotiation)
+	ctx, cancel := context.WithTimeout(ctx, h.directory.Extend(h.cfg.Negotiation))
 	defer cancel()
 	s, err := h.libp2p.NewStream(network.WithNoDial(ctx, "met"), to, proto)
 	if err != nil {
@@ -90,7 +93,7 @@ func (h *Host) open(ctx context.Context, to peer.ID, proto protocol.ID) (network
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, h.cfg.Negotiation)
+	ctx, cancel := context.WithTimeout(ctx, h.directory.Extend(h.cfg.Negotiation))
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
 	err = ReadWelcome(s)

@@ -34,7 +34,7 @@ func (h *libp2pHost) addTransports(key crypto.PrivKey, cfg Libp2pConfig) error {
 	if cfg.side != nil {
 		muxers = append(muxers, sideMuxer)
 	}
-	upgrader, err := newUpgrader(key, limits, cfg.Gate, muxers...)
+	upgrader, err := newUpgrader(key, limits, cfg, muxers...)
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func (h *libp2pHost) addTransports(key crypto.PrivKey, cfg Libp2pConfig) error {
 		if err != nil {
 			return err
 		}
-		sideways, err := newUpgrader(key, limits, cfg.Gate, sideMuxer)
+		sideways, err := newUpgrader(key, limits, cfg, sideMuxer)
 		if err == nil {
 			h.side, err = newTCP(sideways, limits)
 		}
@@ -64,7 +64,7 @@ func (h *libp2pHost) addTransports(key crypto.PrivKey, cfg Libp2pConfig) error {
 		if err != nil {
 			return fmt.Errorf("QUIC: %w", err)
 		}
-		transports = append(transports, t)
+		transports = append(transports, fallbackQUIC{t, cfg.upgrades})
 	}
 	for _, t := range transports {
 		if err := connections.AddTransport(t); err != nil {
@@ -82,7 +82,7 @@ const sideMuxer = "/muster/side/1"
 
 // newUpgrader returns an upgrader that adds Noise and yamux to a connection. yamux is negotiated under the first of the
 // names that both sides support.
-func newUpgrader(key crypto.PrivKey, limits network.ResourceManager, gate Gate, names ...protocol.ID) (transport.Upgrader, error) {
+func newUpgrader(key crypto.PrivKey, limits network.ResourceManager, cfg Libp2pConfig, names ...protocol.ID) (transport.Upgrader, error) {
 	var muxers []upgrader.StreamMuxer
 	for _, name := range names {
 		muxers = append(muxers, upgrader.StreamMuxer{ID: name, Muxer: turns.Muxer{}})
@@ -91,11 +91,12 @@ func newUpgrader(key crypto.PrivKey, limits network.ResourceManager, gate Gate, 
 	if err != nil {
 		return nil, fmt.Errorf("noise: %w", err)
 	}
-	u, err := upgrader.New([]sec.SecureTransport{turns.Security{SecureTransport: security}}, muxers, nil, limits, gate)
+	paced := pacedSecurity{turns.Security{SecureTransport: security}, cfg.upgrades}
+	u, err := upgrader.New([]sec.SecureTransport{paced}, muxers, nil, limits, cfg.Gate, upgrader.WithAcceptTimeout(slowPeerTimeout))
 	if err != nil {
 		return nil, fmt.Errorf("connections: %w", err)
 	}
-	return u, nil
+	return trackedUpgrader{u, cfg.upgrades}, nil
 }
 
 // newTCP returns a TCP transport. It disables SO_REUSEPORT, which would let two daemons listen on the same port.

@@ -16,8 +16,7 @@ import (
 	"muster/p2p/join"
 )
 
-// Patience is the timeout for a test condition on a heavily loaded machine. A lost record is repeated after 30 to 36 s,
-// and the repetition may be lost too.
+// Patience is the timeout for a test condition on a heavily loaded machine.
 const Patience = 90 * time.Second
 
 // Cluster is a test cluster of meshes. Its methods must be called from the test's goroutine.
@@ -257,7 +256,8 @@ func (c *Cluster) Warranted(l directory.Leadership) directory.Leadership {
 	return l
 }
 
-// Eventually waits until the condition holds. It checks again each time the mesh's directory changes.
+// Eventually waits until the condition holds. It acts as a reader of the mesh's directory, and checks again each time
+// the directory changes.
 func Eventually(t testing.TB, m *p2p.Mesh, condition func() bool) {
 	t.Helper()
 	deadline := time.After(Patience)
@@ -266,6 +266,7 @@ func Eventually(t testing.TB, m *p2p.Mesh, condition func() bool) {
 		if condition() {
 			return
 		}
+		m.AwaitDirectory(t.Context())
 		select {
 		case <-changed:
 		case <-deadline:

@@ -77,9 +77,11 @@ func (r *Reach) startDuePunches(p punchSchedule, now time.Time) {
 		return
 	}
 	wanted := map[peer.ID]bool{}
-	for _, n := range r.directory.Nodes() {
-		id, err := n.Peer.Decode()
-		if err != nil || id <= r.self || n.Reach != directory.ReachRelayed || !r.host.HandshakeDone(id) || r.host.Via(n.Peer) != host.ViaRelay {
+	for _, id := range r.host.Libp2p().Network().Peers() {
+		if id <= r.self || !r.host.HandshakeDone(id) || r.host.Via(identity.PeerOf(id)) != host.ViaRelay {
+			continue
+		}
+		if record := r.directory.RecordOf(identity.PeerOf(id)); record == nil || record.Reach != directory.ReachRelayed {
 			continue
 		}
 		wanted[id] = true

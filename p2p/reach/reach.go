@@ -3,21 +3,17 @@ package reach
 import (
 	"context"
 	"fmt"
-	"io"
 	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
-	"muster/p2p/host"
-
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/peerstore"
-	"github.com/libp2p/go-libp2p/p2p/net/swarm"
-	ma "github.com/multiformats/go-multiaddr"
 
+	"muster/p2p/backoff"
 	"muster/p2p/directory"
+	"muster/p2p/host"
 	"muster/p2p/identity"
 )
 
@@ -31,21 +27,28 @@ const (
 const (
 	reachProtocol = "reach/1"
 	reachTimeout  = host.DialTimeout + 2*time.Second
-	reachTick     = time.Second
+	busyTick      = time.Second      // interval between evaluations while something is pending
+	idleTick      = time.Minute      // interval between evaluations otherwise
 	reachSoon     = time.Second      // retry delay after an inconclusive result or a first failure
-	reachRetry    = 2 * time.Minute  // upper limit of the exponential backoff after failures
-	reachAgain    = 10 * time.Minute // delay before rechecking with a peer that could dial this node
+	reachRetry    = 2 * time.Minute  // upper limit of the exponential backoff after failures, in a small cluster
+	resultTTL     = 10 * time.Minute // how long a peer's result counts after the peer has disconnected
 	// refusalsCount is how many consecutive failures are required, because a single one may be caused by load.
 	refusalsCount          = 2
 	maxConcurrentDialBacks = 8
 	maxDialBack            = 8 // maximum number of addresses to dial back
+
+	// A dial-back costs a voter as much as a new connection. In a large cluster, the delays before the first request and
+	// between retries therefore grow by these times for each member.
+	firstDialBackEach = 100 * time.Millisecond
+	retryEach         = time.Second
+	evaluateEach      = 100 * time.Microsecond // minimum time between evaluations, which visit every connection
 )
 
 // One-byte responses to a dial-back request.
 const (
 	canDial    = 'y'
 	cannotDial = 'n'
-	cannotTell = '?' // the peer does not have this node's record yet
+	cannotTell = '?' // the peer does not have this node's record yet, or one of the two was too slow
 )
 
 // Config configures reachability detection.
@@ -75,8 +78,11 @@ type Reach struct {
 
 // dialBackState holds the results of the dial-back requests to one peer.
 type dialBackState struct {
+	conn     string    // the connection that the results are for
+	seen     time.Time // when the peer was last connected
 	busy     bool
 	next     time.Time // time of the next request
+	retry    backoff.Backoff
 	yes      bool
 	refusals int // number of consecutive failures
 }
@@ -94,6 +100,8 @@ func New(cfg Config, self peer.ID, h *host.Host, d *directory.Directory) (*Reach
 		forced: forced, last: forced, dialBacks: map[identity.PeerID]*dialBackState{}, relays: map[peer.ID]reservation{}, failed: map[peer.ID]time.Time{},
 	}
 	h.Handle(reachProtocol, r.answerReach)
+	h.HandleLimited(askRelayProtocol, host.NewLimit(maxAsksEach, maxAsks), r.answerAskRelay)
+	h.HandleLimited(reserveProtocol, host.NewLimit(maxAsksEach, maxAsks), r.answerReserve)
 	h.Handle(observeProtocol, r.answerObserve)
 	h.HandleLimited(punchProtocol, host.NewLimit(1, maxPunching), r.answerPunch)
 	return r, nil
@@ -117,103 +125,123 @@ func poke(c chan struct{}) {
 func (r *Reach) Run(ctx context.Context) error {
 	punches := punchSchedule{}
 	for {
+		core := r.directory.CoreChanged()
+		tick := idleTick
 		if r.forced != directory.ReachDirect {
-			r.startDueDialBacks(time.Now())
+			tick = min(tick, r.startDueDialBacks(time.Now()))
 		}
-		r.startDuePunches(punches, time.Now())
 		changed := r.updateVerdict()
+		r.startDuePunches(punches, time.Now())
 		if r.reserve(ctx, time.Now()) || changed {
 			poke(r.changed)
+		}
+		if r.Verdict() == directory.ReachRelayed && (len(punches) > 0 || len(r.reserved()) < wantedRelays) {
+			tick = busyTick
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-r.wake:
-		case <-time.After(reachTick):
+		case <-core:
+		case <-time.After(tick):
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(time.Duration(r.directory.Len()) * evaluateEach):
 		}
 	}
 }
 
-// startDueDialBacks sends the dial-back requests that are due.
-func (r *Reach) startDueDialBacks(now time.Time) {
-	busy := 0
-	for _, id := range r.host.Libp2p().Network().Peers() {
-		p := identity.PeerOf(id)
-		if !r.host.HandshakeDone(id) || busy >= maxConcurrentDialBacks {
-			continue
-		}
-		q, due := r.due(p, now)
-		if q.busy {
-			busy++
-		}
-		if due && r.host.Go(func(ctx context.Context) { r.recordDialBack(p, r.requestDialBack(ctx, id), time.Now()) }) {
-			busy++
-		}
-	}
-}
-
-// due reports whether a dial-back request to a peer is due and, if so, marks it as in progress.
-func (r *Reach) due(p identity.PeerID, now time.Time) (before dialBackState, due bool) {
+// startDueDialBacks sends the dial-back requests that are due, and returns the time until the next one. A peer that has
+// dialed this node needs none. A worker of a large cluster stops at the first peer that can dial it, except that it
+// always tries to replace a relayed connection.
+func (r *Reach) startDueDialBacks(now time.Time) (next time.Duration) {
+	size := r.directory.Size()
+	oneIsEnough := size > directory.SmallCluster && !r.directory.IsVoter(identity.PeerOf(r.self))
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	var open []peer.ID
+	busy, confirmed := 0, false
+	for _, id := range r.host.Libp2p().Network().Peers() {
+		if q := r.stateOf(id, size, now); q != nil && q.busy {
+			busy++
+		} else if q != nil && q.yes {
+			confirmed = true
+		} else if q != nil {
+			open = append(open, id)
+		}
+	}
+	next = idleTick
+	for _, id := range open {
+		p := identity.PeerOf(id)
+		switch q := r.dialBacks[p]; {
+		case oneIsEnough && (confirmed || busy > 0) && q.refusals == 0 && r.host.Via(p) == host.ViaDirect:
+		case now.Before(q.next):
+			next = min(next, q.next.Sub(now))
+		case busy < maxConcurrentDialBacks:
+			busy++
+			q.busy = r.host.Go(func(ctx context.Context) { r.recordDialBack(q, r.requestDialBack(ctx, id), time.Now()) })
+		}
+	}
+	return next
+}
+
+// stateOf returns the up-to-date state of a connected member, or nil for any other peer. The caller must hold r.mu.
+func (r *Reach) stateOf(id peer.ID, size int, now time.Time) *dialBackState {
+	conn := r.host.HandshakeOn(id)
+	if conn == "" {
+		return nil
+	}
+	p := identity.PeerOf(id)
 	q := r.dialBacks[p]
 	if q == nil {
 		q = new(dialBackState)
 		r.dialBacks[p] = q
 	}
-	before, due = *q, !q.busy && !now.Before(q.next)
-	q.busy = q.busy || due
-	return before, due
+	if q.seen = now; q.conn != conn { // either node may have moved
+		q.conn, q.yes, q.next = conn, false, now
+		q.retry = backoff.Backoff{Min: reachSoon, Max: max(reachRetry, time.Duration(size)*retryEach)}
+		if size > directory.SmallCluster {
+			q.next = now.Add(backoff.Jitter(time.Duration(size) * firstDialBackEach))
+		}
+	}
+	if !q.yes && slices.ContainsFunc(r.host.Libp2p().Network().ConnsToPeer(id), func(c network.Conn) bool {
+		return c.Stat().Direction == network.DirInbound && !host.IsRelayed(c.RemoteMultiaddr()) && !isQUIC(c.RemoteMultiaddr())
+	}) { // over QUIC, the peer may have come through a punched hole
+		q.yes, q.refusals = true, 0
+	}
+	return q
 }
 
-// Forget discards a peer's results, so that it gets a new dial-back request when it reconnects.
-func (r *Reach) Forget(p identity.PeerID) {
+func (r *Reach) recordDialBack(q *dialBackState, verdict byte, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if q := r.dialBacks[p]; q != nil && !q.busy {
-		delete(r.dialBacks, p)
-	}
-}
-
-func (r *Reach) recordDialBack(p identity.PeerID, verdict byte, now time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	q := r.dialBacks[p]
-	if q == nil {
-		return // the peer's entry has been deleted
-	}
-	q.busy = false
+	q.busy, q.next = false, now.Add(q.retry.Next())
 	switch verdict {
 	case canDial:
-		q.yes, q.refusals, q.next = true, 0, now.Add(reachAgain)
+		q.yes, q.refusals = true, 0
 	case cannotDial:
 		q.refusals++
-		q.next = now.Add(min(reachSoon<<min(q.refusals-1, 16), reachRetry))
-		q.yes = q.yes && q.refusals < refusalsCount
-	default:
-		q.next = now.Add(reachSoon)
 	}
 	poke(r.wake)
 }
 
-// updateVerdict recomputes this node's reachability from the results of the live peers, and reports whether it changed.
-// A single peer that cannot dial this node makes it relayed, because every node must be able to reach every other. The
-// same goes for a live peer that this node cannot dial: it cannot be queried, and will not reach this node either.
+// updateVerdict recomputes this node's reachability from its peers' results, and reports whether it changed. A single
+// peer that cannot dial this node makes it relayed, because every node must be able to reach every other.
 //
 // If fewer than two members can be dialed by all, a member that cannot dial out is indistinguishable from one whose
 // peers are behind NATs. Those peers then count as relayed, so they make reservations and rank lower in tokens and in
 // the choice of voters.
 func (r *Reach) updateVerdict() bool {
 	now := time.Now()
-	living, apart := r.directory.Living(now), r.directory.Apart(now)
 	r.mu.Lock()
-	yes, no := 0, apart
+	yes, no := 0, 0
 	for p, q := range r.dialBacks {
-		switch alive, known := living[p]; {
-		case !known && !q.busy:
+		switch {
+		case now.Sub(q.seen) > resultTTL && !q.busy && r.host.Via(p) == "":
 			delete(r.dialBacks, p)
-		case !alive:
-		case q.refusals >= refusalsCount:
+		case q.refusals >= refusalsCount && (r.directory.Alive(p, now) || r.directory.RecordOf(p) == nil):
 			no++
 		case q.yes:
 			yes++
@@ -241,111 +269,4 @@ func (r *Reach) Verdict() directory.Reachability {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.last
-}
-
-// requestDialBack requests that a peer dial this node, and returns the peer's response.
-func (r *Reach) requestDialBack(ctx context.Context, p peer.ID) byte {
-	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
-	defer cancel()
-	s, err := r.host.Open(ctx, p, reachProtocol)
-	if err != nil {
-		r.log.Debug("failed to request reachability check from peer", "peer", identity.PeerOf(p), "err", err)
-		return cannotTell
-	}
-	defer s.Close()
-	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
-	defer stop()
-	var verdict [1]byte
-	if _, err := io.ReadFull(s, verdict[:]); err != nil {
-		return cannotTell
-	}
-	return verdict[0]
-}
-
-// answerReach handles a dial-back request.
-func (r *Reach) answerReach(ctx context.Context, s host.Stream) {
-	defer s.Close()
-	p, err := s.RemotePeer().Decode()
-	if err == nil {
-		err = s.SetDeadline(time.Now().Add(reachTimeout))
-	}
-	if err == nil {
-		_, err = s.Write([]byte{r.dialBack(ctx, p)})
-	}
-	if err != nil {
-		r.log.Debug("failed to send reachability result to peer", "peer", s.RemotePeer(), "err", err)
-		_ = s.Reset()
-	}
-}
-
-// dialBack tests whether this node can dial a peer at an address in the peer's record. If the peer was connected only
-// through a relay, the new direct connection stays open and replaces the relayed one.
-func (r *Reach) dialBack(ctx context.Context, p peer.ID) byte {
-	conns := r.host.Libp2p().Network().ConnsToPeer(p)
-	if slices.ContainsFunc(conns, func(c network.Conn) bool {
-		return c.Stat().Direction == network.DirOutbound && !host.IsRelayed(c.RemoteMultiaddr())
-	}) {
-		return canDial
-	}
-	n, known := r.directory.Node(identity.PeerOf(p))
-	if !known {
-		return cannotTell
-	}
-	addrs := host.DirectAddrs(n.Addresses)
-	addrs = addrs[:min(len(addrs), maxDialBack)]
-	ctx, cancel := context.WithTimeout(ctx, host.DialTimeout)
-	defer cancel()
-	if !slices.ContainsFunc(conns, func(c network.Conn) bool { return !host.IsRelayed(c.RemoteMultiaddr()) }) {
-		return r.dialDirectly(ctx, p, addrs)
-	}
-	return r.tryToDial(ctx, p, addrs)
-}
-
-// dialDirectly opens a direct connection to a peer and leaves it open.
-func (r *Reach) dialDirectly(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) byte {
-	if sw, ok := r.host.Libp2p().Network().(*swarm.Swarm); ok {
-		sw.Backoff().Clear(p)
-	}
-	r.host.Libp2p().Peerstore().AddAddrs(p, addrs, peerstore.TempAddrTTL)
-	if _, err := r.host.Libp2p().Network().DialPeer(network.WithForceDirectDial(ctx, "reach"), p); err != nil {
-		return cannotDial
-	}
-	return canDial
-}
-
-// tryToDial opens an additional connection to a peer and closes it again. It completes the libp2p handshake, because an
-// open port does not prove that the right peer is there. Addresses are staggered as in a normal dial, because most
-// peers respond at the first one and each handshake costs both sides CPU.
-func (r *Reach) tryToDial(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) byte {
-	sw, ok := r.host.Libp2p().Network().(*swarm.Swarm)
-	if !ok {
-		return cannotTell
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var wg sync.WaitGroup
-	reached := make(chan struct{}, len(addrs))
-	for _, at := range host.Rank(addrs) {
-		t := sw.TransportForDialing(at.Addr)
-		if t == nil {
-			continue
-		}
-		wg.Go(func() {
-			select {
-			case <-time.After(at.Delay):
-			case <-ctx.Done():
-				return
-			}
-			if c, err := t.Dial(ctx, at.Addr, p); err == nil {
-				reached <- struct{}{}
-				_ = c.Close() // the connection was only a test
-				cancel()      // one address is enough
-			}
-		})
-	}
-	wg.Wait()
-	if len(reached) == 0 {
-		return cannotDial
-	}
-	return canDial
 }

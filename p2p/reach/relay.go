@@ -13,21 +13,22 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"muster/p2p/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
 )
 
 const (
-	wantedRelays   = 2                // number of relays at which a node holds reservations
-	circuitsEach   = 2                // number of addresses announced per relay
-	reservedFor    = 10 * time.Minute // lifetime of a reservation, which is renewed halfway through
+	wantedRelays   = 2         // number of relays at which a node holds reservations
+	circuitsEach   = 2         // number of addresses announced per relay
+	reservedFor    = time.Hour // lifetime of a reservation, which is renewed halfway through
 	reserveTimeout = 3 * time.Second
 	relayRetry     = 10 * time.Second // delay before retrying a relay that rejected a reservation
 
-	maxReservations = 1024     // maximum number of reservations at one relay
-	maxCircuits     = 512      // maximum number of circuits per peer at one relay
-	circuitBuffer   = 16 << 10 // buffer size in bytes for each direction of a circuit
+	maxReservations = directory.MaxNodes // maximum number of reservations at one relay
+	maxCircuits     = directory.MaxNodes // maximum number of circuits per peer at one relay
+	circuitBuffer   = 16 << 10           // buffer size in bytes for each direction of a circuit
 )
 
 // Relay starts the relay service for members that cannot be dialed directly. The number of circuits is limited, but
@@ -75,6 +76,9 @@ func (r *Reach) reserve(ctx context.Context, now time.Time) (changed bool) {
 	var candidates []candidate
 	if r.Verdict() == directory.ReachRelayed {
 		wanted, candidates = wantedRelays, r.candidates(now)
+		if len(candidates) < wanted {
+			r.dialCandidate(now)
+		}
 	}
 	held := r.pruneReservations(func(p peer.ID, r reservation) bool {
 		return slices.ContainsFunc(candidates, func(c candidate) bool { return c.id == p && c.conn == r.conn })
@@ -84,12 +88,12 @@ func (r *Reach) reserve(ctx context.Context, now time.Time) (changed bool) {
 		if has && now.Before(before.renew) || !has && (len(held) >= wanted || r.recentlyFailed(c.id, now)) {
 			continue
 		}
-		rctx, cancel := context.WithTimeout(ctx, reserveTimeout)
+		rctx, cancel := context.WithTimeout(ctx, r.directory.Extend(reserveTimeout))
 		_, err := client.Reserve(network.WithNoDial(rctx, "reserve"), r.host.Libp2p(), peer.AddrInfo{ID: c.id})
 		cancel()
 		if err != nil {
 			r.log.Debug("no reservation", "relay", identity.PeerOf(c.id), "err", err)
-			r.fail(c.id, now.Add(relayRetry))
+			r.fail(c.id, now.Add(backoff.Jitter(relayRetry)))
 			changed = changed || has
 			delete(held, c.id)
 			continue
@@ -114,10 +118,10 @@ type candidate struct {
 // candidates returns the possible relays, best first. It prefers members that every node can dial and, among those,
 // voters, which are likely to stay up.
 func (r *Reach) candidates(now time.Time) (all []candidate) {
-	l, _ := r.directory.Leadership()
-	for _, n := range r.directory.Nodes() {
-		id, err := n.Peer.Decode()
-		if err != nil || id == r.self || !r.host.HandshakeDone(id) || n.Reach == directory.ReachRelayed {
+	for _, id := range r.host.Libp2p().Network().Peers() {
+		p := identity.PeerOf(id)
+		n := r.directory.RecordOf(p)
+		if n == nil || n.Reach == directory.ReachRelayed || !r.host.HandshakeDone(id) || !r.directory.Alive(p, now) {
 			continue
 		}
 		conns := r.host.Libp2p().Network().ConnsToPeer(id)
@@ -129,13 +133,41 @@ func (r *Reach) candidates(now time.Time) (all []candidate) {
 		if n.Reach != directory.ReachDirect {
 			rank += 2
 		}
-		if !slices.Contains(l.Voters, n.Peer) {
+		if !r.directory.IsVoter(p) {
 			rank++
 		}
 		all = append(all, candidate{id: id, conn: conns[i].ID(), rank: rank})
 	}
 	slices.SortFunc(all, func(a, b candidate) int { return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.id, b.id)) })
 	return all
+}
+
+// dialCandidate connects to one more member that could act as a relay. That is needed when the voters are behind NATs
+// too. Members whose reachability is still unknown qualify, because they learn it only from a connection like this one.
+func (r *Reach) dialCandidate(now time.Time) {
+	for p := range r.directory.Addresses() { // in random order
+		id, err := p.Decode()
+		n := r.directory.RecordOf(p)
+		if err != nil || n == nil || n.Reach == directory.ReachRelayed || r.host.HandshakeDone(id) || !r.directory.Alive(p, now) || r.recentlyFailed(id, now) {
+			continue
+		}
+		r.fail(id, now.Add(backoff.Jitter(relayRetry)))
+		r.host.Go(func(ctx context.Context) {
+			if r.host.Meet(ctx, id) == nil {
+				r.fail(id, time.Time{})
+				r.Wake()
+			}
+		})
+		return
+	}
+}
+
+// IsRelay reports whether this node holds a reservation at a peer.
+func (r *Reach) IsRelay(p peer.ID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, held := r.relays[p]
+	return held
 }
 
 // pruneReservations drops the reservations for which good returns false, and returns the remaining ones.

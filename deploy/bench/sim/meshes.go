@@ -22,7 +22,6 @@ import (
 // connection are in this process, so a connection costs twice as much as on a real node.
 type Meshes struct {
 	Nodes int
-	Peers int           // connections that each node keeps [64]
 	For   time.Duration // length of the idle measurement [20s]
 	Dir   string        // directory for the nodes' identities
 }
@@ -61,6 +60,7 @@ func (w Meshes) Run(ctx context.Context, rest func()) (report MeshesReport, err 
 	}); err != nil {
 		return report, err
 	}
+	readAll(ctx, all)
 	if err := everyone(ctx, all, func(d *directory.Directory) bool {
 		_, led := d.Leadership()
 		return led && len(d.Nodes()) == len(all)
@@ -89,7 +89,7 @@ func (w Meshes) prepare() (cluster, error) {
 		if i < knownNodes {
 			address, err = freePort()
 		}
-		return p2p.Config{Listen: []string{address}, MaxPeers: w.Peers,
+		return p2p.Config{Listen: []string{address},
 			AliveTimeout: 10 * time.Second, NegotiationTimeout: 10 * time.Second}, err // long timeouts, because all nodes share one process
 	})
 }
@@ -202,6 +202,15 @@ func spread(ctx context.Context, all []*p2p.Mesh) (time.Duration, error) {
 		return ok && n.Version == "changed"
 	})
 	return time.Since(begin), err
+}
+
+// readAll gives every node a reader, so that it keeps the whole directory for a minute.
+func readAll(ctx context.Context, all []*p2p.Mesh) {
+	var readers sync.WaitGroup
+	for _, m := range all {
+		readers.Go(func() { m.AwaitDirectory(ctx) })
+	}
+	readers.Wait()
 }
 
 // everyone waits until holds is true for every node's directory.

@@ -28,9 +28,7 @@ var (
 )
 
 func TestOverlay(t *testing.T) {
-	// With half as many peers, a node has only two or three connections, and gossip misses some nodes until it is
-	// repeated.
-	w := Overlay{Nodes: 20, Peers: 15, For: time.Second, Dir: t.TempDir()}
+	w := Overlay{Nodes: 40, For: time.Second, Dir: t.TempDir()}
 	if *nodes > 0 {
 		w = Overlay{Nodes: *nodes, For: *rest, Dir: w.Dir}
 	}
@@ -55,7 +53,6 @@ func TestOverlay(t *testing.T) {
 // time (testing/synctest), so its results do not depend on this machine's speed.
 type Overlay struct {
 	Nodes  int
-	Peers  int           // cluster size up to which a node connects to all others [64]
 	Starts int           // nodes started per second [100]
 	For    time.Duration // length of the idle measurement [none]
 	Dir    string        // directory for the nodes' identities
@@ -88,12 +85,15 @@ func (w Overlay) Run(ctx context.Context) (report OverlayReport, err error) {
 	}); err != nil {
 		return report, err
 	}
-	if report.Known, err = timed(ctx, all, func(d *directory.Directory) bool {
+	began := time.Now()
+	readAll(ctx, all)
+	if _, err = timed(ctx, all, func(d *directory.Directory) bool {
 		_, led := d.Leadership()
 		return led && d.Len() == len(all) && len(d.Nodes()) == len(all)
 	}); err != nil {
 		return report, err
 	}
+	report.Known = time.Since(began)
 	if report.Record, err = spread(ctx, all); err != nil {
 		return report, err
 	}
@@ -105,6 +105,7 @@ func (w Overlay) Run(ctx context.Context) (report OverlayReport, err error) {
 			return report, err
 		}
 	}
+	readAll(ctx, all)
 	lost := map[identity.PeerID]bool{}
 	for i := 9; i < len(all); i += 10 {
 		hosts[i].Vanish()
@@ -129,8 +130,7 @@ func (w Overlay) Run(ctx context.Context) (report OverlayReport, err error) {
 
 // watch waits until the cluster is idle and then measures its traffic.
 func (w Overlay) watch(ctx context.Context, all []*p2p.Mesh) ([]host.Traffic, error) {
-	// Wait for the last of a new node's three announcements (p2p/announce.go).
-	if err := pause(ctx, time.Duration(w.Nodes)*300*time.Millisecond); err != nil {
+	if err := pause(ctx, 2*time.Minute); err != nil { // until no node has a reader
 		return nil, err
 	}
 	before := sentBy(all)
@@ -144,7 +144,7 @@ func (w Overlay) prepare() (c cluster, hosts []*p2ptest.Host, err error) {
 	c, err = found(w.Nodes, w.Dir, func(i int) (p2p.Config, error) {
 		ip := netip.AddrFrom4([4]byte{10, 0, byte(i / 250), byte(1 + i%250)})
 		hosts = append(hosts, network.Host(ip))
-		return p2p.Config{Listen: []string{netip.AddrPortFrom(ip, 5055).String()}, Transport: hosts[i].Transport, MaxPeers: w.Peers, Verify: shared.verify}, nil
+		return p2p.Config{Listen: []string{netip.AddrPortFrom(ip, 5055).String()}, Transport: hosts[i].Transport, Verify: shared.verify}, nil
 	})
 	return c, hosts, err
 }

@@ -16,13 +16,22 @@ const (
 	header = 12      // size of a yamux frame header; yamux writes each frame with one Write
 )
 
+// transport is libp2p's yamux with two changes. A stalled write does not close the connection for a minute, because the
+// mesh detects failures itself and tolerates more delay under load. And an idle connection measures its round trip less
+// often, to save traffic.
+var transport = func() *yamux.Transport {
+	t := *yamux.DefaultTransport
+	t.ConnectionWriteTimeout, t.MeasureRTTInterval = time.Minute, 2*time.Minute
+	return &t
+}()
+
 // Muxer is a yamux multiplexer that schedules writes fairly between streams.
 type Muxer struct{}
 
 // NewConn starts a yamux session on a connection.
 func (Muxer) NewConn(c net.Conn, isServer bool, scope network.PeerScope) (network.MuxedConn, error) {
 	q := &queue{Conn: c}
-	muxed, err := yamux.DefaultTransport.NewConn(q, isServer, scope)
+	muxed, err := transport.NewConn(q, isServer, scope)
 	if err != nil {
 		return nil, err
 	}

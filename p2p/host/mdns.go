@@ -2,19 +2,47 @@ package host
 
 import (
 	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/zeroconf/v2"
 	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 )
 
 // MDNSService returns a cluster's mDNS service name. Each cluster has its own, so that nearby nodes of other clusters
 // are not even dialed. Discovery is not authentication: a discovered peer must still present a certificate.
 func MDNSService(cluster string) string { return "_muster-" + cluster + "._udp" }
 
-// LookAround browses mDNS on behalf of a joining node, and calls f for each cluster member that it finds, until ctx is
-// done.
+// Advertise answers the mDNS queries for this node's cluster until stop is called. It sends no queries of its own,
+// unlike libp2p's mDNS service, whose record format it uses.
+func (h *Host) Advertise() (stop func(), err error) {
+	addrs, err := h.libp2p.Network().InterfaceListenAddresses()
+	if err != nil {
+		return nil, err
+	}
+	var texts, ips []string
+	for _, a := range addrs {
+		if ip, err := manet.ToIP(a); err == nil {
+			texts, ips = append(texts, fmt.Sprintf("dnsaddr=%s/p2p/%s", a, h.libp2p.ID())), append(ips, ip.String())
+		}
+	}
+	if len(ips) == 0 {
+		return nil, errors.New("this node has no IP address")
+	}
+	const unusedPort = 4001 // DNS-SD requires a port and an address, but readers use only the TXT records
+	name := strings.ToLower(rand.Text())
+	server, err := zeroconf.RegisterProxy(name, MDNSService(h.id.Cluster), "local", unusedPort, name, ips[:1], texts, nil)
+	if err != nil {
+		return nil, err
+	}
+	return server.Shutdown, nil
+}
+
+// LookAround browses mDNS and calls f for each cluster member that it finds, until ctx is done.
 func LookAround(ctx context.Context, cluster string, f func(peer.AddrInfo)) error {
 	entries := make(chan *zeroconf.ServiceEntry, 64)
 	ended, done := make(chan struct{}), make(chan struct{})

@@ -1,0 +1,93 @@
+package directory
+
+import (
+	"fmt"
+	"hash/fnv"
+	"slices"
+
+	"muster/p2p/identity"
+)
+
+// The core of a directory is the part that every node holds: the leadership and the records of the voters.
+
+// changes notifies the watchers of a Directory.
+type changes struct {
+	revision     uint64        // increases with every change
+	changed      chan struct{} // closed at the next change
+	coreChanged  chan struct{} // closed at the next change that CoreChanged describes
+	coreDigest   uint32        // 0 while the core is empty
+	notifiedSize int           // size of the cluster when coreChanged was last closed
+}
+
+func newChanges() changes {
+	return changes{changed: make(chan struct{}), coreChanged: make(chan struct{})}
+}
+
+// Changed returns a channel that is closed at the next change of the leadership, a record or a node's liveness. To
+// avoid missing a change, get the channel before reading the directory, and then wait on it.
+func (d *Directory) Changed() <-chan struct{} {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.changed
+}
+
+// CoreChanged is like Changed, but only for the leadership, the voters, this node's own record and substantial changes
+// of Size. These are rare regardless of the cluster's size, so the leader can afford a watcher for each member.
+func (d *Directory) CoreChanged() <-chan struct{} {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.coreChanged
+}
+
+// notifyChanged wakes the watchers after a change that concerns node p, and returns the new revision. The caller must
+// hold d.mu.
+func (d *Directory) notifyChanged(p identity.PeerID) uint64 {
+	d.revision++
+	close(d.changed)
+	d.changed = make(chan struct{})
+	if p == d.self || slices.Contains(d.voters, p) || !similarSize(d.size(), d.notifiedSize) {
+		d.coreDigest, d.notifiedSize = d.digestCore(), d.size()
+		close(d.coreChanged)
+		d.coreChanged = make(chan struct{})
+	}
+	return d.revision
+}
+
+// CoreDigest returns a digest of the core. Two nodes whose digests differ send each other their Core.
+func (d *Directory) CoreDigest() uint32 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.coreDigest
+}
+
+// digestCore covers the leadership and the voters' addresses, but not the sequence numbers, which change whenever an
+// announcement is repeated for legacy nodes.
+func (d *Directory) digestCore() uint32 {
+	if d.leading == nil {
+		return 0
+	}
+	h, l := fnv.New32a(), d.leading.Leadership
+	fmt.Fprintf(h, "%d %d %s %x %x %x %d", l.Epoch, l.Term, l.Voters, l.RemovedSum, l.Handover, l.Retirement, l.Issuing)
+	for _, p := range l.Voters {
+		if e := d.entries[p]; e != nil && e.record != nil {
+			fmt.Fprint(h, p, e.record.Addresses)
+		}
+	}
+	return h.Sum32()
+}
+
+// Core returns the leadership announcement, followed by the voters' records. It is empty if no leader is known.
+func (d *Directory) Core() (all [][]byte) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.leading == nil {
+		return nil
+	}
+	all = append(all, d.leading.Raw)
+	for _, p := range d.voters {
+		if e := d.entries[p]; e != nil && e.record != nil {
+			all = append(all, e.record.Raw)
+		}
+	}
+	return all
+}

@@ -1,0 +1,252 @@
+package directory
+
+import (
+	"crypto/sha256"
+	"slices"
+	"time"
+
+	"muster/p2p/identity"
+)
+
+// The leader is the only node that monitors every member. It sends each of them a feed of its directory: the current
+// state first, and then the changes. This file computes the feed on the leader and applies it on the other nodes.
+
+const (
+	// SmallCluster is the size up to which every node receives the whole directory. Beyond it, the cost of sending each
+	// change to each node grows too fast.
+	SmallCluster = 32
+
+	maxContacts = 8 // number of other workers whose addresses a worker with a partial directory receives
+	// sizeSettlesAfter is how long a new leader assumes that the cluster is as large as before. After a restart, its
+	// directory starts out empty.
+	sizeSettlesAfter = 10 * time.Minute
+)
+
+// Update is one message of the feed.
+type Update struct {
+	Announcements [][]byte `json:"announcements,omitempty"`
+	Members       []Status `json:"members,omitempty"`
+	// Contacts holds the addresses of a few workers, through which the receiver can find the cluster if it loses all
+	// voters.
+	Contacts map[identity.PeerID][]string `json:"contacts,omitempty"`
+	Size     int                          `json:"size,omitempty"`     // number of members
+	Complete bool                         `json:"complete,omitempty"` // the feed covers all members, not only the core
+	More     bool                         `json:"more,omitempty"`     // the next message continues this one
+}
+
+// Status is the leader's report on one member.
+type Status struct {
+	Peer  identity.PeerID `json:"peer"`
+	Alive bool            `json:"alive,omitempty"`
+	Idle  time.Duration   `json:"idle,omitempty"` // time since an unresponsive member was last seen; 0 if never
+}
+
+// Cursor is the position of one follower in the feed.
+type Cursor struct {
+	wantsAll bool
+	held     map[[IndexEach]byte]bool // records that the follower had when the feed started
+	revision uint64                   // the follower has all changes up to this revision
+	complete bool
+	size     int
+}
+
+// NewCursor returns the cursor of a new follower, which already holds the records in index. Unless the follower wants
+// all members or the cluster is small, its feed covers only the core.
+func NewCursor(wantsAll bool, index []byte) *Cursor {
+	return &Cursor{wantsAll: wantsAll, held: parseIndex(index)}
+}
+
+// Advance returns the changes that a follower has not received yet and moves its cursor past them. It returns false if
+// there are none. The returned channel is closed when there may be further changes.
+func (d *Directory) Advance(c *Cursor, now time.Time) (u Update, news bool, changed <-chan struct{}) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	u.Size = d.size()
+	u.Complete = c.wantsAll || u.Size <= SmallCluster
+	first, since := c.revision == 0 || u.Complete != c.complete, c.revision
+	if d.leading != nil && d.leadershipRevision > since {
+		u.Announcements = append(u.Announcements, d.leading.Raw)
+	}
+	if first || !u.Complete && d.leadershipRevision > since { // the feed covers other members than before
+		since = 0
+	}
+	if u.Complete {
+		changed = d.changed
+		for p, e := range d.entries {
+			d.addChanges(&u, p, e, since, c.held, now)
+		}
+	} else {
+		changed = d.coreChanged
+		for _, p := range d.voters {
+			d.addChanges(&u, p, d.entries[p], since, c.held, now)
+		}
+		if first {
+			u.Contacts = d.contacts()
+		}
+	}
+	news = first || len(u.Announcements) > 0 || len(u.Members) > 0 || !similarSize(u.Size, c.size)
+	if news {
+		c.size = u.Size
+	}
+	c.revision, c.complete, c.held = d.revision, u.Complete, nil
+	return u, news, changed
+}
+
+// addChanges adds a member's record and status to u if they have changed after the revision since.
+func (d *Directory) addChanges(u *Update, p identity.PeerID, e *entry, since uint64, held map[[IndexEach]byte]bool, now time.Time) {
+	if e == nil || e.record == nil || max(e.recordRevision, e.aliveRevision) <= since {
+		return
+	}
+	if e.recordRevision > since {
+		if sum := sha256.Sum256(e.record.Raw); !held[[IndexEach]byte(sum[:])] {
+			u.Announcements = append(u.Announcements, e.record.Raw)
+		}
+	}
+	if p == d.self {
+		return
+	}
+	s := Status{Peer: p, Alive: e.isAlive}
+	if !s.Alive && !e.seen.IsZero() {
+		s.Idle = now.Sub(e.seen)
+	}
+	u.Members = append(u.Members, s)
+}
+
+// contacts returns the addresses of a few live workers that any node can dial. Map iteration makes the choice random.
+func (d *Directory) contacts() map[identity.PeerID][]string {
+	some, examined := map[identity.PeerID][]string{}, 0
+	for p, e := range d.entries {
+		if examined++; len(some) == maxContacts || examined > 16*maxContacts {
+			break
+		}
+		if e.record != nil && e.isAlive && e.record.Reach != ReachRelayed && !slices.Contains(d.voters, p) {
+			some[p] = e.record.Addresses
+		}
+	}
+	return some
+}
+
+// report is what the leader has last reported about a member.
+type report int
+
+const (
+	unreported report = iota
+	reportedAlive
+	reportedDead
+)
+
+// reports is the state of the feed that a Directory receives.
+type reports struct {
+	reporter     identity.PeerID // leader whose feed is being received; "" if there is none
+	feed         uint64          // number of feeds that have ended
+	reportsUntil time.Time       // the reports are valid until this time
+	complete     bool            // the feed covers all members and has caught up
+	reportedSize int             // size of the cluster as last reported, possibly restored from disk
+}
+
+// ApplyReports applies the statuses and the size in an update from the leader. The caller must already have verified
+// and applied the update's announcements.
+func (d *Directory) ApplyReports(leader identity.PeerID, u Update, now time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.reportsUntil = now.Add(d.alive + d.reportGrace())
+	for _, s := range u.Members {
+		e := d.entries[s.Peer]
+		if e == nil || s.Peer == d.self || s.Peer == leader {
+			continue
+		}
+		e.reportFeed = d.feed
+		switch {
+		case s.Alive:
+			e.report = reportedAlive
+		case now.Sub(e.lastContact) < d.alive && e.connected: // it still responds to this node
+			e.report = unreported
+		default:
+			e.report = reportedDead
+			if s.Idle > 0 && now.Sub(e.lastContact) > s.Idle {
+				e.seen = now.Add(-s.Idle)
+			}
+		}
+		d.updateLiveness(s.Peer, e, now)
+	}
+	if u.More {
+		return
+	}
+	if !u.Complete || d.reporter == "" {
+		d.dropUncovered(u.Complete, now)
+	}
+	d.reporter, d.complete, d.reportedSize = leader, u.Complete, min(u.Size, MaxNodes)
+	d.extendReports(d.entries[leader])
+	d.notifyChanged("")
+}
+
+// dropUncovered discards what the feed does not keep up to date: the reports of earlier feeds and, unless the feed is
+// complete, everything about the members outside the core except the records of connected peers.
+func (d *Directory) dropUncovered(complete bool, now time.Time) {
+	for p, e := range d.entries {
+		covered := complete || p == d.self || slices.Contains(d.voters, p)
+		switch {
+		case !covered && !e.connected:
+			d.deleteEntry(p)
+		case !covered || e.reportFeed != d.feed:
+			e.report = unreported
+			d.updateLiveness(p, e, now)
+		}
+	}
+}
+
+// extendReports keeps the reports valid for as long as their sender is alive, and for a grace period afterwards.
+func (d *Directory) extendReports(reporter *entry) {
+	if reporter != nil {
+		d.reportsUntil = later(d.reportsUntil, reporter.until.Add(d.reportGrace()))
+	}
+}
+
+// reportGrace is how long reports outlive their feed. It bridges an election and the time that the members need to
+// reach the new leader.
+func (d *Directory) reportGrace() time.Duration {
+	return 2*time.Second + time.Duration(d.size())*5*time.Millisecond
+}
+
+// EndReports records that the feed has ended.
+func (d *Directory) EndReports(now time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if limit := now.Add(d.reportGrace()); d.reportsUntil.After(limit) {
+		d.reportsUntil = limit
+	}
+	d.reporter, d.complete, d.feed = "", false, d.feed+1
+}
+
+// Feed reports whether this node receives the feed of a live leader, and whether that feed covers all members. Both
+// are true on the leader.
+func (d *Directory) Feed(now time.Time) (live, complete bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.leader() == d.self {
+		return true, true
+	}
+	live = d.reporter != "" && d.aliveNow(d.reporter, now)
+	return live, live && d.complete
+}
+
+// Size returns the approximate number of members in the cluster, including those that are not in this directory.
+func (d *Directory) Size() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.size()
+}
+
+func (d *Directory) size() int { return max(len(d.entries), d.reportedSize) }
+
+// similarSize reports whether two cluster sizes differ by so little that they lead to the same timing and scope.
+func similarSize(a, b int) bool {
+	return 4*max(a, b) <= 5*min(a, b) && (a <= SmallCluster) == (b <= SmallCluster)
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

@@ -1,0 +1,120 @@
+package directory
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"muster/p2p/identity"
+)
+
+// This file contains what the directory needs only to work with legacy nodes: those of releases that have no sessions
+// and no feed. They learn everything from announcements that are repeated through gossip.
+
+const (
+	LeadershipEvery  = 4 * time.Second // interval at which legacy nodes expect the leadership
+	recordEvery      = 30 * time.Second
+	recordsPerSecond = 10 // cluster-wide limit; above 300 nodes, each node announces less often
+
+	// LegacyFullMesh is the cluster size up to which a legacy node connects to every member.
+	LegacyFullMesh = 64
+)
+
+// RecordInterval returns the interval at which legacy nodes expect a node to repeat its record.
+func (d *Directory) RecordInterval() time.Duration {
+	return max(recordEvery, time.Duration(d.Size())*time.Second/recordsPerSecond)
+}
+
+// Outdated reports whether a record that a third node has forwarded is so old that its node may be long gone. If the
+// node is connected, the record only looks old because one of the two clocks is wrong.
+func (d *Directory) Outdated(a *Announcement, now time.Time) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	e := d.entries[a.Peer]
+	return a.Record != nil && (e == nil || !e.connected) && now.Sub(a.issued()) > deleteAfter
+}
+
+// Gossiped records that a node's record has just arrived through gossip. Under a legacy leader, which reports no
+// liveness, that is the only sign of life from an unconnected member of a large cluster.
+func (d *Directory) Gossiped(p identity.PeerID, now time.Time) {
+	holds := 5 * d.RecordInterval() / 2
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if e := d.entries[p]; e != nil && !e.connected && d.reporter == "" && d.leader() != d.self && d.size() > LegacyFullMesh {
+		e.seen, e.until = now, now.Add(holds)
+		d.updateLiveness(p, e, now)
+	}
+}
+
+// Silent returns the members that stopped responding most recently, for Leadership.Silent. Legacy nodes of a large
+// cluster would otherwise consider them alive for 2.5 record intervals.
+func (d *Directory) Silent(now time.Time) (all []identity.PeerID) {
+	within := 3 * d.RecordInterval()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.size() <= LegacyFullMesh {
+		return nil
+	}
+	for p, e := range d.entries {
+		if p != d.self && e.record != nil && !e.isAlive && now.Sub(e.seen) < within {
+			all = append(all, p)
+		}
+	}
+	slices.SortFunc(all, func(p, q identity.PeerID) int {
+		return cmp.Or(d.entries[q].seen.Compare(d.entries[p].seen), cmp.Compare(p, q))
+	})
+	return all[:min(len(all), maxSilent)]
+}
+
+// Version summarizes how up to date a directory is. It contains the sequence numbers of the announcements that last
+// changed the directory, and ignores announcements that only repeated it.
+type Version struct {
+	Term   uint64 // term of the known leadership
+	Led    uint64 // sequence number of the announcement that last changed the leadership
+	Record uint64 // sequence number of the announcement that last changed the node's own record
+}
+
+// Version returns the version of this directory.
+func (d *Directory) Version() Version {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	var v Version
+	if d.leading != nil {
+		v.Term, v.Led = d.leading.Leadership.Term, d.leadershipSeq
+	}
+	if e := d.entries[d.self]; e != nil {
+		v.Record = e.since
+	}
+	return v
+}
+
+// resyncInterval is the minimum time between syncs with a peer whose version has not changed. Even if some of its
+// announcements were rejected, it would only send the same ones again.
+const resyncInterval = time.Minute
+
+// Misses reports whether this node should sync with a peer whose directory has the given version.
+func (d *Directory) Misses(p identity.PeerID, theirs Version, now time.Time) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	e := d.entries[p]
+	if e != nil && e.syncedVersion == theirs && now.Sub(e.syncedAt) < resyncInterval {
+		return false
+	}
+	if theirs.Record > 0 && (e == nil || e.record == nil || e.record.Sequence < theirs.Record) {
+		return true
+	}
+	if d.leading == nil {
+		return theirs.Term > 0
+	}
+	term := d.leading.Leadership.Term
+	return theirs.Term > term || theirs.Term == term && theirs.Led > d.leading.Sequence
+}
+
+// Answered records that a sync has completed with a peer whose heartbeat reported the given version.
+func (d *Directory) Answered(p identity.PeerID, theirs Version, now time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if e := d.entries[p]; e != nil {
+		e.syncedVersion, e.syncedAt = theirs, now
+	}
+}

@@ -1,0 +1,163 @@
+package p2p
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"muster/p2p/backoff"
+	"muster/p2p/directory"
+	"muster/p2p/host"
+	"muster/p2p/identity"
+)
+
+// Every node follows the leader's feed of the directory, which is silent while nothing changes. See directory/feed.go
+// for its contents.
+
+const (
+	feedProtocol   = "feed/1"
+	maxFeedsEach   = 4  // concurrent feeds served to one member
+	feedChunk      = 64 // maximum number of announcements per frame
+	maxFeedRequest = 2 * directory.MaxIndex
+	maxFeedFrame   = 8 << 20
+	// feedPauseEach is the pause after an update of a complete feed, for each member of the cluster. Computing the update
+	// takes time in proportion to the cluster, so this limits the share of the leader's CPU that one follower can use.
+	feedPauseEach = 50 * time.Microsecond
+)
+
+var errFeedChanged = errors.New("the leader or the scope of the feed has changed")
+
+// feedRequest starts a feed.
+type feedRequest struct {
+	All   bool   `json:"all,omitempty"`   // the follower wants all members even in a large cluster
+	Index []byte `json:"index,omitempty"` // the records that the follower already has
+}
+
+// serveFeed sends a member the feed for as long as this node is the last announced leader.
+func (m *Mesh) serveFeed(ctx context.Context, s host.Stream) {
+	ctx, cancel := context.WithCancel(ctx)
+	context.AfterFunc(ctx, func() { _ = s.Reset() })
+	var reader sync.WaitGroup
+	defer reader.Wait()
+	defer cancel()
+	var request feedRequest
+	if err := host.ReadFrame(s, maxFeedRequest, &request); err != nil {
+		return
+	}
+	reader.Go(func() { // the follower sends nothing more, so this returns when it closes the stream
+		_, _ = io.ReadFull(s, make([]byte, 1))
+		cancel()
+	})
+	for cursor := directory.NewCursor(request.All, request.Index); ; {
+		u, news, changed := m.directory.Advance(cursor, time.Now())
+		if m.directory.Leader() != m.id.Peer || news && writeUpdate(s, u) != nil {
+			return
+		}
+		if u.Complete && !sleep(ctx, time.Duration(u.Size)*feedPauseEach) {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		}
+	}
+}
+
+// writeUpdate writes an update as frames of limited size.
+func writeUpdate(w io.Writer, u directory.Update) error {
+	for len(u.Announcements) > feedChunk {
+		if err := host.WriteFrame(w, maxFeedFrame, directory.Update{Announcements: u.Announcements[:feedChunk], More: true}); err != nil {
+			return err
+		}
+		u.Announcements = u.Announcements[feedChunk:]
+	}
+	return host.WriteFrame(w, maxFeedFrame, u)
+}
+
+// followLoop follows the feed of the current leader whenever this node is connected to it.
+func (m *Mesh) followLoop(ctx context.Context) error {
+	retry := backoff.Backoff{Min: 50 * time.Millisecond}
+	for ctx.Err() == nil {
+		changed := m.directory.CoreChanged()
+		leader := m.directory.Leader()
+		if id, err := leader.Decode(); err != nil || !m.host.HandshakeDone(id) || m.host.IsLegacy(id) {
+			select {
+			case <-ctx.Done():
+			case <-changed:
+			case <-m.refollow:
+			}
+			continue
+		}
+		began := time.Now()
+		err := m.follow(ctx, leader)
+		m.directory.EndReports(time.Now())
+		m.log.Debug("directory feed ended", "peer", leader, "err", err)
+		if retry.Max = m.scaled(time.Second, 5*time.Millisecond); time.Since(began) > retry.Max {
+			retry.Reset()
+		}
+		if !errors.Is(err, errFeedChanged) {
+			sleep(ctx, retry.Next())
+		}
+	}
+	return nil
+}
+
+// follow receives one feed until it fails or this node needs another.
+func (m *Mesh) follow(ctx context.Context, leader identity.PeerID) error {
+	all := m.wantsAll(time.Now())
+	ctx, cancel := context.WithCancelCause(ctx)
+	var receiver sync.WaitGroup
+	defer receiver.Wait()
+	defer cancel(nil)
+	receiver.Go(func() { cancel(m.receiveFeed(ctx, leader, all)) })
+	for {
+		changed := m.directory.CoreChanged()
+		if m.directory.Leader() != leader || m.wantsAll(time.Now()) != all {
+			return errFeedChanged
+		}
+		var watchEnds <-chan time.Time
+		if left := time.Until(m.watch.ends()); all && left > 0 {
+			watchEnds = time.After(left)
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-changed:
+		case <-m.refollow:
+		case <-watchEnds:
+		}
+	}
+}
+
+// wantsAll reports whether this node needs more of the directory than the leader sends by default.
+func (m *Mesh) wantsAll(now time.Time) bool {
+	return m.directory.IsVoter(m.id.Peer) || now.Before(m.watch.ends()) && m.directory.Size() > directory.SmallCluster
+}
+
+func (m *Mesh) receiveFeed(ctx context.Context, leader identity.PeerID, all bool) error {
+	s, err := m.host.DialEarly(ctx, leader, feedProtocol)
+	if err != nil {
+		return err
+	}
+	defer s.Reset()
+	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
+	if err := host.WriteFrame(s, maxFeedRequest, feedRequest{All: all, Index: m.directory.Index()}); err != nil {
+		return err
+	}
+	for {
+		var u directory.Update
+		if err := host.ReadFrame(s, maxFeedFrame, &u); err != nil {
+			return err
+		}
+		for _, raw := range u.Announcements {
+			m.logRejected(leader, m.handleAnnouncement(raw, viaFeed, time.Now()), time.Now())
+		}
+		for p, addrs := range u.Contacts {
+			m.remember(p, addrs[:min(len(addrs), directory.MaxAddresses)])
+		}
+		m.directory.ApplyReports(leader, u, time.Now())
+	}
+}

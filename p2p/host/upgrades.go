@@ -1,0 +1,167 @@
+package host
+
+import (
+	"context"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/sec"
+	"github.com/libp2p/go-libp2p/core/transport"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+)
+
+// An upgrade turns a raw TCP or relayed connection into an encrypted, multiplexed one. It is the most expensive thing
+// that the mesh does, and after a power cut every node needs it at the same time.
+
+const (
+	// maxInboundUpgrades is how many incoming upgrades run concurrently. The others wait in order of arrival, so that
+	// Raft and established links never queue behind more than this many for the CPU.
+	maxInboundUpgrades = 64
+	// upgradeTurn is how long an upgrade counts against that limit, so that distant or stalled peers do not block the
+	// others. It grows while this process is late, which lowers the rate of admissions.
+	upgradeTurn = 200 * time.Millisecond
+	// quicFallbackAfter is how long a QUIC dial waits for a TCP upgrade to the same peer. A middlebox may accept TCP
+	// connections and then drop their data.
+	quicFallbackAfter = 10 * time.Second
+)
+
+// upgrades paces a host's incoming upgrades and tracks its outgoing ones.
+type upgrades struct {
+	extend          func(time.Duration) time.Duration // adds a margin for local scheduling delay
+	workers, voters chan struct{}                     // semaphores for incoming upgrades
+
+	mu       sync.Mutex
+	voterIPs []net.IP
+	outgoing map[peer.ID]*outgoingUpgrades
+}
+
+type outgoingUpgrades struct {
+	count int
+	done  chan struct{} // closed when count drops to zero
+}
+
+func newUpgrades(extend func(time.Duration) time.Duration) *upgrades {
+	return &upgrades{
+		extend: extend, outgoing: map[peer.ID]*outgoingUpgrades{},
+		workers: make(chan struct{}, maxInboundUpgrades), voters: make(chan struct{}, maxInboundUpgrades),
+	}
+}
+
+// prioritize gives connections from the IP addresses in addrs a queue of their own.
+func (u *upgrades) prioritize(addrs []ma.Multiaddr) {
+	var ips []net.IP
+	for _, a := range addrs {
+		if ip, err := manet.ToIP(a); err == nil && !IsRelayed(a) {
+			ips = append(ips, ip)
+		}
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.voterIPs = ips
+}
+
+// admit waits for the turn of an incoming upgrade. The caller must call release when the upgrade is done.
+func (u *upgrades) admit(ctx context.Context, from net.Addr) (release func(), err error) {
+	queue := u.workers
+	u.mu.Lock()
+	if tcp, ok := from.(*net.TCPAddr); ok && slices.ContainsFunc(u.voterIPs, tcp.IP.Equal) {
+		queue = u.voters
+	}
+	u.mu.Unlock()
+	select {
+	case queue <- struct{}{}:
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	leave := sync.OnceFunc(func() { <-queue })
+	turn := time.AfterFunc(u.extend(upgradeTurn), leave)
+	return func() { turn.Stop(); leave() }, nil
+}
+
+// begin records an outgoing upgrade until end is called.
+func (u *upgrades) begin(p peer.ID) (end func()) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	o := u.outgoing[p]
+	if o == nil {
+		o = &outgoingUpgrades{done: make(chan struct{})}
+		u.outgoing[p] = o
+	}
+	o.count++
+	return func() {
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		if o.count--; o.count == 0 {
+			close(o.done)
+			delete(u.outgoing, p)
+		}
+	}
+}
+
+// pending returns a channel that is closed when the outgoing upgrades to a peer are done, or nil if there are none.
+func (u *upgrades) pending(p peer.ID) <-chan struct{} {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if o := u.outgoing[p]; o != nil {
+		return o.done
+	}
+	return nil
+}
+
+// pacedSecurity makes incoming security handshakes wait for their turn.
+type pacedSecurity struct {
+	sec.SecureTransport
+	upgrades *upgrades
+}
+
+func (s pacedSecurity) SecureInbound(ctx context.Context, c net.Conn, p peer.ID) (sec.SecureConn, error) {
+	release, err := s.upgrades.admit(ctx, c.RemoteAddr())
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return s.SecureTransport.SecureInbound(ctx, c, p)
+}
+
+// trackedUpgrader records the outgoing upgrades. Listeners do not go through its Upgrade method.
+type trackedUpgrader struct {
+	transport.Upgrader
+	upgrades *upgrades
+}
+
+func (t trackedUpgrader) Upgrade(ctx context.Context, by transport.Transport, c manet.Conn, dir network.Direction, p peer.ID,
+	scope network.ConnManagementScope) (transport.CapableConn, error) {
+	defer t.upgrades.begin(p)()
+	return t.Upgrader.Upgrade(ctx, by, c, dir, p, scope)
+}
+
+// fallbackQUIC is a QUIC transport that does not give a slow peer a second handshake to work on.
+type fallbackQUIC struct {
+	transport.Transport
+	upgrades *upgrades
+}
+
+func (t fallbackQUIC) Dial(ctx context.Context, a ma.Multiaddr, p peer.ID) (transport.CapableConn, error) {
+	if done := t.upgrades.pending(p); done != nil {
+		select {
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-time.After(quicFallbackAfter):
+		case <-done:
+		}
+		select { // if the upgrade has succeeded, the swarm is about to cancel this dial
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-time.After(upgradeTurn):
+		}
+	}
+	return t.Transport.Dial(ctx, a, p)
+}
+
+func (t fallbackQUIC) Close() error { return t.Transport.(io.Closer).Close() }

@@ -1,0 +1,192 @@
+package p2p
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"muster/p2p/directory"
+	"muster/p2p/host"
+	"muster/p2p/identity"
+)
+
+// Legacy nodes run a release without sessions and without the feed. This file contains what a node needs only to share a
+// mesh with them during an upgrade:
+//
+//   - They exchange heartbeats of the "pulse" protocol on every connection. The node with the smaller ID sends and the
+//     other responds. Both can measure the round-trip time, because the next heartbeat is sent exactly one interval
+//     after the response arrives.
+//   - They expect the records and the leadership to be repeated through gossip.
+//   - They exchange directories when they connect, and whenever a heartbeat shows that one has missed something.
+
+const (
+	pulseProtocol    = "pulse/1"
+	pulseSize        = 32 // four 8-byte numbers; see encodePulse
+	maxPulseInterval = 20 * time.Second
+	legacyLinger     = time.Minute // how long announcements are repeated after the last pulse
+)
+
+// legacyPeers reports whether a legacy node has been connected recently.
+func (m *Mesh) legacyPeers() bool {
+	at := m.lastPulse.Load()
+	return at != nil && time.Since(*at) < legacyLinger
+}
+
+// repeatLoop repeats this node's announcements for as long as there are legacy peers.
+func (m *Mesh) repeatLoop(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-m.legacyMet:
+		}
+		for recordDue := time.Now(); m.legacyPeers(); {
+			if err := m.announceLeadership(); err != nil && !errors.Is(err, directory.ErrStale) {
+				m.log.Warn("failed to announce leadership", "err", err)
+			}
+			if !time.Now().Before(recordDue) {
+				m.republishRecord()
+				recordDue = time.Now().Add(m.directory.RecordInterval())
+			}
+			poke(m.announceNow)
+			if !sleep(ctx, directory.LeadershipEvery) {
+				return nil
+			}
+		}
+	}
+}
+
+// forwardToLegacy gossips a record that the leader has received in a session. Its node may have no legacy peer.
+func (m *Mesh) forwardToLegacy(a *directory.Announcement) {
+	if a.Record != nil && m.legacyPeers() && m.leads() {
+		select {
+		case m.forward <- a:
+		default: // legacy nodes also get the record when they next exchange directories
+		}
+	}
+}
+
+// pulseLoop sends heartbeats to a peer for as long as the handshake on connection conn is valid.
+func (m *Mesh) pulseLoop(ctx context.Context, p peer.ID, conn string) {
+	for m.host.HandshakeOn(p) == conn && ctx.Err() == nil {
+		if s, err := m.host.Open(ctx, p, pulseProtocol); err == nil {
+			m.sendPulses(ctx, s, p, conn)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+func (m *Mesh) sendPulses(ctx context.Context, s host.Stream, p peer.ID, conn string) {
+	defer s.Reset() // no important data is ever in flight
+	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
+	defer stop()
+	var theirs [pulseSize]byte
+	for m.host.HandshakeOn(p) == conn {
+		mine := m.pulseInterval(p)
+		if err := s.SetDeadline(time.Now().Add(m.heartbeatTTL(mine) + busyGrace)); err != nil {
+			return
+		}
+		sent := time.Now()
+		if _, err := s.Write(m.encodePulse(mine)); err != nil {
+			return
+		}
+		if _, err := io.ReadFull(s, theirs[:]); err != nil {
+			return
+		}
+		m.directory.NoteRoundTrip(identity.PeerOf(p), time.Since(sent))
+		every := max(mine, intervalOf(theirs)) // the node with more peers determines the interval
+		m.handlePulse(p, every, theirs)
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(every):
+		}
+	}
+}
+
+func (m *Mesh) answerPulses(_ context.Context, s host.Stream) {
+	defer s.Reset()
+	p, err := s.RemotePeer().Decode()
+	if err != nil {
+		return
+	}
+	var theirs [pulseSize]byte
+	var due time.Time // when the next heartbeat would arrive with zero latency
+	for {
+		if err := s.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+			return
+		}
+		if _, err := io.ReadFull(s, theirs[:]); err != nil {
+			return
+		}
+		if !m.host.IsMember(p) {
+			return
+		}
+		if !due.IsZero() {
+			m.directory.NoteRoundTrip(identity.PeerOf(p), time.Since(due))
+		}
+		mine := m.pulseInterval(p)
+		every := max(mine, intervalOf(theirs))
+		m.handlePulse(p, every, theirs)
+		due = time.Now().Add(every)
+		if _, err := s.Write(m.encodePulse(mine)); err != nil {
+			return
+		}
+	}
+}
+
+// pulseInterval returns the heartbeat interval that this node proposes to a legacy peer.
+func (m *Mesh) pulseInterval(p peer.ID) time.Duration {
+	return min(m.heartbeatInterval(p), workerHeartbeatInterval(m.directory.Size()))
+}
+
+// encodePulse returns a heartbeat message. It contains the interval in milliseconds, the term and sequence number
+// of the leadership that this node knows, and the sequence number of this node's own record.
+func (m *Mesh) encodePulse(every time.Duration) []byte {
+	v := m.directory.Version()
+	b := make([]byte, 0, pulseSize)
+	for _, n := range []uint64{uint64(every.Milliseconds()), v.Term, v.Led, v.Record} {
+		b = binary.BigEndian.AppendUint64(b, n)
+	}
+	return b
+}
+
+// intervalOf returns the interval that a heartbeat announces, capped at maxPulseInterval.
+func intervalOf(heartbeat [pulseSize]byte) time.Duration {
+	return min(time.Duration(binary.BigEndian.Uint64(heartbeat[:])%(1<<20))*time.Millisecond, maxPulseInterval)
+}
+
+// handlePulse records a heartbeat, and starts a directory exchange if the sender has a newer leadership or record
+// than this node. Gossip can lose messages, especially between nodes that have just connected. It also starts an
+// exchange as long as none has succeeded since startup, because two nodes that dial each other simultaneously may each
+// expect the other to start it.
+func (m *Mesh) handlePulse(p peer.ID, every time.Duration, heartbeat [pulseSize]byte) {
+	now := time.Now()
+	m.directory.Contact(identity.PeerOf(p), m.heartbeatTTL(every), now)
+	m.lastPulse.Store(&now)
+	poke(m.legacyMet)
+	theirs := directory.Version{
+		Term:   binary.BigEndian.Uint64(heartbeat[8:]),
+		Led:    binary.BigEndian.Uint64(heartbeat[16:]),
+		Record: binary.BigEndian.Uint64(heartbeat[24:]),
+	}
+	misses := !m.exchanged.Load() || m.directory.Misses(identity.PeerOf(p), theirs, time.Now())
+	// Run at most one exchange per peer, regardless of what its heartbeats claim.
+	if misses && m.outgoingExchanges.Enter(string(p)) {
+		if !m.host.Go(func(ctx context.Context) {
+			defer m.outgoingExchanges.Leave(string(p))
+			if m.exchange(ctx, p) {
+				m.directory.Answered(identity.PeerOf(p), theirs, time.Now())
+			}
+		}) {
+			m.outgoingExchanges.Leave(string(p))
+		}
+	}
+}

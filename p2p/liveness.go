@@ -1,0 +1,97 @@
+package p2p
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"muster/p2p/host"
+	"muster/p2p/identity"
+)
+
+const (
+	voterHeartbeatInterval = time.Second
+	// idleHeartbeatInterval applies to connections that are only held in reserve. It is below the keepalive intervals
+	// of TCP and yamux, which therefore send nothing, and below the timeouts of NATs.
+	idleHeartbeatInterval = 25 * time.Second
+	heartbeatMargin       = 500 * time.Millisecond // a heartbeat may be late by AliveTimeout minus this margin
+
+	// busyGrace is how much longer to wait for a peer's heartbeats while other data is arriving from it. On a slow link,
+	// heartbeats can wait for seconds behind a large transfer, and closing the connection would restart that transfer.
+	busyGrace = 15 * time.Second
+
+	strangerCheckInterval = 10 * time.Second
+)
+
+// heartbeatInterval returns how often this node wants to hear from a connected peer.
+func (m *Mesh) heartbeatInterval(id peer.ID) time.Duration {
+	d, self, p := m.directory, m.id.Peer, identity.PeerOf(id)
+	switch leader := d.Leader(); {
+	case d.IsVoter(self) && d.IsVoter(p):
+		return voterHeartbeatInterval
+	case leader == self, leader == p, m.probing(time.Now()), slices.ContainsFunc(m.host.OpenProtocols(id), isApplication):
+		return workerHeartbeatInterval(d.Size())
+	}
+	return idleHeartbeatInterval
+}
+
+// workerHeartbeatInterval returns the heartbeat interval between the leader and a worker. It is 1 s for up to 16
+// members and 2 s for 32 to 400. Beyond that it holds the leader to 200 heartbeats per second, until it reaches 20 s.
+func workerHeartbeatInterval(members int) time.Duration {
+	n := time.Duration(members) * time.Second
+	return min(max(time.Second, min(n/16, 2*time.Second), n/200), 20*time.Second).Round(100 * time.Millisecond)
+}
+
+// isApplication reports whether a stream of the named protocol has a user outside the mesh, who is waiting on it.
+func isApplication(protocol string) bool {
+	return !slices.Contains([]string{"session", "gossip", "hello", "libp2p", "reach", host.Relaying}, protocol)
+}
+
+// heartbeatTTL returns how long a peer counts as alive after one heartbeat, on an unloaded network.
+func (m *Mesh) heartbeatTTL(every time.Duration) time.Duration {
+	return max(m.cfg.AliveTimeout, every+m.cfg.AliveTimeout-heartbeatMargin)
+}
+
+// watchLiveness periodically re-evaluates which peers are alive. It closes the connections of peers that stay
+// unresponsive, so that streams to them fail and callers can fail over.
+func (m *Mesh) watchLiveness(ctx context.Context) error {
+	var busy map[identity.PeerID]time.Time // when each peer that is still sending data first missed its heartbeats
+	strangersChecked := time.Now()
+	for {
+		now, before := time.Now(), busy
+		silent, next := m.directory.Expire(now)
+		busy = make(map[identity.PeerID]time.Time, len(silent))
+		for _, p := range silent {
+			id, err := p.Decode()
+			if err != nil {
+				continue
+			}
+			if since := cmp.Or(before[p], now); now.Sub(since) < busyGrace && now.Sub(m.host.Heard(id)) < m.cfg.AliveTimeout {
+				busy[p] = since
+				continue
+			}
+			m.log.Info("closing connection to unresponsive peer", "peer", p)
+			m.host.Go(func(context.Context) { m.host.Disconnect(p) })
+		}
+		if now.Sub(strangersChecked) > strangerCheckInterval {
+			strangersChecked = now
+			m.host.Go(func(context.Context) { m.host.CloseStrangers() })
+		}
+		if !sleep(ctx, time.Until(next)) {
+			return nil
+		}
+	}
+}
+
+// checkEnded marks a disconnected peer as dead immediately if its machine confirms that its process has exited. The
+// leader would otherwise give it time to reconnect.
+func (m *Mesh) checkEnded(ctx context.Context, p identity.PeerID) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if m.host.Ended(ctx, p) {
+		m.directory.Unreachable(p, time.Now())
+	}
+}

@@ -1,0 +1,126 @@
+package reach
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/peerstore"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"muster/p2p/host"
+	"muster/p2p/identity"
+)
+
+// A node learns its reachability from the few peers that it is connected to. Another node may still be unable to dial
+// it, and then arranges a relay on demand: it asks one of its own peers, which asks the target to make a reservation.
+
+const (
+	askRelayProtocol = "askrelay/1" // from the dialer to the relay
+	reserveProtocol  = "reserve/1"  // from the relay to the target
+	maxAskedPeers    = 3
+	maxAsksEach      = 64  // concurrent requests from one member
+	maxAsks          = 256 // concurrent requests from all members
+	maxPeerID        = 128 // bytes
+	askTimeout       = 2 * reserveTimeout
+)
+
+var errNoRelay = errors.New("no connected peer can relay to it")
+
+// DialThroughPeer connects to a member through one of this node's peers, preferring voters.
+func (r *Reach) DialThroughPeer(ctx context.Context, target peer.ID) error {
+	var voters, others []peer.ID
+	for _, id := range r.host.Libp2p().Network().Peers() {
+		switch p := identity.PeerOf(id); {
+		case id == target || !r.host.HandshakeDone(id) || r.host.IsLegacy(id) || r.host.Via(p) != host.ViaDirect:
+		case !r.directory.Alive(p, time.Now()):
+		case p == r.directory.Leader(): // connected to every member
+			voters = slices.Insert(voters, 0, id)
+		case r.directory.IsVoter(p):
+			voters = append(voters, id)
+		default:
+			others = append(others, id)
+		}
+	}
+	relays := append(voters, others...)
+	for _, relay := range relays[:min(len(relays), maxAskedPeers)] {
+		if err := r.request(ctx, relay, askRelayProtocol, []byte(target)); err != nil {
+			continue
+		}
+		circuit, err := ma.NewMultiaddr(fmt.Sprintf("/p2p/%s/p2p-circuit", relay))
+		if err != nil {
+			return err
+		}
+		r.host.Libp2p().Peerstore().AddAddr(target, circuit, peerstore.TempAddrTTL)
+		return r.host.Meet(ctx, target)
+	}
+	return errNoRelay
+}
+
+// request sends one frame to a connected peer, and waits for the byte with which the peer confirms its success.
+func (r *Reach) request(ctx context.Context, to peer.ID, protocol string, payload []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, r.directory.Extend(askTimeout))
+	defer cancel()
+	s, err := r.host.DialEarly(ctx, identity.PeerOf(to), protocol)
+	if err != nil {
+		return err
+	}
+	defer s.Reset() // nothing else needs to be read
+	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
+	if err := host.WriteRaw(s, maxPeerID, payload); err != nil {
+		return err
+	}
+	_, err = io.ReadFull(s, make([]byte, 1))
+	return err
+}
+
+// answer is the other side of request.
+func (r *Reach) answer(ctx context.Context, s host.Stream, do func(ctx context.Context, payload []byte) error) {
+	defer s.Close()
+	timeout := r.directory.Extend(askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := s.SetDeadline(time.Now().Add(timeout))
+	var payload []byte
+	if err == nil {
+		payload, err = host.ReadRaw(s, maxPeerID)
+	}
+	if err == nil {
+		err = do(ctx, payload)
+	}
+	if err == nil {
+		_, err = s.Write([]byte{host.Accepted})
+	}
+	if err != nil {
+		r.log.Debug("failed to arrange a relay", "peer", s.RemotePeer(), "err", err)
+	}
+}
+
+// answerAskRelay asks a directly connected member to make a reservation at this node.
+func (r *Reach) answerAskRelay(ctx context.Context, s host.Stream) {
+	r.answer(ctx, s, func(ctx context.Context, payload []byte) error {
+		target := peer.ID(payload)
+		if !r.host.HandshakeDone(target) || r.host.Via(identity.PeerOf(target)) != host.ViaDirect {
+			return errNoRelay
+		}
+		return r.request(ctx, target, reserveProtocol, nil)
+	})
+}
+
+// answerReserve makes a reservation at the member that asks for it. The reservation is neither announced nor renewed,
+// because it only has to last until the dialer has connected.
+func (r *Reach) answerReserve(ctx context.Context, s host.Stream) {
+	r.answer(ctx, s, func(ctx context.Context, _ []byte) error {
+		relay, err := s.RemotePeer().Decode()
+		if err == nil {
+			_, err = client.Reserve(network.WithNoDial(ctx, "reserve"), r.host.Libp2p(), peer.AddrInfo{ID: relay})
+		}
+		return err
+	})
+}

@@ -1,0 +1,133 @@
+package reach
+
+import (
+	"context"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/peerstore"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"muster/p2p/host"
+	"muster/p2p/identity"
+)
+
+// requestDialBack requests that a peer dial this node, and returns the peer's response.
+func (r *Reach) requestDialBack(ctx context.Context, p peer.ID) byte {
+	ctx, cancel := context.WithTimeout(ctx, r.directory.Extend(reachTimeout))
+	defer cancel()
+	s, err := r.host.Open(ctx, p, reachProtocol)
+	if err != nil {
+		r.log.Debug("failed to request reachability check from peer", "peer", identity.PeerOf(p), "err", err)
+		return cannotTell
+	}
+	defer s.Close()
+	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
+	defer stop()
+	var verdict [1]byte
+	if _, err := io.ReadFull(s, verdict[:]); err != nil {
+		return cannotTell
+	}
+	return verdict[0]
+}
+
+// answerReach handles a dial-back request.
+func (r *Reach) answerReach(ctx context.Context, s host.Stream) {
+	defer s.Close()
+	p, err := s.RemotePeer().Decode()
+	if err == nil {
+		err = s.SetDeadline(time.Now().Add(r.directory.Extend(reachTimeout)))
+	}
+	if err == nil {
+		_, err = s.Write([]byte{r.dialBack(ctx, p)})
+	}
+	if err != nil {
+		r.log.Debug("failed to send reachability result to peer", "peer", s.RemotePeer(), "err", err)
+		_ = s.Reset()
+	}
+}
+
+// dialBack tests whether this node can dial a peer at an address in the peer's record. If the peer was connected only
+// through a relay, the new direct connection stays open and replaces the relayed one.
+func (r *Reach) dialBack(ctx context.Context, p peer.ID) byte {
+	conns := r.host.Libp2p().Network().ConnsToPeer(p)
+	if slices.ContainsFunc(conns, func(c network.Conn) bool {
+		return c.Stat().Direction == network.DirOutbound && !host.IsRelayed(c.RemoteMultiaddr())
+	}) {
+		return canDial
+	}
+	n, known := r.directory.Node(identity.PeerOf(p))
+	if !known {
+		return cannotTell
+	}
+	addrs := host.DirectAddrs(n.Addresses)
+	addrs = addrs[:min(len(addrs), maxDialBack)]
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var slow atomic.Bool // the peer's machine accepted a connection, so only its process or this one is late
+	defer time.AfterFunc(r.directory.Extend(host.DialTimeout), func() { slow.Store(r.host.Slow(p)); cancel() }).Stop()
+	dial := r.tryToDial
+	if !slices.ContainsFunc(conns, func(c network.Conn) bool { return !host.IsRelayed(c.RemoteMultiaddr()) }) {
+		dial = r.dialDirectly
+	}
+	verdict := dial(ctx, p, addrs)
+	if verdict == cannotDial && slow.Load() {
+		return cannotTell
+	}
+	return verdict
+}
+
+// dialDirectly opens a direct connection to a peer and leaves it open.
+func (r *Reach) dialDirectly(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) byte {
+	if sw, ok := r.host.Libp2p().Network().(*swarm.Swarm); ok {
+		sw.Backoff().Clear(p)
+	}
+	r.host.Libp2p().Peerstore().AddAddrs(p, addrs, peerstore.TempAddrTTL)
+	if _, err := r.host.Libp2p().Network().DialPeer(network.WithForceDirectDial(ctx, "reach"), p); err != nil {
+		return cannotDial
+	}
+	return canDial
+}
+
+// tryToDial opens an additional connection to a peer and closes it again. It completes the libp2p handshake, because an
+// open port does not prove that the right peer is there. Addresses are staggered as in a normal dial, because most
+// peers respond at the first one and each handshake costs both sides CPU.
+func (r *Reach) tryToDial(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) byte {
+	sw, ok := r.host.Libp2p().Network().(*swarm.Swarm)
+	if !ok {
+		return cannotTell
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var wg sync.WaitGroup
+	reached := make(chan struct{}, len(addrs))
+	for _, at := range host.Rank(addrs) {
+		t := sw.TransportForDialing(at.Addr)
+		if t == nil {
+			continue
+		}
+		wg.Go(func() {
+			select {
+			case <-time.After(at.Delay):
+			case <-ctx.Done():
+				return
+			}
+			if c, err := t.Dial(ctx, at.Addr, p); err == nil {
+				reached <- struct{}{}
+				_ = c.Close() // the connection was only a test
+				cancel()      // one address is enough
+			}
+		})
+	}
+	wg.Wait()
+	if len(reached) == 0 {
+		return cannotDial
+	}
+	return canDial
+}

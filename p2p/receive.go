@@ -1,0 +1,106 @@
+package p2p
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"muster/p2p/directory"
+	"muster/p2p/host"
+	"muster/p2p/identity"
+)
+
+// source is the way in which an announcement has arrived.
+type source int
+
+const (
+	viaSession source = iota
+	viaFeed
+	viaGossip
+	viaExchange
+)
+
+// logRejected logs why an announcement from a peer was rejected, unless err is nil or the announcement was only stale.
+func (m *Mesh) logRejected(from identity.PeerID, err error, now time.Time) {
+	if err != nil && !errors.Is(err, directory.ErrStale) && !errors.Is(err, host.ErrRemoved) && m.invalidLog.Allow(from, now) {
+		m.log.Warn("announcement refused", "from", from, "err", err)
+	}
+}
+
+// handleAnnouncement verifies an announcement and adds it to the directory.
+func (m *Mesh) handleAnnouncement(raw []byte, via source, now time.Time) error {
+	if m.directory.Holds(raw) {
+		return directory.ErrStale // skip two signature checks for exact duplicates, which are common in an exchange
+	}
+	a, err := directory.Unseal(m.id, raw, now)
+	if errors.Is(err, identity.ErrNotMember) || errors.Is(err, identity.ErrUnknownSigner) {
+		if m.learnCAFrom(raw) {
+			m.republishRecord()
+			a, err = directory.Unseal(m.id, raw, now)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if m.host.IsRemoved(a.Peer) {
+		return fmt.Errorf("announcement of %s: it %w", a.Peer, host.ErrRemoved)
+	}
+	if a.Leadership != nil && m.cfg.MayLead != nil && !m.cfg.MayLead(a.By.Role) {
+		return fmt.Errorf("leadership of %s: %w: its role is %s", a.Peer, identity.ErrNoWarrant, a.By.Role)
+	}
+	if a.Peer == m.id.Peer {
+		return m.handleOwnAnnouncement(a)
+	}
+	apply := m.directory.Apply
+	switch {
+	case via == viaFeed:
+		apply = m.directory.ApplyFromLeader
+	case via != viaSession && m.directory.Outdated(a, now):
+		return fmt.Errorf("record of %s: %w", a.Peer.Short(), directory.ErrStale)
+	}
+	news, err := apply(a, now)
+	if err == nil {
+		m.host.Renewed(a.By)
+		if via == viaGossip && a.Record != nil {
+			m.directory.Gossiped(a.Peer, now)
+		}
+		if via == viaSession {
+			m.forwardToLegacy(a)
+		}
+		if a.Leadership != nil {
+			m.followRotation(a.Leadership)
+		}
+	}
+	if news {
+		m.onAnnouncementChanged(a)
+	}
+	return err
+}
+
+// onAnnouncementChanged reacts to an announcement that changed the directory.
+func (m *Mesh) onAnnouncementChanged(a *directory.Announcement) {
+	if a.Leadership != nil {
+		poke(m.outdatedList)
+	} else if p, err := a.Peer.Decode(); err == nil {
+		m.host.NoteAddresses(p, a.Addresses)
+	}
+	if m.directory.IsVoter(a.Peer) {
+		m.host.Prioritize(m.directory.LastVoters())
+	}
+}
+
+// handleOwnAnnouncement handles one of this node's own announcements that a peer sent back. If its sequence number is
+// higher than any that this process has used, the clock was set back. The node then continues from that number, because
+// its announcements would otherwise be rejected as stale.
+func (m *Mesh) handleOwnAnnouncement(a *directory.Announcement) error {
+	m.mu.Lock()
+	ahead := a.Sequence > m.sequence
+	if ahead {
+		m.sequence = a.Sequence
+	}
+	m.mu.Unlock()
+	if ahead {
+		m.republishRecord()
+	}
+	return fmt.Errorf("this node's own: %w", directory.ErrStale)
+}

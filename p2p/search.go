@@ -1,0 +1,155 @@
+package p2p
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"muster/p2p/backoff"
+	"muster/p2p/directory"
+	"muster/p2p/host"
+	"muster/p2p/identity"
+)
+
+// Workers normally dial the voters. Two kinds of node look further, at a rate that is limited across the cluster:
+//
+//   - A node without a leader visits the other members, because one of them may know a leader that it has not heard of.
+//   - The leader dials the members that have not connected, because they may be unable to dial it or may not know it.
+
+const (
+	searchAfter    = 2 * time.Second        // longer than an election, so that a failover causes no search
+	sweepAfter     = 300 * time.Millisecond // time for the workers to dial a new leader themselves
+	searchStepEach = 30 * time.Millisecond  // pause between two visits, for each member of the cluster
+	sweepStep      = 20 * time.Millisecond  // pause between two dials of the leader
+)
+
+// searchLoop dials the unconnected members while this node is the leader or has none.
+func (m *Mesh) searchLoop(ctx context.Context) error {
+	pause := backoff.Backoff{Min: time.Second, Max: lastBackoff}
+	for pass := 0; ctx.Err() == nil; {
+		changed := m.directory.CoreChanged()
+		leader := m.directory.Leader()
+		if m.followsLeader() {
+			select {
+			case <-ctx.Done():
+			case <-changed:
+			case <-m.research:
+			}
+			continue
+		}
+		// The search continues until another node becomes the leader or the leader is reachable again.
+		over := func() bool { return m.directory.Leader() != leader || m.followsLeader() }
+		pause.Reset()
+		for wait := m.searchDelay(); m.waitUnless(ctx, wait, over); wait = pause.Next() {
+			m.searchPass(ctx, pass, over)
+			pass++
+		}
+	}
+	return nil
+}
+
+// followsLeader reports whether this node is connected to another node that leads and responds.
+func (m *Mesh) followsLeader() bool {
+	leader := m.directory.Leader()
+	return m.connectedTo(leader) && m.directory.Alive(leader, time.Now())
+}
+
+// searchDelay returns how long to wait before the first pass. The nodes of a large cluster need longer to reach the
+// voters, and must not add to the load in the meantime.
+func (m *Mesh) searchDelay() time.Duration {
+	switch {
+	case m.directory.Leader() == m.id.Peer:
+		return m.scaled(sweepAfter, reserveDialEach)
+	case len(m.directory.LastVoters()) == 0:
+		return 0
+	}
+	return m.directory.Extend(searchAfter + m.scaled(0, searchStepEach) + m.spread(searchStepEach))
+}
+
+// searchPass dials each unconnected member once. Of the members that have been gone for more than an hour it dials one,
+// and another in the next pass.
+func (m *Mesh) searchPass(ctx context.Context, pass int, over func() bool) {
+	leads, known := m.directory.Leader() == m.id.Peer, m.knownPeers()
+	recent := m.directory.Addresses()
+	m.host.Sightings.AddTo(recent, time.Now())
+	if gone := m.former.Except(recent, time.Now()); len(gone) > 0 {
+		known = append(known, gone[pass%len(gone)])
+	}
+	if len(known) > 0 && !m.host.AnyConnected() {
+		m.visitAddresses(known[pass%len(known)])
+	}
+	for _, p := range known {
+		if m.connectedTo(p) || m.directory.IsVoter(p) { // connectLoop dials the voters
+			continue
+		}
+		step := m.directory.Extend(sweepStep)
+		if leads {
+			m.host.Go(func(ctx context.Context) { _ = m.connect(ctx, p, false) }) // the next pass tries again
+		} else {
+			step = m.directory.Extend(backoff.Jitter(m.scaled(0, searchStepEach)))
+			m.host.Go(func(ctx context.Context) { _ = m.visit(ctx, p) })
+		}
+		if !m.waitUnless(ctx, step, over) {
+			return
+		}
+	}
+}
+
+// waitUnless waits for the duration d. It returns false as soon as ctx is done or over returns true.
+func (m *Mesh) waitUnless(ctx context.Context, d time.Duration, over func() bool) bool {
+	for elapsed := time.After(d); ; {
+		changed := m.directory.CoreChanged()
+		if over() {
+			return false
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-changed:
+		case <-m.research:
+		case <-elapsed:
+			return true
+		}
+	}
+}
+
+// visit connects to a member and, in a small cluster without a feed, exchanges directories with it.
+func (m *Mesh) visit(ctx context.Context, p identity.PeerID) error {
+	id, err := p.Decode()
+	if err == nil {
+		err = m.connect(ctx, p, m.directory.Size() <= directory.SmallCluster)
+	}
+	if err == nil && m.directory.Size() <= directory.LegacyFullMesh {
+		m.exchange(ctx, id)
+	}
+	return err
+}
+
+// visitAddresses connects to whichever member is at the addresses of member p. A different one may be there now, for
+// example after a lost cluster was restored on a new machine.
+func (m *Mesh) visitAddresses(p identity.PeerID) {
+	var places []string
+	for _, a := range host.DirectAddrs(m.addressesOf(p)) {
+		if at, ok := host.TextHostPort(a); ok && !slices.Contains(places, at) {
+			places = append(places, at)
+			m.host.Go(func(ctx context.Context) { _ = m.bootstrap(ctx, at) }) // a later pass tries again
+		}
+	}
+}
+
+// bootstrap visits the peer at an address, whose ID is not known in advance.
+func (m *Mesh) bootstrap(ctx context.Context, addr string) error {
+	ctx, cancel := context.WithTimeout(ctx, host.MeetTimeout)
+	defer cancel()
+	info, err := host.WhoIsAt(ctx, m.host.Libp2p(), addr, m.cfg.transports())
+	if err != nil {
+		return err
+	}
+	if info.ID == m.self {
+		return host.ErrSelf
+	}
+	if err := m.host.Libp2p().Connect(ctx, info); err != nil {
+		return err
+	}
+	return m.visit(ctx, identity.PeerOf(info.ID))
+}

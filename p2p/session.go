@@ -1,0 +1,296 @@
+package p2p
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"muster/p2p/backoff"
+	"muster/p2p/directory"
+	"muster/p2p/host"
+	"muster/p2p/identity"
+	"muster/p2p/lag"
+)
+
+// Two connected members run one session: a stream that carries their heartbeats, their own records and, if they
+// disagree about it, the core of the directory. An open connection is no proof of life: a frozen process keeps its
+// connections, and those of a machine that lost power stay open for minutes.
+//
+// Nothing is negotiated. Each side pings when the session has been quiet for the interval that it wants, and the other
+// responds immediately. One side waits slightly longer, so that only one of them pings.
+
+const (
+	sessionProtocol = "session/1"
+	deferPing       = 250 * time.Millisecond // how much longer the side that should not ping waits
+	idleTimeout     = 30 * time.Second       // a connection that neither side needs is closed after this time
+	// sessionWriteTimeout only breaks the deadlock of two sides that both write. A peer's death is detected sooner.
+	sessionWriteTimeout = 2 * time.Minute
+)
+
+var errIdle = errors.New("the connection is no longer needed")
+
+// sessions holds the wake-up channel of each peer's session.
+type sessions struct {
+	mu sync.Mutex
+	of map[peer.ID]chan struct{}
+}
+
+func (s *sessions) add(p peer.ID, wake chan struct{}) (remove func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.of == nil {
+		s.of = map[peer.ID]chan struct{}{}
+	}
+	s.of[p] = wake
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.of[p] == wake {
+			delete(s.of, p)
+		}
+	}
+}
+
+// wake makes a peer's session re-evaluate its heartbeat interval.
+func (s *sessions) wake(p peer.ID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	poke(s.of[p])
+}
+
+func (s *sessions) wakeAll() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, wake := range s.of {
+		poke(wake)
+	}
+}
+
+// openSessions runs a session with a peer for as long as the handshake on connection conn is valid. In each pair, the
+// node with the smaller ID opens the session.
+func (m *Mesh) openSessions(ctx context.Context, p peer.ID, conn string) {
+	retry := backoff.Backoff{Min: 200 * time.Millisecond, Max: 5 * time.Second}
+	for m.host.HandshakeOn(p) == conn {
+		if s, err := m.host.DialEarly(ctx, identity.PeerOf(p), sessionProtocol); err == nil {
+			m.runSession(ctx, s)
+		}
+		if !sleep(ctx, retry.Next()) {
+			return
+		}
+	}
+}
+
+// session is the state of one session. The goroutine in runSession owns it.
+type session struct {
+	m      *Mesh
+	stream host.Stream
+	id     peer.ID
+	peer   identity.PeerID
+
+	interval   time.Duration
+	quietSince time.Time // when either side last pinged
+	pingedAt   time.Time // when the unanswered ping was sent; zero if there is none
+	pingedLast bool      // this side sent the latest ping
+	due        time.Time // when the next heartbeat should arrive; zero if the interval has just changed
+	late       lag.Meter // how late the peer's heartbeats have recently been
+	neededAt   time.Time // when either side last needed the connection
+
+	record   *directory.Announcement // this node's record as last sent
+	leader   identity.PeerID         // the leader as of the last step
+	digests  [2]uint32               // this node's and the peer's core digests when the core was last sent
+	coreAt   time.Time               // earliest time to send the core again for the same digests
+	coreWait backoff.Backoff
+}
+
+// runSession runs one session until its stream fails.
+func (m *Mesh) runSession(ctx context.Context, stream host.Stream) {
+	id, err := stream.RemotePeer().Decode()
+	if err != nil {
+		_ = stream.Reset()
+		return
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	context.AfterFunc(ctx, func() { _ = stream.Reset() }) // no important data is ever in flight
+	s := &session{
+		m: m, stream: stream, id: id, peer: stream.RemotePeer(), neededAt: time.Now(), leader: m.directory.Leader(),
+		coreWait: backoff.Backoff{Min: 2 * time.Second, Max: 10 * time.Minute},
+	}
+	frames, wake := make(chan frame), make(chan struct{}, 1)
+	defer m.sessions.add(id, wake)()
+	var reader sync.WaitGroup
+	reader.Go(func() { cancel(readFrames(ctx, bufio.NewReaderSize(stream, 64), frames)) })
+	cancel(s.run(ctx, frames, wake))
+	reader.Wait()
+	if m.log.Debug("session ended", "peer", s.peer, "err", context.Cause(ctx)); errors.Is(context.Cause(ctx), errIdle) {
+		m.host.Disconnect(s.peer)
+	}
+}
+
+func (s *session) run(ctx context.Context, frames <-chan frame, wake <-chan struct{}) error {
+	timer := time.NewTimer(idleHeartbeatInterval)
+	defer timer.Stop()
+	for {
+		changed := s.m.directory.CoreChanged()
+		next, err := s.step(time.Now())
+		if err != nil {
+			return err
+		}
+		timer.Reset(next)
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case f := <-frames:
+			if err := s.handleFrame(f, time.Now()); err != nil {
+				return err
+			}
+		case <-changed:
+		case <-wake:
+		case <-timer.C:
+		}
+	}
+}
+
+// step sends whatever is due, and returns the time until the next step.
+func (s *session) step(now time.Time) (time.Duration, error) {
+	if record, _ := s.m.directory.Own(); record != nil && record != s.record {
+		s.record = record
+		if err := s.write(frame{kind: ownRecordFrame, announcement: record.Raw}); err != nil {
+			return 0, err
+		}
+	}
+	s.adjustInterval(now)
+	if !s.pingedAt.IsZero() {
+		return idleHeartbeatInterval, nil // the response triggers the next step
+	}
+	if wait := s.quietSince.Add(s.interval + s.pingDelay()).Sub(now); wait > 0 {
+		return wait, nil
+	}
+	s.quietSince, s.pingedAt, s.pingedLast = now, now, true
+	return idleHeartbeatInterval, s.write(s.heartbeat(pingFrame, now))
+}
+
+// adjustInterval follows changes in the roles of the two nodes and in their use of the connection.
+func (s *session) adjustInterval(now time.Time) {
+	d := s.m.directory
+	interval, leader := s.m.heartbeatInterval(s.id), d.Leader()
+	// A node that is not connected to a new leader learns of it from the digest in this node's next ping.
+	newLeader := leader != s.leader && (d.IsVoter(s.m.id.Peer) || d.Size() <= directory.SmallCluster)
+	if s.interval != 0 && (2*interval < s.interval || newLeader) {
+		// Ping soon, but not all peers at the same moment.
+		s.quietSince = now.Add(rand.N(min(interval, time.Duration(d.Size())*time.Millisecond)+1) - interval)
+		s.due = time.Time{}
+	}
+	if s.leader = leader; interval != s.interval {
+		s.interval, s.due = interval, time.Time{}
+		d.Expect(s.peer, s.timeout(now), now)
+	}
+}
+
+// pingDelay returns how much longer than the interval this side waits before it pings. The leader pings the workers,
+// which saves them a wake-up. Other pairs take turns, so that both sides measure the round trip.
+func (s *session) pingDelay() time.Duration {
+	d, self := s.m.directory, s.m.id.Peer
+	switch {
+	case s.leader == self && !d.IsVoter(s.peer):
+		return 0
+	case s.leader == s.peer && !d.IsVoter(self), s.pingedLast:
+		return deferPing
+	}
+	return 0
+}
+
+// timeout returns how long the peer counts as alive after a heartbeat.
+func (s *session) timeout(now time.Time) time.Duration {
+	return s.late.Extend(s.m.heartbeatTTL(s.interval), now)
+}
+
+func (s *session) heartbeat(kind frameKind, now time.Time) frame {
+	f := frame{kind: kind, leads: s.m.leads(), needed: s.m.needs(s.id), digest: s.m.directory.CoreDigest()}
+	if f.needed {
+		s.neededAt = now
+	}
+	return f
+}
+
+func (s *session) handleFrame(f frame, now time.Time) error {
+	if !s.m.host.IsMember(s.id) {
+		return identity.ErrNotMember
+	}
+	if f.kind == pingFrame || f.kind == pongFrame {
+		return s.handleHeartbeat(f, now)
+	}
+	err := s.m.handleAnnouncement(f.announcement, viaSession, now)
+	if f.kind == ownRecordFrame && errors.Is(err, directory.ErrStale) && !s.m.directory.Holds(f.announcement) {
+		// The peer's clock may have been set back. It needs the newer record to continue from its sequence number.
+		if newer := s.m.directory.RecordOf(s.peer); newer != nil {
+			return s.write(frame{kind: announcementFrame, announcement: newer.Raw})
+		}
+	}
+	s.m.logRejected(s.peer, err, now)
+	return nil
+}
+
+func (s *session) handleHeartbeat(f frame, now time.Time) error {
+	d := s.m.directory
+	if !s.due.IsZero() {
+		s.late.Observe(s.due, now)
+	}
+	s.due = now.Add(s.interval)
+	d.Contact(s.peer, s.timeout(now), now)
+	if f.leads {
+		d.ConfirmLeader(s.peer)
+	}
+	if f.needed {
+		s.neededAt = now
+	}
+	if f.kind == pingFrame {
+		// If both sides pinged at the same time, the one with the smaller ID goes first next time.
+		s.quietSince, s.pingedLast = now, !s.pingedAt.IsZero() && s.m.self > s.id
+		if err := s.write(s.heartbeat(pongFrame, now)); err != nil {
+			return err
+		}
+	} else if !s.pingedAt.IsZero() {
+		d.NoteRoundTrip(s.peer, now.Sub(s.pingedAt))
+		if s.pingedAt.Sub(s.neededAt) > idleTimeout && !s.m.needs(s.id) {
+			return errIdle
+		}
+		s.pingedAt = time.Time{}
+	}
+	return s.reconcileCore(f.digest, now)
+}
+
+// reconcileCore sends the core of the directory if the peer's differs. If the same difference persists, the peer has
+// rejected something, and the core is repeated less and less often.
+func (s *session) reconcileCore(theirs uint32, now time.Time) error {
+	digests := [2]uint32{s.m.directory.CoreDigest(), theirs}
+	if digests != s.digests {
+		s.digests, s.coreAt = digests, now
+		s.coreWait.Reset()
+	}
+	if digests[0] == theirs || now.Before(s.coreAt) {
+		return nil
+	}
+	s.coreAt = now.Add(s.coreWait.Next())
+	var core []frame
+	for _, raw := range s.m.directory.Core() {
+		core = append(core, frame{kind: announcementFrame, announcement: raw})
+	}
+	return s.write(core...)
+}
+
+func (s *session) write(frames ...frame) error {
+	var b []byte
+	for _, f := range frames {
+		b = f.appendTo(b)
+	}
+	if err := s.stream.SetWriteDeadline(time.Now().Add(sessionWriteTimeout)); err != nil || len(b) == 0 {
+		return err
+	}
+	_, err := s.stream.Write(b)
+	return err
+}

@@ -1,0 +1,84 @@
+package p2p
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+
+	"muster/p2p/directory"
+	"muster/p2p/host"
+)
+
+// A session frame starts with one byte that holds its kind and flags. A heartbeat continues with four bytes of digest,
+// and an announcement with a length and that many bytes.
+
+type frameKind byte
+
+const (
+	pingFrame         frameKind = iota
+	pongFrame                   // responds to a ping
+	ownRecordFrame              // the sender's own record
+	announcementFrame           // any other announcement
+
+	kindMask   = 0x0f
+	leadsFlag  = 0x10
+	neededFlag = 0x20
+)
+
+// frame is one message of a session.
+type frame struct {
+	kind         frameKind
+	leads        bool   // the sender is the leader
+	needed       bool   // the sender needs the connection
+	digest       uint32 // the sender's directory.CoreDigest
+	announcement []byte
+}
+
+func (f frame) appendTo(b []byte) []byte {
+	head := byte(f.kind)
+	if f.leads {
+		head |= leadsFlag
+	}
+	if f.needed {
+		head |= neededFlag
+	}
+	if f.kind == pingFrame || f.kind == pongFrame {
+		return binary.BigEndian.AppendUint32(append(b, head), f.digest)
+	}
+	return append(binary.BigEndian.AppendUint32(append(b, head), uint32(len(f.announcement))), f.announcement...)
+}
+
+// readFrame reads one frame. It ignores unknown flags, which later releases may add.
+func readFrame(r io.Reader) (f frame, err error) {
+	var b [4]byte
+	if _, err := io.ReadFull(r, b[:1]); err != nil {
+		return f, err
+	}
+	f = frame{kind: frameKind(b[0] & kindMask), leads: b[0]&leadsFlag != 0, needed: b[0]&neededFlag != 0}
+	switch f.kind {
+	case pingFrame, pongFrame:
+		_, err = io.ReadFull(r, b[:])
+		f.digest = binary.BigEndian.Uint32(b[:])
+	case ownRecordFrame, announcementFrame:
+		f.announcement, err = host.ReadRaw(r, directory.MaxAnnouncement)
+	default:
+		err = fmt.Errorf("unknown session frame kind %d", f.kind)
+	}
+	return f, err
+}
+
+// readFrames passes the frames from r to out until reading fails or ctx is done.
+func readFrames(ctx context.Context, r io.Reader, out chan<- frame) error {
+	for {
+		f, err := readFrame(r)
+		if err != nil {
+			return err
+		}
+		select {
+		case out <- f:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}

@@ -1,0 +1,50 @@
+package p2p
+
+import (
+	"slices"
+
+	ma "github.com/multiformats/go-multiaddr"
+
+	"muster/p2p/directory"
+	"muster/p2p/host"
+	"muster/p2p/identity"
+)
+
+// Token returns a join token with the secret that this node joined with. That secret may have expired.
+func (m *Mesh) Token() identity.Token { return m.TokenWith(m.id.Secret) }
+
+// TokenWith builds a join token from a secret and the addresses of the live members. This node comes first, except that
+// nodes that need a relay come last.
+func (m *Mesh) TokenWith(secret []byte) identity.Token {
+	var addrs []string
+	add := func(texts []string) {
+		for _, text := range texts {
+			a, err := ma.NewMultiaddr(text)
+			if err != nil {
+				continue
+			}
+			if hp, ok := host.TextHostPort(a); ok && !slices.Contains(addrs, hp) {
+				addrs = append(addrs, hp)
+			}
+		}
+	}
+	nodes := slices.DeleteFunc(m.directory.Nodes(), func(n directory.Node) bool { return !n.Alive || n.Peer == m.id.Peer })
+	relayed := func(n directory.Node) bool { return n.Reach == directory.ReachRelayed }
+	mine := directory.Node{Addresses: m.Addresses(), Reach: m.reach.Verdict()}
+	nodes = append([]directory.Node{mine}, nodes...)
+	slices.SortStableFunc(nodes, func(a, b directory.Node) int {
+		switch {
+		case relayed(a) == relayed(b):
+			return 0
+		case relayed(b):
+			return -1
+		}
+		return 1
+	})
+	for _, n := range nodes {
+		if len(addrs) < identity.MaxTokenAddrs {
+			add(n.Addresses)
+		}
+	}
+	return m.id.Token(secret, addrs)
+}

@@ -1,0 +1,135 @@
+package p2p
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"muster/p2p/directory"
+	"muster/p2p/identity"
+)
+
+// A node pays for knowing about other workers only while a reader is interested in them. With a leader, it then follows
+// the complete feed. Without one, it probes the members itself by connecting to them.
+
+const (
+	watchFor       = time.Minute      // how long the directory is kept complete after AwaitDirectory
+	feedTimeout    = 20 * time.Second // how long AwaitDirectory waits for a live leader's feed
+	probeTimeout   = time.Second      // how long AwaitDirectory waits for the members when there is no leader
+	startupTimeout = 3 * time.Second  // replaces probeTimeout after startup; enough to connect between distant sites
+	maxProbedPeers = directory.LegacyFullMesh
+)
+
+// watch records the interest of readers in the whole directory.
+type watch struct {
+	mu     sync.Mutex
+	until  time.Time
+	probed chan struct{} // closed when the probe for the current readers is done; nil if none has been needed
+}
+
+func (w *watch) ends() time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.until
+}
+
+// renew extends the watch and reports whether it had lapsed.
+func (w *watch) renew(now time.Time) (lapsed bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if lapsed = !now.Before(w.until); lapsed {
+		w.probed = nil
+	}
+	w.until = now.Add(watchFor)
+	return lapsed
+}
+
+// probe returns the channel that is closed when the current probe is done. If start is true, the caller must run it.
+func (w *watch) probe() (done chan struct{}, start bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if start = w.probed == nil; start {
+		w.probed = make(chan struct{})
+	}
+	return w.probed, start
+}
+
+// forgetProbe makes the next reader without a leader wait for a new probe.
+func (w *watch) forgetProbe() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.probed = nil
+}
+
+// AwaitDirectory blocks until the directory lists all members that this node can learn of, with their current liveness,
+// and keeps it that way for a minute. In a large cluster this transfers every record, so call it on behalf of a user,
+// and never from something that all nodes do.
+func (m *Mesh) AwaitDirectory(ctx context.Context) {
+	if m.watch.renew(time.Now()) {
+		poke(m.refollow)
+		poke(m.redial)
+	}
+	ctx, cancel := context.WithTimeout(ctx, feedTimeout)
+	defer cancel()
+	for {
+		changed := m.directory.Changed()
+		if _, complete := m.directory.Feed(time.Now()); complete {
+			m.watch.forgetProbe()
+			return
+		}
+		var probed <-chan struct{}
+		if m.probing(time.Now()) {
+			probed = m.startProbe(ctx)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-probed:
+			if m.probing(time.Now()) {
+				return
+			}
+		case <-changed:
+		}
+	}
+}
+
+// probing reports whether this node must monitor the other members itself, because no leader reports on them.
+func (m *Mesh) probing(now time.Time) bool {
+	leader := m.directory.Leader()
+	if id, err := leader.Decode(); err == nil && m.host.IsLegacy(id) {
+		return true
+	}
+	return now.Before(m.watch.ends()) && !m.directory.Alive(leader, now)
+}
+
+// startProbe connects to the members, unless that has been done for the current readers. The returned channel is closed
+// when all have responded or failed, or after a timeout.
+func (m *Mesh) startProbe(ctx context.Context) <-chan struct{} {
+	select {
+	case <-m.host.Ready():
+	case <-ctx.Done():
+		return nil
+	}
+	done, start := m.watch.probe()
+	if start && !m.host.Go(func(ctx context.Context) {
+		defer close(done)
+		ctx, cancel := context.WithTimeout(ctx, max(probeTimeout, startupTimeout-time.Since(m.created)))
+		defer cancel()
+		m.sessions.wakeAll()
+		poke(m.redial)
+		var dials sync.WaitGroup
+		for _, p := range m.probedPeers() {
+			dials.Go(func() { _ = m.visit(ctx, p) }) // the directory shows the outcome
+		}
+		dials.Wait()
+	}) {
+		close(done)
+	}
+	return done
+}
+
+// probedPeers returns the members that this node connects to while it is probing.
+func (m *Mesh) probedPeers() []identity.PeerID {
+	known := m.knownPeers()
+	return known[:min(len(known), maxProbedPeers)]
+}
