@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -110,4 +111,45 @@ func TestInstancesResolveTheirOwnNames(t *testing.T) {
 		both := all[1].reads("/v1/hosts/0.db-shop.marathon.mesos") + all[1].reads("/v1/hosts/1.db-shop.marathon.mesos")
 		return strings.Count(both, all[0].address) == 1 && strings.Count(both, all[1].address) == 1
 	})
+}
+
+// A worker resolves names and serves its metrics without replicating the leader's view.
+func TestWorkerResolvesNamesWithoutTheView_Long(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	voter := machines(t, nil, "koeln")[0]
+	settle(t, []*machine{voter})
+	var join struct{ Token string }
+	parse(t, voter.must("token", "create", "--role", "worker", "-o", "json"), &join)
+	worker := newMachine(t, filepath.Dir(voter.dir), "trier", "198.18.0.3")
+	worker.own("join", join.Token)
+	worker.begin()
+	settle(t, []*machine{voter, worker})
+	f := subscribe(t, voter.daemon, client.Protobuf, func(info *mesos.FrameworkInfo) { info.Name = new("shop") })
+	f.launchAt("koeln", "web", "exec sleep 1000")
+	f.launchAt("trier", "client", "until getent ahostsv4 web.shop.mesos; do sleep 0.1; done; exec sleep 1000")
+	f.in(mesos.TaskState_TASK_RUNNING, "web", "client")
+	await(t, "the worker's task to find web", func() bool {
+		return strings.Contains(voter.types("", "logs", "client"), voter.address)
+	})
+	replicated := func() bool {
+		worker.reads("/metrics")
+		var metrics map[string]float64
+		parse(t, []byte(worker.reads("/metrics/snapshot")), &metrics)
+		return metrics["mesh/view/bytes_received"] > 0
+	}
+	replicated() // the next call would see the effect of this one
+	if replicated() {
+		t.Error("the worker replicates the view")
+	}
+	if worker.reads("/state"); !replicated() {
+		t.Error("the worker served /state without the view")
+	}
+	voter.kill()
+	await(t, "the worker to miss its leader", func() bool { return worker.members().LeaderName() == "" })
+	if got := worker.reads("/v1/hosts/web.shop.mesos"); !strings.Contains(got, voter.address) {
+		t.Errorf("without a voter, web resolves to %s", got)
+	}
 }
