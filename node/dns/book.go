@@ -10,7 +10,7 @@ import (
 const (
 	freshFor       = time.Second
 	missFreshFor   = 50 * time.Millisecond // for a name that does not exist: its task may have just started
-	buildShare     = 20                    // records stay fresh for at least this many times their build time
+	buildShare     = 4                     // records stay fresh for at least this many times their build time
 	refreshTimeout = 10 * time.Second      // for one attempt to get the cluster's state
 
 	// A query waits for a refresh only this long after it began. A node that was queried within warmFor still has the
@@ -39,6 +39,8 @@ type Source interface {
 type Book struct {
 	source Source
 	wanted chan struct{} // wakes Run
+
+	builtFrom Cluster // the input of records; owned by Run
 
 	mu      sync.Mutex
 	records *Records
@@ -93,17 +95,20 @@ func (b *Book) Run(ctx context.Context) error {
 func (b *Book) refresh(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
-	var records *Records
-	cluster, err := b.source.Cluster(ctx)
-	began := time.Now()
-	if err == nil { // otherwise the last records stay, and the next query tries again
-		records = Build(cluster)
+	records, cost := b.records, b.cost                     // only Run writes them
+	if cluster, err := b.source.Cluster(ctx); err == nil { // otherwise the records stay, and the next query tries again
+		if began := time.Now(); records == nil || !sameRecords(b.builtFrom, cluster) {
+			records = Build(cluster)
+			cost = time.Since(began)
+		} else {
+			confirmed := *records // queries may be reading the original
+			records = &confirmed
+		}
+		records.built, b.builtFrom = time.Now(), cluster
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if records != nil {
-		b.records, records.built, b.cost = records, time.Now(), time.Since(began)
-	}
+	b.records, b.cost = records, cost
 	close(b.pending.done)
 	b.pending = nil
 }

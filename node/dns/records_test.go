@@ -224,7 +224,7 @@ func largeService(t testing.TB, instances int) Cluster {
 	t.Helper()
 	events := []string{framework("f", "marathon", "")}
 	for i := range instances {
-		ip := fmt.Sprintf("10.1.%d.%d", i/256, i%256)
+		ip := fmt.Sprintf("10.%d.%d.%d", 1+i>>16, i>>8&255, i&255)
 		events = append(events, task(fmt.Sprint("web.", i), "web.shop", 1+i%2, "RUNNING",
 			discovered("web.shop")+indexed(fmt.Sprint(i))+attached("flat", ip, "")))
 	}
@@ -241,7 +241,7 @@ func TestRecordsAreNotDuplicated(t *testing.T) {
 
 // Ten times the instances should take at most fifteen times the CPU.
 func BenchmarkBuild(b *testing.B) {
-	for _, instances := range []int{1000, 10000} {
+	for _, instances := range []int{1000, 10_000, 100_000} {
 		b.Run(fmt.Sprint("instances=", instances), func(b *testing.B) {
 			c := largeService(b, instances)
 			b.ReportAllocs()

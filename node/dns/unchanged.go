@@ -1,0 +1,31 @@
+package dns
+
+import (
+	"maps"
+	"slices"
+
+	"muster/offers/mesos"
+	"muster/offers/mesos/master"
+)
+
+// sameRecords reports whether Build is certain to return the same records for both clusters. It takes a small fraction
+// of the time of Build, and ignores the frequent changes to offered and allocated resources.
+func sameRecords(a, b Cluster) bool {
+	sameRun := func(a, b []*mesos.Task) bool { return &a[0] == &b[0] }
+	return a.NameServer == b.NameServer && slices.Equal(a.Machines, b.Machines) && slices.Equal(a.Awaited, b.Awaited) &&
+		maps.Equal(a.Indexes, b.Indexes) && maps.EqualFunc(a.Hostnames, b.Hostnames, slices.Equal) &&
+		slices.EqualFunc(slices.Collect(a.View.TaskRuns()), slices.Collect(b.View.TaskRuns()), sameRun) &&
+		slices.EqualFunc(a.View.Frameworks(), b.View.Frameworks(), sameFramework) &&
+		slices.EqualFunc(a.View.Agents(), b.View.Agents(), sameAgent)
+}
+
+func sameFramework(x, y *master.Response_GetFrameworks_Framework) bool {
+	a, b := x.GetFrameworkInfo(), y.GetFrameworkInfo()
+	return a.GetId().GetValue() == b.GetId().GetValue() && a.GetName() == b.GetName() &&
+		a.GetHostname() == b.GetHostname() && a.GetWebuiUrl() == b.GetWebuiUrl()
+}
+
+func sameAgent(x, y *master.Response_GetAgents_Agent) bool {
+	a, b := x.GetAgentInfo(), y.GetAgentInfo()
+	return a == b || a.GetId().GetValue() == b.GetId().GetValue() && a.GetPort() == b.GetPort()
+}
