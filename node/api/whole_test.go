@@ -52,7 +52,7 @@ func wholeOf(v *view.View) *master.Response {
 		GetAgents: &master.Response_GetAgents{RecoveredAgents: v.RecoveredAgents()},
 	}
 	for _, a := range v.Agents() {
-		s.GetAgents.Agents = append(s.GetAgents.Agents, encode.AgentForm(a))
+		s.GetAgents.Agents = append(s.GetAgents.Agents, encode.AgentForm()(a))
 	}
 	for _, f := range v.CompletedFrameworks() {
 		s.GetFrameworks.CompletedFrameworks = append(s.GetFrameworks.CompletedFrameworks, encode.FrameworkForm(f))

@@ -12,13 +12,29 @@ import (
 
 var defaultRole = proto.String("*")
 
+// resourcePool provides the memory for resources in the endpoint format. Setting used to 0 recycles it, which saves most
+// of the garbage of encoding a large cluster.
+type resourcePool struct {
+	all  []*mesos.Resource
+	used int
+}
+
+func (p *resourcePool) next() *mesos.Resource {
+	if p.used == len(p.all) {
+		p.all = append(p.all, &mesos.Resource{})
+	}
+	p.used++
+	return p.all[p.used-1]
+}
+
 // endpointForm returns the resources with the legacy role and reservation fields set, for clients that do not support
 // reservation refinement. Refined reservations have no legacy form. Mesos: src/common/resources_utils.cpp,
 // convertResourceFormat, ENDPOINT.
-func endpointForm(list []*mesos.Resource) []*mesos.Resource {
-	out := make([]*mesos.Resource, len(list))
+func (p *resourcePool) endpointForm(list []*mesos.Resource) []*mesos.Resource {
+	out := make([]*mesos.Resource, len(list)) // never recycled: mesos.Encoder recognizes a list by its address
 	for i, from := range list {
-		r := &mesos.Resource{
+		r := p.next()
+		*r = mesos.Resource{
 			ProviderId: from.ProviderId, Name: from.Name, Type: from.Type,
 			Scalar: from.Scalar, Ranges: from.Ranges, Set: from.Set,
 			Role: from.Role, AllocationInfo: from.AllocationInfo,
@@ -46,17 +62,23 @@ func copyUnknownFields(to, from proto.Message) {
 	}
 }
 
-// AgentForm returns a copy of an agent with its resources in the endpoint format.
-func AgentForm(a *master.Response_GetAgents_Agent) *master.Response_GetAgents_Agent {
+// AgentForm returns a function that copies an agent with its resources in the endpoint format. Each copy is valid until
+// the next call.
+func AgentForm() func(*master.Response_GetAgents_Agent) *master.Response_GetAgents_Agent {
+	return new(resourcePool).agentForm
+}
+
+func (p *resourcePool) agentForm(a *master.Response_GetAgents_Agent) *master.Response_GetAgents_Agent {
+	p.used = 0
 	out := &master.Response_GetAgents_Agent{
 		AgentInfo: a.AgentInfo, Active: a.Active, Deactivated: a.Deactivated, Version: a.Version, Pid: a.Pid,
 		RegisteredTime: a.RegisteredTime, ReregisteredTime: a.ReregisteredTime,
 		Capabilities: a.Capabilities, ResourceProviders: a.ResourceProviders,
 		DrainInfo: a.DrainInfo, EstimatedDrainStartTime: a.EstimatedDrainStartTime, Withheld: a.Withheld,
 
-		TotalResources:     endpointForm(a.TotalResources),
-		AllocatedResources: endpointForm(a.AllocatedResources),
-		OfferedResources:   endpointForm(a.OfferedResources),
+		TotalResources:     p.endpointForm(a.TotalResources),
+		AllocatedResources: p.endpointForm(a.AllocatedResources),
+		OfferedResources:   p.endpointForm(a.OfferedResources),
 	}
 	copyUnknownFields(out, a)
 	return out
@@ -64,13 +86,14 @@ func AgentForm(a *master.Response_GetAgents_Agent) *master.Response_GetAgents_Ag
 
 // FrameworkForm returns a copy of a framework with its resources in the endpoint format.
 func FrameworkForm(f *master.Response_GetFrameworks_Framework) *master.Response_GetFrameworks_Framework {
+	var p resourcePool
 	out := &master.Response_GetFrameworks_Framework{
 		FrameworkInfo: f.FrameworkInfo, Active: f.Active, Connected: f.Connected, Recovered: f.Recovered,
 		RegisteredTime: f.RegisteredTime, ReregisteredTime: f.ReregisteredTime, UnregisteredTime: f.UnregisteredTime,
 		Offers: f.Offers, InverseOffers: f.InverseOffers, OfferConstraints: f.OfferConstraints,
 
-		AllocatedResources: endpointForm(f.AllocatedResources),
-		OfferedResources:   endpointForm(f.OfferedResources),
+		AllocatedResources: p.endpointForm(f.AllocatedResources),
+		OfferedResources:   p.endpointForm(f.OfferedResources),
 	}
 	copyUnknownFields(out, f)
 	return out

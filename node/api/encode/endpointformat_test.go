@@ -37,8 +37,8 @@ func withEveryField[M proto.Message](m M) M {
 }
 
 func TestEndpointFormsKeepEveryField(t *testing.T) {
-	if want := withEveryField(&master.Response_GetAgents_Agent{}); !proto.Equal(AgentForm(want), want) {
-		t.Errorf("got %v\nwant %v", AgentForm(want), want)
+	if want := withEveryField(&master.Response_GetAgents_Agent{}); !proto.Equal(AgentForm()(want), want) {
+		t.Errorf("got %v\nwant %v", AgentForm()(want), want)
 	}
 	if want := withEveryField(&master.Response_GetFrameworks_Framework{}); !proto.Equal(FrameworkForm(want), want) {
 		t.Errorf("got %v\nwant %v", FrameworkForm(want), want)

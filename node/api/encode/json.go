@@ -23,6 +23,7 @@ type Writer struct {
 	due  bool     // a comma is needed before the next item
 	Kept *Cache   // caches encoded parts; may be nil
 	last *sums    // the most recently written resources, shared between writers; may be nil
+	pool resourcePool
 }
 
 // chunkSize is the size in bytes at which a chunk is considered full.

@@ -61,7 +61,7 @@ func TestCommandsHaveBothNamesOfTheirArguments(t *testing.T) {
 func TestReservationsIncludeLegacyFields(t *testing.T) {
 	made := &mesos.Resource{Name: proto.String("cpus"), Reservations: []*mesos.Resource_ReservationInfo{
 		{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: proto.String("web"), Principal: proto.String("ops")}}}
-	if told := endpointForm([]*mesos.Resource{made})[0]; told.GetRole() != "web" || told.GetReservation().GetPrincipal() != "ops" || made.Role != nil {
+	if told := new(resourcePool).endpointForm([]*mesos.Resource{made})[0]; told.GetRole() != "web" || told.GetReservation().GetPrincipal() != "ops" || made.Role != nil {
 		t.Errorf("got %v for %v", told, made)
 	}
 }

@@ -126,11 +126,12 @@ type messagePointer interface {
 	proto.Message
 }
 
-// ListRuns writes a list that the view stores in runs. It applies form to each element.
-func ListRuns[M messagePointer](t MessageWriter, f Field, lists iter.Seq[[]M], form func(M) M) {
+// ListRuns writes a list that the view stores in runs. It calls newForm once per goroutine, and applies
+// the resulting function to each element.
+func ListRuns[M messagePointer](t MessageWriter, f Field, lists iter.Seq[[]M], newForm func() func(M) M) {
 	t.List(f, func() {
 		for part := range partsOf(t.Cache(), lists, func() elementFunc[M] {
-			one := t.Elements(f)
+			one, form := t.Elements(f), newForm()
 			return func(dst []byte, m M) []byte { return one(dst, form(m)) }
 		}) {
 			t.Put(part)
@@ -139,7 +140,7 @@ func ListRuns[M messagePointer](t MessageWriter, f Field, lists iter.Seq[[]M], f
 }
 
 // AsIs is the identity form for ListRuns.
-func AsIs[M proto.Message](m M) M { return m }
+func AsIs[M proto.Message]() func(M) M { return func(m M) M { return m } }
 
 // ListEach writes a list of messages, and caches each one separately.
 func ListEach[M proto.Message](t MessageWriter, f Field, list []M) {

@@ -162,11 +162,17 @@ func (w *Writer) ByReserved(list []*mesos.Resource) {
 }
 
 // Full writes each resource as a complete message in the endpoint format.
-func (w *Writer) Full(list []*mesos.Resource) { Messages(w, endpointForm(list)) }
+func (w *Writer) Full(list []*mesos.Resource) {
+	w.pool.used = 0
+	Messages(w, w.pool.endpointForm(list))
+}
 
 // Reservations writes resources by role, in full if whole is set and otherwise as totals.
 func (w *Writer) Reservations(by map[string][]*mesos.Resource, whole bool) {
 	w.Object(func() {
+		if len(by) == 0 {
+			return // sorting allocates
+		}
 		for _, role := range slices.Sorted(maps.Keys(by)) {
 			if w.Key(role); whole {
 				w.Full(by[role])
