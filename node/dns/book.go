@@ -22,6 +22,9 @@ const (
 	// Entries are valid for longer in large clusters. A name that every machine keeps resolving then causes at most
 	// 2,000 requests a second in total.
 	validPerMachine = 500 * time.Microsecond
+
+	// Even a refresh that finds no change reads every machine, so it is less frequent in large clusters.
+	checkPerMachine = 100 * time.Microsecond
 )
 
 var errNoRecords = errors.New("this node has no DNS records yet: it has not reached a leader since it started")
@@ -40,12 +43,15 @@ type Book struct {
 	source Source
 	wanted chan struct{} // wakes Run
 
-	builtFrom Cluster // the input of records; owned by Run
-
 	mu      sync.Mutex
-	records *Records
-	cost    time.Duration // time to build the records, excluding the wait for the cluster's state
-	pending *refresh      // nil unless a refresh is requested or running
+	zone    snapshot
+	pending *refresh // nil unless a refresh is requested or running
+}
+
+// snapshot is an index, or nil, and when it was last known to be current.
+type snapshot struct {
+	*index
+	at time.Time
 }
 
 type refresh struct {
@@ -95,58 +101,64 @@ func (b *Book) Run(ctx context.Context) error {
 func (b *Book) refresh(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
-	records, cost := b.records, b.cost                     // only Run writes them
-	if cluster, err := b.source.Cluster(ctx); err == nil { // otherwise the records stay, and the next query tries again
-		if began := time.Now(); records == nil || !sameRecords(b.builtFrom, cluster) {
-			records = Build(cluster)
-			cost = time.Since(began)
+	// Only Run writes b.zone. If there is an error, it stays, and the next query tries again.
+	zone := b.zone
+	if cluster, err := b.source.Cluster(ctx); err == nil {
+		if zone.index == nil || !sameRecords(zone.cluster, cluster) {
+			zone.index = newIndex(cluster, zone.index)
 		} else {
-			confirmed := *records // queries may be reading the original
-			records = &confirmed
+			zone.cost.Store(0) // it has been paid for
 		}
-		records.built, b.builtFrom = time.Now(), cluster
+		zone.at = time.Now()
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.records, b.cost = records, cost
+	b.zone = zone
 	close(b.pending.done)
 	b.pending = nil
 }
 
-// Records returns the newest records, not to be modified. Without a leader it returns the last ones immediately.
-// It fails only if there have never been any, and none arrive before ctx is done or the refresh times out.
-func (b *Book) Records(ctx context.Context) (*Records, error) { return b.newerThan(ctx, freshFor) }
+// Records returns all of the newest records, not to be modified. Without a leader it returns the last ones. It fails
+// only if there have never been any, and none arrive before ctx is done or the refresh times out.
+func (b *Book) Records(ctx context.Context) (*Records, error) {
+	zone, err := b.newerThan(ctx, freshFor)
+	if err != nil {
+		return nil, err
+	}
+	return zone.whole(), nil
+}
 
 // Lookup returns the entry of a name for a client. It waits and fails as Records does.
 func (b *Book) Lookup(ctx context.Context, name string, c Client) (Entry, error) {
 	name, maxAge := canonical(name), freshFor
-	records, err := b.newerThan(ctx, maxAge)
+	zone, err := b.newerThan(ctx, maxAge)
 	if err != nil {
 		return Entry{}, err
 	}
-	e := records.entry(name, c)
+	e := zone.entry(name, c)
 	if !e.Exists {
 		maxAge = missFreshFor
-		if records, err = b.newerThan(ctx, maxAge); err != nil {
+		if zone, err = b.newerThan(ctx, maxAge); err != nil {
 			return Entry{}, err
 		}
-		e = records.entry(name, c)
+		e = zone.entry(name, c)
 	}
-	e.Age, e.Leaderless = time.Since(records.built), !b.source.HasLeader()
-	e.ValidFor = max(maxAge-e.Age, missFreshFor, min(time.Duration(records.size)*validPerMachine, ttl*time.Second))
+	e.Age, e.Leaderless = time.Since(zone.at), !b.source.HasLeader()
+	forSize := min(time.Duration(len(zone.cluster.Machines))*validPerMachine, ttl*time.Second)
+	e.ValidFor = max(maxAge-e.Age, missFreshFor, forSize)
 	return e, nil
 }
 
-// newerThan is Records with a given age at which the records are refreshed.
-func (b *Book) newerThan(ctx context.Context, maxAge time.Duration) (*Records, error) {
+// newerThan returns the zone, and refreshes it first if it has reached maxAge.
+func (b *Book) newerThan(ctx context.Context, maxAge time.Duration) (snapshot, error) {
 	pending, deadline := b.requestRefresh(b.source.HasLeader(), maxAge)
 	pending.wait(ctx, deadline)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.records == nil {
-		return nil, errNoRecords
+	if b.zone.index == nil {
+		return snapshot{}, errNoRecords
 	}
-	return b.records, nil
+	return b.zone, nil
 }
 
 // requestRefresh returns the refresh that a query should wait for, if any, and until when. The deadline is zero if
@@ -154,15 +166,18 @@ func (b *Book) newerThan(ctx context.Context, maxAge time.Duration) (*Records, e
 func (b *Book) requestRefresh(hasLeader bool, maxAge time.Duration) (*refresh, time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.records != nil && (!hasLeader || time.Since(b.records.built) < max(maxAge, buildShare*b.cost)) {
-		return nil, time.Time{}
+	if b.zone.index != nil {
+		maxAge = max(maxAge, time.Duration(len(b.zone.cluster.Machines))*checkPerMachine)
+		if !hasLeader || time.Since(b.zone.at) < max(maxAge, buildShare*time.Duration(b.zone.cost.Load())) {
+			return nil, time.Time{}
+		}
 	}
 	if b.pending == nil {
 		b.pending = &refresh{began: time.Now(), done: make(chan struct{})}
 		b.wanted <- struct{}{} // never blocks: Run has received the previous request
 	}
-	if b.records == nil {
+	if b.zone.index == nil {
 		return b.pending, time.Time{}
 	}
-	return b.pending, b.pending.deadline(time.Since(b.records.built))
+	return b.pending, b.pending.deadline(time.Since(b.zone.at))
 }

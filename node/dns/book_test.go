@@ -50,10 +50,10 @@ func TestBookKeepsItsLastRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := &fakeSource{cluster: example(t)}
 		b := runBook(t, source)
-		query := func(situation string, wait time.Duration) *Records {
+		query := func(situation string, wait time.Duration) snapshot {
 			t.Helper()
 			began := time.Now()
-			r, err := b.Records(t.Context())
+			r, err := b.newerThan(t.Context(), freshFor)
 			if err != nil || time.Since(began) != wait {
 				t.Fatalf("%s: %v after %v, want records after %v", situation, err, time.Since(began), wait)
 			}

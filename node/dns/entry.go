@@ -35,44 +35,72 @@ func (a address) validOn(machine int32) bool {
 	return a.scope == 0 || a.scope == machine || a.scope < 0 && a.scope != -machine
 }
 
+// recordSets is the union of several parts of the zone, which may overlap.
+type recordSets []*Records
+
 // entry returns the records of a canonical name.
-func (r *Records) entry(name string, c Client) Entry {
-	e := Entry{Addresses: r.addresses(name, c), Services: r.services[name]}
-	e.Exists = len(e.Addresses) > 0 || len(e.Services) > 0 || r.ancestors[name]
+func (sets recordSets) entry(name string, c Client) Entry {
+	e := Entry{Addresses: sets.addresses(name, c)}
+	for _, r := range sets {
+		e.Services = union(e.Services, r.services[name])
+		e.Exists = e.Exists || r.ancestors[name]
+	}
+	e.Exists = e.Exists || len(e.Addresses) > 0 || len(e.Services) > 0
 	if len(e.Services) > 0 || name == Zone {
 		e.Targets = map[string][]netip.Addr{}
 	}
 	for _, at := range e.Services {
 		if _, done := e.Targets[at.Host]; !done {
-			e.Targets[at.Host] = r.addresses(at.Host, c)
+			e.Targets[at.Host] = sets.addresses(at.Host, c)
 		}
 	}
 	if name == Zone {
-		e.Targets[nameServer] = r.addresses(nameServer, c)
+		e.Targets[nameServer] = sets.addresses(nameServer, c)
 	}
 	return e
 }
 
 // addresses returns the addresses of a host that are valid on the client's machine.
-func (r *Records) addresses(name string, c Client) (out []netip.Addr) {
+func (sets recordSets) addresses(name string, c Client) (out []netip.Addr) {
 	if name == nameServer {
 		if c.NameServer.IsValid() {
 			out = append(out, c.NameServer)
 		}
 		return out
 	}
-	all, machine := r.hosts[name], r.machines[c.Agent]
-	var seen map[netip.Addr]bool // an address can be listed once per scope
-	if slices.ContainsFunc(all, func(a address) bool { return a.scope != 0 }) {
-		seen = map[netip.Addr]bool{}
-	}
-	for _, a := range all {
-		if a.validOn(machine) && !seen[a.Addr] {
-			out = append(out, a.Addr)
-			if seen != nil {
-				seen[a.Addr] = true
+	for _, r := range sets {
+		var valid []netip.Addr
+		machine, scoped := r.scopes[c.Agent], false
+		for _, a := range r.hosts[name] {
+			if a.validOn(machine) {
+				valid, scoped = append(valid, a.Addr), scoped || a.scope != 0
 			}
 		}
+		if scoped { // an address can be listed once per scope
+			valid = distinct(valid)
+		}
+		out = union(out, valid)
 	}
 	return out
+}
+
+// union joins two lists, neither of which has duplicates. It modifies neither, but may return one of them.
+func union[V comparable](a, b []V) []V {
+	switch {
+	case len(a) == 0:
+		return b
+	case len(b) == 0:
+		return a
+	}
+	return distinct(slices.Concat(a, b))
+}
+
+// distinct removes repeated values in place.
+func distinct[V comparable](list []V) []V {
+	seen := make(map[V]bool, len(list))
+	return slices.DeleteFunc(list, func(v V) bool {
+		repeated := seen[v]
+		seen[v] = true
+		return repeated
+	})
 }

@@ -99,7 +99,7 @@ func (r *Resolver) zoneTransfer(request *http.Request) (any, error) {
 	}
 	all := map[string]map[string][]string{"As": {}, "AAAAs": {}, "SRVs": {}}
 	for name := range records.hosts {
-		for _, a := range records.addresses(name, records.local) {
+		for _, a := range (recordSets{records}).addresses(name, records.local) {
 			set := all[addressType(a)+"s"]
 			set[name] = append(set[name], a.String())
 		}

@@ -76,6 +76,9 @@ func isValidName(name string) bool {
 	return len(name) <= maxName
 }
 
+// minUniquePrefix is how much of a name's last label uniqueName keeps at least.
+const minUniquePrefix = maxLabel - len("-jhy6r-") - maxLabel/2
+
 // uniqueName returns the name of one task among those that share a name: web-jhy6r-s12 for a task web on the agent
 // whose ID ends in S12. It shortens the name's last label to make room.
 func uniqueName(name, taskID, agentID string) string {

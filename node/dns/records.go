@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"muster/offers/mesos"
 	"muster/offers/view"
@@ -42,16 +41,14 @@ type Service struct {
 
 func (s Service) String() string { return s.Host + ":" + strconv.Itoa(int(s.Port)) }
 
-// Records is the zone at one moment. Names are in lower case and have a final dot.
+// Records holds the zone, or a part of it. Names are in lower case and have a final dot.
 type Records struct {
 	hosts      map[string][]address
 	services   map[string][]Service
 	ancestors  map[string]bool // parent domains of the names that have records
 	frameworks []Framework
-	machines   map[string]int32 // machine numbers by agent ID, starting at 1
-	size       int              // number of machines
+	scopes     map[string]int32 // by agent ID, the numbers of the machines in address.scope
 	local      Client           // this node
-	built      time.Time        // set by Book
 }
 
 // Framework, Task and Record list the records by owner, in the format of Mesos-DNS's /v1/enumerate.
@@ -87,7 +84,19 @@ type builder struct {
 	manyServices map[member[Service]]bool
 }
 
-// Build returns the records of a cluster, in time proportional to their number.
+func newBuilder(c Cluster) *builder {
+	return &builder{
+		Records: &Records{
+			hosts: map[string][]address{}, services: map[string][]Service{},
+			ancestors: map[string]bool{Zone: true}, frameworks: []Framework{},
+			scopes: map[string]int32{}, local: Client{NameServer: c.NameServer},
+		},
+		cluster: c, agents: map[string]Machine{},
+		manyHosts: map[member[address]]bool{}, manyServices: map[member[Service]]bool{},
+	}
+}
+
+// Build returns all records of a cluster, in time proportional to their number.
 // Mesos-DNS: records/generator.go.
 func Build(c Cluster) *Records {
 	// Growing the map is a large part of the cost. An instance of a service in a group has six names of its own.
@@ -95,37 +104,38 @@ func Build(c Cluster) *Records {
 	for run := range c.View.TaskRuns() {
 		expected += 6 * len(run)
 	}
-	b := builder{
-		Records: &Records{
-			hosts: make(map[string][]address, expected), services: map[string][]Service{},
-			ancestors: map[string]bool{Zone: true}, frameworks: []Framework{},
-			machines: map[string]int32{}, size: len(c.Machines), local: Client{NameServer: c.NameServer},
-		},
-		cluster: c, agents: map[string]Machine{},
-		manyHosts: map[member[address]]bool{}, manyServices: map[member[Service]]bool{},
-	}
+	b := newBuilder(c)
+	b.hosts = make(map[string][]address, expected)
+	b.addCluster(func(info *mesos.FrameworkInfo, domain string, tasks []*mesos.Task) {
+		f := Framework{Name: info.GetName(), Tasks: []*Task{}}
+		b.addTasks(b.resolvable(tasks), domain, &f)
+		b.frameworks = append(b.frameworks, f)
+	})
+	return b.Records
+}
+
+// addCluster adds the records of the machines and schedulers, and passes each framework's tasks to addTasks.
+func (b *builder) addCluster(addTasks func(info *mesos.FrameworkInfo, domain string, tasks []*mesos.Task)) {
 	b.addMachines()
 	awaited := map[string][]*mesos.Task{}
-	for _, t := range c.Awaited {
+	for _, t := range b.cluster.Awaited {
 		id := t.GetFrameworkId().GetValue()
 		awaited[id] = append(awaited[id], t)
 	}
-	for _, f := range c.View.Frameworks() {
+	for _, f := range b.cluster.View.Frameworks() {
 		info := f.GetFrameworkInfo()
 		id, domain := info.GetId().GetValue(), dotted(info.GetName())
 		b.addScheduler(info, domain)
-		tasks := b.addTasks(append(c.View.Tasks(id), awaited[id]...), domain)
-		b.frameworks = append(b.frameworks, Framework{Name: info.GetName(), Tasks: tasks})
+		addTasks(info, domain, append(b.cluster.View.Tasks(id), awaited[id]...))
 	}
 	b.addBuiltInScheduler(ServicesFramework)
 	b.addBuiltInScheduler(jobsFramework)
-	return b.Records
 }
 
 func (b *builder) addMachines() {
 	b.addHost(nil, nameServer, b.cluster.NameServer)
 	masters := 0
-	for i, m := range b.cluster.Machines {
+	for _, m := range b.cluster.Machines {
 		if !m.NoVote {
 			b.addHost(nil, "master."+Zone, m.Address)
 			b.addHost(nil, fmt.Sprintf("master%d.%s", masters, Zone), m.Address)
@@ -138,7 +148,7 @@ func (b *builder) addMachines() {
 			b.addService(nil, "_leader._udp."+Zone, Service{"leader." + Zone, m.API})
 		}
 		if m.Agent != "" {
-			b.agents[m.Agent], b.machines[m.Agent] = m, int32(i+1)
+			b.agents[m.Agent] = m
 		}
 		if m.Local {
 			b.local.Agent = m.Agent
@@ -190,16 +200,19 @@ func (b *builder) addHost(owner *Task, name string, at netip.Addr) {
 
 func (b *builder) addAddress(owner *Task, name string, at address) {
 	if at.IsValid() && isValidName(name) && insert(b.hosts, b.manyHosts, name, at) {
-		if at.scope != 0 && !at.validOn(b.machines[b.local.Agent]) {
-			owner = nil // /v1/enumerate lists the records as this node resolves them
+		b.addAncestors(name)
+		if owner != nil && at.validOn(b.scopes[b.local.Agent]) { // list the records as this node resolves them
+			owner.Records = append(owner.Records, Record{name, at.String(), addressType(at.Addr)})
 		}
-		b.noteAdded(owner, Record{name, at.String(), addressType(at.Addr)})
 	}
 }
 
 func (b *builder) addService(owner *Task, name string, at Service) {
 	if isValidName(name) && isValidName(at.Host) && insert(b.services, b.manyServices, name, at) {
-		b.noteAdded(owner, Record{name, at.String(), "SRV"})
+		b.addAncestors(name)
+		if owner != nil {
+			owner.Records = append(owner.Records, Record{name, at.String(), "SRV"})
+		}
 	}
 }
 
@@ -223,13 +236,10 @@ func insert[V comparable](lists map[string][]V, overflow map[member[V]]bool, nam
 	return true
 }
 
-// noteAdded records the ancestors of a new record's name, and lists the record under its owner.
-func (b *builder) noteAdded(owner *Task, r Record) {
-	for _, name, _ := strings.Cut(r.Name, "."); !b.ancestors[name]; _, name, _ = strings.Cut(name, ".") {
+// addAncestors records the parent domains of a name.
+func (b *builder) addAncestors(name string) {
+	for _, name, _ := strings.Cut(name, "."); !b.ancestors[name]; _, name, _ = strings.Cut(name, ".") {
 		b.ancestors[name] = true // the zone is already there and ends the loop
-	}
-	if owner != nil {
-		owner.Records = append(owner.Records, r)
 	}
 }
 

@@ -117,11 +117,12 @@ func summary(m *dns.Msg) string {
 	return strings.Join(answers, ", ")
 }
 
-func expectAnswers(t *testing.T, records *Records, want map[string]string) {
+func expectAnswers(t *testing.T, c Cluster, want map[string]string) {
 	t.Helper()
+	zone := newIndex(c, nil)
 	for query, answer := range want {
 		kind, name, _ := strings.Cut(query, " ")
-		m := records.entry(canonical(name), records.local).answer(question(name+".", dns.StringToType[kind]))
+		m := zone.entry(canonical(name), zone.base.local).answer(question(name+".", dns.StringToType[kind]))
 		if _, err := m.Pack(); err != nil || summary(m) != answer {
 			t.Errorf("%s: got %q, %v; want %q", query, summary(m), err, answer)
 		}
@@ -130,7 +131,7 @@ func expectAnswers(t *testing.T, records *Records, want map[string]string) {
 
 func TestNamesMatchMesosDNS(t *testing.T) {
 	web := "web-" + hash("web.1") + "-s1.marathon.slave.mesos."
-	expectAnswers(t, Build(example(t)), map[string]string{
+	expectAnswers(t, example(t), map[string]string{
 		"A WEB.marathon.Mesos":                    "10.0.0.1", // the other task is not running
 		"AAAA web.marathon.mesos":                 "",
 		"A web.*.marathon.mesos":                  "10.0.0.1",
@@ -166,7 +167,7 @@ func TestNamesMatchMesosDNS(t *testing.T) {
 }
 
 func TestInstancesHaveTheirOwnNames(t *testing.T) {
-	expectAnswers(t, Build(example(t)), map[string]string{
+	expectAnswers(t, example(t), map[string]string{
 		"A " + InstanceName("/shop/db", 0): "10.0.0.1", // its replacement is not healthy yet
 		"A 0.db.shop.marathon.mesos":       "10.0.0.1",
 		"A 1.db-shop.marathon.mesos":       "10.0.0.2", // unhealthy
@@ -180,7 +181,7 @@ func TestInstancesHaveTheirOwnNames(t *testing.T) {
 
 func TestLongTaskNamesAreShortened(t *testing.T) {
 	target := label(longName)[:54] + "-" + hash("long") + "-s1.marathon.mesos"
-	expectAnswers(t, Build(example(t)), map[string]string{
+	expectAnswers(t, example(t), map[string]string{
 		"SRV _" + label(longName) + "._tcp.marathon.mesos": "0 1 80 " + target + ".",
 		"A " + target: "10.0.0.1",
 	})
@@ -208,7 +209,7 @@ func FuzzRecordsCanBeEncoded(f *testing.F) {
 		r := Build(clusterOf(t, framework("f", domain, ""),
 			task("t", name, 1, "RUNNING", discovered(name)+indexed("0"))))
 		for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(r.hosts)), maps.Keys(r.services)) {
-			packed, err := r.entry(name, r.local).answer(question(name, dns.TypeANY)).Pack()
+			packed, err := recordSets{r}.entry(name, r.local).answer(question(name, dns.TypeANY)).Pack()
 			if err == nil {
 				err = new(dns.Msg).Unpack(packed)
 			}
@@ -265,7 +266,7 @@ func cpuTime(b *testing.B) time.Duration {
 func TestBuiltInSchedulersListTheLeaderFirst(t *testing.T) {
 	c := clusterOf(t)
 	c.Machines[0].Leads, c.Machines[1].Leads = false, true
-	if got := fmt.Sprint(Build(c).addresses("marathon."+Zone, Client{})); got != "[10.0.0.2 10.0.0.1]" {
+	if got := fmt.Sprint((recordSets{Build(c)}).addresses("marathon."+Zone, Client{})); got != "[10.0.0.2 10.0.0.1]" {
 		t.Errorf("got %s, want the leader 10.0.0.2 and then 10.0.0.1", got)
 	}
 }
@@ -273,7 +274,7 @@ func TestBuiltInSchedulersListTheLeaderFirst(t *testing.T) {
 func TestWorkersAreNotMasters(t *testing.T) {
 	c := clusterOf(t)
 	c.Machines[0].Leads, c.Machines[0].NoVote, c.Machines[1].Leads = false, true, true
-	expectAnswers(t, Build(c), map[string]string{
+	expectAnswers(t, c, map[string]string{
 		"A master.mesos": "10.0.0.2", "A master0.mesos": "10.0.0.2", "A master1.mesos": "NXDOMAIN",
 	})
 }

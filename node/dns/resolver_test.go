@@ -101,7 +101,7 @@ func TestWorkerResolvesEveryNameWithoutBuildingRecords(t *testing.T) {
 		for _, name := range names {
 			q := question(name, dns.TypeANY)
 			e, err := w.Lookup(t.Context(), name)
-			got, want := e.answer(q), own.entry(name, own.local).answer(q)
+			got, want := e.answer(q), recordSets{own}.entry(name, own.local).answer(q)
 			if err != nil || summary(got) != summary(want) || fmt.Sprint(got.Extra) != fmt.Sprint(want.Extra) {
 				t.Errorf("%s: got %v, %v; want %v", name, got, err, want)
 			}

@@ -97,21 +97,27 @@ func (b *builder) groupsOf(t *mesos.Task, domain string) (service, instance grou
 	return group{name, wholeService}, group{name, index}
 }
 
-// addTasks adds the records of one framework's tasks.
-func (b *builder) addTasks(tasks []*mesos.Task, domain string) []*Task {
-	tasks = slices.DeleteFunc(tasks, func(t *mesos.Task) bool {
+// resolvable removes the tasks that have no records.
+func (b *builder) resolvable(tasks []*mesos.Task) []*mesos.Task {
+	return slices.DeleteFunc(tasks, func(t *mesos.Task) bool {
 		_, alive := b.agents[t.GetAgentId().GetValue()]
 		return !alive || fitnessOf(t) == unfit
 	})
+}
+
+// addTasks adds the records of one framework's resolvable tasks. It also lists them in listing, unless that is nil.
+func (b *builder) addTasks(tasks []*mesos.Task, domain string, listing *Framework) {
 	best := map[group]fitness{}
 	for _, t := range tasks {
 		service, instance := b.groupsOf(t, domain)
 		fit := fitnessOf(t)
 		best[service], best[instance] = max(best[service], fit), max(best[instance], fit)
 	}
-	listed := []*Task{}
 	for _, t := range tasks {
-		out := &Task{Name: t.GetName(), ID: t.GetTaskId().GetValue(), Records: make([]Record, 0, 16)}
+		var out *Task
+		if listing != nil {
+			out = &Task{Name: t.GetName(), ID: t.GetTaskId().GetValue(), Records: make([]Record, 0, 16)}
+		}
 		service, instance := b.groupsOf(t, domain)
 		fit := fitnessOf(t)
 		for _, name := range taskNames(t) {
@@ -124,11 +130,10 @@ func (b *builder) addTasks(tasks []*mesos.Task, domain string) []*Task {
 				}
 			}
 		}
-		if len(out.Records) > 0 {
-			listed = append(listed, out)
+		if out != nil && len(out.Records) > 0 {
+			listing.Tasks = append(listing.Tasks, out)
 		}
 	}
-	return listed
 }
 
 // taskNames returns a task's names below its framework's. A discovery name counts with hyphens and with its dots.
@@ -143,7 +148,7 @@ func taskNames(t *mesos.Task) []string {
 // addTask adds a task's address and SRV records under one of its names.
 func (b *builder) addTask(out *Task, t *mesos.Task, name, domain string) {
 	own, onAgent := "."+domain+"."+Zone, "."+domain+".slave."+Zone
-	unique := uniqueName(name, out.ID, t.GetAgentId().GetValue())
+	unique := uniqueName(name, t.GetTaskId().GetValue(), t.GetAgentId().GetValue())
 	for _, a := range b.taskAddresses(t) {
 		b.addAddress(out, name+own, a)
 		b.addAddress(out, unique+own, a)
@@ -188,7 +193,8 @@ func (b *builder) taskAddresses(t *mesos.Task) (out []address) {
 		}
 		var scope int32
 		if n.GetName() == bridgeNetwork {
-			scope = b.machines[agent]
+			scope = cmp.Or(b.scopes[agent], int32(len(b.scopes)+1))
+			b.scopes[agent] = scope
 		}
 		for _, a := range n.GetIpAddresses() {
 			if ip, err := netip.ParseAddr(a.GetIpAddress()); err == nil {
@@ -200,7 +206,7 @@ func (b *builder) taskAddresses(t *mesos.Task) (out []address) {
 	case routable:
 		return out
 	case len(out) > 0:
-		return append(out, address{b.agents[agent].Address, -b.machines[agent]})
+		return append(out, address{b.agents[agent].Address, -b.scopes[agent]})
 	}
 	return []address{{Addr: b.agents[agent].Address}}
 }

@@ -1,0 +1,151 @@
+package dns
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"muster/offers/mesos"
+)
+
+// index is the zone at one moment. Building all records takes seconds in a large cluster, so it only sorts the tasks
+// into buckets by name. A query builds the records of the buckets that its labels select, and the next index inherits
+// those of the buckets that have not changed.
+type index struct {
+	cluster Cluster
+	base    *builder           // the records that belong to no task
+	buckets map[string]*bucket // by bucketKey
+	domains map[string]bool    // the names directly below which tasks have records
+	whole   func() *Records    // builds all records on its first call
+	cost    atomic.Int64       // nanoseconds spent on building the index and its records so far
+}
+
+// bucket holds the tasks whose names have the same key, ordered by framework.
+type bucket struct {
+	tasks   []placedTask
+	build   sync.Mutex
+	records atomic.Pointer[Records] // nil until they are needed
+}
+
+// placedTask is everything that the records of a task depend on, except for Cluster.Indexes.
+type placedTask struct {
+	*mesos.Task
+	domain  string
+	machine netip.Addr
+}
+
+// bucketKey returns the part of a label that a task's name shares with all labels that are derived from it: "web" for
+// web-shop, _web-shop and web-shop-jhy6r-s12.
+func bucketKey(label string) string {
+	key, _, _ := strings.Cut(strings.TrimPrefix(label, "_"), "-")
+	return key[:min(len(key), minUniquePrefix)]
+}
+
+// bucketKeys returns the buckets of the tasks with a given name. Each of their records, and each parent domain below
+// the framework's, contains the last label of the name in its form with hyphens or with dots.
+func bucketKeys(name string) []string {
+	withDots := dotted(name)
+	return slices.Compact([]string{bucketKey(label(name)), bucketKey(withDots[strings.LastIndexByte(withDots, '.')+1:])})
+}
+
+// newIndex returns the index of a cluster. previous may be nil.
+func newIndex(c Cluster, previous *index) *index {
+	began := time.Now()
+	x := &index{cluster: c, base: newBuilder(c), buckets: map[string]*bucket{}, domains: map[string]bool{}}
+	x.whole = sync.OnceValue(func() *Records {
+		defer x.addCost(time.Now())
+		return Build(c)
+	})
+	defer x.addCost(began)
+	byName := map[string][]*bucket{}
+	x.base.addCluster(func(_ *mesos.FrameworkInfo, domain string, tasks []*mesos.Task) {
+		if tasks = x.base.resolvable(tasks); len(tasks) > 0 {
+			x.addDomain(domain)
+		}
+		for _, t := range tasks {
+			name := cmp.Or(t.GetDiscovery().GetName(), t.GetName())
+			buckets, known := byName[name]
+			if !known {
+				buckets = x.bucketsFor(name)
+				byName[name] = buckets
+			}
+			for _, b := range buckets {
+				b.tasks = append(b.tasks, placedTask{t, domain, x.base.agents[t.GetAgentId().GetValue()].Address})
+			}
+		}
+	})
+	if previous != nil && maps.Equal(previous.cluster.Indexes, c.Indexes) {
+		for key, b := range x.buckets {
+			if old := previous.buckets[key]; old != nil && slices.Equal(old.tasks, b.tasks) {
+				b.records.Store(old.records.Load())
+			}
+		}
+	}
+	return x
+}
+
+func (x *index) addCost(since time.Time) { x.cost.Add(int64(time.Since(since))) }
+
+func (x *index) addDomain(domain string) {
+	for _, name := range []string{domain + "." + Zone, domain + ".slave." + Zone} {
+		if isValidName(name) {
+			x.domains[name] = true
+			x.base.addAncestors("task." + name)
+		}
+	}
+}
+
+// bucketsFor returns the buckets of the tasks with a given name, and creates them if necessary.
+func (x *index) bucketsFor(name string) (out []*bucket) {
+	for _, key := range bucketKeys(name) {
+		if x.buckets[key] == nil {
+			x.buckets[key] = &bucket{}
+		}
+		out = append(out, x.buckets[key])
+	}
+	return out
+}
+
+// entry returns the records of a canonical name.
+func (x *index) entry(name string, c Client) Entry {
+	parts := recordSets{x.base.Records}
+	for label := range strings.SplitSeq(strings.TrimSuffix(name, "."), ".") {
+		if b := x.buckets[bucketKey(label)]; b != nil {
+			if r := x.recordsOf(b); !slices.Contains(parts, r) {
+				parts = append(parts, r)
+			}
+		}
+	}
+	e := parts.entry(name, c)
+	if first, parent, _ := strings.Cut(name, "."); strings.HasPrefix(first, "_") && x.domains[parent] {
+		e.Exists = true // a protocol such as _tcp, below which any bucket may have SRV records
+	}
+	return e
+}
+
+// recordsOf returns the records of a bucket, and builds them if necessary.
+func (x *index) recordsOf(b *bucket) *Records {
+	b.build.Lock()
+	defer b.build.Unlock()
+	if r := b.records.Load(); r != nil {
+		return r
+	}
+	defer x.addCost(time.Now())
+	part := newBuilder(x.cluster)
+	part.agents = x.base.agents
+	var tasks []*mesos.Task
+	for i, t := range b.tasks {
+		tasks = append(tasks, t.Task)
+		if i+1 == len(b.tasks) || b.tasks[i+1].GetFrameworkId().GetValue() != t.GetFrameworkId().GetValue() {
+			part.addTasks(tasks, t.domain, nil)
+			tasks = nil
+		}
+	}
+	b.records.Store(part.Records)
+	return part.Records
+}
