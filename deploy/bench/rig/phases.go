@@ -140,7 +140,7 @@ func (r *rig) deployService(ctx context.Context) error {
 var reads = []struct{ name, path string }{
 	{"nodes", "/muster/v1/nodes"}, {"state", "/state"}, {"metrics", "/metrics/snapshot"},
 	{"ui-overview", "/muster/v1/browse/overview"}, {"ui-nodes", "/muster/v1/browse/nodes"},
-	{"ui-tasks", "/muster/v1/browse/tasks"},
+	{"ui-tasks", "/muster/v1/browse/tasks"}, {"usage-of-all", "/muster/v1/usage?node=*"},
 }
 
 // measureReads times each read once at the leader, and once at a worker that has not served reads before.
