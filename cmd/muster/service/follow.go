@@ -12,6 +12,7 @@ import (
 
 	"muster/cmd/muster/output"
 	"muster/node/client"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/offers/mesos"
@@ -155,10 +156,19 @@ func state(a *marathon.App) string {
 	if starting != "" {
 		text += "; " + starting
 	}
-	if f := a.LastFailure; f != nil && ready < a.Instances && f.Version >= a.VersionInfo.LastConfigChange {
+	if f := a.LastFailure; f != nil && ready < a.Instances && !failureIsResolved(a) {
 		text += "; last failure on " + f.Host + ": " + f.Message
 	}
 	return text
+}
+
+// failureIsResolved reports whether a service's last failure no longer explains why an instance is not ready: the
+// configuration has changed since, or the instance that failed is ready again.
+func failureIsResolved(a *marathon.App) bool {
+	f := a.LastFailure
+	return f.Version < a.VersionInfo.LastConfigChange || slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool {
+		return placement.InstanceOfTask(t.ID) == placement.InstanceOfTask(f.TaskID) && t.Ready(a.App)
+	})
 }
 
 // waitReasons returns, by service ID, why each queued service is waiting.
