@@ -151,8 +151,9 @@ func closest(key string, names []string) string {
 	if best != "" || len(key) < 5 {
 		return best
 	}
+	unabbreviated := strings.NewReplacer("min", "minimum", "max", "maximum").Replace(key)
 	for _, name := range names {
-		if strings.HasPrefix(foldKey(name), key) {
+		if strings.HasPrefix(foldKey(name), key) || foldKey(name) == unabbreviated {
 			return name
 		}
 	}

@@ -39,6 +39,9 @@ func TestUnknownFieldsComeWithSuggestions(t *testing.T) {
 				"env>environment instances>scaling.instances"},
 		{`{"Pods":[],"groups":[{"id":"g","cmd":"x","apps":[{"cpu":1},{"containers":[],"mem":1}]}]}`,
 			"Pods>pods groups[0].cmd> groups[0].apps[0].cpu>cpus groups[0].apps[1].mem>containers.resources.mem"},
+		{`{"upgradeStrategy":{"maxOverCapacity":1,"minHealthCapacity":1}}`,
+			"upgradeStrategy.maxOverCapacity>upgradeStrategy.maximumOverCapacity " +
+				"upgradeStrategy.minHealthCapacity>upgradeStrategy.minimumHealthCapacity"},
 		{`{"CPUs":1,"Mem":1,"mem":2}`, "Mem>mem"},
 		{`{"a\u001b[2J\n":1}`, `"a\x1b[2J\n">`},
 	} {
