@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/deploy/bench/fleet"
@@ -27,9 +28,9 @@ func fleetRows() []row {
 		fleetSeries{large, fleet.Idle, fleet.WorkerCPUPercent}.growthRow("cpu-growth", small, 1.3),
 		fleetSeries{large, fleet.Idle, fleet.Traffic}.growthRow("traffic-growth", small, 1.3),
 		fleetSeries{large, fleet.Idle, fleet.Traffic}.monthlyRow("traffic-month", 1),
-		// The goals are the times of a full mesh with heartbeats on every connection, plus the polling interval.
-		deadRow(small, "dead-node", 2.2, fleet.NotAlive),
-		deadRow(small, "dead-agent", 4.2, fleet.Inactive),
+		// The goals are the slowest times of a full mesh with heartbeats on every connection, rounded up.
+		deadRow(small, "dead-node", 3, fleet.NotAlive),
+		deadRow(small, "dead-agent", 5, fleet.Inactive),
 		deadRow(small, "dead-tasks", 77, fleet.Unreachable),
 	}
 }
@@ -169,7 +170,8 @@ func (s fleetSeries) from(run fleetRun) (outcome, error) {
 			return o, run.err
 		}
 		if r.TimedOut {
-			return outcome{}, errors.Join(fmt.Errorf("not measured, because phase %s timed out", r.Phase), run.err)
+			err := fmt.Errorf("not measured, because phase %s did not finish: %s", r.Phase, strings.Join(r.Notes, "; "))
+			return outcome{}, errors.Join(err, run.err)
 		}
 	}
 	if run.err != nil {
@@ -179,7 +181,9 @@ func (s fleetSeries) from(run fleetRun) (outcome, error) {
 }
 
 func (m *machine) runFleet(ctx context.Context, c fleetCluster) (_ []fleet.Result, err error) {
-	cfg := fleet.Config{Binary: m.muster, Nomad: c.nomad, Nodes: c.nodes, Phases: c.phases(m.chosen), Progress: m.verbose}
+	cfg := fleet.Config{
+		Binary: m.muster, Nomad: c.nomad, Nodes: c.nodes, Phases: c.phases(m.chosen), Progress: m.verbose,
+	}
 	if c.nomad {
 		if cfg.Binary, err = exec.LookPath("nomad"); err != nil {
 			return nil, err

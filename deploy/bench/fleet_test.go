@@ -3,6 +3,8 @@ package main
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"muster/deploy/bench/fleet"
@@ -43,6 +45,36 @@ func TestFleetRowMissesAfterTimeoutOrKilledTask(t *testing.T) {
 		got := measureOne(t.Context(), &machine{fleets: map[fleetCluster]fleetRun{{9, false}: c.run}}, r)
 		if failed := got.err != nil; failed != c.failed || !failed && got.met() != c.met {
 			t.Errorf("%s: met %v, error %v", c.name, got.met(), got.err)
+		}
+	}
+}
+
+func TestFleetGoalsFollowNomadAndTheSmallCluster(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "nomad"), nil, 0o755); err != nil { // found, but never run
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+	idle := func(cpu float64, traffic ...float64) fleetRun {
+		series := map[string][]float64{fleet.CPUPercent: {cpu}, fleet.Traffic: traffic}
+		return fleetRun{results: []fleet.Result{{Phase: fleet.Idle, Series: series}}}
+	}
+	m := &machine{fleets: map[fleetCluster]fleetRun{
+		{60, false}: idle(0.15), {60, true}: idle(0.2), {25, false}: idle(0, 100), {250, false}: idle(0, 100, 150, 500),
+	}}
+	for name, want := range map[string]string{
+		"fleet/idle-cpu-60":    "0.150 ≤ 0.14 % missed",
+		"fleet/traffic-growth": "1.50 ≤ 1.3 × missed",
+		"fleet/traffic-month":  "1.30 ≤ 1 GB missed",
+	} {
+		chosen, err := choose(rows(), []string{name})
+		if err != nil {
+			t.Fatal(err)
+		}
+		chosen[0].root = false
+		r := measureOne(t.Context(), m, chosen[0])
+		if got := number(r.value) + " " + r.shownGoal(); r.err != nil || got != want {
+			t.Errorf("%s: got %q, %v, want %q", name, got, r.err, want)
 		}
 	}
 }

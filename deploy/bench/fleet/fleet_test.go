@@ -82,7 +82,9 @@ func TestStagesOfFailedWorkers(t *testing.T) {
 	var state clusterState
 	if err := json.Unmarshal([]byte(`{
 		"slaves": [{"id": "S1", "hostname": "healthy", "active": true}, {"id": "S2", "hostname": "disconnected"}],
-		"frameworks": [{"tasks": [{"slave_id": "S1", "state": "TASK_RUNNING"}, {"slave_id": "S2", "state": "TASK_RUNNING"}]}]
+		"frameworks": [{"tasks": [
+			{"slave_id": "S1", "state": "TASK_RUNNING"}, {"slave_id": "S2", "state": "TASK_RUNNING"}
+		]}]
 	}`), &state); err != nil {
 		t.Fatal(err)
 	}

@@ -9,9 +9,22 @@ import (
 	"muster/deploy/e2e/cluster"
 )
 
-// workers returns the nodes that are not voters.
+// raftRole returns a node's role in the Raft cluster, or "" for a worker.
+func (st status) raftRole(n *node) string {
+	switch {
+	case n == st.leader:
+		return "leader"
+	case slices.Contains(st.voters, n):
+		return "voter"
+	case slices.Contains(st.standbys, n):
+		return "standby"
+	}
+	return ""
+}
+
+// workers returns the nodes that do not take part in Raft.
 func (s *scenario) workers(st status) []*node {
-	return slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return slices.Contains(st.voters, n) })
+	return slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return st.raftRole(n) != "" })
 }
 
 // measureIdle measures what each daemon uses while it receives no requests.
@@ -39,6 +52,13 @@ func (s *scenario) measureIdle(ctx context.Context, r *Result) error {
 	if err != nil {
 		return err
 	}
+	end, err := s.await(ctx, time.Now(), s.complete) // a cluster that has fallen apart may look cheap
+	if err != nil {
+		return err
+	}
+	if end.term != st.term {
+		r.note("the cluster was not idle: the Raft term changed from %d to %d", st.term, end.term)
+	}
 	var total float64
 	for i, n := range s.nodes {
 		a, b := after[i], before[i]
@@ -46,11 +66,7 @@ func (s *scenario) measureIdle(ctx context.Context, r *Result) error {
 		cpu, traffic := 100*(a.cpu-b.cpu).Seconds()/seconds, float64(a.bytes-b.bytes)/seconds
 		r.add(CPUPercent, cpu)
 		total += traffic / 2 // both the sender and the receiver count each byte
-		if slices.Contains(st.voters, n) {
-			role := "follower"
-			if n == st.leader {
-				role = "leader"
-			}
+		if role := end.raftRole(n); role != "" {
 			r.note("%s %s: %.3f %% of a core, %.0f IP bytes/s", role, n.name, cpu, traffic)
 			continue
 		}
@@ -62,13 +78,11 @@ func (s *scenario) measureIdle(ctx context.Context, r *Result) error {
 		r.add("private MB", float64(a.privateKB)*1024/1e6)
 	}
 	r.add(MeanTraffic, total/float64(len(s.nodes)))
-	worker := Median(r.Series[Traffic])
-	r.note("the median worker sends and receives %.0f IP bytes/s, or %.3g GB a month", worker, GBPerMonth(worker))
-	end, err := s.await(ctx, time.Now(), s.complete) // a cluster that has fallen apart may look cheap
-	if err == nil && end.term != st.term {
-		r.note("the cluster was not idle: the Raft term changed from %d to %d", st.term, end.term)
+	if workers := r.Series[Traffic]; len(workers) > 0 {
+		rate := Median(workers)
+		r.note("the median worker sends and receives %.0f IP bytes/s, or %.3g GB a month", rate, GBPerMonth(rate))
 	}
-	return err
+	return nil
 }
 
 func (s *scenario) readCounters() ([]counters, error) {

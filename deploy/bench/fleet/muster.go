@@ -27,7 +27,9 @@ type muster struct {
 
 func (m *muster) command(n *node) *exec.Cmd {
 	s := m.scenario
-	args := []string{"daemon", "--dir", n.dir, "--name", n.name, "--hostname", n.name, "--cgroups-root", s.Cgroup + "/" + n.name}
+	args := []string{
+		"daemon", "--dir", n.dir, "--name", n.name, "--hostname", n.name, "--cgroups-root", s.Cgroup + "/" + n.name,
+	}
 	return exec.Command(s.Binary, append(args, s.Args...)...)
 }
 
@@ -104,13 +106,19 @@ func (m *muster) statusFrom(ctx context.Context, n *node) (status, error) {
 		return status{}, err
 	}
 	st := status{term: members.Term}
-	leader, voters := members.LeaderName(), members.Voters()
+	leader, roles := members.LeaderName(), map[string]string{}
+	for _, member := range members.Nodes {
+		roles[member.Name] = member.Role
+	}
 	for _, n := range m.scenario.nodes {
 		if n.name == leader && n.daemon != nil {
 			st.leader = n
 		}
-		if slices.Contains(voters, n.name) {
+		switch roles[n.name] {
+		case "leader", "voter":
 			st.voters = append(st.voters, n)
+		case "standby":
+			st.standbys = append(st.standbys, n)
 		}
 	}
 	if st.leader == nil {

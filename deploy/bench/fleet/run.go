@@ -44,6 +44,7 @@ func Run(ctx context.Context, cfg Config) (results []Result, err error) {
 	if cfg.Nomad && len(findCgroups(nomadCgroup)) == 0 { // otherwise they belong to another Nomad agent
 		defer func() { err = errors.Join(err, removeCgroups(nomadCgroup)) }()
 	}
+	// The child does this too. Either process may have been killed.
 	defer func() { err = errors.Join(err, killCgroups(req.Cgroup), removeCgroups(req.Cgroup)) }()
 	return runChild(ctx, req)
 }

@@ -26,11 +26,12 @@ type system interface {
 
 // status is the leader's view of the cluster.
 type status struct {
-	leader *node
-	voters []*node
-	term   uint64
-	agents int // registered with this leader and active
-	tasks  int // running
+	leader   *node
+	voters   []*node
+	standbys []*node // non-voters that replicate the Raft log
+	term     uint64
+	agents   int // registered with this leader and active
+	tasks    int // running
 }
 
 func (s status) String() string {
@@ -115,14 +116,15 @@ func (s *scenario) createNodes() error {
 	return nil
 }
 
-// stop kills the daemons and all other processes on the nodes. Mounts disappear with the mount namespace.
+// stop kills the daemons and all other processes on the nodes, and removes their cgroups. Mounts disappear with the
+// mount namespace.
 func (s *scenario) stop() (err error) {
 	s.progress("cleaning up")
 	kill(s.nodes...)
 	for _, n := range s.nodes {
 		err = errors.Join(err, n.host.Kill(""), n.host.Release())
 	}
-	return err
+	return errors.Join(err, killCgroups(s.Cgroup), removeCgroups(s.Cgroup))
 }
 
 func (s *scenario) progress(format string, args ...any) {
