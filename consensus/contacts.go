@@ -40,6 +40,16 @@ func (c *raftTransport) recordContact(id raft.ServerID, match uint64) {
 	c.peers[id] = p
 }
 
+// longestSilence returns the longest silence of any member.
+func (c *raftTransport) longestSilence() (longest time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, p := range c.peers {
+		longest = max(longest, p.silence)
+	}
+	return longest
+}
+
 // addSilence adds the time for which the leader has been running to the silence of each member. It deletes the records
 // of nodes that are no longer members.
 func (c *raftTransport) addSilence(members []raft.Server, ran time.Duration) {

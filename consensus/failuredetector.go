@@ -86,6 +86,9 @@ func (d *failureDetector) run(ctx context.Context) {
 			d.q.delays.recordWakeup(began.Add(step), now)
 			ran = step
 		}
+		if step == never {
+			ran, d.silence = 0, 0 // this node was not waiting for a leader
+		}
 	}
 }
 

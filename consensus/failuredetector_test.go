@@ -1,9 +1,11 @@
 package consensus
 
 import (
+	"context"
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -198,4 +200,39 @@ func TestSingleOutageBarelyLengthensTimeouts(t *testing.T) {
 	if got != 3*time.Second {
 		t.Errorf("a lasting delay of 3s counts as %v", got)
 	}
+}
+
+func TestDetectorSleepsOnNonMember(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, nil)
+		q, err := New(c.config("n1"), c.net.transport("n1"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var wakeups atomic.Int32
+		q.wakeTime = func() time.Time {
+			wakeups.Add(1)
+			return time.Now()
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		if err := q.Run(ctx); err != nil || wakeups.Load() > 0 {
+			t.Errorf("Run returned %v after %d wakeups", err, wakeups.Load())
+		}
+	})
+}
+
+// The voter whose turn it is takes 200 ms to start its election, as on a busy machine.
+func TestSlowFirstCandidateCausesNoSecondElection(t *testing.T) {
+	virtualCluster(t, 3, func(t *testing.T, c *cluster) {
+		leader, before := c.leader(time.Second), c.term()
+		first := slices.Min(c.others(leader))
+		c.net.freeze(first, 200*time.Millisecond)
+		c.kill(leader.cfg.Node)
+		c.leader(300 * time.Millisecond)
+		time.Sleep(5 * time.Second)
+		if elections := c.term() - before; elections != 1 {
+			t.Errorf("%d elections, want 1", elections)
+		}
+	})
 }

@@ -66,7 +66,7 @@ func (s *fastFailover) scheduleElection(dead raft.ServerID) {
 }
 
 // electionDelay returns how long this voter delays its election to avoid a split vote. Voters go in the order of their
-// IDs, and each one allows enough time for every earlier voter to win an election.
+// IDs, and each one allows enough time for every earlier voter to write its vote to a busy disk and send its requests.
 func (s *fastFailover) electionDelay() time.Duration {
 	voters, before := votersOf(s.raft), 0
 	for _, id := range voters {
@@ -74,7 +74,7 @@ func (s *fastFailover) electionDelay() time.Duration {
 			before++
 		}
 	}
-	return time.Duration(before) * (s.q.cfg.Heartbeat/10 + 3*s.q.delays.longest(voters...))
+	return time.Duration(before) * (s.q.cfg.Heartbeat/2 + 3*s.q.delays.longest(voters...))
 }
 
 // observeCandidate handles a vote request from another voter. If the candidate's log is behind this node's, this node
@@ -82,6 +82,8 @@ func (s *fastFailover) electionDelay() time.Duration {
 func (s *fastFailover) observeCandidate(lastIndex uint64) {
 	if s.next = lastIndex < s.raft.LastIndex(); s.next && s.dead != "" {
 		s.due.Reset(s.q.cfg.Heartbeat / 50) // give Raft time to reject the candidate first
+	} else {
+		s.due.Stop()
 	}
 }
 
@@ -97,5 +99,6 @@ func (s *fastFailover) startElection() {
 		return
 	}
 	s.q.cfg.Log.Debug("leader process exited", "peer", string(s.dead))
+	s.next = false
 	s.q.standForElection(s.raft, s.trans)
 }

@@ -62,7 +62,7 @@ func (l *leaderMonitor) manageMembers(n *leadership) {
 		}
 		switch {
 		case c.Do == elect.None:
-			if time.Since(calm.since) > l.q.cfg.DeadAfter {
+			if time.Since(calm.since) > l.q.cfg.DeadAfter && l.contacts.longestSilence() < l.q.cfg.Heartbeat {
 				pause(n.ctx, l.contacts.untilNextHeartbeat()) // in the steady state, skip every other heartbeat
 			}
 		case l.change(n, c, v):

@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -249,6 +250,42 @@ func TestNewOperationKindRequiresAllMembersUpgraded(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		if st := l.Status(); len(st.Standbys) != 1 || st.Standbys[0].ID != "n5" {
 			t.Errorf("standbys: %+v", st.Standbys)
+		}
+	})
+}
+
+func TestLargeClusterIsScannedRarelyButDeadVoterIsReplacedQuickly(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		workers := make([]elect.Node, 10_000)
+		for i := range workers {
+			workers[i] = elect.Node{ID: fmt.Sprint("worker", i), Alive: true}
+		}
+		var scans atomic.Int32
+		c := newCluster(t, nil)
+		c.set = func(cfg *Config) {
+			cfg.Nodes = func() []elect.Node {
+				scans.Add(1)
+				return append(c.directory(), workers...)
+			}
+		}
+		c.grow(5, 3, 2)
+		time.Sleep(5 * time.Second)
+		scans.Store(0)
+		time.Sleep(time.Minute)
+		if n := scans.Load(); n < 5 || n > 6 {
+			t.Errorf("%d scans in a minute, want one every 10 s", n)
+		}
+		leader := c.leader(time.Second)
+		dead := other(leader.Status().Voters, leader.cfg.Node)
+		c.kill(dead)
+		c.until(4*time.Second, "three live voters", func() bool {
+			voters := leader.Status().Voters
+			return len(voters) == 3 && !isMember(voters, dead)
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		if err := leader.Release(ctx, leader.Status().Standbys[0].ID); err != nil {
+			t.Errorf("Release must not wait for the next scan: %v", err)
 		}
 	})
 }

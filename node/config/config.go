@@ -36,7 +36,7 @@ type Config struct {
 	AdvertiseIP   string        `key:"advertise_ip" help:"IP address that other nodes connect to, if a NAT forwards it to this node"`
 	AdvertisePort int           `key:"advertise_port" unset:"mesh_port" help:"TCP and UDP port that other nodes connect to at advertise_ip"`
 	Voters        int           `key:"voters" default:"3" help:"target number of voters; must be odd; if nodes disagree, the most common value is used"`
-	Heartbeat     time.Duration `key:"heartbeat" default:"500ms" help:"time without contact from the leader after which the voters elect a new one"`
+	Heartbeat     time.Duration `key:"heartbeat" default:"500ms" help:"base of the quorum's timeouts; the voters replace an unresponsive leader after 1.5 times this long"`
 
 	Snapshots
 

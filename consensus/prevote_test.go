@@ -1,0 +1,77 @@
+package consensus
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+func newTestPreVotes() *preVotes {
+	return &preVotes{delays: newDelays(Config{Heartbeat: time.Second}), rivals: map[raft.ServerID]*campaign{}}
+}
+
+func preVoteFrom(id string, lastIndex uint64) *raft.RequestPreVoteRequest {
+	return &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte(id)}, LastLogIndex: lastIndex}
+}
+
+// grants reports whether p lets Raft's grant of a request pass.
+func (p *preVotes) grants(request *raft.RequestPreVoteRequest) bool {
+	response := &raft.RequestPreVoteResponse{Granted: true}
+	p.review(request, response)
+	return response.Granted
+}
+
+func TestOnlyTheBetterOfTwoCrossingPreVotesWins(t *testing.T) {
+	for name, tc := range map[string]struct{ better, worse *raft.RequestPreVoteRequest }{
+		"lower ID":  {preVoteFrom("a", 5), preVoteFrom("b", 5)},
+		"newer log": {preVoteFrom("b", 6), preVoteFrom("a", 5)},
+	} {
+		better, worse := newTestPreVotes(), newTestPreVotes()
+		toWorse := better.begin(raft.ServerID(tc.worse.ID), tc.better)
+		toBetter, toThird := worse.begin(raft.ServerID(tc.better.ID), tc.worse), worse.begin("c", tc.worse)
+		betterGrants, worseGrants := better.grants(tc.worse), worse.grants(tc.better)
+		if !better.finish(toWorse, worseGrants) {
+			t.Errorf("%s: the better candidate lost", name)
+		}
+		if worse.finish(toBetter, betterGrants) || worse.finish(toThird, true) {
+			t.Errorf("%s: the worse candidate counts a pre-vote", name)
+		}
+	}
+}
+
+func TestPreVoteIsIgnoredAfterContactWithLeader(t *testing.T) {
+	p := newTestPreVotes()
+	c := p.begin("b", preVoteFrom("a", 5))
+	p.review(&raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{Success: true})
+	if p.finish(c, true) {
+		t.Error("the pre-vote counts")
+	}
+}
+
+func TestPreVoteIsDeniedOnlyWhileAnElectionIsUnderWay(t *testing.T) {
+	for name, election := range map[string]func(*preVotes){
+		"won the peer's pre-vote": func(p *preVotes) { p.finish(p.begin("a", preVoteFrom("b", 5)), true) },
+		"asking for its vote": func(p *preVotes) {
+			c := p.begin("a", nil)
+			time.AfterFunc(time.Millisecond, func() { p.finish(c, false) })
+		},
+		"voted for another": func(p *preVotes) {
+			request := &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte("c")}}
+			p.review(request, &raft.RequestVoteResponse{Granted: true})
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newTestPreVotes()
+			election(p)
+			if p.grants(preVoteFrom("a", 5)) {
+				t.Errorf("%s: granted during the election", name)
+			}
+			time.Sleep(p.delays.base.Heartbeat)
+			if !p.grants(preVoteFrom("a", 5)) {
+				t.Errorf("%s: denied after the election timeout", name)
+			}
+		})
+	}
+}
