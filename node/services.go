@@ -162,7 +162,7 @@ func (n *Node) serviceHandlers() map[string]http.Handler {
 	out := map[string]http.Handler{"/v2/": h, "/ping": h, "/v1/jobs": h, "/v1/jobs/": h, "/v1/queue": h, "/v0/scheduled-jobs": h, "/v0/scheduled-jobs/": h}
 	out["GET /info"], out["GET /leader"], out["GET /v1/metrics"] = h, h, h
 	out["GET "+SchedulersPath] = h
-	for _, list := range []string{"services", "service", "instances", "jobs"} { // only the leader has these
+	for _, list := range []string{"services", "service", "instances", "jobs"} { // only the leader serves these lists
 		out["GET "+browse.Path+list] = h
 	}
 	return out

@@ -50,7 +50,7 @@ func (n *Node) snapshotLoop(ctx context.Context) error {
 	if k == nil {
 		return nil
 	}
-	latest, err := runDetached(ctx, func() (time.Time, error) { return k.folder.Latest(time.Now()) }) // from an earlier run
+	latest, err := runDetached(ctx, func() (time.Time, error) { return k.folder.Latest(time.Now()) }) // the latest snapshot may be from an earlier run
 	if err == nil && !latest.IsZero() {
 		k.dueIn(time.Until(latest.Add(k.interval)))
 	}

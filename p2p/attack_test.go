@@ -64,7 +64,7 @@ func intruder(t *testing.T, m *Mesh, f *identity.Founding) visitor {
 	t.Helper()
 	v := visitor{hosttest.Visit(t, m.host), t}
 	v.Prove(f)
-	m.directory.Contact(v.Peer, time.Hour, time.Now()) // it sends no heartbeats
+	m.directory.Contact(v.Peer, time.Hour, time.Now()) // the peer sends no heartbeats
 	return v
 }
 

@@ -121,7 +121,7 @@ func TestCARotationWithRunningMembers(t *testing.T) {
 		p2ptest.Eventually(t, c.Mesh(i), func() bool { l, _ := c.Mesh(i).Directory().Leadership(); return len(l.Retirement) > 0 })
 	}
 	c.Stop(1)
-	c.Start(1) // it must have stored the new trust state
+	c.Start(1) // the node must have stored the new trust state
 	c.Connected()
 	if got := c.Mesh(1).ClusterID(); got != cluster {
 		t.Errorf("the cluster ID is %s, want %s", got, cluster)

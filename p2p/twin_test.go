@@ -33,7 +33,7 @@ func testCopiedIdentity(t *testing.T, clockOffset time.Duration) {
 	for i := range 3 {
 		c.Mesh(i).Handle("echo", func(_ context.Context, s host.Stream) {
 			defer s.Close()
-			_, _ = io.Copy(s, s) // until the test closes the stream
+			_, _ = io.Copy(s, s) // echo until the test closes the stream
 		})
 		s, err := c.Mesh(3).Dial(t.Context(), c.Mesh(i).ID(), "echo")
 		if err != nil {
@@ -53,7 +53,7 @@ func testCopiedIdentity(t *testing.T, clockOffset time.Duration) {
 	defer retry.Stop()
 	for i := range 3 {
 		deadline := time.Now().Add(p2ptest.Patience)
-		for { // until the copy has found the member
+		for { // retry until the copy has found the member
 			_, err := twin.Dial(t.Context(), c.Mesh(i).ID(), "echo")
 			if errors.Is(err, host.ErrTwin) {
 				break

@@ -26,7 +26,7 @@ func TestHistoryReportsLatestMinuteAndDay(t *testing.T) {
 	h := NewHistory(0, nil)
 	observeSeries(h, "a", noon, time.Hour, func(s int) float64 {
 		if s == 1000 {
-			return 5 // one reading
+			return 5 // a spike of one reading
 		}
 		if s >= 3540 {
 			return 2 // the last minute
@@ -107,7 +107,7 @@ func TestHistorySurvivesRestart(t *testing.T) {
 	h := NewHistory(0, nil)
 	observeSeries(h, "a", noon, 31*time.Minute, func(s int) float64 { return float64(s) })
 	observeSeries(h, "b", noon, 6*time.Minute, func(s int) float64 { return 1 })
-	observeSeries(h, "b", noon.Add(12*time.Minute), 6*time.Minute, func(s int) float64 { return 1 }) // a gap
+	observeSeries(h, "b", noon.Add(12*time.Minute), 6*time.Minute, func(s int) float64 { return 1 }) // leave a gap in the series
 	if err := h.Save(path, nil); err != nil {
 		t.Fatal(err)
 	}

@@ -3,4 +3,4 @@
 // and Go, natives.c declares the native methods, and package driver implements them.
 package main
 
-func main() {} // required for a shared library, and never called
+func main() {} // a shared library must have a main function, but it is never called

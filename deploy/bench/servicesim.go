@@ -21,8 +21,8 @@ func serviceRows() []row {
 
 // sizes holds a leader's costs for many services, in ms and MB.
 type sizes struct {
-	deploy, deployCPU float64 // from the first call until all instances are healthy
-	again             float64 // from a new leader's start until it knows all instances
+	deploy, deployCPU float64 // time from the first call until all instances are healthy, and the CPU time used
+	again             float64 // time from a new leader's start until it knows all instances
 	rest              float64 // CPU time per idle second
 	kept              float64 // heap growth due to the services, after an idle period and a garbage collection
 }

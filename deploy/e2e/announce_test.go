@@ -38,7 +38,7 @@ func TestLeaderIsAnnouncedInZooKeeper_Long(t *testing.T) {
 	}
 	t.Cleanup(conn.Close)
 	go func() {
-		for range events { // until Close
+		for range events { // drain events until Close
 		}
 	}()
 	found := func(label string) (last string) {
@@ -83,6 +83,6 @@ func startZooKeeper(t *testing.T, address string) {
 	}
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // killed
+		_ = cmd.Wait() // the error is expected, because the process was killed
 	})
 }

@@ -154,7 +154,7 @@ func watch(t *testing.T, d *daemon) *buffer {
 	}
 	t.Cleanup(func() {
 		cancel()
-		_ = cmd.Wait() // killed
+		_ = cmd.Wait() // the error is expected, because the process was killed
 	})
 	return out
 }

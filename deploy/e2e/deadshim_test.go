@@ -95,7 +95,7 @@ func (d *daemon) hasNoContainer() {
 	await(d.t, "no container", func() bool {
 		left, err := os.ReadDir(filepath.Join(d.Dir, "containers"))
 		for _, e := range left {
-			if !strings.HasPrefix(e.Name(), ".s") { // .stage, .shims.log
+			if !strings.HasPrefix(e.Name(), ".s") { // skip the driver's own .stage and .shims.log
 				return false
 			}
 		}

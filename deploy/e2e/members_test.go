@@ -48,7 +48,7 @@ func (d *daemon) members() (names []string) {
 func TestTokenLimitsAreEnforced(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
-	d := c.nodes[2] // any node
+	d := c.nodes[2] // any node will do
 	refused := func(text, want string) {
 		t.Helper()
 		if _, err := d.join(text); err == nil || !strings.Contains(err.Error(), want) {
@@ -253,7 +253,7 @@ func TestNodeRemovalPreservesQuorum(t *testing.T) {
 	if _, err := command("leave", "--api", last.API()); err == nil || !strings.Contains(err.Error(), "no other member that may vote is responding") {
 		t.Errorf("leave on the last voter: got %v, want an error", err)
 	}
-	last.newToken() // it can still commit
+	last.newToken() // check that the last node can still commit
 }
 
 // A leader that is drained for maintenance transfers its leadership.

@@ -44,7 +44,7 @@ func TestRecordedDecisionsReplay_Long(t *testing.T) {
 		if err := leader.Start(); err != nil {
 			t.Fatal(err)
 		}
-		f.teardown() // through the next leader, to free the offers for the next framework
+		f.teardown() // tear down through the next leader, to free the offers for the next framework
 	}
 	c.settled()
 	files, err := filepath.Glob(filepath.Join(dir, "*", "*.000.rec"))

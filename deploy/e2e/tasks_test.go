@@ -156,7 +156,7 @@ func tasksOf(t *testing.T, d *daemon, ids ...string) map[string]used {
 // samples from before the task allocated its memory.
 func measured(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.Protobuf, nil)
-	const held = 16 << 20 // bytes
+	const held = 16 << 20 // memory that the task holds, in bytes
 	f.begin("busy", "timeout 4 sh -c 'while :; do :; done'; head -c "+strconv.Itoa(held)+" /dev/zero > /tmp/x; x=$(head -c 1000000 /tmp/x | tr '\\0' a); echo idle; sleep 1000", func(info *mesos.TaskInfo) {
 		info.Resources[0].Scalar.Value = proto.Float64(2)
 	})

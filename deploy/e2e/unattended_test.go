@@ -123,7 +123,7 @@ func TestUnresponsiveFrameworkHoldsFewOffers_Long(t *testing.T) {
 	silent.offered("koeln", true)
 	silent.offered("bonn", true)
 	comes := subscribe(t, all[1].daemon, client.Protobuf, nil)
-	comes.offered("koeln", true) // well within five minutes
+	comes.offered("koeln", true) // the offer must arrive well before the five-minute offer timeout
 	comes.offered("bonn", true)
 	comes.teardown()
 	held := func() int { return silent.count(func() int { return len(silent.offers) }) }

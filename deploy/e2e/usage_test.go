@@ -107,7 +107,7 @@ func TestUsageIsExportedAndReplayed(t *testing.T) {
 		t.Errorf("without %s: %+v, %v", other.Name, all, err)
 	}
 	other.start()
-	c.settled() // so that cleanup can stop its tasks
+	c.settled() // wait for a leader, so that cleanup can stop the tasks
 }
 
 // remember writes a usage history of finished tasks that each ran for a day.

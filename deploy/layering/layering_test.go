@@ -81,7 +81,7 @@ var mayImport = map[string][]string{
 	"node/agent/operations":     {"node/agent/checkpoint", "node/agent/inventory", "node/agent/leader", "node/agent/loop", "node/agent/state", "node/agent/volume", "offers/mesos", "offers/protocol", "offers/resource"},
 	"node/agent/outputs":        {"node/agent/loop", "isolate"},
 	"node/agent/oversubscribe":  {"node/agent/agenttest", "node/agent/state", "isolate", "telemetry", "offers/mesos", "offers/protocol", "offers/resource"},
-	"node/agent/precheck":       {"node/agent/spec", "isolate", "offers/mesos", "node/frameworks/app", "node/frameworks/placement"}, // the last two in tests
+	"node/agent/precheck":       {"node/agent/spec", "isolate", "offers/mesos", "node/frameworks/app", "node/frameworks/placement"}, // the last two are needed only by tests
 	"node/agent/sandbox":        {"node/agent/limitation", "node/agent/loop", "node/agent/volume", "isolate", "offers/mesos"},
 	"node/agent/spec":           {"node/agent/outputs", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/state":          {"node/agent/checkpoint", "node/agent/limitation", "node/agent/sandbox", "offers/mesos"},

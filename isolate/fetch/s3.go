@@ -35,7 +35,7 @@ func (j *job) objectStore(u *url.URL) objectStore {
 	own := map[string]string{}
 	for _, v := range j.spec.Command.GetEnvironment().GetVariables() {
 		own[v.GetName()] = v.GetValue()
-		if v.GetType() == mesos.Environment_Variable_SECRET { // its value is only in the container's environment
+		if v.GetType() == mesos.Environment_Variable_SECRET { // a secret's value exists only in the container's environment
 			for _, resolved := range j.spec.Env {
 				if value, ok := strings.CutPrefix(resolved, v.GetName()+"="); ok {
 					own[v.GetName()] = value
@@ -96,7 +96,7 @@ func (f *Fetcher) getKey(ctx context.Context, u *url.URL, s *objectStore) (conte
 		select {
 		case <-ctx.Done():
 			return content{}, context.Cause(ctx)
-		case <-time.After(pause + rand.N(pause)): // with jitter, because a service's instances start together
+		case <-time.After(pause + rand.N(pause)): // add jitter, because a service's instances start together
 			pause *= 2
 		}
 	}

@@ -21,7 +21,7 @@ type Edits struct {
 // Node is a device file as a container sees it.
 type Node struct {
 	HostPath string
-	Path     string // in the container, below /dev
+	Path     string // device path in the container, below /dev
 	Access   string // any combination of r, w and m; "" means rw
 	// These override the host file's attributes, unless they are nil.
 	Mode     *os.FileMode

@@ -190,5 +190,5 @@ func (l *overlayLayer) writeWhiteout(hidden string) error {
 	if err := unix.Mknodat(parent, name, unix.S_IFCHR, 0); err != nil {
 		return err
 	}
-	return unix.UtimesNanoAt(parent, ".", []unix.Timespec{st.Atim, st.Mtim}, 0) // as the archive set them
+	return unix.UtimesNanoAt(parent, ".", []unix.Timespec{st.Atim, st.Mtim}, 0) // restore the timestamps from the archive
 }

@@ -101,7 +101,7 @@ func readIn(root *os.Root, name string) (body []byte, to string, hidden bool, er
 		case err != nil:
 			return nil, "", true, nil // a parent is not a directory, or is a symlink out of this layer
 		case info.Mode()&fs.ModeCharDevice != 0:
-			return nil, "", true, nil // a whiteout
+			return nil, "", true, nil // the entry is a whiteout
 		case dir == name && info.Mode()&fs.ModeSymlink != 0:
 			to, err := root.Readlink(name)
 			return nil, to, false, err

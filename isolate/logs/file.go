@@ -52,7 +52,7 @@ func dataSpans(f *os.File, limit int64) ([]span, error) {
 	for off := int64(0); off < limit; {
 		from, err := unix.Seek(int(f.Fd()), off, unix.SEEK_DATA)
 		if errors.Is(err, unix.ENXIO) {
-			return all, nil // only a hole is left
+			return all, nil // the rest of the file is a hole
 		}
 		if errors.Is(err, unix.EINVAL) {
 			return []span{{0, limit}}, nil // the file system does not support SEEK_DATA

@@ -20,7 +20,7 @@ func (s *Step) writeEtcFiles(spec *isolate.Spec, r *record, h containerDir) erro
 	told := false
 	for _, j := range r.Joined {
 		for _, a := range j.addresses() {
-			if !told { // only the first address, as in Mesos
+			if !told { // report only the first address, as Mesos does
 				fmt.Fprintln(&hosts, a.Addr(), r.Hostname)
 			}
 			told = true

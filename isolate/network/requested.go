@@ -17,7 +17,7 @@ import (
 // request is a container's request to join one network.
 type request struct {
 	name  string
-	info  *mesos.NetworkInfo // as requested, including all port mappings
+	info  *mesos.NetworkInfo // the network as requested, including all port mappings
 	ports []bridge.Port
 }
 

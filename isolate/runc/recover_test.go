@@ -27,7 +27,7 @@ import (
 
 // starter describes a container for a child process to start before that process is killed.
 type starter struct {
-	Config  runc.Config // without Program
+	Config  runc.Config // driver configuration, without Program
 	Program string      // path of the shim's binary
 	ID      isolate.ID
 	Sandbox string

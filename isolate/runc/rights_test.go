@@ -347,7 +347,7 @@ func TestGPUsAreGivenToOneContainerAtATime(t *testing.T) {
 	b.refused(gpus(3, ""), "device files for only 2")
 	b.cfg.GPUWait = time.Minute
 	b.Driver = b.open()
-	time.AfterFunc(time.Second, func() { // while the next container waits for its GPU
+	time.AfterFunc(time.Second, func() { // release the GPU while the next container is waiting for it
 		if err := b.Signal(holder.ID, int(syscall.SIGKILL), true); err != nil {
 			t.Error(err)
 		}

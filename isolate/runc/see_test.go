@@ -179,7 +179,7 @@ func TestLimitsAreInTheCgroup(t *testing.T) {
 	huge.Limits = map[string]float64{"cpus": 1e15, "mem": 1e15}
 	check(huge, map[string]string{"cpu/cpu.cfs_quota_us": "-1", "memory/memory.limit_in_bytes": "9223372036854771712"},
 		map[string]string{"cpu.max": "max 100000", "memory.max": "max"})
-	b.cfg.CapCPU = true // cgroups_enable_cfs
+	b.cfg.CapCPU = true // the setting cgroups_enable_cfs
 	b.Driver = b.open()
 	capped, free := b.shell("exec sleep 1000"), b.shell("exec sleep 1000")
 	capped.Resources, free.Resources, free.Limits = set, set, map[string]float64{"cpus": math.Inf(1)}

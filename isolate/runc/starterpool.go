@@ -96,7 +96,7 @@ func (p *program) acquireStarter(dir state.Dir, stays bool) (*starter, error) {
 			return nil, err
 		}
 	}
-	p.busy[dir] = s.pid // until the start has finished
+	p.busy[dir] = s.pid // the directory is busy until the start has finished
 	return s, nil
 }
 

@@ -58,7 +58,7 @@ func makeInSandbox(spec *isolate.Spec, sandbox, p string) error {
 		return err
 	}
 	owner := info.Sys().(*syscall.Stat_t) // always true on Linux
-	var missing []string                  // innermost first
+	var missing []string                  // missing directories, innermost first
 	for dir := p; dir != "."; dir = filepath.Dir(dir) {
 		if _, err = root.Stat(dir); err == nil {
 			break

@@ -72,8 +72,8 @@ type clearance int
 
 const (
 	votersOnly   clearance = iota // never, because the member could read the response
-	everyMember                   // always
-	operatorOnly                  // only with operator credentials that the leader accepts
+	everyMember                   // any member may forward the request
+	operatorOnly                  // the request needs operator credentials that the leader accepts
 )
 
 // authorizeForwarder returns an error if the member that forwarded r is not allowed to. Any member may remove itself.

@@ -92,7 +92,7 @@ type Agent struct {
 	draining      *drain // nil unless the agent is draining
 	purging       bool   // marked gone: the agent kills all tasks and then discards its ID
 
-	watchingVolumes bool // see watchVolumes
+	watchingVolumes bool // whether watchVolumes is running
 }
 
 // New loads the state that a previous agent left in cfg.Dir and returns an Agent that resumes from it when Run is

@@ -61,8 +61,8 @@ type Config struct {
 	// Wrap wraps the journal file, so that tests can simulate crashes [none].
 	Wrap func(checkpoint.File) checkpoint.File
 
-	lookup func(name string) (uid, gid int, err error) // for tests
-	bootID func() (string, error)                      // for tests
+	lookup func(name string) (uid, gid int, err error) // replaces the user lookup in tests
+	bootID func() (string, error)                      // replaces the boot ID in tests
 }
 
 func (c Config) withDefaults() (Config, error) {

@@ -38,7 +38,7 @@ type customExecutor struct {
 type session int
 
 const (
-	unsubscribed session = iota // has never subscribed
+	unsubscribed session = iota // the executor has never subscribed
 	subscribing                 // has subscribed and may make calls; not checkpointed yet
 	idle                        // subscription is checkpointed; no task was delivered yet
 	serving                     // at least one task was delivered

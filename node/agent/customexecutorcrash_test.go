@@ -21,7 +21,7 @@ import (
 type survivingExecutor struct {
 	r       *rig
 	tasks   map[string]*mesos.TaskInfo
-	updates map[string]*mesos.TaskStatus // by UUID
+	updates map[string]*mesos.TaskStatus // status updates by UUID
 	given   map[string]int
 }
 

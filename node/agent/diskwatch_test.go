@@ -296,7 +296,7 @@ func TestFileSystemQuotaEnforcesDiskLimit(t *testing.T) {
 				r.cfg.Disk = limitation.DiskRules{Enforce: true, Kill: kill}
 				r.ready()
 				defer r.end()
-				r.launch(frameworkInfo(), needs(command("t"), "cpus:1;mem:32;disk:3.001")) // not a whole number of blocks
+				r.launch(frameworkInfo(), needs(command("t"), "cpus:1;mem:32;disk:3.001")) // the size is not a whole number of blocks
 				id := r.container("t")
 				spec, _ := r.driver.Spec(id)
 				var err error

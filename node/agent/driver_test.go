@@ -306,7 +306,7 @@ func TestStartsAreLimited(t *testing.T) {
 			t.Errorf("%d containers run after three seconds, want 9; %d started concurrently, want 3",
 				n, d.mostStarting)
 		}
-		r.killTask("t11", nil) // while it is being started
+		r.killTask("t11", nil) // kill the task while it is being started
 		time.Sleep(time.Minute)
 		r.settle()
 		if n := len(r.driver.Running()); n != 11 {

@@ -183,7 +183,7 @@ func TestStuckDestroyDoesNotDelayOthers(t *testing.T) {
 		hangs = r.container("t1")
 		other := r.container("t2")
 		r.exit("t1", isolate.Exit{})
-		time.Sleep(90 * time.Minute) // in the middle of the second attempt
+		time.Sleep(90 * time.Minute) // sleep until the middle of the second attempt
 		r.exit("t2", isolate.Exit{})
 		if !r.driver.Destroyed(other) {
 			t.Error("destroying a container was blocked by another container")

@@ -34,7 +34,7 @@ func TestTasksOutliveTheirAgent(t *testing.T) {
 				if len(r.driver.Running()) != 2 {
 					t.Fatal("tasks did not survive the agent's restart")
 				}
-				if err := r.driver.Exit(b, isolate.Exit{Code: 4}); err != nil { // while the agent is down
+				if err := r.driver.Exit(b, isolate.Exit{Code: 4}); err != nil { // the task exits while the agent is down
 					t.Fatal(err)
 				}
 				r.ready()

@@ -88,7 +88,7 @@ func (a *Agent) claimOrWait(t *workload.Task) {
 // launched continues t's launch after the journal write, or rejects t if the write failed.
 func (a *Agent) launched(t *workload.Task, err error) {
 	if t.Phase == workload.Ended { // the task terminated with its executor in the meantime
-		if t.Executor.AgentManaged() { // its updates must still begin with STARTING
+		if t.Executor.AgentManaged() { // the task's updates must still begin with STARTING
 			a.updatePersisted(t, t.Updates[0])
 		}
 		return

@@ -160,7 +160,7 @@ func (r *runner) wait(ctx context.Context) bool {
 func (r *runner) session(ctx context.Context, node *Client) error {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	stop := context.AfterFunc(ctx, cancel) // only while subscribing
+	stop := context.AfterFunc(ctx, cancel) // ctx cancels the request only until the subscription succeeds
 	s, err := node.Subscribe(inner, r.subscription.next())
 	stop()
 	if forbidden(err) {

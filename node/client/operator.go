@@ -109,7 +109,7 @@ type FileInfo struct {
 	Size  int64   `json:"size"` // bytes
 	Links int     `json:"nlink"`
 	Mtime float64 `json:"mtime"` // seconds since the Unix epoch
-	Mode  string  `json:"mode"`  // in the format of ls -l
+	Mode  string  `json:"mode"`  // file mode in the format of ls -l
 	UID   string  `json:"uid"`
 	GID   string  `json:"gid"`
 }

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	forwardTimeout = 2 * time.Second // for one name server
-	maxForwards    = 256             // concurrent queries
+	forwardTimeout = 2 * time.Second // timeout for one name server
+	maxForwards    = 256             // maximum number of concurrent forwarded queries
 	// preferFor is how long the server that responded is asked before unresponsive ones. The machine's order then
 	// applies again, because its first server may know names that the others do not.
 	preferFor = time.Minute
@@ -20,7 +20,7 @@ const (
 
 // forwarder sends queries for names outside the zone to the machine's name servers.
 type forwarder struct {
-	servers  func() []netip.Addr // in the machine's order
+	servers  func() []netip.Addr // returns the machine's name servers, in order
 	exchange func(network string, q *dns.Msg, server netip.Addr) (*dns.Msg, error)
 	log      *slog.Logger
 	slots    chan struct{}

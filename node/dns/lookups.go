@@ -16,7 +16,7 @@ import (
 const (
 	lookupTimeout     = time.Second // for all lookups of one kind in one refresh
 	lookupTTL         = time.Minute
-	lookupRetry       = 2 * time.Second // for instance indexes that were missing
+	lookupRetry       = 2 * time.Second // retry interval for instance indexes that were missing
 	concurrentLookups = 16
 )
 
@@ -24,7 +24,7 @@ const (
 // use. A failed lookup leaves the previous result in place.
 type Lookups struct {
 	Host    func(ctx context.Context, hostname string) ([]netip.Addr, error)
-	Indexes func(ctx context.Context) (map[string]int, error) // by task ID
+	Indexes func(ctx context.Context) (map[string]int, error) // returns instance indexes by task ID
 	Log     *slog.Logger
 
 	hosts          map[string]resolvedHost

@@ -20,22 +20,22 @@ type Cluster struct {
 	Machines   []Machine               // nodes that are alive
 	Indexes    map[string]int          // by task ID, instance indexes of service tasks that have no label for it
 	Hostnames  map[string][]netip.Addr // addresses of the frameworks' hostnames
-	NameServer netip.Addr              // at which this node answers DNS
+	NameServer netip.Addr              // address at which this node serves DNS
 }
 
 // Machine is a node of the cluster.
 type Machine struct {
 	Agent   string     // ID; "" if it has none
-	Address netip.Addr // at which other machines reach it
+	Address netip.Addr // address at which other machines reach the node
 	API     uint16     // port of the cluster's API
 	Leads   bool
 	NoVote  bool // its node role is worker or gateway, so it never leads
-	Local   bool // it is this node
+	Local   bool // the node is this node
 }
 
 // Service is the target of an SRV record.
 type Service struct {
-	Host string `json:"host"` // with the zone and its final dot
+	Host string `json:"host"` // host name, including the zone and the final dot
 	Port uint16 `json:"port"`
 }
 

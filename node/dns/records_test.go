@@ -142,12 +142,12 @@ func TestNamesMatchMesosDNS(t *testing.T) {
 		"A near.marathon.mesos":                   "172.30.0.3",
 		"A far.marathon.mesos":                    "10.0.0.2", // here, its bridge address belongs to another task
 		"A db-shop.marathon.mesos":                "10.0.0.1", // the others are not healthy
-		"A sick.marathon.mesos":                   "10.0.0.2", // none is healthy
+		"A sick.marathon.mesos":                   "10.0.0.2", // no instance is healthy, so all are returned
 		"A awaited.marathon.mesos":                "10.0.0.2",
 		"SRV _web._tcp.marathon.mesos":            "0 1 7 " + web + ", 0 1 8 " + web,
 		"SRV _http._api-shop._tcp.marathon.mesos": "0 1 80 api-shop-" + hash("api.1") + "-s2.marathon.mesos.",
 		"SRV _api.shop._tcp.marathon.mesos":       "0 1 80 api.shop-" + hash("api.1") + "-s2.marathon.mesos.",
-		"A leader.mesos":                          "10.0.0.1", // not the framework of that name
+		"A leader.mesos":                          "10.0.0.1", // resolves to the leader, not to a framework named leader
 		"A master.mesos":                          "10.0.0.1, 10.0.0.2",
 		"A marathon.mesos":                        "10.0.0.1, 10.0.0.2",
 		"A metronome.mesos":                       "10.0.0.1, 10.0.0.2",
@@ -156,7 +156,7 @@ func TestNamesMatchMesosDNS(t *testing.T) {
 		"SRV _framework._tcp.spark.mesos":         "0 1 4040 spark.mesos.",
 		"NS mesos":                                "ns1.mesos.",
 		"A ns1.mesos":                             "127.0.0.153",
-		"A _tcp.marathon.mesos":                   "", // it has names below it
+		"A _tcp.marathon.mesos":                   "", // exists without records, because there are names below it
 		"A shop.marathon.mesos":                   "",
 		"A nobody.marathon.mesos":                 "NXDOMAIN",
 	})

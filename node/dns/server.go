@@ -27,7 +27,7 @@ var (
 
 // Config configures where a Server listens.
 type Config struct {
-	Address    netip.Addr // on this machine
+	Address    netip.Addr // listen address on this machine
 	Explicit   bool       // the operator chose Address; otherwise it yields to the machine's own resolver
 	ResolvConf string     // the machine's resolv.conf
 	// LegacyResolvConf is the file that earlier releases gave to tasks: their own address, then a copy of ResolvConf.
@@ -53,7 +53,7 @@ func (c Config) addresses() (primary, secondary netip.Addr) {
 
 // Server answers queries for the zone, and forwards others to the machine's name servers.
 type Server struct {
-	address    netip.Addr // for tasks in the host's network
+	address    netip.Addr // name server address for tasks in the host network
 	resolvConf string
 	resolver   atomic.Pointer[Resolver]
 	forwarder  *forwarder
@@ -173,7 +173,7 @@ func (s *Server) retryTCP() {
 	}
 	resolver, err := net.DialTimeout("tcp", netip.AddrPortFrom(localhost, port).String(), 100*time.Millisecond)
 	if err != nil {
-		return // not started yet
+		return // the server has not started yet
 	}
 	_ = resolver.Close() // nothing was sent
 	s.mu.Lock()

@@ -123,7 +123,7 @@ func TestMachineResolverCanStartLater(t *testing.T) {
 					t.Error(err)
 				}
 			})
-			go func() { _ = resolver.ActivateAndServe() }() // until packets is closed
+			go func() { _ = resolver.ActivateAndServe() }() // serves until the connection is closed
 
 			s.mu.Lock()
 			s.tcpTried = time.Time{} // as if a second had passed

@@ -26,7 +26,7 @@ const (
 // Limits on concurrent calls, in permits. A call holds its permits while it waits for a leader and for the leader's
 // response.
 const (
-	maxCalls       = 256          // per limitKey
+	maxCalls       = 256          // maximum number of calls in progress per limitKey
 	maxUrgentCalls = 4 * maxCalls // higher limit for calls that are exempt from rate limiting
 	permitSize     = 256 << 10    // a call takes one extra permit per this many bytes
 )

@@ -34,7 +34,7 @@ func (r *rig) known(stream, framework, principal string) bool {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_, _ = r.Call(r.t.Context(), principal, &stream, callOf(framework, scheduler.Call_REVIVE)) // rejected below
+		_, _ = r.Call(r.t.Context(), principal, &stream, callOf(framework, scheduler.Call_REVIVE)) // the test rejects this call below
 	}()
 	c := r.one().GetCall()
 	r.reply(c.GetCallId(), 403, "")

@@ -135,7 +135,7 @@ func TestClientThatLeavesClosesItsSession(t *testing.T) {
 		if used := r.memory.Load(); used != 0 {
 			t.Fatalf("%d bytes are still counted as queued", used)
 		}
-		r.event(s.ID, offersEvent("O2")) // was in flight when the client disconnected
+		r.event(s.ID, offersEvent("O2")) // this event was in flight when the client disconnected
 		if m := r.one(); m.GetClosed().GetSessionId() != s.ID {
 			t.Fatalf("sent %v", m)
 		}

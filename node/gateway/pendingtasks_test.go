@@ -67,7 +67,7 @@ func TestRejectedCallKeepsOtherCallsTasks(t *testing.T) {
 		r.Connected(1)
 		r.session("F1", "a")
 		r.done(acceptCall("F1", []string{"O1"}, []string{"t"}), 202)
-		r.done(acceptCall("F1", []string{"O9"}, []string{"t"}), 400) // from another client, with another stream
+		r.done(acceptCall("F1", []string{"O9"}, []string{"t"}), 400) // a call from another client with another stream
 		r.Disconnected()
 		r.Connected(2)
 		if got := fmt.Sprint(r.pendings()); got != "map[F1:[t]]" {

@@ -83,7 +83,7 @@ func TestOldOutstandingOffersAreEvicted(t *testing.T) {
 func TestReadProgressIsReportedToLeader(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
-		s := r.session("F1", "a") // has read SUBSCRIBED
+		s := r.session("F1", "a") // the session has already read SUBSCRIBED
 		read := func(n int) {
 			for range n {
 				r.event(s.ID, updateEvent("t"))
@@ -140,7 +140,7 @@ func TestFailoverRescindsAnyNumberOfOffers(t *testing.T) {
 				last = e.GetUpdate() != nil
 			}
 		}
-		delete(gone, "") // the update
+		delete(gone, "") // ignore the status update, which has no offer ID
 		if len(gone) != n-1 || gone["O7"] {
 			t.Fatalf("%d offers were rescinded, want %d", len(gone), n-1)
 		}

@@ -12,7 +12,7 @@ import (
 type previousView struct {
 	mu    sync.Mutex
 	lost  *view.View               // the previous leader's view; nil once it has been reduced to tasks
-	tasks map[string][]*mesos.Task // by agent ID
+	tasks map[string][]*mesos.Task // tasks by agent ID
 }
 
 // set stores the final view of a leader that was lost.

@@ -60,7 +60,7 @@ func (c *compass) Changed() <-chan struct{} {
 // user records the calls from its uplink.
 type user struct {
 	mu    sync.Mutex
-	terms []uint64 // one per link
+	terms []uint64 // term of each link
 	live  bool
 	got   []string
 	fail  error // returned by the next Receive

@@ -12,7 +12,7 @@ import (
 // backpressure to their peers.
 const (
 	agentInputs   = 4096  // shared by all agents
-	gatewayInputs = 16384 // per gateway
+	gatewayInputs = 16384 // maximum number of queued inputs per gateway
 )
 
 // inbox queues the inputs from links and hands them to the core fairly. It alternates between agents and gateways, and
@@ -24,7 +24,7 @@ type inbox struct {
 
 	mu       sync.Mutex
 	gateways []offers.Input // gateway connects and disconnects, which have priority
-	agents   []waiting      // in order of arrival
+	agents   []waiting      // agents' inputs in order of arrival
 	lanes    map[laneKey]*lane
 	turns    []*lane // non-empty lanes in round-robin order
 	agentDue bool    // the next input should come from an agent

@@ -84,7 +84,7 @@ func (f *files) makeRoom() error {
 		return err
 	}
 	sizes, total := map[string]int64{}, int64(0)
-	var bases []string // oldest first
+	var bases []string // base names of the recordings, oldest first
 	for _, e := range entries {
 		base, _, ok := splitName(e.Name())
 		info, err := e.Info()

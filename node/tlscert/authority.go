@@ -76,9 +76,9 @@ func (a *Authority) PEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.certificate.Raw})
 }
 
-const maxNames = 64 // per certificate
+const maxNames = 64 // maximum number of names per certificate
 
-const maxHostName = 253 // characters
+const maxHostName = 253 // maximum length of a host name
 
 var hostNameForm = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9_])?$`)
 

@@ -21,7 +21,7 @@ type item struct {
 
 	client *client // set if the item is a client
 	role   *role   // set if the item is a role
-	self   bool    // the item stands for the role's own frameworks, not for its whole subtree
+	self   bool    // the item represents the role's own frameworks, not its whole subtree
 }
 
 // key is the DRF sort key. Items are sorted by share, then by allocation count, then by name. They are first grouped by

@@ -16,8 +16,8 @@ type framework struct {
 	known      bool
 	active     bool
 	mute       bool // is offered only resources that no other framework takes
-	rationed   bool // is offered only one agent at a time
-	rationUsed bool // is rationed and has received its offer
+	rationed   bool // the framework is offered only one agent at a time
+	rationUsed bool // the framework is rationed and has received its offer
 	caps       capability.Set
 	clients    []*client // sorted by role
 	offers     int       // temporary counter for run.byFramework

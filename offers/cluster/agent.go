@@ -47,7 +47,7 @@ type Agent struct {
 	completedTaskHashes []uint64                             // tasks that were complete at registration; see EndedBefore
 	Executors           map[string]map[string]*task.Executor // by framework ID and executor ID; all three maps are created on first use
 	Offers              map[string]*Offer
-	Operations          map[string]*operation.Operation // by UUID
+	Operations          map[string]*operation.Operation // operations by UUID
 
 	Registered   time.Time
 	Reregistered time.Time

@@ -16,7 +16,7 @@ const (
 	FrameworkAwaited                         // connected under an earlier leader; its gateway is expected to announce the session soon
 	FrameworkRecovered                       // known from the replicated state or an agent, but has not contacted this leader
 	FrameworkInactive                        // gets no offers because its stream is starting, disconnected or closed
-	FrameworkActive                          // gets offers
+	FrameworkActive                          // the framework receives offers
 )
 
 // Enter sets a framework's state. All transitions go through it:

@@ -10,7 +10,7 @@ import (
 // unreachableTasks indexes the tasks of unreachable agents, which are stored in their frameworks.
 type unreachableTasks struct {
 	*Cluster
-	On Index[string, *task.Task] // by agent ID
+	On Index[string, *task.Task] // tasks by agent ID
 }
 
 // Add stores a task of an unreachable agent, and evicts the framework's oldest ones beyond MaxUnreachableTasks.

@@ -30,7 +30,7 @@ const (
 // plan describes one message type for the encoders and decoders. It is built once, by reflection.
 type plan struct {
 	fields   []*field          // in declaration order, which is also the output order
-	byName   map[string]*field // by proto name
+	byName   map[string]*field // fields by proto name
 	byNumber []*field          // message-typed fields, sorted by field number
 	duration bool              // the type is google.protobuf.Duration, which also has a text form
 }
@@ -38,7 +38,7 @@ type plan struct {
 // field is one field of a plan.
 type field struct {
 	name     string
-	key      string // `"name":`
+	key      string // the encoded JSON key, such as `"name":`
 	index    int    // index of the field in the Go struct
 	number   protoreflect.FieldNumber
 	kind     protoreflect.Kind

@@ -39,7 +39,7 @@ var secret = map[protoreflect.FullName]bool{
 //
 // A Redactor is not safe for concurrent use.
 type Redactor struct {
-	salt  []byte                                                   // never stored
+	salt  []byte                                                   // the salt is never written to the recording
 	plans map[protoreflect.FullName][]protoreflect.FieldDescriptor // by message type, the fields that may lead to a secret
 }
 

@@ -49,8 +49,8 @@ type State struct {
 	frameworks        map[string]*Framework
 	removedFrameworks history
 	endedFrameworks   []*EndedFramework             // most recently removed frameworks, oldest first
-	quotas            map[string]*quota.QuotaConfig // by role
-	weights           map[string]*mesos.WeightInfo  // by role
+	quotas            map[string]*quota.QuotaConfig // quotas by role
+	weights           map[string]*mesos.WeightInfo  // weights by role
 	schedule          *maintenance.Schedule         // never nil
 	down              map[MachineKey]bool           // scheduled machines that are down
 	entries           map[entryKey]*Entry

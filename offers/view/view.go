@@ -44,7 +44,7 @@ type framework struct {
 	tasks            table[string, *mesos.Task]
 	unreachable      table[string, *mesos.Task]
 	unreachableOrder []string                   // IDs of the unreachable tasks, oldest first
-	completed        table[string, *mesos.Task] // by endKey
+	completed        table[string, *mesos.Task] // completed tasks by endKey
 	ended            map[mesos.TaskState]uint64 // completed tasks by state, including evicted ones
 	owner            *owner
 }

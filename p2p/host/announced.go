@@ -18,7 +18,7 @@ const rankingTTL = time.Minute
 // addressRanker chooses which of the machine's addresses a host announces when it listens on all of them. libp2p
 // would announce every one, in numerical order. It is safe for concurrent use.
 type addressRanker struct {
-	rank func() ([]netip.Addr, error) // hostaddr.Ranked
+	rank func() ([]netip.Addr, error) // hostaddr.Ranked, except in tests
 	log  *slog.Logger
 	last atomic.Pointer[ranking]
 }

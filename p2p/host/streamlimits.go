@@ -32,7 +32,7 @@ const (
 // limits holds a host's resource limiters.
 type limits struct {
 	waiting         *Limit               // streams from unknown peers
-	joining         *Limit               // join requests
+	joining         *Limit               // limits concurrent join requests
 	returning       *Limit               // streams from known peers that have not authenticated yet
 	unauthenticated unauthenticatedConns // connections from unknown peers
 	refusals        LogLimiter           // log messages about rejections

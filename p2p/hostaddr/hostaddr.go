@@ -22,7 +22,7 @@ var guestDevice = regexp.MustCompile(`^(muster-[a-z2-7]{8}|docker\d+|docker_gwbr
 type class int
 
 const (
-	external class = iota // on a device that leads to other machines
+	external class = iota // an address on a device that leads to other machines
 	doubtful              // on a bridge or dummy device without a default route, or on a device that is down
 	guest                 // on a device that matches guestDevice and has no default route
 	loopback

@@ -37,7 +37,7 @@ func TestHighestCPU(t *testing.T) {
 
 func TestLevelOfADirectory(t *testing.T) {
 	host := hierarchy{mount: "/sys/fs/cgroup/unified", root: "/"}
-	inside := hierarchy{mount: "/sys/fs/cgroup", root: "/", above: 3} // in a cgroup namespace
+	inside := hierarchy{mount: "/sys/fs/cgroup", root: "/", above: 3} // the hierarchy as seen in a cgroup namespace
 	outside := hierarchy{mount: "/cg", root: "/../..", above: 3}      // mounted from another cgroup namespace
 	for _, c := range []struct {
 		h    hierarchy

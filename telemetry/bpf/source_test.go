@@ -131,7 +131,7 @@ func TestCPUTimeBeforeAddCounts(t *testing.T) {
 	p, q := b.start("spin 200"), b.start("spin 200")
 	p.begin().line()
 	q.begin()
-	add(t, s, b.Container) // in the middle of q's work
+	add(t, s, b.Container) // add the container while q is working
 	q.line()
 	sameCPU(t, s, "before", b.kernelCPU)
 	p.done()

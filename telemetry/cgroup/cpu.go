@@ -22,7 +22,7 @@ func (g *Group) readCPU(f *fileReader, s *telemetry.Sample) map[string]uint64 {
 		s.CPU, s.CPUUser, s.CPUSys = micros(stat["usage_usec"]), micros(stat["user_usec"]), micros(stat["system_usec"])
 		return stat
 	}
-	total, _ := f.number(g.cpuacct, "cpuacct.usage") // ns
+	total, _ := f.number(g.cpuacct, "cpuacct.usage") // in nanoseconds
 	user, _ := f.number(g.cpuacct, "cpuacct.usage_user")
 	sys, _ := f.number(g.cpuacct, "cpuacct.usage_sys")
 	s.CPU, s.CPUUser, s.CPUSys = time.Duration(total), time.Duration(user), time.Duration(sys)

@@ -31,7 +31,7 @@ func steady(cfg Config, steps int, used ...float64) *Node {
 }
 
 func TestLearnedPredictsByItsFormula(t *testing.T) {
-	margin := 0.18 / math.Sqrt(math.Sqrt(0.009)) // at a target of 1 %
+	margin := 0.18 / math.Sqrt(math.Sqrt(0.009)) // the margin for a target of 1 %
 	for name, c := range map[string]struct {
 		node *Node
 		want float64

@@ -113,7 +113,7 @@ func TestALongGapMakesTasksCold(t *testing.T) {
 	cfg := Config{Warm: 15 * time.Minute}
 	row := []Sample{{Task: "a", Used: Amounts{1}, Limit: Amounts{4}}}
 	for _, c := range []struct {
-		known, gap int  // steps
+		known, gap int  // durations in steps
 		cold       bool // expected state one step after the gap
 	}{{1, 0, true}, {1, 3, true}, {3, 0, false}, {8, 3, false}, {8, 4, true}, {8, 100_000, true}} {
 		n := NewNode(cfg)

@@ -76,7 +76,7 @@ func readCSV(r io.Reader, comma rune, above int) (*Trace, error) {
 	c := &csvReader{file: file, rows: csv.NewReader(file), columns: map[string]int{}, tasks: map[string]*csvTask{}, first: math.MaxInt64}
 	c.rows.Comma = comma
 	c.rows.ReuseRecord = true
-	c.rows.TrimLeadingSpace = comma != '\t' // it would swallow empty cells between tabs
+	c.rows.TrimLeadingSpace = comma != '\t' // with tabs, trimming would swallow empty cells
 	if err := c.header(); err != nil {
 		return nil, fmt.Errorf("line %d: %w", above+1, err)
 	}

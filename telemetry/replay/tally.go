@@ -88,7 +88,7 @@ const resamples = 1000
 // place the same tasks and are therefore not independent.
 func bootstrap(groups [][][]block, seeds int, figure func(sums [][]block) float64) Figure {
 	r := rand.New(rand.NewPCG(1, 95))
-	sums := make([][]block, len(groups)) // by group, then candidate
+	sums := make([][]block, len(groups)) // sums by group, then by candidate
 	for g := range groups {
 		sums[g] = make([]block, len(groups[g]))
 	}

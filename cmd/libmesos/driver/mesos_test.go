@@ -28,7 +28,7 @@ func TestV1MesosForwardsCallsAndEvents(t *testing.T) {
 	n.send(subscribed())
 	j.hears("received Event")
 	m.Call("send", parameters(t, &scheduler.Call{Type: scheduler.Call_REVIVE.Enum(), FrameworkId: framework}))
-	j.hears("received Event") // an error
+	j.hears("received Event") // the event is an ERROR
 	m.Call("reconnect", nil)
 	j.hears("disconnected", "connected")
 	n.hangUp()

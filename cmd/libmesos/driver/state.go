@@ -61,7 +61,7 @@ func (s *State) Close() {
 type Answer struct {
 	stop      context.CancelFunc
 	complete  sync.Once
-	there     chan struct{} // closed once block and cancelled are set
+	there     chan struct{} // closed once the fields block and cancelled are set
 	block     []byte
 	cancelled bool
 }

@@ -54,7 +54,7 @@ Anyone who has the token can join, so keep --ttl and --uses small.`
 	c.Flags().Var((*setting.Span)(&ttl), "ttl", "how long the token is valid; 0 means no expiry")
 	c.Flags().Uint32Var(&uses, "uses", 1, "number of nodes that can join with the token; 0 means unlimited")
 	c.Flags().StringVar(&role, "role", "any", "role of the joining nodes: any, voter (runs no tasks), worker (never votes) or gateway (neither)")
-	_ = c.RegisterFlagCompletionFunc("role", cobra.FixedCompletions([]string{"any", "voter", "worker", "gateway"}, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
+	_ = c.RegisterFlagCompletionFunc("role", cobra.FixedCompletions([]string{"any", "voter", "worker", "gateway"}, cobra.ShellCompDirectiveNoFileComp)) // cannot fail: the flag is defined above
 	return c
 }
 

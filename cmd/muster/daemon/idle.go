@@ -28,7 +28,7 @@ const (
 
 // idleState tracks whether this process is idle.
 type idleState struct {
-	cpuUsed      time.Duration // at the last sample
+	cpuUsed      time.Duration // CPU time at the last sample
 	quietSeconds int
 	idle         bool
 	baseline     int // private bytes after memory was last released; 0 until the next sample
@@ -131,7 +131,7 @@ func setTimerSlack(all, sysmon time.Duration) {
 		return
 	}
 	const maxThreadID = 1 << 22 // IDs wrap around here
-	var offsets []int           // from the process ID, which sorts the threads by age
+	var offsets []int           // thread IDs relative to the process ID, which sorts the threads by age
 	for _, e := range entries {
 		if id, err := strconv.Atoi(e.Name()); err == nil {
 			offsets = append(offsets, (id-os.Getpid()+maxThreadID)%maxThreadID)

@@ -12,9 +12,9 @@ func TestIdleDaemonReleasesMemory(t *testing.T) {
 	for _, step := range []struct {
 		what    string
 		seconds int
-		each    time.Duration // of CPU time
+		each    time.Duration // CPU time used per sample
 		size    int
-		cleaned int // times
+		cleaned int // expected number of cleanups
 		rests   bool
 	}{
 		{"its start", 5, time.Second, 20 * mb, 0, false},

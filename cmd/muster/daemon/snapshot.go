@@ -99,7 +99,7 @@ const keyVariable = "MUSTER_SNAPSHOT_KEY"
 
 func addKeyFlag(c *cobra.Command, help string) {
 	c.Flags().String("key", "", help+" (default $"+keyVariable+")")
-	_ = c.MarkFlagFilename("key") // the flag exists
+	_ = c.MarkFlagFilename("key") // cannot fail: the flag is defined above
 }
 
 // givenKey returns the key from --key or the environment, and false if neither is set.

@@ -123,7 +123,7 @@ func yamlError(name string, text []byte, err error) error {
 type jsonParser struct {
 	decoder *json.Decoder
 	text    []byte
-	offset  int64 // up to which lines have been counted
+	offset  int64 // input offset up to which lines have been counted
 	line    int
 }
 

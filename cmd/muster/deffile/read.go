@@ -25,7 +25,7 @@ type Schema struct {
 
 // UnknownField is a field that the schema does not define.
 type UnknownField struct {
-	Path       string // such as container.volumes[0].mod
+	Path       string // path of the field, such as container.volumes[0].mod
 	Suggestion string // the field that was probably meant, or ""
 }
 

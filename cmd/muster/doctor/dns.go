@@ -10,7 +10,7 @@ import (
 func examineDNS(c *cobra.Command, nodes *client.Client) []finding {
 	var metrics map[string]float64
 	if err := nodes.GetJSON(c.Context(), "/metrics/snapshot", &metrics); err != nil {
-		return nil // the check of the API reports this
+		return nil // the API check reports this error
 	}
 	return judgeDNS(metrics)
 }

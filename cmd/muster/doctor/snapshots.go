@@ -16,7 +16,7 @@ import (
 func examineSnapshots(c *cobra.Command, nodes *client.Client, cfg config.Config) []finding {
 	var told map[string]float64
 	if err := nodes.GetJSON(c.Context(), "/metrics/snapshot", &told); err != nil {
-		return nil // the check of the API reports this
+		return nil // the API check reports this error
 	}
 	overdue, keeps := told["snapshots/overdue_secs"]
 	if !keeps {

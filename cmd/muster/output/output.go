@@ -26,7 +26,7 @@ func ShowMessage(c *cobra.Command, m proto.Message, table func(*Printer)) error 
 // AddFlag adds -o to a command.
 func AddFlag(c *cobra.Command) {
 	c.Flags().StringP("output", "o", "table", "output format: table or json")
-	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
+	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)) // cannot fail: the flag is defined above
 }
 
 // JSON reports whether -o selects JSON. It returns an error for an unknown format.

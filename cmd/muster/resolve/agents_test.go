@@ -64,7 +64,7 @@ func TestRevocableResourcesDoNotOvercommitAgent(t *testing.T) {
 	}
 	lent := &mesos.Resource_RevocableInfo{}
 	agent := &master.Response_GetAgents_Agent{Active: proto.Bool(true), TotalResources: []*mesos.Resource{cpus(2, nil)},
-		AllocatedResources: []*mesos.Resource{cpus(2, nil), cpus(1, lent)}} // the pool has shrunk since
+		AllocatedResources: []*mesos.Resource{cpus(2, nil), cpus(1, lent)}} // the revocable pool has shrunk since these were allocated
 	if state := AgentState(agent); state != "" {
 		t.Errorf("state = %s, want none", state)
 	}

@@ -54,7 +54,7 @@ keeps crashing, it prints the output of the instance that failed last.`
 
 const (
 	readInterval     = 200 * time.Millisecond
-	instanceInterval = time.Second // between checks for new instances
+	instanceInterval = time.Second // interval between checks for new instances
 )
 
 // logPrinter copies the log files of a service's instances to the command's output.
@@ -142,7 +142,7 @@ func (p *logPrinter) follow(a *marathon.App) error {
 	}()
 	seen := map[string]bool{}
 	if a.LastFailure != nil && len(*a.Tasks) >= a.Instances {
-		seen[p.failedSandbox(a)] = true // the service has recovered since
+		seen[p.failedSandbox(a)] = true // the service has recovered since that failure
 	}
 	for {
 		current := map[string]bool{}

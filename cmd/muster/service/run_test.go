@@ -82,7 +82,7 @@ func TestExampleServicesHaveNoUnknownFields(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if strings.Contains(string(text), "\nrun:") { // a job
+		if strings.Contains(string(text), "\nrun:") { // the example defines a job, not a service
 			continue
 		}
 		if _, err := execute(t, acceptAll, "", "run", "-d", name); err != nil {

@@ -38,7 +38,7 @@ func salvageFile(name string, keys []string) (map[string]string, error) {
 	}
 	values = map[string]string{}
 	for line := range bytes.Lines(text) {
-		one, _ := parseFile(name, format(name), bytes.Trim(line, " \t\r\n{},"), keys) // err describes the file
+		one, _ := parseFile(name, format(name), bytes.Trim(line, " \t\r\n{},"), keys) // the outer err already describes what is wrong with the file
 		maps.Copy(values, one)
 	}
 	return values, err

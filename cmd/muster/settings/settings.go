@@ -43,7 +43,7 @@ func AddAllFlags(c *cobra.Command) {
 
 func addFlags(c *cobra.Command, keys []string) {
 	c.Flags().String("config", "", "configuration file (default "+defaultFile+", if there is one)")
-	_ = c.MarkFlagFilename("config") // the flag exists
+	_ = c.MarkFlagFilename("config") // cannot fail: the flag is defined above
 	for _, s := range config.Settings() {
 		if keys != nil && !slices.Contains(keys, s.Key) {
 			continue
@@ -54,9 +54,9 @@ func addFlags(c *cobra.Command, keys []string) {
 		}
 		switch s.Kind { // shell completion
 		case "dir":
-			_ = c.MarkFlagDirname(f.Name) // the flag exists
+			_ = c.MarkFlagDirname(f.Name) // cannot fail: the flag is defined above
 		case "file", "jsonfile":
-			_ = c.MarkFlagFilename(f.Name) // the flag exists
+			_ = c.MarkFlagFilename(f.Name) // cannot fail: the flag is defined above
 		}
 	}
 }

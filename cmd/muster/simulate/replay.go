@@ -37,7 +37,7 @@ complete step.`,
 	c.Flags().BoolVar(&o.verify, "verify", false, "print only whether the replay matches the recording")
 	c.Flags().Uint64Var(&o.until, "until", 0, "stop after step N (default: at the end)")
 	c.Flags().StringVar(&o.effects, "effects", "", "write the encoded effects to this file, for comparing replays")
-	_ = c.MarkFlagFilename("effects") // the flag exists
+	_ = c.MarkFlagFilename("effects") // cannot fail: the flag is defined above
 	output.AddFlag(c)
 	return c
 }

@@ -51,7 +51,7 @@ To estimate how much oversubscription would have freed on these nodes, pass the 
 	}
 	c.Flags().StringSliceVar(&e.nodes, "node", nil, "node to export, by name or peer ID; may be repeated (default: all reachable nodes)")
 	c.Flags().StringVarP(&e.file, "output", "o", "-", "file to write, compressed if its name ends with .gz; - is standard output")
-	_ = c.MarkFlagFilename("output") // the flag exists
+	_ = c.MarkFlagFilename("output") // cannot fail: the flag is defined above
 	ask.AddFlags(c)
 	return c
 }

@@ -169,7 +169,7 @@ func findOnAgents(c *cobra.Command, nodes *client.Client, framework, id string) 
 			if err != nil {
 				return nil // an unreachable agent could not serve the log either
 			}
-			ended, _ := terminatedTasks(c.Context(), one) // ignored for the same reason
+			ended, _ := terminatedTasks(c.Context(), one) // ignore errors: an unreachable agent could not serve the log either
 			mu.Lock()
 			defer mu.Unlock()
 			all.CompletedTasks = append(all.CompletedTasks, ended...)

@@ -28,7 +28,7 @@ import (
 // majority to have stored it.
 type Admission struct {
 	Agents int
-	Voters int    // [3]
+	Voters int    // number of voters [3]
 	Under  int    // concurrent registrations [4096]
 	Dir    string // directory for the voters' logs
 }

@@ -28,7 +28,7 @@ const failoverBatch = 64
 // Run returns the time that the core needs to register all agents. Building their messages is not counted, as if they
 // came from the network.
 func (w Failover) Run() (time.Duration, error) {
-	master.MakeRoom(w.Agents) // as a leader does
+	master.MakeRoom(w.Agents) // preallocate memory, as a real leader does
 	r, err := w.start(nil)
 	if err != nil {
 		return 0, err

@@ -29,8 +29,8 @@ type Interference struct {
 	Failover               // the agents and their tasks
 	Every    time.Duration // interval between declines [2ms]
 	For      time.Duration // total duration of each case [5s]
-	Turns    int           // [15]
-	Readers  int           // [1]
+	Turns    int           // number of times that the cases alternate [15]
+	Readers  int           // number of concurrent readers [1]
 	Read     Read          // the request that readers send [GET_STATE as protobuf]
 }
 

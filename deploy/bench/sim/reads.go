@@ -109,7 +109,7 @@ type StateRun struct {
 
 // Start registers all agents and builds the complete view.
 func (w State) Start() (*StateRun, error) {
-	master.MakeRoom(w.Agents) // as a leader does
+	master.MakeRoom(w.Agents) // preallocate memory, as a real leader does
 	s := &StateRun{replica: link.NewReplica(), every: w.Every}
 	r, err := w.start(func(e *protocol.ViewEvent) { s.replica.Apply(e) })
 	if err != nil {

@@ -200,7 +200,7 @@ func (c *Cluster) Stop() error {
 			errs = append(errs, fmt.Errorf("%s did not stop", d.Name))
 			d.Kill()
 		}
-		_, err := d.Run(context.Background(), "purge", "--dir", d.Dir) // even if a daemon did not stop in time
+		_, err := d.Run(context.Background(), "purge", "--dir", d.Dir) // purge even if a daemon did not stop in time
 		errs = append(errs, err)
 	}
 	if err := errors.Join(errs...); err != nil {

@@ -42,9 +42,9 @@ func good() []history.Record {
 		status("b", "TASK_KILLED", "5", true),
 		at(history.Record{Launch: &history.Launch{Task: "c", Want: "TASK_FINISHED", Err: "no leader"}}),
 		at(history.Record{Status: &history.Status{Task: "c", State: "TASK_DROPPED", End: true}}),
-		at(history.Record{Status: &history.Status{Task: "b", State: "TASK_GONE", End: true}}), // reconciled after it terminated
+		at(history.Record{Status: &history.Status{Task: "b", State: "TASK_GONE", End: true}}), // a reconciliation after the task terminated
 		at(history.Record{Launch: &history.Launch{Task: "e", Want: "TASK_FINISHED", Err: "no leader"}}),
-		at(history.Record{Status: &history.Status{Task: "e", State: "TASK_GONE", End: true}}), // it was never launched
+		at(history.Record{Status: &history.Status{Task: "e", State: "TASK_GONE", End: true}}), // a task that was never launched
 		op(history.Op{Key: "k", Write: true, Value: 1}),
 		op(history.Op{Key: "k", Value: 1, Fresh: true}),
 		op(history.Op{Key: "k", Write: true, Value: 2, Node: 1, Err: "the leader was lost"}),

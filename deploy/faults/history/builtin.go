@@ -26,6 +26,6 @@ const (
 // The jobs of the workload. None of them is restarted after a failure.
 const (
 	ParentJob    = "parent"    // runs on request
-	ChildJob     = "child"     // depends on ParentJob
+	ChildJob     = "child"     // job that depends on ParentJob
 	ScheduledJob = "scheduled" // runs every minute
 )

@@ -142,7 +142,7 @@ func (b *Builtin) rollBack(ctx context.Context) error {
 	case <-time.After(time.Duration(b.random.IntN(300)) * time.Millisecond):
 	}
 	err := b.send(ctx, http.MethodDelete, "/v2/deployments/"+started.DeploymentID, nil, nil)
-	if hasStatus(err, http.StatusNotFound) { // it has completed
+	if hasStatus(err, http.StatusNotFound) { // the deployment or run has already completed
 		return nil
 	}
 	return err

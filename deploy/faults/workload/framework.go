@@ -206,7 +206,7 @@ func (f *Framework) choose(o *mesos.Offer) (tasks []plan) {
 	return tasks
 }
 
-const cpus = 0.1 // per task
+const cpus = 0.1 // CPUs per task
 
 func task(o *mesos.Offer, id, command, side string) *mesos.TaskInfo {
 	scalar := func(name string, v float64) *mesos.Resource {
@@ -237,7 +237,7 @@ func (f *Framework) Tend(ctx context.Context) {
 		_ = s.Kill(ctx, &mesos.TaskID{Value: &id}, agent) // retried until the task terminates
 	}
 	if len(unsure) > 0 {
-		_ = s.Reconcile(ctx, unsure...) // also retried
+		_ = s.Reconcile(ctx, unsure...) // reconciliation is retried too
 	}
 }
 

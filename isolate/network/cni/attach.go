@@ -16,7 +16,7 @@ type Attachment struct {
 	Container string
 	Namespace string // host path of the network namespace; "" if it no longer exists
 	Device    string
-	Config    json.RawMessage // as returned by Find
+	Config    json.RawMessage // network configuration, as returned by Find
 	Cache     string          // directory in which libcni caches the plugins' result until Del
 	Ports     []Port
 }

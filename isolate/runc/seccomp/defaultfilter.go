@@ -58,7 +58,7 @@ func program() []unix.SockFilter {
 		jump(unix.BPF_JEQ, architecture, 1, 0),
 		answer(absent), // programs of another architecture
 		load(numberAt),
-		jump(unix.BPF_JGT, lastKnown, 0, 1), // also the x32 calls of amd64
+		jump(unix.BPF_JGT, lastKnown, 0, 1), // this also catches the x32 calls on amd64
 		answer(absent),
 	}
 	// clone3 passes its flags in memory, which a filter cannot read. ENOSYS makes programs fall back to clone.
@@ -77,7 +77,7 @@ func program() []unix.SockFilter {
 // one flag makes new files inherit the directory's project, and the filter cannot see which ones are set. Other calls
 // fall through to the following code. It also covers 32-bit programs, which a profile may allow.
 func denyAttributeChanges() []unix.SockFilter {
-	const ioctl32, setFlags32 = 54, 0x40046602                 // on i386 and ARM
+	const ioctl32, setFlags32 = 54, 0x40046602                 // system call and ioctl numbers on i386 and ARM
 	const setAttributes, fileSetattr = 0x401c5820, uint32(469) // FS_IOC_FSSETXATTR, and the newer equivalent system call
 	return []unix.SockFilter{
 		load(archAt), jump(unix.BPF_JEQ, architecture, 0, 2),

@@ -24,7 +24,7 @@ func (s *streams) accept() {
 			return
 		}
 		if err != nil {
-			time.Sleep(10 * time.Millisecond) // for example, out of file descriptors
+			time.Sleep(10 * time.Millisecond) // back off, for example when out of file descriptors
 			continue
 		}
 		go s.serve(conn)

@@ -40,7 +40,7 @@ func findHierarchies(root string, controllers ...string) []hierarchy {
 			continue // the host has not mounted this controller
 		}
 		target, err := os.Readlink(filepath.Join(root, name))
-		if err != nil { // not a link
+		if err != nil { // the path is not a symlink
 			found = append(found, hierarchy{dir: name})
 			continue
 		}

@@ -121,7 +121,7 @@ type Link struct{ Path, To string }
 
 // Limits holds a container's cgroup settings. A zero value keeps the kernel's default.
 type Limits struct {
-	CPUShares uint64 // as on cgroup v1: 1024 is one CPU
+	CPUShares uint64 // CPU weight in cgroup v1 units: 1024 is one CPU
 	CPUQuota  int64  // microseconds per 100 ms
 	CPUIdle   bool   // run only on CPU time that other containers leave idle
 	Lent      bool   `json:",omitempty"` // uses revocable CPUs or memory, and is OOM-killed first

@@ -27,7 +27,7 @@ func TestCgroupStaysWhileAContainerIsAboutToStartInIt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.MkdirAll(shims, 0o755); err != nil { // as a shim does before it enters it
+	if err := os.MkdirAll(shims, 0o755); err != nil { // a shim creates this cgroup before it enters it
 		t.Fatal(err)
 	}
 	if err := Leave(parent); err != nil || !there() {

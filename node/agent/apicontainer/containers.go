@@ -43,7 +43,7 @@ var (
 type Containers struct {
 	Config
 	ctx   context.Context       // context for jobs
-	all   map[string]*container // by path
+	all   map[string]*container // containers by path
 	order uint64
 }
 

@@ -16,7 +16,7 @@ import (
 type Containers interface {
 	Allotments() []*Allotment                                      // disk allocations of all running containers
 	InHostNetwork() map[string]string                              // cgroup v2 directories of running containers, by ID
-	Ports(container string) (allocated []resource.Range, has bool) // has is false if the container is gone
+	Ports(container string) (allocated []resource.Range, has bool) // the second result is false if the container is gone
 	End(x Excess)
 	Sweep(then func())     // deletes unused sandboxes, and then calls then
 	SetDiskFull(full bool) // reports whether the disk is too full to start tasks

@@ -69,7 +69,7 @@ func (w *Watcher) schedulePoll(wait time.Duration) {
 type Watch struct {
 	rotator *logs.Rotator
 	log     *slog.Logger
-	files   map[string]*watched // by path
+	files   map[string]*watched // watched files by path
 }
 
 // NewWatch returns an empty Watch.

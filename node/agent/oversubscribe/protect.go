@@ -16,7 +16,7 @@ type protection struct {
 	controller *qos.Controller
 	withhold   bool
 	last       qos.Decision
-	readTime   time.Duration // how long the last read of pulses took
+	readTime   time.Duration // duration of the last read of the fast usage counters
 	pulses     map[string]telemetry.Pulse
 	machine    telemetry.Machine
 	done       map[string]qos.Target // targets that have been applied, by container ID

@@ -12,9 +12,9 @@ import (
 type Sample struct {
 	At                 time.Time `json:"time"`
 	Total              Amounts   `json:"total"`          // the node's non-revocable resources
-	Allocated          Amounts   `json:"allocated"`      // allocated to firm tasks
-	Used               Amounts   `json:"used"`           // used by firm tasks
-	Predicted          Amounts   `json:"predicted_peak"` // predicted peak usage of firm tasks within the horizon
+	Allocated          Amounts   `json:"allocated"`      // allocated to non-revocable tasks
+	Used               Amounts   `json:"used"`           // used by non-revocable tasks
+	Predicted          Amounts   `json:"predicted_peak"` // predicted peak usage of non-revocable tasks within the horizon
 	Revocable          Amounts   `json:"revocable"`      // total offered as revocable
 	RevocableAllocated Amounts   `json:"revocable_allocated"`
 	RevocableUsed      Amounts   `json:"revocable_used"`
@@ -23,9 +23,9 @@ type Sample struct {
 	MachineMemUsed     float64   `json:"machine_mem_used_bytes"`
 	Level              string    `json:"qos_level"`            // calm, limited, tightened or freezing
 	Quota              *float64  `json:"revocable_quota_cpus"` // CPU limit for all revocable tasks; null if there is none
-	Missed             bool      `json:"prediction_missed"`    // usage of firm tasks in the latest step exceeded an earlier prediction
-	Violations         uint64    `json:"violations"`           // since the daemon started
-	Corrections        uint64    `json:"corrections"`          // since the daemon started
+	Missed             bool      `json:"prediction_missed"`    // non-revocable usage in the latest step exceeded an earlier prediction
+	Violations         uint64    `json:"violations"`           // QoS violations since the daemon started
+	Corrections        uint64    `json:"corrections"`          // QoS corrections since the daemon started
 
 	machine telemetry.Machine
 }
@@ -33,7 +33,7 @@ type Sample struct {
 // Violations holds QoS and prediction counters since the daemon started.
 type Violations struct {
 	Windows     uint64            `json:"windows"`            // QoS windows evaluated
-	Bad         uint64            `json:"violated_windows"`   // windows in which a firm task suffered sustained contention
+	Bad         uint64            `json:"violated_windows"`   // windows in which a non-revocable task had sustained CPU contention
 	Count       uint64            `json:"violations"`         // runs of consecutive violated windows
 	Predictions uint64            `json:"predictions"`        // predictions whose horizon has passed or that were missed
 	Missed      uint64            `json:"predictions_missed"` // predictions that a step's average usage exceeded
@@ -47,7 +47,7 @@ type Correction struct {
 	FrameworkID string    `json:"framework_id,omitempty"`
 	TaskID      string    `json:"task_id,omitempty"` // empty if it applies to all revocable tasks
 	CPUs        float64   `json:"cpus,omitempty"`    // CPU limit for all revocable tasks together
-	Cause       string    `json:"cause,omitempty"`   // the firm task that suffered
+	Cause       string    `json:"cause,omitempty"`   // the non-revocable task that was slowed down
 	Reason      string    `json:"reason"`
 }
 

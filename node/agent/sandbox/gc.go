@@ -30,7 +30,7 @@ type Collection struct {
 	Headroom *float64      // fraction of the disk to keep free [.1]
 	Interval time.Duration // time between collections [1m]
 
-	Now   func() time.Time                  // for tests [time.Now]
+	Now   func() time.Time                  // replaces the clock in tests [time.Now]
 	Usage func(dir string) (float64, error) // fraction of dir's disk that is in use; for tests [limitation.DiskUsage]
 }
 

@@ -27,7 +27,7 @@ type Published struct {
 	gone       []*Executor
 	tokens     map[[sha256.Size]byte]string // container IDs by token hash, so that lookups leak nothing about tokens
 	operations []*mesos.Operation
-	containers map[string]*Container // by path
+	containers map[string]*Container // containers by path
 	drain      *mesos.DrainConfig
 	drainStart time.Time
 }

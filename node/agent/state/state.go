@@ -149,7 +149,7 @@ func onRevocableCPUs(resources []*mesos.Resource) bool {
 type Container struct {
 	ID        *mesos.ContainerID // includes its parents
 	User      string             // "" means the parent's user, or root if it is standalone
-	Driver    string             // its ID in the driver and the meter
+	Driver    string             // the container's ID in the driver and the meter
 	PID       int
 	Directory string // host path of its sandbox
 	Resources []*mesos.Resource

@@ -11,7 +11,7 @@ import (
 type Executor struct {
 	Framework *mesos.FrameworkInfo
 	Resources resource.Set // resources of its container
-	Ran       bool         // its container was started
+	Ran       bool         // the task's container was started
 	Left      bool         // it may have exited because it lost its connection to the daemon
 }
 

@@ -38,7 +38,7 @@ type Store struct {
 	saving sync.Mutex // serializes writes of RecordsFile
 
 	mu      sync.Mutex        // guards the fields below; never held during I/O
-	volumes map[string]*entry // by directory
+	volumes map[string]*entry // volumes by directory
 	disks   map[string]error  // the result of each disk's last check, by directory
 	records records
 	dirty   bool // records differ from RecordsFile

@@ -26,7 +26,7 @@ type overview struct {
 	Elected    float64        `json:"elected,omitempty"`
 	Old        float64        `json:"old,omitempty"` // if there is no leader, when this data was current, in Unix seconds
 	Trouble    []problem      `json:"trouble"`       // most severe first
-	Nodes      map[string]int `json:"nodes"`         // by state
+	Nodes      map[string]int `json:"nodes"`         // number of nodes by state
 	Tasks      map[string]int `json:"tasks"`         // non-terminal tasks by state
 	Frameworks map[string]int `json:"frameworks"`
 	Offers     int            `json:"offers"`

@@ -22,7 +22,7 @@ type Pace struct {
 	next  time.Time     // responses that start after this time are not throttled
 	rests bool          // the current response is throttled
 	left  time.Duration // how much longer it may sleep
-	spent time.Duration // its working time up to since
+	spent time.Duration // working time accumulated before since
 	since time.Time     // when its last pause ended
 }
 

@@ -23,7 +23,7 @@ const (
 // Query selects the rows of a list.
 type Query struct {
 	url.Values
-	Search        string // in lower case
+	Search        string // search text, in lower case
 	sort          string // a column name, or "" for the list's default order
 	down          bool   // sort in descending order
 	limit, offset int

@@ -24,7 +24,7 @@ type App struct {
 	GPUs                  float64             `json:"gpus"`
 	ResourceLimits        *Limits             `json:"resourceLimits,omitempty"`
 	Executor              string              `json:"executor"`
-	ExecutorResources     *Amounts            `json:"executorResources,omitempty"` // for a custom executor
+	ExecutorResources     *Amounts            `json:"executorResources,omitempty"` // resources of a custom executor
 	Constraints           []Constraint        `json:"constraints,omitempty"`
 	AcceptedResourceRoles []string            `json:"acceptedResourceRoles,omitempty"`
 	Role                  string              `json:"role"`
@@ -35,7 +35,7 @@ type App struct {
 	RequirePorts          bool                `json:"requirePorts"`
 	HealthChecks          []HealthCheck       `json:"healthChecks,omitempty"`
 	ReadinessChecks       []ReadinessCheck    `json:"readinessChecks,omitempty"`
-	Check                 json.RawMessage     `json:"check,omitempty"` // see TaskCheck
+	Check                 json.RawMessage     `json:"check,omitempty"` // decoded by TaskCheck
 	Dependencies          []string            `json:"dependencies,omitempty"`
 	Labels                map[string]string   `json:"labels"`
 
@@ -43,7 +43,7 @@ type App struct {
 	BackoffFactor         float64         `json:"backoffFactor"`
 	MaxLaunchDelaySeconds float64         `json:"maxLaunchDelaySeconds"`
 	KillGracePeriod       *float64        `json:"taskKillGracePeriodSeconds,omitempty"`
-	ShutdownDelay         float64         `json:"shutdownDelaySeconds,omitempty"` // not in Marathon
+	ShutdownDelay         float64         `json:"shutdownDelaySeconds,omitempty"` // a muster extension; Marathon does not have it
 	KillSelection         string          `json:"killSelection" enum:"YOUNGEST_FIRST OLDEST_FIRST"`
 	UpgradeStrategy       UpgradeStrategy `json:"upgradeStrategy"`
 	UnreachableStrategy   Unreachable     `json:"unreachableStrategy"`
@@ -54,7 +54,7 @@ type App struct {
 	Version     string      `json:"version,omitempty"`
 	VersionInfo VersionInfo `json:"versionInfo,omitzero"`
 
-	unresolved unresolved // between parsing and Resolve
+	unresolved unresolved // values that are kept between parsing and Resolve
 }
 
 // VersionInfo records when an App last changed. Instances run the configuration of LastConfigChange; later changes do

@@ -17,7 +17,7 @@ type Container struct {
 	Docker       *Docker         `json:"docker,omitempty"`
 	PortMappings []PortMapping   `json:"portMappings,omitzero"`
 	Volumes      []Volume        `json:"volumes"`
-	LinuxInfo    json.RawMessage `json:"linuxInfo,omitempty"` // see Linux
+	LinuxInfo    json.RawMessage `json:"linuxInfo,omitempty"` // decoded by Linux
 }
 
 // Docker names an image and its run options.
@@ -58,7 +58,7 @@ type Volume struct {
 	Mode          string          `json:"mode,omitempty" enum:"RW RO"`
 	Secret        string          `json:"secret,omitempty"`
 	Persistent    *Persistent     `json:"persistent,omitempty"`
-	External      json.RawMessage `json:"external,omitempty"` // see AsExternal
+	External      json.RawMessage `json:"external,omitempty"` // decoded by AsExternal
 }
 
 // Persistent is a local volume that outlives the tasks of its instance. Sizes are in MiB.

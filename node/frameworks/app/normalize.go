@@ -75,7 +75,7 @@ func (s *schema) normalizeNumber(number json.Number, path string, v *violations)
 		v.add(path, "%s is out of range", describeValue(number))
 	}
 	if n == 0 {
-		return 0.0 // not -0
+		return 0.0 // avoid negative zero
 	}
 	return n
 }

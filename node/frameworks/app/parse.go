@@ -84,7 +84,7 @@ func FieldsOf(raw map[string]any) (Fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	delete(f, "version") // users send back what they received
+	delete(f, "version") // ignore it, because users send back the definition that they received
 	var v violations
 	f.translatePorts(&v)
 	f.translateURIs(&v)

@@ -53,7 +53,7 @@ func CompilePattern(expr string) (*Pattern, error) {
 		return token
 	}), syntax.Perl)
 	if invalid, ok := errors.AsType[*syntax.Error](err); ok {
-		err = errors.New(invalid.Code.String()) // its own text quotes the rewritten expression
+		err = errors.New(invalid.Code.String()) // the original error would quote the rewritten expression
 	}
 	if err == nil && expandedSize(tree) > maxPatternSize {
 		return nil, tooLarge

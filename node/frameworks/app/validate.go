@@ -120,7 +120,7 @@ func (a *App) validateStrategies(v *violations) {
 	v.seconds(a.fieldPath("/maxLaunchDelaySeconds"), a.MaxLaunchDelaySeconds)
 	minFactor := 1.0
 	if a.Pod != nil {
-		minFactor = 0 // as in Marathon
+		minFactor = 0 // same minimum as in Marathon
 	}
 	v.between(a.fieldPath("/backoffFactor"), a.BackoffFactor, minFactor, MaxSeconds)
 	v.seconds("/shutdownDelaySeconds", a.ShutdownDelay)

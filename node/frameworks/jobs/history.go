@@ -17,7 +17,7 @@ type History struct {
 	LastFailure time.Time `json:"lastFailure,omitzero"`
 	LastSkip    time.Time `json:"lastSkip,omitzero"`
 	SkipReason  string    `json:"skipReason,omitempty"` // why the last skipped run was skipped
-	Runs        []*Run    `json:"-"`                    // in the order of finishing; replaced, never modified
+	Runs        []*Run    `json:"-"`                    // finished runs, in order of completion; the slice is replaced, never modified
 }
 
 // Last returns the run that finished last, or nil if there is none.

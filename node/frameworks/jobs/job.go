@@ -50,7 +50,7 @@ type Spec struct {
 
 	// Metronome does not have these fields.
 	Count      int     `json:"count,omitempty"`             // parallel tasks per run [1]
-	MaxRunTime float64 `json:"maxRunTimeSeconds,omitempty"` // from the launch of the first task [unlimited]
+	MaxRunTime float64 `json:"maxRunTimeSeconds,omitempty"` // time limit, counted from the launch of the first task [unlimited]
 }
 
 func (r Spec) count() int { return min(max(r.Count, 1), maxCount) }
@@ -86,7 +86,7 @@ type Constraint struct {
 // Restart defines what happens after a task has failed.
 type Restart struct {
 	Policy         string  `json:"policy"`
-	ActiveDeadline float64 `json:"activeDeadlineSeconds,omitempty"` // from the run's creation [unlimited]
+	ActiveDeadline float64 `json:"activeDeadlineSeconds,omitempty"` // time limit, counted from the run's creation [unlimited]
 }
 
 // Restart policies.

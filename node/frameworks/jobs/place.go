@@ -16,7 +16,7 @@ import (
 
 // waitingRuns holds the runs that need offers.
 type waitingRuns struct {
-	queues  map[string]*queue          // by key; none is empty
+	queues  map[string]*queue          // queues by key; empty queues are removed
 	tickets int64                      // the last one issued
 	nodes   map[string]*placement.Node // all agents that have been offered, by ID
 }

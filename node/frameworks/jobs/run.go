@@ -71,13 +71,13 @@ type run struct {
 
 	queue      *queue // the one it waits in, or nil
 	position   *list.Element
-	ticket     int64     // its place among all waiting runs
-	since      time.Time // when it began to wait
+	ticket     int64     // the run's position among all waiting runs
+	since      time.Time // when the run began to wait
 	avoidUntil time.Time // until then it may wait for an agent on which the job has not failed
-	awaitUntil time.Time // until then it waits for the status of lost tasks; zero if it has not asked yet
+	awaitUntil time.Time // deadline for the status of lost tasks; zero if it has not been requested yet
 	rejection  string    // why an agent rejected a task since the last launch, or ""
 
-	dirty       bool // in Scheduler.dirty
+	dirty       bool // the run is listed in Scheduler.dirty
 	tasksKilled bool // since it finished, KILL has been sent for all its active tasks
 }
 

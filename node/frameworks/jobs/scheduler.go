@@ -28,14 +28,14 @@ type Scheduler struct {
 	dependents  map[string]map[string]bool // IDs of the jobs that depend on a job, by its ID
 	quarantined map[string]*job
 	runs        map[string]*run
-	tasks       map[string]*run // by the IDs of active and lost tasks
+	tasks       map[string]*run // runs by the IDs of their active and lost tasks
 	waiting     waitingRuns
 
 	now   time.Time // time of the current input, without a monotonic reading
 	last  time.Time // time of the previous input, with its monotonic reading
 	order int64     // the last result of nextOrder
 
-	dirty         []*run // to be advanced before the current input returns
+	dirty         []*run // runs to advance before the current input returns
 	unsaved       []*run
 	useDelta      func(*run) bool // nil until EnableDeltas
 	events        []Event
@@ -55,7 +55,7 @@ type job struct {
 	history   History
 
 	active       map[string]*run
-	finished     map[string]*run // with tasks that are being killed or lost
+	finished     map[string]*run // finished runs that still have tasks being killed or lost
 	failedAgents []string        // the agent of each recent task failure, oldest first
 }
 

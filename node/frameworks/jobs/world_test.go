@@ -37,7 +37,7 @@ type world struct {
 	mixedVersions bool // an earlier release may become the leader
 	writtenBytes  int
 
-	agents     []string // those that are offered; earlier ones are larger
+	agents     []string // agents that are offered; earlier ones have more resources
 	rejecting  string   // the agent that drops every task
 	suppressed bool
 	loseCalls  scheduler.Call_Type // calls of this type have no effect

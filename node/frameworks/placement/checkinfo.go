@@ -39,7 +39,7 @@ func healthCheck(h app.HealthCheck, ports []taskPort) *mesos.HealthCheck {
 	switch {
 	case mesosSide || protocol == "COMMAND":
 		failures = max(failures, 1)
-	case failures == 0: // never fatal
+	case failures == 0: // a limit of 0 means that failures never kill the task
 		failures, c.DelaySeconds = math.MaxUint32, seconds(0)
 	default: // Marathon's leader has no delay, and kills at the first failure beyond the maximum
 		failures, c.DelaySeconds = failures+1, seconds(0)

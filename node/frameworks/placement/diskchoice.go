@@ -14,7 +14,7 @@ import (
 
 // volume is a persistent volume as a definition declares it.
 type volume struct {
-	path string // in the sandbox
+	path string // mount path in the sandbox
 	app.Persistent
 }
 

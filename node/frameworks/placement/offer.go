@@ -34,11 +34,11 @@ type Offer struct {
 	Role string
 
 	id          *mesos.OfferID
-	position    int // in its OFFERS event
+	position    int // index of the offer in its OFFERS event
 	maintenance driver.Window
 	lastPort    uint64                       // the dynamic port that was assigned last; 0 if none was
 	free        resource.Set                 // unused, and not reserved for an instance
-	reserved    map[string][]*mesos.Resource // by instance ID
+	reserved    map[string][]*mesos.Resource // reserved resources by instance ID
 	operations  []*mesos.Offer_Operation     // applied before the tasks are launched
 	tasks       []*mesos.TaskInfo
 }

@@ -19,7 +19,7 @@ type Request struct {
 	HomeRegion string // preferred among otherwise equal agents; "" for none
 
 	Refusals    map[string]Refusal // receives the reasons for skipping offers, by agent ID
-	MaxRefusals int                // how many one Choose may add
+	MaxRefusals int                // maximum number of refusals that one call of Choose may add
 
 	perAgent     map[string]int            // instances by agent ID
 	perValue     map[string]map[string]int // instances by constraint field and value

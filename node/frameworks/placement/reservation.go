@@ -23,7 +23,7 @@ const instanceLabel = "marathon_task_id"
 
 // Volume is a persistent volume of an instance.
 type Volume struct {
-	Path string  `json:"path"` // in the sandbox
+	Path string  `json:"path"` // mount path in the sandbox
 	ID   string  `json:"id"`
 	Size float64 `json:"size,omitempty"` // in MiB; 0 if an earlier release stored it
 }

@@ -22,7 +22,7 @@ type taskPort struct {
 	name      string
 	declared  int    // the port or containerPort of the definition; 0 for any
 	host      uint32 // 0 if the port is not published on the host
-	listen    uint32 // in the task's network
+	listen    uint32 // port that the task listens on, in its own network
 	protocols []string
 	labels    map[string]string
 	networks  []string // empty for all

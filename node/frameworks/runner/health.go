@@ -14,12 +14,12 @@ const recentFailure = 5 * time.Minute
 
 // Health describes a scheduler on the leader. It is available even while the scheduler cannot serve requests.
 type Health struct {
-	Name           string           `json:"name"`                     // its registry store
+	Name           string           `json:"name"`                     // name of the scheduler's store in the registry
 	SubscribeError string           `json:"subscribeError,omitempty"` // why it has no subscription
 	Crashes        int              `json:"crashes"`                  // panics and failed starts in this leader's term
 	LastCrash      string           `json:"lastCrash,omitempty"`
 	LastCrashAt    time.Time        `json:"lastCrashAt,omitzero"`
-	Failing        bool             `json:"failing"` // it cannot subscribe, or has crashed recently
+	Failing        bool             `json:"failing"` // the scheduler cannot subscribe, or has crashed recently
 	Quarantined    []driver.Problem `json:"quarantined"`
 }
 

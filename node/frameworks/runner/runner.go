@@ -20,14 +20,14 @@ import (
 // Core is a scheduler without I/O. After each batch of inputs, the runner takes its registry writes, its calls and its
 // events of type E. The writes are committed before the calls are sent, so the next leader knows about every task.
 type Core[E any] interface {
-	Framework() *mesos.FrameworkInfo // to subscribe with
-	Idle() bool                      // it needs no framework yet
+	Framework() *mesos.FrameworkInfo // returns the FrameworkInfo to subscribe with
+	Idle() bool                      // reports whether the scheduler does not need a framework yet
 	Handle(now time.Time, e *scheduler.Event)
 	Lost(now time.Time)  // its framework was removed, and all tasks with it
 	Tick(now time.Time)  // acts on the preceding inputs and on passed deadlines
 	Deadline() time.Time // time of the next Tick; zero if none is due
 	Take() ([]*registry.Entry, []*scheduler.Call, []E)
-	Problems() []driver.Problem // its quarantined definitions
+	Problems() []driver.Problem // returns the quarantined definitions
 }
 
 // Config configures a Runner. All fields except Newer and Log are required.

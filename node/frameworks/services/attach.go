@@ -12,10 +12,10 @@ import (
 
 // States of a VolumeSet.
 const (
-	InUse    = "in use"   // its instance has a task
-	Waiting  = "waiting"  // its instance waits to start
-	Spare    = "spare"    // its instance was scaled away
-	Wiping   = "wiping"   // it is destroyed when its agent offers it
+	InUse    = "in use"   // the volume's instance has a task
+	Waiting  = "waiting"  // the volume's instance is waiting to start
+	Spare    = "spare"    // the volume's instance was removed by scaling down
+	Wiping   = "wiping"   // the volume is destroyed when its agent offers it
 	Orphaned = "orphaned" // it exists on an agent, and no instance owns it
 )
 
@@ -66,7 +66,7 @@ func (s *Scheduler) Volumes(machines []placement.Machine) (out []VolumeSet) {
 			} else if !known {
 				out = append(out, VolumeSet{r, placement.ServiceOf(r.Instance), noIndex, Orphaned})
 			} else if len(r.Volumes) > 0 {
-				out[at].Volumes = r.Volumes // with their current sizes
+				out[at].Volumes = r.Volumes // report the volumes with their current sizes
 			}
 		}
 	}

@@ -21,7 +21,7 @@ type slot struct {
 
 // census sorts a service's instances by what is to be done with them. Spare instances are in no slot.
 type census struct {
-	slots    []*slot // by index
+	slots    []*slot // slots by instance index
 	byIndex  map[int]*slot
 	spare    []*Instance
 	current  []*Instance

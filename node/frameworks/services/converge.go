@@ -22,7 +22,7 @@ func (s *Scheduler) converge(now time.Time, sv *Service) {
 		s.removeEnded(sv)
 		return
 	}
-	if sv.App == nil && sv.Active == nil { // its definition was unreadable
+	if sv.App == nil && sv.Active == nil { // the service's stored definition was unreadable
 		for _, i := range sv.sortedInstances() {
 			s.retire(now, sv, i)
 		}
@@ -62,7 +62,7 @@ func (s *Scheduler) expire(now time.Time, sv *Service) {
 		switch expunge := i.Unreachable.Add(seconds(sv.Active.UnreachableStrategy.ExpungeAfter)); {
 		case i.Dormant:
 		case !i.Killed.IsZero() && !i.Unreachable.IsZero():
-			s.suspend(sv, i) // nobody can confirm the kill; the leader delivers it if the agent returns
+			s.suspend(sv, i) // the kill cannot be confirmed; the leader delivers it if the agent returns
 		case i.Inactive(now, sv.Active) && !now.Before(expunge):
 			s.deleteInstance(sv, i)
 			s.keepIndex(sv, i)
@@ -83,7 +83,7 @@ func bounds(a *app.App) (floor, ceiling int) {
 	if a.Resident() { // only one task at a time can use a volume
 		return max(min(floor, a.Instances-1), 0), a.Instances
 	}
-	return floor, max(ceiling, floor+1) // with less, no instance could be replaced
+	return floor, max(ceiling, floor+1) // without room for one more, no instance could be replaced
 }
 
 // killReplaced kills the outdated, leaving and failing instances that the floor allows, and reports whether it killed

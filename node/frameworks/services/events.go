@@ -14,7 +14,7 @@ type Event struct {
 	Message    string
 	Instance   *Instance
 	Deployment *Deployment
-	Service    string   // for events about a whole service
+	Service    string   // service ID, set for events about a whole service
 	App        *app.App // the definition that an event about health checks refers to
 }
 

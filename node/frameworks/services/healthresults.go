@@ -15,7 +15,7 @@ type HealthResult struct {
 	FirstSuccess time.Time `json:"firstSuccess,omitzero"`
 	LastSuccess  time.Time `json:"lastSuccess,omitzero"` // the last that was reported
 	LastFailure  time.Time `json:"lastFailure,omitzero"`
-	Failures     int       `json:"failures,omitempty"` // consecutive ones
+	Failures     int       `json:"failures,omitempty"` // number of consecutive failures
 	Cause        string    `json:"-"`                  // cause of the last failure
 }
 
@@ -25,7 +25,7 @@ const noResult = -1
 // recordHealth updates the results of an instance's health checks from a status that has the field Healthy.
 func (i *Instance) recordHealth(now time.Time, status *mesos.TaskStatus, checks int) {
 	if !status.GetHealthy() && status.Labels == nil && slices.ContainsFunc(i.Health, HealthResult.failing) {
-		return // a reconciliation repeats what is known, with less detail
+		return // a reconciliation update only repeats a known status, with less detail
 	}
 	failures := failuresByCheck(status)
 	if failures == nil {

@@ -43,7 +43,7 @@ func (s *Scheduler) GroupVersions(group string) (out []string) {
 			out = append(out, p.Version)
 		}
 	}
-	if g, _ := s.Group(group); len(out) == 0 && g.Version != "" { // it has not changed for a long time
+	if g, _ := s.Group(group); len(out) == 0 && g.Version != "" { // the group has not changed for a long time
 		return []string{g.Version}
 	}
 	return out

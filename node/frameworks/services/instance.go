@@ -47,12 +47,12 @@ type Instance struct {
 	Ready    bool        `json:"ready,omitempty"`    // the readiness check has succeeded once
 	Checked  CheckResult `json:"checked,omitzero"`
 
-	Health []HealthResult `json:"health,omitempty"` // one for each health check of an app
+	Health []HealthResult `json:"health,omitempty"` // one result for each health check of an app
 
 	Dormant bool `json:"dormant,omitempty"` // the task has ended; the index and the volumes wait for the next one
 	Spare   bool `json:"spare,omitempty"`   // scaled away; volumes are kept for when the service grows again
 	Restart bool `json:"restart,omitempty"` // killed by a user; its next task starts after this one has ended
-	Wipe    bool `json:"wipe,omitempty"`    // its volumes are to be destroyed
+	Wipe    bool `json:"wipe,omitempty"`    // the instance's volumes are to be destroyed
 
 	KillPending bool `json:"killPending,omitempty"` // dormant, but its task is still to be killed if its agent returns
 

@@ -44,7 +44,7 @@ func (s *Scheduler) Kill(now time.Time, ids []string, shrink, wipe, force bool) 
 
 // shrink scales services down by the slots of the given instances.
 func (s *Scheduler) shrink(now time.Time, named []*Instance, force bool) (*Deployment, error) {
-	indexes := map[string]map[int]bool{} // by service
+	indexes := map[string]map[int]bool{} // used indexes by service
 	for _, i := range named {
 		if s.App(i.Service) == nil || i.Spare {
 			continue

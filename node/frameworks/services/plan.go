@@ -77,7 +77,7 @@ func (s *Scheduler) propose(now time.Time, u Update) (proposal, error) {
 		return proposal{}, err
 	}
 	p := proposal{version: version, services: c, groups: groups, overridden: s.locking(c)}
-	if u.reverts != nil && !slices.Contains(p.overridden, u.reverts) { // it has no service left to revert
+	if u.reverts != nil && !slices.Contains(p.overridden, u.reverts) { // the reverted deployment has no service left to revert
 		p.overridden = append(p.overridden, u.reverts)
 	}
 	unfinished := s.unfinished(now, p.overridden)

@@ -68,7 +68,7 @@ type Status struct {
 	Problem     string     // why it is quarantined, or ""
 	LastFailure *Failure
 	Waiting     int                 // instances that wait for an offer, or for the end of the backoff
-	Since       time.Time           // when they began to wait for offers
+	Since       time.Time           // when the instances began to wait for offers
 	Until       time.Time           // the end of the backoff, or the zero time
 	Refusals    []placement.Refusal // one for each agent that was offered, newest first
 }
@@ -154,7 +154,7 @@ type Summary struct {
 	Cause       string // why one of them fails
 	Waiting     bool   // for an offer, or for the end of the backoff
 	Delayed     bool
-	Changing    bool   // by a deployment
+	Changing    bool   // a deployment is changing the service
 	Problem     string // why it is quarantined, or ""
 	LastFailure *Failure
 	Refusals    map[string]placement.Refusal

@@ -21,9 +21,9 @@ type release struct {
 	*Instance
 	unended     map[string]bool // its tasks that are not known to have ended
 	wantsOffers bool
-	attempted   time.Time      // when its release was last requested
+	attempted   time.Time      // when the release of the reservation was last requested
 	destroyed   bool           // a request has included its volumes
-	offer       *mesos.OfferID // of that request, until it is declined
+	offer       *mesos.OfferID // offer used for the last release request, until it is declined
 	absentSince time.Time      // first offer of its agent without the reservation
 }
 

@@ -33,7 +33,7 @@ type Scheduler struct {
 
 	deployments []*Deployment        // oldest first
 	stirred     map[*Deployment]bool // deployments whose current step may have finished
-	past        []past               // oldest first
+	past        []past               // earlier versions, oldest first
 	last        time.Time            // timestamp of the latest version
 
 	tasks    map[string]*Instance // by Instance.Task
@@ -49,7 +49,7 @@ type Scheduler struct {
 // Service is an app or pod with its instances.
 type Service struct {
 	App         *app.App             // the latest definition; nil if the service is being deleted
-	Active      *app.App             // what the instances converge to: App, once its deployment has reached it; or nil
+	Active      *app.App             // definition that the instances converge to: App once its deployment has reached it; may be nil
 	Instances   map[string]*Instance // by Instance.Task
 	Delay       time.Duration        // the current backoff
 	Until       time.Time            // no task starts before this
@@ -74,8 +74,8 @@ type convergence struct {
 	deferred int     // status updates since the last converge; see convergeSoon
 	timer    *timers.Timer
 
-	since    time.Time                    // when it began to wait for offers
-	roles    []string                     // whose offers it waits for
+	since    time.Time                    // when the service began to wait for offers
+	roles    []string                     // roles whose offers the service is waiting for
 	refusals map[string]placement.Refusal // why the offers since then were unsuitable, by agent ID
 	madeRoom time.Time                    // when an unhealthy instance was last killed
 }

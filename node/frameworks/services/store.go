@@ -25,7 +25,7 @@ const (
 // serviceRecord is a stored Service, without its instances and versions.
 type serviceRecord struct {
 	App         *app.App  `json:"app,omitempty"`
-	Active      *app.App  `json:"active,omitempty"` // if it differs from App
+	Active      *app.App  `json:"active,omitempty"` // set only if it differs from App
 	Same        bool      `json:"same,omitempty"`   // Active is App
 	Delay       float64   `json:"delay,omitempty"`  // in seconds
 	Until       time.Time `json:"until,omitzero"`

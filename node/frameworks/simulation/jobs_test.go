@@ -12,7 +12,7 @@ import (
 
 // The times in jobModel and runModel are batch numbers, which clock steps cannot reorder.
 type jobModel struct {
-	definition       *jobs.Job // after the last stored batch
+	definition       *jobs.Job // the definition after the last stored batch
 	definedAt        uint64    // when the definition last changed
 	lastRun          uint64    // when a run was last created
 	lastAuto         uint64    // when a run was last created without a user's request

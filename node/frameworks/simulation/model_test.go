@@ -44,7 +44,7 @@ type attempt struct {
 	owner  string // service ID or job ID
 	agent  string
 	env    map[string]string // environment of the first task
-	does   string            // see process
+	does   string            // the task's behaviour; see process
 	mounts []*mesos.Resource // persistent volumes
 
 	hasHealthCheck    bool
@@ -55,8 +55,8 @@ type attempt struct {
 	reports     []report // latest status that the scheduler received for each task
 	wasLost     bool     // it was reported as unreachable or unknown at some point
 	killed      bool     // the scheduler has decided to kill it
-	killAllowed bool     // a user has asked for that
-	finished    bool     // it was reported as successful
+	killAllowed bool     // a user has requested the kill
+	finished    bool     // the task was reported as successful
 	superseded  bool     // the scheduler has launched another attempt in its place
 }
 

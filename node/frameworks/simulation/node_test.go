@@ -44,8 +44,8 @@ type node struct {
 	incarnation int
 	total       resource.Set
 	volumes     map[string]*volume // by persistence ID
-	processes   []*process         // until all their updates are acknowledged
-	operations  []*mesos.Operation // until they are acknowledged
+	processes   []*process         // processes, kept until all their updates are acknowledged
+	operations  []*mesos.Operation // operations, kept until they are acknowledged
 	draining    *mesos.DrainConfig
 
 	link        offers.Link // 0 while disconnected

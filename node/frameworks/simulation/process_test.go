@@ -32,7 +32,7 @@ type process struct {
 
 	state   mesos.TaskState
 	reason  *mesos.TaskStatus_Reason
-	started bool  // it has reached TASK_RUNNING
+	started bool  // the process has reached TASK_RUNNING
 	healthy *bool // nil before the first check
 	checked bool  // its readiness check or general check has a result
 }
@@ -45,7 +45,7 @@ type task struct {
 
 const (
 	startTime  = 300 * time.Millisecond
-	checkTime  = time.Second // from TASK_RUNNING to the first check result
+	checkTime  = time.Second // time from TASK_RUNNING to the first check result
 	stopTime   = 300 * time.Millisecond
 	lingerTime = 40 * time.Second
 )

@@ -20,7 +20,7 @@ type serviceModel struct {
 	inForce    []*app.App // the definitions that the scheduler may currently be converging to
 	versions   map[string]*app.App
 	askedPorts []int // service ports that a user has named
-	sparse     bool  // its indexes may have gaps
+	sparse     bool  // the service's indexes may have gaps
 	injected   bool  // an earlier release stored a definition, which may be invalid
 }
 

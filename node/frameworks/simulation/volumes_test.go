@@ -29,7 +29,7 @@ type volume struct {
 // A claim is a volume that a scheduler has launched a task on, whether or not the agent has created it.
 type claim struct {
 	service   string
-	instance  string   // as the reservation's label names it
+	instance  string   // instance ID from the reservation's label
 	agent     string   // agent of the latest launch
 	latest    *attempt // nil after the volume was attached to an index
 	directory *volume  // nil until a process has marked it

@@ -54,7 +54,7 @@ type world struct {
 	services   *framework
 	jobs       *framework
 	nodes      []*node
-	hosts      map[string]*node // see node
+	hosts      map[string]*node // nodes by host name
 
 	healedAt   time.Time     // when the faults stopped
 	startDelay time.Duration // how long new tasks stay in TASK_STARTING
@@ -329,7 +329,7 @@ func (w *world) advance(d time.Duration) {
 }
 
 type event struct {
-	at     time.Duration // since epoch
+	at     time.Duration // time since epoch
 	serial uint64
 	do     func()
 }

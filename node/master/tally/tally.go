@@ -57,8 +57,8 @@ type Counts struct {
 // Tally maintains the counters. Only one goroutine may call Count, and any may call Read.
 type Tally struct {
 	mu       sync.Mutex
-	by       map[string]*Framework // by framework ID
-	sessions map[string]*Framework // by session ID; at most one per framework
+	by       map[string]*Framework // frameworks by ID
+	sessions map[string]*Framework // frameworks by session ID; each has at most one session
 	counts   Counts
 }
 

@@ -36,7 +36,7 @@ type evacuation struct {
 type evacuations struct {
 	byAgent    map[string]evacuation
 	nextExpiry time.Time       // no evacuation expires before this
-	changed    map[string]bool // by agent ID
+	changed    map[string]bool // IDs of the agents that have changed
 }
 
 // Evacuation returns why tasks should leave an agent, or Stay.

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	fullReconcileInterval = 10 * time.Minute // for all tracked tasks
-	pollInterval          = 10 * time.Second // for unconfirmed tasks
+	fullReconcileInterval = 10 * time.Minute // interval for reconciling all tracked tasks
+	pollInterval          = 10 * time.Second // interval for reconciling unconfirmed tasks
 )
 
 // taskSet holds the tasks whose state the scheduler needs to know.

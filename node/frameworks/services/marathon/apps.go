@@ -21,7 +21,7 @@ func (a *API) apps(w http.ResponseWriter, r *http.Request) error {
 		return a.createApp(w, r)
 	case http.MethodPut, http.MethodPatch:
 		return a.updateApps(w, r)
-	case http.MethodDelete: // not in Marathon
+	case http.MethodDelete: // a muster extension; Marathon does not have it
 		return a.deleteApps(w, r, r.URL.Query()["id"])
 	}
 	return only(w, http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete)

@@ -176,7 +176,7 @@ func TestHealthResultsArePerCheck(t *testing.T) {
 
 	reportRunning(t, api, task, 50*time.Minute, proto.Bool(true))
 	reportRunning(t, api, task, 10*time.Minute, proto.Bool(false), "consecutive_failures", "2", "failures_by_check", "0,2")
-	reportRunning(t, api, task, 0, proto.Bool(false)) // as after a reconciliation
+	reportRunning(t, api, task, 0, proto.Bool(false)) // send the status as a reconciliation would
 	list, err := api.status(httptest.NewRequest("GET", "/", nil), "/a")
 	if err != nil {
 		t.Fatal(err)

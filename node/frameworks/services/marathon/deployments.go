@@ -16,7 +16,7 @@ type Deployment struct {
 	AffectedPods   []string        `json:"affectedPods"`
 	Steps          []Step          `json:"steps"`
 	CurrentActions []CurrentAction `json:"currentActions"`
-	CurrentStep    int             `json:"currentStep"` // from 1
+	CurrentStep    int             `json:"currentStep"` // 1-based
 	TotalSteps     int             `json:"totalSteps"`
 	UndoError      string          `json:"undoError,omitempty"` // why undoAfterSeconds had no effect; not in Marathon
 }

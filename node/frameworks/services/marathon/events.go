@@ -19,7 +19,7 @@ import (
 const (
 	keptEvents        = 4096             // at least this many events can be replayed
 	heartbeatInterval = 10 * time.Second // an empty line lets clients detect a lost connection
-	writeTimeout      = 30 * time.Second // for one event
+	writeTimeout      = 30 * time.Second // timeout for writing one event
 )
 
 // stream holds the latest events for all clients. An event's ID is its time in nanoseconds, made unique, so a client
@@ -59,7 +59,7 @@ func (s *stream) addLazily(kind string, compute func() map[string]any) {
 		id = max(id, s.events[n-1].id+1)
 	}
 	s.events = append(s.events, event{id, kind, data})
-	if extra := len(s.events) - keptEvents; extra >= keptEvents/4 { // in batches, because eviction moves all other events
+	if extra := len(s.events) - keptEvents; extra >= keptEvents/4 { // evict in batches, because each eviction moves all other events
 		s.dropped = s.events[extra-1].id
 		s.events = slices.Delete(s.events, 0, extra)
 	}

@@ -16,7 +16,7 @@ type QueueItem struct {
 	App   *App         `json:"app,omitempty"`
 	Pod   *app.PodForm `json:"pod,omitempty"`
 	Count int          `json:"count"`
-	Role  string       `json:"role,omitempty"` // only omitted for marathon-python
+	Role  string       `json:"role,omitempty"` // omitted only for the marathon-python client
 	Since string       `json:"since"`
 	Delay struct {
 		TimeLeft int  `json:"timeLeftSeconds"`
@@ -60,7 +60,7 @@ type UnusedOffer struct {
 		Attributes []any  `json:"attributes"`
 	} `json:"offer"`
 	Reason    []string `json:"reason"`
-	Message   string   `json:"message"`         // what the node lacks; not in Marathon
+	Message   string   `json:"message"`         // which resources the node lacks; a muster extension
 	Never     bool     `json:"never,omitempty"` // it would fit on no node, even an empty one; not in Marathon
 	Timestamp string   `json:"timestamp"`
 }
@@ -102,7 +102,7 @@ func queueItemOf(st services.Status, now time.Time, unused bool) QueueItem {
 	} else {
 		q.App = &App{App: st.App, Deployments: []Ident{}}
 	}
-	if f := st.LastFailure; st.Since.IsZero() && f != nil { // it waits for the end of a delay
+	if f := st.LastFailure; st.Since.IsZero() && f != nil { // the service is waiting for its launch delay to end
 		q.Since = app.Timestamp(f.Time)
 	}
 	if left := st.Until.Sub(now); left > 0 {

@@ -90,7 +90,7 @@ func (a *API) overview(w http.ResponseWriter, r *http.Request) error {
 // instance is an entry in a service's instance list.
 type instance struct {
 	Task
-	Old bool `json:"old,omitempty"` // it runs an earlier version
+	Old bool `json:"old,omitempty"` // the task runs an earlier version
 }
 
 // instances handles GET /muster/v1/browse/instances?service=ID.
