@@ -55,7 +55,7 @@ func (s *Stepwise) Start(ctx context.Context, spec Spec) (Status, error) {
 		if err := step.Prepare(ctx, &spec); err != nil {
 			return Status{}, fmt.Errorf("%s of container %s: %w", step.Name(), spec.ID, err)
 		}
-		crash.At(crash.Made(step.Name()))
+		crash.At(crash.Prepared(step.Name()))
 	}
 	if spec.BeforeStart != nil {
 		if err := spec.BeforeStart(); err != nil {

@@ -47,7 +47,7 @@ func (m *Master) accept(f *cluster.Framework, call *scheduler.Call_Accept, reply
 	}
 	m.OfferAnswered(f)
 	if len(call.GetOperations()) > 0 {
-		f.Asked = time.Time{}
+		f.RequestedOffersAt = time.Time{}
 	}
 	x := &acceptance{m: m, reply: reply, framework: f, agent: offers[0].Agent, role: offers[0].Role, left: operation.Offer(offered)}
 	for _, op := range call.GetOperations() {
@@ -112,7 +112,7 @@ func (m *Master) acceptFailed(f *cluster.Framework, call *scheduler.Call_Accept,
 	text := cluster.Clip(why.Error())
 	for _, op := range call.GetOperations() {
 		for _, t := range op.Launched() {
-			m.Tell(f, m.Status(t.GetTaskId().GetValue(), t.GetAgentId().GetValue(), "", mesos.TaskState_TASK_DROPPED,
+			m.SendStatus(f, m.Status(t.GetTaskId().GetValue(), t.GetAgentId().GetValue(), "", mesos.TaskState_TASK_DROPPED,
 				mesos.TaskStatus_REASON_INVALID_OFFERS, "Task launched with invalid offers: "+text))
 		}
 		if !op.Launches() {
@@ -158,7 +158,7 @@ func (x *acceptance) apply(op *mesos.Offer_Operation) {
 
 // reject sends the framework TASK_ERROR for a task that is invalid or unauthorized.
 func (x *acceptance) reject(t *mesos.TaskInfo, r mesos.TaskStatus_Reason, text string) {
-	x.m.Tell(x.framework, x.m.Status(t.GetTaskId().GetValue(), t.GetAgentId().GetValue(), "",
+	x.m.SendStatus(x.framework, x.m.Status(t.GetTaskId().GetValue(), t.GetAgentId().GetValue(), "",
 		mesos.TaskState_TASK_ERROR, r, text))
 }
 

@@ -57,12 +57,12 @@ func (m *Master) explain(l cluster.Link, msg *protocol.Explain) {
 			return
 		}
 	}
-	if len(roles) > explain.MaxLooks {
+	if len(roles) > explain.MaxScans {
 		refuse(cluster.StatusBadRequest, fmt.Sprintf("role: specify one of the framework's %d roles", len(roles)))
 		return
 	}
 	if !m.explains.Allow(m.Now, len(roles)) {
-		m.RefuseNow(l, msg.GetCallId(), fmt.Sprintf("rate limit exceeded: more than %d explanations per second", explain.MaxLooks), time.Second)
+		m.RefuseNow(l, msg.GetCallId(), fmt.Sprintf("rate limit exceeded: more than %d explanations per second", explain.MaxScans), time.Second)
 		return
 	}
 	e := &explanation{m, f, agent}
@@ -219,8 +219,8 @@ func (e *explanation) outstanding(role string) *protocol.Explanation_Outstanding
 		}
 		n++
 		sum = sum.Add(o.Resources.Scalars())
-		if o.Made.Before(oldest) {
-			oldest = o.Made
+		if o.Created.Before(oldest) {
+			oldest = o.Created
 		}
 	}
 	if n == 0 {
@@ -236,8 +236,8 @@ func (e *explanation) finding(f allocator.Finding) *protocol.Explanation_Finding
 	if f.Detail != "" {
 		out.Detail = proto.String(f.Detail)
 	}
-	if f.Ends > 0 {
-		out.EndsSeconds = proto.Float64(f.Ends.Seconds())
+	if f.ExpiresIn > 0 {
+		out.EndsSeconds = proto.Float64(f.ExpiresIn.Seconds())
 	}
 	for _, id := range f.Examples {
 		example := &protocol.Explanation_Example{AgentId: proto.String(id)}

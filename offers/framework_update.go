@@ -107,7 +107,7 @@ func (m *Master) sendFrameworkInfo(f *cluster.Framework) {
 		}
 	}
 	for _, a := range cluster.Sorted(have) {
-		m.TellAgent(a, f)
+		m.SendFrameworkToAgent(a, f)
 	}
 	f.NextInfoUpdate = m.Now.Add(time.Duration(len(have)*proto.Size(f.Info)/infoRate) * time.Millisecond)
 }
@@ -118,7 +118,7 @@ const infoRate = 64 << 10
 // updateFramework applies a new FrameworkInfo and offer preferences. It rescinds the offers for roles that the
 // framework no longer has.
 func (m *Master) updateFramework(f *cluster.Framework, info *mesos.FrameworkInfo, w cluster.OfferPreferences) {
-	f.Asked = m.Now
+	f.RequestedOffersAt = m.Now
 	f.Set(info)
 	f.OfferPreferences = w
 	roles := map[string]bool{}

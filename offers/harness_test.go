@@ -46,7 +46,7 @@ type world struct {
 	told     map[string]*protocol.ApplyOperation
 	witness  Witness // may be nil
 	replies  map[uint64]int
-	asked    map[uint64]int
+	requests map[uint64]int
 	every    int // number of steps between full verifications [1]
 	steps    int
 	verified int // number of full verifications so far
@@ -70,7 +70,7 @@ func newWitnessedWorld(t testing.TB, cfg cluster.Config, witness Witness) *world
 	if cfg.Term == 0 {
 		cfg.Term = 1
 	}
-	w := &world{t: t, cfg: cfg, now: epoch, registry: registry.NewState(), view: view.New(), told: map[string]*protocol.ApplyOperation{}, replies: map[uint64]int{}, asked: map[uint64]int{}, witness: witness}
+	w := &world{t: t, cfg: cfg, now: epoch, registry: registry.NewState(), view: view.New(), told: map[string]*protocol.ApplyOperation{}, replies: map[uint64]int{}, requests: map[uint64]int{}, witness: witness}
 	w.startLeader()
 	return w
 }
@@ -157,11 +157,11 @@ func (w *world) step(in Input) {
 	if g, ok := in.(FromGateway); ok {
 		switch msg := g.Message.GetMessage().(type) {
 		case *protocol.GatewayToMaster_Call:
-			w.asked[msg.Call.GetCallId()]++
+			w.requests[msg.Call.GetCallId()]++
 		case *protocol.GatewayToMaster_Operate:
-			w.asked[msg.Operate.GetCallId()]++
+			w.requests[msg.Operate.GetCallId()]++
 		case *protocol.GatewayToMaster_Explain:
-			w.asked[msg.Explain.GetCallId()]++
+			w.requests[msg.Explain.GetCallId()]++
 		}
 	}
 	effects := w.core.Step(w.now, in)
@@ -183,7 +183,7 @@ func (w *world) step(in Input) {
 		case cluster.ToGateway:
 			if r := e.Message.GetReply(); r != nil {
 				w.replies[r.GetCallId()]++
-				if w.replies[r.GetCallId()] > w.asked[r.GetCallId()] && !w.lenient {
+				if w.replies[r.GetCallId()] > w.requests[r.GetCallId()] && !w.lenient {
 					w.t.Fatalf("call %d got more replies than requests", r.GetCallId())
 				}
 			}
@@ -289,7 +289,7 @@ func (m *Master) verify() error {
 		}
 		if a.Maintenance != nil {
 			for _, n := range a.Maintenance.Frameworks {
-				o := n.Asked
+				o := n.Outstanding
 				if o == nil {
 					continue
 				}

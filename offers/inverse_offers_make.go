@@ -24,7 +24,7 @@ func (m *Master) makeInverseOffers() {
 			if f == nil {
 				continue
 			}
-			if n := m.Inverse.Of(f, a); !f.Active() || n.Asked != nil || n.Refused != nil {
+			if n := m.Inverse.Of(f, a); !f.Active() || n.Outstanding != nil || n.Refused != nil {
 				continue
 			}
 			msg := m.Inverse.Add(f, a).Message()

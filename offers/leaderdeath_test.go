@@ -108,8 +108,8 @@ func TestSuccessfulCallsSurviveFailures(t *testing.T) {
 						t.Errorf("crash after step %d of %d: %+v; the call got status %d, and the state is\n%swant\n%sor, without a response,\n%s",
 							at, steps, how, s.answer, got, done, none)
 					}
-					if lie := map[bool]mesos.OperationState{true: mesos.OperationState_OPERATION_DROPPED, false: mesos.OperationState_OPERATION_FINISHED}[got != none]; slices.Contains(s.told, lie) {
-						t.Errorf("crash after step %d of %d: %+v; the operation was reported as %v, but the state is\n%s", at, steps, how, s.told, got)
+					if lie := map[bool]mesos.OperationState{true: mesos.OperationState_OPERATION_DROPPED, false: mesos.OperationState_OPERATION_FINISHED}[got != none]; slices.Contains(s.reported, lie) {
+						t.Errorf("crash after step %d of %d: %+v; the operation was reported as %v, but the state is\n%s", at, steps, how, s.reported, got)
 					}
 				}
 			}
@@ -125,7 +125,7 @@ type steppedCluster struct {
 	call     uint64
 	answer   int
 	feedback bool                   // the framework gave its operation an ID
-	told     []mesos.OperationState // states reported to the framework for that operation
+	reported []mesos.OperationState // states reported to the framework for that operation
 }
 
 // pendingStep is an effect in flight, or an agent that has updates to send.
@@ -237,7 +237,7 @@ func (s *steppedCluster) receive(e cluster.Effect) {
 			s.answer = int(r.GetCode())
 		}
 		if o := e.Message.GetEvent().GetEvent().GetUpdateOperationStatus().GetStatus(); o != nil {
-			s.told = append(s.told, o.GetState())
+			s.reported = append(s.reported, o.GetState())
 		}
 	}
 }

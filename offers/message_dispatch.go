@@ -22,7 +22,7 @@ func (m *Master) fromAgent(id cluster.Link, msg *protocol.AgentToMaster) {
 		m.Disconnect(id, "an agent's first message must be register")
 		return
 	}
-	m.Heard(a)
+	m.RecordContact(a)
 	switch msg := msg.GetMessage().(type) {
 	case *protocol.AgentToMaster_Update:
 		m.handleStatusUpdate(a, msg.Update)

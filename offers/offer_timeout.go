@@ -68,9 +68,9 @@ func (m *Master) expireHoarded() {
 // timeout is ignored, because it lacks offers for another reason, such as its quota.
 func (m *Master) lastUnmetDemand() (last time.Time) {
 	for _, f := range m.Frameworks {
-		if f.Asked.After(last) && m.Now.Sub(f.Asked) < m.Config.OfferTimeout && len(f.Offers) == 0 &&
+		if f.RequestedOffersAt.After(last) && m.Now.Sub(f.RequestedOffersAt) < m.Config.OfferTimeout && len(f.Offers) == 0 &&
 			f.Active() && f.Silence.Lasts == 0 && len(resource.RolesWithout(f.Roles, f.Suppressed)) > 0 {
-			last = f.Asked
+			last = f.RequestedOffersAt
 		}
 	}
 	return last
@@ -78,7 +78,7 @@ func (m *Master) lastUnmetDemand() (last time.Time) {
 
 func holdsSince(f *cluster.Framework, since time.Time) bool {
 	for _, o := range f.Offers {
-		if !o.Made.After(since) {
+		if !o.Created.After(since) {
 			return true
 		}
 	}

@@ -47,7 +47,7 @@ func (m *Master) makeOffers() {
 }
 
 func (m *Master) addOffer(f *cluster.Framework, a *cluster.Agent, role string, res resource.Set) *cluster.Offer {
-	o := &cluster.Offer{Framework: f, Agent: a, Role: role, Resources: res, Made: m.Now}
+	o := &cluster.Offer{Framework: f, Agent: a, Role: role, Resources: res, Created: m.Now}
 	o.ID, o.Number = m.IDs.Offer()
 	m.Offers[o.ID] = o
 	if f.Ignoring.IsZero() || len(f.Offers) == 0 && m.Now.Sub(f.LastHeld) > minOfferHold { // offers that were ignored long ago do not count

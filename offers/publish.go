@@ -27,14 +27,14 @@ func (m *Master) publishChanges() {
 	slices.SortStableFunc(d.Agents, func(x, y *cluster.Agent) int { return cmp.Compare(x.ID, y.ID) })
 	for _, a := range d.Agents {
 		if a.Stale != 0 {
-			d.Told(&a.Stale)
+			d.MarkPublished(&a.Stale)
 			m.Publish(view.AgentEvent(m.AgentFact(a)))
 		}
 	}
 	slices.SortStableFunc(d.Frameworks, func(x, y *cluster.Framework) int { return cmp.Compare(x.ID, y.ID) })
 	for _, f := range d.Frameworks {
 		if f.Stale != 0 {
-			d.Told(&f.Stale)
+			d.MarkPublished(&f.Stale)
 			if f.Admitted() && m.Frameworks[f.ID] == f {
 				m.Publish(view.FrameworkEvent(f.Fact(time.Time{})))
 			}

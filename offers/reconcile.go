@@ -23,7 +23,7 @@ func (m *Master) reconcile(f *cluster.Framework, tasks []*scheduler.Call_Reconci
 		return
 	}
 	for _, t := range tasks {
-		m.Sessions.Enqueue(f.Session, outbox.Item{Asked: t})
+		m.Sessions.Enqueue(f.Session, outbox.Item{Requested: t})
 	}
 }
 
@@ -43,7 +43,7 @@ func (m *Master) stateNow(f *cluster.Framework, i outbox.Item) *mesos.TaskStatus
 		}
 		return m.latestStatus(i.Task)
 	}
-	id, agent := i.Asked.GetTaskId().GetValue(), i.Asked.GetAgentId().GetValue()
+	id, agent := i.Requested.GetTaskId().GetValue(), i.Requested.GetAgentId().GetValue()
 	if known := f.Tasks.Get(id); known != nil {
 		return m.latestStatus(known)
 	}
@@ -56,7 +56,7 @@ func (m *Master) stateNow(f *cluster.Framework, i outbox.Item) *mesos.TaskStatus
 // latestStatus returns a status with the last state that was sent to the task's framework, and the task's health, check
 // and container status.
 func (m *Master) latestStatus(t *task.Task) *mesos.TaskStatus {
-	s := m.Status(t.ID, t.Agent, t.ExecutorID, t.Told(), mesos.TaskStatus_REASON_RECONCILIATION,
+	s := m.Status(t.ID, t.Agent, t.ExecutorID, t.LastSent(), mesos.TaskStatus_REASON_RECONCILIATION,
 		"Reconciliation: Latest task state")
 	t.AddHealth(s)
 	return s

@@ -256,7 +256,7 @@ func (m *Master) activate(f *cluster.Framework) {
 		return
 	}
 	m.Enter(f, cluster.FrameworkActive)
-	f.Asked = m.Now
+	f.RequestedOffersAt = m.Now
 	m.Allocator.ActivateFramework(m.Now, f.ID)
 	m.Inverse.Forgive(f)
 }

@@ -102,7 +102,7 @@ func (m *Master) processDeferredWork(f *cluster.Framework) {
 // reattachSession attaches an existing session to link l and sends its queued events.
 func (m *Master) reattachSession(s *cluster.Session, l *cluster.Connection, paced bool) {
 	if s.Link != nil && s.Link != l {
-		m.SessionAway(s) // the gateway already considers the old link closed
+		m.SuspendSession(s) // the gateway already considers the old link closed
 	}
 	m.Timers.Stop(s.Grace)
 	s.Grace = nil

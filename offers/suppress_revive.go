@@ -14,7 +14,7 @@ func (m *Master) revive(f *cluster.Framework, roles []string) {
 	}
 	f.Suppressed = resource.RolesWithout(f.Suppressed, f.OrAll(roles))
 	m.EndSilence(f)
-	f.Asked = m.Now
+	f.RequestedOffersAt = m.Now
 	m.Allocator.Revive(m.Now, f.ID, f.OrAll(roles))
 	m.reapplyRequests(f)
 	m.Inverse.Forgive(f)

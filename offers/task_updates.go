@@ -33,15 +33,15 @@ func (m *Master) handleStatusUpdate(a *cluster.Agent, msg *protocol.Update) {
 	if msg.LatestState != nil {
 		latest = msg.GetLatestState()
 	}
-	if t != nil && (t.Duplicate || t.ToldLost) {
+	if t != nil && (t.Duplicate || t.SentLost) {
 		m.applyWithheldUpdate(a, t, s, latest)
 		return
 	}
 	if f.Subscribed() {
 		if t != nil && len(s.GetUuid()) > 0 {
-			t.SetTold(s)
+			t.RecordSent(s)
 		}
-		m.Tell(f, s)
+		m.SendStatus(f, s)
 	}
 	if t != nil {
 		m.SetState(t, s, latest)
@@ -58,7 +58,7 @@ func (m *Master) applyWithheldUpdate(a *cluster.Agent, t *task.Task, s *mesos.Ta
 	}
 	if s.GetState().Terminal() {
 		m.RemoveTask(t)
-		if f := m.Frameworks[t.Framework]; t.ToldLost && f != nil {
+		if f := m.Frameworks[t.Framework]; t.SentLost && f != nil {
 			f.Done.Add(t.ID, cluster.EndsKept)
 		}
 	}

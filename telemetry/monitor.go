@@ -202,16 +202,16 @@ func (m *Monitor) All() map[string]Usage {
 	return all
 }
 
-// Pulse reads the current counters of the given containers directly from the source, bypassing the sample window.
+// ReadCounters reads the current counters of the given containers directly from the source, bypassing the sample window.
 // Containers whose cgroup no longer exists are omitted.
-func (m *Monitor) Pulse(ids []string) (map[string]Pulse, error) {
-	if p, ok := m.src.(Pulser); ok {
-		return p.Pulse(ids)
+func (m *Monitor) ReadCounters(ids []string) (map[string]Counters, error) {
+	if p, ok := m.src.(CounterReader); ok {
+		return p.ReadCounters(ids)
 	}
-	pulses := make(map[string]Pulse, len(ids))
+	pulses := make(map[string]Counters, len(ids))
 	for _, id := range ids {
 		if s, ok := m.readOne(id); ok {
-			pulses[id] = Pulse{At: s.At, CPU: s.CPU, Preempted: s.Preempted}
+			pulses[id] = Counters{At: s.At, CPU: s.CPU, Preempted: s.Preempted}
 		}
 	}
 	return pulses, nil

@@ -58,13 +58,13 @@ type Final interface {
 	ReadOne(id string) (Sample, bool)
 }
 
-// Pulse is a lightweight sample of one container, for high-frequency polling. Its counters mean the same as in Sample.
-type Pulse struct {
+// Counters is a lightweight sample of one container, for high-frequency polling. Its counters mean the same as in Sample.
+type Counters struct {
 	At             time.Time
 	CPU, Preempted time.Duration
 }
 
-// Pulser is an optional interface for a Source that can sample selected containers many times per second.
-type Pulser interface {
-	Pulse(ids []string) (map[string]Pulse, error)
+// CounterReader is an optional interface for a Source that can sample selected containers many times per second.
+type CounterReader interface {
+	ReadCounters(ids []string) (map[string]Counters, error)
 }

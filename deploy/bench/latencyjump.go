@@ -23,7 +23,7 @@ func latencyJump(ctx context.Context, m *machine) (o outcome, err error) {
 			elections, err := countElections(ctx, c, jumpSettle, jumpObserve, func() {
 				for i := range siteCount {
 					for j := range i {
-						between.Apart(siteAddress(i), siteAddress(j), trip/2)
+						between.SetDelay(siteAddress(i), siteAddress(j), trip/2)
 					}
 				}
 			})

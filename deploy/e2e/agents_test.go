@@ -17,8 +17,8 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// again kills the daemon and restarts it with the given arguments.
-func (d *daemon) again(args ...string) {
+// restartWith kills the daemon and restarts it with the given arguments.
+func (d *daemon) restartWith(args ...string) {
 	d.t.Helper()
 	d.Kill()
 	d.Args = args
@@ -31,8 +31,8 @@ func TestRemoteRegionAndAgentReconfiguration(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	near, far := c.nodes[0], c.nodes[1]
-	near.again("--region", "near", "--zone", "a", "--home-region", "near")
-	far.again("--region", "far", "--zone", "b", "--home-region", "near", "--attributes", "rack:x")
+	near.restartWith("--region", "near", "--zone", "a", "--home-region", "near")
+	far.restartWith("--region", "far", "--zone", "b", "--home-region", "near", "--attributes", "rack:x")
 	c.settled()
 	plain := subscribe(t, near, client.JSON, nil)
 	here := plain.offer("")
@@ -55,7 +55,7 @@ func TestRemoteRegionAndAgentReconfiguration(t *testing.T) {
 	aware.in(mesos.TaskState_TASK_RUNNING, "stays")
 	before := tasksOf(t, far, "stays")
 
-	far.again("--region", "far", "--zone", "c", "--home-region", "near", "--attributes", "rack:y;disk:ssd", "--resources", "cpus:2;mem:512;disk:512")
+	far.restartWith("--region", "far", "--zone", "c", "--home-region", "near", "--attributes", "rack:y;disk:ssd", "--resources", "cpus:2;mem:512;disk:512")
 	c.settled()
 	var agent *master.Response_GetAgents_Agent
 	await(t, "the agent's updated configuration", func() bool {
@@ -143,7 +143,7 @@ func TestSplitOffersSharesAgent(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	d := c.nodes[0]
-	d.again("--split-offers", "cpus:1;mem:64")
+	d.restartWith("--split-offers", "cpus:1;mem:64")
 	c.settled()
 	holder := subscribe(t, d, client.JSON, nil)
 	all := holder.offer("")
@@ -172,7 +172,7 @@ func TestAgentKeepsReservationsWhenSettingsChange(t *testing.T) {
 		_, text := get(t, "http://"+d.AgentAPI()+"/state")
 		return strings.Contains(text, `"persistence":{"id":"v1"`)
 	})
-	d.again("--resources", "cpus:8;mem:4096;disk:512")
+	d.restartWith("--resources", "cpus:8;mem:4096;disk:512")
 	if err := d.Died(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -153,7 +153,7 @@ func garbage(t *testing.T, d *daemon) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = conn.SetDeadline(time.Now().Add(patience))
+		_ = conn.SetDeadline(time.Now().Add(testTimeout))
 		_, _ = conn.Write([]byte(text)) // the server may close the connection early
 		if r, err := http.ReadResponse(bufio.NewReader(conn), nil); err == nil && r.StatusCode/100 != 4 {
 			t.Errorf("%s: %s", name, r.Status)
@@ -179,7 +179,7 @@ func badSubscriptions(t *testing.T, d *daemon) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		end := time.AfterFunc(patience, func() { r.Body.Close() })
+		end := time.AfterFunc(testTimeout, func() { r.Body.Close() })
 		b, err := io.ReadAll(r.Body) // returns because the server closes the stream
 		end.Stop()
 		r.Body.Close()

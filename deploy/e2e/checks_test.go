@@ -14,9 +14,9 @@ import (
 	"muster/offers/mesos"
 )
 
-// answers starts an HTTP server on the loopback address, which tasks share with the host. The server responds with the
+// startHTTPServer starts an HTTP server on the loopback address, which tasks share with the host. The server responds with the
 // status stored in code.
-func answers(t *testing.T) (port uint32, code *atomic.Int32) {
+func startHTTPServer(t *testing.T) (port uint32, code *atomic.Int32) {
 	code = new(atomic.Int32)
 	code.Store(http.StatusOK)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -29,8 +29,8 @@ func answers(t *testing.T) (port uint32, code *atomic.Int32) {
 	return uint32(s.Listener.Addr().(*net.TCPAddr).Port), code
 }
 
-// hears waits until the latest status of a task satisfies ok.
-func (f *framework) hears(task, what string, ok func(*mesos.TaskStatus) bool) {
+// awaitStatus waits until the latest status of a task satisfies ok.
+func (f *framework) awaitStatus(task, what string, ok func(*mesos.TaskStatus) bool) {
 	f.t.Helper()
 	await(f.t, task+": "+what, func() bool {
 		s := f.status(task)
@@ -41,7 +41,7 @@ func (f *framework) hears(task, what string, ok func(*mesos.TaskStatus) bool) {
 // checksOverTheNetwork tests HTTP and TCP checks, which the daemon runs itself. A failing task is reported and killed.
 func checksOverTheNetwork(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.JSON, nil)
-	port, code := answers(t)
+	port, code := startHTTPServer(t)
 	f.begin("web", "sleep 1000", func(info *mesos.TaskInfo) {
 		info.HealthCheck = &mesos.HealthCheck{
 			Type: mesos.HealthCheck_HTTP.Enum(), Http: &mesos.HealthCheck_HTTPCheckInfo{Port: &port, Path: proto.String("/health")},
@@ -51,17 +51,17 @@ func checksOverTheNetwork(t *testing.T, d *daemon) {
 			Type: mesos.CheckInfo_TCP.Enum(), Tcp: &mesos.CheckInfo_Tcp{Port: &port}, DelaySeconds: proto.Float64(0), IntervalSeconds: proto.Float64(0.2),
 		}
 	})
-	f.hears("web", "healthy, and its port open", func(s *mesos.TaskStatus) bool {
+	f.awaitStatus("web", "healthy, and its port open", func(s *mesos.TaskStatus) bool {
 		return s.GetState() == mesos.TaskState_TASK_RUNNING && s.GetHealthy() && s.GetCheckStatus().GetTcp().GetSucceeded()
 	})
 	code.Store(http.StatusServiceUnavailable)
-	f.hears("web", "killed", func(s *mesos.TaskStatus) bool { return s.GetState() == mesos.TaskState_TASK_KILLED })
+	f.awaitStatus("web", "killed", func(s *mesos.TaskStatus) bool { return s.GetState() == mesos.TaskState_TASK_KILLED })
 	s := f.status("web")
 	if s.Healthy == nil || s.GetHealthy() || s.GetCheckStatus().GetTcp() == nil || s.GetCheckStatus().GetTcp().Succeeded != nil {
 		t.Errorf("%v", s)
 	}
 	want := []mesos.TaskState{mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING, mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_KILLED}
-	if states := f.saw("web"); !slices.Equal(states, want) {
+	if states := f.statesOf("web"); !slices.Equal(states, want) {
 		t.Errorf("unexpected task states: %v", states)
 	}
 }
@@ -81,11 +81,11 @@ func checksByCommand(t *testing.T, d *daemon) {
 			GracePeriodSeconds: proto.Float64(0), ConsecutiveFailures: proto.Uint32(1),
 		}
 	})
-	f.hears("job", "healthy but not ready", func(s *mesos.TaskStatus) bool {
+	f.awaitStatus("job", "healthy but not ready", func(s *mesos.TaskStatus) bool {
 		return s.GetHealthy() && s.GetCheckStatus().GetCommand().ExitCode != nil && s.GetCheckStatus().GetCommand().GetExitCode() == 1
 	})
 	d.touch(f.id(), "job", "ready")
-	f.hears("job", "ready", func(s *mesos.TaskStatus) bool {
+	f.awaitStatus("job", "ready", func(s *mesos.TaskStatus) bool {
 		return s.GetCheckStatus().GetCommand().ExitCode != nil && s.GetCheckStatus().GetCommand().GetExitCode() == 0
 	})
 	d.touch(f.id(), "job", "stuck")

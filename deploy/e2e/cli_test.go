@@ -64,7 +64,7 @@ func (d *daemon) run(args ...string) *program {
 	return begin(d.t, append([]string{"run", "--api", d.API(), "--mem", "32"}, args...)...)
 }
 
-func runEnds(t *testing.T, d *daemon) {
+func runReportsExit(t *testing.T, d *daemon) {
 	for name, row := range map[string]struct {
 		args []string
 		code int
@@ -179,7 +179,7 @@ func logsFollow(t *testing.T, d *daemon) {
 	}
 }
 
-func eventsTell(t *testing.T, d *daemon) {
+func eventsReportTasks(t *testing.T, d *daemon) {
 	text, lines := begin(t, "events", "--api", d.API()), begin(t, "events", "-o", "json", "--api", d.API())
 	await(t, "both streams", func() bool {
 		return strings.Contains(text.out.String(), "1 agents") && strings.Contains(lines.out.String(), "SUBSCRIBED")

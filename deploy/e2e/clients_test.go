@@ -44,7 +44,7 @@ func TestThirdPartyFrameworkRunsThroughEveryPeer(t *testing.T) {
 // msh runs a task through a third-party framework and expects it to succeed.
 func msh(t *testing.T, d *daemon) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, filepath.Join(clients, "msh"), "-silent", "-master", d.API(), "--", "/bin/true").CombinedOutput()
 	if err != nil {
@@ -55,7 +55,7 @@ func msh(t *testing.T, d *daemon) {
 func TestThirdPartyFrameworkSeesTaskFailure(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if out, err := exec.CommandContext(ctx, filepath.Join(clients, "msh"), "-silent", "-master", c.nodes[0].API(), "--", "/bin/false").CombinedOutput(); err == nil {
 		t.Errorf("msh reported a failed task as successful\n%s", out)
@@ -71,7 +71,7 @@ func TestThirdPartyPipeline(t *testing.T) {
 	d := c.nodes[0]
 	operator(t, d, "quota", "keeper", "0.3", "96")
 	out := &buffer{}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(clients, "pipeline"), "-master", d.API(), "-role", "keeper")
 	cmd.Stdout, cmd.Stderr = out, out
@@ -93,7 +93,7 @@ func TestThirdPartyDrain(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	d := c.nodes[0]
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(clients, "msh"), "-master", d.API(), "--", "sleep", "1000")
 	if err := cmd.Start(); err != nil {
@@ -114,7 +114,7 @@ func TestThirdPartyDrain(t *testing.T) {
 // operator runs the third-party operator tool.
 func operator(t *testing.T, d *daemon, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, filepath.Join(clients, "operator"), append([]string{"-master", d.API()}, args...)...).CombinedOutput()
 	if err != nil {
@@ -226,7 +226,7 @@ func subscribeByHand(t *testing.T, url, call string) (next func() map[string]any
 		t.Fatalf("SUBSCRIBE: %s, length %d, %s", r.Status, r.ContentLength, r.Header.Get("Content-Type"))
 	}
 	body := bufio.NewReader(r.Body)
-	expire := time.AfterFunc(2*patience, func() { r.Body.Close() })
+	expire := time.AfterFunc(2*testTimeout, func() { r.Body.Close() })
 	t.Cleanup(func() { expire.Stop() })
 	return func() map[string]any {
 		t.Helper()
@@ -263,7 +263,7 @@ func post(t *testing.T, url, stream, body string) (code int, text string) {
 	if stream != "" {
 		r.Header.Set("Mesos-Stream-Id", stream)
 	}
-	h := http.Client{Timeout: patience}
+	h := http.Client{Timeout: testTimeout}
 	got, err := h.Do(r)
 	if err != nil {
 		t.Fatal(err)

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	binary   = "../../bin/muster"
-	clients  = "../../bin/clients"
-	patience = cluster.Patience
+	binary      = "../../bin/muster"
+	clients     = "../../bin/clients"
+	testTimeout = cluster.Timeout
 )
 
 // testCluster wraps a cluster and turns its errors into test failures.
@@ -125,7 +125,7 @@ func parse(t *testing.T, text []byte, into any) {
 // await calls ok until it is true.
 func await(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	awaitFor(t, patience, what, ok)
+	awaitFor(t, testTimeout, what, ok)
 }
 
 func awaitFor(t *testing.T, most time.Duration, what string, ok func() bool) {

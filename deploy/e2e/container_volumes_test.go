@@ -45,7 +45,7 @@ func TestVolumesOfContainers(t *testing.T) {
 		t.Fatal(err)
 	}
 	shared := t.TempDir()
-	d.again("--host-path-volumes", data+","+conf+":ro", "--host-path-volume-force-creation", data+"/new",
+	d.restartWith("--host-path-volumes", data+","+conf+":ro", "--host-path-volume-force-creation", data+"/new",
 		"--default-container-info", `{"type":"MESOS","volumes":[{"host_path":"`+shared+`","container_path":"/shared-of-all","mode":"RW"}]}`,
 		"--executor-environment-variables", `{"SITE":"here"}`)
 	c.settled()
@@ -72,9 +72,9 @@ func TestVolumesOfContainers(t *testing.T) {
 			DockerVolume: &mesos.Volume_Source_DockerVolume{Driver: proto.String("tmpfs"), Name: proto.String("scratch")}}),
 	), func(info *mesos.TaskInfo) { info.Command.User = proto.String("nobody") })
 	f.end("all")
-	out := d.wrote(f.id(), "all", "stdout")
+	out := d.awaitOutput(f.id(), "all", "stdout")
 	if s := f.status("all"); s.GetState() != mesos.TaskState_TASK_FINISHED || !strings.HasSuffix(out, "/new-of-task\nhi\n400 nobody\nhush\ntmpfs\ndone\n") {
-		t.Errorf("%v, output %q, errors %q", s, out, d.wrote(f.id(), "all", "stderr"))
+		t.Errorf("%v, output %q, errors %q", s, out, d.awaitOutput(f.id(), "all", "stderr"))
 	}
 	if b, err := os.ReadFile(filepath.Join(data, "written")); string(b) != "w\n" {
 		t.Errorf("%q, %v", b, err)

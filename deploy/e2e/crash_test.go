@@ -29,11 +29,11 @@ type death struct {
 
 // deaths lists the crash points in the order of a task's lifecycle.
 var deaths = []death{
-	{step: crash.LaunchReceived}, {step: crash.LaunchWritten}, {step: crash.SandboxMade},
-	{step: crash.Made("image")}, {step: crash.Made("network")}, {step: crash.Made("volume")}, {step: crash.Made("fetch")},
+	{step: crash.LaunchReceived}, {step: crash.LaunchWritten}, {step: crash.SandboxCreated},
+	{step: crash.Prepared("image")}, {step: crash.Prepared("network")}, {step: crash.Prepared("volume")}, {step: crash.Prepared("fetch")},
 	{step: crash.TaskWritten}, {step: crash.ShimStarted}, {step: crash.Started}, {step: crash.RunningWritten},
 	{step: crash.KillWritten, kill: true}, {step: crash.Signalled, kill: true},
-	{step: crash.EndSeen}, {step: crash.EndWritten}, {step: crash.EndSent}, {step: crash.Killed}, {step: crash.PutAside}, {step: crash.Destroyed},
+	{step: crash.EndSeen}, {step: crash.EndWritten}, {step: crash.EndSent}, {step: crash.Killed}, {step: crash.MovedToTrash}, {step: crash.Destroyed},
 	{step: crash.CleanedUp("volume")}, {step: crash.CleanedUp("network")}, {step: crash.CleanedUp("image")},
 	{step: crash.AckReceived}, {step: crash.AckWritten},
 	{step: crash.ShimHolds, shim: mesos.TaskState_TASK_FAILED}, {step: crash.ShimStaged, shim: mesos.TaskState_TASK_FAILED},
@@ -97,12 +97,12 @@ func TestDaemonKilledAtEveryStep_Long(t *testing.T) {
 		t.Fatal(err)
 	}
 	k.f.in(mesos.TaskState_TASK_RUNNING, steady, pod, "custom")
-	k.before = k.made()
+	k.before = k.heldResources()
 	for _, d := range deaths {
-		t.Run(string(d.step), func(t *testing.T) { k.dies(t, d, false) })
+		t.Run(string(d.step), func(t *testing.T) { k.checkCrash(t, d, false) })
 	}
 	for _, d := range podDeaths {
-		t.Run("in a pod "+string(d.step), func(t *testing.T) { k.dies(t, d, true) })
+		t.Run("in a pod "+string(d.step), func(t *testing.T) { k.checkCrash(t, d, true) })
 	}
 	for _, id := range []string{steady, pod, "custom"} {
 		s := k.f.status(id)
@@ -171,7 +171,7 @@ func (k *crashTest) arm(s crash.Step) {
 	}
 }
 
-func (k *crashTest) dies(t *testing.T, d death, pod bool) {
+func (k *crashTest) checkCrash(t *testing.T, d death, pod bool) {
 	outer := k.T
 	k.T = t
 	defer func() { k.T = outer }()
@@ -194,7 +194,7 @@ func (k *crashTest) dies(t *testing.T, d death, pod bool) {
 		}
 		k.victim.start()
 	}
-	k.over(id)
+	k.awaitCleanup(id)
 	s := k.f.status(id)
 	if d.kill && s.GetState() != mesos.TaskState_TASK_KILLED {
 		t.Errorf("the task should have been killed, got %v", s)
@@ -204,8 +204,8 @@ func (k *crashTest) dies(t *testing.T, d death, pod bool) {
 	}
 }
 
-// over waits until a task has terminated and its resources are cleaned up.
-func (k *crashTest) over(id string) {
+// awaitCleanup waits until a task has terminated and its resources are cleaned up.
+func (k *crashTest) awaitCleanup(id string) {
 	k.Helper()
 	k.f.end(id)
 	var left []string
@@ -214,9 +214,9 @@ func (k *crashTest) over(id string) {
 			k.Logf("left: %v", left)
 		}
 	}()
-	await(k.T, "the cleanup of the resources of "+id, func() bool { left = k.left(); return len(left) == 0 })
-	if n := k.f.count(func() int { return len(k.f.ends[id]) }); n != 1 {
-		k.Errorf("%d terminal updates for %s: %v", n, id, k.f.saw(id))
+	await(k.T, "the cleanup of the resources of "+id, func() bool { left = k.leftovers(); return len(left) == 0 })
+	if n := k.f.count(func() int { return len(k.f.terminalUpdates[id]) }); n != 1 {
+		k.Errorf("%d terminal updates for %s: %v", n, id, k.f.statesOf(id))
 	}
 	runs, last := k.runs(id), k.f.status(id).GetState()
 	if runs > 1 || last == mesos.TaskState_TASK_FINISHED && runs != 1 || last == mesos.TaskState_TASK_DROPPED && runs != 0 {
@@ -233,9 +233,9 @@ func (k *crashTest) runs(id string) int {
 	return strings.Count(string(text), "ran\n")
 }
 
-// left returns the host resources that were created during the test and still exist.
-func (k *crashTest) left() (left []string) {
-	for what := range k.made() {
+// leftovers returns the host resources that were created during the test and still exist.
+func (k *crashTest) leftovers() (left []string) {
+	for what := range k.heldResources() {
 		if !k.before[what] {
 			left = append(left, what)
 		}
@@ -243,8 +243,8 @@ func (k *crashTest) left() (left []string) {
 	return left
 }
 
-// made returns all host resources that the victim holds for its containers.
-func (k *crashTest) made() map[string]bool {
+// heldResources returns all host resources that the victim holds for its containers.
+func (k *crashTest) heldResources() map[string]bool {
 	found := map[string]bool{}
 	add := func(what, pattern string) {
 		list, _ := filepath.Glob(pattern) // the pattern is valid

@@ -21,7 +21,7 @@ func TestManualCurlExamples(t *testing.T) {
 		code, _, _ := strings.Cut(block, "```")
 		script += code
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*testTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "sh", "-c", script)
 	cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "API=http://"+c.nodes[0].API())

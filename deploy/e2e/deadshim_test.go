@@ -51,7 +51,7 @@ func (d *daemon) killShim(id *mesos.ContainerID) {
 // container's ID in the form that API calls use.
 func (f *framework) ofEveryKind(t *testing.T, d *daemon, suffix string) (pids map[string]int, nested string) {
 	t.Helper()
-	o := f.wants(2, 1024, false)
+	o := f.awaitOfferWith(2, 1024, false)
 	plain, parent, own := task(o, "plain"+suffix, "sleep 1000"), task(o, "parent"+suffix, "sleep 1000"), task(o, "custom"+suffix, "")
 	custom(t, "e"+suffix)(own)
 	err := f.session.Accept(t.Context(), 0, []*mesos.OfferID{o.GetId()}, client.Launch(plain, parent, own),
@@ -82,7 +82,7 @@ func (f *framework) lost(pids map[string]int, ids ...string) {
 		if !withItsGroup && (s.GetState() != mesos.TaskState_TASK_FAILED || s.GetReason() != mesos.TaskStatus_REASON_EXECUTOR_TERMINATED || s.GetMessage() == "") {
 			f.t.Errorf("%v", s)
 		}
-		if n := f.count(func() int { return len(f.ends[id]) }); n != 1 {
+		if n := f.count(func() int { return len(f.terminalUpdates[id]) }); n != 1 {
 			f.t.Errorf("got %d terminal updates for %s, want 1", n, id)
 		}
 		await(f.t, "the process of "+id+" to end", func() bool { return arguments(fmt.Sprint("/proc/", pids[id])) == "" })

@@ -54,7 +54,7 @@ func TestDevelopmentCluster(t *testing.T) {
 		if code := dev.exit(); code != 0 {
 			t.Errorf("exit code %d: %s%s", code, dev.out.String(), dev.err.String())
 		}
-		if found := about(dir); len(found) > 0 {
+		if found := referencesTo(dir); len(found) > 0 {
 			t.Errorf("leftovers after exit: %v", found)
 		}
 		if err := left.cmd.Process.Kill(); err != nil {
@@ -92,8 +92,8 @@ func output(t *testing.T, args ...string) []byte {
 	return out
 }
 
-// about lists the processes and mounts that refer to a directory.
-func about(dir string) (found []string) {
+// referencesTo lists the processes and mounts that refer to a directory.
+func referencesTo(dir string) (found []string) {
 	processes, _ := filepath.Glob("/proc/[0-9]*/cmdline") // processes may exit concurrently
 	for _, p := range processes {
 		if text, err := os.ReadFile(p); err == nil && strings.Contains(string(text), dir) {

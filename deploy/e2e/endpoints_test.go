@@ -17,9 +17,9 @@ import (
 	"muster/node/client"
 )
 
-// lacks returns the keys that are missing from v. A key is a dotted path through nested objects. In an array, at least
+// missingKeys returns the keys that are missing from v. A key is a dotted path through nested objects. In an array, at least
 // one element must contain the rest of the path.
-func lacks(v any, keys ...string) (missing []string) {
+func missingKeys(v any, keys ...string) (missing []string) {
 	for _, key := range keys {
 		if !has(v, strings.Split(key, ".")) {
 			missing = append(missing, key)
@@ -73,13 +73,13 @@ func oldEndpoints(t *testing.T, d *daemon) {
 						t.Fatalf("%s: %v in %.300s", url, err, text)
 					}
 				}
-				if missing := lacks(v, strings.Fields(keys)...); len(missing) > 0 {
+				if missing := missingKeys(v, strings.Fields(keys)...); len(missing) > 0 {
 					t.Errorf("%s lacks %v: %.300s", url, missing, text)
 				}
 			}
 		}
 	}
-	shapes(t, d, f)
+	checkValueFormats(t, d, f)
 	code, header, text := send(t, http.MethodGet, "http://"+d.API()+"/state", map[string]string{"Accept-Encoding": "gzip"}, nil)
 	if code != http.StatusOK || header.Get("Content-Length") != strconv.Itoa(len(text)) {
 		t.Errorf("compressed response: status %d, Content-Length %q, body of %d bytes",
@@ -87,8 +87,8 @@ func oldEndpoints(t *testing.T, d *daemon) {
 	}
 }
 
-// shapes checks the value formats that tools rely on.
-func shapes(t *testing.T, d *daemon, f *framework) {
+// checkValueFormats checks the value formats that tools rely on.
+func checkValueFormats(t *testing.T, d *daemon, f *framework) {
 	var state struct {
 		Leader string
 		Slaves []struct {
@@ -147,7 +147,7 @@ func agentEndpoints(t *testing.T, d *daemon) {
 					t.Fatalf("%s: %v in %.300s", url, err, text)
 				}
 			}
-			if missing := lacks(v, strings.Fields(keys)...); len(missing) > 0 {
+			if missing := missingKeys(v, strings.Fields(keys)...); len(missing) > 0 {
 				t.Errorf("%s lacks %v: %.300s", url, missing, text)
 			}
 		}
@@ -158,7 +158,7 @@ func agentEndpoints(t *testing.T, d *daemon) {
 func confinement(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.Protobuf, nil)
 	f.begin("other", "echo secret-of-another > kept; sleep 1000")
-	d.wrote(f.id(), "other", "kept", "secret")
+	d.awaitOutput(f.id(), "other", "kept", "secret")
 	other := d.sandbox(f.id(), "other")
 	escape := strings.Repeat("../", 16)
 	f.begin("thief", strings.Join([]string{
@@ -166,7 +166,7 @@ func confinement(t *testing.T, d *daemon) {
 		"ln -s " + other + " other", "ln -s ../../../other/runs/latest/kept beside", "ln -s /proc/self/root/etc/shadow proc", "ln -s . dot",
 		"ln -s loop loop", "mkfifo fifo", "ln -s " + d.Dir + " node", "ln /mnt/mesos/sandbox/inside hard", "ln -s sub/../../../.. far", "echo done > ready", "sleep 1000",
 	}, "; "))
-	d.wrote(f.id(), "thief", "ready", "done")
+	d.awaitOutput(f.id(), "thief", "ready", "done")
 	fifoIsNoTrap(t, d, f)
 	base := "/frameworks/" + f.id() + "/executors/thief/runs/latest"
 	for _, name := range []string{"inside", "link", "dot/link", "hard"} {

@@ -19,7 +19,7 @@ func (d *daemon) execIn(stdin string, args ...string) (stdout, stderr string, co
 	c := exec.Command(binary, append([]string{"exec", "--api", d.API()}, args...)...)
 	var out, err bytes.Buffer
 	c.Stdin, c.Stdout, c.Stderr = strings.NewReader(stdin), &out, &err
-	begun := time.AfterFunc(patience, func() { _ = c.Process.Kill() })
+	begun := time.AfterFunc(testTimeout, func() { _ = c.Process.Kill() })
 	defer begun.Stop()
 	_ = c.Run() // the exit code is returned below
 	return out.String(), err.String(), c.ProcessState.ExitCode()

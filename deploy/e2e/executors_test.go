@@ -37,8 +37,8 @@ func custom(t *testing.T, id string) func(*mesos.TaskInfo) {
 	}
 }
 
-// tell sends an executor a message.
-func (f *framework) tell(agent *mesos.AgentID, executor, text string) {
+// messageExecutor sends an executor a message.
+func (f *framework) messageExecutor(agent *mesos.AgentID, executor, text string) {
 	f.t.Helper()
 	if err := f.send(agent, executor, text); err != nil {
 		f.t.Fatalf("MESSAGE: %v", err)
@@ -51,7 +51,7 @@ func (f *framework) send(agent *mesos.AgentID, executor, text string) error {
 	}})
 }
 
-func (f *framework) heard(text string) bool {
+func (f *framework) receivedMessage(text string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, m := range f.messages {
@@ -86,8 +86,8 @@ func TestCustomExecutor(t *testing.T) {
 	if first.GetContainerId().GetValue() != second.GetContainerId().GetValue() {
 		t.Errorf("the tasks run in different containers: %v and %v", first.GetContainerId(), second.GetContainerId())
 	}
-	f.tell(agent, "e", "hello")
-	await(t, "the message sent back", func() bool { return f.heard("hello") })
+	f.messageExecutor(agent, "e", "hello")
+	await(t, "the message sent back", func() bool { return f.receivedMessage("hello") })
 	code, text := get(t, "http://"+home.AgentAPI()+"/state")
 	if code != http.StatusOK || !strings.Contains(text, `"id":"e","name":"of the tests"`) || !strings.Contains(text, `"type":"CUSTOM"`) {
 		t.Errorf("/state: %d %s", code, text)
@@ -100,9 +100,9 @@ func TestCustomExecutor(t *testing.T) {
 	home.start()
 	await(t, "a message through the new daemon", func() bool {
 		_ = f.send(agent, "e", "again") // retried until the agent is back
-		return f.heard("again")
+		return f.receivedMessage("again")
 	})
-	f.tell(agent, "e", "finish t1")
+	f.messageExecutor(agent, "e", "finish t1")
 	f.in(mesos.TaskState_TASK_FINISHED, "t1")
 	if s := f.status("t2").GetState(); s != mesos.TaskState_TASK_RUNNING {
 		t.Errorf("t2 is %v", s)
@@ -112,7 +112,7 @@ func TestCustomExecutor(t *testing.T) {
 	if pid != first.GetExecutorPid() || pid == 0 {
 		t.Errorf("the executor's PID changed from %d to %d", first.GetExecutorPid(), pid)
 	}
-	f.tell(agent, "e", "exit 3")
+	f.messageExecutor(agent, "e", "exit 3")
 	f.in(mesos.TaskState_TASK_FAILED, "t2", "t3")
 	if r := f.status("t2").GetReason(); r != mesos.TaskStatus_REASON_EXECUTOR_TERMINATED {
 		t.Errorf("t2 failed with reason %v, want REASON_EXECUTOR_TERMINATED", r)
@@ -168,7 +168,7 @@ func TestThirdPartyExecutor(t *testing.T) {
 	c := newCluster(t, 1)
 	for i, codec := range []string{"protobuf", "json"} {
 		out := &buffer{}
-		ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
 		defer cancel()
 		cmd := exec.CommandContext(ctx, filepath.Join(clients, "example-scheduler"), "-url", "http://"+c.nodes[0].API()+"/api/v1/scheduler",
 			"-tasks", "3", "-executor", filepath.Join(clients, "example-executor"), "-exec.image", "", "-cpu", "0.1", "-codec", codec,

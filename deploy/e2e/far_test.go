@@ -36,7 +36,7 @@ func machinesOver(t *testing.T, distance *hosts.Distance, trip func(i, j int) ti
 	for i, name := range names {
 		m := unplugged(t, dir, name, fmt.Sprintf("198.18.0.%d", i+1))
 		for j, other := range all {
-			distance.Apart(netip.MustParseAddr(m.address), netip.MustParseAddr(other.address), trip(j, i)/2)
+			distance.SetDelay(netip.MustParseAddr(m.address), netip.MustParseAddr(other.address), trip(j, i)/2)
 		}
 		if err := distance.Plug(m.Host, m.address+"/24"); err != nil {
 			t.Fatal(err)
@@ -83,19 +83,19 @@ func TestOperationsSucceedWithHighLatency_Long(t *testing.T) {
 	}
 	defer nodes.Close()
 	large := client.Variable{Name: "large", Version: "1", Value: make([]byte, 900<<10)}
-	awaitFor(t, 4*patience, "a large entry to be committed through a follower", func() bool {
+	awaitFor(t, 4*testTimeout, "a large entry to be committed through a follower", func() bool {
 		return nodes.StoreVariable(t.Context(), "/far", large, "") == nil
 	})
 
 	var token struct{ Token string }
 	await(t, "a token", func() bool {
-		out, err := leader.tries("token", "create", "-o", "json")
+		out, err := leader.tryLocal("token", "create", "-o", "json")
 		return err == nil && json.Unmarshal(out, &token) == nil
 	})
 	moved := allBut(all, leader)[0]
 	moved.kill()
 	await(t, "a member to find the others through this node", func() bool {
-		_, err := moved.tries("join", token.Token)
+		_, err := moved.tryLocal("join", token.Token)
 		return err == nil
 	})
 }
@@ -114,7 +114,7 @@ func TestVotersNearEachOtherArePreferred_Long(t *testing.T) {
 		}
 		return 100 * time.Millisecond
 	}, names...)
-	awaitFor(t, 6*patience, "all nodes other than the leader to become voters", func() bool {
+	awaitFor(t, 6*testTimeout, "all nodes other than the leader to become voters", func() bool {
 		m, err := all[0].daemon.Members(t.Context())
 		return err == nil && m.LeaderName() != "" && !slices.ContainsFunc(m.Nodes, func(n cluster.Member) bool {
 			return site(n.Name) == site(m.LeaderName()) && n.Role != "leader" && n.Role != "voter"
@@ -136,7 +136,7 @@ func TestLargeTransfersShareSlowLink_Long(t *testing.T) {
 	all := machinesOver(t, lines, func(int, int) time.Duration { return 200 * time.Millisecond }, "koeln", "lagos", "perth")
 	term := lastingTerm(t, all[0], 10*time.Second)
 	follower := allBut(all, settle(t, all))[0]
-	lines.Thin(64 << 10)
+	lines.LimitRate(64 << 10)
 	nodes, err := follower.daemon.Client(client.Config{})
 	if err != nil {
 		t.Fatal(err)
@@ -151,7 +151,7 @@ func TestLargeTransfersShareSlowLink_Long(t *testing.T) {
 	go func() {
 		err := nodes.StoreVariable(t.Context(), "/far", large, "")
 		if err == nil {
-			_, err = follower.tries("snapshot", "save", saved, "--key", key)
+			_, err = follower.tryLocal("snapshot", "save", saved, "--key", key)
 		}
 		done <- err
 	}()
@@ -176,7 +176,7 @@ func TestLargeTransfersShareSlowLink_Long(t *testing.T) {
 func lastingTerm(t *testing.T, asked *machine, long time.Duration) (term uint64) {
 	t.Helper()
 	since := time.Now()
-	awaitFor(t, 3*patience, "a term that lasts for "+long.String(), func() bool {
+	awaitFor(t, 3*testTimeout, "a term that lasts for "+long.String(), func() bool {
 		m, err := asked.daemon.Members(t.Context())
 		if err != nil || m.Term != term {
 			term, since = m.Term, time.Now()

@@ -20,8 +20,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// packed returns a gzipped tar archive that contains one executable.
-func packed(t *testing.T, name, program string) []byte {
+// executableArchive returns a gzipped tar archive that contains one executable.
+func executableArchive(t *testing.T, name, program string) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	z := gzip.NewWriter(&out)
@@ -45,7 +45,7 @@ func packed(t *testing.T, name, program string) []byte {
 // even after a daemon restart.
 func TestFetchedArchiveIsCached_Long(t *testing.T) {
 	t.Parallel()
-	archive := packed(t, "tools/greet", "#!/bin/sh\necho good day\n")
+	archive := executableArchive(t, "tools/greet", "#!/bin/sh\necho good day\n")
 	sum := sha256.Sum256(archive)
 	var asked atomic.Int32
 	stuck := make(chan struct{})
@@ -74,15 +74,15 @@ func TestFetchedArchiveIsCached_Long(t *testing.T) {
 	good := server.URL + "/tools.tar.gz#sha256=" + hex.EncodeToString(sum[:])
 	f.launchOne("first", "tools/greet; id -un; stat -c %U tools/greet", with(good))
 	f.in(mesos.TaskState_TASK_FINISHED, "first")
-	d.wrote(f.id(), "first", "stdout", "good day\nnobody\nnobody\n")
-	d.wrote(f.id(), "first", "stderr", "through the cache", "Unpacked")
+	d.awaitOutput(f.id(), "first", "stdout", "good day\nnobody\nnobody\n")
+	d.awaitOutput(f.id(), "first", "stderr", "through the cache", "Unpacked")
 	d.Kill()
 	d.start()
 	c.settled()
 	f = subscribe(t, d, client.JSON, nil) // the previous stream closed with the daemon
 	f.launchOne("second", "tools/greet", with(good))
 	f.in(mesos.TaskState_TASK_FINISHED, "second")
-	d.wrote(f.id(), "second", "stderr", "from the cache")
+	d.awaitOutput(f.id(), "second", "stderr", "from the cache")
 	if n := asked.Load(); n != 1 {
 		t.Errorf("the server got %d requests, want 1", n)
 	}
@@ -114,7 +114,7 @@ func TestFetchedArchiveIsCached_Long(t *testing.T) {
 			t.Errorf("%s: %v", id, s)
 		}
 	}
-	d.wrote(f.id(), "wrong", "stderr", "its sha256 is")
+	d.awaitOutput(f.id(), "wrong", "stderr", "its sha256 is")
 	f.launchOne("stuck", "true", with(server.URL+"/stuck"))
 	f.in(mesos.TaskState_TASK_STARTING, "stuck")
 	if err := f.session.Kill(t.Context(), &mesos.TaskID{Value: proto.String("stuck")}, nil); err != nil {

@@ -17,7 +17,7 @@ import (
 func TestSandboxesAreDeletedUnderDiskPressure(t *testing.T) {
 	c := newCluster(t, 1)
 	d := c.nodes[0]
-	d.again("--gc-disk-headroom", "1", "--disk-watch-interval", "100ms")
+	d.restartWith("--gc-disk-headroom", "1", "--disk-watch-interval", "100ms")
 	c.settled()
 	f := subscribe(t, d, client.JSON, nil)
 	f.begin("stays", "sleep 1000")
@@ -42,7 +42,7 @@ func TestTaskOverDiskQuotaIsKilled(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	d := c.nodes[0]
-	d.again("--enforce-container-disk-quota", "--container-disk-watch-interval", "100ms")
+	d.restartWith("--enforce-container-disk-quota", "--container-disk-watch-interval", "100ms")
 	c.settled()
 	f := subscribe(t, d, client.JSON, nil)
 	with := func(info *mesos.TaskInfo) {

@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	idlers  = 10_000
-	readers = 4
-	bound   = 512 << 20 // limit for the daemon's memory under the full load, in bytes
+	idlers      = 10_000
+	readers     = 4
+	memoryLimit = 512 << 20 // limit for the daemon's memory under the full load, in bytes
 )
 
 // flood checks that misbehaving clients neither block a working framework nor inflate the daemon's memory.
@@ -48,7 +48,7 @@ func flood(t *testing.T, d *daemon) {
 	f.in(mesos.TaskState_TASK_FINISHED, "among-idlers")
 	crowded := d.rss()
 	t.Logf("RSS: %d MB at first, %d MB with slow readers, %d MB with %d more connections", before>>20, full>>20, crowded>>20, idlers)
-	if max(crowded, full) > bound {
+	if max(crowded, full) > memoryLimit {
 		t.Errorf("the daemon uses too much memory: %d MB", max(crowded, full)>>20)
 	}
 	for _, r := range slow { // the server disconnects them after 30 seconds, before or after this read
@@ -94,7 +94,7 @@ func neverRead(t *testing.T, d *daemon) (list []net.Conn) {
 
 func dial(t *testing.T, d *daemon) net.Conn {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", d.API(), patience)
+	conn, err := net.DialTimeout("tcp", d.API(), testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +152,7 @@ func slowReader(t *testing.T, d *daemon, conn net.Conn) *http.Response {
 	if _, err := io.WriteString(conn, "POST /api/v1/scheduler HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: "+strconv.Itoa(len(body))+"\r\n\r\n"+body); err != nil {
 		t.Fatal(err)
 	}
-	_ = conn.SetReadDeadline(time.Now().Add(3 * patience))
+	_ = conn.SetReadDeadline(time.Now().Add(3 * testTimeout))
 	r, err := http.ReadResponse(bufio.NewReaderSize(conn, 16), nil)
 	if err != nil || r.StatusCode != http.StatusOK {
 		t.Fatalf("subscribe: %v", err)

@@ -21,17 +21,17 @@ type framework struct {
 	cancel  context.CancelFunc
 	ended   chan struct{} // closed when the stream has closed
 
-	mu         sync.Mutex
-	subscribed int
-	offers     map[string]*mesos.Offer
-	rescinded  int
-	states     map[string][]mesos.TaskState // states by task, in order of arrival
-	last       map[string]*mesos.TaskStatus
-	ends       map[string]map[string]bool // UUIDs of terminal updates, by task
-	failures   int
-	failed     *scheduler.Event_Failure // latest FAILURE event
-	messages   []string                 // messages from executors
-	inverse    *mesos.InverseOffer      // latest inverse offer
+	mu              sync.Mutex
+	subscribed      int
+	offers          map[string]*mesos.Offer
+	rescinded       int
+	states          map[string][]mesos.TaskState // states by task, in order of arrival
+	last            map[string]*mesos.TaskStatus
+	terminalUpdates map[string]map[string]bool // UUIDs of terminal updates, by task
+	failures        int
+	failed          *scheduler.Event_Failure // latest FAILURE event
+	messages        []string                 // messages from executors
+	inverse         *mesos.InverseOffer      // latest inverse offer
 }
 
 // subscribe connects a new framework to d. If mend is not nil, it can modify the FrameworkInfo.
@@ -56,7 +56,7 @@ func subscribe(t *testing.T, d *daemon, format client.Format, mend func(*mesos.F
 	f := &framework{
 		t: t, session: s, cancel: cancel, ended: make(chan struct{}),
 		offers: map[string]*mesos.Offer{}, states: map[string][]mesos.TaskState{}, last: map[string]*mesos.TaskStatus{},
-		ends: map[string]map[string]bool{},
+		terminalUpdates: map[string]map[string]bool{},
 	}
 	go f.listen(ctx)
 	t.Cleanup(f.teardown)
@@ -112,10 +112,10 @@ func (f *framework) note(e *scheduler.Event) {
 		f.states[id] = append(f.states[id], s.GetState())
 		f.last[id] = s
 		if s.GetState().Terminal() {
-			if f.ends[id] == nil {
-				f.ends[id] = map[string]bool{}
+			if f.terminalUpdates[id] == nil {
+				f.terminalUpdates[id] = map[string]bool{}
 			}
-			f.ends[id][string(s.GetUuid())] = true
+			f.terminalUpdates[id][string(s.GetUuid())] = true
 		}
 	case scheduler.Event_FAILURE:
 		f.failures++
@@ -133,7 +133,7 @@ func (f *framework) count(read func() int) int {
 
 // teardown removes the framework and kills its tasks.
 func (f *framework) teardown() {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if err := f.session.Teardown(ctx); err != nil {
 		f.t.Logf("teardown: %v", err)
@@ -191,7 +191,7 @@ func (f *framework) launch(host, prefix string, n int, command string) []string 
 		ids = append(ids, id)
 		infos = append(infos, task(o, id, command))
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if err := f.session.Accept(ctx, 0, []*mesos.OfferID{o.GetId()}, client.Launch(infos...)); err != nil {
 		f.t.Fatalf("accept: %v", err)

@@ -41,11 +41,11 @@ func TestSingleNodeAPI(t *testing.T) {
 		{"network checks report results and kill unhealthy tasks", checksOverTheNetwork},
 		{"command checks see the files of their task", checksByCommand},
 		{"CPU time matches the kernel's accounting", measured},
-		{"run reports how its tasks exit", runEnds},
+		{"run reports how its tasks exit", runReportsExit},
 		{"run follows the output of its tasks", runFollows},
 		{"run kills its tasks on Ctrl-C", runInterrupted},
 		{"logs follows a task until it exits", logsFollow},
-		{"events reports task updates as they happen", eventsTell},
+		{"events reports task updates as they happen", eventsReportTasks},
 		{"all JSON output is valid", outputs},
 	} {
 		t.Run(one.name, func(t *testing.T) {
@@ -84,7 +84,7 @@ func send(t *testing.T, method, url string, header map[string]string, body io.Re
 	for k, v := range header {
 		r.Header.Set(k, v)
 	}
-	h := http.Client{Timeout: patience, Transport: &http.Transport{DisableCompression: true, DisableKeepAlives: true}}
+	h := http.Client{Timeout: testTimeout, Transport: &http.Transport{DisableCompression: true, DisableKeepAlives: true}}
 	resp, err := h.Do(r)
 	if err != nil {
 		t.Fatalf("%s %s: %v", method, url, err)
@@ -121,8 +121,8 @@ func (d *daemon) touch(framework, task, name string) {
 	}
 }
 
-// wrote waits until a file in a task's sandbox contains all texts, and returns its contents.
-func (d *daemon) wrote(framework, task, name string, texts ...string) string {
+// awaitOutput waits until a file in a task's sandbox contains all texts, and returns its contents.
+func (d *daemon) awaitOutput(framework, task, name string, texts ...string) string {
 	d.t.Helper()
 	file := filepath.Join(d.sandbox(framework, task), name)
 	var all string
@@ -166,8 +166,8 @@ func (f *framework) launchAt(host, id, command string, mend ...func(*mesos.TaskI
 // id returns the framework ID.
 func (f *framework) id() string { return f.session.FrameworkID().GetValue() }
 
-// saw returns the states that a task went through.
-func (f *framework) saw(id string) []mesos.TaskState {
+// statesOf returns the states that a task went through.
+func (f *framework) statesOf(id string) []mesos.TaskState {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var out []mesos.TaskState

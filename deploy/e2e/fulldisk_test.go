@@ -66,7 +66,7 @@ func TestNodeWithAFullDisk_Long(t *testing.T) {
 	room := fill(t, dir)
 	d.touch(f.id(), "plain", "go")
 	touch(t, d.podFile(f.id(), "nested", "go"))
-	f.tell(f.status("custom").GetAgentId(), "e", "finish custom") // its update is written to the reserved space
+	f.messageExecutor(f.status("custom").GetAgentId(), "e", "finish custom") // its update is written to the reserved space
 	f.in(mesos.TaskState_TASK_FINISHED, "custom")
 	d.isFull()
 	out, err := command("doctor", "--dir", d.Dir, "--api", d.API(), "-o", "json")
@@ -80,7 +80,7 @@ func TestNodeWithAFullDisk_Long(t *testing.T) {
 	d.isFull()
 	again := subscribe(t, d, client.JSON, func(info *mesos.FrameworkInfo) { info.Id = f.session.FrameworkID() })
 	for _, id := range []string{"plain", "later", "nested"} {
-		if states := again.saw(id); slices.ContainsFunc(states, mesos.TaskState.Terminal) {
+		if states := again.statesOf(id); slices.ContainsFunc(states, mesos.TaskState.Terminal) {
 			t.Errorf("%s reported states %v, although its terminal state could not be checkpointed", id, states)
 		}
 	}

@@ -20,7 +20,7 @@ func hostile(t *testing.T, d *daemon) {
 	pid := d.PID()
 	f := subscribe(t, d, client.Protobuf, nil)
 	f.begin("neighbour", "while :; do echo step; sleep 0.05; done")
-	d.wrote(f.id(), "neighbour", "stdout", "step")
+	d.awaitOutput(f.id(), "neighbour", "stdout", "step")
 	neighbour := tasksOf(t, d, "neighbour")["neighbour"].PID
 	abstract(t, d)
 
@@ -39,14 +39,14 @@ func hostile(t *testing.T, d *daemon) {
 		thief := start("thief", fmt.Sprintf(
 			`for r in "" /proc/[0-9]*/root /proc/[0-9]*/cwd; do ls -A $r%[1]s 2>/dev/null; cat $r%[1]s/*.key $r%[1]s/agent/* 2>/dev/null; done; echo looked; sleep 1000`, d.Dir))
 		before := steps(t, d, f.id())
-		d.wrote(f.id(), flood, "stderr", "flooded")
-		d.wrote(f.id(), storm, "stdout", "stormed")
-		d.wrote(f.id(), thief, "stdout", "looked")
+		d.awaitOutput(f.id(), flood, "stderr", "flooded")
+		d.awaitOutput(f.id(), storm, "stdout", "stormed")
+		d.awaitOutput(f.id(), thief, "stdout", "looked")
 		await(t, "the neighbour's progress", func() bool { return steps(t, d, f.id()) >= before+20 })
-		if out := d.wrote(f.id(), storm, "stdout"); strings.Contains(out, "hit") {
+		if out := d.awaitOutput(f.id(), storm, "stdout"); strings.Contains(out, "hit") {
 			t.Errorf("a task of %s has signalled the host's processes", user)
 		}
-		out := d.wrote(f.id(), thief, "stdout")
+		out := d.awaitOutput(f.id(), thief, "stdout")
 		if strings.ReplaceAll(out, "agent\n", "") != "looked\n" { // only the path to its own sandbox is visible
 			t.Errorf("a task of %s has read from the data directory:\n%s", user, out)
 		}
@@ -75,7 +75,7 @@ func hostile(t *testing.T, d *daemon) {
 
 // steps returns the neighbouring task's progress count.
 func steps(t *testing.T, d *daemon, framework string) int {
-	return strings.Count(d.wrote(framework, "neighbour", "stdout"), "step\n")
+	return strings.Count(d.awaitOutput(framework, "neighbour", "stdout"), "step\n")
 }
 
 // abstract fails the test if the daemon listens on an abstract Unix socket. Only the network namespace protects such a
@@ -155,7 +155,7 @@ func callsOfTasks(t *testing.T, d *daemon) {
 		curl -s -d frameworkId=%[3]s http://%[1]s/teardown; echo
 		bash -c 'exec 3<>/dev/tcp/%[4]s && printf "POST /teardown HTTP/1.1\r\nHost: x\r\nContent-Length: %[5]d\r\n\r\nframeworkId=%[3]s" >&3'; echo called; sleep 1000`,
 		d.API(), d.AgentAPI(), f.id(), strings.Replace(d.API(), ":", "/", 1), len("frameworkId="+f.id())))
-	out := d.wrote(f.id(), "caller", "stdout", "called")
+	out := d.awaitOutput(f.id(), "caller", "stdout", "called")
 	if !strings.HasPrefix(out, "403\n403\n403\n200\nTasks may not call this API without credentials") {
 		t.Errorf("the API accepted a task's request without credentials:\n%s", out)
 	}

@@ -84,9 +84,9 @@ func TestTasksRunImages(t *testing.T) {
 	const rest = "\n/srv\nuid=700 gid=701 groups=[]\nOWN=task\nIMAGE=image\ndev etc look mnt proc srv sys tmp\n"
 	run(of("mesos", mesosImage(full)), of("docker", dockerImage(full, "workdir=/own", "user=5:6"), "cat", "/none"))
 	f.in(mesos.TaskState_TASK_FINISHED, "mesos", "docker")
-	d.wrote(f.id(), "mesos", "stdout", "/look "+sees+"cat /etc/passwd"+rest+"ann:x:700:701::/:/x\n")
-	d.wrote(f.id(), "docker", "stdout", "/look "+sees+"cat /none\n/own\nuid=5 gid=6 groups=[]\nOWN=task\nIMAGE=image\n.dockerenv dev etc look mnt own proc sys tmp\ncat: open /none: no such file or directory\n")
-	if n := r.Asked("GET /v2/tests/look/blobs/"); n != 3 {
+	d.awaitOutput(f.id(), "mesos", "stdout", "/look "+sees+"cat /etc/passwd"+rest+"ann:x:700:701::/:/x\n")
+	d.awaitOutput(f.id(), "docker", "stdout", "/look "+sees+"cat /none\n/own\nuid=5 gid=6 groups=[]\nOWN=task\nIMAGE=image\n.dockerenv dev etc look mnt own proc sys tmp\ncat: open /none: no such file or directory\n")
+	if n := r.Requests("GET /v2/tests/look/blobs/"); n != 3 {
 		t.Errorf("two concurrent tasks fetched %d blobs, want a configuration and two layers", n)
 	}
 
@@ -110,8 +110,8 @@ func TestTasksRunImages(t *testing.T) {
 	f.in(mesos.TaskState_TASK_FAILED, "wrong", "nobody", "privileged")
 	run(of("fresh", fresh), of("saved", mesosImage("saved:2")), of("right", private("ann:s3cret")))
 	f.in(mesos.TaskState_TASK_FINISHED, "fresh", "saved", "right")
-	d.wrote(f.id(), "fresh", "stdout", "/look moved\n")
-	d.wrote(f.id(), "saved", "stdout", "/look args\n")
+	d.awaitOutput(f.id(), "fresh", "stdout", "/look moved\n")
+	d.awaitOutput(f.id(), "saved", "stdout", "/look args\n")
 	for id, why := range map[string]string{"wrong": `it rejected the credentials of user "ann"`, "nobody": "401 Unauthorized by registry " + r.Host, "privileged": "allow_privileged"} {
 		if s := f.status(id); !strings.Contains(s.GetMessage(), why) || s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED {
 			t.Errorf("%s: %v", id, s)
@@ -127,7 +127,7 @@ func TestTasksRunImages(t *testing.T) {
 	// Images in use survive a daemon crash and a prune. Unused images are deleted.
 	run(of("stays", mesosImage(full), "--", "sleep"))
 	f.in(mesos.TaskState_TASK_RUNNING, "stays")
-	d.again(append(d.Args, "--allow-privileged")...)
+	d.restartWith(append(d.Args, "--allow-privileged")...)
 	c.settled()
 	var left struct {
 		Images []struct {
@@ -150,7 +150,7 @@ func TestTasksRunImages(t *testing.T) {
 	mighty.GetDocker().Privileged = proto.Bool(true)
 	g.convert(o, client.Launch(imageTask(o, "mighty", mighty, "--", "cat", "/proc/self/status", "--", "attempt", "mount", "--", "attempt", "set the clock")))
 	g.in(mesos.TaskState_TASK_FINISHED, "mighty")
-	if out := d.wrote(g.id(), "mighty", "stdout", "clock: "); !strings.Contains(out, "NoNewPrivs:\t0\n") || !strings.Contains(out, "mount: done\n") || !strings.Contains(out, "clock: EPERM\n") {
+	if out := d.awaitOutput(g.id(), "mighty", "stdout", "clock: "); !strings.Contains(out, "NoNewPrivs:\t0\n") || !strings.Contains(out, "mount: done\n") || !strings.Contains(out, "clock: EPERM\n") {
 		t.Errorf("unexpected output of a privileged task:\n%s", out)
 	}
 	// Tear down through the operator API, because the stream closed with the daemon.

@@ -56,7 +56,7 @@ func TestFrameworksInJava_Long(t *testing.T) {
 	at := c.other(c.settled()).API()
 	run := func(version, want string, args ...string) {
 		t.Run(version+" "+args[0], func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+			ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
 			defer cancel()
 			out, err := inJava(t, ctx, version, args...).CombinedOutput()
 			if err != nil || !strings.Contains(string(out), want) {
@@ -86,7 +86,7 @@ func TestStateInJava_Long(t *testing.T) {
 		hosts = append(hosts, d.IP+":2181")
 	}
 	servers := strings.Join(hosts, ",")
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
 	defer cancel()
 	first, second := keeper(t, ctx, stated, servers, "/by/the/first"), keeper(t, ctx, last, "zk://"+servers, "/by/the/last")
 	levels := keeper(t, ctx, last, filepath.Join(t.TempDir(), "levels"))
@@ -134,7 +134,7 @@ func TestSparkCountsWhileTheLeaderDies_Long(t *testing.T) {
 	c := clusterOf(t, cluster.Config{Nodes: 3, Resources: "cpus:1;mem:2048;disk:4096"}) // one executor fits on each node
 	leader := c.settled()
 	spark := visible(t, absolute(t, filepath.Join(java, "spark")))
-	ctx, cancel := context.WithTimeout(t.Context(), 8*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 8*testTimeout)
 	defer cancel()
 	submit := "--master mesos://" + c.other(leader).API()
 	for setting, value := range map[string]string{

@@ -20,8 +20,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// borrowers is the cgroup for the tasks of these tests. Concurrent tests of other packages use sibling cgroups.
-var borrowers = fmt.Sprintf("muster/test-lending-%d", os.Getpid())
+// revocableCgroup is the cgroup for the tasks of these tests. Concurrent tests of other packages use sibling cgroups.
+var revocableCgroup = fmt.Sprintf("muster/test-lending-%d", os.Getpid())
 
 // lender starts one node with oversubscription enabled. Role web reserves 1.8 of two CPUs and six of seven units of
 // memory; unit is in MB. The node counts only two CPUs, on which muster's tasks have priority, so the results do not
@@ -31,7 +31,7 @@ func lender(t *testing.T, unit uint64, settings ...string) *daemon {
 	if runtime.NumCPU() < 2 {
 		t.Skip("needs two CPUs: one for non-revocable tasks and one for revocable tasks")
 	}
-	t.Setenv("MUSTER_CGROUPS_ROOT", borrowers) // also inherited by `muster purge`
+	t.Setenv("MUSTER_CGROUPS_ROOT", revocableCgroup) // also inherited by `muster purge`
 	resources := fmt.Sprintf("cpus(web):1.8;cpus:0.2;mem(web):%d;mem:%d;disk:4096", 6*unit, unit)
 	c := clusterOf(t, cluster.Config{Resources: resources, Args: append([]string{
 		"--oversubscription", "on", "--oversubscription-estimator", "share", "--oversubscription-step", "1s", "--oversubscription-horizon", "10s",
@@ -43,7 +43,7 @@ func lender(t *testing.T, unit uint64, settings ...string) *daemon {
 // outweigh gives muster's tasks CPU priority over everything else on this machine.
 func outweigh(t *testing.T) {
 	t.Helper()
-	restore, err := cluster.Outweigh(borrowers)
+	restore, err := cluster.Outweigh(revocableCgroup)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,8 +66,8 @@ func part(o *mesos.Offer, name string, amount float64, revocable bool) *mesos.Re
 	return nil
 }
 
-// wants waits for an offer with at least the given revocable or non-revocable resources.
-func (f *framework) wants(cpus, mem float64, revocable bool) *mesos.Offer {
+// awaitOfferWith waits for an offer with at least the given revocable or non-revocable resources.
+func (f *framework) awaitOfferWith(cpus, mem float64, revocable bool) *mesos.Offer {
 	f.t.Helper()
 	var found *mesos.Offer
 	await(f.t, fmt.Sprintf("an offer of cpus %v, mem %v, revocable: %v", cpus, mem, revocable), func() bool {
@@ -102,8 +102,8 @@ func (f *framework) run(o *mesos.Offer, tasks ...*mesos.TaskInfo) {
 	}
 }
 
-// tell unblocks a task that is waiting on its named pipe.
-func (d *daemon) tell(f *framework, task string) {
+// unblockTask unblocks a task that is waiting on its named pipe.
+func (d *daemon) unblockTask(f *framework, task string) {
 	d.t.Helper()
 	pipe := filepath.Join(d.sandbox(f.id(), task), "go")
 	await(d.t, "the pipe of "+task, func() bool {
@@ -120,8 +120,8 @@ func (d *daemon) tell(f *framework, task string) {
 	d.t.Cleanup(func() { w.Close() }) // keep it open, because the task may not have read yet
 }
 
-// lending is the response of /muster/v1/oversubscription.
-type lending struct {
+// oversubscriptionReport is the response of /muster/v1/oversubscription.
+type oversubscriptionReport struct {
 	Now struct {
 		Machine       amounts
 		Used          amounts
@@ -142,7 +142,7 @@ type amounts struct {
 	Mem  float64 `json:"mem_bytes"`
 }
 
-func (d *daemon) lending() (v lending) {
+func (d *daemon) oversubscription() (v oversubscriptionReport) {
 	d.t.Helper()
 	if err := d.JSON(d.t.Context(), "/muster/v1/oversubscription", &v); err != nil {
 		d.t.Logf("oversubscription: %v", err) // the caller retries
@@ -150,8 +150,8 @@ func (d *daemon) lending() (v lending) {
 	return v
 }
 
-// place returns the index of the first correction with the given action, or -1. A non-empty task must match too.
-func (l lending) place(action, task string) int {
+// indexOf returns the index of the first correction with the given action, or -1. A non-empty task must match too.
+func (l oversubscriptionReport) indexOf(action, task string) int {
 	for i, c := range l.Corrections {
 		if c.Action == action && (task == "" || c.Task == task) {
 			return i
@@ -221,11 +221,11 @@ func owner(t *testing.T, d *daemon) *framework {
 	return subscribe(t, d, client.JSON, func(info *mesos.FrameworkInfo) { info.Roles = []string{"web"} })
 }
 
-// unhurt checks that the tasks were only ever starting or running.
-func (f *framework) unhurt(ids ...string) {
+// checkUndisturbed checks that the tasks were only ever starting or running.
+func (f *framework) checkUndisturbed(ids ...string) {
 	f.t.Helper()
 	for _, id := range ids {
-		for _, s := range f.saw(id) {
+		for _, s := range f.statesOf(id) {
 			if s != mesos.TaskState_TASK_STARTING && s != mesos.TaskState_TASK_RUNNING {
 				f.t.Errorf("%s was %v: %s", id, s, f.status(id).GetMessage())
 			}
@@ -248,7 +248,7 @@ func (f *framework) evicted(id, why string) {
 func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 	d := lender(t, 1024)
 	web := owner(t, d)
-	o := web.wants(1.8, 6144, false)
+	o := web.awaitOfferWith(1.8, 6144, false)
 	if part(o, "cpus", 0.001, true) != nil {
 		t.Fatalf("a framework without the capability was offered revocable resources: %v", o.GetResources())
 	}
@@ -260,7 +260,7 @@ func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 	outweigh(t)
 
 	b := batch(t, d)
-	o = b.wants(0.9, 128, true)
+	o = b.awaitOfferWith(0.9, 128, true)
 	if got := scalarOf(o, "cpus", false); got > 0.2 {
 		t.Errorf("the offer also contains %v non-revocable CPUs that other tasks have reserved", got)
 	}
@@ -276,32 +276,32 @@ func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 	if how := d.idle("server"); how != "" {
 		t.Errorf("the non-revocable task has the lowest %s", how)
 	}
-	b.wants(0.01, 0, true) // removes the offer from the list without declining it
+	b.awaitOfferWith(0.01, 0, true) // removes the offer from the list without declining it
 	rescinded := b.count(func() int { return b.rescinded })
 
 	// Revocable tasks keep a fraction of their usage when throttled. If their usage were low, they would then be nearly
 	// idle and would not interfere with the server.
-	await(t, "the revocable tasks to keep a CPU busy", func() bool { return d.lending().Now.RevocableUsed.CPUs > 0.8 })
+	await(t, "the revocable tasks to keep a CPU busy", func() bool { return d.oversubscription().Now.RevocableUsed.CPUs > 0.8 })
 	burst := time.Now()
-	d.tell(web, "server")
-	d.tell(web, "rival")
+	d.unblockTask(web, "server")
+	d.unblockTask(web, "rival")
 	// The older task may never be frozen: once throttled this far, the revocable tasks can be ruled out as the cause of
 	// the server's waiting.
 	await(t, "the younger revocable task to be frozen",
-		func() bool { return d.lending().place("freeze", "young") >= 0 })
+		func() bool { return d.oversubscription().indexOf("freeze", "young") >= 0 })
 	// Stop the contention. If the server kept waiting despite the freeze, no task would be evicted for it.
 	if err := web.session.Kill(t.Context(), &mesos.TaskID{Value: proto.String("rival")}, nil); err != nil {
 		t.Fatal(err)
 	}
 	b.evicted("young", "Preempted: frozen; revocable tasks request ")
-	var l lending
-	await(t, "the correction to be recorded", func() bool { l = d.lending(); return l.place("evict", "young") >= 0 })
+	var l oversubscriptionReport
+	await(t, "the correction to be recorded", func() bool { l = d.oversubscription(); return l.indexOf("evict", "young") >= 0 })
 	for i, action := range []string{"withhold", "limit", "freeze", "evict"} {
 		task := ""
 		if i >= 2 {
 			task = "young"
 		}
-		at := l.place(action, task)
+		at := l.indexOf(action, task)
 		if at < 0 || l.Corrections[at].Reason == "" {
 			t.Fatalf("found no correction %s %s in %+v", action, task, l.Corrections)
 		}
@@ -311,10 +311,10 @@ func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 		}
 		t.Logf("%s %s after %v: %s", action, c.Task, c.Time.Sub(burst).Round(10*time.Millisecond), c.Reason)
 	}
-	if old, young := l.place("freeze", "old"), l.place("freeze", "young"); old >= 0 && old < young {
+	if old, young := l.indexOf("freeze", "old"), l.indexOf("freeze", "young"); old >= 0 && old < young {
 		t.Error("the older task was frozen first")
 	}
-	if old := l.place("evict", "old"); old >= 0 && old < l.place("evict", "young") {
+	if old := l.indexOf("evict", "old"); old >= 0 && old < l.indexOf("evict", "young") {
 		t.Error("the older task was evicted first")
 	}
 	if l.Totals.Violations == 0 {
@@ -323,8 +323,8 @@ func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 	if n := b.count(func() int { return b.rescinded }); n == rescinded {
 		t.Error("an offer of withdrawn revocable resources was not rescinded")
 	}
-	web.wants(0.02, 0, false) // the reservation is still offered to its role
-	web.unhurt("server", "spare")
+	web.awaitOfferWith(0.02, 0, false) // the reservation is still offered to its role
+	web.checkUndisturbed("server", "spare")
 }
 
 // scalarOf sums the revocable or the non-revocable resources with the given name in an offer.
@@ -350,43 +350,43 @@ func TestLentMemoryEndsWithItsBorrowers_Long(t *testing.T) {
 		return fmt.Sprintf("dd if=/dev/zero bs=%d count=1 | sleep 100000", bytes)
 	}
 	web := owner(t, d)
-	o := web.wants(1, 5*mb, false)
+	o := web.awaitOfferWith(1, 5*mb, false)
 	web.run(o, job(o, "server", waiting+hold(wanted), part(o, "cpus", 1, false), part(o, "mem", 5*mb, false)))
 	outweigh(t)
 	limitMemory(t, limit)
-	await(t, "the node to notice the memory limit", func() bool { return d.lending().Now.Machine.Mem == limit })
+	await(t, "the node to notice the memory limit", func() bool { return d.oversubscription().Now.Machine.Mem == limit })
 
 	b := batch(t, d)
-	o = b.wants(0.2, .4*mb, true)
+	o = b.awaitOfferWith(0.2, .4*mb, true)
 	b.run(o, job(o, "older", hold(held), part(o, "cpus", 0.1, true), part(o, "mem", .16*mb, true)),
 		job(o, "younger", hold(held), part(o, "cpus", 0.1, true), part(o, "mem", .16*mb, true)))
-	b.wants(0, 32, true)
-	await(t, "the revocable tasks to use their memory", func() bool { return d.lending().Now.RevocableUsed.Mem >= float64(2*held) })
+	b.awaitOfferWith(0, 32, true)
+	await(t, "the revocable tasks to use their memory", func() bool { return d.oversubscription().Now.RevocableUsed.Mem >= float64(2*held) })
 	rescinded := b.count(func() int { return b.rescinded })
 	wants := time.Now()
-	d.tell(web, "server")
+	d.unblockTask(web, "server")
 	b.evicted("younger", "MB are in use")
 	b.evicted("older", "MB are in use")
 	await(t, "revocable memory to drop to zero and its offer to be rescinded", func() bool {
-		return d.lending().Now.Lent.Mem == 0 && b.count(func() int { return b.rescinded }) > rescinded
+		return d.oversubscription().Now.Lent.Mem == 0 && b.count(func() int { return b.rescinded }) > rescinded
 	})
-	var l lending
-	await(t, "the non-revocable task to get all its memory", func() bool { l = d.lending(); return l.Now.Used.Mem >= float64(wanted) })
-	if l.place("evict", "younger") > l.place("evict", "older") {
+	var l oversubscriptionReport
+	await(t, "the non-revocable task to get all its memory", func() bool { l = d.oversubscription(); return l.Now.Used.Mem >= float64(wanted) })
+	if l.indexOf("evict", "younger") > l.indexOf("evict", "older") {
 		t.Errorf("the older task was evicted first: %+v", l.Corrections)
 	}
 	for _, c := range l.Corrections {
 		t.Logf("%s %s after %v: %s", c.Action, c.Task, c.Time.Sub(wants).Round(10*time.Millisecond), c.Reason)
 	}
-	web.unhurt("server")
+	web.checkUndisturbed("server")
 }
 
 // limitMemory limits the cgroup of this test's tasks, which exists while one of them runs.
 func limitMemory(t *testing.T, bytes int) {
 	t.Helper()
-	file, unlimited := filepath.Join("/sys/fs/cgroup/memory", borrowers, "memory.limit_in_bytes"), "-1"
+	file, unlimited := filepath.Join("/sys/fs/cgroup/memory", revocableCgroup, "memory.limit_in_bytes"), "-1"
 	if _, err := os.Stat("/sys/fs/cgroup/cgroup.controllers"); err == nil {
-		file, unlimited = filepath.Join("/sys/fs/cgroup", borrowers, "memory.max"), "max"
+		file, unlimited = filepath.Join("/sys/fs/cgroup", revocableCgroup, "memory.max"), "max"
 	}
 	if err := os.WriteFile(file, []byte(strconv.Itoa(bytes)), 0); err != nil {
 		t.Fatal(err)

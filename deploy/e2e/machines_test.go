@@ -51,10 +51,10 @@ func foundCluster(t *testing.T, all []*machine, args ...string) {
 	for i, m := range all {
 		if i == 0 {
 			var founded struct{ Token string }
-			parse(t, m.own("init", "-o", "json"), &founded)
+			parse(t, m.runLocal("init", "-o", "json"), &founded)
 			token = founded.Token
 		} else {
-			m.own("join", token)
+			m.runLocal("join", token)
 		}
 		m.begin(args...)
 	}
@@ -78,18 +78,18 @@ func unplugged(t *testing.T, dir, name, address string) *machine {
 	return m
 }
 
-// own runs a muster command with the machine's files. The command must succeed.
-func (m *machine) own(args ...string) []byte {
+// runLocal runs a muster command with the machine's files. The command must succeed.
+func (m *machine) runLocal(args ...string) []byte {
 	m.t.Helper()
-	out, err := m.tries(args...)
+	out, err := m.tryLocal(args...)
 	if err != nil {
 		m.t.Fatalf("%s: muster %v: %v", m.name, args, err)
 	}
 	return out
 }
 
-// tries is like own for commands that may fail. The error includes the standard error.
-func (m *machine) tries(args ...string) (out []byte, err error) {
+// tryLocal is like own for commands that may fail. The error includes the standard error.
+func (m *machine) tryLocal(args ...string) (out []byte, err error) {
 	err = m.Do(func() (err error) {
 		out, err = m.Command(m.dir, built(m.t), args...).Output()
 		return err
@@ -136,24 +136,24 @@ func (m *machine) begin(args ...string) {
 			_ = m.cmd.Wait()
 			m.cmd = nil
 		}
-		m.own("purge")
+		m.runLocal("purge")
 		if m.t.Failed() {
 			m.t.Logf("log of %s:\n%s", m.name, m.tail())
 		}
 	})
 }
 
-// sit runs muster in a terminal on the machine.
-func (m *machine) sit(args ...string) (p *typist) {
+// runInTerminal runs muster in a terminal on the machine.
+func (m *machine) runInTerminal(args ...string) (p *typist) {
 	m.t.Helper()
-	if err := m.Do(func() error { p = sit(m.t, 30, 90, args...); return nil }); err != nil {
+	if err := m.Do(func() error { p = runInTerminal(m.t, 30, 90, args...); return nil }); err != nil {
 		m.t.Fatal(err)
 	}
 	return p
 }
 
-// beside starts a muster command in the background on the machine.
-func (m *machine) beside(args ...string) (p *program) {
+// startCommand starts a muster command in the background on the machine.
+func (m *machine) startCommand(args ...string) (p *program) {
 	m.t.Helper()
 	if err := m.Do(func() error { p = begin(m.t, args...); return nil }); err != nil {
 		m.t.Fatal(err)
@@ -180,8 +180,8 @@ func settle(t *testing.T, all []*machine) (leader *machine) {
 	return leader
 }
 
-// types runs a muster command on the machine with the given stdin, and returns its output or its error text.
-func (m *machine) types(stdin string, args ...string) string {
+// runWithInput runs a muster command on the machine with the given stdin, and returns its output or its error text.
+func (m *machine) runWithInput(stdin string, args ...string) string {
 	m.t.Helper()
 	c := exec.Command(binary, args...)
 	c.Stdin = strings.NewReader(stdin)
@@ -193,8 +193,8 @@ func (m *machine) types(stdin string, args ...string) string {
 	return string(out) + errorText(err)
 }
 
-// reads fetches path from the machine's API.
-func (m *machine) reads(path string) string {
+// httpGet fetches path from the machine's API.
+func (m *machine) httpGet(path string) string {
 	m.t.Helper()
 	c, err := m.daemon.Client(client.Config{Principal: os.Getenv("MUSTER_PRINCIPAL"), Secret: os.Getenv("MUSTER_SECRET")})
 	if err != nil {
@@ -264,23 +264,23 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 		do   func(from *machine, of string) string
 		want string // % stands for the target machine
 	}{
-		{"logs", func(m *machine, of string) string { return m.types("", "logs", "of-"+of) }, "out of %\n"},
-		{"logs --stderr", func(m *machine, of string) string { return m.types("", "logs", "--stderr", "of-"+of) }, "error of %\n"},
-		{"exec", func(m *machine, of string) string { return m.types("", "exec", "of-"+of, "--", "cat", "stderr") }, "error of %\n"},
+		{"logs", func(m *machine, of string) string { return m.runWithInput("", "logs", "of-"+of) }, "out of %\n"},
+		{"logs --stderr", func(m *machine, of string) string { return m.runWithInput("", "logs", "--stderr", "of-"+of) }, "error of %\n"},
+		{"exec", func(m *machine, of string) string { return m.runWithInput("", "exec", "of-"+of, "--", "cat", "stderr") }, "error of %\n"},
 		{"exec -i", func(m *machine, of string) string {
-			return m.types("typed for "+of, "exec", "-i", "of-"+of, "--", "sh", "-c", "cat stdout; cat")
+			return m.runWithInput("typed for "+of, "exec", "-i", "of-"+of, "--", "sh", "-c", "cat stdout; cat")
 		}, "out of %\ntyped for %"},
-		{"containers", func(m *machine, of string) string { return m.reads("/muster/v1/agents/" + of + "/containers") }, `"executor_id":"of-%"`},
+		{"containers", func(m *machine, of string) string { return m.httpGet("/muster/v1/agents/" + of + "/containers") }, `"executor_id":"of-%"`},
 		{"files", func(m *machine, of string) string {
-			return m.reads("/muster/v1/agents/" + of + "/files/download?path=" + sandbox(of) + "/stdout")
+			return m.httpGet("/muster/v1/agents/" + of + "/files/download?path=" + sandbox(of) + "/stdout")
 		}, "out of %\n"},
-		{"usage", func(m *machine, of string) string { return m.reads("/muster/v1/usage?node=" + of) }, `"node":"%"`},
-		{"logs, by ID suffix", func(m *machine, of string) string { return m.types("", "logs", "--framework", f.id(), "f-"+of) }, "out of %\n"},
-		{"exec, by ID suffix", func(m *machine, of string) string { return m.types("", "exec", "f-"+of, "--", "cat", "stderr") }, "error of %\n"},
-		{"top", func(m *machine, of string) string { return m.types("", "top", "-o", "json") }, `"task_id": "of-%"`},
-		{"images", func(m *machine, of string) string { return m.types("", "images", of, "-o", "json") }, `"node": "%"`},
-		{"oversubscription", func(m *machine, of string) string { return m.types("", "oversubscription", of, "-o", "json") }, `"node": "%"`},
-		{"resources", func(m *machine, of string) string { return m.types("", "resources", of, "-o", "json") }, `"hostname": "%"`},
+		{"usage", func(m *machine, of string) string { return m.httpGet("/muster/v1/usage?node=" + of) }, `"node":"%"`},
+		{"logs, by ID suffix", func(m *machine, of string) string { return m.runWithInput("", "logs", "--framework", f.id(), "f-"+of) }, "out of %\n"},
+		{"exec, by ID suffix", func(m *machine, of string) string { return m.runWithInput("", "exec", "f-"+of, "--", "cat", "stderr") }, "error of %\n"},
+		{"top", func(m *machine, of string) string { return m.runWithInput("", "top", "-o", "json") }, `"task_id": "of-%"`},
+		{"images", func(m *machine, of string) string { return m.runWithInput("", "images", of, "-o", "json") }, `"node": "%"`},
+		{"oversubscription", func(m *machine, of string) string { return m.runWithInput("", "oversubscription", of, "-o", "json") }, `"node": "%"`},
+		{"resources", func(m *machine, of string) string { return m.runWithInput("", "resources", of, "-o", "json") }, `"hostname": "%"`},
 	}
 	for _, c := range commands {
 		for _, from := range all {
@@ -292,23 +292,23 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 			}
 		}
 	}
-	if got := all[1].reads("/muster/v1/explain?framework=" + f.id() + "&agent=aachen"); !strings.Contains(got, `"frameworks":[{`) { // these requests are rate-limited
+	if got := all[1].httpGet("/muster/v1/explain?framework=" + f.id() + "&agent=aachen"); !strings.Contains(got, `"frameworks":[{`) { // these requests are rate-limited
 		t.Errorf("explain: %s", got)
 	}
 	t.Run("streams", func(t *testing.T) {
 		for i, from := range all {
 			to := all[(i+1)%len(all)].name
-			followed := from.beside("logs", "-f", "of-"+to)
+			followed := from.startCommand("logs", "-f", "of-"+to)
 			await(t, "the earlier output", func() bool { return strings.Contains(followed.out.String(), "out of "+to) })
-			from.types("", "exec", "of-"+to, "--", "sh", "-c", "echo more >>stdout")
+			from.runWithInput("", "exec", "of-"+to, "--", "sh", "-c", "echo more >>stdout")
 			await(t, "the new output", func() bool { return strings.Contains(followed.out.String(), "more") })
-			shell := from.sit("attach", "-it", "shell-"+to)
-			shell.types("stty size; echo in $MESOS_TASK_ID.\n", "30 90\r\nin shell-"+to+".")
-			shell.types("\x10\x11", "detached from shell-"+to)
-			top := from.sit("top")
-			top.sees("of-" + to)
-			top.types("m", "by mem")
-			top.types("q", "\x1b[?1049l")
+			shell := from.runInTerminal("attach", "-it", "shell-"+to)
+			shell.sendKeys("stty size; echo in $MESOS_TASK_ID.\n", "30 90\r\nin shell-"+to+".")
+			shell.sendKeys("\x10\x11", "detached from shell-"+to)
+			top := from.runInTerminal("top")
+			top.awaitScreen("of-" + to)
+			top.sendKeys("m", "by mem")
+			top.sendKeys("q", "\x1b[?1049l")
 			if code := top.exit(); code != 0 {
 				t.Errorf("muster top on %s exited with %d", from.name, code)
 			}
@@ -317,7 +317,7 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 	t.Run("run --follow", func(t *testing.T) {
 		most := fmt.Sprint(0.6 * float64(runtime.NumCPU())) // forces one task per machine
 		for _, from := range all {
-			got := from.types("", "run", "--follow", "-n", "3", "--cpus", most, "--mem", "32", "--shell", "--", "echo ran; exec sleep 0.1")
+			got := from.runWithInput("", "run", "--follow", "-n", "3", "--cpus", most, "--mem", "32", "--shell", "--", "echo ran; exec sleep 0.1")
 			if strings.Count(got, "ran\n") != 3 {
 				t.Errorf("at %s: %q", from.name, got)
 			}
@@ -328,17 +328,17 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 			to, other := all[(i+1)%len(all)].name, all[(i+2)%len(all)]
 			from.must("reserve", to, "ops", "mem:32,disk:32")
 			from.must("volume", "create", to, "ops", "data", "16")
-			if got := other.types("", "resources", to); !strings.Contains(got, "data") {
+			if got := other.runWithInput("", "resources", to); !strings.Contains(got, "data") {
 				t.Errorf("a volume that %s created on %s is not listed on %s: %q", from.name, to, other.name, got)
 			}
 			from.must("volume", "destroy", to, "data")
 			from.must("unreserve", to, "ops", "mem:32,disk:32")
 			from.must("deactivate", to)
-			if got := other.types("", "agents"); !strings.Contains(got, "deactivated") {
+			if got := other.runWithInput("", "agents"); !strings.Contains(got, "deactivated") {
 				t.Errorf("%s deactivated %s, but %s shows %q", from.name, to, other.name, got)
 			}
 			from.must("reactivate", to)
-			if got := from.types("", "stop", "--no-wait", "shell-"+to); got != "shell-"+to+" stopping\n" { // the shell is slow to exit
+			if got := from.runWithInput("", "stop", "--no-wait", "shell-"+to); got != "shell-"+to+" stopping\n" { // the shell is slow to exit
 				t.Errorf("muster stop on %s for a task on %s printed %q", from.name, to, got)
 			}
 		}
@@ -351,7 +351,7 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 		for i, from := range all {
 			to := all[(i+1)%len(all)]
 			drained[to.name] = true
-			got := from.types("", "drain", to.name, "--wait")
+			got := from.runWithInput("", "drain", to.name, "--wait")
 			if want := "node " + to.name + " on host " + to.name + " at " + to.address; !strings.Contains(got, " drained: "+want) {
 				t.Errorf("drain %s at %s: %q, want %q", to.name, from.name, got, want)
 			}
@@ -364,7 +364,7 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 			}
 			from.must("reactivate", to.name)
 		}
-		if got := all[0].types("", "drain", "trier"); !strings.Contains(got, `none is called "trier"; there are:`) || !strings.Contains(got, "bonn at 198.18.0.2") {
+		if got := all[0].runWithInput("", "drain", "trier"); !strings.Contains(got, `none is called "trier"; there are:`) || !strings.Contains(got, "bonn at 198.18.0.2") {
 			t.Errorf("draining an unknown node printed %q", got)
 		}
 	})
@@ -391,15 +391,15 @@ func TestMachineFailureIsReported_Long(t *testing.T) {
 	ended := func(when string) {
 		t.Helper()
 		for _, m := range rest {
-			if got := m.types("", "tasks", "--all"); strings.Count(got, "past-") != 3 || strings.Count(got, "FINISHED") != 3 {
+			if got := m.runWithInput("", "tasks", "--all"); strings.Count(got, "past-") != 3 || strings.Count(got, "FINISHED") != 3 {
 				t.Errorf("%s %s does not list the 3 completed tasks:\n%s", when, m.name, got)
 			}
-			if got := m.types("", "frameworks", "--all"); !strings.Contains(got, "past@") {
+			if got := m.runWithInput("", "frameworks", "--all"); !strings.Contains(got, "past@") {
 				t.Errorf("%s %s does not list the completed framework:\n%s", when, m.name, got)
 			}
 		}
 	}
-	session := rest[0].beside("exec", "of-"+dies.name, "--", "sh", "-c", "echo begun; exec sleep 1000")
+	session := rest[0].startCommand("exec", "of-"+dies.name, "--", "sh", "-c", "echo begun; exec sleep 1000")
 	await(t, "the command", func() bool { return session.out.String() == "begun\n" })
 	dies.kill()
 	if code := session.exit(); code == 0 || !strings.Contains(session.err.String(), "node "+dies.name) {
@@ -409,7 +409,7 @@ func TestMachineFailureIsReported_Long(t *testing.T) {
 	ended("after the leader's death")
 	for _, m := range rest {
 		for what, want := range map[string]string{"nodes": "not re-registered", "agents": "not re-registered", "tasks": "of-" + dies.name} {
-			if got := m.types("", what); !strings.Contains(got, want) {
+			if got := m.runWithInput("", what); !strings.Contains(got, want) {
 				t.Errorf("%s on %s does not print %q:\n%s", what, m.name, want, got)
 			}
 		}
@@ -419,7 +419,7 @@ func TestMachineFailureIsReported_Long(t *testing.T) {
 			t.Errorf("%s: %v, %v", name, got, err)
 		}
 	}
-	if got := rest[0].types("", "logs", "of-"+dies.name); !strings.Contains(got, "node "+dies.name+" ") {
+	if got := rest[0].runWithInput("", "logs", "of-"+dies.name); !strings.Contains(got, "node "+dies.name+" ") {
 		t.Errorf("logs of a task on a lost machine: unexpected output %q", got)
 	}
 	dies.begin()
@@ -428,12 +428,12 @@ func TestMachineFailureIsReported_Long(t *testing.T) {
 		n, err := next.daemon.Metric(t.Context(), "master/tasks_awaited")
 		return err == nil && n == 0
 	})
-	if got := rest[0].types("", "logs", "of-"+dies.name); got != "out of "+dies.name+"\n" {
+	if got := rest[0].runWithInput("", "logs", "of-"+dies.name); got != "out of "+dies.name+"\n" {
 		t.Errorf("logs after the machine returned: unexpected output %q", got)
 	}
 	ended("after its return")
 	// A partitioned machine cannot even close its connections.
-	session = rest[0].beside("exec", "of-"+dies.name, "--", "sh", "-c", "echo begun; exec sleep 1000")
+	session = rest[0].startCommand("exec", "of-"+dies.name, "--", "sh", "-c", "echo begun; exec sleep 1000")
 	await(t, "the command", func() bool { return session.out.String() == "begun\n" })
 	dies.cut(netip.MustParseAddr(rest[0].address), netip.MustParseAddr(rest[1].address))
 	if code := session.exit(); code == 0 || !strings.Contains(session.err.String(), "node "+dies.name+" has been unresponsive since") {
@@ -455,7 +455,7 @@ func TestForwardedAgentRequestsNeedCredentials(t *testing.T) {
 	all := machines(t, []string{"--secrets", secrets, "--acls", `{
 		"launch_nested_container_sessions_under_parent_with_user": [{"principals": {"values": ["ann", "bob"]}, "users": {"values": ["root"]}}, {"principals": {"type": "NONE"}, "users": {"type": "ANY"}}],
 		"set_log_level": [{"principals": {"values": ["ann"]}, "level": {"type": "ANY"}}, {"principals": {"type": "ANY"}, "level": {"type": "NONE"}}]}`}, "koeln", "bonn")
-	await(t, "both agents", func() bool { return strings.Count(all[0].types("", "agents"), "active") == 2 })
+	await(t, "both agents", func() bool { return strings.Count(all[0].runWithInput("", "agents"), "active") == 2 })
 	f := subscribe(t, all[0].daemon, client.Protobuf, nil)
 	occupy(t, f, all)
 	louder := func(m *machine, of string) string {
@@ -480,7 +480,7 @@ func TestForwardedAgentRequestsNeedCredentials(t *testing.T) {
 		for _, from := range all {
 			for _, to := range all {
 				for what, c := range map[string]struct{ got, want string }{
-					"logs": {from.types("", "logs", "of-"+to.name), who.logs}, "exec": {from.types("", "exec", "of-"+to.name, "--", "cat", "stdout"), who.exec},
+					"logs": {from.runWithInput("", "logs", "of-"+to.name), who.logs}, "exec": {from.runWithInput("", "exec", "of-"+to.name, "--", "cat", "stdout"), who.exec},
 					"log level": {louder(from, to.name), who.louder},
 				} {
 					if want := strings.ReplaceAll(c.want, "%", to.name); !strings.Contains(c.got, want) {

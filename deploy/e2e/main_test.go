@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	if isolatetest.Inside() {
 		os.Exit(m.Run())
 	}
-	before := traces()
+	before := leakedResources()
 	code := m.Run()
 	for what := range remaining(before) {
 		fmt.Println("left behind:", what)
@@ -38,12 +38,12 @@ func TestMain(m *testing.M) {
 
 // remaining returns the traces that are not in before and do not disappear in time.
 func remaining(before map[string]bool) map[string]bool {
-	left := traces()
+	left := leakedResources()
 	for what := range before {
 		delete(left, what)
 	}
 	for end := time.Now().Add(leaving); len(left) > 0 && time.Now().Before(end); time.Sleep(glance) {
-		now := traces()
+		now := leakedResources()
 		for what := range left {
 			if !now[what] {
 				delete(left, what)
@@ -53,8 +53,8 @@ func remaining(before map[string]bool) map[string]bool {
 	return left
 }
 
-// traces lists the host resources that muster could leak.
-func traces() map[string]bool {
+// leakedResources lists the host resources that muster could leak.
+func leakedResources() map[string]bool {
 	found := map[string]bool{}
 	processes(found)
 	mounts(found)

@@ -32,7 +32,7 @@ func TestTasksFindEachOtherByName(t *testing.T) {
 	f.launchAt("koeln", "host", look)
 	f.launchAt("koeln", "own", look, in(&mesos.NetworkInfo{Name: proto.String("muster")}))
 	for _, task := range []string{"host", "own"} {
-		await(t, task+" to find the web", func() bool { return strings.Contains(all[0].types("", "logs", task), all[1].address) })
+		await(t, task+" to find the web", func() bool { return strings.Contains(all[0].runWithInput("", "logs", task), all[1].address) })
 	}
 }
 
@@ -70,13 +70,13 @@ func TestNamesResolveToTheLANAddressDespiteBridges(t *testing.T) {
 	for _, m := range all {
 		want := fmt.Sprintf(`[{"host":"web.shop.mesos.","ip":%q}]`, bonn.address)
 		await(t, m.name+" to resolve web", func() bool {
-			return strings.TrimSpace(m.reads("/v1/hosts/web.shop.mesos")) == want
+			return strings.TrimSpace(m.httpGet("/v1/hosts/web.shop.mesos")) == want
 		})
-		if nodes := m.reads("/muster/v1/nodes"); strings.Contains(nodes, "/ip4/172.") {
+		if nodes := m.httpGet("/muster/v1/nodes"); strings.Contains(nodes, "/ip4/172.") {
 			t.Errorf("a bridge address was announced to %s: %s", m.name, nodes)
 		}
 	}
-	if tasks := bonn.reads("/tasks"); !strings.Contains(tasks, fmt.Sprintf(`"ip_address":%q`, bonn.address)) {
+	if tasks := bonn.httpGet("/tasks"); !strings.Contains(tasks, fmt.Sprintf(`"ip_address":%q`, bonn.address)) {
 		t.Errorf("the task in the host's network does not report %s: %s", bonn.address, tasks)
 	}
 }
@@ -96,19 +96,19 @@ func TestInstancesResolveTheirOwnNames(t *testing.T) {
 			{"shell":
 			"until getent hosts $MUSTER_INSTANCE.pod.shop.marathon.mesos; do sleep 0.1; done; exec sleep 1000"}}}]}`,
 	} {
-		t.Log(all[0].types(definition, "service", "run", "-"))
+		t.Log(all[0].runWithInput(definition, "service", "run", "-"))
 	}
 	for service, names := range map[string][]string{
 		"/shop/db": {"0.db-shop", "1.db-shop"}, "/shop/pod": {"0.pod.shop"},
 	} {
 		for _, name := range names {
 			await(t, name+" to resolve in its task", func() bool {
-				return strings.Contains(all[0].types("", "service", "logs", service), name+".marathon.mesos")
+				return strings.Contains(all[0].runWithInput("", "service", "logs", service), name+".marathon.mesos")
 			})
 		}
 	}
 	await(t, "each instance to have its own address", func() bool {
-		both := all[1].reads("/v1/hosts/0.db-shop.marathon.mesos") + all[1].reads("/v1/hosts/1.db-shop.marathon.mesos")
+		both := all[1].httpGet("/v1/hosts/0.db-shop.marathon.mesos") + all[1].httpGet("/v1/hosts/1.db-shop.marathon.mesos")
 		return strings.Count(both, all[0].address) == 1 && strings.Count(both, all[1].address) == 1
 	})
 }

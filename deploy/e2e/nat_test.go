@@ -195,14 +195,14 @@ func TestSitesBehindNATAreOneCluster(t *testing.T) {
 		}
 		h.start(cpus)
 	}
-	whole(t, all, "a-1", "a-2", "b-1", "public1", "public2")
-	crosses(t, a[0])
+	awaitMembers(t, all, "a-1", "a-2", "b-1", "public1", "public2")
+	runAcrossSites(t, a[0])
 
 	await(t, "a quorum that tolerates one failure", func() bool { return len(first.members().Voters()) == 3 })
 	first.kill()
 	rest := slices.DeleteFunc(all, func(h *host) bool { return h == first })
-	whole(t, rest, "a-1", "a-2", "b-1", "public2")
-	crosses(t, a[1])
+	awaitMembers(t, rest, "a-1", "a-2", "b-1", "public2")
+	runAcrossSites(t, a[1])
 }
 
 // Two sites with port-preserving NATs connect directly by hole punching. A site behind a symmetric NAT keeps using the
@@ -237,14 +237,14 @@ func TestSitesBehindNATPunchThrough_Long(t *testing.T) {
 		h.must("join", founded.Token, "--dir", h.dir, "--name", h.name, "--no-mdns")
 		h.start(1)
 	}
-	whole(t, all, "a-1", "b-1", "c-1", "public")
+	awaitMembers(t, all, "a-1", "b-1", "c-1", "public")
 	await(t, "a direct connection", func() bool { return all[1].via("b-1") == "direct" && all[2].via("a-1") == "direct" })
 	for _, h := range all[1:3] {
 		if via := h.via("c-1"); via != "relay" {
 			t.Errorf("%s is connected to c-1 via %q, want relay", h.name, via)
 		}
 	}
-	whole(t, all, "a-1", "b-1", "c-1", "public")
+	awaitMembers(t, all, "a-1", "b-1", "c-1", "public")
 }
 
 // public creates a cluster of hosts on the wan bridge, with addresses numbered from 1.
@@ -271,7 +271,7 @@ func public(t *testing.T, args []string, names ...string) (all []*host, addresse
 		all, addresses = append(all, h), append(addresses, address)
 	}
 	slices.Sort(names)
-	whole(t, all, names...)
+	awaitMembers(t, all, names...)
 	return all, addresses
 }
 
@@ -292,8 +292,8 @@ func TestPartitionedSitesConnectThroughRelay_Long(t *testing.T) {
 	all, addresses := public(t, nil, "a-1", "b-1", "c-1")
 	all[0].cut(addresses[1])
 	await(t, "a relayed connection", func() bool { return all[0].via("b-1") == "relay" })
-	whole(t, all, "a-1", "b-1", "c-1")
-	crosses(t, all[0])
+	awaitMembers(t, all, "a-1", "b-1", "c-1")
+	runAcrossSites(t, all[0])
 }
 
 // A leader that reaches few nodes transfers its leadership. There are no relays, because all nodes are configured as
@@ -325,7 +325,7 @@ func TestPoorlyConnectedLeaderTransfersLeadership_Long(t *testing.T) {
 	await(t, "a leader that all nodes know", func() bool {
 		return !slices.ContainsFunc(all, func(h *host) bool { return leader(h.members()) != hub })
 	})
-	crosses(t, all[hub])
+	runAcrossSites(t, all[hub])
 }
 
 // With mDNS, a node can join and a node without stored peers can rejoin, even though their known addresses are stale.
@@ -349,7 +349,7 @@ func TestMembersDiscoverEachOtherByMDNS_Long(t *testing.T) {
 	a.start(1)
 	b.must("join", founded.Token, "--dir", b.dir, "--name", b.name)
 	b.start(4)
-	whole(t, []*host{a, b}, "a-1", "b-1")
+	awaitMembers(t, []*host{a, b}, "a-1", "b-1")
 	b.kill()
 	a.kill()
 	if err := a.Readdress("eth0", "198.18.0.4/24"); err != nil {
@@ -360,7 +360,7 @@ func TestMembersDiscoverEachOtherByMDNS_Long(t *testing.T) {
 	}
 	a.start(1)
 	b.start(4)
-	whole(t, []*host{a, b}, "a-1", "b-1")
+	awaitMembers(t, []*host{a, b}, "a-1", "b-1")
 	// Both addresses change while the daemons run. libp2p checks its addresses once a minute.
 	if err := a.Readdress("eth0", "198.18.0.6/24"); err != nil {
 		t.Fatal(err)
@@ -373,7 +373,7 @@ func TestMembersDiscoverEachOtherByMDNS_Long(t *testing.T) {
 	for _, h := range []*host{a, b} {
 		await(t, h.name+" to notice", func() bool { return strings.Contains(h.tail(), "node addresses changed") })
 	}
-	whole(t, []*host{a, b}, "a-1", "b-1")
+	awaitMembers(t, []*host{a, b}, "a-1", "b-1")
 }
 
 // via returns how the host is connected to the named node.
@@ -394,16 +394,16 @@ func (h *host) via(name string) string {
 	return ""
 }
 
-// whole waits until every host sees exactly the named nodes.
-func whole(t *testing.T, all []*host, names ...string) {
+// awaitMembers waits until every host sees exactly the named nodes.
+func awaitMembers(t *testing.T, all []*host, names ...string) {
 	t.Helper()
 	for _, h := range all {
 		await(t, h.name+" to see "+strings.Join(names, " "), func() bool { return h.sees(names) })
 	}
 }
 
-// crosses submits a task at site a that fits only on the host at site b.
-func crosses(t *testing.T, from *host) {
+// runAcrossSites submits a task at site a that fits only on the host at site b.
+func runAcrossSites(t *testing.T, from *host) {
 	t.Helper()
 	out := from.must("run", "--cpus", "3", "--mem", "32", "-o", "json", "--", "true")
 	if !strings.Contains(string(out), `"host":"b-1"`) || !strings.Contains(string(out), "TASK_FINISHED") {

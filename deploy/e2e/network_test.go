@@ -35,19 +35,19 @@ func withPorts(begin, end uint64) func(*mesos.TaskInfo) {
 	}
 }
 
-// serving returns a command that replies to every connection on port with answer and the client's address.
-func serving(port int, answer string) string {
+// serverCommand returns a command that replies to every connection on port with answer and the client's address.
+func serverCommand(port int, answer string) string {
 	return fmt.Sprintf(`exec perl -MIO::Socket::INET -e '$s = IO::Socket::INET->new(Listen => 5, LocalPort => %d, ReuseAddr => 1) or die "listen: $!";
 $| = 1; print "serving\n"; while ($c = $s->accept) { print $c "%s to ".$c->peerhost; close $c }'`, port, answer)
 }
 
-// asking returns a command that prints each address's reply or connection error.
-func asking(addresses ...string) string {
+// clientCommand returns a command that prints each address's reply or connection error.
+func clientCommand(addresses ...string) string {
 	return fmt.Sprintf(`exec perl -MIO::Socket::INET -e 'for (@ARGV) { $s = IO::Socket::INET->new(PeerAddr => $_, Timeout => 2);
 print "$_: ", $s ? join("", <$s>) : "no: $@", "\n" }' %s`, strings.Join(addresses, " "))
 }
 
-func hear(at string) (string, error) {
+func fetchReply(at string) (string, error) {
 	c, err := net.DialTimeout("tcp4", at, 2*time.Second)
 	if err != nil {
 		return "", err
@@ -104,18 +104,18 @@ func TestTasksInContainerNetworks_Long(t *testing.T) {
 }
 
 func mappedPort(t *testing.T, d *daemon, f *framework, other isolatetest.OtherHost) {
-	f.begin("web", serving(80, "web"), withPorts(31000, 31000), in(&mesos.NetworkInfo{
+	f.begin("web", serverCommand(80, "web"), withPorts(31000, 31000), in(&mesos.NetworkInfo{
 		Name:         proto.String("muster"),
 		PortMappings: []*mesos.NetworkInfo_PortMapping{{HostPort: proto.Uint32(31000), ContainerPort: proto.Uint32(80)}},
 	}))
-	d.wrote(f.id(), "web", "stdout", "serving")
+	d.awaitOutput(f.id(), "web", "stdout", "serving")
 	infos := f.status("web").GetContainerStatus().GetNetworkInfos()
 	if len(infos) != 1 || infos[0].GetName() != "muster" || len(infos[0].GetIpAddresses()) != 1 {
 		t.Fatalf("unexpected networks in the status: %v", infos)
 	}
 	address := infos[0].GetIpAddresses()[0].GetIpAddress()
 	for _, at := range []string{"127.0.0.1:31000", "10.9.0.1:31000", address + ":80"} {
-		if got, err := hear(at); err != nil || !strings.HasPrefix(got, "web to ") {
+		if got, err := fetchReply(at); err != nil || !strings.HasPrefix(got, "web to ") {
 			t.Errorf("%s: %q, %v", at, got, err)
 		}
 	}
@@ -123,7 +123,7 @@ func mappedPort(t *testing.T, d *daemon, f *framework, other isolatetest.OtherHo
 		t.Errorf("a shell in the container reports the wrong addresses %q: %s", out, errs)
 	}
 	err := other.Do(func() error {
-		got, err := hear("10.9.0.1:31000")
+		got, err := fetchReply("10.9.0.1:31000")
 		if err == nil && got != "web to 10.9.0.2" {
 			t.Errorf("another host got response %q", got)
 		}
@@ -134,10 +134,10 @@ func mappedPort(t *testing.T, d *daemon, f *framework, other isolatetest.OtherHo
 	}
 	// Another container can reach the task, but not the host's loopback listeners.
 	gateway := strings.TrimSuffix(address, address[strings.LastIndex(address, "."):]) + ".1"
-	f.launchOne("peer", asking("10.9.0.1:31000", address+":80", d.API(), "127.0.0.1:5050", gateway+":5050", "10.9.0.1:5051")+"; cat /etc/hosts",
+	f.launchOne("peer", clientCommand("10.9.0.1:31000", address+":80", d.API(), "127.0.0.1:5050", gateway+":5050", "10.9.0.1:5051")+"; cat /etc/hosts",
 		in(&mesos.NetworkInfo{Name: proto.String("muster")}))
 	f.in(mesos.TaskState_TASK_FINISHED, "peer")
-	out := d.wrote(f.id(), "peer", "stdout", "5051: ")
+	out := d.awaitOutput(f.id(), "peer", "stdout", "5051: ")
 	if strings.Count(out, ": web to ") != 2 || strings.Count(out, ": no: ") != 4 {
 		t.Errorf("another container got unexpected responses: %s", out)
 	}
@@ -196,8 +196,8 @@ func killedInTheMiddle(t *testing.T, c *testCluster, f *framework, dir string) *
 			t.Errorf("%s: unexpected networks in the status: %v", id, infos)
 		}
 	}
-	d.wrote(f.id(), "plugged", "stdout", "nameserver 10.66.0.1\n")
-	if got, err := hear("10.9.0.1:31000"); err != nil || !strings.HasPrefix(got, "web to ") {
+	d.awaitOutput(f.id(), "plugged", "stdout", "nameserver 10.66.0.1\n")
+	if got, err := fetchReply("10.9.0.1:31000"); err != nil || !strings.HasPrefix(got, "web to ") {
 		t.Errorf("request after the daemon was killed: got %q, %v", got, err)
 	}
 	return again
@@ -225,8 +225,8 @@ func stuckNetwork(t *testing.T, d *daemon, f *framework, dir string) {
 }
 
 func strayListener(t *testing.T, d *daemon, f *framework) {
-	f.begin("honest", serving(31010, "honest"), withPorts(31010, 31010))
-	f.launchOne("stray", serving(31020, "stray"), withPorts(31011, 31012))
+	f.begin("honest", serverCommand(31010, "honest"), withPorts(31010, 31010))
+	f.launchOne("stray", serverCommand(31020, "stray"), withPorts(31011, 31012))
 	f.in(mesos.TaskState_TASK_FAILED, "stray")
 	s := f.status("stray")
 	ranges := s.GetLimitation().GetResources()
@@ -237,7 +237,7 @@ func strayListener(t *testing.T, d *daemon, f *framework) {
 	if got := f.status("honest").GetState(); got != mesos.TaskState_TASK_RUNNING {
 		t.Errorf("a task that listens on its own port is %v, want TASK_RUNNING", got)
 	}
-	if got, err := hear("127.0.0.1:31000"); err != nil || !strings.HasPrefix(got, "web to ") {
+	if got, err := fetchReply("127.0.0.1:31000"); err != nil || !strings.HasPrefix(got, "web to ") {
 		t.Errorf("request to a task in a container network: got %q, %v", got, err)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// look opens a browser window. If MUSTER_PICTURES names a directory, a final screenshot is saved there.
-func look(t *testing.T, width, height int) *browser.Browser {
+// openBrowser opens a browser window. If MUSTER_PICTURES names a directory, a final screenshot is saved there.
+func openBrowser(t *testing.T, width, height int) *browser.Browser {
 	b, err := browser.Start(context.WithoutCancel(t.Context()), width, height) // the browser must live until cleanup
 	if err != nil {
 		t.Fatal(err)
@@ -44,8 +44,8 @@ func (o *visitor) must(err error) {
 	}
 }
 
-// asks starts at the overview, follows at most three clicks, and expects the answer on the page.
-func (o *visitor) asks(question string, clicks []string, answer ...string) {
+// findAnswer starts at the overview, follows at most three clicks, and expects the answer on the page.
+func (o *visitor) findAnswer(question string, clicks []string, answer ...string) {
 	o.t.Run(question, func(t *testing.T) {
 		at := &visitor{o.Browser, t, o.at}
 		at.must(o.Open("http://" + o.at.API() + "/"))
@@ -84,26 +84,26 @@ func TestPages_Long(t *testing.T) {
 	begin(t, "run", "--api", near.API(), "--name", "failure", "--shell", "--", "echo no such table >&2; exit 3").exit()
 	near.muster("stop", "victim", "--api", near.API())
 
-	o := &visitor{look(t, 1400, 900), t, near}
-	o.asks("why is it pending", []string{"Framework dreamer"}, "Why it is not receiving more offers")
+	o := &visitor{openBrowser(t, 1400, 900), t, near}
+	o.findAnswer("why is it pending", []string{"Framework dreamer"}, "Why it is not receiving more offers")
 	o.must(o.Shows(".explained p"))
-	o.asks("what did it print", []string{"Tasks", "speaker"}, "the answer is 42")
-	o.asks("why did it fail", []string{"Task failure"}, "exited with status 3", "no such table")
-	o.asks("who stopped it", []string{"Tasks", "Ended", "victim"}, "killed by operator")
-	o.asks("what uses the memory", []string{"Tasks", "glutton"}, "Memory", "allocated 200 MiB")
-	o.asks("who leads", []string{"Quorum"}, " is the leader in term", "3 of 3 voters are responding")
-	o.asks("which role uses how much", []string{"Roles"}, "Share", "MiB")
-	o.asks("what is the role's quota", []string{"Frameworks", "speaker"}, "Why it is not receiving more offers")
-	o.asks("what happened", []string{"Events"}, "victim", "killed", "registered")
-	o.works()
-	o.deploys()
+	o.findAnswer("what did it print", []string{"Tasks", "speaker"}, "the answer is 42")
+	o.findAnswer("why did it fail", []string{"Task failure"}, "exited with status 3", "no such table")
+	o.findAnswer("who stopped it", []string{"Tasks", "Ended", "victim"}, "killed by operator")
+	o.findAnswer("what uses the memory", []string{"Tasks", "glutton"}, "Memory", "allocated 200 MiB")
+	o.findAnswer("who leads", []string{"Quorum"}, " is the leader in term", "3 of 3 voters are responding")
+	o.findAnswer("which role uses how much", []string{"Roles"}, "Share", "MiB")
+	o.findAnswer("what is the role's quota", []string{"Frameworks", "speaker"}, "Why it is not receiving more offers")
+	o.findAnswer("what happened", []string{"Events"}, "victim", "killed", "registered")
+	o.useTaskPage()
+	o.useServicePages()
 	lost.Kill()
-	o.asks("which node is unhealthy", nil, "Node "+lost.Name+" is unresponsive")
+	o.findAnswer("which node is unhealthy", nil, "Node "+lost.Name+" is unresponsive")
 	o.logsIn()
 }
 
-// works searches for a task by name, opens a terminal in it, and stops it.
-func (o *visitor) works() {
+// useTaskPage searches for a task by name, opens a terminal in it, and stops it.
+func (o *visitor) useTaskPage() {
 	o.must(o.Type("/speaker" + browser.Enter))
 	o.must(o.Click("Terminal"))
 	o.must(o.Sees("#")) // the shell's prompt: these tests run as root
@@ -115,8 +115,8 @@ func (o *visitor) works() {
 	o.must(o.Sees("killed by operator"))
 }
 
-// deploys manages a service and a job in the web UI.
-func (o *visitor) deploys() {
+// useServicePages manages a service and a job in the web UI.
+func (o *visitor) useServicePages() {
 	for kind, definition := range map[string]string{
 		"service": `{"id": "/shop/web", "cmd": "sleep 1000", "cpus": 0.1, "mem": 32}`,
 		"job":     `{"id": "backup", "run": {"cmd": "true", "cpus": 0.1, "mem": 32, "disk": 0}}`,
@@ -125,15 +125,15 @@ func (o *visitor) deploys() {
 		o.must(os.WriteFile(file, []byte(definition), 0o600))
 		o.at.muster(kind, "run", file, "--api", o.at.API())
 	}
-	o.asks("does the shop run", []string{"Services", "/shop/web"}, "1 of 1 ready", "sleep 1000")
-	o.asks("does the backup work", []string{"Jobs", "backup", "Run now"}, "succeeded")
+	o.findAnswer("does the shop run", []string{"Services", "/shop/web"}, "1 of 1 ready", "sleep 1000")
+	o.findAnswer("does the backup work", []string{"Jobs", "backup", "Run now"}, "succeeded")
 }
 
 // logsIn checks that a node that requires credentials shows nothing before login.
 func (o *visitor) logsIn() {
 	secrets := filepath.Join(o.t.TempDir(), "secrets")
 	o.must(os.WriteFile(secrets, []byte("ops sesame\n"), 0o600))
-	o.at.again("--secrets", secrets)
+	o.at.restartWith("--secrets", secrets)
 	o.at.healthy()
 	o.must(o.Open("http://" + o.at.API() + "/#/tasks"))
 	o.must(o.Sees("Principal"))

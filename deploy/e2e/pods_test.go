@@ -81,7 +81,7 @@ func TestPods(t *testing.T) {
 	c := newCluster(t, 1)
 	d := c.nodes[0]
 	t.Run("a third-party framework runs one", func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 		defer cancel()
 		out, err := exec.CommandContext(ctx, filepath.Join(clients, "msh"), "-pod", "-silent", "-master", d.API(), "--", "/bin/true").CombinedOutput()
 		if err != nil {
@@ -124,7 +124,7 @@ perl -MIO::Socket::INET -e 'print IO::Socket::INET->new("127.0.0.1:" . <>)->getl
 		t.Errorf("unexpected client output %q", out)
 	}
 	for _, id := range []string{"server", "client"} {
-		if got := fmt.Sprint(f.saw(id)); got != "[TASK_STARTING TASK_RUNNING TASK_FINISHED]" {
+		if got := fmt.Sprint(f.statesOf(id)); got != "[TASK_STARTING TASK_RUNNING TASK_FINISHED]" {
 			t.Errorf("%s had unexpected states %s", id, got)
 		}
 	}
@@ -256,13 +256,13 @@ func podSurvives(t *testing.T, d *daemon, c *testCluster) {
 	again.in(mesos.TaskState_TASK_KILLED, "b")
 	for _, id := range []string{"a", "b"} {
 		ends := 0
-		for _, state := range again.saw(id) {
+		for _, state := range again.statesOf(id) {
 			if state.Terminal() {
 				ends++
 			}
 		}
 		if ends != 1 {
-			t.Errorf("%s had states %v after the restart, want one terminal state", id, again.saw(id))
+			t.Errorf("%s had states %v after the restart, want one terminal state", id, again.statesOf(id))
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestPodRunsAsService(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(secrets, "token"), []byte("hush"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	d.again("--secret-dir", secrets)
+	d.restartWith("--secret-dir", secrets)
 	c.settled()
 	file := filepath.Join(t.TempDir(), "pod.yaml")
 	if err := os.WriteFile(file, []byte(`

@@ -37,7 +37,7 @@ func TestPurgeLeavesNothing(t *testing.T) {
 	f.launchOne("custom", "", custom(t, "e"))
 	f.launchOne("asked", "trap 'echo asked to end; exit' TERM; echo ready; sleep 1000 & wait")
 	f.in(mesos.TaskState_TASK_RUNNING, "networked", "a", "b", "custom", "asked")
-	d.wrote(f.id(), "asked", "stdout", "ready")
+	d.awaitOutput(f.id(), "asked", "stdout", "ready")
 	asked := d.sandbox(f.id(), "asked")
 	if interfaces(t) == links || entries(t, d, "networks") == 0 || entries(t, d, "volume-secrets") != 1 || entries(t, d, "images/containers") != 1 {
 		t.Fatal("the setup left nothing to purge")
@@ -49,7 +49,7 @@ func TestPurgeLeavesNothing(t *testing.T) {
 	if body, err := os.ReadFile(filepath.Join(asked, "stdout")); err != nil || !strings.Contains(string(body), "asked to end") {
 		t.Errorf("a task was not stopped gracefully: %q, %v", body, err)
 	}
-	d.spotless(t, links)
+	d.awaitNoContainers(t, links)
 	if out := string(d.muster("purge", "--dir", d.Dir)); !strings.Contains(out, "Removed 0 containers") {
 		t.Errorf("unexpected output of a second purge: %s", out)
 	}
@@ -58,7 +58,7 @@ func TestPurgeLeavesNothing(t *testing.T) {
 	f = subscribe(t, d, client.Protobuf, func(info *mesos.FrameworkInfo) { info.Id = f.session.FrameworkID() })
 	f.in(mesos.TaskState_TASK_FAILED, "networked", "custom", "asked")
 	f.end("a", "b") // the first task found missing fails, which kills the other unless it is already known to be missing
-	d.spotless(t, links)
+	d.awaitNoContainers(t, links)
 }
 
 // interfaces returns the number of interfaces in the test's network namespace.
@@ -86,8 +86,8 @@ func entries(t *testing.T, d *daemon, dir string) (n int) {
 	return n
 }
 
-// spotless waits until nothing is left of a daemon's containers.
-func (d *daemon) spotless(t *testing.T, links int) {
+// awaitNoContainers waits until nothing is left of a daemon's containers.
+func (d *daemon) awaitNoContainers(t *testing.T, links int) {
 	t.Helper()
 	var left []string
 	await(t, "all resources to be cleaned up", func() bool {

@@ -80,7 +80,7 @@ func TestDeniedEBPFLogsOneWarning(t *testing.T) {
 	if u.Source != "cgroup" {
 		t.Errorf("usage source = %s, want cgroup", u.Source)
 	}
-	await(t, "the node's revocable resources", func() bool { return d.lending().Now.Allocated.CPUs > 0 })
+	await(t, "the node's revocable resources", func() bool { return d.oversubscription().Now.Allocated.CPUs > 0 })
 	if s := f.status("busy"); s.GetState() != mesos.TaskState_TASK_RUNNING {
 		t.Errorf("task state = %v, want TASK_RUNNING", s)
 	}

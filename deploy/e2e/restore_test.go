@@ -29,7 +29,7 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 	var worker struct{ Token string }
 	parse(t, koeln.must("token", "create", "--role", "worker", "-o", "json"), &worker)
 	trier := newMachine(t, filepath.Dir(koeln.dir), "trier", "198.18.0.3")
-	trier.own("join", worker.Token)
+	trier.runLocal("join", worker.Token)
 	trier.begin()
 	settle(t, append(all, trier))
 
@@ -48,7 +48,7 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 	left := snapshots(t, folder, "koeln")
 	saved := left[len(left)-1]
 	restore := []string{"snapshot", "restore", saved, "--key", key, "--confirm", "muster"}
-	if _, err := essen.tries(restore...); err == nil || !strings.Contains(err.Error(), "the cluster is not lost") {
+	if _, err := essen.tryLocal(restore...); err == nil || !strings.Contains(err.Error(), "the cluster is not lost") {
 		t.Errorf("restore while a standby has newer state: got %v, want an error", err)
 	}
 	bonn.kill()
@@ -65,11 +65,11 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 		{[]string{"--key", pair.Public}, "a public key cannot decrypt"},
 		{[]string{"--key", key}, "--confirm muster"},
 	} {
-		if _, err := essen.tries(append([]string{"snapshot", "restore", saved}, c.args...)...); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := essen.tryLocal(append([]string{"snapshot", "restore", saved}, c.args...)...); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("restore %v: %v", c.args, err)
 		}
 	}
-	if said := string(essen.own(restore...)); !strings.Contains(said, "assumed lost") || !strings.Contains(said, "koeln") {
+	if said := string(essen.runLocal(restore...)); !strings.Contains(said, "assumed lost") || !strings.Contains(said, "koeln") {
 		t.Errorf("the output does not name the unresponsive nodes: %s", said)
 	}
 	essen.begin()
@@ -87,17 +87,17 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 	if text := string(essen.must("tasks")); !strings.Contains(text, "survivor") || !strings.Contains(text, "RUNNING") {
 		t.Errorf("the surviving task is not listed as running: %s", text)
 	}
-	if got := trier.types("", "run", "--follow", "--cpus", "0.1", "--mem", "32", "--", "echo", "hello"); !strings.Contains(got, "hello\n") {
+	if got := trier.runWithInput("", "run", "--follow", "--cpus", "0.1", "--mem", "32", "--", "echo", "hello"); !strings.Contains(got, "hello\n") {
 		t.Errorf("unexpected output of a new task: %s", got)
 	}
 	var token struct{ Token string }
 	parse(t, essen.must("token", "create", "-o", "json"), &token)
 	neuss := newMachine(t, filepath.Dir(koeln.dir), "neuss", "198.18.0.5")
 	// While the cluster is alive, a new machine must join it instead of restoring a second cluster.
-	if _, err := neuss.tries(restore...); err == nil || !strings.Contains(err.Error(), "muster join") {
+	if _, err := neuss.tryLocal(restore...); err == nil || !strings.Contains(err.Error(), "muster join") {
 		t.Errorf("restore while the cluster is running: got %v, want advice to join it", err)
 	}
-	neuss.own("join", token.Token)
+	neuss.runLocal("join", token.Token)
 	neuss.begin()
 	alive = append(alive, neuss)
 	settle(t, alive)
@@ -124,7 +124,7 @@ func TestPartitionedNodeRevertsNoChanges_Long(t *testing.T) {
 	})
 	rest[0].must("weight", "set", "web", "3")
 	await(t, "the node to log that it has no leader", func() bool { return strings.Contains(lone.tail(), `msg="this voter sees no leader" name=koeln for=`) })
-	if got, err := lone.tries("doctor"); err == nil || !strings.Contains(string(got), "on another member") || strings.Contains(string(got), "recover") {
+	if got, err := lone.tryLocal("doctor"); err == nil || !strings.Contains(string(got), "on another member") || strings.Contains(string(got), "recover") {
 		t.Errorf("doctor with no responsive members: unexpected result %s, %v", got, err)
 	}
 	for name, least := range map[string]float64{"registrar/log/leaderless_secs": 10, "registrar/log/voters_silent": 2} {
@@ -135,7 +135,7 @@ func TestPartitionedNodeRevertsNoChanges_Long(t *testing.T) {
 	lone.kill()
 	recovers := func(want string) {
 		t.Helper()
-		if _, err := lone.tries("recover", "--confirm", "muster"); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := lone.tryLocal("recover", "--confirm", "muster"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("recover: %v, want %q", err, want)
 		}
 	}

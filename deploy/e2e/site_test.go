@@ -62,7 +62,7 @@ func TestExampleSiteSurvivesUpdateAndFailure_Long(t *testing.T) {
 	}
 	rest[0].must("job", "start", "backup")
 	await(t, "a complete backup", func() bool {
-		return strings.Contains(rest[1].types("", "job", "logs", "backup"), "PostgreSQL database dump complete")
+		return strings.Contains(rest[1].runWithInput("", "job", "logs", "backup"), "PostgreSQL database dump complete")
 	})
 }
 
@@ -172,7 +172,7 @@ func (v *visits) get() (string, error) {
 			return "", err
 		}
 	}
-	client := http.Client{Timeout: patience, Transport: &http.Transport{DialContext: v.m.daemon.Dial, DisableKeepAlives: true}}
+	client := http.Client{Timeout: testTimeout, Transport: &http.Transport{DialContext: v.m.daemon.Dial, DisableKeepAlives: true}}
 	answer, err := client.Get("http://" + v.at[rand.IntN(len(v.at))])
 	if err != nil {
 		return "", err

@@ -85,7 +85,7 @@ func TestEveryTaskAcceptedAroundAKillGetsAStatus(t *testing.T) {
 	for len(ids) < 20 {
 		o := f.offer("")
 		id := fmt.Sprintf("task-%d", len(ids))
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 		err := f.session.Accept(ctx, 0, []*mesos.OfferID{o.GetId()}, client.Launch(task(o, id, "exit 0")))
 		cancel()
 		if err != nil {

@@ -30,7 +30,7 @@ func userAndEnvironment(t *testing.T, d *daemon) {
 		}
 	})
 	f.in(mesos.TaskState_TASK_FINISHED, "who")
-	out := d.wrote(f.id(), "who", "stdout")
+	out := d.awaitOutput(f.id(), "who", "stdout")
 	for _, want := range []string{"nobody\n/mnt/mesos/sandbox\ngood day\tto 'you', sh\n", "NoNewPrivs:\t1\n", "MESOS_SANDBOX=", "MESOS_TASK_ID=who\n"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("did not find %q in %s", want, out)
@@ -43,7 +43,7 @@ func userAndEnvironment(t *testing.T, d *daemon) {
 		info.Command = &mesos.CommandInfo{Shell: proto.Bool(false), Value: proto.String("/bin/echo"), Arguments: []string{"echo", "$HOME", "a  b"}}
 	})
 	f.in(mesos.TaskState_TASK_FINISHED, "argv")
-	d.wrote(f.id(), "argv", "stdout", "$HOME a  b\n")
+	d.awaitOutput(f.id(), "argv", "stdout", "$HOME a  b\n")
 	f.launchOne("stranger", "true", func(info *mesos.TaskInfo) { info.Command.User = proto.String("no such user") })
 	f.in(mesos.TaskState_TASK_FAILED, "stranger")
 	if m := f.status("stranger").GetMessage(); !strings.Contains(m, "no such user") {
@@ -71,10 +71,10 @@ func killing(t *testing.T, d *daemon) {
 			info.KillPolicy = &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(s))}}
 		}
 	}
-	f.begin("polite", "trap 'echo bye; exit 0' TERM; echo ready; while :; do sleep 0.05; done", grace(patience))
+	f.begin("polite", "trap 'echo bye; exit 0' TERM; echo ready; while :; do sleep 0.05; done", grace(testTimeout))
 	f.begin("deaf", "trap '' TERM; echo ready; while :; do sleep 0.05; done", grace(1500*time.Millisecond))
-	d.wrote(f.id(), "polite", "stdout", "ready") // the traps are set
-	d.wrote(f.id(), "deaf", "stdout", "ready")
+	d.awaitOutput(f.id(), "polite", "stdout", "ready") // the traps are set
+	d.awaitOutput(f.id(), "deaf", "stdout", "ready")
 	deaf := tasksOf(t, d, "deaf")["deaf"].PID
 	begun := time.Now()
 	for _, id := range []string{"polite", "deaf"} {
@@ -88,12 +88,12 @@ func killing(t *testing.T, d *daemon) {
 		t.Errorf("the task was killed after %v, before its grace period ended", took)
 	}
 	for _, id := range []string{"polite", "deaf"} {
-		states := f.saw(id)
+		states := f.statesOf(id)
 		if n := len(states); n < 3 || !slices.Equal(states[n-3:], []mesos.TaskState{mesos.TaskState_TASK_RUNNING, mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_KILLED}) {
 			t.Errorf("%s had unexpected states %v", id, states)
 		}
 	}
-	d.wrote(f.id(), "polite", "stdout", "bye")
+	d.awaitOutput(f.id(), "polite", "stdout", "bye")
 	gone(t, deaf)
 	if err := f.session.Kill(t.Context(), &mesos.TaskID{Value: proto.String("nobody")}, nil); err != nil {
 		t.Fatal(err)
@@ -160,7 +160,7 @@ func measured(t *testing.T, d *daemon) {
 	f.begin("busy", "timeout 4 sh -c 'while :; do :; done'; head -c "+strconv.Itoa(held)+" /dev/zero > /tmp/x; x=$(head -c 1000000 /tmp/x | tr '\\0' a); echo idle; sleep 1000", func(info *mesos.TaskInfo) {
 		info.Resources[0].Scalar.Value = proto.Float64(2)
 	})
-	d.wrote(f.id(), "busy", "stdout", "idle")
+	d.awaitOutput(f.id(), "busy", "stdout", "idle")
 	var got used
 	var kernel float64
 	await(t, "the kernel's CPU time and the memory usage to be reported", func() bool {

@@ -29,8 +29,8 @@ type typist struct {
 	shown bytes.Buffer
 }
 
-// sit runs muster in a terminal of the given size.
-func sit(t *testing.T, rows, columns uint16, args ...string) *typist {
+// runInTerminal runs muster in a terminal of the given size.
+func runInTerminal(t *testing.T, rows, columns uint16, args ...string) *typist {
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
@@ -84,16 +84,16 @@ func (p *typist) resize(rows, columns uint16) {
 	}
 }
 
-// types sends keys and waits until the screen shows want.
-func (p *typist) types(keys, want string) {
+// sendKeys sends keys and waits until the screen shows want.
+func (p *typist) sendKeys(keys, want string) {
 	p.t.Helper()
 	if _, err := p.keys.WriteString(keys); err != nil {
 		p.t.Fatal(err)
 	}
-	p.sees(want)
+	p.awaitScreen(want)
 }
 
-func (p *typist) sees(want string) {
+func (p *typist) awaitScreen(want string) {
 	p.t.Helper()
 	await(p.t, fmt.Sprintf("%q on a screen", want), func() bool { return strings.Contains(p.screen(), want) })
 }
@@ -129,25 +129,25 @@ func TestTerminals(t *testing.T) {
 	}
 	f.in(mesos.TaskState_TASK_RUNNING, "plain", "shell")
 	api := []string{"--api", c.other(d).API()}
-	in := func(args ...string) *typist { return sit(t, 30, 90, append(args, api...)...) }
+	in := func(args ...string) *typist { return runInTerminal(t, 30, 90, append(args, api...)...) }
 
 	t.Run("exec", func(t *testing.T) {
-		p := sit(t, 30, 90, append(append([]string{"exec"}, api...), "-it", "plain", "--", "sh")...)
-		p.types("stty size; echo on $TERM.\n", "30 90\r\non vt102.")
+		p := runInTerminal(t, 30, 90, append(append([]string{"exec"}, api...), "-it", "plain", "--", "sh")...)
+		p.sendKeys("stty size; echo on $TERM.\n", "30 90\r\non vt102.")
 		p.resize(41, 77)
 		// Key presses may arrive before the resize signal.
-		p.types("until stty size | grep -q '41 77'; do sleep .05; done; echo re''sized\n", "resized")
-		p.types("sleep 4322; echo after\n", "sleep 4322")
+		p.sendKeys("until stty size | grep -q '41 77'; do sleep .05; done; echo re''sized\n", "resized")
+		p.sendKeys("sleep 4322; echo after\n", "sleep 4322")
 		await(t, "the command that is interrupted", func() bool { return running("4322") })
-		p.types("\x03", "^C")
+		p.sendKeys("\x03", "^C")
 		await(t, "the interrupted command to exit", func() bool { return !running("4322") })
-		p.types("exit 7\n", "exit 7")
+		p.sendKeys("exit 7\n", "exit 7")
 		if code := p.exit(); code != 7 {
 			t.Errorf("got exit code %d, want 7; screen: %q", code, p.screen())
 		}
 	})
 	t.Run("a client that vanishes", func(t *testing.T) {
-		p := sit(t, 30, 90, append(append([]string{"exec"}, api...), "-it", "plain", "--", "sh", "-c", "sleep 4323 & exec sleep 4324")...)
+		p := runInTerminal(t, 30, 90, append(append([]string{"exec"}, api...), "-it", "plain", "--", "sh", "-c", "sleep 4323 & exec sleep 4324")...)
 		await(t, "the command's child processes to start", func() bool { return running("4323") && running("4324") })
 		if err := p.cmd.Process.Kill(); err != nil {
 			t.Fatal(err)
@@ -156,23 +156,23 @@ func TestTerminals(t *testing.T) {
 	})
 	t.Run("attach", func(t *testing.T) {
 		p := in("attach", "-it", "shell")
-		p.types("stty size\n", "30 90")
+		p.sendKeys("stty size\n", "30 90")
 		if other := in("attach", "-it", "shell"); other.exit() == 0 || !strings.Contains(other.screen(), "input is taken") {
 			t.Errorf("a second writer was not rejected: %s", other.screen())
 		}
 		watches := begin(t, append([]string{"attach", "shell"}, api...)...)
 		await(t, "the typed input to reach another client", func() bool {
-			p.types("echo bo''th\n", "both")
+			p.sendKeys("echo bo''th\n", "both")
 			return strings.Contains(watches.out.String(), "both")
 		})
-		p.types("kept=1$kept; echo kept is $kept.\n", "kept is 1.")
-		p.types("\x10\x11", "detached from shell")
+		p.sendKeys("kept=1$kept; echo kept is $kept.\n", "kept is 1.")
+		p.sendKeys("\x10\x11", "detached from shell")
 		if code := p.exit(); code != 0 {
 			t.Errorf("got exit code %d, want 7; screen: %q", code, p.screen())
 		}
 		p = in("attach", "-it", "shell")
-		p.types("kept=1$kept; echo kept is $kept.\n", "kept is 11.")
-		p.types("exit 5\n", "exit 5")
+		p.sendKeys("kept=1$kept; echo kept is $kept.\n", "kept is 11.")
+		p.sendKeys("exit 5\n", "exit 5")
 		if code := p.exit(); code != 5 {
 			t.Errorf("got exit code %d, want 7; screen: %q", code, p.screen())
 		}

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	callers = 64  // goroutines of the noisy framework, each calling in a tight loop
-	asked   = 100 // sequential calls of the quiet framework
+	callers    = 64  // goroutines of the noisy framework, each calling in a tight loop
+	quietCalls = 100 // sequential calls of the quiet framework
 )
 
 // A framework that calls as fast as it can is throttled. A quiet framework is unaffected, whichever node both call.
@@ -37,7 +37,7 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 		var flooding sync.WaitGroup
 		for range callers {
 			flooding.Go(func() {
-				h := &http.Client{Timeout: patience, Transport: &http.Transport{}}
+				h := &http.Client{Timeout: testTimeout, Transport: &http.Transport{}}
 				defer h.CloseIdleConnections()
 				for {
 					select {
@@ -45,7 +45,7 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 						return
 					default:
 					}
-					switch code, again, text := revived(h, d, noisy); {
+					switch code, again, text := sendRevive(h, d, noisy); {
 					case code == http.StatusAccepted:
 						taken.Add(1)
 					case code == http.StatusTooManyRequests && again > 0:
@@ -59,9 +59,9 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 		}
 		await(t, "a refusal", func() bool { return refused.Load() > 0 })
 		before := taken.Load() + refused.Load()
-		h := &http.Client{Timeout: patience, Transport: &http.Transport{}}
-		for range asked {
-			if code, _, text := revived(h, d, quiet); code != http.StatusAccepted {
+		h := &http.Client{Timeout: testTimeout, Transport: &http.Transport{}}
+		for range quietCalls {
+			if code, _, text := sendRevive(h, d, quiet); code != http.StatusAccepted {
 				t.Fatalf("the quiet framework got %d %s, want 202", code, text)
 			}
 		}
@@ -71,7 +71,7 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 		h.CloseIdleConnections()
 		// Each noisy connection should get about the same throughput as the quiet framework's single connection. The
 		// quiet framework would get much less if it were queued behind the noisy calls.
-		if share := float64(during) / asked; share > 4*callers {
+		if share := float64(during) / quietCalls; share > 4*callers {
 			t.Errorf("the noisy framework completed %.0f calls per call of the quiet one", share)
 		} else {
 			t.Logf("%s: %d calls accepted, %d rejected; %.0f completed per call of the quiet framework", d.Name, taken.Load(), refused.Load(), share)
@@ -84,7 +84,7 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 				t.Errorf("%s is %g (%v)", name, n, err)
 			}
 		}
-		if n, err := leader.Metric(t.Context(), "frameworks/quiet/messages_processed"); err != nil || n < asked {
+		if n, err := leader.Metric(t.Context(), "frameworks/quiet/messages_processed"); err != nil || n < quietCalls {
 			t.Errorf("only %g messages of the quiet framework were processed (%v)", n, err)
 		}
 		if n, err := d.Metric(t.Context(), "gateway/calls_throttled"); err != nil || n < float64(refused.Load()) {
@@ -93,8 +93,8 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 	}
 }
 
-// revived sends a REVIVE call and returns the status code, the Retry-After value in seconds and the body.
-func revived(h *http.Client, d *daemon, f *framework) (code, again int, text string) {
+// sendRevive sends a REVIVE call and returns the status code, the Retry-After value in seconds and the body.
+func sendRevive(h *http.Client, d *daemon, f *framework) (code, again int, text string) {
 	body := fmt.Sprintf(`{"type":"REVIVE","framework_id":{"value":"%s"}}`, f.id())
 	r, err := http.NewRequest(http.MethodPost, "http://"+d.API()+"/api/v1/scheduler", strings.NewReader(body))
 	if err != nil {

@@ -187,7 +187,7 @@ func (h *tutorialHost) command(ctx context.Context, script string) *exec.Cmd {
 
 // shell runs a script as root on the host. It also works during cleanup, when the test's context is already canceled.
 func (h *tutorialHost) shell(script string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*testTimeout)
 	defer cancel()
 	out, err := h.command(ctx, h.exports+script).CombinedOutput()
 	return string(out), err
@@ -204,7 +204,7 @@ func (h *tutorialHost) runStep(s tutorialStep) (out string) {
 		h.exports += s.command + "\n"
 		return ""
 	}
-	for deadline := time.Now().Add(patience); ; time.Sleep(10 * glance) {
+	for deadline := time.Now().Add(testTimeout); ; time.Sleep(10 * glance) {
 		out, err := h.shell(s.command)
 		if s.matches(out, err) {
 			h.t.Logf("%s# %s\n%s", h.name, s.command, out)

@@ -41,12 +41,12 @@ func TestAgentTimeoutSpansFailovers_Long(t *testing.T) {
 	}
 	says := func(word string, args ...string) func() bool {
 		return func() bool {
-			out, err := rest[0].tries(args...)
+			out, err := rest[0].tryLocal(args...)
 			return err == nil && strings.Contains(string(out), word)
 		}
 	}
-	rest[0].own("job", "run", job)
-	rest[0].own("job", "start", "there")
+	rest[0].runLocal("job", "run", job)
+	rest[0].runLocal("job", "start", "there")
 	await(t, "the job to run", says("ACTIVE", "job", "show", "there"))
 	dies.kill()
 	died := time.Now()
@@ -58,7 +58,7 @@ func TestAgentTimeoutSpansFailovers_Long(t *testing.T) {
 	changed := time.Now()
 	second.begin()
 	third := settle(t, rest)
-	awaitFor(t, 2*patience, "the agent to be marked unreachable", func() bool {
+	awaitFor(t, 2*testTimeout, "the agent to be marked unreachable", func() bool {
 		n, err := third.daemon.Metric(t.Context(), "master/slaves_unreachable")
 		return err == nil && n == 1
 	})
@@ -128,7 +128,7 @@ func TestUnresponsiveFrameworkHoldsFewOffers_Long(t *testing.T) {
 	comes.teardown()
 	held := func() int { return silent.count(func() int { return len(silent.offers) }) }
 	await(t, "an offer of the released resources", func() bool { return held() > 0 })
-	if out := all[0].types("", "run", "--follow", "--", "echo", "hello"); out != "hello\n" || held() > 1 {
+	if out := all[0].runWithInput("", "run", "--follow", "--", "echo", "hello"); out != "hello\n" || held() > 1 {
 		t.Errorf("muster run failed while an unresponsive framework held %d offers: %q", held(), out)
 	}
 }
@@ -156,10 +156,10 @@ func TestDaemonSurvivesSIGHUPAndDoctorHandlesFreeze_Long(t *testing.T) {
 	})
 	signal(syscall.SIGSTOP)
 	defer signal(syscall.SIGCONT)
-	if got, err := m.tries("doctor"); err == nil || !strings.Contains(string(got), "no response within") {
+	if got, err := m.tryLocal("doctor"); err == nil || !strings.Contains(string(got), "no response within") {
 		t.Errorf("doctor on a frozen daemon: unexpected result %s, %v", got, err)
 	}
-	if _, err := m.tries("nodes"); err == nil || !strings.Contains(err.Error(), "has not responded") {
+	if _, err := m.tryLocal("nodes"); err == nil || !strings.Contains(err.Error(), "has not responded") {
 		t.Errorf("muster nodes on a frozen daemon: got %v, want a timeout", err)
 	}
 }

@@ -59,7 +59,7 @@ func TestBinaryIsReplacedWhileTasksRun_Long(t *testing.T) {
 	shims = d.shims()
 	await(t, "a message through the other daemon", func() bool {
 		_ = f.send(f.status("custom-old").GetAgentId(), "e-old", "hello") // retried until the executor has resubscribed
-		return f.heard("hello")
+		return f.receivedMessage("hello")
 	})
 	replace(binary, "", d.Kill)
 

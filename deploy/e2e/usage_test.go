@@ -14,8 +14,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// lend is a node in /muster/v1/oversubscription.
-type lend struct {
+// oversubscriptionNode is a node in /muster/v1/oversubscription.
+type oversubscriptionNode struct {
 	Node string
 	Now  struct{ Total struct{ CPUs float64 } }
 	Past []struct{ Time time.Time }
@@ -71,12 +71,12 @@ func TestUsageIsExportedAndReplayed(t *testing.T) {
 	}
 
 	var all struct {
-		Nodes []lend
+		Nodes []oversubscriptionNode
 		Away  []struct{ Node, Reason string }
 	}
 	for _, address := range []string{leader.API(), other.AgentAPI()} {
 		for _, d := range c.nodes {
-			var one lend
+			var one oversubscriptionNode
 			if err := leader.at(address, client.JSON).GetJSON(t.Context(), "/muster/v1/oversubscription?node="+d.Name, &one); err != nil || one.Node != d.Name || one.Now.Total.CPUs != 8 {
 				t.Errorf("%s through %s: %+v, %v", d.Name, address, one, err)
 			}

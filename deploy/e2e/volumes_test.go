@@ -57,7 +57,7 @@ func TestVolumeOutlivesTasksDaemonAndLeader_Long(t *testing.T) {
 			Create: &mesos.Offer_Operation_Create{Volumes: []*mesos.Resource{volume}}},
 		&mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{TaskInfos: []*mesos.TaskInfo{writes}}})
 	f.in(mesos.TaskState_TASK_FINISHED, "writes")
-	home.wrote(f.id(), "writes", "stdout", "kept\n")
+	home.awaitOutput(f.id(), "writes", "stdout", "kept\n")
 	dir := filepath.Join(home.Dir, "agent", "volumes", "roles", "keeper", "v1")
 	if b, err := os.ReadFile(filepath.Join(dir, "file")); string(b) != "kept\n" {
 		t.Fatalf("%q, %v", b, err)
@@ -74,7 +74,7 @@ func TestVolumeOutlivesTasksDaemonAndLeader_Long(t *testing.T) {
 	reads.Resources = writes.Resources
 	g.convert(o, &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{TaskInfos: []*mesos.TaskInfo{reads}}})
 	g.in(mesos.TaskState_TASK_FINISHED, "reads")
-	home.wrote(g.id(), "reads", "stdout", "kept\n")
+	home.awaitOutput(g.id(), "reads", "stdout", "kept\n")
 
 	// Destroy the volume through the v0 endpoint. Retry, because the request conflicts with outstanding offers.
 	body, err := json.Marshal([]any{json.RawMessage(asJSON(t, volume))})
@@ -123,8 +123,8 @@ func TestTasksShareVolume(t *testing.T) {
 		&mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH.Enum(),
 			Launch: &mesos.Offer_Operation_Launch{TaskInfos: []*mesos.TaskInfo{meets("one", "two"), meets("two", "one")}}})
 	f.in(mesos.TaskState_TASK_FINISHED, "one", "two")
-	d.wrote(f.id(), "one", "stdout", "of two\n")
-	d.wrote(f.id(), "two", "stdout", "of one\n")
+	d.awaitOutput(f.id(), "one", "stdout", "of two\n")
+	d.awaitOutput(f.id(), "two", "stdout", "of one\n")
 }
 
 // An operator reserves resources, creates, resizes and destroys a volume, and unreserves the resources.

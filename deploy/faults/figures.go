@@ -10,8 +10,8 @@ import (
 	"muster/deploy/faults/history"
 )
 
-// figures returns a short summary of a history.
-func figures(records []history.Record) string {
+// summarize returns a short summary of a history.
+func summarize(records []history.Record) string {
 	faults, ops, ends := map[string]int{}, map[string]int{}, map[string]int{}
 	ended, terms := map[string]string{}, map[uint64]bool{}
 	launched, ran, sessions, sights, loads, died := 0, 0, 0, 0, 0, 0
@@ -45,8 +45,8 @@ func figures(records []history.Record) string {
 		list(faults), died, list(ops), launched, ran, list(ends), sessions, len(terms), sights, loads, leaderships(records))
 }
 
-// builtinFigures summarizes what the services and jobs did.
-func builtinFigures(records []history.Record) string {
+// summarizeBuiltin summarizes what the services and jobs did.
+func summarizeBuiltin(records []history.Record) string {
 	requests, notes := map[string]int{}, map[string]int{}
 	for _, r := range records {
 		switch {

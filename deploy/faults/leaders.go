@@ -21,8 +21,8 @@ type spell struct {
 	from, until time.Duration
 }
 
-// spells returns the faults of a history, ordered by start time. A fault without an end record has zero duration.
-func spells(records []history.Record) (all []spell) {
+// faultPeriods returns the faults of a history, ordered by start time. A fault without an end record has zero duration.
+func faultPeriods(records []history.Record) (all []spell) {
 	open := map[string]int{}
 	for _, r := range records {
 		if r.Fault == nil {
@@ -51,7 +51,7 @@ type change struct {
 // changes returns the leader changes in a history. A change is understood if a recent fault affected the leader or all
 // other voters.
 func changes(records []history.Record) (all []change) {
-	faults := spells(records)
+	faults := faultPeriods(records)
 	leads, term := -1, uint64(0)
 	for _, r := range records {
 		if r.Sight == nil || r.Sight.Term <= term || r.Sight.Leads < 0 {
@@ -86,7 +86,7 @@ type outage struct {
 // outages returns how long offers stopped after each fault that hit the leader while no other fault was active.
 func outages(records []history.Record) map[outage][]time.Duration {
 	found := map[outage][]time.Duration{}
-	faults, known, leads := spells(records), map[string]bool{}, -1
+	faults, known, leads := faultPeriods(records), map[string]bool{}, -1
 	var lost *spell
 	for _, r := range records {
 		switch {

@@ -123,8 +123,8 @@ func recheck(file string, out io.Writer) error {
 
 // verdict prints a summary of a history and its violations.
 func verdict(out io.Writer, records []history.Record) error {
-	fmt.Fprintln(out, figures(records))
-	fmt.Fprintln(out, builtinFigures(records))
+	fmt.Fprintln(out, summarize(records))
+	fmt.Fprintln(out, summarizeBuiltin(records))
 	broken := check.All(records)
 	for _, v := range broken {
 		fmt.Fprintln(out, "BROKEN", v)

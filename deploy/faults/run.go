@@ -24,12 +24,12 @@ import (
 )
 
 const (
-	disk      = 96                     // disk size per node, in MB
-	watch     = 500 * time.Millisecond // interval between checks for exited daemons
-	nag       = time.Second            // interval at which frameworks kill tasks
-	silence   = 35 * time.Second       // stream timeout: two heartbeats
-	operators = 2
-	settle    = 3 * time.Minute // time allowed for recovery after the faults
+	disk         = 96                     // disk size per node, in MB
+	watch        = 500 * time.Millisecond // interval between checks for exited daemons
+	killInterval = time.Second            // interval at which frameworks kill tasks
+	silence      = 35 * time.Second       // stream timeout: two heartbeats
+	operators    = 2
+	settle       = 3 * time.Minute // time allowed for recovery after the faults
 )
 
 // daemonArgs shortens timeouts so that agents are marked unreachable, and quota enforcement resumes, while a fault is
@@ -98,12 +98,12 @@ func (t *trial) play(ctx context.Context) error {
 	writing, stopWriting := context.WithCancel(ctx)
 	defer t.requests.Wait()
 	defer stopWriting()
-	if err := t.use(ctx, writing, users); err != nil {
+	if err := t.startWorkloads(ctx, writing, users); err != nil {
 		return err
 	}
 	err := t.breakThings(ctx)
 	if err == nil {
-		err = t.mend(ctx, stopWriting)
+		err = t.healAll(ctx, stopWriting)
 	}
 	stop()
 	if failed := users.Wait(); failed != nil {
@@ -112,8 +112,8 @@ func (t *trial) play(ctx context.Context) error {
 	return err
 }
 
-// use starts the workloads and observers.
-func (t *trial) use(ctx, writing context.Context, users *errgroup.Group) error {
+// startWorkloads starts the workloads and observers.
+func (t *trial) startWorkloads(ctx, writing context.Context, users *errgroup.Group) error {
 	last := &atomic.Int64{}
 	for i := range t.options.frameworks {
 		nodes, err := t.world.Clients(client.Config{Silence: silence})
@@ -142,7 +142,7 @@ func (t *trial) use(ctx, writing context.Context, users *errgroup.Group) error {
 		o := &workload.Observer{Log: t.log, Node: i, At: c, Life: func() int { return t.world.Life(i) }, Names: t.world.Names()}
 		users.Go(func() error { return o.Run(ctx) })
 	}
-	users.Go(func() error { return t.tend(ctx) })
+	users.Go(func() error { return t.maintain(ctx) })
 	if !t.options.builtin {
 		return nil
 	}
@@ -155,9 +155,9 @@ func (t *trial) use(ctx, writing context.Context, users *errgroup.Group) error {
 	return nil
 }
 
-// tend periodically restarts exited daemons and kills long-running tasks.
-func (t *trial) tend(ctx context.Context) error {
-	look, kill := time.NewTicker(watch), time.NewTicker(nag)
+// maintain periodically restarts exited daemons and kills long-running tasks.
+func (t *trial) maintain(ctx context.Context) error {
+	look, kill := time.NewTicker(watch), time.NewTicker(killInterval)
 	defer look.Stop()
 	defer kill.Stop()
 	for {
@@ -226,8 +226,8 @@ func (t *trial) do(ctx context.Context, s schedule.Step, f *history.Fault) error
 	return err
 }
 
-// mend ends all faults, and waits for the cluster to settle and all tasks to terminate.
-func (t *trial) mend(ctx context.Context, stopWriting func()) error {
+// healAll ends all faults, and waits for the cluster to settle and all tasks to terminate.
+func (t *trial) healAll(ctx context.Context, stopWriting func()) error {
 	if err := t.world.Heal(); err != nil {
 		return err
 	}
@@ -247,7 +247,7 @@ func (t *trial) mend(ctx context.Context, stopWriting func()) error {
 	if err := t.finishBuiltin(ctx); err != nil {
 		return err
 	}
-	t.awaitEnds(ctx)
+	t.awaitTasksDone(ctx)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -286,8 +286,8 @@ func (t *trial) await(ctx context.Context, failure string, try func() error) {
 
 func (t *trial) stuck(what string) { t.log.Add(history.Record{Stuck: &history.Stuck{What: what}}) }
 
-// awaitEnds tells the frameworks to finish and waits until no container is left.
-func (t *trial) awaitEnds(ctx context.Context) {
+// awaitTasksDone tells the frameworks to finish and waits until no container is left.
+func (t *trial) awaitTasksDone(ctx context.Context) {
 	var left []string
 	for end := time.Now().Add(settle); ; {
 		left = nil

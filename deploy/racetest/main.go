@@ -48,7 +48,7 @@ func test(flags, packages []string) (crashed []string, err error) {
 	if err := c.Start(); err != nil {
 		return nil, err
 	}
-	crashed, failed, err := judge(io.TeeReader(out, os.Stdout))
+	crashed, failed, err := parseOutput(io.TeeReader(out, os.Stdout))
 	if err != nil {
 		return nil, err
 	}
@@ -68,9 +68,9 @@ var (
 	testFault = regexp.MustCompile(`^\s*--- FAIL|^panic: |WARNING: DATA RACE|\[build failed\]`)
 )
 
-// judge parses the output of go test. It returns the packages that failed only because the race detector crashed, and
+// parseOutput parses the output of go test. It returns the packages that failed only because the race detector crashed, and
 // the number of other failed packages.
-func judge(output io.Reader) (crashed []string, failed int, err error) {
+func parseOutput(output io.Reader) (crashed []string, failed int, err error) {
 	lines := bufio.NewReader(output)
 	crash, fault := false, false
 	for {

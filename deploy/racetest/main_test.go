@@ -22,7 +22,7 @@ func TestOnlyRaceDetectorCrashesAreRetried(t *testing.T) {
 		"one of each":                           {crash + "FAIL\tmuster/p2p\t1.2s\npanic: boom\nFAIL\tmuster/node\t1.2s\nFAIL\n", []string{"muster/p2p"}, 1},
 		"the build failed":                      {"FAIL\tmuster/p2p [build failed]\nFAIL\n", nil, 1},
 	} {
-		crashed, failed, err := judge(strings.NewReader(c.output))
+		crashed, failed, err := parseOutput(strings.NewReader(c.output))
 		if err != nil || !slices.Equal(crashed, c.crashed) || failed != c.failed {
 			t.Errorf("%s: crashed %v, failed %d, %v; want %v, %d", name, crashed, failed, err, c.crashed, c.failed)
 		}

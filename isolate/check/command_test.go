@@ -35,11 +35,11 @@ func driver(t *testing.T, script func(isolate.Spec) isolatetest.Behaviour) *isol
 	return d
 }
 
-func ends(t *testing.T, exit isolate.Exit) *isolatetest.Driver {
+func exitingDriver(t *testing.T, exit isolate.Exit) *isolatetest.Driver {
 	return driver(t, func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{Exit: &exit} })
 }
 
-func runs(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{} }
+func keepRunning(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{} }
 
 // wantNoneLeft fails the test if a command's container was left behind.
 func wantNoneLeft(t *testing.T, d *isolatetest.Driver) {
@@ -50,7 +50,7 @@ func wantNoneLeft(t *testing.T, d *isolatetest.Driver) {
 }
 
 func TestCommandProbeOfExitedContainerIsUnavailable(t *testing.T) {
-	d := driver(t, runs)
+	d := driver(t, keepRunning)
 	if err := d.Exit(parent.Parent, isolate.Exit{}); err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +81,7 @@ func TestCommandProbeTranslatesExitStatus(t *testing.T) {
 		{"no such program", isolate.Exit{Code: 127, Message: "no such file"}, 0, "could not be started: no such file", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			d := ends(t, c.exit)
+			d := exitingDriver(t, c.exit)
 			s, err := Command(d, parent)(t.Context())
 			if c.err == "" && (err != nil || s.GetCommand().GetExitCode() != c.code || s.GetCommand().ExitCode == nil) {
 				t.Errorf("%v, %v", s, err)
@@ -108,7 +108,7 @@ func TestCommandProbeClassifiesStartErrors(t *testing.T) {
 
 func TestCommandProbeIsKilledOnTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := driver(t, runs)
+		d := driver(t, keepRunning)
 		_, reports := probed(t, Plan{Timeout: 2 * time.Second, Interval: time.Hour}, nil, time.Minute, Command(d, parent))
 		if want := []string{"2s 0 timed out after 2s"}; !slices.Equal(reports, want) {
 			t.Errorf("reported %v, want %v", reports, want)
@@ -131,7 +131,7 @@ func (s *stuck) Destroy(ctx context.Context, id isolate.ID) error {
 }
 
 func TestCommandProbeWaitsForRemovalOfPreviousRun(t *testing.T) {
-	d := &stuck{Driver: ends(t, isolate.Exit{}), times: 2}
+	d := &stuck{Driver: exitingDriver(t, isolate.Exit{}), times: 2}
 	probe := Command(d, parent)
 	for i, free := range []bool{true, true, false} {
 		if _, err := probe(t.Context()); errors.Is(err, ErrUnavailable) != free || !free && err != nil {

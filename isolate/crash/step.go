@@ -12,7 +12,7 @@ type Step string
 const (
 	LaunchReceived Step = "launch received"
 	LaunchWritten  Step = "launch written"
-	SandboxMade    Step = "sandbox made"
+	SandboxCreated Step = "sandbox made"
 	TaskWritten    Step = "task file written"
 	ShimStarted    Step = "shim started"
 	Started        Step = "container started"
@@ -25,7 +25,7 @@ const (
 	EndWritten   Step = "end written"
 	EndSent      Step = "end sent"
 	Killed       Step = "container killed"
-	PutAside     Step = "container put aside"
+	MovedToTrash Step = "container put aside"
 	Destroyed    Step = "container destroyed"
 	AckReceived  Step = "end acknowledged"
 	AckWritten   Step = "acknowledgement written"
@@ -33,8 +33,8 @@ const (
 	afterCleanup      = "cleaned up the "
 )
 
-// Made returns the crash point after the Prepare call of the named isolate.Step.
-func Made(what string) Step { return Step(beforeSteps + what) }
+// Prepared returns the crash point after the Prepare call of the named isolate.Step.
+func Prepared(what string) Step { return Step(beforeSteps + what) }
 
 // CleanedUp returns the crash point after the Cleanup call of the named isolate.Step.
 func CleanedUp(what string) Step { return Step(afterCleanup + what) }

@@ -28,7 +28,7 @@ func (s *Semaphore) Acquire(ctx context.Context, ownerID string) (release func()
 		}
 	})
 	s.mu.Lock()
-	s.slots.Ask(ownerID, func() bool {
+	s.slots.Request(ownerID, func() bool {
 		if ctx.Err() != nil {
 			return false
 		}

@@ -19,9 +19,9 @@ type owner struct {
 // NewSlots returns a Slots with size slots.
 func NewSlots(size int) *Slots { return &Slots{size: size, owners: make(map[string]*owner)} }
 
-// Ask queues a request for a slot. take is called when a slot is available, possibly before Ask returns. Each owner's
+// Request queues a request for a slot. take is called when a slot is available, possibly before Request returns. Each owner's
 // requests are served in order. If take returns true, the owner holds the slot until it calls Free.
-func (s *Slots) Ask(ownerID string, take func() bool) {
+func (s *Slots) Request(ownerID string, take func() bool) {
 	o := s.owners[ownerID]
 	if o == nil {
 		o = &owner{}

@@ -39,8 +39,8 @@ func archiveKind(it item) string {
 	return ""
 }
 
-// largeAtOnce limits how many archives with a memory-hungry format are unpacked concurrently.
-const largeAtOnce = 4
+// maxLargeUnpacks limits how many archives with a memory-hungry format are unpacked concurrently.
+const maxLargeUnpacks = 4
 
 // unpack unpacks an archive into the sandbox. It runs as the task's user.
 func (j *job) unpack(ctx context.Context, it item, file *os.File) error {
@@ -76,7 +76,7 @@ type unpacker struct {
 	guard        *diskGuard
 	readOnlyDirs []readOnlyDir
 
-	reserveMemory func() error // waits for one of the largeAtOnce slots; idempotent
+	reserveMemory func() error // waits for one of the maxLargeUnpacks slots; idempotent
 	skipped       int          // members that are neither files, directories nor links
 }
 

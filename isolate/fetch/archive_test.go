@@ -244,7 +244,7 @@ func TestZipDirectorySizeIsLimited(t *testing.T) {
 // The number of archives that are held in memory concurrently is limited too.
 func TestConcurrentLargeArchivesAreLimited(t *testing.T) {
 	f := newFetcher(t, 0)
-	for range largeAtOnce {
+	for range maxLargeUnpacks {
 		if _, err := f.large.Acquire(t.Context(), "another"); err != nil {
 			t.Fatal(err)
 		}

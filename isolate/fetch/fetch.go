@@ -51,7 +51,7 @@ func New(cfg Config) (*Fetcher, error) {
 	cfg.Stall = cmp.Or(cfg.Stall, time.Minute)
 	cfg.progress = cmp.Or(cfg.progress, 10*time.Second)
 	cfg.retryPause = cmp.Or(cfg.retryPause, 250*time.Millisecond)
-	f := &Fetcher{cfg: cfg, large: fair.NewSemaphore(largeAtOnce)}
+	f := &Fetcher{cfg: cfg, large: fair.NewSemaphore(maxLargeUnpacks)}
 	var err error
 	if cfg.CacheSize > 0 {
 		if f.cache, err = openCache(cfg.Dir, cfg.CacheSize); err != nil {
@@ -95,8 +95,8 @@ func (f *Fetcher) Stats() Stats {
 	return s
 }
 
-// Forget evicts all cache entries that are not being read.
-func (f *Fetcher) Forget() {
+// EvictAll evicts all cache entries that are not being read.
+func (f *Fetcher) EvictAll() {
 	if f.cache != nil {
 		f.cache.mu.Lock()
 		defer f.cache.mu.Unlock()

@@ -32,14 +32,14 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // site is a file server that counts requests.
 type site struct {
 	*httptest.Server
-	files map[string][]byte
-	asked atomic.Int32
+	files    map[string][]byte
+	requests atomic.Int32
 }
 
 func newSite(t *testing.T, files map[string][]byte) *site {
 	s := &site{files: files}
 	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.asked.Add(1)
+		s.requests.Add(1)
 		body, ok := s.files[r.URL.Path]
 		if !ok {
 			http.NotFound(w, r)
@@ -263,7 +263,7 @@ func TestSecondFetchUsesCache(t *testing.T) {
 		prepare(t, f, s)
 		want(t, s, "f", "content")
 	}
-	if n := site.asked.Load(); n != 1 {
+	if n := site.requests.Load(); n != 1 {
 		t.Errorf("got %d requests, want 1", n)
 	}
 	again, err := New(f.cfg) // simulate a daemon restart
@@ -277,7 +277,7 @@ func TestSecondFetchUsesCache(t *testing.T) {
 	if os.Geteuid() == 0 {
 		prepare(t, again, other)
 	}
-	if n := site.asked.Load(); os.Geteuid() == 0 && n != 2 {
+	if n := site.requests.Load(); os.Geteuid() == 0 && n != 2 {
 		t.Errorf("got %d requests after a restart and a fetch by another user, want 2", n)
 	}
 	if got := again.Stats().CacheUsed; got > 14 || got < 7 {
@@ -390,7 +390,7 @@ func TestCacheEvictsLeastRecentlyUsed(t *testing.T) {
 	get("a") // b is now the least recently used
 	get("c") // this evicts b from the cache
 	get("a")
-	if n := site.asked.Load(); n != 3 {
+	if n := site.requests.Load(); n != 3 {
 		t.Errorf("got %d requests for a, b, a, c, a, want 3", n)
 	}
 	get("big") // larger than the cache, so it is fetched directly

@@ -24,7 +24,7 @@ type Listed struct {
 	Size       int64     `json:"size"`   // total size of the layers in bytes
 	Shared     int64     `json:"shared"` // bytes in layers that other images also use
 	Layers     int       `json:"layers"`
-	Made       time.Time `json:"made,omitzero"`
+	Created    time.Time `json:"made,omitzero"`
 	Used       time.Time `json:"used"`
 	Containers []string  `json:"containers"` // IDs of the containers that use the image
 }
@@ -41,7 +41,7 @@ func (s *Store) List() []Listed {
 	}
 	out := []Listed{}
 	for id, img := range s.catalog.Images {
-		l := Listed{ID: id, Names: []string{}, Layers: len(img.Layers), Made: img.Made, Used: img.Used, Containers: []string{}}
+		l := Listed{ID: id, Names: []string{}, Layers: len(img.Layers), Created: img.Made, Used: img.Used, Containers: []string{}}
 		for name, n := range s.catalog.Names {
 			if n.Image == id {
 				l.Names = append(l.Names, name)

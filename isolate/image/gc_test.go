@@ -43,7 +43,7 @@ func TestPruneKeepsUsedAndExcludedImages(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	base := text(t, "a", "base")
 	image := func(name string) *Image {
-		return s.pulled(t, Request{Name: r.Push(name, registry.Image(t, v1.Config{User: name}, base, text(t, "b", name)))})
+		return s.mustPull(t, Request{Name: r.Push(name, registry.Image(t, v1.Config{User: name}, base, text(t, "b", name)))})
 	}
 	used, excluded, unused := image("used:1"), image("excluded:1"), image("unused:1")
 	if err := s.recordUse("c1", "", []string{used.ID}); err != nil {
@@ -88,7 +88,7 @@ func TestConcurrentRemovalsSucceed(t *testing.T) {
 	for n := range 30 {
 		layers = append(layers, text(t, fmt.Sprint(n), "x"))
 	}
-	s.pulled(t, Request{Name: r.Push("unused", registry.Image(t, v1.Config{}, layers...))})
+	s.mustPull(t, Request{Name: r.Push("unused", registry.Image(t, v1.Config{}, layers...))})
 	all := make(chan error)
 	for range 4 {
 		go func() { all <- s.Prune(t.Context(), nil) }()
@@ -103,7 +103,7 @@ func TestConcurrentRemovalsSucceed(t *testing.T) {
 func TestStoreRecoversFromInterruptedOperations(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	full := r.Push("x:1", registry.Image(t, v1.Config{}, text(t, "a", "1"), text(t, "b", "2")))
-	img := s.pulled(t, Request{Name: full})
+	img := s.mustPull(t, Request{Name: full})
 	for name, harm := range map[string]func() error{
 		"in the middle of a fetch and an unpack": func() error {
 			return os.MkdirAll(s.path("part", "layer-1", "fs", "x"), 0o755)
@@ -124,7 +124,7 @@ func TestStoreRecoversFromInterruptedOperations(t *testing.T) {
 		if got := s.files(t); strings.Contains(got, "part/") {
 			t.Errorf("%s: left %s", name, got)
 		}
-		s.pulled(t, Request{Name: full})
+		s.mustPull(t, Request{Name: full})
 		for _, dir := range s.layerPaths(img.Layers) {
 			if entries, err := os.ReadDir(dir); len(entries) != 1 || err != nil {
 				t.Errorf("%s: %s holds %v, %v", name, dir, entries, err)
@@ -144,7 +144,7 @@ func TestCollectEvictsByAgeAndDiskPressure(t *testing.T) {
 	r := registry.New(t)
 	s := open(t, Config{GC: GC{Age: time.Hour, Headroom: 1e-9, Excluded: []string{r.Host + "/stays:1"}}})
 	image := func(name string) *Image {
-		return s.pulled(t, Request{Name: r.Push(name, registry.Image(t, v1.Config{User: name}, text(t, "b", name)))})
+		return s.mustPull(t, Request{Name: r.Push(name, registry.Image(t, v1.Config{User: name}, text(t, "b", name)))})
 	}
 	old, stays, young := image("old:1"), image("stays:1"), image("young:1")
 	err := s.updateCatalog(func(c *catalog) {
@@ -170,7 +170,7 @@ func TestImagesOfServicesAndJobsAreEvictedLast(t *testing.T) {
 	r, cfg := registry.New(t), Config{Dir: t.TempDir(), GC: GC{Headroom: 0.999999}} // the disk is always too full
 	s := open(t, cfg)
 	run := func(name, workload string) *Image {
-		img := s.pulled(t, Request{Name: r.Push(name, registry.Image(t, v1.Config{User: name}, text(t, "b", name)))})
+		img := s.mustPull(t, Request{Name: r.Push(name, registry.Image(t, v1.Config{User: name}, text(t, "b", name)))})
 		if err := errors.Join(s.recordUse("c", workload, ids(img)), s.releaseContainer("c")); err != nil {
 			t.Fatal(err)
 		}
@@ -200,15 +200,15 @@ func TestPullEvictsUnusedImagesForSpace(t *testing.T) {
 	image := func(name string, size int) Request {
 		return Request{Name: r.Push(name, registry.Image(t, v1.Config{User: name}, text(t, name, strings.Repeat("x", size))))}
 	}
-	first, second := s.pulled(t, image("first:1", 3<<20)), s.pulled(t, image("second:1", 3<<20))
-	s.fails(t, image("huge:1", 16<<20), "not enough disk space for the image")
+	first, second := s.mustPull(t, image("first:1", 3<<20)), s.mustPull(t, image("second:1", 3<<20))
+	s.expectPullError(t, image("huge:1", 16<<20), "not enough disk space for the image")
 	if !slices.Equal(s.ids(t), ids(first, second)) {
 		t.Errorf("images were evicted for a pull that could not fit anyway: %v", s.ids(t))
 	}
 	if err := s.recordUse("c", "", ids(first)); err != nil {
 		t.Fatal(err)
 	}
-	third := s.pulled(t, image("third:1", 3<<20))
+	third := s.mustPull(t, image("third:1", 3<<20))
 	if !slices.Equal(s.ids(t), ids(first, third)) {
 		t.Errorf("remaining images are %v, want first and third", s.ids(t))
 	}
@@ -232,7 +232,7 @@ func TestEvictionFreesSpaceForAllWaiters(t *testing.T) {
 	for i := range files {
 		files[i] = registry.File{Name: fmt.Sprint(i), Body: strings.Repeat("x", 8<<10)}
 	}
-	s.pulled(t, Request{Name: r.Push("unused:1", registry.Image(t, v1.Config{}, registry.Layer(t, files...)))})
+	s.mustPull(t, Request{Name: r.Push("unused:1", registry.Image(t, v1.Config{}, registry.Layer(t, files...)))})
 	all := make(chan error)
 	for range 4 {
 		go func() {
@@ -255,7 +255,7 @@ func TestManySmallFilesDoNotFillDisk(t *testing.T) {
 	for i := range files {
 		files[i] = registry.File{Name: fmt.Sprint(i), Body: "x"} // each file takes a whole block
 	}
-	s.fails(t, Request{Name: r.Push("small:1", registry.Image(t, v1.Config{}, registry.Layer(t, files...)))}, "not enough disk space for the image")
+	s.expectPullError(t, Request{Name: r.Push("small:1", registry.Image(t, v1.Config{}, registry.Layer(t, files...)))}, "not enough disk space for the image")
 }
 
 // A layer whose files overwrite each other never fills the disk, so it needs a separate limit.
@@ -264,7 +264,7 @@ func TestSelfOverwritingLayerIsRejected(t *testing.T) {
 	isolatetest.SmallDisk(t, dir, "size=16m")
 	r, s := registry.New(t), open(t, Config{Dir: filepath.Join(dir, "images")})
 	same := registry.File{Name: "same", Body: strings.Repeat("x", 5<<20)}
-	s.fails(t, Request{Name: r.Push("same:1", registry.Image(t, v1.Config{}, registry.Layer(t, slices.Repeat([]registry.File{same}, 15)...)))}, "too large for this disk")
+	s.expectPullError(t, Request{Name: r.Push("same:1", registry.Image(t, v1.Config{}, registry.Layer(t, slices.Repeat([]registry.File{same}, 15)...)))}, "too large for this disk")
 }
 
 // Concurrent pulls see the same free space, and a task may use it up in the meantime.
@@ -315,7 +315,7 @@ func TestCollectEvictsWhenInodesRunOut(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=64m,nr_inodes=200")
 	r, s := registry.New(t), open(t, Config{Dir: filepath.Join(dir, "images"), GC: GC{Headroom: .5}})
-	img := s.pulled(t, Request{Name: r.Push("x:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))})
+	img := s.mustPull(t, Request{Name: r.Push("x:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))})
 	if err := s.Collect(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(img)) {
 		t.Errorf("collection with enough free space left %v, %v", s.ids(t), err)
 	}
@@ -406,7 +406,7 @@ func TestPullIsCanceledWhenLastWaiterLeaves(t *testing.T) {
 	}
 	<-ended
 	close(wait)
-	s.pulled(t, Request{Name: full})
+	s.mustPull(t, Request{Name: full})
 }
 
 func TestGCSettingsAreParsed(t *testing.T) {

@@ -43,8 +43,8 @@ func open(t *testing.T, cfg Config) *Store {
 	return s
 }
 
-// pulled gets an image and unpins it.
-func (s *Store) pulled(t *testing.T, r Request) *Image {
+// mustPull gets an image and unpins it.
+func (s *Store) mustPull(t *testing.T, r Request) *Image {
 	t.Helper()
 	img, unpin, err := s.get(t.Context(), r)
 	if err != nil {
@@ -54,8 +54,8 @@ func (s *Store) pulled(t *testing.T, r Request) *Image {
 	return img
 }
 
-// fails checks that getting an image fails with the error want and leaves no files behind.
-func (s *Store) fails(t *testing.T, r Request, want string) error {
+// expectPullError checks that getting an image fails with the error want and leaves no files behind.
+func (s *Store) expectPullError(t *testing.T, r Request, want string) error {
 	t.Helper()
 	before := s.files(t)
 	_, _, err := s.get(t.Context(), r)
@@ -99,7 +99,7 @@ func TestLayersAreUnpackedForAnOverlay(t *testing.T) {
 		registry.File{Name: "etc/cap", Body: "x", Xattrs: map[string]string{"security.capability": capability}},
 		registry.File{Name: "etc/null", Type: '3', Major: 1, Minor: 3}, registry.File{Name: "etc/link", Type: '2', Link: "/abs"})
 	upper := registry.Layer(t, registry.File{Name: "tmp/new", Body: "n"}, registry.File{Name: "etc/.wh.a"}, registry.File{Name: "var/.wh..wh..opq"})
-	img := s.pulled(t, Request{Name: r.Push("all:1", registry.Image(t, v1.Config{}, lower, upper))})
+	img := s.mustPull(t, Request{Name: r.Push("all:1", registry.Image(t, v1.Config{}, lower, upper))})
 	dirs := s.layerPaths(img.Layers)
 	stat := func(path string) (st unix.Stat_t) {
 		t.Helper()
@@ -141,10 +141,10 @@ func TestPullSelectsPlatformFromIndex(t *testing.T) {
 			mutate.IndexAddendum{Add: other, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: "s390x"}}},
 			mutate.IndexAddendum{Add: ours, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: arch}}})
 	}
-	if img := s.pulled(t, Request{Name: r.PushIndex("many:1", index(platform.Architecture))}); img.Run.User != "ours" {
+	if img := s.mustPull(t, Request{Name: r.PushIndex("many:1", index(platform.Architecture))}); img.Run.User != "ours" {
 		t.Errorf("got the image for the wrong platform: %q", img.Run.User)
 	}
-	s.fails(t, Request{Name: r.PushIndex("many:2", index("mips"))}, platform.Architecture)
+	s.expectPullError(t, Request{Name: r.PushIndex("many:2", index("mips"))}, platform.Architecture)
 }
 
 func TestConcurrentRequestsShareOnePull(t *testing.T) {
@@ -167,7 +167,7 @@ func TestConcurrentRequestsShareOnePull(t *testing.T) {
 	}
 	close(wait)
 	all.Wait()
-	if n := r.Asked("GET /v2/one/blobs/"); n != 3 { // the configuration and two layers
+	if n := r.Requests("GET /v2/one/blobs/"); n != 3 { // the configuration and two layers
 		t.Errorf("requested %d blobs, want 3", n)
 	}
 }
@@ -184,10 +184,10 @@ func (f *flights) waiting() (n int) {
 func TestLayersAreShared(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	base := text(t, "a", "base")
-	first := s.pulled(t, Request{Name: r.Push("x:1", registry.Image(t, v1.Config{}, base, text(t, "b", "1")))})
-	before := r.Asked("/blobs/")
-	second := s.pulled(t, Request{Name: r.Push("y:1", registry.Image(t, v1.Config{}, base, text(t, "b", "2")))})
-	if n := r.Asked("/blobs/") - before; n != 2 || first.Layers[0] != second.Layers[0] {
+	first := s.mustPull(t, Request{Name: r.Push("x:1", registry.Image(t, v1.Config{}, base, text(t, "b", "1")))})
+	before := r.Requests("/blobs/")
+	second := s.mustPull(t, Request{Name: r.Push("y:1", registry.Image(t, v1.Config{}, base, text(t, "b", "2")))})
+	if n := r.Requests("/blobs/") - before; n != 2 || first.Layers[0] != second.Layers[0] {
 		t.Errorf("requested %d blobs, want 2; layers %v and %v", n, first.Layers, second.Layers)
 	}
 	list := s.List()
@@ -215,9 +215,9 @@ func TestLayerWithWrongDigestIsRejected(t *testing.T) {
 		t.Errorf("left %s", got)
 	}
 	r.Meddle = nil // the layer that was stored is not fetched again
-	before := r.Asked("/blobs/")
-	s.pulled(t, Request{Name: full})
-	if n := r.Asked("/blobs/") - before; n > 3 {
+	before := r.Requests("/blobs/")
+	s.mustPull(t, Request{Name: full})
+	if n := r.Requests("/blobs/") - before; n > 3 {
 		t.Errorf("requested %d blobs, want 3", n)
 	}
 }
@@ -235,7 +235,7 @@ func TestImageWithWrongDiffIDIsRejected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.fails(t, Request{Name: r.Push("lies:1", lies)}, "the image specifies"); !errors.Is(err, isolate.ErrStart) {
+	if err := s.expectPullError(t, Request{Name: r.Push("lies:1", lies)}, "the image specifies"); !errors.Is(err, isolate.ErrStart) {
 		t.Errorf("got %v, want ErrStart", err)
 	}
 	c.RootFS.DiffIDs, c.Architecture = nil, "s390x"
@@ -243,7 +243,7 @@ func TestImageWithWrongDiffIDIsRejected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.fails(t, Request{Name: r.Push("foreign:1", foreign)}, "for s390x")
+	s.expectPullError(t, Request{Name: r.Push("foreign:1", foreign)}, "for s390x")
 }
 
 // The library treats a size of -1 as unlimited and reads the configuration into memory. A negative layer size would
@@ -266,9 +266,9 @@ func TestImplausibleManifestSizesAreRejected(t *testing.T) {
 			fmt.Fprintf(w, `{"schemaVersion":2,"config":{"size":%d,"digest":%q},"layers":[{"size":%d,"digest":%q}]}`, sizes[0], digest, sizes[1], digest)
 			return true
 		}
-		s.fails(t, Request{Name: full, Fresh: true}, want)
+		s.expectPullError(t, Request{Name: full, Fresh: true}, want)
 	}
-	if n := r.Asked("/blobs/"); n > 0 {
+	if n := r.Requests("/blobs/"); n > 0 {
 		t.Errorf("requested %d blobs, want 3", n)
 	}
 }
@@ -310,7 +310,7 @@ func TestHostileArchives(t *testing.T) {
 	} {
 		q := Request{Name: r.Push(fmt.Sprintf("hostile:%d", n), registry.Image(t, v1.Config{}, registry.Layer(t, c.files...)))}
 		if c.want != "" {
-			s.fails(t, q, c.want)
+			s.expectPullError(t, q, c.want)
 			continue
 		}
 		if _, unpin, err := s.get(t.Context(), q); err == nil {
@@ -320,7 +320,7 @@ func TestHostileArchives(t *testing.T) {
 	if entries, err := os.ReadDir(outside); len(entries) > 0 || err != nil {
 		t.Errorf("outside: %v %v", entries, err)
 	}
-	if s.fails(t, Request{Name: r.Push("junk:1", registry.Image(t, v1.Config{}, registry.LayerOf(t, []byte(strings.Repeat("junk", 1000)))))}, "unpack") == nil {
+	if s.expectPullError(t, Request{Name: r.Push("junk:1", registry.Image(t, v1.Config{}, registry.LayerOf(t, []byte(strings.Repeat("junk", 1000)))))}, "unpack") == nil {
 		t.Error("an invalid layer was accepted")
 	}
 }
@@ -329,24 +329,24 @@ func TestMovedTagIsSeenOnlyByFreshPull(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	one := registry.Image(t, v1.Config{User: "one"}, text(t, "a", "1"))
 	full := r.Push("moves:1", one)
-	s.pulled(t, Request{Name: full})
+	s.mustPull(t, Request{Name: full})
 	r.Push("moves:1", registry.Image(t, v1.Config{User: "two"}, text(t, "a", "2")))
-	before := r.Asked("")
-	if img := s.pulled(t, Request{Name: full}); img.Run.User != "one" || r.Asked("") != before {
-		t.Errorf("cached image: got %q after %d requests", img.Run.User, r.Asked("")-before)
+	before := r.Requests("")
+	if img := s.mustPull(t, Request{Name: full}); img.Run.User != "one" || r.Requests("") != before {
+		t.Errorf("cached image: got %q after %d requests", img.Run.User, r.Requests("")-before)
 	}
-	if img := s.pulled(t, Request{Name: full, Fresh: true}); img.Run.User != "two" {
+	if img := s.mustPull(t, Request{Name: full, Fresh: true}); img.Run.User != "two" {
 		t.Errorf("fresh: %q", img.Run.User)
 	}
-	before = r.Asked("/blobs/")
-	if s.pulled(t, Request{Name: full, Fresh: true}); r.Asked("/blobs/") != before {
+	before = r.Requests("/blobs/")
+	if s.mustPull(t, Request{Name: full, Fresh: true}); r.Requests("/blobs/") != before {
 		t.Error("blobs were fetched again although the image is unchanged")
 	}
 	digest, err := one.Digest()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if img := s.pulled(t, Request{Name: r.Host + "/moves@" + digest.String()}); img.Run.User != "one" {
+	if img := s.mustPull(t, Request{Name: r.Host + "/moves@" + digest.String()}); img.Run.User != "one" {
 		t.Errorf("pull by digest returned the wrong image: %q", img.Run.User)
 	}
 }
@@ -356,20 +356,20 @@ func TestPrivateRegistry(t *testing.T) {
 	full := r.Push("private/x:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))
 	r.Guard("ann:s3cret")
 	s := open(t, Config{})
-	s.fails(t, Request{Name: full}, "401 Unauthorized by registry "+r.Host+": no credentials")
-	err := s.fails(t, Request{Name: full, Auth: []byte(registry.Account(r.Host, "ann:wr0ng"))}, `401 Unauthorized by registry `+r.Host+`: it rejected the credentials of user "ann"`)
+	s.expectPullError(t, Request{Name: full}, "401 Unauthorized by registry "+r.Host+": no credentials")
+	err := s.expectPullError(t, Request{Name: full, Auth: []byte(registry.Account(r.Host, "ann:wr0ng"))}, `401 Unauthorized by registry `+r.Host+`: it rejected the credentials of user "ann"`)
 	if strings.Contains(err.Error(), "wr0ng") {
 		t.Errorf("the error contains the password: %v", err)
 	}
-	s.fails(t, Request{Name: full, Auth: []byte(`{"auths":{"h":{"auth":"czNjcmV0"}}}`)}, `docker.config of image `)
-	s.pulled(t, Request{Name: full, Auth: []byte(registry.Account("http://"+r.Host+"/v2/", "ann:s3cret"))})
+	s.expectPullError(t, Request{Name: full, Auth: []byte(`{"auths":{"h":{"auth":"czNjcmV0"}}}`)}, `docker.config of image `)
+	s.mustPull(t, Request{Name: full, Auth: []byte(registry.Account("http://"+r.Host+"/v2/", "ann:s3cret"))})
 
 	file := filepath.Join(t.TempDir(), "config.json")
 	if err := os.WriteFile(file, []byte(registry.Account(r.Host+"/private", "ann:s3cret")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, auth := range []string{file, "file://" + file, registry.Account(r.Host, "ann:s3cret")} {
-		open(t, Config{Auth: auth}).pulled(t, Request{Name: full})
+		open(t, Config{Auth: auth}).mustPull(t, Request{Name: full})
 	}
 	if _, err := Open(Config{Dir: t.TempDir(), Auth: `{"auths":{"h":{"auth":"czNjcmV0"}}}`}, nil); err == nil || strings.Contains(err.Error(), "czNj") {
 		t.Errorf("invalid docker_config: got %v, want an error without the credentials", err)
@@ -409,15 +409,15 @@ func TestImagesOnDisk(t *testing.T) {
 	}
 	s := open(t, Config{Registry: dir})
 	for text, user := range map[string]string{"saved:1": "archive", "top:2": "top:2", "team/app:3": "3", "unnamed": "", "index": "in an index"} {
-		if got := s.pulled(t, Request{Name: text}); got.Run.User != user {
+		if got := s.mustPull(t, Request{Name: text}); got.Run.User != user {
 			t.Errorf("%s: %q", text, got.Run.User)
 		}
 	}
-	s.fails(t, Request{Name: "none"}, "neither the archive none:latest.tar nor an OCI layout")
-	s.fails(t, Request{Name: "unnamed:4"}, "neither the archive")
-	s.fails(t, Request{Name: "../../etc/x"}, "image name")
+	s.expectPullError(t, Request{Name: "none"}, "neither the archive none:latest.tar nor an OCI layout")
+	s.expectPullError(t, Request{Name: "unnamed:4"}, "neither the archive")
+	s.expectPullError(t, Request{Name: "../../etc/x"}, "image name")
 	r := registry.New(t) // a name with a registry bypasses the directory
-	s.pulled(t, Request{Name: r.Push("x:1", img("r"))})
+	s.mustPull(t, Request{Name: r.Push("x:1", img("r"))})
 }
 
 // A Docker Hub mirror has official images in library/, but a private registry need not.
@@ -430,20 +430,20 @@ func TestUnqualifiedNamesUseConfiguredRegistry(t *testing.T) {
 	r.Push("team/app:1", img("team"))
 	s := open(t, Config{Registry: "http://" + r.Host})
 	for text, user := range map[string]string{"nginx:1": "official", "own:1": "own", "team/app:1": "team"} {
-		if got := s.pulled(t, Request{Name: text}); got.Run.User != user {
+		if got := s.mustPull(t, Request{Name: text}); got.Run.User != user {
 			t.Errorf("%s: %q", text, got.Run.User)
 		}
 	}
-	s.fails(t, Request{Name: "none:1"}, "image none:1: registry "+r.Host+" has no such image")
-	s.fails(t, Request{Name: r.Host + "/nginx:1", Fresh: true}, "has no such image")
+	s.expectPullError(t, Request{Name: "none:1"}, "image none:1: registry "+r.Host+" has no such image")
+	s.expectPullError(t, Request{Name: r.Host + "/nginx:1", Fresh: true}, "has no such image")
 }
 
 func TestBadNamesAndResponsesFail(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
-	s.fails(t, Request{Name: "Up:per:case"}, `image name "Up:per:case"`)
-	s.fails(t, Request{Name: ""}, `image name ""`)
-	s.fails(t, Request{Name: r.Host + "/none:1"}, "has no such image, tag or digest")
-	s.fails(t, Request{Name: "127.0.0.1:1/x"}, "connection refused")
+	s.expectPullError(t, Request{Name: "Up:per:case"}, `image name "Up:per:case"`)
+	s.expectPullError(t, Request{Name: ""}, `image name ""`)
+	s.expectPullError(t, Request{Name: r.Host + "/none:1"}, "has no such image, tag or digest")
+	s.expectPullError(t, Request{Name: "127.0.0.1:1/x"}, "connection refused")
 	r.Meddle = func(w http.ResponseWriter, q *http.Request) bool {
 		if !strings.Contains(q.URL.Path, "/manifests/") {
 			return false
@@ -452,7 +452,7 @@ func TestBadNamesAndResponsesFail(t *testing.T) {
 		fmt.Fprint(w, `{"schemaVersion":1}`)
 		return true
 	}
-	s.fails(t, Request{Name: r.Host + "/old:1"}, "schema 1")
+	s.expectPullError(t, Request{Name: r.Host + "/old:1"}, "schema 1")
 	for _, host := range []string{"192.168.1.1:5000", "registry.example"} {
 		q, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+host+"/v2/", nil)
 		if err != nil {
@@ -479,7 +479,7 @@ func TestStalledRegistryTimesOut(t *testing.T) {
 		<-q.Context().Done()
 		return true
 	}
-	s.fails(t, Request{Name: full}, "stopped sending")
+	s.expectPullError(t, Request{Name: full}, "stopped sending")
 }
 
 func TestOnlyLoopbackMayUsePlainHTTP(t *testing.T) {

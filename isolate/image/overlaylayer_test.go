@@ -38,7 +38,7 @@ func TestLayersApplyToTheMergedLayersBelow(t *testing.T) {
 		file{Name: ".wh.was"}, file{Name: "was/y", Body: "new"},
 		file{Name: "out/z"}, file{Name: "c/.wh.old"}, file{Name: "c", Type: tar.TypeSymlink, Link: outside})
 	s := open(t, Config{})
-	img := s.pulled(t, Request{Name: registry.New(t).Push("x:1", registry.Image(t, v1.Config{}, lower, upper))})
+	img := s.mustPull(t, Request{Name: registry.New(t).Push("x:1", registry.Image(t, v1.Config{}, lower, upper))})
 	merged := t.TempDir()
 	options := "lowerdir=" + strings.Join(s.layerPaths(img.Layers), ":")
 	if err := unix.Mount("muster-test", merged, "overlay", unix.MS_RDONLY, options); err != nil {

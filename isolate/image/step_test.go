@@ -94,7 +94,7 @@ func TestFindUserReadsImageFiles(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	dirs := func(above ...v1.Layer) []string {
 		layers := append([]v1.Layer{users(t)}, above...)
-		return s.layerPaths(s.pulled(t, Request{Name: r.Push("users", registry.Image(t, v1.Config{}, layers...)), Fresh: true}).Layers)
+		return s.layerPaths(s.mustPull(t, Request{Name: r.Push("users", registry.Image(t, v1.Config{}, layers...)), Fresh: true}).Layers)
 	}
 	for who, want := range map[string]*isolate.User{
 		"ann": {UID: 700, GID: 701, Groups: []int{702}}, "700": {UID: 700, GID: 701, Groups: []int{702}}, "5": {UID: 5},
@@ -394,7 +394,7 @@ func TestImageWritesCountTowardsSandboxQuota(t *testing.T) {
 	isolatetest.QuotaDisk(t, "xfs")
 	r, s := registry.New(t), open(t, Config{})
 	spec := container(t, mesosImage(r.Push("x:1", registry.Image(t, v1.Config{Cmd: []string{"/look"}}, users(t)))))
-	if err := quota.Bound(spec.Sandbox, 1<<20); err != nil {
+	if err := quota.SetLimit(spec.Sandbox, 1<<20); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Step().Prepare(t.Context(), spec); err != nil {

@@ -91,7 +91,7 @@ func NewOtherHost(t testing.TB) OtherHost {
 		t.Fatal("refusing to change the machine's own network: use OwnNetwork")
 	}
 	h := OtherHost{Namespace: filepath.Join(t.TempDir(), "other")}
-	err := netns.Make(h.Namespace, nil)
+	err := netns.Create(h.Namespace, nil)
 	if err == nil {
 		err = h.cable()
 	}

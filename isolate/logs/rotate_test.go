@@ -20,7 +20,7 @@ type rig struct {
 	path    string
 	dir     *os.File
 	out     *os.File // the task's descriptor
-	said    bytes.Buffer
+	logged  bytes.Buffer
 	written int // number of lines written
 }
 
@@ -35,12 +35,12 @@ func newRig(t *testing.T) *rig {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { r.out.Close(); r.dir.Close() })
-	r.again()
+	r.restart()
 	return r
 }
 
-// again replaces the Rotator, as a daemon restart would.
-func (r *rig) again() { r.Rotator = New(slog.New(slog.NewTextHandler(&r.said, nil))) }
+// restart replaces the Rotator, as a daemon restart would.
+func (r *rig) restart() { r.Rotator = New(slog.New(slog.NewTextHandler(&r.logged, nil))) }
 
 const lineSize = 16
 
@@ -104,8 +104,8 @@ func (r *rig) read() (text string, from int64) {
 	}
 }
 
-// whole checks that no line is missing after the first one that is kept.
-func (r *rig) whole() {
+// checkComplete checks that no line is missing after the first one that is kept.
+func (r *rig) checkComplete() {
 	r.t.Helper()
 	var all strings.Builder
 	for n := range r.written {
@@ -129,8 +129,8 @@ func (r *rig) size(name string) int64 {
 	return info.Size()
 }
 
-// refusing simulates a file system that supports none of the given fallocate modes.
-func (r *rig) refusing(modes uint32) {
+// withoutFallocate simulates a file system that supports none of the given fallocate modes.
+func (r *rig) withoutFallocate(modes uint32) {
 	real := r.fallocate
 	r.fallocate = func(fd int, mode uint32, off, size int64) error {
 		if mode&modes != 0 {
@@ -152,7 +152,7 @@ func TestOldOutputMovesToNumberedFiles(t *testing.T) {
 	for range 20 {
 		r.write(30 << 10)
 		r.rotate(small)
-		r.whole()
+		r.checkComplete()
 	}
 	if r.size("stdout.3") < 60<<10 || r.size("stdout.4") != -1 {
 		t.Errorf("kept %d bytes in stdout.3, %d in stdout.4", r.size("stdout.3"), r.size("stdout.4"))
@@ -170,13 +170,13 @@ func TestBurstIsTrimmedToRetentionLimit(t *testing.T) {
 	r := newRig(t)
 	r.write(1 << 20)
 	r.rotate(small)
-	r.whole()
+	r.checkComplete()
 	if kept := int64(len(r.text())); kept < 3*small.Size || kept > 4*small.Size {
 		t.Errorf("%d bytes are retained, which is outside the limits", kept)
 	}
 	r.write(64 << 10)
 	r.rotate(small)
-	r.whole()
+	r.checkComplete()
 	if kept := int64(len(r.text())); kept > 4*small.Size {
 		t.Errorf("%d bytes are retained, which is outside the limits", kept)
 	}
@@ -187,7 +187,7 @@ func TestNothingIsKeptWithRotateZero(t *testing.T) {
 	for range 3 {
 		r.write(100 << 10)
 		r.rotate(Limit{Size: 64 << 10})
-		r.whole()
+		r.checkComplete()
 		if r.size("stdout") > 4096 || r.size("stdout.1") != -1 {
 			t.Errorf("too much output was retained: %d and %d bytes", r.size("stdout"), r.size("stdout.1"))
 		}
@@ -196,10 +196,10 @@ func TestNothingIsKeptWithRotateZero(t *testing.T) {
 	r.rotate(small) // change the limit
 	r.write(100 << 10)
 	r.rotate(small)
-	r.whole()
+	r.checkComplete()
 	r.write(100 << 10)
 	r.rotate(Limit{Size: 64 << 10})
-	r.whole()
+	r.checkComplete()
 }
 
 func TestRotateFallsBackOnLimitedFileSystems(t *testing.T) {
@@ -212,7 +212,7 @@ func TestRotateFallsBackOnLimitedFileSystems(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
-			r.refusing(c.modes)
+			r.withoutFallocate(c.modes)
 			lines := 0
 			for range 8 {
 				r.write(70 << 10)
@@ -230,9 +230,9 @@ func TestRotateFallsBackOnLimitedFileSystems(t *testing.T) {
 				}
 			}
 			if c.modes&unix.FALLOC_FL_PUNCH_HOLE == 0 {
-				r.whole()
+				r.checkComplete()
 			}
-			if got := r.said.String(); strings.Count(got, c.says) != 1 {
+			if got := r.logged.String(); strings.Count(got, c.says) != 1 {
 				t.Errorf("said: %q", got)
 			}
 		})
@@ -251,7 +251,7 @@ func TestCrashNeitherLosesNorDuplicatesOutput(t *testing.T) {
 			for _, meanwhile := range []int{0, 100 << 10} {
 				t.Run(fmt.Sprintf("%s/%s/%d", name, moment, meanwhile), func(t *testing.T) {
 					r := newRig(t)
-					r.refusing(modes)
+					r.withoutFallocate(modes)
 					for range 5 {
 						r.write(64 << 10)
 						r.rotate(small)
@@ -274,8 +274,8 @@ func TestCrashNeitherLosesNorDuplicatesOutput(t *testing.T) {
 						}
 					}
 					r.write(meanwhile)
-					r.again()
-					r.refusing(modes)
+					r.restart()
+					r.withoutFallocate(modes)
 					r.rotate(small)
 					var all strings.Builder
 					for n := range r.written {
@@ -285,7 +285,7 @@ func TestCrashNeitherLosesNorDuplicatesOutput(t *testing.T) {
 						t.Errorf("the %d retained bytes are not the most recent", len(text))
 					}
 					if modes&unix.FALLOC_FL_PUNCH_HOLE == 0 {
-						r.whole()
+						r.checkComplete()
 					}
 				})
 			}
@@ -337,7 +337,7 @@ func TestConcurrentWritesAreNotLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.written = lines
-	r.whole()
+	r.checkComplete()
 	if len(r.text()) != lines*lineSize {
 		t.Errorf("%d bytes are retained, which is outside the limits", len(r.text()))
 	}

@@ -91,7 +91,7 @@ func (s *Step) setUp(ctx context.Context, spec *isolate.Spec, r *record, h conta
 	if err := h.write(r); err != nil {
 		return err
 	}
-	if err := netns.Make(h.namespace(), initNamespace); err != nil {
+	if err := netns.Create(h.namespace(), initNamespace); err != nil {
 		return err
 	}
 	for i := range r.Joined {
@@ -135,7 +135,7 @@ func (s *Step) detachPlugins(ctx context.Context, id isolate.ID, r *record, h co
 			continue
 		}
 		a := s.attachment(id, j, h)
-		if !netns.Held(a.Namespace) {
+		if !netns.Mounted(a.Namespace) {
 			a.Namespace = "" // the namespace was lost in a reboot
 		}
 		if err := (cni.Networks{Plugins: j.Plugins}).Del(ctx, a); err != nil {

@@ -108,7 +108,7 @@ func (s *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 		return s.shareParentNetwork(spec)
 	}
 	h := s.dirOf(spec.ID)
-	if r, err := h.read(); err == nil && r != nil && r.Done && r.Boot == s.boot && netns.Held(h.namespace()) {
+	if r, err := h.read(); err == nil && r != nil && r.Done && r.Boot == s.boot && netns.Mounted(h.namespace()) {
 		return s.applyToSpec(spec, r, h)
 	}
 	if err := s.Cleanup(ctx, spec.ID); err != nil { // remove a partial setup, or one from before a reboot

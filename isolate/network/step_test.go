@@ -77,10 +77,10 @@ func (b *bench) clean() {
 	for _, id := range ids {
 		b.must(b.Cleanup(context.Background(), id))
 	}
-	b.nothing()
+	b.checkNoLeftovers()
 }
 
-func (b *bench) nothing() {
+func (b *bench) checkNoLeftovers() {
 	b.t.Helper()
 	mounts, err := os.ReadFile("/proc/self/mounts")
 	b.must(err)
@@ -178,7 +178,7 @@ func TestHostNetworkCreatesNoNamespace(t *testing.T) {
 			t.Errorf("%s: %+v", name, spec.Network)
 		}
 	}
-	b.nothing()
+	b.checkNoLeftovers()
 	// DNS and add-host parameters also apply in the host's network, as in Docker.
 	spec := b.spec("c", docker(mesos.ContainerInfo_DockerInfo_HOST, "add-host", "db:10.0.0.9", "dns", "10.0.0.1"))
 	b.must(b.Prepare(t.Context(), spec))
@@ -186,7 +186,7 @@ func TestHostNetworkCreatesNoNamespace(t *testing.T) {
 		t.Errorf("%+v", n)
 	}
 	b.must(b.Cleanup(t.Context(), "c"))
-	b.nothing()
+	b.checkNoLeftovers()
 }
 
 func TestDockerNoneNetworkHasOnlyLoopback(t *testing.T) {
@@ -240,7 +240,7 @@ func TestPrepareReusesExistingNetwork(t *testing.T) {
 	}
 	b.must(b.Cleanup(t.Context(), "never heard of"))
 	b.must(b.Cleanup(t.Context(), "two"))
-	b.nothing()
+	b.checkNoLeftovers()
 }
 
 // The next daemon finds and removes whatever a crashed daemon had created.
@@ -267,13 +267,13 @@ func TestPartialNetworkIsRemoved(t *testing.T) {
 		if ids, err := b.List(); err != nil || len(ids) != 1 {
 			t.Errorf("%s: listed: %v, %v", name, ids, err)
 		}
-		if n := b.prepare(spec()); address(n) == "" || !netns.Held(n.Namespace) {
+		if n := b.prepare(spec()); address(n) == "" || !netns.Mounted(n.Namespace) {
 			t.Errorf("%s: the network was not recreated", name)
 		}
 		damage()
 		b.Step = b.open()
 		b.must(b.Cleanup(t.Context(), "c"))
-		b.nothing()
+		b.checkNoLeftovers()
 	}
 }
 
@@ -306,7 +306,7 @@ func TestNestedContainersShareTheirParentsNetwork(t *testing.T) {
 		t.Errorf("a nested container did not get its own network: %+v", m)
 	}
 	b.must(b.Cleanup(t.Context(), "p.a"))
-	if !netns.Held(n.Namespace) {
+	if !netns.Mounted(n.Namespace) {
 		t.Error("the parent's network was removed with a nested container")
 	}
 	debug := nest("check", "p", nil)
@@ -357,7 +357,7 @@ func TestInvalidNetworkRequestsWrapErrStart(t *testing.T) {
 		t.Errorf("mapping a port twice: got %v, want an error", err)
 	}
 	b.must(b.Cleanup(t.Context(), "first"))
-	b.nothing()
+	b.checkNoLeftovers()
 }
 
 // A port is offered again as soon as its task exits, and a framework may launch the next task immediately.
@@ -438,7 +438,7 @@ func TestPluginErrorsNameTheNetwork(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), `CNI network "five": plugin type="five"`) || !strings.Contains(err.Error(), "out of addresses") {
 		t.Errorf("failing plugin: got %v, want the plugin's error", err)
 	}
-	b.nothing()
+	b.checkNoLeftovers()
 	b.plugin("five", answer) // fix the plugin without restarting the daemon
 	b.prepare(b.spec("c", named("five")))
 }

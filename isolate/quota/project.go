@@ -35,8 +35,8 @@ type Project struct {
 	number uint32
 }
 
-// Bounds reports whether the file system of dir enforces project quotas.
-func Bounds(dir string) bool {
+// Supported reports whether the file system of dir enforces project quotas.
+func Supported(dir string) bool {
 	d, err := open(dir)
 	if err != nil {
 		return false
@@ -45,9 +45,9 @@ func Bounds(dir string) bool {
 	return d.enforcesQuotas()
 }
 
-// Bound limits dir to limit bytes, or removes the limit if it is 0. If dir has no project yet, it must be empty and
+// SetLimit limits dir to limit bytes, or removes the limit if it is 0. If dir has no project yet, it must be empty and
 // gets a new one.
-func Bound(dir string, limit int64) error {
+func SetLimit(dir string, limit int64) error {
 	d, err := open(dir)
 	if err != nil {
 		return err

@@ -65,7 +65,7 @@ func ordinary() error {
 
 func bound(t *testing.T, dir string, mb int64) {
 	t.Helper()
-	if err := quota.Bound(dir, mb<<20); err != nil {
+	if err := quota.SetLimit(dir, mb<<20); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -140,7 +140,7 @@ func TestUncountableDirectoriesReturnErrNone(t *testing.T) {
 	on(t, func(t *testing.T, dir string) {
 		full := mkdir(t, dir, "full")
 		write(t, full, "file", 1)
-		if err := quota.Bound(full, 1<<20); !errors.Is(err, quota.ErrNone) {
+		if err := quota.SetLimit(full, 1<<20); !errors.Is(err, quota.ErrNone) {
 			t.Errorf("non-empty directory: got %v, want ErrNone", err)
 		}
 		if _, err := quota.Of(full); !errors.Is(err, quota.ErrNone) {
@@ -152,7 +152,7 @@ func TestUncountableDirectoriesReturnErrNone(t *testing.T) {
 	})
 	memory := mkdir(t, "/dev/shm", filepath.Base(t.TempDir()))
 	defer os.Remove(memory)
-	if err := quota.Bound(memory, 1<<20); !errors.Is(err, quota.ErrNone) || quota.Bounds(memory) {
+	if err := quota.SetLimit(memory, 1<<20); !errors.Is(err, quota.ErrNone) || quota.Supported(memory) {
 		t.Errorf("file system without project quotas: got %v, want ErrNone", err)
 	}
 }

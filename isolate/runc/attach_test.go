@@ -10,7 +10,7 @@ import (
 	"muster/isolate"
 )
 
-func (b *bench) reads(id isolate.ID) isolate.Output {
+func (b *bench) attachOutput(id isolate.ID) isolate.Output {
 	b.t.Helper()
 	out, err := b.AttachOutput(b.t.Context(), id)
 	if err != nil {
@@ -20,7 +20,7 @@ func (b *bench) reads(id isolate.ID) isolate.Output {
 	return out
 }
 
-func (b *bench) writes(id isolate.ID) isolate.Input {
+func (b *bench) attachInput(id isolate.ID) isolate.Input {
 	b.t.Helper()
 	in, err := b.AttachInput(b.t.Context(), id)
 	if err != nil {
@@ -53,8 +53,8 @@ func TestAttachToInputAndOutput(t *testing.T) {
 	spec := b.shell("cat; echo bad >&2; exit 3")
 	spec.Streams = true
 	b.start(spec)
-	first, second := b.reads(spec.ID), b.reads(spec.ID)
-	in := b.writes(spec.ID)
+	first, second := b.attachOutput(spec.ID), b.attachOutput(spec.ID)
+	in := b.attachInput(spec.ID)
 	if _, err := b.AttachInput(t.Context(), spec.ID); !errors.Is(err, isolate.ErrInputTaken) {
 		t.Errorf("second writer: got %v, want ErrInputTaken", err)
 	}
@@ -90,7 +90,7 @@ func TestCommandHasResizableTerminal(t *testing.T) {
 	spec := b.shell("read line; stty size; tty; echo got $line; sleep 1000 & wait")
 	spec.Terminal = true
 	b.start(spec)
-	out, in := b.reads(spec.ID), b.writes(spec.ID)
+	out, in := b.attachOutput(spec.ID), b.attachInput(spec.ID)
 	if err := in.Resize(33, 77); err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +126,7 @@ func TestDebugContainerHoldsItsOutputForItsReader(t *testing.T) {
 		spec.Sandbox, spec.Streams, spec.Terminal = "", !terminal, terminal
 		b.start(spec)
 		time.Sleep(50 * time.Millisecond) // longer than the command takes
-		stdout, _ := b.all(b.reads(spec.ID))
+		stdout, _ := b.all(b.attachOutput(spec.ID))
 		if !strings.HasPrefix(stdout, "early") || strings.Contains(stdout, "terminal") != terminal {
 			t.Errorf("terminal %v: unexpected output %q", terminal, stdout)
 		}

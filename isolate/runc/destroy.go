@@ -41,7 +41,7 @@ func (d *Driver) remove(ctx context.Context, id isolate.ID) error {
 	if err := os.Rename(string(d.dir(id)), aside); err != nil && !isGone(err) {
 		return fmt.Errorf("destroy container %s: %w", id, err)
 	}
-	crash.At(crash.PutAside)
+	crash.At(crash.MovedToTrash)
 	d.discard(aside)
 	d.reserveSpare()
 	return nil

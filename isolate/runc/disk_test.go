@@ -18,7 +18,7 @@ func TestDiskQuotaIsEnforced(t *testing.T) {
 		t.Run(profile, func(t *testing.T) {
 			isolatetest.QuotaDisk(t, "xfs")
 			b := newBench(t)
-			if err := projects.Bound(b.sandbox, 7<<20); err != nil {
+			if err := projects.SetLimit(b.sandbox, 7<<20); err != nil {
 				t.Fatal(err)
 			}
 			b.cfg.Rights.SeccompDir, b.cfg.Rights.SeccompProfile = t.TempDir(), profile
@@ -38,7 +38,7 @@ func TestDiskQuotaIsEnforced(t *testing.T) {
 func TestDiskQuotaCoversImageWrites(t *testing.T) {
 	isolatetest.QuotaDisk(t, "xfs")
 	b := newBench(t)
-	if err := projects.Bound(b.sandbox, 4<<20); err != nil {
+	if err := projects.SetLimit(b.sandbox, 4<<20); err != nil {
 		t.Fatal(err)
 	}
 	scratch := t.TempDir()

@@ -96,7 +96,7 @@ func New(cfg Config, log *slog.Logger) (*Driver, error) {
 	if err := os.MkdirAll(d.stage(), 0o755); err != nil {
 		return nil, err
 	}
-	rights.projectQuotas = quota.Bounds(dir)
+	rights.projectQuotas = quota.Supported(dir)
 	d.noSwap = !cfg.Swap && canLimitSwap()
 	if err := d.emptyTrash(); err != nil {
 		return nil, err

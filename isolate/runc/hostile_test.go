@@ -78,7 +78,7 @@ func TestSeccompOnlyOperationsSucceedWhenUnconfined(t *testing.T) {
 	b.cfg.Rights.Unconfined = true
 	b.Driver = b.open()
 	spec := b.hostile("root", "$look attempt; unshare -U true && echo 'user namespace: done'")
-	spec.Container = asks(&mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{Unconfined: proto.Bool(true)}})
+	spec.Container = containerWith(&mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{Unconfined: proto.Bool(true)}})
 	_, out := b.run(spec)
 	got := outcomes(out)
 	for name, want := range map[string]string{
@@ -239,7 +239,7 @@ func TestOutputGoesOnlyToRegularSandboxFiles(t *testing.T) {
 		if err := plant(filepath.Join(spec.Sandbox, "stdout"), victim); err != nil {
 			t.Fatal(err)
 		}
-		b.refused(spec, "output")
+		b.expectRejected(spec, "output")
 		if body, err := os.ReadFile(victim); err != nil || string(body) != "good" {
 			t.Errorf("%s: the host's file is now %q, %v", name, body, err)
 		}
@@ -317,7 +317,7 @@ func TestHiddenFilesAreEmptyAndTheirNeighboursAreNot(t *testing.T) {
 	}
 	direct := b.shell("cat /mnt/volume")
 	direct.Volumes = []isolate.Volume{{Source: filepath.Join(dir, "secrets"), Within: "/var", Target: "/mnt/volume"}}
-	b.refused(direct, "hidden from containers")
+	b.expectRejected(direct, "hidden from containers")
 }
 
 // Any path element that a task can change may be a symlink, at any depth. That holds both when volumes are checked and
@@ -355,7 +355,7 @@ func TestNothingIsMountedThroughALinkInAnOuterSandbox(t *testing.T) {
 		t.Fatal(err)
 	}
 	through.Volumes = []isolate.Volume{{Source: filepath.Join(mid.Sandbox, "etc"), Within: mid.Sandbox, Target: "/mnt/etc"}}
-	b.refused(through, "too many levels of symbolic links")
+	b.expectRejected(through, "too many levels of symbolic links")
 	behind := leaf()
 	behind.Sandbox = filepath.Join(mid.Sandbox, "containers", "leaf")
 	if _, err := b.Start(t.Context(), behind); err == nil {
@@ -375,8 +375,8 @@ func TestNothingIsMountedThroughALinkInAnOuterSandbox(t *testing.T) {
 func TestRawSocketsAreOnlyForOwnNetworks(t *testing.T) {
 	b := newBench(t)
 	raw := caps(mesos.CapabilityInfo_NET_RAW)
-	b.refused(b.with(&mesos.LinuxInfo{EffectiveCapabilities: raw}, ""), "NET_RAW are not allowed on this node with host networking")
-	b.refused(b.with(&mesos.LinuxInfo{BoundingCapabilities: raw}, ""), "NET_RAW are not allowed on this node with host networking")
+	b.expectRejected(b.with(&mesos.LinuxInfo{EffectiveCapabilities: raw}, ""), "NET_RAW are not allowed on this node with host networking")
+	b.expectRejected(b.with(&mesos.LinuxInfo{BoundingCapabilities: raw}, ""), "NET_RAW are not allowed on this node with host networking")
 	own := b.shell("")
 	own.Network, own.Command.Value = b.network(), proto.String(showCaps+"; sleep 1000")
 	if _, err := b.Start(t.Context(), own); err != nil {

@@ -57,7 +57,7 @@ func (b *bench) image(args string, layers ...string) isolate.Spec {
 	return spec
 }
 
-func (b *bench) shows(spec isolate.Spec, want string) {
+func (b *bench) expectOutput(spec isolate.Spec, want string) {
 	b.t.Helper()
 	if exit, out := b.run(spec); exit.Code != 0 || out != want {
 		b.t.Errorf("exit %+v, got:\n%s\nwant:\n%s", exit, out, want)
@@ -70,7 +70,7 @@ func TestRootIsBuiltFromImageLayers(t *testing.T) {
 	lower := layer(t, map[string]string{"etc/name": "lower\n", "etc/both": "too\n"})
 	spec := b.image("ls / -- cat /etc/name -- cat /etc/both -- write /etc/name mine -- cat /etc/name -- cwd -- write x y", upper, lower)
 	spec.WorkDir = "/srv/deep"
-	b.shows(spec, "dev etc look mnt proc srv sys tmp\nupper\ntoo\nmine\n/srv/deep\n")
+	b.expectOutput(spec, "dev etc look mnt proc srv sys tmp\nupper\ntoo\nmine\n/srv/deep\n")
 	if body, err := os.ReadFile(filepath.Join(upper, "etc/name")); string(body) != "upper\n" {
 		t.Errorf("the layer now holds %q, %v", body, err)
 	}
@@ -108,7 +108,7 @@ func TestReadOnlyImageRejectsWrites(t *testing.T) {
 	b := newBench(t)
 	spec := b.image("write /x x -- write /mnt/mesos/sandbox/x y -- cat /mnt/mesos/sandbox/x")
 	spec.Root.ReadOnly = true
-	b.shows(spec, "write: open /x: read-only file system\ny\n")
+	b.expectOutput(spec, "write: open /x: read-only file system\ny\n")
 }
 
 // Docker creates a volume for each VOLUME directory, with the image's content in it.
@@ -117,7 +117,7 @@ func TestVolumesOfReadOnlyImageAreWritable(t *testing.T) {
 	spec := b.image("cat /data/old -- write /data/old new -- cat /data/old -- write /made/x y -- cat /made/x -- write /x x",
 		layer(t, map[string]string{"data/old": "old\n"}))
 	spec.Root.ReadOnly, spec.Root.Writable = true, []string{"/data", "/made"}
-	b.shows(spec, "old\nnew\ny\nwrite: open /x: read-only file system\n")
+	b.expectOutput(spec, "old\nnew\ny\nwrite: open /x: read-only file system\n")
 }
 
 func TestImageUserNeedNotExistOnHost(t *testing.T) {
@@ -125,7 +125,7 @@ func TestImageUserNeedNotExistOnHost(t *testing.T) {
 	spec := b.image("id -- write x y")
 	spec.User, spec.WorkDir = "nosuchuser", ""
 	spec.Root.User = &isolate.User{UID: 4321, GID: 4322, Groups: []int{4323}}
-	b.shows(spec, "uid=4321 gid=4322 groups=[4323]\n")
+	b.expectOutput(spec, "uid=4321 gid=4322 groups=[4323]\n")
 }
 
 // An image's symlinks resolve inside the image, including those that lead to mount points.
@@ -140,7 +140,7 @@ func TestImageSymlinksCannotEscapeRoot(t *testing.T) {
 	})
 	spec := b.image("cat /data/x -- cat "+outside+"/deep/x -- ls /run/resolv", links)
 	spec.Volumes = []isolate.Volume{{Source: data, Target: "/data"}}
-	b.shows(spec, "volume\nvolume\nreal\n")
+	b.expectOutput(spec, "volume\nvolume\nreal\n")
 	if entries, err := os.ReadDir(outside); len(entries) > 0 || err != nil {
 		t.Errorf("files were created outside the image: %v, %v", entries, err)
 	}
@@ -173,7 +173,7 @@ func TestAnImageSeesTheDriverOfItsGPU(t *testing.T) {
 	if err := (gpu.Step{Driver: driver}).Prepare(t.Context(), &spec); err != nil {
 		t.Fatal(err)
 	}
-	b.shows(spec, "cuda\nsmi\nLD_LIBRARY_PATH=/usr/local/nvidia/lib64\ncat: open "+file+": no such device or address\nwrite: open /usr/local/nvidia/bin/nvidia-smi: read-only file system\n")
+	b.expectOutput(spec, "cuda\nsmi\nLD_LIBRARY_PATH=/usr/local/nvidia/lib64\ncat: open "+file+": no such device or address\nwrite: open /usr/local/nvidia/bin/nvidia-smi: read-only file system\n")
 }
 
 func TestImageAsAVolume(t *testing.T) {
@@ -185,7 +185,7 @@ func TestImageAsAVolume(t *testing.T) {
 		{Image: &isolate.Root{Layers: []string{one}}, Target: "abs", ReadOnly: true},
 		{Image: &isolate.Root{Layers: []string{one}, Scratch: t.TempDir()}, Target: "own"},
 	}
-	b.shows(spec, "1\n2\n1\nno\nyes\n")
+	b.expectOutput(spec, "1\n2\n1\nno\nyes\n")
 }
 
 // The full paths of this many layers would not fit into the mount options.
@@ -212,7 +212,7 @@ func TestManyLayers(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "look", "look"), isolatetest.Look(t), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	b.shows(spec, "x\nx\n")
+	b.expectOutput(spec, "x\nx\n")
 }
 
 func TestImageDeviceNodesAreUnusable(t *testing.T) {
@@ -221,7 +221,7 @@ func TestImageDeviceNodesAreUnusable(t *testing.T) {
 	if err := unix.Mknod(filepath.Join(nodes, "x/zero"), unix.S_IFCHR|0o666, int(unix.Mkdev(1, 5))); err != nil {
 		t.Fatal(err)
 	}
-	b.shows(b.image("cat /x/zero", nodes), "cat: open /x/zero: permission denied\n")
+	b.expectOutput(b.image("cat /x/zero", nodes), "cat: open /x/zero: permission denied\n")
 }
 
 // A start that was interrupted after the root was built can be repeated.
@@ -236,6 +236,6 @@ func TestScratchOfEarlierStartIsDiscarded(t *testing.T) {
 		}
 		b.sandbox = t.TempDir()
 		spec.Sandbox = b.sandbox
-		b.shows(spec, "\n")
+		b.expectOutput(spec, "\n")
 	}
 }

@@ -21,7 +21,7 @@ func (b *bench) network() *isolate.Network {
 		Namespace: filepath.Join(dir, "ns"), Files: map[string]string{},
 		Infos: []*mesos.NetworkInfo{{Name: proto.String("made"), IpAddresses: []*mesos.NetworkInfo_IPAddress{{IpAddress: proto.String("10.1.2.3")}}}},
 	}
-	if err := netns.Make(n.Namespace, nil); err != nil {
+	if err := netns.Create(n.Namespace, nil); err != nil {
 		b.t.Fatal(err)
 	}
 	b.t.Cleanup(func() {

@@ -21,7 +21,7 @@ func privileged(spec isolate.Spec) isolate.Spec {
 			all = append(all, mesos.CapabilityInfo_Capability(number))
 		}
 	}
-	spec.Container = asks(&mesos.LinuxInfo{EffectiveCapabilities: caps(all...)})
+	spec.Container = containerWith(&mesos.LinuxInfo{EffectiveCapabilities: caps(all...)})
 	spec.Privileged = true
 	return spec
 }

@@ -23,8 +23,8 @@ import (
 	"muster/offers/resource"
 )
 
-// asks returns a ContainerInfo that requests l.
-func asks(l *mesos.LinuxInfo) *mesos.ContainerInfo {
+// containerWith returns a ContainerInfo that requests l.
+func containerWith(l *mesos.LinuxInfo) *mesos.ContainerInfo {
 	return &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), LinuxInfo: l}
 }
 
@@ -35,12 +35,12 @@ func caps(all ...mesos.CapabilityInfo_Capability) *mesos.CapabilityInfo {
 // with returns a Spec that requests l and runs line.
 func (b *bench) with(l *mesos.LinuxInfo, line string) isolate.Spec {
 	spec := b.shell(line)
-	spec.Container = asks(l)
+	spec.Container = containerWith(l)
 	return spec
 }
 
-// refused checks that starting spec fails with an error that contains text.
-func (b *bench) refused(spec isolate.Spec, text string) {
+// expectRejected checks that starting spec fails with an error that contains text.
+func (b *bench) expectRejected(spec isolate.Spec, text string) {
 	b.t.Helper()
 	_, err := b.Start(b.t.Context(), spec)
 	if !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), text) {
@@ -79,14 +79,14 @@ func TestContainerGetsRequestedCapabilities(t *testing.T) {
 			}
 		})
 	}
-	b.refused(b.with(&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_SYS_ADMIN)}, ""), "linux_info.effective_capabilities: SYS_ADMIN are not allowed on this node")
+	b.expectRejected(b.with(&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_SYS_ADMIN)}, ""), "linux_info.effective_capabilities: SYS_ADMIN are not allowed on this node")
 	docker := b.with(&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_SYS_ADMIN)}, "")
 	docker.Container.Type = mesos.ContainerInfo_DOCKER.Enum()
-	b.refused(docker, "(requested by docker.parameters: cap-add)")
-	b.refused(b.with(&mesos.LinuxInfo{BoundingCapabilities: caps(mesos.CapabilityInfo_SYS_ADMIN)}, ""), "linux_info.bounding_capabilities: SYS_ADMIN")
-	b.refused(b.with(&mesos.LinuxInfo{BoundingCapabilities: caps(), EffectiveCapabilities: caps(mesos.CapabilityInfo_KILL)}, ""), "KILL are not among its bounding_capabilities")
-	b.refused(b.with(&mesos.LinuxInfo{CapabilityInfo: caps(), EffectiveCapabilities: caps()}, ""), "cannot both be set")
-	b.refused(b.with(&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_UNKNOWN)}, ""), "capabilities[0]")
+	b.expectRejected(docker, "(requested by docker.parameters: cap-add)")
+	b.expectRejected(b.with(&mesos.LinuxInfo{BoundingCapabilities: caps(mesos.CapabilityInfo_SYS_ADMIN)}, ""), "linux_info.bounding_capabilities: SYS_ADMIN")
+	b.expectRejected(b.with(&mesos.LinuxInfo{BoundingCapabilities: caps(), EffectiveCapabilities: caps(mesos.CapabilityInfo_KILL)}, ""), "KILL are not among its bounding_capabilities")
+	b.expectRejected(b.with(&mesos.LinuxInfo{CapabilityInfo: caps(), EffectiveCapabilities: caps()}, ""), "cannot both be set")
+	b.expectRejected(b.with(&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_UNKNOWN)}, ""), "capabilities[0]")
 }
 
 func TestCapabilitiesThatDaemonLacksAreRejected(t *testing.T) {
@@ -102,17 +102,17 @@ func TestCapabilitiesThatDaemonLacksAreRejected(t *testing.T) {
 	b := newBench(t)
 	b.cfg.Rights.Bounding = caps(mesos.CapabilityInfo_SYS_RESOURCE)
 	b.Driver = b.open()
-	b.refused(b.with(&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_SYS_RESOURCE)}, ""), "cannot grant SYS_RESOURCE")
+	b.expectRejected(b.with(&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_SYS_RESOURCE)}, ""), "cannot grant SYS_RESOURCE")
 	spec := b.shell("")
 	spec.Container = limit(mesos.RLimitInfo_RLimit_RLMT_NICE, 20, 40)
-	b.refused(spec, "rlimit_info.rlimits[0]: RLMT_NICE: hard limit exceeds the daemon's own")
+	b.expectRejected(spec, "rlimit_info.rlimits[0]: RLMT_NICE: hard limit exceeds the daemon's own")
 }
 
 func TestDockerInfoWithTypeMesosIsRejected(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("")
 	spec.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: proto.String("x")}}
-	b.refused(spec, "container.docker requires type DOCKER")
+	b.expectRejected(spec, "container.docker requires type DOCKER")
 }
 
 func limit(kind mesos.RLimitInfo_RLimit_Type, soft, hard uint64) *mesos.ContainerInfo {
@@ -173,7 +173,7 @@ func TestInvalidRlimitErrorsNameTheField(t *testing.T) {
 	} {
 		spec := b.shell("")
 		spec.Container = &mesos.ContainerInfo{RlimitInfo: &mesos.RLimitInfo{Rlimits: all}}
-		b.refused(spec, want)
+		b.expectRejected(spec, want)
 	}
 }
 
@@ -192,10 +192,10 @@ func TestShmIsPrivateAndHasRequestedSize(t *testing.T) {
 		}
 	}
 	share := &mesos.LinuxInfo{IpcMode: mesos.LinuxInfo_SHARE_PARENT.Enum()}
-	b.refused(b.with(share, ""), "linux_info.ipc_mode: sharing the agent's IPC namespace is not allowed")
-	b.refused(b.with(&mesos.LinuxInfo{IpcMode: share.IpcMode, ShmSize: proto.Uint32(1)}, ""), "linux_info.shm_size")
-	b.refused(b.with(&mesos.LinuxInfo{ShmSize: proto.Uint32(0)}, ""), "linux_info.shm_size: 0 MB")
-	b.refused(b.with(&mesos.LinuxInfo{IpcMode: mesos.LinuxInfo_UNKNOWN.Enum()}, ""), "linux_info.ipc_mode")
+	b.expectRejected(b.with(share, ""), "linux_info.ipc_mode: sharing the agent's IPC namespace is not allowed")
+	b.expectRejected(b.with(&mesos.LinuxInfo{IpcMode: share.IpcMode, ShmSize: proto.Uint32(1)}, ""), "linux_info.shm_size")
+	b.expectRejected(b.with(&mesos.LinuxInfo{ShmSize: proto.Uint32(0)}, ""), "linux_info.shm_size: 0 MB")
+	b.expectRejected(b.with(&mesos.LinuxInfo{IpcMode: mesos.LinuxInfo_UNKNOWN.Enum()}, ""), "linux_info.ipc_mode")
 
 	b.cfg.Rights.ShareIPC = true
 	b.Driver = b.open()
@@ -213,7 +213,7 @@ func TestShmIsPrivateAndHasRequestedSize(t *testing.T) {
 func TestHostPIDNamespaceRequiresPermission(t *testing.T) {
 	b := newBench(t)
 	share := &mesos.LinuxInfo{SharePidNamespace: proto.Bool(true)}
-	b.refused(b.with(share, ""), "linux_info.share_pid_namespace")
+	b.expectRejected(b.with(share, ""), "linux_info.share_pid_namespace")
 	b.cfg.Rights.SharePID = true
 	b.Driver = b.open()
 	_, out := b.run(b.with(share, fmt.Sprintf("readlink /proc/self/ns/pid; test -d /proc/%d && echo seen", os.Getpid())))
@@ -251,7 +251,7 @@ func TestRequestedSeccompProfileIsApplied(t *testing.T) {
 	}
 	b.cfg.Rights.SeccompDir = dir
 	b.Driver = b.open()
-	b.refused(b.with(&mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{Unconfined: proto.Bool(true)}}, ""), "allow_unconfined_seccomp")
+	b.expectRejected(b.with(&mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{Unconfined: proto.Bool(true)}}, ""), "allow_unconfined_seccomp")
 	b.cfg.Rights.Unconfined = true
 	b.Driver = b.open()
 	named := func(name string) *mesos.LinuxInfo {
@@ -264,11 +264,11 @@ func TestRequestedSeccompProfileIsApplied(t *testing.T) {
 	if _, out := b.run(b.with(&mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{Unconfined: proto.Bool(true)}}, "grep Seccomp: /proc/self/status")); out != "Seccomp:\t0\n" {
 		t.Errorf("unconfined: %s", out)
 	}
-	b.refused(b.with(named("broken"), ""), `syscalls[0].action: "SCMP_ACT_NO"`)
-	b.refused(b.with(named("absent"), ""), `linux_info.seccomp.profile_name: seccomp profile "absent": no such file`)
-	b.refused(b.with(named("../../etc/passwd"), ""), "linux_info.seccomp.profile_name")
-	b.refused(b.with(&mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{}}, ""), "needs a profile_name")
-	b.refused(b.with(&mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{Unconfined: proto.Bool(true), ProfileName: proto.String("x")}}, ""), "profile_name and unconfined")
+	b.expectRejected(b.with(named("broken"), ""), `syscalls[0].action: "SCMP_ACT_NO"`)
+	b.expectRejected(b.with(named("absent"), ""), `linux_info.seccomp.profile_name: seccomp profile "absent": no such file`)
+	b.expectRejected(b.with(named("../../etc/passwd"), ""), "linux_info.seccomp.profile_name")
+	b.expectRejected(b.with(&mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{}}, ""), "needs a profile_name")
+	b.expectRejected(b.with(&mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{Unconfined: proto.Bool(true), ProfileName: proto.String("x")}}, ""), "profile_name and unconfined")
 
 	b.cfg.Rights.SeccompProfile = "no-sync"
 	b.Driver = b.open()
@@ -340,11 +340,11 @@ func TestGPUsAreGivenToOneContainerAtATime(t *testing.T) {
 	if _, out := b.run(gpus(1, pattern)); out != "ctl gpu1 part " {
 		t.Errorf("the second container has the wrong devices: %q", out)
 	}
-	b.refused(gpus(2, ""), "2 gpus were requested, but only 1 of 2 are free")
+	b.expectRejected(gpus(2, ""), "2 gpus were requested, but only 1 of 2 are free")
 	if err := b.Resize(holder.ID, gpus(2, "").Resources, nil); err == nil || !strings.Contains(err.Error(), "keeps the 1 that it started with") {
 		t.Errorf("adding a GPU to a running container: got %v, want an error", err)
 	}
-	b.refused(gpus(3, ""), "device files for only 2")
+	b.expectRejected(gpus(3, ""), "device files for only 2")
 	b.cfg.GPUWait = time.Minute
 	b.Driver = b.open()
 	time.AfterFunc(time.Second, func() { // release the GPU while the next container is waiting for it

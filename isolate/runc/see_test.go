@@ -118,8 +118,8 @@ func TestContainersRunOnlyOnConfiguredCPUs(t *testing.T) {
 	}
 }
 
-// keeps reports whether the kernel stores a value that is written to a cgroup file, rather than ignoring it.
-func keeps(t *testing.T, file, value string) bool {
+// storesValue reports whether the kernel stores a value that is written to a cgroup file, rather than ignoring it.
+func storesValue(t *testing.T, file, value string) bool {
 	t.Helper()
 	before, err := os.ReadFile(file)
 	if err != nil {
@@ -160,7 +160,7 @@ func TestLimitsAreInTheCgroup(t *testing.T) {
 				dir, name = status.Cgroups[controller], rest
 			}
 			got, err := os.ReadFile(filepath.Join(dir, name))
-			if name == "memory.soft_limit_in_bytes" && !keeps(t, filepath.Join(dir, name), want) {
+			if name == "memory.soft_limit_in_bytes" && !storesValue(t, filepath.Join(dir, name), want) {
 				continue // Linux 7 ignores the value
 			}
 			if err != nil || strings.TrimSpace(string(got)) != want {
@@ -338,7 +338,7 @@ func TestHostnameCanBeSet(t *testing.T) {
 		t.Fatalf("hostname %q, the host's is %q", out, name)
 	}
 	spec.ID, spec.Hostname = "long", strings.Repeat("x", 65)
-	b.refused(spec, "hostname is 65 characters")
+	b.expectRejected(spec, "hostname is 65 characters")
 }
 
 func TestSystemdResolvedSocketsAreHidden(t *testing.T) {

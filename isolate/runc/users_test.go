@@ -61,7 +61,7 @@ func layerIsRoots(t *testing.T) {
 	b := newBench(t)
 	spec := b.image("cat /etc/name -- write /etc/name mine -- cat /etc/name -- write /new x -- write x y -- cat x -- append /etc/hosts x", layer(t, map[string]string{"etc/name": "upper\n"}))
 	spec.WorkDir = "/srv/deep"
-	b.shows(spec, "upper\nmine\ny\n")
+	b.expectOutput(spec, "upper\nmine\ny\n")
 }
 
 func portsAreFree(t *testing.T) {

@@ -76,14 +76,14 @@ func prepared(t *testing.T, s *Step, v *mesos.Volume) (isolate.Volume, *isolate.
 	return sp.Volumes[0], sp, nil
 }
 
-func wants(t *testing.T, got, want isolate.Volume, err error) {
+func expectVolume(t *testing.T, got, want isolate.Volume, err error) {
 	t.Helper()
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, %v, want %+v", got, err, want)
 	}
 }
 
-func refused(t *testing.T, err error, why string) {
+func expectRejected(t *testing.T, err error, why string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), why) {
 		t.Errorf("%v, want %q", err, why)
@@ -113,22 +113,22 @@ func TestHostPathsMustBeAllowed(t *testing.T) {
 	} {
 		got, _, err := prepared(t, s, host(c.path, "x", c.mode))
 		if c.in == "" {
-			refused(t, err, c.why)
+			expectRejected(t, err, c.why)
 			continue
 		}
-		wants(t, got, isolate.Volume{Source: filepath.Clean(c.path), Within: c.in, Target: "x", ReadOnly: c.mode == ro}, err)
+		expectVolume(t, got, isolate.Volume{Source: filepath.Clean(c.path), Within: c.in, Target: "x", ReadOnly: c.mode == ro}, err)
 	}
 	_, _, err := prepared(t, step(t, "", ""), host("/etc", "x", ro))
-	refused(t, err, "host_path_volumes") // nothing is allowed by default
+	expectRejected(t, err, "host_path_volumes") // nothing is allowed by default
 	got, _, err := prepared(t, step(t, "/", ""), host("/etc", "x", ro))
-	wants(t, got, isolate.Volume{Source: "/etc", Within: "/", Target: "x", ReadOnly: true}, err)
+	expectVolume(t, got, isolate.Volume{Source: "/etc", Within: "/", Target: "x", ReadOnly: true}, err)
 }
 
 func TestLegacyHostPathField(t *testing.T) {
 	got, _, err := prepared(t, step(t, "/etc", ""), &mesos.Volume{Mode: ro.Enum(), ContainerPath: proto.String("/conf"), HostPath: proto.String("/etc")})
-	wants(t, got, isolate.Volume{Source: "/etc", Within: "/etc", Target: "/conf", ReadOnly: true}, err)
+	expectVolume(t, got, isolate.Volume{Source: "/etc", Within: "/etc", Target: "/conf", ReadOnly: true}, err)
 	got, sp, err := prepared(t, step(t, "", ""), &mesos.Volume{Mode: rw.Enum(), ContainerPath: proto.String("/cache"), HostPath: proto.String("own")})
-	wants(t, got, isolate.Volume{Source: filepath.Join(sp.Sandbox, "own"), Within: sp.Sandbox, Target: "/cache"}, err)
+	expectVolume(t, got, isolate.Volume{Source: filepath.Join(sp.Sandbox, "own"), Within: sp.Sandbox, Target: "/cache"}, err)
 }
 
 func TestAllowedFileSymlinkIsResolved(t *testing.T) {
@@ -138,7 +138,7 @@ func TestAllowedFileSymlinkIsResolved(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, _, err := prepared(t, step(t, link+":ro", ""), host(link, "/etc/x", ro))
-	wants(t, got, isolate.Volume{Source: real, Within: filepath.Dir(real), Target: "/etc/x", ReadOnly: true}, err)
+	expectVolume(t, got, isolate.Volume{Source: real, Within: filepath.Dir(real), Target: "/etc/x", ReadOnly: true}, err)
 }
 
 func TestHostPathsAreCreatedOnlyWhereAllowed(t *testing.T) {
@@ -151,12 +151,12 @@ func TestHostPathsAreCreatedOnlyWhereAllowed(t *testing.T) {
 		t.Errorf("%v, %v", info, err)
 	}
 	_, _, err := prepared(t, s, host(dir+"/other", "x", rw))
-	refused(t, err, "host_path_volume_force_creation")
+	expectRejected(t, err, "host_path_volume_force_creation")
 	if err := os.Symlink("/", dir+"/made/link"); err != nil {
 		t.Fatal(err)
 	}
 	_, _, err = prepared(t, s, host(dir+"/made/link/muster-test-volume", "x", rw))
-	refused(t, err, "escapes")
+	expectRejected(t, err, "escapes")
 }
 
 func TestSettingsAreChecked(t *testing.T) {
@@ -168,7 +168,7 @@ func TestSettingsAreChecked(t *testing.T) {
 		{Config{Create: "/a:b"}, `host_path_volume_force_creation: "b" is not an absolute path`},
 	} {
 		_, err := New(c.cfg)
-		refused(t, err, c.why)
+		expectRejected(t, err, c.why)
 	}
 }
 
@@ -176,7 +176,7 @@ func TestSandboxPaths(t *testing.T) {
 	self, parent := mesos.Volume_Source_SandboxPath_SELF, mesos.Volume_Source_SandboxPath_PARENT
 	s := step(t, "", "")
 	got, sp, err := prepared(t, s, inSandbox(self, "a/b", "/data"))
-	wants(t, got, isolate.Volume{Source: filepath.Join(sp.Sandbox, "a/b"), Within: sp.Sandbox, Target: "/data"}, err)
+	expectVolume(t, got, isolate.Volume{Source: filepath.Join(sp.Sandbox, "a/b"), Within: sp.Sandbox, Target: "/data"}, err)
 	if info, err := os.Stat(filepath.Join(sp.Sandbox, "a/b")); err != nil || !info.IsDir() {
 		t.Errorf("%v, %v", info, err)
 	}
@@ -186,7 +186,7 @@ func TestSandboxPaths(t *testing.T) {
 	if err := s.Prepare(t.Context(), nested); err != nil {
 		t.Fatal(err)
 	}
-	wants(t, nested.Volumes[0], isolate.Volume{Source: filepath.Join(nested.ParentSandbox, "shared"), Within: nested.ParentSandbox, Target: "data"}, nil)
+	expectVolume(t, nested.Volumes[0], isolate.Volume{Source: filepath.Join(nested.ParentSandbox, "shared"), Within: nested.ParentSandbox, Target: "data"}, nil)
 
 	for _, c := range []struct {
 		kind        mesos.Volume_Source_SandboxPath_Type
@@ -202,7 +202,7 @@ func TestSandboxPaths(t *testing.T) {
 	} {
 		sp := spec(t, inSandbox(c.kind, c.path, c.to))
 		sp.Parent = isolate.ID(c.inside)
-		refused(t, s.Prepare(t.Context(), sp), c.why)
+		expectRejected(t, s.Prepare(t.Context(), sp), c.why)
 	}
 }
 
@@ -213,7 +213,7 @@ func TestSandboxSymlinkCreatesNothingOutside(t *testing.T) {
 	if err := os.Symlink(outside, filepath.Join(sp.ParentSandbox, "link")); err != nil {
 		t.Fatal(err)
 	}
-	refused(t, s.Prepare(t.Context(), sp), "escapes")
+	expectRejected(t, s.Prepare(t.Context(), sp), "escapes")
 	if left, _ := os.ReadDir(outside); len(left) > 0 {
 		t.Errorf("made %v", left)
 	}
@@ -279,7 +279,7 @@ func TestSecretsAreKeptUntilTheirContainerIsGone(t *testing.T) {
 	reference := asSecret("", "a")
 	reference.Source.Secret = &mesos.Secret{Type: mesos.Secret_REFERENCE.Enum(), Reference: &mesos.Secret_Reference{Name: proto.String("key")}}
 	_, _, err := prepared(t, s, reference)
-	refused(t, err, "this node has no secret_dir")
+	expectRejected(t, err, "this node has no secret_dir")
 }
 
 func TestMemory(t *testing.T) {
@@ -299,10 +299,10 @@ func TestMemory(t *testing.T) {
 	} {
 		got, _, err := prepared(t, s, c.volume)
 		if c.options == "" {
-			refused(t, err, c.why)
+			expectRejected(t, err, c.why)
 			continue
 		}
-		wants(t, got, isolate.Volume{Memory: &c.options, Target: "/cache"}, err)
+		expectVolume(t, got, isolate.Volume{Memory: &c.options, Target: "/cache"}, err)
 	}
 	sp := spec(t)
 	sp.Container.Docker = &mesos.ContainerInfo_DockerInfo{Parameters: []*mesos.Parameter{
@@ -311,9 +311,9 @@ func TestMemory(t *testing.T) {
 	if err := s.Prepare(t.Context(), sp); err != nil {
 		t.Fatal(err)
 	}
-	wants(t, sp.Volumes[0], isolate.Volume{Memory: proto.String("mode=1777,size=1m"), Target: "/run/x", ReadOnly: true}, nil)
+	expectVolume(t, sp.Volumes[0], isolate.Volume{Memory: proto.String("mode=1777,size=1m"), Target: "/run/x", ReadOnly: true}, nil)
 	*sp.Container.Docker.Parameters[1].Value = "run"
-	refused(t, s.Prepare(t.Context(), sp), `parameter tmpfs of DockerInfo: "run": not an absolute path`)
+	expectRejected(t, s.Prepare(t.Context(), sp), `parameter tmpfs of DockerInfo: "run": not an absolute path`)
 }
 
 func TestNamedVolumesPersist(t *testing.T) {
@@ -324,7 +324,7 @@ func TestNamedVolumesPersist(t *testing.T) {
 	}
 	for _, driver := range []string{"local", "", "local"} {
 		got, _, err := prepared(t, s, docker(driver, "/data"))
-		wants(t, got, isolate.Volume{Source: filepath.Join(dir, "cache"), Target: "/data"}, err)
+		expectVolume(t, got, isolate.Volume{Source: filepath.Join(dir, "cache"), Target: "/data"}, err)
 		file := filepath.Join(dir, "cache", "kept")
 		if _, err := os.Stat(file); err != nil && driver == "" {
 			t.Error("the volume was recreated")
@@ -340,14 +340,14 @@ func TestNamedVolumesPersist(t *testing.T) {
 		v := docker("local", "/data")
 		v.Source.DockerVolume.Name = &name
 		_, _, err := prepared(t, s, v)
-		refused(t, err, "not a valid volume name")
+		expectRejected(t, err, "not a valid volume name")
 	}
 	path := docker("local", "/data")
 	path.Source.DockerVolume.Name = proto.String("/etc")
 	_, _, err = prepared(t, s, path)
-	refused(t, err, "host path /etc is not allowed on this node")
+	expectRejected(t, err, "host path /etc is not allowed on this node")
 	got, _, err := prepared(t, step(t, "/etc", ""), path)
-	wants(t, got, isolate.Volume{Source: "/etc", Within: "/etc", Target: "/data"}, err)
+	expectVolume(t, got, isolate.Volume{Source: "/etc", Within: "/etc", Target: "/data"}, err)
 }
 
 func TestTargets(t *testing.T) {
@@ -358,7 +358,7 @@ func TestTargets(t *testing.T) {
 	} {
 		got, _, err := prepared(t, step(t, "/etc", ""), host("/etc", c.to, ro))
 		if c.why != "" {
-			refused(t, err, c.why)
+			expectRejected(t, err, c.why)
 		} else if err != nil || got.Target != c.want {
 			t.Errorf("%q is at %q, %v, want %q", c.to, got.Target, err, c.want)
 		}
@@ -367,10 +367,10 @@ func TestTargets(t *testing.T) {
 
 func TestDuplicateTargetsAreRejected(t *testing.T) {
 	sp := spec(t, host("/etc", "/a/b", ro), host("/etc", "/a", ro), host("/etc", "/a/", ro))
-	refused(t, step(t, "/etc", "").Prepare(t.Context(), sp), `volume at "/a": another volume is mounted`)
+	expectRejected(t, step(t, "/etc", "").Prepare(t.Context(), sp), `volume at "/a": another volume is mounted`)
 	sp = spec(t, host("/etc", "data/x", ro), host("/etc", "data", ro))
 	sp.Volumes = []isolate.Volume{{Source: "/persistent", Target: "data"}}
-	refused(t, step(t, "/etc", "").Prepare(t.Context(), sp), `volume at "data": another volume is mounted`)
+	expectRejected(t, step(t, "/etc", "").Prepare(t.Context(), sp), `volume at "data": another volume is mounted`)
 }
 
 func TestDefaultContainerInfoIsApplied(t *testing.T) {
@@ -392,7 +392,7 @@ func TestDefaultContainerInfoIsApplied(t *testing.T) {
 		t.Errorf("a task with its own container got volumes %+v, %v", asks.Volumes, err)
 	}
 	_, _, err = prepared(t, s, host("/etc", "/a", rw))
-	refused(t, err, "read-only")
+	expectRejected(t, err, "read-only")
 	for text, why := range map[string]string{
 		`{"type":"MESOS","hostname":"x"}`: "only volumes", `{"type":"DOCKER","docker":{"image":"x"}}`: "only volumes", `{"volumes":[]}`: "type",
 		`{"type":"MESOS","volumes":[{"mode":"RO","container_path":"/x","image":{"type":"DOCKER","docker":{"name":"x"}}}]}`: "an image volume cannot",
@@ -422,12 +422,12 @@ func TestPrepareSkipsImagesAndKeepsCallersSpec(t *testing.T) {
 func TestUnsupportedVolumesAreRejected(t *testing.T) {
 	csi := &mesos.Volume{Mode: rw.Enum(), ContainerPath: proto.String("/a"), Source: &mesos.Volume_Source{Type: mesos.Volume_Source_CSI_VOLUME.Enum()}}
 	_, _, err := prepared(t, step(t, "", ""), csi)
-	refused(t, err, `volume at "/a": source.type CSI_VOLUME is not supported`)
+	expectRejected(t, err, `volume at "/a": source.type CSI_VOLUME is not supported`)
 	shared := host("/etc", "/a", rw)
 	shared.Source.HostPath.MountPropagation = &mesos.MountPropagation{Mode: mesos.MountPropagation_BIDIRECTIONAL.Enum()}
 	_, _, err = prepared(t, step(t, "/etc", ""), shared)
-	refused(t, err, "mount_propagation BIDIRECTIONAL")
+	expectRejected(t, err, "mount_propagation BIDIRECTIONAL")
 	debug := spec(t, host("/etc", "/a", ro))
 	debug.Debug = true
-	refused(t, step(t, "/etc", "").Prepare(t.Context(), debug), "debug container")
+	expectRejected(t, step(t, "/etc", "").Prepare(t.Context(), debug), "debug container")
 }

@@ -71,8 +71,8 @@ type AuthorityLater struct {
 	LastSeen time.Time `json:"last_seen,omitzero"`
 }
 
-// RotateOrder is the request body of POST /muster/v1/authority/rotate.
-type RotateOrder struct {
+// RotateRequest is the request body of POST /muster/v1/authority/rotate.
+type RotateRequest struct {
 	Overlap *float64 `json:"overlap"` // seconds [a week]
 }
 
@@ -80,7 +80,7 @@ func (l *Leader) authorityEndpoints() map[string]endpoint {
 	return map[string]endpoint{
 		"GET " + AuthorityPath: {may: everyMember, do: func(*http.Request) (any, error) { return l.authority() }},
 		"POST " + AuthorityPath + "/rotate": {do: func(r *http.Request) (any, error) {
-			var o RotateOrder
+			var o RotateRequest
 			if err := decodeRequest(r, &o); err != nil {
 				return nil, err
 			}
@@ -132,7 +132,7 @@ func (l *Leader) laggingMembers(r *registry.Rotation) []AuthorityLater {
 }
 
 // rotate starts a CA rotation.
-func (l *Leader) rotate(ctx context.Context, o RotateOrder) (AuthorityView, error) {
+func (l *Leader) rotate(ctx context.Context, o RotateRequest) (AuthorityView, error) {
 	overlap := DefaultOverlap
 	if o.Overlap != nil {
 		const longest = 365 * 24 * 3600

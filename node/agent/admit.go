@@ -182,7 +182,7 @@ func checkSupported(t *workload.Task) *rejection {
 	case spec.Unusable(info.GetCommand()) != "":
 		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "%s", spec.Unusable(info.GetCommand()))
 	}
-	if why := sandbox.WrongShares(info.GetContainer()); why != "" {
+	if why := sandbox.ValidateShares(info.GetContainer()); why != "" {
 		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "%s", why)
 	}
 	for _, h := range checks.Health(info) {

@@ -150,8 +150,8 @@ func (a *Agent) load(own resource.Set) error {
 		return fmt.Errorf("agent: %w", err)
 	}
 	a.journal, a.loaded = journal, saved
-	own = machine.Steady(own, a.cfg.Resources, saved.Made)
-	settled, err := machine.WithOperations(own, saved.Made)
+	own = machine.Steady(own, a.cfg.Resources, saved.Converted)
+	settled, err := machine.WithOperations(own, saved.Converted)
 	if err != nil {
 		return errors.Join(err, journal.Close())
 	}
@@ -161,7 +161,7 @@ func (a *Agent) load(own resource.Set) error {
 	a.supervisor.VerifyVolumes = a.volumes.Verify
 	a.inventory = inventory.New(own, settled)
 	a.watcher = &limitation.Watcher{
-		Dir: a.cfg.Dir, Disk: a.cfg.Disk, Ports: a.cfg.Ports, Offered: own.Ranges("ports"), Patience: 2 * a.cfg.GC.Interval,
+		Dir: a.cfg.Dir, Disk: a.cfg.Disk, Ports: a.cfg.Ports, Offered: own.Ranges("ports"), KillInterval: 2 * a.cfg.GC.Interval,
 		Containers: limitedContainers{a}, Loop: a.loop, Log: a.log,
 	}
 	a.work = workload.New(workload.Config{

@@ -23,8 +23,8 @@ import (
 	agentv1 "muster/offers/mesos/agent"
 )
 
-// inside returns the ID of a container nested in the task's container, at any depth.
-func (r *rig) inside(task string, values ...string) *mesos.ContainerID {
+// nestedID returns the ID of a container nested in the task's container, at any depth.
+func (r *rig) nestedID(task string, values ...string) *mesos.ContainerID {
 	return idOf(append([]string{string(r.container(task))}, values...))
 }
 
@@ -72,7 +72,7 @@ func TestContainerNestedInATask(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := ready(t, nil)
 		defer r.end()
-		id := r.inside("t", "child")
+		id := r.nestedID("t", "child")
 		wait := func() func() (*agentv1.Response_WaitContainer, error) { r.mustLaunch(id); return r.waitFor(id) }()
 		spec, ok := r.driver.Spec(apicontainer.DriverID(id))
 		if !ok || spec.Parent != r.container("t") || spec.User != "" || spec.Debug {
@@ -115,7 +115,7 @@ func TestNestedContainersTerminateWithParent(t *testing.T) {
 	}{
 		{"task", func(r *rig) { r.exit("t", isolate.Exit{}) }, nil},
 		{"container", func(r *rig) {
-			if err := r.agent.KillContainer(context.Background(), r.inside("t", "a"), int(syscall.SIGTERM)); err != nil {
+			if err := r.agent.KillContainer(context.Background(), r.nestedID("t", "a"), int(syscall.SIGTERM)); err != nil {
 				r.t.Fatal(err)
 			}
 			r.settle()
@@ -127,8 +127,8 @@ func TestNestedContainersTerminateWithParent(t *testing.T) {
 				defer r.end()
 				root := string(r.container("t"))
 				r.leader.Acks = false
-				deep := r.inside("t", "a", "b", "c")
-				r.mustLaunch(r.inside("t", "a"), r.inside("t", "a", "b"), deep, r.inside("t", "other"))
+				deep := r.nestedID("t", "a", "b", "c")
+				r.mustLaunch(r.nestedID("t", "a"), r.nestedID("t", "a", "b"), deep, r.nestedID("t", "other"))
 				wait := r.waitFor(deep)
 				c.end(r)
 				end, err := wait()
@@ -154,7 +154,7 @@ func TestNestedContainersTerminateWithParent(t *testing.T) {
 func TestNestedContainersAreRemovedWithTask(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := ready(t, nil)
-		id := r.inside("t", "child")
+		id := r.nestedID("t", "child")
 		r.mustLaunch(id)
 		r.exit("t", isolate.Exit{})
 		if _, err := r.agent.WaitContainer(t.Context(), id); !errors.Is(err, apicontainer.ErrUnknown) {
@@ -176,7 +176,7 @@ func TestRemovedContainerIDCanBeReused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := ready(t, nil)
 		defer r.end()
-		id := r.inside("t", "child")
+		id := r.nestedID("t", "child")
 		r.mustLaunch(id, id.Nested("grandchild"))
 		if err := r.agent.RemoveContainer(t.Context(), id); !errors.Is(err, apicontainer.ErrRuns) {
 			t.Fatalf("removing a running container: got %v, want ErrRuns", err)
@@ -211,9 +211,9 @@ func TestContainerThatCannotBeLaunched(t *testing.T) {
 		})
 		defer r.end()
 		for _, id := range []*mesos.ContainerID{
-			r.inside("t", "child"),
+			r.nestedID("t", "child"),
 			idOf([]string{"nobody", "child"}),
-			r.inside("t", "missing", "child"),
+			r.nestedID("t", "missing", "child"),
 		} {
 			if _, err := r.launchContainer(id); !errors.Is(err, apicontainer.ErrLaunch) {
 				t.Errorf("launch %s: %v", id.Path(), err)
@@ -232,7 +232,7 @@ func TestNestedContainerCountIsLimited(t *testing.T) {
 		defer r.end()
 		shell, launched := "sleep 1000", 0
 		for i := range apicontainer.MaxNested + 10 {
-			_, err := r.agent.LaunchContainer(t.Context(), &agentv1.Call_LaunchContainer{ContainerId: r.inside("t", fmt.Sprint(i)), Command: &mesos.CommandInfo{Value: &shell}})
+			_, err := r.agent.LaunchContainer(t.Context(), &agentv1.Call_LaunchContainer{ContainerId: r.nestedID("t", fmt.Sprint(i)), Command: &mesos.CommandInfo{Value: &shell}})
 			if err == nil {
 				launched++
 			} else if !errors.Is(err, apicontainer.ErrLaunch) {
@@ -286,7 +286,7 @@ func TestContainersSurviveTheDaemon(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, nil).ready()
 			r.launch(frameworkInfo(), command("t"))
-			id := r.inside("t", "child")
+			id := r.nestedID("t", "child")
 			r.world.mu.Lock()
 			r.world.crashAt = r.world.effects + crash
 			r.world.mu.Unlock()
@@ -333,7 +333,7 @@ func TestContainersSurviveTheDaemon(t *testing.T) {
 func TestNestedContainerExitSurvivesRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := ready(t, nil)
-		id := r.inside("t", "child")
+		id := r.nestedID("t", "child")
 		r.mustLaunch(id)
 		if err := r.driver.Exit(apicontainer.DriverID(id), isolate.Exit{Signal: 9, OOM: true}); err != nil {
 			t.Fatal(err)
@@ -353,7 +353,7 @@ func TestNestedContainerExitSurvivesRestart(t *testing.T) {
 func TestSessionDoesNotOutliveTheDaemon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := ready(t, nil)
-		id := r.inside("t", "shell")
+		id := r.nestedID("t", "shell")
 		shell, name, value := "sh", "TERM", "vt100"
 		if _, err := r.agent.LaunchSession(t.Context(), &agentv1.Call_LaunchContainer{ContainerId: id, Command: &mesos.CommandInfo{
 			Value: &shell, Environment: &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: &name, Value: &value}}},
@@ -385,7 +385,7 @@ func TestNestedSandboxCannotEscapeParent(t *testing.T) {
 		if err := os.Symlink(outside, filepath.Join(spec.Sandbox, "containers")); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := r.launchContainer(r.inside("t", "child")); !errors.Is(err, apicontainer.ErrLaunch) {
+		if _, err := r.launchContainer(r.nestedID("t", "child")); !errors.Is(err, apicontainer.ErrLaunch) {
 			t.Fatalf("launched: %v", err)
 		}
 		if left, err := os.ReadDir(outside); err != nil || len(left) != 0 {

@@ -151,7 +151,7 @@ func (r *rig) executorExits() []*protocol.ExecutorExited {
 	r.leader.Lock()
 	defer r.leader.Unlock()
 	var out []*protocol.ExecutorExited
-	for _, m := range r.leader.Heard {
+	for _, m := range r.leader.Received {
 		if e := m.GetExecutorExited(); e != nil {
 			out = append(out, e)
 		}
@@ -565,7 +565,7 @@ func TestFrameworkAndExecutorMessagesAreForwarded(t *testing.T) {
 			t.Fatal(err)
 		}
 		heard := false
-		for _, m := range r.leader.Heard {
+		for _, m := range r.leader.Received {
 			heard = heard || string(m.GetExecutorMessage().GetData()) == "pong"
 		}
 		if !heard {

@@ -19,10 +19,10 @@ import (
 // survivingExecutor is a custom executor that survives daemon restarts. It resends unacknowledged updates and counts
 // how often each task is delivered.
 type survivingExecutor struct {
-	r       *rig
-	tasks   map[string]*mesos.TaskInfo
-	updates map[string]*mesos.TaskStatus // status updates by UUID
-	given   map[string]int
+	r          *rig
+	tasks      map[string]*mesos.TaskInfo
+	updates    map[string]*mesos.TaskStatus // status updates by UUID
+	deliveries map[string]int
 }
 
 // connect subscribes if the agent knows the executor, and handles events until there are no more. Each task runs and
@@ -63,7 +63,7 @@ func (s *survivingExecutor) handle(e *executorv1.Event) {
 	switch e.GetType() {
 	case executorv1.Event_LAUNCH:
 		id := e.GetLaunch().GetTask().GetTaskId().GetValue()
-		s.given[id]++
+		s.deliveries[id]++
 		s.tasks[id] = e.GetLaunch().GetTask()
 		s.sendStatus(id, runs)
 		s.sendStatus(id, finished)
@@ -101,7 +101,7 @@ func TestKilledAtAnyPointWithAnExecutor(t *testing.T) {
 func crashWithExecutor(t *testing.T, at int) (complete bool) {
 	r := newRig(t, nil)
 	made := r.steps()
-	s := &survivingExecutor{r: r, tasks: map[string]*mesos.TaskInfo{}, updates: map[string]*mesos.TaskStatus{}, given: map[string]int{}}
+	s := &survivingExecutor{r: r, tasks: map[string]*mesos.TaskInfo{}, updates: map[string]*mesos.TaskStatus{}, deliveries: map[string]int{}}
 	f, e := frameworkInfo(partitionAware), executorInfo("e")
 	launched := map[string]bool{}
 	launch := func(id string, starts bool) {
@@ -153,11 +153,11 @@ func checkSurvivor(t *testing.T, r *rig, s *survivingExecutor, launched map[stri
 	for id := range launched {
 		states := r.states(id)
 		switch {
-		case s.given[id] > 1:
-			t.Errorf("task %s was delivered %d times", id, s.given[id])
+		case s.deliveries[id] > 1:
+			t.Errorf("task %s was delivered %d times", id, s.deliveries[id])
 		case !unknown[id]:
 			t.Errorf("task %s is not terminal: %v", id, states)
-		case s.given[id] == 1 && !slices.Equal(states, []mesos.TaskState{runs, finished}):
+		case s.deliveries[id] == 1 && !slices.Equal(states, []mesos.TaskState{runs, finished}):
 			t.Errorf("finished task %s had unexpected states %v", id, states)
 		case len(states) > 0 && !states[len(states)-1].Terminal():
 			t.Errorf("task %s did not reach a terminal state: %v", id, states)

@@ -26,8 +26,8 @@ func (a *Agent) volumesToChown(t *workload.Task) []volume.Volume {
 // runs in a job, not on the event loop.
 func (a *Agent) applyVolumeQuotas(volumes []volume.Volume) (own []string) {
 	for _, v := range volumes {
-		if !v.Whole {
-			a.sandboxes.Bound(v.Dir, v.Size)
+		if !v.WholeDisk {
+			a.sandboxes.SetQuota(v.Dir, v.Size)
 		}
 		if *a.cfg.SwitchUser && !v.ReadOnly {
 			own = append(own, v.Dir)
@@ -56,7 +56,7 @@ func (a *Agent) freeDiskSpace(ctx context.Context) {
 	if err := a.cfg.Disk.Spare(ctx, true); err != nil {
 		a.log.Warn("disk is full and unused files could not be removed", "err", err)
 	}
-	a.collector.MakeRoom(ctx)
+	a.collector.FreeSpace(ctx)
 }
 
 func (a *Agent) executorOutputs(e *workload.Executor) []outputs.File {

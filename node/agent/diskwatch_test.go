@@ -127,7 +127,9 @@ func TestDiskReserveKillsLargestExcessFirst(t *testing.T) {
 		r := newRig(t, nil)
 		var free atomic.Int64
 		free.Store(50 << 20)
-		r.cfg.Disk = limitation.DiskRules{Room: func(string) (limitation.Room, error) { return limitation.Room{Free: free.Load(), Size: 200 << 20}, nil }}
+		r.cfg.Disk = limitation.DiskRules{Space: func(string) (limitation.DiskSpace, error) {
+			return limitation.DiskSpace{Free: free.Load(), Size: 200 << 20}, nil
+		}}
 		r.ready()
 		defer r.end()
 		tasks := map[string]int{"allocated": 6, "worst": 5, "second": 4, "small": 1}
@@ -171,8 +173,8 @@ func TestRetainedImagesAreEvictedOnlyInLastingShortage(t *testing.T) {
 		var free, evictions atomic.Int64
 		r.cfg.Disk = limitation.DiskRules{
 			SpareRetained: func(context.Context) error { evictions.Add(1); return nil },
-			Room: func(string) (limitation.Room, error) {
-				return limitation.Room{Free: free.Load(), Size: 200 << 20}, nil
+			Space: func(string) (limitation.DiskSpace, error) {
+				return limitation.DiskSpace{Free: free.Load(), Size: 200 << 20}, nil
 			},
 		}
 		r.ready()
@@ -201,11 +203,11 @@ func TestUnusedDataIsDeletedBeforeKilling(t *testing.T) {
 		spared := false
 		r.cfg.Disk = limitation.DiskRules{
 			Spare: func(context.Context, bool) error { spared = true; return nil },
-			Room: func(string) (limitation.Room, error) {
+			Space: func(string) (limitation.DiskSpace, error) {
 				if dir := old.Load(); dir != nil && exists(*dir) {
-					return limitation.Room{Size: 200 << 20}, nil
+					return limitation.DiskSpace{Size: 200 << 20}, nil
 				}
-				return limitation.Room{Free: 100 << 20, Size: 200 << 20}, nil
+				return limitation.DiskSpace{Free: 100 << 20, Size: 200 << 20}, nil
 			},
 		}
 		r.ready()
@@ -267,7 +269,9 @@ func TestAgentWithFullDiskIsNotOffered(t *testing.T) {
 			r := newRig(t, nil)
 			var free atomic.Int64
 			free.Store(100 << 20)
-			r.cfg.Disk = limitation.DiskRules{Reserve: &reserve, Room: func(string) (limitation.Room, error) { return limitation.Room{Free: free.Load(), Size: 200 << 20}, nil }}
+			r.cfg.Disk = limitation.DiskRules{Reserve: &reserve, Space: func(string) (limitation.DiskSpace, error) {
+				return limitation.DiskSpace{Free: free.Load(), Size: 200 << 20}, nil
+			}}
 			r.ready()
 			defer r.end()
 			for _, c := range []struct {

@@ -185,7 +185,7 @@ func (r *rig) wantTotal(text string) {
 	r.leader.Lock()
 	defer r.leader.Unlock()
 	var told []*mesos.Resource
-	for _, m := range r.leader.Heard {
+	for _, m := range r.leader.Received {
 		if m.GetRegister() != nil {
 			told = m.GetRegister().GetAgent().GetResources()
 		}
@@ -199,7 +199,7 @@ func (r *rig) wantTotal(text string) {
 func (r *rig) withheld() (why []string) {
 	r.leader.Lock()
 	defer r.leader.Unlock()
-	for _, m := range r.leader.Heard {
+	for _, m := range r.leader.Received {
 		if m.GetRegister() != nil {
 			why = m.GetRegister().GetWithheld()
 		}

@@ -134,7 +134,7 @@ func (a *Agent) removeExecutor(e *workload.Executor) {
 	a.work.DropFramework(e.Framework)
 	a.published.RemoveExecutor(e.Key(), e.View())
 	a.counts.ExecutorsEnded.Add(1)
-	a.containers.ForgetWithin(e.Launch.GetContainerId())
+	a.containers.DeleteNested(e.Launch.GetContainerId())
 	a.finishDrainIfDone()
 	a.finishPurgeIfDone()
 }

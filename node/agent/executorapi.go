@@ -32,7 +32,7 @@ var (
 // Subscribe opens an executor's event stream. token is the executor's authentication token, or "" if authentication is
 // off. The caller must close the stream with Unsubscribe.
 func (a *Agent) Subscribe(ctx context.Context, token string, call *executorv1.Call) (*executorstream.Stream, error) {
-	return loop.Ask(ctx, a.loop, func(answer func(*executorstream.Stream, error)) {
+	return loop.Query(ctx, a.loop, func(answer func(*executorstream.Stream, error)) {
 		if ctx.Err() != nil {
 			return // the caller has left, so any events sent now would be lost
 		}
@@ -58,7 +58,7 @@ func (a *Agent) Unsubscribe(call *executorv1.Call, events *executorstream.Stream
 // Call handles an UPDATE or MESSAGE call from an executor. An update is acknowledged on the executor's event stream
 // after it has been checkpointed.
 func (a *Agent) Call(ctx context.Context, token string, call *executorv1.Call) error {
-	_, err := loop.Ask(ctx, a.loop, func(answer func(struct{}, error)) { answer(struct{}{}, a.handleExecutorCall(token, call)) })
+	_, err := loop.Query(ctx, a.loop, func(answer func(struct{}, error)) { answer(struct{}{}, a.handleExecutorCall(token, call)) })
 	if err != nil && call.GetType() == executorv1.Call_UPDATE {
 		a.counts.InvalidUpdates.Add(1)
 	}

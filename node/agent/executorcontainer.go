@@ -69,7 +69,7 @@ func (a *Agent) resizeExecutor(e *workload.Executor, then func()) bool {
 	})
 	a.supervisor.Control(e.Framework.ID, func() {
 		_, disk := limitation.SandboxDisk(want.Resources.Proto())
-		a.sandboxes.Bound(e.Launch.GetDirectory(), disk)
+		a.sandboxes.SetQuota(e.Launch.GetDirectory(), disk)
 		err := a.driver.Resize(e.ContainerID(), want.Resources, want.Limits)
 		if err == nil && !e.AgentManaged() {
 			err = a.volumes.Verify(volume.Mounts(added))

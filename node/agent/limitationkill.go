@@ -73,7 +73,7 @@ func (a limitedContainers) writableDirs(c workload.Container) []string {
 func (a limitedContainers) InHostNetwork() map[string]string {
 	out := map[string]string{}
 	for _, c := range a.work.Outermost() {
-		if dir := c.Status.Cgroups[""]; dir != "" && !isolate.OwnNetwork(c.Asked) {
+		if dir := c.Status.Cgroups[""]; dir != "" && !isolate.OwnNetwork(c.Requested) {
 			out[c.Path] = dir
 		}
 	}

@@ -59,11 +59,11 @@ func operationNamed(letter string, op *mesos.Offer_Operation) *protocol.MasterTo
 	}}}
 }
 
-// promised reports whether the leader has received any update for the operation.
-func (r *rig) promised(letter string) bool {
+// operationReported reports whether the leader has received any update for the operation.
+func (r *rig) operationReported(letter string) bool {
 	r.leader.Lock()
 	defer r.leader.Unlock()
-	return slices.ContainsFunc(r.leader.Heard, func(m *protocol.AgentToMaster) bool {
+	return slices.ContainsFunc(r.leader.Received, func(m *protocol.AgentToMaster) bool {
 		return string(m.GetUpdateOperation().GetOperationUuid()) == strings.Repeat(letter, 16)
 	})
 }
@@ -73,7 +73,7 @@ func (r *rig) operationState(letter string) mesos.OperationState {
 	state := mesos.OperationState_OPERATION_UNKNOWN
 	r.leader.Lock()
 	defer r.leader.Unlock()
-	for _, m := range r.leader.Heard {
+	for _, m := range r.leader.Received {
 		if u := m.GetUpdateOperation(); u.GetStatus() != nil && string(u.GetOperationUuid()) == strings.Repeat(letter, 16) {
 			state = u.GetStatus().GetState()
 		}
@@ -169,7 +169,7 @@ func destroyUnderATask(t *testing.T, at int) (complete bool) {
 	r.apply("e", reserveOp(reserved(t, "cpus:1")...))
 	r.settle()
 	complete = !r.world.dead()
-	promised := map[string]bool{"d": r.promised("d"), "e": r.promised("e")}
+	promised := map[string]bool{"d": r.operationReported("d"), "e": r.operationReported("e")}
 	r.kill()
 	r.start(0)
 	r.connect()
@@ -247,7 +247,7 @@ func TestOperationStatusIsResentWhenFrameworkReconnects(t *testing.T) {
 		told := func() (n int) {
 			r.leader.Lock()
 			defer r.leader.Unlock()
-			for _, m := range r.leader.Heard {
+			for _, m := range r.leader.Received {
 				if m.GetUpdateOperation() != nil {
 					n++
 				}

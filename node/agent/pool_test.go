@@ -223,7 +223,7 @@ func TestHangingStartsDoNotBlockOtherTasks(t *testing.T) {
 			if i%2 > 0 {
 				launch = r.agent.LaunchSession
 			}
-			call := &agentv1.Call_LaunchContainer{ContainerId: r.inside("t", fmt.Sprint(i)), Command: &mesos.CommandInfo{Value: proto.String("true")}}
+			call := &agentv1.Call_LaunchContainer{ContainerId: r.nestedID("t", fmt.Sprint(i)), Command: &mesos.CommandInfo{Value: proto.String("true")}}
 			go func() { _, _ = launch(context.Background(), call) }()
 		}
 		r.settle()

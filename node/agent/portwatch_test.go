@@ -19,7 +19,7 @@ import (
 // setListeners enables port enforcement and simulates the listening ports of each task.
 func (r *rig) setListeners(rules limitation.PortRules, by map[string][]uint16) {
 	rules.Enforce = true
-	rules.Look = func() (limitation.Listening, error) {
+	rules.List = func() (limitation.Listening, error) {
 		found := limitation.Listening{Ports: map[uint64][]uint16{}}
 		dirs := map[string]uint64{}
 		for task, ports := range by {
@@ -137,9 +137,9 @@ func TestPortsOfTaskThatExitsDuringCheckStayAllowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		r.setListeners(limitation.PortRules{}, map[string][]uint16{"t2": {31001}})
-		look := r.cfg.Ports.Look
+		look := r.cfg.Ports.List
 		p := r.executor("e")
-		r.cfg.Ports.Look = func() (limitation.Listening, error) {
+		r.cfg.Ports.List = func() (limitation.Listening, error) {
 			found, err := look()
 			p.sendStatus("t1", finished)
 			return found, err

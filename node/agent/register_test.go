@@ -87,7 +87,7 @@ func TestHeartbeatsAreSentWhileRegistered(t *testing.T) {
 		beats := func() (n int) {
 			r.leader.Lock()
 			defer r.leader.Unlock()
-			for _, m := range r.leader.Heard {
+			for _, m := range r.leader.Received {
 				if m.GetHeartbeat() != nil {
 					n++
 				}

@@ -12,18 +12,18 @@ import (
 
 // AwaitRecovery blocks until Run has recovered the state of the previous agent.
 func (a *Agent) AwaitRecovery(ctx context.Context) error {
-	_, err := loop.Ask(ctx, a.loop, func(answer func(struct{}, error)) { answer(struct{}{}, nil) })
+	_, err := loop.Query(ctx, a.loop, func(answer func(struct{}, error)) { answer(struct{}{}, nil) })
 	return err
 }
 
 // Frozen returns the record of which containers are frozen.
 func (a *Agent) Frozen() *checks.Frozen { return &a.frozen }
 
-// ShareLessons sets the prediction margins learned on this node. They are sent with the next heartbeat.
-func (a *Agent) ShareLessons(l *protocol.Lessons) { a.localMargins.Store(l) }
+// SetMarginOffsets sets the prediction margins learned on this node. They are sent with the next heartbeat.
+func (a *Agent) SetMarginOffsets(l *protocol.Lessons) { a.localMargins.Store(l) }
 
-// OthersLessons returns the prediction margins learned on all other nodes, as last received from the leader, or nil.
-func (a *Agent) OthersLessons() *protocol.Lessons { return a.clusterMargins.Load() }
+// PeerMarginOffsets returns the prediction margins learned on all other nodes, as last received from the leader, or nil.
+func (a *Agent) PeerMarginOffsets() *protocol.Lessons { return a.clusterMargins.Load() }
 
 // SetRevocable sets the total of revocable resources that the agent offers, and notifies the leader.
 func (a *Agent) SetRevocable(total resource.Set) { a.loop.Post(func() { a.setRevocable(total) }) }

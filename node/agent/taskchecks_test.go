@@ -55,8 +55,8 @@ func (r *rig) pass(d time.Duration) {
 	}
 }
 
-// seen returns the state, reason, health and check exit code of each status that the leader received for a task.
-func (r *rig) seen(task string) []string {
+// statusSummaries returns the state, reason, health and check exit code of each status that the leader received for a task.
+func (r *rig) statusSummaries(task string) []string {
 	var list []string
 	for _, s := range r.leader.Statuses(task) {
 		line := strings.TrimPrefix(s.GetState().String(), "TASK_")
@@ -82,7 +82,7 @@ func (r *rig) seen(task string) []string {
 
 func (r *rig) wantSeen(task string, want ...string) {
 	r.t.Helper()
-	if got := r.seen(task); !slices.Equal(got, want) {
+	if got := r.statusSummaries(task); !slices.Equal(got, want) {
 		r.t.Errorf("updates of %s:\n%s\nwant\n%s", task, strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
@@ -154,7 +154,7 @@ func TestUnhealthyTaskIsKilled(t *testing.T) {
 		code.Store(4)
 		r.pass(4 * time.Second)
 		want := []string{"RUNNING health -", "RUNNING health -", "RUNNING health -", "KILLING", "KILLED -"}
-		if got := r.seen("t1"); len(got) != 11 || !slices.Equal(got[6:], want) {
+		if got := r.statusSummaries("t1"); len(got) != 11 || !slices.Equal(got[6:], want) {
 			t.Errorf("got updates %v, want them to end with %v", got, want)
 		}
 		s := r.last("t1")
@@ -264,7 +264,7 @@ func TestChecksResumeAfterRestart(t *testing.T) {
 		r.launch(frameworkInfo(), withCheck(withHealthCheck("t1", func(h *mesos.HealthCheck) { h.GracePeriodSeconds = proto.Float64(1000) })))
 		r.pass(3 * time.Second)
 		before := []string{"STARTING exit=", "RUNNING exit=", "RUNNING health + exit=", "RUNNING check + exit=0"}
-		if got := r.seen("t1"); !slices.Equal(got, before) {
+		if got := r.statusSummaries("t1"); !slices.Equal(got, before) {
 			before[2], before[3] = "RUNNING check exit=0", "RUNNING health + exit=0"
 			r.wantSeen("t1", before...)
 		}
@@ -324,7 +324,7 @@ func TestFlappingCheckDoesNotAccumulateStatuses(t *testing.T) {
 		defer r.end()
 		r.launch(frameworkInfo(), withCheck(command("t1")))
 		r.pass(100 * time.Second)
-		if n := len(r.seen("t1")); n < 90 {
+		if n := len(r.statusSummaries("t1")); n < 90 {
 			t.Errorf("got %d updates in 100 s, want at least 90", n)
 		}
 		if n := len(r.agent.State().Tasks[0].Task.GetStatuses()); n > 4 {

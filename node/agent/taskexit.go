@@ -113,7 +113,7 @@ func (a *Agent) removeTask(t *workload.Task) {
 	}
 	a.collector.Retire(t.Launch.GetDirectory())
 	if t.Executor.IsCommandTask() {
-		a.containers.ForgetWithin(t.ContainerPath())
+		a.containers.DeleteNested(t.ContainerPath())
 	}
 	a.shutdownIfEvacuating(t.Executor)
 	a.removeExecutorIfDone(t.Executor)

@@ -125,8 +125,8 @@ func (a *Agent) scheduleKill(t *workload.Task) {
 		k.Timer = a.loop.After(delay, func() { a.scheduleKill(t) })
 		return
 	}
-	if k.Grace > 0 && !k.Asked {
-		k.Asked = true
+	if k.Grace > 0 && !k.Signalled {
+		k.Signalled = true
 		a.supervisor.Signal(t.Supervised(), syscall.SIGTERM)
 	}
 	k.Timer = a.loop.After(max(time.Until(k.At.Add(k.Grace)), 0), func() { a.killNow(t) })

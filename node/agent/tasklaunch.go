@@ -186,7 +186,7 @@ func (a *Agent) prepare(user string, own []volume.Volume) func(*isolate.Spec) er
 			return err
 		}
 		spec.Own = a.applyVolumeQuotas(own)
-		crash.At(crash.SandboxMade)
+		crash.At(crash.SandboxCreated)
 		return nil
 	}
 }

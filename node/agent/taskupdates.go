@@ -146,7 +146,7 @@ func (a *Agent) acknowledged(t *workload.Task) {
 		a.removeTask(t)
 		return
 	}
-	t.ForgetRepeated()
+	t.DropRepeated()
 	a.reportDeferredChecks(t)
 	a.published.PutTask(t.Key, a.work.View(t))
 	a.deliver(t)

@@ -15,7 +15,7 @@ const volumeCheckInterval = time.Minute
 
 // openVolumes opens the volume store. own are the configured resources.
 func (a *Agent) openVolumes(own resource.Set, saved *checkpoint.State) (*volume.Store, error) {
-	resources := slices.Clone(saved.Made)
+	resources := slices.Clone(saved.Converted)
 	for _, o := range saved.Operations {
 		if !o.GetLatestStatus().GetState().Terminal() { // an interrupted DESTROY resumes, and verifies its volumes
 			resources = append(resources, o.GetInfo().GetDestroy().GetVolumes()...)

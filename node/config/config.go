@@ -102,9 +102,9 @@ type Config struct {
 	EstimateHorizon    time.Duration `key:"oversubscription_horizon" default:"1h" help:"how far ahead usage is predicted"`
 	EstimateStep       time.Duration `key:"oversubscription_step" default:"5m" help:"interval over which usage is averaged for predictions"`
 	EstimateWarm       time.Duration `key:"oversubscription_warm" default:"30m" help:"how long a task must be observed before its unused resources are offered as revocable"`
-	LendMargin         string        `key:"oversubscription_margin" default:"0.05" help:"fraction of the node's resources that is never offered as revocable"`
-	LendMem            string        `key:"oversubscription_mem_share" default:"0.5" help:"fraction of the memory predicted to stay free that is offered as revocable; 0 offers none"`
-	LendInterval       time.Duration `key:"oversubscribed_resources_interval" default:"15s" help:"minimum interval between increases of revocable resources; decreases apply immediately"`
+	RevocableMargin    string        `key:"oversubscription_margin" default:"0.05" help:"fraction of the node's resources that is never offered as revocable"`
+	RevocableMem       string        `key:"oversubscription_mem_share" default:"0.5" help:"fraction of the memory predicted to stay free that is offered as revocable; 0 offers none"`
+	RevocableInterval  time.Duration `key:"oversubscribed_resources_interval" default:"15s" help:"minimum interval between increases of revocable resources; decreases apply immediately"`
 	SystemCPUs         string        `key:"oversubscription_system_cpus" unset:"measured" help:"CPUs used by processes other than tasks, and so unavailable to tasks; use 0 if these processes yield to tasks"`
 	QoS                string        `key:"qos" kind:"switch" default:"on" help:"throttle or evict revocable tasks when they slow down other tasks: on or off"`
 	CorrectionInterval time.Duration `key:"qos_correction_interval_min" default:"20s" help:"minimum time between evictions of revocable tasks"`

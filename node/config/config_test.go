@@ -37,7 +37,7 @@ func TestDefaultsRejectInvalidSettings(t *testing.T) {
 		"removal rate limit without a duration": {RemovalRateLimit: "1"},
 		"fraction given as a number of CPUs":    {SystemCPUs: "10%"},
 		"negative number of CPUs":               {SystemCPUs: "-1"},
-		"memory share above 1":                  {LendMem: "1.5"},
+		"memory share above 1":                  {RevocableMem: "1.5"},
 		"output limit below one page":           {Files: Files{MaxStdout: "2KB"}},
 		"compressed output rotation":            {Files: Files{StderrOptions: "rotate 3 compress"}},
 		"fixed estimator without an amount":     {Estimator: "fixed"},
@@ -94,7 +94,7 @@ func TestEveryFieldDeclaresUniqueSetting(t *testing.T) {
 
 // TestZeroShareIsNotDefault checks that an explicit share of 0 is distinct from the default.
 func TestZeroShareIsNotDefault(t *testing.T) {
-	none, err := Config{LendMem: "0", LendMargin: "0"}.OversubscriptionConfig()
+	none, err := Config{RevocableMem: "0", RevocableMargin: "0"}.OversubscriptionConfig()
 	if err != nil || none.MemShare == nil || *none.MemShare != 0 || none.Margin == nil || *none.Margin != 0 {
 		t.Errorf("%+v, %v", none, err)
 	}

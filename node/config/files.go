@@ -24,17 +24,17 @@ type Files struct {
 	FrameworksHome string        `key:"frameworks_home" kind:"dir" unset:"none" help:"base directory for URIs that are relative paths"`
 
 	// Log rotation. Variables such as CONTAINER_LOGGER_MAX_STDOUT_SIZE in a command's environment override these.
-	MaxStdout     string        `key:"max_stdout_size" kind:"size" default:"10MB" example:"10MB" help:"size at which a task's stdout is rotated to stdout.1, such as {}; 0B disables rotation"`
-	MaxStderr     string        `key:"max_stderr_size" kind:"size" default:"10MB" help:"size at which a task's stderr is rotated to stderr.1; 0B disables rotation"`
-	StdoutOptions string        `key:"logrotate_stdout_options" default:"rotate 9" help:"number of rotated stdout files to keep, in logrotate syntax"`
-	StderrOptions string        `key:"logrotate_stderr_options" default:"rotate 9" help:"number of rotated stderr files to keep, in logrotate syntax"`
-	GCDelay       time.Duration `key:"gc_delay" default:"168h" zero:"1ns" help:"maximum time to keep the sandboxes of finished tasks; they are deleted sooner as the disk fills up"`
-	GCHeadroom    string        `key:"gc_disk_headroom" default:"0.1" help:"fraction of the disk to keep free; sandboxes are kept for gc_delay × max(0, 1 - headroom - usage)"`
-	DiskInterval  time.Duration `key:"disk_watch_interval" default:"1m" help:"how often disk usage is checked for sandbox garbage collection"`
-	EnforceDisk   bool          `key:"enforce_container_disk_quota" help:"enforce disk allocations: writes fail on XFS and ext4 with prjquota; on other file systems the container is killed"`
-	KillDisk      bool          `key:"xfs_kill_containers" help:"with enforce_container_disk_quota, kill containers that exceed their disk allocation even if the file system could reject the writes"`
-	DiskReserve   string        `key:"disk_reserve" default:"0.05" help:"fraction of the disk that must stay free; below it, the container that most exceeds its disk allocation is killed; 0 disables this"`
-	DiskLookEvery time.Duration `key:"container_disk_watch_interval" unset:"15s" help:"how often the disk usage of sandboxes and volumes is measured; if set, it is measured even without enforce_container_disk_quota"`
+	MaxStdout             string        `key:"max_stdout_size" kind:"size" default:"10MB" example:"10MB" help:"size at which a task's stdout is rotated to stdout.1, such as {}; 0B disables rotation"`
+	MaxStderr             string        `key:"max_stderr_size" kind:"size" default:"10MB" help:"size at which a task's stderr is rotated to stderr.1; 0B disables rotation"`
+	StdoutOptions         string        `key:"logrotate_stdout_options" default:"rotate 9" help:"number of rotated stdout files to keep, in logrotate syntax"`
+	StderrOptions         string        `key:"logrotate_stderr_options" default:"rotate 9" help:"number of rotated stderr files to keep, in logrotate syntax"`
+	GCDelay               time.Duration `key:"gc_delay" default:"168h" zero:"1ns" help:"maximum time to keep the sandboxes of finished tasks; they are deleted sooner as the disk fills up"`
+	GCHeadroom            string        `key:"gc_disk_headroom" default:"0.1" help:"fraction of the disk to keep free; sandboxes are kept for gc_delay × max(0, 1 - headroom - usage)"`
+	DiskInterval          time.Duration `key:"disk_watch_interval" default:"1m" help:"how often disk usage is checked for sandbox garbage collection"`
+	EnforceDisk           bool          `key:"enforce_container_disk_quota" help:"enforce disk allocations: writes fail on XFS and ext4 with prjquota; on other file systems the container is killed"`
+	KillDisk              bool          `key:"xfs_kill_containers" help:"with enforce_container_disk_quota, kill containers that exceed their disk allocation even if the file system could reject the writes"`
+	DiskReserve           string        `key:"disk_reserve" default:"0.05" help:"fraction of the disk that must stay free; below it, the container that most exceeds its disk allocation is killed; 0 disables this"`
+	ContainerDiskInterval time.Duration `key:"container_disk_watch_interval" unset:"15s" help:"how often the disk usage of sandboxes and volumes is measured; if set, it is measured even without enforce_container_disk_quota"`
 }
 
 // Fetcher returns the configuration of the fetcher.
@@ -91,7 +91,7 @@ func (c Config) Collection() (sandbox.Collection, error) {
 // DiskRules returns the rules that limit the disk usage of tasks.
 func (c Config) DiskRules() (limitation.DiskRules, error) {
 	reserve, err := parseFraction("disk_reserve", c.DiskReserve)
-	return limitation.DiskRules{Enforce: c.EnforceDisk, Kill: c.KillDisk, Interval: c.DiskLookEvery, Reserve: reserve, Scratch: func(id isolate.ID) []string {
+	return limitation.DiskRules{Enforce: c.EnforceDisk, Kill: c.KillDisk, Interval: c.ContainerDiskInterval, Reserve: reserve, Scratch: func(id isolate.ID) []string {
 		return []string{isolate.TmpDir(c.ContainerDir(), id), isolate.ScratchDir(c.ImageDir(), id)}
 	}}, err
 }

@@ -47,11 +47,11 @@ func (c Config) OversubscriptionConfig() (oversubscribe.Config, error) {
 			return oversubscribe.Config{}, fmt.Errorf("%w: %s: %v must be at least 0 and less than 1", ErrConfig, name, v)
 		}
 	}
-	margin, err := amount("oversubscription_margin", c.LendMargin, "fraction of at least 0 and less than 1", 1)
+	margin, err := amount("oversubscription_margin", c.RevocableMargin, "fraction of at least 0 and less than 1", 1)
 	if err != nil {
 		return oversubscribe.Config{}, err
 	}
-	memory, err := amount("oversubscription_mem_share", c.LendMem, "fraction of at least 0 and less than 1", 1)
+	memory, err := amount("oversubscription_mem_share", c.RevocableMem, "fraction of at least 0 and less than 1", 1)
 	if err != nil {
 		return oversubscribe.Config{}, err
 	}
@@ -60,7 +60,7 @@ func (c Config) OversubscriptionConfig() (oversubscribe.Config, error) {
 		return oversubscribe.Config{}, err
 	}
 	return oversubscribe.Config{
-		Off: !on, NoQoS: !protect, Estimator: c.Estimator, Margin: margin, MemShare: memory, Grow: c.LendInterval, System: system,
+		Off: !on, NoQoS: !protect, Estimator: c.Estimator, Margin: margin, MemShare: memory, Grow: c.RevocableInterval, System: system,
 		Estimate: estimate.Config{Step: c.EstimateStep, Horizon: c.EstimateHorizon, Target: c.EstimateTarget, Warm: c.EstimateWarm, Fixed: fixed},
 		QoS:      qos.Config{MemoryHigh: c.MemoryHigh, Cooldown: c.CorrectionInterval},
 	}, nil

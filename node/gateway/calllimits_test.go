@@ -212,7 +212,7 @@ func TestLeaderRetryAfterIsForwarded(t *testing.T) {
 		s := r.session("F")
 		got := r.call(callOf("F", scheduler.Call_REVIVE))
 		id := r.one().GetCall().GetCallId()
-		r.hear(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: &protocol.Reply{
+		r.receive(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: &protocol.Reply{
 			CallId: &id, Code: proto.Uint32(429), RetryAfter: proto.Uint32(7), Message: proto.String("slowly")}}})
 		if a := <-got; a.reply.Code != 429 || a.reply.RetryAfter != 7 || a.reply.Message != "slowly" {
 			t.Errorf("%+v", a)

@@ -59,10 +59,10 @@ type Reply struct {
 // leader failover: it resubscribes the sessions, rescinds the old leader's offers, and asks the new leader about
 // launched tasks that have had no status update yet.
 type Gateway struct {
-	up     Uplink
-	hear   func(link.Heard)
-	log    *slog.Logger
-	memory *atomic.Int64 // bytes in all sessions' queues
+	up      Uplink
+	observe func(link.Heard)
+	log     *slog.Logger
+	memory  *atomic.Int64 // bytes in all sessions' queues
 
 	mu                sync.Mutex
 	connected         bool
@@ -116,7 +116,7 @@ func New(up Uplink, hear func(link.Heard), log *slog.Logger) *Gateway {
 		log = slog.New(slog.DiscardHandler)
 	}
 	return &Gateway{
-		up: up, hear: hear, log: log, memory: &atomic.Int64{},
+		up: up, observe: hear, log: log, memory: &atomic.Int64{},
 		connectionChanged: make(chan struct{}),
 		sessions:          map[string]*Session{},
 		calls:             map[uint64]*inflight{},

@@ -17,7 +17,7 @@ import (
 func (g *Gateway) Connected(term uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.hear(link.Heard{Term: term}) // the count of published events may restart
+	g.observe(link.Heard{Term: term}) // the count of published events may restart
 	same := term == g.term
 	g.connected, g.term = true, term
 	for _, s := range g.sessions {
@@ -72,7 +72,7 @@ func (g *Gateway) Disconnected() {
 func (g *Gateway) Receive(m *protocol.MasterToGateway) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.hear(link.Heard{Term: g.term, Published: m.GetPublished()})
+	g.observe(link.Heard{Term: g.term, Published: m.GetPublished()})
 	switch m := m.GetMessage().(type) {
 	case *protocol.MasterToGateway_Event:
 		g.handleEvent(m.Event)

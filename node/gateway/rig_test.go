@@ -117,7 +117,7 @@ func newRig(t *testing.T) *rig {
 	return &rig{Gateway: New(up, func(link.Heard) {}, nil), t: t, up: up}
 }
 
-func (r *rig) hear(m *protocol.MasterToGateway) {
+func (r *rig) receive(m *protocol.MasterToGateway) {
 	r.t.Helper()
 	if err := r.Receive(m); err != nil {
 		r.t.Fatal(err)
@@ -127,18 +127,18 @@ func (r *rig) hear(m *protocol.MasterToGateway) {
 func (r *rig) event(session string, events ...*scheduler.Event) {
 	r.t.Helper()
 	for _, e := range events {
-		r.hear(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Event{Event: &protocol.Event{SessionId: &session, Event: e}}})
+		r.receive(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Event{Event: &protocol.Event{SessionId: &session, Event: e}}})
 	}
 }
 
 func (r *rig) closed(session string) {
 	r.t.Helper()
-	r.hear(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Closed{Closed: &protocol.Closed{SessionId: &session}}})
+	r.receive(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Closed{Closed: &protocol.Closed{SessionId: &session}}})
 }
 
 func (r *rig) reply(id uint64, code uint32, text string) {
 	r.t.Helper()
-	r.hear(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: &protocol.Reply{CallId: &id, Code: &code, Message: &text}}})
+	r.receive(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: &protocol.Reply{CallId: &id, Code: &code, Message: &text}}})
 }
 
 // one returns the only message sent since the last check.

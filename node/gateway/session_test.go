@@ -122,7 +122,7 @@ func TestFailoverRescindsAnyNumberOfOffers(t *testing.T) {
 			r.event(s.ID, offersEvent(fmt.Sprint("O", i)))
 			r.next(s)
 		}
-		r.hear(settledCall(s.ID, acceptCall("F1", []string{"O7"}, nil)))
+		r.receive(settledCall(s.ID, acceptCall("F1", []string{"O7"}, nil)))
 		r.Disconnected()
 		r.Connected(2)
 		if sent := r.one(); !sent.GetSubscribe().GetResume() {
@@ -155,9 +155,9 @@ func TestSessionIsResumedWithCallsFromOtherNodes(t *testing.T) {
 		suppress.Suppress = &scheduler.Call_Suppress{Roles: []string{"b"}}
 		request := callOf("F1", scheduler.Call_REQUEST)
 		request.Request = &scheduler.Call_Request{Requests: []*mesos.Request{{AgentId: &mesos.AgentID{Value: proto.String("S1")}}}}
-		r.hear(settledCall(s.ID, suppress))
-		r.hear(settledCall(s.ID, request))
-		r.hear(settledCall("unknown", suppress))
+		r.receive(settledCall(s.ID, suppress))
+		r.receive(settledCall(s.ID, request))
+		r.receive(settledCall("unknown", suppress))
 		r.Disconnected()
 		r.Connected(2)
 		got := r.one().GetSubscribe()

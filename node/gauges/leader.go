@@ -37,7 +37,7 @@ func countedGauges(frameworks []tally.Framework, emit metrics.Emit) {
 			}
 		}
 		emitKinds(prefix+"calls/", f.Calls, scheduler.Call_UNKNOWN, emit)
-		emit(prefix+"events", float64(f.Told()))
+		emit(prefix+"events", float64(f.TotalEvents()))
 		emitKinds(prefix+"events/", f.Events, scheduler.Event_UNKNOWN, emit)
 		emit(prefix+"operations", float64(f.Operated()))
 		emitKinds(prefix+"operations/", f.Operations, mesos.Offer_Operation_UNKNOWN, emit)

@@ -52,7 +52,7 @@ func TestCallsAreCountedOnlyForExistingFrameworks(t *testing.T) {
 
 func TestQueuedInputsAreCounted(t *testing.T) {
 	f := newFilling(t)
-	f.says(1, call(1, "a", true), call(2, "a", true), call(3, "b", true))
+	f.enqueue(1, call(1, "a", true), call(2, "a", true), call(3, "b", true))
 	must(t, f.fromAgent(t.Context(), offers.FromAgent{}))
 	if agents, gateways := f.length(); agents != 1 || gateways != 3 {
 		t.Errorf("%d agent inputs and %d gateway inputs are queued, want 1 and 3", agents, gateways)

@@ -19,8 +19,8 @@ const (
 // serves the gateways' frameworks in round-robin order. A call therefore waits for at most one input from each other
 // framework and the same number of agent inputs, regardless of how much they send.
 type inbox struct {
-	agentRoom chan struct{}
-	wake      chan struct{} // signaled when an input may be queued
+	agentSlots chan struct{}
+	wake       chan struct{} // signaled when an input may be queued
 
 	mu       sync.Mutex
 	gateways []offers.Input // gateway connects and disconnects, which have priority
@@ -32,8 +32,8 @@ type inbox struct {
 
 // waiting is a queued input and the semaphore in which it holds a slot.
 type waiting struct {
-	in   offers.Input
-	room chan struct{}
+	in    offers.Input
+	slots chan struct{}
 }
 
 // laneKey identifies a round-robin lane. There is one for each framework stream, and each gateway has one for its other
@@ -51,7 +51,7 @@ type lane struct {
 }
 
 func newInbox() *inbox {
-	return &inbox{agentRoom: make(chan struct{}, agentInputs), wake: make(chan struct{}, 1), lanes: map[laneKey]*lane{}}
+	return &inbox{agentSlots: make(chan struct{}, agentInputs), wake: make(chan struct{}, 1), lanes: map[laneKey]*lane{}}
 }
 
 // gateway queues a gateway's connect or disconnect. Inputs that are still queued after a disconnect reach the core
@@ -65,11 +65,11 @@ func (b *inbox) gateway(in offers.Input) {
 
 // fromAgent queues an agent's message, connect or disconnect. It blocks while the queue is full, until ctx is canceled.
 func (b *inbox) fromAgent(ctx context.Context, in offers.Input) error {
-	if err := acquireSlot(ctx, b.agentRoom); err != nil {
+	if err := acquireSlot(ctx, b.agentSlots); err != nil {
 		return err
 	}
 	b.mu.Lock()
-	b.agents = append(b.agents, waiting{in, b.agentRoom})
+	b.agents = append(b.agents, waiting{in, b.agentSlots})
 	b.mu.Unlock()
 	b.signal()
 	return nil
@@ -170,7 +170,7 @@ func pop[T any](q *[]T) T {
 }
 
 func releaseSlot(w waiting) offers.Input {
-	<-w.room
+	<-w.slots
 	return w.in
 }
 

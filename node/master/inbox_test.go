@@ -30,21 +30,21 @@ func operate() *protocol.GatewayToMaster {
 // filling adds messages from links to an inbox, in order.
 type filling struct {
 	*inbox
-	t    *testing.T
-	room map[offers.Link]chan struct{}
+	t     *testing.T
+	slots map[offers.Link]chan struct{}
 }
 
 func newFilling(t *testing.T) *filling {
 	return &filling{newInbox(), t, map[offers.Link]chan struct{}{}}
 }
 
-func (f *filling) says(l offers.Link, messages ...*protocol.GatewayToMaster) {
+func (f *filling) enqueue(l offers.Link, messages ...*protocol.GatewayToMaster) {
 	f.t.Helper()
-	if f.room[l] == nil {
-		f.room[l] = make(chan struct{}, gatewayInputs)
+	if f.slots[l] == nil {
+		f.slots[l] = make(chan struct{}, gatewayInputs)
 	}
 	for _, m := range messages {
-		must(f.t, f.fromGateway(f.t.Context(), offers.FromGateway{Link: l, Message: m}, f.room[l]))
+		must(f.t, f.fromGateway(f.t.Context(), offers.FromGateway{Link: l, Message: m}, f.slots[l]))
 	}
 }
 
@@ -73,13 +73,13 @@ func (f *filling) order() (out []string) {
 func TestQuietFrameworkWaitsForOneCallOfEachOther(t *testing.T) {
 	f := newFilling(t)
 	for i := range uint64(5000) {
-		f.says(1, call(i, "noisy", true))
-		f.says(2, call(i, fmt.Sprintf("made up %d", i), false))
+		f.enqueue(1, call(i, "noisy", true))
+		f.enqueue(2, call(i, fmt.Sprintf("made up %d", i), false))
 	}
 	for range agentInputs {
 		must(t, f.fromAgent(t.Context(), offers.FromAgent{Link: 3}))
 	}
-	f.says(1, call(1, "quiet", true))
+	f.enqueue(1, call(1, "quiet", true))
 	// The call is preceded by one call of the noisy framework and one of gateway 2's unverified streams, with an agent
 	// input between any two calls.
 	if at := slices.Index(f.order(), "quiet/1"); at > 5 {
@@ -89,11 +89,11 @@ func TestQuietFrameworkWaitsForOneCallOfEachOther(t *testing.T) {
 
 func TestInboxPreservesOrderWithinLane(t *testing.T) {
 	f := newFilling(t)
-	f.says(1, call(1, "a", true), call(2, "a", true), call(3, "a", true), operate(), operate())
-	f.says(2, call(4, "a", true), call(1, "b", true), call(1, "x", false), call(1, "y", false))
+	f.enqueue(1, call(1, "a", true), call(2, "a", true), call(3, "a", true), operate(), operate())
+	f.enqueue(2, call(4, "a", true), call(1, "b", true), call(1, "x", false), call(1, "y", false))
 	must(t, f.fromAgent(t.Context(), offers.FromAgent{Link: 7}))
 	must(t, f.fromAgent(t.Context(), offers.AgentDisconnected{Link: 7}))
-	f.says(1, closed("a"), closed("c"))
+	f.enqueue(1, closed("a"), closed("c"))
 	f.gateway(offers.GatewayDisconnected{Link: 9})
 	want := []string{
 		"offers.GatewayDisconnected",
@@ -112,16 +112,16 @@ func TestFullInboxBlocksOnlyItsOwnLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFilling(t)
 		for i := range uint64(gatewayInputs) {
-			f.says(1, call(i, "s", true))
+			f.enqueue(1, call(i, "s", true))
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		var first, second error
-		room := f.room[1]
+		room := f.slots[1]
 		go func() {
 			first = f.fromGateway(ctx, offers.FromGateway{Link: 1, Message: operate()}, room)
 			second = f.fromGateway(ctx, offers.FromGateway{Link: 1, Message: operate()}, room)
 		}()
-		f.says(2, operate())
+		f.enqueue(2, operate())
 		must(t, f.fromAgent(t.Context(), offers.FromAgent{Link: 3}))
 		synctest.Wait()
 		if n := len(room); n != gatewayInputs || len(f.lanes) != 2 {

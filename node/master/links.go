@@ -54,13 +54,13 @@ func (p gatewayPort) Open(peer string, down link.Sender[*protocol.MasterToGatewa
 }
 
 type gatewayLink struct {
-	r    *leaderTerm
-	l    offers.Link
-	room chan struct{}
+	r     *leaderTerm
+	l     offers.Link
+	slots chan struct{}
 }
 
 func (g gatewayLink) Receive(m *protocol.GatewayToMaster) error {
-	return g.r.inbox.fromGateway(g.r.ctx, offers.FromGateway{Link: g.l, Message: m}, g.room)
+	return g.r.inbox.fromGateway(g.r.ctx, offers.FromGateway{Link: g.l, Message: m}, g.slots)
 }
 
 func (g gatewayLink) Closed(cause error) {

@@ -44,16 +44,16 @@ type stream struct {
 
 // launched is a task that the framework has tried to launch.
 type launched struct {
-	agent    *mesos.AgentID
-	accepted bool             // the call got a 202 response
-	through  *daemon          // the daemon whose gateway forwarded the call
-	leaders  int              // number of leaders up to that time
-	heard    []string         // distinct UUIDs of the agent's updates
-	last     mesos.TaskState  // state in the agent's latest update
-	told     *mesos.TaskState // latest state from any source
-	killed   *killed          // nil unless a KILL was accepted
-	lost     bool             // the framework was told that the task was lost with its agent
-	gone     bool             // reconciliation after all agents returned gave a terminal state
+	agent       *mesos.AgentID
+	accepted    bool             // the call got a 202 response
+	through     *daemon          // the daemon whose gateway forwarded the call
+	leaders     int              // number of leaders up to that time
+	updateUUIDs []string         // distinct UUIDs of the agent's updates
+	last        mesos.TaskState  // state in the agent's latest update
+	latest      *mesos.TaskState // latest state from any source
+	killed      *killed          // nil unless a KILL was accepted
+	lost        bool             // the framework was told that the task was lost with its agent
+	gone        bool             // reconciliation after all agents returned gave a terminal state
 }
 
 // killed is a KILL call that got a 202 response.
@@ -138,7 +138,7 @@ func (f *framework) event(e *scheduler.Event) {
 		f.update(e.GetUpdate().GetStatus())
 	case scheduler.Event_ERROR:
 		if m := e.GetError().GetMessage(); strings.Contains(m, "removed") {
-			f.c.truth.wrong("I4: the framework received error %q", m)
+			f.c.truth.violation("I4: the framework received error %q", m)
 		}
 	}
 }
@@ -154,7 +154,7 @@ func (f *framework) use(o *mesos.Offer) {
 	one, _ := resource.Parse("cpus:0.7;mem:64")
 	rest, err := resource.FromProto(o.GetResources())
 	if err != nil {
-		f.c.truth.wrong("offer: %v", err)
+		f.c.truth.violation("offer: %v", err)
 	}
 	var tasks []*mesos.TaskInfo
 	one = one.Allocate("*")
@@ -207,10 +207,10 @@ func (f *framework) update(s *mesos.TaskStatus) {
 	id := s.GetTaskId().GetValue()
 	t := f.tasks[id]
 	if t == nil {
-		f.c.truth.wrong("status %v of task %s, which was never launched", s.GetState(), id)
+		f.c.truth.violation("status %v of task %s, which was never launched", s.GetState(), id)
 		return
 	}
-	t.told = s.GetState().Enum()
+	t.latest = s.GetState().Enum()
 	t.lost = t.lost || s.GetReason() == mesos.TaskStatus_REASON_AGENT_REMOVED
 	t.gone = f.resting && s.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION && s.GetState().Terminal()
 	t.lost = t.lost || s.GetReason() == mesos.TaskStatus_REASON_AGENT_REMOVED
@@ -218,11 +218,11 @@ func (f *framework) update(s *mesos.TaskStatus) {
 	if len(s.GetUuid()) == 0 {
 		return
 	}
-	if uuid := string(s.GetUuid()); !slices.Contains(t.heard, uuid) {
-		if len(t.heard) > 0 && rank(s.GetState()) <= rank(t.last) {
-			f.c.truth.wrong("I3: task %s was %v after %v", id, s.GetState(), t.last)
+	if uuid := string(s.GetUuid()); !slices.Contains(t.updateUUIDs, uuid) {
+		if len(t.updateUUIDs) > 0 && rank(s.GetState()) <= rank(t.last) {
+			f.c.truth.violation("I3: task %s was %v after %v", id, s.GetState(), t.last)
 		}
-		t.heard, t.last = append(t.heard, uuid), s.GetState()
+		t.updateUUIDs, t.last = append(t.updateUUIDs, uuid), s.GetState()
 	}
 	call := f.call(scheduler.Call_ACKNOWLEDGE)
 	call.Acknowledge = &scheduler.Call_Acknowledge{AgentId: s.GetAgentId(), TaskId: s.GetTaskId(), Uuid: s.GetUuid()}
@@ -245,9 +245,9 @@ func rank(s mesos.TaskState) int {
 // agent. It has to reconcile such a task, and if its stream was lost too, that response may be all it gets.
 func (f *framework) isTerminal(id string, t *launched) bool {
 	if f.c.truth.hasRun(id) {
-		return !f.aware && t.gone && (t.lost || *t.told == mesos.TaskState_TASK_LOST) || len(t.heard) > 0 && t.last.Terminal()
+		return !f.aware && t.gone && (t.lost || *t.latest == mesos.TaskState_TASK_LOST) || len(t.updateUUIDs) > 0 && t.last.Terminal()
 	}
-	return t.told != nil && (t.told.Terminal() || *t.told == mesos.TaskState_TASK_UNKNOWN)
+	return t.latest != nil && (t.latest.Terminal() || *t.latest == mesos.TaskState_TASK_UNKNOWN)
 }
 
 // killOrReconcile kills a task or reconciles all tasks.
@@ -302,7 +302,7 @@ func (f *framework) survivedKill() (ids []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, id := range f.alive() {
-		if t := f.tasks[id]; !f.aware && (t.lost || t.told != nil && *t.told == mesos.TaskState_TASK_LOST) { // the task is terminal as far as the framework knows
+		if t := f.tasks[id]; !f.aware && (t.lost || t.latest != nil && *t.latest == mesos.TaskState_TASK_LOST) { // the task is terminal as far as the framework knows
 			continue
 		}
 		if k := f.tasks[id].killed; k != nil && (k.over == f.at || k.leaders == f.c.truth.leaders()) && f.c.truth.hasRun(id) {
@@ -329,7 +329,7 @@ func (f *framework) withoutStatus() []string {
 	var ids []string
 	for id, t := range f.tasks {
 		lost := t.through.ctx.Err() != nil && t.leaders < f.c.truth.leaders()
-		if t.accepted && t.told == nil && !lost {
+		if t.accepted && t.latest == nil && !lost {
 			ids = append(ids, id)
 		}
 	}

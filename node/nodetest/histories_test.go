@@ -76,10 +76,10 @@ func TestInvariantViolationsAreDetected(t *testing.T) {
 				m.Term = &highest
 				return m
 			}})
-			fence := h.nodes[0].running().orders
+			fence := h.nodes[0].running().fence
 			late := &protocol.MasterToAgent{Term: proto.Uint64(fence.highest.Load() - 1), Message: &protocol.MasterToAgent_Heartbeat{}}
 			if err := fence.Receive(late); err != nil {
-				h.truth.wrong("a late request was rejected: %v", err)
+				h.truth.violation("a late request was rejected: %v", err)
 			}
 		},
 		"I2": func(h *history) { // an agent is offered twice its resources
@@ -100,7 +100,7 @@ func TestInvariantViolationsAreDetected(t *testing.T) {
 			d := h.nodes[0].running()
 			for _, id := range []isolate.ID{"one", "two"} {
 				if _, err := (faultyDriver{d.driver, d}).Start(d.ctx, isolate.Spec{ID: id, Command: &mesos.CommandInfo{Value: proto.String("twice")}}); err != nil {
-					h.truth.wrong("start: %v", err)
+					h.truth.violation("start: %v", err)
 				}
 			}
 		},
@@ -207,7 +207,7 @@ func (h *history) injectFault(n *node) {
 	case n.running() == nil:
 		h.truth.note("%s comes back", n.id)
 		if err := n.start(); err != nil {
-			h.truth.wrong("%s failed to restart: %v", n.id, err)
+			h.truth.violation("%s failed to restart: %v", n.id, err)
 		}
 	case what == 0:
 		h.truth.note("%s stops", n.id)
@@ -240,13 +240,13 @@ func (h *history) injectFault(n *node) {
 	default:
 		if d := h.leader(); d != nil {
 			h.truth.note("%s transfers its leadership", d.id)
-			d.abdicate()
+			d.stepDown()
 		}
 	}
 	for _, id := range n.driver.Running() { // tasks exit on their own
 		if h.random.IntN(4) == 0 {
 			if err := n.driver.Exit(id, isolate.Exit{Code: h.random.IntN(2)}); err != nil {
-				h.truth.wrong("exit: %v", err)
+				h.truth.violation("exit: %v", err)
 			}
 		}
 	}
@@ -311,7 +311,7 @@ func (h *history) until(limit time.Duration, what string, ok func() bool) bool {
 	begin := time.Now()
 	for !ok() {
 		if time.Since(begin) > limit {
-			h.truth.wrong("%s: timed out after %v; non-terminal tasks: %v, tasks without updates: %v", what, limit, h.framework.unfinished(), h.framework.withoutStatus())
+			h.truth.violation("%s: timed out after %v; non-terminal tasks: %v, tasks without updates: %v", what, limit, h.framework.unfinished(), h.framework.withoutStatus())
 			return false
 		}
 		time.Sleep(50 * time.Millisecond)

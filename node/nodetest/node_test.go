@@ -77,7 +77,7 @@ type daemon struct {
 	agents   *link.Uplink[*protocol.AgentToMaster, *protocol.MasterToAgent]
 	gateways *link.Uplink[*protocol.GatewayToMaster, *protocol.MasterToGateway]
 	views    *link.Views
-	orders   *fence
+	fence    *fence
 
 	mu       sync.Mutex
 	left     int // side effects left before the process is killed; negative means no limit
@@ -125,7 +125,7 @@ func (n *node) start(found ...*registry.Op) error {
 	if err != nil {
 		return err
 	}
-	d.orders = &fence{User: d.agent, d: d}
+	d.fence = &fence{User: d.agent, d: d}
 	d.serve()
 	n.mu.Lock()
 	n.run = d
@@ -159,7 +159,7 @@ func (d *daemon) live() {
 	g.Go(func() error { return d.quorum.Run(ctx) })
 	g.Go(func() error { return d.announceLoop(ctx) })
 	g.Go(func() error { return d.agent.Run(ctx) })
-	g.Go(func() error { return d.agents.Run(ctx, d.orders) })
+	g.Go(func() error { return d.agents.Run(ctx, d.fence) })
 	g.Go(func() error { return d.gateways.Run(ctx, d.gateway) })
 	g.Go(func() error { return d.views.Run(ctx) })
 	d.ended <- g.Wait()
@@ -177,7 +177,7 @@ func (d *daemon) lead(ctx context.Context, term uint64, facts *registry.State) {
 	d.master.Lead(ctx, term, facts)
 }
 
-func (d *daemon) abdicate() {
+func (d *daemon) stepDown() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.resign != nil {
@@ -195,7 +195,7 @@ func (d *daemon) announce() {
 		l.voters = append(l.voters, v.ID)
 	}
 	if known, _ := d.known.last(); known.Term != s.Term || !slices.Equal(known.voters, l.voters) {
-		d.known.hear(l)
+		d.known.receive(l)
 	}
 }
 
@@ -246,7 +246,7 @@ func (n *node) end() {
 	err := <-d.ended
 	n.c.net.end(n.id, false)
 	if err != nil && !d.killed() && !errors.Is(err, syscall.ENOSPC) {
-		n.c.truth.wrong("%s ended with %v", n.id, err)
+		n.c.truth.violation("%s ended with %v", n.id, err)
 	}
 }
 
@@ -394,7 +394,7 @@ func (f *fence) Receive(m *protocol.MasterToAgent) error {
 	}
 	err := user.Receive(m)
 	if seen := f.highest.Load(); err == nil && term < seen {
-		f.d.c.truth.wrong("I1: the agent of %s accepted a message from term %d after it had seen term %d",
+		f.d.c.truth.violation("I1: the agent of %s accepted a message from term %d after it had seen term %d",
 			f.d.id, term, seen)
 	}
 	f.highest.Store(max(term, f.highest.Load()))
@@ -417,7 +417,7 @@ type announcement struct {
 
 func newDirectory() *directory { return &directory{changed: make(chan struct{})} }
 
-func (d *directory) hear(l announcement) {
+func (d *directory) receive(l announcement) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if l.Term < d.now.Term || l.Term == d.now.Term && !l.at.After(d.now.at) {
@@ -487,7 +487,7 @@ func (c *cluster) gossip(from string, l announcement) {
 		}
 		time.AfterFunc(c.net.delay(direction{from, o.id}), func() {
 			if d := o.running(); d != nil {
-				d.known.hear(l)
+				d.known.receive(l)
 			}
 		})
 	}

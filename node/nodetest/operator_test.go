@@ -69,7 +69,7 @@ func (o *operator) check(leader *daemon) {
 	defer o.mu.Unlock()
 	for role, code := range o.answered {
 		if n := made[role]; n > 1 || n == 0 && code/100 == 2 || n == 1 && code == 409 {
-			o.c.truth.wrong("I4: a reservation of 1 MB for %s got status %d, but %v MB are reserved", role, code, n)
+			o.c.truth.violation("I4: a reservation of 1 MB for %s got status %d, but %v MB are reserved", role, code, n)
 		}
 	}
 }

@@ -33,8 +33,8 @@ func newTruth() *truth {
 	return &truth{start: time.Now(), terms: map[uint64]string{}, ran: map[string][]isolate.ID{}}
 }
 
-// wrong records a violated invariant.
-func (t *truth) wrong(format string, args ...any) {
+// violation records a violated invariant.
+func (t *truth) violation(format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if s := fmt.Sprintf(format, args...); len(t.wrongs) < 20 && !slices.Contains(t.wrongs, s) {
@@ -63,7 +63,7 @@ func (t *truth) leads(node string, term uint64) {
 	t.terms[term] = node
 	t.mu.Unlock()
 	if who != "" && who != node {
-		t.wrong("I1: %s and %s both led in term %d", who, node, term)
+		t.violation("I1: %s and %s both led in term %d", who, node, term)
 	}
 }
 
@@ -82,7 +82,7 @@ func (t *truth) started(n *node, s isolate.Spec) {
 	runs := len(t.ran[task])
 	t.mu.Unlock()
 	if runs > 1 {
-		t.wrong("I5: task %s was run %d times", task, runs)
+		t.violation("I5: task %s was run %d times", task, runs)
 	}
 	var used int64
 	for _, id := range n.driver.Running() {
@@ -91,7 +91,7 @@ func (t *truth) started(n *node, s isolate.Spec) {
 		}
 	}
 	if used > 4000 {
-		t.wrong("I2: %s runs containers with %d millicores on 4 CPUs", n.id, used)
+		t.violation("I2: %s runs containers with %d millicores on 4 CPUs", n.id, used)
 	}
 }
 
@@ -132,7 +132,7 @@ func (c *cluster) checkBooks(v *view.View) {
 	add := func(agent string, rs []*mesos.Resource) {
 		set, err := resource.FromProto(rs)
 		if err != nil {
-			c.truth.wrong("resources of %s: %v", agent, err)
+			c.truth.violation("resources of %s: %v", agent, err)
 		}
 		used[agent] = used[agent].Add(set.Unallocate())
 	}
@@ -148,7 +148,7 @@ func (c *cluster) checkBooks(v *view.View) {
 		id := a.GetAgentInfo().GetId().GetValue()
 		total, err := resource.FromProto(a.GetTotalResources())
 		if err != nil || !total.Contains(used[id]) {
-			c.truth.wrong("I2: agent %s has %v, but %v is offered and allocated (%v)", id, total, used[id], err)
+			c.truth.violation("I2: agent %s has %v, but %v is offered and allocated (%v)", id, total, used[id], err)
 		}
 	}
 }
@@ -184,7 +184,7 @@ func (c *cluster) replicasEqual() bool {
 	for _, n := range c.nodes {
 		b, err := n.running().quorum.State().Encode()
 		if err != nil {
-			c.truth.wrong("registry of %s: %v", n.id, err)
+			c.truth.violation("registry of %s: %v", n.id, err)
 		}
 		if first == nil {
 			first = b
@@ -205,12 +205,12 @@ func (c *cluster) checkRegistry(framework string) {
 		c.truth.mu.Unlock()
 		for _, id := range acked {
 			if state.Member(id) == nil {
-				c.truth.wrong("I4: %s lacks %s, which was acknowledged", n.id, id)
+				c.truth.violation("I4: %s lacks %s, which was acknowledged", n.id, id)
 				break
 			}
 		}
 		if state.Framework(framework) == nil {
-			c.truth.wrong("I4: %s does not know framework %s", n.id, framework)
+			c.truth.violation("I4: %s does not know framework %s", n.id, framework)
 		}
 	}
 }

@@ -28,16 +28,16 @@ import (
 // Others is the state of the rest of the cluster, which a stopped node learns by querying all members that it knows.
 // The lists contain the names of voters, except that Keeping also includes standbys.
 type Others struct {
-	Leader    string   `json:"leader,omitempty"`     // the leader according to a member that responded
-	HeardFrom string   `json:"heard_from,omitempty"` // the member that reported Leader
-	Reached   bool     `json:"reached,omitempty"`    // the leader itself responded
-	Refused   string   `json:"refused,omitempty"`    // set if a member rejects this node as removed
-	Epoch     uint64   `json:"epoch,omitempty"`      // the latest epoch that any member reported
-	Keeping   []string `json:"keeping"`              // responded and have a copy of the replicated state
-	Answering []string `json:"answering"`            // the daemon is running and can vote
-	Stopped   []string `json:"stopped"`              // the machine is reachable, but no daemon is running
-	Silent    []string `json:"silent"`               // down, or unreachable from this node
-	Unplaced  []string `json:"unplaced"`             // this node stopped before it stored their addresses
+	Leader       string   `json:"leader,omitempty"`     // the leader according to a member that responded
+	ReportedBy   string   `json:"heard_from,omitempty"` // the member that reported Leader
+	Reached      bool     `json:"reached,omitempty"`    // the leader itself responded
+	Refused      string   `json:"refused,omitempty"`    // set if a member rejects this node as removed
+	Epoch        uint64   `json:"epoch,omitempty"`      // the latest epoch that any member reported
+	Keeping      []string `json:"keeping"`              // responded and have a copy of the replicated state
+	Answering    []string `json:"answering"`            // the daemon is running and can vote
+	Stopped      []string `json:"stopped"`              // the machine is reachable, but no daemon is running
+	Unresponsive []string `json:"silent"`               // down, or unreachable from this node
+	Unplaced     []string `json:"unplaced"`             // this node stopped before it stored their addresses
 }
 
 const (
@@ -54,14 +54,14 @@ type visited struct {
 	err     error
 }
 
-// AskOthers queries the other members on behalf of the stopped node in cfg.Dir, whose local state is k.
-func AskOthers(ctx context.Context, cfg config.Config, k *Kept) (Others, error) {
-	return askOthers(ctx, cfg.IdentityDir(), k.state, k.voters)
+// QueryOthers queries the other members on behalf of the stopped node in cfg.Dir, whose local state is k.
+func QueryOthers(ctx context.Context, cfg config.Config, k *StoredState) (Others, error) {
+	return queryOthers(ctx, cfg.IdentityDir(), k.state, k.voters)
 }
 
-// askOthers queries the members, voters first, using the identity in dir.
-func askOthers(ctx context.Context, dir string, state *registry.State, voters []string) (Others, error) {
-	out := Others{Keeping: []string{}, Answering: []string{}, Stopped: []string{}, Silent: []string{}, Unplaced: []string{}}
+// queryOthers queries the members, voters first, using the identity in dir.
+func queryOthers(ctx context.Context, dir string, state *registry.State, voters []string) (Others, error) {
+	out := Others{Keeping: []string{}, Answering: []string{}, Stopped: []string{}, Unresponsive: []string{}, Unplaced: []string{}}
 	id, err := identity.LoadCertificate(dir)
 	if err != nil {
 		return out, err
@@ -157,7 +157,7 @@ func (o *Others) addResult(p identity.PeerID, a visited, state *registry.State, 
 	case errors.Is(a.err, host.ErrRemoved):
 		o.Refused = cmp.Or(o.Refused, name+" rejects this node: it "+host.ErrRemoved.Error())
 	case a.err == nil && a.view.Leader != "" && o.Leader == "":
-		o.Leader, o.HeardFrom = state.MemberName(a.view.Leader), name
+		o.Leader, o.ReportedBy = state.MemberName(a.view.Leader), name
 		for _, v := range a.view.Voters {
 			if v.Peer == a.view.Leader {
 				o.Leader = cmp.Or(v.Name, o.Leader)
@@ -174,42 +174,42 @@ func (o *Others) addResult(p identity.PeerID, a visited, state *registry.State, 
 	case a.stopped:
 		o.Stopped = append(o.Stopped, name)
 	default:
-		o.Silent = append(o.Silent, name)
+		o.Unresponsive = append(o.Unresponsive, name)
 	}
 }
 
-// ErrLives means that the cluster is still working and needs no recovery.
-var ErrLives = errors.New("the cluster is not lost")
+// ErrClusterAlive means that the cluster is still working and needs no recovery.
+var ErrClusterAlive = errors.New("the cluster is not lost")
 
-// ErrUnsure means that a majority of the voters may still be running where this node cannot reach them.
-var ErrUnsure = errors.New("this node may only be cut off from the others")
+// ErrMaybeAlive means that a majority of the voters may still be running where this node cannot reach them.
+var ErrMaybeAlive = errors.New("this node may only be cut off from the others")
 
-// Judge returns an error if the node with the local state k must not start a new epoch. The error is ErrLives or
-// ErrUnsure. Only an operator who has checked the unreachable voters can override ErrUnsure.
-func (o Others) Judge(k *Kept) error {
+// CheckRecoverable returns an error if the node with the local state k must not start a new epoch. The error is ErrClusterAlive or
+// ErrMaybeAlive. Only an operator who has checked the unreachable voters can override ErrMaybeAlive.
+func (o Others) CheckRecoverable(k *StoredState) error {
 	majority, present := len(k.Voters)/2+1, len(o.Answering)
 	if slices.Contains(k.Voters, k.Node) {
 		present++
 	}
 	switch {
 	case o.Refused != "":
-		return fmt.Errorf("%w: %s", ErrLives, o.Refused)
+		return fmt.Errorf("%w: %s", ErrClusterAlive, o.Refused)
 	case o.Leader != "":
 		return fmt.Errorf("%w: start this node's daemon to rejoin the cluster", o.leaderError())
 	case len(o.Answering) > 0 && present >= majority:
-		return fmt.Errorf("%w: %s is responding, which together with this node is a majority of the voters: start this node's daemon", ErrLives, strings.Join(o.Answering, ", "))
-	case len(o.Silent) >= majority:
-		return fmt.Errorf("%w: a majority of the voters is unreachable from here (%s); any changes they commit without this node would be lost", ErrUnsure, strings.Join(o.Silent, ", "))
+		return fmt.Errorf("%w: %s is responding, which together with this node is a majority of the voters: start this node's daemon", ErrClusterAlive, strings.Join(o.Answering, ", "))
+	case len(o.Unresponsive) >= majority:
+		return fmt.Errorf("%w: a majority of the voters is unreachable from here (%s); any changes they commit without this node would be lost", ErrMaybeAlive, strings.Join(o.Unresponsive, ", "))
 	}
 	return nil
 }
 
-// leaderError returns an ErrLives error that names the leader. Members may still report a leader that has just stopped.
+// leaderError returns an ErrClusterAlive error that names the leader. Members may still report a leader that has just stopped.
 func (o Others) leaderError() error {
 	if o.Reached {
-		return fmt.Errorf("%w: %s is responding and follows the leader %s", ErrLives, o.HeardFrom, o.Leader)
+		return fmt.Errorf("%w: %s is responding and follows the leader %s", ErrClusterAlive, o.ReportedBy, o.Leader)
 	}
-	return fmt.Errorf("%w: %s is responding and follows the leader %s (which is unreachable from here: if it has just stopped, try again in ten seconds)", ErrLives, o.HeardFrom, o.Leader)
+	return fmt.Errorf("%w: %s is responding and follows the leader %s (which is unreachable from here: if it has just stopped, try again in ten seconds)", ErrClusterAlive, o.ReportedBy, o.Leader)
 }
 
 // addressesOf returns the members' addresses from the replicated state.

@@ -18,17 +18,17 @@ func TestRecoveryIsRefusedIfClusterMayBeAlive(t *testing.T) {
 		want   error
 		text   string
 	}{
-		{"the others have a leader", three, Others{Leader: "c", HeardFrom: "w", Silent: []string{"b", "c"}}, ErrLives, "w is responding and follows the leader c (which is unreachable from here"},
-		{"it was removed", three, Others{Refused: "b rejects this node", Answering: []string{"c"}}, ErrLives, "rejects this node"},
-		{"one more makes a majority", three, Others{Answering: []string{"b"}, Silent: []string{"c"}}, ErrLives, "start this node's daemon"},
-		{"cut off", three, Others{Silent: []string{"b", "c"}}, ErrUnsure, "unreachable from here (b, c)"},
-		{"cut off with another", five, Others{Answering: []string{"b"}, Silent: []string{"c", "d", "e"}}, ErrUnsure, "unreachable from here (c, d, e)"},
-		{"the unresponsive voters are not a majority", five, Others{Stopped: []string{"b", "c"}, Silent: []string{"d", "e"}}, nil, ""},
+		{"the others have a leader", three, Others{Leader: "c", ReportedBy: "w", Unresponsive: []string{"b", "c"}}, ErrClusterAlive, "w is responding and follows the leader c (which is unreachable from here"},
+		{"it was removed", three, Others{Refused: "b rejects this node", Answering: []string{"c"}}, ErrClusterAlive, "rejects this node"},
+		{"one more makes a majority", three, Others{Answering: []string{"b"}, Unresponsive: []string{"c"}}, ErrClusterAlive, "start this node's daemon"},
+		{"cut off", three, Others{Unresponsive: []string{"b", "c"}}, ErrMaybeAlive, "unreachable from here (b, c)"},
+		{"cut off with another", five, Others{Answering: []string{"b"}, Unresponsive: []string{"c", "d", "e"}}, ErrMaybeAlive, "unreachable from here (c, d, e)"},
+		{"the unresponsive voters are not a majority", five, Others{Stopped: []string{"b", "c"}, Unresponsive: []string{"d", "e"}}, nil, ""},
 		{"all are stopped", three, Others{Stopped: []string{"b", "c"}}, nil, ""},
 		{"it was recovered before", []string{"a"}, Others{}, nil, ""},
-		{"a standby whose only voter is unresponsive", []string{"b"}, Others{Silent: []string{"b"}}, ErrUnsure, "unreachable from here (b)"},
+		{"a standby whose only voter is unresponsive", []string{"b"}, Others{Unresponsive: []string{"b"}}, ErrMaybeAlive, "unreachable from here (b)"},
 	} {
-		err := c.others.Judge(&Kept{Node: "a", Voters: c.voters})
+		err := c.others.CheckRecoverable(&StoredState{Node: "a", Voters: c.voters})
 		if !errors.Is(err, c.want) || err != nil && !strings.Contains(err.Error(), c.text) {
 			t.Errorf("%s: %v", c.name, err)
 		}

@@ -15,8 +15,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// Kept summarizes a stopped node's copy of the replicated state.
-type Kept struct {
+// StoredState summarizes a stopped node's copy of the replicated state.
+type StoredState struct {
 	Cluster  string   `json:"cluster"`
 	Node     string   `json:"node"`
 	Epoch    uint64   `json:"epoch"`
@@ -30,9 +30,9 @@ type Kept struct {
 	voters []string // peer IDs
 }
 
-// ReadKept reads the Raft state of the stopped node in cfg.Dir. It returns consensus.ErrNoLog if the node is neither a
+// ReadStoredState reads the Raft state of the stopped node in cfg.Dir. It returns consensus.ErrNoLog if the node is neither a
 // voter nor a standby.
-func ReadKept(cfg config.Config) (*Kept, error) {
+func ReadStoredState(cfg config.Config) (*StoredState, error) {
 	id, err := identity.LoadCertificate(cfg.IdentityDir())
 	if err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func ReadKept(cfg config.Config) (*Kept, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &Kept{
+	out := &StoredState{
 		Cluster: k.State.Cluster().GetName(), Node: id.Name, Epoch: k.State.Recovery().GetEpoch(), Term: k.Term, Index: k.Index,
 		Agents: len(k.State.Agents()), state: k.State, voters: k.Voters,
 	}
@@ -56,12 +56,12 @@ func ReadKept(cfg config.Config) (*Kept, error) {
 
 // Recover starts a new epoch in which the stopped node in cfg.Dir is the only voter, using its copy of the replicated
 // state. Voters of the old epoch are ignored from then on. It returns the new epoch.
-func Recover(cfg config.Config, k *Kept) (uint64, error) {
+func Recover(cfg config.Config, k *StoredState) (uint64, error) {
 	removed, err := removedMembers(cfg) // the node may know of a removal that is not in its log yet
 	if err != nil {
 		return 0, err
 	}
-	k.state.KeepOut(removed)
+	k.state.Exclude(removed)
 	return recoverWith(cfg, k.state, 0)
 }
 

@@ -25,17 +25,17 @@ import (
 
 // Restored is the result of restoring a snapshot.
 type Restored struct {
-	Epoch   uint64   `json:"epoch"`
-	KeptOut []string `json:"kept_out"`         // names of the members removed since the snapshot
-	Tokens  bool     `json:"tokens"`           // join tokens used up or revoked since the snapshot stay invalid
-	New     string   `json:"new,omitempty"`    // this node's name, if it was not a member before
-	Silent  []string `json:"silent,omitempty"` // eligible voters that did not respond to the new machine
+	Epoch        uint64   `json:"epoch"`
+	Excluded     []string `json:"kept_out"`         // names of the members removed since the snapshot
+	Tokens       bool     `json:"tokens"`           // join tokens used up or revoked since the snapshot stay invalid
+	New          string   `json:"new,omitempty"`    // this node's name, if it was not a member before
+	Unresponsive []string `json:"silent,omitempty"` // eligible voters that did not respond to the new machine
 }
 
 // Restore is like Recover, but uses a snapshot. A node that is not in a cluster becomes a member of the snapshot's
 // cluster. Members that the node knows to have been removed since the snapshot stay removed.
 func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Restored, error) {
-	out := Restored{KeptOut: []string{}}
+	out := Restored{Excluded: []string{}}
 	gone, err := removedMembers(cfg)
 	if err != nil {
 		return out, err
@@ -46,26 +46,26 @@ func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Res
 		saved.EndTokens(k.State)
 		out.Tokens = true
 	}
-	out.KeptOut = append(out.KeptOut, saved.KeepOut(gone)...)
+	out.Excluded = append(out.Excluded, saved.Exclude(gone)...)
 	if !identity.HasMembership(cfg.IdentityDir()) {
 		if err := identity.CheckName(cfg.Name); err != nil {
 			return out, err
 		}
-		others, err := askAsVisitor(ctx, cfg, saved)
+		others, err := queryAsVisitor(ctx, cfg, saved)
 		if err == nil {
 			err = others.checkClusterLost()
 		}
 		if err != nil {
 			return out, err
 		}
-		out.New, out.Silent = cfg.Name, slices.Concat(others.Silent, others.Unplaced)
+		out.New, out.Unresponsive = cfg.Name, slices.Concat(others.Unresponsive, others.Unplaced)
 		out.Epoch, err = restoreOnNewNode(cfg, saved, others.nextEpoch())
 		return out, err
 	}
 	if err := readmit(cfg, saved); err != nil {
 		return out, err
 	}
-	others, err := askOthers(ctx, cfg.IdentityDir(), saved, nil) // this node may have missed another restore
+	others, err := queryOthers(ctx, cfg.IdentityDir(), saved, nil) // this node may have missed another restore
 	if err != nil {
 		return out, err
 	}
@@ -162,8 +162,8 @@ func issueMembership(saved *registry.State, p identity.PeerID, name string) (ide
 	return m, err
 }
 
-// askAsVisitor queries the members in a snapshot, using a temporary identity.
-func askAsVisitor(ctx context.Context, cfg config.Config, saved *registry.State) (Others, error) {
+// queryAsVisitor queries the members in a snapshot, using a temporary identity.
+func queryAsVisitor(ctx context.Context, cfg config.Config, saved *registry.State) (Others, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o755); err != nil {
 		return Others{}, err
 	}
@@ -189,10 +189,10 @@ func askAsVisitor(ctx context.Context, cfg config.Config, saved *registry.State)
 			voters = append(voters, m.GetPeerId())
 		}
 	}
-	return askOthers(ctx, dir, saved, voters)
+	return queryOthers(ctx, dir, saved, voters)
 }
 
-// checkClusterLost returns ErrLives if the cluster still has a leader, which a new machine should join instead, or if a
+// checkClusterLost returns ErrClusterAlive if the cluster still has a leader, which a new machine should join instead, or if a
 // member has a copy of the replicated state that is newer than the snapshot.
 func (o Others) checkClusterLost() error {
 	switch {
@@ -200,7 +200,7 @@ func (o Others) checkClusterLost() error {
 		return fmt.Errorf("%w: add this machine with `muster join`; to roll back to the snapshot, restore it on an existing member", o.leaderError())
 	case len(o.Keeping) > 0:
 		return fmt.Errorf("%w: %s is responding and has newer state than the snapshot: run `muster recover` there to keep that state, or stop that daemon first to discard it",
-			ErrLives, strings.Join(o.Keeping, ", "))
+			ErrClusterAlive, strings.Join(o.Keeping, ", "))
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func TestRestoreFirstReleaseSnapshotOnNewMachine(t *testing.T) {
 	if err != nil || c.Cluster != id || c.Name != "new" || !registry.MayVote(c.Role) {
 		t.Errorf("wrong restored membership: %+v, %v", c, err)
 	}
-	k, err := ReadKept(cfg)
+	k, err := ReadStoredState(cfg)
 	if err != nil || k.Cluster != "far" || len(k.Voters) != 1 || k.Voters[0] != "new" || len(k.state.Members()) != 2 || len(k.state.Weights()) != 1 {
 		t.Errorf("wrong restored registry: %+v, %v", k, err)
 	}
@@ -82,7 +82,7 @@ func TestRestoreOnSurvivingWorker(t *testing.T) {
 	if c, err := node.Membership(cfg); err != nil || c.Peer != p || !registry.MayVote(c.Role) {
 		t.Errorf("wrong restored membership: %+v, %v", c, err)
 	}
-	if k, err := ReadKept(cfg); err != nil || !registry.MayVote(k.state.Member(string(p)).GetRole()) {
+	if k, err := ReadStoredState(cfg); err != nil || !registry.MayVote(k.state.Member(string(p)).GetRole()) {
 		t.Errorf("wrong restored registry: %+v, %v", k, err)
 	}
 }

@@ -26,9 +26,9 @@ const (
 )
 
 var (
-	errExpired = errors.New("the session has expired")
-	errDeleted = errors.New("the leader's record in ZooKeeper was deleted or changed")
-	errSilent  = errors.New("no ZooKeeper server is responding")
+	errExpired      = errors.New("the session has expired")
+	errDeleted      = errors.New("the leader's record in ZooKeeper was deleted or changed")
+	errUnresponsive = errors.New("no ZooKeeper server is responding")
 )
 
 // Announcer maintains the leader's record in ZooKeeper. It works in the background, so ZooKeeper never delays the
@@ -133,7 +133,7 @@ func (a *Announcer) runSession(ctx context.Context, info *mesos.MasterInfo) erro
 	var heard sync.WaitGroup
 	heard.Go(func() {
 		silence := time.AfterFunc(sessionTimeout, func() {
-			end(errSilent)
+			end(errUnresponsive)
 			hangUp() // a server that is starting may accept a connection and never respond
 		})
 		defer silence.Stop()

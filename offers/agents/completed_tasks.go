@@ -15,7 +15,7 @@ const maxHistoryTasks = 100_000
 // historyShare returns the number of completed tasks to request from an agent. It returns nil if the agent has already
 // sent them, or if completed tasks are not stored.
 func (m *Lifecycle) historyShare(a *cluster.Agent) *uint32 {
-	if a.HistoryTold || m.Config.MaxCompletedTasks <= 0 {
+	if a.HistoryReceived || m.Config.MaxCompletedTasks <= 0 {
 		return nil
 	}
 	agents := max(1, len(m.Agents)+len(m.Recovered))
@@ -24,7 +24,7 @@ func (m *Lifecycle) historyShare(a *cluster.Agent) *uint32 {
 
 // History handles an agent's list of tasks that completed before this leader was elected. Only the view uses it.
 func (m *Lifecycle) History(a *cluster.Agent, h *protocol.History) {
-	a.HistoryTold = true
+	a.HistoryReceived = true
 	if len(h.GetTasks()) > 0 {
 		m.Publish(view.HistoryEvent(h))
 	}

@@ -6,9 +6,9 @@ import (
 	"muster/offers/cluster"
 )
 
-// Heard records that a message from the agent has just arrived.
-func (m *Lifecycle) Heard(a *cluster.Agent) {
-	a.Heard = m.Now
+// RecordContact records that a message from the agent has just arrived.
+func (m *Lifecycle) RecordContact(a *cluster.Agent) {
+	a.LastContact = m.Now
 	if a.Silence == nil {
 		m.startHeartbeatTimer(a)
 	}
@@ -17,7 +17,7 @@ func (m *Lifecycle) Heard(a *cluster.Agent) {
 // startHeartbeatTimer starts an agent's heartbeat timeout. The timer is not reset on every message; it is rescheduled
 // when it fires.
 func (m *Lifecycle) startHeartbeatTimer(a *cluster.Agent) {
-	m.runIfUnresponsive(a, a.Heard.Add(m.Config.AgentTimeout), func() {
+	m.runIfUnresponsive(a, a.LastContact.Add(m.Config.AgentTimeout), func() {
 		m.runIfUnresponsive(a, m.removals.reserve(m.Now), func() { m.markUnreachable(a, "health check timed out") })
 	})
 }
@@ -28,7 +28,7 @@ func (m *Lifecycle) runIfUnresponsive(a *cluster.Agent, at time.Time, do func())
 		a.Silence = nil
 		switch {
 		case m.Busy(a.ID) || m.Agents[a.ID] != a:
-		case m.Now.Sub(a.Heard) < m.Config.AgentTimeout:
+		case m.Now.Sub(a.LastContact) < m.Config.AgentTimeout:
 			m.startHeartbeatTimer(a)
 		default:
 			do()

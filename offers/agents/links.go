@@ -29,7 +29,7 @@ func (m *Lifecycle) Unlinked(id cluster.Link) {
 		m.agentUnlinked(a)
 	}
 	for _, s := range cluster.Sorted(l.Sessions) {
-		m.SessionAway(s)
+		m.SuspendSession(s)
 	}
 	m.QueuedCalls.Drop(id)
 }

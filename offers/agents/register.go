@@ -186,10 +186,10 @@ func (m *Lifecycle) reregister(l *cluster.Connection, a *cluster.Agent, reg *pro
 	a.Reregistered = m.Now
 	m.attach(l, a)
 	m.sendRegistered(a)
-	m.AskForOperations(a, missing)
+	m.ReconcileAgentOperations(a, missing)
 	m.updateUnavailability(a)
 	m.adoptFrameworks(a, reg)
-	m.EndedBefore(a, reg)
+	m.RecordCompletedTasks(a, reg)
 	m.mergeExecutors(a, reg)
 	m.mergeTasks(a, reg)
 	m.sendDrain(a)
@@ -226,7 +226,7 @@ func (m *Lifecycle) addAgent(l *cluster.Connection, id string, reg *protocol.Reg
 	m.sendRegistered(a)
 	m.updateUnavailability(a)
 	m.adoptFrameworks(a, reg)
-	m.EndedBefore(a, reg)
+	m.RecordCompletedTasks(a, reg)
 	m.mergeExecutors(a, reg)
 	found := m.mergeTasks(a, reg)
 	m.sendDrain(a)
@@ -289,7 +289,7 @@ func sameAgent(x, y *mesos.AgentInfo, total resource.Set) bool {
 // attach makes l the agent's current link.
 func (m *Lifecycle) attach(l *cluster.Connection, a *cluster.Agent) {
 	l.Agent, a.Link = a, l
-	m.Heard(a)
+	m.RecordContact(a)
 }
 
 // closeLink closes an agent's link, if it has one.

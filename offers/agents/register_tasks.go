@@ -32,7 +32,7 @@ func (m *Lifecycle) adoptOrUpdateFramework(a *cluster.Agent, info *mesos.Framewo
 	case f == nil:
 		m.AdoptFramework(info)
 	case f.Admitted() && !proto.Equal(f.Info, info):
-		m.TellAgent(a, f)
+		m.SendFrameworkToAgent(a, f)
 	}
 }
 
@@ -147,7 +147,7 @@ func (m *Lifecycle) adoptTask(a *cluster.Agent, f *cluster.Framework, msg *mesos
 		f.DuplicateTasks = append(f.DuplicateTasks, other, t)
 	}
 	if lost := f.Unreachable[t.ID]; lost != nil && lost.Agent == a.ID {
-		t.Kill, t.ToldLost = lost.Kill, lost.ToldLost && msg.GetState().Terminal()
+		t.Kill, t.SentLost = lost.Kill, lost.SentLost && msg.GetState().Terminal()
 		m.Lost.Remove(f, t.ID)
 	}
 	if kill := f.Ends.Adopted(t); kill != nil {

@@ -43,7 +43,7 @@ func (m *Lifecycle) commitRemoval(id string, op *registry.Op, end func()) {
 func (m *Lifecycle) cancelRemoval(id string) {
 	delete(m.Changing, id)
 	if a := m.Agents[id]; a != nil {
-		m.Heard(a)
+		m.RecordContact(a)
 		m.removeIfMachineDown(a)
 		m.checkDrained(a)
 	} else if r := m.Recovered[id]; r != nil {

@@ -40,8 +40,8 @@ func (m *Lifecycle) agentUnreachable(a *cluster.Agent, since time.Time, why stri
 		m.Publish(view.TaskEvent(t.Msg, s, true))
 		m.Lost.Add(f, t)
 		if !told {
-			t.ToldLost = !f.Caps.PartitionAware && f.Subscribed()
-			m.Tell(f, s)
+			t.SentLost = !f.Caps.PartitionAware && f.Subscribed()
+			m.SendStatus(f, s)
 		}
 	}
 	a.Tasks = nil
@@ -84,7 +84,7 @@ func (m *Lifecycle) reportReturnedTasks(a *cluster.Agent, found []*task.Task) {
 		s := m.Status(t.ID, a.ID, t.ExecutorID, t.Msg.GetState(), mesos.TaskStatus_REASON_AGENT_REREGISTERED,
 			"Unreachable agent reregistered")
 		t.AddHealth(s)
-		m.Tell(f, s)
+		m.SendStatus(f, s)
 	}
 	m.removeUnreachableTasks(a.ID, func(f *cluster.Framework) bool { return f.Caps.PartitionAware }, // other frameworks have already received TASK_LOST
 		func(t *task.Task) *mesos.TaskStatus {
@@ -115,7 +115,7 @@ func (m *Lifecycle) removeUnreachableTasks(agent string, cares func(*cluster.Fra
 			m.Publish(view.TaskEvent(ended, s, true))
 			m.Publish(view.TaskRemovedEvent(f.ID, id, true))
 			if cares(f) {
-				m.Tell(f, s)
+				m.SendStatus(f, s)
 			}
 		}
 	}

@@ -20,11 +20,11 @@ type Explanation struct {
 
 // Finding summarizes the agents that are not offered for the same reason.
 type Finding struct {
-	Reason   Reason
-	Detail   string
-	Agents   int
-	Ends     time.Duration // time until the first of the agents can be offered again; 0 if the reason does not expire
-	Examples []string      // IDs of a few of the agents
+	Reason    Reason
+	Detail    string
+	Agents    int
+	ExpiresIn time.Duration // time until the first of the agents can be offered again; 0 if the reason does not expire
+	Examples  []string      // IDs of a few of the agents
 }
 
 // Holder is a framework that is offered or uses resources under a role.
@@ -200,8 +200,8 @@ func (e *explainer) addFinding(ag *agent, why cause, until moment) {
 	if len(f.Examples) < fewExamples {
 		f.Examples = append(f.Examples, ag.id)
 	}
-	if ends := time.Duration(until - e.at); until > 0 && (f.Ends == 0 || ends < f.Ends) {
-		f.Ends = ends
+	if ends := time.Duration(until - e.at); until > 0 && (f.ExpiresIn == 0 || ends < f.ExpiresIn) {
+		f.ExpiresIn = ends
 	}
 	if why.reason != Taken && why.reason != TooLittle {
 		return

@@ -7,15 +7,15 @@ import (
 
 // agentVisit holds a run's state for the agent and role that it is currently considering.
 type agentVisit struct {
-	agent      *agent
-	under      *role
-	unreserved resource.Quantities // the agent's available unreserved non-revocable scalars
-	spare      resource.Limits     // the cluster's headroom in excess of what guarantees require
-	room       resource.Limits     // the most that quotas allow the role to take from unreserved
-	cut        bool                // room is smaller than unreserved, so offers must be trimmed
-	views      [8]view             // cached views, by capability class; see classOf
-	plain      bool                // unless cut is set, the view is the same for all roles and capabilities
-	general    bool                // unless cut is set, the views are the same for all roles
+	agent          *agent
+	under          *role
+	unreserved     resource.Quantities // the agent's available unreserved non-revocable scalars
+	spare          resource.Limits     // the cluster's headroom in excess of what guarantees require
+	quotaRemaining resource.Limits     // the most that quotas allow the role to take from unreserved
+	cut            bool                // room is smaller than unreserved, so offers must be trimmed
+	views          [8]view             // cached views, by capability class; see classOf
+	plain          bool                // unless cut is set, the view is the same for all roles and capabilities
+	general        bool                // unless cut is set, the views are the same for all roles
 }
 
 // view is the part of an agent that can be offered to clients with a given role and capability class, together with the
@@ -114,7 +114,7 @@ func (r *run) computeView(v *view, class int) {
 		set = set.AllocatableTo(r.under.name).Sub(r.offeredShared[r.agent])
 	}
 	if r.cut {
-		set = set.Chop(r.room)
+		set = set.Chop(r.quotaRemaining)
 	}
 	set = readableBy(set, class)
 	r.viewCount++

@@ -193,8 +193,8 @@ func (r *role) claim() resource.Quantities {
 	return claim
 }
 
-// room returns how much more the role may be allocated under its own limits and those of its ancestors.
-func (r *role) room() resource.Limits {
+// quotaRemaining returns how much more the role may be allocated under its own limits and those of its ancestors.
+func (r *role) quotaRemaining() resource.Limits {
 	room := resource.Limits{}
 	for ; r.parent != nil; r = r.parent {
 		if !r.quota.limits.Empty() {

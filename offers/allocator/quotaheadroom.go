@@ -7,14 +7,14 @@ func (r *run) applyQuota() {
 	if r.quotas == 0 {
 		return
 	}
-	r.room = r.under.room()
-	limited := !r.room.Contains(r.unreserved)
+	r.quotaRemaining = r.under.quotaRemaining()
+	limited := !r.quotaRemaining.Contains(r.unreserved)
 	if !r.spare.Empty() {
 		spare := r.spare.Add(r.under.claim())
 		if !spare.Contains(r.unreserved) {
 			r.agent.withheld, r.cut = true, true
 		}
-		r.room = r.room.Min(spare)
+		r.quotaRemaining = r.quotaRemaining.Min(spare)
 	}
 	if r.cut = r.cut || limited; !r.cut {
 		return
@@ -28,7 +28,7 @@ func (r *run) applyQuota() {
 // advancesGuarantee reports whether the resources that the current role may take from the agent count towards an unmet
 // guarantee.
 func (r *run) advancesGuarantee() bool {
-	return !intersection(r.room.Cap(r.unreserved), r.under.claim()).Empty()
+	return !intersection(r.quotaRemaining.Cap(r.unreserved), r.under.claim()).Empty()
 }
 
 // allWithheld reports whether so many of the agent's scalars are withheld for guarantees that the rest is too small to

@@ -16,24 +16,24 @@ import (
 
 // Agent is an agent that has registered with this leader and is not unreachable.
 type Agent struct {
-	ID          string
-	Info        *mesos.AgentInfo // includes the agent ID
-	Peer        string
-	Incarnation string // identifies the current run of the agent's daemon
-	Version     string
-	Address     string     // ip:port of the agent's API
-	TLSOnly     bool       // the agent's API requires TLS
-	URL         *mesos.URL // Address as a URL; nil until an offer needs it
-	Caps        mesos.AgentCapabilities
-	Withheld    []string // reasons why the agent has fewer resources than configured
-	DiskFull    bool     // the agent cannot start tasks because its disk is full
-	HistoryTold bool     // the agent has sent the tasks that completed before this leader was elected
+	ID              string
+	Info            *mesos.AgentInfo // includes the agent ID
+	Peer            string
+	Incarnation     string // identifies the current run of the agent's daemon
+	Version         string
+	Address         string     // ip:port of the agent's API
+	TLSOnly         bool       // the agent's API requires TLS
+	URL             *mesos.URL // Address as a URL; nil until an offer needs it
+	Caps            mesos.AgentCapabilities
+	Withheld        []string // reasons why the agent has fewer resources than configured
+	DiskFull        bool     // the agent cannot start tasks because its disk is full
+	HistoryReceived bool     // the agent has sent the tasks that completed before this leader was elected
 
 	Link        *Connection // nil while the agent is disconnected
 	Silence     *timers.Timer
 	Absence     *timers.Timer // re-registration timeout; runs while the agent is disconnected
 	Evacuation  *timers.Timer // runs while a drain spares the built-in schedulers' tasks
-	Heard       time.Time
+	LastContact time.Time
 	Maintenance *AgentMaintenance // nil if no maintenance is scheduled for the agent's machine
 	Stale       staleness
 
@@ -44,7 +44,7 @@ type Agent struct {
 	Offered       resource.Set
 
 	Tasks               task.List
-	completedTaskHashes []uint64                             // tasks that were complete at registration; see EndedBefore
+	completedTaskHashes []uint64                             // tasks that were complete at registration; see RecordCompletedTasks
 	Executors           map[string]map[string]*task.Executor // by framework ID and executor ID; all three maps are created on first use
 	Offers              map[string]*Offer
 	Operations          map[string]*operation.Operation // operations by UUID

@@ -21,7 +21,7 @@ func (c *Cluster) ToLink(id Link, msg *protocol.MasterToAgent) {
 	c.Effect(ToAgent{Link: id, Message: msg})
 }
 
-func (c *Cluster) TellAgent(a *Agent, f *Framework) {
+func (c *Cluster) SendFrameworkToAgent(a *Agent, f *Framework) {
 	c.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_UpdateFramework{
 		UpdateFramework: &protocol.UpdateFramework{Framework: f.Info},
 	}})
@@ -58,8 +58,8 @@ func (c *Cluster) acknowledgeOperation(a *Agent, operation []byte, s *mesos.Oper
 	}})
 }
 
-// AskForOperations asks an agent to reconcile the operations that were missing from its registration.
-func (c *Cluster) AskForOperations(a *Agent, missing []*operation.Operation) {
+// ReconcileAgentOperations asks an agent to reconcile the operations that were missing from its registration.
+func (c *Cluster) ReconcileAgentOperations(a *Agent, missing []*operation.Operation) {
 	if len(missing) == 0 {
 		return
 	}

@@ -51,7 +51,7 @@ type Framework struct {
 	Silence                unresponsiveness
 	Ignoring               time.Time                         // start of the period in which the framework has accepted or declined no offer; other calls and new streams do not reset it
 	LastHeld               time.Time                         // when one of the framework's offers was last removed
-	Asked                  time.Time                         // when the framework last asked for offers (SUBSCRIBE, REVIVE, UPDATE_FRAMEWORK); zero once it uses one
+	RequestedOffersAt      time.Time                         // when the framework last asked for offers (SUBSCRIBE, REVIVE, UPDATE_FRAMEWORK); zero once it uses one
 	Operations             map[string][]*operation.Operation // by framework-assigned ID, which may not be unique; see operations.add
 	Ends                   pendingKills
 	Done                   recent.Set[string]                 // IDs of tasks whose terminal status the framework has acknowledged

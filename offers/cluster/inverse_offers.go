@@ -31,9 +31,9 @@ type AgentMaintenance struct {
 
 // FrameworkMaintenance is the inverse offer state of one framework for one agent's maintenance.
 type FrameworkMaintenance struct {
-	Asked   *inverseOffer               // the outstanding inverse offer, if any
-	Answer  *answers.InverseOfferStatus // the framework's latest response
-	Refused *timers.Timer               // no new inverse offer is made until this timer fires
+	Outstanding *inverseOffer               // the outstanding inverse offer, if any
+	Answer      *answers.InverseOfferStatus // the framework's latest response
+	Refused     *timers.Timer               // no new inverse offer is made until this timer fires
 }
 
 // inverseOffers tracks outstanding inverse offers and the agents that are scheduled for maintenance.
@@ -92,7 +92,7 @@ func (i *inverseOffers) Add(f *Framework, a *Agent) *inverseOffer {
 	o := &inverseOffer{Framework: f, agent: a}
 	o.ID, o.number = i.IDs.Offer()
 	i.Open[o.ID] = o
-	i.Of(f, a).Asked = o
+	i.Of(f, a).Outstanding = o
 	if i.Config.OfferTimeout > 0 {
 		o.expiry = i.After(i.Config.OfferTimeout, func() { i.rescind(o) })
 	}
@@ -110,7 +110,7 @@ func (o *inverseOffer) Message() *mesos.InverseOffer {
 func (i *inverseOffers) Take(o *inverseOffer) {
 	i.Timers.Stop(o.expiry)
 	delete(i.Open, o.ID)
-	o.agent.Maintenance.Frameworks[o.Framework.ID].Asked = nil
+	o.agent.Maintenance.Frameworks[o.Framework.ID].Outstanding = nil
 	i.Publish(view.InverseOfferRemovedEvent(o.ID))
 	i.Schedule(o.agent)
 }
@@ -128,7 +128,7 @@ func (i *inverseOffers) rescind(o *inverseOffer) {
 func (i *inverseOffers) To(f *Framework) []*inverseOffer {
 	var out []*inverseOffer
 	for a := range i.ByFramework[f.ID] {
-		if o := a.Maintenance.Frameworks[f.ID].Asked; o != nil {
+		if o := a.Maintenance.Frameworks[f.ID].Outstanding; o != nil {
 			out = append(out, o)
 		}
 	}
@@ -141,8 +141,8 @@ func (i *inverseOffers) RescindOn(a *Agent) {
 		return
 	}
 	for _, n := range Sorted(a.Maintenance.Frameworks) {
-		if n.Asked != nil {
-			i.rescind(n.Asked)
+		if n.Outstanding != nil {
+			i.rescind(n.Outstanding)
 		}
 	}
 }

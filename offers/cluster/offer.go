@@ -20,7 +20,7 @@ type Offer struct {
 	Agent     *Agent
 	Role      string
 	Resources resource.Set // allocated to Role
-	Made      time.Time
+	Created   time.Time
 	Expiry    *timers.Timer
 }
 

@@ -32,7 +32,7 @@ func (p *operations) Reconcile(f *Framework, ops []*scheduler.Call_ReconcileOper
 // sendLatestStatuses sends a status for each of the operations that share an ID. The agent ID distinguishes them.
 func (p *operations) sendLatestStatuses(f *Framework, same []*operation.Operation) {
 	for _, o := range same {
-		p.sendStatus(f, o.Told())
+		p.sendStatus(f, o.LastSent())
 	}
 }
 

@@ -45,7 +45,7 @@ func (c *Cluster) AnswerPendingOn(f *Framework, agent string) {
 		case AgentGone:
 			s.State = mesos.TaskState_TASK_GONE_BY_OPERATOR.Enum()
 		}
-		c.Tell(f, s)
+		c.SendStatus(f, s)
 	}
 	delete(f.Unanswered, agent)
 	c.AwaitingTaskStatus.Remove(agent, f.ID)
@@ -64,9 +64,9 @@ func (c *Cluster) Answered(f *Framework, task string) {
 	}
 }
 
-// EndedBefore records the tasks that a registering agent reports as terminal and acknowledged. It stores only their
+// RecordCompletedTasks records the tasks that a registering agent reports as terminal and acknowledged. It stores only their
 // hashes, because a cluster can have millions of such tasks and few are ever looked up.
-func (c *Cluster) EndedBefore(a *Agent, reg *protocol.Register) {
+func (c *Cluster) RecordCompletedTasks(a *Agent, reg *protocol.Register) {
 	a.completedTaskHashes = nil
 	if n := len(reg.GetEnded()); n > 0 {
 		a.completedTaskHashes = make([]uint64, 0, n)

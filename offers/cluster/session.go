@@ -138,9 +138,9 @@ func (x *sessions) remove(s *Session) {
 	}
 }
 
-// SessionAway suspends a session whose gateway link has failed. The framework gets no offers, and the session is closed
+// SuspendSession suspends a session whose gateway link has failed. The framework gets no offers, and the session is closed
 // unless the gateway reconnects within GatewayGrace.
-func (c *Cluster) SessionAway(s *Session) {
+func (c *Cluster) SuspendSession(s *Session) {
 	c.Timers.Stop(s.Grace)
 	if s.Link != nil {
 		delete(s.Link.Sessions, s.ID)

@@ -84,7 +84,7 @@ func (c *Cluster) End(t *task.Task, s *mesos.TaskStatus) {
 	}
 	c.SetState(t, s, s.GetState())
 	if f != nil && !t.Duplicate {
-		c.Tell(f, s)
+		c.SendStatus(f, s)
 	}
 	c.RemoveTask(t)
 }

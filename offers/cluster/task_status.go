@@ -40,8 +40,8 @@ func Clip(text string) string {
 	return strings.ToValidUTF8(text[:MaxText], "") + "..."
 }
 
-// Tell sends a task status update to a framework.
-func (c *Cluster) Tell(f *Framework, s *mesos.TaskStatus) {
+// SendStatus sends a task status update to a framework.
+func (c *Cluster) SendStatus(f *Framework, s *mesos.TaskStatus) {
 	c.Event(f, updateEvent(f, s))
 	c.Answered(f, s.GetTaskId().GetValue())
 }

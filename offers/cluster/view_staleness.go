@@ -54,11 +54,11 @@ func (d *dirty) Usage(f *Framework, a *Agent) {
 	}
 }
 
-func (d *dirty) removeFramework(f *Framework) { d.Told(&f.Stale) }
+func (d *dirty) removeFramework(f *Framework) { d.MarkPublished(&f.Stale) }
 
-func (d *dirty) ForgetAgent(a *Agent) { d.Told(&a.Stale) }
+func (d *dirty) ForgetAgent(a *Agent) { d.MarkPublished(&a.Stale) }
 
-func (d *dirty) Told(s *staleness) {
+func (d *dirty) MarkPublished(s *staleness) {
 	if *s&StaleUsage != 0 {
 		d.Waiting--
 	}

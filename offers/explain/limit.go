@@ -2,9 +2,9 @@ package explain
 
 import "time"
 
-// MaxLooks is the number of scans of all agents that explanations may make per second. An explanation needs one scan
+// MaxScans is the number of scans of all agents that explanations may make per second. An explanation needs one scan
 // per role. In a large cluster, each scan blocks the master's decisions for milliseconds.
-const MaxLooks = 5
+const MaxScans = 5
 
 // Limit counts the scans made in the current second.
 type Limit struct {
@@ -12,11 +12,11 @@ type Limit struct {
 	count  int
 }
 
-// Allow records the given number of scans and reports whether the total is within MaxLooks.
+// Allow records the given number of scans and reports whether the total is within MaxScans.
 func (l *Limit) Allow(now time.Time, looks int) bool {
 	if now.Sub(l.second) >= time.Second {
 		l.second, l.count = now, 0
 	}
 	l.count += looks
-	return l.count <= MaxLooks
+	return l.count <= MaxScans
 }

@@ -103,9 +103,9 @@ func (o *Operation) Status(uuid []byte) *mesos.OperationStatus {
 	return nil
 }
 
-// Told returns the last status that was sent to the framework, or the initial status if none was. The result has no
+// LastSent returns the last status that was sent to the framework, or the initial status if none was. The result has no
 // UUID because it is not retried and needs no acknowledgement.
-func (o *Operation) Told() *mesos.OperationStatus {
+func (o *Operation) LastSent() *mesos.OperationStatus {
 	last := o.Msg.GetLatestStatus()
 	if n := len(o.Msg.GetStatuses()); n > 0 {
 		last = o.Msg.GetStatuses()[n-1]

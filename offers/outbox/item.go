@@ -7,9 +7,9 @@ import (
 
 // Item is an entry in an outbox. It is either an event, or a task whose status is looked up when the item is sent.
 type Item struct {
-	Event *scheduler.Event
-	Task  *task.Task                     // set for implicit reconciliation (all tasks)
-	Asked *scheduler.Call_Reconcile_Task // set for explicit reconciliation (listed tasks)
+	Event     *scheduler.Event
+	Task      *task.Task                     // set for implicit reconciliation (all tasks)
+	Requested *scheduler.Call_Reconcile_Task // set for explicit reconciliation (listed tasks)
 }
 
 // weight estimates the memory that the item uses, in units of about 100 bytes.

@@ -37,10 +37,10 @@ func New(sum *Sum, paced bool) Outbox { return Outbox{sum: sum, paced: paced} }
 type Fate int
 
 const (
-	Send Fate = iota // the caller should send the item now
-	Kept             // the item was queued
-	Lost             // the item was dropped, and no further action is needed
-	Full             // the outbox is full, so the caller must close the stream
+	Send   Fate = iota // the caller should send the item now
+	Queued             // the item was queued
+	Lost               // the item was dropped, and no further action is needed
+	Full               // the outbox is full, so the caller must close the stream
 )
 
 // Put queues an item, unless it can be sent immediately. limit is the maximum queue length for a stream that is not
@@ -58,7 +58,7 @@ func (o *Outbox) Put(i Item, ready bool, limit int) Fate {
 	}
 	o.items = append(o.items, i)
 	o.addWeight(i.weight())
-	return Kept
+	return Queued
 }
 
 // PutFirst inserts an item at the front of the queue.

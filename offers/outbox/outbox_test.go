@@ -13,8 +13,8 @@ import (
 
 func event(t scheduler.Event_Type) Item { return Item{Event: &scheduler.Event{Type: t.Enum()}} }
 
-func asked(task string) Item {
-	return Item{Asked: &scheduler.Call_Reconcile_Task{TaskId: &mesos.TaskID{Value: proto.String(task)}}}
+func reconcileItem(task string) Item {
+	return Item{Requested: &scheduler.Call_Reconcile_Task{TaskId: &mesos.TaskID{Value: proto.String(task)}}}
 }
 
 func TestPutSendsQueuesOrRejects(t *testing.T) {
@@ -27,17 +27,17 @@ func TestPutSendsQueuesOrRejects(t *testing.T) {
 		item  Item
 		want  Fate
 	}{
-		{"its stream is ready", false, true, 0, asked("t"), Send},
-		{"its gateway is away", false, false, 0, asked("t"), Kept},
-		{"others wait", true, true, 3, asked("t"), Kept},
-		{"too many events are queued for the gateway", true, false, 10, asked("t"), Full},
-		{"an active reader gets a higher limit", true, true, 10, asked("t"), Kept},
-		{"too much is queued for a stalled reader", true, true, MaxWeight, asked("t"), Full},
+		{"its stream is ready", false, true, 0, reconcileItem("t"), Send},
+		{"its gateway is away", false, false, 0, reconcileItem("t"), Queued},
+		{"others wait", true, true, 3, reconcileItem("t"), Queued},
+		{"too many events are queued for the gateway", true, false, 10, reconcileItem("t"), Full},
+		{"an active reader gets a higher limit", true, true, 10, reconcileItem("t"), Queued},
+		{"too much is queued for a stalled reader", true, true, MaxWeight, reconcileItem("t"), Full},
 		{"a message is too large to queue", true, false, 3, message, Lost},
 	} {
 		o := New(&Sum{}, c.paced)
 		for range c.have {
-			o.items = append(o.items, asked("before"))
+			o.items = append(o.items, reconcileItem("before"))
 			o.addWeight(1)
 		}
 		if c.have > 100 {
@@ -53,7 +53,7 @@ func TestWindowLimitsUnreadEvents(t *testing.T) {
 	o := New(&Sum{}, true)
 	sent := 0
 	for range 3 * Window {
-		if o.Put(asked("t"), true, 0) == Send {
+		if o.Put(reconcileItem("t"), true, 0) == Send {
 			o.Sent()
 			sent++
 		}
@@ -88,8 +88,8 @@ func TestOutboxPreservesOrderAndTotalWeight(t *testing.T) {
 		case 1:
 			o.Relink(r.IntN(2) == 0)
 		case 2, 3, 4, 5:
-			if i, ok := o.Next(ready); ok && i.Asked != nil {
-				n, err := strconv.Atoi(i.Asked.GetTaskId().GetValue())
+			if i, ok := o.Next(ready); ok && i.Requested != nil {
+				n, err := strconv.Atoi(i.Requested.GetTaskId().GetValue())
 				if err != nil || n <= last[k] {
 					t.Fatalf("%d after %d: %v", n, last[k], err)
 				}
@@ -99,7 +99,7 @@ func TestOutboxPreservesOrderAndTotalWeight(t *testing.T) {
 			o.Put(event(scheduler.Event_OFFERS), ready, 50)
 		default:
 			put++
-			if o.Put(asked(strconv.Itoa(put)), ready, 50) == Send {
+			if o.Put(reconcileItem(strconv.Itoa(put)), ready, 50) == Send {
 				last[k] = put
 			}
 		}

@@ -55,9 +55,9 @@ func (s *State) RemovedMembers(n int) []string {
 	return all[max(0, len(all)-n):]
 }
 
-// KeepOut marks the given peers as removed and returns the names of those that were members. It is used during
+// Exclude marks the given peers as removed and returns the names of those that were members. It is used during
 // recovery, so that restoring an older state does not readmit members that were removed later.
-func (s *State) KeepOut(removed []string) (names []string) {
+func (s *State) Exclude(removed []string) (names []string) {
 	for _, p := range removed {
 		if m := s.members[p]; m != nil {
 			names = append(names, m.GetName())

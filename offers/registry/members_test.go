@@ -122,7 +122,7 @@ func TestRestoreKeepsMembersRemovedAndTokensUsed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if back := saved.KeepOut(s.RemovedMembers(10)); len(back) != 1 || back[0] != "stolen" {
+	if back := saved.Exclude(s.RemovedMembers(10)); len(back) != 1 || back[0] != "stolen" {
 		t.Errorf("excluded members = %v, want only stolen", back)
 	}
 	saved.EndTokens(s)

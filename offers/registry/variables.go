@@ -12,10 +12,10 @@ import (
 // These constants limit the variables that frameworks store. Every voter holds all variables in memory and in each
 // snapshot.
 const (
-	MaxVariable  = 1 << 20  // bytes per variable, including its names; as in ZooKeeper
-	MaxVariables = 10_000   // variables per principal
-	MaxKept      = 16 << 20 // bytes per principal
-	MaxAllKept   = 64 << 20 // bytes for all principals combined
+	MaxVariable       = 1 << 20  // bytes per variable, including its names; as in ZooKeeper
+	MaxVariables      = 10_000   // variables per principal
+	MaxPrincipalBytes = 16 << 20 // bytes per principal
+	MaxTotalBytes     = 64 << 20 // bytes for all principals combined
 
 	perVariable = 100 // fixed overhead in bytes that is charged for each variable
 )
@@ -120,10 +120,10 @@ func (s *State) checkVariableLimits(key VariableKey, more int, v *Variable) erro
 		return fmt.Errorf("%w: it is %d bytes, over the limit of %d", ErrFull, sizeOf(v), MaxVariable)
 	case s.variables[key] == nil && now.variables >= MaxVariables:
 		return fmt.Errorf("%w: principal %q has %d variables already", ErrFull, key.Principal, now.variables)
-	case more > 0 && now.bytes+more > MaxKept:
-		return fmt.Errorf("%w: the variables of principal %q would total %d bytes, over the limit of %d", ErrFull, key.Principal, now.bytes+more, MaxKept)
-	case more > 0 && s.variableBytes+more > MaxAllKept:
-		return fmt.Errorf("%w: the variables of all principals would total %d bytes, over the limit of %d", ErrFull, s.variableBytes+more, MaxAllKept)
+	case more > 0 && now.bytes+more > MaxPrincipalBytes:
+		return fmt.Errorf("%w: the variables of principal %q would total %d bytes, over the limit of %d", ErrFull, key.Principal, now.bytes+more, MaxPrincipalBytes)
+	case more > 0 && s.variableBytes+more > MaxTotalBytes:
+		return fmt.Errorf("%w: the variables of all principals would total %d bytes, over the limit of %d", ErrFull, s.variableBytes+more, MaxTotalBytes)
 	}
 	return nil
 }

@@ -48,7 +48,7 @@ func TestVariablesAreBounded(t *testing.T) {
 	}
 	large := strings.Repeat("x", MaxVariable/2)
 	most := fill("large", large)
-	if most != MaxKept/(MaxVariable/2)-1 {
+	if most != MaxPrincipalBytes/(MaxVariable/2)-1 {
 		t.Errorf("a principal could store the wrong number of large variables: %d", most)
 	}
 	if err := s.Apply(store(variable("large", "0", "less", "w"), "v")); err != nil {
@@ -57,7 +57,7 @@ func TestVariablesAreBounded(t *testing.T) {
 	for n, i := most, 0; n == most; i++ {
 		n = fill(fmt.Sprint("p", i), large)
 	}
-	if s.variableBytes > MaxAllKept || s.variableBytes < MaxAllKept-MaxVariable {
+	if s.variableBytes > MaxTotalBytes || s.variableBytes < MaxTotalBytes-MaxVariable {
 		t.Errorf("total size is %d bytes, want just under the limit", s.variableBytes)
 	}
 	for key, v := range s.Clone().variables {

@@ -26,7 +26,7 @@ type Task struct {
 	hash      uint32        // hash of ID, cached for Table
 	Freed     bool          // the task's resources have been released
 	Duplicate bool          // another agent has a task with the same ID, and this copy is being killed
-	ToldLost  bool          // TASK_LOST was sent to a non-partition-aware framework, so the real terminal status is withheld
+	SentLost  bool          // TASK_LOST was sent to a non-partition-aware framework, so the real terminal status is withheld
 	Named     bool          // the agent listed the task in the registration that is being processed
 }
 
@@ -78,16 +78,16 @@ func Found(msg *mesos.Task, framework *mesos.FrameworkID, agent *mesos.AgentID, 
 	}
 }
 
-// Told returns the last state that was sent to the framework.
-func (t *Task) Told() mesos.TaskState {
+// LastSent returns the last state that was sent to the framework.
+func (t *Task) LastSent() mesos.TaskState {
 	if t.Msg.StatusUpdateState != nil {
 		return t.Msg.GetStatusUpdateState()
 	}
 	return t.Msg.GetState()
 }
 
-// SetTold records a status update that was sent to the framework and must be acknowledged.
-func (t *Task) SetTold(s *mesos.TaskStatus) {
+// RecordSent records a status update that was sent to the framework and must be acknowledged.
+func (t *Task) RecordSent(s *mesos.TaskStatus) {
 	msg := copyMessage(t.Msg)
 	msg.StatusUpdateState = s.GetState().Enum()
 	msg.StatusUpdateUuid = s.GetUuid()

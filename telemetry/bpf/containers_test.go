@@ -94,7 +94,7 @@ func TestNestedContainerIsPartOfItsOutermost(t *testing.T) {
 	if err != nil || all["inner"].CPU == 0 || len(all) != 2 {
 		t.Errorf("read %v %v", all, err)
 	}
-	pulses, err := s.Pulse([]string{"inner", "outer"})
+	pulses, err := s.ReadCounters([]string{"inner", "outer"})
 	if err != nil || pulses["inner"].CPU == 0 || pulses["outer"].CPU == 0 {
 		t.Errorf("pulses %v %v", pulses, err)
 	}
@@ -117,7 +117,7 @@ func TestContainerOutsideCgroup2IsMeasuredFromItsFiles(t *testing.T) {
 	p.begin().line()
 	p.done()
 	all, err := s.Read()
-	pulses, perr := s.Pulse([]string{"old"})
+	pulses, perr := s.ReadCounters([]string{"old"})
 	if err != nil || perr != nil || all["old"].CPU < 50*time.Millisecond || pulses["old"].CPU < 50*time.Millisecond {
 		t.Errorf("read %v %v, %v %v", all["old"].CPU, err, pulses, perr)
 	}

@@ -75,7 +75,7 @@ func TestFullMapMeasuresFromFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pulses, err := s.Pulse([]string{"full-0", "full-1", "full-2", "nosuch"})
+	pulses, err := s.ReadCounters([]string{"full-0", "full-1", "full-2", "nosuch"})
 	if err != nil || len(pulses) != 3 {
 		t.Fatalf("%d pulses, %v", len(pulses), err)
 	}
@@ -115,7 +115,7 @@ func TestVanishedCgroupIsLeftOutOfEveryReading(t *testing.T) {
 	if _, still := all["goes"]; err != nil || still || len(all) != 1 {
 		t.Fatalf("%v, %v", all, err)
 	}
-	pulses, err := s.Pulse([]string{"stays", "goes"})
+	pulses, err := s.ReadCounters([]string{"stays", "goes"})
 	if _, there := pulses["stays"]; err != nil || !there {
 		t.Fatalf("%v, %v", pulses, err)
 	}

@@ -23,7 +23,7 @@ type OnDemand struct {
 type fullSource interface {
 	telemetry.Source
 	telemetry.Final
-	telemetry.Pulser
+	telemetry.CounterReader
 }
 
 // NewOnDemand returns a source that has not loaded anything yet.
@@ -74,9 +74,9 @@ func (o *OnDemand) Read() (map[string]telemetry.Sample, error) { return o.curren
 // ReadOne samples one container.
 func (o *OnDemand) ReadOne(id string) (telemetry.Sample, bool) { return o.current().ReadOne(id) }
 
-// Pulse returns the CPU time and preemption time of the given containers.
-func (o *OnDemand) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
-	return o.current().Pulse(ids)
+// ReadCounters returns the CPU time and preemption time of the given containers.
+func (o *OnDemand) ReadCounters(ids []string) (map[string]telemetry.Counters, error) {
+	return o.current().ReadCounters(ids)
 }
 
 // Close unloads the programs, and prevents them from being loaded later.

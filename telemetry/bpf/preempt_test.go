@@ -157,7 +157,7 @@ func TestPreemptedIsReportedWithoutCounters(t *testing.T) {
 	add(t, s, first.Container)
 	add(t, s, late.Container)
 	ps := []*process{first.start("spin 300").pin(), late.start("spin 300").pin()}
-	before, err := s.Pulse([]string{"late"})
+	before, err := s.ReadCounters([]string{"late"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,7 +167,7 @@ func TestPreemptedIsReportedWithoutCounters(t *testing.T) {
 	for _, p := range ps {
 		p.line()
 	}
-	after, err := s.Pulse([]string{"late"})
+	after, err := s.ReadCounters([]string{"late"})
 	for _, p := range ps {
 		p.done()
 	}

@@ -322,16 +322,16 @@ func (s *Source) Read() (map[string]telemetry.Sample, error) {
 	return samples, nil
 }
 
-// Pulse returns the CPU time and preemption time of the given containers. It reads cgroup files only for containers
+// ReadCounters returns the CPU time and preemption time of the given containers. It reads cgroup files only for containers
 // that have no eBPF counters.
-func (s *Source) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
+func (s *Source) ReadCounters(ids []string) (map[string]telemetry.Counters, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.counters.flush(); err != nil {
 		return nil, err
 	}
 	at := time.Now()
-	pulses := make(map[string]telemetry.Pulse, len(ids))
+	pulses := make(map[string]telemetry.Counters, len(ids))
 	var rest []string
 	for _, id := range ids {
 		n := s.all[id]
@@ -344,10 +344,10 @@ func (s *Source) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
 			if err != nil {
 				return nil, err
 			}
-			pulses[id] = telemetry.Pulse{At: at, CPU: n.priorCPU + time.Duration(counted.Cpu), Preempted: time.Duration(counted.Preempted)}
+			pulses[id] = telemetry.Counters{At: at, CPU: n.priorCPU + time.Duration(counted.Cpu), Preempted: time.Duration(counted.Preempted)}
 		}
 	}
-	others, err := s.fallback.Pulse(rest)
+	others, err := s.fallback.ReadCounters(rest)
 	maps.Copy(pulses, others)
 	return pulses, err
 }

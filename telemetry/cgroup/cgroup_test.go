@@ -266,7 +266,7 @@ func TestDescriptorExhaustionIsNotZeroUsage(t *testing.T) {
 	}
 	one, ok := s.ReadOne("c")
 	all, err := s.Read()
-	pulses, perr := s.Pulse([]string{"c"})
+	pulses, perr := s.ReadCounters([]string{"c"})
 	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		t.Fatal(err)
 	}

@@ -89,9 +89,9 @@ func (t *threads) sample() (telemetry.Sample, error) {
 	return s, err
 }
 
-// Pulse reads the CPU time and thread waits of the given containers. It is cheap enough to call many times per second.
-func (s *Source) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
-	pulses := make(map[string]telemetry.Pulse, len(ids))
+// ReadCounters reads the CPU time and thread waits of the given containers. It is cheap enough to call many times per second.
+func (s *Source) ReadCounters(ids []string) (map[string]telemetry.Counters, error) {
+	pulses := make(map[string]telemetry.Counters, len(ids))
 	for _, id := range ids {
 		s.mu.Lock()
 		t := s.groups[id]
@@ -109,7 +109,7 @@ func (s *Source) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
 		if err != nil {
 			return nil, err
 		}
-		pulses[id] = telemetry.Pulse{At: sample.At, CPU: sample.CPU, Preempted: t.estimatePreempted(waited, sample.Throttled)}
+		pulses[id] = telemetry.Counters{At: sample.At, CPU: sample.CPU, Preempted: t.estimatePreempted(waited, sample.Throttled)}
 	}
 	return pulses, nil
 }

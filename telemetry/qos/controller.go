@@ -59,7 +59,7 @@ func New(cfg Config) *Controller {
 
 // Step processes the measurements of one window and returns the desired state of the revocable tasks. Windows should
 // arrive in time order. An out-of-order window is treated as if no time had passed since the previous one.
-func (c *Controller) Step(l Look) Decision {
+func (c *Controller) Step(l Sample) Decision {
 	c.ingest(&l)
 	var d Decision
 	c.prune(&l)
@@ -84,14 +84,14 @@ func (c *Controller) Step(l Look) Decision {
 }
 
 // ingest replaces impossible values in l and updates the smoothed CPU usage.
-func (c *Controller) ingest(l *Look) {
+func (c *Controller) ingest(l *Sample) {
 	if c.started {
 		l.At = max(l.At, c.last)
 	}
 	l.Capacity, l.System = sanitize(l.Capacity), sanitize(l.System)
-	l.Firm, l.Revocable = slices.Clone(l.Firm), slices.Clone(l.Revocable)
-	for i := range l.Firm {
-		l.Firm[i].CPUs = sanitize(l.Firm[i].CPUs)
+	l.NonRevocable, l.Revocable = slices.Clone(l.NonRevocable), slices.Clone(l.Revocable)
+	for i := range l.NonRevocable {
+		l.NonRevocable[i].CPUs = sanitize(l.NonRevocable[i].CPUs)
 	}
 	for i := range l.Revocable {
 		l.Revocable[i].CPUs, l.Revocable[i].Request = sanitize(l.Revocable[i].CPUs), sanitize(l.Revocable[i].Request)
@@ -101,7 +101,7 @@ func (c *Controller) ingest(l *Look) {
 		c.use, c.nonRevocableUse, c.started = l.revocableUse(), l.nonRevocableUse(), true
 		c.lastViolation, c.lastBadWindow, c.lastNonRevocable = l.At, l.At, l.At
 	}
-	if len(l.Firm) > 0 {
+	if len(l.NonRevocable) > 0 {
 		c.lastNonRevocable = l.At
 	}
 	c.use += rate * (l.revocableUse() - c.use)
@@ -110,7 +110,7 @@ func (c *Controller) ingest(l *Look) {
 }
 
 // prune deletes the state of tasks that no longer exist.
-func (c *Controller) prune(l *Look) {
+func (c *Controller) prune(l *Sample) {
 	there := make(map[string]bool, len(l.Revocable))
 	for _, r := range l.Revocable {
 		there[r.ID] = true
@@ -133,7 +133,7 @@ func (c *Controller) prune(l *Look) {
 }
 
 // escalate takes the next action against a violation, once the previous action has had time to take effect.
-func (c *Controller) escalate(l *Look, why *violation, d *Decision) {
+func (c *Controller) escalate(l *Sample, why *violation, d *Decision) {
 	since := l.At - c.violationStart
 	c.cause = why.task
 	switch {
@@ -157,7 +157,7 @@ func (c *Controller) escalate(l *Look, why *violation, d *Decision) {
 // beginViolation records the start of a violation. If it follows soon after a recovery action, the recovery delay
 // doubles. The ceiling is updated only by the first violation and by one that follows a quota increase, because the
 // usage of tasks that are still restricted does not show which quota is too high.
-func (c *Controller) beginViolation(l *Look) {
+func (c *Controller) beginViolation(l *Sample) {
 	if c.lastRecovery > 0 && l.At-c.lastRecovery < 3*c.recoveryDelay {
 		c.recoveryDelay = min(2*c.recoveryDelay, c.cfg.RecoverMax)
 	}
@@ -175,7 +175,7 @@ func (c *Controller) beginViolation(l *Look) {
 }
 
 // assignTargets divides the quota among the revocable tasks in proportion to their requests and fills in d.
-func (c *Controller) assignTargets(l *Look, d *Decision) {
+func (c *Controller) assignTargets(l *Sample, d *Decision) {
 	// Once the limit on total CPU usage is enforced, lower the quota if non-revocable usage has risen.
 	if room := max(c.availableCPUs(l), minTaskQuota*float64(len(l.Revocable))); c.level >= Tightened && room < .9*c.quota && l.At-c.lastAdjustment >= actionInterval {
 		c.quota, c.lastAdjustment = room, l.At
@@ -204,7 +204,7 @@ func (c *Controller) assignTargets(l *Look, d *Decision) {
 }
 
 // notEvicted returns the revocable tasks that are not being evicted, oldest first.
-func (c *Controller) notEvicted(l *Look) []Revocable {
+func (c *Controller) notEvicted(l *Sample) []Revocable {
 	var out []Revocable
 	for _, r := range l.Revocable {
 		if !c.evicted[r.ID] {
@@ -216,7 +216,7 @@ func (c *Controller) notEvicted(l *Look) []Revocable {
 }
 
 // running returns the tasks that use revocable CPUs and are neither frozen nor being evicted, oldest first.
-func (c *Controller) running(l *Look) []Revocable {
+func (c *Controller) running(l *Sample) []Revocable {
 	return slices.DeleteFunc(c.notEvicted(l), func(r Revocable) bool { return c.frozen[r.ID] || r.MemOnly })
 }
 

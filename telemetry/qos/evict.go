@@ -8,8 +8,8 @@ import (
 // evictFrozen evicts the youngest frozen tasks while the tasks' requests exceed the available CPUs, because they could
 // run on another machine. It evicts nothing if all tasks would fit again, or if the non-revocable task kept waiting
 // while they were frozen.
-func (c *Controller) evictFrozen(l *Look, d *Decision) {
-	if c.level != Freezing || len(l.Firm) == 0 || l.At-c.violationStart < c.cfg.EvictAfter || l.At-c.lastEviction < c.cfg.Cooldown || c.detector.waitsWhileIdle(c.cause) {
+func (c *Controller) evictFrozen(l *Sample, d *Decision) {
+	if c.level != Freezing || len(l.NonRevocable) == 0 || l.At-c.violationStart < c.cfg.EvictAfter || l.At-c.lastEviction < c.cfg.Cooldown || c.detector.waitsWhileIdle(c.cause) {
 		return
 	}
 	deficit := -c.availableCPUs(l)
@@ -29,7 +29,7 @@ func (c *Controller) evictFrozen(l *Look, d *Decision) {
 	}
 }
 
-func (c *Controller) evict(r Revocable, l *Look, d *Decision, a Action) {
+func (c *Controller) evict(r Revocable, l *Sample, d *Decision, a Action) {
 	c.evicted[r.ID], c.lastEviction = true, l.At
 	a.Kind, a.Task = Evict, r.ID
 	d.addAction(a)

@@ -2,7 +2,7 @@ package qos
 
 // freezeMore freezes the youngest running tasks. Successive calls freeze one task, then two more, then four more, and
 // so on.
-func (c *Controller) freezeMore(l *Look, d *Decision, why *violation) {
+func (c *Controller) freezeMore(l *Sample, d *Decision, why *violation) {
 	c.lastAction = l.At
 	for n := len(c.frozen) + 1; n > 0; n-- {
 		running := c.running(l)

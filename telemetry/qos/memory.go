@@ -16,7 +16,7 @@ type memoryDetector struct {
 
 // observe returns the number of bytes by which usage exceeds the threshold, once it has done so for Config.Bad
 // consecutive windows. critical is true if usage is more than halfway from the threshold to the total memory.
-func (m *memoryDetector) observe(l *Look) (excess uint64, critical bool) {
+func (m *memoryDetector) observe(l *Sample) (excess uint64, critical bool) {
 	if l.MemTotal == 0 {
 		return 0, false
 	}
@@ -32,7 +32,7 @@ func (m *memoryDetector) observe(l *Look) (excess uint64, critical bool) {
 }
 
 // memoryPressure evicts the youngest revocable tasks if memory usage is too high. Freezing them would not free memory.
-func (c *Controller) memoryPressure(l *Look, d *Decision) {
+func (c *Controller) memoryPressure(l *Sample, d *Decision) {
 	excess, critical := c.memory.observe(l)
 	cooldown := c.cfg.Cooldown
 	if critical {

@@ -17,7 +17,7 @@ const minCeiling = 1. / 4
 const ceilingPause = 4
 
 // recover gradually undoes the controller's actions, one at a time and in reverse order.
-func (c *Controller) recover(l *Look, d *Decision) {
+func (c *Controller) recover(l *Sample, d *Decision) {
 	if c.level == Calm && !c.withhold {
 		return
 	}
@@ -51,7 +51,7 @@ func (c *Controller) resume(d *Decision, why string) {
 }
 
 // releaseAll lifts all restrictions immediately. It is called when no non-revocable task is left to protect.
-func (c *Controller) releaseAll(l *Look, d *Decision) {
+func (c *Controller) releaseAll(l *Sample, d *Decision) {
 	const why = "no non-revocable tasks remain"
 	for _, r := range c.notEvicted(l) {
 		if c.frozen[r.ID] {
@@ -70,7 +70,7 @@ func (c *Controller) releaseAll(l *Look, d *Decision) {
 // thaw resumes the oldest frozen tasks, at most one more than the number already running. It stops when the available
 // CPUs would cover less than half of the requests of the running and resumed tasks. The remaining tasks stay frozen and
 // may be evicted. The capacity check is skipped if freezing did not help the non-revocable task.
-func (c *Controller) thaw(l *Look, d *Decision, why string) {
+func (c *Controller) thaw(l *Sample, d *Decision, why string) {
 	running := c.running(l)
 	asked, room := 0., 2*c.availableCPUs(l)
 	for _, r := range running {
@@ -96,7 +96,7 @@ func (c *Controller) thaw(l *Look, d *Decision, why string) {
 
 // relax raises the quota. It pauses just below the ceiling, the usage that caused the violation, for ceilingPause times
 // the recovery delay before it tries a higher quota.
-func (c *Controller) relax(l *Look, d *Decision, why string) {
+func (c *Controller) relax(l *Sample, d *Decision, why string) {
 	to, rest := max(c.quota*growthFactor, c.quota+max(minGrowth*c.initialUse, .05)), .9*c.ceiling
 	switch {
 	case to > rest && c.quota < rest:

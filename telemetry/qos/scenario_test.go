@@ -42,7 +42,7 @@ func TestScenarios(t *testing.T) {
 
 // machine is the simulated machine of a scenario.
 type machine struct {
-	look    Look
+	sample  Sample
 	demand  map[string]float64 // CPUs that each revocable task would use without a limit
 	c       *Controller
 	targets map[string]Target
@@ -51,7 +51,7 @@ type machine struct {
 
 func play(t *testing.T, text string) string {
 	m := &machine{c: New(Config{}), demand: map[string]float64{}, targets: map[string]Target{}}
-	m.look.Window = 100 * time.Millisecond
+	m.sample.Window = 100 * time.Millisecond
 	for scan := bufio.NewScanner(strings.NewReader(text)); scan.Scan(); {
 		line := scan.Text()
 		if strings.HasPrefix(line, ">") || strings.HasPrefix(line, "#") || line == "" {
@@ -83,26 +83,26 @@ func (m *machine) do(f []string) error {
 	}
 	switch f[0] {
 	case "machine":
-		set(args, "cpus", &m.look.Capacity)
-		set(args, "system", &m.look.System)
-		setMB(args, "mem", &m.look.MemTotal)
-		setMB(args, "used", &m.look.MemUsed)
+		set(args, "cpus", &m.sample.Capacity)
+		set(args, "system", &m.sample.System)
+		setMB(args, "mem", &m.sample.MemTotal)
+		setMB(args, "used", &m.sample.MemUsed)
 	case "firm":
-		i := slices.IndexFunc(m.look.Firm, func(x Firm) bool { return x.ID == name })
+		i := slices.IndexFunc(m.sample.NonRevocable, func(x NonRevocable) bool { return x.ID == name })
 		if i < 0 {
-			m.look.Firm, i = append(m.look.Firm, Firm{ID: name}), len(m.look.Firm)
+			m.sample.NonRevocable, i = append(m.sample.NonRevocable, NonRevocable{ID: name}), len(m.sample.NonRevocable)
 		}
-		set(args, "cpus", &m.look.Firm[i].CPUs)
+		set(args, "cpus", &m.sample.NonRevocable[i].CPUs)
 		if v, ok := args["waits"]; ok {
-			m.look.Firm[i].Waited = time.Duration(v * float64(time.Millisecond))
+			m.sample.NonRevocable[i].Waited = time.Duration(v * float64(time.Millisecond))
 		}
 	case "revocable":
-		i := slices.IndexFunc(m.look.Revocable, func(x Revocable) bool { return x.ID == name })
+		i := slices.IndexFunc(m.sample.Revocable, func(x Revocable) bool { return x.ID == name })
 		if i < 0 {
-			i = len(m.look.Revocable)
-			m.look.Revocable = append(m.look.Revocable, Revocable{ID: name, Order: uint64(i + 1)})
+			i = len(m.sample.Revocable)
+			m.sample.Revocable = append(m.sample.Revocable, Revocable{ID: name, Order: uint64(i + 1)})
 		}
-		r := &m.look.Revocable[i]
+		r := &m.sample.Revocable[i]
 		set(args, "request", &r.Request)
 		setMB(args, "mem", &r.Mem)
 		if v, ok := args["wants"]; ok {
@@ -112,18 +112,18 @@ func (m *machine) do(f []string) error {
 		m.remove(name)
 	case "pass":
 		d, err := time.ParseDuration(f[1])
-		m.look.At += d
+		m.sample.At += d
 		return err
 	case "back":
 		d, err := time.ParseDuration(f[1])
-		m.look.At -= d
+		m.sample.At -= d
 		return err
 	case "run":
 		d, err := time.ParseDuration(f[1])
 		if err != nil {
 			return err
 		}
-		for end := m.look.At + d; m.look.At < end; {
+		for end := m.sample.At + d; m.sample.At < end; {
 			m.window()
 		}
 		m.status()
@@ -146,15 +146,15 @@ func setMB(args map[string]float64, key string, to *uint64) {
 }
 
 func (m *machine) remove(name string) {
-	m.look.Revocable = slices.DeleteFunc(m.look.Revocable, func(r Revocable) bool { return r.ID == name })
-	m.look.Firm = slices.DeleteFunc(m.look.Firm, func(r Firm) bool { return r.ID == name })
+	m.sample.Revocable = slices.DeleteFunc(m.sample.Revocable, func(r Revocable) bool { return r.ID == name })
+	m.sample.NonRevocable = slices.DeleteFunc(m.sample.NonRevocable, func(r NonRevocable) bool { return r.ID == name })
 }
 
 // window simulates one window, in which the revocable tasks follow the previous decision.
 func (m *machine) window() {
-	m.look.At += m.look.Window
-	for i := range m.look.Revocable {
-		r := &m.look.Revocable[i]
+	m.sample.At += m.sample.Window
+	for i := range m.sample.Revocable {
+		r := &m.sample.Revocable[i]
 		r.CPUs = m.demand[r.ID]
 		if t, ok := m.targets[r.ID]; ok {
 			r.CPUs = min(r.CPUs, t.CPUs)
@@ -163,9 +163,9 @@ func (m *machine) window() {
 			}
 		}
 	}
-	d := m.c.Step(m.look)
+	d := m.c.Step(m.sample)
 	for _, a := range d.Actions {
-		fmt.Fprintf(&m.out, "%6s %s", m.look.At.Round(time.Millisecond), a.Kind)
+		fmt.Fprintf(&m.out, "%6s %s", m.sample.At.Round(time.Millisecond), a.Kind)
 		if a.Task != "" {
 			fmt.Fprintf(&m.out, " %s", a.Task)
 		}
@@ -175,9 +175,9 @@ func (m *machine) window() {
 	for _, t := range d.Targets {
 		m.targets[t.ID] = t
 		if t.Evict {
-			for _, r := range m.look.Revocable {
+			for _, r := range m.sample.Revocable {
 				if r.ID == t.ID {
-					m.look.MemUsed -= min(m.look.MemUsed, r.Mem)
+					m.sample.MemUsed -= min(m.sample.MemUsed, r.Mem)
 				}
 			}
 			m.remove(t.ID)
@@ -186,11 +186,11 @@ func (m *machine) window() {
 }
 
 func (m *machine) status() {
-	fmt.Fprintf(&m.out, "%6s %s, quota %s", m.look.At.Round(time.Millisecond), m.c.level, cpus(m.c.quota))
+	fmt.Fprintf(&m.out, "%6s %s, quota %s", m.sample.At.Round(time.Millisecond), m.c.level, cpus(m.c.quota))
 	if m.c.withhold {
 		fmt.Fprint(&m.out, ", offers withheld")
 	}
-	for _, r := range m.look.Revocable {
+	for _, r := range m.sample.Revocable {
 		t := m.targets[r.ID]
 		fmt.Fprintf(&m.out, "; %s %s", r.ID, cpus(t.CPUs))
 		if t.Frozen {

@@ -22,9 +22,9 @@ type plant struct {
 	at          time.Duration
 }
 
-func (p *plant) window() Look {
+func (p *plant) window() Sample {
 	p.at += 100 * time.Millisecond
-	l := Look{At: p.at, Window: 100 * time.Millisecond, Capacity: p.capacity, System: .05 + .05*p.rand.Float64(), MemTotal: 1 << 33}
+	l := Sample{At: p.at, Window: 100 * time.Millisecond, Capacity: p.capacity, System: .05 + .05*p.rand.Float64(), MemTotal: 1 << 33}
 	used := 0.
 	var left []Revocable
 	for _, r := range p.tasks {
@@ -51,7 +51,7 @@ func (p *plant) window() Look {
 	if p.rand.Float64() < .02 {
 		wait += 10 * p.rand.Float64() // a burst unrelated to revocable tasks
 	}
-	l.Firm = []Firm{{ID: "web", CPUs: firm, Waited: time.Duration(wait * float64(time.Millisecond))}}
+	l.NonRevocable = []NonRevocable{{ID: "web", CPUs: firm, Waited: time.Duration(wait * float64(time.Millisecond))}}
 	l.Revocable = append(l.Revocable, p.tasks...)
 	return l
 }
@@ -91,7 +91,7 @@ func TestNoisyPlantSettles(t *testing.T) {
 					}
 					windows++
 					used += l.revocableUse()
-					if l.Firm[0].Waited > 2*time.Millisecond {
+					if l.NonRevocable[0].Waited > 2*time.Millisecond {
 						bad++
 					}
 					if d.Quota != before {
@@ -135,7 +135,7 @@ func TestSwingingLoadIsFollowed(t *testing.T) {
 		l := p.window()
 		p.apply(c.Step(l))
 		windows++
-		if l.Firm[0].Waited > 2*time.Millisecond {
+		if l.NonRevocable[0].Waited > 2*time.Millisecond {
 			bad++
 		}
 	}
@@ -180,7 +180,7 @@ func TestRecoveryIsBounded(t *testing.T) {
 		c := New(Config{})
 		step := func(waited time.Duration) {
 			l := p.window()
-			l.Firm[0].Waited = waited
+			l.NonRevocable[0].Waited = waited
 			p.apply(c.Step(l))
 		}
 		for p.at < 10*time.Minute {
@@ -212,7 +212,7 @@ func TestManyFrozenTasksAreThawedQuickly(t *testing.T) {
 	c := New(Config{})
 	step := func(waited time.Duration) {
 		l := p.window()
-		l.Firm[0].Waited = waited
+		l.NonRevocable[0].Waited = waited
 		p.apply(c.Step(l))
 	}
 	for len(c.frozen) < len(p.tasks) && p.at < time.Minute {

@@ -6,7 +6,7 @@ import (
 )
 
 // throttle lowers the combined quota of the revocable tasks and stops revocable offers.
-func (c *Controller) throttle(to float64, l *Look, d *Decision, why *violation) {
+func (c *Controller) throttle(to float64, l *Sample, d *Decision, why *violation) {
 	if !c.withhold {
 		c.withhold = true
 		d.addAction(Action{Kind: Withhold, Cause: why.task, Reason: why.String() + "; revocable offers are paused"})
@@ -28,6 +28,6 @@ func formatPreviousQuota(quota float64) string {
 
 // availableCPUs returns the CPUs left for revocable tasks after subtracting all other usage from Config.Share of the
 // machine.
-func (c *Controller) availableCPUs(l *Look) float64 {
+func (c *Controller) availableCPUs(l *Sample) float64 {
 	return max(c.cfg.Share*l.Capacity-c.nonRevocableUse, 0)
 }

@@ -5,20 +5,20 @@ import (
 	"time"
 )
 
-// Look holds the measurements of one time window.
-type Look struct {
-	At        time.Duration // end of the window, on a monotonic clock
-	Window    time.Duration // length of the window
-	Capacity  float64       // number of CPUs in the machine
-	System    float64       // CPUs used by processes that are not tasks
-	MemTotal  uint64        // total memory of the machine, in bytes
-	MemUsed   uint64        // bytes that cannot be reclaimed immediately
-	Firm      []Firm
-	Revocable []Revocable
+// Sample holds the measurements of one time window.
+type Sample struct {
+	At           time.Duration // end of the window, on a monotonic clock
+	Window       time.Duration // length of the window
+	Capacity     float64       // number of CPUs in the machine
+	System       float64       // CPUs used by processes that are not tasks
+	MemTotal     uint64        // total memory of the machine, in bytes
+	MemUsed      uint64        // bytes that cannot be reclaimed immediately
+	NonRevocable []NonRevocable
+	Revocable    []Revocable
 }
 
-// Firm holds the measurements of a non-revocable task, whose resources are guaranteed.
-type Firm struct {
+// NonRevocable holds the measurements of a non-revocable task, whose resources are guaranteed.
+type NonRevocable struct {
 	ID     string
 	Name   string        // display name [ID]
 	CPUs   float64       // CPUs used during the window
@@ -56,7 +56,7 @@ type Decision struct {
 	Level    Level
 	Withhold bool     // because of CPU contention, offer no revocable resources beyond those in use
 	Quota    float64  // combined CPU limit of all revocable tasks; +Inf means no limit
-	Targets  []Target // one per revocable task, in the order of the Look; MemOnly tasks appear only if evicted
+	Targets  []Target // one per revocable task, in the order of the Sample; MemOnly tasks appear only if evicted
 	Actions  []Action // changes made in this step
 	Violated bool     // a non-revocable task is waiting too long for CPUs, whatever the cause
 }
@@ -94,15 +94,15 @@ type Action struct {
 }
 
 // nonRevocableUse returns the CPUs used by non-revocable tasks and by the system.
-func (l *Look) nonRevocableUse() float64 {
+func (l *Sample) nonRevocableUse() float64 {
 	sum := l.System
-	for _, f := range l.Firm {
+	for _, f := range l.NonRevocable {
 		sum += f.CPUs
 	}
 	return sum
 }
 
-func (l *Look) revocableUse() float64 {
+func (l *Sample) revocableUse() float64 {
 	sum := 0.
 	for _, r := range l.Revocable {
 		sum += r.CPUs
@@ -111,7 +111,7 @@ func (l *Look) revocableUse() float64 {
 }
 
 // per100 scales a wait to a window of 100 ms.
-func (l *Look) per100(d time.Duration) time.Duration {
+func (l *Sample) per100(d time.Duration) time.Duration {
 	if l.Window <= 0 {
 		return 0
 	}

@@ -46,7 +46,7 @@ func (c *violation) String() string {
 }
 
 // observe processes one window. It returns the worst violation, if any, and whether the window was bad for any task.
-func (s *violationDetector) observe(l *Look) (worst *violation, bad bool) {
+func (s *violationDetector) observe(l *Sample) (worst *violation, bad bool) {
 	if l.At-s.last > maxWindowGap {
 		for _, f := range s.tasks {
 			f.windows = f.windows[:0]
@@ -54,7 +54,7 @@ func (s *violationDetector) observe(l *Look) (worst *violation, bad bool) {
 	}
 	s.last = l.At
 	idle := l.revocableUse() < idleUse*l.Capacity
-	for _, firm := range l.Firm {
+	for _, firm := range l.NonRevocable {
 		f := s.tasks[firm.ID]
 		if f == nil {
 			f = &taskWaits{}

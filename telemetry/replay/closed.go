@@ -17,7 +17,7 @@ type Loop struct {
 	Estimator string `json:"estimator"`
 	Parameter string `json:"parameter,omitempty"`
 	// Overloads is the fraction of machine steps in which total demand exceeded the allocation, before evictions.
-	Overloads Figure `json:"overloads"`
+	Overloads Estimate `json:"overloads"`
 	// ExcessP50 and ExcessP99 are percentiles of the excess demand in those steps, as a fraction of the allocation.
 	ExcessP50 float64 `json:"excess_p50"`
 	ExcessP99 float64 `json:"excess_p99"`
@@ -25,8 +25,8 @@ type Loop struct {
 	Evictions float64 `json:"evictions"`
 	// Goodput is the CPU time of completed revocable tasks, as a fraction of the CPU time allocated to non-revocable
 	// tasks. Lost is the same measure for evicted tasks.
-	Goodput Figure  `json:"goodput"`
-	Lost    float64 `json:"lost"`
+	Goodput Estimate `json:"goodput"`
+	Lost    float64  `json:"lost"`
 }
 
 // Title returns the trace's name followed by its file names.

@@ -79,7 +79,7 @@ func readFile(name string) (*Trace, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !t.tells() {
+	if !t.hasUsage() {
 		return nil, errors.New("the trace contains no usage or no allocations")
 	}
 	if _, err := io.Copy(sum, f); err != nil { // hash any bytes that the parser did not read

@@ -63,7 +63,7 @@ func openLoop(ctx context.Context, t *Trace, cfg Config, list []candidate) (*jud
 		if w.idle() {
 			return nil, fmt.Errorf("trace %s: none of its tasks fits on a machine of %g CPUs", t.Name, p.withDefaults().Cores)
 		}
-		j.shape = Shape{Tasks: len(t.Tasks), Machines: len(w.machines), Unplaced: j.shape.Unplaced + w.unplaced, Steps: w.steps, Recorded: t.Placed() && !p.Anew}
+		j.shape = Shape{Tasks: len(t.Tasks), Machines: len(w.machines), Unplaced: j.shape.Unplaced + w.unplaced, Steps: w.steps, Recorded: t.Placed() && !p.IgnoreNodes}
 		if err := j.replay(ctx, w, cfg, list); err != nil {
 			return nil, err
 		}

@@ -316,7 +316,7 @@ func TestCandidatesIncludeDaemonEstimators(t *testing.T) {
 	}
 }
 
-// A trace that records nodes is replayed on those nodes, unless Placement.Anew is set.
+// A trace that records nodes is replayed on those nodes, unless Placement.IgnoreNodes is set.
 func TestReplayUsesRecordedPlacement(t *testing.T) {
 	var text strings.Builder
 	text.WriteString("task,node,time,cpu_used,cpu_limit\n")
@@ -340,7 +340,7 @@ func TestReplayUsesRecordedPlacement(t *testing.T) {
 	if len(w.machines[0]) != 2 || len(w.machines[1]) != 1 || w.machines[1][0].task.Name != "b@n2" {
 		t.Errorf("%+v", w.machines)
 	}
-	if w := place(trace, Placement{Anew: true}); len(w.machines) != 1 {
+	if w := place(trace, Placement{IgnoreNodes: true}); len(w.machines) != 1 {
 		t.Errorf("got %d machines with synthetic placement, want 1", len(w.machines))
 	}
 	trace.Tasks[2].Node = ""

@@ -27,9 +27,9 @@ type Group struct {
 	Rows      []Row    `json:"rows"`
 	// OverTuned is the learned estimator's savings minus those of the classical estimator and parameter that performed
 	// best in the tuning period. OverHindsight compares with the best one in the evaluation period.
-	OverTuned     Figure  `json:"over_tuned"`
-	OverHindsight Figure  `json:"over_hindsight"`
-	Curves        []Curve `json:"curves,omitempty"`
+	OverTuned     Estimate `json:"over_tuned"`
+	OverHindsight Estimate `json:"over_hindsight"`
+	Curves        []Curve  `json:"curves,omitempty"`
 }
 
 // Title returns the group's name. It includes the file names, to distinguish two months of the same data set.
@@ -48,13 +48,13 @@ func title(trace, resource string, files []File) string {
 
 // Row holds the results for one estimator.
 type Row struct {
-	Estimator   string  `json:"estimator"`
-	Parameter   string  `json:"parameter,omitempty"`
-	Savings     Figure  `json:"savings"`
-	Violations  Figure  `json:"violations"`
-	SeverityP50 float64 `json:"severity_p50"` // median shortfall of underestimates, as a fraction of the peak
-	SeverityP99 float64 `json:"severity_p99"`
-	Best        string  `json:"best,omitempty"` // "tuned" or "hindsight" if this is the best classical estimator by that criterion
+	Estimator   string   `json:"estimator"`
+	Parameter   string   `json:"parameter,omitempty"`
+	Savings     Estimate `json:"savings"`
+	Violations  Estimate `json:"violations"`
+	SeverityP50 float64  `json:"severity_p50"` // median shortfall of underestimates, as a fraction of the peak
+	SeverityP99 float64  `json:"severity_p99"`
+	Best        string   `json:"best,omitempty"` // "tuned" or "hindsight" if this is the best classical estimator by that criterion
 }
 
 // Curve shows the trade-off between savings and violations across a family's parameters.
@@ -231,11 +231,11 @@ func (v view) row(c int) Row {
 }
 
 // over returns the difference in savings between two candidates on the same machines.
-func (v view) over(one, other int) Figure {
+func (v view) over(one, other int) Estimate {
 	return v.bootstrap([]int{one, other}, func(b []block) float64 { return b[0].savings() - b[1].savings() })
 }
 
-func (v view) bootstrap(list []int, figure func([]block) float64) Figure {
+func (v view) bootstrap(list []int, figure func([]block) float64) Estimate {
 	groups := make([][][]block, len(v.groups))
 	for i, g := range v.groups {
 		for _, c := range list {

@@ -73,8 +73,8 @@ func (t *tally) total() block {
 	return sum
 }
 
-// Figure is a value with its 95% bootstrap confidence interval.
-type Figure struct {
+// Estimate is a value with its 95% bootstrap confidence interval.
+type Estimate struct {
 	Value float64 `json:"value"`
 	Low   float64 `json:"low"`
 	High  float64 `json:"high"`
@@ -86,7 +86,7 @@ const resamples = 1000
 // bootstrap computes a statistic over groups of machines, and estimates its confidence interval by resampling machines
 // with replacement. Each resample draws only as many machines from a group as a single seed has, because all seeds
 // place the same tasks and are therefore not independent.
-func bootstrap(groups [][][]block, seeds int, figure func(sums [][]block) float64) Figure {
+func bootstrap(groups [][][]block, seeds int, figure func(sums [][]block) float64) Estimate {
 	r := rand.New(rand.NewPCG(1, 95))
 	sums := make([][]block, len(groups)) // sums by group, then by candidate
 	for g := range groups {
@@ -108,7 +108,7 @@ func bootstrap(groups [][][]block, seeds int, figure func(sums [][]block) float6
 		}
 		return figure(sums)
 	}
-	out := Figure{Value: all(nil, 1)}
+	out := Estimate{Value: all(nil, 1)}
 	drawn := make([]float64, resamples)
 	for i := range drawn {
 		drawn[i] = all(r.IntN, seeds)

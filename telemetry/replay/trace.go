@@ -53,8 +53,8 @@ func (t *Task) Len() int {
 	return n
 }
 
-// tells reports whether any task has both a positive limit and a usage sample for the trace's first resource.
-func (t *Trace) tells() bool {
+// hasUsage reports whether any task has both a positive limit and a usage sample for the trace's first resource.
+func (t *Trace) hasUsage() bool {
 	k := t.Kinds[0]
 	return slices.ContainsFunc(t.Tasks, func(task Task) bool {
 		return task.Limit[k] > 0 && slices.ContainsFunc(task.Used[k], func(v float32) bool { return v >= 0 })

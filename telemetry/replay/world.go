@@ -12,14 +12,14 @@ import (
 )
 
 // Placement configures the synthetic assignment of tasks to machines. It is ignored for a trace that records the node
-// of every task, unless Anew is set.
+// of every task, unless IgnoreNodes is set.
 type Placement struct {
-	Anew     bool          // ignore the nodes recorded in the trace
-	Machines int           // number of machines [enough for the peak allocation]
-	Cores    float64       // cores per machine [48]
-	Lasting  float64       // fraction of tasks that run for their whole series [0.5]
-	Lifetime time.Duration // mean lifetime of the other tasks, whose series then continues as a newly placed task [72h]
-	Seed     uint64
+	IgnoreNodes bool          // ignore the nodes recorded in the trace
+	Machines    int           // number of machines [enough for the peak allocation]
+	Cores       float64       // cores per machine [48]
+	Lasting     float64       // fraction of tasks that run for their whole series [0.5]
+	Lifetime    time.Duration // mean lifetime of the other tasks, whose series then continues as a newly placed task [72h]
+	Seed        uint64
 }
 
 // Defaults for Placement.Lifetime and for the prediction horizon.
@@ -66,7 +66,7 @@ type world struct {
 
 // place splits the series of a trace into runs, and assigns each run to a machine with enough unallocated CPUs.
 func place(t *Trace, p Placement) *world {
-	if t.Placed() && !p.Anew {
+	if t.Placed() && !p.IgnoreNodes {
 		return recorded(t)
 	}
 	p = p.withDefaults()

@@ -14,18 +14,18 @@ type Callbacks struct {
 	current *call // the callback that the thread is running
 	entered bool
 	ended   bool          // no more callbacks are accepted
-	over    chan struct{} // closed when the thread has run the last callback
+	done    chan struct{} // closed when the thread has run the last callback
 }
 
 // call is a queued callback and its result.
 type call struct {
 	block []byte
-	made  chan struct{} // closed when the callback has returned or was dropped
+	done  chan struct{} // closed when the callback has returned or was dropped
 	ok    bool          // the callback returned without an exception; valid once made is closed
 }
 
 func newCallbacks() *Callbacks {
-	c := &Callbacks{over: make(chan struct{})}
+	c := &Callbacks{done: make(chan struct{})}
 	c.changed.L = &c.mu
 	return c
 }
@@ -46,14 +46,14 @@ func (c *Callbacks) Next(threw bool) []byte {
 	defer c.mu.Unlock()
 	if c.current != nil {
 		c.current.ok = !threw
-		close(c.current.made)
+		close(c.current.done)
 		c.current = nil
 	}
 	for len(c.waiting) == 0 && !c.ended {
 		c.changed.Wait()
 	}
 	if len(c.waiting) == 0 {
-		close(c.over)
+		close(c.done)
 		return nil
 	}
 	c.current = c.waiting[0]
@@ -65,9 +65,9 @@ func (c *Callbacks) Next(threw bool) []byte {
 func (c *Callbacks) enqueue(cb *callback) *call {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	made := &call{block: cb.block(), made: make(chan struct{})}
+	made := &call{block: cb.block(), done: make(chan struct{})}
 	if c.ended {
-		close(made.made)
+		close(made.done)
 		return made
 	}
 	c.waiting = append(c.waiting, made)
@@ -78,7 +78,7 @@ func (c *Callbacks) enqueue(cb *callback) *call {
 // wait blocks until the callback has run, and reports whether it returned without an exception.
 func (c *call) wait(ctx context.Context) bool {
 	select {
-	case <-c.made:
+	case <-c.done:
 		return c.ok
 	case <-ctx.Done():
 		return false
@@ -94,11 +94,11 @@ func (c *Callbacks) close(last *callback) {
 	}
 	c.ended = true
 	for _, w := range c.waiting {
-		close(w.made)
+		close(w.done)
 	}
 	c.waiting = nil
 	if last != nil {
-		c.waiting = []*call{{block: last.block(), made: make(chan struct{})}}
+		c.waiting = []*call{{block: last.block(), done: make(chan struct{})}}
 	}
 	c.changed.Signal()
 }

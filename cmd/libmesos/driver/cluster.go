@@ -25,9 +25,9 @@ type clusterStore struct {
 	legacySpace string // space without the chroot; "" if there is no chroot
 	warned      atomic.Bool
 
-	mu    sync.Mutex
-	nodes []*client.Client // known nodes; the first is in use
-	asked *client.Client   // the node that was last queried for the list of nodes
+	mu          sync.Mutex
+	nodes       []*client.Client // known nodes; the first is in use
+	lastQueried *client.Client   // the node that was last queried for the list of nodes
 }
 
 // newClusterStore creates a store from the arguments of ZooKeeperState or LogState. It supports only the digest
@@ -118,8 +118,8 @@ func isUnsupported(err error) bool {
 // discoverNodes fetches the list of other nodes, once each time the node in use changes.
 func (s *clusterStore) discoverNodes(ctx context.Context, node *client.Client) {
 	s.mu.Lock()
-	known := s.asked == node
-	s.asked = node
+	known := s.lastQueried == node
+	s.lastQueried = node
 	s.mu.Unlock()
 	if known {
 		return

@@ -90,7 +90,7 @@ func (l *lifecycle) join() Status {
 	if l.currentStatus() == NotStarted {
 		return NotStarted
 	}
-	<-l.callbacks.over
+	<-l.callbacks.done
 	return l.currentStatus()
 }
 

@@ -34,20 +34,20 @@ func TestExecutorResendsStatusUpdates(t *testing.T) {
 	d.Call("start", nil)
 	next[*executor.Call](t, n.opened)
 	n.send(registered(), &executor.Event{Type: executor.Event_LAUNCH.Enum(), Launch: &executor.Event_Launch{Task: task()}})
-	j.hears("registered ExecutorInfo FrameworkInfo SlaveInfo", "launchTask TaskInfo")
+	j.expectCallbacks("registered ExecutorInfo FrameworkInfo SlaveInfo", "launchTask TaskInfo")
 	status := next[*executor.Call](t, n.calls).GetUpdate().GetStatus()
 	if status.GetSource() != mesos.TaskStatus_SOURCE_EXECUTOR || len(status.GetUuid()) != 16 || status.GetAgentId().GetValue() != "a" || status.GetTimestamp() == 0 {
 		t.Errorf("told %v", status)
 	}
 
 	n.hangUp()
-	j.hears("disconnected")
+	j.expectCallbacks("disconnected")
 	again := next[*executor.Call](t, n.opened).GetSubscribe()
 	if len(again.GetUnacknowledgedTasks()) != 1 || len(again.GetUnacknowledgedUpdates()) != 1 {
 		t.Errorf("unexpected second SUBSCRIBE call: %v", again)
 	}
 	n.send(registered())
-	j.hears("reregistered SlaveInfo")
+	j.expectCallbacks("reregistered SlaveInfo")
 	stopped := make(chan Status)
 	go func() { stopped <- d.Call("stop", nil) }()
 	n.send(&executor.Event{Type: executor.Event_ACKNOWLEDGED.Enum(), Acknowledged: &executor.Event_Acknowledged{TaskId: id("t"), Uuid: status.GetUuid()}})
@@ -65,7 +65,7 @@ func TestExecutorShutsDown(t *testing.T) {
 	d.Call("start", nil)
 	next[*executor.Call](t, n.opened)
 	n.send(registered(), &executor.Event{Type: executor.Event_SHUTDOWN.Enum()})
-	j.hears("registered", "shutdown", "")
+	j.expectCallbacks("registered", "shutdown", "")
 	if s := d.Call("join", nil); s != Aborted {
 		t.Errorf("joined: %d", s)
 	}
@@ -78,5 +78,5 @@ func TestExecutorFailsWithoutAgent(t *testing.T) {
 	if s := d.Call("start", nil); s != Aborted {
 		t.Errorf("started: %d", s)
 	}
-	j.hears("error an executor must be started by its agent", "")
+	j.expectCallbacks("error an executor must be started by its agent", "")
 }

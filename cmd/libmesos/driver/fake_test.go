@@ -23,13 +23,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-const patience = 20 * time.Second
+const testTimeout = 20 * time.Second
 
 // java is a fake of the callback thread in java.c.
 type java struct {
-	t     *testing.T
-	heard chan string // "method class…"
-	act   func(method string) (threw bool)
+	t         *testing.T
+	callbacks chan string // "method class…"
+	act       func(method string) (threw bool)
 }
 
 func watch(t *testing.T, o Object, act func(string) bool) *java {
@@ -38,7 +38,7 @@ func watch(t *testing.T, o Object, act func(string) bool) *java {
 		t.Fatal("a callback thread is already running")
 	}
 	go func() {
-		defer close(j.heard)
+		defer close(j.callbacks)
 		threw := false
 		for {
 			block := o.Callbacks().Next(threw)
@@ -48,7 +48,7 @@ func watch(t *testing.T, o Object, act func(string) bool) *java {
 			text := describe(block)
 			method, _, _ := strings.Cut(text, " ")
 			threw = j.act != nil && j.act(method)
-			j.heard <- text
+			j.callbacks <- text
 		}
 	}()
 	return j
@@ -73,15 +73,15 @@ func describe(block []byte) string {
 	return text
 }
 
-func (j *java) hears(want ...string) {
+func (j *java) expectCallbacks(want ...string) {
 	j.t.Helper()
 	for _, w := range want {
 		select {
-		case got := <-j.heard:
+		case got := <-j.callbacks:
 			if !strings.HasPrefix(got, w) || w == "" && got != "" {
 				j.t.Fatalf("heard %q, want %q", got, w)
 			}
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			j.t.Fatalf("heard nothing, want %q", w)
 		}
 	}
@@ -175,7 +175,7 @@ func next[M any](t *testing.T, from chan proto.Message) M {
 	select {
 	case m := <-from:
 		return m.(M)
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("timed out waiting for a call")
 		panic("unreachable")
 	}

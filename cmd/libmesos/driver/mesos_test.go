@@ -21,16 +21,16 @@ func TestV1MesosForwardsCallsAndEvents(t *testing.T) {
 	m := New("V1Mesos", parameters(t, nil, n.url))
 	t.Cleanup(m.Close)
 	j := watch(t, m, nil)
-	j.hears("connected")
+	j.expectCallbacks("connected")
 	info := &mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("n")}
 	m.Call("send", parameters(t, subscribe(info)))
 	next[*scheduler.Call](t, n.opened)
 	n.send(subscribed())
-	j.hears("received Event")
+	j.expectCallbacks("received Event")
 	m.Call("send", parameters(t, &scheduler.Call{Type: scheduler.Call_REVIVE.Enum(), FrameworkId: framework}))
-	j.hears("received Event") // the event is an ERROR
+	j.expectCallbacks("received Event") // the event is an ERROR
 	m.Call("reconnect", nil)
-	j.hears("disconnected", "connected")
+	j.expectCallbacks("disconnected", "connected")
 	n.hangUp()
 }
 
@@ -41,22 +41,22 @@ func TestV0MesosKeepsFrameworkInfoAndID(t *testing.T) {
 	t.Cleanup(m.Close)
 	j := watch(t, m, nil)
 	for _, known := range []string{"", "f-0"} {
-		j.hears("connected")
+		j.expectCallbacks("connected")
 		m.Call("send", parameters(t, subscribe(&mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("said")})))
 		if c := next[*scheduler.Call](t, n.opened); c.GetFrameworkId().GetValue() != known || c.GetSubscribe().GetFrameworkInfo().GetName() != "made" {
 			t.Errorf("unexpected SUBSCRIBE call: %v", c)
 		}
 		n.send(subscribed())
-		j.hears("received Event")
+		j.expectCallbacks("received Event")
 		n.hangUp()
-		j.hears("disconnected")
+		j.expectCallbacks("disconnected")
 	}
 }
 
 func TestV1MesosReportsInvalidMasterAsEvent(t *testing.T) {
 	m := New("V1Mesos", parameters(t, nil, "local"))
 	j := watch(t, m, nil)
-	j.hears("connected", "received Event")
+	j.expectCallbacks("connected", "received Event")
 	m.Close()
-	j.hears("")
+	j.expectCallbacks("")
 }

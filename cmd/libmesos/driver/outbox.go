@@ -13,14 +13,16 @@ import (
 // outbox is the ordered queue of an executor's calls. It keeps a message until it is sent, and a status update until
 // the agent acknowledges it.
 type outbox struct {
-	mu    sync.Mutex
-	calls []*queuedCall
-	tasks []*mesos.TaskInfo // tasks without an acknowledged status update
-	news  chan struct{}     // signalled when there may be a call to send
-	gone  chan struct{}     // signalled when a call is removed
+	mu      sync.Mutex
+	calls   []*queuedCall
+	tasks   []*mesos.TaskInfo // tasks without an acknowledged status update
+	added   chan struct{}     // signalled when there may be a call to send
+	removed chan struct{}     // signalled when a call is removed
 }
 
-func newOutbox() *outbox { return &outbox{news: make(chan struct{}, 1), gone: make(chan struct{}, 1)} }
+func newOutbox() *outbox {
+	return &outbox{added: make(chan struct{}, 1), removed: make(chan struct{}, 1)}
+}
 
 type queuedCall struct {
 	call *executor.Call
@@ -38,7 +40,7 @@ func (o *outbox) add(call *executor.Call) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.calls = append(o.calls, &queuedCall{call: call})
-	wake(o.news)
+	wake(o.added)
 }
 
 func (o *outbox) launched(task *mesos.TaskInfo) {
@@ -60,7 +62,7 @@ func (o *outbox) next(ctx context.Context) *executor.Call {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-o.news:
+		case <-o.added:
 		}
 	}
 }
@@ -74,7 +76,7 @@ func (o *outbox) markSent(call *executor.Call, refused bool) {
 	case i < 0: // already acknowledged
 	case refused || call.GetType() == executor.Call_MESSAGE:
 		o.calls = slices.Delete(o.calls, i, i+1)
-		wake(o.gone)
+		wake(o.removed)
 	default:
 		o.calls[i].sent = true
 	}
@@ -85,7 +87,7 @@ func (o *outbox) acknowledged(a *executor.Event_Acknowledged) {
 	defer o.mu.Unlock()
 	o.calls = slices.DeleteFunc(o.calls, func(l *queuedCall) bool { return bytes.Equal(l.call.GetUpdate().GetStatus().GetUuid(), a.GetUuid()) })
 	o.tasks = slices.DeleteFunc(o.tasks, func(t *mesos.TaskInfo) bool { return t.GetTaskId().GetValue() == a.GetTaskId().GetValue() })
-	wake(o.gone)
+	wake(o.removed)
 }
 
 // waitEmpty blocks until the outbox is empty or ctx is done.
@@ -100,7 +102,7 @@ func (o *outbox) waitEmpty(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-o.gone:
+		case <-o.removed:
 		}
 	}
 }

@@ -22,7 +22,7 @@ type schedulerDriver struct {
 	lifecycle
 	log        *slog.Logger
 	info       *mesos.FrameworkInfo
-	problem    error // error in the constructor's arguments
+	initErr    error // error in the constructor's arguments
 	master     string
 	credential *mesos.Credential
 	suppressed []string
@@ -52,7 +52,7 @@ func newScheduler(fields Parameters) *schedulerDriver {
 	credential, worse := message(fields, 2, &mesos.Credential{})
 	fillDefaults(info)
 	return &schedulerDriver{
-		lifecycle: newLifecycle(), log: logger(slog.LevelInfo), info: info, problem: errors.Join(bad, worse), master: fields.string(1), credential: credential,
+		lifecycle: newLifecycle(), log: logger(slog.LevelInfo), info: info, initErr: errors.Join(bad, worse), master: fields.string(1), credential: credential,
 		explicit: len(fields[3]) > 0 && !fields.bool(3), old: len(fields[3]) == 0, suppressed: fields.strings(4),
 		queue: make(chan *job, maxJobs),
 	}
@@ -96,7 +96,7 @@ func (d *schedulerDriver) start() Status {
 		return was
 	}
 	nodes, err := clients(d.master, d.credential)
-	if err = errors.Join(d.problem, err); err != nil {
+	if err = errors.Join(d.initErr, err); err != nil {
 		return d.abort(d.failure(err))
 	}
 	go d.send()

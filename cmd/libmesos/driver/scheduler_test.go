@@ -72,12 +72,12 @@ func TestSchedulerRunsTaskAndStops(t *testing.T) {
 		t.Errorf("wrong user or missing host name in SUBSCRIBE: %v", f)
 	}
 	n.send(subscribed(), offer())
-	j.hears("registered FrameworkID MasterInfo", "resourceOffers Offer")
+	j.expectCallbacks("registered FrameworkID MasterInfo", "resourceOffers Offer")
 	if a := next[*scheduler.Call](t, n.calls).GetAccept(); len(launched(&scheduler.Call{Accept: a})) != 1 || a.GetFilters().GetRefuseSeconds() != 5 {
 		t.Errorf("accepted %v", a)
 	}
 	n.send(update(mesos.TaskState_TASK_FINISHED))
-	j.hears("statusUpdate TaskStatus")
+	j.expectCallbacks("statusUpdate TaskStatus")
 	if a := next[*scheduler.Call](t, n.calls); a.GetType() != scheduler.Call_ACKNOWLEDGE {
 		t.Errorf("got %v after the status update, want ACKNOWLEDGE", a)
 	}
@@ -101,7 +101,7 @@ func TestSchedulerReregistersAfterDisconnect(t *testing.T) {
 	d, j := driverOf(t, n, true, nil)
 	next[*scheduler.Call](t, n.opened)
 	n.send(subscribed())
-	j.hears("registered")
+	j.expectCallbacks("registered")
 	hold := make(chan struct{})
 	j.act = func(method string) bool {
 		if method == "disconnected" {
@@ -115,12 +115,12 @@ func TestSchedulerReregistersAfterDisconnect(t *testing.T) {
 	}
 	n.hangUp()
 	close(hold)
-	j.hears("disconnected", "statusUpdate TaskStatus")
+	j.expectCallbacks("disconnected", "statusUpdate TaskStatus")
 	if c := next[*scheduler.Call](t, n.opened); c.GetFrameworkId().GetValue() != "f-0" {
 		t.Errorf("resubscribed with the wrong framework ID: %v", c.GetFrameworkId())
 	}
 	n.send(subscribed())
-	j.hears("reregistered MasterInfo")
+	j.expectCallbacks("reregistered MasterInfo")
 	if c := next[*scheduler.Call](t, n.calls); c.GetType() != scheduler.Call_REVIVE {
 		t.Errorf("kept: %v", c)
 	}
@@ -139,7 +139,7 @@ func TestCallbackExceptionAbortsDriver(t *testing.T) {
 	d, j := driverOf(t, n, true, func(_ *schedulerDriver, method string) bool { return method == "statusUpdate" })
 	next[*scheduler.Call](t, n.opened)
 	n.send(subscribed(), offer(), update(mesos.TaskState_TASK_RUNNING), update(mesos.TaskState_TASK_FINISHED))
-	j.hears("registered", "resourceOffers", "statusUpdate", "")
+	j.expectCallbacks("registered", "resourceOffers", "statusUpdate", "")
 	if s := d.Call("join", nil); s != Aborted {
 		t.Errorf("joined: %d", s)
 	}
@@ -170,7 +170,7 @@ func TestSchedulerAcknowledgesExplicitly(t *testing.T) {
 	d, j := driverOf(t, n, false, nil)
 	next[*scheduler.Call](t, n.opened)
 	n.send(subscribed(), update(mesos.TaskState_TASK_RUNNING), offer())
-	j.hears("registered", "statusUpdate", "resourceOffers")
+	j.expectCallbacks("registered", "statusUpdate", "resourceOffers")
 	d.Call("acknowledgeStatusUpdate", parameters(t, &mesos.TaskStatus{TaskId: id("t"), State: mesos.TaskState_TASK_LOST.Enum()}))
 	d.Call("acknowledgeStatusUpdate", parameters(t, update(mesos.TaskState_TASK_RUNNING).GetUpdate().GetStatus()))
 	for range 2 {
@@ -186,7 +186,7 @@ func TestSchedulerPassesErrorTextUnchanged(t *testing.T) {
 	d, j := driverOf(t, n, true, nil)
 	next[*scheduler.Call](t, n.opened)
 	n.send(&scheduler.Event{Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: proto.String("Framework has been removed")}})
-	if got := <-j.heard; got != "error Framework has been removed" {
+	if got := <-j.callbacks; got != "error Framework has been removed" {
 		t.Errorf("heard %q", got)
 	}
 	if s := d.Call("join", nil); s != Aborted {
@@ -200,7 +200,7 @@ func TestSchedulerReportsInvalidMaster(t *testing.T) {
 	if s := d.Call("start", nil); s != Aborted {
 		t.Errorf("started: %d", s)
 	}
-	j.hears("error masters \"file:///nowhere\"", "")
+	j.expectCallbacks("error masters \"file:///nowhere\"", "")
 	d.Close()
 }
 

@@ -14,10 +14,10 @@ import (
 
 // State implements org.apache.mesos.state.AbstractState, a store of versioned variables.
 type State struct {
-	store  store
-	ctx    context.Context // scopes all operations; Java callers cannot pass a context
-	cancel context.CancelFunc
-	asked  sync.WaitGroup
+	store    store
+	ctx      context.Context // scopes all operations; Java callers cannot pass a context
+	cancel   context.CancelFunc
+	inFlight sync.WaitGroup
 }
 
 // store is a storage backend for variables. Its methods retry until ctx is done or the error is permanent.
@@ -50,7 +50,7 @@ func NewState(class string, p Parameters) *State {
 func (s *State) Close() {
 	s.cancel()
 	go func() { // do not block Java's finalizer
-		s.asked.Wait()
+		s.inFlight.Wait()
 		if err := s.store.close(); err != nil {
 			logger(slog.LevelWarn).Warn("failed to close state storage", "err", err)
 		}
@@ -61,7 +61,7 @@ func (s *State) Close() {
 type Answer struct {
 	stop      context.CancelFunc
 	complete  sync.Once
-	there     chan struct{} // closed once the fields block and cancelled are set
+	ready     chan struct{} // closed once the fields block and cancelled are set
 	block     []byte
 	cancelled bool
 }
@@ -69,8 +69,8 @@ type Answer struct {
 // Ask starts the operation for the named native method.
 func (s *State) Ask(method string, p Parameters) *Answer {
 	ctx, stop := context.WithCancel(s.ctx)
-	a := &Answer{stop: stop, there: make(chan struct{})}
-	s.asked.Go(func() {
+	a := &Answer{stop: stop, ready: make(chan struct{})}
+	s.inFlight.Go(func() {
 		defer stop()
 		var out callback // only its items are used
 		if err := s.do(ctx, method, p, &out); err != nil {
@@ -86,7 +86,7 @@ func (s *State) Ask(method string, p Parameters) *Answer {
 func (a *Answer) set(block []byte, cancelled bool) (first bool) {
 	a.complete.Do(func() {
 		a.block, a.cancelled, first = block, cancelled, true
-		close(a.there)
+		close(a.ready)
 	})
 	return first
 }
@@ -106,18 +106,18 @@ func (a *Answer) Cancelled() bool { return a.Wait(0) != nil && a.cancelled }
 // Wait returns the result encoded for the C code, or nil on timeout. A negative wait means no timeout.
 func (a *Answer) Wait(wait time.Duration) []byte {
 	if wait < 0 {
-		<-a.there
+		<-a.ready
 		return a.block
 	}
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	select {
-	case <-a.there:
+	case <-a.ready:
 		return a.block
 	default:
 	}
 	select {
-	case <-a.there:
+	case <-a.ready:
 		return a.block
 	case <-timer.C:
 		return nil

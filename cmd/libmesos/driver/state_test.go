@@ -88,7 +88,7 @@ func TestStateTimeoutGrowsForLargeVariables(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.asked = s.nodes[0] // skip node discovery
+		s.lastQueried = s.nodes[0] // skip node discovery
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		_, err = s.call(ctx, func(ctx context.Context, _ *client.Client) error {
@@ -143,6 +143,6 @@ func TestCancelCompletesAndStopsAnOperation(t *testing.T) {
 		if finished.Cancel() || finished.Cancelled() {
 			t.Error("a finished operation was cancelled")
 		}
-		s.asked.Wait() // deadlocks if the fetch is still running
+		s.inFlight.Wait() // deadlocks if the fetch is still running
 	})
 }

@@ -55,7 +55,7 @@ func caRotateCommand() *cobra.Command {
 	c := ask.Command("rotate", "Rotate the CA key that signs member certificates", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var v admin.AuthorityView
 		seconds := overlap.Seconds()
-		if err := nodes.SendJSON(c.Context(), http.MethodPost, authorityPath+"/rotate", admin.RotateOrder{Overlap: &seconds}, &v); err != nil {
+		if err := nodes.SendJSON(c.Context(), http.MethodPost, authorityPath+"/rotate", admin.RotateRequest{Overlap: &seconds}, &v); err != nil {
 			return err
 		}
 		return showAuthority(c, v)

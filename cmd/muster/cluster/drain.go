@@ -157,7 +157,7 @@ func waitDrained(c *cobra.Command, nodes *client.Client, t resolve.Target, gone 
 
 // drainState returns the agent's drain state and its number of remaining tasks.
 func drainState(ctx context.Context, nodes *client.Client, t resolve.Target, gone bool) (agentResult, error) {
-	s := newAgentResult(resolve.Away, t)
+	s := newAgentResult(resolve.Unreachable, t)
 	r, err := nodes.Get(ctx, master.Call_GET_STATE)
 	if err != nil {
 		return s, err

@@ -44,7 +44,7 @@ or with --gone.`,
 				return err
 			}
 			defer unlock()
-			kept, err := recovery.ReadKept(cfg)
+			kept, err := recovery.ReadStoredState(cfg)
 			if errors.Is(err, consensus.ErrNoLog) {
 				return fmt.Errorf("%s: %w: run this command on a former voter or standby, or use `muster snapshot restore` on this node", cfg.Dir, err)
 			}
@@ -54,11 +54,11 @@ or with --gone.`,
 			if confirm != "" && confirm != kept.Cluster {
 				return fmt.Errorf("--confirm %s does not match the cluster name %q", confirm, kept.Cluster)
 			}
-			others, err := recovery.AskOthers(c.Context(), cfg, kept)
+			others, err := recovery.QueryOthers(c.Context(), cfg, kept)
 			if err != nil {
 				return err
 			}
-			verdict := others.Judge(kept)
+			verdict := others.CheckRecoverable(kept)
 			if confirm == "" {
 				return showKept(c, kept, others, verdict)
 			}
@@ -83,7 +83,7 @@ or with --gone.`,
 // requires the operator to confirm that they are gone, with --gone or at a prompt.
 func confirmGone(c *cobra.Command, cluster string, verdict error, gone bool) error {
 	switch {
-	case !errors.Is(verdict, recovery.ErrUnsure):
+	case !errors.Is(verdict, recovery.ErrMaybeAlive):
 		return verdict
 	case gone:
 		return nil
@@ -109,15 +109,15 @@ func lockStoppedNode(c *cobra.Command) (config.Config, func(), error) {
 
 // keptView is the output of `muster recover` without --confirm.
 type keptView struct {
-	*recovery.Kept
+	*recovery.StoredState
 	Others recovery.Others `json:"others"`
 }
 
-func showKept(c *cobra.Command, k *recovery.Kept, others recovery.Others, verdict error) error {
+func showKept(c *cobra.Command, k *recovery.StoredState, others recovery.Others, verdict error) error {
 	return output.Show(c, keptView{k, others}, func(out *output.Printer) {
 		out.Line("%s has the replicated state of cluster %q: term %d, index %d, epoch %d, %d agents.", k.Node, k.Cluster, k.Term, k.Index, k.Epoch, k.Agents)
 		out.Line("Last known voters: %s. Standbys: %s.", orNone(k.Voters), orNone(k.Standbys))
-		out.Line("Other voters that respond: %s. Daemon stopped: %s. Unresponsive: %s.", orNone(others.Answering), orNone(others.Stopped), orNone(others.Silent))
+		out.Line("Other voters that respond: %s. Daemon stopped: %s. Unresponsive: %s.", orNone(others.Answering), orNone(others.Stopped), orNone(others.Unresponsive))
 		if len(others.Unplaced) > 0 {
 			out.Line("Not contacted because their addresses are unknown: %s.", orNone(others.Unplaced))
 		}
@@ -125,7 +125,7 @@ func showKept(c *cobra.Command, k *recovery.Kept, others recovery.Others, verdic
 		out.Line("Nothing has been changed. If a majority of these voters can still come back, wait for them.")
 		how := fmt.Sprintf("muster recover%s --confirm %s", settings.SameNode(c), k.Cluster)
 		switch {
-		case errors.Is(verdict, recovery.ErrUnsure):
+		case errors.Is(verdict, recovery.ErrMaybeAlive):
 			out.Line("%s.", capital(verdict.Error()))
 			out.Line("Check those machines. If they are running, restore the network to them, and nothing is lost.")
 			out.Line("If they are permanently gone and no other node has a higher term or index, run:  %s --gone", how)

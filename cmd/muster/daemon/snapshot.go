@@ -222,8 +222,8 @@ stay removed.`,
 }
 
 func printRestored(out *output.Printer, c *cobra.Command, restored recovery.Restored) {
-	if len(restored.Silent) > 0 {
-		out.Line("Unreachable from this machine and assumed lost: %s.", orNone(restored.Silent))
+	if len(restored.Unresponsive) > 0 {
+		out.Line("Unreachable from this machine and assumed lost: %s.", orNone(restored.Unresponsive))
 		out.Line("If they are running and only this machine is cut off, do NOT start its daemon: when they reconnect, all changes made after the snapshot will be lost.")
 		out.Line("")
 	}
@@ -231,7 +231,7 @@ func printRestored(out *output.Printer, c *cobra.Command, restored recovery.Rest
 		out.Line("This machine is now a member of the cluster, as %s. It will look for remaining members at their last known addresses.", restored.New)
 		out.Line("To add nodes once it is running:  muster token create")
 	} else {
-		out.Line("Members that were removed after the snapshot and stay removed: %s.", orNone(restored.KeptOut))
+		out.Line("Members that were removed after the snapshot and stay removed: %s.", orNone(restored.Excluded))
 	}
 	if !restored.Tokens {
 		out.Line("This node has no Raft log, so tokens revoked or used up after the snapshot may be valid again. Check: muster token list")

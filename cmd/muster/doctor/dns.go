@@ -12,10 +12,10 @@ func examineDNS(c *cobra.Command, nodes *client.Client) []finding {
 	if err := nodes.GetJSON(c.Context(), "/metrics/snapshot", &metrics); err != nil {
 		return nil // the API check reports this error
 	}
-	return judgeDNS(metrics)
+	return evaluateDNS(metrics)
 }
 
-func judgeDNS(metrics map[string]float64) []finding {
+func evaluateDNS(metrics map[string]float64) []finding {
 	f := finding{Check: "dns", Verdict: warning}
 	switch listening, enabled := metrics["dns/listening"]; {
 	case !enabled:

@@ -17,7 +17,7 @@ func TestDoctorReportsDNSProblems(t *testing.T) {
 		{map[string]float64{"dns/listening": 1, "dns/upstream_servers": 0}, "no name server to forward to"},
 		{map[string]float64{"dns/listening": 1, "dns/upstream_servers": 1, "dns/upstream_failing": 1}, "responded"},
 	} {
-		if got := fmt.Sprint(judgeDNS(c.metrics)); !strings.Contains(got, c.want) {
+		if got := fmt.Sprint(evaluateDNS(c.metrics)); !strings.Contains(got, c.want) {
 			t.Errorf("%v: got %s, want %q", c.metrics, got, c.want)
 		}
 	}

@@ -80,7 +80,7 @@ The exit code is 1 if a check fails, and 0 if there are only warnings.`,
 func examine(c *cobra.Command, cfg config.Config) []finding {
 	disk := tryDisk(cfg.Dir)
 	if errors.Is(disk, errHangs) { // any check that reads the directory would hang too
-		return append([]finding{judgeDisk(cfg, disk)}, queryDaemon(c, cfg, 0)...)
+		return append([]finding{evaluateDisk(cfg, disk)}, queryDaemon(c, cfg, 0)...)
 	}
 	if !c.Flags().Changed("dir") {
 		cfg.Dir = dirOf(c, cfg)
@@ -88,7 +88,7 @@ func examine(c *cobra.Command, cfg config.Config) []finding {
 	found := examineMachine(cfg)
 	i := slices.IndexFunc(found, func(f finding) bool { return f.Check == "disk" })
 	if disk != nil && found[i].Verdict != trouble {
-		found[i] = judgeDisk(cfg, disk)
+		found[i] = evaluateDisk(cfg, disk)
 	}
 	if found[i].Verdict != trouble {
 		found = append(found, examineContainers(c.Context(), cfg)) // with a broken disk this check would fail too
@@ -190,19 +190,19 @@ func queryDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	found = append(found, examineSnapshots(c, nodes, cfg)...)
 	found = append(found, checkDuplicateNames(view.Nodes)...)
 	found = append(found, examineDNS(c, nodes)...)
-	found = append(found, judgeVersions(view.Nodes)...)
+	found = append(found, evaluateVersions(view.Nodes)...)
 	if view.Leader != "" {
 		var announced node.AnnouncedView
 		if err := nodes.GetJSON(c.Context(), ask.OfNode("/muster/v1/announced", string(view.Leader), nil), &announced); err == nil && announced.Place != "" { // older leaders do not report this
-			found = append(found, judgeAnnounced(announced))
+			found = append(found, evaluateAnnounced(announced))
 		}
 	}
 	return found
 }
 
-// judgeAnnounced checks that the leader is announced in ZooKeeper. A failure is only a warning, because the cluster
+// evaluateAnnounced checks that the leader is announced in ZooKeeper. A failure is only a warning, because the cluster
 // itself does not use ZooKeeper.
-func judgeAnnounced(a node.AnnouncedView) finding {
+func evaluateAnnounced(a node.AnnouncedView) finding {
 	f := finding{Check: "announce", Verdict: fine, What: fmt.Sprintf("%s is the leader at %s", a.Node, a.Place)}
 	if !a.Kept {
 		f.Verdict, f.What = warning, strings.TrimSuffix(fmt.Sprintf("%s is the leader but is not announced at %s: %s", a.Node, a.Place, a.Error), ": ")
@@ -219,17 +219,17 @@ func examineClocks(c *cobra.Command, nodes *client.Client, view peers.NodesView)
 	}
 	for _, n := range view.Nodes {
 		if n.Self {
-			return judgeClocks(n.Peer, all.Nodes)
+			return evaluateClocks(n.Peer, all.Nodes)
 		}
 	}
-	return judgeClocks("", all.Nodes)
+	return evaluateClocks("", all.Nodes)
 }
 
 // maxClockSkew is how far a clock may differ from the median. It allows for the responses arriving at different times.
 const maxClockSkew = 10 * time.Second
 
-// judgeClocks reports the clocks that differ from the median by more than maxClockSkew.
-func judgeClocks(self identity.PeerID, clocks []node.ClockView) finding {
+// evaluateClocks reports the clocks that differ from the median by more than maxClockSkew.
+func evaluateClocks(self identity.PeerID, clocks []node.ClockView) finding {
 	f := finding{Check: "clocks", Verdict: fine, What: "the clocks of all responding nodes agree"}
 	if len(clocks) < 2 {
 		f.What = "no other node to compare with"
@@ -308,8 +308,8 @@ func examineMembers(view peers.NodesView) finding {
 	return f
 }
 
-// judgeVersions reports the nodes that do not run the most common version. It returns nil if all run the same one.
-func judgeVersions(nodes []peers.NodeView) []finding {
+// evaluateVersions reports the nodes that do not run the most common version. It returns nil if all run the same one.
+func evaluateVersions(nodes []peers.NodeView) []finding {
 	by := map[string][]string{}
 	usual := ""
 	for _, n := range nodes {

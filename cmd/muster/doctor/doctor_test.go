@@ -24,7 +24,7 @@ func TestDoctorReportsClockSkew(t *testing.T) {
 		"another is ahead":          {[]node.ClockView{at("me", 0), at("b", time.Minute), at("c", 0)}, "the clock of b is 1m0s ahead of the others"},
 		"the other of two is ahead": {[]node.ClockView{at("b", time.Minute), at("me", 0)}, "the clock of b is 1m0s ahead of the others"},
 	} {
-		f := judgeClocks("me", c.clocks)
+		f := evaluateClocks("me", c.clocks)
 		if (f.Verdict == fine) != (c.want == "") || !strings.Contains(f.What, c.want) {
 			t.Errorf("%s: %s: %s", name, f.Verdict, f.What)
 		}
@@ -72,11 +72,11 @@ func TestDoctorDoesNotSuggestRecoveryWhenPartitioned(t *testing.T) {
 
 func TestDoctorWarnsAboutUnannouncedLeader(t *testing.T) {
 	a := node.AnnouncedView{Node: "n1", Place: "zk://a:2181/mesos", Error: "no server answers"}
-	if f := judgeAnnounced(a); f.Verdict != warning || f.What != "n1 is the leader but is not announced at zk://a:2181/mesos: no server answers" || f.Do == "" {
+	if f := evaluateAnnounced(a); f.Verdict != warning || f.What != "n1 is the leader but is not announced at zk://a:2181/mesos: no server answers" || f.Do == "" {
 		t.Errorf("%+v", f)
 	}
 	a.Kept = true
-	if f := judgeAnnounced(a); f.Verdict != fine || f.Do != "" {
+	if f := evaluateAnnounced(a); f.Verdict != fine || f.Do != "" {
 		t.Errorf("%+v", f)
 	}
 }
@@ -87,7 +87,7 @@ func TestDoctorReportsOverdueSnapshots(t *testing.T) {
 		oneDisk bool
 		want    verdict
 	}{{0, false, fine}, {10 * time.Second, false, fine}, {time.Hour, true, trouble}, {0, true, warning}} {
-		if f := judgeSnapshots(c.overdue, c.oneDisk); f.Verdict != c.want || (f.Do == "") != (c.want == fine) {
+		if f := evaluateSnapshots(c.overdue, c.oneDisk); f.Verdict != c.want || (f.Do == "") != (c.want == fine) {
 			t.Errorf("%v overdue: %+v", c.overdue, f)
 		}
 	}
@@ -95,10 +95,10 @@ func TestDoctorReportsOverdueSnapshots(t *testing.T) {
 
 func TestDoctorReportsMixedVersions(t *testing.T) {
 	nodes := []peers.NodeView{{Name: "a", Alive: true, Version: "2"}, {Name: "b", Alive: true, Version: "1"}, {Name: "c", Alive: true, Version: "2"}, {Name: "d", Version: "0"}}
-	if f := judgeVersions(nodes); len(f) != 1 || f[0].What != "b runs 1; most run 2" {
+	if f := evaluateVersions(nodes); len(f) != 1 || f[0].What != "b runs 1; most run 2" {
 		t.Errorf("%+v", f)
 	}
-	if f := judgeVersions(nodes[2:]); f != nil {
+	if f := evaluateVersions(nodes[2:]); f != nil {
 		t.Errorf("unexpected finding when all nodes run the same version: %+v", f)
 	}
 }

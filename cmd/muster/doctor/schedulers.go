@@ -27,12 +27,12 @@ func examineSchedulers(c *cobra.Command, nodes *client.Client) (found []finding)
 		return []finding{{Check: "schedulers", Verdict: warning, What: "not checked: " + err.Error()}}
 	}
 	for _, h := range view.Schedulers {
-		found = append(found, judgeScheduler(h)...)
+		found = append(found, evaluateScheduler(h)...)
 	}
 	return found
 }
 
-func judgeScheduler(h runner.Health) (found []finding) {
+func evaluateScheduler(h runner.Health) (found []finding) {
 	if h.SubscribeError != "" {
 		found = append(found, finding{
 			Check: h.Name, Verdict: trouble, What: "the scheduler cannot subscribe, so nothing starts: " + h.SubscribeError,

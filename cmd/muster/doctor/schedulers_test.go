@@ -20,7 +20,7 @@ func TestSchedulerProblemsAreReported(t *testing.T) {
 		{runner.Health{Crashes: 1, LastCrash: "long ago"}, warning, "long ago"},
 		{runner.Health{Quarantined: []driver.Problem{{ID: "/db", Reason: "bad role"}}}, trouble, "/db is quarantined: bad role"},
 	} {
-		found := judgeScheduler(c.health)
+		found := evaluateScheduler(c.health)
 		if len(found) != 1 || found[0].Verdict != c.verdict || !strings.Contains(found[0].What, c.text) {
 			t.Errorf("%+v: got %+v, want %s with %q", c.health, found, c.verdict, c.text)
 		}

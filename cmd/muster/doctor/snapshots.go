@@ -22,10 +22,10 @@ func examineSnapshots(c *cobra.Command, nodes *client.Client, cfg config.Config)
 	if !keeps {
 		return nil
 	}
-	return []finding{judgeSnapshots(time.Duration(overdue*float64(time.Second)), onOneDisk(cfg.Dir, cfg.SnapshotDir))}
+	return []finding{evaluateSnapshots(time.Duration(overdue*float64(time.Second)), onOneDisk(cfg.Dir, cfg.SnapshotDir))}
 }
 
-func judgeSnapshots(overdue time.Duration, oneDisk bool) finding {
+func evaluateSnapshots(overdue time.Duration, oneDisk bool) finding {
 	f := finding{Check: "snapshots", Verdict: fine, What: "snapshots are saved on schedule"}
 	switch {
 	case overdue > time.Minute:

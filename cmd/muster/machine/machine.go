@@ -122,7 +122,7 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	first := []isolate.Step{secret.Step{Dir: secret.Dir(cfg.SecretDir)}, images.Step(), gpu.Step{Driver: gpus}, fetcher}
 	steps = slices.Concat(first, steps)
 	spare := func(ctx context.Context, all bool) error {
-		fetcher.Forget()
+		fetcher.EvictAll()
 		if all {
 			return images.PruneUnretained(ctx)
 		}

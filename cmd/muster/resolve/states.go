@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// Away is the state of a node whose agent is not registered.
-	Away = "unreachable"
+	// Unreachable is the state of a node whose agent is not registered.
+	Unreachable = "unreachable"
 	// Awaited is the state of an agent that is in the replicated state but has not re-registered with the leader.
 	Awaited = "awaited"
 	// AwaitedLabel is how tables show the state Awaited.
@@ -86,7 +86,7 @@ func AgentStates(c *cobra.Command, nodes *client.Client, view peers.NodesView) (
 		case n.AgentID == "" && n.Hostname == "": // the connected node runs a version that does not report agents
 			return ""
 		}
-		return Away
+		return Unreachable
 	}, nil
 }
 

@@ -65,7 +65,7 @@ generated from --seed.`,
 	f.Float64Var(&s.cfg.Placement.Cores, "cores", 48, "CPUs per machine")
 	f.Float64Var(&s.cfg.Placement.Lasting, "lasting", 0.5, "fraction of tasks that run for their whole time series")
 	f.Var((*setting.Span)(&s.cfg.Placement.Lifetime), "lifetime", "mean lifetime of the other tasks")
-	f.BoolVar(&s.cfg.Placement.Anew, "anew", false, "generate machines and placement even if the trace names the node of each task")
+	f.BoolVar(&s.cfg.Placement.IgnoreNodes, "anew", false, "generate machines and placement even if the trace names the node of each task")
 	f.Uint64Var(&s.cfg.Placement.Seed, "seed", 1, "random seed for the placement")
 	f.IntVar(&s.cfg.Runs, "runs", 1, "number of placements to replay, with consecutive seeds")
 	f.Var((*setting.Span)(&s.cfg.Estimate.Horizon), "horizon", "how far ahead the peak is predicted")
@@ -186,7 +186,7 @@ func printSimulation(out *output.Printer, r *replay.Report) {
 }
 
 // points formats a difference in savings, and its confidence interval, in percentage points.
-func points(d replay.Figure) string {
+func points(d replay.Estimate) string {
 	if d.Value < 0 {
 		return fmt.Sprintf("%.1f points less (%.1f to %.1f)", -100*d.Value, -100*d.High, -100*d.Low)
 	}

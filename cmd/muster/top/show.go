@@ -20,7 +20,7 @@ func clipRows(length, most int) (shown int, more string) {
 
 // show prints the node and task tables in at most the given number of lines. Zero means no limit.
 func (u *Use) show(out *output.Printer, lines int) {
-	nodes, tasks, away := len(u.Nodes), len(u.Tasks), len(u.Away)
+	nodes, tasks, away := len(u.Nodes), len(u.Tasks), len(u.Unreachable)
 	if lines > 0 {
 		away = min(away, max(2, lines/4))
 		room := max(2, lines-3-away) // lines left after two headers and a blank line
@@ -31,7 +31,7 @@ func (u *Use) show(out *output.Printer, lines int) {
 	var rows [][]string
 	for _, n := range u.Nodes[:shown] {
 		rows = append(rows, []string{
-			n.Node, strconv.Itoa(n.Tasks), cpus(n.CPUs), cpus(n.CPUsGiven), cpus(n.CPUsTotal), humanize.IBytes(n.Mem), humanize.IBytes(n.MemGiven), humanize.IBytes(n.MemTotal),
+			n.Node, strconv.Itoa(n.Tasks), cpus(n.CPUs), cpus(n.CPUsAllocated), cpus(n.CPUsTotal), humanize.IBytes(n.Mem), humanize.IBytes(n.MemAllocated), humanize.IBytes(n.MemTotal),
 		})
 	}
 	out.Table([]string{"NODE", "TASKS", "CPUS USED", "ALLOCATED", "OF", "MEM USED", "ALLOCATED", "OF"}, rows)
@@ -42,15 +42,15 @@ func (u *Use) show(out *output.Printer, lines int) {
 	shown, more = clipRows(len(u.Tasks), tasks)
 	rows = nil
 	for _, t := range u.Tasks[:shown] {
-		rows = append(rows, []string{t.Task, t.Node, cpus(t.CPUs), cpus(t.CPUsGiven), humanize.IBytes(t.Mem), humanize.IBytes(t.MemGiven), t.Framework})
+		rows = append(rows, []string{t.Task, t.Node, cpus(t.CPUs), cpus(t.CPUsAllocated), humanize.IBytes(t.Mem), humanize.IBytes(t.MemAllocated), t.Framework})
 	}
 	out.Spare("FRAMEWORK")
 	out.Table([]string{"TASK", "NODE", "CPUS USED", "ALLOCATED", "MEM USED", "ALLOCATED", "FRAMEWORK"}, rows)
 	if more != "" {
 		out.Line("%s", more)
 	}
-	shown, more = clipRows(len(u.Away), away)
-	for _, a := range u.Away[:shown] {
+	shown, more = clipRows(len(u.Unreachable), away)
+	for _, a := range u.Unreachable[:shown] {
 		out.Line("%s", a.Reason)
 	}
 	if more != "" {

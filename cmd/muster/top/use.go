@@ -19,33 +19,33 @@ import (
 
 // Use is a snapshot of the cluster's resource usage. It omits the tasks of unresponsive nodes.
 type Use struct {
-	Cluster string         `json:"cluster"`
-	Nodes   []NodeUse      `json:"nodes"`
-	Tasks   []TaskUse      `json:"tasks"`
-	Away    []peers.Absent `json:"away"`
+	Cluster     string         `json:"cluster"`
+	Nodes       []NodeUse      `json:"nodes"`
+	Tasks       []TaskUse      `json:"tasks"`
+	Unreachable []peers.Absent `json:"away"`
 }
 
 // NodeUse is the usage, allocation and capacity of a node.
 type NodeUse struct {
-	Node      string  `json:"node"`
-	Tasks     int     `json:"tasks"`
-	CPUs      float64 `json:"cpus"` // average over the last few seconds
-	CPUsGiven float64 `json:"cpus_allocated"`
-	CPUsTotal float64 `json:"cpus_total"`
-	Mem       uint64  `json:"mem_bytes"`
-	MemGiven  uint64  `json:"mem_allocated_bytes"`
-	MemTotal  uint64  `json:"mem_total_bytes"`
+	Node          string  `json:"node"`
+	Tasks         int     `json:"tasks"`
+	CPUs          float64 `json:"cpus"` // average over the last few seconds
+	CPUsAllocated float64 `json:"cpus_allocated"`
+	CPUsTotal     float64 `json:"cpus_total"`
+	Mem           uint64  `json:"mem_bytes"`
+	MemAllocated  uint64  `json:"mem_allocated_bytes"`
+	MemTotal      uint64  `json:"mem_total_bytes"`
 }
 
 // TaskUse is the usage and allocation of a task or pod.
 type TaskUse struct {
-	Task      string  `json:"task_id"`
-	Framework string  `json:"framework_id"`
-	Node      string  `json:"node"`
-	CPUs      float64 `json:"cpus"`
-	CPUsGiven float64 `json:"cpus_allocated"`
-	Mem       uint64  `json:"mem_bytes"`
-	MemGiven  uint64  `json:"mem_allocated_bytes"`
+	Task          string  `json:"task_id"`
+	Framework     string  `json:"framework_id"`
+	Node          string  `json:"node"`
+	CPUs          float64 `json:"cpus"`
+	CPUsAllocated float64 `json:"cpus_allocated"`
+	Mem           uint64  `json:"mem_bytes"`
+	MemAllocated  uint64  `json:"mem_allocated_bytes"`
 }
 
 // fetchUsage gets task usage from all nodes, and agent resources from the leader if there is one.
@@ -66,7 +66,7 @@ func fetchUsage(ctx context.Context, nodes *client.Client) (*Use, error) {
 }
 
 func aggregateUsage(members peers.NodesView, usage peers.Everyone[node.UsageView], agents *master.Response_GetAgents) *Use {
-	u := &Use{Cluster: members.Cluster, Nodes: []NodeUse{}, Tasks: []TaskUse{}, Away: usage.Away}
+	u := &Use{Cluster: members.Cluster, Nodes: []NodeUse{}, Tasks: []TaskUse{}, Unreachable: usage.Away}
 	of := map[string]*master.Response_GetAgents_Agent{}
 	for _, a := range agents.GetAgents() {
 		of[a.GetAgentInfo().GetId().GetValue()] = a
@@ -84,7 +84,7 @@ func aggregateUsage(members peers.NodesView, usage peers.Everyone[node.UsageView
 			n.Mem += t.MemWorkingSet
 			u.Tasks = append(u.Tasks, TaskUse{
 				Task: t.TaskID, Framework: t.FrameworkID, Node: v.Node,
-				CPUs: t.CPUs, CPUsGiven: t.CPUsAllocated, Mem: t.MemWorkingSet, MemGiven: t.MemAllocated,
+				CPUs: t.CPUs, CPUsAllocated: t.CPUsAllocated, Mem: t.MemWorkingSet, MemAllocated: t.MemAllocated,
 			})
 		}
 	}
@@ -97,7 +97,7 @@ func aggregateUsage(members peers.NodesView, usage peers.Everyone[node.UsageView
 		if a := of[m.AgentID]; a != nil {
 			total, given := output.Scalars(a.GetTotalResources()), output.Scalars(a.GetAllocatedResources())
 			n.CPUsTotal, n.MemTotal = total["cpus"], uint64(total["mem"])<<20
-			n.CPUsGiven, n.MemGiven = given["cpus"], uint64(given["mem"])<<20
+			n.CPUsAllocated, n.MemAllocated = given["cpus"], uint64(given["mem"])<<20
 		}
 		u.Nodes = append(u.Nodes, n)
 	}

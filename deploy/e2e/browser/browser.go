@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// patience is the timeout for a page to show the expected content.
-const patience = 3 * time.Minute
+// timeout is the timeout for a page to show the expected content.
+const timeout = 3 * time.Minute
 
 // Browser controls one browser window.
 type Browser struct {
@@ -88,7 +88,7 @@ func (b *Browser) Close() error {
 	_ = b.call(http.MethodDelete, "", nil, nil) // try a graceful exit before killing it
 	err := b.kill()
 	_ = b.driver.Wait() // it was killed
-	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(timeout); ; time.Sleep(50 * time.Millisecond) {
 		gone := os.RemoveAll(b.dir) // a browser process may still be writing there
 		if gone == nil || time.Now().After(end) {
 			return errors.Join(err, gone)
@@ -171,7 +171,7 @@ func (b *Browser) Busy() (time.Duration, error) {
 
 // until runs a script until it returns something other than false.
 func (b *Browser) until(what, script string, args ...any) error {
-	for end := time.Now().Add(patience); ; {
+	for end := time.Now().Add(timeout); ; {
 		var ok bool
 		if err := b.Run(script, &ok, args...); err != nil {
 			return fmt.Errorf("%s: %w", what, err)
@@ -181,7 +181,7 @@ func (b *Browser) until(what, script string, args ...any) error {
 		}
 		if time.Now().After(end) {
 			text, _ := b.Text() // only used in the error message
-			return fmt.Errorf("%s: timed out after %v; page text:\n%s", what, patience, text)
+			return fmt.Errorf("%s: timed out after %v; page text:\n%s", what, timeout, text)
 		}
 		select {
 		case <-b.ctx.Done():

@@ -33,13 +33,13 @@ type Cluster struct {
 	cfg     Config
 }
 
-// Patience is the timeout for any event that must happen. It is long because the machine may be busy; benchmarks, not
+// Timeout is the timeout for any event that must happen. It is long because the machine may be busy; benchmarks, not
 // tests, detect slowness.
-const Patience = 60 * time.Second
+const Timeout = 60 * time.Second
 
 const (
-	glance = 5 * time.Millisecond
-	atOnce = 8 // number of daemons to start before waiting for the cluster to settle
+	glance     = 5 * time.Millisecond
+	startBatch = 8 // number of daemons to start before waiting for the cluster to settle
 )
 
 // ErrLeft indicates that cleanup failed. The cluster's directory may still contain mounts.
@@ -94,7 +94,7 @@ func (c *Cluster) found(ctx context.Context) error {
 		return err
 	}
 	for i, d := range c.Daemons[1:] {
-		if i%atOnce == atOnce-1 { // start in batches, because daemons that start together on one machine starve each other
+		if i%startBatch == startBatch-1 { // start in batches, because daemons that start together on one machine starve each other
 			if _, err := c.Settled(ctx); err != nil {
 				return err
 			}
@@ -115,7 +115,7 @@ func (c *Cluster) found(ctx context.Context) error {
 func (c *Cluster) Settled(ctx context.Context) (leader *Daemon, err error) {
 	var lacks string
 	err = Await(ctx, "the cluster to settle", func() bool {
-		leader, lacks = c.look(ctx)
+		leader, lacks = c.checkSettled(ctx)
 		return lacks == ""
 	})
 	if err != nil {
@@ -124,8 +124,8 @@ func (c *Cluster) Settled(ctx context.Context) (leader *Daemon, err error) {
 	return leader, nil
 }
 
-// look returns the leader and, if the cluster has not settled, a description of what is missing.
-func (c *Cluster) look(ctx context.Context) (leader *Daemon, lacks string) {
+// checkSettled returns the leader and, if the cluster has not settled, a description of what is missing.
+func (c *Cluster) checkSettled(ctx context.Context) (leader *Daemon, lacks string) {
 	if leader = c.agreed(ctx); leader == nil {
 		return nil, "a leader known to all nodes"
 	}
@@ -188,7 +188,7 @@ func (c *Cluster) Stop() error {
 	for _, d := range c.Daemons {
 		d.terminate()
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 2*Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*Timeout)
 	defer cancel()
 	for _, d := range c.Daemons {
 		if d.cmd == nil {
@@ -221,7 +221,7 @@ func (c *Cluster) Logs() error {
 // Await polls ok until it returns true, because polling is the only way to observe another process. It sleeps most of
 // the time to leave the CPU to that process.
 func Await(ctx context.Context, what string, ok func() bool) error {
-	return AwaitFor(ctx, Patience, what, ok)
+	return AwaitFor(ctx, Timeout, what, ok)
 }
 
 // AwaitFor is like Await with a custom timeout, for operations that are slow by design.
@@ -255,7 +255,7 @@ func Pause(ctx context.Context, d time.Duration) error {
 // Run runs a muster command to completion. A returned error includes the command's standard error.
 func Run(ctx context.Context, muster string, args ...string) ([]byte, error) {
 	var out, stderr bytes.Buffer
-	ctx, cancel := context.WithTimeout(ctx, 2*Patience)
+	ctx, cancel := context.WithTimeout(ctx, 2*Timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, muster, args...)
 	cmd.Stdout, cmd.Stderr = &out, &stderr

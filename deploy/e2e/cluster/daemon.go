@@ -132,7 +132,7 @@ func (d *Daemon) Stop() error {
 	select {
 	case <-d.done:
 		return nil
-	case <-time.After(Patience):
+	case <-time.After(Timeout):
 		return fmt.Errorf("%s did not stop", d.Name)
 	}
 }

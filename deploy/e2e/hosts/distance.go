@@ -41,15 +41,15 @@ func NewDistance(delay time.Duration, loss float64) *Distance {
 	return &Distance{delay: delay, loss: loss, sites: map[netip.Addr]*os.File{}, apart: map[[2]netip.Addr]time.Duration{}}
 }
 
-// Apart sets the one-way delay between two hosts.
-func (d *Distance) Apart(a, b netip.Addr, delay time.Duration) {
+// SetDelay sets the one-way delay between two hosts.
+func (d *Distance) SetDelay(a, b netip.Addr, delay time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.apart[[2]netip.Addr{a, b}], d.apart[[2]netip.Addr{b, a}] = delay, delay
 }
 
-// Thin limits each direction of each link to rate bytes per second.
-func (d *Distance) Thin(rate int) {
+// LimitRate limits each direction of each link to rate bytes per second.
+func (d *Distance) LimitRate(rate int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.rate = rate

@@ -22,7 +22,7 @@ type Host struct {
 // New creates an unconnected host and stores its namespace file in dir.
 func New(dir, name string) (*Host, error) {
 	h := &Host{Name: name, Namespace: filepath.Join(dir, name+".net")}
-	if err := netns.Make(h.Namespace, func() error { return Up("lo", "") }); err != nil {
+	if err := netns.Create(h.Namespace, func() error { return Up("lo", "") }); err != nil {
 		return nil, fmt.Errorf("host %s: %w", name, err)
 	}
 	return h, nil

@@ -20,7 +20,7 @@ func (v Violation) String() string { return v.Invariant + ": " + v.What }
 // counts are recorded.
 func All(records []history.Record) []Violation {
 	var out []Violation
-	for _, check := range []func([]history.Record) []Violation{tasks, Registry, leaders, loads, ends, volumes, jobRuns} {
+	for _, check := range []func([]history.Record) []Violation{tasks, Registry, leaders, checkOvercommit, checkExitsAndRecovery, volumes, jobRuns} {
 		out = append(out, check(records)...)
 	}
 	return out
@@ -48,8 +48,8 @@ func leaders(records []history.Record) (out []Violation) {
 	return out
 }
 
-// loads checks that no agent's resources are overcommitted (I2).
-func loads(records []history.Record) (out []Violation) {
+// checkOvercommit checks that no agent's resources are overcommitted (I2).
+func checkOvercommit(records []history.Record) (out []Violation) {
 	for _, r := range records {
 		l := r.Load
 		if l == nil {
@@ -65,9 +65,9 @@ func loads(records []history.Record) (out []Violation) {
 	return out
 }
 
-// ends checks that no daemon exited on its own unless its disk was full, and that the cluster recovered after the
+// checkExitsAndRecovery checks that no daemon exited on its own unless its disk was full, and that the cluster recovered after the
 // faults.
-func ends(records []history.Record) (out []Violation) {
+func checkExitsAndRecovery(records []history.Record) (out []Violation) {
 	for _, r := range records {
 		if d := r.Died; d != nil && !d.Full {
 			out = append(out, Violation{"daemons do not crash", fmt.Sprintf("at %v, node %d exited unexpectedly: %s", r.At, d.Node, d.Last)})

@@ -13,8 +13,8 @@ import (
 	"muster/deploy/faults/schedule"
 )
 
-// patience is the timeout for the linearizability check of one key.
-const patience = time.Minute
+// checkTimeout is the timeout for the linearizability check of one key.
+const checkTimeout = time.Minute
 
 // key is the model's state for one key: its current value and its value in the snapshot.
 type key struct{ value, saved int64 }
@@ -96,11 +96,11 @@ func Registry(records []history.Record) (out []Violation) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
 		keys[key] = append(keys[key], restores...)
-		switch porcupine.CheckOperationsTimeout(register, keys[key], patience) {
+		switch porcupine.CheckOperationsTimeout(register, keys[key], checkTimeout) {
 		case porcupine.Illegal:
 			out = append(out, Violation{"I4", fmt.Sprintf("%s: its %d operations are not linearizable: %s", key, len(keys[key]), describe(keys[key]))})
 		case porcupine.Unknown:
-			out = append(out, Violation{"I4", fmt.Sprintf("%s: the linearizability check of its %d operations timed out after %v", key, len(keys[key]), patience)})
+			out = append(out, Violation{"I4", fmt.Sprintf("%s: the linearizability check of its %d operations timed out after %v", key, len(keys[key]), checkTimeout)})
 		}
 	}
 	return out

@@ -25,12 +25,12 @@ const terminalRank = 5
 
 // life is the recorded history of one task.
 type life struct {
-	launch history.Launch
-	asked  bool // a kill was requested
-	told   []history.Status
-	run    history.Run
-	ended  time.Duration // when the framework received a terminal state; 0 if never
-	lost   bool          // all machines were lost during its lifetime
+	launch        history.Launch
+	killRequested bool // a kill was requested
+	statuses      []history.Status
+	run           history.Run
+	ended         time.Duration // when the framework received a terminal state; 0 if never
+	lost          bool          // all machines were lost during its lifetime
 }
 
 // lives groups the records by task.
@@ -48,10 +48,10 @@ func lives(records []history.Record) map[string]*life {
 		case r.Launch != nil:
 			of(r.Launch.Task).launch = *r.Launch
 		case r.Kill != nil:
-			of(r.Kill.Task).asked = true
+			of(r.Kill.Task).killRequested = true
 		case r.Status != nil:
 			l := of(r.Status.Task)
-			l.told = append(l.told, *r.Status)
+			l.statuses = append(l.statuses, *r.Status)
 			if r.Status.End && l.ended == 0 {
 				l.ended = r.At
 			}
@@ -77,17 +77,17 @@ func tasks(records []history.Record) (out []Violation) {
 			out = append(out, Violation{invariant, fmt.Sprintf("task %s: ", id) + fmt.Sprintf(format, args...) + fmt.Sprintf(" (launched on %s, ran %d times, reported states %v)",
 				l.launch.Host, l.run.Times, l.states())})
 		}
-		l.once(add)
+		l.checkRanOnce(add)
 		l.ordered(add)
 		if !l.lost { // the outcome of a lost task is unknown
-			l.endedAsTold(add)
+			l.checkTerminalState(add)
 		}
 	}
 	return out
 }
 
 func (l *life) states() (out []string) {
-	for _, s := range l.told {
+	for _, s := range l.statuses {
 		if s.Agent {
 			out = append(out, s.State)
 		} else {
@@ -99,8 +99,8 @@ func (l *life) states() (out []string) {
 
 type adder func(invariant, format string, args ...any)
 
-// once checks that a task never runs twice (I5).
-func (l *life) once(add adder) {
+// checkRanOnce checks that a task never runs twice (I5).
+func (l *life) checkRanOnce(add adder) {
 	if l.run.Times > 1 {
 		add("I5", "it ran twice")
 	}
@@ -110,7 +110,7 @@ func (l *life) once(add adder) {
 // state (I3).
 func (l *life) ordered(add adder) {
 	seen, newest, end := map[string]bool{}, 0, ""
-	for _, s := range l.told {
+	for _, s := range l.statuses {
 		if !s.Agent || s.UUID == "" || seen[s.UUID] {
 			continue
 		}
@@ -132,14 +132,14 @@ func (l *life) ordered(add adder) {
 	}
 }
 
-// endedAsTold checks that the framework receives the correct terminal state (I3, I5) for every task that was accepted
+// checkTerminalState checks that the framework receives the correct terminal state (I3, I5) for every task that was accepted
 // or ran (I8). The agent's update takes precedence over the leader's, because the leader answers TASK_GONE when a
 // finished or unknown task is reconciled.
-func (l *life) endedAsTold(add adder) {
+func (l *life) checkTerminalState(add adder) {
 	var end *history.Status
 	ran := false
-	for i := range l.told {
-		if s := &l.told[i]; s.End {
+	for i := range l.statuses {
+		if s := &l.statuses[i]; s.End {
 			if end == nil || s.Agent || !end.Agent {
 				end = s
 			}
@@ -148,12 +148,12 @@ func (l *life) endedAsTold(add adder) {
 		}
 	}
 	switch {
-	case end == nil && len(l.told) == 0 && l.launch.Accepted:
+	case end == nil && len(l.statuses) == 0 && l.launch.Accepted:
 		add("I8", "it was accepted, but never got a status update")
 	case end == nil && (l.launch.Accepted || l.run.Times > 0):
 		add("I3", "its terminal state was never reported")
 	case end == nil:
-	case end.State == killed && l.asked:
+	case end.State == killed && l.killRequested:
 	case l.run.Times > 0 && end.State != l.launch.Want:
 		add("I5", "it ran and should have ended as %q, but was reported as %s: %s %s", l.launch.Want, end.State, end.Reason, end.Message)
 	case l.run.Times == 0 && (end.State == finished || ran):

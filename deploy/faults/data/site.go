@@ -18,7 +18,7 @@ import (
 const (
 	machines = 4 // the last machine runs the clients; only its daemon is killed
 	client   = "node4"
-	patience = 10 * time.Minute // long enough for a JVM to restart on a busy machine
+	timeout  = 10 * time.Minute // long enough for a JVM to restart on a busy machine
 )
 
 // site is a cluster whose machines each have their own network namespace.
@@ -121,8 +121,8 @@ func (s *site) json(ctx context.Context, path string, into any) error {
 }
 
 func (s *site) await(ctx context.Context, what string, ok func() bool) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("timed out after %v waiting for %s",
-		patience, what))
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("timed out after %v waiting for %s",
+		timeout, what))
 	defer cancel()
 	for !ok() {
 		if err := cluster.Pause(ctx, time.Second); err != nil {

@@ -38,21 +38,21 @@ type Framework struct {
 
 // work is a task that has not terminated.
 type work struct {
-	agent   *mesos.AgentID
-	doubted bool      // the outcome of its ACCEPT is unknown, and no update has arrived
-	lasts   bool      // it runs until it is killed
-	lost    bool      // its machine was lost; it is reconciled until a terminal state arrives
-	until   time.Time // when to kill it
-	asked   time.Time // when it was last killed or reconciled
+	agent       *mesos.AgentID
+	unconfirmed bool      // the outcome of its ACCEPT is unknown, and no update has arrived
+	longRunning bool      // it runs until it is killed
+	lost        bool      // its machine was lost; it is reconciled until a terminal state arrives
+	until       time.Time // when to kill it
+	lastRequest time.Time // when it was last killed or reconciled
 }
 
 // Longest is the maximum duration of a call.
 const Longest = callTimeout
 
 const (
-	callTimeout = 15 * time.Second // longer than a gateway waits for a leader
-	again       = 5 * time.Second  // retry interval for kills and reconciliation
-	wait        = 0.5              // refuse_seconds for declined offers
+	callTimeout   = 15 * time.Second // longer than a gateway waits for a leader
+	retryInterval = 5 * time.Second  // retry interval for kills and reconciliation
+	wait          = 0.5              // refuse_seconds for declined offers
 )
 
 // Run runs the framework until ctx is done.
@@ -126,7 +126,7 @@ func (f *Framework) update(s *mesos.TaskStatus) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if w := f.open[id]; w != nil { // an unreachable task may never have run, and the next leader would not know it
-		w.doubted = s.GetState() == mesos.TaskState_TASK_UNREACHABLE
+		w.unconfirmed = s.GetState() == mesos.TaskState_TASK_UNREACHABLE
 	}
 	if s.GetState().Terminal() || s.GetState() == mesos.TaskState_TASK_UNKNOWN { // a restored cluster reports TASK_UNKNOWN for tasks newer than its snapshot
 		delete(f.open, id)
@@ -163,7 +163,7 @@ func (f *Framework) offer(ctx context.Context, s *client.Session, o *mesos.Offer
 		if err != nil {
 			l.Err = err.Error()
 			if w := f.open[l.Task]; w != nil {
-				w.doubted, w.asked = true, time.Now()
+				w.unconfirmed, w.lastRequest = true, time.Now()
 			}
 		}
 		f.Log.Add(history.Record{Launch: l})
@@ -200,7 +200,7 @@ func (f *Framework) choose(o *mesos.Offer) (tasks []plan) {
 		case code != 0:
 			want = "TASK_FAILED"
 		}
-		f.open[id] = &work{agent: o.GetAgentId(), lasts: lasts, until: time.Now().Add(time.Duration(5+f.random.IntN(60)) * time.Second)}
+		f.open[id] = &work{agent: o.GetAgentId(), longRunning: lasts, until: time.Now().Add(time.Duration(5+f.random.IntN(60)) * time.Second)}
 		tasks = append(tasks, plan{task(o, id, "echo ran >> /side/"+id+"; "+do, f.Side), want})
 	}
 	return tasks
@@ -246,15 +246,15 @@ func (f *Framework) due(now time.Time) (s *client.Session, kill map[string]*meso
 	defer f.mu.Unlock()
 	kill = map[string]*mesos.AgentID{}
 	for id, w := range f.open {
-		if now.Sub(w.asked) < again {
+		if now.Sub(w.lastRequest) < retryInterval {
 			continue
 		}
 		switch {
-		case w.doubted || w.lost:
-			w.asked = now
+		case w.unconfirmed || w.lost:
+			w.lastRequest = now
 			unsure = append(unsure, &scheduler.Call_Reconcile_Task{TaskId: &mesos.TaskID{Value: &id}, AgentId: w.agent})
-		case w.lasts && (f.finishing || now.After(w.until)):
-			w.asked = now
+		case w.longRunning && (f.finishing || now.After(w.until)):
+			w.lastRequest = now
 			kill[id] = w.agent
 		}
 	}

@@ -23,9 +23,9 @@ type Observer struct {
 }
 
 const (
-	glance    = 500 * time.Millisecond
-	look      = 2 * time.Second // request timeout
-	everySome = 4               // agents are queried on every fourth poll
+	glance         = 500 * time.Millisecond
+	requestTimeout = 2 * time.Second // request timeout
+	agentPollEvery = 4               // agents are queried on every fourth poll
 )
 
 // Run polls until ctx is done.
@@ -38,17 +38,17 @@ func (o *Observer) Run(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 		}
-		o.sight(ctx)
-		if n%everySome == 0 {
+		o.recordLeader(ctx)
+		if n%agentPollEvery == 0 {
 			o.loads(ctx)
 		}
 	}
 }
 
-// sight records the node's view of the leader. It records nothing if the node does not respond or restarts during the
+// recordLeader records the node's view of the leader. It records nothing if the node does not respond or restarts during the
 // request.
-func (o *Observer) sight(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, look)
+func (o *Observer) recordLeader(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var m cluster.Members
 	life := o.Life()
@@ -59,7 +59,7 @@ func (o *Observer) sight(ctx context.Context) {
 }
 
 func (o *Observer) loads(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, look)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	answer, err := o.At.Get(ctx, master.Call_GET_AGENTS)
 	if err != nil {

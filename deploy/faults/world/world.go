@@ -31,16 +31,16 @@ type Config struct {
 }
 
 const (
-	bridge = "wan"
-	fewest = 4 // minimum number of nodes for one to be behind a NAT
+	bridge         = "wan"
+	minNodesForNAT = 4 // minimum number of nodes for one to be behind a NAT
 )
 
 // Round-trip times between sites when Config.Far is set.
 var farTrips = [...]time.Duration{200 * time.Millisecond, 50 * time.Millisecond, 400 * time.Millisecond}
 
 const (
-	farLoss  = 0.01
-	learning = 15 * time.Second // time for the voters to measure their latency and elect a stable leader
+	farLoss       = 0.01
+	latencyWarmup = 15 * time.Second // time for the voters to measure their latency and elect a stable leader
 )
 
 // World is a running cluster. It is safe for concurrent use.
@@ -98,7 +98,7 @@ func New(ctx context.Context, cfg Config) (*World, error) {
 		return nil, errors.Join(err, w.remove())
 	}
 	if cfg.Far {
-		if err := cluster.Pause(ctx, learning); err != nil {
+		if err := cluster.Pause(ctx, latencyWarmup); err != nil {
 			return nil, errors.Join(err, w.Close())
 		}
 	}
@@ -114,7 +114,7 @@ func (w *World) build() error {
 	}
 	if w.cfg.Far {
 		w.far = hosts.NewDistance(0, farLoss)
-		w.far.Thin(w.cfg.Line << 10)
+		w.far.LimitRate(w.cfg.Line << 10)
 	}
 	for i := range w.cfg.Nodes {
 		dir := w.dir(i)
@@ -147,7 +147,7 @@ func (w *World) plug(i int) error {
 	w.hosts = append(w.hosts, h)
 	if w.far != nil {
 		for j := range i {
-			w.far.Apart(w.address(i), w.address(j), farTrips[(i+j)%len(farTrips)]/2)
+			w.far.SetDelay(w.address(i), w.address(j), farTrips[(i+j)%len(farTrips)]/2)
 		}
 		return w.far.Plug(h, w.address(i).String()+"/24")
 	}
@@ -165,7 +165,9 @@ func (w *World) name(i int) string { return fmt.Sprintf("node%d", i+1) }
 func (w *World) dir(i int) string  { return filepath.Join(w.cfg.Dir, w.name(i)) }
 
 // hidden reports whether the node is behind the NAT.
-func (w *World) hidden(i int) bool { return !w.cfg.Far && w.cfg.Nodes >= fewest && i == w.cfg.Nodes-1 }
+func (w *World) hidden(i int) bool {
+	return !w.cfg.Far && w.cfg.Nodes >= minNodesForNAT && i == w.cfg.Nodes-1
+}
 
 // address returns the node's address as seen by the other nodes.
 func (w *World) address(i int) netip.Addr {

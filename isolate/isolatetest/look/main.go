@@ -13,11 +13,11 @@ import (
 )
 
 var verbs = map[string]func(args []string) error{
-	"args":    func([]string) error { return say(strings.Join(os.Args, " ")) },
-	"cwd":     func([]string) error { return tell(os.Getwd()) },
+	"args":    func([]string) error { return printLine(strings.Join(os.Args, " ")) },
+	"cwd":     func([]string) error { return printResult(os.Getwd()) },
 	"id":      id,
-	"pid":     func([]string) error { return say(fmt.Sprint(os.Getpid())) },
-	"env":     func(args []string) error { return say(args[0] + "=" + os.Getenv(args[0])) },
+	"pid":     func([]string) error { return printLine(fmt.Sprint(os.Getpid())) },
+	"env":     func(args []string) error { return printLine(args[0] + "=" + os.Getenv(args[0])) },
 	"cat":     cat,
 	"ls":      list,
 	"write":   func(args []string) error { return os.WriteFile(args[0], []byte(args[1]+"\n"), 0o644) },
@@ -40,7 +40,7 @@ func main() {
 		}
 		do := verbs[words[0]]
 		if do == nil {
-			do = func([]string) error { return say(strings.Join(os.Args, " ")) }
+			do = func([]string) error { return printLine(strings.Join(os.Args, " ")) }
 		}
 		if err := do(words[1:n]); err != nil {
 			fmt.Println(words[0]+":", err)
@@ -49,23 +49,23 @@ func main() {
 	}
 }
 
-func say(text string) error { fmt.Println(text); return nil }
+func printLine(text string) error { fmt.Println(text); return nil }
 
-func tell(text string, err error) error {
+func printResult(text string, err error) error {
 	if err != nil {
 		return err
 	}
-	return say(text)
+	return printLine(text)
 }
 
 func id([]string) error {
 	groups, err := os.Getgroups()
-	return tell(fmt.Sprintf("uid=%d gid=%d groups=%v", os.Getuid(), os.Getgid(), groups), err)
+	return printResult(fmt.Sprintf("uid=%d gid=%d groups=%v", os.Getuid(), os.Getgid(), groups), err)
 }
 
 func cat(args []string) error {
 	body, err := os.ReadFile(args[0])
-	return tell(strings.TrimSuffix(string(body), "\n"), err)
+	return printResult(strings.TrimSuffix(string(body), "\n"), err)
 }
 
 func list(args []string) error {
@@ -74,7 +74,7 @@ func list(args []string) error {
 	for _, e := range entries {
 		names = append(names, e.Name())
 	}
-	return tell(strings.Join(names, " "), err)
+	return printResult(strings.Join(names, " "), err)
 }
 
 // appendTo appends a line to a file that other containers may share.
@@ -94,7 +94,7 @@ func mode(args []string) error {
 		return err
 	}
 	s := info.Sys().(*syscall.Stat_t) // these containers run only on Linux
-	return say(fmt.Sprintf("%v %d:%d links=%d", info.Mode(), s.Uid, s.Gid, s.Nlink))
+	return printLine(fmt.Sprintf("%v %d:%d links=%d", info.Mode(), s.Uid, s.Gid, s.Nlink))
 }
 
 // uncount tries both ioctls that would remove a directory from its quota project.
@@ -115,5 +115,5 @@ func uncount(args []string) error {
 func xattr(args []string) error {
 	var value [256]byte
 	n, err := syscall.Getxattr(args[0], args[1], value[:])
-	return tell(fmt.Sprintf("%x", value[:max(n, 0)]), err)
+	return printResult(fmt.Sprintf("%x", value[:max(n, 0)]), err)
 }

@@ -34,9 +34,9 @@ type Registry struct {
 	t      testing.TB
 	server *httptest.Server
 
-	mu    sync.Mutex
-	asked []string // method and path of each request, except those from Push
-	guard string   // required user:password; "" if there is no authentication
+	mu       sync.Mutex
+	requests []string // method and path of each request, except those from Push
+	guard    string   // required user:password; "" if there is no authentication
 }
 
 // New starts a registry that is stopped when the test ends.
@@ -59,7 +59,7 @@ const pusher = "test-pusher go-containerregistry"
 
 func (r *Registry) answered(w http.ResponseWriter, q *http.Request) bool {
 	r.mu.Lock()
-	r.asked = append(r.asked, q.Method+" "+q.URL.Path)
+	r.requests = append(r.requests, q.Method+" "+q.URL.Path)
 	guard := r.guard
 	r.mu.Unlock()
 	if guard != "" && q.Header.Get("Authorization") != "Basic "+base64.StdEncoding.EncodeToString([]byte(guard)) {
@@ -77,12 +77,12 @@ func (r *Registry) Guard(account string) {
 	r.guard = account
 }
 
-// Asked returns the number of requests so far whose method and path contain text.
-func (r *Registry) Asked(text string) int {
+// Requests returns the number of requests so far whose method and path contain text.
+func (r *Registry) Requests(text string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	n := 0
-	for _, a := range r.asked {
+	for _, a := range r.requests {
 		if strings.Contains(a, text) {
 			n++
 		}

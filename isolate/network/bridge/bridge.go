@@ -133,7 +133,7 @@ func (b *Bridge) Lease(id, link string, ports []Port) (Lease, error) {
 
 // claimSubnet chooses the subnet and creates the bridge, under a lock that excludes other nodes on this machine.
 func (b *Bridge) claimSubnet() error {
-	unlock, err := netns.Alone()
+	unlock, err := netns.Lock()
 	if err != nil {
 		return err
 	}
@@ -187,7 +187,7 @@ func (b *Bridge) Connect(id, namespace, device string) error {
 	if !ok {
 		return fmt.Errorf("container %s has no address", id)
 	}
-	unlock, err := netns.Alone()
+	unlock, err := netns.Lock()
 	if err != nil {
 		return err
 	}

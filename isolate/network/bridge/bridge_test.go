@@ -98,7 +98,7 @@ func (h *host) kernel() string {
 func (h *host) namespace(name string) string {
 	h.t.Helper()
 	path := filepath.Join(h.dir, name)
-	h.must(netns.Make(path, func() error {
+	h.must(netns.Create(path, func() error {
 		lo, err := netlink.LinkByName("lo")
 		if err != nil {
 			return err
@@ -159,8 +159,8 @@ func (h *host) serve(ns, who string, port uint16) {
 	}()
 }
 
-// ask sends a request from a namespace, or from the host if ns is "", and returns the reply.
-func (h *host) ask(ns, network, at string) (answer string, err error) {
+// request sends a request from a namespace, or from the host if ns is "", and returns the reply.
+func (h *host) request(ns, network, at string) (answer string, err error) {
 	h.t.Helper()
 	do := func() error {
 		// The kernel may drop the first packet on a device that has just come up, and retransmits after a second.
@@ -235,12 +235,12 @@ func TestMappedPortIsReachableFromEverywhere(t *testing.T) {
 			{"itself via the host", web, "10.9.0.1:31000", gateway},
 			{"the host directly", "", address + ":80", gateway},
 		} {
-			got, err := h.ask(c.ns, network, c.at)
+			got, err := h.request(c.ns, network, c.at)
 			if want := "web to " + c.seen; err != nil || got != want {
 				t.Errorf("%s from %s: %q, %v, want %q", network, c.from, got, err, want)
 			}
 		}
-		if got, err := h.ask("", network, "127.0.0.1:31001"); err == nil {
+		if got, err := h.request("", network, "127.0.0.1:31001"); err == nil {
 			t.Errorf("%s request to an unmapped port got response %q", network, got)
 		}
 	}
@@ -254,7 +254,7 @@ func TestOutboundTrafficIsMasqueraded(t *testing.T) {
 	c := h.container("c")
 	h.serve(h.other, "other", 7000)
 	for _, network := range []string{"tcp4", "udp4"} {
-		if got, err := h.ask(c, network, "10.9.0.2:7000"); err != nil || got != "other to 10.9.0.1" {
+		if got, err := h.request(c, network, "10.9.0.2:7000"); err != nil || got != "other to 10.9.0.1" {
 			t.Errorf("%s: %q, %v", network, got, err)
 		}
 	}
@@ -275,7 +275,7 @@ func TestHostLoopbackIsUnreachableFromContainers(t *testing.T) {
 	h.must(err)
 	defer l.Close()
 	for _, at := range []string{"127.0.0.1:5050", gateway.String() + ":5050", "10.9.0.1:5050"} {
-		if _, err := h.ask(c, "tcp4", at); err == nil {
+		if _, err := h.request(c, "tcp4", at); err == nil {
 			t.Errorf("%s is reachable from a container", at)
 		}
 	}
@@ -296,7 +296,7 @@ func TestHostLoopbackIsUnreachableFromContainers(t *testing.T) {
 		dst := &net.IPNet{IP: loopback.Addr().AsSlice(), Mask: net.CIDRMask(8, 32)}
 		return errors.Join(netlink.LinkSetDown(lo), netlink.RouteAdd(&netlink.Route{LinkIndex: eth.Attrs().Index, Dst: dst, Gw: gateway.AsSlice()}))
 	}))
-	if _, err := h.ask(c, "tcp4", "127.0.0.1:5050"); err == nil {
+	if _, err := h.request(c, "tcp4", "127.0.0.1:5050"); err == nil {
 		t.Error("the host's 127.0.0.1 is reachable through the bridge")
 	}
 }
@@ -314,7 +314,7 @@ func TestUnmappedPortsAreUnreachableFromOtherHosts(t *testing.T) {
 		dst := &net.IPNet{IP: subnet.Masked().Addr().AsSlice(), Mask: net.CIDRMask(subnet.Bits(), 32)}
 		return netlink.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Dst: dst, Gw: net.IPv4(10, 9, 0, 1)})
 	}))
-	if got, err := h.ask(h.other, "tcp4", subnet.Addr().String()+":80"); err == nil {
+	if got, err := h.request(h.other, "tcp4", subnet.Addr().String()+":80"); err == nil {
 		t.Errorf("reached: %q", got)
 	}
 }
@@ -411,7 +411,7 @@ func TestRestartAdoptsLeasesAndSweepsTheRest(t *testing.T) {
 	c.FlushRuleset()
 	h.must(c.Flush())
 	h.container("next")
-	if got, err := h.ask(h.other, "tcp4", "10.9.0.1:31000"); err != nil || !strings.HasPrefix(got, "web") {
+	if got, err := h.request(h.other, "tcp4", "10.9.0.1:31000"); err != nil || !strings.HasPrefix(got, "web") {
 		t.Errorf("%q, %v", got, err)
 	}
 	h.must(h.Release("next"))

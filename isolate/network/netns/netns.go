@@ -12,9 +12,9 @@ import (
 // self is the path of the calling thread's network namespace.
 const self = "/proc/thread-self/ns/net"
 
-// Make creates a network namespace and mounts it on path, which must not exist. If setup is not nil, it is called
+// Create creates a network namespace and mounts it on path, which must not exist. If setup is not nil, it is called
 // inside the namespace. On failure, neither the namespace nor the file remains.
-func Make(path string, setup func() error) error {
+func Create(path string, setup func() error) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDONLY, 0o400)
 	if err != nil {
 		return fmt.Errorf("network namespace: %w", err)
@@ -71,8 +71,8 @@ func withNamespace(enter, do func() error) error {
 	return err
 }
 
-// Held reports whether a network namespace is mounted at path. After a reboot, the file exists but the mount does not.
-func Held(path string) bool {
+// Mounted reports whether a network namespace is mounted at path. After a reboot, the file exists but the mount does not.
+func Mounted(path string) bool {
 	var fs unix.Statfs_t
 	return unix.Statfs(path, &fs) == nil && fs.Type == unix.NSFS_MAGIC
 }
@@ -80,7 +80,7 @@ func Held(path string) bool {
 // Release unmounts the namespace and removes the file. A missing path is not an error. The kernel destroys the
 // namespace when its last process exits.
 func Release(path string) error {
-	for Held(path) { // a process that crashed may have left two mounts
+	for Mounted(path) { // a process that crashed may have left two mounts
 		if err := unix.Unmount(path, unix.MNT_DETACH); err != nil {
 			return fmt.Errorf("release network namespace %s: %w", path, err)
 		}
@@ -95,9 +95,9 @@ func Release(path string) error {
 // namespace could hold a lock on any other file forever. Nothing is written to it.
 const lockFile = "/proc/sys/net/ipv4/route/flush"
 
-// Alone takes an exclusive lock for the current network namespace, so that processes that share the namespace do not
+// Lock takes an exclusive lock for the current network namespace, so that processes that share the namespace do not
 // allocate the same subnet or port. The lock is released by unlock or when the process exits.
-func Alone() (unlock func(), err error) {
+func Lock() (unlock func(), err error) {
 	f, err := os.OpenFile(lockFile, os.O_WRONLY, 0)
 	if err != nil {
 		return nil, fmt.Errorf("lock the network namespace: %w", err)

@@ -34,14 +34,14 @@ func TestNamespacePersistsUntilReleased(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	path := filepath.Join(t.TempDir(), "ns")
 	before := links(t)
-	err := netns.Make(path, func() error {
+	err := netns.Create(path, func() error {
 		return netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "inside"}})
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = netns.Release(path) }) // in case the test fails early
-	if !netns.Held(path) {
+	if !netns.Mounted(path) {
 		t.Error("the namespace is not mounted")
 	}
 	if after := links(t); len(after) != len(before) {
@@ -50,7 +50,7 @@ func TestNamespacePersistsUntilReleased(t *testing.T) {
 	if err := netns.Do(path, func() error { _, err := netlink.LinkByName("inside"); return err }); err != nil {
 		t.Error(err)
 	}
-	if err := netns.Make(path, nil); !errors.Is(err, os.ErrExist) {
+	if err := netns.Create(path, nil); !errors.Is(err, os.ErrExist) {
 		t.Errorf("second Make: got %v, want ErrExist", err)
 	}
 	for range 2 {
@@ -67,7 +67,7 @@ func TestFailedSetupLeavesNoNamespace(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	path := filepath.Join(t.TempDir(), "ns")
 	broken := errors.New("broken")
-	if err := netns.Make(path, func() error { return broken }); !errors.Is(err, broken) {
+	if err := netns.Create(path, func() error { return broken }); !errors.Is(err, broken) {
 		t.Errorf("made: %v", err)
 	}
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
@@ -77,13 +77,13 @@ func TestFailedSetupLeavesNoNamespace(t *testing.T) {
 
 func TestAloneIsExclusive(t *testing.T) {
 	isolatetest.NeedRoot(t)
-	unlock, err := netns.Alone()
+	unlock, err := netns.Lock()
 	if err != nil {
 		t.Fatal(err)
 	}
 	second := make(chan func())
 	go func() {
-		unlock, err := netns.Alone()
+		unlock, err := netns.Lock()
 		if err != nil {
 			t.Error(err)
 		}
@@ -111,7 +111,7 @@ func TestTaskCannotHoldNamespaceLock(t *testing.T) {
 	}
 	ours := make(chan error, 1)
 	go func() {
-		unlock, err := netns.Alone()
+		unlock, err := netns.Lock()
 		if err == nil {
 			unlock()
 		}
@@ -131,14 +131,14 @@ func TestTaskCannotHoldNamespaceLock(t *testing.T) {
 
 func TestEachNamespaceHasItsOwnLock(t *testing.T) {
 	isolatetest.NeedRoot(t)
-	unlock, err := netns.Alone()
+	unlock, err := netns.Lock()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer unlock()
 	path := filepath.Join(t.TempDir(), "ns")
-	if err := netns.Make(path, func() error {
-		unlock, err := netns.Alone()
+	if err := netns.Create(path, func() error {
+		unlock, err := netns.Lock()
 		if err == nil {
 			unlock()
 		}

@@ -15,21 +15,21 @@ import (
 type Leader struct {
 	sync.Mutex // guards all fields below
 
-	Term    uint64
-	Acks    bool    // acknowledge every update
-	Gone    bool    // reject the agent as marked gone
-	History *uint32 // number of completed tasks to request at registration
-	Refuses string  // if not empty, reject the agent temporarily
-	Heard   []*protocol.AgentToMaster
-	done    int // number of messages in Heard that have been answered
-	ids     int
+	Term     uint64
+	Acks     bool    // acknowledge every update
+	Gone     bool    // reject the agent as marked gone
+	History  *uint32 // number of completed tasks to request at registration
+	Refuses  string  // if not empty, reject the agent temporarily
+	Received []*protocol.AgentToMaster
+	done     int // number of messages in Received that have been answered
+	ids      int
 }
 
 // Send records a message from the agent.
 func (l *Leader) Send(m *protocol.AgentToMaster) error {
 	l.Lock()
 	defer l.Unlock()
-	l.Heard = append(l.Heard, m)
+	l.Received = append(l.Received, m)
 	return nil
 }
 
@@ -47,8 +47,8 @@ func (l *Leader) Answer() []*protocol.MasterToAgent {
 	l.Lock()
 	defer l.Unlock()
 	var out []*protocol.MasterToAgent
-	for ; l.done < len(l.Heard); l.done++ {
-		switch m := l.Heard[l.done].GetMessage().(type) {
+	for ; l.done < len(l.Received); l.done++ {
+		switch m := l.Received[l.done].GetMessage().(type) {
 		case *protocol.AgentToMaster_Register:
 			out = append(out, l.register(m.Register))
 		case *protocol.AgentToMaster_Update:
@@ -113,7 +113,7 @@ func received[T comparable](l *Leader, kind func(*protocol.AgentToMaster) T) []T
 	defer l.Unlock()
 	var none T
 	var all []T
-	for _, m := range l.Heard {
+	for _, m := range l.Received {
 		if one := kind(m); one != none {
 			all = append(all, one)
 		}

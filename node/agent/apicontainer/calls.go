@@ -34,13 +34,13 @@ func (a Calls) LaunchSession(ctx context.Context, call *agentv1.Call_LaunchConta
 }
 
 func (a Calls) launchContainer(ctx context.Context, call *agentv1.Call_LaunchContainer, session bool) (known bool, err error) {
-	return loop.Ask(ctx, a.s.Loop, func(answer func(bool, error)) { a.s.launch(call, session, answer) })
+	return loop.Query(ctx, a.s.Loop, func(answer func(bool, error)) { a.s.launch(call, session, answer) })
 }
 
 // WaitContainer waits for a container to exit and returns how it terminated. The container may belong to a task or an
 // executor, or may have been launched through the API. Errors: ErrUnknown, loop.ErrStopped.
 func (a Calls) WaitContainer(ctx context.Context, id *mesos.ContainerID) (*agentv1.Response_WaitContainer, error) {
-	wait, err := loop.Ask(ctx, a.s.Loop, func(answer func(func(context.Context) (*agentv1.Response_WaitContainer, error), error)) {
+	wait, err := loop.Query(ctx, a.s.Loop, func(answer func(func(context.Context) (*agentv1.Response_WaitContainer, error), error)) {
 		if c := a.s.all[id.Path()]; c != nil {
 			answer(func(ctx context.Context) (*agentv1.Response_WaitContainer, error) { return a.s.wait(ctx, c) }, nil)
 			return
@@ -99,7 +99,7 @@ func (s *Containers) waitFrameworkContainer(ctx context.Context, id *mesos.Conta
 // KillContainer sends a signal to a container's command. If the container is still starting, the start is canceled.
 // Errors: ErrUnknown, loop.ErrStopped.
 func (a Calls) KillContainer(ctx context.Context, id *mesos.ContainerID, signal int) error {
-	send, err := loop.Ask(ctx, a.s.Loop, func(answer func(func() error, error)) {
+	send, err := loop.Query(ctx, a.s.Loop, func(answer func(func() error, error)) {
 		c := a.s.all[id.Path()]
 		p, known := a.s.find(id)
 		switch {
@@ -123,7 +123,7 @@ func (a Calls) KillContainer(ctx context.Context, id *mesos.ContainerID, signal 
 // RemoveContainer deletes a terminated API container and its sandbox. An unknown container counts as already removed,
 // unless its top-level container is unknown too. Errors: ErrRuns, ErrUnknown, loop.ErrStopped.
 func (a Calls) RemoveContainer(ctx context.Context, id *mesos.ContainerID) error {
-	remove, err := loop.Ask(ctx, a.s.Loop, func(answer func(func() error, error)) {
+	remove, err := loop.Query(ctx, a.s.Loop, func(answer func(func() error, error)) {
 		c, err := a.s.remove(id)
 		answer(func() error {
 			if c == nil {
@@ -171,7 +171,7 @@ func (s *Containers) remove(id *mesos.ContainerID) (*container, error) {
 // ContainerID returns the driver's ID of a running container. Errors:
 // ErrUnknown, loop.ErrStopped.
 func (a Calls) ContainerID(ctx context.Context, id *mesos.ContainerID) (isolate.ID, error) {
-	return loop.Ask(ctx, a.s.Loop, func(answer func(isolate.ID, error)) {
+	return loop.Query(ctx, a.s.Loop, func(answer func(isolate.ID, error)) {
 		p, known := a.s.find(id)
 		if !known || !p.Running {
 			answer("", unknownContainer(id))

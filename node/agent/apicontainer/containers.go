@@ -205,7 +205,7 @@ func (s *Containers) admit(call *agentv1.Call_LaunchContainer, session bool) (*c
 	if why := spec.Unusable(call.GetCommand()); why != "" {
 		return nil, fmt.Errorf("%w: %s", ErrLaunch, why)
 	}
-	if why := sandbox.WrongShares(call.GetContainer()); why != "" {
+	if why := sandbox.ValidateShares(call.GetContainer()); why != "" {
 		return nil, fmt.Errorf("%w: %s", ErrLaunch, why)
 	}
 	if t := call.GetContainer().GetType(); call.GetContainer() != nil && t != mesos.ContainerInfo_MESOS {
@@ -341,8 +341,8 @@ var (
 	errParentEnded = errors.New("its parent container has exited")
 )
 
-// ForgetWithin deletes the records of the containers nested in a top-level container that has been removed.
-func (s *Containers) ForgetWithin(path string) {
+// DeleteNested deletes the records of the containers nested in a top-level container that has been removed.
+func (s *Containers) DeleteNested(path string) {
 	s.EndWithin(path)
 	any := false
 	for _, c := range s.sorted() {

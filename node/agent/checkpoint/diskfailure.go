@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// ErrHangs means that a write has neither succeeded nor failed in time, as happens on a dead mount.
-var ErrHangs = errors.New("the write is not completing")
+// ErrDiskHung means that a write has neither succeeded nor failed in time, as happens on a dead mount.
+var ErrDiskHung = errors.New("the write is not completing")
 
-// writeTimeout is how long a write may take before Err returns ErrHangs.
+// writeTimeout is how long a write may take before Err returns ErrDiskHung.
 const writeTimeout = 10 * time.Second
 
 func (j *Journal) recordFailure(err error) {
@@ -42,7 +42,7 @@ func (j *Journal) probe() {
 	}
 }
 
-// detectHang calls write, and makes Err return ErrHangs while the call exceeds writeTimeout.
+// detectHang calls write, and makes Err return ErrDiskHung while the call exceeds writeTimeout.
 func (j *Journal) detectHang(write func() error) error {
 	alarm := time.AfterFunc(writeTimeout, func() { j.addLateWrites(1) })
 	defer func() {
@@ -75,7 +75,7 @@ func (j *Journal) Err() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.lateWrites > 0 {
-		return ErrHangs
+		return ErrDiskHung
 	}
 	return j.lastErr
 }

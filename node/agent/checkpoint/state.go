@@ -23,7 +23,7 @@ type State struct {
 	Executors  map[ExecutorKey]*Executor
 	Completed  []*Task               // oldest first
 	Ended      []*Executor           // completed executors, oldest first
-	Made       []*mesos.Resource     // reservations and volumes created by operations
+	Converted  []*mesos.Resource     // reservations and volumes created by operations
 	Operations []*mesos.Operation    // pending or unacknowledged operations, oldest first
 	Containers []*APIContainer       // API containers that were not removed, parents first
 	Lingering  map[string]*Lingering // containers that could not be destroyed, by ID
@@ -90,7 +90,7 @@ func (s *State) Apply(r *Record) {
 			f.Shutdown = true
 		}
 	case *Record_Resources:
-		s.Made = r.Resources.GetMade()
+		s.Converted = r.Resources.GetMade()
 		if o := r.Resources.GetOperation(); o != nil {
 			s.operation(o)
 		}
@@ -237,8 +237,8 @@ func (s *State) Clone() *State {
 // Records returns a compact list of records that reproduces s.
 func (s *State) Records() []*Record {
 	rs := []*Record{{Record: &Record_Agent{s.Agent}}}
-	if len(s.Made) > 0 {
-		rs = append(rs, &Record{Record: &Record_Resources{&Resources{Made: s.Made}}})
+	if len(s.Converted) > 0 {
+		rs = append(rs, &Record{Record: &Record_Resources{&Resources{Made: s.Converted}}})
 	}
 	for _, o := range s.Operations {
 		rs = append(rs, &Record{Record: &Record_Operation{o}})

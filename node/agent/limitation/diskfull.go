@@ -6,24 +6,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Room holds the free space and the size of a disk, in bytes.
-type Room struct{ Free, Size int64 }
+// DiskSpace holds the free space and the size of a disk, in bytes.
+type DiskSpace struct{ Free, Size int64 }
 
 // minFreeBytes is the free space that a task needs to start. On a small disk, 1 % of its size is enough.
 const minFreeBytes = 16 << 20
 
 // Full reports whether the disk has too little free space to start a task.
-func (r Room) Full() bool { return r.Free < min(minFreeBytes, r.Size/100) }
+func (r DiskSpace) Full() bool { return r.Free < min(minFreeBytes, r.Size/100) }
 
 // Below reports whether less than the given fraction of the disk is free, or the disk is Full.
-func (r Room) Below(share float64) bool { return r.Full() || float64(r.Free) < share*float64(r.Size) }
+func (r DiskSpace) Below(share float64) bool {
+	return r.Full() || float64(r.Free) < share*float64(r.Size)
+}
 
-// RoomOf returns the free space and size of dir's file system. Free space is capped by the fraction of free inodes: if
+// DiskSpaceOf returns the free space and size of dir's file system. Free space is capped by the fraction of free inodes: if
 // a tenth of the inodes is free, at most a tenth of the disk counts as free.
-func RoomOf(dir string) (Room, error) {
+func DiskSpaceOf(dir string) (DiskSpace, error) {
 	var st unix.Statfs_t
 	err := unix.Statfs(dir, &st)
-	r := Room{int64(st.Bavail) * st.Bsize, int64(st.Blocks) * st.Bsize}
+	r := DiskSpace{int64(st.Bavail) * st.Bsize, int64(st.Blocks) * st.Bsize}
 	if st.Files > 0 && st.Ffree <= st.Files { // CephFS reports -1 free inodes
 		r.Free = min(r.Free, int64(float64(st.Ffree)/float64(st.Files)*float64(r.Size)))
 	}
@@ -32,7 +34,7 @@ func RoomOf(dir string) (Room, error) {
 
 // DiskUsage returns the fraction of dir's file system that is unavailable to unprivileged users.
 func DiskUsage(dir string) (float64, error) {
-	r, err := RoomOf(dir)
+	r, err := DiskSpaceOf(dir)
 	if err != nil || r.Size == 0 {
 		return 0, err
 	}
@@ -53,7 +55,7 @@ func FileShare(dir string) int64 {
 //
 // Disk limits are not enforced by default, because that would kill the tasks of Mesos frameworks that do not declare
 // their disk use. Such tasks do no harm while there is free space.
-func Largest(measured []*Allotment, disk Room, fileShare int64) *Excess {
+func Largest(measured []*Allotment, disk DiskSpace, fileShare int64) *Excess {
 	var worst *Allotment
 	for _, m := range measured {
 		if m.Volume == "" && (worst == nil || m.used-m.Limit > worst.used-worst.Limit) {

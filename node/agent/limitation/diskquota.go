@@ -32,7 +32,7 @@ type DiskRules struct {
 	// SpareRetained evicts the images of services and jobs, which Spare keeps, as far as the disk needs it [nothing]
 	SpareRetained func(ctx context.Context) error
 
-	Room func(dir string) (Room, error) // returns the free space on dir's disk; for tests [RoomOf]
+	Space func(dir string) (DiskSpace, error) // returns the free space on dir's disk; for tests [DiskSpaceOf]
 }
 
 // WithDefaults returns r with defaults for its unset fields.
@@ -47,8 +47,8 @@ func (r DiskRules) WithDefaults() DiskRules {
 	if r.SpareRetained == nil {
 		r.SpareRetained = func(context.Context) error { return nil }
 	}
-	if r.Room == nil {
-		r.Room = RoomOf
+	if r.Space == nil {
+		r.Space = DiskSpaceOf
 	}
 	return r
 }
@@ -58,9 +58,9 @@ func (r DiskRules) WithDefaults() DiskRules {
 // Mesos: src/slave/containerizer/mesos/isolators/xfs/disk.cpp.
 const tolerance = 10 << 20
 
-// Bound puts dir under a project quota if the file system supports it. The quota tracks usage, and with Enforce it
+// SetQuota puts dir under a project quota if the file system supports it. The quota tracks usage, and with Enforce it
 // limits usage to bytes. 0 means no limit. Without quota support, Measure walks the directory instead.
-func (r DiskRules) Bound(dir string, bytes int64) error {
+func (r DiskRules) SetQuota(dir string, bytes int64) error {
 	limit := int64(0)
 	if r.Enforce && bytes > 0 {
 		limit = bytes
@@ -68,7 +68,7 @@ func (r DiskRules) Bound(dir string, bytes int64) error {
 			limit += tolerance
 		}
 	}
-	if err := quota.Bound(dir, limit); !errors.Is(err, quota.ErrNone) {
+	if err := quota.SetLimit(dir, limit); !errors.Is(err, quota.ErrNone) {
 		return err
 	}
 	return nil
@@ -98,7 +98,7 @@ func Allotments(work, container string, dirs []string, resources []*mesos.Resour
 		if r.GetDisk().GetPersistence() == nil {
 			continue
 		}
-		if v := volume.Of(work, r); !v.Whole && !v.ReadOnly {
+		if v := volume.Of(work, r); !v.WholeDisk && !v.ReadOnly {
 			all = append(all, &Allotment{Container: container, Volume: v.Target, Dirs: []string{v.Dir}, Limit: v.Size, Resources: []*mesos.Resource{r}})
 		}
 	}

@@ -21,7 +21,7 @@ func TestInodeUsageCountsAsDiskUsage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if room, err := RoomOf(dir); err != nil || room.Free*10 > room.Size {
+	if room, err := DiskSpaceOf(dir); err != nil || room.Free*10 > room.Size {
 		t.Errorf("too much space is free: %d of %d bytes, %v", room.Free, room.Size, err)
 	}
 	if used, err := usageOf(t.Context(), dir, FileShare(dir)); err != nil || used < 90<<20 {

@@ -21,7 +21,7 @@ type PortRules struct {
 	Own      bool             // check only the ports that the agent offers [all]
 	Range    []resource.Range // check only these ports [all]
 
-	Look func() (Listening, error) // lists the listening ports; for tests [queries the kernel]
+	List func() (Listening, error) // lists the listening ports; for tests [queries the kernel]
 }
 
 // Listening holds the listening ports by cgroup ID, and a function that lists the cgroup IDs under a directory.
@@ -37,10 +37,10 @@ func queryListening() (Listening, error) {
 
 // Listeners returns the ports that each container listens on. dirs maps container IDs to cgroup v2 directories.
 func (r PortRules) Listeners(dirs map[string]string) (map[string][]uint16, error) {
-	if r.Look == nil {
-		r.Look = queryListening
+	if r.List == nil {
+		r.List = queryListening
 	}
-	found, err := r.Look()
+	found, err := r.List()
 	if err != nil || len(found.Ports) == 0 {
 		return nil, err
 	}
@@ -57,9 +57,9 @@ func (r PortRules) Listeners(dirs map[string]string) (map[string][]uint16, error
 	return out, nil
 }
 
-// Judge returns an Excess if the container listens on a checked port that is not in allowed, and nil otherwise. own
+// Check returns an Excess if the container listens on a checked port that is not in allowed, and nil otherwise. own
 // holds the ports that the agent offers.
-func (r PortRules) Judge(container string, listens []uint16, allowed, own []resource.Range) *Excess {
+func (r PortRules) Check(container string, listens []uint16, allowed, own []resource.Range) *Excess {
 	checked := r.Range
 	if r.Own {
 		checked = own

@@ -24,14 +24,14 @@ type Containers interface {
 
 // Watcher periodically finds containers that exceed their allocation, and asks the agent to kill them.
 type Watcher struct {
-	Dir        string // the agent's work directory
-	Disk       DiskRules
-	Ports      PortRules
-	Offered    []resource.Range // ports that the agent offers
-	Patience   time.Duration    // minimum time between kills for disk space, so that the last sandbox is deleted first
-	Containers Containers
-	Loop       *loop.Loop
-	Log        *slog.Logger
+	Dir          string // the agent's work directory
+	Disk         DiskRules
+	Ports        PortRules
+	Offered      []resource.Range // ports that the agent offers
+	KillInterval time.Duration    // minimum time between kills for disk space, so that the last sandbox is deleted first
+	Containers   Containers
+	Loop         *loop.Loop
+	Log          *slog.Logger
 
 	uses atomic.Pointer[map[string]DiskUse]
 
@@ -126,7 +126,7 @@ func (w *Watcher) enforcePorts(found map[string][]uint16, before map[string][]re
 		if !runs {
 			continue
 		}
-		if x := w.Ports.Judge(id, listens, append(allocated, before[id]...), w.Offered); x != nil {
+		if x := w.Ports.Check(id, listens, append(allocated, before[id]...), w.Offered); x != nil {
 			w.Log.Info("container listens on ports that it was not allocated", "container_id", id, "reason", x.Message)
 			w.Containers.End(*x)
 		}
@@ -147,7 +147,7 @@ func (w *Watcher) watchReserve(next time.Time) {
 	w.Loop.After(reserveInterval, func() {
 		lasting := !w.evictRetainedAt.IsZero() && time.Now().After(w.evictRetainedAt)
 		w.Loop.Spawn(func() {
-			disk, err := w.Disk.Room(w.Dir)
+			disk, err := w.Disk.Space(w.Dir)
 			if err != nil || !disk.Below(*w.Disk.Reserve) {
 				w.Loop.Post(func() {
 					w.evictRetainedAt = time.Time{}
@@ -173,7 +173,7 @@ func (w *Watcher) watchReserve(next time.Time) {
 func (w *Watcher) killIfStillFull(next time.Time) {
 	all := w.Containers.Allotments()
 	w.Loop.Spawn(func() {
-		disk, err := w.Disk.Room(w.Dir)
+		disk, err := w.Disk.Space(w.Dir)
 		measured, fileShare := false, int64(0)
 		if err == nil && disk.Below(*w.Disk.Reserve) && *w.Disk.Reserve > 0 && !time.Now().Before(next) {
 			fileShare = FileShare(w.Dir)
@@ -201,8 +201,8 @@ func (w *Watcher) killLargest(x *Excess) time.Duration {
 	}
 	w.Log.Warn("disk is nearly full; killing the container that most exceeds its disk allocation", "container_id", x.Container, "reason", x.Message)
 	w.Containers.End(*x)
-	w.evictRetainedAt = time.Now().Add(w.Patience + retainedGrace)
-	return w.Patience
+	w.evictRetainedAt = time.Now().Add(w.KillInterval + retainedGrace)
+	return w.KillInterval
 }
 
 // Excess describes a container's use of resources beyond its allocation.

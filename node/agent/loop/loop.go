@@ -76,8 +76,8 @@ func (l *Loop) After(d time.Duration, f func()) *time.Timer {
 // Spawn runs job in a new goroutine. Run waits for it before returning.
 func (l *Loop) Spawn(job func()) { l.jobs.Go(job) }
 
-// Ask runs do on the loop and blocks until it calls answer. do must call answer once, either immediately or later.
-func Ask[T any](ctx context.Context, l *Loop, do func(answer func(T, error))) (T, error) {
+// Query runs do on the loop and blocks until it calls answer. do must call answer once, either immediately or later.
+func Query[T any](ctx context.Context, l *Loop, do func(answer func(T, error))) (T, error) {
 	type result struct {
 		value T
 		err   error

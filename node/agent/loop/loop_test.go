@@ -107,7 +107,7 @@ func TestAskFailsAfterLoopStops(t *testing.T) {
 	l := New()
 	stop := run(t, l)
 	ask := func() (int, error) {
-		return Ask(t.Context(), l, func(answer func(int, error)) { answer(7, nil) })
+		return Query(t.Context(), l, func(answer func(int, error)) { answer(7, nil) })
 	}
 	if n, err := ask(); n != 7 || err != nil {
 		t.Errorf("%d, %v", n, err)

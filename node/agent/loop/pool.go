@@ -25,7 +25,7 @@ func (l *Loop) NewPool(slots int, slotTimeout time.Duration, idle func()) *Pool 
 
 // Do queues job until a slot is free for its owner. One owner's jobs start in order. Do never blocks.
 func (p *Pool) Do(owner string, job func()) {
-	p.slots.Ask(owner, func() bool {
+	p.slots.Request(owner, func() bool {
 		p.run(owner, job)
 		return true
 	})

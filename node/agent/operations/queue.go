@@ -233,7 +233,7 @@ func (q *Queue) beginDestroy(o *operation) {
 // forgetVolumes drops the records of volumes that were destroyed or could not be created.
 func (q *Queue) forgetVolumes(volumes []*mesos.Resource) {
 	for _, r := range volumes {
-		q.Volumes.Forget(volume.Of(q.Work, r))
+		q.Volumes.DropRecord(volume.Of(q.Work, r))
 	}
 }
 

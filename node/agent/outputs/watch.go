@@ -53,7 +53,7 @@ func (w *Watcher) schedulePoll(wait time.Duration) {
 		all := append(w.running(), w.begun...)
 		w.begun = nil
 		w.loop.Spawn(func() {
-			wait := w.watch.Look(w.loop.Context(), all)
+			wait := w.watch.Poll(w.loop.Context(), all)
 			w.loop.Post(func() {
 				if len(all) == 0 && len(w.begun) == 0 {
 					w.watch = nil
@@ -86,9 +86,9 @@ type watched struct {
 	seen   bool // the file is part of the current poll
 }
 
-// Look rotates the files in all that have reached their limit, and returns the delay until the next call. A file that
+// Poll rotates the files in all that have reached their limit, and returns the delay until the next call. A file that
 // is no longer in all is checked one last time.
-func (w *Watch) Look(ctx context.Context, all []File) time.Duration {
+func (w *Watch) Poll(ctx context.Context, all []File) time.Duration {
 	wait := interval
 	for _, o := range all {
 		f := w.files[o.path()]

@@ -16,7 +16,7 @@ import (
 // Gauge reports the resource usage of containers. Its methods must be safe for concurrent use.
 type Gauge interface {
 	Usage(id string) (telemetry.Usage, bool)
-	Pulse(ids []string) (map[string]telemetry.Pulse, error)
+	ReadCounters(ids []string) (map[string]telemetry.Counters, error)
 	// Idle returns nil unless all containers are idle. Otherwise it returns a channel that is closed when that changes.
 	Idle() <-chan struct{}
 }
@@ -155,7 +155,7 @@ func (o *Oversubscriber) tick() time.Duration {
 	if !o.protecting() {
 		return sampleInterval
 	}
-	o.protectFirm()
+	o.protectNonRevocable()
 	return max(o.cfg.Window, min(9*o.protect.readTime, sampleInterval/2)) // the controller discards data older than a second
 }
 

@@ -50,11 +50,11 @@ func (b *unreadableMachine) machine() (telemetry.Machine, error) {
 	return b.fakeMachine.machine()
 }
 
-func (b *unreadableMachine) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
+func (b *unreadableMachine) ReadCounters(ids []string) (map[string]telemetry.Counters, error) {
 	if b.counters.Load() {
 		return nil, errNoFiles
 	}
-	return b.fakeMachine.Pulse(ids)
+	return b.fakeMachine.ReadCounters(ids)
 }
 
 // While the machine's usage cannot be read, the usage outside tasks must not be assumed to be zero.
@@ -144,11 +144,11 @@ type slowMachine struct {
 	spent atomic.Int64
 }
 
-func (g *slowMachine) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
+func (g *slowMachine) ReadCounters(ids []string) (map[string]telemetry.Counters, error) {
 	const long = 40 * time.Millisecond
 	time.Sleep(long)
 	g.spent.Add(int64(long))
-	return g.fakeMachine.Pulse(ids)
+	return g.fakeMachine.ReadCounters(ids)
 }
 
 // Monitoring must use little CPU itself, and must still detect contention.
@@ -297,11 +297,11 @@ func TestTasksAreFrozenConcurrently(t *testing.T) {
 // failingThaw is a driver whose first Thaw fails.
 type failingThaw struct {
 	*isolatetest.Driver
-	told atomic.Bool
+	called atomic.Bool
 }
 
 func (b *failingThaw) Thaw(id isolate.ID) error {
-	if b.told.CompareAndSwap(false, true) {
+	if b.called.CompareAndSwap(false, true) {
 		return errNoFiles
 	}
 	return b.Driver.Thaw(id)

@@ -28,11 +28,11 @@ func (o *Oversubscriber) predict() estimate.Amounts {
 	if !ok {
 		return o.estimator.Predict(o.memory)
 	}
-	if all := o.agent.OthersLessons(); all != nil {
+	if all := o.agent.PeerMarginOffsets(); all != nil {
 		learned.SetPeers(estimate.Offsets{Nodes: int(all.GetNodes()), Sum: estimate.Amounts{all.GetCpus(), all.GetMem()}})
 	}
 	peak, own := learned.Predict(o.memory), learned.Offset()
-	o.agent.ShareLessons(&protocol.Lessons{Nodes: proto.Uint32(1), Cpus: &own[estimate.CPU], Mem: &own[estimate.Mem]})
+	o.agent.SetMarginOffsets(&protocol.Lessons{Nodes: proto.Uint32(1), Cpus: &own[estimate.CPU], Mem: &own[estimate.Mem]})
 	return peak
 }
 

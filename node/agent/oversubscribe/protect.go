@@ -17,7 +17,7 @@ type protection struct {
 	withhold   bool
 	last       qos.Decision
 	readTime   time.Duration // duration of the last read of the fast usage counters
-	pulses     map[string]telemetry.Pulse
+	counters   map[string]telemetry.Counters
 	machine    telemetry.Machine
 	done       map[string]qos.Target // targets that have been applied, by container ID
 	violations Violations
@@ -45,8 +45,8 @@ func (o *Oversubscriber) protecting() bool {
 	return o.protect.on && (o.now.RevocableAllocated != Amounts{} || o.protect.last.Level != qos.Calm || o.protect.withhold)
 }
 
-// protectFirm evaluates one QoS window and applies the controller's decision.
-func (o *Oversubscriber) protectFirm() {
+// protectNonRevocable evaluates one QoS window and applies the controller's decision.
+func (o *Oversubscriber) protectNonRevocable() {
 	tasks := o.agent.State().Units()
 	var ids []string
 	for _, t := range tasks {
@@ -55,7 +55,7 @@ func (o *Oversubscriber) protectFirm() {
 		}
 	}
 	began := time.Now()
-	pulses, err := o.gauge.Pulse(ids)
+	pulses, err := o.gauge.ReadCounters(ids)
 	o.protect.readTime = time.Since(began)
 	machine, merr := o.machine()
 	if err = errors.Join(err, merr); err != nil {
@@ -66,7 +66,7 @@ func (o *Oversubscriber) protectFirm() {
 	delete(o.warned, "pulse")
 	w := &o.protect
 	seen, ok := o.window(tasks, pulses, machine)
-	w.pulses, w.machine = pulses, machine
+	w.counters, w.machine = pulses, machine
 	if !ok {
 		return
 	}
@@ -99,9 +99,9 @@ func (o *Oversubscriber) withhold(yes bool) {
 
 // window computes the controller's input from the previous and the current reading. It returns false if there is no
 // previous reading.
-func (o *Oversubscriber) window(tasks []*state.Task, pulses map[string]telemetry.Pulse, machine telemetry.Machine) (qos.Look, bool) {
+func (o *Oversubscriber) window(tasks []*state.Task, pulses map[string]telemetry.Counters, machine telemetry.Machine) (qos.Sample, bool) {
 	w := &o.protect
-	seen := qos.Look{At: time.Since(o.began), Window: machine.At.Sub(w.machine.At), Capacity: float64(machine.CPUs),
+	seen := qos.Sample{At: time.Since(o.began), Window: machine.At.Sub(w.machine.At), Capacity: float64(machine.CPUs),
 		MemTotal: machine.MemTotal, MemUsed: machine.MemTotal - min(machine.MemAvailable, machine.MemTotal)}
 	if w.machine.At.IsZero() || seen.Window <= 0 {
 		return seen, false
@@ -111,7 +111,7 @@ func (o *Oversubscriber) window(tasks []*state.Task, pulses map[string]telemetry
 		if !t.Running {
 			continue
 		}
-		cpus, waited, ok := useBetween(w.pulses, pulses, t.ContainerID)
+		cpus, waited, ok := useBetween(w.counters, pulses, t.ContainerID)
 		if _, revocable := split(t.Task.GetResources()); !ok && t.Revocable {
 			cpus = revocable.CPUs // assume that a new task uses its allocation; short tasks would otherwise be missed
 		}
@@ -121,7 +121,7 @@ func (o *Oversubscriber) window(tasks []*state.Task, pulses map[string]telemetry
 			seen.Revocable = append(seen.Revocable, o.revocable(t, cpus))
 			continue
 		case ok:
-			seen.Firm = append(seen.Firm, qos.Firm{ID: t.ContainerID, Name: t.Task.GetTaskId().GetValue(), CPUs: cpus,
+			seen.NonRevocable = append(seen.NonRevocable, qos.NonRevocable{ID: t.ContainerID, Name: t.Task.GetTaskId().GetValue(), CPUs: cpus,
 				Waited: time.Duration(waited * float64(seen.Window))})
 		}
 		if r := o.revocable(t, 0); r.MemOnly {
@@ -134,7 +134,7 @@ func (o *Oversubscriber) window(tasks []*state.Task, pulses map[string]telemetry
 
 // useBetween returns a container's average CPU usage between two readings, and the average number of its threads that
 // were waiting for a CPU.
-func useBetween(before, after map[string]telemetry.Pulse, id string) (cpus, waited float64, ok bool) {
+func useBetween(before, after map[string]telemetry.Counters, id string) (cpus, waited float64, ok bool) {
 	was, known := before[id]
 	now, there := after[id]
 	span := now.At.Sub(was.At).Seconds()

@@ -51,11 +51,11 @@ func (g *fakeMachine) Usage(id string) (telemetry.Usage, bool) {
 
 func (*fakeMachine) Idle() <-chan struct{} { return nil }
 
-func (g *fakeMachine) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
-	out := map[string]telemetry.Pulse{}
+func (g *fakeMachine) ReadCounters(ids []string) (map[string]telemetry.Counters, error) {
+	out := map[string]telemetry.Counters{}
 	for _, id := range ids {
 		cpu, waited := g.sample(id)
-		out[id] = telemetry.Pulse{At: time.Now(), CPU: cpu, Preempted: waited}
+		out[id] = telemetry.Counters{At: time.Now(), CPU: cpu, Preempted: waited}
 	}
 	return out, nil
 }

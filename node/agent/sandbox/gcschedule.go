@@ -20,7 +20,7 @@ type Collector struct {
 	touchPool    *loop.Pool
 	retiring     map[string]bool // sandboxes whose age is about to be reset
 	sweepWaiters []func()        // callbacks of the running sweep; nil if none is running
-	needRoom     atomic.Int32    // number of MakeRoom calls in progress
+	needRoom     atomic.Int32    // number of FreeSpace calls in progress
 
 	removed, failed, pending atomic.Uint64
 }
@@ -84,7 +84,7 @@ func (c *Collector) remove(found []Old, inUse func(path string) bool) {
 	}
 }
 
-// maxAge returns the age at which sandboxes are deleted. It is zero while MakeRoom is running.
+// maxAge returns the age at which sandboxes are deleted. It is zero while FreeSpace is running.
 func (c *Collector) maxAge() (time.Duration, error) {
 	if c.needRoom.Load() > 0 {
 		return 0, nil
@@ -92,8 +92,8 @@ func (c *Collector) maxAge() (time.Duration, error) {
 	return c.rules.Age(c.sandboxes.work)
 }
 
-// MakeRoom deletes all unused sandboxes, regardless of age. It blocks, so it must be called from a job.
-func (c *Collector) MakeRoom(ctx context.Context) {
+// FreeSpace deletes all unused sandboxes, regardless of age. It blocks, so it must be called from a job.
+func (c *Collector) FreeSpace(ctx context.Context) {
 	c.needRoom.Add(1)
 	defer c.needRoom.Add(-1)
 	done := make(chan struct{})

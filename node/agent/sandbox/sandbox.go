@@ -38,9 +38,9 @@ func (s *Sandboxes) Make(spec isolate.Spec, user string) error {
 	return s.makeOutermost(spec.Sandbox, user, disk)
 }
 
-// Bound sets a quota of the given size on dir if the file system supports it. 0 means no limit.
-func (s *Sandboxes) Bound(dir string, bytes int64) {
-	if err := s.disk.Bound(dir, bytes); err != nil {
+// SetQuota sets a quota of the given size on dir if the file system supports it. 0 means no limit.
+func (s *Sandboxes) SetQuota(dir string, bytes int64) {
+	if err := s.disk.SetQuota(dir, bytes); err != nil {
 		s.log.Warn("disk limit is not enforced by the file system", "directory", dir, "err", err)
 	}
 }
@@ -69,7 +69,7 @@ func (s *Sandboxes) makeOutermost(dir, user string, disk int64) error {
 	if err := s.makeDir(dir); err != nil {
 		return fmt.Errorf("create sandbox: %w", err)
 	}
-	s.Bound(dir, disk) // set the quota while the directory is still empty
+	s.SetQuota(dir, disk) // set the quota while the directory is still empty
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return fmt.Errorf("create sandbox: %w", err)

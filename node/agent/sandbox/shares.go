@@ -22,8 +22,8 @@ func OfParent(v *mesos.Volume) bool {
 	return s.GetType() == mesos.Volume_Source_SANDBOX_PATH && s.GetSandboxPath().GetType() == mesos.Volume_Source_SandboxPath_PARENT
 }
 
-// WrongShares validates the volumes that c takes from its parent's sandbox. It returns the first problem, or "".
-func WrongShares(c *mesos.ContainerInfo) string {
+// ValidateShares validates the volumes that c takes from its parent's sandbox. It returns the first problem, or "".
+func ValidateShares(c *mesos.ContainerInfo) string {
 	for _, v := range c.GetVolumes() {
 		if !OfParent(v) {
 			continue

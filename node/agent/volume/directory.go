@@ -17,7 +17,7 @@ import (
 // makeDirectory creates the directory of a new volume, durably. An existing directory must be empty, unless it is a
 // MOUNT disk. It is idempotent.
 func (v Volume) makeDirectory() error {
-	if v.Whole {
+	if v.WholeDisk {
 		info, err := os.Stat(v.Dir)
 		if err == nil && !info.IsDir() {
 			err = &fs.PathError{Op: "stat", Path: v.Dir, Err: unix.ENOTDIR}
@@ -45,7 +45,7 @@ func (v Volume) makeDirectory() error {
 
 // removeDirectory deletes the contents of a volume without following symbolic links. It is idempotent.
 func (v Volume) removeDirectory() error {
-	if !v.Whole {
+	if !v.WholeDisk {
 		if err := errors.Join(quota.Release(v.Dir), beneath.Remove(v.Dir, v.Dir)); err != nil {
 			return fmt.Errorf("destroy volume: %w", err)
 		}

@@ -12,7 +12,7 @@ func TestDestroyFollowsNoLink(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, whole := range []bool{true, false} {
-		v := Volume{Dir: filepath.Join(dir, "volumes", "v"), Whole: whole}
+		v := Volume{Dir: filepath.Join(dir, "volumes", "v"), WholeDisk: whole}
 		if err := os.MkdirAll(filepath.Join(v.Dir, "deep"), 0o755); err != nil {
 			t.Fatal(err)
 		}

@@ -169,8 +169,8 @@ func (s *Store) track(v Volume) *entry {
 	return s.volumes[v.Dir]
 }
 
-// Forget drops the record of a volume that does not exist: it was destroyed, or its creation failed. It does no I/O.
-func (s *Store) Forget(v Volume) {
+// DropRecord drops the record of a volume that does not exist: it was destroyed, or its creation failed. It does no I/O.
+func (s *Store) DropRecord(v Volume) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if e := s.volumes[v.Dir]; e != nil && e.Key == v.Key {
@@ -219,7 +219,7 @@ func (s *Store) CheckDestroy(v Volume) error {
 
 func (s *Store) checkDestroy(e *entry) error {
 	err := s.verify(e)
-	if err == nil || errors.Is(err, errMissing) && !e.Whole { // its disk is mounted, and nothing is left to delete
+	if err == nil || errors.Is(err, errMissing) && !e.WholeDisk { // its disk is mounted, and nothing is left to delete
 		return nil
 	}
 	return fmt.Errorf("nothing was deleted: %w", err)

@@ -128,7 +128,7 @@ func (s *Store) adopt(v Volume) error {
 		return err
 	}
 	// Other volumes have a directory only if their disk is present. A MOUNT disk leaves an empty one behind.
-	if v.Whole && !marked {
+	if v.WholeDisk && !marked {
 		mounted, err := isMountPoint(resolve(v.Dir))
 		if err != nil {
 			return err

@@ -13,14 +13,14 @@ import (
 
 // Volume is a persistent volume. It is either a directory named after its role and ID, or a whole disk.
 type Volume struct {
-	Key      string // role and ID: unique on the agent
-	Dir      string // host path
-	Disk     string // the directory that holds the volumes of its disk; Dir, if Whole
-	Whole    bool   // Dir is the root of a MOUNT disk and is never deleted
-	Size     int64  // bytes
-	Shared   bool
-	Target   string // mount path in the container; relative paths are in the sandbox
-	ReadOnly bool
+	Key       string // role and ID: unique on the agent
+	Dir       string // host path
+	Disk      string // the directory that holds the volumes of its disk; Dir, if WholeDisk
+	WholeDisk bool   // Dir is the root of a MOUNT disk and is never deleted
+	Size      int64  // bytes
+	Shared    bool
+	Target    string // mount path in the container; relative paths are in the sandbox
+	ReadOnly  bool
 }
 
 // Of returns the Volume for a persistent volume resource. Directories follow Mesos's layout, in which slashes in a role
@@ -39,7 +39,7 @@ func Of(work string, r *mesos.Resource) Volume {
 	root := work
 	switch disk.GetSource().GetType() {
 	case mesos.Resource_DiskInfo_Source_MOUNT:
-		v.Dir, v.Disk, v.Whole = mountRoot(disk.GetSource()), mountRoot(disk.GetSource()), true
+		v.Dir, v.Disk, v.WholeDisk = mountRoot(disk.GetSource()), mountRoot(disk.GetSource()), true
 		return v
 	case mesos.Resource_DiskInfo_Source_PATH:
 		root = pathRoot(work, disk.GetSource())

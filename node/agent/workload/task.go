@@ -59,7 +59,7 @@ type Task struct {
 	Acked    int       // number of acknowledged entries in Updates
 	Delivery leader.Delivery
 
-	// Replaced holds the UUIDs of updates that ForgetRepeated dropped. An executor may resend them after it reconnects,
+	// Replaced holds the UUIDs of updates that DropRepeated dropped. An executor may resend them after it reconnects,
 	// and these stale updates must not reach the framework.
 	Replaced [][]byte
 }
@@ -142,9 +142,9 @@ func (t *Task) Done() bool {
 	return t.Delivery.Acknowledged && t.Updates[t.Acked].Status.GetState().Terminal()
 }
 
-// ForgetRepeated drops the second-to-last acknowledged update if the last one has the same state. The checkpointed
+// DropRepeated drops the second-to-last acknowledged update if the last one has the same state. The checkpointed
 // state does the same.
-func (t *Task) ForgetRepeated() {
+func (t *Task) DropRepeated() {
 	const kept = 64 // maximum length of t.Replaced
 	if i := t.Acked - 2; i >= 0 && t.Updates[i].Status.GetState() == t.Updates[i+1].Status.GetState() {
 		t.Replaced = append(t.Replaced[max(0, len(t.Replaced)+1-kept):], t.Updates[i].Status.GetUuid())
@@ -194,7 +194,7 @@ type Kill struct {
 	Operator        *string           // operator who requested the kill; nil if there was none
 	Policy          *mesos.KillPolicy // policy sent to the executor; nil means the task's own
 	Begun           bool              // the kill has started, and any TASK_KILLING has been reported
-	Asked           bool              // SIGTERM was sent
+	Signalled       bool              // SIGTERM was sent
 	Timer           *time.Timer
 }
 

@@ -130,7 +130,7 @@ type Container struct {
 	Directory string // host path of the sandbox
 	User      string
 	Volumes   []volume.Volume // persistent volumes
-	Asked     *mesos.ContainerInfo
+	Requested *mesos.ContainerInfo
 	Status    isolate.Status
 	Running   bool
 	Ended     bool

@@ -32,8 +32,8 @@ type Offers struct{ Sent, Accepted, Declined, Rescinded uint64 }
 // Received returns the total number of calls.
 func (f Framework) Received() uint64 { return sum(f.Calls) }
 
-// Told returns the total number of events.
-func (f Framework) Told() uint64 { return sum(f.Events) }
+// TotalEvents returns the total number of events.
+func (f Framework) TotalEvents() uint64 { return sum(f.Events) }
 
 // Operated returns the total number of operations.
 func (f Framework) Operated() uint64 { return sum(f.Operations) }
