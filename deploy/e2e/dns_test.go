@@ -124,7 +124,7 @@ func TestWorkerResolvesNamesWithoutTheView_Long(t *testing.T) {
 	var join struct{ Token string }
 	parse(t, voter.must("token", "create", "--role", "worker", "-o", "json"), &join)
 	worker := newMachine(t, filepath.Dir(voter.dir), "trier", "198.18.0.3")
-	worker.own("join", join.Token)
+	worker.runLocal("join", join.Token)
 	worker.begin()
 	settle(t, []*machine{voter, worker})
 	f := subscribe(t, voter.daemon, client.Protobuf, func(info *mesos.FrameworkInfo) { info.Name = new("shop") })
@@ -132,24 +132,24 @@ func TestWorkerResolvesNamesWithoutTheView_Long(t *testing.T) {
 	f.launchAt("trier", "client", "until getent ahostsv4 web.shop.mesos; do sleep 0.1; done; exec sleep 1000")
 	f.in(mesos.TaskState_TASK_RUNNING, "web", "client")
 	await(t, "the worker's task to find web", func() bool {
-		return strings.Contains(voter.types("", "logs", "client"), voter.address)
+		return strings.Contains(voter.runWithInput("", "logs", "client"), voter.address)
 	})
 	replicated := func() bool {
-		worker.reads("/metrics")
+		worker.httpGet("/metrics")
 		var metrics map[string]float64
-		parse(t, []byte(worker.reads("/metrics/snapshot")), &metrics)
+		parse(t, []byte(worker.httpGet("/metrics/snapshot")), &metrics)
 		return metrics["mesh/view/bytes_received"] > 0
 	}
 	replicated() // the next call would see the effect of this one
 	if replicated() {
 		t.Error("the worker replicates the view")
 	}
-	if worker.reads("/state"); !replicated() {
+	if worker.httpGet("/state"); !replicated() {
 		t.Error("the worker served /state without the view")
 	}
 	voter.kill()
 	await(t, "the worker to miss its leader", func() bool { return worker.members().LeaderName() == "" })
-	if got := worker.reads("/v1/hosts/web.shop.mesos"); !strings.Contains(got, voter.address) {
+	if got := worker.httpGet("/v1/hosts/web.shop.mesos"); !strings.Contains(got, voter.address) {
 		t.Errorf("without a voter, web resolves to %s", got)
 	}
 }
