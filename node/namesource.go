@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"time"
 
 	"muster/node/dns"
 	"muster/node/frameworks/services"
@@ -42,7 +43,10 @@ func (s *nameSource) Cluster(ctx context.Context) (dns.Cluster, error) {
 	if err != nil {
 		return dns.Cluster{}, err
 	}
-	n.mesh.AwaitDirectory(ctx)
+	// A voter normally has the whole directory. Asking for it anyway would make it probe members if the leader fails.
+	if _, complete := n.mesh.Directory().Feed(time.Now()); !complete || !n.mesh.Directory().IsVoter(n.mesh.ID()) {
+		n.mesh.AwaitDirectory(ctx)
+	}
 	c := dns.Cluster{View: v, Awaited: n.views.Awaited(v), NameServer: n.machine.Names.For(netip.Addr{})}
 	leader, byHostname := n.peers.Leadership().Leader, map[string]netip.Addr{}
 	for _, d := range n.mesh.Directory().Nodes() {

@@ -54,7 +54,7 @@ func (p *Peers) HandleGathers(mux *http.ServeMux, reports map[string]http.Handle
 
 // gather queries every member and responds with an Everyone.
 func (p *Peers) gather(w http.ResponseWriter, r *http.Request, own Report) {
-	if p.mesh.Directory().Len() > maxDirectGather && p.gatherAtLeader(w, r) {
+	if p.mesh.Directory().Size() > maxDirectGather && p.gatherAtLeader(w, r) {
 		return
 	}
 	Report(func(url.Values) (any, error) { return p.collect(r.URL, own) }).ServeHTTP(w, r)
@@ -97,7 +97,7 @@ func (p *Peers) collect(what *url.URL, own Report) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		timeout := min(2*AskPatience+time.Duration(p.mesh.Directory().Len())*time.Millisecond, maxGatherTime)
+		timeout := min(2*AskPatience+time.Duration(p.mesh.Directory().Size())*time.Millisecond, maxGatherTime)
 		ctx, cancel := context.WithTimeoutCause(context.Background(), timeout, errLate)
 		defer cancel()
 		return queryAll(p.everyMember(ctx), func(d directory.Node) (json.RawMessage, error) {
@@ -107,7 +107,7 @@ func (p *Peers) collect(what *url.URL, own Report) (any, error) {
 			return p.AskJSON(ctx, what, d)
 		}), nil
 	}
-	if p.mesh.Directory().Len() <= maxDirectGather {
+	if p.mesh.Directory().Size() <= maxDirectGather {
 		return query()
 	}
 	all, err, _ := p.gathers.Do(what.String(), query)
