@@ -175,18 +175,14 @@ func get(ctx context.Context, api, path string) ([]byte, error) {
 	return io.ReadAll(body)
 }
 
-// maxResolvers limits the workers that resolve names. Each of them builds the records of the whole cluster, which one
-// machine cannot do for thousands of workers.
-const maxResolvers = 50
-
-// resolveNames makes workers resolve the leader's name concurrently, for the first time since they started. The HTTP
+// resolveNames makes all workers resolve the leader's name concurrently, for the first time since they started. The HTTP
 // route uses the same records as the DNS server.
 func (r *rig) resolveNames(ctx context.Context) error {
 	leader, _, err := r.leader(ctx)
 	if err != nil {
 		return err
 	}
-	resolvers := min(maxResolvers, r.opts.nodes)
+	resolvers := r.opts.nodes
 	r.record("resolvers", float64(resolvers), "")
 	return r.timed(ctx, func() error { return nil }, func(ctx context.Context) error {
 		results := make(chan error)
