@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 OR GPL-2.0-only */
-/* The few kernel types that usage.bpf.c looks into. Only the fields named here
- * are read; where they lie is found out on the running kernel, from its BTF. */
+/* The few kernel types that usage.bpf.c uses. Only the fields named here
+ * are read; their offsets are resolved from the running kernel's BTF. */
 #ifndef MUSTER_KERNEL_H
 #define MUSTER_KERNEL_H
 

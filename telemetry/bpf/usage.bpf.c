@@ -1,49 +1,49 @@
 //go:build ignore
 
 // SPDX-License-Identifier: Apache-2.0 OR GPL-2.0-only
-// Counts what containers use. The daemon gives each a place, by the inode of its
-// cgroup2 directory; what belongs to no container is not counted.
-// Only per-CPU memory is written, so no CPU ever waits for another.
+// Measures the resource usage of containers. The daemon assigns each container an array entry (its place), keyed by
+// the inode of its cgroup2 directory. Tasks outside containers are not counted. Each CPU writes only its own entries,
+// so no CPU ever waits for another.
 #include "kernel.h"
 #include <bpf/bpf_core_read.h>
 #include <bpf/bpf_helpers.h>
 #include <bpf/bpf_tracing.h>
 
 #define DELAYS 24	/* buckets of the histogram of run-queue waits */
-#define LEVELS 4	/* depths in the cgroup tree at which containers may be */
-#define CONTAINERS 1024	/* places of each CPU */
+#define LEVELS 4	/* number of different cgroup depths at which containers may be */
+#define CONTAINERS 1024	/* places per CPU */
 #define THREADS 65536	/* a power of two */
 #define MAX_DEPTH 32
-#define NESTED 4	/* levels below a container that are told to be its own */
+#define NESTED 4	/* levels of nested cgroups that count as part of a container */
 
-/* Five cache lines, of which a switch changes the first and one of the histogram's. */
+/* Counters of one container on one CPU. They fill five cache lines; a context switch writes the first and one line
+ * of the histogram. */
 struct usage {
 	__u64 cpu;	 /* ns on a CPU */
 	__u64 run_delay; /* ns runnable and waiting */
-	__u64 preempted; /* of these, while others had the CPU */
-	__u64 switches;	 /* away from a CPU */
+	__u64 preempted; /* part of run_delay during which other containers had the CPU */
+	__u64 switches;	 /* number of switches away from a CPU */
 	__u64 min_flt, read_bytes, write_bytes;
-	__u64 version; /* when the place was given to the container */
+	__u64 version; /* value of version when the place was assigned to the container */
 	__u64 maj_flt;
 	__u64 rx_bytes, tx_bytes;
 	__u64 rx_packets, tx_packets;
 	__u64 oom_kills;
-	__u64 id, level;      /* of the container's cgroup */
+	__u64 id, level;      /* inode and depth of the container's cgroup */
 	__u64 delays[DELAYS]; /* waits by log2 of microseconds */
 };
 
-/* The places of the first CPU, then those of the next. A per-CPU array would be found
- * through two more pages, and a page costs more here than many instructions; nor could
- * the daemon read it as memory. */
+/* The entries (places) of the first CPU, followed by those of the next. A per-CPU array would need two more page
+ * accesses per lookup, each of which costs more than many instructions, and the daemon could not mmap it. */
 struct {
 	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, CONTAINERS); /* times as many as there are CPUs */
+	__uint(max_entries, CONTAINERS); /* the daemon multiplies this by the number of CPUs */
 	__uint(map_flags, BPF_F_MMAPABLE);
 	__type(key, __u32);
 	__type(value, struct usage);
 } usages SEC(".maps");
 
-/* The place of a container, by the inode of its cgroup. */
+/* Maps the inode of a container's cgroup to its place in usages. */
 struct {
 	__uint(type, BPF_MAP_TYPE_HASH);
 	__uint(max_entries, CONTAINERS);
@@ -51,53 +51,51 @@ struct {
 	__type(value, __u32);
 } places SEC(".maps");
 
-/* Levels at which there are containers, deepest first; ends with 0. Written by
- * the daemon. Thus one lookup finds the owner of a task in a nested cgroup, and
- * one lookup finds that a task belongs to no container. */
+/* The cgroup depths at which containers exist, deepest first and terminated by 0. The daemon writes it. Usually
+ * one lookup then finds the container of a task in a nested cgroup, or shows that it has none. */
 volatile __u32 levels[LEVELS];
 
-/* Raised by the daemon when a container has come. */
+/* The daemon increments this when it adds a container. */
 volatile __u32 version;
 
-/* What a CPU remembers of the tasks that had it; kernel threads do not count. It lies in
- * the CPU's first place, which no container has. */
+/* Per-CPU state about the tasks that have run on the CPU, excluding kernel threads. It is stored in the CPU's
+ * first place, which no container uses. */
 struct slot {
-	__u64 task;   /* there is one now */
-	__u64 busy;   /* ns that they had it */
-	__u64 since;  /* what busy was when the container that has it now took it */
-	__u32 holder; /* place of that container, or the last one, and 1; 0 if the CPU was idle since */
-	__u32 lent;   /* the holder before it */
+	__u64 task;   /* a user task is running now */
+	__u64 busy;   /* total ns for which user tasks have run */
+	__u64 since;  /* value of busy when the current holder got the CPU */
+	__u32 holder; /* place + 1 of the current or last container; 0 if the CPU has idled since */
+	__u32 lent;   /* the previous holder */
 };
 
-/* What a task has used so far, as the kernel counts it: of all but times the last
- * 32 bits, as differences are what counts, and bytes in sectors. */
+/* A task's cumulative usage, from the kernel's counters. Counters other than times are truncated to 32 bits,
+ * because only differences matter. I/O is in sectors. */
 struct used {
 	__u64 cpu, run_delay;
 	__u32 min_flt, maj_flt, read, written;
 };
 
-/* What a thread had used when it last left a CPU; while it is away nothing is added
- * but waits. If it is moved to another CPU's queue, some of its wait is added before
- * it is switched in; and not every kernel shows all switches: this misses neither.
- * Threads lie in an array, by their number, which costs half of what a hash does; born
- * tells whose it is. Where two living ones meet, one goes to another place. */
+/* A thread's usage when it last left a CPU. Only its wait time grows while it is off the CPU. Comparing with these
+ * values misses neither the wait that the kernel adds when it migrates the thread, nor the switches that some
+ * kernels do not trace. Threads are stored in an array indexed by thread ID, which costs half as much as a hash
+ * map. born identifies the entry's owner. If two live threads collide, one uses a second entry. */
 struct thread {
-	__u32 born; /* 0 if it is nobody's */
+	__u32 born; /* derived from the thread's start time; 0 if the entry is free */
 	__u16 cpu;
 	__u16 left;
-	__u64 foreign; /* ns that others than its container had had that CPU */
-	__u64 cgroups; /* address of what says which they are: compared, never followed */
-	__u32 place;   /* of its container; 0 if it has none */
-	__u32 version; /* of the container's place, or when none was found */
+	__u64 foreign; /* ns for which that CPU had run tasks outside its container */
+	__u64 cgroups; /* address of the task's css_set; only compared, never dereferenced */
+	__u32 place;   /* place of its container; 0 if it has none */
+	__u32 version; /* version of the container's place, or the global version if it has none */
 	struct used used;
 };
 
-/* How a thread left its CPU, and so whom it then waits for. */
+/* How a thread last left its CPU, which determines what its next wait is attributed to. */
 enum {
-	ASLEEP,	   /* for whoever has the CPU before it */
-	RUNNABLE,  /* for those who have the CPU meanwhile */
-	BY_OTHER,  /* so too, and the first is a task of another container */
-	THROTTLED, /* for nobody: the container's own quota is used up */
+	ASLEEP,	   /* it slept: the wait is attributed to the tasks that run before it */
+	RUNNABLE,  /* it was preempted: the wait is attributed to the tasks that run meanwhile */
+	BY_OTHER,  /* like RUNNABLE, and a task of another container preempted it */
+	THROTTLED, /* its container's quota is used up: the wait is attributed to no task */
 };
 
 struct {
@@ -117,8 +115,8 @@ static __always_inline struct usage *usage_at(__u32 cpu, __u32 place)
 
 static __always_inline struct slot *slot_of(__u32 cpu) { return (struct slot *)usage_at(cpu, 0); }
 
-/* The place of the current task's container, which is given: looking into it is cheaper
- * than calling a helper, but to look up the tree the verifier wants the helper. */
+/* find_place returns the place of the current task's container. Reading the task is cheaper than calling a helper,
+ * but the verifier requires the helper to reach ancestor cgroups. */
 static __noinline __u32 find_place(struct task_struct *task)
 {
 	struct cgroup *c = task->cgroups->dfl_cgrp;
@@ -138,8 +136,7 @@ static __noinline __u32 find_place(struct task_struct *task)
 	return 0;
 }
 
-/* within tells whether a task belongs to the container that u counts for, also from a
- * cgroup nested in it, up to four levels down. */
+/* within reports whether a task belongs to the container of u, or to a cgroup up to four levels below it. */
 static __always_inline bool within(struct usage *u, struct task_struct *task)
 {
 	struct cgroup *c = task->cgroups->dfl_cgrp;
@@ -149,8 +146,8 @@ static __always_inline bool within(struct usage *u, struct task_struct *task)
 	return c->level == u->level && c->kn->id == u->id;
 }
 
-/* The bucket of a wait: 0 is below 1 us, b is [2^(b-1), 2^b) us. It starts from
- * units of 1024 ns, as dividing costs as much as all the rest. */
+/* bucket returns the histogram bucket of a wait: 0 is below 1 us, and b is [2^(b-1), 2^b) us. It starts from units
+ * of 1024 ns, because a division would cost as much as the rest of the function. */
 static __always_inline __u32 bucket(__u64 ns)
 {
 	__u32 v = ns >> 42 ? 0xffffffff : ns >> 10, b = 0;
@@ -174,7 +171,7 @@ static __always_inline __u32 bucket(__u64 ns)
 	(bpf_core_field_exists(task->se.cfs_rq->throttle_count) ? task->se.cfs_rq->throttle_count : 0)
 #define SECTOR 512
 
-/* count notes what task has used. */
+/* count stores the task's cumulative usage in used. */
 static __always_inline void count(struct used *used, struct task_struct *task)
 {
 	used->cpu = task->se.sum_exec_runtime;
@@ -185,10 +182,10 @@ static __always_inline void count(struct used *used, struct task_struct *task)
 	used->written = WRITE_BYTES(task) / SECTOR;
 }
 
-/* for_others tells how much of a thread's wait others than its container had the CPU.
- * foreign is what it would note of others now: while it runs their time stands still.
- * streak is how long its container had had the CPU when it came. When one that slept
- * woke is not known: others are taken to have had what it waited before the streak. */
+/* for_others returns the part of a thread's wait during which other containers had the CPU. foreign is the CPU's
+ * total time spent outside the thread's container, which does not grow while the thread runs. streak is how long
+ * its container had already held the CPU when the thread was switched in. The wake-up time of a sleeping thread is
+ * unknown, so all of its wait before the streak is attributed to others. */
 static __always_inline __u64 for_others(struct slot *s, struct thread *t, __u64 wait, __u64 foreign, __u16 cpu, __u64 streak)
 {
 	if (t->left == THROTTLED)
@@ -203,9 +200,9 @@ static __always_inline __u64 for_others(struct slot *s, struct thread *t, __u64 
 	return s->lent && wait > streak ? wait - streak : 0;
 }
 
-/* begin notes what the current task had used when it came, if it is not known: nothing,
- * if it never left a CPU before. Else it was before us, and the fair scheduler notes
- * the CPU time; the rest is not charged. */
+/* begin initializes the entry of a thread that is seen for the first time. A thread that has never left a CPU
+ * starts at zero. An older thread is charged only the CPU time of its current turn, which the fair scheduler
+ * records. */
 static __noinline int begin(struct thread *t, struct task_struct *task, __u32 born, bool first)
 {
 	__builtin_memset(t, 0, sizeof(*t));
@@ -228,7 +225,7 @@ static __always_inline struct thread *thread_at(__u32 i)
 	return bpf_map_lookup_elem(&threads, &i);
 }
 
-/* thread_of is what is known of the current task, which has left a CPU so many times. */
+/* thread_of returns the entry of the current task. times is the task's switch count if it is new. */
 static __always_inline struct thread *thread_of(struct task_struct *task, __u64 times)
 {
 	__u32 pid = task->pid;
@@ -250,7 +247,7 @@ static __always_inline struct thread *thread_of(struct task_struct *task, __u64 
 	return t;
 }
 
-/* usage_of is that of the thread's container; 0 if it has none. */
+/* usage_of returns the counters of the thread's container, or 0 if it has none. */
 static __always_inline struct usage *usage_of(struct thread *t, struct task_struct *task, __u32 cpu)
 {
 	__u64 cgroups = (__u64)task->cgroups;
@@ -272,12 +269,11 @@ static __always_inline struct usage *usage_of(struct thread *t, struct task_stru
 	return u;
 }
 
-/* Signed: a thread that executes a program takes over the number and the birth of its
- * process's first one, and may have used less. */
+/* The difference is signed, because a thread that calls exec takes over the ID and start time of the main thread,
+ * and may have used less than it. */
 #define SINCE(field) ((__s64)(__s32)(t->used.field - had.field))
 
-/* charge gives the current task's container what it used since it came or was last
- * charged. */
+/* charge adds to the current task's container what the task has used since it was switched in or last charged. */
 static __always_inline void charge(struct slot *s, struct task_struct *task, struct thread *t, struct usage *u, __u32 cpu)
 {
 	struct used had = t->used;
@@ -313,8 +309,8 @@ static __always_inline void charge(struct slot *s, struct task_struct *task, str
 	t->foreign = foreign;
 }
 
-/* Kernel threads belong to nobody and are left out: they hide nobody either, who
- * had the CPU before them had it before the task after them. */
+/* Kernel threads belong to no container and are ignored. The task that ran before a kernel thread counts as the
+ * direct predecessor of the task that runs after it. */
 SEC("tp_btf/sched_switch")
 int BPF_PROG(sched_switch, bool preempt, struct task_struct *prev, struct task_struct *next)
 {
@@ -348,8 +344,8 @@ int BPF_PROG(sched_switch, bool preempt, struct task_struct *prev, struct task_s
 	return 0;
 }
 
-/* flush is run by the daemon on each CPU before it reads: a task that has the
- * CPU for itself may not be switched away for seconds. */
+/* The daemon runs flush on each CPU before it reads the counters, because a task that has a CPU to itself may not
+ * be switched out for seconds. */
 SEC("raw_tp/muster_flush")
 int flush(void *ctx)
 {
@@ -363,15 +359,15 @@ int flush(void *ctx)
 	return 0;
 }
 
-/* level is run by the daemon: how deep in the whole cgroup tree is it itself?
- * In a cgroup namespace that cannot be told from paths. */
+/* The daemon runs level to find its own depth in the whole cgroup tree. Inside a cgroup namespace, paths do not
+ * show it. */
 SEC("raw_tp/muster_level")
 int level(void *ctx)
 {
 	return bpf_get_current_task_btf()->cgroups->dfl_cgrp->level;
 }
 
-/* usage_by is that of the container whose cgroup has an inode. */
+/* usage_by returns the counters of the container whose cgroup has the given inode. */
 static __always_inline struct usage *usage_by(__u64 id)
 {
 	__u32 *place = bpf_map_lookup_elem(&places, &id);
@@ -379,8 +375,8 @@ static __always_inline struct usage *usage_by(__u64 id)
 	return place ? usage_at(bpf_get_smp_processor_id(), *place) : 0;
 }
 
-/* mark_victim passes the task since Linux 6.9; before, this does not load, and
- * the memory controller's files tell. */
+/* The tracepoint mark_victim passes the task since Linux 6.9. On older kernels this program does not load, and OOM
+ * kills are read from the memory controller's files. */
 SEC("tp_btf/mark_victim")
 int BPF_PROG(mark_victim, struct task_struct *victim)
 {
@@ -414,7 +410,7 @@ static __always_inline struct usage *owner_of(struct __sk_buff *skb)
 	return 0;
 }
 
-/* Packets may be interrupted by packets on the same CPU: these adds are atomic. */
+/* One packet can interrupt the handling of another on the same CPU, so these additions are atomic. */
 SEC("cgroup_skb/ingress")
 int ingress(struct __sk_buff *skb)
 {
