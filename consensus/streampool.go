@@ -64,7 +64,7 @@ func (p *pool) callOnce(peer raft.ServerAddress, kind byte, request, response an
 }
 
 // timeoutBackoff is the factor by which the timeout grows after a request has timed out. Only responses lengthen the
-// timeouts for good, so a peer that has become very slow must get the time to send one.
+// timeouts permanently, so a peer that has become very slow must get the time to send one.
 const timeoutBackoff = 3
 
 // minBandwidth is the lowest throughput that timeouts allow for, in bytes per second. One TCP connection carries about

@@ -45,7 +45,7 @@ running() { [ "$("$muster" tasks --api "$asked" | awk '$2 == "RUNNING"' | wc -l)
 measured() { "$muster" usage --api "$asked" | awk -F '  +' 'NR == 1 { while ($++c != "CPU TIME" && c < NF); next } $1 ~ /^count/ && $c + 0 >= 0.3' | grep -q .; }
 offered() { "$muster" offers --api "$asked" | grep -q by-hand; }
 
-say "Three nodes found a cluster and elect its masters among themselves"
+say "Three nodes form a cluster and elect a leader"
 "$muster" dev --nodes 3 --dir "$dir" >"$dir/dev.out" 2>&1 &
 dev=$!
 up() { grep -q '^node3' "$dir/dev.out"; }
@@ -63,11 +63,11 @@ await 60 "four running tasks" running 4
 show "$muster" tasks --api "$peer"
 show "$muster" run --api "$peer" --follow -- echo "hello from a container"
 
-say "Somebody else's framework, written for Mesos, does the same: msh of mesos-go"
+say "A third-party Mesos framework does the same: msh from mesos-go"
 show bin/clients/msh -silent -master "$peer" -- /bin/sh -c 'exit 0'
 echo "exit code $?: TASK_FINISHED"
 
-say "A third one is curl: it subscribes, and holds the offers it is made"
+say "The third framework is curl: it subscribes and holds its offers"
 curl -sN -H 'Content-Type: application/json' -d '{"type":"SUBSCRIBE","subscribe":{"framework_info":{"user":"root","name":"by-hand"}}}' \
 	"http://$peer/api/v1/scheduler" >"$dir/offers.out" &
 subscriber=$!
@@ -77,7 +77,7 @@ kill "$subscriber"
 wait "$subscriber" 2>/dev/null || true
 subscriber=""
 
-say "What is allocated, and what the tasks really use, measured in the kernel"
+say "Allocated resources, and the tasks' actual usage as measured in the kernel"
 show "$muster" agents --api "$peer"
 await 30 "measurements" measured
 show "$muster" usage --api "$peer"
@@ -90,7 +90,7 @@ other() { l=$(role leader); [ -n "$l" ] && [ "$l" != "$leader" ]; }
 await 30 "a new leader" other
 show "$muster" nodes --api "$peer"
 
-say "Its daemon is started again, as an init system would: the tasks it had run on, and it finds them"
+say "Its daemon is restarted, as an init system would do. Its tasks kept running, and it recovers them"
 printf '\033[2m$ muster daemon --config %s &\033[0m\n' "$dir/$leader/muster.yaml"
 "$muster" daemon --config "$dir/$leader/muster.yaml" &
 again=$!

@@ -13,6 +13,6 @@ fi
 part=$(mktemp -d)
 trap 'rm -rf "$part"' EXIT
 fetch() { (cd "$part" && apt-get download -qq -o APT::Sandbox::User=root prometheus); }
-fetch 2>/dev/null || { apt-get update -qq && fetch; } || { echo "install promtool, of Debian's package prometheus" >&2; exit 1; }
+fetch 2>/dev/null || { apt-get update -qq && fetch; } || { echo "install promtool (Debian package prometheus)" >&2; exit 1; }
 dpkg-deb -x "$part"/prometheus_*.deb "$part"
 mv "$part/usr/bin/promtool" "$to"

@@ -26,7 +26,7 @@ measured() { muster usage -o json | grep -q '"mem_working_set_bytes": *[1-9]'; }
 mkdir -p /root/dev
 muster dev --nodes 1 --dir /root/dev >dev.out 2>&1 &
 dev=$!
-await 90 grep -q 'PID' dev.out || fail "the daemon does not start"
+await 90 grep -q 'PID' dev.out || fail "the daemon did not start"
 echo "--- PASS: leads"
 
 out=$(muster run --follow --shell -- 'echo ran on; cat /proc/self/cgroup') || fail "the task failed: $out"
@@ -50,7 +50,7 @@ echo "--- PASS: usage"
 kill -INT $run
 wait $run
 kill -INT $dev
-await 30 sh -c "! kill -0 $dev 2>/dev/null" || fail "the daemon does not end"
+await 30 sh -c "! kill -0 $dev 2>/dev/null" || fail "the daemon did not exit"
 wait $dev
 grep -i -e 'level=ERROR' /root/dev/node1/muster.log && fail "errors in the log"
 grep -e 'level=WARN' /root/dev/node1/muster.log

@@ -45,7 +45,7 @@ if matching daemon && [ -z "${VM_TESTS:-}" ]; then
 	mkdir -p "$root/tests/daemon"
 	cp deploy/vm/daemon.sh "$root/tests/daemon/run"
 fi
-[ -n "$(ls "$root/tests")" ] || { echo "$tests has nothing of the name $only" >&2; exit 1; }
+[ -n "$(ls "$root/tests")" ] || { echo "$tests has no test named $only" >&2; exit 1; }
 cp "$(command -v busybox)" "$root/bin/busybox"
 # Copy in the mkfs tools for file systems with quotas, and their libraries.
 for program in mkfs.xfs mkfs.ext4; do
@@ -91,6 +91,6 @@ if grep -q '^VM: passed' "$log.txt"; then
 	exit 0
 fi
 sed -n '/^VM: begin/,$p' "$log.txt" | grep -v '^=== '
-[ "$code" != 124 ] || echo "the machine did not end within ${VM_TIMEOUT:-600} s" >&2
-echo "FAILED on cgroup v2; all of it is in $log.txt" >&2
+[ "$code" != 124 ] || echo "the VM did not finish within ${VM_TIMEOUT:-600} s" >&2
+echo "FAILED on cgroup v2; the full log is in $log.txt" >&2
 exit 1

@@ -58,5 +58,5 @@ if grep -q '^VM: success' "$log"; then
 	exit 0
 fi
 tail -n 60 "$log"
-echo "FAILED with systemd; all of it is in $log" >&2
+echo "FAILED with systemd; the full log is in $log" >&2
 exit 1

@@ -149,7 +149,8 @@ func (a *Allocator) reconsiderQuotas() {
 	}
 }
 
-// surplus returns the headroom in excess of what guarantees require. Roles without a claim may take only this much.
+// surplus returns the headroom in excess of what guarantees require. Roles without an unmet guarantee may be offered
+// only this much.
 func (a *Allocator) surplus() resource.Limits {
 	owed := a.root.quota.owed
 	return owed.Bound(a.headroom.Sub(owed))

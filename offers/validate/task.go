@@ -110,9 +110,9 @@ func oneRole(s resource.Set) error {
 
 // validateNotMixed checks that no resource name is used as both revocable and non-revocable.
 func validateNotMixed(s resource.Set) error {
-	firm := s.NonRevocable().Names()
+	nonRevocable := s.NonRevocable().Names()
 	for _, name := range s.Revocable().Names() {
-		if _, both := slices.BinarySearch(firm, name); both {
+		if _, both := slices.BinarySearch(nonRevocable, name); both {
 			return mesos.Errorf("Cannot use both revocable and non-revocable '%s' at the same time", name)
 		}
 	}

@@ -1,4 +1,4 @@
-// Package qos decides how to throttle, freeze or evict revocable tasks when they degrade the non-revocable ("firm")
+// Package qos decides how to throttle, freeze or evict revocable tasks when they degrade the non-revocable
 // tasks on the same machine. For each short time window, a Controller receives every task's usage and CPU wait time. It
 // returns the limits for each revocable task and the reasons for any change.
 //

@@ -54,14 +54,14 @@ func (s *violationDetector) observe(l *Sample) (worst *violation, bad bool) {
 	}
 	s.last = l.At
 	idle := l.revocableUse() < idleUse*l.Capacity
-	for _, firm := range l.NonRevocable {
-		f := s.tasks[firm.ID]
+	for _, task := range l.NonRevocable {
+		f := s.tasks[task.ID]
 		if f == nil {
 			f = &taskWaits{}
-			s.tasks[firm.ID] = f
+			s.tasks[task.ID] = f
 		}
 		f.seen = l.At
-		waited := l.per100(max(firm.Waited, 0))
+		waited := l.per100(max(task.Waited, 0))
 		f.updateBaseline(waited, idle)
 		allowed := f.allowed(s.cfg)
 		over := waited > allowed && !idle
@@ -72,7 +72,7 @@ func (s *violationDetector) observe(l *Sample) (worst *violation, bad bool) {
 			bad, f.waited, f.idleWait = true, waited, 0
 		}
 		if f.violated(s.cfg) && (worst == nil || f.waited-allowed > worst.waited-worst.allowed) {
-			worst = &violation{task: firm.ID, name: firm.Name, waited: f.waited, allowed: allowed, baseline: f.baseline}
+			worst = &violation{task: task.ID, name: task.Name, waited: f.waited, allowed: allowed, baseline: f.baseline}
 		}
 	}
 	for id, f := range s.tasks {

@@ -6,7 +6,7 @@ from pyspark import SparkContext
 
 
 def split(line):
-    time.sleep(0.01)  # long enough for a leader to die meanwhile
+    time.sleep(0.01)  # long enough for the leader to be killed during the job
     return line.split()
 
 

@@ -14,9 +14,9 @@ type Amounts struct {
 func (a *Amounts) add(cpus, mem float64) { a.CPUs, a.Mem = a.CPUs+cpus, a.Mem+mem }
 
 // split sums the non-revocable and the revocable resources in rs.
-func split(rs []*mesos.Resource) (firm, revocable Amounts) {
+func split(rs []*mesos.Resource) (nonRevocable, revocable Amounts) {
 	for _, r := range rs {
-		to := &firm
+		to := &nonRevocable
 		if r.GetRevocable() != nil {
 			to = &revocable
 		}
@@ -27,7 +27,7 @@ func split(rs []*mesos.Resource) (firm, revocable Amounts) {
 			to.Mem += r.GetScalar().GetValue() * (1 << 20)
 		}
 	}
-	return firm, revocable
+	return nonRevocable, revocable
 }
 
 // revocable converts a to revocable resources.

@@ -29,7 +29,8 @@ const sampleInterval = time.Second
 const idleSampleInterval = 5 * sampleInterval
 
 // Oversubscriber records the usage of an agent's tasks, offers their predicted unused resources as revocable, and
-// reclaims them when tasks suffer. The goroutine in Run owns its state. Other goroutines may call Report and History.
+// reclaims them when non-revocable tasks are slowed down. The goroutine in Run owns its state. Other goroutines may
+// call Report and History.
 type Oversubscriber struct {
 	cfg     Config
 	agent   *agent.Agent

@@ -44,8 +44,8 @@ func (o *Oversubscriber) predicted(k estimate.Kind, limit, used float64) float64
 
 // sampleOf returns the estimator's input for a task: its non-revocable allocation and its usage of it. some is false if
 // the task has no such allocation.
-func sampleOf(id string, use telemetry.Use, measured bool, firm, revocable Amounts) (s estimate.Sample, some bool) {
-	s = estimate.Sample{Task: id, Used: estimate.Amounts{use.CPUs, use.Mem}, Limit: estimate.Amounts{firm.CPUs, firm.Mem}}
+func sampleOf(id string, use telemetry.Use, measured bool, nonRevocable, revocable Amounts) (s estimate.Sample, some bool) {
+	s = estimate.Sample{Task: id, Used: estimate.Amounts{use.CPUs, use.Mem}, Limit: estimate.Amounts{nonRevocable.CPUs, nonRevocable.Mem}}
 	for k, lent := range [estimate.Kinds]float64{revocable.CPUs, revocable.Mem} {
 		switch {
 		case lent > 0:

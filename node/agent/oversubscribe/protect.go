@@ -145,13 +145,13 @@ func useBetween(before, after map[string]telemetry.Counters, id string) (cpus, w
 }
 
 func (o *Oversubscriber) revocable(t *state.Task, cpus float64) qos.Revocable {
-	firm, revocable := split(t.Task.GetResources())
+	nonRevocable, revocable := split(t.Task.GetResources())
 	use, known := o.history.Latest(t.ContainerID)
 	if !known {
-		use.Mem = firm.Mem + revocable.Mem
+		use.Mem = nonRevocable.Mem + revocable.Mem
 	}
-	others := uint64(max(0, use.Mem-firm.Mem)) // only memory above the non-revocable allocation counts
-	return qos.Revocable{ID: t.ContainerID, Order: t.Order, Request: revocable.CPUs, CPUs: cpus, Mem: others, MemOnly: !t.Revocable && revocable.Mem > 0 && firm.Mem == 0}
+	others := uint64(max(0, use.Mem-nonRevocable.Mem)) // only memory above the non-revocable allocation counts
+	return qos.Revocable{ID: t.ContainerID, Order: t.Order, Request: revocable.CPUs, CPUs: cpus, Mem: others, MemOnly: !t.Revocable && revocable.Mem > 0 && nonRevocable.Mem == 0}
 }
 
 // recordDecision stores d and updates the violation counters.

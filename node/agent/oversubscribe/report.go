@@ -7,8 +7,7 @@ import (
 	"muster/telemetry"
 )
 
-// Sample holds a node's capacity, usage and revocable resources at one point in time. Firm tasks are the tasks that are
-// not revocable.
+// Sample holds a node's capacity, usage and revocable resources at one point in time.
 type Sample struct {
 	At                 time.Time `json:"time"`
 	Total              Amounts   `json:"total"`          // the node's non-revocable resources

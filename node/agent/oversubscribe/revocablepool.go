@@ -18,7 +18,7 @@ func (o *Oversubscriber) offer(m *Sample) {
 	}
 }
 
-// free returns the resources that could be oversubscribed: the part of the firm tasks' allocation that they are
+// free returns the resources that could be oversubscribed: the part of the non-revocable tasks' allocation that they are
 // predicted not to use, minus a margin. CPUs are capped at the machine's CPUs minus the predicted peak, the unallocated
 // CPUs and the usage outside tasks. Only a fraction of the predicted unused memory is offered, and never so much that
 // revocable tasks using all of it would reach the eviction threshold.

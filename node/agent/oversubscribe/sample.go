@@ -39,9 +39,9 @@ func (o *Oversubscriber) sample() {
 		if use.Nested {
 			continue // already counted as part of its pod
 		}
-		firm, revocable := split(t.Task.GetResources())
-		m.count(use, firm, revocable)
-		if s, some := sampleOf(t.ContainerID, use, measured, firm, revocable); some {
+		nonRevocable, revocable := split(t.Task.GetResources())
+		m.count(use, nonRevocable, revocable)
+		if s, some := sampleOf(t.ContainerID, use, measured, nonRevocable, revocable); some {
 			samples = append(samples, s)
 		}
 	}
@@ -79,8 +79,8 @@ func (o *Oversubscriber) sample() {
 
 // count adds a task's allocation and usage to m. If the task has a revocable allocation of a resource, all its usage of
 // that resource counts as revocable.
-func (m *Sample) count(use telemetry.Use, firm, revocable Amounts) {
-	m.Allocated.add(firm.CPUs, firm.Mem)
+func (m *Sample) count(use telemetry.Use, nonRevocable, revocable Amounts) {
+	m.Allocated.add(nonRevocable.CPUs, nonRevocable.Mem)
 	m.RevocableAllocated.add(revocable.CPUs, revocable.Mem)
 	if revocable.CPUs > 0 {
 		m.RevocableUsed.CPUs += use.CPUs
@@ -100,8 +100,8 @@ const maxReadingAge = time.Minute
 // use returns a task's current usage and allocation, and whether the usage was measured.
 func (o *Oversubscriber) use(t *state.Task, before map[string]reading) (use telemetry.Use, measured bool) {
 	use = telemetry.Use{Framework: t.Framework.GetId().GetValue(), Task: t.Task.GetTaskId().GetValue(), Revocable: t.Revocable, Nested: t.Nested()}
-	firm, revocable := split(t.Task.GetResources())
-	use.CPUsLimit, use.MemLimit = firm.CPUs+revocable.CPUs, firm.Mem+revocable.Mem
+	nonRevocable, revocable := split(t.Task.GetResources())
+	use.CPUsLimit, use.MemLimit = nonRevocable.CPUs+revocable.CPUs, nonRevocable.Mem+revocable.Mem
 	u, ok := o.gauge.Usage(t.ContainerID)
 	if !ok || !t.Running {
 		return use, false

@@ -114,8 +114,8 @@ func (r *rig) oversubscribeWith(g Gauge, machine func() (telemetry.Machine, erro
 	}
 }
 
-// The unused allocation of a firm task is oversubscribed. A revocable task is throttled while it causes contention, and
-// released afterwards.
+// The unused allocation of a non-revocable task is oversubscribed. A revocable task is throttled while it causes
+// contention, and released afterwards.
 func TestRevocableTaskIsThrottledReleasedAndEvicted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()

@@ -83,7 +83,7 @@ func (s *Scheduler) setWaiting(r *run, waiting bool) {
 			r.avoidUntil = s.now.Add(avoidPeriod)
 		}
 	}
-	// A run that may reject offers for reasons of its own must not hold up other runs.
+	// A run with its own reasons to reject offers must not block other runs.
 	key := r.template.shape
 	if r.template.spreads {
 		key += " run " + r.ID

@@ -196,7 +196,7 @@ func (r *run) deadlines() []*time.Time {
 	return []*time.Time{&r.StartUntil, &r.RestartUntil, &r.RunUntil, &r.Until, &r.avoidUntil, &r.awaitUntil}
 }
 
-// abortRun fails a run for good: nothing that its tasks report later changes the result.
+// abortRun fails a run permanently: later status updates of its tasks do not change the result.
 func (s *Scheduler) abortRun(r *run, reason string) {
 	r.Stopped = true
 	s.finishRun(r, Failed, reason)

@@ -19,7 +19,7 @@ type slot struct {
 	alive   int       // instances whose task exists or may exist, apart from inactive ones
 }
 
-// census sorts a service's instances by what is to be done with them. Spare instances are in no slot.
+// census groups a service's instances by the action that they need. Spare instances are not assigned to a slot.
 type census struct {
 	slots    []*slot // slots by instance index
 	byIndex  map[int]*slot

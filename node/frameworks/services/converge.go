@@ -48,8 +48,8 @@ func (s *Scheduler) converge(now time.Time, sv *Service) {
 	s.armTimer(now, sv)
 }
 
-// expire handles everything that depends only on time: kills that need repeating, and unreachable instances that are
-// given up. It also corrects stored times that lie in the future, which happens when the clock is set back.
+// expire handles everything that depends only on time: kills that must be retried, and unreachable instances that time
+// out. It also corrects stored times that lie in the future, which happens when the clock is set back.
 func (s *Scheduler) expire(now time.Time, sv *Service) {
 	if latest := now.Add(max(sv.Delay, minLaunchInterval)); sv.Until.After(latest) {
 		sv.Until = latest
@@ -127,7 +127,7 @@ func (c *census) mayLeave(now time.Time, sv *Service, i *Instance) bool {
 	if replacement := c.byIndex[i.Index].current; replacement != nil {
 		return sv.ready(replacement) || !sv.ready(i)
 	}
-	// Its replacement may have to leave too. One of the two must go, or there would be no room for a third.
+	// The replacement may be on a draining node too. One of the two must be killed, or a third could not be started.
 	if slices.ContainsFunc(c.byIndex[i.Index].all, func(other *Instance) bool { return other != i && sv.ready(other) }) {
 		return true
 	}

@@ -58,8 +58,8 @@ type Instance struct {
 
 	// Provisional is set from the request that creates its volumes until a task may have run on them.
 	Provisional bool `json:"provisional,omitempty"`
-	// Unverified is set if the framework was torn down while it was Provisional. Its volumes may hold data, or may
-	// never have been created, and only offers can tell which.
+	// Unverified is set if the framework was torn down while the reservation was Provisional. Its volumes may hold data
+	// or may never have been created. Only an offer shows which is the case.
 	Unverified  bool      `json:"unverified,omitempty"`
 	absentSince time.Time // first offer of its agent without its Unverified volumes
 

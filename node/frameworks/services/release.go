@@ -106,7 +106,7 @@ func (s *Scheduler) finishRelease(r *release) {
 	s.write(instanceKey(r.Instance), nil)
 }
 
-// handleReleasedStatus applies the status of a wiped instance's task, if that is what it is.
+// handleReleasedStatus applies a status update if it belongs to the task of a wiped instance.
 func (s *Scheduler) handleReleasedStatus(status *mesos.TaskStatus) {
 	task, state := status.GetTaskId().GetValue(), status.GetState()
 	r := s.releases.byTask[task]
@@ -124,7 +124,8 @@ func (s *Scheduler) handleReleasedStatus(status *mesos.TaskStatus) {
 	}
 }
 
-// releaseReservations releases what the offers hold for wiped instances, and finishes the releases that they confirm.
+// releaseReservations releases the offered resources of wiped instances, and completes the releases that the offers
+// confirm.
 func (s *Scheduler) releaseReservations(now time.Time, b *placement.Batch) {
 	for _, o := range b.Offers() {
 		offered := map[*release]bool{}

@@ -176,7 +176,8 @@ func addresses(status *mesos.TaskStatus) (out []string) {
 	return out
 }
 
-// handleTaskEnd suspends an instance whose task has ended, and records a failure if nobody asked for that.
+// handleTaskEnd suspends an instance whose task has terminated, and records a failure unless the task was killed on
+// request.
 func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, status *mesos.TaskStatus) {
 	state := status.GetState()
 	if i.State = state.String(); len(i.Members) == 0 {

@@ -8,8 +8,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// The model is what the invariants know: what users asked for, what the schedulers were told, and what they launched.
-// It is independent of the schedulers' state and survives leader changes.
+// The model holds the facts that the invariants use: users' requests, the events that the schedulers received, and the
+// tasks that they launched. It is independent of the schedulers' state and survives leader changes.
 type model struct {
 	attempts map[string]*attempt   // by the ID of each task
 	byOwner  map[string][]*attempt // oldest first
