@@ -18,7 +18,7 @@ func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
 	var wg sync.WaitGroup
 	wg.Go(func() { n.services.lead(ctx) })
 	n.announcing.Go(func() { n.announceLeader(ctx) }) // not waited for, so that ZooKeeper cannot delay the next term
-	facts.DropVariables()                             // the core does not use them, and would retain replaced values
+	facts.DropVariables()                             // the core does not use variables, and would retain replaced values
 	n.master.Lead(ctx, term, facts)
 	cancel()
 	wg.Wait()

@@ -111,7 +111,7 @@ func (v *nameVoters) request(ctx context.Context, to directory.Node, name string
 	switch body, err := io.ReadAll(io.LimitReader(response.Body, maxDNSEntrySize)); {
 	case err != nil:
 		return e, fmt.Errorf("node %s: %w", to.Name, err)
-	case response.StatusCode == http.StatusNotFound: // it runs an earlier release
+	case response.StatusCode == http.StatusNotFound: // the member runs an earlier release
 		return e, fmt.Errorf("node %s: %w", to.Name, errors.ErrUnsupported)
 	case response.StatusCode != http.StatusOK:
 		return e, fmt.Errorf("node %s: %s", to.Name, strings.TrimSpace(string(body)))

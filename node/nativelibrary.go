@@ -15,7 +15,7 @@ func findNativeLibrary() string {
 		candidates = append(candidates, filepath.Join(dir, "libmesos.so"), filepath.Join(dir, "../lib/libmesos.so"))
 	}
 	for _, path := range candidates {
-		invisible := strings.HasPrefix(path, "/tmp/") || strings.HasPrefix(path, "/run/") // containers have their own
+		invisible := strings.HasPrefix(path, "/tmp/") || strings.HasPrefix(path, "/run/") // containers have their own copies of these directories
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && filepath.IsAbs(path) && !invisible {
 			return path
 		}

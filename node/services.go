@@ -94,7 +94,7 @@ func (n *Node) newServices() (*schedulers, error) {
 func (n *Node) machines(ctx context.Context) (out []placement.Machine) {
 	v, err := n.views.Snapshot(ctx)
 	if err != nil {
-		return nil // the scheduler learns of them from its first offers
+		return nil // the scheduler learns about the machines from its first offers
 	}
 	for _, a := range v.Agents() {
 		out = append(out, placement.MachineOf(a.GetAgentInfo(), a.GetTotalResources()...))

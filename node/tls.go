@@ -140,7 +140,7 @@ func (n *Node) renewCertificateLoop(ctx context.Context) error {
 // describeCertificateRequest returns a digest of everything whose change requires a new certificate.
 func (n *Node) describeCertificateRequest(l directory.Leadership, names []string) []byte {
 	digest := sha256.Sum256(fmt.Appendln(nil, n.mesh.ClusterID(), n.mesh.ID(), l.Epoch, names,
-		l.Issuing, len(l.Retirement), l.Handover)) // the last three change with the steps of a CA rotation
+		l.Issuing, len(l.Retirement), l.Handover)) // the last three fields change with each step of a CA rotation
 	return digest[:]
 }
 

@@ -115,7 +115,7 @@ func (s *simulation) breakLinks() {
 			for _, f := range s.frameworks {
 				if f.gateway == g {
 					clear(f.calling)
-					clear(f.offers) // the gateway rescinds them
+					clear(f.offers) // the gateway rescinds the offers
 				}
 			}
 		}
@@ -269,7 +269,7 @@ func (s *simulation) changeLeader() {
 		g.link = 0
 	}
 	for _, f := range s.frameworks {
-		clear(f.offers) // the gateway rescinds them
+		clear(f.offers) // the gateway rescinds the offers
 		clear(f.calling)
 	}
 	s.w.later = nil

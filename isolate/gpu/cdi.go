@@ -18,7 +18,7 @@ import (
 // cdiDevice is a device of a Container Device Interface specification.
 type cdiDevice struct {
 	kind, name string
-	own        []string // host paths of its device files, without those that all devices of the specification get
+	own        []string // host paths of this device's files, excluding the files shared by all devices
 	edits      *Edits
 }
 

@@ -91,7 +91,7 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	"entrypoint": func(o *options, v string, _ *capabilities) error { o.entrypoint = &v; return nil },
 	"env":        (*options).setEnv,
 	"label":      ignoreParameter, // there is no API for querying labels
-	"init": func(o *options, v string, _ *capabilities) error { // by default there is an init, unless the command is one itself
+	"init": func(o *options, v string, _ *capabilities) error { // an init runs by default, unless the command is itself an init
 		with, err := parseBool(v)
 		first := !with
 		o.first = &first

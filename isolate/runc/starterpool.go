@@ -201,7 +201,7 @@ func reapInherited(dir state.Dir) {
 		return
 	}
 	for _, pid := range dir.Processes() {
-		_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil) // fails if their starter is still alive, in which case it reaps them
+		_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil) // fails if the process's starter is still alive, in which case the starter reaps it
 	}
 }
 

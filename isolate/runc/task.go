@@ -69,7 +69,7 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 	if err := chownSandbox(spec, who); err != nil {
 		return nil, err
 	}
-	if who.Uid != 0 || spec.Parent == "" { // nested root keeps the owner: it can write to other pod members' volumes anyway
+	if who.Uid != 0 || spec.Parent == "" { // a nested container that runs as root does not chown the volume, because it can write there anyway
 		if err := chownDirs(spec.Own, who.Uid, who.Gid); err != nil {
 			return nil, err
 		}

@@ -184,7 +184,7 @@ func (l *Leader) ChangeAuthority(ctx context.Context) error {
 		if l.quorum.Status().Role == consensus.Leader {
 			changed = nil
 		} else {
-			since, due = time.Time{}, nil // other nodes do not wake up
+			since, due = time.Time{}, nil // only the leader needs a timer
 		}
 		select {
 		case <-ctx.Done():

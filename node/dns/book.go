@@ -107,7 +107,7 @@ func (b *Book) refresh(ctx context.Context) {
 		if zone.index == nil || !sameRecords(zone.cluster, cluster) {
 			zone.index = newIndex(cluster, zone.index)
 		} else {
-			zone.cost.Store(0) // it has been paid for
+			zone.cost.Store(0) // reset the cost, because it has been accounted for
 		}
 		zone.at = time.Now()
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	lookupTimeout     = time.Second // for all lookups of one kind in one refresh
+	lookupTimeout     = time.Second // timeout for all lookups of one kind in one refresh
 	lookupTTL         = time.Minute
 	lookupRetry       = 2 * time.Second // retry interval for instance indexes that were missing
 	concurrentLookups = 16

@@ -18,7 +18,7 @@ type Cluster struct {
 	View       *view.View
 	Awaited    []*mesos.Task           // tasks of agents that have not re-registered with a new leader yet
 	Machines   []Machine               // nodes that are alive
-	Indexes    map[string]int          // by task ID, instance indexes of service tasks that have no label for it
+	Indexes    map[string]int          // instance indexes by task ID, for service tasks without an index label
 	Hostnames  map[string][]netip.Addr // addresses of the frameworks' hostnames
 	NameServer netip.Addr              // address at which this node serves DNS
 }
@@ -29,7 +29,7 @@ type Machine struct {
 	Address netip.Addr // address at which other machines reach the node
 	API     uint16     // port of the cluster's API
 	Leads   bool
-	NoVote  bool // its node role is worker or gateway, so it never leads
+	NoVote  bool // the node's role is worker or gateway, so it never leads
 	Local   bool // the node is this node
 }
 

@@ -12,7 +12,7 @@ import (
 
 const (
 	instanceLabel = "MUSTER_INSTANCE" // the task label that holds an instance's stable index
-	bridgeNetwork = "muster"          // its addresses are valid only on the task's own machine
+	bridgeNetwork = "muster"          // addresses in this network are valid only on the task's own machine
 	maxPorts      = 100               // maximum number of ports per task that get SRV records
 )
 

@@ -25,7 +25,7 @@ type Session struct {
 	kills      pendingKills
 	replays    []killTarget // kills that have not been replayed to the leader yet
 	received   uint64       // events received since the session was announced to this leader
-	reported   uint64       // how many of those were reported to the leader as read
+	reported   uint64       // number of events that were reported to the leader as read
 
 	answered chan struct{} // closed when the first event arrives
 	eventQueue

@@ -37,7 +37,7 @@ type Others struct {
 	Answering    []string `json:"answering"`            // the daemon is running and can vote
 	Stopped      []string `json:"stopped"`              // the machine is reachable, but no daemon is running
 	Unresponsive []string `json:"silent"`               // down, or unreachable from this node
-	Unplaced     []string `json:"unplaced"`             // this node stopped before it stored their addresses
+	Unplaced     []string `json:"unplaced"`             // members whose addresses this node had not stored before it stopped
 }
 
 const (

@@ -187,7 +187,7 @@ func resolve(
 	var lookups sync.WaitGroup
 	for i, server := range servers {
 		lookups.Go(func() {
-			host, port, _ := net.SplitHostPort(server) // Parse has checked it
+			host, port, _ := net.SplitHostPort(server) // Parse has already validated the address
 			found[i], errs[i] = lookup(ctx, host)
 			for j, ip := range found[i] {
 				found[i][j] = net.JoinHostPort(ip, port)

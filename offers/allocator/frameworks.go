@@ -15,7 +15,7 @@ type framework struct {
 	id         string
 	known      bool
 	active     bool
-	mute       bool // is offered only resources that no other framework takes
+	mute       bool // the framework is offered only resources that no other framework takes
 	rationed   bool // the framework is offered only one agent at a time
 	rationUsed bool // the framework is rationed and has received its offer
 	caps       capability.Set

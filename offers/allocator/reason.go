@@ -4,7 +4,7 @@ package allocator
 type Reason int
 
 const (
-	Due         Reason = iota // they will be offered in the next run, unless another framework comes first
+	Due         Reason = iota // the resources will be offered in the next run, unless another framework comes first
 	Taken                     // all resources that the role may use are allocated
 	Inactive                  // the agent is not offered to any framework
 	Reserved                  // all of the agent's resources are reserved for other roles

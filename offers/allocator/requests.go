@@ -17,7 +17,7 @@ type Request struct {
 type requestList struct {
 	requests []request
 	users    int    // number of demands that share the list
-	met      *agent // the agent that most recently satisfied one of those demands
+	met      *agent // the agent that most recently satisfied one of the demands
 	seen     uint64 // number of the view that was last compared with the requests
 	fits     bool   // result of that comparison
 }

@@ -143,7 +143,7 @@ func (r *run) postpone(agents []*agent) {
 		if ag.open > 0 {
 			ag.postponed = true
 		}
-		if ag.open > 0 && !ag.touched { // the first stage may already have postponed it
+		if ag.open > 0 && !ag.touched { // the first stage may already have postponed the agent
 			ag.touched = true
 			r.touched = append(r.touched, ag)
 		}

@@ -53,7 +53,7 @@ func TestRateIsSelectedByPrincipal(t *testing.T) {
 		served    bool
 	}{
 		{"p", scheduler.Call_KILL, true}, {"p", scheduler.Call_KILL, false},
-		{"q", scheduler.Call_KILL, true}, {"r", scheduler.Call_KILL, false}, // q and r share the others' rate
+		{"q", scheduler.Call_KILL, true}, {"r", scheduler.Call_KILL, false}, // q and r share the aggregate default limit
 		{"p", scheduler.Call_ACKNOWLEDGE, true}, {"r", scheduler.Call_TEARDOWN, true},
 	} {
 		if why, wait := l.Take(now, c.call, "f", c.principal, &Bucket{}); (wait == 0) != c.served {

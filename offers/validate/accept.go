@@ -10,9 +10,9 @@ import (
 
 // These constants limit the size of one ACCEPT call.
 const (
-	maxConversions   = 200      // operations other than launches
+	maxConversions   = 200      // maximum number of operations other than launches
 	maxPieces        = 50_000   // total number of resources, ranges and set items
-	maxLaunched      = 10_000   // tasks; each gets a status, and their messages must fit in the agent link's queue
+	maxLaunched      = 10_000   // maximum number of tasks; each gets a status, and their messages must fit in the agent link's queue
 	maxExecutorBytes = 16 << 20 // bytes of group executors, counted once per task because each task carries a copy
 )
 

@@ -101,8 +101,8 @@ const (
 	maxRoles         = 1000    // roles per framework, and per call
 	maxMinimums      = 100     // min_allocatable_resources entries per role
 	maxFrameworkInfo = 1 << 20 // bytes of FrameworkInfo, which is stored in the replicated state
-	maxAccepted      = 1000    // offers per ACCEPT, which all belong to one agent
-	maxDeclined      = 100_000 // offers or operations in any other call; more than one per agent
+	maxAccepted      = 1000    // maximum number of offers per ACCEPT, which all belong to one agent
+	maxDeclined      = 100_000 // maximum number of offers or operations in any other call; allows more than one per agent
 )
 
 func tooMany(field string, n, most int) error {

@@ -92,7 +92,7 @@ func (p *profile) compileCall(m machine, name string, usual uint32) []unix.SockF
 			continue
 		}
 		if !r.names(name) {
-			for number, one := range multiplexed[name] { // their real arguments are in memory and cannot be checked
+			for number, one := range multiplexed[name] { // multiplexed calls keep their real arguments in memory, where a filter cannot check them
 				if one != "" && r.names(one) {
 					code = append(code, compileConditions([]condition{{Op: "SCMP_CMP_MASKED_EQ", Value: 0xffff, ValueTwo: uint64(number)}}, answered)...)
 				}

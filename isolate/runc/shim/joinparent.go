@@ -121,7 +121,7 @@ func (c *container) killRemaining() error {
 	if err := state.EndAll(c.task.Cgroup, time.Now().Add(5*time.Second)); err != nil {
 		return err
 	}
-	for c.task.Debug { // reap them: the parent's PID namespace cannot exit while it contains zombies
+	for c.task.Debug { // reap orphans: the parent's PID namespace cannot exit while it contains zombies
 		if _, err := unix.Wait4(-1, nil, 0, nil); err != nil && err != unix.EINTR {
 			break
 		}

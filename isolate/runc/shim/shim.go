@@ -61,7 +61,7 @@ func (c *container) finish(ended *state.Ended) error {
 	kills, peak := state.OOM(c.started.Cgroups)
 	ended.OOM, ended.PeakMem, ended.At = kills > 0, peak, time.Now()
 	if err := c.killRemaining(); err != nil {
-		fmt.Fprintln(os.Stderr, "muster-shim: failed to clean up the container:", err) // the driver will kill them
+		fmt.Fprintln(os.Stderr, "muster-shim: failed to clean up the container:", err) // the driver kills any remaining processes
 	}
 	c.streams.drain()
 	if err := recordExit(c.dir, ended); err != nil {

@@ -24,7 +24,7 @@ const (
 // streams serves a container's input and output to attached clients. There is one goroutine for each output source and
 // one for each client.
 type streams struct {
-	debug   bool // output goes only to readers, and waits for them
+	debug   bool // output goes only to attached readers, and blocks until they read it
 	term    bool
 	socket  *net.UnixListener
 	sources []source

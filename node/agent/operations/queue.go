@@ -30,9 +30,9 @@ type operation struct {
 	msg         *mesos.Operation // replaced, never modified
 	conversions []resource.Conversion
 	volumes     map[string]bool // keys of the volumes that the conversions affect
-	begun       bool            // its disk work or its final journal write has started
+	begun       bool            // the operation's disk work or final journal write has started
 	persisted   bool            // the operation is in the journal
-	applied     bool            // its effect on the resources is in the journal
+	applied     bool            // the operation's effect on the resources is in the journal
 	delivery    leader.Delivery
 }
 

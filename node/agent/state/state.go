@@ -46,8 +46,8 @@ type Executor struct {
 	Directory   string // host path of its sandbox
 	PID         int    // 0 until it runs
 	Launched    time.Time
-	Running     bool // its container has started and is not known to have exited
-	Over        bool // it has exited but has not been removed yet
+	Running     bool // the container has started and is not known to have exited
+	Over        bool // the container has exited but has not been removed yet
 	Order       uint64
 }
 
@@ -61,7 +61,7 @@ type Task struct {
 	Directory   string // host path of its sandbox
 	PID         int    // 0 until it runs
 	Launched    time.Time
-	Running     bool                // it has started and is not known to have terminated
+	Running     bool                // the executor or task has started and is not known to have terminated
 	Revocable   bool                // it uses revocable CPUs
 	Executor    *mesos.ExecutorInfo // the task's executor; nil for a command task
 	Order       uint64

@@ -12,7 +12,7 @@ type Executor struct {
 	Framework *mesos.FrameworkInfo
 	Resources resource.Set // resources of its container
 	Ran       bool         // the task's container was started
-	Left      bool         // it may have exited because it lost its connection to the daemon
+	Left      bool         // the executor may have exited because it lost its connection to the daemon
 }
 
 // OfTasks returns the verdict for the tasks that terminate with the executor.

@@ -219,7 +219,7 @@ func (s *Store) CheckDestroy(v Volume) error {
 
 func (s *Store) checkDestroy(e *entry) error {
 	err := s.verify(e)
-	if err == nil || errors.Is(err, errMissing) && !e.WholeDisk { // its disk is mounted, and nothing is left to delete
+	if err == nil || errors.Is(err, errMissing) && !e.WholeDisk { // the volume's disk is mounted, and nothing is left to delete
 		return nil
 	}
 	return fmt.Errorf("nothing was deleted: %w", err)

@@ -34,7 +34,7 @@ type nodeRow struct {
 // States of nodes. A node that is draining, drained or deactivated is still running.
 const (
 	up          = "up"
-	silent      = "silent"      // other nodes cannot reach it
+	silent      = "silent"      // other nodes cannot reach the node
 	unreachable = "unreachable" // the leader has marked its agent unreachable
 	draining    = "draining"
 	drained     = "drained"

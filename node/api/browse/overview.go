@@ -24,7 +24,7 @@ type overview struct {
 	Leader     string         `json:"leader"` // the leader's name
 	Self       string         `json:"self"`   // the responding node's name
 	Elected    float64        `json:"elected,omitempty"`
-	Old        float64        `json:"old,omitempty"` // if there is no leader, when this data was current, in Unix seconds
+	Old        float64        `json:"old,omitempty"` // set if there is no leader: when this data was last current, in Unix seconds
 	Trouble    []problem      `json:"trouble"`       // most severe first
 	Nodes      map[string]int `json:"nodes"`         // number of nodes by state
 	Tasks      map[string]int `json:"tasks"`         // non-terminal tasks by state
@@ -117,7 +117,7 @@ func (c *cluster) nodeProblems(out *overview) []problem {
 // group collects similar problems.
 type group struct {
 	all int
-	few []problem // the first few; the latest one is always included
+	few []problem // the first few problems; the latest one is always included
 }
 
 func add(by map[string]*group, key string, t problem) {

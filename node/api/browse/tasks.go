@@ -17,7 +17,7 @@ import (
 // Task states that Mesos does not have.
 const (
 	unhealthy = "unhealthy" // running, but failing its health check
-	awaited   = "awaited"   // its agent has not re-registered with the new leader yet
+	awaited   = "awaited"   // the task's agent has not re-registered with the new leader yet
 )
 
 // taskRow is a task in a list.
@@ -101,7 +101,7 @@ type entries struct {
 
 type kept struct {
 	list   []entry
-	answer int // the last response that used it
+	answer int // number of the last response that used this entry
 }
 
 func (e *entries) of(run []*mesos.Task) []entry {
@@ -119,7 +119,7 @@ func (e *entries) of(run []*mesos.Task) []entry {
 
 // begin starts a new response and evicts the runs that recent responses have not used.
 func (e *entries) begin() {
-	const spared = 8 // responses; some of them do not read tasks
+	const spared = 8 // number of responses for which an unused entry is kept, because some responses do not read tasks
 	if e.runs == nil {
 		e.runs = map[**mesos.Task]*kept{}
 	}

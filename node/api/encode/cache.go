@@ -11,13 +11,13 @@ import (
 type Cache struct {
 	pace    *Pace
 	parts   map[any]*part
-	byEnd   map[any]*part // the parts that encode runs, by their first and by their last element
+	byEnd   map[any]*part // cached parts, indexed by the first and by the last element of their run
 	in      *chunks       // the memory to which new parts are written
 	writers []chunkWriter // one per encoder; they write to in
 	free    freeList      // memory released by earlier responses
 	answer  uint64        // sequence number of the response
 	used    int           // number of parts in the response
-	size    int           // total size of those parts, in bytes
+	size    int           // total size of the cached parts, in bytes
 	expiry  *time.Timer
 
 	body  [][]byte
@@ -28,7 +28,7 @@ type Cache struct {
 type part struct {
 	b      []byte
 	in     *chunks
-	answer uint64      // the last response that used it
+	answer uint64      // number of the last response that used this part
 	run    *encodedRun // nil unless it encodes a run
 }
 

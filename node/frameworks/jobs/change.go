@@ -162,7 +162,7 @@ func (s *Scheduler) Stop(now time.Time, id, run string) error {
 	case r.Result == "":
 		s.abortRun(r, "stopped by request")
 	default:
-		r.Stopped = true // a lost task that returns must not reopen it
+		r.Stopped = true // a lost task that returns must not reopen the run
 		s.markChanged(r)
 	}
 	return nil

@@ -82,7 +82,7 @@ func (s *Scheduler) evictFromHistory(j *job, i int) {
 	j.history.Runs = slices.Delete(j.history.Runs, i, i+1)
 	s.driver.Write(pastKey(j.ID, id), nil)
 	if r := s.runs[id]; r != nil {
-		s.markDirty(r) // its lost tasks may no longer be of interest
+		s.markDirty(r) // the run's lost tasks may no longer need tracking
 	}
 }
 

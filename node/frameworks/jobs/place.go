@@ -17,7 +17,7 @@ import (
 // waitingRuns holds the runs that need offers.
 type waitingRuns struct {
 	queues  map[string]*queue          // queues by key; empty queues are removed
-	tickets int64                      // the last one issued
+	tickets int64                      // the most recently issued ticket
 	nodes   map[string]*placement.Node // all agents that have been offered, by ID
 }
 

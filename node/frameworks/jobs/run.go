@@ -62,14 +62,14 @@ func (r *Run) Status() string {
 
 // run is a Run that can still change: it is active, or it has finished and has tasks that are being killed or lost.
 type run struct {
-	Run // its Tasks are nil
+	Run // the run, with Tasks set to nil
 	runStorage
 	tasks    *taskTable
 	job      *job // nil after the job was deleted
 	template *template
 	timer    *timers.Timer
 
-	queue      *queue // the one it waits in, or nil
+	queue      *queue // the queue that the run waits in, or nil
 	position   *list.Element
 	ticket     int64     // the run's position among all waiting runs
 	since      time.Time // when the run began to wait
@@ -270,5 +270,5 @@ func (s *Scheduler) reopenRun(r *run) {
 	r.job.active[r.ID] = r
 	s.stats.ActiveRuns++
 	s.events = append(s.events, Event{Kind: RunReopened, Job: r.Job, Run: r.ID})
-	s.awaitLostTasks(r) // others may be on the same node
+	s.awaitLostTasks(r) // other lost tasks may be on the same node
 }

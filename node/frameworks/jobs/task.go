@@ -116,7 +116,7 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 	case state == mesos.TaskState_TASK_FINISHED:
 		s.endTask(r, t, Success, "")
 	case isLost(state):
-		t.Lost, t.Killed, r.awaitUntil = true, time.Time{}, time.Time{} // a KILL cannot have reached it
+		t.Lost, t.Killed, r.awaitUntil = true, time.Time{}, time.Time{} // a KILL cannot have reached the lost task
 		s.endTask(r, t, Failed, "its node is unreachable")
 	case state.Terminal():
 		s.endTask(r, t, Failed, failureMessage(status))

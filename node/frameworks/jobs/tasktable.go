@@ -20,14 +20,14 @@ const (
 	slotLostKilling // lost, and KILL has been sent because its node has returned
 
 	slotAnyLost = slotLost | slotLostKilling
-	slotStates  = 7 // how many there are
+	slotStates  = 7 // number of slot states
 )
 
 // task is a Task in a taskTable.
 type task struct {
 	Task
 	position           *list.Element
-	wasActive, wasLost bool // how the table has counted it
+	wasActive, wasLost bool // whether the table has counted the task as active or lost
 	unsaved            bool // in run.changes
 }
 

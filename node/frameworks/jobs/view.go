@@ -13,7 +13,7 @@ type View struct {
 	*Job
 	Schedules []Schedule
 	Next      []time.Time // when each schedule is next due; zero for never
-	Runs      []Run       // the active ones, oldest first
+	Runs      []Run       // active runs, oldest first
 	History   History
 	Problem   string // why the job is quarantined, or ""
 }
@@ -106,7 +106,7 @@ func (s *Scheduler) Stats() Stats {
 // Event reports something that an operator may want to know.
 type Event struct {
 	Kind     EventKind
-	Job, Run string // IDs, where they apply
+	Job, Run string // job and run IDs, if the event has them
 	Count    int    // number of skipped runs
 	Reason   string
 }

@@ -21,7 +21,7 @@ type Batch struct {
 	random   *rand.Rand
 	offers   []*Offer          // in the order received
 	byRoom   []*Offer          // most free CPUs first
-	reserved map[string]*Offer // by the ID of an instance that has reservations in it
+	reserved map[string]*Offer // offers by the IDs of the instances that have reservations in them
 }
 
 // NewBatch prepares offers for placement. random picks host ports.

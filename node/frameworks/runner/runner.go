@@ -23,7 +23,7 @@ type Core[E any] interface {
 	Framework() *mesos.FrameworkInfo // returns the FrameworkInfo to subscribe with
 	Idle() bool                      // reports whether the scheduler does not need a framework yet
 	Handle(now time.Time, e *scheduler.Event)
-	Lost(now time.Time)  // its framework was removed, and all tasks with it
+	Lost(now time.Time)  // called when the framework was removed, together with all its tasks
 	Tick(now time.Time)  // acts on the preceding inputs and on passed deadlines
 	Deadline() time.Time // time of the next Tick; zero if none is due
 	Take() ([]*registry.Entry, []*scheduler.Call, []E)

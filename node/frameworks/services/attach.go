@@ -16,7 +16,7 @@ const (
 	Waiting  = "waiting"  // the volume's instance is waiting to start
 	Spare    = "spare"    // the volume's instance was removed by scaling down
 	Wiping   = "wiping"   // the volume is destroyed when its agent offers it
-	Orphaned = "orphaned" // it exists on an agent, and no instance owns it
+	Orphaned = "orphaned" // the volume exists on an agent, but no instance owns it
 )
 
 // VolumeSet is the persistent volumes of one instance, with its reservation.
@@ -93,7 +93,7 @@ func (s *Scheduler) findVolumes(id string, machines []placement.Machine) (i *Ins
 			if r.Instance != id {
 				continue
 			}
-			const unusedIncarnation = 1000 // the real one is unknown, and task IDs should not repeat
+			const unusedIncarnation = 1000 // the real incarnation is unknown, and task IDs must not repeat
 			return &Instance{
 				Service: placement.ServiceOf(id), Task: placement.TaskID(id, unusedIncarnation), Dormant: true,
 				Agent: r.Agent, Host: r.Host, Role: r.Role, Ports: r.Ports, Volumes: r.Volumes,

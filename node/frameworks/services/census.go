@@ -14,8 +14,8 @@ import (
 type slot struct {
 	index   int
 	all     []*Instance
-	current *Instance // runs the active definition and is not being replaced; nil if there is none
-	dormant *Instance // the one with volumes, or else a vacant one; nil if there is none
+	current *Instance // the instance that runs the active definition and is not being replaced, or nil
+	dormant *Instance // the dormant instance with volumes, or else a vacant one, or nil
 	alive   int       // instances whose task exists or may exist, apart from inactive ones
 }
 
@@ -26,9 +26,9 @@ type census struct {
 	spare    []*Instance
 	current  []*Instance
 	outdated []*Instance // run an earlier configuration
-	failing  []*Instance // run the active configuration, and failed their health checks too often
-	leaving  []*Instance // run the active configuration, but their agent is evacuated or their slot has a better one
-	stopping []*Instance // killed, including spare ones
+	failing  []*Instance // instances with the active configuration that failed their health checks too often
+	leaving  []*Instance // instances with the active configuration whose agent is being evacuated, or whose slot has a better instance
+	stopping []*Instance // instances that are being killed, including spare ones
 }
 
 // sortedInstances returns a service's instances by index and task ID, so that decisions do not depend on map order.

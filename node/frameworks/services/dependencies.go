@@ -23,8 +23,8 @@ type vertex struct {
 type vertexKind int
 
 const (
-	serviceVertex   vertexKind = iota // leads to the service's dependencies and to those that it inherits
-	inheritedVertex                   // leads to a group's dependencies and to those that it inherits
+	serviceVertex   vertexKind = iota // has edges to the service's own and inherited dependencies
+	inheritedVertex                   // has edges to a group's own and inherited dependencies
 	membersVertex                     // leads to the service with this ID and to all below the ID
 )
 

@@ -160,7 +160,7 @@ func (s *Scheduler) enterStep(d *Deployment) {
 				sv.Delay, sv.Until, sv.failures = 0, time.Time{}, nil
 			}
 			sv.Active = sv.App
-			delete(s.starting, a.App) // it may now fit on offers that were declined
+			delete(s.starting, a.App) // the service may now fit on offers that were declined
 		}
 		s.storeService(sv)
 	}

@@ -10,7 +10,7 @@ import (
 
 // Event reports a change to the clients of the API. The values that it points to are never modified.
 type Event struct {
-	Type       string // Marathon's name for it
+	Type       string // Marathon's name for the event
 	Message    string
 	Instance   *Instance
 	Deployment *Deployment

@@ -51,7 +51,7 @@ type Instance struct {
 
 	Dormant bool `json:"dormant,omitempty"` // the task has ended; the index and the volumes wait for the next one
 	Spare   bool `json:"spare,omitempty"`   // scaled away; volumes are kept for when the service grows again
-	Restart bool `json:"restart,omitempty"` // killed by a user; its next task starts after this one has ended
+	Restart bool `json:"restart,omitempty"` // killed by a user; the instance's next task starts after this one has terminated
 	Wipe    bool `json:"wipe,omitempty"`    // the instance's volumes are to be destroyed
 
 	KillPending bool `json:"killPending,omitempty"` // dormant, but its task is still to be killed if its agent returns

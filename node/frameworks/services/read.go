@@ -149,9 +149,9 @@ func (s *Scheduler) Unheard() (n int) {
 type Summary struct {
 	App         *app.App
 	Ready       int    // ready instances of any version
-	Fresh, Old  int    // ready instances of the latest version; all instances of earlier ones
+	Fresh, Old  int    // Fresh counts ready instances of the latest version, and Old all instances of earlier versions
 	Ill         int    // instances that fail their health checks
-	Cause       string // why one of them fails
+	Cause       string // why one of the unhealthy instances fails
 	Waiting     bool   // for an offer, or for the end of the backoff
 	Delayed     bool
 	Changing    bool   // a deployment is changing the service
@@ -191,7 +191,7 @@ func (sv *Service) summary(now time.Time) Summary {
 		}
 		if i.Healthy != nil && !*i.Healthy {
 			out.Ill++
-			out.Cause = max(out.Cause, i.Cause) // the same one on every call
+			out.Cause = max(out.Cause, i.Cause) // max picks the same cause on every call
 		}
 	}
 	if sv.Active != nil && now.Before(sv.Until) {

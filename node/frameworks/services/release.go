@@ -19,7 +19,7 @@ const absenceProof = time.Minute
 // release is a wiped instance whose volumes have yet to be destroyed. It is stored as a dormant instance with Wipe.
 type release struct {
 	*Instance
-	unended     map[string]bool // its tasks that are not known to have ended
+	unended     map[string]bool // the instance's tasks that are not known to have terminated
 	wantsOffers bool
 	attempted   time.Time      // when the release of the reservation was last requested
 	destroyed   bool           // a request has included its volumes

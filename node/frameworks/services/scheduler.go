@@ -57,7 +57,7 @@ type Service struct {
 
 	id          string
 	versions    []*app.App  // oldest first
-	deployment  *Deployment // the one that is changing it, or nil
+	deployment  *Deployment // the deployment that is changing the service, or nil
 	failures    placement.Failures
 	problem     string   // why it is quarantined, or ""
 	checked     *app.App // the definition that problem refers to

@@ -29,7 +29,7 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 	task := status.GetTaskId().GetValue()
 	i := s.instanceOfTask(task)
 	if i == nil {
-		if s.handleReleasedStatus(status); alive(status.GetState()) { // it was replaced while its agent was unreachable, or its service is gone
+		if s.handleReleasedStatus(status); alive(status.GetState()) { // the task was replaced while its agent was unreachable, or its service was deleted
 			s.driver.Kill(task, status.GetAgentId().GetValue())
 		} else if status.GetState().Terminal() {
 			s.emit(Event{Type: "unknown_instance_terminated_event", Instance: &Instance{Task: task, State: status.GetState().String()}})

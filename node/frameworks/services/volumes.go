@@ -77,7 +77,7 @@ func (i *Instance) neverRan(status *mesos.TaskStatus) bool {
 		return i.Provisional
 	case mesos.TaskState_TASK_FAILED:
 		return i.Provisional && status.GetReason() == mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED
-	case mesos.TaskState_TASK_GONE: // its agent is registered and does not know the task
+	case mesos.TaskState_TASK_GONE: // the agent is registered and does not know the task
 		return i.Provisional && status.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION
 	}
 	return false

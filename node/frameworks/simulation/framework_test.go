@@ -56,7 +56,7 @@ type framework struct {
 	id         string
 	session    string // "" while there is no stream
 	subscribed bool
-	needed     bool // it subscribes, which it does not before it first has work
+	needed     bool // whether the scheduler subscribes, which it does only once it has work
 	inbox      []func(*batch)
 	busy       bool   // a batch is scheduled or is being stored
 	timer      uint64 // identifies the pending timer event

@@ -16,7 +16,7 @@ type generator struct {
 	services []string        // IDs defined so far
 	jobs     []string        // IDs defined so far
 	base     map[string]body // the first definition of each service, which later ones vary
-	rarely   int             // optional fields appear in one definition out of this many
+	rarely   int             // optional fields appear in one of every this many definitions
 }
 
 // A move appends a few steps.

@@ -22,7 +22,7 @@ type jobModel struct {
 	due              map[string]bool // the times for which the schedule has created a run
 	injected         bool            // an earlier release stored the definition, which may be invalid
 	hadParallelTasks bool
-	mayHang          bool // with one of its definitions, a run may never end
+	mayHang          bool // one of the job's definitions has runs that may never finish
 }
 
 type runModel struct {

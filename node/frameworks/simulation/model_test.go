@@ -50,11 +50,11 @@ type attempt struct {
 	hasHealthCheck    bool
 	hasReadinessCheck bool
 
-	process *process // nil until an agent has received it
+	process *process // nil until an agent has received the task
 
 	reports     []report // latest status that the scheduler received for each task
-	wasLost     bool     // it was reported as unreachable or unknown at some point
-	killed      bool     // the scheduler has decided to kill it
+	wasLost     bool     // the task was reported as unreachable or unknown at some point
+	killed      bool     // the scheduler has decided to kill the task
 	killAllowed bool     // a user has requested the kill
 	finished    bool     // the task was reported as successful
 	superseded  bool     // the scheduler has launched another attempt in its place

@@ -39,7 +39,7 @@ type node struct {
 
 	id          string   // "" until the agent is admitted
 	ids         []string // all agent IDs that this machine was given
-	replaced    []string // agent IDs of the machines that this one replaced, until the registry has given them up
+	replaced    []string // agent IDs of the machines that this one replaced, until the registry marks them unreachable or gone
 	machine     int      // counts the replacements
 	incarnation int
 	total       resource.Set

@@ -147,7 +147,7 @@ func (w *world) checkFloor(victim *attempt, wereReady map[*attempt]bool) {
 		return
 	}
 	if len(victim.mounts) > 0 && (victim.process.node.leaving() || w.scaledAway(victim)) {
-		return // it cannot move, and scaling down must remove the highest index even if the others are not ready
+		return // the instance cannot move, and scaling down must remove the highest index even if the others are not ready
 	}
 	least := math.MaxInt
 	for _, a := range m.inForce {

@@ -37,7 +37,7 @@ type claim struct {
 
 	wiped     bool
 	abandoned bool // an operator has declared its node gone
-	deleted   bool // its service was deleted, and has not used it since
+	deleted   bool // the volume's service was deleted, and has not used the volume since
 }
 
 func (c *claim) mayBeLost() bool { return c.wiped || c.abandoned || c.deleted }
@@ -133,7 +133,7 @@ func (w *world) mountVolumes(p *process) {
 		}
 		c := w.claims[v.id]
 		if p.serial < c.movedAt {
-			continue // it was launched for the volume's previous index, and is being killed
+			continue // the task was launched for the volume's previous index, and is being killed
 		}
 		if v.mark == (slot{}) {
 			v.mark, v.markedBy, c.directory = s, p.serial, v

@@ -33,7 +33,7 @@ type Termination struct {
 // PodInstance is the status of one instance of a pod.
 type PodInstance struct {
 	ID          string         `json:"id"`
-	Status      string         `json:"status"` // PENDING, STAGING and those of the pod
+	Status      string         `json:"status"` // PENDING, STAGING, or one of the pod's statuses
 	StatusSince string         `json:"statusSince"`
 	Hostname    string         `json:"agentHostname"`
 	AgentID     string         `json:"agentId"`
@@ -116,7 +116,7 @@ func podStatusOf(st services.Status) PodStatus {
 		v.Message = fmt.Sprintf("%d to start", st.Waiting)
 	}
 	if f := st.LastFailure; f != nil {
-		started := cmp.Or(f.Started, f.Time) // earlier releases did not store it
+		started := cmp.Or(f.Started, f.Time) // earlier releases did not store the start time
 		v.Terminations = []Termination{{instanceID(f.Task), app.Timestamp(started), app.Timestamp(f.Time), f.Message}}
 	}
 	return v
@@ -134,7 +134,7 @@ func podInstanceOf(a *app.App, i services.Instance) PodInstance {
 	since, port := i.Staged, 0
 	for n, m := range i.Members {
 		var endpoints []app.Endpoint
-		if n < len(a.Pod.Containers) && a.Pod.Containers[n].Name == m.Name { // else it is of an earlier definition
+		if n < len(a.Pod.Containers) && a.Pod.Containers[n].Name == m.Name { // otherwise the container belongs to an earlier definition
 			endpoints = a.Pod.Containers[n].Endpoints
 		}
 		v.Containers = append(v.Containers, podContainerOf(m, i, endpoints, port))

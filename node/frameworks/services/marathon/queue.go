@@ -61,7 +61,7 @@ type UnusedOffer struct {
 	} `json:"offer"`
 	Reason    []string `json:"reason"`
 	Message   string   `json:"message"`         // which resources the node lacks; a muster extension
-	Never     bool     `json:"never,omitempty"` // it would fit on no node, even an empty one; not in Marathon
+	Never     bool     `json:"never,omitempty"` // the instance would not fit on any node, even an empty one; a muster extension
 	Timestamp string   `json:"timestamp"`
 }
 
