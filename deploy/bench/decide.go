@@ -20,7 +20,8 @@ import (
 type taken struct {
 	Samples []float64 // the row's main measurement
 	Also    []figure
-	Peak    float64 // peak memory in MB
+	Notes   []string // measurements that are not times
+	Peak    float64  // peak memory in MB
 }
 
 type figure struct {
@@ -145,7 +146,7 @@ func workload(name string, runs int) func(context.Context, *machine) (outcome, e
 	return func(ctx context.Context, _ *machine) (outcome, error) {
 		var all outcome
 		var peaks []float64
-		var names []string
+		var names, others []string
 		also := map[string][]float64{}
 		for range runs {
 			t, err := startWorkload(ctx, name)
@@ -153,7 +154,7 @@ func workload(name string, runs int) func(context.Context, *machine) (outcome, e
 				return outcome{}, err
 			}
 			all.samples = append(all.samples, t.Samples...)
-			peaks = append(peaks, t.Peak)
+			peaks, others = append(peaks, t.Peak), append(others, t.Notes...)
 			for _, f := range t.Also {
 				if also[f.Name] == nil {
 					names = append(names, f.Name)
@@ -168,7 +169,7 @@ func workload(name string, runs int) func(context.Context, *machine) (outcome, e
 		if len(all.samples) >= 100 { // the samples are single events, not rounds
 			notes = append(notes, "99th percentile "+quantity(quantile(all.samples, 0.99), "ms"))
 		}
-		all.notes = []string{strings.Join(notes, ", ")}
+		all.notes = []string{strings.Join(append(notes, others...), ", ")}
 		return all, nil
 	}
 }

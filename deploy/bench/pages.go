@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"time"
 
@@ -26,7 +27,7 @@ const painted = `new MutationObserver((_, o) => {
 }).observe(document, { childList: true, subtree: true })`
 
 // looking opens a browser on a cluster of 10,000 agents and 100,000 tasks, of which 100 change each second.
-func looking(do func(b *browser.Browser, address string) ([]float64, error)) (out taken, err error) {
+func looking(do func(b *browser.Browser, address string) (taken, error)) (out taken, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -48,15 +49,14 @@ func looking(do func(b *browser.Browser, address string) ([]float64, error)) (ou
 	if err := errors.Join(b.Open(address), b.Sees("10,000")); err != nil { // wait for the cluster and warm up the browser
 		return out, err
 	}
-	out.Samples, err = do(b, address)
-	return out, err
+	return do(b, address)
 }
 
 // firstPaint measures the time in ms from navigation until a view shows cluster data. Nothing is cached from the
 // previous load.
-func firstPaint(b *browser.Browser, address string) (samples []float64, err error) {
+func firstPaint(b *browser.Browser, address string) (out taken, err error) {
 	if err := b.DevTools("Page.addScriptToEvaluateOnNewDocument", map[string]any{"source": painted}, nil); err != nil {
-		return nil, err
+		return out, err
 	}
 	for range pageLoads {
 		for _, view := range pageViews {
@@ -64,31 +64,40 @@ func firstPaint(b *browser.Browser, address string) (samples []float64, err erro
 			err := errors.Join(b.DevTools("Network.clearBrowserCache", map[string]any{}, nil), b.Open("about:blank"), b.Open(address+"#/"+view),
 				b.Run(`while (!window.painted) await new Promise(r => setTimeout(r, 10)); return window.painted`, &at))
 			if err != nil {
-				return nil, err
+				return out, err
 			}
-			samples = append(samples, at)
+			out.Samples = append(out.Samples, at)
 		}
 	}
-	return samples, nil
+	return out, nil
 }
 
+// largestPoll is a script that returns the size in bytes of the largest API response so far, as transferred.
+const largestPoll = `return Math.max(...performance.getEntriesByType("resource")
+	.filter(r => r.initiatorType === "fetch").map(r => r.transferSize))`
+
 // pageUpdate measures how many ms the page's thread is busy per second of updates.
-func pageUpdate(b *browser.Browser, address string) (samples []float64, err error) {
+func pageUpdate(b *browser.Browser, address string) (out taken, err error) {
 	for _, view := range pageViews {
 		if err := errors.Join(b.Open("about:blank"), b.Open(address+"#/"+view), b.DevTools("Performance.enable", map[string]any{}, nil), b.Sees("node-")); err != nil {
-			return nil, err
+			return out, err
 		}
 		before, err := b.Busy()
 		if err != nil {
-			return nil, err
+			return out, err
 		}
 		began := time.Now()
 		time.Sleep(watchPages)
 		after, err := b.Busy()
 		if err != nil {
-			return nil, err
+			return out, err
 		}
-		samples = append(samples, (after-before).Seconds()*1e3/time.Since(began).Seconds())
+		out.Samples = append(out.Samples, (after-before).Seconds()*1e3/time.Since(began).Seconds())
+		var largest float64
+		if err := b.Run(largestPoll, &largest); err != nil {
+			return out, err
+		}
+		out.Notes = append(out.Notes, fmt.Sprintf("largest poll of #/%s %.0f bytes", view, largest))
 	}
-	return samples, nil
+	return out, nil
 }
