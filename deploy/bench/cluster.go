@@ -26,7 +26,7 @@ func withCluster(ctx context.Context, m *machine, nodes int, do func(c *cluster.
 // withClusterOf is like withCluster with a custom configuration.
 func withClusterOf(ctx context.Context, m *machine, cfg cluster.Config, do func(c *cluster.Cluster) error) (err error) {
 	if _, err := os.Stat(m.muster); err != nil {
-		return cannot("the program is not built: run make build (%v)", err)
+		return cannot("muster is not built: run make build (%v)", err)
 	}
 	dir, err := os.MkdirTemp("", "muster-bench-")
 	if err != nil {
@@ -34,7 +34,7 @@ func withClusterOf(ctx context.Context, m *machine, cfg cluster.Config, do func(
 	}
 	defer func() {
 		if errors.Is(err, cluster.ErrLeft) {
-			err = fmt.Errorf("%w\nits directory stays: %s", err, dir)
+			err = fmt.Errorf("%w\nthe cluster's directory was kept: %s", err, dir)
 			return
 		}
 		err = errors.Join(err, os.RemoveAll(dir))
@@ -100,7 +100,7 @@ func processes(ctx context.Context, d *cluster.Daemon) (map[string]int, error) {
 
 // running waits until a daemon runs n tasks, and returns their PIDs.
 func running(ctx context.Context, d *cluster.Daemon, n int) (pids map[string]int, err error) {
-	err = cluster.Await(ctx, fmt.Sprintf("%d tasks that run and are measured", n), func() bool {
+	err = cluster.Await(ctx, fmt.Sprintf("%d tasks to run and be measured", n), func() bool {
 		pids, err = processes(ctx, d)
 		return err == nil && len(pids) == n
 	})

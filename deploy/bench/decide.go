@@ -83,7 +83,7 @@ func decline(w sim.Decline) (taken, error) {
 		{"adding frameworks", []float64{report.AddFrameworks.Seconds() * 1e3}},
 		{"adding agents", []float64{report.AddAgents.Seconds() * 1e3}},
 		declines,
-		{"all declines, each offered again at once", []float64{whole.Seconds() * 1e3}},
+		{"all declines, each followed by a new offer:", []float64{whole.Seconds() * 1e3}},
 	}
 	return out, nil
 }
@@ -98,7 +98,7 @@ func quotas(part func(sim.QuotaReport) time.Duration) (taken, error) {
 	peak, err := peakMemory()
 	return taken{Samples: ms(part(r)), Peak: peak, Also: []figure{
 		{"adding frameworks", ms(r.AddFrameworks)}, {"setting quotas", ms(r.SetQuotas)},
-		{"the cycle that meets all quotas", ms(r.FullCycle)}, {"a cycle with nothing to give", ms(r.EmptyCycle)},
+		{"cycle that satisfies all quotas:", ms(r.FullCycle)}, {"cycle with nothing to allocate:", ms(r.EmptyCycle)},
 	}}, err
 }
 
@@ -106,7 +106,7 @@ func quotas(part func(sim.QuotaReport) time.Duration) (taken, error) {
 func multiFramework() (taken, error) {
 	r, err := sim.MultiFramework{}.Run()
 	if err == nil && r.Tasks < r.Wanted {
-		err = fmt.Errorf("%d of %d tasks run", r.Tasks, r.Wanted)
+		err = fmt.Errorf("only %d of %d tasks are running", r.Tasks, r.Wanted)
 	}
 	if err != nil {
 		return taken{}, err
@@ -205,7 +205,7 @@ func runWorkload(name string) error {
 		do = tenfoldWorkload(name)
 	}
 	if do == nil {
-		return fmt.Errorf("no workload is named %q", name)
+		return fmt.Errorf("unknown workload %q", name)
 	}
 	runtime.LockOSThread()
 	t, err := do()

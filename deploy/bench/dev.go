@@ -52,7 +52,7 @@ func firstTask(ctx context.Context, m *machine) (took time.Duration, err error) 
 	done := make(chan struct{})
 	go func() {
 		err := cmd.Wait()
-		ended(fmt.Errorf("muster dev ended: %w", err))
+		ended(fmt.Errorf("muster dev exited: %w", err))
 		close(done)
 	}()
 	defer func() {

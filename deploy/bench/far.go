@@ -27,7 +27,7 @@ func farSites(ctx context.Context, m *machine) (o outcome, err error) {
 		if err != nil {
 			return err
 		}
-		o.notes = []string{fmt.Sprintf("%v there and back, %v %% of packets lost; terms in %v without a fault: %d", farTrip, 100*farLoss, farQuiet, elections+1)}
+		o.notes = []string{fmt.Sprintf("round-trip time %v, packet loss %v %%; Raft terms in %v without a fault: %d", farTrip, 100*farLoss, farQuiet, elections+1)}
 		o.samples, err = killLeader(ctx, c, 5)
 		return err
 	})

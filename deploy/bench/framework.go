@@ -124,14 +124,14 @@ func (f *framework) await(ctx context.Context, what string, ok func() bool) erro
 		case done:
 			return nil
 		case err != nil:
-			return fmt.Errorf("wait for %s: the stream ended: %w", what, err)
+			return fmt.Errorf("wait for %s: the stream closed: %w", what, err)
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-timer.C:
-			return fmt.Errorf("waited %v in vain for %s", frameworkPatience, what)
+			return fmt.Errorf("timed out after %v waiting for %s", frameworkPatience, what)
 		}
 	}
 }
@@ -280,7 +280,7 @@ func (f *framework) unbroken() error {
 		return fmt.Errorf("the stream broke: %w", f.err)
 	}
 	if f.subscribed != 1 {
-		return fmt.Errorf("SUBSCRIBED came %d times", f.subscribed)
+		return fmt.Errorf("received SUBSCRIBED %d times", f.subscribed)
 	}
 	return nil
 }

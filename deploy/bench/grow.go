@@ -98,7 +98,7 @@ func growCycle(ctx context.Context, _ *machine) (outcome, error) {
 			first = an
 		}
 		all.samples = []float64{an / first}
-		all.notes = append(all.notes, fmt.Sprintf("%s: %s ms, %s µs an agent, peak %s MB",
+		all.notes = append(all.notes, fmt.Sprintf("%s: %s ms, %s µs per agent, peak %s MB",
 			growthName(w), number(an*float64(w.Agents)/1e3), number(an), number(t.Peak)))
 	}
 	return all, nil

@@ -56,7 +56,7 @@ func heartbeats(agents int) (taken, error) {
 	}
 	select {
 	case <-leading:
-		return taken{}, fmt.Errorf("the leader ended: %w", led)
+		return taken{}, fmt.Errorf("the leader stopped: %w", led)
 	default:
 	}
 	return heartbeatsTaken(agents, used, resident, report)
@@ -64,7 +64,7 @@ func heartbeats(agents int) (taken, error) {
 
 func heartbeatsTaken(agents int, used time.Duration, resident float64, r sim.HeartbeatReport) (taken, error) {
 	if r.Broken > 0 || len(r.Answered) < agents {
-		return taken{}, fmt.Errorf("%d links broke, %d heartbeats of %d agents were answered in %v", r.Broken, len(r.Answered), agents, heartbeatsFor)
+		return taken{}, fmt.Errorf("%d links broke; %d heartbeats of %d agents got a response within %v", r.Broken, len(r.Answered), agents, heartbeatsFor)
 	}
 	late := make([]float64, len(r.Answered))
 	for i, d := range r.Answered {
@@ -74,9 +74,9 @@ func heartbeatsTaken(agents int, used time.Duration, resident float64, r sim.Hea
 	return taken{
 		Samples: []float64{100 * used.Seconds() / heartbeatsFor.Seconds()}, Peak: peak,
 		Also: []figure{
-			{"an answer after it was due: median", []float64{median(late)}}, {"99th percentile", []float64{quantile(late, 0.99)}},
-			{"the latest", []float64{quantile(late, 1)}}, {"CPU a second", []float64{used.Seconds() * 1e3 / heartbeatsFor.Seconds()}},
-			{fmt.Sprintf("(%s kB resident an agent) the window", number(resident*1e3/float64(agents))), []float64{heartbeatsFor.Seconds() * 1e3}},
+			{"heartbeat response latency: median", []float64{median(late)}}, {"99th percentile", []float64{quantile(late, 0.99)}},
+			{"maximum", []float64{quantile(late, 1)}}, {"CPU time per second", []float64{used.Seconds() * 1e3 / heartbeatsFor.Seconds()}},
+			{fmt.Sprintf("(RSS of %s kB per agent) measurement window", number(resident*1e3/float64(agents))), []float64{heartbeatsFor.Seconds() * 1e3}},
 		},
 	}, err
 }

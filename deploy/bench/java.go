@@ -30,7 +30,7 @@ func inJava(ctx context.Context, program string, args ...string) (*exec.Cmd, err
 	}
 	for _, path := range []string{library, filepath.Join(javaDir, "spark")} {
 		if _, err := os.Stat(path); err != nil {
-			return nil, cannot("run make build java (%v)", err)
+			return nil, cannot("Java dependencies are missing: run make build java (%v)", err)
 		}
 	}
 	cmd := exec.CommandContext(ctx, program, args...)
@@ -65,7 +65,7 @@ func javaTasks1000(ctx context.Context, m *machine) (o outcome, err error) {
 			var n int
 			var seconds float64
 			if _, bad := fmt.Sscanf(string(out), "%d tasks in %f s", &n, &seconds); err != nil || bad != nil {
-				return fmt.Errorf("the framework in Java: %v, %v: %s", err, bad, out)
+				return fmt.Errorf("the Java framework failed: %v, %v: %s", err, bad, out)
 			}
 			java = append(java, float64(n)/seconds)
 			o.samples = append(o.samples, java[i]/plain[i])
@@ -73,7 +73,7 @@ func javaTasks1000(ctx context.Context, m *machine) (o outcome, err error) {
 		return nil
 	})
 	if err == nil {
-		o.notes = []string{fmt.Sprintf("%.0f tasks/s beside %.0f over plain HTTP", median(java), median(plain))}
+		o.notes = []string{fmt.Sprintf("%.0f tasks/s, compared with %.0f over plain HTTP", median(java), median(plain))}
 	}
 	return o, err
 }
@@ -87,10 +87,10 @@ func sparkFirstExecutor(ctx context.Context, m *machine) (o outcome, err error) 
 		home, err = filepath.EvalSymlinks(home)
 	}
 	if err != nil {
-		return o, cannot("run make java (%v)", err)
+		return o, cannot("Spark is missing: run make java (%v)", err)
 	}
 	if strings.HasPrefix(home, os.TempDir()+"/") {
-		return o, cannot("tasks have a %s of their own, and Spark is in it", os.TempDir())
+		return o, cannot("Spark is in %s, which tasks cannot see", os.TempDir())
 	}
 	first := func(master string) (float64, error) {
 		cmd, err := inJava(ctx, "python3", "deploy/e2e/java/first.py")

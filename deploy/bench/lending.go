@@ -36,7 +36,7 @@ func p99Ratio(ctx context.Context, m *machine) (o outcome, err error) {
 	}
 	cpus := runtime.NumCPU()
 	if cpus < 2 {
-		return o, cannot("one CPU is too few: the server and its load need one each")
+		return o, cannot("needs two CPUs: one for the server and one for the load generator")
 	}
 	has := func(n int) string { return fmt.Sprintf("cpus:%d;mem:2048;disk:1024", n) }
 	managed := cluster.Config{Resources: has(cpus), Args: []string{"--oversubscription", "on", "--oversubscription-estimator", "share",
@@ -53,9 +53,11 @@ func p99Ratio(ctx context.Context, m *machine) (o outcome, err error) {
 	}
 	o.samples = lent.ratios
 	o.notes = append([]string{
-		fmt.Sprintf("p99 alone %s, beside revocable tasks %s; beside the same as ordinary tasks %s, alone then %s: %s×",
+		fmt.Sprintf(
+			"p99 without batch tasks %s, with revocable ones %s; with the same tasks as non-revocable %s against a baseline of %s: %s×",
 			quantity(median(lent.alone), "ms"), quantity(median(lent.beside), "ms"), quantity(median(blind.beside), "ms"), quantity(median(blind.alone), "ms"), number(median(blind.ratios))),
-		fmt.Sprintf("tasks keep %s of the CPUs busy alone, %s with revocable ones, %s with ordinary ones",
+		fmt.Sprintf(
+			"CPU utilization by tasks: %s without batch tasks, %s with revocable ones, %s with non-revocable ones",
 			quantity(100*median(lent.useAlone), "%"), quantity(100*median(lent.use), "%"), quantity(100*median(blind.use), "%")),
 	}, lent.reactions...)
 	return o, nil
@@ -164,7 +166,7 @@ func quietLoad(ctx context.Context, d *cluster.Daemon) (w window, err error) {
 			return w, err
 		}
 	}
-	return w, cannot("in %d windows of %s the server was never alone: what is no task kept %s of its CPU busy", p99Tries, p99Window, quantity(100*w.strangers, "%"))
+	return w, cannot("none of %d windows of %s was free of background load: other processes used %s of the server's CPU", p99Tries, p99Window, quantity(100*w.strangers, "%"))
 }
 
 // window holds the measurements of one wrk run.
@@ -239,7 +241,7 @@ func busy() (sum time.Duration, err error) {
 func slowest(text string) (float64, error) {
 	found := percentile99.FindStringSubmatch(text)
 	if found == nil || strings.Contains(text, "Non-2xx") || strings.Contains(text, "Socket errors") {
-		return 0, fmt.Errorf("wrk was not answered all it asked:\n%s", text)
+		return 0, fmt.Errorf("some of wrk's requests failed:\n%s", text)
 	}
 	v, err := strconv.ParseFloat(found[1], 64)
 	return v * map[string]float64{"us": 1e-3, "ms": 1, "s": 1e3}[found[2]], err

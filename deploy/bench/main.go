@@ -39,9 +39,9 @@ func run(ctx context.Context) error {
 	}
 	verbose := flag.Bool("v", false, "print the progress of the fleet rows")
 	out := flag.String("o", "bench.json", "file for the results")
-	muster := flag.String("muster", "bin/muster", "the program that is measured")
-	child := flag.String("workload", "", "run one workload of the core and print what it took (used by this program itself)")
-	far := flag.Int("attend", 0, "be so many agents of the leader that runs a workload (used by this program itself)")
+	muster := flag.String("muster", "bin/muster", "path of the muster binary to measure")
+	child := flag.String("workload", "", "run one workload and print its result (internal)")
+	far := flag.Int("attend", 0, "simulate this many agents for a workload's leader (internal)")
 	flag.Usage = help
 	flag.Parse()
 	if *child != "" {
@@ -109,7 +109,7 @@ func choose(all []row, args []string) ([]row, error) {
 	}
 	for _, p := range patterns {
 		if !used[p] {
-			return nil, fmt.Errorf("no row is named %q", p)
+			return nil, fmt.Errorf("no row matches %q", p)
 		}
 	}
 	return out, nil
@@ -143,10 +143,10 @@ func measureAll(ctx context.Context, m *machine, chosen []row) []result {
 
 func measureOne(ctx context.Context, m *machine, r row) result {
 	if r.root && os.Geteuid() != 0 {
-		return result{row: r, err: cannot("it needs root, for containers or eBPF")}
+		return result{row: r, err: cannot("needs root, for containers or eBPF")}
 	}
 	patience := cmp.Or(r.patience, rowPatience)
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("not done within %v", patience))
+	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("timed out after %v", patience))
 	defer cancel()
 	o, err := r.measure(ctx, m)
 	if err == nil && len(o.samples) == 0 {
@@ -206,7 +206,7 @@ func (m *machine) describe() string {
 	}
 	text += fmt.Sprintf(", load %.1f", load)
 	if load > float64(cpus)/2 {
-		text += ": the machine is busy, these figures are no more than a hint"
+		text += ": the machine is busy, so these results are only approximate"
 	}
 	return text
 }

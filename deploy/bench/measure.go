@@ -32,7 +32,7 @@ func cpuAccuracy(ctx context.Context, m *machine) (o outcome, err error) {
 		if err != nil {
 			return err
 		}
-		if err := cluster.Await(ctx, "the tasks to rest", func() bool { return allSleep(pids) }); err != nil {
+		if err := cluster.Await(ctx, "the tasks to become idle", func() bool { return allSleep(pids) }); err != nil {
 			return err
 		}
 		u, err := readAfter(ctx, d, time.Now(), count)
@@ -40,7 +40,7 @@ func cpuAccuracy(ctx context.Context, m *machine) (o outcome, err error) {
 			return err
 		}
 		if u.Source != "ebpf" {
-			return cannot("eBPF is not available, and the kernel's accounting agrees with itself")
+			return cannot("eBPF is not available, so there is nothing to compare with the kernel's accounting")
 		}
 		var total float64
 		for _, t := range u.Tasks {
@@ -51,7 +51,7 @@ func cpuAccuracy(ctx context.Context, m *machine) (o outcome, err error) {
 			total += kernel.Seconds()
 			o.samples = append(o.samples, 100*math.Abs(t.CPUSeconds/kernel.Seconds()-1))
 		}
-		o.notes = []string{fmt.Sprintf("the worst of %d tasks, which used %s each; their median is off by %s", count,
+		o.notes = []string{fmt.Sprintf("the worst of %d tasks, which used %s each; the median error is %s", count,
 			quantity(total/count, "s"), quantity(median(o.samples), "%"))}
 		return nil
 	})
@@ -126,7 +126,7 @@ func accounted(pid int) (time.Duration, error) {
 			return time.Duration(us) * time.Microsecond, err
 		}
 	}
-	return 0, fmt.Errorf("%s/cpu.stat tells no usage", dir)
+	return 0, fmt.Errorf("%s/cpu.stat contains no usage", dir)
 }
 
 // cgroup returns the cgroup v1 or v2 directory that accounts for a process's CPU time.

@@ -43,13 +43,13 @@ func meshes(nodes int) (taken, error) {
 	}
 	n, minutes := float64(nodes), report.Took.Minutes()
 	out := taken{Samples: []float64{report.All.Seconds()}, Also: []figure{
-		{"the same, from the last one's start", []float64{report.Last.Seconds() * 1e3}},
-		{"a node's record that changes is known to all after", []float64{report.Spread.Seconds() * 1e3}},
-		{fmt.Sprintf("(%s MB resident a node) its CPU a second", number(resident/n)), []float64{(used[1] - used[0]).Seconds() * 1e3 / report.Took.Seconds() / n}},
+		{"the same, counted from the last node's start:", []float64{report.Last.Seconds() * 1e3}},
+		{"a changed node record reaches all nodes after", []float64{report.Spread.Seconds() * 1e3}},
+		{fmt.Sprintf("(RSS of %s MB per node) CPU time per node and second:", number(resident/n)), []float64{(used[1] - used[0]).Seconds() * 1e3 / report.Took.Seconds() / n}},
 	}}
 	for _, t := range report.Sent {
 		if t.Sent > 0 {
-			out.Also = append(out.Also, figure{fmt.Sprintf("(%s: %s kB and %s messages a node and minute, over)", t.Protocol,
+			out.Also = append(out.Also, figure{fmt.Sprintf("(%s: %s kB and %s messages per node and minute) measured over", t.Protocol,
 				number(float64(t.Sent)/1e3/n/minutes), number(float64(t.SentMessages)/n/minutes)), []float64{report.Took.Seconds() * 1e3}})
 		}
 	}

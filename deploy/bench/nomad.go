@@ -73,7 +73,7 @@ func nomadDeploys(ctx context.Context) (rate float64, err error) {
 		_ = agent.Wait()                                                                         // it exits because of the signal
 		err = errors.Join(err, stopped)
 	}()
-	if err := cluster.Await(ctx, "Nomad to have a node that is ready", func() bool {
+	if err := cluster.Await(ctx, "a Nomad node to be ready", func() bool {
 		out, err := exec.CommandContext(ctx, "nomad", "node", "status").Output()
 		return err == nil && strings.Contains(string(out), "ready")
 	}); err != nil {

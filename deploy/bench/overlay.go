@@ -44,7 +44,7 @@ func overlay(nodes int) func(context.Context, *machine) (outcome, error) {
 		}
 		used := cmd.ProcessState
 		return outcome{samples: []float64{r.Known.Seconds()}, notes: []string{fmt.Sprintf(
-			"a record that changes is known to all after %v, a new leader after %v, the loss of a tenth to the voters after %v; this machine took %.0f s of CPU and %.1f GB",
+			"a changed record reaches all nodes after %v, and a new leader after %v; the voters detect the loss of a tenth of the nodes after %v; the simulation used %.0f s of CPU and %.1f GB",
 			r.Record, r.Leader, r.Lost, (used.UserTime() + used.SystemTime()).Seconds(), float64(used.SysUsage().(*syscall.Rusage).Maxrss)*1024/1e9,
 		)}}, nil
 	}

@@ -72,7 +72,7 @@ func tasks1000(ctx context.Context, m *machine) (o outcome, err error) {
 			o.samples = append(o.samples, count/at.Sub(begin).Seconds())
 			costs = append(costs, ms(after-before)/count)
 		}
-		o.notes = []string{"CPU time of daemon, shim and container " + quantity(median(costs), "ms a task")}
+		o.notes = []string{"CPU time of daemon, shim and container " + quantity(median(costs), "ms per task")}
 		return nil
 	})
 	return o, err
@@ -106,7 +106,7 @@ func memoryPerTask(ctx context.Context, m *machine) (o outcome, err error) {
 			}
 			o.samples, shares = append(o.samples, private), append(shares, share)
 		}
-		o.notes = []string{"with its share of the program, which all have in common, " + quantity(median(shares), "MB")}
+		o.notes = []string{"including its share of the binary, which all tasks map: " + quantity(median(shares), "MB")}
 		return nil
 	})
 	return o, err
@@ -171,7 +171,7 @@ func commandLine(ctx context.Context, m *machine) (o outcome, err error) {
 				o.samples, nothing = append(o.samples, ms(read)), append(nothing, ms(start))
 			}
 		}
-		o.notes = []string{"`muster version`, which asks nobody, " + quantity(median(nothing), "ms")}
+		o.notes = []string{"`muster version`, which makes no request: " + quantity(median(nothing), "ms")}
 		return nil
 	})
 	return o, err

@@ -34,7 +34,7 @@ func cpuPerContainer(ctx context.Context, m *machine) (o outcome, err error) {
 		return o, err
 	}
 	low, high := bounds(bare)
-	o.note("libcontainer alone, before and after it, %s (%s to %s)", quantity(median(bare), "ms"), number(low), number(high))
+	o.note("libcontainer by itself, measured before and after: %s (%s to %s)", quantity(median(bare), "ms"), number(low), number(high))
 	if len(runc) > 0 {
 		o.reference = median(runc)
 		low, high = bounds(runc)
@@ -132,12 +132,12 @@ func (b *bundle) configure(ctx context.Context, mounts []specs.Mount) error {
 func (b *bundle) sample(ctx context.Context, bare, runc *[]float64) error {
 	out, err := exec.CommandContext(ctx, filepath.Join(b.dir, "bare"), b.dir).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("libcontainer alone: %w: %s", err, out)
+		return fmt.Errorf("run libcontainer by itself: %w: %s", err, out)
 	}
 	for figure := range strings.FieldsSeq(string(out)) {
 		cost, err := strconv.ParseFloat(figure, 64)
 		if err != nil {
-			return fmt.Errorf("libcontainer alone says %q", out)
+			return fmt.Errorf("unexpected output of the libcontainer benchmark: %q", out)
 		}
 		*bare = append(*bare, cost)
 	}

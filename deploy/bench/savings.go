@@ -25,7 +25,7 @@ func savings(ctx context.Context, _ *machine) (outcome, error) {
 	dir := os.Getenv("TRACES")
 	which := dir
 	if dir == "" {
-		dir, which = sampleTraces, "the sample in the repository alone; TRACES=DIR for others"
+		dir, which = sampleTraces, "only the sample trace in the repository; set TRACES=DIR for others"
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*csv*"))
 	if err != nil {
@@ -72,7 +72,7 @@ func savings(ctx context.Context, _ *machine) (outcome, error) {
 		worst = max(worst, rates[i]/0.01)
 		names[i] = fmt.Sprintf("%s %.2f %%", name, 100*rates[i])
 	}
-	o.notes = append(o.notes, fmt.Sprintf("%+.1f points on the best tuned classical estimator (goal +6), %+.1f on the best in hindsight; violations %s, at most %.2f × the target of 1 %% (goal 1.2)",
+	o.notes = append(o.notes, fmt.Sprintf("%+.1f points over the best tuned classical estimator (goal +6), %+.1f over the best in hindsight; violations %s, at most %.2f × the target of 1 %% (goal 1.2)",
 		100*tuned, 100*hindsight, strings.Join(names, ", "), worst))
 	return o, nil
 }

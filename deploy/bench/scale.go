@@ -24,7 +24,7 @@ func failover() (taken, error) {
 	if took, err = w.Run(); err != nil {
 		return taken{}, err
 	}
-	out.Also = []figure{{"with 100 ended tasks each", []float64{took.Seconds() * 1e3}}}
+	out.Also = []figure{{"with 100 completed tasks per agent:", []float64{took.Seconds() * 1e3}}}
 	return out, nil
 }
 
@@ -105,8 +105,8 @@ func interference() (taken, error) {
 	return taken{
 		Samples: []float64{read / alone}, Peak: peak,
 		Also: []figure{
-			{"99th percentile alone", []float64{alone}}, {"with a reader", []float64{read}},
-			{"median alone", []float64{usual(report.Alone, 0.5)}}, {"median with a reader", []float64{usual(report.Read, 0.5)}},
+			{"99th percentile without a reader", []float64{alone}}, {"with a reader", []float64{read}},
+			{"median without a reader", []float64{usual(report.Alone, 0.5)}}, {"median with a reader", []float64{usual(report.Read, 0.5)}},
 			{"a read", []float64{report.For.Seconds() * 1e3 / float64(max(report.Reads, 1))}},
 		},
 	}, err

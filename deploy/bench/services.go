@@ -31,7 +31,7 @@ func deploy1000(ctx context.Context, m *machine) (o outcome, err error) {
 			return err
 		}
 		o.samples = []float64{count / took.Seconds()}
-		o.note("CPU time of daemon, shims and containers %s an instance", quantity(ms(after-before)/count, "ms"))
+		o.note("CPU time of daemon, shims and containers: %s per instance", quantity(ms(after-before)/count, "ms"))
 		return nil
 	})
 	if err != nil {

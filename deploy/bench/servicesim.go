@@ -56,8 +56,8 @@ func servicesAtSize(services int) (out taken, err error) {
 	out.Samples = []float64{s.kept}
 	out.Peak, err = peakMemory()
 	out.Also = []figure{
-		{"all healthy after", []float64{s.deploy}}, {"CPU of that, the agents' too,", []float64{s.deployCPU}}, {"a new leader knows all after", []float64{s.again}},
-		{"CPU a second at rest", []float64{s.rest}},
+		{"all healthy after", []float64{s.deploy}}, {"CPU time for that, including the agents:", []float64{s.deployCPU}}, {"a new leader knows all instances after", []float64{s.again}},
+		{"CPU time per idle second:", []float64{s.rest}},
 	}
 	return out, err
 }

@@ -24,14 +24,14 @@ func stand1000(ctx context.Context, m *machine) (o outcome, err error) {
 		if err != nil {
 			return err
 		}
-		o.note("all run after %s", quantity(took.Seconds(), "s"))
+		o.note("all tasks are running after %s", quantity(took.Seconds(), "s"))
 		if err := o.standing(ctx, m, d, count, before); err != nil {
 			return err
 		}
 		if took, err = restart(ctx, d, count); err != nil {
 			return err
 		}
-		o.note("killed, the daemon has all again after %s", quantity(took.Seconds(), "s"))
+		o.note("after a SIGKILL, the daemon recovers all tasks in %s", quantity(took.Seconds(), "s"))
 		if err := f.still(ctx, c, ids); err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func (o *outcome) standing(ctx context.Context, m *machine, d *cluster.Daemon, c
 	if err != nil {
 		return err
 	}
-	o.note("private memory beside a task: %s, and %s in the daemon", quantity(private, "MB"), quantity((after-before)/float64(count), "MB"))
+	o.note("private memory per task: %s in helper processes and %s in the daemon", quantity(private, "MB"), quantity((after-before)/float64(count), "MB"))
 	for _, command := range []string{"tasks", "usage"} {
 		took, err := timed(ctx, m.muster, command, "--api", d.API())
 		if err != nil {
@@ -85,9 +85,10 @@ func (o *outcome) falling(ctx context.Context, d *cluster.Daemon, f *framework, 
 	if err := f.kill(ctx, ids...); err != nil {
 		return err
 	}
-	o.note("all are killed after %s", quantity(time.Since(begin).Seconds(), "s"))
-	err = cluster.Await(ctx, "the containers to vanish", func() bool { return !slices.ContainsFunc(traces, exists) })
-	o.note("nothing of them is left after %s", quantity(time.Since(begin).Seconds(), "s"))
+	o.note("all tasks are killed after %s", quantity(time.Since(begin).Seconds(), "s"))
+	err = cluster.Await(ctx, "the containers to be removed",
+		func() bool { return !slices.ContainsFunc(traces, exists) })
+	o.note("all containers are cleaned up after %s", quantity(time.Since(begin).Seconds(), "s"))
 	return err
 }
 

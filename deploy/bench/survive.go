@@ -30,7 +30,7 @@ func killLeaders(ctx context.Context, m *machine, nodes, voters int) (o outcome,
 	}
 	err = withClusterOf(ctx, m, cfg, func(c *cluster.Cluster) (err error) {
 		o.samples, err = killLeader(ctx, c, runs)
-		o.notes = []string{fmt.Sprintf("%d daemons, %d voters; the framework's stream stayed unbroken", nodes, voters)}
+		o.notes = []string{fmt.Sprintf("%d daemons, %d voters; the framework's stream stayed open", nodes, voters)}
 		return err
 	})
 	return o, err
@@ -161,12 +161,12 @@ func loseVoter(ctx context.Context, c *cluster.Cluster, leader *cluster.Daemon) 
 	}
 	i := slices.IndexFunc(c.Daemons, func(d *cluster.Daemon) bool { return d != leader && slices.Contains(before.Voters(), d.Name) })
 	if i < 0 {
-		return 0, fmt.Errorf("nobody votes but %s", leader.Name)
+		return 0, fmt.Errorf("%s is the only voter", leader.Name)
 	}
 	lost := c.Daemons[i]
 	begin := time.Now()
 	lost.Kill()
-	err = cluster.Await(ctx, "a voter in the lost one's place", func() bool {
+	err = cluster.Await(ctx, "a voter to replace the lost one", func() bool {
 		now, err := leader.Members(ctx)
 		voters := now.Voters()
 		return err == nil && len(voters) == 3 && !slices.Contains(voters, lost.Name)
@@ -193,7 +193,7 @@ func daemonKilled(ctx context.Context, m *machine) (o outcome, err error) {
 				return err
 			}
 		}
-		o.notes = []string{fmt.Sprintf("of %d tasks none was restarted, none lost", count)}
+		o.notes = []string{fmt.Sprintf("none of the %d tasks was restarted or lost", count)}
 		return f.unbroken()
 	})
 	return o, err
@@ -259,7 +259,7 @@ func restart(ctx context.Context, d *cluster.Daemon, count int) (time.Duration, 
 	}
 	for id, pid := range before {
 		if after[id] != pid {
-			return 0, fmt.Errorf("%s was process %d and is %d", id, pid, after[id])
+			return 0, fmt.Errorf("the PID of %s changed from %d to %d", id, pid, after[id])
 		}
 	}
 	return took, nil

@@ -304,7 +304,7 @@ func (c *Client) call(ctx context.Context, path string, call, reply proto.Messag
 		return err
 	}
 	if reply == nil {
-		return fmt.Errorf("POST %s: unexpected answer of %d bytes", path, len(body))
+		return fmt.Errorf("POST %s: unexpected response of %d bytes", path, len(body))
 	}
 	return decode(resp.Header, body, reply)
 }
@@ -315,7 +315,7 @@ func readBody(ctx context.Context, resp *http.Response) ([]byte, error) {
 	case err != nil && ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case err != nil:
-		return nil, fmt.Errorf("%w: read answer: %w", ErrDisconnected, err)
+		return nil, fmt.Errorf("%w: read response: %w", ErrDisconnected, err)
 	case len(body) > maxBody:
 		return nil, fmt.Errorf("read response: larger than %d bytes", maxBody)
 	}

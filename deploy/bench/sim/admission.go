@@ -109,7 +109,7 @@ func (n *newcomer) Send(m *protocol.MasterToAgent) error {
 }
 
 func (n *newcomer) Close(cause error) {
-	n.once.Do(func() { n.slots <- fmt.Errorf("an agent was turned away: %w", cause) })
+	n.once.Do(func() { n.slots <- fmt.Errorf("an agent was rejected: %w", cause) })
 }
 
 var _ link.Sender[*protocol.MasterToAgent] = (*newcomer)(nil)

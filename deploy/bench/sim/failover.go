@@ -55,7 +55,7 @@ func (w Failover) Run() (time.Duration, error) {
 		})
 	}
 	if r.registered != w.Agents || r.tasks != w.Agents*w.Tasks {
-		return 0, fmt.Errorf("%d agents and %d tasks are back of %d and %d", r.registered, r.tasks, w.Agents, w.Agents*w.Tasks)
+		return 0, fmt.Errorf("%d agents and %d tasks have re-registered, want %d and %d", r.registered, r.tasks, w.Agents, w.Agents*w.Tasks)
 	}
 	return took, nil
 }

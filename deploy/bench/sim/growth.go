@@ -94,7 +94,7 @@ func (w Growth) start() (*growthRun, error) {
 	r.now = r.now.Add(time.Second)
 	r.do(offers.Tick{}) // run the batch allocation now, so that none occurs during measurement
 	if len(r.offers) != w.Agents && r.failed == nil {
-		r.failed = fmt.Errorf("%d of %d agents are offered", len(r.offers), w.Agents)
+		r.failed = fmt.Errorf("only %d of %d agents are offered", len(r.offers), w.Agents)
 	}
 	return r, r.failed
 }
@@ -123,7 +123,7 @@ func (r *growthRun) hear(m *protocol.MasterToGateway) {
 		r.offers[o.GetAgentId().GetValue()] = &offered{o.GetId().GetValue(), o.GetFrameworkId().GetValue(), m.GetEvent().GetSessionId()}
 	}
 	if reply := m.GetReply(); reply.GetCode() >= 300 && r.failed == nil {
-		r.failed = fmt.Errorf("a call was answered %d %s", reply.GetCode(), reply.GetMessage())
+		r.failed = fmt.Errorf("a call failed with %d %s", reply.GetCode(), reply.GetMessage())
 	}
 }
 

@@ -170,7 +170,7 @@ func (a *attendant) Receive(m *protocol.MasterToAgent) error {
 	case *protocol.MasterToAgent_Heartbeat:
 		a.answered(time.Now())
 	case *protocol.MasterToAgent_Refused:
-		return fmt.Errorf("the leader refuses an agent: %s", m.GetRefused().GetMessage())
+		return fmt.Errorf("the leader rejected an agent: %s", m.GetRefused().GetMessage())
 	}
 	return nil
 }

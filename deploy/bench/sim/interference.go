@@ -204,7 +204,7 @@ func (l *load) Send(m *protocol.MasterToGateway) error {
 		}
 	}
 	if r := m.GetReply(); r.GetCode() >= 300 {
-		l.ended = fmt.Errorf("a call was answered %d %s", r.GetCode(), r.GetMessage())
+		l.ended = fmt.Errorf("a call failed with %d %s", r.GetCode(), r.GetMessage())
 	}
 	l.mu.Unlock()
 	select {
@@ -218,7 +218,7 @@ func (l *load) Close(cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ended == nil {
-		l.ended = fmt.Errorf("the gateway's link ended: %w", cause)
+		l.ended = fmt.Errorf("the gateway's link closed: %w", cause)
 	}
 }
 

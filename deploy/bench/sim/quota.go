@@ -115,7 +115,7 @@ func (r *quotaRun) run() (QuotaReport, error) {
 	}
 	report.EmptyCycle = elapsed(func() { offers = r.cycle() })
 	if len(offers) > 0 {
-		return report, fmt.Errorf("%d offers when all have what they may have", len(offers))
+		return report, fmt.Errorf("got %d offers although all roles are at their limits", len(offers))
 	}
 	return report, nil
 }

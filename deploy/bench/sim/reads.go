@@ -122,7 +122,7 @@ func (w State) Start() (*StateRun, error) {
 	}
 	r.step(offers.Tick{})
 	if r.registered != w.Agents {
-		return nil, fmt.Errorf("%d of %d agents are there", r.registered, w.Agents)
+		return nil, fmt.Errorf("only %d of %d agents are registered", r.registered, w.Agents)
 	}
 	s.handler = reader(views{s.replica})
 	return s, nil

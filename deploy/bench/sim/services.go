@@ -94,7 +94,7 @@ func (r *ServicesRun) vote() (err error) {
 	case <-leads:
 		return nil
 	case err := <-ended:
-		return fmt.Errorf("the quorum ended: %w", err)
+		return fmt.Errorf("the quorum stopped: %w", err)
 	}
 }
 
