@@ -6,12 +6,16 @@ import (
 	"muster/offers/resource"
 )
 
-// checkExplained calls Explain for every client and agent after a run, and checks that no offer is still due. It does
-// not call the twin, so a side effect of Explain would make the two allocators diverge.
+// checkExplained calls Explain for every client and agent after a run, and checks that no offer is still due. It
+// normally does not call the twin, so a side effect of Explain would make the two allocators diverge.
 func (s *simulation) checkExplained(t *rapid.T) {
 	for _, f := range s.a.frameworks {
 		for _, c := range f.clients {
 			for _, ag := range s.a.list {
+				if s.twin.maxChecks < maxChecksPerRun {
+					// Explain fills the constraint cache, which changes where a run reaches its limit of checks.
+					s.twin.Explain(s.now, f.id, c.role.name, ag.id, func(string) string { return "away" })
+				}
 				why, known := s.a.Explain(s.now, f.id, c.role.name, ag.id, func(string) string { return "away" })
 				if known != (f.known && c.subscribed) || known && (len(why.Findings) != 1 || why.Findings[0].Agents != 1) {
 					t.Fatalf("%s under %s on %s: %v, %t", f.id, c.role.name, ag.id, why, known)
