@@ -12,21 +12,21 @@ import (
 
 type web struct {
 	_    struct{} `section:"Web"`
-	Port int      `key:"port" default:"80" help:"where it listens"`
+	Port int      `key:"port" default:"80" help:"port to listen on"`
 }
 
 type config struct {
 	_       struct{}      `section:"All"`
-	Wait    time.Duration `key:"wait" default:"5m" help:"how long it waits"`
-	Keep    int           `key:"keep" default:"50" zero:"-1" help:"how many are kept; negative: none"`
-	On      string        `key:"on" kind:"switch" default:"on" help:"whether it is on"`
-	Roles   string        `key:"roles" list:"," unset:"any" example:"web,db" help:"who may, as {}"`
-	Facts   string        `key:"facts" list:";" help:"what is told of it"`
-	Memory  string        `key:"memory" kind:"size" help:"what it may take"`
-	Rules   string        `key:"rules" kind:"json" help:"who may do what"`
-	Dir     string        `key:"dir" kind:"dir" help:"where it is"`
-	Share   float64       `key:"share" default:"0.5" help:"of all"`
-	Loud    bool          `key:"loud" help:"say more"`
+	Wait    time.Duration `key:"wait" default:"5m" help:"how long to wait"`
+	Keep    int           `key:"keep" default:"50" zero:"-1" help:"number to keep; negative keeps none"`
+	On      string        `key:"on" kind:"switch" default:"on" help:"enable the feature"`
+	Roles   string        `key:"roles" list:"," unset:"any" example:"web,db" help:"allowed roles, such as {}"`
+	Facts   string        `key:"facts" list:";" help:"attributes of the node"`
+	Memory  string        `key:"memory" kind:"size" help:"memory limit"`
+	Rules   string        `key:"rules" kind:"json" help:"access rules"`
+	Dir     string        `key:"dir" kind:"dir" help:"data directory"`
+	Share   float64       `key:"share" default:"0.5" help:"share of the total"`
+	Loud    bool          `key:"loud" help:"log more details"`
 	Version string        // not a setting
 	web
 }
@@ -45,10 +45,10 @@ func TestTagsDeclareSettings(t *testing.T) {
 		got = append(got, fmt.Sprintf("%s %s %s: %s", s.Section, s.Key, s.Type(), s.Help()))
 	}
 	want := []string{
-		"All wait duration: how long it waits (default 5m)", "All keep int: how many are kept; negative: none (default 50)",
-		"All on string: whether it is on (default on)", `All roles string: who may, as "web,db" (default: any)`,
-		"All facts string: what is told of it", "All memory string: what it may take", "All rules string: who may do what", "All dir string: where it is",
-		"All share float64: of all (default 0.5)", "All loud bool: say more", "Web port int: where it listens (default 80)",
+		"All wait duration: how long to wait (default 5m)", "All keep int: number to keep; negative keeps none (default 50)",
+		"All on string: enable the feature (default on)", `All roles string: allowed roles, such as "web,db" (default: any)`,
+		"All facts string: attributes of the node", "All memory string: memory limit", "All rules string: access rules", "All dir string: data directory",
+		"All share float64: share of the total (default 0.5)", "All loud bool: log more details", "Web port int: port to listen on (default 80)",
 	}
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("got\n%q\nwant\n%q", got, want)
