@@ -16,7 +16,7 @@ import (
 func TestConfiguredWeightsApplyOnlyInitially(t *testing.T) {
 	w := newWorld(t, cluster.Config{Weights: map[string]float64{"a": 2, "b": 3}})
 	if got := w.registry.Weight("a"); got != 2 || w.registry.Weight("b") != 3 || len(w.view.Weights()) != 2 {
-		t.Errorf("the weight of a is %g; the view shows %v", got, w.view.Weights())
+		t.Errorf("wrong weights: a has %g in the registry, and the view shows %v", got, w.view.Weights())
 	}
 	if err := w.registry.Apply(updateWeights([]*mesos.WeightInfo{{Role: proto.String("a"), Weight: proto.Float64(5)}})); err != nil {
 		t.Fatal(err)

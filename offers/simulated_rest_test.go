@@ -128,7 +128,7 @@ func (s *simulation) fair(x, y func(*cluster.Offer) bool, xWeight, yWeight float
 	xAll, xBefore := s.shares(x)
 	yAll, yBefore := s.shares(y)
 	if xBefore/xWeight > yAll/yWeight+1e-9 || yBefore/yWeight > xAll/xWeight+1e-9 {
-		s.t.Errorf("shares %g and %g, at least %g and %g before the last offer, by weights %g and %g", xAll, yAll, xBefore, yBefore, xWeight, yWeight)
+		s.t.Errorf("unfair shares %g and %g (at least %g and %g before the last offer) with weights %g and %g", xAll, yAll, xBefore, yBefore, xWeight, yWeight)
 	}
 }
 

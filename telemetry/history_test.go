@@ -45,7 +45,7 @@ func TestHistoryReportsLatestMinuteAndDay(t *testing.T) {
 		t.Errorf("day: %+v", cpus)
 	}
 	if last, day := h.Steps("a"); len(day) != 11 || !last.Equal(noon.Add(50*time.Minute)) || day[3].CPUsMax != 5 {
-		t.Errorf("%d steps, the last at %v: %+v", len(day), last, day)
+		t.Errorf("unexpected history of %d steps, the last at %v: %+v", len(day), last, day)
 	}
 }
 

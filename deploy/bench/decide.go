@@ -113,7 +113,7 @@ func multiFramework() (taken, error) {
 	}
 	peak, err := peakMemory()
 	return taken{Samples: []float64{float64(r.Tasks) / r.Total.Seconds()}, Peak: peak, Also: []figure{
-		{"the whole", []float64{r.Total.Seconds() * 1e3}}, {"allocating alone", []float64{r.Allocating.Seconds() * 1e3}},
+		{"total:", []float64{r.Total.Seconds() * 1e3}}, {"allocation only:", []float64{r.Allocating.Seconds() * 1e3}},
 	}}, err
 }
 

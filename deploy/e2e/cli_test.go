@@ -104,7 +104,7 @@ func TestRunEnforcesRequestedDisk(t *testing.T) {
 			command += " && sleep 1000" // keep running until disk usage is checked
 		}
 		if p := d.run("--disk", disk, "--shell", "--", command); p.exit() != want {
-			t.Errorf("with %s MB of disk: %s", disk, p.err.String())
+			t.Errorf("wrong exit code with %s MB of disk: %s", disk, p.err.String())
 		}
 	}
 	long := d.run("--disk", "7", "--", "sleep", "1000")
@@ -191,7 +191,7 @@ func eventsReportTasks(t *testing.T, d *daemon) {
 			strings.Contains(lines.out.String(), `"TASK_FINISHED"`)
 	})
 	if out := text.out.String(); !strings.Contains(out, "("+f.id()+") added\n") || strings.Index(out, ") added\n") > strings.Index(out, "TASK_FINISHED") {
-		t.Errorf("told: %s", out)
+		t.Errorf("unexpected events: %s", out)
 	}
 	for line := range strings.Lines(strings.TrimSpace(lines.out.String())) {
 		var e struct {

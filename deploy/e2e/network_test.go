@@ -216,7 +216,7 @@ func stuckNetwork(t *testing.T, d *daemon, f *framework, dir string) {
 	agents := func() string { return string(d.muster("agents", "--api", d.API())) }
 	await(t, "the reason", func() bool { return strings.Contains(agents(), "is withholding resources: container ") })
 	if told := agents(); !strings.Contains(told, "31030-31031") || !strings.Contains(told, "plugged") {
-		t.Errorf("told %s", told)
+		t.Errorf("unexpected message: %s", told)
 	}
 	if err := os.Remove(stuck); err != nil {
 		t.Fatal(err)

@@ -68,7 +68,7 @@ func TestMachinesGoDownAndComeUp(t *testing.T) {
 		return strings.Contains(string(leader.muster(append([]string{"maintenance", "status"}, api...)...)), " accept")
 	})
 	if asked.GetUnavailability().GetDuration().GetNanoseconds() != int64(30*time.Minute) {
-		t.Errorf("asked %v", asked)
+		t.Errorf("unexpected inverse offer %v", asked)
 	}
 	leader.muster(append([]string{"maintenance", "start", other.IP}, api...)...)
 	f.in(mesos.TaskState_TASK_LOST, ids...)

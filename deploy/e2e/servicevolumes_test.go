@@ -156,7 +156,7 @@ run:
 	openGate(runs[0].Tasks[0].ID)
 	run("drain", old.Host, "--wait")
 	if s := d.service("web"); len(s.Tasks) != 1 || s.Tasks[0].Host == old.Host || s.Healthy != 1 {
-		t.Errorf("after the drain: %+v", s)
+		t.Errorf("wrong service status after the drain: %+v", s)
 	}
 	var report struct{ History struct{ SuccessCount int } }
 	if err := d.JSON(t.Context(), "/v1/jobs/report?embed=history", &report); err != nil || report.History.SuccessCount != 1 {

@@ -401,7 +401,7 @@ func TestCacheEvictsLeastRecentlyUsed(t *testing.T) {
 	site.files["/a"] = make([]byte, 100_000) // too long for net/http to send a Content-Length
 	prepare(t, f, s)
 	if u := f.Stats().CacheUsed; u != 800 {
-		t.Errorf("cache holds %d bytes after a download of unknown size", u)
+		t.Errorf("cache holds %d bytes after a download of unknown size, want 800", u)
 	}
 	// An entry that is being read is not evicted.
 	it, err := parse(cached(site.URL+"/c"), "")

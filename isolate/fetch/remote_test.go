@@ -162,7 +162,7 @@ func TestFTPTransferNeedsConfirmation(t *testing.T) {
 		go func() { said <- serveFTP(control, reply) }()
 		err = newFetcher(t, 0).Prepare(t.Context(), spec(t, uri("ftp://"+control.Addr().String()+"/%2Fabs/f")))
 		if complete != (err == nil) {
-			t.Errorf("final reply %q: got error %v", reply, err)
+			t.Errorf("final reply %q: unexpected result %v", reply, err)
 		}
 		if commands := <-said; !slices.Contains(commands, "RETR /abs/f") {
 			t.Errorf("commands = %q", commands)

@@ -165,7 +165,7 @@ func TestStepAppliesImageConfig(t *testing.T) {
 	root := spec.Root
 	if spec.WorkDir != "/srv" || root.User.UID != 700 || len(root.Layers) != 1 || !strings.HasPrefix(root.Scratch, s.cfg.Dir) ||
 		!slices.Equal(spec.Command.GetArguments(), []string{"/look", "args"}) || !slices.Equal(spec.Env, []string{"PATH=/image", "USER=ann"}) {
-		t.Errorf("spec %+v, root %+v", spec, root)
+		t.Errorf("unexpected spec %+v or root %+v", spec, root)
 	}
 	if v := spec.Volumes; len(v) != 2 || !v[0].ReadOnly || v[0].Image.Scratch != "" || v[0].Target != "img" || v[1].ReadOnly || v[1].Image.Scratch == root.Scratch {
 		t.Errorf("volumes %+v", v)
@@ -326,7 +326,7 @@ func TestDockerParametersAreApplied(t *testing.T) {
 	// DockerInfo applies only to containers of type DOCKER.
 	info.Type, info.Mesos = mesos.ContainerInfo_MESOS.Enum(), mesosImage(full).GetMesos()
 	if spec, err := prepare(); err != nil || spec.Privileged {
-		t.Errorf("a container of type MESOS: privileged %v, %v", spec.Privileged, err)
+		t.Errorf("a container of type MESOS must not be privileged: got %v, %v", spec.Privileged, err)
 	}
 }
 

@@ -53,7 +53,7 @@ func TestSignalsTerminateLikeTheKernel(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := d.Running(); len(got) != 1 {
-			t.Fatalf("running after an ignored SIGTERM: %v", got)
+			t.Fatalf("containers after an ignored SIGTERM = %v, want one", got)
 		}
 		go func() {
 			if err := d.Signal("a", int(syscall.SIGKILL), true); err != nil {

@@ -155,7 +155,8 @@ func TestOldOutputMovesToNumberedFiles(t *testing.T) {
 		r.checkComplete()
 	}
 	if r.size("stdout.3") < 60<<10 || r.size("stdout.4") != -1 {
-		t.Errorf("kept %d bytes in stdout.3, %d in stdout.4", r.size("stdout.3"), r.size("stdout.4"))
+		t.Errorf("wrong sizes after rotation: %d bytes in stdout.3, %d in stdout.4",
+			r.size("stdout.3"), r.size("stdout.4"))
 	}
 	if kept := len(r.text()); kept < 3*60<<10 || int64(kept) > 4*small.Size {
 		t.Errorf("%d bytes are retained, which is outside the limits", kept)

@@ -241,7 +241,7 @@ func TestOutputGoesOnlyToRegularSandboxFiles(t *testing.T) {
 		}
 		b.expectRejected(spec, "output")
 		if body, err := os.ReadFile(victim); err != nil || string(body) != "good" {
-			t.Errorf("%s: the host's file is now %q, %v", name, body, err)
+			t.Errorf("%s: the host's file was changed to %q, %v", name, body, err)
 		}
 		if _, err := os.Lstat(victim + "-new"); err == nil {
 			t.Errorf("%s: a file was created on the host", name)

@@ -72,7 +72,7 @@ func TestRootIsBuiltFromImageLayers(t *testing.T) {
 	spec.WorkDir = "/srv/deep"
 	b.expectOutput(spec, "dev etc look mnt proc srv sys tmp\nupper\ntoo\nmine\n/srv/deep\n")
 	if body, err := os.ReadFile(filepath.Join(upper, "etc/name")); string(body) != "upper\n" {
-		t.Errorf("the layer now holds %q, %v", body, err)
+		t.Errorf("the image layer was changed to %q, %v", body, err)
 	}
 }
 

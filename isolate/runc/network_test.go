@@ -60,7 +60,7 @@ func TestContainerJoinsPreparedNetwork(t *testing.T) {
 	}
 	first, rest, _ := strings.Cut(string(out), "\n")
 	if first == own || !strings.HasPrefix(first, "net:[") {
-		t.Errorf("in namespace %s, the host is in %s", first, own)
+		t.Errorf("the container is in namespace %s, which must differ from the host's %s", first, own)
 	}
 	if want := "lo\nmade\n10.1.2.3 made\nmade\nnameserver 10.1.2.1\n"; rest != want {
 		t.Errorf("seen: %q, want %q", rest, want)

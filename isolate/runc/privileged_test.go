@@ -55,7 +55,7 @@ func TestPrivilegedContainerHasDaemonPrivileges(t *testing.T) {
 	exit, out := b.run(spec)
 	got, went := status(out), outcomes(out)
 	if got["NoNewPrivs"] != "0" || got["Seccomp"] != "0" || got["CapEff"] != own || got["CapBnd"] != own {
-		t.Errorf("exit %+v, own capabilities %s, saw:\n%s", exit, own, out)
+		t.Errorf("wrong privileges: exit %+v, daemon's capabilities %s, output:\n%s", exit, own, out)
 	}
 	for _, name := range attempts {
 		if went[name] != "done" {

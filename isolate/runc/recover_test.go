@@ -402,7 +402,7 @@ func TestShimIsSmallAndDetached(t *testing.T) {
 	shim := b.shimOf(spec)
 	session, err := syscall.Getpgid(shim)
 	if err != nil || session != shim {
-		t.Errorf("shim %d is in process group %d, %v", shim, session, err)
+		t.Errorf("shim %d is in process group %d, want its own (%v)", shim, session, err)
 	}
 	links, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", shim))
 	if err != nil || len(links) > 16 {

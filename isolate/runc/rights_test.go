@@ -219,7 +219,7 @@ func TestHostPIDNamespaceRequiresPermission(t *testing.T) {
 	_, out := b.run(b.with(share, fmt.Sprintf("readlink /proc/self/ns/pid; test -d /proc/%d && echo seen", os.Getpid())))
 	host, err := os.Readlink("/proc/self/ns/pid")
 	if err != nil || out != host+"\nseen\n" {
-		t.Errorf("output %q, the host has %s, %v", out, host, err)
+		t.Errorf("got %q, want the host's namespace %s (%v)", out, host, err)
 	}
 	// All of its processes still exit with the container.
 	spec := b.with(share, "setsid sleep 1000 & exit 4")

@@ -69,6 +69,6 @@ func portsAreFree(t *testing.T) {
 	spec := b.shell("cat /proc/sys/net/ipv4/ip_unprivileged_port_start")
 	spec.Network = b.network()
 	if _, out := b.run(spec); strings.TrimSpace(out) != "0" {
-		t.Errorf("unprivileged ports begin at %q", out)
+		t.Errorf("unprivileged ports begin at %q, want 0", out)
 	}
 }

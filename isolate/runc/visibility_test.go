@@ -335,7 +335,7 @@ func TestHostnameCanBeSet(t *testing.T) {
 		t.Fatal(err)
 	}
 	if out := b.lines("uname -n"); out[0] != name {
-		t.Fatalf("hostname %q, the host's is %q", out, name)
+		t.Fatalf("hostname = %q, want the host's %q", out, name)
 	}
 	spec.ID, spec.Hostname = "long", strings.Repeat("x", 65)
 	b.expectRejected(spec, "hostname is 65 characters")

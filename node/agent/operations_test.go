@@ -188,7 +188,7 @@ func destroyUnderATask(t *testing.T, at int) (complete bool) {
 			t.Errorf("killed at %d: operation %s was acknowledged, but is now unknown", at, letter)
 		}
 		if known && r.operationState(letter) != mesos.OperationState_OPERATION_FINISHED {
-			t.Errorf("killed at %d: operation %s is %v", at, letter, r.operationState(letter))
+			t.Errorf("killed at %d: operation %s is %v, want OPERATION_FINISHED", at, letter, r.operationState(letter))
 		}
 		if letter == "d" && known == exists(filepath.Join(r.cfg.Dir, volumeDir)) {
 			t.Errorf("killed at %d: DESTROY is known: %v, but the volume exists: %v", at, known, !known)

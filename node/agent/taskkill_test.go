@@ -99,7 +99,7 @@ func TestGracePeriod(t *testing.T) {
 				time.Sleep(c.after - time.Millisecond)
 				r.settle()
 				if got := r.driver.Signals(id); !slices.Equal(got, []int{15}) {
-					t.Fatalf("signals %v before the grace period ended", got)
+					t.Fatalf("got signals %v before the grace period ended, want only SIGTERM", got)
 				}
 				time.Sleep(time.Millisecond)
 				r.settle()

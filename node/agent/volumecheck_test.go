@@ -102,7 +102,7 @@ func TestDestroyOfReplacedVolumeDoesNotBlockOthers(t *testing.T) {
 		r.settle()
 		s := r.operationState("d")
 		if s != mesos.OperationState_OPERATION_FAILED || !strings.Contains(r.total(), "v1") {
-			t.Errorf("DESTROY is %v, and the agent has %s", s, r.total())
+			t.Errorf("DESTROY is %v and the agent has %s; want it to fail and keep the volume", s, r.total())
 		}
 		if s := r.operationState("e"); s != mesos.OperationState_OPERATION_FINISHED {
 			t.Errorf("the next operation is %v, want OPERATION_FINISHED", s)

@@ -50,7 +50,7 @@ func TestCAImpliesTLS(t *testing.T) {
 
 func TestTLSClientNeverSendsPlainHTTP(t *testing.T) {
 	plain := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		t.Errorf("plain request with Authorization %q", r.Header.Get("Authorization"))
+		t.Errorf("got an unexpected plain HTTP request with Authorization %q", r.Header.Get("Authorization"))
 	}))
 	defer plain.Close()
 	address, ca := serveTLS(t, func(w http.ResponseWriter, r *http.Request) {

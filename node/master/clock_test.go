@@ -14,7 +14,7 @@ func TestClockDoesNotJump(t *testing.T) {
 			now := start.Add(time.Duration(i) * time.Second)
 			got := c.advance(now, now.Add(jump))
 			if passed := got.Sub(before); passed < 900*time.Millisecond || passed > 1100*time.Millisecond {
-				t.Fatalf("jump %v: %v passed in a second", jump, passed)
+				t.Fatalf("clock jump of %v: %v passed in one second", jump, passed)
 			}
 			before = got
 		}

@@ -97,7 +97,7 @@ func TestEachActionIsCountedOnce(t *testing.T) {
 		}
 		call(&scheduler.Call{FrameworkId: framework, Type: scheduler.Call_DECLINE.Enum(), Decline: &scheduler.Call_Decline{OfferIds: []*mesos.OfferID{offer.GetId(), {Value: proto.String("gone")}}}})
 		if al, ok := r.Allocation(); !ok || al.Filters["*"] != 1 || len(al.Suppressed) != 0 {
-			t.Errorf("after a DECLINE: %+v, %t", al, ok)
+			t.Errorf("wrong filters after a DECLINE: %+v, %t", al, ok)
 		}
 		offer, _ = next()
 		call(launch("t", offer.GetId()))
@@ -121,7 +121,7 @@ func TestEachActionIsCountedOnce(t *testing.T) {
 		call(message(&mesos.AgentID{Value: proto.String("nobody")}))
 		call(&scheduler.Call{FrameworkId: framework, Type: scheduler.Call_SUPPRESS.Enum(), Suppress: &scheduler.Call_Suppress{}})
 		if al, ok := r.Allocation(); !ok || !slices.Equal(al.Suppressed[framework.GetValue()], []string{"*"}) {
-			t.Errorf("after a SUPPRESS: %+v, %t", al, ok)
+			t.Errorf("wrong suppressed roles after a SUPPRESS: %+v, %t", al, ok)
 		}
 		c, ended := r.Counts(), r.view().Ends()
 		f := c.Frameworks[0]

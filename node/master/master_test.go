@@ -302,7 +302,7 @@ func TestSlowCallsDoNotStarveTicks(t *testing.T) {
 		}
 		r.run()
 		if b.most > 30 { // select chooses randomly between calls and ticks
-			t.Errorf("a Tick waited for %d calls", b.most)
+			t.Errorf("a Tick waited for %d calls, want at most 30", b.most)
 		}
 	})
 }

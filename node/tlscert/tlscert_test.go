@@ -200,7 +200,7 @@ func TestCertificateFilesAreReloaded(t *testing.T) {
 
 func TestRootCertificateIsReproducible(t *testing.T) {
 	if first, second := authority(t, 0).PEM(), authority(t, 0).PEM(); !bytes.Equal(first, second) {
-		t.Errorf("the same key gave two roots:\n%s%s", first, second)
+		t.Errorf("the same key produced two different root certificates:\n%s%s", first, second)
 	}
 }
 
@@ -242,7 +242,7 @@ func TestStoredCertificateRemembersItsRequest(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !i.IssuedFor([]byte("request")) || i.IssuedFor([]byte("other")) {
-		t.Errorf("the stored request is %q", i.request)
+		t.Errorf("IssuedFor does not match the stored request %q", i.request)
 	}
 	if !i.Covers([]string{"n1", "127.0.0.1"}) || i.Covers([]string{"n1", "n2"}) {
 		t.Error("Covers does not match the certificate's names")

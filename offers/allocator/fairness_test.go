@@ -58,7 +58,7 @@ func TestSharesDifferByAtMostOneAgent(t *testing.T) {
 			for r := range news {
 				for s := range weights {
 					if (got[r]-1)/weights[r] > got[s]/weights[s]+1e-9 {
-						t.Fatalf("%s has %v agents at weight %v, %s has %v at %v", r, got[r], weights[r], s, got[s], weights[s])
+						t.Fatalf("unfair allocation: %s has %v agents at weight %v, but %s has %v at %v", r, got[r], weights[r], s, got[s], weights[s])
 					}
 				}
 			}

@@ -25,7 +25,7 @@ func (s *simulation) checkQuotas(t *rapid.T, before quotaState) {
 	for name, r := range s.a.roles {
 		for kind, most := range r.quota.limits.All {
 			if now := r.quota.charged.Get(kind); now > max(most, before.charged[name].Get(kind)) {
-				t.Fatalf("%s is charged %s, its limits are %s", name, r.quota.charged, r.quota.limits)
+				t.Fatalf("%s is charged %s, which exceeds its limits %s", name, r.quota.charged, r.quota.limits)
 			}
 		}
 	}

@@ -117,7 +117,8 @@ func TestDemandSearchIsSpreadOverBatches(t *testing.T) {
 	}
 	for _, c := range a.demanding {
 		if found := c.demand.met != nil; found != (c.framework.id == "modest") || c.demand.revision != a.revision {
-			t.Fatalf("the demand of %s under %s can be met: %t", c.framework.id, c.role.name, found)
+			t.Fatalf("the demand of %s under %s is wrongly marked as satisfiable = %t",
+				c.framework.id, c.role.name, found)
 		}
 	}
 }

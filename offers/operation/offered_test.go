@@ -32,7 +32,7 @@ func volume(mb float64) *mesos.Resource {
 func TestLeftExcludesUsedResources(t *testing.T) {
 	o := Offer(parse(t, "cpus:4;mem:100"))
 	if more := o.Use(parse(t, "cpus:1;mem:100")); !more.Empty() {
-		t.Errorf("%s is used beyond the offer", more)
+		t.Errorf("%s was used in addition to the offer, want nothing", more)
 	}
 	if made, declined := o.Left(); !made.Empty() || !declined.Equal(parse(t, "cpus:3")) {
 		t.Errorf("got converted %s and declined %s, want nothing and 3 CPUs", made, declined)
@@ -45,13 +45,13 @@ func TestSharedVolumeCanBeUsedRepeatedly(t *testing.T) {
 	v := resource.Of(shared)
 	o := Offer(v)
 	if more := o.Use(v); !more.Empty() {
-		t.Errorf("the first use is %s beyond the offer", more)
+		t.Errorf("the first use needed %s in addition to the offer, want nothing", more)
 	}
 	if !o.Available().Contains(v) {
 		t.Error("a second task cannot use the shared volume")
 	}
 	if more := o.Use(v); !more.Equal(v) {
-		t.Errorf("the second use is %s beyond the offer", more)
+		t.Errorf("the second use needed %s in addition to the offer, want one copy of the volume", more)
 	}
 }
 

@@ -84,7 +84,7 @@ func TestEverySettingIsRecorded(t *testing.T) {
 	}
 	got.Info, got.Elected = cfg.Info, cfg.Elected
 	if !reflect.DeepEqual(got, cfg) {
-		t.Errorf("recorded %+v, read %+v", cfg, got)
+		t.Errorf("recorded config %+v, but read back %+v", cfg, got)
 	}
 }
 

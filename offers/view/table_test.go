@@ -56,7 +56,7 @@ func TestTableBehavesAsOrderedMap(t *testing.T) {
 			}
 		}
 		if short > 1+len(c.table.runs)/2 {
-			t.Errorf("table %d: %d of %d runs are short", i, short, len(c.table.runs))
+			t.Errorf("table %d has too many short runs: %d of %d", i, short, len(c.table.runs))
 		}
 	}
 }
@@ -79,6 +79,6 @@ func TestChangeAfterCloneCopiesOneRun(t *testing.T) {
 		}
 	}
 	if n := len(clone.runs); n != 10_000/runLength+1 || shared != n-2 {
-		t.Errorf("%d of %d runs are shared", shared, n)
+		t.Errorf("the clone shares %d of %d runs, want all but two", shared, n)
 	}
 }

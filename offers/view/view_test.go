@@ -225,10 +225,10 @@ func TestHistoryIsBounded(t *testing.T) {
 		v.Apply(TaskEvent(task("f", "u"+id, mesos.TaskState_TASK_UNREACHABLE), nil, true))
 	}
 	if done := v.CompletedTasks("f"); len(done) != tasks || done[0].GetTaskId().GetValue() != "t00010" {
-		t.Errorf("%d completed tasks, the first is %v", len(done), done[0])
+		t.Errorf("got %d completed tasks starting with %v, want the oldest evicted", len(done), done[0])
 	}
 	if lost := v.UnreachableTasks("f"); len(lost) != unreachable || lost[0].GetTaskId().GetValue() != "ut00015" {
-		t.Errorf("%d unreachable tasks, the first is %v", len(lost), lost[0])
+		t.Errorf("got %d unreachable tasks starting with %v, want the oldest evicted", len(lost), lost[0])
 	}
 	for i := range frameworks + 5 {
 		id := fmt.Sprintf("g%03d", i)
@@ -238,7 +238,7 @@ func TestHistoryIsBounded(t *testing.T) {
 		v.Apply(FrameworkRemovedEvent(id))
 	}
 	if fs := v.CompletedFrameworks(); len(fs) != frameworks || fs[0].GetFrameworkInfo().GetId().GetValue() != "g005" {
-		t.Errorf("%d completed frameworks, the first is %v", len(fs), fs[0])
+		t.Errorf("got %d completed frameworks starting with %v, want the oldest evicted", len(fs), fs[0])
 	}
 	if v.Task("g009", "t") == nil || v.Task("g004", "t") != nil || v.Framework("g009") == nil || v.Framework("g004") != nil {
 		t.Error("tasks of completed frameworks should be retained as long as their frameworks")
@@ -270,7 +270,8 @@ func TestHistoryFromAgentsIsOrderedByEndTime(t *testing.T) {
 		t.Errorf("completed tasks are %v, want %v", got, want)
 	}
 	if n := len(before.CompletedTasks()); n != 1 || v.Ended(mesos.TaskState_TASK_FINISHED) != 1 {
-		t.Errorf("an earlier copy has %d completed tasks; %d have ended", n, v.Ended(mesos.TaskState_TASK_FINISHED))
+		t.Errorf("an earlier copy of the view changed: %d completed tasks, %d counted as finished",
+			n, v.Ended(mesos.TaskState_TASK_FINISHED))
 	}
 }
 

@@ -63,7 +63,7 @@ func TestAddAgainResetsCounters(t *testing.T) {
 		t.Errorf("%d bytes of old traffic are still counted", n)
 	}
 	if err := s.Add(telemetry.Container{ID: "thief", Cgroups: b.Cgroups}); err == nil {
-		t.Error("two containers share one cgroup")
+		t.Error("a second container was added with the same cgroup")
 	}
 }
 

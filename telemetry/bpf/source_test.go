@@ -197,7 +197,8 @@ func TestFaultsAndMemoryAreReported(t *testing.T) {
 		t.Errorf("%d faults, touched %d pages", got.MinorFlt, pages)
 	}
 	if got.MemTotal < 64<<20 || got.MemRSS < 64<<20 || got.MemWorkingSet < 64<<20 || got.MemTotal > 128<<20 {
-		t.Errorf("memory: %d total, %d rss, %d working set", got.MemTotal, got.MemRSS, got.MemWorkingSet)
+		t.Errorf("implausible memory usage: %d total, %d RSS, %d working set",
+			got.MemTotal, got.MemRSS, got.MemWorkingSet)
 	}
 	if got.Processes == 0 {
 		t.Error("no process was counted")
@@ -299,7 +300,7 @@ func TestOOMKillIsCounted(t *testing.T) {
 	}
 	got := mustReadOne(t, s, "oom")
 	if got.OOMKills != 1 || got.MemLimit != 32<<20 {
-		t.Errorf("%d oom kills at a limit of %d", got.OOMKills, got.MemLimit)
+		t.Errorf("got %d OOM kills at a limit of %d, want 1 at 32 MiB", got.OOMKills, got.MemLimit)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -308,7 +309,7 @@ func TestOOMKillIsCounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s.p.oom && counted.OomKills != 1 {
-		t.Errorf("the program counted %d oom kills", counted.OomKills)
+		t.Errorf("the eBPF program counted %d OOM kills, want 1", counted.OomKills)
 	}
 }
 

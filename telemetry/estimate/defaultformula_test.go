@@ -166,7 +166,7 @@ func TestLaterTasksDoNotCauseMisses(t *testing.T) {
 		l.Predict(n)
 	}
 	if l.kinds[CPU].offset > 0 {
-		t.Errorf("the margin grew by %g", l.kinds[CPU].offset)
+		t.Errorf("the margin offset grew to %g without any underprediction", l.kinds[CPU].offset)
 	}
 }
 

@@ -97,10 +97,10 @@ func TestATaskThatIsNotMeasuredBecomesCold(t *testing.T) {
 	rows := [][]float64{{1}, {1}, {1}, {missing}, {missing}}
 	cfg := Config{Warm: 10 * time.Minute}
 	if n := replay(cfg, []float64{4}, rows...); n.Cold(CPU) != 0 || n.Used(CPU) != 1 {
-		t.Errorf("cold %g, used %g after one step", n.Cold(CPU), n.Used(CPU))
+		t.Errorf("after one step: cold = %g, used = %g, want 0 and 1", n.Cold(CPU), n.Used(CPU))
 	}
 	if n := replay(cfg, []float64{4}, append(rows, []float64{missing}, []float64{missing})...); n.Cold(CPU) != 4 {
-		t.Errorf("cold %g after three steps", n.Cold(CPU))
+		t.Errorf("after three steps: cold = %g, want 4", n.Cold(CPU))
 	}
 	if n := replay(cfg, []float64{4}, []float64{missing}, []float64{missing}); n.Used(CPU) != 4 {
 		t.Errorf("never measured: used %g", n.Used(CPU))

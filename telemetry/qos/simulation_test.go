@@ -111,7 +111,7 @@ func TestNoisyPlantSettles(t *testing.T) {
 					t.Errorf("the quota changed direction %d times in 25 minutes", turns)
 				}
 				if used < .9 { // 4 × .75 − 1.2 − .1 would do no harm at all
-					t.Errorf("revocable tasks used %.2f CPUs of 1.7", used)
+					t.Errorf("revocable tasks used only %.2f of 1.7 available CPUs", used)
 				}
 				if evicted > 0 {
 					t.Errorf("%d tasks were evicted although there was free capacity", evicted)

@@ -134,7 +134,8 @@ func TestCSVAveragesSamplesAndFillsGaps(t *testing.T) {
 	}
 	a, b := trace.Tasks[0], trace.Tasks[1]
 	if a.Start != 0 || b.Start != 1 || a.Len() != 3 || trace.Steps() != 3 {
-		t.Errorf("a begins at %d, b at %d, a has %d of %d steps", a.Start, b.Start, a.Len(), trace.Steps())
+		t.Errorf("wrong layout: a starts at %d, b at %d, and a has %d of %d steps",
+			a.Start, b.Start, a.Len(), trace.Steps())
 	}
 	if cpu := a.Used[estimate.CPU]; !slices.Equal(cpu, []float32{2, 2, .5}) || a.Limit != (estimate.Amounts{4, 3e9}) {
 		t.Errorf("used %v, limit %v", cpu, a.Limit)
@@ -279,7 +280,7 @@ func TestPlacementRespectsCapacityAndKeepsAllRuns(t *testing.T) {
 				}
 			}
 			if sum > 48 {
-				t.Fatalf("%g CPUs are allocated at step %d", sum, step)
+				t.Fatalf("%g CPUs are allocated at step %d, want at most 48", sum, step)
 			}
 		}
 		for _, r := range runs {
@@ -461,7 +462,7 @@ func TestSimultaneousBurstOverloadsOneStep(t *testing.T) {
 			t.Errorf("only %g of %g CPUs were free while idle", freed, limit)
 		}
 		if s.overloads.short != 1 || s.excess[0] > freed/limit+1e-9 {
-			t.Errorf("machine %d: %g steps of overload, by %v; freed %g of %g", i, s.overloads.short, s.excess, freed, limit)
+			t.Errorf("machine %d: got %g overloaded steps with an excess of %v; freed %g of %g", i, s.overloads.short, s.excess, freed, limit)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 func TestPasswordIsNotSentInPlainHTTPWhenTLSIsRequested(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		t.Errorf("plain request with Authorization %q", r.Header.Get("Authorization"))
+		t.Errorf("got an unexpected plain HTTP request with Authorization %q", r.Header.Get("Authorization"))
 	}))
 	defer server.Close()
 	stopped := httptest.NewTLSServer(nil)

@@ -42,6 +42,6 @@ func TestProcessUsageIsReadableAfterIdleMode(t *testing.T) {
 	setIdleMode(true)
 	setIdleMode(false)
 	if privateMemory() == 0 || cpuTime() == 0 {
-		t.Errorf("got %d bytes and %v of CPU time", privateMemory(), cpuTime())
+		t.Errorf("got %d bytes and %v of CPU time, want both above zero", privateMemory(), cpuTime())
 	}
 }

@@ -84,7 +84,7 @@ func (v views) Watch(ctx context.Context) (*link.Watch, func(), error) {
 // nobody is a stub uplink for a read-only gateway.
 type nobody struct{}
 
-func (nobody) Send(*protocol.GatewayToMaster) error { return errors.New("nobody leads") }
+func (nobody) Send(*protocol.GatewayToMaster) error { return errors.New("there is no leader") }
 
 // reader returns the API handler of a node with the view v.
 func reader(v masterapi.Views) http.Handler {

@@ -143,7 +143,7 @@ func (w *World) Restore(ctx context.Context) (r Restored, err error) {
 
 // insist retries an operator command until it succeeds, because a new cluster may lose its leader on a busy machine.
 func insist(ctx context.Context, do func() error) (err error) {
-	late := cluster.Await(ctx, "what an operator does after a restore", func() bool {
+	late := cluster.Await(ctx, "an operator command to succeed after the restore", func() bool {
 		err = do()
 		return err == nil
 	})

@@ -172,7 +172,7 @@ func TestReplacedDirectoryNeedsAccept(t *testing.T) {
 	inside.Dir = filepath.Join(v.Dir, "shared", "with", "a", "pod")
 	wantError(t, verify(m.boot(v), inside), "has been replaced")
 	if _, err := s.Accept("other"); !errors.Is(err, ErrUnknown) {
-		t.Errorf("accepting an unknown volume: %v", err)
+		t.Errorf("accepting an unknown volume: got %v, want ErrUnknown", err)
 	}
 	_, err = s.Accept("v")
 	must(t, err)

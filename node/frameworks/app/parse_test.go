@@ -46,7 +46,7 @@ func TestOnlyVolumesSelectTheResidentDefaults(t *testing.T) {
 		t.Errorf("got %s", encoded(a))
 	}
 	if a = mustMerge(t, a, `{`+volumes(dataVolume)+`}`); !a.UnreachableStrategy.Disabled {
-		t.Errorf("after adding a volume: %s", encoded(a))
+		t.Errorf("adding a volume did not disable the unreachable strategy: %s", encoded(a))
 	}
 }
 
@@ -70,7 +70,7 @@ func TestPodTotalsAreTheSumOfRoundedAmounts(t *testing.T) {
 	const container = `"exec":{"command":{"shell":"x"}},"resources":{"cpus":0.1,"mem":1.0006}}`
 	a := mustParse(t, `{"id":"p","containers":[{"name":"a",`+container+`,{"name":"b",`+container+`]}`)
 	if a.CPUs != 0.3 || a.Mem != 34.002 {
-		t.Errorf("got %v CPUs and %v MiB", a.CPUs, a.Mem)
+		t.Errorf("got %v CPUs and %v MiB, want 0.3 and 34.002", a.CPUs, a.Mem)
 	}
 }
 

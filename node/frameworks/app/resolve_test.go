@@ -42,10 +42,10 @@ func TestResidentRoleChangesOnlyOnRequest(t *testing.T) {
 		`"role":"finance"`: "finance",
 	} {
 		if a := mustResolve(t, appWith(volumes(dataVolume)+","+fields), Context{Previous: old}); a.Role != want {
-			t.Errorf("replacing with %s: got the role %s", fields, a.Role)
+			t.Errorf("replacing with %s: got the wrong role %s", fields, a.Role)
 		}
 		if a := mustMerge(t, old, "{"+fields+"}"); a.Role != want {
-			t.Errorf("merging %s: got the role %s", fields, a.Role)
+			t.Errorf("merging %s: got the wrong role %s", fields, a.Role)
 		}
 	}
 }

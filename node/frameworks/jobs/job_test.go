@@ -110,7 +110,8 @@ func TestJobIDsAreNotRestrictedLikeServiceIDs(t *testing.T) {
 		w := newWorld(t, definition(id, "")+`|{"id":"restart","cron":"@daily"}`)
 		w.start(id)
 		if task := w.launched[0]; task.GetName() != id || len(task.GetTaskId().GetValue()) != len(id)+255-maxIDLength {
-			t.Errorf("job %s has the task %s named %s", id, task.GetTaskId().GetValue(), task.GetName())
+			t.Errorf("job %s has a task ID of the wrong length: %s, named %s",
+				id, task.GetTaskId().GetValue(), task.GetName())
 		}
 	}
 }

@@ -69,7 +69,7 @@ func TestStoppedRunFinishesImmediately(t *testing.T) {
 	w := newWorld(t, definition("a", onFailure))
 	r := w.start("a")
 	if _, err := w.s.Delete(w.now, "a", false); !errors.Is(err, ErrInUse) {
-		t.Errorf("deleting a job with an active run: %v", err)
+		t.Errorf("deleting a job with an active run: got %v, want ErrInUse", err)
 	}
 	w.loseCalls = scheduler.Call_KILL
 	w.check(w.s.Stop(w.now, "a", r.ID))
@@ -214,7 +214,7 @@ func TestSuccessDuringAPartitionCounts(t *testing.T) {
 			w.expect("child", counts{runs: 1, tasks: 1})
 			if h := w.view("a").History; len(w.launched) != len(tasks)+1 || len(w.killed) > 0 || len(h.Runs) != 1 ||
 				!h.LastFailure.IsZero() {
-				t.Errorf("launched %d tasks, killed %q, history %+v", len(w.launched), w.killed, h)
+				t.Errorf("unexpected failure: launched %d tasks, killed %q, history %+v", len(w.launched), w.killed, h)
 			}
 		})
 	}
@@ -349,7 +349,7 @@ func TestHistoryKeepsTheNewestRuns(t *testing.T) {
 	w.failOver()
 	w.expect("a", counts{succeeded: historyLimit + 5, failed: 1})
 	if h := w.view("a").History; len(h.Runs) != historyLimit+1 || h.Runs[0].Result != Failed || h.Last().ID != last.ID {
-		t.Errorf("%d runs, from %+v to %+v", len(h.Runs), h.Runs[0], h.Last())
+		t.Errorf("wrong history: %d runs, from %+v to %+v", len(h.Runs), h.Runs[0], h.Last())
 	}
 }
 

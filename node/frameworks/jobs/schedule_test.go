@@ -86,7 +86,7 @@ func TestLeaderWithoutTheTimeRepeatsNoRun(t *testing.T) {
 	w.failOver()
 	w.expect("a", counts{succeeded: 1})
 	if skipped := w.view("a").History.Skipped; skipped != 0 {
-		t.Errorf("%d runs count as skipped", skipped)
+		t.Errorf("%d runs were counted as skipped, want 0", skipped)
 	}
 }
 

@@ -40,7 +40,7 @@ func TestReadinessCheckAndCheckRunTogether(t *testing.T) {
 		t.Errorf("got %v", task.GetCheck())
 	}
 	if path := task.GetHealthCheck().GetHttp().GetPath(); path != "/health" {
-		t.Errorf("the health check requests %q", path)
+		t.Errorf("the health check's path is %q, want /health", path)
 	}
 }
 
@@ -58,7 +58,7 @@ func TestTCPAndUDPMappingsShareAHostPort(t *testing.T) {
 		got = append(got, fmt.Sprint(m.GetHostPort(), "/", m.GetProtocol()))
 	}
 	if !slices.Equal(got, []string{"53/tcp", "53/udp"}) || task.GetHealthCheck().GetTcp().GetPort() != 5353 {
-		t.Errorf("got the mappings %v and the health check %v", got, task.GetHealthCheck())
+		t.Errorf("unexpected port mappings %v or health check %v", got, task.GetHealthCheck())
 	}
 }
 
@@ -79,7 +79,7 @@ func TestPodFieldsReachTheTasks(t *testing.T) {
 		t.Errorf("linuxInfo is missing in %v", op)
 	}
 	if tasks[0].GetCheck().GetTcp().GetPort() != 81 || tasks[1].GetCheck().GetHttp().GetPort() != 80 {
-		t.Errorf("got the checks %v and %v", tasks[0].GetCheck(), tasks[1].GetCheck())
+		t.Errorf("unexpected checks %v and %v", tasks[0].GetCheck(), tasks[1].GetCheck())
 	}
 }
 

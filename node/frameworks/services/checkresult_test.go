@@ -13,7 +13,7 @@ func TestCheckResultIsNotTheReadinessResult(t *testing.T) {
 		CheckStatus: &mesos.CheckStatusInfo{Http: &mesos.CheckStatusInfo_Http{StatusCode: new(uint32(200))}},
 	}
 	if got := checkResultOf(a, status); got != (CheckResult{}) {
-		t.Errorf("before the check has run: got %v", got)
+		t.Errorf("got result %v before the check has run, want none", got)
 	}
 	status.SetSecondCheck(&mesos.CheckStatusInfo{Command: &mesos.CheckStatusInfo_Command{ExitCode: new(int32(3))}})
 	if got := checkResultOf(a, status); got != (CheckResult{"command", 3}) {

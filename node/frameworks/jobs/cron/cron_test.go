@@ -148,7 +148,7 @@ func FuzzSchedules(f *testing.F) {
 		}
 		after := time.Unix(unix%(1<<32), 0)
 		if next := s.Next(after, berlin); !next.IsZero() && !next.After(after) {
-			t.Errorf("%q after %v is due at %v", text, after, next)
+			t.Errorf("%q: the next time after %v is %v, which is not later", text, after, next)
 		}
 		until := after.Add(50 * time.Hour)
 		var want time.Time

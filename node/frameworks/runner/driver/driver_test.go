@@ -70,7 +70,7 @@ func TestTooManyRolesTakeTurns(t *testing.T) {
 		for _, c := range calls {
 			update := c.GetUpdateFramework()
 			if n := len(update.GetFrameworkInfo().GetRoles()); n > maxRoles+1 {
-				t.Errorf("the framework has %d roles", n)
+				t.Errorf("the framework has too many roles: %d", n)
 			}
 			for _, role := range update.GetFrameworkInfo().GetRoles() {
 				served[role] = served[role] || !slices.Contains(update.GetSuppressedRoles(), role)

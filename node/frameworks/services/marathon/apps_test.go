@@ -191,7 +191,7 @@ func TestHealthResultsArePerCheck(t *testing.T) {
 		t.Errorf("wrong result for the failing check: %+v", failing)
 	}
 	if view.Ready(list[0].App) {
-		t.Error("the task counts as ready")
+		t.Error("the task should not count as ready")
 	}
 }
 

@@ -16,7 +16,7 @@ func TestOverlongGroupIDsAreRejected(t *testing.T) {
 	api := newAPI(t)
 	for _, body := range []string{nested, `{"id":"` + strings.Repeat("/g", 50000) + `"}`} {
 		if got := expect(t, api, exchange{"POST /v2/groups", body, 422, "the limit is"}); len(got) > 2000 {
-			t.Errorf("the error has %d bytes", len(got))
+			t.Errorf("the error has %d bytes, want at most 2000", len(got))
 		}
 	}
 }
@@ -25,7 +25,7 @@ func TestDeepIDOfEarlierReleaseIsListedAndDeleted(t *testing.T) {
 	id := strings.Repeat("/g", 50000)
 	api := newAPIWithStoredApp(t, id)
 	if got := expect(t, api, exchange{"GET /v2/groups", "", 200, `"id":"` + id + `"`}); len(got) > 2*len(id) {
-		t.Errorf("the response has %d bytes", len(got))
+		t.Errorf("the response is too large: %d bytes", len(got))
 	}
 	expect(t, api, exchange{"DELETE /v2/apps" + id, "", 200, "deploymentId"},
 		exchange{"GET /v2/groups", "", 200, `"apps":[],"pods":[],"groups":[]}`})
