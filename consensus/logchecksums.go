@@ -1,9 +1,12 @@
 package consensus
 
 import (
+	"bufio"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"os"
 	"path/filepath"
 )
@@ -27,43 +30,64 @@ func checkSegments(logDir string) error {
 		return err
 	}
 	for _, file := range files {
-		f := filepath.Join(logDir, file.Name())
-		if filepath.Ext(f) != ".wal" {
+		if filepath.Ext(file.Name()) != ".wal" {
 			continue
 		}
-		b, err := os.ReadFile(f)
-		if err != nil {
+		if err := checkSegment(filepath.Join(logDir, file.Name())); err != nil {
 			return err
-		}
-		if at := damagedCommit(b); at >= 0 {
-			return fmt.Errorf("%w: %s: wrong checksum at byte %d", ErrDamaged, f, at)
 		}
 	}
 	return nil
 }
 
+func checkSegment(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	at, err := damagedCommit(bufio.NewReaderSize(f, 32<<10))
+	switch {
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		return nil // the end of a full segment, or of a torn write
+	case err == nil && at >= 0:
+		return fmt.Errorf("%w: %s: wrong checksum at byte %d", ErrDamaged, path, at)
+	}
+	return err
+}
+
 // damagedCommit returns the offset of the first commit frame that has a wrong checksum and is followed by a valid
-// commit, or -1 if there is none.
-func damagedCommit(b []byte) int {
-	begin, bad := 0, -1
-	for at := segmentHeader; at+frameHeader <= len(b); {
-		size := binary.LittleEndian.Uint32(b[at+4:])
-		switch b[at] {
+// commit, or -1 if there is none. It stops reading at the end of the data, because most of a segment is preallocated.
+func damagedCommit(r io.Reader) (int64, error) {
+	sum, buffer := crc32.New(castagnoli), make([]byte, 4<<10)
+	at, bad := int64(0), int64(-1)
+	var frame [frameHeader]byte
+	for payload := int64(segmentHeader); ; {
+		if _, err := io.CopyBuffer(sum, io.LimitReader(r, payload), buffer); err != nil {
+			return -1, err
+		}
+		if _, err := io.ReadFull(r, frame[:]); err != nil {
+			return -1, err
+		}
+		at += payload
+		size := binary.LittleEndian.Uint32(frame[4:])
+		switch frame[0] {
 		case frameEntry, frameIndex:
-			at += frameHeader + int(size) + int(-size&(frameHeader-1))
+			_, _ = sum.Write(frame[:]) // never fails
+			payload = int64(size) + int64(-size&(frameHeader-1))
 		case frameCommit:
-			fits := crc32.Checksum(b[begin:at], castagnoli) == size
-			if fits && bad >= 0 {
-				return bad
+			valid := sum.Sum32() == size
+			if valid && bad >= 0 {
+				return bad, nil
 			}
-			if !fits && bad < 0 {
+			if !valid && bad < 0 {
 				bad = at
 			}
-			at += frameHeader
-			begin = at
+			sum.Reset()
+			payload = 0
 		default:
-			return -1 // end of the data, or a frame type that raft-wal rejects itself
+			return -1, nil // end of the data, or a frame type that raft-wal rejects itself
 		}
+		at += frameHeader
 	}
-	return -1
 }
