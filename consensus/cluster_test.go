@@ -39,6 +39,7 @@ type network struct {
 	stalled   time.Time                // main connections deliver nothing until this time
 	jitter    float64                  // each delay is lengthened by a random fraction of at most this much; needs loss
 	frozen    map[string]time.Time     // until when each node's process does not run
+	traffic   map[string]int           // bytes written to or by each node
 	dropped   bool                     // main connections drop all data
 }
 
@@ -61,6 +62,8 @@ func (p *pipe) Write(b []byte) (int, error) {
 	p.net.awaitThaw(p.from)
 	p.net.mu.Lock()
 	lost, late := p.net.off[p.from] || p.net.off[p.to], p.net.late+p.net.far[min(p.from, p.to)+max(p.from, p.to)]
+	p.net.traffic[p.from] += len(b)
+	p.net.traffic[p.to] += len(b)
 	if p.net.jitter > 0 && p.net.loss != nil {
 		late += time.Duration(p.net.loss.Float64() * p.net.jitter * float64(late))
 	}
@@ -130,7 +133,7 @@ func (l *listener) Addr() net.Addr { return peerAddr(l.node) }
 func newNetwork() *network {
 	return &network{
 		listeners: map[string]*listener{}, off: map[string]bool{}, killed: map[string]bool{},
-		frozen: map[string]time.Time{}, pipes: map[*pipe]struct{}{},
+		frozen: map[string]time.Time{}, traffic: map[string]int{}, pipes: map[*pipe]struct{}{},
 	}
 }
 

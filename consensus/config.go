@@ -127,6 +127,9 @@ func (c Config) delayFactor(delay time.Duration) float64 {
 // heartbeatInterval returns the time between heartbeats to a peer. A heartbeat may be late by the rest of the lease.
 func (c Config) heartbeatInterval() time.Duration { return c.Heartbeat / 2 }
 
+// standbyInterval returns the time between heartbeats to a standby while the leader does not need a fresh response.
+func (c Config) standbyInterval() time.Duration { return 8 * c.Heartbeat }
+
 // lease returns how long a leader keeps leading without contact with a majority.
 func (c Config) lease() time.Duration { return c.Heartbeat * 7 / 5 }
 

@@ -14,7 +14,8 @@ type contact struct {
 	match   uint64        // highest index at which the peer's log matches the leader's
 	silence time.Duration // how long the leader has been running since that response, or since it added the member
 	voter   bool
-	standby bool // both are false until addSilence has seen the member
+	standby bool      // both are false until addSilence has seen the member
+	synced  syncPoint // what the peer has acknowledged last
 }
 
 // reset clears all recorded contacts, so that a new leader gives every member the full timeout to respond.

@@ -145,8 +145,8 @@ func (d *delays) distant(id raft.ServerID) bool {
 	return l != nil && l.roundTrip() > 2*nearby && l.roundTrip() > d.local.Recent(time.Now())
 }
 
-// measureLoop periodically pings the voters, except on the leader, which gets samples from its heartbeats. It sleeps
-// while this node is not a Raft member.
+// measureLoop periodically pings the other voters if this node is a follower with a vote. The leader gets samples from
+// its heartbeats. The loop sleeps while this node is not a Raft member.
 func (q *Quorum) measureLoop(ctx context.Context, r *raft.Raft, c *raftTransport) {
 	const staleTerm = 1 // the bootstrap term, which precedes every election
 	var known []raft.ServerID
@@ -158,7 +158,7 @@ func (q *Quorum) measureLoop(ctx context.Context, r *raft.Raft, c *raftTransport
 		}
 		var pings sync.WaitGroup
 		for _, id := range voters {
-			if id != c.self && r.State() != raft.Leader && r.CurrentTerm() > staleTerm {
+			if id != c.self && slices.Contains(voters, c.self) && r.State() != raft.Leader && r.CurrentTerm() > staleTerm {
 				pings.Go(func() { c.ping(ctx, id, staleTerm) })
 			}
 		}

@@ -39,6 +39,7 @@ type leaderContact struct {
 	at     time.Time
 	leader raft.ServerID // empty if the contact was a vote or this node's own stepping down
 	term   uint64
+	voter  bool // whether this node was a voter, which gets every heartbeat
 }
 
 // run checks the timeouts until ctx is done. It also drives the fast failover.
@@ -94,10 +95,7 @@ func (d *failureDetector) run(ctx context.Context) {
 
 func (d *failureDetector) handleAnnouncement(a announcement) {
 	_, leader := d.raft.LeaderWithID()
-	switch {
-	case a.term > d.raft.CurrentTerm() && d.raft.State() == raft.Leader:
-		d.raft.VerifyLeader() // Raft steps down if it has been deposed
-	case a.term >= d.raft.CurrentTerm() && leader == "":
+	if a.term >= d.raft.CurrentTerm() && leader == "" {
 		d.excluded = a.excluded
 	}
 }
@@ -166,9 +164,11 @@ func (d *failureDetector) checkLeader(ran time.Duration) time.Duration {
 	interval := d.q.cfg.heartbeatInterval()
 	overdue := interval * 5 / 2 // while the leader is healthy, wake up only for every other heartbeat
 	_, leader := d.raft.LeaderWithID()
-	if latest := (leaderContact{d.raft.LastContact(), leader, d.term}); !latest.at.Equal(d.contact.at) {
+	voters := votersOf(d.raft)
+	voter := slices.Contains(voters, d.trans.self)
+	if latest := (leaderContact{d.raft.LastContact(), leader, d.term, voter}); !latest.at.Equal(d.contact.at) {
 		sameLeader := leader != "" && leader == d.contact.leader && d.term == d.contact.term
-		if sameLeader && (d.silence >= overdue || d.timedOut) {
+		if sameLeader && voter && d.contact.voter && (d.silence >= overdue || d.timedOut) {
 			d.q.delays.recordLateHeartbeat(leader, d.contact.at.Add(interval), latest.at)
 		}
 		if leader != "" {
@@ -180,12 +180,16 @@ func (d *failureDetector) checkLeader(ran time.Duration) time.Duration {
 
 	peers := []raft.ServerID{leader}
 	if leader == "" {
-		if peers = votersOf(d.raft); !slices.Contains(peers, d.trans.self) {
+		if peers = voters; !voter {
 			d.parkTimers()
 			return never // nothing can happen until a leader contacts this node
 		}
 	}
 	timeout := d.q.delays.timing(peers...).leaderTimeout()
+	if !voter {
+		timeout += d.q.cfg.standbyInterval()
+		interval = overdue
+	}
 	if d.silence >= timeout {
 		d.timedOut = true
 		d.armTimers()
@@ -198,6 +202,11 @@ func (d *failureDetector) checkLeader(ran time.Duration) time.Duration {
 // checkLease makes the leader step down unless a majority has responded within the lease. Each voter has its own lease,
 // which depends on the same link as that voter's timeout.
 func (d *failureDetector) checkLease(ctx context.Context, ran time.Duration) time.Duration {
+	next := d.trans.untilNextHeartbeat()    // aligned with the heartbeats to avoid an extra wakeup
+	if d.trans.newestTerm.Load() > d.term { // Raft ignores the term in the response to a heartbeat
+		d.trans.incoming.stepDown(ctx, d.term)
+		return next
+	}
 	servers := serversOf(d.raft)
 	d.trans.addSilence(servers, ran)
 	var left []time.Duration
@@ -210,7 +219,6 @@ func (d *failureDetector) checkLease(ctx context.Context, ran time.Duration) tim
 			left = append(left, d.q.delays.timing(s.ID).lease()-d.trans.last(s.ID).silence)
 		}
 	}
-	next := d.trans.untilNextHeartbeat() // aligned with the heartbeats to avoid an extra wakeup
 	if len(left) == 0 {
 		return next
 	}

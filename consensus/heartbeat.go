@@ -10,16 +10,27 @@ import (
 // heartbeat waits until the next heartbeat to the peer is due, and then sends it.
 func (c *raftTransport) heartbeat(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (err error) {
 	time.Sleep(c.heartbeatDelay(id))
-	if *resp, err = c.sendHeartbeat(context.Background(), id, to, *req); err == nil && resp.Term <= req.Term {
+	if c.skipHeartbeat(id) {
+		*resp = localSuccess(req)
+		return nil
+	}
+	beat := *req
+	beat.Leader = nil // repeats the address in the header
+	if *resp, err = c.sendHeartbeat(context.Background(), id, to, beat); err != nil {
+		return err
+	}
+	if resp.Term > req.Term {
+		c.newestTerm.Store(resp.Term)
+	} else {
 		c.recordContact(id, 0)
 	}
-	return err
+	return nil
 }
 
 // sendHeartbeat sends a heartbeat immediately and records its round-trip time.
 func (c *raftTransport) sendHeartbeat(ctx context.Context, id raft.ServerID, to raft.ServerAddress, req raft.AppendEntriesRequest) (resp raft.AppendEntriesResponse, err error) {
 	var took time.Duration
-	if c.side != nil && c.delays.distant(id) {
+	if c.side != nil && !c.last(id).standby && c.delays.distant(id) {
 		resp, took, err = c.sendOnBoth(ctx, to, req)
 	} else {
 		took, err = c.main.timedCall(to, appendEntries, &req, &resp)
@@ -34,10 +45,11 @@ func (c *raftTransport) sendHeartbeat(ctx context.Context, id raft.ServerID, to 
 // heartbeat timeout, which would be most of an idle leader's work. Heartbeats to all peers are aligned, so that the
 // process wakes up only once for all of them.
 func (c *raftTransport) heartbeatDelay(id raft.ServerID) time.Duration {
-	c.mu.Lock()
-	heard := c.peers[id].at
-	c.mu.Unlock()
-	return min(c.beat-time.Since(heard), c.untilNextHeartbeat())
+	peer := c.last(id)
+	if peer.standby {
+		return c.untilNextHeartbeat()
+	}
+	return min(c.beat-time.Since(peer.at), c.untilNextHeartbeat())
 }
 
 // untilNextHeartbeat returns the time until the next round of heartbeats.

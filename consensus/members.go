@@ -59,6 +59,9 @@ func (l *leaderMonitor) manageMembers(n *leadership) {
 			v.Calm = calm.stableFor(v.Members, time.Now()) > l.q.delays.timing().CalmAfter
 			c = elect.Next(v)
 			last = newDirectoryScan(v, members, releases)
+			if hasUnhealthyMember(v) {
+				l.contacts.hurry(time.Duration(len(v.Nodes))*scanDelayPerNode + 4*l.q.cfg.Heartbeat)
+			}
 		}
 		switch {
 		case c.Do == elect.None:
@@ -74,6 +77,14 @@ func (l *leaderMonitor) manageMembers(n *leadership) {
 		}
 		pause(n.ctx, l.contacts.untilNextHeartbeat()) // align with the heartbeats to avoid an extra wakeup
 	}
+}
+
+// hasUnhealthyMember reports whether the directory lists a member as dead or as having lost its log. The former must be
+// confirmed soon, and the latter needs steady contact with the leader before it votes again.
+func hasUnhealthyMember(v elect.View) bool {
+	return slices.ContainsFunc(v.Nodes, func(n elect.Node) bool {
+		return (n.Lost || !n.Alive) && slices.ContainsFunc(v.Members, func(m elect.Member) bool { return m.ID == n.ID })
+	})
 }
 
 // directoryScan records the circumstances of the last scan of all nodes.
@@ -260,6 +271,7 @@ func (q *Quorum) TransferLeadership(ctx context.Context) error {
 // this call count as alive. The check is needed because a member that died a moment ago still appears to be alive.
 func (q *Quorum) confirmLive(ctx context.Context, r *raft.Raft, contacts *raftTransport, enough func([]elect.Member) bool) bool {
 	began, cfg := time.Now(), q.delays.timing(votersOf(r)...)
+	contacts.hurry(cfg.Heartbeat + q.cfg.DeadAfter)
 	for {
 		members := q.membersOf(r, contacts, nil)
 		for i, m := range members {
@@ -314,11 +326,8 @@ func (l *leaderMonitor) change(n *leadership, c elect.Change, v elect.View) bool
 	still := func(answering []elect.Member) bool {
 		return same(answering) && same(l.q.membersOf(l.raft, l.contacts, v.Nodes))
 	}
-	err := l.raft.VerifyLeader().Error()
-	if err == nil && !l.q.confirmLive(n.ctx, l.raft, l.contacts, still) {
-		err = errUnconfirmed
-	}
-	if err == nil {
+	err := errUnconfirmed
+	if l.q.confirmLive(n.ctx, l.raft, l.contacts, still) {
 		err = l.apply(c, index)
 	}
 	dead := slices.ContainsFunc(v.Members, func(m elect.Member) bool { return m.ID == c.Node && !m.Alive })

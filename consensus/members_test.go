@@ -137,6 +137,7 @@ func TestSimultaneousFailuresDoNotShrinkVoters(t *testing.T) {
 			for _, id := range cut {
 				c.net.isolate(id, false)
 			}
+			l.running.Load().contacts.hurry(time.Minute)
 			c.until(time.Minute, "a response from every member and no pending change", func() bool {
 				st := l.Status()
 				if time.Since(st.Events[len(st.Events)-1].Time) < 3*l.cfg.Heartbeat {

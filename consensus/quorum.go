@@ -47,7 +47,6 @@ type running struct {
 // announcement summarizes a leader announcement that was passed to Heard.
 type announcement struct {
 	term     uint64
-	leader   string
 	excluded bool // this node is not among the voters
 }
 
@@ -122,13 +121,13 @@ func (q *Quorum) signal() {
 	q.changed = make(chan struct{})
 }
 
-// Heard passes a verified leader announcement to the quorum. A node that still considers itself the leader or a voter
-// learns from it that it no longer is. Correctness does not depend on these calls.
+// Heard passes a verified leader announcement to the quorum. A node that still considers itself a voter learns from it
+// that it no longer is. Correctness does not depend on these calls.
 func (q *Quorum) Heard(term uint64, leader string, voters []string) {
 	if leader == q.cfg.Node {
 		return
 	}
-	h := announcement{term: term, leader: leader, excluded: true}
+	h := announcement{term: term, excluded: true}
 	for _, v := range voters {
 		h.excluded = h.excluded && v != q.cfg.Node
 	}

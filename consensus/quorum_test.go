@@ -207,7 +207,7 @@ func TestPartitionedLeaderRejoinsAsStandby(t *testing.T) {
 			t.Errorf("the node's return caused an election: term %d, then %d", st.Term, term)
 		}
 		c.net.isolate(id, true)
-		c.until(time.Second, "the normal leader timeout", func() bool { return old.Status().Leader == "" })
+		c.until(5*time.Second, "a standby's normal timeout", func() bool { return old.Status().Leader == "" })
 	})
 }
 

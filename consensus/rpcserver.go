@@ -117,6 +117,9 @@ func (in *rpcServer) dispatch(rpc raft.RPC) (response raft.RPCResponse, ok bool)
 	select {
 	case response = <-responses:
 		in.preVotes.review(rpc.Command, response.Response)
+		if r, ok := response.Response.(*raft.AppendEntriesResponse); ok {
+			r.ID, r.Addr = nil, nil // half of the response, and the leader does not read them
+		}
 		return response, true
 	case <-in.streams.ctx.Done():
 		return response, false

@@ -107,6 +107,7 @@ func (p *pool) acquire(peer raft.ServerAddress) (*rpcConn, error) {
 	}
 	p.mu.Unlock()
 	conn, err := p.dial(peer, p.timeout(peer))
+	p.lane(peer).dials.Add(1)
 	if err != nil {
 		return nil, err
 	}
@@ -128,6 +129,7 @@ type lane struct {
 	turn     chan struct{} // semaphore for one heartbeat in flight; more would only queue behind it
 	timedOut atomic.Bool   // whether the last heartbeat timed out
 	backOff  atomic.Bool   // whether the last request of any kind timed out
+	dials    atomic.Uint64 // number of finished attempts to open a stream
 }
 
 func (p *pool) lane(peer raft.ServerAddress) *lane {

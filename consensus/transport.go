@@ -22,12 +22,14 @@ type raftTransport struct {
 	damaged     func(error)   // called when an entry in the local log is found to be corrupt
 	firstCommit atomic.Uint64 // first commit index received from a leader; see watchFirstCommit
 	hangs       atomic.Bool   // the local disk is hanging, so this node must stop acting as the leader
+	newestTerm  atomic.Uint64 // term of the latest peer that rejected a heartbeat as stale
 	incoming    *rpcServer
 	consumed    <-chan raft.RPC // channel returned by Consumer
 
-	mu    sync.Mutex
-	since time.Time // time of the last reset; only later responses count
-	peers map[raft.ServerID]contact
+	mu         sync.Mutex
+	since      time.Time // time of the last reset; only later responses count
+	peers      map[raft.ServerID]contact
+	hurryUntil time.Time // standbys get every heartbeat until then
 }
 
 func (q *Quorum) newRaftTransport(s *streams, lost *atomic.Bool) *raftTransport {
@@ -80,6 +82,11 @@ func (c *raftTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, r
 	if len(req.Entries) == 0 && req.PrevLogEntry == 0 {
 		return c.heartbeat(id, to, req, resp)
 	}
+	point := c.syncPointOf(to, req)
+	if len(req.Entries) == 0 && c.last(id).synced == point {
+		*resp = localSuccess(req)
+		return nil
+	}
 	for _, e := range req.Entries { // do not replicate local corruption to the peer
 		if err := verify(e); err != nil {
 			c.damaged(err)
@@ -89,12 +96,12 @@ func (c *raftTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, r
 	if err := c.main.call(to, appendEntries, req, resp); err != nil {
 		return err
 	}
-	var match uint64
-	if resp.Success {
-		match = req.PrevLogEntry + uint64(len(req.Entries))
+	if !resp.Success {
+		point = syncPoint{}
 	}
 	if resp.Term <= req.Term {
-		c.recordContact(id, match)
+		c.recordContact(id, point.index)
+		c.recordSyncPoint(id, point)
 	}
 	return nil
 }

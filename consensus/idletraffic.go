@@ -1,0 +1,59 @@
+package consensus
+
+import (
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// This file keeps an idle leader from sending requests that tell a peer nothing new. Raft has no setting for that, so
+// the transport answers them itself.
+
+// localSuccess returns the response to a request without entries that is not sent. Raft only notes the time of such a
+// response, for its own lease, which is disabled.
+func localSuccess(req *raft.AppendEntriesRequest) raft.AppendEntriesResponse {
+	return raft.AppendEntriesResponse{Term: req.Term, Success: true}
+}
+
+// syncPoint is what a peer knows after it has accepted a replication request.
+type syncPoint struct {
+	term, index, commit uint64
+	// dials identifies the peer's process. A restarted peer needs the commit index again, and the leader must open a new
+	// stream to reach it.
+	dials uint64
+}
+
+func (c *raftTransport) syncPointOf(to raft.ServerAddress, req *raft.AppendEntriesRequest) syncPoint {
+	index := req.PrevLogEntry + uint64(len(req.Entries))
+	return syncPoint{req.Term, index, req.LeaderCommitIndex, c.main.lane(to).dials.Load()}
+}
+
+func (c *raftTransport) recordSyncPoint(id raft.ServerID, point syncPoint) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.peers[id]
+	p.synced = point
+	c.peers[id] = p
+}
+
+// skipHeartbeat reports whether a peer is a standby that needs no heartbeat yet. If so, it does not count as silent.
+func (c *raftTransport) skipHeartbeat(id raft.ServerID) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p, now := c.peers[id], time.Now()
+	if !p.standby || now.Before(c.hurryUntil) || now.Sub(p.at) >= c.delays.base.standbyInterval()-c.beat/2 {
+		return false
+	}
+	p.silence = 0
+	c.peers[id] = p
+	return true
+}
+
+// hurry makes the standbys get every heartbeat for at least d.
+func (c *raftTransport) hurry(d time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if until := time.Now().Add(d); until.After(c.hurryUntil) {
+		c.hurryUntil = until
+	}
+}
