@@ -15,11 +15,15 @@ func newClock(wall func() time.Time) *clock {
 	return &clock{wall: wall, at: wall().Round(0), last: time.Now()}
 }
 
+// The core's goroutine reads the clock at least once per clockTick. A gap of more than maxClockGap therefore means that
+// this process was not running. It could not receive heartbeats then, so the gap must not count toward any timeout.
+const clockTick, maxClockGap = time.Second, 3 * time.Second
+
 func (c *clock) now() time.Time { return c.advance(time.Now(), c.wall()) }
 
 // advance moves the clock forward to the monotonic time now, at which the system clock shows wall.
 func (c *clock) advance(now, wall time.Time) time.Time {
-	passed := now.Sub(c.last)
+	passed := min(now.Sub(c.last), maxClockGap)
 	off := wall.Round(0).Sub(c.at.Add(passed))
 	c.at, c.last = c.at.Add(passed+max(-passed/10, min(off, passed/10))), now
 	return c.at

@@ -25,3 +25,14 @@ func TestClockDoesNotJump(t *testing.T) {
 		}
 	}
 }
+
+// Agents time out after 75 s and send heartbeats every 15 s, so a leader that counted a pause of a minute would mark
+// some of them unreachable.
+func TestClockDoesNotCountAPauseOfTheProcess(t *testing.T) {
+	start := time.Unix(1000, 0)
+	c := &clock{at: start, last: start}
+	resumed := start.Add(time.Minute)
+	if passed := c.advance(resumed, resumed).Sub(start); passed > 2*maxClockGap {
+		t.Errorf("%v passed on the core's clock while the process was paused", passed)
+	}
+}

@@ -186,6 +186,8 @@ func newLeaderTerm(ctx context.Context, m *Master, core core, term uint64) *lead
 func (r *leaderTerm) run() {
 	timer, due := time.NewTimer(time.Hour), make(chan time.Time)
 	defer timer.Stop()
+	running := time.NewTicker(clockTick)
+	defer running.Stop()
 	close(due) // overdue ticks bypass the timer, which fires late in a busy process
 	r.step(offers.Start{})
 	r.inherit(r.before)
@@ -211,6 +213,8 @@ func (r *leaderTerm) run() {
 			}
 		case tell := <-r.queries:
 			tell()
+		case <-running.C:
+			r.clock.now()
 		case <-tick:
 			r.step(offers.Tick{})
 		}
