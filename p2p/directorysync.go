@@ -85,7 +85,7 @@ func (m *Mesh) syncAnnouncements(s host.Stream, indexes func() ([]byte, error)) 
 	}
 	news := m.directory.Core()
 	// A node that has just joined may not know yet that the cluster is too large for this.
-	if id, _ := s.RemotePeer().Decode(); m.host.IsLegacy(id) || m.directory.Size() <= directory.LegacyFullMesh {
+	if id, _ := s.RemotePeer().Decode(); m.host.IsLegacy(id) || m.directory.Size() <= directory.SmallCluster {
 		news = m.directory.Except(index)
 	}
 	var wg sync.WaitGroup

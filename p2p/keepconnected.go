@@ -27,6 +27,8 @@ const (
 	// In a large cluster, workers spread their dials over these times for each member.
 	leaderDialEach  = 500 * time.Microsecond // to the leader
 	reserveDialEach = 30 * time.Millisecond  // to the other voters, and through relays
+	// failoverTime is how long those workers leave the CPU and the network to an election, when a voter has gone.
+	failoverTime = 3 * time.Second
 )
 
 // target is a peer or an address that this node should be connected to.
@@ -126,11 +128,14 @@ func (m *Mesh) wanted(now time.Time) map[string]target {
 			return m.connect(ctx, p, missing >= m.spread(reserveDialEach))
 		}}
 		switch {
+		case !m.inCrowd():
+		case p == m.directory.Leader() && anyVoter && m.lostLeader(p): // it may have died, and that voter succeeds it
+			t.delay = failoverTime + m.spread(leaderDialEach)
 		case p == m.directory.Leader():
 			t.delay = m.spread(leaderDialEach)
 		case anyVoter: // that voter reports the next leader, so this connection is not urgent
-			t.delay = m.spread(reserveDialEach)
-		case m.spread(leaderDialEach) > 0: // one voter is enough to begin with
+			t.delay = 2*failoverTime + m.spread(reserveDialEach)
+		default: // one voter is enough to begin with
 			t.delay = m.spread(leaderDialEach) + time.Duration(rank)*host.DialTimeout
 			rank++
 		}
@@ -149,6 +154,13 @@ func (m *Mesh) wanted(now time.Time) map[string]target {
 		}
 	}
 	return want
+}
+
+// lostLeader reports whether p was the leader when this node last lost its connection to a leader, and still is.
+func (m *Mesh) lostLeader(p identity.PeerID) bool {
+	lost := m.partedLeader.Load()
+	l, _ := m.directory.Leadership()
+	return lost != nil && lost.Leader == p && lost.Term == l.Term
 }
 
 // needs reports whether this node wants to stay connected to a peer.
@@ -216,13 +228,18 @@ func (m *Mesh) scaled(least, each time.Duration) time.Duration {
 	return max(least, time.Duration(m.directory.Size())*each)
 }
 
-// spread returns this node's delay for an action that all workers of a large cluster take together, such that they are
-// on average the duration each apart. It is zero for voters and in small clusters.
+// inCrowd reports whether this node is a worker of a large cluster, so that many others do whatever it does.
+func (m *Mesh) inCrowd() bool {
+	return m.directory.Size() > directory.SmallCluster && !m.directory.IsVoter(m.id.Peer)
+}
+
+// spread returns this node's delay for an action that the whole crowd takes, such that the nodes are on average the
+// duration each apart. It is zero for voters and in small clusters.
 func (m *Mesh) spread(each time.Duration) time.Duration {
-	size := m.directory.Size()
-	if size <= directory.SmallCluster || m.directory.IsVoter(m.id.Peer) {
+	if !m.inCrowd() {
 		return 0
 	}
+	size := m.directory.Size()
 	return time.Duration(1+maphash.Comparable(m.seed, m.id.Peer)%directory.MaxNodes) * each * time.Duration(size) / directory.MaxNodes
 }
 

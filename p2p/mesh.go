@@ -47,10 +47,11 @@ type Mesh struct {
 	exchangeSem       chan struct{}   // semaphore held during an outgoing exchange
 	exchanged         atomic.Bool     // an exchange has completed since startup
 
-	lastPulse  atomic.Pointer[time.Time] // when a legacy peer last sent a heartbeat
-	issuing    atomic.Uint64             // number of the CA that currently issues certificates
-	started    atomic.Bool
-	announcing sync.Mutex // held while creating and applying this node's own announcements; acquired before mu
+	lastPulse    atomic.Pointer[time.Time]            // when a legacy peer last sent a heartbeat
+	partedLeader atomic.Pointer[directory.Leadership] // the leadership when the connection to the leader last closed
+	issuing      atomic.Uint64                        // number of the CA that currently issues certificates
+	started      atomic.Bool
+	announcing   sync.Mutex // held while creating and applying this node's own announcements; acquired before mu
 
 	mu       sync.Mutex
 	record   directory.Record
@@ -170,6 +171,9 @@ func (m *Mesh) handleHostEvent(e host.Event) {
 			m.host.Go(func(ctx context.Context) { m.openSessions(ctx, e.Peer, e.Conn) })
 		}
 	case host.Parted:
+		if l, _ := m.directory.Leadership(); l.Leader == identity.PeerOf(e.Peer) && m.directory.Alive(l.Leader, time.Now()) {
+			m.partedLeader.Store(&l)
+		}
 		m.handleConnectionChange(e.Peer)
 		if p := identity.PeerOf(e.Peer); m.leads() && !m.connectedTo(p) && m.directory.Alive(p, time.Now()) {
 			m.host.Go(func(ctx context.Context) { m.checkEnded(ctx, p) })
@@ -271,7 +275,11 @@ type dialFunc func(ctx context.Context, to identity.PeerID, protocol string) (ho
 
 func (m *Mesh) dial(ctx context.Context, to identity.PeerID, protocol string, open dialFunc) (host.Stream, error) {
 	id, _ := to.Decode() // open reports an invalid ID
-	// connectLoop looks after the voters. If all workers asked for a relay to a dead leader, they would delay the election.
+	// connectLoop looks after the voters. If all workers kept dialing a dead leader, or asked for relays to it, they would
+	// delay the election.
+	if to == m.directory.Leader() && m.inCrowd() && !m.host.HandshakeDone(id) {
+		return nil, fmt.Errorf("dial %s: %w: not connected to the leader %s", protocol, host.ErrUnreachable, to.Short())
+	}
 	onDemand := id != "" && to != m.id.Peer && !m.directory.IsVoter(to) && !m.host.HandshakeDone(id)
 	if live, complete := m.directory.Feed(time.Now()); onDemand && live && !complete && m.directory.RecordOf(to) == nil {
 		m.AwaitDirectory(ctx)

@@ -10,7 +10,10 @@ import (
 	"muster/p2p/identity"
 )
 
-const savePeersInterval = 2 * time.Second // minimum time between saves; unchanged files are not rewritten
+const (
+	savePeersInterval = 2 * time.Second        // minimum time between saves; unchanged files are not rewritten
+	savePeersEach     = 100 * time.Millisecond // spreads the saves of a large cluster's workers after a failover
+)
 
 // loadPeers loads the member addresses saved by an earlier run. They let the node connect before it has received the
 // directory.
@@ -46,7 +49,7 @@ func (m *Mesh) saveLoop(ctx context.Context) error {
 			return nil
 		case <-changed:
 		}
-		sleep(ctx, m.scaled(savePeersInterval, time.Millisecond))
+		sleep(ctx, m.scaled(savePeersInterval, time.Millisecond)+m.spread(savePeersEach))
 	}
 }
 

@@ -79,6 +79,9 @@ func (m *Mesh) searchPass(ctx context.Context, pass int, over func() bool) {
 		m.visitAddresses(known[pass%len(known)])
 	}
 	for _, p := range known {
+		if !leads && m.votersAreSlow() {
+			return
+		}
 		if m.connectedTo(p) || m.directory.IsVoter(p) { // connectLoop dials the voters
 			continue
 		}
@@ -93,6 +96,15 @@ func (m *Mesh) searchPass(ctx context.Context, pass int, over func() bool) {
 			return
 		}
 	}
+}
+
+// votersAreSlow reports whether a large cluster has no responsive leader only because its voters are overloaded. A search
+// would add to the load and find nothing.
+func (m *Mesh) votersAreSlow() bool {
+	return m.directory.Size() > directory.SmallCluster && slices.ContainsFunc(m.directory.LastVoters(), func(p identity.PeerID) bool {
+		id, err := p.Decode()
+		return err == nil && (m.host.Slow(id) || m.host.HandshakeDone(id) && !m.directory.Alive(p, time.Now()))
+	})
 }
 
 // waitUnless waits for the duration d. It returns false as soon as ctx is done or over returns true.
@@ -119,7 +131,7 @@ func (m *Mesh) visit(ctx context.Context, p identity.PeerID) error {
 	if err == nil {
 		err = m.connect(ctx, p, m.directory.Size() <= directory.SmallCluster)
 	}
-	if err == nil && m.directory.Size() <= directory.LegacyFullMesh {
+	if err == nil && m.directory.Size() <= directory.SmallCluster {
 		m.exchange(ctx, id)
 	}
 	return err

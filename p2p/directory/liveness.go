@@ -169,7 +169,8 @@ func (d *Directory) Expire(now time.Time) (silent []identity.PeerID, next time.T
 			next = earlier(next, e.until)
 		case e.connected:
 			overdue = append(overdue, p)
-		case !e.isAlive && now.Sub(e.seen) > deleteAfter && now.Sub(e.learned) > minRetention && !slices.Contains(d.voters, p):
+		case e.isAlive || now.Sub(e.learned) < minRetention || slices.Contains(d.voters, p):
+		case now.Sub(e.seen) > deleteAfter, d.reporter != "" && !d.complete: // a partial feed does not keep it up to date
 			d.deleteEntry(p)
 		}
 	}

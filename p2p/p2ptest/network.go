@@ -28,6 +28,7 @@ type Host struct {
 	addr      netip.Addr
 	mu        sync.Mutex
 	gone      bool
+	stalled   time.Time // no data arrives from or at this machine until this time
 	listening map[uint16]*listener
 }
 
@@ -59,6 +60,27 @@ func (h *Host) Vanish() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.gone = true
+}
+
+// Stall simulates a process that gets no CPU for the duration d. Its machine still accepts connections, but data in
+// either direction is held back.
+func (h *Host) Stall(d time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.stalled = time.Now().Add(d)
+}
+
+func (h *Host) stalledFor() time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return time.Until(h.stalled)
+}
+
+// Connections returns the number of connections that have been opened on the network.
+func (n *Network) Connections() int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return int(n.opened)
 }
 
 func (h *Host) vanished() bool {
@@ -193,7 +215,8 @@ func (w *wire) write(b []byte) (int, error) {
 		return 0, w.writeError
 	}
 	if len(b) > 0 && !w.from.vanished() && !w.to.vanished() {
-		w.sent = append(w.sent, packet{append([]byte(nil), b...), time.Now().Add(w.from.on.Delay)})
+		delay := max(w.from.on.Delay, w.from.stalledFor(), w.to.stalledFor())
+		w.sent = append(w.sent, packet{append([]byte(nil), b...), time.Now().Add(delay)})
 		w.poke()
 	}
 	return len(b), nil

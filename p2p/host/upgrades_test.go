@@ -1,0 +1,35 @@
+package host
+
+import (
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	ma "github.com/multiformats/go-multiaddr"
+)
+
+func TestIncomingUpgradesTakeTurnsAndVotersDoNotQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := newUpgrades(func(turn time.Duration) time.Duration { return turn })
+		u.prioritize([]ma.Multiaddr{ma.StringCast("/ip4/10.0.0.1/tcp/5055")})
+		wait := func(ip string) time.Duration { // starts an upgrade that never finishes
+			began := time.Now()
+			if _, err := u.admit(t.Context(), &net.TCPAddr{IP: net.ParseIP(ip)}); err != nil {
+				t.Fatal(err)
+			}
+			return time.Since(began)
+		}
+		for i := range maxInboundUpgrades {
+			if took := wait("10.0.0.2"); took != 0 {
+				t.Fatalf("upgrade %d waited for %s", i, took)
+			}
+		}
+		if took := wait("10.0.0.1"); took != 0 {
+			t.Errorf("a voter waited for %s", took)
+		}
+		if took := wait("10.0.0.2"); took != upgradeTurn {
+			t.Errorf("a worker waited for %s behind stalled upgrades, want one turn", took)
+		}
+	})
+}

@@ -1,0 +1,265 @@
+package p2p_test
+
+import (
+	"net/netip"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/p2p"
+	"muster/p2p/directory"
+	"muster/p2p/host"
+	"muster/p2p/identity"
+	"muster/p2p/p2ptest"
+)
+
+// These tests run clusters beyond directory.SmallCluster in virtual time, with default timeouts.
+
+const (
+	voters = 3
+	large  = directory.SmallCluster + 8
+)
+
+// fleet is a cluster on a simulated network. Node 0 leads, and nodes 1 and 2 are the other voters.
+type fleet struct {
+	*p2ptest.Cluster
+	network *p2ptest.Network
+}
+
+func addressOf(i int) netip.Addr {
+	return netip.AddrFrom4([4]byte{10, 0, byte(i / 250), byte(1 + i%250)})
+}
+
+// inFleet runs test on a settled cluster of the given size. If edit is not nil, it can modify each node's configuration.
+func inFleet(t *testing.T, size int, edit func(i int, cfg *p2p.Config), test func(t *testing.T, f fleet)) {
+	synctest.Test(t, func(t *testing.T) {
+		f := fleet{network: &p2ptest.Network{Delay: time.Millisecond}}
+		f.Cluster = p2ptest.New(t, voters, func(cfg *p2p.Config) {
+			withDebugLog(cfg)
+			i, _ := strconv.Atoi(filepath.Base(cfg.Dir))
+			cfg.Listen, cfg.Bootstrap = []string{addressOf(i).String() + ":5055"}, []string{addressOf(0).String() + ":5055"}
+			cfg.Transport, cfg.AliveTimeout, cfg.NegotiationTimeout = f.machine(i).Transport, 0, 0
+			if edit != nil {
+				edit(i, cfg)
+			}
+		})
+		f.Lead(0, 1, 0, 1, 2)
+		for f.Len() < size {
+			f.Add()
+		}
+		elapse(90 * time.Second) // until the watches and the connections of the start have lapsed
+		test(t, f)
+	})
+}
+
+// elapse lets virtual time pass.
+func elapse(d time.Duration) {
+	<-time.After(d)
+	synctest.Wait()
+}
+
+func (f fleet) machine(i int) *p2ptest.Host { return f.network.Host(addressOf(i)) }
+
+func (f fleet) connected(i, j int) bool { return f.Mesh(i).Via(f.Mesh(j).ID()) != "" }
+
+func (f fleet) alive(at, i int) bool { return f.Mesh(at).Directory().Alive(f.Mesh(i).ID(), time.Now()) }
+
+// traffic returns the bytes that node i sends and receives during the next minute, by protocol.
+func (f fleet) traffic(i int) map[string]uint64 {
+	bytes := map[string]uint64{}
+	for _, p := range f.Mesh(i).Traffic() {
+		bytes[p.Protocol] -= p.Sent + p.Received
+	}
+	elapse(time.Minute)
+	for _, p := range f.Mesh(i).Traffic() {
+		if bytes[p.Protocol] += p.Sent + p.Received; bytes[p.Protocol] == 0 {
+			delete(bytes, p.Protocol)
+		}
+	}
+	return bytes
+}
+
+// expectLeader checks that the nodes from first on know the leader and that it considers them alive.
+func (f fleet) expectLeader(t *testing.T, leader, first int) {
+	t.Helper()
+	for i := first; i < f.Len(); i++ {
+		if got := f.Mesh(i).Directory().Leader(); got != f.Mesh(leader).ID() || !f.alive(leader, i) {
+			t.Errorf("node %d: leader = %s, want node %d; alive at the leader: %t", i, got.Short(), leader, f.alive(leader, i))
+		}
+	}
+}
+
+func TestIdleWorkerCostsOnlyHeartbeatsWithTheVoters_Long(t *testing.T) {
+	for _, size := range []int{8, large} {
+		inFleet(t, size, nil, func(t *testing.T, f fleet) {
+			worker := size - 1
+			for i := range worker {
+				if f.connected(worker, i) != (i < voters) {
+					t.Errorf("%d nodes: connected to node %d = %t", size, i, i >= voters)
+				}
+			}
+			want := size
+			if size == large {
+				want = voters + 1
+			}
+			if d := f.Mesh(worker).Directory(); d.Len() != want || 5*d.Size() < 4*size {
+				t.Errorf("%d nodes: the worker holds %d records and estimates %d members, want %d records", size, d.Len(), d.Size(), want)
+			}
+			// A heartbeat and its response have 10 bytes: at most 60 with the leader, and 3 with each other voter.
+			opened := f.network.Connections()
+			if bytes := f.traffic(worker); len(bytes) != 1 || bytes["session"] > 670 || f.network.Connections() != opened {
+				t.Errorf("%d nodes: an idle minute had the traffic %v and %d new connections", size, bytes, f.network.Connections()-opened)
+			}
+		})
+	}
+}
+
+func TestWorkerLearnsAboutOthersOnDemand_Long(t *testing.T) {
+	inFleet(t, large, nil, func(t *testing.T, f fleet) {
+		const reader, peer, lost = 10, 11, 12
+		serveEcho(f.Cluster)
+		s := dial(t, f.Mesh(reader), f.Mesh(peer).ID(), "echo")
+		if n := f.Mesh(reader).Directory().Len(); n != large || !f.alive(reader, lost) {
+			t.Errorf("after a dial, the worker knows %d of %d nodes; another worker is alive: %t", n, large, f.alive(reader, lost))
+		}
+		f.machine(lost).Vanish()
+		if elapse(3600 * time.Millisecond); f.alive(0, lost) || f.alive(reader, lost) {
+			t.Errorf("3.6 s after a power loss, alive at the leader: %t, at the reader: %t", f.alive(0, lost), f.alive(reader, lost))
+		}
+		if elapse(2 * time.Minute); !f.connected(reader, peer) {
+			t.Error("a connection with an open stream was closed")
+		}
+		_ = s.Reset()
+		if elapse(2 * time.Minute); f.connected(reader, peer) || f.Mesh(reader).Directory().Len() > voters+2 {
+			t.Errorf("after its use, connected = %t, and the worker holds %d records", f.connected(reader, peer), f.Mesh(reader).Directory().Len())
+		}
+	})
+}
+
+func TestFailoverNeedsNoNewConnections_Long(t *testing.T) {
+	inFleet(t, large, nil, func(t *testing.T, f fleet) {
+		opened := f.network.Connections()
+		f.machine(0).Vanish()
+		elapse(time.Second)
+		f.Lead(1, 2, 0, 1, 2)
+		elapse(100 * time.Millisecond)
+		f.expectLeader(t, 1, 1)
+		f.machine(7).Vanish()
+		if elapse(7 * time.Second); f.alive(1, 7) {
+			t.Error("the new leader has not detected a lost worker")
+		}
+		f.expectLeader(t, 1, 8)
+		if more := f.network.Connections() - opened; more != 0 {
+			t.Errorf("%d connections were opened", more)
+		}
+	})
+}
+
+// The workers know the new leader neither as a voter nor by its address.
+func TestWorkersFindALeaderAfterAllVotersAreLost_Long(t *testing.T) {
+	inFleet(t, large, nil, func(t *testing.T, f fleet) {
+		for i := range voters {
+			f.machine(i).Vanish()
+		}
+		elapse(10 * time.Second)
+		f.Lead(voters, 2)
+		elapse(time.Minute)
+		f.expectLeader(t, voters, voters)
+	})
+}
+
+func TestStalledWorkersKeepTheirConnections_Long(t *testing.T) {
+	inFleet(t, large, nil, func(t *testing.T, f fleet) {
+		for i := large / 2; i < large; i++ {
+			f.machine(i).Stall(25 * time.Second)
+		}
+		if elapse(20 * time.Second); f.alive(0, large-1) || !f.connected(0, large-1) {
+			t.Errorf("stalled worker: alive = %t, connected = %t", f.alive(0, large-1), f.connected(0, large-1))
+		}
+		elapse(10 * time.Second)
+		f.expectLeader(t, 0, 0)
+	})
+}
+
+func TestStalledLeaderCausesNoConnectionStorm_Long(t *testing.T) {
+	inFleet(t, large, nil, func(t *testing.T, f fleet) {
+		opened := f.network.Connections()
+		f.machine(0).Stall(25 * time.Second)
+		elapse(27 * time.Second)
+		f.expectLeader(t, 0, 0)
+		// The leader's timers keep running here, so it also dials the members, which a starved leader would not.
+		if more := f.network.Connections() - opened; more > 2*large {
+			t.Errorf("%d connections were opened", more)
+		}
+	})
+}
+
+// After a power cut, the voters need 20 s to get to the first handshake.
+func TestSlowVotersCauseNoRelays_Long(t *testing.T) {
+	inFleet(t, large, nil, func(t *testing.T, f fleet) {
+		for i := voters; i < large; i++ {
+			f.Stop(i)
+		}
+		elapse(5 * time.Second)
+		for i := range voters {
+			f.machine(i).Stall(20 * time.Second)
+		}
+		for i := voters; i < large; i++ {
+			f.Start(i)
+		}
+		for range 40 {
+			elapse(time.Second)
+			for i := range large {
+				if n, _ := f.Mesh(i).Directory().Node(f.Mesh(i).ID()); n.Reach == directory.ReachRelayed {
+					t.Fatalf("node %d considers itself to be behind a NAT", i)
+				}
+			}
+		}
+		f.expectLeader(t, 0, 0)
+		for i := voters; i < large; i++ {
+			if via := f.Mesh(i).Via(f.Mesh(0).ID()); via != host.ViaDirect {
+				t.Errorf("node %d is connected to the leader via %q", i, via)
+			}
+		}
+	})
+}
+
+// The voters can dial every worker, so no worker announces a relay.
+func TestWorkersThatCannotDialEachOtherGetARelayOnDemand(t *testing.T) {
+	var workers sync.Map
+	inFleet(t, voters+2, func(i int, cfg *p2p.Config) {
+		if i >= voters {
+			self, _ := identity.Prepare(cfg.Dir) // Cluster.Start checks the error
+			workers.Store(self, true)
+			cfg.AllowDirect = func(p identity.PeerID) bool { _, worker := workers.Load(p); return !worker }
+		}
+	}, func(t *testing.T, f fleet) {
+		serveEcho(f.Cluster)
+		awaitReachability(t, f.Mesh(3), f.Mesh(4).ID(), directory.ReachDirect)
+		checkEcho(t, f.Mesh(3), f.Mesh(4))
+		if via := f.Mesh(3).Via(f.Mesh(4).ID()); via != host.ViaRelay {
+			t.Errorf("connected via %q", via)
+		}
+	})
+}
+
+// deploy/e2e tests the same with the binaries of earlier releases.
+func TestLegacyNodesShareTheMesh(t *testing.T) {
+	for name, legacy := range map[string]func(i int) bool{
+		"legacy leader": func(i int) bool { return i%2 == 0 }, "legacy workers": func(i int) bool { return i%2 == 1 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFleet(t, 7, func(i int, cfg *p2p.Config) { cfg.Legacy = legacy(i) }, func(t *testing.T, f fleet) {
+				f.expectLeader(t, 0, 0)
+				f.Connected()
+				f.machine(5).Vanish()
+				if elapse(4 * time.Second); f.alive(3, 5) || f.alive(4, 5) || !f.alive(3, 4) {
+					t.Errorf("lost node alive: %t and %t; live node alive: %t", f.alive(3, 5), f.alive(4, 5), f.alive(3, 4))
+				}
+			})
+		})
+	}
+}
