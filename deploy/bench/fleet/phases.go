@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"muster/deploy/e2e/cluster"
 )
@@ -95,11 +95,10 @@ func (s *scenario) restartAll(ctx context.Context, r *Result) error {
 		return err
 	}
 	kill(s.nodes...)
-	begin := time.Now()
 	if err := s.startAll(); err != nil {
 		return err
 	}
-	s.progress("all daemons started")
+	begin := time.Now()
 	st, err := s.await(ctx, begin, s.complete)
 	r.add(Seconds, time.Since(begin).Seconds())
 	if err == nil && !s.Nomad {
@@ -109,13 +108,24 @@ func (s *scenario) restartAll(ctx context.Context, r *Result) error {
 	return errors.Join(err, s.noteCPU(r, nil))
 }
 
-// startAll starts all daemons concurrently. One after the other, each start would queue behind the running daemons.
+// startAll starts all daemons at the moment when it returns. Each one waits in a shell until a pipe is closed, because
+// otherwise this process would compete with the first daemons for the CPU, and the last would start much later.
 func (s *scenario) startAll() error {
-	var g errgroup.Group
-	for _, n := range s.nodes {
-		g.Go(func() error { return n.start(s.command(n)) })
+	gate, release, err := os.Pipe()
+	if err != nil {
+		return err
 	}
-	return g.Wait()
+	defer gate.Close()
+	defer release.Close()
+	for _, n := range s.nodes {
+		daemon := s.command(n)
+		cmd := exec.Command("sh", append([]string{"-c", `read -r line; exec "$@"`, "sh"}, daemon.Args...)...)
+		cmd.Env, cmd.Stdin = daemon.Env, gate
+		if err := n.start(cmd); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 const (
