@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -47,7 +46,7 @@ Settings can be given as flags, in the configuration file or in the environment.
 }
 
 func runDaemon(c *cobra.Command, cfg config.Config, level string) error {
-	setTimerSlack(time.Millisecond, time.Millisecond)
+	overloaded := tuneForStartup()
 	log, closeLog, err := openLog(cfg.LogFile, level)
 	if err != nil {
 		return err
@@ -68,7 +67,7 @@ func runDaemon(c *cobra.Command, cfg config.Config, level string) error {
 	defer closeMachine()
 	work := make(chan struct{}, 1)
 	machine.Driver = wakingDriver{machine.Driver, work}
-	go idleLoop(c.Context(), work)
+	go idleLoop(c.Context(), work, overloaded)
 	for {
 		n, err := node.New(cfg, machine, log)
 		if err != nil {

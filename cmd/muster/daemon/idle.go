@@ -72,25 +72,27 @@ func (d wakingDriver) Start(ctx context.Context, spec isolate.Spec) (isolate.Sta
 	return d.Driver.Start(ctx, spec)
 }
 
-// idleLoop switches idle mode on and off until ctx is cancelled.
-func idleLoop(ctx context.Context, work <-chan struct{}) {
+// idleLoop switches idle mode on and off until ctx is cancelled. If starting is true, it also undoes tuneForStartup.
+func idleLoop(ctx context.Context, work <-chan struct{}, starting bool) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	s := idleState{cpuUsed: cpuTime()}
 	for {
-		wasIdle := s.idle
+		wasIdle, started := s.idle, false
 		select {
 		case <-ctx.Done():
 			return
 		case <-work:
-			s.quietSeconds, s.idle = 0, false
+			s.quietSeconds, s.idle, started = 0, false, true
 		case <-tick.C:
 			if s.sample(cpuTime(), privateMemory) {
 				debug.FreeOSMemory()
 			}
 			s.cpuUsed = cpuTime() // releasing memory does not count as work
+			started = s.cpuUsed > maxStartupCPU
 		}
-		if s.idle != wasIdle {
+		if s.idle != wasIdle || starting && started {
+			starting = false
 			setIdleMode(s.idle)
 		}
 	}

@@ -1,0 +1,38 @@
+package daemon
+
+import (
+	"fmt"
+	"os"
+	"runtime/debug"
+	"time"
+)
+
+// A daemon that starts on an overloaded machine should add little to the load. Much of its CPU time would go to
+// collecting a heap that is still growing, and to the runtime's monitor thread, which keeps polling while the other
+// threads wait for a CPU. Both are therefore slowed down, until the daemon starts a container, becomes idle or has used
+// maxStartupCPU. The benchmark rows fleet/restart-* measure the result.
+
+const maxStartupCPU = 500 * time.Millisecond
+
+// tuneForStartup tunes the runtime for the start of the daemon, and reports whether the machine is overloaded. In that
+// case, the caller must call setIdleMode later.
+func tuneForStartup() (overloaded bool) {
+	schedstat, _ := os.ReadFile("/proc/self/schedstat") // not every kernel has it
+	if !isStarved(string(schedstat)) {
+		setTimerSlack(time.Millisecond, time.Millisecond)
+		return false
+	}
+	setTimerSlack(time.Millisecond, 10*time.Millisecond)
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(400)
+	}
+	return true
+}
+
+// isStarved reports whether a thread has waited for a CPU several times as long as it has run, given its schedstat
+// file. Linux: Documentation/scheduler/sched-stats.rst.
+func isStarved(schedstat string) bool {
+	var ran, waited time.Duration
+	_, err := fmt.Sscanf(schedstat, "%d %d", &ran, &waited)
+	return err == nil && waited > 4*ran
+}
