@@ -161,8 +161,8 @@ func (s fleetSeries) from(run fleetRun) (outcome, error) {
 		if r.Phase == s.phase && len(r.Series[s.name]) > 0 {
 			o := outcome{samples: slices.Clone(r.Series[s.name]), notes: slices.Clone(r.Notes), missed: r.TimedOut}
 			if killed := r.Series[fleet.TasksKilled]; len(killed) > 0 {
-				o.note("%.0f tasks were killed", killed[0])
-				o.missed = o.missed || killed[0] > 0
+				o.note("tasks killed in each run: %v", killed)
+				o.missed = o.missed || slices.Max(killed) > 0
 			}
 			if i < len(run.results)-1 {
 				return o, nil // an error belongs to a later phase

@@ -14,6 +14,9 @@ import (
 	"muster/deploy/e2e/cluster"
 )
 
+// restBeforeFault lets the cluster finish its reaction to the previous fault.
+const restBeforeFault = 5 * time.Second
+
 // joinAll measures the time from creating the cluster until it is complete.
 func (s *scenario) joinAll(ctx context.Context, r *Result) error {
 	begin := time.Now()
@@ -55,9 +58,9 @@ func (s *scenario) deployService(ctx context.Context, r *Result) error {
 
 // killLeaders measures the time from killing the leader until all other agents are registered with its successor.
 func (s *scenario) killLeaders(ctx context.Context, r *Result) error {
-	const runs, rest = 3, 5 * time.Second
+	const runs = 3
 	for range runs {
-		if err := cluster.Pause(ctx, rest); err != nil {
+		if err := cluster.Pause(ctx, restBeforeFault); err != nil {
 			return err
 		}
 		old, err := s.await(ctx, time.Now(), s.complete)
@@ -81,8 +84,26 @@ func (s *scenario) killLeaders(ctx context.Context, r *Result) error {
 	return err
 }
 
-// restartAll kills all daemons, and measures the time from starting them together until the cluster is complete.
+// restartAll repeats restartOnce, because the time varies a lot. A large cluster is restarted only once.
 func (s *scenario) restartAll(ctx context.Context, r *Result) error {
+	const large = 100
+	runs := 3
+	if len(s.nodes) > large {
+		runs = 1
+	}
+	for range runs {
+		if err := cluster.Pause(ctx, restBeforeFault); err != nil {
+			return err
+		}
+		if err := s.restartOnce(ctx, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restartOnce kills all daemons, and measures the time from starting them together until the cluster is complete.
+func (s *scenario) restartOnce(ctx context.Context, r *Result) error {
 	old, err := s.await(ctx, time.Now(), s.complete)
 	if err != nil {
 		return err
