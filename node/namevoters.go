@@ -129,7 +129,13 @@ func (n *Node) serveDNSEntry(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "server: "+err.Error(), http.StatusBadRequest)
 		return
 	}
-	e, err := n.names.Book().Lookup(r.Context(), query.Get("name"), c)
+	timeout := dnsEntryTimeout
+	if n.peers.Leadership().Leader == "" {
+		timeout = 0 // if this node has no records, it cannot get any, so let the member try the next voter
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	defer cancel()
+	e, err := n.names.Book().Lookup(ctx, query.Get("name"), c)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return

@@ -145,7 +145,14 @@ func (b *Book) Lookup(ctx context.Context, name string, c Client) (Entry, error)
 	}
 	e.Age, e.Leaderless = time.Since(zone.at), !b.source.HasLeader()
 	forSize := min(time.Duration(len(zone.cluster.Machines))*validPerMachine, ttl*time.Second)
-	e.ValidFor = max(maxAge-e.Age, missFreshFor, forSize)
+	switch {
+	case e.Leaderless:
+		e.ValidFor = max(freshFor, forSize)
+	case e.Age > warmFor: // the refresh is still fetching the leader's view
+		e.ValidFor = warmWait
+	default:
+		e.ValidFor = max(maxAge-e.Age, missFreshFor, forSize)
+	}
 	return e, nil
 }
 

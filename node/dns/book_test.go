@@ -192,3 +192,26 @@ func TestFrameworkHostnamesAreResolvedOnce(t *testing.T) {
 		t.Errorf("%d lookups", lookups.Load())
 	}
 }
+
+func TestEntriesAreValidUntilTheNextRefreshIsDue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := &fakeSource{cluster: example(t)}
+		b := runBook(t, source)
+		expect := func(situation string, after, want time.Duration) {
+			t.Helper()
+			time.Sleep(after)
+			if e, err := b.Lookup(t.Context(), "web.marathon.mesos", Client{}); err != nil || e.ValidFor != want {
+				t.Errorf("%s: valid for %v, %v; want %v", situation, e.ValidFor, err, want)
+			}
+		}
+		expect("new records", 0, freshFor)
+		expect("older records", freshFor/4, freshFor*3/4)
+		source.noLeader.Store(true)
+		expect("no leader", time.Hour, freshFor)
+		source.noLeader.Store(false)
+		source.cluster.Machines = append(make([]Machine, 20_000), source.cluster.Machines...)
+		expect("large cluster", 0, ttl*time.Second)
+		source.stalls.Store(true)
+		expect("slow refresh of old records", time.Hour, warmWait)
+	})
+}

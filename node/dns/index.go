@@ -50,7 +50,8 @@ func bucketKey(label string) string {
 // the framework's, contains the last label of the name in its form with hyphens or with dots.
 func bucketKeys(name string) []string {
 	withDots := dotted(name)
-	return slices.Compact([]string{bucketKey(label(name)), bucketKey(withDots[strings.LastIndexByte(withDots, '.')+1:])})
+	last := withDots[strings.LastIndexByte(withDots, '.')+1:]
+	return slices.Compact([]string{bucketKey(label(name)), bucketKey(last)})
 }
 
 // newIndex returns the index of a cluster. previous may be nil.

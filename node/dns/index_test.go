@@ -80,7 +80,8 @@ func BenchmarkRefresh(b *testing.B) {
 	events := []string{framework("f", "marathon", "")}
 	for i := range 100_000 {
 		name := fmt.Sprint("web", i/100, ".shop", i/1000)
-		events = append(events, task(fmt.Sprint(i), name, i%10_000, "RUNNING", discovered(name)+indexed(fmt.Sprint(i%100))))
+		more := discovered(name) + indexed(fmt.Sprint(i%100))
+		events = append(events, task(fmt.Sprint(i), name, i%10_000, "RUNNING", more))
 	}
 	c := Cluster{View: viewOf(b, events...)}
 	for i := range 10_000 {

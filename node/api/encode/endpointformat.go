@@ -12,8 +12,8 @@ import (
 
 var defaultRole = proto.String("*")
 
-// resourcePool provides the memory for resources in the endpoint format. Setting used to 0 recycles it, which saves most
-// of the garbage of encoding a large cluster.
+// resourcePool provides the memory for resources in the endpoint format. Setting used to 0 recycles it, which saves
+// most of the garbage of encoding a large cluster.
 type resourcePool struct {
 	all  []*mesos.Resource
 	used int
