@@ -15,7 +15,7 @@ type contact struct {
 	silence time.Duration // how long the leader has been running since that response, or since it added the member
 	voter   bool
 	standby bool      // both are false until addSilence has seen the member
-	synced  syncPoint // what the peer has acknowledged last
+	synced  syncPoint // last replication request that the peer accepted
 }
 
 // reset clears all recorded contacts, so that a new leader gives every member the full timeout to respond.

@@ -14,7 +14,7 @@ import (
 // the node rarely requests votes that it cannot get.
 const excludedTimeout = 30 * time.Second
 
-// failureDetector decides when a follower gives up on its leader, and when a leader steps down. It replaces Raft's own
+// failureDetector decides when a follower's leader has timed out, and when a leader steps down. It replaces Raft's own
 // timers for two reasons. Its timeouts follow the measured delays from one moment to the next. And it counts only time
 // in which this process was running: it sleeps in short steps, and a step that ends late counts only as long as it was
 // planned. Only the goroutine of run accesses it.
@@ -28,7 +28,7 @@ type failureDetector struct {
 	term     uint64         // as of the last check
 	tempo    elect.Tempo
 	election time.Duration // election timeout that Raft has; 0 while its timers are parked
-	timedOut bool          // this node has given up on a leader, or stepped down, and has seen no leader since
+	timedOut bool          // a leader timeout or the lease has expired, and this node has seen no leader since
 	excluded bool          // a leader's announcement has omitted this node, and it has seen no leader since
 
 	contact leaderContact // a follower's last contact

@@ -135,7 +135,8 @@ func TestNewStandbyGetsTimeToRespond(t *testing.T) {
 		}
 		time.Sleep(30 * time.Second)
 		changes := c.membershipChanges(began)
-		if len(changes) != 2 || slices.ContainsFunc(changes, func(e Event) bool { return e.What != string(elect.AddStandby) }) {
+		unexpected := func(e Event) bool { return e.What != string(elect.AddStandby) }
+		if len(changes) != 2 || slices.ContainsFunc(changes, unexpected) {
 			t.Errorf("membership changes %+v, want two added standbys", changes)
 		}
 	})

@@ -46,7 +46,7 @@ func (s *fastFailover) probeLeader() {
 	}
 	s.busy, s.term = true, s.raft.CurrentTerm()
 	s.probes.Go(func() {
-		ctx, cancel := context.WithTimeout(s.ctx, s.q.delays.timing(leader).Heartbeat)
+		ctx, cancel := context.WithTimeout(s.ctx, s.q.delays.timing(leader).rpcTimeout())
 		defer cancel()
 		if !s.q.tr.Ended(ctx, string(leader)) {
 			leader = ""

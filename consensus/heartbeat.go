@@ -63,7 +63,9 @@ func (c *raftTransport) untilNextHeartbeat() time.Duration {
 // connection stalls during a burst of traffic, and either one stalls when a packet is lost twice, but they rarely stall
 // together. After a heartbeat has timed out on the main connection, responses on the side connection are ignored,
 // because a leader that cannot replicate must step down.
-func (c *raftTransport) sendOnBoth(ctx context.Context, to raft.ServerAddress, req raft.AppendEntriesRequest) (raft.AppendEntriesResponse, time.Duration, error) {
+func (c *raftTransport) sendOnBoth(
+	ctx context.Context, to raft.ServerAddress, req raft.AppendEntriesRequest,
+) (raft.AppendEntriesResponse, time.Duration, error) {
 	type answer struct {
 		resp raft.AppendEntriesResponse
 		took time.Duration

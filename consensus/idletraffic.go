@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file keeps an idle leader from sending requests that tell a peer nothing new. Raft has no setting for that, so
-// the transport answers them itself.
+// This file keeps an idle leader from sending redundant requests. Raft has no setting for that, so the transport
+// answers them itself.
 
 // localSuccess returns the response to a request without entries that is not sent. Raft only notes the time of such a
 // response, for its own lease, which is disabled.
@@ -15,7 +15,7 @@ func localSuccess(req *raft.AppendEntriesRequest) raft.AppendEntriesResponse {
 	return raft.AppendEntriesResponse{Term: req.Term, Success: true}
 }
 
-// syncPoint is what a peer knows after it has accepted a replication request.
+// syncPoint describes the state of a peer after it has accepted a replication request.
 type syncPoint struct {
 	term, index, commit uint64
 	// dials identifies the peer's process. A restarted peer needs the commit index again, and the leader must open a new

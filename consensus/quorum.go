@@ -62,7 +62,8 @@ func New(cfg Config, tr Transport) (*Quorum, error) {
 	q := &Quorum{
 		cfg: cfg, tr: tr, raftLog: newRaftLog(cfg.Log),
 		streamBroken: make(chan struct{}, 1), announcements: make(chan announcement, 1), candidateLastIndex: make(chan uint64, 1), changed: make(chan struct{}),
-		released: map[string]time.Time{}, delays: newDelays(cfg), wakeTime: time.Now, history: history{added: make(chan struct{}, 1)},
+		released: map[string]time.Time{}, delays: newDelays(cfg), wakeTime: time.Now,
+		history: history{added: make(chan struct{}, 1)},
 	}
 	q.replica = newReplica(q.onConfiguration)
 	return q, nil

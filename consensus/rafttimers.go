@@ -17,9 +17,9 @@ const never = 24 * time.Hour
 
 // raftTimers changes the configuration of a running Raft instance, and keeps Raft's own leader lease disabled.
 //
-// Raft's API cannot do that. The lease is fixed at startup, and ReloadConfig rejects a heartbeat timeout that is shorter
-// than the lease. raftTimers therefore does what ReloadConfig does, without that check, on three private fields that are
-// safe for concurrent use. This is the only access to Raft's internals.
+// Raft's API cannot do that. The lease is fixed at startup, and ReloadConfig rejects a heartbeat timeout that is
+// shorter than the lease. raftTimers therefore works like ReloadConfig without that check, on three private fields that
+// are safe for concurrent use. This is the only access to Raft's internals.
 type raftTimers struct {
 	mu       sync.Mutex       // serializes updates
 	conf     *atomic.Value    // holds a raft.Config, which Raft loads on every use
@@ -78,7 +78,8 @@ func (in *rpcServer) stepDown(ctx context.Context, term uint64) {
 	in.heartbeatMu.Lock() // Raft would handle a real heartbeat concurrently, and could overwrite its newer term
 	defer in.heartbeatMu.Unlock()
 	done := make(chan raft.RPCResponse, 1)
-	heartbeat := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}
+	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
+	heartbeat := &raft.AppendEntriesRequest{RPCHeader: header, Term: term}
 	select {
 	case in.calls <- raft.RPC{Command: heartbeat, RespChan: done}:
 	case <-ctx.Done():

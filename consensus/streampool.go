@@ -23,7 +23,9 @@ type pool struct {
 	lanes map[raft.ServerAddress]*lane
 }
 
-func newPool(dial func(raft.ServerAddress, time.Duration) (net.Conn, error), timeout func(raft.ServerAddress) time.Duration) *pool {
+func newPool(
+	dial func(raft.ServerAddress, time.Duration) (net.Conn, error), timeout func(raft.ServerAddress) time.Duration,
+) *pool {
 	return &pool{dial: dial, timeout: timeout, idle: map[raft.ServerAddress][]*rpcConn{}, lanes: map[raft.ServerAddress]*lane{}}
 }
 
