@@ -109,9 +109,13 @@ func (h *Host) tcpAddrs(id peer.ID) (found []*net.TCPAddr) {
 	}
 	for _, a := range h.libp2p.Peerstore().Addrs(id) {
 		at, err := manet.ToNetAddr(a)
-		if tcp, ok := at.(*net.TCPAddr); err == nil && ok && ip != nil && tcp.IP.Equal(ip) && !IsRelayed(a) {
+		if tcp, ok := at.(*net.TCPAddr); err == nil && ok && sameMachine(ip, tcp.IP) && !IsRelayed(a) {
 			found = append(found, tcp)
 		}
 	}
 	return found
 }
+
+// sameMachine reports whether two addresses certainly belong to the same machine. A connection from a daemon that
+// listens on any loopback address comes from 127.0.0.1.
+func sameMachine(a, b net.IP) bool { return a != nil && a.Equal(b) || a.IsLoopback() && b.IsLoopback() }

@@ -31,3 +31,20 @@ func TestConnectionResetDoesNotProveProcessExit(t *testing.T) {
 		})
 	}
 }
+
+func TestLoopbackAddressesBelongToTheSameMachine(t *testing.T) {
+	for _, tc := range []struct {
+		from, listens string
+		want          bool
+	}{
+		{"127.0.0.1", "127.9.9.3", true},
+		{"10.0.0.1", "10.0.0.1", true},
+		{"10.0.0.1", "10.0.0.2", false},
+		{"10.0.0.1", "127.0.0.1", false},
+		{"", "127.0.0.1", false},
+	} {
+		if got := sameMachine(net.ParseIP(tc.from), net.ParseIP(tc.listens)); got != tc.want {
+			t.Errorf("sameMachine(%q, %q) = %t, want %t", tc.from, tc.listens, got, tc.want)
+		}
+	}
+}
