@@ -237,3 +237,22 @@ func TestSlowFirstCandidateCausesNoSecondElection(t *testing.T) {
 		}
 	})
 }
+
+// The first candidate's log is behind, and the other voter cannot confirm that the leader has exited.
+func TestVoterWithNewerLogFollowsRejectedCandidateImmediately(t *testing.T) {
+	virtualCluster(t, 3, func(t *testing.T, c *cluster) {
+		leader := c.leader(time.Second)
+		behind, ahead := slices.Min(c.others(leader)), slices.Max(c.others(leader))
+		c.net.isolate(behind, true)
+		if err := propose(leader, memberOp("x")); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Millisecond)
+		c.net.isolate(behind, false)
+		c.net.mu.Lock()
+		c.net.endedDelay = map[string]time.Duration{ahead: time.Second}
+		c.net.mu.Unlock()
+		c.net.kill(leader.cfg.Node)
+		c.leader(100*time.Millisecond, leader.cfg.Node)
+	})
+}

@@ -78,9 +78,10 @@ func (s *fastFailover) electionDelay() time.Duration {
 }
 
 // observeCandidate handles a vote request from another voter. If the candidate's log is behind this node's, this node
-// will reject it, and so starts its own election next.
+// will reject it, and so starts its own election next. It needs no probe for that, because the candidate's term has
+// already deposed the leader.
 func (s *fastFailover) observeCandidate(lastIndex uint64) {
-	if s.next = lastIndex < s.raft.LastIndex(); s.next && s.dead != "" {
+	if s.next = lastIndex < s.raft.LastIndex(); s.next {
 		s.due.Reset(s.q.cfg.Heartbeat / 50) // give Raft time to reject the candidate first
 	} else {
 		s.due.Stop()
