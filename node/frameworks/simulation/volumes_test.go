@@ -158,11 +158,15 @@ func (w *world) checkDestroy(v *volume) {
 	}
 }
 
-// strandedInstances returns the instances whose machine was replaced and whose agent left the registry before an
-// operator could declare it gone. Only a wipe can free them.
+// strandedInstances returns the instances whose volumes exist nowhere, and whose agent left the registry before an
+// operator could declare it gone: the machine was replaced, or it got a new agent ID before it had received the launch.
+// A scheduler cannot tell either case from a machine that is away with the data, so only a wipe can free them.
 func (w *world) strandedInstances() (out []string) {
-	for _, c := range w.claims {
-		if w.deadAgents[c.agent] && !w.goneAgents[c.agent] {
+	for id, c := range w.claims {
+		neverCreated := slices.ContainsFunc(w.nodes, func(n *node) bool {
+			return n.id != c.agent && slices.Contains(n.ids, c.agent) && n.volumes[id] == nil
+		})
+		if (w.deadAgents[c.agent] || neverCreated) && !w.goneAgents[c.agent] {
 			out = append(out, c.instance)
 		}
 	}
