@@ -21,8 +21,8 @@ const (
 	FaultLabel = "fault"
 	// LostLabel marks a node that has lost its Raft log and its record of votes.
 	LostLabel = "lost"
-	// ReachesLabel holds the number of members that a voter or standby, which could be the next leader, can reach. It
-	// is rounded down to a power of two so that it rarely changes.
+	// ReachesLabel holds the number of members that a voter or standby, which could be the next leader, reaches
+	// without a relay. It is rounded down to a power of two so that it rarely changes.
 	ReachesLabel = "reaches"
 	// VotersLabel holds the node's voters setting. KindsLabel holds the highest kind of replicated-state operation that
 	// the node's version supports.

@@ -63,6 +63,7 @@ type entry struct {
 	aliveRevision  uint64        // the directory's revision at the last change of isAlive
 
 	connected   bool
+	relayed     bool        // the connection goes through a relay
 	contacted   bool        // a heartbeat has arrived on the current connection
 	lastContact time.Time   // when this node last heard from the peer directly
 	until       time.Time   // the peer counts as alive until this time, by direct contact

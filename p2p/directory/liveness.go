@@ -43,12 +43,12 @@ func (d *Directory) Alive(p identity.PeerID, now time.Time) bool {
 	return d.aliveNow(p, now)
 }
 
-// CountResponding returns the number of members that respond to this node directly, including itself.
+// CountResponding returns the number of members that respond to this node without a relay, including itself.
 func (d *Directory) CountResponding(now time.Time) (n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for p, e := range d.entries {
-		if e.record != nil && (e.until.After(now) || p == d.self) {
+		if e.record != nil && (e.until.After(now) && !e.relayed || p == d.self) {
 			n++
 		}
 	}
@@ -95,6 +95,15 @@ func (d *Directory) Connected(p identity.PeerID, now time.Time) {
 	}
 	e.connected, e.contacted, e.timedOutAt = true, false, time.Time{}
 	d.contact(p, e, d.alive, now)
+}
+
+// SetRelayed records whether the connection to a member goes through a relay.
+func (d *Directory) SetRelayed(p identity.PeerID, relayed bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if e := d.entries[p]; e != nil {
+		e.relayed = relayed
+	}
 }
 
 // Disconnected records that a peer's last connection has closed. The peer stays alive for a short grace period, because

@@ -77,6 +77,7 @@ func (h *Host) onHandshakeDone(c network.Conn, dialled bool) {
 	h.recordPeerIP(c)
 	h.traffic.watch(p)
 	h.directory.Connected(identity.PeerOf(p), time.Now())
+	h.directory.SetRelayed(identity.PeerOf(p), IsRelayed(c.RemoteMultiaddr()))
 	h.log.Debug("connected", "peer", identity.PeerOf(p), "dialled", dialled)
 	h.cfg.Notify(Met{Peer: p, Conn: c.ID(), Dialled: dialled})
 	if c.IsClosed() { // if it closed before the handshake was recorded, onDisconnected did not clean up
