@@ -51,7 +51,8 @@ type Directory struct {
 	leaderState
 	reports
 	changes
-	nextCheck time.Time // when Expire asked to be called next
+	admitted  map[identity.PeerID]time.Time // when the nodes joined that have no entry yet
+	nextCheck time.Time                     // when Expire asked to be called next
 	silence   silenceTimeout
 }
 
@@ -228,6 +229,7 @@ func (d *Directory) entryOf(p identity.PeerID) *entry {
 	if e == nil {
 		e = new(entry)
 		d.entries[p] = e
+		delete(d.admitted, p)
 	}
 	return e
 }

@@ -237,7 +237,7 @@ func (d *Directory) Size() int {
 	return d.size()
 }
 
-func (d *Directory) size() int { return max(len(d.entries), d.reportedSize) }
+func (d *Directory) size() int { return max(len(d.entries)+len(d.admitted), d.reportedSize) }
 
 // similarSize reports whether two cluster sizes differ by so little that they lead to the same timing and scope.
 func similarSize(a, b int) bool {

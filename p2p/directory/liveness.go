@@ -158,6 +158,7 @@ func (d *Directory) Expire(now time.Time) (silent []identity.PeerID, next time.T
 		d.reportedSize = 0
 		d.notifyChanged("")
 	}
+	d.expireAdmitted(now)
 	next = now.Add(maxCheckInterval)
 	var overdue []identity.PeerID
 	connected := 0

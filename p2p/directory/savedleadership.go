@@ -26,9 +26,13 @@ type savedLeadership struct {
 	sum     []byte          // digest of Removed
 }
 
-// SaveVoters stores the list of voters that a node received when it joined.
-func SaveVoters(dir string, voters []identity.PeerID) error {
-	return savedLeadership{Voters: voters}.store(dir)
+// SaveJoined stores the voters and the size of the cluster that a node received when it joined.
+func SaveJoined(dir string, voters []identity.PeerID, size int) error {
+	saved := savedLeadership{Voters: voters}
+	if size > SmallCluster {
+		saved.Size = size
+	}
+	return saved.store(dir)
 }
 
 func (s savedLeadership) store(dir string) error {

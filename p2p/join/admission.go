@@ -77,6 +77,7 @@ type admitResponse struct {
 	Certificate []byte                       `json:"certificate,omitempty"`
 	Peers       map[identity.PeerID][]string `json:"peers,omitempty"` // multiaddrs of some members
 	Electors    []identity.PeerID            `json:"electors,omitempty"`
+	Size        int                          `json:"size,omitempty"` // approximate number of members
 	Refusal     *host.Refusal                `json:"refusal,omitempty"`
 	Namesakes   []Namesake                   `json:"namesakes,omitempty"`
 }
@@ -95,7 +96,7 @@ const maxSeedPeers = 16
 
 // describeCluster adds what a joining node needs to know about the other members to a response.
 func (srv *Server) describeCluster(r admitRequest, response *admitResponse) {
-	response.Electors = srv.directory.LastVoters()
+	response.Electors, response.Size = srv.directory.LastVoters(), srv.directory.Size()
 	response.Peers = map[identity.PeerID][]string{srv.id.Peer: srv.addresses()}
 	others := srv.directory.Select(maxSeedPeers, func(identity.PeerID, *directory.Record, []string) bool { return true })
 	for _, voter := range response.Electors {
@@ -269,6 +270,7 @@ func (srv *Server) admitLocally(ctx context.Context, r admitRequest) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
+	srv.directory.Admitted(r.Peer, time.Now())
 	return certificate, srv.verifyIssued(certificate, r.Peer)
 }
 

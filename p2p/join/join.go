@@ -11,7 +11,6 @@ import (
 	"time"
 
 	libp2p "github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
@@ -85,7 +84,7 @@ func Join(ctx context.Context, dir, token string, cfg Config) error {
 	if err != nil {
 		return fmt.Errorf("join cluster %s: %w", t.Cluster(), err)
 	}
-	if err := errors.Join(directory.SavePeers(dir, a.peers), directory.SaveVoters(dir, a.electors)); err != nil {
+	if err := errors.Join(directory.SavePeers(dir, a.peers), directory.SaveJoined(dir, a.electors, a.size)); err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
 	if err := identity.Install(dir, a.Membership); err != nil {
@@ -104,6 +103,7 @@ type admission struct {
 	identity.Membership
 	peers     map[identity.PeerID][]string // addresses of some members
 	electors  []identity.PeerID
+	size      int // approximate number of members
 	namesakes []Namesake
 }
 
@@ -116,6 +116,9 @@ type joiner struct {
 	log   *slog.Logger
 
 	busyAt map[string]peer.AddrInfo // busy members by address; saves each retry the handshake that identifies them
+
+	requesting sync.Mutex // held during a request to a peer that has responded; defers the timeout
+	lastBusy   time.Time  // guarded by requesting
 }
 
 // run tries the candidate members in rounds, until the node is admitted, is permanently rejected, or times out. A
@@ -127,8 +130,12 @@ func (j *joiner) run(ctx context.Context) (admission, error) {
 	defer stop()
 	ctx, cancel := context.WithCancelCause(ctx)
 	timeout := time.AfterFunc(j.cfg.Timeout, func() {
-		cancel(fmt.Errorf("no member admitted this node within %s: check that a member's daemon is running and that "+
-			"its port is reachable from this machine", j.cfg.Timeout))
+		j.requesting.Lock() // a slow response is a sign of a busy member, so wait for it
+		defer j.requesting.Unlock()
+		if time.Since(j.lastBusy) >= j.cfg.Timeout {
+			cancel(fmt.Errorf("no member admitted this node within %s: check that a member's daemon is running and "+
+				"that its port is reachable from this machine", j.cfg.Timeout))
+		}
 	})
 	defer timeout.Stop()
 	near := make(chan peer.AddrInfo, 16)
@@ -189,11 +196,11 @@ func (j *joiner) tryAddresses(ctx context.Context, addresses []string) (given *a
 	return nil, errs
 }
 
-// isBusy reports whether a member has rejected a connection or a stream because it has too many.
-func isBusy(err error) bool {
-	return errors.Is(err, &network.StreamError{ErrorCode: network.StreamRateLimited, Remote: true}) ||
-		errors.Is(err, &network.ConnError{ErrorCode: network.ConnRateLimited, Remote: true})
-}
+// errBusy marks the failure of a request to a peer that has just completed a handshake, so it is up and reachable. It
+// has exceeded one of its limits, or responds too slowly.
+var errBusy = errors.New("it is busy")
+
+func isBusy(err error) bool { return errors.Is(err, errBusy) }
 
 // allOtherCluster reports whether every contacted node belongs to another cluster, in which case retrying is pointless.
 func allOtherCluster(errs []error) bool {
@@ -233,9 +240,14 @@ func (j *joiner) requestAdmissionAt(ctx context.Context, addr string) (admission
 			return admission{}, err
 		}
 	}
+	j.requesting.Lock()
+	defer j.requesting.Unlock()
 	given, err := j.requestAdmission(ctx, info)
+	if !known && errors.Is(err, host.ErrUnreachable) && !isBusy(err) {
+		err = fmt.Errorf("%w: %w", errBusy, err)
+	}
 	if delete(j.busyAt, addr); isBusy(err) {
-		j.busyAt[addr] = info
+		j.busyAt[addr], j.lastBusy = info, time.Now()
 	}
 	return given, err
 }
@@ -254,6 +266,11 @@ func (j *joiner) requestAdmission(ctx context.Context, info peer.AddrInfo) (none
 		return none, fmt.Errorf("%w: %w", host.ErrUnreachable, err)
 	}
 	defer j.host.Network().ClosePeer(info.ID) // the connection is not needed afterward, regardless of the outcome
+	defer func() {
+		if errors.Is(err, host.ErrUnreachable) {
+			err = fmt.Errorf("%w: %w", errBusy, err)
+		}
+	}()
 	trust, err := j.verifyMember(ctx, info.ID)
 	if err != nil {
 		return none, err
@@ -288,7 +305,7 @@ func (j *joiner) requestAdmission(ctx context.Context, info peer.AddrInfo) (none
 	if len(response.Electors) > directory.MaxVoters {
 		response.Electors = nil
 	}
-	return admission{membership, response.Peers, response.Electors, response.Namesakes}, nil
+	return admission{membership, response.Peers, response.Electors, response.Size, response.Namesakes}, nil
 }
 
 // verifyMember checks that the peer's CA matches the token, and that the CA signed a certificate for the peer ID that

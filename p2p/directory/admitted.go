@@ -1,0 +1,35 @@
+package directory
+
+import (
+	"maps"
+	"time"
+
+	"muster/p2p/identity"
+)
+
+// admittedFor is how long a node that has joined counts towards the size of the cluster without having connected.
+const admittedFor = 2 * time.Minute
+
+// Admitted records on the leader that a node has joined. When thousands join together, most have not connected yet, and
+// all of them would otherwise use the timing of a small cluster.
+func (d *Directory) Admitted(p identity.PeerID, now time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.entries[p] != nil || d.size() >= MaxNodes {
+		return
+	}
+	if d.admitted == nil {
+		d.admitted = map[identity.PeerID]time.Time{}
+	}
+	d.admitted[p] = now
+	d.notifyChanged(p)
+}
+
+// expireAdmitted stops counting the nodes that have joined but not started. The caller must hold d.mu.
+func (d *Directory) expireAdmitted(now time.Time) {
+	before := len(d.admitted)
+	maps.DeleteFunc(d.admitted, func(_ identity.PeerID, at time.Time) bool { return now.Sub(at) > admittedFor })
+	if len(d.admitted) < before {
+		d.notifyChanged("")
+	}
+}

@@ -1,0 +1,33 @@
+package directory
+
+import (
+	"testing"
+	"time"
+)
+
+func TestAdmittedNodesCountOnceUntilTheyExpire(t *testing.T) {
+	now := time.Unix(10000, 0)
+	d := New("me", time.Second)
+	d.Admitted("a", now)
+	d.Admitted("a", now)
+	d.Admitted("b", now)
+	d.Connected("a", now)
+	d.Admitted("a", now)
+	if d.Expire(now); d.Size() != 2 {
+		t.Errorf("size = %d, want 2", d.Size())
+	}
+	if d.Expire(now.Add(admittedFor + time.Second)); d.Size() != 1 {
+		t.Errorf("size after b has not started = %d, want 1", d.Size())
+	}
+}
+
+func TestJoinedNodeStartsWithTheClusterSize(t *testing.T) {
+	dir := t.TempDir()
+	if err := SaveJoined(dir, nil, 500); err != nil {
+		t.Fatal(err)
+	}
+	d := New("me", time.Second)
+	if _, err := d.Restore(dir); err != nil || d.Size() != 500 {
+		t.Errorf("size = %d (%v), want 500", d.Size(), err)
+	}
+}
