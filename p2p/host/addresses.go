@@ -1,21 +1,12 @@
 package host
 
 import (
-	"context"
-	"crypto/rand"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 
 	"muster/p2p/directory"
 
-	"github.com/libp2p/go-libp2p/core/crypto"
-	libp2p "github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/peerstore"
-	"github.com/libp2p/go-libp2p/core/sec"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 )
@@ -116,35 +107,4 @@ func Multiaddrs(hostPorts []string, t Transports) (all []ma.Multiaddr, err error
 		all = append(all, addrs...)
 	}
 	return all, nil
-}
-
-// WhoIsAt discovers the ID of the peer at an address, so that tokens and operators do not need to specify peer IDs. It
-// dials a random peer ID and reads the actual ID from the resulting mismatch error. The peer must still prove its
-// membership afterward.
-func WhoIsAt(ctx context.Context, h libp2p.Host, addr string, t Transports) (peer.AddrInfo, error) {
-	addrs, err := HostPort(addr, t)
-	if err != nil {
-		return peer.AddrInfo{}, err
-	}
-	_, pub, err := crypto.GenerateEd25519Key(rand.Reader)
-	if err != nil {
-		return peer.AddrInfo{}, err
-	}
-	nobody, err := peer.IDFromPublicKey(pub)
-	if err != nil {
-		return peer.AddrInfo{}, err
-	}
-	h.Peerstore().AddAddrs(nobody, addrs, peerstore.TempAddrTTL)
-	defer func() {
-		h.Peerstore().ClearAddrs(nobody)
-		h.Peerstore().RemovePeer(nobody)
-	}()
-	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
-	defer cancel()
-	_, err = h.Network().DialPeer(ctx, nobody)
-	var other sec.ErrPeerIDMismatch
-	if !errors.As(err, &other) {
-		return peer.AddrInfo{}, fmt.Errorf("%w: %w", ErrUnreachable, err)
-	}
-	return peer.AddrInfo{ID: other.Actual, Addrs: slices.Clone(addrs)}, nil
 }

@@ -83,8 +83,9 @@ func newLibp2p(cfg Libp2pConfig) (*libp2pHost, error) {
 // libp2pHost is libp2p's BasicHost plus the resources that BasicHost does not manage.
 type libp2pHost struct {
 	*basichost.BasicHost
-	quic *quicreuse.ConnManager // nil if QUIC is disabled
-	side transport.Transport    // dials side connections; nil if TCP is disabled
+	upgrades *upgrades
+	quic     *quicreuse.ConnManager // nil if QUIC is disabled
+	side     transport.Transport    // dials side connections; nil if TCP is disabled
 }
 
 // Close closes the connections first, and then the resources that they use.
@@ -135,7 +136,7 @@ func newBasicHost(key crypto.PrivKey, limits network.ResourceManager, cfg Libp2p
 	if err != nil {
 		return nil, errors.Join(err, connections.Close(), manager.Close(), peers.Close())
 	}
-	return &libp2pHost{BasicHost: h}, nil
+	return &libp2pHost{BasicHost: h, upgrades: cfg.upgrades}, nil
 }
 
 // quicDelay is the head start that TCP gets over QUIC. It equals four round trips to a distant site.

@@ -35,6 +35,7 @@ const (
 type upgrades struct {
 	extend          func(time.Duration) time.Duration // adds a margin for local scheduling delay
 	workers, voters chan struct{}                     // semaphores for incoming upgrades
+	mismatches      mismatchWatchers
 
 	mu       sync.Mutex
 	voterIPs []net.IP
@@ -138,7 +139,9 @@ type trackedUpgrader struct {
 func (t trackedUpgrader) Upgrade(ctx context.Context, by transport.Transport, c manet.Conn, dir network.Direction, p peer.ID,
 	scope network.ConnManagementScope) (transport.CapableConn, error) {
 	defer t.upgrades.begin(p)()
-	return t.Upgrader.Upgrade(ctx, by, c, dir, p, scope)
+	conn, err := t.Upgrader.Upgrade(ctx, by, c, dir, p, scope)
+	t.upgrades.mismatches.report(p, err)
+	return conn, err
 }
 
 // fallbackQUIC is a QUIC transport that does not give a slow peer a second handshake to work on.

@@ -1,0 +1,81 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/crypto"
+	libp2p "github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/peerstore"
+	"github.com/libp2p/go-libp2p/core/sec"
+	ma "github.com/multiformats/go-multiaddr"
+)
+
+// WhoIsAt discovers the ID of the peer at an address, so that tokens and operators do not need to specify peer IDs. It
+// dials a random peer ID and reads the actual ID from the resulting mismatch error. The peer must still prove its
+// membership afterward.
+func WhoIsAt(ctx context.Context, h libp2p.Host, addr string, t Transports) (peer.AddrInfo, error) {
+	addrs, err := HostPort(addr, t)
+	if err != nil {
+		return peer.AddrInfo{}, err
+	}
+	_, pub, err := crypto.GenerateEd25519Key(rand.Reader)
+	if err != nil {
+		return peer.AddrInfo{}, err
+	}
+	nobody, err := peer.IDFromPublicKey(pub)
+	if err != nil {
+		return peer.AddrInfo{}, err
+	}
+	actual, err := dialForMismatch(ctx, h, nobody, addrs)
+	if err != nil {
+		return peer.AddrInfo{}, fmt.Errorf("%w: %w", ErrUnreachable, err)
+	}
+	return peer.AddrInfo{ID: actual, Addrs: slices.Clone(addrs)}, nil
+}
+
+// dialForMismatch dials a peer ID that does not exist, and returns the ID that responds instead.
+func dialForMismatch(ctx context.Context, h libp2p.Host, nobody peer.ID, addrs []ma.Multiaddr) (peer.ID, error) {
+	h.Peerstore().AddAddrs(nobody, addrs, peerstore.TempAddrTTL)
+	defer func() {
+		h.Peerstore().ClearAddrs(nobody)
+		h.Peerstore().RemovePeer(nobody)
+	}()
+	ctx, cancel := context.WithCancelCause(network.WithDialPeerTimeout(ctx, slowPeerTimeout))
+	defer cancel(nil)
+	own, tracked := h.(*libp2pHost)
+	if tracked { // the swarm would go on to QUIC after the first mismatch, which costs the peer a second handshake
+		own.upgrades.mismatches.Store(nobody, cancel)
+		defer own.upgrades.mismatches.Delete(nobody)
+	}
+	// A busy peer gets more time once its machine has accepted the connection. A retry would only add to its load.
+	defer time.AfterFunc(DialTimeout, func() {
+		if !tracked || own.upgrades.pending(nobody) == nil {
+			cancel(context.DeadlineExceeded)
+		}
+	}).Stop()
+	_, err := h.Network().DialPeer(ctx, nobody)
+	var other sec.ErrPeerIDMismatch
+	if errors.As(errors.Join(context.Cause(ctx), err), &other) {
+		return other.Actual, nil
+	}
+	return "", cmp.Or(context.Cause(ctx), err)
+}
+
+// mismatchWatchers holds a context.CancelCauseFunc for each peer ID that WhoIsAt is dialing.
+type mismatchWatchers struct{ sync.Map }
+
+// report cancels the dial to p if err says that another peer has responded.
+func (w *mismatchWatchers) report(p peer.ID, err error) {
+	if cancel, ok := w.Load(p); ok && errors.As(err, new(sec.ErrPeerIDMismatch)) {
+		cancel.(context.CancelCauseFunc)(err)
+	}
+}
