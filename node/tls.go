@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/netip"
@@ -28,6 +29,8 @@ const (
 
 	certifyRetry         = 2 * time.Second // delay before the first retry of a failed request
 	certifyCheckInterval = time.Minute     // average interval between checks for renewal
+	// certifySpreadEach spreads the first requests in a large cluster, per member, so that registrations go first.
+	certifySpreadEach = 20 * time.Millisecond
 )
 
 // certificates provides the TLS certificate that the API ports present.
@@ -97,7 +100,11 @@ func (n *Node) renewCertificateLoop(ctx context.Context) error {
 	}
 	fullName, warned, first := "", false, true
 	retries := backoff.Backoff{Min: certifyRetry, Max: certifyCheckInterval / 4}
-	for wait := certifyRetry / 4; ; {
+	wait := certifyRetry / 4
+	if size := n.mesh.Directory().Size(); size > directory.SmallCluster {
+		wait += rand.N(time.Duration(size) * certifySpreadEach)
+	}
+	for {
 		select {
 		case <-ctx.Done():
 			return nil

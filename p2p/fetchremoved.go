@@ -66,6 +66,10 @@ func (m *Mesh) fetchRemoved(ctx context.Context) bool {
 	if _, have := m.directory.RemovedList(); !known || len(l.RemovedSum) == 0 || bytes.Equal(have, l.RemovedSum) {
 		return true
 	}
+	if _, err := m.directory.SetRemoved([]byte("null"), l.RemovedSum); err == nil { // the empty list needs no request
+		m.evictRemoved(nil)
+		return true
+	}
 	peers := m.host.Libp2p().Network().Peers()
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 	for _, p := range peers {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"muster/node/peers"
-	"muster/node/tlscert"
 	"muster/offers/registry"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
@@ -60,7 +59,7 @@ func (l *Leader) certify(r *http.Request) (any, error) {
 			continue
 		}
 		seen = append(seen, one.Number())
-		a, err := tlscert.NewAuthority(l.mesh.ClusterName(), one.Number(), one.CAKey)
+		a, err := l.tlsAuthorities.Get(l.mesh.ClusterName(), one.Number(), one.CAKey)
 		if err != nil {
 			return nil, err
 		}

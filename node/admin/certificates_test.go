@@ -19,7 +19,7 @@ func addMember(t testing.TB, d *directory.Directory, name, hostname, ip string) 
 		Peer: identity.PeerID(name), Sequence: uint64(now.UnixNano()), Raw: []byte(name),
 		Addresses: []string{"/ip4/" + ip + "/tcp/5055", "/ip4/" + ip + "/udp/5055/quic-v1"},
 		Record:    &directory.Record{Name: name, Labels: map[string]string{peers.HostLabel: hostname}},
-	}, true, now)
+	}, now)
 	if err != nil {
 		t.Fatal(err)
 	}

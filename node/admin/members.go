@@ -169,13 +169,14 @@ func AdmitMember(p identity.PeerID, name string, addresses []string) *registry.O
 // snapshot or log that predates their joining. Their certificates prove their membership: they were issued before the
 // recovery, by the CA that is still the issuer.
 func (l *Leader) readmitLostMembers(ctx context.Context) error {
+	var recovery *registry.Recovery
+	if l.quorum.Read(func(s *registry.State) { recovery = s.Recovery() }); recovery == nil {
+		return nil // without copying the directory
+	}
 	var lost []*registry.Op
 	nodes := l.mesh.Directory().Nodes()
 	l.quorum.Read(func(s *registry.State) {
-		if s.Recovery() == nil {
-			return
-		}
-		recovered, authority := time.Unix(0, s.Recovery().GetTime()), AuthorityOf(s).Number()
+		recovered, authority := time.Unix(0, recovery.GetTime()), AuthorityOf(s).Number()
 		for _, d := range nodes {
 			c := l.mesh.CertificateOf(d.Peer)
 			if c == nil || s.Member(string(d.Peer)) != nil || s.MemberRemoved(string(d.Peer)) {

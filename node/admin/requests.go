@@ -18,6 +18,7 @@ import (
 	"muster/node/auth"
 	"muster/node/master"
 	"muster/node/peers"
+	"muster/node/tlscert"
 	"muster/node/variables"
 	"muster/offers/acl"
 	"muster/offers/registry"
@@ -34,11 +35,13 @@ type Leader struct {
 	auth   *auth.Callers // nil if authentication is disabled
 	acls   *acl.Rules
 	log    *slog.Logger
+
+	tlsAuthorities tlscert.Authorities
 }
 
 // New returns a Leader. callers is nil if authentication is disabled.
 func New(mesh *p2p.Mesh, quorum *consensus.Quorum, c *peers.Peers, m *master.Master, callers *auth.Callers, acls *acl.Rules, log *slog.Logger) *Leader {
-	return &Leader{mesh, quorum, c, m, callers, acls, log}
+	return &Leader{mesh: mesh, quorum: quorum, peers: c, master: m, auth: callers, acls: acls, log: log}
 }
 
 const (

@@ -15,6 +15,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -68,6 +69,23 @@ func NewAuthority(cluster string, number uint64, key []byte) (*Authority, error)
 		return nil, err
 	}
 	a.certificate, err = x509.ParseCertificate(raw)
+	return a, err
+}
+
+// Authorities caches the results of NewAuthority, which costs more than issuing a certificate. It gains one entry per CA
+// rotation. The zero value is ready for concurrent use.
+type Authorities struct{ cache sync.Map }
+
+// Get is like NewAuthority.
+func (c *Authorities) Get(cluster string, number uint64, key []byte) (*Authority, error) {
+	id := sha256.Sum256(fmt.Appendln(nil, cluster, number, key))
+	if a, ok := c.cache.Load(id); ok {
+		return a.(*Authority), nil
+	}
+	a, err := NewAuthority(cluster, number, key)
+	if err == nil {
+		c.cache.Store(id, a)
+	}
 	return a, err
 }
 

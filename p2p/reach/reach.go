@@ -41,7 +41,7 @@ const (
 	// between retries therefore grow by these times for each member.
 	firstDialBackEach = 100 * time.Millisecond
 	retryEach         = time.Second
-	evaluateEach      = 100 * time.Microsecond // minimum time between evaluations, which visit every connection
+	evaluateEach      = time.Millisecond // minimum time between evaluations, which visit every connection
 )
 
 // One-byte responses to a dial-back request.
