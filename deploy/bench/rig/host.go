@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
+	"runtime/metrics"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -16,6 +18,7 @@ import (
 	"muster/isolate/isolatetest"
 	"muster/node"
 	"muster/node/config"
+	"muster/node/hugepages"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 	"muster/telemetry"
@@ -28,6 +31,7 @@ type hostConfig struct {
 	Dir          string // parent of the workers' data directories
 	Token        string
 	LogLevel     string
+	Burst        bool // start all workers without waiting for CPU time
 }
 
 func workerName(i int) string { return fmt.Sprintf("rig%d", i) }
@@ -42,7 +46,7 @@ func parseLevel(text string) (level slog.Level, err error) {
 	return level, nil
 }
 
-// runHost reads a hostConfig from in, and starts all its workers concurrently. It returns when a worker fails. The
+// runHost reads a hostConfig from in, and starts its workers. It returns when a worker fails. The
 // process exits when in is closed, so that it never outlives the driver.
 func runHost(ctx context.Context, in io.Reader) error {
 	var cfg hostConfig
@@ -61,9 +65,13 @@ func runHost(ctx context.Context, in io.Reader) error {
 	if err := profiling.Serve(); err != nil {
 		return err
 	}
+	preferHugePages(cfg.Count * heapPerWorker)
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
 	g, ctx := errgroup.WithContext(ctx)
 	for i := cfg.First; i < cfg.First+cfg.Count; i++ {
+		if !cfg.Burst {
+			awaitIdleCPU()
+		}
 		g.Go(func() error {
 			if err := runWorker(ctx, cfg, i, log.With("node", workerName(i))); err != nil {
 				return fmt.Errorf("%s: %w", workerName(i), err)
@@ -72,6 +80,33 @@ func runHost(ctx context.Context, in io.Reader) error {
 		})
 	}
 	return g.Wait()
+}
+
+// maxRunnable is the number of goroutines that may be waiting for a CPU when another worker starts.
+const maxRunnable = 16
+
+// awaitIdleCPU waits until this process keeps up with the workers that it has started. Real workers have a CPU each and
+// respond immediately, however many of them start. Without this wait, each of their round trips would queue for seconds
+// behind the other workers. It does not wait for the voters: the slower they are, the sooner the next worker starts.
+func awaitIdleCPU() {
+	runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
+	for {
+		runtime.Gosched()
+		if metrics.Read(runnable); runnable[0].Value.Uint64() <= maxRunnable {
+			return
+		}
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// heapPerWorker is a little less than the heap that a worker needs, in bytes.
+const heapPerWorker = 2 << 20
+
+// preferHugePages makes the heap grow into huge pages. On a virtual machine, faulting in gigabytes of small pages would
+// otherwise take a fifth of the time of a cold start, which real workers spend on their own machines.
+func preferHugePages(size int) {
+	hugepages.Prefer(make([]byte, size))
+	runtime.GC() // frees the untouched memory for reuse
 }
 
 // runWorker does what `muster join` and `muster daemon` do, with default settings. A join that fails is not repeated,

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -84,6 +85,7 @@ func (r *rig) timed(ctx context.Context, start func() error, wait func(context.C
 	r.record("leader-cpu", after.since(before, leader.PID()).cpu.Seconds(), "s")
 	r.record("leader-memory", after[leader.PID()].memory/1e6, "MB")
 	r.record("worker-cpu", after.since(before, r.hostPIDs()...).cpu.Seconds()*1e3/float64(r.opts.nodes), "ms")
+	r.record("cores-used", after.since(before, slices.Collect(maps.Keys(after))...).cpu.Seconds()/took.Seconds(), "")
 	r.record("raft-term", float64(term), "")
 	return nil
 }

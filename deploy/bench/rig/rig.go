@@ -100,7 +100,7 @@ func (r *rig) startHosts() error {
 	for first := 0; first < r.opts.nodes; first += r.opts.perProcess {
 		err := r.startHost(hostConfig{
 			First: first, Count: min(r.opts.perProcess, r.opts.nodes-first),
-			Dir: r.workersDir(), Token: r.token, LogLevel: r.opts.logLevel,
+			Dir: r.workersDir(), Token: r.token, LogLevel: r.opts.logLevel, Burst: r.opts.burst,
 		})
 		if err != nil {
 			return fmt.Errorf("start a host: %w", err)
@@ -236,7 +236,8 @@ func (r *rig) await(ctx context.Context, check func() error) error {
 		if missing == nil {
 			return nil
 		}
-		if err := errors.Join(r.checkHosts(), cluster.Pause(ctx, pollInterval)); err != nil {
+		pause := max(pollInterval, time.Since(began)/50) // polling costs the leader CPU time
+		if err := errors.Join(r.checkHosts(), cluster.Pause(ctx, pause)); err != nil {
 			return errors.Join(err, missing)
 		}
 		if time.Since(printed) >= progressInterval {
