@@ -45,19 +45,19 @@ type Config struct {
 	Pending   int           // maximum number of operations queued for commit [8192]
 	Log       *slog.Logger  // destination of log messages [discard]
 
-	// NeverVotes is set on a node that can never be a Raft member. Run then does not start Raft, which would preallocate
-	// a log segment and run timers for nothing.
+	// NeverVotes is set on a node that can never be a Raft member. Run then does not start Raft, which would
+	// preallocate a log segment and run timers for nothing.
 	NeverVotes bool
 
 	// Nodes returns the cluster's current nodes from the peer directory. The leader calls it twice per second, and less
 	// often in a large cluster. If Nodes is nil, the leader never changes the Raft membership.
 	Nodes func() []elect.Node
 
-	// Knows returns the newest operation kind that a member's version supports, or 0 if that is unknown. Kinds newer
-	// than Common are proposed only if all members support them. If Knows is nil, every member is assumed to support
-	// every kind.
-	Knows  func(node string) int
-	Common int // newest operation kind that every version supports [registry.CommonKind]
+	// SupportedKind returns the newest operation kind that a member's version supports, or 0 if that is unknown. Kinds
+	// newer than Common are proposed only if all members support them. If SupportedKind is nil, every member is assumed
+	// to support every kind.
+	SupportedKind func(node string) int
+	Common        int // newest operation kind that every version supports [registry.CommonKind]
 
 	// OnLead runs in its own goroutine each time this node becomes the leader, after all previously committed entries
 	// have been applied. state is a private copy. ctx is canceled with cause ErrDeposed or ErrStopped when the node

@@ -15,17 +15,17 @@ import (
 // lostFile is a marker file that exists while the node has no record of its earlier votes.
 const lostFile = "lost"
 
-// asideDir is the subdirectory to which PutAside moves a corrupt log and its snapshots.
+// asideDir is the subdirectory to which MoveLogAside moves a corrupt log and its snapshots.
 const asideDir = "damaged"
 
 // errLost is returned when Raft tries to store a vote while lostFile exists.
 var errLost = errors.New("this node's Raft log was lost; it will not vote until the leader has demoted it and promoted it again")
 
-// PutAside moves the corrupt log and snapshots of a stopped node to a subdirectory of dir, replacing earlier ones, and
-// returns its path. The node can then rejoin with an empty log, which the leader fills. Because the node no longer
+// MoveLogAside moves the corrupt log and snapshots of a stopped node to a subdirectory of dir, replacing earlier ones,
+// and returns its path. The node can then rejoin with an empty log, which the leader fills. Because the node no longer
 // knows which votes it cast and which entries it acknowledged, it does not vote until a leader has demoted it to a
-// standby. If PutAside is interrupted by a crash, calling it again completes the move.
-func PutAside(dir string) (aside string, err error) {
+// standby. If MoveLogAside is interrupted by a crash, calling it again completes the move.
+func MoveLogAside(dir string) (aside string, err error) {
 	aside = filepath.Join(dir, asideDir)
 	if err := errors.Join(markLost(dir), os.MkdirAll(aside, 0o700)); err != nil {
 		return "", fmt.Errorf("move the damaged log aside: %w", err)

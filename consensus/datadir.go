@@ -25,7 +25,7 @@ type store struct {
 	meta  *metadb.BoltMetaDB
 	log   *logStore
 	snaps *snapshots
-	lost  *atomic.Bool // true while the node may not vote because its log was lost; see PutAside
+	lost  *atomic.Bool // true while the node may not vote because its log was lost; see MoveLogAside
 	dir   string
 }
 

@@ -30,7 +30,7 @@ type delays struct {
 	mu      sync.Mutex
 	local   peakDelay // lateness of this process's timers
 	links   map[raft.ServerID]*linkDelay
-	doubled int // see elect.Tempo
+	doubled int // see elect.TimeoutBackoff
 }
 
 // linkDelay describes the link to one member, including the time that the member takes to respond.

@@ -78,7 +78,7 @@ func TestVoterWithCorruptLogRecoversFromPeers(t *testing.T) {
 		if err := c.awaitExit(victim); !errors.Is(err, ErrDamaged) {
 			t.Fatalf("got %v", err)
 		}
-		aside, err := PutAside(c.dir(victim))
+		aside, err := MoveLogAside(c.dir(victim))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -133,7 +133,7 @@ func TestNodeWithLostLogDoesNotVote(t *testing.T) {
 		}
 		c.kill(lost)
 		c.kill(st.Node)
-		if _, err := PutAside(c.dir(lost)); err != nil {
+		if _, err := MoveLogAside(c.dir(lost)); err != nil {
 			t.Fatal(err)
 		}
 		c.run(lost)
@@ -341,7 +341,7 @@ func TestLeaderWithHungDiskIsReplaced(t *testing.T) {
 			written <- hung.running.Load().store.log.write("what hangs", func() error { <-answers; return nil })
 		}()
 		next := c.leader(2*diskHangTimeout, hung.Status().Node)
-		if err := hung.Status().Fault; !errors.Is(err, ErrHangs) {
+		if err := hung.Status().Fault; !errors.Is(err, ErrDiskHung) {
 			t.Errorf("fault = %v, want ErrHangs", err)
 		}
 		if err := propose(next, memberOp("new")); err != nil {

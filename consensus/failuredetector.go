@@ -26,7 +26,7 @@ type failureDetector struct {
 
 	state    raft.RaftState // as of the last check
 	term     uint64         // as of the last check
-	tempo    elect.Tempo
+	tempo    elect.TimeoutBackoff
 	election time.Duration // election timeout that Raft has; 0 while its timers are parked
 	timedOut bool          // a leader timeout or the lease has expired, and this node has seen no leader since
 	excluded bool          // a leader's announcement has omitted this node, and it has seen no leader since

@@ -16,9 +16,9 @@ import (
 // historyCount is the default number of histories. HISTORIES=N overrides it, and HISTORY=SEED replays a single one.
 const historyCount = 60
 
-// TestSimulatedHistories_Long injects random faults into a three-node quorum, using real Raft and real logs in virtual time.
-// After each history it checks that no acknowledged operation was lost (I4), that no term had two leaders (I1), and
-// that all nodes converge to the same state within a time limit. A seed determines the faults and their timing, but
+// TestSimulatedHistories_Long injects random faults into a three-node quorum, using real Raft and real logs in virtual
+// time. After each history it checks that no acknowledged operation was lost (I4), that no term had two leaders (I1),
+// and that all nodes converge to the same state within a time limit. A seed determines the faults and their timing, but
 // goroutines still race within one instant.
 func TestSimulatedHistories_Long(t *testing.T) {
 	seeds := uint64(historyCount)
@@ -101,7 +101,7 @@ func (h *faultRun) injectFault(id string) {
 	switch {
 	case !runs && what == 0 && !h.anyLost():
 		h.note(id, "comes back without its log")
-		if _, err := PutAside(h.dir(id)); err != nil {
+		if _, err := MoveLogAside(h.dir(id)); err != nil {
 			h.t.Fatal(err)
 		}
 		h.run(id)

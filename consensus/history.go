@@ -25,11 +25,11 @@ type Event struct {
 
 // Values of Event.What other than membership changes.
 const (
-	Leads        = "leads"
-	LeadsNoMore  = "leads no more"
-	OutOfService = "out of service" // the data directory is not writable
-	BackAgain    = "back in service"
-	WholeAgain   = "may vote again" // the node has recovered from the loss of its log
+	BecameLeader  = "leads"
+	SteppedDown   = "leads no more"
+	OutOfService  = "out of service" // the data directory is not writable
+	BackInService = "back in service"
+	LogRecovered  = "may vote again" // the node has recovered from the loss of its log
 )
 
 // keptEvents is the maximum number of events in the history.

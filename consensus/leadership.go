@@ -90,7 +90,7 @@ func (l *leaderMonitor) suspendIfDiskHangs() bool {
 		return false
 	}
 	l.q.cfg.Log.Error("disk is unresponsive; this node is out of the quorum until it recovers", "dir", l.q.cfg.Dir)
-	l.q.setFault(ErrHangs)
+	l.q.setFault(ErrDiskHung)
 	if l.current != nil {
 		l.current.cancel(ErrDeposed)
 	}
@@ -102,7 +102,7 @@ func (l *leaderMonitor) startLeading(term uint64) {
 	n := &leadership{term: term, ctx: ctx, cancel: cancel}
 	before, done := l.last, make(chan struct{})
 	l.current, l.last = n, done
-	l.q.recordEvent(Event{Term: term, What: Leads})
+	l.q.recordEvent(Event{Term: term, What: BecameLeader})
 	l.q.cfg.Log.Info("elected", "term", term)
 	l.calls.Go(func() {
 		defer close(done)
@@ -128,7 +128,7 @@ func (l *leaderMonitor) stopLeading(cause error) {
 	}
 	l.current = nil
 	n.finish(cause)
-	l.q.recordEvent(Event{Term: n.term, What: LeadsNoMore, Reason: cause.Error()})
+	l.q.recordEvent(Event{Term: n.term, What: SteppedDown, Reason: cause.Error()})
 	l.q.cfg.Log.Debug("no longer leading", "term", n.term, "err", cause)
 	l.q.signal()
 }

@@ -55,6 +55,6 @@ func (q *Quorum) allowVoting(s *store) {
 		return
 	}
 	q.cfg.Log.Info("Raft log recovered, this node can vote again")
-	q.recordEvent(Event{What: WholeAgain})
+	q.recordEvent(Event{What: LogRecovered})
 	q.signal()
 }

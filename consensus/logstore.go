@@ -63,8 +63,8 @@ func (l *logStore) write(what string, do func() error) error {
 	return err
 }
 
-// ErrHangs means that writes to the data directory neither succeed nor fail, as on a dead mount.
-var ErrHangs = errors.New("the disk is unresponsive")
+// ErrDiskHung means that writes to the data directory neither succeed nor fail, as on a dead mount.
+var ErrDiskHung = errors.New("the disk is unresponsive")
 
 // diskHangTimeout is how long a write may take before the disk is considered hung. A leader with a hung disk cannot
 // commit anything, but Raft would keep it as the leader forever, because heartbeats do not touch the disk. The leader

@@ -56,7 +56,7 @@ func (l *leaderMonitor) manageMembers(n *leadership) {
 		if members := l.q.membersOf(l.raft, l.contacts, nil); last.outdated(members, l.q.releases()) {
 			releases := l.q.releases()
 			v = l.view()
-			v.Calm = calm.stableFor(v.Members, time.Now()) > l.q.delays.timing().CalmAfter
+			v.Stable = calm.stableFor(v.Members, time.Now()) > l.q.delays.timing().CalmAfter
 			c = elect.Next(v)
 			last = newDirectoryScan(v, members, releases)
 			if hasUnhealthyMember(v) {
@@ -171,7 +171,7 @@ func (l *leaderMonitor) view() elect.View {
 				node.Since = b.until // the process stayed up, but a network outage also resets its uptime
 			}
 		}
-		node.Eligible = node.Eligible && !out[node.ID] && (cfg.Knows == nil || cfg.Knows(node.ID) >= least)
+		node.Eligible = node.Eligible && !out[node.ID] && (cfg.SupportedKind == nil || cfg.SupportedKind(node.ID) >= least)
 		v.Nodes = append(v.Nodes, node)
 		delete(out, node.ID)
 	}
@@ -186,7 +186,7 @@ func (l *leaderMonitor) view() elect.View {
 func (q *Quorum) newestCommonKind(members []elect.Member) int {
 	least := registry.NewestKind()
 	for _, m := range members {
-		if q.cfg.Knows != nil {
+		if q.cfg.SupportedKind != nil {
 			least = min(least, q.newestKindOf(m.ID))
 		}
 	}
@@ -208,8 +208,8 @@ func (q *Quorum) excluded(members []elect.Member, now time.Time) map[string]bool
 	return out
 }
 
-// ErrNeeded means that the responsive voters would not be a majority without the node.
-var ErrNeeded = errors.New("the quorum cannot do without it")
+// ErrNeededForQuorum means that the responsive voters would not be a majority without the node.
+var ErrNeededForQuorum = errors.New("the quorum cannot do without it")
 
 // Release takes a node out of the Raft membership before it is removed from the cluster. It must be called on the
 // leader. It returns once the node is neither a voter nor a standby, and keeps the node from being added again for
@@ -227,7 +227,7 @@ func (q *Quorum) Release(ctx context.Context, node string) error {
 	}
 	spared := func(members []elect.Member) bool { return elect.Spares(members, node) }
 	if node != q.cfg.Node && !q.confirmLive(ctx, run.raft, run.contacts, spared) {
-		return ErrNeeded
+		return ErrNeededForQuorum
 	}
 	q.release(node, time.Now().Add(minReaddDelay))
 	for {
@@ -242,7 +242,7 @@ func (q *Quorum) Release(ctx context.Context, node string) error {
 		case <-changed:
 		case <-ctx.Done():
 			q.release(node, time.Time{})
-			return fmt.Errorf("%w yet: %w", ErrNeeded, context.Cause(ctx))
+			return fmt.Errorf("%w yet: %w", ErrNeededForQuorum, context.Cause(ctx))
 		}
 	}
 }

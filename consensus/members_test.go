@@ -73,7 +73,7 @@ func TestLeaderAppliesLogBeforeChangingMembers(t *testing.T) {
 			l := c.leader(5 * time.Second)
 			time.Sleep(2 * time.Second)
 			for _, e := range l.Status().Events {
-				if e.Time.After(began) && e.What != Leads {
+				if e.Time.After(began) && e.What != BecameLeader {
 					t.Errorf("unexpected event after a restart: %+v", e)
 				}
 			}
@@ -89,7 +89,7 @@ func TestReleaseRejectsVoterNeededForQuorum(t *testing.T) {
 		l := c.leader(time.Second)
 		others := c.others(l)
 		c.kill(others[0])
-		if err := l.Release(t.Context(), others[1]); !errors.Is(err, ErrNeeded) {
+		if err := l.Release(t.Context(), others[1]); !errors.Is(err, ErrNeededForQuorum) {
 			t.Errorf("releasing a needed voter before the third is detected as dead: got %v, want ErrNeeded", err)
 		}
 		c.until(5*time.Second, "its death", func() bool {
@@ -100,7 +100,7 @@ func TestReleaseRejectsVoterNeededForQuorum(t *testing.T) {
 			}
 			return false
 		})
-		if err := l.Release(t.Context(), others[1]); !errors.Is(err, ErrNeeded) {
+		if err := l.Release(t.Context(), others[1]); !errors.Is(err, ErrNeededForQuorum) {
 			t.Errorf("releasing a needed voter: got %v, want ErrNeeded", err)
 		}
 		if err := l.Release(t.Context(), others[0]); err != nil {
@@ -215,7 +215,7 @@ func TestNewOperationKindRequiresAllMembersUpgraded(t *testing.T) {
 		newest := memberOp("x").Kind()
 		c := newCluster(t, func(cfg *Config) {
 			cfg.Common = newest - 1
-			cfg.Knows = func(node string) int {
+			cfg.SupportedKind = func(node string) int {
 				if node == "n2" && unmet.Load() {
 					return 0
 				}

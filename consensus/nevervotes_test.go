@@ -11,7 +11,7 @@ func TestNodeThatNeverVotesStoresNoLog(t *testing.T) {
 		c := newCluster(t, func(cfg *Config) { cfg.NeverVotes = true })
 		n := c.run("worker")
 		synctest.Wait()
-		n.Heard(1, "leader", []string{"leader"})
+		n.ObserveLeader(1, "leader", []string{"leader"})
 		if role := n.Status().Role; role != Outsider {
 			t.Errorf("role = %s, want %s", role, Outsider)
 		}

@@ -185,7 +185,7 @@ func (q *Quorum) Propose(op *registry.Op, done func(error)) {
 // permanently with its next snapshot. Downgrading a voter after such an operation is not detected, so the voter has to
 // leave the quorum first (role: worker).
 func (q *Quorum) checkSupported(op *registry.Op) error {
-	if q.cfg.Knows == nil || op.Kind() <= q.cfg.Common {
+	if q.cfg.SupportedKind == nil || op.Kind() <= q.cfg.Common {
 		return nil
 	}
 	for _, member := range q.replica.members() {
@@ -200,7 +200,7 @@ func (q *Quorum) checkSupported(op *registry.Op) error {
 // has not been seen since it stopped, for example after a power failure. It must then support every kind in the
 // replicated state: otherwise it could not have become a member, or the operation could not have been proposed.
 func (q *Quorum) newestKindOf(member string) int {
-	kind := q.cfg.Knows(member)
+	kind := q.cfg.SupportedKind(member)
 	if kind == 0 {
 		q.Read(func(s *registry.State) { kind = max(q.cfg.Common, s.Newest()) })
 	}

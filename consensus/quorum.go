@@ -44,7 +44,7 @@ type running struct {
 	timers   *raftTimers
 }
 
-// announcement summarizes a leader announcement that was passed to Heard.
+// announcement summarizes a leader announcement that was passed to ObserveLeader.
 type announcement struct {
 	term     uint64
 	excluded bool // this node is not among the voters
@@ -122,9 +122,9 @@ func (q *Quorum) signal() {
 	q.changed = make(chan struct{})
 }
 
-// Heard passes a verified leader announcement to the quorum. A node that still considers itself a voter learns from it
-// that it no longer is. Correctness does not depend on these calls.
-func (q *Quorum) Heard(term uint64, leader string, voters []string) {
+// ObserveLeader passes a verified leader announcement to the quorum. A node that still considers itself a voter learns
+// from it that it no longer is. Correctness does not depend on these calls.
+func (q *Quorum) ObserveLeader(term uint64, leader string, voters []string) {
 	if leader == q.cfg.Node {
 		return
 	}

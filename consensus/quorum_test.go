@@ -193,7 +193,7 @@ func TestPartitionedLeaderRejoinsAsStandby(t *testing.T) {
 		// Once it learns that it is no longer a voter, it rarely starts elections.
 		time.Sleep(5 * time.Second)
 		st := c.leader(time.Second, id).Status()
-		old.Heard(st.Term, st.Node, []string{st.Voters[0].ID, st.Voters[1].ID, st.Voters[2].ID})
+		old.ObserveLeader(st.Term, st.Node, []string{st.Voters[0].ID, st.Voters[1].ID, st.Voters[2].ID})
 		time.Sleep(time.Second)
 		if d := old.running.Load().raft.ReloadableConfig().ElectionTimeout; d != excludedTimeout {
 			t.Errorf("heartbeat timeout = %s, want excludedTimeout", d)

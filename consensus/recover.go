@@ -18,8 +18,8 @@ const termsApart = 1_000_000
 // ErrNoLog means that the data directory contains no Raft log.
 var ErrNoLog = errors.New("this node has no Raft log")
 
-// Kept describes the Raft data stored on a stopped node.
-type Kept struct {
+// StoredState describes the Raft data stored on a stopped node.
+type StoredState struct {
 	Term     uint64 // term of the last entry
 	Index    uint64 // index of the last entry
 	Voters   []string
@@ -28,7 +28,7 @@ type Kept struct {
 }
 
 // Read loads the Raft data of a stopped node without modifying it. It returns ErrNoLog if there is none.
-func Read(dir string) (*Kept, error) {
+func Read(dir string) (*StoredState, error) {
 	s, err := openStore(dir, newRaftLog(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		return nil, err
@@ -37,10 +37,10 @@ func Read(dir string) (*Kept, error) {
 	return kept, errors.Join(err, s.close())
 }
 
-func (s *store) read() (*Kept, error) {
+func (s *store) read() (*StoredState, error) {
 	f := newReplica(func(uint64) {})
 	s.snaps.opened = func(m *raft.SnapshotMeta) { f.StoreConfiguration(m.ConfigurationIndex, m.Configuration) }
-	kept := &Kept{}
+	kept := &StoredState{}
 	snaps, err := s.snaps.List()
 	if err != nil {
 		return nil, err

@@ -40,7 +40,7 @@ func (q *Quorum) Run(ctx context.Context) error {
 			break
 		}
 		q.cfg.Log.Info("data directory is writable again", "dir", q.cfg.Dir)
-		q.recordEvent(Event{What: BackAgain})
+		q.recordEvent(Event{What: BackInService})
 		err = q.runRaft(ctx, front)
 	}
 	if err = errors.Join(err, front.close()); err != nil {

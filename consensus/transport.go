@@ -74,7 +74,7 @@ func (c *raftTransport) TimeoutNow(_ raft.ServerID, to raft.ServerAddress, req *
 // AppendEntries sends log entries or a heartbeat. A heartbeat is a request with no entries and no previous index.
 func (c *raftTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if c.hangs.Load() {
-		return ErrHangs
+		return ErrDiskHung
 	}
 	if err := c.checkStandbyLease(id); err != nil {
 		return err

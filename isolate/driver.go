@@ -220,12 +220,12 @@ type Input interface {
 // Output is a connection to a container's stdout and stderr.
 type Output interface {
 	// Next returns the next piece of output, or io.EOF once the container has exited and all output has been read.
-	Next() (Piece, error)
+	Next() (OutputChunk, error)
 	Close() error
 }
 
-// Piece is a chunk of a container's output.
-type Piece struct {
+// OutputChunk is a chunk of a container's output.
+type OutputChunk struct {
 	Stderr bool // Data is from stderr rather than stdout; always false for a terminal
 	Data   []byte
 }

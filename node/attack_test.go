@@ -144,10 +144,10 @@ type attacker struct {
 	of   *testLeader
 }
 
-// steal joins an attacker with the given role.
-func (p *testLeader) steal(role string) *attacker {
+// joinAttacker joins an attacker with the given role.
+func (p *testLeader) joinAttacker(role string) *attacker {
 	p.t.Helper()
-	token, err := p.leader.NewToken(p.t.Context(), admin.TokenOrder{Role: role, Uses: 1})
+	token, err := p.leader.NewToken(p.t.Context(), admin.TokenRequest{Role: role, Uses: 1})
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -163,7 +163,7 @@ func (p *testLeader) steal(role string) *attacker {
 	ended := make(chan error, 1)
 	go func() { ended <- m.Run(ctx) }()
 	s := &attacker{Mesh: m, t: p.t, of: p}
-	s.useProtocol(peers.TellProtocol)
+	s.useProtocol(peers.HTTPProtocol)
 	p.t.Cleanup(func() {
 		s.http.CloseIdleConnections()
 		cancel()
@@ -225,11 +225,11 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 		c.Secrets = secrets
 		c.ACLs = `{"permissive": false, "manage_cluster": [{"principals": {"values": ["ops"]}, "nodes": {"type": "ANY"}}]}`
 	})
-	spare := p.steal(registry.RoleWorker)
+	spare := p.joinAttacker(registry.RoleWorker)
 	victim := admin.MembersPath + "/" + string(spare.ID()) + "?force=1"
 	const ops, guess, framework = "ops:hunter2", "ops:hunter3", "web:framework"
 	for _, role := range []string{registry.RoleWorker, registry.RoleGateway} {
-		s := p.steal(role)
+		s := p.joinAttacker(role)
 		for _, c := range []struct {
 			method, path, body, credentials string
 			want                            int
@@ -275,7 +275,7 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 		t.Error("a member was removed by another member without permission")
 	}
 	// A node that may vote can obtain the key anyway, so its own authentication of the operator is sufficient.
-	if status, answer := p.steal(registry.RoleAny).request("GET", admin.RegistryPath, "", ""); status != 200 {
+	if status, answer := p.joinAttacker(registry.RoleAny).request("GET", admin.RegistryPath, "", ""); status != 200 {
 		t.Errorf("request through a node that may vote: got %d %s, want 200", status, answer)
 	}
 }
@@ -313,7 +313,7 @@ func TestProxiedAgentAPIRequiresSameCredentials(t *testing.T) {
 	} {
 		s := c.of.stolen
 		if s == nil {
-			s = c.of.steal(registry.RoleWorker)
+			s = c.of.joinAttacker(registry.RoleWorker)
 			s.useProtocol(peers.OperateProtocol)
 			c.of.stolen = s
 		}
@@ -327,7 +327,7 @@ func TestProxiedAgentAPIRequiresSameCredentials(t *testing.T) {
 // a certificate outlives the membership.
 func TestLinksRequireMembership(t *testing.T) {
 	p := startCluster(t, nil)
-	gateway := p.steal(registry.RoleGateway)
+	gateway := p.joinAttacker(registry.RoleGateway)
 	for _, c := range []struct {
 		name string
 		peer string
@@ -360,7 +360,7 @@ func TestLinksRequireMembership(t *testing.T) {
 func TestRaftRequiresVoterRole(t *testing.T) {
 	p := startCluster(t, nil)
 	for role, want := range map[string]bool{registry.RoleWorker: false, registry.RoleGateway: false, registry.RoleVoter: true} {
-		s := p.steal(role)
+		s := p.joinAttacker(role)
 		c, err := s.Dial(t.Context(), p.mesh.ID(), raftProtocol)
 		if err != nil && !want {
 			continue // the stream was reset while it was being opened
@@ -394,7 +394,7 @@ func TestRaftRequiresVoterRole(t *testing.T) {
 func TestMalformedFramesCloseOnlyTheirStream(t *testing.T) {
 	p := startCluster(t, nil)
 	_, term := p.master.Leading()
-	s := p.steal(registry.RoleAny)
+	s := p.joinAttacker(registry.RoleAny)
 	hello := []byte{2, 8, 1} // a link's first frame, with the term
 	varint := binary.AppendUvarint(nil, 64<<20)
 	frames := map[string][]byte{
@@ -418,7 +418,7 @@ func TestMalformedFramesCloseOnlyTheirStream(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	lines := p.log.count("\n")
-	for _, protocol := range []string{raftProtocol, peers.TellProtocol, peers.OperateProtocol, agentProtocol, gatewayProtocol, link.ViewProtocol} {
+	for _, protocol := range []string{raftProtocol, peers.HTTPProtocol, peers.OperateProtocol, agentProtocol, gatewayProtocol, link.ViewProtocol} {
 		for name, raw := range frames {
 			c, err := s.Dial(t.Context(), p.mesh.ID(), protocol)
 			if err != nil {
@@ -439,9 +439,9 @@ func TestMalformedFramesCloseOnlyTheirStream(t *testing.T) {
 	if _, now := p.master.Leading(); now != term {
 		t.Errorf("the leader's term changed from %d to %d", term, now)
 	}
-	grown, told := (after.TotalAlloc-before.TotalAlloc)>>20, p.log.count("\n")-lines
-	t.Logf("%d frames per protocol: %d MB allocated in total, %d log lines", len(frames), grown, told)
-	if grown > 256 || told > 20 {
-		t.Errorf("allocated %d MB and logged %d lines, want at most 256 and 20", grown, told)
+	grown, reported := (after.TotalAlloc-before.TotalAlloc)>>20, p.log.count("\n")-lines
+	t.Logf("%d frames per protocol: %d MB allocated in total, %d log lines", len(frames), grown, reported)
+	if grown > 256 || reported > 20 {
+		t.Errorf("allocated %d MB and logged %d lines, want at most 256 and 20", grown, reported)
 	}
 }

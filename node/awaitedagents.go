@@ -57,7 +57,7 @@ func (n *Node) updateViewRetention() {
 // awaitedView returns the agents that have not re-registered yet, as far as this node knows.
 func (n *Node) awaitedView() (AwaitedView, error) {
 	out := AwaitedView{Node: n.cfg.Name, Agents: []AwaitedAgent{}, Tasks: []json.RawMessage{}}
-	ctx, cancel := context.WithTimeoutCause(context.Background(), peers.AskPatience/2, gateway.ErrNoLeader)
+	ctx, cancel := context.WithTimeoutCause(context.Background(), peers.RequestTimeout/2, gateway.ErrNoLeader)
 	defer cancel()
 	v, err := n.views.Snapshot(ctx)
 	if err != nil {

@@ -21,7 +21,7 @@ func (n *Node) browseAnywhere() http.Handler {
 	here := n.browse(n.acls)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if leader, ok := n.viewElsewhere(); ok && n.acls == nil {
-			response, err := n.peers.Ask(r.Context(), r.Method, r.URL, leader)
+			response, err := n.peers.Request(r.Context(), r.Method, r.URL, leader)
 			if err == nil && response.StatusCode != http.StatusNotFound {
 				peers.PassOn(w, response)
 				return

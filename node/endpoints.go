@@ -55,12 +55,12 @@ func (n *Node) serveMembers(ctx context.Context) error {
 	n.peers.HandleGathers(mux, n.reports())
 	mux.HandleFunc("GET "+dnsEntryPath, n.serveDNSEntry)
 	mux.Handle("GET "+clusterMetricsPath, peers.Report(n.clusterMetricsView))
-	return api.Serve(ctx, n.mesh.Listener(peers.TellProtocol), admin.FromMembers(mux), peers.TellAtOnce, nil, n.log)
+	return api.Serve(ctx, n.mesh.Listener(peers.HTTPProtocol), admin.FromMembers(mux), peers.MaxHTTPConns, nil, n.log)
 }
 
 // serveAgent serves requests to this node's agent API that other members forward.
 func (n *Node) serveAgent(ctx context.Context) error {
-	return api.Serve(ctx, n.mesh.Listener(peers.OperateProtocol), n.remoteAgentAPI, peers.OperateAtOnce, nil, n.log)
+	return api.Serve(ctx, n.mesh.Listener(peers.OperateProtocol), n.remoteAgentAPI, peers.MaxOperateConns, nil, n.log)
 }
 
 // musterHandlers returns the muster-specific endpoints. Both the master API and the agent API serve them, so that a

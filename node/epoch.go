@@ -38,7 +38,7 @@ func (n *Node) moveDamagedLog(damage error) error {
 	if !n.mesh.Met() {
 		return fmt.Errorf("%w; no other node has a copy: use `muster snapshot restore` to restore the cluster from a snapshot", damage)
 	}
-	aside, err := consensus.PutAside(n.cfg.QuorumDir())
+	aside, err := consensus.MoveLogAside(n.cfg.QuorumDir())
 	if err != nil {
 		return errors.Join(damage, err)
 	}

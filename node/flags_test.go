@@ -16,7 +16,7 @@ func TestFlagsUseMesosNames(t *testing.T) {
 			t.Errorf("%s is %q, want %q", key, flags[key], value)
 		}
 	}
-	if told, there := flags["docker_config"]; there {
-		t.Errorf("the flags reveal secrets: %s", told)
+	if reported, there := flags["docker_config"]; there {
+		t.Errorf("the flags reveal secrets: %s", reported)
 	}
 }

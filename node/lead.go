@@ -35,8 +35,8 @@ func (n *Node) lastSeenOfDeadMembers() map[string]time.Time {
 	return out
 }
 
-// A quorum member's record says how many members it reaches. Every node receives each change of a voter's record, so the
-// interval between counts grows with the cluster.
+// A quorum member's record says how many members it reaches. Every node receives each change of a voter's record, so
+// the interval between counts grows with the cluster.
 const recountInterval, recountEach = time.Second, 30 * time.Millisecond
 
 // announceLoop keeps the quorum and the mesh directory in sync. It announces this node's leadership again whenever the
@@ -67,7 +67,7 @@ func (n *Node) announceLoop(ctx context.Context) error {
 			for i, v := range l.Voters {
 				voters[i] = string(v)
 			}
-			n.quorum.Heard(l.Term, string(l.Leader), voters)
+			n.quorum.ObserveLeader(l.Term, string(l.Leader), voters)
 		}
 		if r := n.record(); !maps.Equal(r.Labels, n.labels) {
 			if err := n.mesh.Publish(r); err != nil {

@@ -91,7 +91,7 @@ func (n *Node) leave(ctx context.Context) bool {
 		}
 		// The response may be lost, because members close their connections to a removed node. The retry then fails
 		// with ErrRemoved.
-		err := n.leader.AskToLeave(ctx)
+		err := n.leader.RequestLeave(ctx)
 		if err == nil || errors.Is(err, host.ErrRemoved) {
 			return true
 		}

@@ -82,8 +82,8 @@ func Membership(cfg config.Config) (identity.Certificate, error) {
 	return identity.LoadCertificate(cfg.IdentityDir())
 }
 
-// Forget deletes the identity and the Raft log of the stopped node in cfg.Dir. That identity can never be a member
-// again.
-func Forget(cfg config.Config) error {
+// DeleteIdentity deletes the identity and the Raft log of the stopped node in cfg.Dir. That identity can never be a
+// member again.
+func DeleteIdentity(cfg config.Config) error {
 	return errors.Join(os.RemoveAll(cfg.IdentityDir()), os.RemoveAll(cfg.QuorumDir()))
 }

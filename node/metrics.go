@@ -97,8 +97,8 @@ func (n *Node) masterGauges(emit metrics.Emit) {
 
 // agentGauges reports the metrics of this node's agent.
 func (n *Node) agentGauges(emit metrics.Emit) {
-	lent := n.oversubscriber.Report().Now.Revocable
-	gauges.Agent(n.agent.State(), lent.CPUs, lent.Mem, emit)
+	revocable := n.oversubscriber.Report().Now.Revocable
+	gauges.Agent(n.agent.State(), revocable.CPUs, revocable.Mem, emit)
 }
 
 // fileGauges reports sandbox garbage collection and fetcher metrics under their Mesos names.
@@ -134,9 +134,9 @@ var perNodeMetrics = map[string]bool{"master/elected": true, "master/uptime_secs
 // clusterMetricsCache caches the cluster-wide metrics on the leader, so that they are computed at most once a second
 // regardless of how many nodes request them.
 type clusterMetricsCache struct {
-	mu   sync.Mutex
-	made time.Time
-	last map[string]float64
+	mu        sync.Mutex
+	fetchedAt time.Time
+	last      map[string]float64
 }
 
 // clusterMetricsView returns the cluster-wide metrics for a request from another member.
@@ -144,8 +144,8 @@ func (n *Node) clusterMetricsView(url.Values) (any, error) {
 	f := &n.clusterMetrics
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if time.Since(f.made) >= time.Second {
-		f.made, f.last = time.Now(), n.metrics.Snapshot()
+	if time.Since(f.fetchedAt) >= time.Second {
+		f.fetchedAt, f.last = time.Now(), n.metrics.Snapshot()
 		maps.DeleteFunc(f.last, func(name string, _ float64) bool {
 			whose, _, _ := strings.Cut(name, "/")
 			return perNodeMetrics[name] || whose != "master" && whose != "allocator" && whose != "frameworks" && !strings.HasPrefix(name, "registrar/state_")
@@ -164,7 +164,7 @@ func (n *Node) fetchClusterMetrics(ctx context.Context) map[string]float64 {
 	if !known {
 		return nil
 	}
-	body, err := n.peers.AskJSON(ctx, &url.URL{Scheme: "http", Host: "member", Path: clusterMetricsPath}, leader)
+	body, err := n.peers.RequestJSON(ctx, &url.URL{Scheme: "http", Host: "member", Path: clusterMetricsPath}, leader)
 	var out map[string]float64
 	if err == nil {
 		err = json.Unmarshal(body, &out)

@@ -102,7 +102,7 @@ func (v *nameVoters) request(ctx context.Context, to directory.Node, name string
 		query.Set("server", c.NameServer.String())
 	}
 	what := &url.URL{Scheme: "http", Host: "member", Path: dnsEntryPath, RawQuery: query.Encode()}
-	response, err := v.node.peers.Ask(ctx, http.MethodGet, what, to)
+	response, err := v.node.peers.Request(ctx, http.MethodGet, what, to)
 	if err != nil {
 		return dns.Entry{}, err
 	}

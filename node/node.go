@@ -143,7 +143,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.announcer = zookeeper.New(place, log)
 	}
 	run, late := n.metrics.Timer("allocator/mesos/allocation_run"), n.metrics.Timer("allocator/mesos/allocation_run_latency")
-	n.master = master.New(master.Config{Allocated: func(waited, took time.Duration) { late.Observe(waited); run.Observe(took) }, Core: policy, Info: n.leaderInfo, LastHeard: n.lastSeenOfDeadMembers, Ended: func() []*mesos.Task { return n.views.Ended() }, Record: recording.Config{
+	n.master = master.New(master.Config{Allocated: func(waited, took time.Duration) { late.Observe(waited); run.Observe(took) }, Core: policy, Info: n.leaderInfo, LastSeen: n.lastSeenOfDeadMembers, Ended: func() []*mesos.Task { return n.views.Ended() }, Record: recording.Config{
 		Dir: cfg.Record, Effects: cfg.RecordEffects, Limit: int64(cfg.RecordLimit) << 20, Version: cfg.Version,
 	}}, n.registrar, log)
 	if err := n.readCredentials(); err != nil {
@@ -156,7 +156,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	n.agents = link.NewUplink(self, agentProtocol, locator, n.dialLink, n.master.Agents(), log)
 	n.gateways = link.NewUplink(self, gatewayProtocol, locator, n.dialLink, n.master.Gateways(), log)
 	n.views = link.NewViews(self, locator, n.dialLink, n.master.Leading, log)
-	n.gateway = gateway.New(n.gateways, n.views.Hear, log)
+	n.gateway = gateway.New(n.gateways, n.views.Observe, log)
 	if n.services, err = n.newServices(); err != nil {
 		return nil, err
 	}
@@ -206,7 +206,7 @@ func (n *Node) newQuorum() (*consensus.Quorum, error) {
 		// The role setting does not count here: a voter whose setting has changed needs Raft to be demoted.
 		NeverVotes: !registry.MayVote(n.mesh.Certificate().Role),
 		// n.peers is set before the quorum runs and calls these functions.
-		Nodes: func() []elect.Node { return n.peers.Electable() }, Knows: func(peer string) int { return n.peers.Knows(peer) }, OnLead: n.lead,
+		Nodes: func() []elect.Node { return n.peers.Electable() }, SupportedKind: func(peer string) int { return n.peers.SupportedKind(peer) }, OnLead: n.lead,
 	}, consensus.Transport{
 		Dial: func(ctx context.Context, peer string) (net.Conn, error) {
 			return n.mesh.DialEarly(ctx, identity.PeerID(peer), n.raftProtocol())
@@ -290,7 +290,7 @@ func (n *Node) Run(ctx context.Context) error {
 	stopMesh()
 	err = errors.Join(err, <-meshEnded)
 	if errors.Is(err, ErrLeft) {
-		err = errors.Join(err, Forget(n.cfg))
+		err = errors.Join(err, DeleteIdentity(n.cfg))
 	}
 	if errors.Is(err, ErrEpoch) {
 		err = errors.Join(err, n.adoptEpoch())
@@ -336,18 +336,18 @@ func (n *Node) watchMesh(ctx context.Context, ended chan error) error {
 // handlers builds both HTTP APIs.
 func (n *Node) handlers() (masterAPI, agentAPI http.Handler) {
 	cfg := api.Config{
-		Images:    n.machine.Images,
-		Attacher:  n.machine.Attacher,
-		ACLs:      n.acls,
-		Version:   ownVersion(n.cfg.Version),
-		Started:   float64(n.started.UnixNano()) / 1e9,
-		Flags:     n.flags(n.cfg.AgentAPI),
-		Verbosity: n.verbosity,
-		AgentID:   n.peers.AgentID,
-		Log:       n.log,
-		Leader:    n.peers.LeaderAPI,
-		Figures:   n.fetchClusterMetrics,
-		OpenReads: n.cfg.Secrets != "" && n.cfg.AuthenticateReads == "off",
+		Images:         n.machine.Images,
+		Attacher:       n.machine.Attacher,
+		ACLs:           n.acls,
+		Version:        ownVersion(n.cfg.Version),
+		Started:        float64(n.started.UnixNano()) / 1e9,
+		Flags:          n.flags(n.cfg.AgentAPI),
+		Verbosity:      n.verbosity,
+		AgentID:        n.peers.AgentID,
+		Log:            n.log,
+		Leader:         n.peers.LeaderAPI,
+		ClusterMetrics: n.fetchClusterMetrics,
+		OpenReads:      n.cfg.Secrets != "" && n.cfg.AuthenticateReads == "off",
 	}
 	if n.cfg.Secrets != "" {
 		cfg.Auth = n.auth

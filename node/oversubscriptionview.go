@@ -53,7 +53,7 @@ func (n *Node) oversubscription(query url.Values) (any, error) {
 		if err != nil || points < 1 {
 			return nil, fmt.Errorf("points: %q must be a number greater than 0", text)
 		}
-		r = r.Thin(points)
+		r = r.Downsample(points)
 	}
 	return OversubscriptionView{Node: n.cfg.Name, Peer: n.mesh.ID(), Source: n.monitor.Source(), Report: r}, nil
 }

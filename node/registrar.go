@@ -61,7 +61,7 @@ func (n *Node) registrarGauges(emit metrics.Emit) {
 	emit("registrar/log/last_index", float64(s.LastIndex))
 	emit("registrar/log/applied", float64(s.Applied))
 	emit("registrar/log/voters", float64(len(s.Voters)))
-	emit("registrar/log/voters_silent", float64(len(n.peers.SilentVoters()))) // as seen from this node
+	emit("registrar/log/voters_silent", float64(len(n.peers.UnresponsiveVoters()))) // as seen from this node
 	emit("registrar/log/ensemble_size", float64(len(s.Voters)))
 	recovered := 0.0
 	if s.Leader != "" {

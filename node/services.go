@@ -169,7 +169,7 @@ func (n *Node) serviceHandlers() map[string]http.Handler {
 }
 
 func (n *Node) serviceCallOfMember(w http.ResponseWriter, r *http.Request) {
-	if err := n.leader.IsMember(admin.Asker(r.Context())); err != nil {
+	if err := n.leader.IsMember(admin.Forwarder(r.Context())); err != nil {
 		http.Error(w, err.Error(), http.StatusForbidden)
 		return
 	}
@@ -230,7 +230,7 @@ func readBodyUTF8(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 // forwardToLeader sends a service or job API request to the leader.
 func (n *Node) forwardToLeader(r *http.Request, body []byte) (*http.Response, error) {
 	l, ok := n.mesh.Directory().Leadership()
-	if !ok || l.Leader == n.mesh.ID() || n.peers.Silent(l.Leader) {
+	if !ok || l.Leader == n.mesh.ID() || n.peers.Unresponsive(l.Leader) {
 		return nil, peers.ErrNoLeader
 	}
 	u := url.URL{Scheme: "http", Host: net.JoinHostPort(string(l.Leader), "0"), Path: r.URL.Path, RawQuery: r.URL.RawQuery}

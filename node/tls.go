@@ -41,7 +41,7 @@ type certificates interface {
 // openTLS loads the node's TLS certificate.
 func (n *Node) openTLS() (err error) {
 	if n.cfg.TLSCert == "" {
-		n.issued, err = tlscert.Kept(n.cfg.TLSDir())
+		n.issued, err = tlscert.LoadStored(n.cfg.TLSDir())
 		n.certificate = n.issued
 		return err
 	}

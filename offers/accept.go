@@ -109,7 +109,7 @@ func (m *Master) acceptFailed(f *cluster.Framework, call *scheduler.Call_Accept,
 			m.Discard(o, nil)
 		}
 	}
-	text := cluster.Clip(why.Error())
+	text := cluster.Truncate(why.Error())
 	for _, op := range call.GetOperations() {
 		for _, t := range op.Launched() {
 			m.SendStatus(f, m.Status(t.GetTaskId().GetValue(), t.GetAgentId().GetValue(), "", mesos.TaskState_TASK_DROPPED,

@@ -27,29 +27,29 @@ import (
 // world is a Master with its environment: a replicated state that applies its proposals, a view, and a log of its
 // effects.
 type world struct {
-	t        testing.TB
-	core     *Master
-	cfg      cluster.Config
-	now      time.Time
-	registry *registry.State
-	view     *view.View
-	held     []*registry.Op // proposals that are waiting for a result
-	hold     bool           // hold proposals until commit is called
-	log      []string       // effects since the last takeLog
-	lenient  bool           // call IDs may repeat
-	onInput  func(Input)
-	onEffect func(cluster.Effect)
-	onLog    func(string)
-	onStep   func()   // called after a Step's effects have been handled
-	later    []Input  // queued inputs that result from a Step's effects
-	applied  [][]byte // UUIDs of the operations sent to agents, in order
-	told     map[string]*protocol.ApplyOperation
-	witness  Witness // may be nil
-	replies  map[uint64]int
-	requests map[uint64]int
-	every    int // number of steps between full verifications [1]
-	steps    int
-	verified int // number of full verifications so far
+	t              testing.TB
+	core           *Master
+	cfg            cluster.Config
+	now            time.Time
+	registry       *registry.State
+	view           *view.View
+	held           []*registry.Op // proposals that are waiting for a result
+	hold           bool           // hold proposals until commit is called
+	log            []string       // effects since the last takeLog
+	lenient        bool           // call IDs may repeat
+	onInput        func(Input)
+	onEffect       func(cluster.Effect)
+	onLog          func(string)
+	onStep         func()   // called after a Step's effects have been handled
+	later          []Input  // queued inputs that result from a Step's effects
+	applied        [][]byte // UUIDs of the operations sent to agents, in order
+	sentOperations map[string]*protocol.ApplyOperation
+	witness        Witness // may be nil
+	replies        map[uint64]int
+	requests       map[uint64]int
+	every          int // number of steps between full verifications [1]
+	steps          int
+	verified       int // number of full verifications so far
 }
 
 var epoch = time.Unix(1_700_000_000, 0)
@@ -70,7 +70,7 @@ func newWitnessedWorld(t testing.TB, cfg cluster.Config, witness Witness) *world
 	if cfg.Term == 0 {
 		cfg.Term = 1
 	}
-	w := &world{t: t, cfg: cfg, now: epoch, registry: registry.NewState(), view: view.New(), told: map[string]*protocol.ApplyOperation{}, replies: map[uint64]int{}, requests: map[uint64]int{}, witness: witness}
+	w := &world{t: t, cfg: cfg, now: epoch, registry: registry.NewState(), view: view.New(), sentOperations: map[string]*protocol.ApplyOperation{}, replies: map[uint64]int{}, requests: map[uint64]int{}, witness: witness}
 	w.startLeader()
 	return w
 }
@@ -178,7 +178,7 @@ func (w *world) step(in Input) {
 		case cluster.ToAgent:
 			if m := e.Message.GetApplyOperation(); m != nil {
 				w.applied = append(w.applied, m.GetOperationUuid())
-				w.told[string(m.GetOperationUuid())] = m
+				w.sentOperations[string(m.GetOperationUuid())] = m
 			}
 		case cluster.ToGateway:
 			if r := e.Message.GetReply(); r != nil {

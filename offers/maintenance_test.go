@@ -33,11 +33,11 @@ func TestMaintenanceStatusIsPublishedInBatches(t *testing.T) {
 	}
 	apply(&registry.Op{Op: &registry.Op_UpdateMaintenanceSchedule{UpdateMaintenanceSchedule: &registry.UpdateMaintenanceSchedule{
 		Schedule: &maintenance.Schedule{Windows: []*maintenance.Window{window}}}}})
-	m, told := New(cluster.Config{MasterID: "m"}, facts), 0
+	m, reported := New(cluster.Config{MasterID: "m"}, facts), 0
 	step := func(in Input) {
 		for _, e := range m.Step(epoch, in) {
 			if p, ok := e.(cluster.Publish); ok && p.Event.GetMaintenance() != nil {
-				told++
+				reported++
 			}
 		}
 	}
@@ -52,7 +52,7 @@ func TestMaintenanceStatusIsPublishedInBatches(t *testing.T) {
 	for range 2 {
 		step(Tick{})
 	}
-	if told > 4 {
-		t.Errorf("the framework was notified %d times, want at most 4", told)
+	if reported > 4 {
+		t.Errorf("the framework was notified %d times, want at most 4", reported)
 	}
 }

@@ -200,7 +200,7 @@ func (s *scenario) operations(texts []string) []*mesos.Operation {
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		known := s.w.told[string(s.w.applied[n-1])]
+		known := s.w.sentOperations[string(s.w.applied[n-1])]
 		out = append(out, &mesos.Operation{
 			FrameworkId: known.FrameworkId, Info: known.GetInfo(), Uuid: &mesos.UUID{Value: known.GetOperationUuid()},
 			LatestStatus: &mesos.OperationStatus{State: mesos.OperationState(mesos.OperationState_value[state]).Enum()},

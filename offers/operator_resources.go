@@ -27,7 +27,7 @@ func (m *Master) operateResources(l cluster.Link, id uint64, principal string, c
 	case on == nil: // the field is optional in calls that can also target a resource provider
 		m.Reply(l, id, cluster.StatusBadRequest, "Failed to validate master::Call: Expecting '"+strings.ToLower(call.GetType().String())+".agent_id' to be present")
 		return
-	case a == nil && !m.Remembers(target):
+	case a == nil && !m.MayReturn(target):
 		m.Reply(l, id, cluster.StatusBadRequest, "No agent found with specified ID '"+target+"'")
 		return
 	case a == nil || a.Link == nil:

@@ -15,7 +15,7 @@ func (m *Master) publishChanges() {
 	if d.Flush {
 		d.Flush = false
 		d.Agents, d.UsedOn = append(d.Agents, d.UsedOn...), emptied(d.UsedOn)
-		if d.Worthwhile(m.Now) {
+		if d.ShouldPublish(m.Now) {
 			d.Frameworks, d.Used = append(d.Frameworks, d.Used...), emptied(d.Used)
 			d.Summed = m.Now
 		}

@@ -95,7 +95,7 @@ func (m *Master) dispatchCall(l cluster.Link, id uint64, f *cluster.Framework, c
 	case scheduler.Call_RECONCILE_OPERATIONS:
 		m.Operations.Reconcile(f, call.GetReconcileOperations().GetOperations())
 	case scheduler.Call_MESSAGE:
-		if to := call.GetMessage().GetAgentId().GetValue(); !m.frameworkMessage(f, call.GetMessage()) && m.Remembers(to) {
+		if to := call.GetMessage().GetAgentId().GetValue(); !m.frameworkMessage(f, call.GetMessage()) && m.MayReturn(to) {
 			m.Reply(l, id, cluster.StatusUnavailable, "Agent "+to+" is disconnected: the message was not sent")
 			return
 		}

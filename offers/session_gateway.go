@@ -55,9 +55,9 @@ func namesOfLaunched(operations []*mesos.Offer_Operation) (out []*mesos.Offer_Op
 // reconcileSession compares a gateway's announcement of a known session with the leader's state, and sends the gateway
 // any updates that it missed.
 func (m *Master) reconcileSession(s *cluster.Session, msg *protocol.Subscribe) {
-	f, said := s.Framework, msg.GetCall().GetSubscribe()
-	same := proto.Equal(said.GetFrameworkInfo(), f.Info) && proto.Equal(said.GetOfferConstraints(), f.Constraints) &&
-		slices.Equal(slices.Sorted(slices.Values(said.GetSuppressedRoles())), slices.Sorted(slices.Values(f.Suppressed)))
+	f, printed := s.Framework, msg.GetCall().GetSubscribe()
+	same := proto.Equal(printed.GetFrameworkInfo(), f.Info) && proto.Equal(printed.GetOfferConstraints(), f.Constraints) &&
+		slices.Equal(slices.Sorted(slices.Values(printed.GetSuppressedRoles())), slices.Sorted(slices.Values(f.Suppressed)))
 	if s.Established && !same {
 		m.NotifyGateway(s, &scheduler.Call{Type: scheduler.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: &scheduler.Call_UpdateFramework{
 			FrameworkInfo: f.Info, SuppressedRoles: f.Suppressed, OfferConstraints: f.Constraints,

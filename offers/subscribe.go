@@ -258,5 +258,5 @@ func (m *Master) activate(f *cluster.Framework) {
 	m.Enter(f, cluster.FrameworkActive)
 	f.RequestedOffersAt = m.Now
 	m.Allocator.ActivateFramework(m.Now, f.ID)
-	m.Inverse.Forgive(f)
+	m.Inverse.ClearFilters(f)
 }

@@ -17,7 +17,7 @@ func (m *Master) revive(f *cluster.Framework, roles []string) {
 	f.RequestedOffersAt = m.Now
 	m.Allocator.Revive(m.Now, f.ID, f.OrAll(roles))
 	m.reapplyRequests(f)
-	m.Inverse.Forgive(f)
+	m.Inverse.ClearFilters(f)
 }
 
 func (m *Master) suppress(f *cluster.Framework, roles []string) {

@@ -120,7 +120,7 @@ func (m *Mesh) renewLeadership() (a *directory.Announcement, news bool, err erro
 	}
 	l := *leading
 	if m.legacyPeers() {
-		l.Silent = m.directory.Silent(time.Now())
+		l.Unresponsive = m.directory.Unresponsive(time.Now())
 	}
 	a = &directory.Announcement{Sequence: m.nextSequence(), Leadership: &l}
 	if err := a.Seal(m.id); err != nil {

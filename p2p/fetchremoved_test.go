@@ -27,7 +27,7 @@ func TestAllRemovedMembersAreRejected(t *testing.T) {
 	refused := func(by int) {
 		t.Helper()
 		var err error
-		for until := time.Now().Add(p2ptest.Patience); !errors.Is(err, host.ErrRemoved); {
+		for until := time.Now().Add(p2ptest.Timeout); !errors.Is(err, host.ErrRemoved); {
 			if time.Now().After(until) {
 				t.Fatalf("node %d: %v", by, err)
 			}

@@ -17,7 +17,7 @@ const rotationRetry = 4 * time.Second
 
 // applyRotation applies a signed CA handover and retirement, and reports whether the set of trusted CAs changed.
 func (m *Mesh) applyRotation(introduced, retired []byte) (news bool) {
-	news, err := m.id.Believe(introduced, retired)
+	news, err := m.id.ApplyRotation(introduced, retired)
 	switch {
 	case errors.Is(err, identity.ErrRetired):
 		poke(m.renewing)

@@ -42,7 +42,7 @@ func (j *journal) log() *slog.Logger { return slog.New(slog.NewTextHandler(j, ni
 
 func (j *journal) eventually(t *testing.T, text string) {
 	t.Helper()
-	for deadline := time.Now().Add(p2ptest.Patience); j.count(text) == 0; {
+	for deadline := time.Now().Add(p2ptest.Timeout); j.count(text) == 0; {
 		if time.Now().After(deadline) {
 			j.mu.Lock()
 			defer j.mu.Unlock()

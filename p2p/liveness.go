@@ -19,8 +19,9 @@ const (
 	idleHeartbeatInterval = 25 * time.Second
 	heartbeatMargin       = 500 * time.Millisecond // a heartbeat may be late by AliveTimeout minus this margin
 
-	// busyGrace is how much longer to wait for a peer's heartbeats while other data is arriving from it. On a slow link,
-	// heartbeats can wait for seconds behind a large transfer, and closing the connection would restart that transfer.
+	// busyGrace is how much longer to wait for a peer's heartbeats while other data is arriving from it. On a slow
+	// link, heartbeats can wait for seconds behind a large transfer, and closing the connection would restart that
+	// transfer.
 	busyGrace = 15 * time.Second
 
 	strangerCheckInterval = 10 * time.Second
@@ -69,7 +70,7 @@ func (m *Mesh) watchLiveness(ctx context.Context) error {
 			if err != nil {
 				continue
 			}
-			if since := cmp.Or(before[p], now); now.Sub(since) < busyGrace && now.Sub(m.host.Heard(id)) < m.cfg.AliveTimeout {
+			if since := cmp.Or(before[p], now); now.Sub(since) < busyGrace && now.Sub(m.host.LastReceived(id)) < m.cfg.AliveTimeout {
 				busy[p] = since
 				continue
 			}
@@ -78,7 +79,7 @@ func (m *Mesh) watchLiveness(ctx context.Context) error {
 		}
 		if now.Sub(strangersChecked) > strangerCheckInterval {
 			strangersChecked = now
-			m.host.Go(func(context.Context) { m.host.CloseStrangers() })
+			m.host.Go(func(context.Context) { m.host.CloseUnauthenticated() })
 		}
 		if !sleep(ctx, time.Until(next)) {
 			return nil

@@ -95,7 +95,7 @@ func (m *Mesh) browse(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		if err := host.LookAround(ctx, m.id.Cluster, m.handleDiscovered); err != nil {
+		if err := host.DiscoverMembers(ctx, m.id.Cluster, m.handleDiscovered); err != nil {
 			m.log.Debug("multicast DNS query failed", "err", err)
 		}
 	})

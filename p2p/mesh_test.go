@@ -82,7 +82,7 @@ func TestRunSucceedsIfCanceledDuringStartup(t *testing.T) {
 
 func dial(t *testing.T, m *p2p.Mesh, to identity.PeerID, protocol string) host.Stream {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), p2ptest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), p2ptest.Timeout)
 	defer cancel()
 	s, err := m.Dial(ctx, to, protocol)
 	if err != nil {

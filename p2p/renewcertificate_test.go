@@ -31,7 +31,7 @@ func TestCertificateIsRenewedBeforeExpiry(t *testing.T) {
 	}
 	m := run(t, p2p.Config{Dir: dir, Bootstrap: c.Mesh(0).Token().Addresses, NoQUIC: true})
 	first := m.Certificate().NotAfter
-	for deadline := time.Now().Add(p2ptest.Patience); m.Certificate().NotAfter.Equal(first); {
+	for deadline := time.Now().Add(p2ptest.Timeout); m.Certificate().NotAfter.Equal(first); {
 		if time.Now().After(deadline) {
 			t.Fatal("the certificate was not renewed")
 		}

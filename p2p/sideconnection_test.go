@@ -28,24 +28,24 @@ func listenSideways(t *testing.T, m *p2p.Mesh) {
 // one main connection closes and takes the side connection with it.
 func sideStream(t *testing.T, from, to *p2p.Mesh) (s net.Conn) {
 	t.Helper()
-	var said string
+	var printed string
 	hosttest.Eventually(t, "a side connection", func() bool {
 		var err error
 		if s, err = from.DialSide(t.Context(), to.ID(), "side"); err == nil {
-			_ = s.SetReadDeadline(time.Now().Add(hosttest.Patience)) // fails only if the stream is already broken
-			said, err = bufio.NewReader(s).ReadString('\n')
+			_ = s.SetReadDeadline(time.Now().Add(hosttest.Timeout)) // fails only if the stream is already broken
+			printed, err = bufio.NewReader(s).ReadString('\n')
 		}
 		return err == nil
 	})
-	if want := fmt.Sprintln(from.ID(), from.ID()); said != want {
-		t.Errorf("the stream's peer is %q, want %q", said, want)
+	if want := fmt.Sprintln(from.ID(), from.ID()); printed != want {
+		t.Errorf("the stream's peer is %q, want %q", printed, want)
 	}
 	return s
 }
 
 func expectBroken(t *testing.T, what string, s net.Conn) {
 	t.Helper()
-	_ = s.SetReadDeadline(time.Now().Add(hosttest.Patience)) // fails only if the stream is already broken
+	_ = s.SetReadDeadline(time.Now().Add(hosttest.Timeout)) // fails only if the stream is already broken
 	_, err := s.Read(make([]byte, 1))
 	if late, _ := err.(net.Error); err == nil || late != nil && late.Timeout() {
 		t.Errorf("%s is still open: %v", what, err)

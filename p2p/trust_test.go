@@ -108,7 +108,7 @@ func TestCARotationWithRunningMembers(t *testing.T) {
 		if err := join.Join(t.Context(), dir, token, joinConfig()); err != nil {
 			t.Fatalf("joining with a token of the %s CA failed: %v", name, err)
 		}
-		if ok, err := identity.Believes(dir, ch.next); !ok || err != nil {
+		if ok, err := identity.TrustsCA(dir, ch.next); !ok || err != nil {
 			t.Errorf("a node that joined with a token of the %s CA does not trust the new CA: %v", name, err)
 		}
 	}
@@ -197,7 +197,7 @@ func TestCARotationRequiresCASignature(t *testing.T) {
 	for i, l := range []directory.Leadership{{Handover: foreign}, {Handover: usurped}, {Handover: []byte("{}")}, {Handover: usurped, Issuing: 1}, {Retirement: early}} {
 		l.Term, l.Leader, l.Voters = uint64(i+1), first, []identity.PeerID{first}
 		c.Announce(0, l)
-		p2ptest.Eventually(t, c.Mesh(1), func() bool { heard, _ := c.Mesh(1).Directory().Leadership(); return heard.Term == l.Term })
+		p2ptest.Eventually(t, c.Mesh(1), func() bool { received, _ := c.Mesh(1).Directory().Leadership(); return received.Term == l.Term })
 	}
 	c.Connected()
 	for i := range 2 {

@@ -52,7 +52,7 @@ func testCopiedIdentity(t *testing.T, clockOffset time.Duration) {
 	retry := time.NewTicker(10 * time.Millisecond)
 	defer retry.Stop()
 	for i := range 3 {
-		deadline := time.Now().Add(p2ptest.Patience)
+		deadline := time.Now().Add(p2ptest.Timeout)
 		for { // retry until the copy has found the member
 			_, err := twin.Dial(t.Context(), c.Mesh(i).ID(), "echo")
 			if errors.Is(err, host.ErrTwin) {

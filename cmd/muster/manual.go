@@ -9,13 +9,13 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 )
 
 // manualCommand returns the hidden command that generates man pages. It is used to build packages.
 func manualCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "manual DIR", Short: "Write man pages to a directory", Args: ask.One("DIR"), Hidden: true,
+		Use: "manual DIR", Short: "Write man pages to a directory", Args: cli.ExactlyOne("DIR"), Hidden: true,
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return err

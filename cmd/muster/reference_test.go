@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 )
 
@@ -43,7 +43,7 @@ func TestCLIReferenceIsUpToDate(t *testing.T) {
 // cliReference returns the page: an index by command group, and then the help of each command.
 func cliReference(root *cobra.Command) string {
 	common := &cobra.Command{}
-	ask.AddFlags(common)
+	cli.AddFlags(common)
 	if common.Flag("output") == nil {
 		output.AddFlag(common)
 	}

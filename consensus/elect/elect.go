@@ -37,7 +37,7 @@ type View struct {
 	Nodes    []Node
 	Voters   int  // target number of voters (odd), used if no node reports one
 	Standbys int  // target number of standbys
-	Calm     bool // membership has been stable for a while, so optional improvements are allowed
+	Stable   bool // membership has been stable for a while, so optional improvements are allowed
 }
 
 // Action is the kind of a membership change.

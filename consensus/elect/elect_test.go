@@ -139,7 +139,7 @@ func drawView(t *rapid.T) View {
 	v := View{
 		Voters:   rapid.SampledFrom([]int{1, 3, 5, 7}).Draw(t, "voters"),
 		Standbys: rapid.IntRange(0, 3).Draw(t, "standbys"),
-		Calm:     rapid.Bool().Draw(t, "calm"),
+		Stable:   rapid.Bool().Draw(t, "calm"),
 	}
 	ids := []string{"a", "b", "c", "d", "e", "f", "g", "h", "i"}
 	for _, id := range ids {

@@ -18,7 +18,7 @@ func (t *planner) transferLeadership() Change {
 	case barred:
 		reason = "the leader is no longer eligible to vote"
 	case self.Draining:
-	case t.Calm:
+	case t.Stable:
 		fits = t.betterConnected
 		reason = fmt.Sprintf("the leader reaches only %d members, and this node reaches at least twice as many", self.Reaches)
 	default:

@@ -57,7 +57,7 @@ func (t *planner) improvement(n Node) (why string, now bool) {
 			why = fmt.Sprintf("it is %v from the leader, and a voter %v", n.RoundTrip.Round(time.Millisecond), v.RoundTrip.Round(time.Millisecond))
 		}
 	}
-	return why, t.Calm && why != ""
+	return why, t.Stable && why != ""
 }
 
 // mayMove reports whether a voter in one failure domain may be replaced by a closer node in another. The voters must

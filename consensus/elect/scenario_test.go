@@ -74,7 +74,7 @@ func play(t *testing.T, script string) string {
 		for c := Next(v); c.Do != None; c = Next(v) {
 			fmt.Fprintf(&out, "> %s %s: %s\n", c.Do, c.Node, c.Reason)
 			v = step(v, c)
-			v.Calm = false
+			v.Stable = false
 		}
 	}
 	return out.String()
@@ -153,7 +153,7 @@ func command(t *testing.T, v View, f []string) View {
 			}
 		}
 	case "calm":
-		v.Calm = true
+		v.Stable = true
 	default:
 		t.Fatalf("unknown command %q", f[0])
 	}
@@ -163,7 +163,7 @@ func command(t *testing.T, v View, f []string) View {
 
 // tempos runs the scenario commands that affect the timeout backoff.
 type tempos struct {
-	Tempo
+	TimeoutBackoff
 	now time.Time
 }
 

@@ -2,12 +2,12 @@ package elect
 
 import "time"
 
-// Tempo implements exponential backoff for Raft's timeouts.
+// TimeoutBackoff implements exponential backoff for Raft's timeouts.
 //
-// Measured delays do not explain every timeout: a link can fail for a second at a time and be fast otherwise. Tempo
+// Measured delays do not explain every timeout: a link can fail for a second at a time and be fast otherwise. TimeoutBackoff
 // therefore doubles all timeouts whenever they cause several terms in quick succession, and halves them again after one
 // leader has lasted for a while. All voters observe the same terms and so reach about the same result.
-type Tempo struct {
+type TimeoutBackoff struct {
 	Doubled int         // number of times the timeouts are currently doubled
 	terms   []time.Time // start times of recent terms that were caused by a timeout
 	since   time.Time   // time of the last such term, or of the last change to Doubled
@@ -18,23 +18,23 @@ const (
 	churnWindow  = time.Minute
 	stablePeriod = 2 * time.Minute
 
-	// MostDoubled is the maximum value of Tempo.Doubled.
-	MostDoubled = 3
+	// MaxDoubled is the maximum value of TimeoutBackoff.Doubled.
+	MaxDoubled = 3
 )
 
 // Term records that a new term started because of a timeout.
-func (t *Tempo) Term(now time.Time) {
+func (t *TimeoutBackoff) Term(now time.Time) {
 	for len(t.terms) > 0 && now.Sub(t.terms[0]) > churnWindow {
 		t.terms = t.terms[1:]
 	}
 	t.terms, t.since = append(t.terms, now), now
-	if len(t.terms) >= churnTerms && t.Doubled < MostDoubled {
+	if len(t.terms) >= churnTerms && t.Doubled < MaxDoubled {
 		t.Doubled, t.terms = t.Doubled+1, nil
 	}
 }
 
 // Pass halves the timeouts if they are doubled and nothing has changed for stablePeriod. Call it periodically.
-func (t *Tempo) Pass(now time.Time) {
+func (t *TimeoutBackoff) Pass(now time.Time) {
 	if t.Doubled > 0 && now.Sub(t.since) >= stablePeriod {
 		t.Doubled, t.since = t.Doubled-1, now
 	}

@@ -129,14 +129,14 @@ func squeeze(text string) string {
 
 func TestGoBenchmarkOutputIsParsed(t *testing.T) {
 	b := benchmark{name: "BenchmarkX/10", unit: "ms/op", scale: 1000}
-	got, err := b.figures("goos: linux\nBenchmarkX/10-2   \t 5\t 123 ns/op\t 0.5 ms/op\nBenchmarkX/10-2 4 120 ns/op 0.25 ms/op\nBenchmarkX/100-2 4 120 ns/op 9 ms/op\nPASS\n")
+	got, err := b.parseResults("goos: linux\nBenchmarkX/10-2   \t 5\t 123 ns/op\t 0.5 ms/op\nBenchmarkX/10-2 4 120 ns/op 0.25 ms/op\nBenchmarkX/100-2 4 120 ns/op 9 ms/op\nPASS\n")
 	if err != nil || !slices.Equal(got, []float64{500, 250}) {
 		t.Errorf("%v, %v", got, err)
 	}
-	if _, err := b.figures("PASS\n"); err == nil || errors.Is(err, errCannot) {
+	if _, err := b.parseResults("PASS\n"); err == nil || errors.Is(err, errCannot) {
 		t.Errorf("%v", err)
 	}
-	_, err = b.figures("BenchmarkX/10\n--- SKIP: BenchmarkX/10\n    x_test.go:3: needs root\nPASS\n")
+	_, err = b.parseResults("BenchmarkX/10\n--- SKIP: BenchmarkX/10\n    x_test.go:3: needs root\nPASS\n")
 	if !errors.Is(err, errCannot) || !strings.HasSuffix(err.Error(), "needs root") {
 		t.Errorf("%v", err)
 	}
@@ -146,9 +146,9 @@ func TestCoreWorkloadsExist(t *testing.T) {
 	if err := runWorkload("none"); err == nil {
 		t.Error("an unknown workload ran")
 	}
-	for name, do := range map[string]func() (taken, error){
-		"decline": func() (taken, error) { return decline(small) },
-		"freed":   func() (taken, error) { return freed(small, 5) },
+	for name, do := range map[string]func() (workloadResult, error){
+		"decline": func() (workloadResult, error) { return decline(small) },
+		"freed":   func() (workloadResult, error) { return freed(small, 5) },
 	} {
 		got, err := do()
 		if err != nil || len(got.Samples) < 3 || slices.Min(got.Samples) <= 0 || got.Peak <= 1 {
@@ -171,9 +171,9 @@ func TestProcessesAreRead(t *testing.T) {
 
 func TestWrkPercentileIsParsed(t *testing.T) {
 	text := "  Latency Distribution\n     90%    4.64ms\n     99%   %s\n  6106 requests in 3.01s, 16.35MB read\n"
-	for said, want := range map[string]float64{"67.25ms": 67.25, "860.00us": .86, "1.02s": 1020} {
-		if got, err := slowest(strings.Replace(text, "%s", said, 1)); err != nil || got != want {
-			t.Errorf("%s: %v, %v", said, got, err)
+	for printed, want := range map[string]float64{"67.25ms": 67.25, "860.00us": .86, "1.02s": 1020} {
+		if got, err := slowest(strings.Replace(text, "%s", printed, 1)); err != nil || got != want {
+			t.Errorf("%s: %v, %v", printed, got, err)
 		}
 	}
 	for _, bad := range []string{"", strings.Replace(text, "%s", "1ms", 1) + "  Non-2xx or 3xx responses: 7\n"} {

@@ -16,8 +16,8 @@ import (
 	"muster/deploy/bench/sim"
 )
 
-// taken is the result of one run of a workload. Times are in milliseconds.
-type taken struct {
+// workloadResult is the result of one run of a workload. Times are in milliseconds.
+type workloadResult struct {
 	Samples []float64 // the row's main measurement
 	Also    []figure
 	Notes   []string // measurements that are not times
@@ -31,24 +31,28 @@ type figure struct {
 
 // workloads maps names to workloads of the core. Each run is a separate process on one CPU core, so peak memory is
 // measured per run and garbage collection counts towards the time.
-var workloads = map[string]func() (taken, error){
-	"decline-10k-1k":     func() (taken, error) { return decline(sim.Decline{Agents: 10_000, Frameworks: 1000}) },
-	"decline-20k-2k":     func() (taken, error) { return decline(sim.Decline{Agents: 20_000, Frameworks: 2000}) },
-	"decline-50k-6k":     func() (taken, error) { return decline(sim.Decline{Agents: 50_000, Frameworks: 6000}) },
-	"freed-to-offer-10k": func() (taken, error) { return freed(sim.Decline{Agents: 10_000, Frameworks: 1000}, 1000) },
-	"quota-3000-cycle":   func() (taken, error) { return quotas(func(r sim.QuotaReport) time.Duration { return r.FullCycle }) },
-	"quota-3000-add":     func() (taken, error) { return quotas(func(r sim.QuotaReport) time.Duration { return r.AddFrameworks }) },
-	"multiframework":     multiFramework,
-	"reregister-40k":     failover,
-	"register-10k":       admission,
-	"state-40k":          state,
-	"read-interference":  interference,
-	"meshes-50":          func() (taken, error) { return meshes(50) },
-	"heartbeats-1k":      func() (taken, error) { return heartbeats(1000) },
-	"heartbeats-10k":     func() (taken, error) { return heartbeats(10_000) },
-	"page-first-paint":   func() (taken, error) { return looking(firstPaint) },
-	"page-update":        func() (taken, error) { return looking(pageUpdate) },
-	"services-1000":      func() (taken, error) { return servicesAtSize(1000) },
+var workloads = map[string]func() (workloadResult, error){
+	"decline-10k-1k":     func() (workloadResult, error) { return decline(sim.Decline{Agents: 10_000, Frameworks: 1000}) },
+	"decline-20k-2k":     func() (workloadResult, error) { return decline(sim.Decline{Agents: 20_000, Frameworks: 2000}) },
+	"decline-50k-6k":     func() (workloadResult, error) { return decline(sim.Decline{Agents: 50_000, Frameworks: 6000}) },
+	"freed-to-offer-10k": func() (workloadResult, error) { return freed(sim.Decline{Agents: 10_000, Frameworks: 1000}, 1000) },
+	"quota-3000-cycle": func() (workloadResult, error) {
+		return quotas(func(r sim.QuotaReport) time.Duration { return r.FullCycle })
+	},
+	"quota-3000-add": func() (workloadResult, error) {
+		return quotas(func(r sim.QuotaReport) time.Duration { return r.AddFrameworks })
+	},
+	"multiframework":    multiFramework,
+	"reregister-40k":    failover,
+	"register-10k":      admission,
+	"state-40k":         state,
+	"read-interference": interference,
+	"meshes-50":         func() (workloadResult, error) { return meshes(50) },
+	"heartbeats-1k":     func() (workloadResult, error) { return heartbeats(1000) },
+	"heartbeats-10k":    func() (workloadResult, error) { return heartbeats(10_000) },
+	"page-first-paint":  func() (workloadResult, error) { return openLargeCluster(firstPaint) },
+	"page-update":       func() (workloadResult, error) { return openLargeCluster(pageUpdate) },
+	"services-1000":     func() (workloadResult, error) { return servicesAtSize(1000) },
 }
 
 // parallel lists the workloads that involve more than the core and may use all CPUs.
@@ -56,12 +60,12 @@ var parallel = []string{"register-10k", "read-interference", "heartbeats-1k", "h
 
 // decline measures the allocation cycle after each round of declines, and then a round in which declined resources are
 // reoffered immediately.
-func decline(w sim.Decline) (taken, error) {
+func decline(w sim.Decline) (workloadResult, error) {
 	report, err := w.Run()
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
-	var out taken
+	var out workloadResult
 	declines := figure{Name: "all declines"}
 	for _, r := range report.Rounds {
 		out.Samples = append(out.Samples, r.Cycle.Seconds()*1e3)
@@ -69,15 +73,15 @@ func decline(w sim.Decline) (taken, error) {
 	}
 	out.Peak, err = peakMemory() // read now to exclude the extra round below
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	again, err := w.Start()
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
-	whole, err := again.DeclineAtOnce()
+	whole, err := again.DeclineAll()
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	out.Also = []figure{
 		{"adding frameworks", []float64{report.AddFrameworks.Seconds() * 1e3}},
@@ -89,51 +93,51 @@ func decline(w sim.Decline) (taken, error) {
 }
 
 // quotas measures one part of the workload in which 3,000 roles have quotas.
-func quotas(part func(sim.QuotaReport) time.Duration) (taken, error) {
+func quotas(part func(sim.QuotaReport) time.Duration) (workloadResult, error) {
 	r, err := sim.Quota{Small: 2500, Large: 500}.Run()
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	ms := func(d time.Duration) []float64 { return []float64{d.Seconds() * 1e3} }
 	peak, err := peakMemory()
-	return taken{Samples: ms(part(r)), Peak: peak, Also: []figure{
+	return workloadResult{Samples: ms(part(r)), Peak: peak, Also: []figure{
 		{"adding frameworks", ms(r.AddFrameworks)}, {"setting quotas", ms(r.SetQuotas)},
 		{"cycle that satisfies all quotas:", ms(r.FullCycle)}, {"cycle with nothing to allocate:", ms(r.EmptyCycle)},
 	}}, err
 }
 
 // multiFramework measures placements per second until all tasks run.
-func multiFramework() (taken, error) {
+func multiFramework() (workloadResult, error) {
 	r, err := sim.MultiFramework{}.Run()
 	if err == nil && r.Tasks < r.Wanted {
 		err = fmt.Errorf("only %d of %d tasks are running", r.Tasks, r.Wanted)
 	}
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	peak, err := peakMemory()
-	return taken{Samples: []float64{float64(r.Tasks) / r.Total.Seconds()}, Peak: peak, Also: []figure{
+	return workloadResult{Samples: []float64{float64(r.Tasks) / r.Total.Seconds()}, Peak: peak, Also: []figure{
 		{"total:", []float64{r.Total.Seconds() * 1e3}}, {"allocation only:", []float64{r.Allocating.Seconds() * 1e3}},
 	}}, err
 }
 
 // freed measures the time from freeing resources to their next offer, after a few rounds of declines.
-func freed(w sim.Decline, events int) (taken, error) {
+func freed(w sim.Decline, events int) (workloadResult, error) {
 	r, err := w.Start()
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	for range 3 {
 		r.Decline()
 		if _, err := r.Cycle(); err != nil {
-			return taken{}, err
+			return workloadResult{}, err
 		}
 	}
-	var out taken
+	var out workloadResult
 	for i := range events {
 		d, err := r.FreeOne(i)
 		if err != nil {
-			return taken{}, err
+			return workloadResult{}, err
 		}
 		out.Samples = append(out.Samples, d.Seconds()*1e3)
 	}
@@ -174,10 +178,10 @@ func workload(name string, runs int) func(context.Context, *machine) (outcome, e
 	}
 }
 
-func startWorkload(ctx context.Context, name string) (taken, error) {
+func startWorkload(ctx context.Context, name string) (workloadResult, error) {
 	self, err := os.Executable()
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	var out, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, self, "-workload", name)
@@ -186,11 +190,11 @@ func startWorkload(ctx context.Context, name string) (taken, error) {
 	}
 	cmd.Stdout, cmd.Stderr = &out, &stderr
 	if err := cmd.Run(); err != nil {
-		return taken{}, fmt.Errorf("workload %s: %w: %s", name, err, strings.TrimSpace(stderr.String()))
+		return workloadResult{}, fmt.Errorf("workload %s: %w: %s", name, err, strings.TrimSpace(stderr.String()))
 	}
-	var t taken
+	var t workloadResult
 	if err := json.Unmarshal(out.Bytes(), &t); err != nil {
-		return taken{}, fmt.Errorf("workload %s: %w", name, err)
+		return workloadResult{}, fmt.Errorf("workload %s: %w", name, err)
 	}
 	return t, nil
 }

@@ -57,7 +57,7 @@ type fleetRun struct {
 // row returns a row that reports the median of the series.
 func (s fleetSeries) row(name, unit string, goal float64) row {
 	return row{
-		name: "fleet/" + name, unit: unit, goal: goal, better: lower, root: true, patience: time.Hour,
+		name: "fleet/" + name, unit: unit, goal: goal, better: lower, root: true, timeout: time.Hour,
 		series:  []fleetSeries{s},
 		measure: func(ctx context.Context, m *machine) (outcome, error) { return s.measure(ctx, m, false) },
 	}

@@ -26,8 +26,8 @@ type framework struct {
 	changed    chan struct{} // closed at the next event
 	subscribed int
 	offers     map[string]offered
-	tasks      map[string]told // latest status of each task
-	err        error           // why the stream closed
+	tasks      map[string]taskStatus // latest status of each task
+	err        error                 // why the stream closed
 }
 
 type offered struct {
@@ -35,12 +35,12 @@ type offered struct {
 	at time.Time
 }
 
-type told struct {
+type taskStatus struct {
 	*mesos.TaskStatus
 	at time.Time
 }
 
-const frameworkPatience = time.Minute
+const frameworkTimeout = time.Minute
 
 // subscribe connects a new framework with the given extra capabilities. The caller must close it.
 func subscribe(ctx context.Context, address string, can ...mesos.FrameworkInfo_Capability_Type) (*framework, error) {
@@ -65,7 +65,7 @@ func subscribeBy(ctx context.Context, c *client.Client, can ...mesos.FrameworkIn
 		return nil, fmt.Errorf("subscribe: %w", err)
 	}
 	f := &framework{session: session, client: c, cancel: cancel, ended: make(chan struct{}),
-		changed: make(chan struct{}), offers: map[string]offered{}, tasks: map[string]told{}}
+		changed: make(chan struct{}), offers: map[string]offered{}, tasks: map[string]taskStatus{}}
 	go f.listen(ctx)
 	if err := f.await(ctx, "SUBSCRIBED", func() bool { return f.subscribed > 0 }); err != nil {
 		return nil, errors.Join(err, f.close())
@@ -108,13 +108,13 @@ func (f *framework) note(e *scheduler.Event, now time.Time) {
 		delete(f.offers, e.GetRescind().GetOfferId().GetValue())
 	case scheduler.Event_UPDATE:
 		s := e.GetUpdate().GetStatus()
-		f.tasks[s.GetTaskId().GetValue()] = told{s, now}
+		f.tasks[s.GetTaskId().GetValue()] = taskStatus{s, now}
 	}
 }
 
 // await waits until ok returns true. It calls ok with the lock held after every event.
 func (f *framework) await(ctx context.Context, what string, ok func() bool) error {
-	timer := time.NewTimer(frameworkPatience)
+	timer := time.NewTimer(frameworkTimeout)
 	defer timer.Stop()
 	for {
 		f.mu.Lock()
@@ -131,7 +131,7 @@ func (f *framework) await(ctx context.Context, what string, ok func() bool) erro
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-timer.C:
-			return fmt.Errorf("timed out after %v waiting for %s", frameworkPatience, what)
+			return fmt.Errorf("timed out after %v waiting for %s", frameworkTimeout, what)
 		}
 	}
 }
@@ -176,18 +176,18 @@ func cpusOf(o *mesos.Offer, revocable bool) float64 {
 
 // tasks describes n identical tasks to launch in one call.
 type tasks struct {
-	prefix string // prefix of the task IDs
-	n      int
-	argv   []string
-	host   string  // agent to run on [any]
-	cpus   float64 // CPUs per task [0.1]
-	lent   bool    // use revocable resources
+	prefix    string // prefix of the task IDs
+	n         int
+	argv      []string
+	host      string  // agent to run on [any]
+	cpus      float64 // CPUs per task [0.1]
+	revocable bool    // use revocable resources
 }
 
 // launch starts tasks and returns their IDs and the launch time.
 func (f *framework) launch(ctx context.Context, t tasks) ([]string, time.Time, error) {
 	cpus := cmp.Or(t.cpus, 0.1)
-	offers, err := f.take(ctx, t.host, float64(t.n)*cpus, t.lent)
+	offers, err := f.take(ctx, t.host, float64(t.n)*cpus, t.revocable)
 	if err != nil {
 		return nil, time.Time{}, err
 	}
@@ -200,7 +200,7 @@ func (f *framework) launch(ctx context.Context, t tasks) ([]string, time.Time, e
 		return &mesos.Resource{Name: &name, Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: &v}, AllocationInfo: o.GetAllocationInfo()}
 	}
 	share := scalar("cpus", cpus)
-	if t.lent {
+	if t.revocable {
 		share.Revocable = &mesos.Resource_RevocableInfo{}
 	}
 	var ids []string
@@ -272,8 +272,8 @@ func (f *framework) kill(ctx context.Context, ids ...string) error {
 	return err
 }
 
-// unbroken returns an error if the stream has closed or was reopened.
-func (f *framework) unbroken() error {
+// checkStreamIntact returns an error if the stream has closed or was reopened.
+func (f *framework) checkStreamIntact() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.err != nil {
@@ -287,7 +287,7 @@ func (f *framework) unbroken() error {
 
 // close tears down the framework and its tasks.
 func (f *framework) close() error {
-	ctx, cancel := context.WithTimeout(context.Background(), frameworkPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), frameworkTimeout)
 	defer cancel()
 	err := f.session.Teardown(ctx)
 	f.abandon()

@@ -30,7 +30,7 @@ func (b benchmark) measure(ctx context.Context, m *machine) (outcome, error) {
 		patterns = append(patterns, "^"+regexp.QuoteMeta(part)+"$")
 	}
 	// Let the benchmark finish after an interrupt, because it cleans up only at the end.
-	whole, cancel := context.WithTimeout(context.WithoutCancel(ctx), rowPatience)
+	whole, cancel := context.WithTimeout(context.WithoutCancel(ctx), rowTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(whole, "go", "test", "-run", "^$", "-bench", strings.Join(patterns, "/"), "-benchtime", cmp.Or(b.time, "1s"),
 		"-count", strconv.Itoa(b.count), b.dir)
@@ -50,15 +50,15 @@ func (b benchmark) measure(ctx context.Context, m *machine) (outcome, error) {
 	if err != nil {
 		return outcome{}, fmt.Errorf("%s: %w:\n%s", b.name, err, strings.TrimSpace(out.String()))
 	}
-	samples, err := b.figures(out.String())
+	samples, err := b.parseResults(out.String())
 	if err != nil {
 		return outcome{}, err
 	}
 	return outcome{samples: samples}, nil
 }
 
-// figures parses the output of `go test -bench`.
-func (b benchmark) figures(text string) ([]float64, error) {
+// parseResults parses the output of `go test -bench`.
+func (b benchmark) parseResults(text string) ([]float64, error) {
 	named := regexp.MustCompile("^" + regexp.QuoteMeta(b.name) + `(-\d+)?$`) // the suffix is GOMAXPROCS, omitted if 1
 	var out []float64
 	for line := range strings.Lines(text) {

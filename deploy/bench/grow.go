@@ -19,11 +19,11 @@ func growthName(w sim.Growth) string {
 }
 
 // growthWorkloads returns the workloads of the scaling rows by name.
-func growthWorkloads() map[string]func() (taken, error) {
-	out := map[string]func() (taken, error){}
+func growthWorkloads() map[string]func() (workloadResult, error) {
+	out := map[string]func() (workloadResult, error){}
 	for _, w := range growth {
-		out["events: "+growthName(w)] = func() (taken, error) { return growthEvents(w) }
-		out["cycle: "+growthName(w)] = func() (taken, error) {
+		out["events: "+growthName(w)] = func() (workloadResult, error) { return growthEvents(w) }
+		out["cycle: "+growthName(w)] = func() (workloadResult, error) {
 			return growthCycle(sim.Decline{Agents: w.Agents, Frameworks: w.Frameworks})
 		}
 	}
@@ -31,12 +31,12 @@ func growthWorkloads() map[string]func() (taken, error) {
 }
 
 // growthEvents measures the time in µs, the allocations and the allocated bytes of each kind of event.
-func growthEvents(w sim.Growth) (taken, error) {
+func growthEvents(w sim.Growth) (workloadResult, error) {
 	report, err := w.Run()
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
-	out := taken{Samples: []float64{float64(report.Memory) / 1e6}}
+	out := workloadResult{Samples: []float64{float64(report.Memory) / 1e6}}
 	for _, e := range report.Events {
 		took := make([]float64, len(e.Took))
 		for i, d := range e.Took {
@@ -49,7 +49,7 @@ func growthEvents(w sim.Growth) (taken, error) {
 }
 
 // growthCycle measures an allocation cycle over all agents, in µs per agent.
-func growthCycle(w sim.Decline) (taken, error) {
+func growthCycle(w sim.Decline) (workloadResult, error) {
 	out, err := decline(w)
 	for i := range out.Samples {
 		out.Samples[i] *= 1e3 / float64(w.Agents)

@@ -25,12 +25,12 @@ const (
 
 // heartbeats measures the CPU usage of a leader with the given number of idle agents, in percent of a core. The agents
 // run in a separate process.
-func heartbeats(agents int) (taken, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), rowPatience)
+func heartbeats(agents int) (workloadResult, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), rowTimeout)
 	defer cancel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	leading, led := make(chan struct{}), error(nil)
 	go func() {
@@ -40,38 +40,38 @@ func heartbeats(agents int) (taken, error) {
 	defer func() { cancel(); <-leading }()
 	far, err := startAgents(ctx, agents, l.Addr().String())
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
-	used, err := far.during(ctx, heartbeatsFor)
+	used, err := far.measureIdleCPU(ctx, heartbeatsFor)
 	if err != nil {
-		return taken{}, errors.Join(err, far.cmd.Wait())
+		return workloadResult{}, errors.Join(err, far.cmd.Wait())
 	}
 	resident, err := statusMB("/proc/self/status", "VmRSS")
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	report, err := far.end()
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	select {
 	case <-leading:
-		return taken{}, fmt.Errorf("the leader stopped: %w", led)
+		return workloadResult{}, fmt.Errorf("the leader stopped: %w", led)
 	default:
 	}
-	return heartbeatsTaken(agents, used, resident, report)
+	return heartbeatsResult(agents, used, resident, report)
 }
 
-func heartbeatsTaken(agents int, used time.Duration, resident float64, r sim.HeartbeatReport) (taken, error) {
+func heartbeatsResult(agents int, used time.Duration, resident float64, r sim.HeartbeatReport) (workloadResult, error) {
 	if r.Broken > 0 || len(r.Answered) < agents {
-		return taken{}, fmt.Errorf("%d links broke; %d heartbeats of %d agents got a response within %v", r.Broken, len(r.Answered), agents, heartbeatsFor)
+		return workloadResult{}, fmt.Errorf("%d links broke; %d heartbeats of %d agents got a response within %v", r.Broken, len(r.Answered), agents, heartbeatsFor)
 	}
 	late := make([]float64, len(r.Answered))
 	for i, d := range r.Answered {
 		late[i] = d.Seconds() * 1e3
 	}
 	peak, err := peakMemory()
-	return taken{
+	return workloadResult{
 		Samples: []float64{100 * used.Seconds() / heartbeatsFor.Seconds()}, Peak: peak,
 		Also: []figure{
 			{"heartbeat response latency: median", []float64{median(late)}}, {"99th percentile", []float64{quantile(late, 0.99)}},
@@ -84,13 +84,13 @@ func heartbeatsTaken(agents int, used time.Duration, resident float64, r sim.Hea
 // attend runs the agents' process. It prints a line when all agents are registered, and its report when standard input
 // closes.
 func attend(agents int) error {
-	ctx, cancel := context.WithTimeout(context.Background(), rowPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), rowTimeout)
 	defer cancel()
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		cancel()
 	}()
-	report, err := sim.Heartbeats{Agents: agents}.Attend(ctx, os.Getenv(leaderAt), func() { fmt.Println("ready") })
+	report, err := sim.Heartbeats{Agents: agents}.RunAgents(ctx, os.Getenv(leaderAt), func() { fmt.Println("ready") })
 	if err != nil {
 		return err
 	}
@@ -123,9 +123,9 @@ func startAgents(ctx context.Context, agents int, leader string) (*farAgents, er
 	return f, f.cmd.Start()
 }
 
-// during waits until all agents are registered and idle, and returns the CPU time that this process uses over the next
-// d.
-func (f *farAgents) during(ctx context.Context, d time.Duration) (time.Duration, error) {
+// measureIdleCPU waits until all agents are registered and idle, and returns the CPU time that this process uses over
+// the next d.
+func (f *farAgents) measureIdleCPU(ctx context.Context, d time.Duration) (time.Duration, error) {
 	if _, err := f.out.ReadString('\n'); err != nil {
 		return 0, fmt.Errorf("the agents' process: %w", err)
 	}

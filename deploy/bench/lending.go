@@ -42,43 +42,43 @@ func p99Ratio(ctx context.Context, m *machine) (o outcome, err error) {
 	managed := cluster.Config{Resources: has(cpus), Args: []string{"--oversubscription", "on", "--oversubscription-estimator", "share",
 		"--oversubscription-step", "1s", "--oversubscription-horizon", "10s", "--oversubscription-warm", "2s",
 		"--oversubscribed-resources-interval", "1s", "--oversubscription-system-cpus", "0"}}
-	lent, err := m.beside(ctx, managed, true)
+	revocable, err := m.measureColocated(ctx, managed, true)
 	if err != nil {
 		return o, err
 	}
 	// For comparison, a node that advertises twice its CPUs runs the same batch as non-revocable tasks.
-	blind, err := m.beside(ctx, cluster.Config{Resources: has(2 * cpus)}, false)
+	blind, err := m.measureColocated(ctx, cluster.Config{Resources: has(2 * cpus)}, false)
 	if err != nil {
 		return o, err
 	}
-	o.samples = lent.ratios
+	o.samples = revocable.ratios
 	o.notes = append([]string{
 		fmt.Sprintf(
 			"p99 without batch tasks %s, with revocable ones %s; with the same tasks as non-revocable %s against a baseline of %s: %s×",
-			quantity(median(lent.alone), "ms"), quantity(median(lent.beside), "ms"), quantity(median(blind.beside), "ms"), quantity(median(blind.alone), "ms"), number(median(blind.ratios))),
+			quantity(median(revocable.baseline), "ms"), quantity(median(revocable.colocated), "ms"), quantity(median(blind.colocated), "ms"), quantity(median(blind.baseline), "ms"), number(median(blind.ratios))),
 		fmt.Sprintf(
 			"CPU utilization by tasks: %s without batch tasks, %s with revocable ones, %s with non-revocable ones",
-			quantity(100*median(lent.useAlone), "%"), quantity(100*median(lent.use), "%"), quantity(100*median(blind.use), "%")),
-	}, lent.reactions...)
+			quantity(100*median(revocable.useBaseline), "%"), quantity(100*median(revocable.use), "%"), quantity(100*median(blind.use), "%")),
+	}, revocable.reactions...)
 	return o, nil
 }
 
 // neighbours holds a server's measurements with and without batch tasks.
 type neighbours struct {
-	alone, beside, ratios []float64 // p99 in ms without and with batch tasks, and the ratio of each pair
-	useAlone, use         []float64 // share of all CPUs used by tasks, without and with batch tasks
-	reactions             []string
+	baseline, colocated, ratios []float64 // p99 in ms without and with batch tasks, and the ratio of each pair
+	useBaseline, use            []float64 // share of all CPUs used by tasks, without and with batch tasks
+	reactions                   []string
 }
 
-func (m *machine) beside(ctx context.Context, cfg cluster.Config, lent bool) (n neighbours, err error) {
+func (m *machine) measureColocated(ctx context.Context, cfg cluster.Config, revocable bool) (n neighbours, err error) {
 	err = withClusterOf(ctx, m, cfg, func(c *cluster.Cluster) error {
 		d := c.Daemons[0]
-		return withFramework(ctx, d, func(owner *framework) error { return n.measure(ctx, d, owner, lent) })
+		return withFramework(ctx, d, func(owner *framework) error { return n.measure(ctx, d, owner, revocable) })
 	})
 	return n, err
 }
 
-func (n *neighbours) measure(ctx context.Context, d *cluster.Daemon, owner *framework, lent bool) (err error) {
+func (n *neighbours) measure(ctx context.Context, d *cluster.Daemon, owner *framework, revocable bool) (err error) {
 	cpus := float64(runtime.NumCPU())
 	server, _, err := owner.launch(ctx, tasks{prefix: "server", n: 1, cpus: .8 * cpus, argv: []string{"/bin/sh", "-c", nginx(d.IP)}})
 	if err != nil {
@@ -87,7 +87,7 @@ func (n *neighbours) measure(ctx context.Context, d *cluster.Daemon, owner *fram
 	if _, err := owner.reach(ctx, mesos.TaskState_TASK_RUNNING, server...); err != nil {
 		return err
 	}
-	restore, err := cluster.Outweigh("muster")
+	restore, err := cluster.PrioritizeCPU("muster")
 	if err != nil {
 		return err
 	}
@@ -103,8 +103,8 @@ func (n *neighbours) measure(ctx context.Context, d *cluster.Daemon, owner *fram
 		if err != nil {
 			return err
 		}
-		n.alone, n.useAlone = append(n.alone, alone.p99), append(n.useAlone, alone.use)
-		ids, _, err := batch.launch(ctx, tasks{prefix: fmt.Sprintf("batch%d", i), n: 1, cpus: .3 * cpus, lent: lent, argv: []string{"/bin/sh", "-c", loops}})
+		n.baseline, n.useBaseline = append(n.baseline, alone.p99), append(n.useBaseline, alone.use)
+		ids, _, err := batch.launch(ctx, tasks{prefix: fmt.Sprintf("batch%d", i), n: 1, cpus: .3 * cpus, revocable: revocable, argv: []string{"/bin/sh", "-c", loops}})
 		if err != nil {
 			return err
 		}
@@ -116,8 +116,8 @@ func (n *neighbours) measure(ctx context.Context, d *cluster.Daemon, owner *fram
 		if err != nil {
 			return err
 		}
-		n.beside, n.use, n.ratios = append(n.beside, beside.p99), append(n.use, beside.use), append(n.ratios, beside.p99/alone.p99)
-		if err := n.corrected(ctx, d, began); err != nil {
+		n.colocated, n.use, n.ratios = append(n.colocated, beside.p99), append(n.use, beside.use), append(n.ratios, beside.p99/alone.p99)
+		if err := n.recordCorrections(ctx, d, began); err != nil {
 			return err
 		}
 		if err := batch.kill(ctx, ids...); err != nil {
@@ -127,8 +127,8 @@ func (n *neighbours) measure(ctx context.Context, d *cluster.Daemon, owner *fram
 	return nil
 }
 
-// corrected records the QoS corrections applied to revocable tasks since began, with their times.
-func (n *neighbours) corrected(ctx context.Context, d *cluster.Daemon, began time.Time) error {
+// recordCorrections records the QoS corrections applied to revocable tasks since began, with their times.
+func (n *neighbours) recordCorrections(ctx context.Context, d *cluster.Daemon, began time.Time) error {
 	var v struct {
 		Corrections []struct {
 			Time   time.Time
@@ -162,18 +162,18 @@ var percentile99 = regexp.MustCompile(`(?m)^\s*99%\s+([\d.]+)(us|ms|s)$`)
 // quietLoad measures the server without batch tasks, retrying until background load is low enough.
 func quietLoad(ctx context.Context, d *cluster.Daemon) (w window, err error) {
 	for range p99Tries {
-		if w, err = load(ctx, d, 1); err != nil || w.strangers <= quiet {
+		if w, err = load(ctx, d, 1); err != nil || w.backgroundLoad <= quiet {
 			return w, err
 		}
 	}
-	return w, cannot("none of %d windows of %s was free of background load: other processes used %s of the server's CPU", p99Tries, p99Window, quantity(100*w.strangers, "%"))
+	return w, cannot("none of %d windows of %s was free of background load: other processes used %s of the server's CPU", p99Tries, p99Window, quantity(100*w.backgroundLoad, "%"))
 }
 
 // window holds the measurements of one wrk run.
 type window struct {
-	p99       float64 // ms
-	use       float64 // share of all CPUs used by tasks
-	strangers float64 // share of the first CPU used by other processes; valid only while the server is the only task
+	p99            float64 // ms
+	use            float64 // share of all CPUs used by tasks
+	backgroundLoad float64 // share of the first CPU used by other processes; valid only while the server is the only task
 }
 
 // load runs wrk against the server with 16 clients and a mean think time of 2.5 ms. count is the number of running
@@ -211,7 +211,7 @@ func load(ctx context.Context, d *cluster.Daemon, count int) (w window, err erro
 	}
 	took, used := time.Since(begin).Seconds(), (tasksAfter - tasks).Seconds()
 	w.use = used / took / float64(runtime.NumCPU())
-	w.strangers = max(0, (allAfter-all).Seconds()-used) / took
+	w.backgroundLoad = max(0, (allAfter-all).Seconds()-used) / took
 	w.p99, err = slowest(string(out))
 	return w, err
 }
@@ -250,7 +250,7 @@ func slowest(text string) (float64, error) {
 // allAccounted sums the CPU time of tasks.
 func allAccounted(pids map[string]int) (sum time.Duration, err error) {
 	for _, pid := range pids {
-		used, err := accounted(pid)
+		used, err := cgroupCPUTime(pid)
 		if err != nil {
 			return 0, err
 		}

@@ -145,8 +145,8 @@ func measureOne(ctx context.Context, m *machine, r row) result {
 	if r.root && os.Geteuid() != 0 {
 		return result{row: r, err: cannot("needs root, for containers or eBPF")}
 	}
-	patience := cmp.Or(r.patience, rowPatience)
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("timed out after %v", patience))
+	timeout := cmp.Or(r.timeout, rowTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("timed out after %v", timeout))
 	defer cancel()
 	o, err := r.measure(ctx, m)
 	if err == nil && len(o.samples) == 0 {
@@ -160,12 +160,12 @@ func measureOne(ctx context.Context, m *machine, r row) result {
 		value = extreme(o.samples, r.better)
 	}
 	low, high := bounds(o.samples)
-	return result{row: r.here(o.reference), value: value, low: low, high: high, runs: len(o.samples), notes: o.notes,
+	return result{row: r.withLocalReference(o.reference), value: value, low: low, high: high, runs: len(o.samples), notes: o.notes,
 		missed: o.missed}
 }
 
-// rowPatience is the default timeout for a row. It allows for a busy machine.
-const rowPatience = 10 * time.Minute
+// rowTimeout is the default timeout for a row. It allows for a busy machine.
+const rowTimeout = 10 * time.Minute
 
 // errCannot marks rows that this machine, or this user, cannot measure.
 var errCannot = errors.New("cannot be measured here")

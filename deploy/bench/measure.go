@@ -44,7 +44,7 @@ func cpuAccuracy(ctx context.Context, m *machine) (o outcome, err error) {
 		}
 		var total float64
 		for _, t := range u.Tasks {
-			kernel, err := accounted(t.PID)
+			kernel, err := cgroupCPUTime(t.PID)
 			if err != nil {
 				return err
 			}
@@ -62,15 +62,15 @@ func cpuAccuracy(ctx context.Context, m *machine) (o outcome, err error) {
 func allSleep(pids map[string]int) bool {
 	for _, pid := range pids {
 		dir, _, err := cgroup(pid)
-		if err != nil || !holds(dir, "sleep") {
+		if err != nil || !cgroupRuns(dir, "sleep") {
 			return false
 		}
 	}
 	return true
 }
 
-// holds reports whether a program runs in a cgroup.
-func holds(dir, program string) bool {
+// cgroupRuns reports whether a program runs in a cgroup.
+func cgroupRuns(dir, program string) bool {
 	pids, err := os.ReadFile(filepath.Join(dir, "cgroup.procs"))
 	if err != nil {
 		return false
@@ -102,8 +102,8 @@ func readAfter(ctx context.Context, d *cluster.Daemon, after time.Time, count in
 	return u, err
 }
 
-// accounted returns the CPU time of a process's cgroup, as accounted by the kernel.
-func accounted(pid int) (time.Duration, error) {
+// cgroupCPUTime returns the CPU time of a process's cgroup, as accounted by the kernel.
+func cgroupCPUTime(pid int) (time.Duration, error) {
 	dir, unified, err := cgroup(pid)
 	if err != nil {
 		return 0, err

@@ -12,16 +12,16 @@ import (
 
 // meshes runs the meshes of many nodes in one process. It measures the seconds until every node knows all others, and
 // the cost per node.
-func meshes(nodes int) (taken, error) {
+func meshes(nodes int) (workloadResult, error) {
 	if err := manyFiles(); err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	dir, err := os.MkdirTemp("", "muster-bench-")
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	defer os.RemoveAll(dir)
-	ctx, cancel := context.WithTimeout(context.Background(), rowPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), rowTimeout)
 	defer cancel()
 	var used []time.Duration
 	var resident float64
@@ -39,10 +39,10 @@ func meshes(nodes int) (taken, error) {
 		err = failed
 	}
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	n, minutes := float64(nodes), report.Took.Minutes()
-	out := taken{Samples: []float64{report.All.Seconds()}, Also: []figure{
+	out := workloadResult{Samples: []float64{report.All.Seconds()}, Also: []figure{
 		{"the same, counted from the last node's start:", []float64{report.Last.Seconds() * 1e3}},
 		{"a changed node record reaches all nodes after", []float64{report.Spread.Seconds() * 1e3}},
 		{fmt.Sprintf("(RSS of %s MB per node) CPU time per node and second:", number(resident/n)), []float64{(used[1] - used[0]).Seconds() * 1e3 / report.Took.Seconds() / n}},

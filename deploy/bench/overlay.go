@@ -17,7 +17,7 @@ import (
 // virtual time is available only in tests.
 func overlay(nodes int) func(context.Context, *machine) (outcome, error) {
 	return func(ctx context.Context, _ *machine) (o outcome, err error) {
-		ctx, cancel := context.WithTimeout(ctx, rowPatience)
+		ctx, cancel := context.WithTimeout(ctx, rowTimeout)
 		defer cancel()
 		within := "/dev/shm" // every node saves its peers each 2 s of virtual time, which is very often in real time
 		if _, err := os.Stat(within); err != nil {

@@ -26,8 +26,8 @@ const painted = `new MutationObserver((_, o) => {
 	requestAnimationFrame(() => setTimeout(() => { window.painted = performance.now() }));
 }).observe(document, { childList: true, subtree: true })`
 
-// looking opens a browser on a cluster of 10,000 agents and 100,000 tasks, of which 100 change each second.
-func looking(do func(b *browser.Browser, address string) (taken, error)) (out taken, err error) {
+// openLargeCluster opens a browser on a cluster of 10,000 agents and 100,000 tasks, of which 100 change each second.
+func openLargeCluster(do func(b *browser.Browser, address string) (workloadResult, error)) (out workloadResult, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -54,7 +54,7 @@ func looking(do func(b *browser.Browser, address string) (taken, error)) (out ta
 
 // firstPaint measures the time in ms from navigation until a view shows cluster data. Nothing is cached from the
 // previous load.
-func firstPaint(b *browser.Browser, address string) (out taken, err error) {
+func firstPaint(b *browser.Browser, address string) (out workloadResult, err error) {
 	if err := b.DevTools("Page.addScriptToEvaluateOnNewDocument", map[string]any{"source": painted}, nil); err != nil {
 		return out, err
 	}
@@ -77,7 +77,7 @@ const largestPoll = `return Math.max(...performance.getEntriesByType("resource")
 	.filter(r => r.initiatorType === "fetch").map(r => r.transferSize))`
 
 // pageUpdate measures how many ms the page's thread is busy per second of updates.
-func pageUpdate(b *browser.Browser, address string) (out taken, err error) {
+func pageUpdate(b *browser.Browser, address string) (out workloadResult, err error) {
 	for _, view := range pageViews {
 		if err := errors.Join(b.Open("about:blank"), b.Open(address+"#/"+view), b.DevTools("Performance.enable", map[string]any{}, nil), b.Sees("node-")); err != nil {
 			return out, err

@@ -23,7 +23,7 @@ func rigRows() []row {
 	var run rigRun
 	newRow := func(name, measurement, unit string, goal float64, notes ...string) row {
 		return row{
-			name: "rig/" + name, unit: unit, goal: goal, better: lower, root: true, patience: 30 * time.Minute,
+			name: "rig/" + name, unit: unit, goal: goal, better: lower, root: true, timeout: 30 * time.Minute,
 			measure: func(ctx context.Context, m *machine) (outcome, error) {
 				return run.outcome(ctx, m, measurement, notes)
 			},
@@ -51,7 +51,8 @@ type rigRun struct {
 	}
 }
 
-// outcome returns one measurement, with those that start with one of the prefixes as a note. The first call runs the rig.
+// outcome returns one measurement, with those that start with one of the prefixes as a note. The first call runs the
+// rig.
 func (r *rigRun) outcome(ctx context.Context, m *machine, name string, prefixes []string) (o outcome, err error) {
 	if !r.done {
 		r.done, r.err = true, r.run(ctx, m)

@@ -21,7 +21,7 @@ type row struct {
 	root      bool          // needs root, for containers or eBPF
 	noGoal    bool          // the value is only reported, and goal is 0
 	worst     bool          // report the worst sample instead of the median
-	patience  time.Duration // timeout [10m]
+	timeout   time.Duration // timeout [10m]
 	series    []fleetSeries // the fleet measurements that the row uses
 	measure   func(ctx context.Context, m *machine) (outcome, error)
 }
@@ -77,8 +77,9 @@ func (r result) ratio() float64 {
 	}
 }
 
-// here returns the row with a reference measured on this machine. Goals are ratios, so the goal scales with it.
-func (r row) here(measured float64) row {
+// withLocalReference returns the row with a reference measured on this machine. Goals are ratios, so the goal scales
+// with it.
+func (r row) withLocalReference(measured float64) row {
 	if measured > 0 {
 		r.goal = rounded(r.goal*measured/r.reference.value, 3)
 		r.reference = reference{r.reference.of + " here", rounded(measured, 3)}

@@ -56,7 +56,7 @@ func runRows() []row {
 	return []row{
 		{name: "run/accept-to-running", unit: "ms", goal: 25, better: lower, reference: reference{"Nomad exec", 564}, root: true, measure: acceptToRunning},
 		{name: "run/tasks-1000", unit: "tasks/s", goal: 90, better: higher, reference: reference{"Nomad raw_exec", 3.3}, root: true, measure: tasks1000},
-		{name: "run/stand-1000", unit: "%", goal: 10, better: lower, root: true, measure: stand1000},
+		{name: "run/stand-1000", unit: "%", goal: 10, better: lower, root: true, measure: idleTasks1000},
 		{name: "run/cpu-per-container", unit: "ms", goal: 14, better: lower, reference: reference{"runc", 33}, root: true, measure: cpuPerContainer},
 		{name: "run/memory-per-task", unit: "MB", goal: 0.3, better: lower, reference: reference{"Nomad", 27.7}, root: true, measure: memoryPerTask},
 		{name: "run/idle-private", unit: "MB", goal: 15, better: lower, worst: true, measure: idlePrivateMemory},
@@ -74,7 +74,7 @@ func surviveRows() []row {
 		{name: "survive/leader-killed-9-5", unit: "s", goal: 1, better: lower, measure: leaderKilled(9, 5)},
 		{name: "survive/leader-killed-25", unit: "s", goal: 1, better: lower, measure: leaderKilled(25, 3)},
 		{name: "survive/leader-killed-50", unit: "s", goal: 1, better: lower, measure: leaderKilled(50, 3)},
-		{name: "survive/far-sites", unit: "s", goal: 2.5, better: lower, root: true, patience: 30 * time.Minute, measure: farSites},
+		{name: "survive/far-sites", unit: "s", goal: 2.5, better: lower, root: true, timeout: 30 * time.Minute, measure: farSites},
 		{name: "survive/latency-jump", unit: "elections", goal: 1, better: lower, root: true, worst: true, measure: latencyJump},
 		{name: "survive/rolling-restart", unit: "s", goal: 2, better: lower, worst: true, measure: rollingRestart},
 		{name: "survive/voter-lost", unit: "s", goal: 4, better: lower, measure: voterLost},
@@ -107,7 +107,7 @@ func measureRows() []row {
 		{name: "measure/read-1000", unit: "ms", goal: 2, better: lower, root: true,
 			measure: benchmark{dir: "./telemetry/bpf", name: "BenchmarkCounters/1000", unit: "ns/op", scale: 1e-6, count: 5}.measure},
 		{name: "measure/p99-ratio", unit: "×", goal: 1.2, better: lower, reference: reference{"unmanaged", 3.4}, root: true, measure: p99Ratio},
-		{name: "measure/savings", unit: "share", goal: 0.76, better: higher, patience: 6 * time.Hour, measure: savings}, // months of traces
+		{name: "measure/savings", unit: "share", goal: 0.76, better: higher, timeout: 6 * time.Hour, measure: savings}, // months of traces
 	}
 }
 

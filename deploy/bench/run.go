@@ -96,7 +96,7 @@ func memoryPerTask(ctx context.Context, m *machine) (o outcome, err error) {
 		}
 		var shares []float64
 		for _, pid := range pids {
-			beside, err := beside(d, pid)
+			beside, err := helperPIDs(d, pid)
 			if err != nil {
 				return err
 			}
@@ -112,9 +112,9 @@ func memoryPerTask(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-// beside returns the PIDs of a task's helper processes. first is the task's process or its parent. The shim is found
-// through the container's lock file.
-func beside(d *cluster.Daemon, first int) ([]int, error) {
+// helperPIDs returns the PIDs of a task's helper processes. first is the task's process or its parent. The shim is
+// found through the container's lock file.
+func helperPIDs(d *cluster.Daemon, first int) ([]int, error) {
 	dir, _, err := cgroup(first)
 	if err != nil {
 		return nil, err
@@ -202,8 +202,8 @@ const (
 	idleWindow = 30 * time.Second
 )
 
-// idling measures an idle cluster once and caches the result for all rows.
-func (m *machine) idling(ctx context.Context) (*idleUse, error) {
+// measureIdle measures an idle cluster once and caches the result for all rows.
+func (m *machine) measureIdle(ctx context.Context) (*idleUse, error) {
 	if m.idle == nil {
 		u := &idleUse{}
 		u.err = withCluster(ctx, m, idleNodes, func(c *cluster.Cluster) error { return u.watch(ctx, c) })
@@ -249,7 +249,7 @@ func (u *idleUse) watch(ctx context.Context, c *cluster.Cluster) error {
 }
 
 func idleRSS(ctx context.Context, m *machine) (outcome, error) {
-	u, err := m.idling(ctx)
+	u, err := m.measureIdle(ctx)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -258,7 +258,7 @@ func idleRSS(ctx context.Context, m *machine) (outcome, error) {
 
 // idlePrivateMemory excludes the pages of the binary, which the kernel can share and evict.
 func idlePrivateMemory(ctx context.Context, m *machine) (outcome, error) {
-	u, err := m.idling(ctx)
+	u, err := m.measureIdle(ctx)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -267,7 +267,7 @@ func idlePrivateMemory(ctx context.Context, m *machine) (outcome, error) {
 }
 
 func idleCPU(ctx context.Context, m *machine) (outcome, error) {
-	u, err := m.idling(ctx)
+	u, err := m.measureIdle(ctx)
 	if err != nil {
 		return outcome{}, err
 	}

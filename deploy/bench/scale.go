@@ -10,58 +10,58 @@ import (
 )
 
 // failover measures how long 40,000 agents take to re-register with a new leader.
-func failover() (taken, error) {
+func failover() (workloadResult, error) {
 	w := sim.Failover{Agents: 40_000, Tasks: 10, Frameworks: 100}
 	took, err := w.Run()
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
-	out := taken{Samples: []float64{took.Seconds()}}
+	out := workloadResult{Samples: []float64{took.Seconds()}}
 	if out.Peak, err = peakMemory(); err != nil { // read now to exclude the extra run below
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	w.Ended = 100
 	if took, err = w.Run(); err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	out.Also = []figure{{"with 100 completed tasks per agent:", []float64{took.Seconds() * 1e3}}}
 	return out, nil
 }
 
 // admission measures the registration of 10,000 new agents, in agents per second.
-func admission() (taken, error) {
+func admission() (workloadResult, error) {
 	dir, err := os.MkdirTemp("", "muster-bench-")
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	defer os.RemoveAll(dir)
-	ctx, cancel := context.WithTimeout(context.Background(), rowPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), rowTimeout)
 	defer cancel()
 	const agents = 10_000
 	took, err := sim.Admission{Agents: agents, Dir: dir}.Run(ctx)
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	peak, err := peakMemory()
-	return taken{Samples: []float64{agents / took.Seconds()}, Peak: peak}, err
+	return workloadResult{Samples: []float64{agents / took.Seconds()}, Peak: peak}, err
 }
 
 // state measures reads of the full state of 40,000 agents with 10 tasks each. The row reports the slowest read, which
 // is the first in its format and encodes everything. Reads are spaced out so that the node does not throttle them.
-func state() (taken, error) {
+func state() (workloadResult, error) {
 	s, err := sim.State{Failover: sim.Failover{Agents: 40_000, Tasks: 10, Frameworks: 100}, Every: time.Second}.Start()
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	const times = 3
 	slowest := time.Duration(0)
-	var out taken
+	var out workloadResult
 	for _, r := range sim.Reads {
 		f := figure{Name: r.Name}
 		for i := range times {
 			took, size, err := s.Read(r)
 			if err != nil {
-				return taken{}, err
+				return workloadResult{}, err
 			}
 			if i == 0 {
 				f.Name = fmt.Sprintf("%s (%d MB)", r.Name, size/1e6)
@@ -80,12 +80,12 @@ func state() (taken, error) {
 
 // interference compares the p99 time to reoffer declined resources with and without a client that reads the state of
 // 10,000 agents in a loop.
-func interference() (taken, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), rowPatience)
+func interference() (workloadResult, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), rowTimeout)
 	defer cancel()
 	report, err := sim.Interference{Failover: sim.Failover{Agents: 10_000, Tasks: 10, Frameworks: 100}, For: 30 * time.Second}.Run(ctx)
 	if err != nil {
-		return taken{}, err
+		return workloadResult{}, err
 	}
 	// Take the median of the per-turn quantiles, because a garbage collection skews the one or two turns that it
 	// overlaps, with or without readers.
@@ -100,13 +100,13 @@ func interference() (taken, error) {
 		}
 		return median(each)
 	}
-	alone, read := usual(report.Alone, 0.99), usual(report.Read, 0.99)
+	alone, read := usual(report.Baseline, 0.99), usual(report.Read, 0.99)
 	peak, err := peakMemory()
-	return taken{
+	return workloadResult{
 		Samples: []float64{read / alone}, Peak: peak,
 		Also: []figure{
 			{"99th percentile without a reader", []float64{alone}}, {"with a reader", []float64{read}},
-			{"median without a reader", []float64{usual(report.Alone, 0.5)}}, {"median with a reader", []float64{usual(report.Read, 0.5)}},
+			{"median without a reader", []float64{usual(report.Baseline, 0.5)}}, {"median with a reader", []float64{usual(report.Read, 0.5)}},
 			{"a read", []float64{report.For.Seconds() * 1e3 / float64(max(report.Reads, 1))}},
 		},
 	}, err

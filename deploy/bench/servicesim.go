@@ -23,12 +23,12 @@ func serviceRows() []row {
 type sizes struct {
 	deploy, deployCPU float64 // time from the first call until all instances are healthy, and the CPU time used
 	again             float64 // time from a new leader's start until it knows all instances
-	rest              float64 // CPU time per idle second
-	kept              float64 // heap growth due to the services, after an idle period and a garbage collection
+	idleCPU           float64 // CPU time per idle second
+	heapGrowth        float64 // heap growth due to the services, after an idle period and a garbage collection
 }
 
 // servicesAtSize runs the given number of services, with ten instances each, on the same number of simulated agents.
-func servicesAtSize(services int) (out taken, err error) {
+func servicesAtSize(services int) (out workloadResult, err error) {
 	dir, err := os.MkdirTemp("", "muster-bench-services-")
 	if err != nil {
 		return out, err
@@ -41,29 +41,29 @@ func servicesAtSize(services int) (out taken, err error) {
 	defer r.Close()
 	var s sizes
 	before := keptMemory()
-	if s.deploy, s.deployCPU, err = costs(r.Deploy); err != nil {
+	if s.deploy, s.deployCPU, err = measureCost(r.Deploy); err != nil {
 		return out, err
 	}
-	window, rest, err := costs(func() error { time.Sleep(10 * time.Second); return nil })
+	window, rest, err := measureCost(func() error { time.Sleep(10 * time.Second); return nil })
 	if err != nil {
 		return out, err
 	}
-	s.rest = rest * 1e3 / window
-	s.kept = keptMemory() - before - float64(r.Own())/1e6
-	if s.again, _, err = costs(r.Lead); err != nil {
+	s.idleCPU = rest * 1e3 / window
+	s.heapGrowth = keptMemory() - before - float64(r.Own())/1e6
+	if s.again, _, err = measureCost(r.Lead); err != nil {
 		return out, err
 	}
-	out.Samples = []float64{s.kept}
+	out.Samples = []float64{s.heapGrowth}
 	out.Peak, err = peakMemory()
 	out.Also = []figure{
 		{"all healthy after", []float64{s.deploy}}, {"CPU time for that, including the agents:", []float64{s.deployCPU}}, {"a new leader knows all instances after", []float64{s.again}},
-		{"CPU time per idle second:", []float64{s.rest}},
+		{"CPU time per idle second:", []float64{s.idleCPU}},
 	}
 	return out, err
 }
 
-// costs returns the wall time and the CPU time of do, in ms.
-func costs(do func() error) (took, cpu float64, err error) {
+// measureCost returns the wall time and the CPU time of do, in ms.
+func measureCost(do func() error) (took, cpu float64, err error) {
 	before, err := ownCPU()
 	if err != nil {
 		return 0, 0, err

@@ -11,34 +11,34 @@ import (
 	"muster/deploy/e2e/cluster"
 )
 
-// stand1000 runs 1,000 idle tasks on one node and measures the daemon's CPU usage. The notes report the other costs:
-// starting the tasks, restarting the daemon and stopping the tasks.
-func stand1000(ctx context.Context, m *machine) (o outcome, err error) {
+// idleTasks1000 runs 1,000 idle tasks on one node and measures the daemon's CPU usage. The notes report the other
+// costs: starting the tasks, restarting the daemon and stopping the tasks.
+func idleTasks1000(ctx context.Context, m *machine) (o outcome, err error) {
 	const count = 1000
 	err = onFollower(ctx, m, func(c *cluster.Cluster, d *cluster.Daemon, f *framework) error {
 		before, err := rss(d)
 		if err != nil {
 			return err
 		}
-		ids, took, err := f.stand(ctx, d, count)
+		ids, took, err := f.launchIdle(ctx, d, count)
 		if err != nil {
 			return err
 		}
 		o.note("all tasks are running after %s", quantity(took.Seconds(), "s"))
-		if err := o.standing(ctx, m, d, count, before); err != nil {
+		if err := o.measureIdleTasks(ctx, m, d, count, before); err != nil {
 			return err
 		}
 		if took, err = restart(ctx, d, count); err != nil {
 			return err
 		}
 		o.note("after a SIGKILL, the daemon recovers all tasks in %s", quantity(took.Seconds(), "s"))
-		if err := f.still(ctx, c, ids); err != nil {
+		if err := f.checkStillRunning(ctx, c, ids); err != nil {
 			return err
 		}
-		if err := o.falling(ctx, d, f, ids); err != nil {
+		if err := o.measureKill(ctx, d, f, ids); err != nil {
 			return err
 		}
-		return f.unbroken()
+		return f.checkStreamIntact()
 	})
 	return o, err
 }
@@ -47,8 +47,8 @@ func (o *outcome) note(format string, args ...any) {
 	o.notes = append(o.notes, fmt.Sprintf(format, args...))
 }
 
-// standing measures the cost of idle tasks. before is the daemon's memory in MB before they started.
-func (o *outcome) standing(ctx context.Context, m *machine, d *cluster.Daemon, count int, before float64) error {
+// measureIdleTasks measures the cost of idle tasks. before is the daemon's memory in MB before they started.
+func (o *outcome) measureIdleTasks(ctx context.Context, m *machine, d *cluster.Daemon, count int, before float64) error {
 	pids, err := running(ctx, d, count)
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func (o *outcome) standing(ctx context.Context, m *machine, d *cluster.Daemon, c
 	if err != nil {
 		return err
 	}
-	private, err := besideAll(d, pids)
+	private, err := medianHelperMemory(d, pids)
 	if err != nil {
 		return err
 	}
@@ -75,8 +75,8 @@ func (o *outcome) standing(ctx context.Context, m *machine, d *cluster.Daemon, c
 	return nil
 }
 
-// falling kills the tasks and waits until they are cleaned up.
-func (o *outcome) falling(ctx context.Context, d *cluster.Daemon, f *framework, ids []string) error {
+// measureKill kills the tasks and waits until they are cleaned up.
+func (o *outcome) measureKill(ctx context.Context, d *cluster.Daemon, f *framework, ids []string) error {
 	traces, err := tracesOf(d)
 	if err != nil {
 		return err
@@ -120,11 +120,11 @@ func share(ctx context.Context, d *cluster.Daemon) (samples []float64, err error
 	return samples, nil
 }
 
-// besideAll returns the median private memory of a task's helper processes, in MB.
-func besideAll(d *cluster.Daemon, pids map[string]int) (float64, error) {
+// medianHelperMemory returns the median private memory of a task's helper processes, in MB.
+func medianHelperMemory(d *cluster.Daemon, pids map[string]int) (float64, error) {
 	var all []float64
 	for _, pid := range pids {
-		beside, err := beside(d, pid)
+		beside, err := helperPIDs(d, pid)
 		if err != nil {
 			return 0, err
 		}

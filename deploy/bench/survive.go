@@ -19,13 +19,13 @@ func leaderKilled(nodes, voters int) func(ctx context.Context, m *machine) (outc
 	return func(ctx context.Context, m *machine) (outcome, error) { return killLeaders(ctx, m, nodes, voters) }
 }
 
-// crowd is the number of daemons that one machine can run without significant contention.
-const crowd = 25
+// maxDaemons is the number of daemons that one machine can run without significant contention.
+const maxDaemons = 25
 
 func killLeaders(ctx context.Context, m *machine, nodes, voters int) (o outcome, err error) {
 	const runs = 5
 	cfg := cluster.Config{Nodes: nodes, Resources: plenty, Voters: voters}
-	if nodes > crowd {
+	if nodes > maxDaemons {
 		cfg.Env = []string{"GOMAXPROCS=1"} // otherwise the threads of all daemons spin on the same few cores
 	}
 	err = withClusterOf(ctx, m, cfg, func(c *cluster.Cluster) (err error) {
@@ -50,7 +50,7 @@ func killLeader(ctx context.Context, c *cluster.Cluster, runs int) (seconds []fl
 		err = withFramework(ctx, gateway, func(f *framework) error {
 			took, err := f.nextOffer(ctx, leader, len(c.Daemons))
 			seconds = append(seconds, took.Seconds())
-			return errors.Join(err, f.unbroken())
+			return errors.Join(err, f.checkStreamIntact())
 		})
 		if err != nil {
 			return nil, err
@@ -179,7 +179,7 @@ func loseVoter(ctx context.Context, c *cluster.Cluster, leader *cluster.Daemon) 
 func daemonKilled(ctx context.Context, m *machine) (o outcome, err error) {
 	const count, runs = 100, 5
 	err = onFollower(ctx, m, func(c *cluster.Cluster, victim *cluster.Daemon, f *framework) error {
-		ids, _, err := f.stand(ctx, victim, count)
+		ids, _, err := f.launchIdle(ctx, victim, count)
 		if err != nil {
 			return err
 		}
@@ -189,12 +189,12 @@ func daemonKilled(ctx context.Context, m *machine) (o outcome, err error) {
 				return err
 			}
 			o.samples = append(o.samples, took.Seconds())
-			if err := f.still(ctx, c, ids); err != nil {
+			if err := f.checkStillRunning(ctx, c, ids); err != nil {
 				return err
 			}
 		}
 		o.notes = []string{fmt.Sprintf("none of the %d tasks was restarted or lost", count)}
-		return f.unbroken()
+		return f.checkStreamIntact()
 	})
 	return o, err
 }
@@ -214,8 +214,8 @@ func onFollower(ctx context.Context, m *machine, do func(*cluster.Cluster, *clus
 	})
 }
 
-// stand launches count long-running tasks on d and returns their IDs and the time needed to start them.
-func (f *framework) stand(ctx context.Context, d *cluster.Daemon, count int) ([]string, time.Duration, error) {
+// launchIdle launches count long-running tasks on d and returns their IDs and the time needed to start them.
+func (f *framework) launchIdle(ctx context.Context, d *cluster.Daemon, count int) ([]string, time.Duration, error) {
 	ids, begin, err := f.launch(ctx, tasks{prefix: "stay", n: count, host: d.IP, argv: []string{"/bin/sleep", "100000"}})
 	if err != nil {
 		return nil, 0, err
@@ -233,8 +233,8 @@ func (f *framework) stand(ctx context.Context, d *cluster.Daemon, count int) ([]
 	return ids, last.Sub(begin), nil
 }
 
-// still verifies that all tasks are running after a daemon restart.
-func (f *framework) still(ctx context.Context, c *cluster.Cluster, ids []string) error {
+// checkStillRunning verifies that all tasks are running after a daemon restart.
+func (f *framework) checkStillRunning(ctx context.Context, c *cluster.Cluster, ids []string) error {
 	if _, err := c.Settled(ctx); err != nil {
 		return err
 	}

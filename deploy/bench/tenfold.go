@@ -53,7 +53,7 @@ func cheapestPhases(ctx context.Context, kind string, size int) (phases []figure
 }
 
 // tenfoldWorkload returns the workload with a name such as "tenfold jobs 500", or nil.
-func tenfoldWorkload(name string) func() (taken, error) {
+func tenfoldWorkload(name string) func() (workloadResult, error) {
 	var kind string
 	var size int
 	if _, err := fmt.Sscanf(name, "tenfold %s %d", &kind, &size); err != nil {
@@ -64,12 +64,12 @@ func tenfoldWorkload(name string) func() (taken, error) {
 	switch kind {
 	case "services":
 		w.Services, w.Instances = size, 1
-		return func() (taken, error) { return measurePhases(w, servicePhases) }
+		return func() (workloadResult, error) { return measurePhases(w, servicePhases) }
 	case "instances":
 		w.Services, w.Instances = 1, size
-		return func() (taken, error) { return measurePhases(w, servicePhases) }
+		return func() (workloadResult, error) { return measurePhases(w, servicePhases) }
 	case "jobs":
-		return func() (taken, error) {
+		return func() (workloadResult, error) {
 			return measurePhases(w, func(r *sim.ServicesRun) []phase {
 				return []phase{
 					{"create and run", func() error { return r.RunJobs(size) }},
@@ -107,7 +107,7 @@ func readPaths(r *sim.ServicesRun, paths ...string) func() error {
 }
 
 // measurePhases returns the CPU time of each phase in ms, including that of the simulated agents.
-func measurePhases(w sim.Services, phases func(*sim.ServicesRun) []phase) (out taken, err error) {
+func measurePhases(w sim.Services, phases func(*sim.ServicesRun) []phase) (out workloadResult, err error) {
 	if w.Dir, err = os.MkdirTemp("", "muster-bench-tenfold-"); err != nil {
 		return out, err
 	}
@@ -119,7 +119,7 @@ func measurePhases(w sim.Services, phases func(*sim.ServicesRun) []phase) (out t
 	defer r.Close()
 	for _, p := range phases(r) {
 		runtime.GC() // collect the previous phase's garbage
-		_, cpu, err := costs(p.run)
+		_, cpu, err := measureCost(p.run)
 		if err != nil {
 			return out, fmt.Errorf("%s: %w", p.name, err)
 		}

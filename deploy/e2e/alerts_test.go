@@ -40,12 +40,12 @@ func TestAlertAndDashboardMetricsAreExported(t *testing.T) {
 	var pair struct{ Public string }
 	parse(t, must(t, "snapshot", "key", filepath.Join(dir, "key"), "-o", "json"), &pair)
 	c := clusterOf(t, cluster.Config{Nodes: 1, Args: []string{"--snapshot-dir", dir, "--snapshot-key", pair.Public}})
-	code, told := get(t, "http://"+c.nodes[0].API()+"/metrics?legacy=false")
+	code, reported := get(t, "http://"+c.nodes[0].API()+"/metrics?legacy=false")
 	if code != 200 {
 		t.Fatal(code)
 	}
 	lint := exec.Command("../../bin/clients/promtool", "check", "metrics")
-	lint.Stdin = strings.NewReader(told)
+	lint.Stdin = strings.NewReader(reported)
 	if out, err := lint.CombinedOutput(); err != nil {
 		t.Errorf("promtool check metrics: %v\n%s", err, out)
 	}
@@ -55,7 +55,7 @@ func TestAlertAndDashboardMetricsAreExported(t *testing.T) {
 		t.Errorf("found only %d metric names: %v", len(names), names)
 	}
 	for _, name := range names {
-		if !strings.Contains(told, "\n"+name+" ") {
+		if !strings.Contains(reported, "\n"+name+" ") {
 			t.Errorf("no node exports metric %s", name)
 		}
 	}

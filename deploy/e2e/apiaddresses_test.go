@@ -24,11 +24,11 @@ func TestCommandsFailOverToAnotherNode(t *testing.T) {
 	})
 	for args, want := range map[string]string{"stop": ids[0], "drain": other.Name, "explain": f.id(), "quota set": "*"} {
 		line := append([]string{"__complete"}, strings.Fields(args)...)
-		if told := string(other.muster(append(line, "--api", several, "")...)); !strings.Contains(told, want) {
-			t.Errorf("wrong completion for %s: %s", args, told)
+		if reported := string(other.muster(append(line, "--api", several, "")...)); !strings.Contains(reported, want) {
+			t.Errorf("wrong completion for %s: %s", args, reported)
 		}
-		if told := string(other.muster(append(line, "--api", leader.API(), "")...)); strings.TrimSpace(told) != ":4" {
-			t.Errorf("wrong completion for %s without a node: %s", args, told)
+		if reported := string(other.muster(append(line, "--api", leader.API(), "")...)); strings.TrimSpace(reported) != ":4" {
+			t.Errorf("wrong completion for %s without a node: %s", args, reported)
 		}
 	}
 	if _, err := command("tasks", "--api", leader.API()+",127.0.0.1:1"); err == nil || !strings.Contains(err.Error(), leader.API()) || !strings.Contains(err.Error(), "127.0.0.1:1") {

@@ -43,9 +43,9 @@ func TestConstraintsAndExplanations(t *testing.T) {
 		t.Errorf("GET_FRAMEWORKS: %d %s", code, text)
 	}
 
-	call := func(want int, said, body string) {
+	call := func(want int, printed, body string) {
 		t.Helper()
-		if code, text := post(t, url, id, `{"framework_id":{"value":"`+framework+`"},`+body+`}`); code != want || !strings.Contains(text, said) {
+		if code, text := post(t, url, id, `{"framework_id":{"value":"`+framework+`"},`+body+`}`); code != want || !strings.Contains(text, printed) {
 			t.Fatalf("%s: %d %s", body, code, text)
 		}
 	}

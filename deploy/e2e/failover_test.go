@@ -283,8 +283,8 @@ func TestDeadVoterIsReplaced(t *testing.T) {
 			victim = d
 		}
 	}
-	told := begin(t, "events", "--api", leader.API())
-	await(t, "events", func() bool { return strings.Contains(told.out.String(), "4 agents") })
+	reported := begin(t, "events", "--api", leader.API())
+	await(t, "events", func() bool { return strings.Contains(reported.out.String(), "4 agents") })
 	victim.Kill()
 	await(t, "a voter to replace the dead one", func() bool {
 		n, roles := 0, voters()
@@ -296,7 +296,7 @@ func TestDeadVoterIsReplaced(t *testing.T) {
 		return n == 3 && roles[victim.Name] != "voter"
 	})
 	await(t, "the change to be reported", func() bool {
-		out := told.out.String()
+		out := reported.out.String()
 		return strings.Contains(out, "node "+victim.Name+" is unresponsive") && strings.Contains(out, " is now voter (was ")
 	})
 }

@@ -117,9 +117,9 @@ func TestTasksRunImages(t *testing.T) {
 			t.Errorf("%s: %v", id, s)
 		}
 	}
-	told := string(d.muster("tasks", "--all", "--api", d.API(), "-o", "json")) + d.Tail(1<<20)
+	reported := string(d.muster("tasks", "--all", "--api", d.API(), "-o", "json")) + d.Tail(1<<20)
 	for _, secret := range []string{"s3cret", "wr0ng", "YW5uOn"} {
-		if strings.Contains(told, secret) {
+		if strings.Contains(reported, secret) {
 			t.Errorf("the output contains the password")
 		}
 	}

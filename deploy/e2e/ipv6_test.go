@@ -42,15 +42,15 @@ func TestClusterOverIPv6(t *testing.T) {
 	for _, h := range all {
 		await(t, h.name+" to see all", func() bool { return h.sees([]string{"six1", "six2", "six3"}, api...) })
 	}
-	var told struct {
+	var reported struct {
 		Nodes []struct {
 			Name      string   `json:"name"`
 			AgentAPI  string   `json:"agent_api"`
 			Addresses []string `json:"addresses"`
 		} `json:"nodes"`
 	}
-	parse(t, all[1].must(append([]string{"nodes", "-o", "json"}, api...)...), &told)
-	for _, n := range told.Nodes {
+	parse(t, all[1].must(append([]string{"nodes", "-o", "json"}, api...)...), &reported)
+	for _, n := range reported.Nodes {
 		six := func(a string) bool { return strings.HasPrefix(a, "/ip6/fd00:5055::") }
 		four := func(a string) bool { return strings.HasPrefix(a, "/ip4/198.18.0.3/") }
 		if !slices.ContainsFunc(n.Addresses, six) || slices.ContainsFunc(n.Addresses, four) != (n.Name == dual.name) || !strings.HasSuffix(n.AgentAPI, ":5051") {

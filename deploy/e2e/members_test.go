@@ -88,14 +88,14 @@ func TestTokenLimitsAreEnforced(t *testing.T) {
 func TestEventsReportTokenAndCAChanges(t *testing.T) {
 	t.Parallel()
 	d := newCluster(t, 1).nodes[0]
-	told := begin(t, "events", "-o", "json", "--api", d.API())
+	reported := begin(t, "events", "-o", "json", "--api", d.API())
 	tells := func(what string) {
 		t.Helper()
-		await(t, what, func() bool { return strings.Contains(told.out.String(), what) })
+		await(t, what, func() bool { return strings.Contains(reported.out.String(), what) })
 	}
 	await(t, "events of tokens", func() bool {
 		d.newToken() // generate events until the watcher has subscribed
-		return strings.Contains(told.out.String(), "TOKEN_ADDED")
+		return strings.Contains(reported.out.String(), "TOKEN_ADDED")
 	})
 	once := d.newToken()
 	tells(once.ID)
@@ -105,7 +105,7 @@ func TestEventsReportTokenAndCAChanges(t *testing.T) {
 	tells(`"joined":["newcomer"]`)
 	d.muster("ca", "rotate", "--api", d.API())
 	tells("AUTHORITY_CHANGED")
-	if out := told.out.String(); strings.Contains(out, "muster2-") {
+	if out := reported.out.String(); strings.Contains(out, "muster2-") {
 		t.Errorf("the output contains a token secret: %s", out)
 	}
 }

@@ -27,15 +27,15 @@ func documentedMetrics(t *testing.T, d *daemon) {
 		t.Fatal(err)
 	}
 	placeholder := regexp.MustCompile(`<[A-Za-z_]+>`)
-	var told map[string]float64
+	var reported map[string]float64
 	await(t, "a running task in the metrics", func() bool {
-		told = nil
+		reported = nil
 		code, text := get(t, "http://"+d.API()+"/metrics/snapshot?timeout=5secs")
-		parse(t, []byte(text), &told)
-		return code == http.StatusOK && told["master/tasks_running"] > 0
+		parse(t, []byte(text), &reported)
+		return code == http.StatusOK && reported["master/tasks_running"] > 0
 	})
 	names := "\n"
-	for name := range told {
+	for name := range reported {
 		names += name + "\n"
 	}
 next:
@@ -54,8 +54,8 @@ next:
 			t.Errorf("%s is missing", name)
 		}
 	}
-	if told["master/elected"] != 0 || told["master/slaves_active"] != 3 {
+	if reported["master/elected"] != 0 || reported["master/slaves_active"] != 3 {
 		t.Errorf("a follower reports elected = %v and %v agents, want 0 and 3",
-			told["master/elected"], told["master/slaves_active"])
+			reported["master/elected"], reported["master/slaves_active"])
 	}
 }

@@ -215,8 +215,8 @@ func stuckNetwork(t *testing.T, d *daemon, f *framework, dir string) {
 	f.end(id)
 	agents := func() string { return string(d.muster("agents", "--api", d.API())) }
 	await(t, "the reason", func() bool { return strings.Contains(agents(), "is withholding resources: container ") })
-	if told := agents(); !strings.Contains(told, "31030-31031") || !strings.Contains(told, "plugged") {
-		t.Errorf("unexpected message: %s", told)
+	if reported := agents(); !strings.Contains(reported, "31030-31031") || !strings.Contains(reported, "plugged") {
+		t.Errorf("unexpected message: %s", reported)
 	}
 	if err := os.Remove(stuck); err != nil {
 		t.Fatal(err)

@@ -43,7 +43,7 @@ func lender(t *testing.T, unit uint64, settings ...string) *daemon {
 // outweigh gives muster's tasks CPU priority over everything else on this machine.
 func outweigh(t *testing.T) {
 	t.Helper()
-	restore, err := cluster.Outweigh(revocableCgroup)
+	restore, err := cluster.PrioritizeCPU(revocableCgroup)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -340,7 +340,7 @@ func scalarOf(o *mesos.Offer, name string, revocable bool) (sum float64) {
 // Oversubscribed memory cannot be taken from a running task. When its owner uses it and memory runs short, the
 // revocable tasks are evicted, the youngest first. A limit on the tasks' cgroup defines "short" here, so what other
 // processes allocate or free in the meantime does not count.
-func TestLentMemoryEndsWithItsBorrowers_Long(t *testing.T) {
+func TestRevocableMemoryIsReclaimedByEviction_Long(t *testing.T) {
 	const (
 		unit, mb            = 200 << 20, 200.
 		limit, wanted, held = 4 * unit, 3 * unit, unit / 10

@@ -106,10 +106,10 @@ func TestMajorityLost_Long(t *testing.T) {
 	if code != http.StatusServiceUnavailable || body == "" {
 		t.Errorf("a quota: %d %s", code, body)
 	}
-	told := string(last.muster("quorum", "--api", last.API()))
+	reported := string(last.muster("quorum", "--api", last.API()))
 	for _, want := range []string{"No leader is known", "cannot make changes", "2 of 3 voters are required", "muster recover"} {
-		if !strings.Contains(told, want) {
-			t.Errorf("muster quorum does not print %q: %s", want, told)
+		if !strings.Contains(reported, want) {
+			t.Errorf("muster quorum does not print %q: %s", want, reported)
 		}
 	}
 	leader.start()

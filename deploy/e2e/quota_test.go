@@ -20,10 +20,10 @@ func TestQuotaLimitSurvivesFailover(t *testing.T) {
 	leader := c.settled()
 	near := c.other(leader)
 	url := "http://" + near.API()
-	by := func(method, path, body string, want int, said string) {
+	by := func(method, path, body string, want int, printed string) {
 		t.Helper()
 		header := map[string]string{"Content-Type": "application/json"}
-		if code, _, text := send(t, method, url+path, header, strings.NewReader(body)); code != want || !strings.Contains(text, said) {
+		if code, _, text := send(t, method, url+path, header, strings.NewReader(body)); code != want || !strings.Contains(text, printed) {
 			t.Fatalf("%s %s %s: %d %s", method, path, body, code, text)
 		}
 	}

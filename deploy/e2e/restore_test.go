@@ -69,8 +69,8 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 			t.Errorf("restore %v: %v", c.args, err)
 		}
 	}
-	if said := string(essen.runLocal(restore...)); !strings.Contains(said, "assumed lost") || !strings.Contains(said, "koeln") {
-		t.Errorf("the output does not name the unresponsive nodes: %s", said)
+	if printed := string(essen.runLocal(restore...)); !strings.Contains(printed, "assumed lost") || !strings.Contains(printed, "koeln") {
+		t.Errorf("the output does not name the unresponsive nodes: %s", printed)
 	}
 	essen.begin()
 

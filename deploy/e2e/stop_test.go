@@ -26,11 +26,11 @@ func TestOperatorsStopTasks(t *testing.T) {
 		t.Errorf("stop with an unknown task printed %s", p.err.String())
 	}
 	p := stop(ids[0])
-	if told := p.err.String(); p.exit() != 0 || !strings.Contains(told, "stopping "+ids[0]) || !strings.Contains(told, f.id()) || !strings.Contains(told, "node "+far.Name) {
-		t.Errorf("stop: %s", told)
+	if reported := p.err.String(); p.exit() != 0 || !strings.Contains(reported, "stopping "+ids[0]) || !strings.Contains(reported, f.id()) || !strings.Contains(reported, "node "+far.Name) {
+		t.Errorf("stop: %s", reported)
 	}
-	if told := p.out.String(); !strings.Contains(told, ids[0]+" KILLED") {
-		t.Errorf("the output does not report the task as killed: %s", told)
+	if reported := p.out.String(); !strings.Contains(reported, ids[0]+" KILLED") {
+		t.Errorf("the output does not report the task as killed: %s", reported)
 	}
 	f.in(mesos.TaskState_TASK_KILLED, ids[0])
 

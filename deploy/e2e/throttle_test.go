@@ -107,10 +107,10 @@ func sendRevive(h *http.Client, d *daemon, f *framework) (code, again int, text 
 		return 0, 0, err.Error()
 	}
 	defer resp.Body.Close()
-	said, err := io.ReadAll(resp.Body)
+	printed, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return 0, 0, err.Error()
 	}
 	again, _ = strconv.Atoi(resp.Header.Get("Retry-After")) // 0 if absent
-	return resp.StatusCode, again, string(said)
+	return resp.StatusCode, again, string(printed)
 }

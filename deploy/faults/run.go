@@ -174,7 +174,7 @@ func (t *trial) maintain(ctx context.Context) error {
 			}
 		case <-kill.C:
 			for _, f := range t.frameworks {
-				f.Tend(ctx)
+				f.Maintain(ctx)
 			}
 		}
 	}

@@ -140,13 +140,13 @@ func TestFilesAreFetchedByFTP(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer control.Close()
-	said := make(chan []string, 1)
-	go func() { said <- serveFTP(control, "226 done\r\n") }()
+	printed := make(chan []string, 1)
+	go func() { printed <- serveFTP(control, "226 done\r\n") }()
 	s := spec(t, uri("ftp://joe:pass@"+control.Addr().String()+"/dir/a%20file"))
 	s.Command.Uris[0].OutputFile = proto.String("f")
 	prepare(t, newFetcher(t, 0), s)
 	want(t, s, "f", "by ftp")
-	all := strings.Join(<-said, " ")
+	all := strings.Join(<-printed, " ")
 	if !strings.Contains(all, "USER joe PASS pass") || !strings.Contains(all, "RETR dir/a file") {
 		t.Errorf("the FTP server got unexpected commands %q", all)
 	}
@@ -158,13 +158,13 @@ func TestFTPTransferNeedsConfirmation(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		said := make(chan []string, 1)
-		go func() { said <- serveFTP(control, reply) }()
+		printed := make(chan []string, 1)
+		go func() { printed <- serveFTP(control, reply) }()
 		err = newFetcher(t, 0).Prepare(t.Context(), spec(t, uri("ftp://"+control.Addr().String()+"/%2Fabs/f")))
 		if complete != (err == nil) {
 			t.Errorf("final reply %q: unexpected result %v", reply, err)
 		}
-		if commands := <-said; !slices.Contains(commands, "RETR /abs/f") {
+		if commands := <-printed; !slices.Contains(commands, "RETR /abs/f") {
 			t.Errorf("commands = %q", commands)
 		}
 		control.Close()
@@ -172,7 +172,7 @@ func TestFTPTransferNeedsConfirmation(t *testing.T) {
 }
 
 // serveFTP serves one client, and returns its commands. It ends a transfer with final, or hangs up if that is "".
-func serveFTP(control net.Listener, final string) (said []string) {
+func serveFTP(control net.Listener, final string) (printed []string) {
 	c, err := control.Accept()
 	if err != nil {
 		return nil
@@ -186,7 +186,7 @@ func serveFTP(control net.Listener, final string) (said []string) {
 	port := data.Addr().(*net.TCPAddr).Port
 	fmt.Fprint(c, "220 ready\r\n")
 	for lines := bufio.NewScanner(c); lines.Scan(); {
-		said = append(said, lines.Text())
+		printed = append(printed, lines.Text())
 		switch verb, _, _ := strings.Cut(lines.Text(), " "); verb {
 		case "USER":
 			fmt.Fprint(c, "331 password\r\n")
@@ -203,15 +203,15 @@ func serveFTP(control net.Listener, final string) (said []string) {
 				d.Close()
 			}
 			if final == "" {
-				return said
+				return printed
 			}
 			fmt.Fprint(c, final)
 		case "QUIT":
 			fmt.Fprint(c, "221 bye\r\n")
-			return said
+			return printed
 		default:
 			fmt.Fprint(c, "502 no\r\n")
 		}
 	}
-	return said
+	return printed
 }

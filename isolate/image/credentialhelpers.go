@@ -91,12 +91,12 @@ func runHelper(ctx context.Context, program, server string) (authn.AuthConfig, e
 	if err != nil {
 		return authn.AuthConfig{}, fmt.Errorf("docker-credential-%s get: %w", program, err)
 	}
-	var said struct{ Username, Secret string }
-	if json.Unmarshal(bytes.TrimSpace(body), &said) != nil || said.Secret == "" {
+	var printed struct{ Username, Secret string }
+	if json.Unmarshal(bytes.TrimSpace(body), &printed) != nil || printed.Secret == "" {
 		return authn.AuthConfig{}, fmt.Errorf("docker-credential-%s get: the response contains no secret", program)
 	}
-	if said.Username == "<token>" {
-		return authn.AuthConfig{IdentityToken: said.Secret}, nil
+	if printed.Username == "<token>" {
+		return authn.AuthConfig{IdentityToken: printed.Secret}, nil
 	}
-	return authn.AuthConfig{Username: said.Username, Password: said.Secret}, nil
+	return authn.AuthConfig{Username: printed.Username, Password: printed.Secret}, nil
 }

@@ -65,14 +65,14 @@ func TestRateLimitedRequestHonorsRetryAfter(t *testing.T) {
 	defer registry.Close()
 	w := newRegistryTransport(nil, time.Minute)
 	defer w.close()
-	var told []string
-	r, err := http.NewRequestWithContext(withProgress(t.Context(), func(line string) { told = append(told, line) }), http.MethodGet, registry.URL, nil)
+	var reported []string
+	r, err := http.NewRequestWithContext(withProgress(t.Context(), func(line string) { reported = append(reported, line) }), http.MethodGet, registry.URL, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	answer, err := w.RoundTrip(r)
-	if err != nil || answer.StatusCode != http.StatusOK || asked != 2 || len(told) != 1 || !strings.Contains(told[0], "rate limiting") {
-		t.Fatalf("got %v, %v after %d requests, with messages %q", answer, err, asked, told)
+	if err != nil || answer.StatusCode != http.StatusOK || asked != 2 || len(reported) != 1 || !strings.Contains(reported[0], "rate limiting") {
+		t.Fatalf("got %v, %v after %d requests, with messages %q", answer, err, asked, reported)
 	}
 	answer.Body.Close()
 	for text, want := range map[string]time.Duration{"120": 2 * time.Minute, "": 30 * time.Second, "Mon, 02 Jan 2006 15:04:05 GMT": 0} {

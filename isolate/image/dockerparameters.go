@@ -39,7 +39,7 @@ func (o *options) limits(task map[string]float64) map[string]float64 {
 	if o.quota > 0 {
 		cpus = o.quota / cmp.Or(o.period, 100_000)
 	}
-	if _, said := task["cpus"]; said || cpus == 0 {
+	if _, printed := task["cpus"]; printed || cpus == 0 {
 		return task
 	}
 	task = maps.Clone(task)
@@ -173,8 +173,8 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 
 func ignoreParameter(*options, string, *capabilities) error { return nil }
 
-// parameterAlternatives has advice for unsupported parameters that have an alternative. Users of frameworks, services and jobs
-// all read it, so it avoids field names.
+// parameterAlternatives has advice for unsupported parameters that have an alternative. Users of frameworks, services
+// and jobs all read it, so it avoids field names.
 var parameterAlternatives = map[string]string{
 	"cpu-shares": ofResources, "memory": ofResources, "memory-reservation": ofResources,
 	"gpus":         ofResources,

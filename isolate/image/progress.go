@@ -9,9 +9,9 @@ import (
 func (p *pull) reportProgress(layers int) (stop func()) {
 	const first, then = 2 * time.Second, 10 * time.Second
 	began, ended := time.Now(), make(chan struct{})
-	told := make(chan struct{})
+	reported := make(chan struct{})
 	go func() {
-		defer close(told)
+		defer close(reported)
 		for wait := first; ; wait = then {
 			select {
 			case <-ended:
@@ -26,5 +26,5 @@ func (p *pull) reportProgress(layers int) (stop func()) {
 			}
 		}
 	}()
-	return func() { close(ended); <-told }
+	return func() { close(ended); <-reported }
 }

@@ -17,16 +17,16 @@ func (s *Step) writeEtcFiles(spec *isolate.Spec, r *record, h containerDir) erro
 	var hosts bytes.Buffer
 	fmt.Fprintln(&hosts, "127.0.0.1 localhost")
 	fmt.Fprintln(&hosts, "::1 localhost ip6-localhost ip6-loopback")
-	told := false
+	reported := false
 	for _, j := range r.Joined {
 		for _, a := range j.addresses() {
-			if !told { // report only the first address, as Mesos does
+			if !reported { // report only the first address, as Mesos does
 				fmt.Fprintln(&hosts, a.Addr(), r.Hostname)
 			}
-			told = true
+			reported = true
 		}
 	}
-	if !told {
+	if !reported {
 		fmt.Fprintln(&hosts, "127.0.1.1", r.Hostname)
 	}
 	extra, err := extraHosts(spec.Container, r.gateway())

@@ -390,14 +390,14 @@ func TestPluginsReceiveMesosMetadata(t *testing.T) {
 	if got := b.file(n, "resolv.conf"); got != "nameserver 10.5.0.1\nnameserver 10.5.0.1\nsearch five five\n" {
 		t.Errorf("unexpected resolv.conf: %q", got)
 	}
-	var told struct {
+	var reported struct {
 		Args map[string]json.RawMessage
 	}
 	body, err := os.ReadFile(filepath.Join(b.seen, "ADD-c-eth0"))
 	b.must(err)
-	b.must(json.Unmarshal(body, &told))
-	if want := `{"network_info":{"labels":{"labels":[{"key":"app","value":"web"}]},"name":"five"}}`; string(told.Args["org.apache.mesos"]) != want || string(told.Args["other"]) != "1" {
-		t.Errorf("args %s, want %s", told.Args, want)
+	b.must(json.Unmarshal(body, &reported))
+	if want := `{"network_info":{"labels":{"labels":[{"key":"app","value":"web"}]},"name":"five"}}`; string(reported.Args["org.apache.mesos"]) != want || string(reported.Args["other"]) != "1" {
+		t.Errorf("args %s, want %s", reported.Args, want)
 	}
 	body, err = os.ReadFile(filepath.Join(b.seen, "ADD-c-eth1"))
 	b.must(err)

@@ -105,17 +105,17 @@ func (i input) Resize(rows, columns uint16) error {
 
 type output struct{ conn *net.UnixConn }
 
-func (o output) Next() (isolate.Piece, error) {
+func (o output) Next() (isolate.OutputChunk, error) {
 	kind, data, err := state.ReadFrame(o.conn)
 	switch {
 	case err == io.EOF: // the shim disconnected this reader, or died
-		return isolate.Piece{}, io.ErrUnexpectedEOF
+		return isolate.OutputChunk{}, io.ErrUnexpectedEOF
 	case err != nil:
-		return isolate.Piece{}, err
+		return isolate.OutputChunk{}, err
 	case kind == state.FrameEnd:
-		return isolate.Piece{}, io.EOF
+		return isolate.OutputChunk{}, io.EOF
 	}
-	return isolate.Piece{Stderr: kind == state.FrameStderr, Data: data}, nil
+	return isolate.OutputChunk{Stderr: kind == state.FrameStderr, Data: data}, nil
 }
 
 func (o output) Close() error { return o.conn.Close() }

@@ -102,7 +102,7 @@ func New(cfg Config, log *slog.Logger) (*Driver, error) {
 		return nil, err
 	}
 	d.reserveSpare()
-	d.warnOfParentCgroup(state.Weigh(d.parent(), d.cpus()))
+	d.warnOfParentCgroup(state.SetParentLimits(d.parent(), d.cpus()))
 	d.warnOfMissingCapabilities()
 	if !seccomp.Available {
 		log.Warn("containers will run without seccomp: no system call list for this architecture", "arch", runtime.GOARCH)
@@ -196,7 +196,7 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 	joined, err := state.Join(d.parent(), d.cpus()) // another daemon may have removed the shared cgroup when it closed
 	defer joined()
 	d.warnOfParentCgroup(err)
-	report, err := d.program.start(ctx, dir, task.Stays())
+	report, err := d.program.start(ctx, dir, task.NeedsStarter())
 	if err != nil {
 		return isolate.Status{}, fmt.Errorf("container %s: %w", spec.ID, err)
 	}

@@ -37,7 +37,7 @@ func (d *Driver) parentOf(spec isolate.Spec) (*state.Parent, *state.Task, error)
 		return nil, nil, refuse("has ended")
 	case task.Debug:
 		return nil, nil, refuse("is a debug container, which cannot have nested containers")
-	case state.Standing(started.Cgroups):
+	case state.FrozenTree(started.Cgroups):
 		return nil, nil, fmt.Errorf("container %s: %w, or one that it is nested in: %s", spec.ID, isolate.ErrFrozen, spec.Parent)
 	}
 	return &state.Parent{ID: string(spec.Parent), Started: *started}, task, nil

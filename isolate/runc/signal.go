@@ -28,7 +28,7 @@ func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 	if signal == unix.SIGTERM && task.Stop != 0 { // the image defines its own stop signal
 		signal = unix.Signal(task.Stop)
 	}
-	if signal == unix.SIGKILL && (task.Debug || task.Parent != nil && state.Standing(started.Cgroups)) {
+	if signal == unix.SIGKILL && (task.Debug || task.Parent != nil && state.FrozenTree(started.Cgroups)) {
 		// Kill the whole cgroup. A debug container's processes outlive its first process, and a container whose parent
 		// is frozen cannot exit otherwise.
 		return wrapSignal(id, state.Kill(task.Cgroup))

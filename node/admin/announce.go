@@ -15,22 +15,22 @@ func (l *Leader) Announce(ctx context.Context) {
 	if s.Role != consensus.Leader || ctx.Err() != nil {
 		return
 	}
-	told := directory.Leadership{Term: s.Term, Leader: l.mesh.ID(), Removed: l.removedMembers()}
+	reported := directory.Leadership{Term: s.Term, Leader: l.mesh.ID(), Removed: l.removedMembers()}
 	var authority identity.Authority
 	l.quorum.Read(func(s *registry.State) {
-		told.Epoch, told.Mandate = s.Recovery().GetEpoch(), s.Recovery().GetMandate()
-		addCAState(&told, s)
+		reported.Epoch, reported.Mandate = s.Recovery().GetEpoch(), s.Recovery().GetMandate()
+		addCAState(&reported, s)
 		authority = AuthorityOf(s)
 	})
 	var err error
-	if told.Warrant, err = authority.Warrant(told.Epoch, told.Term, told.Leader); err != nil {
+	if reported.Warrant, err = authority.Warrant(reported.Epoch, reported.Term, reported.Leader); err != nil {
 		l.log.Error("failed to announce leadership", "term", s.Term, "err", err)
 		return
 	}
 	for _, v := range s.Voters {
-		told.Voters = append(told.Voters, identity.PeerID(v.ID))
+		reported.Voters = append(reported.Voters, identity.PeerID(v.ID))
 	}
-	if err := l.mesh.Announce(told); err != nil {
+	if err := l.mesh.Announce(reported); err != nil {
 		l.log.Warn("failed to announce leadership", "term", s.Term, "err", err)
 	}
 }

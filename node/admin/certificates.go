@@ -43,7 +43,7 @@ func (l *Leader) certify(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if !l.isTrustedSource(r) {
-		o.Names = withoutOthersNames(mayOwn(l.mesh.Directory(), o.Names), identity.PeerID(Asker(r.Context())), o.Names)
+		o.Names = withoutOthersNames(mayOwn(l.mesh.Directory(), o.Names), identity.PeerID(Forwarder(r.Context())), o.Names)
 	}
 	var all []identity.Authority
 	l.quorum.Read(func(s *registry.State) {

@@ -60,8 +60,8 @@ func FromMembers(h http.Handler) http.Handler {
 	})
 }
 
-// Asker returns the member that forwarded a request, or "" if a client sent the request directly to this node.
-func Asker(ctx context.Context) string {
+// Forwarder returns the member that forwarded a request, or "" if a client sent the request directly to this node.
+func Forwarder(ctx context.Context) string {
 	peer, _ := ctx.Value(askerKey{}).(string)
 	return peer
 }
@@ -78,7 +78,7 @@ const (
 
 // authorizeForwarder returns an error if the member that forwarded r is not allowed to. Any member may remove itself.
 func (l *Leader) authorizeForwarder(o endpoint, r *http.Request) error {
-	peer := Asker(r.Context())
+	peer := Forwarder(r.Context())
 	m := l.Registered(peer)
 	switch {
 	case peer == "":
@@ -103,6 +103,6 @@ func (l *Leader) authorizeForwarder(o endpoint, r *http.Request) error {
 
 // isTrustedSource reports whether a request was sent directly to this node or forwarded by a member that may vote.
 func (l *Leader) isTrustedSource(r *http.Request) bool {
-	peer := Asker(r.Context())
+	peer := Forwarder(r.Context())
 	return peer == "" || registry.MayVote(l.Registered(peer).GetRole())
 }

@@ -122,7 +122,7 @@ func (l *Leader) release(ctx context.Context, p identity.PeerID) error {
 	ctx, cancel := context.WithTimeout(ctx, releaseTime)
 	defer cancel()
 	err := l.quorum.Release(ctx, string(p))
-	if errors.Is(err, consensus.ErrNeeded) {
+	if errors.Is(err, consensus.ErrNeededForQuorum) {
 		return fmt.Errorf("%w: %w: start the unresponsive voters, or first remove those that are permanently lost; `muster quorum` lists them", ErrRefused, err)
 	}
 	return err
@@ -139,15 +139,15 @@ func (l *Leader) inQuorum(p identity.PeerID) bool {
 	return false
 }
 
-// AskToLeave asks the leader to remove this node from the cluster. It succeeds only after the node has left the quorum.
-func (l *Leader) AskToLeave(ctx context.Context) error {
+// RequestLeave asks the leader to remove this node from the cluster. It succeeds only after the node has left the quorum.
+func (l *Leader) RequestLeave(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodDelete, MembersPath+"/"+string(l.mesh.ID()), nil)
 	if err != nil {
 		return err
 	}
-	response, err := l.peers.AskLeader(request)
+	response, err := l.peers.ForwardToLeader(request)
 	if err != nil {
 		return err
 	}

@@ -88,7 +88,7 @@ func (l *Leader) handlers(orders map[string]endpoint) map[string]http.Handler {
 				http.Error(w, err.Error(), http.StatusBadRequest)
 			case int64(len(body)) > most:
 				http.Error(w, fmt.Sprintf("refused: the body has more than %d bytes", most), http.StatusRequestEntityTooLarge)
-			case Asker(r.Context()) != "":
+			case Forwarder(r.Context()) != "":
 				answer, err := l.execute(o, withBody(r, body))
 				Answer(w, answer, err)
 			default:
@@ -192,7 +192,7 @@ func (l *Leader) executeOrForward(o endpoint, body []byte, w http.ResponseWriter
 				return
 			}
 		} else {
-			response, err := l.peers.AskLeader(withBody(r, body))
+			response, err := l.peers.ForwardToLeader(withBody(r, body))
 			if err != nil {
 				http.Error(w, err.Error(), http.StatusServiceUnavailable)
 				return
@@ -220,7 +220,7 @@ func (l *Leader) AwaitLeader(ctx context.Context) {
 		if l.leads() {
 			return
 		}
-		if known, ok := l.mesh.Directory().Leadership(); ok && known.Leader != l.mesh.ID() && !l.peers.Silent(known.Leader) {
+		if known, ok := l.mesh.Directory().Leadership(); ok && known.Leader != l.mesh.ID() && !l.peers.Unresponsive(known.Leader) {
 			return
 		}
 		select {
@@ -273,7 +273,7 @@ func callLeader[T any](ctx context.Context, l *Leader, do func(*http.Request) (a
 		}
 		return answer.(T), nil
 	}
-	response, err := l.peers.AskLeader(request)
+	response, err := l.peers.ForwardToLeader(request)
 	if err != nil {
 		return out, err
 	}

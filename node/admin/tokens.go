@@ -24,8 +24,8 @@ type TokenView struct {
 	Token   string    `json:"token,omitempty"`
 }
 
-// TokenOrder is the request body of POST /muster/v1/tokens.
-type TokenOrder struct {
+// TokenRequest is the request body of POST /muster/v1/tokens.
+type TokenRequest struct {
 	Role string  `json:"role"` // any, voter, worker or gateway [any]
 	Uses uint32  `json:"uses"` // 0 means unlimited
 	TTL  float64 `json:"ttl"`  // seconds; 0 means no expiry
@@ -35,7 +35,7 @@ func (l *Leader) tokenEndpoints() map[string]endpoint {
 	return map[string]endpoint{
 		"GET " + TokensPath: {may: everyMember, do: func(*http.Request) (any, error) { return l.tokens(), nil }},
 		"POST " + TokensPath: {may: operatorOnly, do: func(r *http.Request) (any, error) {
-			var o TokenOrder
+			var o TokenRequest
 			if err := decodeRequest(r, &o); err != nil {
 				return nil, err
 			}
@@ -77,7 +77,7 @@ func (l *Leader) tokens() []TokenView {
 }
 
 // NewToken creates a join token.
-func (l *Leader) NewToken(ctx context.Context, o TokenOrder) (TokenView, error) {
+func (l *Leader) NewToken(ctx context.Context, o TokenRequest) (TokenView, error) {
 	if o.Role == "" {
 		o.Role = registry.RoleAny
 	}

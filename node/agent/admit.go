@@ -211,7 +211,7 @@ func (a *Agent) rejectTask(t *workload.Task, rejected *rejection) {
 
 // fits reports whether t's resources are free now and its volumes have been created.
 func (a *Agent) fits(t *workload.Task) bool {
-	if a.operations.Concern(t.Claim.Volumes) || !t.Executor.Claim.Taken() && a.operations.Concern(t.Executor.Claim.Volumes) {
+	if a.operations.Affects(t.Claim.Volumes) || !t.Executor.Claim.Taken() && a.operations.Affects(t.Executor.Claim.Volumes) {
 		return false
 	}
 	return a.inventory.Fits(t.Claim, t.Executor.Claim)

@@ -32,7 +32,7 @@ func (c commandRunner) RecoverTask(t *workload.Task, rebooted bool) {
 	switch {
 	case rebooted:
 		c.finishAfterReboot(t)
-	case t.Was(mesos.TaskState_TASK_RUNNING) || t.Was(mesos.TaskState_TASK_KILLING):
+	case t.HasBeen(mesos.TaskState_TASK_RUNNING) || t.HasBeen(mesos.TaskState_TASK_KILLING):
 		c.claimResources(t)
 		c.reattach(t)
 	default:

@@ -178,7 +178,7 @@ func TestRemovedContainerIDCanBeReused(t *testing.T) {
 		defer r.end()
 		id := r.nestedID("t", "child")
 		r.mustLaunch(id, id.Nested("grandchild"))
-		if err := r.agent.RemoveContainer(t.Context(), id); !errors.Is(err, apicontainer.ErrRuns) {
+		if err := r.agent.RemoveContainer(t.Context(), id); !errors.Is(err, apicontainer.ErrRunning) {
 			t.Fatalf("removing a running container: got %v, want ErrRuns", err)
 		}
 		if err := r.agent.KillContainer(t.Context(), id, int(syscall.SIGKILL)); err != nil {

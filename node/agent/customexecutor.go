@@ -351,7 +351,7 @@ func (c *customExecutor) reattach() {
 	a, e := c.a, c.e
 	e.Advance(workload.ExecutorStarting)
 	e.Cancel = func(error) {} // there is nothing to interrupt
-	e.Size = e.Wants()
+	e.Size = e.RequiredSize()
 	a.supervisor.Reattach(e.Supervised(), false, c.reattached)
 }
 

@@ -564,11 +564,11 @@ func TestFrameworkAndExecutorMessagesAreForwarded(t *testing.T) {
 		if err := r.agent.Call(t.Context(), "", call); err != nil {
 			t.Fatal(err)
 		}
-		heard := false
+		received := false
 		for _, m := range r.leader.Received {
-			heard = heard || string(m.GetExecutorMessage().GetData()) == "pong"
+			received = received || string(m.GetExecutorMessage().GetData()) == "pong"
 		}
-		if !heard {
+		if !received {
 			t.Error("the leader did not receive the executor's message")
 		}
 	})

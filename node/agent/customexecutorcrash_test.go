@@ -194,8 +194,8 @@ func TestKilledTaskIsNotDeliveredAfterRestart(t *testing.T) {
 			seen = true
 			r.connect()
 			if _, err := r.agent.findCustomExecutor(r.executor("e").call); err == nil {
-				if heard := r.executor("e").subscribe(nil).received(); slices.Contains(heard, "LAUNCH t1") {
-					t.Errorf("effect %d: the executor received the killed task: %q", at, heard)
+				if received := r.executor("e").subscribe(nil).received(); slices.Contains(received, "LAUNCH t1") {
+					t.Errorf("effect %d: the executor received the killed task: %q", at, received)
 				}
 			}
 			r.wantStates("t1", wasKilled)

@@ -184,13 +184,13 @@ func (r *rig) wantTotal(text string) {
 	}
 	r.leader.Lock()
 	defer r.leader.Unlock()
-	var told []*mesos.Resource
+	var reported []*mesos.Resource
 	for _, m := range r.leader.Received {
 		if m.GetRegister() != nil {
-			told = m.GetRegister().GetAgent().GetResources()
+			reported = m.GetRegister().GetAgent().GetResources()
 		}
 	}
-	if got, err := resource.FromProto(told); err != nil || !got.Equal(want) {
+	if got, err := resource.FromProto(reported); err != nil || !got.Equal(want) {
 		r.t.Errorf("the leader may offer %v, %v, want %v", got, err, want)
 	}
 }

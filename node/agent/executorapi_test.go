@@ -19,7 +19,7 @@ func TestUnacknowledgedUpdatesAreLimited(t *testing.T) {
 		defer r.end()
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
 		p := r.executor("e").subscribe(nil)
-		r.leader.Hush(true)
+		r.leader.PauseAcks(true)
 		taken := 0
 		for ; taken < 1000; taken++ {
 			s := statusOf("t1", runs)
@@ -34,7 +34,7 @@ func TestUnacknowledgedUpdatesAreLimited(t *testing.T) {
 			t.Errorf("the agent accepted %d updates of 1 MB, want at most 10", taken)
 		}
 		p.sendStatus("t1", finished)
-		r.leader.Hush(false)
+		r.leader.PauseAcks(false)
 		r.settle()
 		if last := r.last("t1").GetState(); last != finished {
 			t.Errorf("last reported state = %v, want TASK_FINISHED", last)

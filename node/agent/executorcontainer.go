@@ -19,7 +19,7 @@ import (
 // reattaches to it. own lists the volumes to chown to the executor's user.
 func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started func(s isolate.Status, measured bool)) {
 	e.Advance(workload.ExecutorStarting)
-	e.Size = e.Wants()
+	e.Size = e.RequiredSize()
 	a.published.PutExecutor(e.Key(), e.View())
 	e.Cancel = a.supervisor.Start(e.Framework.ID, a.work.ExecutorSpec(e), a.prepare(e.Launch.GetUser(), own), func(s isolate.Status, measured bool, err error) {
 		switch {
@@ -53,7 +53,7 @@ func (a *Agent) executorAttached(e *workload.Executor, s isolate.Status, measure
 // reports whether a resize is in progress. A resize that it starts calls then on completion. If the resize fails, the
 // tasks waiting for it are dropped.
 func (a *Agent) resizeExecutor(e *workload.Executor, then func()) bool {
-	want, old := e.Wants(), e.Size
+	want, old := e.RequiredSize(), e.Size
 	if e.Resizing || want.Equal(old) {
 		return e.Resizing
 	}

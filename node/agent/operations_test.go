@@ -244,7 +244,7 @@ func TestOperationStatusIsResentWhenFrameworkReconnects(t *testing.T) {
 		r.send(m)
 		time.Sleep(time.Hour)
 		r.settle()
-		told := func() (n int) {
+		reported := func() (n int) {
 			r.leader.Lock()
 			defer r.leader.Unlock()
 			for _, m := range r.leader.Received {
@@ -254,10 +254,10 @@ func TestOperationStatusIsResentWhenFrameworkReconnects(t *testing.T) {
 			}
 			return n
 		}
-		before := told()
+		before := reported()
 		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_UpdateFramework{UpdateFramework: &protocol.UpdateFramework{Framework: frameworkInfo()}}})
 		r.settle()
-		if after := told(); before == 0 || after != before+1 {
+		if after := reported(); before == 0 || after != before+1 {
 			t.Errorf("the update was sent %d times before and %d times after, want one more", before, after)
 		}
 	})

@@ -154,7 +154,7 @@ func (p *pod) RecoverExecutor(rebooted bool) {
 }
 
 func (p *pod) RecoverTask(t *workload.Task, _ bool) {
-	if t.Was(mesos.TaskState_TASK_RUNNING) || t.Was(mesos.TaskState_TASK_KILLING) {
+	if t.HasBeen(mesos.TaskState_TASK_RUNNING) || t.HasBeen(mesos.TaskState_TASK_KILLING) {
 		p.a.claimResources(t)
 		p.a.reattach(t)
 	} else {

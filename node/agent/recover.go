@@ -154,7 +154,7 @@ func (a *Agent) finishAfterReboot(t *workload.Task) {
 
 // restart starts a recovered task whose container may or may not have been created.
 func (a *Agent) restart(t *workload.Task) {
-	if !t.Was(mesos.TaskState_TASK_STARTING) {
+	if !t.HasBeen(mesos.TaskState_TASK_STARTING) {
 		a.report(t, a.work.Status(t, mesos.TaskState_TASK_STARTING, mesos.TaskStatus_SOURCE_EXECUTOR))
 	}
 	if t.Kill != nil {
@@ -192,7 +192,7 @@ func (a *Agent) reattached(t *workload.Task, s isolate.Status, measured bool, er
 	case t.Phase == workload.Ended: // the task terminated with its executor in the meantime
 	case err == nil:
 		a.attached(t, s, measured)
-	case errors.Is(err, isolate.ErrUnknownContainer) && t.Kill != nil && !t.Was(mesos.TaskState_TASK_RUNNING):
+	case errors.Is(err, isolate.ErrUnknownContainer) && t.Kill != nil && !t.HasBeen(mesos.TaskState_TASK_RUNNING):
 		a.neverStarted(t)
 	case errors.Is(err, isolate.ErrUnknownContainer):
 		a.containerLost(t, "its container no longer existed when the agent restarted")

@@ -246,7 +246,7 @@ func (a *Agent) finishPurgeIfDone() {
 		return
 	}
 	a.purging = false
-	a.operations.Disown()
+	a.operations.DiscardPending()
 	a.work.AgentID = ""
 	a.setDrain(nil)
 	a.saveAgent()

@@ -65,12 +65,12 @@ func TestCompletedTasksAreSentOnRequest(t *testing.T) {
 		}
 		r.leader.History = proto.Uint32(2)
 		r.ready()
-		told := r.leader.Histories()
-		if len(told) != 1 || len(told[0].GetTasks()) != 2 {
-			t.Fatalf("sent history %v, want one message with two tasks", told)
+		reported := r.leader.Histories()
+		if len(reported) != 1 || len(reported[0].GetTasks()) != 2 {
+			t.Fatalf("sent history %v, want one message with two tasks", reported)
 		}
 		for i, id := range []string{"b", "c"} {
-			task := told[0].GetTasks()[i]
+			task := reported[0].GetTasks()[i]
 			end := task.GetStatuses()[len(task.GetStatuses())-1]
 			if task.GetTaskId().GetValue() != id || task.GetState() != mesos.TaskState_TASK_FAILED || end.GetMessage() == "" || end.Timestamp == nil {
 				t.Errorf("sent history %v, want one message with two tasks", task)

@@ -55,7 +55,8 @@ func (r *rig) pass(d time.Duration) {
 	}
 }
 
-// statusSummaries returns the state, reason, health and check exit code of each status that the leader received for a task.
+// statusSummaries returns the state, reason, health and check exit code of each status that the leader received for a
+// task.
 func (r *rig) statusSummaries(task string) []string {
 	var list []string
 	for _, s := range r.leader.Statuses(task) {
@@ -330,12 +331,12 @@ func TestFlappingCheckDoesNotAccumulateStatuses(t *testing.T) {
 		if n := len(r.agent.State().Tasks[0].Task.GetStatuses()); n > 4 {
 			t.Errorf("%d statuses are stored for one task, want at most 4", n)
 		}
-		r.leader.Hush(true)
+		r.leader.PauseAcks(true)
 		r.pass(100 * time.Second)
 		if n := len(r.agent.State().Tasks[0].Task.GetStatuses()); n > maxPendingCheckUpdates+4 {
 			t.Errorf("too many statuses (%d) are stored for a task of a disconnected framework", n)
 		}
-		r.leader.Hush(false)
+		r.leader.PauseAcks(false)
 		r.pass(30 * time.Second)
 		if got, want := r.last("t1").GetCheckStatus().GetCommand().GetExitCode(), runs.Load(); got < want-1 {
 			t.Errorf("the reconnected framework received the result of check %d, but %d checks have run", got, want)

@@ -64,7 +64,7 @@ func (a *Agent) kill(t *workload.Task, k workload.Kill) {
 	if t.Limit != nil {
 		t.Limit.Stop()
 	}
-	a.persistKill(t, a.journal.Urge)
+	a.persistKill(t, a.journal.AppendOrReport)
 }
 
 // persistKill checkpoints t.Kill with the given write function and then carries out the kill.
@@ -108,7 +108,7 @@ func (a *Agent) beginKill(t *workload.Task) {
 		return
 	}
 	t.Kill.Begun = true
-	if !t.Kill.Completion && t.Kill.Preempted == "" && verdict.Has(t.Framework.Info, mesos.FrameworkInfo_Capability_TASK_KILLING_STATE) && !t.Was(mesos.TaskState_TASK_KILLING) {
+	if !t.Kill.Completion && t.Kill.Preempted == "" && verdict.Has(t.Framework.Info, mesos.FrameworkInfo_Capability_TASK_KILLING_STATE) && !t.HasBeen(mesos.TaskState_TASK_KILLING) {
 		a.report(t, a.work.Status(t, mesos.TaskState_TASK_KILLING, mesos.TaskStatus_SOURCE_EXECUTOR))
 	}
 	a.scheduleKill(t)

@@ -231,7 +231,7 @@ func (a *Agent) attached(t *workload.Task, s isolate.Status, measured bool) {
 		a.beginKill(t)
 		return
 	}
-	resumed := t.Was(mesos.TaskState_TASK_RUNNING)
+	resumed := t.HasBeen(mesos.TaskState_TASK_RUNNING)
 	if !resumed {
 		a.report(t, a.work.Status(t, mesos.TaskState_TASK_RUNNING, mesos.TaskStatus_SOURCE_EXECUTOR))
 	}

@@ -265,12 +265,12 @@ func TestTaskIDIsReusableAfterTerminalAcknowledgement(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), command("t1"))
-		r.leader.Hush(true)
+		r.leader.PauseAcks(true)
 		r.exit("t1", isolate.Exit{})
 		us := r.leader.Updates("t1")
 		r.send(agenttest.Ack(us[len(us)-1]))
 		r.launch(frameworkInfo(), command("t1"))
-		r.leader.Hush(false)
+		r.leader.PauseAcks(false)
 		r.settle()
 		r.wantStates("t1", starting, runs, finished, starting, runs)
 	})
@@ -282,7 +282,7 @@ func TestExecutorIDIsReusableAfterLastAcknowledgement(t *testing.T) {
 		defer r.end()
 		f := frameworkInfo()
 		r.group(f, defaultExecutor("e"), command("t1"))
-		r.leader.Hush(true)
+		r.leader.PauseAcks(true)
 		r.exit("t1", isolate.Exit{})
 		if len(r.executorExits()) != 1 {
 			t.Fatal("the executor's exit was not reported to the leader")
@@ -294,7 +294,7 @@ func TestExecutorIDIsReusableAfterLastAcknowledgement(t *testing.T) {
 		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
 			Framework: f, Tasks: []*mesos.TaskInfo{next}, Executor: next.Executor, LaunchExecutor: proto.Bool(true),
 		}}})
-		r.leader.Hush(false)
+		r.leader.PauseAcks(false)
 		r.settle()
 		r.wantStates("t2", starting, runs)
 	})

@@ -65,7 +65,7 @@ func (a *Agent) updatePersisted(t *workload.Task, u *workload.Update) {
 	}
 	// After a long time without acknowledgements, the next retry may be minutes away. Resend now if the task has
 	// terminated, so that the leader can free its resources.
-	away := a.link.Unheard(&t.Delivery)
+	away := a.link.BackedOff(&t.Delivery)
 	if t.Acked < len(t.Updates) && (t.Updates[t.Acked] == u || state.Terminal() && away) {
 		a.deliver(t)
 	}

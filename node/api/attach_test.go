@@ -27,12 +27,12 @@ type wrote struct {
 func (o *wrote) AttachOutput(context.Context, isolate.ID) (isolate.Output, error) { return o, nil }
 func (o *wrote) Close() error                                                     { return nil }
 
-func (o *wrote) Next() (isolate.Piece, error) {
+func (o *wrote) Next() (isolate.OutputChunk, error) {
 	if o.read {
-		return isolate.Piece{}, o.end
+		return isolate.OutputChunk{}, o.end
 	}
 	o.read = true
-	return isolate.Piece{Data: []byte("word")}, nil
+	return isolate.OutputChunk{Data: []byte("word")}, nil
 }
 
 // timed is a response recorder that also records the write deadline.

@@ -10,30 +10,32 @@ import (
 	"muster/offers/view"
 )
 
-// Sight decides which frameworks, tasks and executors a caller may view, based on the users that they run as. Mesos:
+// Visibility decides which frameworks, tasks and executors a caller may view, based on the users that they run as. Mesos:
 // src/authorizer/local/authorizer.cpp, LocalAuthorizerObjectApprover.
-type Sight struct {
+type Visibility struct {
 	rules *acl.Rules
 	who   string
 }
 
-// Sight returns the Sight of the request's principal.
-func (c Config) Sight(r *http.Request) Sight { return Sight{c.ACLs, Principal(r)} }
+// Visibility returns the Visibility of the request's principal.
+func (c Config) Visibility(r *http.Request) Visibility { return Visibility{c.ACLs, Principal(r)} }
 
-var _ view.Reader = Sight{}
+var _ view.Reader = Visibility{}
 
 // Allows reports whether the caller may perform an action on an object.
-func (s Sight) Allows(do acl.Action, object string) bool { return s.rules.Allows(s.who, do, object) }
+func (s Visibility) Allows(do acl.Action, object string) bool {
+	return s.rules.Allows(s.who, do, object)
+}
 
-func (s Sight) Framework(f *mesos.FrameworkInfo) bool {
+func (s Visibility) Framework(f *mesos.FrameworkInfo) bool {
 	return s.Allows(acl.ViewFrameworks, f.GetUser())
 }
 
-func (s Sight) Task(f *mesos.FrameworkInfo, t *mesos.Task) bool {
+func (s Visibility) Task(f *mesos.FrameworkInfo, t *mesos.Task) bool {
 	return s.Allows(acl.ViewTasks, cmp.Or(t.GetUser(), f.GetUser()))
 }
 
-func (s Sight) Executor(f *mesos.FrameworkInfo, e *mesos.ExecutorInfo) bool {
+func (s Visibility) Executor(f *mesos.FrameworkInfo, e *mesos.ExecutorInfo) bool {
 	return s.Allows(acl.ViewExecutors, ExecutorUser(f, e))
 }
 
@@ -43,28 +45,28 @@ func ExecutorUser(f *mesos.FrameworkInfo, e *mesos.ExecutorInfo) string {
 }
 
 // All reports whether the caller may view everything.
-func (s Sight) All() bool {
+func (s Visibility) All() bool {
 	return !slices.ContainsFunc([]acl.Action{acl.ViewFlags, acl.ViewFrameworks, acl.ViewTasks, acl.ViewExecutors}, func(do acl.Action) bool {
 		return !s.rules.Unlimited(s.who, do)
 	})
 }
 
 // Of returns v filtered to the objects that the caller may view.
-func (s Sight) Of(v *view.View) *view.View {
+func (s Visibility) Of(v *view.View) *view.View {
 	if s.All() {
 		return v
 	}
 	return v.SeenBy(s)
 }
 
-// Seen returns v filtered to the objects that a principal may view. It returns v itself if nothing is hidden.
-func Seen(rules *acl.Rules, principal string, v *view.View) *view.View {
-	return Sight{rules, principal}.Of(v)
+// VisibleTo returns v filtered to the objects that a principal may view. It returns v itself if nothing is hidden.
+func VisibleTo(rules *acl.Rules, principal string, v *view.View) *view.View {
+	return Visibility{rules, principal}.Of(v)
 }
 
 // VisibleFlags returns the daemon's settings, or nil if the caller may not view them.
 func (c Config) VisibleFlags(r *http.Request) map[string]string {
-	if !c.Sight(r).Allows(acl.ViewFlags, "") {
+	if !c.Visibility(r).Allows(acl.ViewFlags, "") {
 		return nil
 	}
 	return c.Flags

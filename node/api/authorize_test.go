@@ -17,8 +17,8 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// askAs sends a request to h as a principal, which the authenticator named accepts without a secret.
-func askAs(t *testing.T, h http.Handler, who, line string) (int, string) {
+// requestAs sends a request to h as a principal, which the authenticator named accepts without a secret.
+func requestAs(t *testing.T, h http.Handler, who, line string) (int, string) {
 	t.Helper()
 	line, call, _ := strings.Cut(line, "v1 ")
 	if call != "" {
@@ -57,7 +57,7 @@ func TestReadsAreFilteredByACLs(t *testing.T) {
 		"GET /state", "GET /frameworks", "GET /tasks", `POST /api/v1 {"type":"GET_STATE"}`, `POST /api/v1 {"type":"GET_TASKS"}`,
 	} {
 		for who, sees := range map[string][]string{"ops": {"n-t1", "n-t0", "t-root", "t-other"}, "ann": {"n-t1", "n-t0"}, "eve": nil} {
-			code, body := askAs(t, w.handler, who, line)
+			code, body := requestAs(t, w.handler, who, line)
 			for _, task := range []string{"n-t1", "n-t0", "t-root", "t-other"} {
 				if want := strings.Contains(strings.Join(sees, " "), task); code != 200 || strings.Contains(body, `"`+strings.TrimPrefix(task, "n-")+`"`) != want {
 					t.Errorf("%s as %s: status %d; %s is listed: %t", line, who, code, task, !want)
@@ -67,7 +67,7 @@ func TestReadsAreFilteredByACLs(t *testing.T) {
 	}
 	for _, line := range []string{"GET /flags", "GET /metrics/snapshot", "GET /metrics", `POST /api/v1 {"type":"GET_FLAGS"}`, `POST /api/v1 {"type":"GET_MAINTENANCE_SCHEDULE"}`} {
 		for who, want := range map[string]int{"ops": 200, "ann": 403} {
-			if code, body := askAs(t, w.handler, who, line); code != want {
+			if code, body := requestAs(t, w.handler, who, line); code != want {
 				t.Errorf("%s as %s: %d %s", line, who, code, clip(body))
 			}
 		}
@@ -105,7 +105,7 @@ func TestContainerCallsEnforceACLs(t *testing.T) {
 		{"ann", "GET /containers", 403},
 		{"ann", "GET /files/browse?path=/frameworks/F/executors/E/runs/latest", 403}, // oneSandbox reports ann as the user
 	} {
-		if code, body := askAs(t, h, c.who, c.line); code != c.code {
+		if code, body := requestAs(t, h, c.who, c.line); code != c.code {
 			t.Errorf("%s as %s: %d %s, want %d", c.line, c.who, code, clip(body), c.code)
 		}
 	}

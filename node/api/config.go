@@ -28,9 +28,9 @@ type Config struct {
 	// Leader returns the address of the leader's API, or "" if there is no leader. If it is nil, this node is assumed
 	// to be the leader.
 	Leader func() string
-	// Figures fetches the cluster-wide metrics from the leader, keyed by name. If it is nil, only this node's own
-	// metrics are reported.
-	Figures func(context.Context) map[string]float64
+	// ClusterMetrics fetches the cluster-wide metrics from the leader, keyed by name. If it is nil, only this node's
+	// own metrics are reported.
+	ClusterMetrics func(context.Context) map[string]float64
 	// RefuseTasks rejects requests from containers, except those of executors. It is meant for nodes without Auth.
 	RefuseTasks bool
 }

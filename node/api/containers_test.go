@@ -25,7 +25,7 @@ import (
 // namedContainers is a fake whose responses depend on the last element of the container ID.
 type namedContainers struct{ said []string }
 
-func (c *namedContainers) say(verb string, id *mesos.ContainerID, extra ...any) error {
+func (c *namedContainers) record(verb string, id *mesos.ContainerID, extra ...any) error {
 	c.said = append(c.said, fmt.Sprint(append([]any{verb, " ", id.Path()}, extra...)...))
 	switch id.GetValue() {
 	case "unknown":
@@ -33,7 +33,7 @@ func (c *namedContainers) say(verb string, id *mesos.ContainerID, extra ...any) 
 	case "bad":
 		return fmt.Errorf("%w: no such program", apicontainer.ErrLaunch)
 	case "runs":
-		return fmt.Errorf("container %w", apicontainer.ErrRuns)
+		return fmt.Errorf("container %w", apicontainer.ErrRunning)
 	case "stopped":
 		return agent.ErrStopped
 	case "broken":
@@ -43,27 +43,27 @@ func (c *namedContainers) say(verb string, id *mesos.ContainerID, extra ...any) 
 }
 
 func (c *namedContainers) LaunchContainer(_ context.Context, call *agentv1.Call_LaunchContainer) (bool, error) {
-	return call.GetContainerId().GetValue() == "known", c.say("launch", call.GetContainerId(), " ", call.GetCommand().GetValue())
+	return call.GetContainerId().GetValue() == "known", c.record("launch", call.GetContainerId(), " ", call.GetCommand().GetValue())
 }
 
 func (c *namedContainers) LaunchSession(_ context.Context, call *agentv1.Call_LaunchContainer) (bool, error) {
-	return false, c.say("session", call.GetContainerId())
+	return false, c.record("session", call.GetContainerId())
 }
 
 func (c *namedContainers) ContainerID(_ context.Context, id *mesos.ContainerID) (isolate.ID, error) {
-	return isolate.ID(id.Path()), c.say("which", id)
+	return isolate.ID(id.Path()), c.record("which", id)
 }
 
 func (c *namedContainers) WaitContainer(_ context.Context, id *mesos.ContainerID) (*agentv1.Response_WaitContainer, error) {
-	return &agentv1.Response_WaitContainer{ExitStatus: proto.Int32(256), Message: proto.String("ended")}, c.say("wait", id)
+	return &agentv1.Response_WaitContainer{ExitStatus: proto.Int32(256), Message: proto.String("ended")}, c.record("wait", id)
 }
 
 func (c *namedContainers) KillContainer(_ context.Context, id *mesos.ContainerID, signal int) error {
-	return c.say("kill", id, " ", signal)
+	return c.record("kill", id, " ", signal)
 }
 
 func (c *namedContainers) RemoveContainer(_ context.Context, id *mesos.ContainerID) error {
-	return c.say("remove", id)
+	return c.record("remove", id)
 }
 
 func TestCallsAboutContainers(t *testing.T) {

@@ -30,10 +30,10 @@ func (c Config) MetricValues(r *http.Request, set *metrics.Set) (map[string]floa
 		wait = d
 	}
 	values := set.Snapshot()
-	if c.Figures != nil {
+	if c.ClusterMetrics != nil {
 		ctx, cancel := context.WithTimeout(r.Context(), wait)
 		defer cancel()
-		maps.Copy(values, c.Figures(ctx))
+		maps.Copy(values, c.ClusterMetrics(ctx))
 	}
 	return values, nil
 }

@@ -101,7 +101,7 @@ func TestExecutorCallsAreChecked(t *testing.T) {
 
 type refuseAll struct{}
 
-func (refuseAll) Authenticate(*http.Request) (string, error) { return "", auth.ErrNobody }
+func (refuseAll) Authenticate(*http.Request) (string, error) { return "", auth.ErrUnauthenticated }
 
 func TestExecutorCallsRequireToken(t *testing.T) {
 	e := &calledExecutors{}

@@ -13,8 +13,8 @@ import (
 	"muster/offers/view"
 )
 
-// explaining makes the fake leader respond to Explain.
-func (w *world) explaining() *world {
+// enableExplain makes the fake leader respond to Explain.
+func (w *world) enableExplain() *world {
 	w.up.answer = func(m *protocol.GatewayToMaster) {
 		e := m.GetExplain()
 		r := &protocol.Reply{CallId: e.CallId, Code: proto.Uint32(200)}
@@ -37,7 +37,7 @@ func (w *world) explaining() *world {
 }
 
 func TestExplain(t *testing.T) {
-	w := newWorld(t).populate().explaining()
+	w := newWorld(t).populate().enableExplain()
 	for _, test := range []struct {
 		query string
 		code  int
@@ -61,7 +61,7 @@ func TestExplain(t *testing.T) {
 }
 
 func TestOfferConstraintsDebug(t *testing.T) {
-	w := newWorld(t).populate().explaining()
+	w := newWorld(t).populate().enableExplain()
 	f := frameworkFact("F1")
 	f.OfferConstraints = &scheduler.OfferConstraints{}
 	if err := mesos.UnmarshalJSON([]byte(`{"role_constraints":{"dev":{"groups":[{"attribute_constraints":[

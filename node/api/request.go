@@ -100,10 +100,10 @@ func Missing(call proto.Message, optional ...string) string {
 func unknownType(body []byte, m proto.Message) error {
 	d := m.ProtoReflect().Descriptor()
 	field := d.Fields().ByName("type")
-	var said struct {
+	var printed struct {
 		Type string `json:"type"`
 	}
-	if field == nil || m.ProtoReflect().Has(field) || json.Unmarshal(body, &said) != nil || said.Type == "" {
+	if field == nil || m.ProtoReflect().Has(field) || json.Unmarshal(body, &printed) != nil || printed.Type == "" {
 		return nil
 	}
 	var known []string
@@ -111,7 +111,7 @@ func unknownType(body []byte, m proto.Message) error {
 		known = append(known, string(field.Enum().Values().Get(i).Name()))
 	}
 	return Refuse(http.StatusBadRequest, "Failed to validate %s::Call: Expecting 'type' to be present: '%.64s' is none of %s",
-		d.ParentFile().Package().Name(), said.Type, strings.Join(known, ", "))
+		d.ParentFile().Package().Name(), printed.Type, strings.Join(known, ", "))
 }
 
 // AllowMethods returns a 405 error unless the request uses one of the methods.

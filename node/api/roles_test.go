@@ -15,8 +15,8 @@ import (
 	"muster/offers/registry"
 )
 
-// govern connects the gateway to a real core, with a registry that commits every proposal.
-func (w *world) govern() *world {
+// useRealCore connects the gateway to a real core, with a registry that commits every proposal.
+func (w *world) useRealCore() *world {
 	facts := registry.NewState()
 	core := offers.New(offers.Config{MasterID: "m"}, facts.Clone())
 	inputs := make(chan offers.Input)
@@ -25,7 +25,7 @@ func (w *world) govern() *world {
 			for _, e := range core.Step(time.Now(), later[0]) {
 				switch e := e.(type) {
 				case offers.ToGateway:
-					w.hear(e.Message)
+					w.receive(e.Message)
 				case offers.Propose:
 					later = append(later, offers.Committed{Op: e.Op, Err: facts.Apply(e.Op)})
 				case offers.Publish:
@@ -50,7 +50,7 @@ func (w *world) govern() *world {
 
 // TestQuotaAndWeightEndpointsAgree checks that a value set through one endpoint is visible through the others.
 func TestQuotaAndWeightEndpointsAgree(t *testing.T) {
-	w := newWorld(t).govern()
+	w := newWorld(t).useRealCore()
 	for _, c := range []struct {
 		line, body string
 		code       int
@@ -97,7 +97,7 @@ type named struct{}
 func (named) Authenticate(r *http.Request) (string, error) {
 	name, _, ok := r.BasicAuth()
 	if !ok {
-		return "", auth.ErrNobody
+		return "", auth.ErrUnauthenticated
 	}
 	return name, nil
 }
@@ -111,7 +111,7 @@ func TestRolesAreFilteredByACLs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := newWorldWith(t, api.Config{Auth: named{}, ACLs: acls}, nil).govern()
+	w := newWorldWith(t, api.Config{Auth: named{}, ACLs: acls}, nil).useRealCore()
 	ask := func(who, line, body string) string {
 		t.Helper()
 		r := request(line, body, jsonType)

@@ -34,8 +34,8 @@ func serving(t *testing.T, f func(t *testing.T, w *world, p *api.Pipes)) {
 	})
 }
 
-// ask writes a raw request and returns the response, or nil if the server closed the connection.
-func ask(t *testing.T, c net.Conn, raw string) *http.Response {
+// rawRequest writes a raw request and returns the response, or nil if the server closed the connection.
+func rawRequest(t *testing.T, c net.Conn, raw string) *http.Response {
 	t.Helper()
 	go io.WriteString(c, raw) // the server may respond before it has read everything
 	resp, err := http.ReadResponse(bufio.NewReader(c), nil)
@@ -77,7 +77,7 @@ func TestIdleConnectionStaysOpen(t *testing.T) {
 		for range 3 {
 			pass(24 * time.Hour)
 			const call = `{"type":"GET_HEALTH"}`
-			resp := ask(t, c, fmt.Sprintf("POST /api/v1 HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n%s", jsonType, len(call), call))
+			resp := rawRequest(t, c, fmt.Sprintf("POST /api/v1 HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n%s", jsonType, len(call), call))
 			if resp == nil || resp.StatusCode != 200 {
 				t.Fatalf("request after a day failed: %+v", resp)
 			}
@@ -91,7 +91,7 @@ func TestIdleConnectionStaysOpen(t *testing.T) {
 		}
 		other := p.Dial()
 		defer other.Close()
-		if resp := ask(t, other, health); resp == nil || resp.StatusCode != 200 {
+		if resp := rawRequest(t, other, health); resp == nil || resp.StatusCode != 200 {
 			t.Error("idle connections block other clients")
 		}
 	})
@@ -117,14 +117,14 @@ func TestRequestsThatAreTooLarge(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			serving(t, func(t *testing.T, w *world, p *api.Pipes) {
 				conn := p.Dial()
-				resp := ask(t, conn, c.raw)
+				resp := rawRequest(t, conn, c.raw)
 				if resp == nil || resp.StatusCode != c.code {
 					t.Fatalf("%+v, want %d", resp, c.code)
 				}
 				conn.Close()
 				other := p.Dial()
 				defer other.Close()
-				if resp := ask(t, other, health); resp == nil || resp.StatusCode != 200 {
+				if resp := rawRequest(t, other, health); resp == nil || resp.StatusCode != 200 {
 					t.Fatal("the next client got no response")
 				}
 			})
@@ -142,7 +142,7 @@ func TestBodyThatIsCutShort(t *testing.T) {
 		c = p.Dial() // this client stays connected but never finishes its body
 		defer c.Close()
 		began := time.Now()
-		resp := ask(t, c, "POST /api/v1 HTTP/1.1\r\nHost: x\r\n"+jsonType+"\r\nContent-Length: 100\r\n\r\n{\"type\":")
+		resp := rawRequest(t, c, "POST /api/v1 HTTP/1.1\r\nHost: x\r\n"+jsonType+"\r\nContent-Length: 100\r\n\r\n{\"type\":")
 		if resp == nil || resp.StatusCode != 400 || time.Since(began) > api.BodyTimeout+time.Second {
 			t.Fatalf("%+v after %s", resp, time.Since(began))
 		}
@@ -162,7 +162,7 @@ func TestResponseMayOutlastBodyTimeout(t *testing.T) {
 		p, served := api.NewPipes(), make(chan error)
 		go func() { served <- api.Serve(ctx, p, slow, 8, nil, nil) }()
 		c := p.Dial()
-		if resp := ask(t, c, health); resp == nil || resp.StatusCode != http.StatusOK {
+		if resp := rawRequest(t, c, health); resp == nil || resp.StatusCode != http.StatusOK {
 			t.Errorf("%+v", resp)
 		}
 		stop()
@@ -183,7 +183,7 @@ func TestReaderThatDoesNotReadLosesItsConnection(t *testing.T) {
 		}
 		other := p.Dial()
 		defer other.Close()
-		if resp := ask(t, other, health); resp == nil {
+		if resp := rawRequest(t, other, health); resp == nil {
 			t.Fatal("another client got no response")
 		}
 		pass(api.StreamWrite + time.Second)
@@ -201,7 +201,7 @@ func TestSlowEventReaderIsCutOff(t *testing.T) {
 		w.lead()
 		c := p.Dial()
 		defer c.Close()
-		resp := ask(t, c, fmt.Sprintf("POST /api/v1/scheduler HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n%s", jsonType, len(subscribeJSON), subscribeJSON))
+		resp := rawRequest(t, c, fmt.Sprintf("POST /api/v1/scheduler HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n%s", jsonType, len(subscribeJSON), subscribeJSON))
 		if resp == nil || resp.StatusCode != 200 {
 			t.Fatalf("%+v", resp)
 		}
@@ -217,7 +217,7 @@ func TestStreamOutlastsRequestTimeouts(t *testing.T) {
 		w.lead()
 		c := p.Dial()
 		defer c.Close()
-		resp := ask(t, c, fmt.Sprintf("POST /api/v1/scheduler HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n%s", jsonType, len(subscribeJSON), subscribeJSON))
+		resp := rawRequest(t, c, fmt.Sprintf("POST /api/v1/scheduler HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n%s", jsonType, len(subscribeJSON), subscribeJSON))
 		beats := make(chan int, 1)
 		go func() {
 			b, _ := io.ReadAll(resp.Body) // returns when the server stops
@@ -242,7 +242,7 @@ func TestServeEndsWithItsStreams(t *testing.T) {
 		go func() { ended <- api.Serve(ctx, p, w.handler, 100, nil, nil) }()
 		c := p.Dial()
 		defer c.Close()
-		resp := ask(t, c, fmt.Sprintf("POST /api/v1/scheduler HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n%s", jsonType, len(subscribeJSON), subscribeJSON))
+		resp := rawRequest(t, c, fmt.Sprintf("POST /api/v1/scheduler HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n%s", jsonType, len(subscribeJSON), subscribeJSON))
 		if resp == nil {
 			t.Fatal("the stream was not opened")
 		}
@@ -253,8 +253,8 @@ func TestServeEndsWithItsStreams(t *testing.T) {
 		if err := <-ended; err != nil || time.Since(began) > 2*api.DrainTimeout {
 			t.Fatalf("%v after %s", err, time.Since(began))
 		}
-		told := w.up.take()
-		if last := told[len(told)-1].GetClosed(); !last.GetCutOff() { // otherwise the framework's tasks would be killed
+		reported := w.up.take()
+		if last := reported[len(reported)-1].GetClosed(); !last.GetCutOff() { // otherwise the framework's tasks would be killed
 			t.Errorf("the leader received %v for a client that did not disconnect", last)
 		}
 	})
@@ -271,7 +271,7 @@ func TestPendingCallGets503AtShutdown(t *testing.T) {
 		defer c.Close()
 		answer := make(chan *http.Response, 1)
 		go func() {
-			answer <- ask(t, c, fmt.Sprintf("POST /api/v1/scheduler HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n%s", jsonType, len(subscribeJSON), subscribeJSON))
+			answer <- rawRequest(t, c, fmt.Sprintf("POST /api/v1/scheduler HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n%s", jsonType, len(subscribeJSON), subscribeJSON))
 		}()
 		synctest.Wait()
 		cancel(errors.New("terminated signal received"))

@@ -44,8 +44,8 @@ func offerFact(id, framework string) *mesos.Offer {
 		AgentId: &mesos.AgentID{Value: proto.String("S1")}, Hostname: proto.String("h")}
 }
 
-// wholeOf returns the state of a view as a single message.
-func wholeOf(v *view.View) *master.Response {
+// fullState returns the state of a view as a single message.
+func fullState(v *view.View) *master.Response {
 	s := &master.Response_GetState{
 		GetTasks:     &master.Response_GetTasks{Tasks: v.Tasks(), UnreachableTasks: v.UnreachableTasks(), CompletedTasks: v.CompletedTasks()},
 		GetExecutors: &master.Response_GetExecutors{Executors: v.Executors()}, GetFrameworks: &master.Response_GetFrameworks{},
@@ -85,8 +85,8 @@ func changes() []*protocol.ViewEvent {
 	}
 }
 
-// TestCachedStateMatchesUncachedState_Long reads the state three ways: uncached, from cached parts, and after changes. The
-// result must match both a single message built from the view and an API without a cache.
+// TestCachedStateMatchesUncachedState_Long reads the state three ways: uncached, from cached parts, and after changes.
+// The result must match both a single message built from the view and an API without a cache.
 func TestCachedStateMatchesUncachedState_Long(t *testing.T) {
 	w := newWorld(t)
 	w.views.Apply(append(large(), &protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{}}})...)
@@ -102,7 +102,7 @@ func TestCachedStateMatchesUncachedState_Long(t *testing.T) {
 		}{{"application/json", mesos.MarshalJSON, mesos.UnmarshalJSON}, {"application/x-protobuf", proto.Marshal, mesos.Unmarshal}} {
 			var got, want master.Response
 			rec := do(w.handler, request("POST /api/v1", `{"type":"GET_STATE"}`, jsonType, "Accept: "+c.accept))
-			whole, err := c.encode(wholeOf(v))
+			whole, err := c.encode(fullState(v))
 			if err := errors.Join(err, c.decode(whole, &want), c.decode(rec.Body.Bytes(), &got)); err != nil {
 				t.Fatal(err)
 			}
@@ -111,7 +111,7 @@ func TestCachedStateMatchesUncachedState_Long(t *testing.T) {
 			}
 		}
 		for _, path := range []string{"/state", "/slaves", "/frameworks"} {
-			if got, want := do(w.handler, request("GET "+path, "")).Body.String(), do(w.anew(), request("GET "+path, "")).Body.String(); got != want {
+			if got, want := do(w.handler, request("GET "+path, "")).Body.String(), do(w.newHandler(), request("GET "+path, "")).Body.String(); got != want {
 				t.Errorf("%s, %d: %s", path, i, cmp.Diff(want, got))
 			}
 		}

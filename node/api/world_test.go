@@ -37,12 +37,12 @@ func (v views) Watch(ctx context.Context) (*link.Watch, func(), error) {
 
 // world is a node's master API with a leader that the test simulates.
 type world struct {
-	t       *testing.T
-	handler http.Handler
-	anew    func() http.Handler // returns another handler, with an empty cache
-	gateway *gateway.Gateway
-	up      *uplink
-	views   views
+	t          *testing.T
+	handler    http.Handler
+	newHandler func() http.Handler // returns another handler, with an empty cache
+	gateway    *gateway.Gateway
+	up         *uplink
+	views      views
 }
 
 func newWorld(t *testing.T) *world { return newWorldWith(t, api.Config{}, nil) }
@@ -52,11 +52,11 @@ func newWorldWith(t *testing.T, cfg api.Config, s files.Sandboxes) *world {
 	cfg.Started = 100
 	cfg.Flags = map[string]string{"api": "127.0.0.1:5050", "agent_api": "127.0.0.1:5051", "log_file": "/var/log/muster/muster.log"}
 	w := &world{t: t, up: &uplink{}, views: views{link.NewReplica()}}
-	w.gateway = gateway.New(w.up, func(link.Heard) {}, nil)
-	w.anew = func() http.Handler {
+	w.gateway = gateway.New(w.up, func(link.Position) {}, nil)
+	w.newHandler = func() http.Handler {
 		return masterapi.New(cfg, w.gateway, w.views, files.New(s, "", cfg.ACLs), metrics.New(), nil)
 	}
-	w.handler = w.anew()
+	w.handler = w.newHandler()
 	return w
 }
 
@@ -80,9 +80,9 @@ func (w *world) lead() *world {
 			if m.Subscribe.GetCall().GetSubscribe().GetFrameworkInfo().GetName() == "bad" {
 				event = &scheduler.Event{Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: proto.String("Framework has been removed")}}
 			}
-			w.hear(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Event{Event: &protocol.Event{SessionId: m.Subscribe.SessionId, Event: event}}})
+			w.receive(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Event{Event: &protocol.Event{SessionId: m.Subscribe.SessionId, Event: event}}})
 			if event.Error != nil {
-				w.hear(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Closed{Closed: &protocol.Closed{SessionId: m.Subscribe.SessionId}}})
+				w.receive(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Closed{Closed: &protocol.Closed{SessionId: m.Subscribe.SessionId}}})
 			}
 		}
 	}
@@ -90,14 +90,14 @@ func (w *world) lead() *world {
 	return w
 }
 
-func (w *world) hear(m *protocol.MasterToGateway) {
+func (w *world) receive(m *protocol.MasterToGateway) {
 	if err := w.gateway.Receive(m); err != nil {
 		w.t.Error(err)
 	}
 }
 
 func (w *world) reply(r *protocol.Reply) {
-	w.hear(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: r}})
+	w.receive(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: r}})
 }
 
 func coreAnswer(c *protocol.Call) (uint32, string) {

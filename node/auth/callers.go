@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// ErrNobody means that a request has missing or wrong credentials.
-var ErrNobody = errors.New("Authentication is required: send a principal and its secret as HTTP Basic credentials") //lint:ignore ST1005 it is all that the client reads
+// ErrUnauthenticated means that a request has missing or wrong credentials.
+var ErrUnauthenticated = errors.New("Authentication is required: send a principal and its secret as HTTP Basic credentials") //lint:ignore ST1005 it is all that the client reads
 
 // Callers authenticates API requests by HTTP Basic credentials or bearer tokens.
 type Callers struct {
@@ -16,8 +16,8 @@ type Callers struct {
 	Tokens  *Tokens // nil if tokens are not accepted
 }
 
-// Authenticate returns the principal of a request. Errors wrap ErrNobody or ErrToken and are safe to show to the
-// client.
+// Authenticate returns the principal of a request. Errors wrap ErrUnauthenticated or ErrToken and are safe to show to
+// the client.
 func (c *Callers) Authenticate(r *http.Request) (principal string, err error) {
 	if token, sent := Bearer(r); sent && c.Tokens != nil {
 		claims, err := c.Tokens.Read(token)
@@ -33,7 +33,7 @@ func (c *Callers) Authenticate(r *http.Request) (principal string, err error) {
 	}
 	principal, ok := c.Secrets.Authenticate(r)
 	if !ok {
-		return "", ErrNobody
+		return "", ErrUnauthenticated
 	}
 	return principal, nil
 }

@@ -85,7 +85,7 @@ func TestOnlyValidSignedTokensAreAccepted(t *testing.T) {
 	callers.Tokens = nil
 	r := httptest.NewRequest("GET", "/", nil)
 	r.Header.Set("Authorization", "Bearer "+good)
-	if who, err := callers.Authenticate(r); who != "" || !errors.Is(err, ErrNobody) {
+	if who, err := callers.Authenticate(r); who != "" || !errors.Is(err, ErrUnauthenticated) {
 		t.Errorf("without a key: got %q, %v, want ErrNobody", who, err)
 	}
 }

@@ -98,8 +98,8 @@ func (c Config) MeshAdvertised() []string {
 
 // MeshAddresses returns the host:port addresses at which other nodes may reach this node.
 func (c Config) MeshAddresses() []string {
-	if told := c.MeshAdvertised(); told != nil {
-		return told
+	if reported := c.MeshAdvertised(); reported != nil {
+		return reported
 	}
 	listen, err := netip.ParseAddr(c.Listen)
 	if err != nil || !listen.IsUnspecified() {

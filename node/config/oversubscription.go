@@ -67,24 +67,24 @@ func (c Config) OversubscriptionConfig() (oversubscribe.Config, error) {
 }
 
 // fixed returns the revocable resources that the "fixed" estimator offers.
-func (c Config) fixed() (lent estimate.Amounts, err error) {
+func (c Config) fixed() (revocable estimate.Amounts, err error) {
 	const field = "oversubscription_fixed"
 	if named := c.Estimator == "fixed"; named != (c.EstimateFixed != "") {
 		if named {
-			return lent, fmt.Errorf(`%w: %s: expecting the amount that the fixed estimator offers, such as "cpus:2;mem:1024"`, ErrConfig, field)
+			return revocable, fmt.Errorf(`%w: %s: expecting the amount that the fixed estimator offers, such as "cpus:2;mem:1024"`, ErrConfig, field)
 		}
-		return lent, fmt.Errorf("%w: %s: requires oversubscription_estimator: fixed", ErrConfig, field)
+		return revocable, fmt.Errorf("%w: %s: requires oversubscription_estimator: fixed", ErrConfig, field)
 	}
 	set, err := resource.Parse(c.EstimateFixed)
 	if err != nil {
-		return lent, fmt.Errorf("%w: %s: %w", ErrConfig, field, err)
+		return revocable, fmt.Errorf("%w: %s: %w", ErrConfig, field, err)
 	}
 	if rest := set.Without("cpus", "mem"); !rest.Empty() || !set.Plain() {
-		return lent, fmt.Errorf("%w: %s: %s: only unreserved cpus and mem are allowed", ErrConfig, field, c.EstimateFixed)
+		return revocable, fmt.Errorf("%w: %s: %s: only unreserved cpus and mem are allowed", ErrConfig, field, c.EstimateFixed)
 	}
-	lent[estimate.CPU] = float64(set.Scalar("cpus")) / resource.Milli
-	lent[estimate.Mem] = float64(set.Scalar("mem")) / resource.Milli * (1 << 20)
-	return lent, nil
+	revocable[estimate.CPU] = float64(set.Scalar("cpus")) / resource.Milli
+	revocable[estimate.Mem] = float64(set.Scalar("mem")) / resource.Milli * (1 << 20)
+	return revocable, nil
 }
 
 // amount parses a non-negative number for a setting whose default is not 0. It returns nil if the setting is unset.

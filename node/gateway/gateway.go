@@ -60,7 +60,7 @@ type Reply struct {
 // launched tasks that have had no status update yet.
 type Gateway struct {
 	up      Uplink
-	observe func(link.Heard)
+	observe func(link.Position)
 	log     *slog.Logger
 	memory  *atomic.Int64 // bytes in all sessions' queues
 
@@ -111,7 +111,7 @@ const (
 
 // New returns a gateway that is not connected to a leader yet. It calls hear with the leader's position before it
 // passes a message from the leader on to clients. If log is nil, nothing is logged.
-func New(up Uplink, hear func(link.Heard), log *slog.Logger) *Gateway {
+func New(up Uplink, hear func(link.Position), log *slog.Logger) *Gateway {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}

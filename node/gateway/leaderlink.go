@@ -17,7 +17,7 @@ import (
 func (g *Gateway) Connected(term uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.observe(link.Heard{Term: term}) // the count of published events may restart
+	g.observe(link.Position{Term: term}) // the count of published events may restart
 	same := term == g.term
 	g.connected, g.term = true, term
 	for _, s := range g.sessions {
@@ -72,7 +72,7 @@ func (g *Gateway) Disconnected() {
 func (g *Gateway) Receive(m *protocol.MasterToGateway) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.observe(link.Heard{Term: g.term, Published: m.GetPublished()})
+	g.observe(link.Position{Term: g.term, Published: m.GetPublished()})
 	switch m := m.GetMessage().(type) {
 	case *protocol.MasterToGateway_Event:
 		g.handleEvent(m.Event)
@@ -106,9 +106,9 @@ func (g *Gateway) handleEvent(e *protocol.Event) {
 	g.deliver(s, e.GetEvent())
 }
 
-// TellProgress reports to the leader how many events the client has read, once that number has grown enough. The leader
-// uses it for flow control.
-func (g *Gateway) TellProgress(s *Session) {
+// ReportProgress reports to the leader how many events the client has read, once that number has grown enough. The
+// leader uses it for flow control.
+func (g *Gateway) ReportProgress(s *Session) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !g.connected || g.sessions[s.ID] != s {

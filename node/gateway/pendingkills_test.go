@@ -27,7 +27,7 @@ func TestKillsAreReplayedUntilTaskTerminates(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		s := r.session("F1", "a")
-		said := func(term uint64, want ...string) {
+		printed := func(term uint64, want ...string) {
 			t.Helper()
 			r.Disconnected()
 			r.Connected(term)
@@ -54,17 +54,17 @@ func TestKillsAreReplayedUntilTaskTerminates(t *testing.T) {
 			r.done(c, 202)
 		}
 		r.done(killCall("refused"), 403)
-		said(1) // the same leader needs no replay
-		said(2, "e1", "e2", "t1", "t2")
+		printed(1) // the same leader needs no replay
+		printed(2, "e1", "e2", "t1", "t2")
 		status("t1", mesos.TaskState_TASK_RUNNING)
 		status("t2", mesos.TaskState_TASK_KILLING)
 		r.event(s.ID, &scheduler.Event{Type: scheduler.Event_FAILURE.Enum(), Failure: &scheduler.Event_Failure{
 			ExecutorId: &mesos.ExecutorID{Value: proto.String("e1")}, AgentId: &mesos.AgentID{Value: proto.String("A1")}}})
-		said(3, "e2", "t1")
+		printed(3, "e2", "t1")
 		pass(pendingFor + 1)
-		said(4, "t1")
+		printed(4, "t1")
 		status("t1", mesos.TaskState_TASK_KILLED)
-		said(5)
+		printed(5)
 		again := callOf("F1", scheduler.Call_ACCEPT)
 		again.Accept = &scheduler.Call_Accept{Operations: []*mesos.Offer_Operation{{
 			Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{TaskInfos: []*mesos.TaskInfo{
@@ -78,13 +78,13 @@ func TestKillsAreReplayedUntilTaskTerminates(t *testing.T) {
 		}
 		status("t2", mesos.TaskState_TASK_RUNNING)
 		status("t3", mesos.TaskState_TASK_RUNNING)
-		said(6, "t3")
+		printed(6, "t3")
 		status("t3", mesos.TaskState_TASK_KILLED)
 		many := []string{}
 		for i := range 3 * maxReplaysInFlight {
 			many = append(many, fmt.Sprintf("many%03d", i))
 			r.done(killCall(many[i]), 202)
 		}
-		said(7, many...)
+		printed(7, many...)
 	})
 }

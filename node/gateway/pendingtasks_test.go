@@ -148,7 +148,7 @@ func TestTasksConfirmedElsewhereAreNotReported(t *testing.T) {
 // TestTasksBeyondLimitDoNotBlockGateway checks that tasks beyond the limit do not each cause a scan of all pending
 // tasks. That would block all clients of the node for 45 seconds per 10,000 tasks.
 func TestTasksBeyondLimitDoNotBlockGateway(t *testing.T) {
-	g := New(&uplink{}, func(link.Heard) {}, nil)
+	g := New(&uplink{}, func(link.Position) {}, nil)
 	began := time.Now()
 	for i := range pendingMax/10_000 + 1 {
 		var tasks []string

@@ -114,7 +114,7 @@ type rig struct {
 
 func newRig(t *testing.T) *rig {
 	up := &uplink{}
-	return &rig{Gateway: New(up, func(link.Heard) {}, nil), t: t, up: up}
+	return &rig{Gateway: New(up, func(link.Position) {}, nil), t: t, up: up}
 }
 
 func (r *rig) receive(m *protocol.MasterToGateway) {

@@ -88,7 +88,7 @@ func TestReadProgressIsReportedToLeader(t *testing.T) {
 			for range n {
 				r.event(s.ID, updateEvent("t"))
 				r.next(s)
-				r.TellProgress(s)
+				r.ReportProgress(s)
 			}
 		}
 		read(reportEvery - 2)
@@ -106,7 +106,7 @@ func TestReadProgressIsReportedToLeader(t *testing.T) {
 		}
 		r.Close(s, nil)
 		r.one()
-		r.TellProgress(s)
+		r.ReportProgress(s)
 		r.none()
 	})
 }

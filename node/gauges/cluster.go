@@ -19,7 +19,7 @@ func Cluster(v *view.View, counts tally.Counts, awaited int, emit metrics.Emit) 
 	states, ends := map[mesos.TaskState]int{}, v.Ends()
 	for _, t := range v.Tasks() {
 		states[t.GetState()]++
-		if end, told := view.EndOf(t); told && t.GetState().Terminal() {
+		if end, reported := view.EndOf(t); reported && t.GetState().Terminal() {
 			ends[end]++
 		}
 	}

@@ -78,7 +78,7 @@ func messageGauges(c tally.Counts, emit metrics.Emit) {
 	for _, name := range tally.MessageNames {
 		emit("master/messages_"+name, float64(c.Messages[name]))
 	}
-	for _, name := range tally.Judged {
+	for _, name := range tally.Validated {
 		emit("master/valid_"+name, float64(c.Messages["valid_"+name]))
 		emit("master/invalid_"+name, float64(c.Messages["invalid_"+name]))
 	}

@@ -14,7 +14,7 @@ import (
 
 // viewOf returns a leader's view. Each agent in heard is registered, and has a task with its own name and a terminated
 // task. The agents in awaited have not re-registered.
-func viewOf(leader string, heard, awaited []string) *view.View {
+func viewOf(leader string, received, awaited []string) *view.View {
 	v := view.New()
 	v.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Master_{Master: &protocol.ViewEvent_Master{Info: &mesos.MasterInfo{Id: &leader}}}})
 	task := func(agent, id string, state mesos.TaskState) {
@@ -22,7 +22,7 @@ func viewOf(leader string, heard, awaited []string) *view.View {
 			TaskId: &mesos.TaskID{Value: &id}, FrameworkId: &mesos.FrameworkID{Value: proto.String("f")}, AgentId: &mesos.AgentID{Value: &agent}, State: state.Enum(),
 		}}}})
 	}
-	for _, id := range heard {
+	for _, id := range received {
 		v.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Agent{Agent: &master.Response_GetAgents_Agent{AgentInfo: &mesos.AgentInfo{Id: &mesos.AgentID{Value: &id}}}}})
 		task(id, "of "+id, mesos.TaskState_TASK_RUNNING)
 		task(id, "past of "+id, mesos.TaskState_TASK_FINISHED)

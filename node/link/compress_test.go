@@ -27,11 +27,11 @@ func (s *tape) Write(p []byte) (int, error) { return s.written.Write(p) }
 // written returns the bytes that are sent for a burst to a peer with the given hello.
 func written(t *testing.T, hello *protocol.Hello, burst []proto.Message) []byte {
 	t.Helper()
-	var said bytes.Buffer
-	if _, err := protodelim.MarshalTo(&said, hello); err != nil {
+	var printed bytes.Buffer
+	if _, err := protodelim.MarshalTo(&printed, hello); err != nil {
 		t.Fatal(err)
 	}
-	s := &tape{bytesStream: bytesStream{bytes.NewReader(said.Bytes())}}
+	s := &tape{bytesStream: bytesStream{bytes.NewReader(printed.Bytes())}}
 	f := newFrames(s)
 	if _, err := f.readHello(); err != nil {
 		t.Fatal(err)

@@ -24,7 +24,7 @@ type (
 	down = *protocol.MasterToAgent
 )
 
-// compass is a Compass that the test controls.
+// compass is a LeaderLocator that the test controls.
 type compass struct {
 	mu      sync.Mutex
 	at      Leadership

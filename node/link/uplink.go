@@ -28,9 +28,9 @@ type Leadership struct {
 	Term uint64
 }
 
-// Compass reports the current leader and the approximate number of its followers. Changed returns a channel that is
-// closed at the next change.
-type Compass interface {
+// LeaderLocator reports the current leader and the approximate number of its followers. Changed returns a channel that
+// is closed at the next change.
+type LeaderLocator interface {
 	Leader() (Leadership, bool)
 	Followers() int
 	Changed() <-chan struct{}
@@ -51,7 +51,7 @@ type User[In proto.Message] interface {
 type Uplink[Out, In proto.Message] struct {
 	self     string
 	protocol string
-	locator  Compass
+	locator  LeaderLocator
 	dial     Dial
 	local    Port[Out, In]
 	log      *slog.Logger
@@ -62,7 +62,7 @@ type Uplink[Out, In proto.Message] struct {
 
 // NewUplink returns an uplink for the node self. It dials streams of the given protocol, or uses the local port when
 // self is the leader. If log is nil, nothing is logged.
-func NewUplink[Out, In proto.Message](self, protocol string, locator Compass, dial Dial, local Port[Out, In], log *slog.Logger) *Uplink[Out, In] {
+func NewUplink[Out, In proto.Message](self, protocol string, locator LeaderLocator, dial Dial, local Port[Out, In], log *slog.Logger) *Uplink[Out, In] {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}

@@ -14,8 +14,9 @@ import (
 	"muster/offers/view"
 )
 
-// ErrArriving means that a reader timed out while the leader's view was being transferred. Waiting longer will succeed.
-var ErrArriving = errors.New("the cluster view is still being transferred from the leader")
+// ErrViewPending means that a reader timed out while the leader's view was being transferred. Waiting longer will
+// succeed.
+var ErrViewPending = errors.New("the cluster view is still being transferred from the leader")
 
 // Leading returns the leader's own replica and term while this node is the leader, and nil otherwise.
 type Leading func() (*Replica, uint64)
@@ -29,7 +30,7 @@ type Views struct {
 	mu          sync.Mutex
 	remote      *Replica
 	follows     uint64 // the term of the leader that remote replicates
-	heard       Heard
+	observed    Position
 	readers     int
 	idle        time.Time     // when the last reader finished
 	wanted      chan struct{} // signals Run that there is a reader
@@ -45,20 +46,20 @@ const (
 	recheckInterval = 50 * time.Millisecond // how often a waiting reader checks whether this node has become the leader
 )
 
-// Heard is the position of the latest message that this node received from a leader: the leader's term, and the number
-// of view events that it had published.
-type Heard struct{ Term, Published uint64 }
+// Position is the position of the latest message that this node received from a leader: the leader's term, and the
+// number of view events that it had published.
+type Position struct{ Term, Published uint64 }
 
-// Hear records a position. Later readers wait for a view that is at least that recent, so they never see a state older
-// than one that this node has already reported to its clients.
-func (v *Views) Hear(h Heard) {
+// Observe records a position. Later readers wait for a view that is at least that recent, so they never see a state
+// older than one that this node has already reported to its clients.
+func (v *Views) Observe(h Position) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.heard = h
+	v.observed = h
 }
 
 // NewViews returns the Views for the node self. If log is nil, nothing is logged.
-func NewViews(self string, locator Compass, dial Dial, leading Leading, log *slog.Logger) *Views {
+func NewViews(self string, locator LeaderLocator, dial Dial, leading Leading, log *slog.Logger) *Views {
 	return &Views{
 		leading: leading,
 		uplink:  NewUplink[*protocol.Seek](self, ViewProtocol, locator, dial, Port[*protocol.Seek, *protocol.ViewEvent](noPort{}), log),
@@ -121,7 +122,7 @@ func (v *Views) Watch(ctx context.Context) (w *Watch, done func(), err error) {
 // checking both, because this node may gain or lose leadership while the reader waits.
 func readWhenComplete[T any](ctx context.Context, v *Views, read func(*Replica, context.Context) (T, error)) (out T, done func(), err error) {
 	v.mu.Lock()
-	heard, received := v.heard, v.received.Load()
+	heard, received := v.observed, v.received.Load()
 	v.mu.Unlock()
 	for {
 		r, term, done := v.replica()
@@ -139,7 +140,7 @@ func readWhenComplete[T any](ctx context.Context, v *Views, read func(*Replica, 
 			continue
 		}
 		if err = context.Cause(ctx); v.received.Load() > received {
-			err = errors.Join(ErrArriving, err)
+			err = errors.Join(ErrViewPending, err)
 		}
 		return out, nil, fmt.Errorf("the cluster view is unavailable: %w", err)
 	}
@@ -148,7 +149,7 @@ func readWhenComplete[T any](ctx context.Context, v *Views, read func(*Replica, 
 // catchUp waits until r reflects heard, the position that this node had reached when the read began. It does not wait
 // for later positions, because a view that lags on a slow link might never reach them. term is this node's term if it
 // is the leader, and 0 otherwise.
-func (v *Views) catchUp(ctx context.Context, r *Replica, term uint64, heard Heard) error {
+func (v *Views) catchUp(ctx context.Context, r *Replica, term uint64, received Position) error {
 	if err := r.waitForPosition(ctx, 0); err != nil {
 		return err
 	}
@@ -158,10 +159,10 @@ func (v *Views) catchUp(ctx context.Context, r *Replica, term uint64, heard Hear
 	}
 	v.mu.Unlock()
 	switch {
-	case term > heard.Term:
+	case term > received.Term:
 		return nil
-	case term == heard.Term:
-		return r.waitForPosition(ctx, heard.Published)
+	case term == received.Term:
+		return r.waitForPosition(ctx, received.Published)
 	}
 	<-ctx.Done() // the view's link has not switched to the new leader yet
 	return context.Cause(ctx)

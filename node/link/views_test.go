@@ -265,7 +265,7 @@ func TestReadWaitsForLastReceivedPosition(t *testing.T) {
 				r := completeReplica("x") // two events
 				c.lead("a", 3, r)
 				n := c.node(reader)
-				n.Hear(Heard{Term: 3, Published: 3})
+				n.Observe(Position{Term: 3, Published: 3})
 				got := make(chan []string, 1)
 				go func() { got <- read(t, n) }()
 				pass(time.Second)
@@ -275,7 +275,7 @@ func TestReadWaitsForLastReceivedPosition(t *testing.T) {
 				r.Apply(agentEvent("y"))
 				wantStrings(t, <-got, "x", "y")
 
-				n.Hear(Heard{Term: 4, Published: 1})
+				n.Observe(Position{Term: 4, Published: 1})
 				go func() { got <- read(t, n) }()
 				pass(time.Second)
 				if len(got) > 0 {
@@ -283,7 +283,7 @@ func TestReadWaitsForLastReceivedPosition(t *testing.T) {
 				}
 				c.lead("c", 4, completeReplica("z"))
 				wantStrings(t, <-got, "z")
-				n.Hear(Heard{Term: 3, Published: 1000}) // a late message from a deposed leader
+				n.Observe(Position{Term: 3, Published: 1000}) // a late message from a deposed leader
 				wantStrings(t, read(t, n), "z")
 			})
 		})
@@ -384,7 +384,7 @@ func TestReadWithoutALeaderEndsWithItsContext(t *testing.T) {
 		why := errors.New("no leader in time")
 		ctx, cancel := context.WithTimeoutCause(t.Context(), 5*time.Second, why)
 		defer cancel()
-		if _, err := b.Snapshot(ctx); !errors.Is(err, why) || errors.Is(err, ErrArriving) {
+		if _, err := b.Snapshot(ctx); !errors.Is(err, why) || errors.Is(err, ErrViewPending) {
 			t.Fatalf("read without a leader: unexpected error %v", err)
 		}
 	})
@@ -398,11 +398,11 @@ func TestAReaderWaitsForAViewThatLags(t *testing.T) {
 		r := completeReplica() // one event
 		c.lead("a", 1, r)
 		b := c.node("b")
-		var told sync.WaitGroup
-		defer told.Wait()
-		told.Go(func() {
+		var reported sync.WaitGroup
+		defer reported.Wait()
+		reported.Go(func() {
 			for i := range uint64(200) {
-				b.Hear(Heard{Term: 1, Published: i + 30})
+				b.Observe(Position{Term: 1, Published: i + 30})
 				pass(100 * time.Millisecond)
 				r.Apply(agentEvent(fmt.Sprint(i)))
 			}
@@ -410,7 +410,7 @@ func TestAReaderWaitsForAViewThatLags(t *testing.T) {
 		pass(time.Millisecond)
 		soon, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := b.Snapshot(soon); !errors.Is(err, ErrArriving) {
+		if _, err := b.Snapshot(soon); !errors.Is(err, ErrViewPending) {
 			t.Errorf("read with a short timeout: got %v, want ErrArriving", err)
 		}
 		if got := read(t, b); len(got) < 38 {

@@ -13,10 +13,10 @@ const (
 	ballastLifetime  = time.Minute
 )
 
-// MakeRoom prepares the Go heap for the given number of agents re-registering at the same time, as they do after a
+// ReserveHeap prepares the Go heap for the given number of agents re-registering at the same time, as they do after a
 // failover. It does two things for which Go has no setting:
 //
-// It backs the heap with huge pages. Otherwise 40,000 agents fault in 100,000 small pages. MakeRoom allocates the
+// It backs the heap with huge pages. Otherwise 40,000 agents fault in 100,000 small pages. ReserveHeap allocates the
 // memory, advises the kernel to use huge pages for it, and frees it untouched for the heap to reuse.
 //
 // It postpones garbage collection, since there is hardly any garbage. Otherwise the collector marks the whole heap each
@@ -24,7 +24,7 @@ const (
 // the agents have re-registered.
 //
 // The benchmark row decide/reregister-40k shows the effect of both; see deploy/docs/benchmarks.md.
-func MakeRoom(agents int) {
+func ReserveHeap(agents int) {
 	size := agents * memoryOfAgent
 	if size < minPreallocation {
 		return

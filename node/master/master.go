@@ -34,8 +34,8 @@ type Config struct {
 	Core offers.Config // MasterID, Term and Elected are set for each leadership term
 	// Info describes this node as the leading master. Each leadership term has a new master ID.
 	Info func(masterID string) *mesos.MasterInfo
-	// LastHeard returns when each currently unresponsive node was last seen [no nodes].
-	LastHeard func() map[string]time.Time
+	// LastSeen returns when each currently unresponsive node was last seen [no nodes].
+	LastSeen func() map[string]time.Time
 	// Ended returns the tasks that completed under the previous leader, as far as this node knows [no tasks].
 	Ended func() []*mesos.Task
 	// Allocated is called after each allocator run with its start delay and its duration. It may be nil.
@@ -85,14 +85,14 @@ func (m *Master) Lead(ctx context.Context, term uint64, facts *registry.State) {
 	cfg := m.cfg.Core
 	cfg.MasterID, cfg.Term, cfg.Elected, cfg.Info = id, term, m.cfg.Wall(), m.cfg.Info(id)
 	cfg.Seed = term
-	if m.cfg.LastHeard != nil {
-		cfg.LastHeard = m.cfg.LastHeard()
+	if m.cfg.LastSeen != nil {
+		cfg.LastHeard = m.cfg.LastSeen()
 	}
 	var recorder *recording.Recorder
 	if m.cfg.Record.Dir != "" {
 		recorder = recording.New(m.cfg.Record, cfg, facts.Clone(), m.log)
 	}
-	MakeRoom(len(facts.Agents()))
+	ReserveHeap(len(facts.Agents()))
 	r := newLeaderTerm(ctx, m, offers.New(cfg, facts), term)
 	r.recorder = recorder
 	if m.cfg.Ended != nil {
@@ -283,10 +283,10 @@ func (r *leaderTerm) dispatch(e offers.Effect) {
 		}
 	case offers.ToGateway:
 		if s := sender(r, r.gateways, e.Link); s != nil {
-			told := r.position // set in a copy, so that the recording has the core's original message
-			err := s.Send(&protocol.MasterToGateway{Term: e.Message.Term, Message: e.Message.Message, Published: &told})
+			reported := r.position // set in a copy, so that the recording has the core's original message
+			err := s.Send(&protocol.MasterToGateway{Term: e.Message.Term, Message: e.Message.Message, Published: &reported})
 			if errors.Is(err, link.ErrFull) {
-				err = s.Send(&protocol.MasterToGateway{Term: e.Message.Term, Message: placeholderEvent(e.Message.GetEvent()), Published: &told})
+				err = s.Send(&protocol.MasterToGateway{Term: e.Message.Term, Message: placeholderEvent(e.Message.GetEvent()), Published: &reported})
 			}
 			r.logSendError(err, e.Link)
 		}

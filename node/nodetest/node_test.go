@@ -116,7 +116,7 @@ func (n *node) start(found ...*registry.Op) error {
 	d.agents = link.NewUplink(n.id, agentProtocol, d.known, stream, d.master.Agents(), log)
 	d.gateways = link.NewUplink(n.id, gatewayProtocol, d.known, stream, d.master.Gateways(), log)
 	d.views = link.NewViews(n.id, d.known, stream, d.master.Leading, log)
-	d.gateway = gateway.New(d.gateways, d.views.Hear, log)
+	d.gateway = gateway.New(d.gateways, d.views.Observe, log)
 	no := false
 	d.agent, err = agent.New(agent.Config{
 		Dir: filepath.Join(n.dir, "agent"), Hostname: n.id, IP: "10.0.0.1", Port: 5051, CPUs: 4, SwitchUser: &no, Concurrency: 4,
@@ -210,7 +210,7 @@ func (d *daemon) announceLoop(ctx context.Context) error {
 			d.announce()
 		}
 		if l, ok := d.known.last(); ok {
-			d.quorum.Heard(l.Term, l.Peer, l.voters)
+			d.quorum.ObserveLeader(l.Term, l.Peer, l.voters)
 			d.c.gossip(d.id, l)
 		}
 		select {

@@ -22,7 +22,7 @@ import (
 const (
 	AgentsPath      = "/muster/v1/agents"
 	OperateProtocol = "agent-api/1"
-	OperateAtOnce   = 1024 // limit on connections from other members; a session uses three
+	MaxOperateConns = 1024 // limit on connections from other members; a session uses three
 )
 
 // AgentAPIs returns the handlers that proxy the API of any agent. here serves this node's own agent.

@@ -35,8 +35,9 @@ const (
 	LongestLabel = 256 // maximum length of a label value, in bytes
 )
 
-// Knows returns the newest kind of replicated-state operation that a node's version supports, or 0 for an unknown node.
-func (p *Peers) Knows(peer string) int {
+// SupportedKind returns the newest kind of replicated-state operation that a node's version supports, or 0 for an
+// unknown node.
+func (p *Peers) SupportedKind(peer string) int {
 	d, met := p.mesh.Directory().Node(identity.PeerID(peer))
 	if !met {
 		return 0

@@ -19,12 +19,12 @@ var errLate = errors.New("request timed out")
 // Exchange sends a request to a member. Once connected, the member must begin its response within patience, plus the
 // time needed to transfer the body to it and from there to the voters. Reading the response has no timeout, because the
 // mesh closes the connection of an unresponsive member.
-func Exchange(by http.RoundTripper, r *http.Request, patience time.Duration) (*http.Response, error) {
-	patience += 2 * consensus.TransferTime(max(0, r.ContentLength))
+func Exchange(by http.RoundTripper, r *http.Request, timeout time.Duration) (*http.Response, error) {
+	timeout += 2 * consensus.TransferTime(max(0, r.ContentLength))
 	ctx, end := context.WithCancelCause(r.Context())
 	late := time.AfterFunc(connectTime, func() { end(errLate) })
 	defer late.Stop()
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { late.Reset(patience) }}
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { late.Reset(timeout) }}
 	response, err := by.RoundTrip(r.WithContext(httptrace.WithClientTrace(ctx, trace)))
 	if err != nil {
 		end(nil)

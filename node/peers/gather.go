@@ -30,8 +30,8 @@ const (
 
 // Everyone holds the responses of all nodes, sorted by node name.
 type Everyone[T any] struct {
-	Nodes []T      `json:"nodes"`
-	Away  []Absent `json:"away"`
+	Nodes       []T      `json:"nodes"`
+	Unreachable []Absent `json:"away"`
 }
 
 // Absent describes a node that did not respond.
@@ -76,7 +76,7 @@ func (p *Peers) gatherAtLeader(w http.ResponseWriter, r *http.Request) bool {
 	request, err := http.NewRequestWithContext(r.Context(), http.MethodGet, u.String(), nil)
 	var response *http.Response
 	if err == nil {
-		response, err = Exchange(p.transport, request, maxGatherTime+AskPatience)
+		response, err = Exchange(p.transport, request, maxGatherTime+RequestTimeout)
 	}
 	switch {
 	case err != nil:
@@ -97,14 +97,14 @@ func (p *Peers) collect(what *url.URL, own Report) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		timeout := min(2*AskPatience+time.Duration(p.mesh.Directory().Size())*time.Millisecond, maxGatherTime)
+		timeout := min(2*RequestTimeout+time.Duration(p.mesh.Directory().Size())*time.Millisecond, maxGatherTime)
 		ctx, cancel := context.WithTimeoutCause(context.Background(), timeout, errLate)
 		defer cancel()
 		return queryAll(p.everyMember(ctx), func(d directory.Node) (json.RawMessage, error) {
 			if d.Peer == p.mesh.ID() {
 				return json.Marshal(mine)
 			}
-			return p.AskJSON(ctx, what, d)
+			return p.RequestJSON(ctx, what, d)
 		}), nil
 	}
 	if p.mesh.Directory().Size() <= maxDirectGather {
@@ -126,10 +126,10 @@ func queryAll(members []directory.Node, query func(directory.Node) (json.RawMess
 		})
 	}
 	_ = g.Wait() // no goroutine returns an error
-	out := Everyone[json.RawMessage]{Nodes: []json.RawMessage{}, Away: []Absent{}}
+	out := Everyone[json.RawMessage]{Nodes: []json.RawMessage{}, Unreachable: []Absent{}}
 	for i, d := range members {
 		if errs[i] != nil {
-			out.Away = append(out.Away, Absent{d.Name, errs[i].Error()})
+			out.Unreachable = append(out.Unreachable, Absent{d.Name, errs[i].Error()})
 			continue
 		}
 		out.Nodes = append(out.Nodes, answers[i])

@@ -29,8 +29,8 @@ func TestLargeDistantClusterIsQueriedInTime(t *testing.T) {
 		if took := time.Since(began); took > maxGatherTime {
 			t.Errorf("took %v", took)
 		}
-		if len(all.Away) != 1 || all.Away[0] != (Absent{"0", "down"}) || string(all.Nodes[9998]) != "9999" {
-			t.Errorf("got %d responses, and %v are away", len(all.Nodes), all.Away)
+		if len(all.Unreachable) != 1 || all.Unreachable[0] != (Absent{"0", "down"}) || string(all.Nodes[9998]) != "9999" {
+			t.Errorf("got %d responses, and %v are away", len(all.Nodes), all.Unreachable)
 		}
 	})
 }

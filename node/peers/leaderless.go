@@ -15,17 +15,17 @@ const leaderlessAfter = 10 * time.Second
 
 // WatchLeader logs once when this voter has been without a leader for leaderlessAfter, and again when it has one.
 func (p *Peers) WatchLeader(ctx context.Context) error {
-	told := false
+	reported := false
 	for {
 		changed := p.quorum.Changed()
 		since := p.updateLeaderless(time.Now())
 		switch missed := time.Since(since); {
-		case since.IsZero() && told:
-			told = false
+		case since.IsZero() && reported:
+			reported = false
 			p.log.Info("this voter sees a leader again", "name", p.name)
-		case !since.IsZero() && !told && missed >= leaderlessAfter:
-			told = true
-			p.log.Warn("this voter sees no leader", "name", p.name, "for", missed.Round(time.Second), "silent", p.SilentVoters())
+		case !since.IsZero() && !reported && missed >= leaderlessAfter:
+			reported = true
+			p.log.Warn("this voter sees no leader", "name", p.name, "for", missed.Round(time.Second), "silent", p.UnresponsiveVoters())
 		}
 		select {
 		case <-ctx.Done():
@@ -57,8 +57,8 @@ func (p *Peers) LeaderlessFor() time.Duration {
 	return 0
 }
 
-// SilentVoters returns the names of the voters that this node cannot reach.
-func (p *Peers) SilentVoters() (names []string) {
+// UnresponsiveVoters returns the names of the voters that this node cannot reach.
+func (p *Peers) UnresponsiveVoters() (names []string) {
 	voters, _ := p.mesh.Directory().Leadership()
 	all := voters.Voters
 	if s := p.quorum.Status(); len(s.Voters) > 0 {

@@ -44,8 +44,8 @@ type NodesView struct {
 	Nodes     []NodeView      `json:"nodes"`
 }
 
-// TurnedAway reports whether any member rejects the responding node.
-func (v NodesView) TurnedAway() bool {
+// Rejected reports whether any member rejects the responding node.
+func (v NodesView) Rejected() bool {
 	return slices.ContainsFunc(v.Nodes, func(n NodeView) bool { return n.Refuses != "" })
 }
 
@@ -124,18 +124,18 @@ func (p *Peers) Leadership() directory.Leadership {
 	l, _ := p.mesh.Directory().Leadership()
 	answering := 0
 	for _, v := range l.Voters {
-		if !p.Silent(v) {
+		if !p.Unresponsive(v) {
 			answering++
 		}
 	}
-	if p.Silent(l.Leader) || answering <= len(l.Voters)/2 {
+	if p.Unresponsive(l.Leader) || answering <= len(l.Voters)/2 {
 		l.Leader = ""
 	}
 	return l
 }
 
-// Silent reports whether a node is in the directory but unresponsive.
-func (p *Peers) Silent(id identity.PeerID) bool {
+// Unresponsive reports whether a node is in the directory but unresponsive.
+func (p *Peers) Unresponsive(id identity.PeerID) bool {
 	node, known := p.mesh.Directory().Node(id)
 	return known && !node.Alive
 }

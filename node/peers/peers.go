@@ -27,7 +27,7 @@ type Peers struct {
 // New returns the Peers of the node with the given name.
 func New(name string, mesh *p2p.Mesh, quorum *consensus.Quorum, log *slog.Logger) *Peers {
 	p := &Peers{name: name, mesh: mesh, quorum: quorum, log: log}
-	p.transport = p.Transport(TellProtocol)
+	p.transport = p.Transport(HTTPProtocol)
 	p.transport.MaxConnsPerHost, p.transport.MaxIdleConns = maxConnsPerMember, maxIdleConns
 	return p
 }

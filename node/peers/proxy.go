@@ -19,16 +19,16 @@ import (
 	"muster/p2p/identity"
 )
 
-// TellProtocol is the mesh protocol for HTTP requests between members. It lets any node serve data that only another
+// HTTPProtocol is the mesh protocol for HTTP requests between members. It lets any node serve data that only another
 // node has, by forwarding the request there. The node that received the request has authenticated the client.
 // Administrative requests are executed only as far as that node is trusted (see leader/memberrights.go).
-const TellProtocol = "tell/1"
+const HTTPProtocol = "tell/1"
 
 const (
-	AskPatience       = 5 * time.Second // how long to wait for a node's response headers
+	RequestTimeout    = 5 * time.Second // how long to wait for a node's response headers
 	maxConnsPerMember = 32              // connections to one node; further requests wait
 	maxIdleConns      = 256             // idle connections to all nodes together
-	TellAtOnce        = 128             // limit on connections from other members
+	MaxHTTPConns      = 128             // limit on connections from other members
 	maxReportSize     = 16 << 20        // maximum bytes of one node's part of a combined response
 )
 
@@ -85,7 +85,7 @@ func (p *Peers) Anywhere(here http.Handler) http.Handler {
 		case to.Peer == p.mesh.ID():
 			here.ServeHTTP(w, r)
 		default:
-			response, err := p.Ask(r.Context(), r.Method, r.URL, to)
+			response, err := p.Request(r.Context(), r.Method, r.URL, to)
 			if err != nil {
 				http.Error(w, err.Error(), http.StatusServiceUnavailable)
 				return
@@ -95,8 +95,8 @@ func (p *Peers) Anywhere(here http.Handler) http.Handler {
 	})
 }
 
-// Ask sends a request without a body to one member. Errors include the member's name.
-func (p *Peers) Ask(ctx context.Context, method string, what *url.URL, to directory.Node) (*http.Response, error) {
+// Request sends a request without a body to one member. Errors include the member's name.
+func (p *Peers) Request(ctx context.Context, method string, what *url.URL, to directory.Node) (*http.Response, error) {
 	if !to.Alive {
 		return nil, unresponsiveError(to)
 	}
@@ -107,9 +107,9 @@ func (p *Peers) Ask(ctx context.Context, method string, what *url.URL, to direct
 	return p.forward(request, to)
 }
 
-// AskJSON sends a GET request to one member and returns its JSON response.
-func (p *Peers) AskJSON(ctx context.Context, what *url.URL, to directory.Node) (json.RawMessage, error) {
-	response, err := p.Ask(ctx, http.MethodGet, what, to)
+// RequestJSON sends a GET request to one member and returns its JSON response.
+func (p *Peers) RequestJSON(ctx context.Context, what *url.URL, to directory.Node) (json.RawMessage, error) {
+	response, err := p.Request(ctx, http.MethodGet, what, to)
 	if err != nil {
 		return nil, err
 	}
@@ -128,8 +128,8 @@ func (p *Peers) AskJSON(ctx context.Context, what *url.URL, to directory.Node) (
 	return body, nil
 }
 
-// AskLeader forwards a request to the leader.
-func (p *Peers) AskLeader(r *http.Request) (*http.Response, error) {
+// ForwardToLeader forwards a request to the leader.
+func (p *Peers) ForwardToLeader(r *http.Request) (*http.Response, error) {
 	l, ok := p.mesh.Directory().Leadership()
 	to, known := p.mesh.Directory().Node(l.Leader)
 	if !ok || l.Leader == p.mesh.ID() || known && !to.Alive {
@@ -154,7 +154,7 @@ func (p *Peers) forward(r *http.Request, to directory.Node) (*http.Response, err
 		request.Header.Set("Authorization", with)
 	}
 	request.ContentLength = r.ContentLength
-	response, err := Exchange(p.transport, request, AskPatience)
+	response, err := Exchange(p.transport, request, RequestTimeout)
 	if err != nil {
 		return nil, forwardingError(to, err)
 	}

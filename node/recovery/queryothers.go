@@ -131,7 +131,7 @@ func visitAll(ctx context.Context, dir string, order []identity.PeerID, known ma
 // visit fetches one member's view of the quorum.
 func visit(ctx context.Context, from *join.Visitor, p identity.PeerID, addrs []string) (view peers.QuorumView, err error) {
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return from.Dial(ctx, p, addrs, peers.TellProtocol)
+		return from.Dial(ctx, p, addrs, peers.HTTPProtocol)
 	}}
 	defer transport.CloseIdleConnections()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://member/muster/v1/quorum", nil)
@@ -184,8 +184,8 @@ var ErrClusterAlive = errors.New("the cluster is not lost")
 // ErrMaybeAlive means that a majority of the voters may still be running where this node cannot reach them.
 var ErrMaybeAlive = errors.New("this node may only be cut off from the others")
 
-// CheckRecoverable returns an error if the node with the local state k must not start a new epoch. The error is ErrClusterAlive or
-// ErrMaybeAlive. Only an operator who has checked the unreachable voters can override ErrMaybeAlive.
+// CheckRecoverable returns an error if the node with the local state k must not start a new epoch. The error is
+// ErrClusterAlive or ErrMaybeAlive. Only an operator who has checked the unreachable voters can override ErrMaybeAlive.
 func (o Others) CheckRecoverable(k *StoredState) error {
 	majority, present := len(k.Voters)/2+1, len(o.Answering)
 	if slices.Contains(k.Voters, k.Node) {
@@ -204,7 +204,8 @@ func (o Others) CheckRecoverable(k *StoredState) error {
 	return nil
 }
 
-// leaderError returns an ErrClusterAlive error that names the leader. Members may still report a leader that has just stopped.
+// leaderError returns an ErrClusterAlive error that names the leader. Members may still report a leader that has just
+// stopped.
 func (o Others) leaderError() error {
 	if o.Reached {
 		return fmt.Errorf("%w: %s is responding and follows the leader %s", ErrClusterAlive, o.ReportedBy, o.Leader)

@@ -30,8 +30,8 @@ type StoredState struct {
 	voters []string // peer IDs
 }
 
-// ReadStoredState reads the Raft state of the stopped node in cfg.Dir. It returns consensus.ErrNoLog if the node is neither a
-// voter nor a standby.
+// ReadStoredState reads the Raft state of the stopped node in cfg.Dir. It returns consensus.ErrNoLog if the node is
+// neither a voter nor a standby.
 func ReadStoredState(cfg config.Config) (*StoredState, error) {
 	id, err := identity.LoadCertificate(cfg.IdentityDir())
 	if err != nil {
@@ -134,11 +134,11 @@ func trustedAuthority(cfg config.Config, state *registry.State) (identity.Author
 		if len(handover) == 0 {
 			continue
 		}
-		if err := identity.Teach(cfg.IdentityDir(), handover); err != nil { // the handover may be old, and its signer retired
+		if err := identity.ApplyHandover(cfg.IdentityDir(), handover); err != nil { // the handover may be old, and its signer retired
 			continue
 		}
 	}
-	ok, err := identity.Believes(cfg.IdentityDir(), authority)
+	ok, err := identity.TrustsCA(cfg.IdentityDir(), authority)
 	if err != nil {
 		return authority, err
 	}

@@ -144,7 +144,7 @@ func TestSurvivingMemberTrustsRestoredNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = old.Believe(restored.Introduction().Handover, nil) // the nodes do this when they connect
+		_, err = old.ApplyRotation(restored.Introduction().Handover, nil) // the nodes do this when they connect
 		if err == nil {
 			_, err = old.Verify(restored.Credential())
 		}

@@ -42,8 +42,8 @@ const (
 	requestBlock = "MUSTER REQUEST" // PEM type of the request's description
 )
 
-// Kept loads the certificate that is stored in dir, if there is one.
-func Kept(dir string) (*Issued, error) {
+// LoadStored loads the certificate that is stored in dir, if there is one.
+func LoadStored(dir string) (*Issued, error) {
 	i := &Issued{dir: dir}
 	own, err := os.ReadFile(filepath.Join(dir, ownFile))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -35,7 +35,7 @@ func authority(t *testing.T, number uint64) *Authority {
 // issued returns a certificate that a has issued for 127.0.0.1 and n1.
 func issued(t *testing.T, dir string, a *Authority) *Issued {
 	t.Helper()
-	i, err := Kept(dir)
+	i, err := LoadStored(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,7 +112,7 @@ func TestCertificateContainsNodeNames(t *testing.T) {
 	a := authority(t, 0)
 	dir := t.TempDir()
 	issued(t, dir, a)
-	again, err := Kept(dir)
+	again, err := LoadStored(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -237,7 +237,7 @@ func TestKeyPairErrorsNameTheCause(t *testing.T) {
 func TestStoredCertificateRemembersItsRequest(t *testing.T) {
 	dir := t.TempDir()
 	issued(t, dir, authority(t, 0))
-	i, err := Kept(dir)
+	i, err := LoadStored(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

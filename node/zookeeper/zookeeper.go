@@ -130,8 +130,8 @@ func (a *Announcer) runSession(ctx context.Context, info *mesos.MasterInfo) erro
 		conn.Close() // removes the records if a server responds within a second
 		line.close()
 	}
-	var heard sync.WaitGroup
-	heard.Go(func() {
+	var received sync.WaitGroup
+	received.Go(func() {
 		silence := time.AfterFunc(sessionTimeout, func() {
 			end(errUnresponsive)
 			hangUp() // a server that is starting may accept a connection and never respond
@@ -148,7 +148,7 @@ func (a *Announcer) runSession(ctx context.Context, info *mesos.MasterInfo) erro
 			}
 		}
 	})
-	defer heard.Wait()
+	defer received.Wait()
 	defer hangUp()
 	defer context.AfterFunc(ctx, hangUp)() // also unblocks calls that are waiting for a server
 	watches, err := a.write(conn, info)

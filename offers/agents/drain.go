@@ -82,7 +82,7 @@ func (m *Lifecycle) DeactivateAgent(l cluster.Link, id uint64, call *master.Call
 func (m *Lifecycle) ReactivateAgent(l cluster.Link, id uint64, call *master.Call_ReactivateAgent) {
 	target := call.GetAgentId().GetValue()
 	switch was := m.Registry.Agent(target); {
-	case m.Remembers(target) && !was.GetDeactivated():
+	case m.MayReturn(target) && !was.GetDeactivated():
 		m.Reply(l, id, cluster.StatusBadRequest, "Agent '"+target+"' is not deactivated")
 		return
 	case was.GetDrainInfo().GetState() == mesos.DrainState_DRAINING:
@@ -100,8 +100,8 @@ func (m *Lifecycle) ReactivateAgent(l cluster.Link, id uint64, call *master.Call
 	})
 }
 
-// Remembers reports whether an agent is in the replicated state and not marked gone, so that it may still register.
-func (m *Lifecycle) Remembers(agent string) bool {
+// MayReturn reports whether an agent is in the replicated state and not marked gone, so that it may still register.
+func (m *Lifecycle) MayReturn(agent string) bool {
 	was := m.Registry.Agent(agent)
 	return was != nil && was.GetStatus() != registry.Agent_GONE
 }
@@ -110,7 +110,7 @@ func (m *Lifecycle) Remembers(agent string) bool {
 // calls then, if the agent is registered.
 func (m *Lifecycle) commitAgentChange(l cluster.Link, id uint64, target string, op *registry.Op, then func(*cluster.Agent)) {
 	switch {
-	case !m.Remembers(target):
+	case !m.MayReturn(target):
 		m.Reply(l, id, cluster.StatusBadRequest, "Unknown agent '"+target+"'")
 		return
 	case m.Busy(target):

@@ -29,7 +29,7 @@ func (m *Lifecycle) Register(l *cluster.Connection, reg *protocol.Register) {
 		m.rejectAgent(l, "Node was removed from the cluster", id != "")
 		return
 	}
-	if m.onDownMachine(info, reg.GetHttpAddress()) && !m.Remembers(id) {
+	if m.onDownMachine(info, reg.GetHttpAddress()) && !m.MayReturn(id) {
 		if was := m.peers[l.Peer]; id == "" && m.Recovered[was] != nil && !m.Busy(was) {
 			m.replaceAgent(was) // the previous leader told the agent to shut down, but failed before it committed the removal
 		}

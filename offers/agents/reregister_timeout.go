@@ -32,8 +32,8 @@ func (m *Lifecycle) expectAgent(r *registry.Agent) {
 // node's last contact, even if that was under an earlier leader.
 func (m *Lifecycle) startReregisterTimer(id string, r *cluster.Recovered) {
 	since := m.Now
-	if heard, missed := m.Config.LastHeard[r.Peer]; missed && heard.Before(since) {
-		since = heard
+	if received, missed := m.Config.LastHeard[r.Peer]; missed && received.Before(since) {
+		since = received
 	}
 	at := since.Add(m.Config.ReregisterTimeout)
 	if soon := m.Now.Add(m.Config.GatewayGrace); at.Before(soon) {

@@ -35,11 +35,11 @@ func (m *Lifecycle) agentUnreachable(a *cluster.Agent, since time.Time, why stri
 		s := m.Status(t.ID, a.ID, t.ExecutorID, f.Caps.State(mesos.TaskState_TASK_UNREACHABLE),
 			mesos.TaskStatus_REASON_AGENT_REMOVED, "Agent "+a.Info.GetHostname()+" is unreachable: "+why)
 		s.UnreachableTime = cluster.TimeInfo(since)
-		told := t.Msg.StatusUpdateState != nil && t.Msg.GetStatusUpdateState().Terminal()
-		t.Lose(s)
+		reported := t.Msg.StatusUpdateState != nil && t.Msg.GetStatusUpdateState().Terminal()
+		t.MarkUnreachable(s)
 		m.Publish(view.TaskEvent(t.Msg, s, true))
 		m.Lost.Add(f, t)
-		if !told {
+		if !reported {
 			t.SentLost = !f.Caps.PartitionAware && f.Subscribed()
 			m.SendStatus(f, s)
 		}

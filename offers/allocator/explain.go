@@ -115,9 +115,9 @@ func (e *explainer) findCause(ag *agent, idle func(string) string) (cause, momen
 	case !ag.active:
 		return cause{reason: Inactive, text: idle(ag.id)}, 0
 	case ag.available.Empty():
-		return cause{reason: Taken}, 0
+		return cause{reason: FullyAllocated}, 0
 	case e.client.framework.rationUsed:
-		return cause{reason: Sated}, 0
+		return cause{reason: RationUsed}, 0
 	case e.checks > e.maxChecks: // out of budget for uncached constraints; later runs evaluate the remaining agents
 		return cause{reason: Due}, 0
 	}
@@ -125,7 +125,7 @@ func (e *explainer) findCause(ag *agent, idle func(string) string) (cause, momen
 	e.selectRole(e.client.role)
 	v, why := e.evaluate(e.client)
 	switch why {
-	case Unsuited:
+	case Incompatible:
 		return cause{reason: why, text: ag.incompatibility(e.client, &e.cfg)}, 0
 	case TooLittle:
 		return e.whyTooLittle(), 0
@@ -149,7 +149,7 @@ func (e *explainer) whyTooLittle() cause {
 	readable := readableBy(all, class)
 	switch {
 	case all.Empty() && !e.agent.options.Total.AllocatableTo(e.client.role.name).Empty():
-		return cause{reason: Taken}
+		return cause{reason: FullyAllocated}
 	case all.Empty():
 		return cause{reason: Reserved}
 	case !enough(readable, minimum) && enough(all, minimum):
@@ -162,7 +162,7 @@ func (e *explainer) whyTooLittle() cause {
 			return cause{reason: Limited, text: r.name}
 		}
 	}
-	return cause{reason: Kept}
+	return cause{reason: HeldForGuarantees}
 }
 
 // missingCapabilities lists the capabilities that the framework needs to reach the minimum offer size.
@@ -203,7 +203,7 @@ func (e *explainer) addFinding(ag *agent, why cause, until moment) {
 	if ends := time.Duration(until - e.at); until > 0 && (f.ExpiresIn == 0 || ends < f.ExpiresIn) {
 		f.ExpiresIn = ends
 	}
-	if why.reason != Taken && why.reason != TooLittle {
+	if why.reason != FullyAllocated && why.reason != TooLittle {
 		return
 	}
 	for i := range ag.holdings {

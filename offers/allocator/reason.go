@@ -4,19 +4,19 @@ package allocator
 type Reason int
 
 const (
-	Due         Reason = iota // the resources will be offered in the next run, unless another framework comes first
-	Taken                     // all resources that the role may use are allocated
-	Inactive                  // the agent is not offered to any framework
-	Reserved                  // all of the agent's resources are reserved for other roles
-	Unsuited                  // the framework or the agent lacks a capability that the other requires
-	Unread                    // the framework lacks a capability that the available resources require
-	Limited                   // the role or an ancestor is at its quota limit
-	Kept                      // the available resources are withheld for other roles' guarantees
-	TooLittle                 // the available resources are below the minimum offer size
-	Refused                   // the framework has declined the resources, and its filter is still active
-	Constrained               // the framework's offer constraints exclude the agent
-	Unasked                   // the resources match none of the framework's requests
-	Sated                     // the framework has let offers expire, and already has its one allowed offer
+	Due               Reason = iota // the resources will be offered in the next run, unless another framework comes first
+	FullyAllocated                  // all resources that the role may use are allocated
+	Inactive                        // the agent is not offered to any framework
+	Reserved                        // all of the agent's resources are reserved for other roles
+	Incompatible                    // the framework or the agent lacks a capability that the other requires
+	Unread                          // the framework lacks a capability that the available resources require
+	Limited                         // the role or an ancestor is at its quota limit
+	HeldForGuarantees               // the available resources are withheld for other roles' guarantees
+	TooLittle                       // the available resources are below the minimum offer size
+	Refused                         // the framework has declined the resources, and its filter is still active
+	Constrained                     // the framework's offer constraints exclude the agent
+	Unasked                         // the resources match none of the framework's requests
+	RationUsed                      // the framework has let offers expire, and already has its one allowed offer
 )
 
 // String returns the reason's name in muster's API.

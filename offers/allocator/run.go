@@ -289,7 +289,7 @@ func (r *run) consider(c *client) bool {
 // evaluate returns the client's view of the current agent. The reason is Due if that view can be offered.
 func (r *run) evaluate(c *client) (*view, Reason) {
 	if r.agent.restricted && r.agent.incompatibility(c, &r.cfg) != "" {
-		return nil, Unsuited
+		return nil, Incompatible
 	}
 	v := r.view(classOf(c.framework.caps))
 	if c.minimum == nil && !v.enough || c.minimum != nil && !enough(v.set, c.minimum) {

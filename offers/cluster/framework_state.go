@@ -72,7 +72,7 @@ func (c *Cluster) deactivate(f *Framework) {
 	for _, o := range c.Inverse.To(f) {
 		c.Inverse.rescind(o)
 	}
-	c.Inverse.Forgive(f)
+	c.Inverse.ClearFilters(f)
 	c.EndSilence(f)
 	c.Allocator.DeactivateFramework(c.Now, f.ID)
 }

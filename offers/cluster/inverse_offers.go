@@ -163,8 +163,8 @@ func (i *inverseOffers) Drop(a *Agent) {
 	i.Dirty.MaintenanceStatus = true
 }
 
-// Forgive clears a framework's inverse offer filters, so that it receives inverse offers again.
-func (i *inverseOffers) Forgive(f *Framework) {
+// ClearFilters clears a framework's inverse offer filters, so that it receives inverse offers again.
+func (i *inverseOffers) ClearFilters(f *Framework) {
 	for a := range i.ByFramework[f.ID] {
 		n := a.Maintenance.Frameworks[f.ID]
 		i.Timers.Stop(n.Refused)
@@ -175,7 +175,7 @@ func (i *inverseOffers) Forgive(f *Framework) {
 
 // removeFramework deletes the inverse offer state of a removed framework.
 func (i *inverseOffers) removeFramework(f *Framework) {
-	i.Forgive(f)
+	i.ClearFilters(f)
 	for a := range i.ByFramework[f.ID] {
 		i.Dirty.MaintenanceStatus = i.Dirty.MaintenanceStatus || a.Maintenance.Frameworks[f.ID].Answer != nil
 		delete(a.Maintenance.Frameworks, f.ID)

@@ -102,7 +102,7 @@ func (p *operations) Fail(f *Framework, op *mesos.Offer_Operation, text string) 
 		return
 	}
 	p.sendStatus(f, &mesos.OperationStatus{
-		OperationId: op.GetId(), State: mesos.OperationState_OPERATION_ERROR.Enum(), Message: proto.String(Clip(text)),
+		OperationId: op.GetId(), State: mesos.OperationState_OPERATION_ERROR.Enum(), Message: proto.String(Truncate(text)),
 	})
 }
 

@@ -52,7 +52,7 @@ func (x *sessions) Add(l *Connection, msg *protocol.Subscribe, f *Framework) *Se
 func (x *sessions) send(s *Session, e *scheduler.Event) { x.Enqueue(s, outbox.Item{Event: e}) }
 
 func (x *sessions) Enqueue(s *Session, i outbox.Item) {
-	if s.Outbox.Crowded() {
+	if s.Outbox.OverFairShare() {
 		x.overflow(x.largestBacklog())
 	}
 	switch s.Outbox.Put(i, s.ready(), x.Config.MaxOutbox) {
@@ -138,8 +138,8 @@ func (x *sessions) remove(s *Session) {
 	}
 }
 
-// SuspendSession suspends a session whose gateway link has failed. The framework gets no offers, and the session is closed
-// unless the gateway reconnects within GatewayGrace.
+// SuspendSession suspends a session whose gateway link has failed. The framework gets no offers, and the session is
+// closed unless the gateway reconnects within GatewayGrace.
 func (c *Cluster) SuspendSession(s *Session) {
 	c.Timers.Stop(s.Grace)
 	if s.Link != nil {

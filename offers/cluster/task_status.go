@@ -15,7 +15,7 @@ func (c *Cluster) Status(task, agent, executor string, s mesos.TaskState, r meso
 	st := &mesos.TaskStatus{
 		TaskId:    TaskID(task),
 		State:     s.Enum(),
-		Message:   proto.String(Clip(text)),
+		Message:   proto.String(Truncate(text)),
 		Source:    mesos.TaskStatus_SOURCE_MASTER.Enum(),
 		Reason:    r.Enum(),
 		Timestamp: proto.Float64(Seconds(c.Now)),
@@ -33,7 +33,7 @@ func (c *Cluster) Status(task, agent, executor string, s mesos.TaskState, r meso
 // be repeated for thousands of tasks.
 const MaxText = 4096
 
-func Clip(text string) string {
+func Truncate(text string) string {
 	if len(text) <= MaxText {
 		return text
 	}

@@ -68,10 +68,10 @@ func (d *dirty) MarkPublished(s *staleness) {
 // FewFrameworks is the largest number of changed frameworks whose resource totals are published at every Tick.
 const FewFrameworks = 32
 
-// Worthwhile reports whether to publish the frameworks' resource totals now. When thousands of agents re-register, the
-// totals of all frameworks change between any two Ticks. They are then published once a second, or as soon as the
+// ShouldPublish reports whether to publish the frameworks' resource totals now. When thousands of agents re-register,
+// the totals of all frameworks change between any two Ticks. They are then published once a second, or as soon as the
 // leader is idle. Publishing at every Tick accounted for a tenth of the memory that a failover used.
-func (d *dirty) Worthwhile(now time.Time) bool {
+func (d *dirty) ShouldPublish(now time.Time) bool {
 	return d.Idle || len(d.Used) <= FewFrameworks || now.Sub(d.Summed) >= time.Second
 }
 

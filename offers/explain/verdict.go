@@ -12,19 +12,19 @@ import (
 
 // reasonPhrases maps each allocator reason to a phrase that completes the sentence "N agents are …".
 var reasonPhrases = map[string]string{
-	allocator.Due.String():         "about to be offered to it, unless other frameworks have priority",
-	allocator.Taken.String():       "fully in use or offered",
-	allocator.Inactive.String():    "not offered to any framework",
-	allocator.Reserved.String():    "reserved to other roles",
-	allocator.Unsuited.String():    "incompatible with its capabilities",
-	allocator.Unread.String():      "free only in resources that it does not support",
-	allocator.Limited.String():     "withheld by a role's quota limit",
-	allocator.Kept.String():        "withheld for the quota guarantees of other roles",
-	allocator.TooLittle.String():   "below the minimum allocatable resources",
-	allocator.Refused.String():     "filtered, because it declined them",
-	allocator.Constrained.String(): "excluded by its offer constraints",
-	allocator.Unasked.String():     "skipped for not matching its REQUEST call",
-	allocator.Sated.String():       "withheld until it responds to an offer, because it let one expire",
+	allocator.Due.String():               "about to be offered to it, unless other frameworks have priority",
+	allocator.FullyAllocated.String():    "fully in use or offered",
+	allocator.Inactive.String():          "not offered to any framework",
+	allocator.Reserved.String():          "reserved to other roles",
+	allocator.Incompatible.String():      "incompatible with its capabilities",
+	allocator.Unread.String():            "free only in resources that it does not support",
+	allocator.Limited.String():           "withheld by a role's quota limit",
+	allocator.HeldForGuarantees.String(): "withheld for the quota guarantees of other roles",
+	allocator.TooLittle.String():         "below the minimum allocatable resources",
+	allocator.Refused.String():           "filtered, because it declined them",
+	allocator.Constrained.String():       "excluded by its offer constraints",
+	allocator.Unasked.String():           "skipped for not matching its REQUEST call",
+	allocator.RationUsed.String():        "withheld until it responds to an offer, because it let one expire",
 }
 
 // Verdict summarizes the explanation for a role in one or two sentences. It mentions the framework's outstanding offers

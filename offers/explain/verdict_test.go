@@ -31,7 +31,7 @@ func TestVerdictDescribesLargestFinding(t *testing.T) {
 	finding := func(r allocator.Reason, agents uint32) *protocol.Explanation_Finding {
 		return &protocol.Explanation_Finding{Reason: proto.String(r.String()), Agents: proto.Uint32(agents)}
 	}
-	got := Verdict(&protocol.Explanation_Role{Findings: []*protocol.Explanation_Finding{finding(allocator.Refused, 3), finding(allocator.Taken, 1)}})
+	got := Verdict(&protocol.Explanation_Role{Findings: []*protocol.Explanation_Finding{finding(allocator.Refused, 3), finding(allocator.FullyAllocated, 1)}})
 	if want := "Of 4 agents 3 are filtered, because it declined them."; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

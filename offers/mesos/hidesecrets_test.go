@@ -19,9 +19,9 @@ func TestToldRemovesSecretValues(t *testing.T) {
 		{Mode: Volume_RO.Enum(), ContainerPath: proto.String("b"), Source: &Volume_Source{Type: Volume_Source_SECRET.Enum(), Secret: secret()}},
 	}}
 	before := proto.CloneOf(c)
-	told, err := MarshalJSON(c.Told())
-	if err != nil || strings.Contains(string(told), "czNjcmV0") || strings.Contains(string(told), "s3cret") || !strings.Contains(string(told), `"x"`) {
-		t.Errorf("told %s, %v", told, err)
+	reported, err := MarshalJSON(c.Told())
+	if err != nil || strings.Contains(string(reported), "czNjcmV0") || strings.Contains(string(reported), "s3cret") || !strings.Contains(string(reported), `"x"`) {
+		t.Errorf("told %s, %v", reported, err)
 	}
 	if !proto.Equal(c, before) {
 		t.Errorf("changed: %v", c)
@@ -32,9 +32,9 @@ func TestToldRemovesSecretValues(t *testing.T) {
 	executor := &ExecutorInfo{ExecutorId: &ExecutorID{Value: proto.String("e")}, Command: command, Container: c}
 	health := &HealthCheck{Type: HealthCheck_COMMAND.Enum(), Command: command}
 	for _, m := range []struct{ all, told proto.Message }{{executor, executor.Told()}, {health, health.Told()}} {
-		told, err := MarshalJSON(m.told)
-		if err != nil || strings.Contains(string(told), "czNjcmV0") || !strings.Contains(string(told), `"plain"`) {
-			t.Errorf("told %s, %v", told, err)
+		reported, err := MarshalJSON(m.told)
+		if err != nil || strings.Contains(string(reported), "czNjcmV0") || !strings.Contains(string(reported), `"plain"`) {
+			t.Errorf("told %s, %v", reported, err)
 		}
 		if text, _ := MarshalJSON(m.all); !strings.Contains(string(text), "czNjcmV0") {
 			t.Errorf("changed: %s", text)

@@ -33,19 +33,19 @@ type Outbox struct {
 // New returns an empty outbox. paced specifies whether the stream's gateway reports its client's read progress.
 func New(sum *Sum, paced bool) Outbox { return Outbox{sum: sum, paced: paced} }
 
-// Fate is the result of Put.
-type Fate int
+// PutResult is the result of Put.
+type PutResult int
 
 const (
-	Send   Fate = iota // the caller should send the item now
-	Queued             // the item was queued
-	Lost               // the item was dropped, and no further action is needed
-	Full               // the outbox is full, so the caller must close the stream
+	Send   PutResult = iota // the caller should send the item now
+	Queued                  // the item was queued
+	Lost                    // the item was dropped, and no further action is needed
+	Full                    // the outbox is full, so the caller must close the stream
 )
 
 // Put queues an item, unless it can be sent immediately. limit is the maximum queue length for a stream that is not
 // ready or not paced.
-func (o *Outbox) Put(i Item, ready bool, limit int) Fate {
+func (o *Outbox) Put(i Item, ready bool, limit int) PutResult {
 	switch {
 	case o.broken:
 		return Lost
@@ -120,8 +120,8 @@ func (o *Outbox) Break() {
 	o.broken = true
 }
 
-// Crowded reports whether all outboxes together have reached MaxSum and this one holds at least FairWeight.
-func (o *Outbox) Crowded() bool { return o.sum.weight >= MaxSum && o.weight >= FairWeight }
+// OverFairShare reports whether all outboxes together have reached MaxSum and this one holds at least FairWeight.
+func (o *Outbox) OverFairShare() bool { return o.sum.weight >= MaxSum && o.weight >= FairWeight }
 
 // Weight returns the total weight of the queued items.
 func (o *Outbox) Weight() int { return o.weight }

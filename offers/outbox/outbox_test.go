@@ -25,7 +25,7 @@ func TestPutSendsQueuesOrRejects(t *testing.T) {
 		ready bool
 		have  int // number of items already queued
 		item  Item
-		want  Fate
+		want  PutResult
 	}{
 		{"its stream is ready", false, true, 0, reconcileItem("t"), Send},
 		{"its gateway is away", false, false, 0, reconcileItem("t"), Queued},

@@ -134,8 +134,9 @@ func (t *Task) Refresh(now *mesos.Task) bool {
 	return true
 }
 
-// Lose applies the status s, which marks the task's agent as unreachable. It does nothing if the task is terminal.
-func (t *Task) Lose(s *mesos.TaskStatus) {
+// MarkUnreachable applies the status s, which marks the task's agent as unreachable. It does nothing if the task is
+// terminal.
+func (t *Task) MarkUnreachable(s *mesos.TaskStatus) {
 	if t.Msg.GetState().Terminal() {
 		return
 	}

@@ -127,7 +127,7 @@ type End struct {
 }
 
 // EndOf returns how a task terminated. The second result is false if its last status has no reason.
-func EndOf(t *mesos.Task) (end End, told bool) {
+func EndOf(t *mesos.Task) (end End, reported bool) {
 	n := len(t.GetStatuses())
 	if n == 0 || t.GetStatuses()[n-1].Reason == nil {
 		return End{}, false

@@ -247,7 +247,7 @@ func (v *View) applyTaskRemoved(r *protocol.ViewEvent_TaskRemoved) {
 	f.removeUnreachable(id)
 	if ok && r.GetCompleted() {
 		v.ended[t.GetState()]++
-		if end, told := EndOf(t); told {
+		if end, reported := EndOf(t); reported {
 			v.ends[end]++
 		}
 		if f.ended == nil {

@@ -257,10 +257,10 @@ func TestHistoryFromAgentsIsOrderedByEndTime(t *testing.T) {
 	v.Apply(TaskEvent(ended("f", "seen", 5), nil, false))
 	v.Apply(TaskRemovedEvent("f", "seen", true))
 	before := v.Clone()
-	for _, told := range [][]*mesos.Task{
+	for _, reported := range [][]*mesos.Task{
 		{ended("f", "c", 3), ended("f", "seen", 5), ended("f", "e", 6)}, {ended("f", "a", 1), ended("f", "b", 2), ended("gone", "x", 9), ended("nobody", "y", 9)},
 	} {
-		v.Apply(HistoryEvent(&protocol.History{Tasks: told}))
+		v.Apply(HistoryEvent(&protocol.History{Tasks: reported}))
 	}
 	var got []string
 	for _, t := range v.CompletedTasks() {

@@ -18,7 +18,7 @@ func TestAnnouncementJSONIsStable(t *testing.T) {
 		},
 		`{"cluster":"c","peer":"a","sequence":3,"leadership":{"term":4,"leader":"a","voters":["a"],"silent":["a"],"removed_sum":"AQ==","warrant":"AQ==","epoch":5,"mandate":"AQ==","handover":"AQ==","issuing":6,"retirement":"AQ=="}}`: {
 			Cluster: "c", Peer: "a", Sequence: 3,
-			Leadership: &Leadership{Term: 4, Leader: "a", Voters: one, Removed: one, Silent: one, RemovedSum: some, Warrant: some, Epoch: 5, Mandate: some, Handover: some, Issuing: 6, Retirement: some},
+			Leadership: &Leadership{Term: 4, Leader: "a", Voters: one, Removed: one, Unresponsive: one, RemovedSum: some, Warrant: some, Epoch: 5, Mandate: some, Handover: some, Issuing: 6, Retirement: some},
 		},
 	} {
 		if got, err := json.Marshal(a); string(got) != want || err != nil {

@@ -61,7 +61,7 @@ func TestChangedIsClosedOnlyOnChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	changed := d.Changed()
-	told := func() bool {
+	reported := func() bool {
 		select {
 		case <-changed:
 			changed = d.Changed()
@@ -70,28 +70,28 @@ func TestChangedIsClosedOnlyOnChange(t *testing.T) {
 			return false
 		}
 	}
-	if _, err := d.Apply(recorded("a", now.Add(time.Second), "a"), now); err != nil || told() {
+	if _, err := d.Apply(recorded("a", now.Add(time.Second), "a"), now); err != nil || reported() {
 		t.Errorf("duplicate record: got %v, want no error and no notification", err)
 	}
-	if _, err := d.Apply(recorded("a", now, "old"), now); !errors.Is(err, ErrStale) || told() {
+	if _, err := d.Apply(recorded("a", now, "old"), now); !errors.Is(err, ErrStale) || reported() {
 		t.Errorf("older record: got %v, want ErrStale and no notification", err)
 	}
-	if _, err := d.Apply(recorded("a", now.Add(2*time.Second), "new"), now); err != nil || !told() {
+	if _, err := d.Apply(recorded("a", now.Add(2*time.Second), "new"), now); err != nil || !reported() {
 		t.Errorf("new name: got %v, want no error and a notification", err)
 	}
 	d.Connected("a", now)
-	if !told() {
+	if !reported() {
 		t.Error("no notification when the peer became alive")
 	}
 	d.Contact("a", time.Second, now)
-	if told() {
+	if reported() {
 		t.Error("a heartbeat caused a notification")
 	}
 	d.Expire(now)
-	if told() {
+	if reported() {
 		t.Error("got a notification although nothing changed")
 	}
-	if d.Expire(now.Add(1500 * time.Millisecond)); !told() {
+	if d.Expire(now.Add(1500 * time.Millisecond)); !reported() {
 		t.Error("no notification when the peer died")
 	}
 }
@@ -177,7 +177,7 @@ func TestGossipShowsLivenessUnderLegacyLeader(t *testing.T) {
 	if d.Gossiped("0", now); !d.Alive("0", now) || d.Alive("1", now) {
 		t.Errorf("alive: gossiped %t, other %t", d.Alive("0", now), d.Alive("1", now))
 	}
-	if silent := d.Silent(now); len(silent) != LegacyFullMesh || slices.Contains(silent, "0") {
+	if silent := d.Unresponsive(now); len(silent) != LegacyFullMesh || slices.Contains(silent, "0") {
 		t.Errorf("silent = %v, want all but 0", silent)
 	}
 	for step := time.Duration(0); step <= deleteAfter+time.Minute; step += time.Second {

@@ -35,8 +35,8 @@ type Leadership struct {
 	Leader  identity.PeerID   `json:"leader"`
 	Voters  []identity.PeerID `json:"voters"` // the Raft voters, including the leader
 	Removed []identity.PeerID `json:"-"`      // removed members, which all nodes must reject; input to Announce
-	// Silent lists the members that have recently stopped responding to the leader. Only legacy nodes read it.
-	Silent []identity.PeerID `json:"silent,omitempty"`
+	// Unresponsive lists the members that have recently stopped responding to the leader. Only legacy nodes read it.
+	Unresponsive []identity.PeerID `json:"silent,omitempty"`
 	// RemovedSum is the digest of Removed. Nodes whose list has a different digest fetch the list from a peer.
 	RemovedSum []byte `json:"removed_sum,omitempty"`
 
@@ -69,12 +69,12 @@ func (l *Leadership) Check(signer identity.PeerID) error {
 		return fmt.Errorf("leadership: signed by %s, not by its leader %.64q", signer, l.Leader)
 	case !slices.Contains(l.Voters, l.Leader):
 		return errors.New("leadership: the leader is not a voter")
-	case len(l.Voters) > MaxVoters || len(l.Silent) > maxSilent || len(l.RemovedSum) > sha256.Size:
+	case len(l.Voters) > MaxVoters || len(l.Unresponsive) > maxSilent || len(l.RemovedSum) > sha256.Size:
 		return fmt.Errorf("leadership: more than %d voters or %d unresponsive members", MaxVoters, maxSilent)
 	case l.Term > maxTerm:
 		return fmt.Errorf("leadership: term %d is too large", l.Term)
 	}
-	for _, p := range slices.Concat(l.Voters, l.Silent) {
+	for _, p := range slices.Concat(l.Voters, l.Unresponsive) {
 		if len(p) > maxLabel {
 			return fmt.Errorf("leadership: invalid peer ID length of %d bytes", len(p))
 		}
@@ -82,13 +82,13 @@ func (l *Leadership) Check(signer identity.PeerID) error {
 	return nil
 }
 
-// Clone returns a copy with its own Voters and Silent slices.
+// Clone returns a copy with its own Voters and Unresponsive slices.
 func (l Leadership) Clone() Leadership {
-	l.Voters, l.Silent = slices.Clone(l.Voters), slices.Clone(l.Silent)
+	l.Voters, l.Unresponsive = slices.Clone(l.Voters), slices.Clone(l.Unresponsive)
 	return l
 }
 
-// Equal reports whether two leaderships are the same, apart from Silent.
+// Equal reports whether two leaderships are the same, apart from Unresponsive.
 func (l Leadership) Equal(o Leadership) bool {
 	return l.Term == o.Term && l.Leader == o.Leader && slices.Equal(l.Voters, o.Voters) && l.Epoch == o.Epoch &&
 		bytes.Equal(l.RemovedSum, o.RemovedSum) && bytes.Equal(l.Warrant, o.Warrant) &&

@@ -46,9 +46,9 @@ func (d *Directory) Gossiped(p identity.PeerID, now time.Time) {
 	}
 }
 
-// Silent returns the members that stopped responding most recently, for Leadership.Silent. Legacy nodes of a large
-// cluster would otherwise consider them alive for 2.5 record intervals.
-func (d *Directory) Silent(now time.Time) (all []identity.PeerID) {
+// Unresponsive returns the members that stopped responding most recently, for Leadership.Unresponsive. Legacy nodes of
+// a large cluster would otherwise consider them alive for 2.5 record intervals.
+func (d *Directory) Unresponsive(now time.Time) (all []identity.PeerID) {
 	within := 3 * d.RecordInterval()
 	d.mu.Lock()
 	defer d.mu.Unlock()

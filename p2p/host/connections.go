@@ -157,8 +157,8 @@ func (h *Host) NoteAddresses(p peer.ID, texts []string) {
 	ps.AddAddrs(p, addrs, peerstore.PermanentAddrTTL)
 }
 
-// CloseStrangers closes connections whose peers have not presented a valid certificate in time.
-func (h *Host) CloseStrangers() {
+// CloseUnauthenticated closes connections whose peers have not presented a valid certificate in time.
+func (h *Host) CloseUnauthenticated() {
 	now := time.Now()
 	for _, c := range h.libp2p.Network().Conns() {
 		if now.Sub(c.Stat().Opened) > unauthenticatedTimeout && !h.roster.member(c.RemotePeer(), now) {

@@ -122,7 +122,7 @@ func (h *Host) sendHello(ctx context.Context, p peer.ID) error {
 	}
 	if isUnsupported(err) {
 		err = fmt.Errorf("%w: it does not support the muster protocol", identity.ErrNotMember)
-		h.TurnAway(p, err)
+		h.RecordRejection(p, err)
 		return err
 	}
 	if err != nil {
@@ -138,7 +138,7 @@ func (h *Host) sendHello(ctx context.Context, p peer.ID) error {
 	err = WriteFrame(s, MaxHello, reply)
 	switch {
 	case verdict != nil:
-		h.TurnAway(p, verdict)
+		h.RecordRejection(p, verdict)
 		closeIfDuplicate(s, verdict)
 		return verdict
 	case theirs.Refusal != nil:
@@ -199,7 +199,7 @@ func (h *Host) answerHello(s network.Stream) {
 	}
 	switch {
 	case verdict != nil:
-		h.TurnAway(p, verdict)
+		h.RecordRejection(p, verdict)
 		closeIfDuplicate(s, verdict)
 	case err != nil:
 		h.log.Debug("handshake interrupted", "peer", identity.PeerOf(p), "err", err)
@@ -257,8 +257,8 @@ func (h *Host) verifyHello(p peer.ID, theirs Hello) (*identity.Certificate, erro
 	return c, nil
 }
 
-// TurnAway records that this node rejected a peer. It logs at most once a minute per peer.
-func (h *Host) TurnAway(p peer.ID, err error) {
+// RecordRejection records that this node rejected a peer. It logs at most once a minute per peer.
+func (h *Host) RecordRejection(p peer.ID, err error) {
 	now := time.Now()
 	h.roster.reject(p, err, now)
 	if h.refusals.Allow(identity.PeerOf(p), now) {

@@ -231,8 +231,8 @@ func (h *Host) HandleLimited(protocol string, l *Limit, f func(ctx context.Conte
 	h.handle(protocol, withLimit(perPeer(l), h.serve(f)))
 }
 
-// HandleStrangers registers a handler that also receives streams from unauthenticated peers.
-func (h *Host) HandleStrangers(protocol string, f func(ctx context.Context, s network.Stream)) {
+// HandleUnauthenticated registers a handler that also receives streams from unauthenticated peers.
+func (h *Host) HandleUnauthenticated(protocol string, f func(ctx context.Context, s network.Stream)) {
 	h.handle(protocol, withLimit(perOrigin(h.joining), h.tracked(func(s network.Stream) { f(h.ctx, s) })))
 }
 

@@ -77,7 +77,7 @@ func listening(t *testing.T) *member {
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(func() { cancel(); m.Close() })
-	m.HandleStrangers("admit", func(_ context.Context, s network.Stream) { _, _ = io.Copy(io.Discard, s); _ = s.Reset() })
+	m.HandleUnauthenticated("admit", func(_ context.Context, s network.Stream) { _, _ = io.Copy(io.Discard, s); _ = s.Reset() })
 	if err := errors.Join(m.Start(ctx), m.Listen()); err != nil {
 		t.Fatal(err)
 	}
@@ -211,7 +211,7 @@ func TestDialEarlyWritesBeforeStreamIsAccepted(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(s.SetDeadline(time.Now().Add(hosttest.Patience)), say(s), s.CloseWrite()); err != nil {
+		if err := errors.Join(s.SetDeadline(time.Now().Add(hosttest.Timeout)), say(s), s.CloseWrite()); err != nil {
 			t.Error(err)
 		}
 		_ = s.Reset()

@@ -42,8 +42,8 @@ func (h *Host) Advertise() (stop func(), err error) {
 	return server.Shutdown, nil
 }
 
-// LookAround browses mDNS and calls f for each cluster member that it finds, until ctx is done.
-func LookAround(ctx context.Context, cluster string, f func(peer.AddrInfo)) error {
+// DiscoverMembers browses mDNS and calls f for each cluster member that it finds, until ctx is done.
+func DiscoverMembers(ctx context.Context, cluster string, f func(peer.AddrInfo)) error {
 	entries := make(chan *zeroconf.ServiceEntry, 64)
 	ended, done := make(chan struct{}), make(chan struct{})
 	go func() {

@@ -25,8 +25,8 @@ type Traffic struct {
 // Traffic returns the counters of every protocol that has been used, sorted by name.
 func (h *Host) Traffic() []Traffic { return h.traffic.all() }
 
-// Heard returns when data was last received from a connected member, on any stream.
-func (h *Host) Heard(p peer.ID) time.Time {
+// LastReceived returns when data was last received from a connected member, on any stream.
+func (h *Host) LastReceived(p peer.ID) time.Time {
 	if at, ok := h.traffic.heard.Load(p); ok {
 		return time.Unix(0, at.(*atomic.Int64).Load())
 	}

@@ -142,19 +142,19 @@ func (a Authority) Fingerprint() string {
 	return hex.EncodeToString(d[:8])
 }
 
-// Teach applies a handover to the stopped node in dir. The node then trusts the new CA, provided that it trusts the CA
-// that signed the handover.
-func Teach(dir string, introduced []byte) error {
+// ApplyHandover applies a handover to the stopped node in dir. The node then trusts the new CA, provided that it trusts
+// the CA that signed the handover.
+func ApplyHandover(dir string, introduced []byte) error {
 	id, err := Load(dir)
 	if err != nil {
 		return err
 	}
-	_, err = id.Believe(introduced, nil)
+	_, err = id.ApplyRotation(introduced, nil)
 	return err
 }
 
-// Believes reports whether the node in dir trusts a CA.
-func Believes(dir string, a Authority) (bool, error) {
+// TrustsCA reports whether the node in dir trusts a CA.
+func TrustsCA(dir string, a Authority) (bool, error) {
 	id, err := Load(dir)
 	if err != nil {
 		return false, err
@@ -163,11 +163,11 @@ func Believes(dir string, a Authority) (bool, error) {
 	return known != nil && bytes.Equal(known.raw, a.CACertificate), nil
 }
 
-// Believe applies a signed handover and a signed retirement, either of which may be empty, and reports whether the set
-// of trusted CAs changed. The documents may come from any source. A retirement that would invalidate this node's own
-// certificate is not applied, and ErrRetired is returned. The node must then renew its certificate or, if that fails,
-// the operator must join it again.
-func (id *Identity) Believe(introduced, retired []byte) (news bool, err error) {
+// ApplyRotation applies a signed handover and a signed retirement, either of which may be empty, and reports whether
+// the set of trusted CAs changed. The documents may come from any source. A retirement that would invalidate this
+// node's own certificate is not applied, and ErrRetired is returned. The node must then renew its certificate or, if
+// that fails, the operator must join it again.
+func (id *Identity) ApplyRotation(introduced, retired []byte) (news bool, err error) {
 	id.mu.Lock()
 	defer id.mu.Unlock()
 	t := id.trust.Load()

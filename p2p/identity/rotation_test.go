@@ -24,18 +24,18 @@ func TestOnlyFirstSuccessorCAIsTrusted(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 { // twice, as when retrying after a crash
-		if err := identity.Teach(dir, introduced); err != nil {
+		if err := identity.ApplyHandover(dir, introduced); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := identity.Teach(dir, second); err == nil || !strings.Contains(err.Error(), "a different CA with the same number") {
+	if err := identity.ApplyHandover(dir, second); err == nil || !strings.Contains(err.Error(), "a different CA with the same number") {
 		t.Errorf("conflicting CA: got %v, want an error", err)
 	}
 	for name, c := range map[string]struct {
 		a    identity.Authority
 		want bool
 	}{"the old": {old, true}, "the next": {next, true}, "the rival": {rival, false}} {
-		if got, err := identity.Believes(dir, c.a); got != c.want || err != nil {
+		if got, err := identity.TrustsCA(dir, c.a); got != c.want || err != nil {
 			t.Errorf("%s authority: %v %v", name, got, err)
 		}
 	}

@@ -40,7 +40,7 @@ type Server struct {
 // NewServer registers the handlers for join requests, forwarded join requests and renewal requests on h.
 func NewServer(id *identity.Identity, h *host.Host, dir *directory.Directory, addresses func() []string, log *slog.Logger) *Server {
 	srv := &Server{id: id, host: h, directory: dir, addresses: addresses, log: log, failures: newJoinFailures()}
-	h.HandleStrangers(Protocol, srv.handleJoin)
+	h.HandleUnauthenticated(Protocol, srv.handleJoin)
 	h.Handle(relayProtocol, srv.handleForwardedJoin)
 	h.Handle(renewProtocol, srv.handleRenewal)
 	return srv
@@ -142,7 +142,7 @@ func (srv *Server) handleJoin(ctx context.Context, s network.Stream) {
 		srv.log.Debug("joiner answered", "peer", r.Peer, "name", r.Name)
 	case isPermanent(err):
 		response = admitResponse{Refusal: host.RefusalOf(err)}
-		srv.host.TurnAway(p, fmt.Errorf("join of %q from %s: %w", r.Name, from, err))
+		srv.host.RecordRejection(p, fmt.Errorf("join of %q from %s: %w", r.Name, from, err))
 	default:
 		response = admitResponse{Refusal: host.RefusalOf(err)}
 		srv.log.Debug("join failed; the node will retry", "peer", r.Peer, "name", r.Name, "err", err)

@@ -221,7 +221,7 @@ func (j *joiner) browseMDNS(ctx context.Context, near chan<- peer.AddrInfo) {
 	if j.cfg.NoMDNS {
 		return
 	}
-	err := host.LookAround(ctx, j.token.Cluster(), func(info peer.AddrInfo) {
+	err := host.DiscoverMembers(ctx, j.token.Cluster(), func(info peer.AddrInfo) {
 		select {
 		case near <- info:
 		default: // drop the peer if the queue is full; mDNS reports it again

@@ -16,8 +16,8 @@ import (
 	"muster/p2p/join"
 )
 
-// Patience is the timeout for a test condition on a heavily loaded machine.
-const Patience = 90 * time.Second
+// Timeout is the timeout for a test condition on a heavily loaded machine.
+const Timeout = 90 * time.Second
 
 // Cluster is a test cluster of meshes. Its methods must be called from the test's goroutine.
 type Cluster struct {
@@ -155,7 +155,7 @@ func (c *Cluster) Stop(i int) {
 		if err != nil {
 			c.t.Errorf("node %d: %v", i, err)
 		}
-	case <-time.After(Patience):
+	case <-time.After(Timeout):
 		c.t.Errorf("node %d did not stop", i)
 	}
 }
@@ -260,7 +260,7 @@ func (c *Cluster) Warranted(l directory.Leadership) directory.Leadership {
 // the directory changes.
 func Eventually(t testing.TB, m *p2p.Mesh, condition func() bool) {
 	t.Helper()
-	deadline := time.After(Patience)
+	deadline := time.After(Timeout)
 	for {
 		changed := m.Directory().Changed()
 		if condition() {

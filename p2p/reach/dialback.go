@@ -25,14 +25,14 @@ func (r *Reach) requestDialBack(ctx context.Context, p peer.ID) byte {
 	s, err := r.host.Open(ctx, p, reachProtocol)
 	if err != nil {
 		r.log.Debug("failed to request reachability check from peer", "peer", identity.PeerOf(p), "err", err)
-		return cannotTell
+		return resultUnknown
 	}
 	defer s.Close()
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
 	defer stop()
 	var verdict [1]byte
 	if _, err := io.ReadFull(s, verdict[:]); err != nil {
-		return cannotTell
+		return resultUnknown
 	}
 	return verdict[0]
 }
@@ -64,7 +64,7 @@ func (r *Reach) dialBack(ctx context.Context, p peer.ID) byte {
 	}
 	n, known := r.directory.Node(identity.PeerOf(p))
 	if !known {
-		return cannotTell
+		return resultUnknown
 	}
 	addrs := host.DirectAddrs(n.Addresses)
 	addrs = addrs[:min(len(addrs), maxDialBack)]
@@ -78,7 +78,7 @@ func (r *Reach) dialBack(ctx context.Context, p peer.ID) byte {
 	}
 	verdict := dial(ctx, p, addrs)
 	if verdict == cannotDial && slow.Load() {
-		return cannotTell
+		return resultUnknown
 	}
 	return verdict
 }
@@ -101,7 +101,7 @@ func (r *Reach) dialDirectly(ctx context.Context, p peer.ID, addrs []ma.Multiadd
 func (r *Reach) tryToDial(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) byte {
 	sw, ok := r.host.Libp2p().Network().(*swarm.Swarm)
 	if !ok {
-		return cannotTell
+		return resultUnknown
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

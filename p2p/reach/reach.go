@@ -46,9 +46,9 @@ const (
 
 // One-byte responses to a dial-back request.
 const (
-	canDial    = 'y'
-	cannotDial = 'n'
-	cannotTell = '?' // the peer does not have this node's record yet, or one of the two was too slow
+	canDial       = 'y'
+	cannotDial    = 'n'
+	resultUnknown = '?' // the peer does not have this node's record yet, or one of the two was too slow
 )
 
 // Config configures reachability detection.

@@ -99,11 +99,11 @@ func (r *Report) panel(b *strings.Builder, g Group) {
 
 // subtitle returns a one-line summary of a group's results.
 func subtitle(g Group) string {
-	said := fmt.Sprintf("learned %.3f, %+.1f points over the best tuned", g.Learned().Savings.Value, 100*g.OverTuned.Value)
+	printed := fmt.Sprintf("learned %.3f, %+.1f points over the best tuned", g.Learned().Savings.Value, 100*g.OverTuned.Value)
 	if g.Shape == nil {
-		return said + "; mean of the groups"
+		return printed + "; mean of the groups"
 	}
-	return said
+	return printed
 }
 
 // curve draws a point for each parameter of a family, and a line through the Pareto-optimal points.
@@ -131,18 +131,18 @@ func curve(b *strings.Builder, c Curve, colour string) {
 // a line.
 func mark(b *strings.Builder, row Row) {
 	x, y := right(row.Violations.Value), up(row.Savings.Value)
-	said := fmt.Sprintf("<title>%s: savings %.3f, violations %.2f%%</title>", html.EscapeString(strings.TrimSpace(row.Estimator+" "+row.Parameter)), row.Savings.Value, 100*row.Violations.Value)
+	printed := fmt.Sprintf("<title>%s: savings %.3f, violations %.2f%%</title>", html.EscapeString(strings.TrimSpace(row.Estimator+" "+row.Parameter)), row.Savings.Value, 100*row.Violations.Value)
 	switch {
 	case row.Estimator == oracle:
-		fmt.Fprintf(b, `<line x1="%d" x2="%d" y1="%.1f" y2="%.1f" stroke="%s" stroke-dasharray="1 3">%s</line>`+"\n", plotLeft, plotLeft+plotWidth, y, y, ink, said)
+		fmt.Fprintf(b, `<line x1="%d" x2="%d" y1="%.1f" y2="%.1f" stroke="%s" stroke-dasharray="1 3">%s</line>`+"\n", plotLeft, plotLeft+plotWidth, y, y, ink, printed)
 	case row.Estimator == learned:
 		intervals(b, row, own)
-		fmt.Fprintf(b, `<circle cx="%.1f" cy="%.1f" r="5" fill="%s" stroke="white" stroke-width="1.5">%s</circle>`+"\n", x, y, own, said)
+		fmt.Fprintf(b, `<circle cx="%.1f" cy="%.1f" r="5" fill="%s" stroke="white" stroke-width="1.5">%s</circle>`+"\n", x, y, own, printed)
 	case row.Best == "tuned":
 		intervals(b, row, ink)
-		fmt.Fprintf(b, `<rect x="%.1f" y="%.1f" width="8" height="8" fill="%s" stroke="white" stroke-width="1.5">%s</rect>`+"\n", x-4, y-4, ink, said)
+		fmt.Fprintf(b, `<rect x="%.1f" y="%.1f" width="8" height="8" fill="%s" stroke="white" stroke-width="1.5">%s</rect>`+"\n", x-4, y-4, ink, printed)
 	case row.Best == "hindsight":
-		fmt.Fprintf(b, `<rect x="%.1f" y="%.1f" width="8" height="8" fill="white" stroke="%s" stroke-width="1.5">%s</rect>`+"\n", x-4, y-4, ink, said)
+		fmt.Fprintf(b, `<rect x="%.1f" y="%.1f" width="8" height="8" fill="white" stroke="%s" stroke-width="1.5">%s</rect>`+"\n", x-4, y-4, ink, printed)
 	}
 }
 

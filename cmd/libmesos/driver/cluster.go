@@ -80,15 +80,15 @@ func (s *clusterStore) close() error {
 // response. The timeout doubles after each attempt that times out, because a large variable takes minutes on a slow
 // link.
 func (s *clusterStore) call(ctx context.Context, do func(context.Context, *client.Client) error) (again bool, err error) {
-	patience := callTimeout
+	timeout := callTimeout
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, 2*time.Second) {
 		s.mu.Lock()
 		node := s.nodes[0]
 		s.mu.Unlock()
-		limited, cancel := context.WithTimeout(ctx, patience)
+		limited, cancel := context.WithTimeout(ctx, timeout)
 		err := do(limited, node)
 		if limited.Err() != nil {
-			patience = min(2*patience, 16*callTimeout)
+			timeout = min(2*timeout, 16*callTimeout)
 		}
 		cancel()
 		if err == nil {

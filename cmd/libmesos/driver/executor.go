@@ -131,9 +131,9 @@ func (d *executorDriver) abort(last *callback) Status {
 // run keeps the executor subscribed, including across agent restarts.
 func (d *executorDriver) run(agent *client.Client) {
 	defer agent.Close()
-	patience, ok := mesos.ParseDuration(d.getenv("MESOS_RECOVERY_TIMEOUT"))
+	timeout, ok := mesos.ParseDuration(d.getenv("MESOS_RECOVERY_TIMEOUT"))
 	if !ok {
-		patience = recoveryTimeout
+		timeout = recoveryTimeout
 	}
 	registered, connected := false, time.Now()
 	for wait := 100 * time.Millisecond; ; wait = min(2*wait, 2*time.Second) {
@@ -149,8 +149,8 @@ func (d *executorDriver) run(agent *client.Client) {
 		case !client.Temporary(err):
 			d.abort(d.failure(err))
 			return
-		case time.Since(connected) > patience:
-			d.log.Warn("timed out waiting for the agent to reconnect", "patience", patience, "err", err)
+		case time.Since(connected) > timeout:
+			d.log.Warn("timed out waiting for the agent to reconnect", "patience", timeout, "err", err)
 			d.shutdown()
 			return
 		}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -14,7 +14,7 @@ import (
 )
 
 func agentsCommand() *cobra.Command {
-	return ask.Query("agents", "List agents and their resources", func(c *cobra.Command, nodes *client.Client) error {
+	return cli.Query("agents", "List agents and their resources", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_AGENTS)
 		if err != nil {
 			return err
@@ -27,7 +27,7 @@ func agentsCommand() *cobra.Command {
 				rows = append(rows, []string{
 					a.GetAgentInfo().GetId().GetValue(), a.GetAgentInfo().GetHostname(), state,
 					share(used["cpus"], total["cpus"]), share(used["mem"], total["mem"]), share(used["disk"], total["disk"]),
-					output.Brief(a.GetOfferedResources()), ask.AgentAddress(a.GetPid()),
+					output.Brief(a.GetOfferedResources()), cli.AgentAddress(a.GetPid()),
 				})
 			}
 			for _, a := range r.GetGetAgents().GetRecoveredAgents() {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/admin"
 	"muster/node/client"
@@ -25,7 +25,7 @@ func caCommand() *cobra.Command {
 }
 
 func caShowCommand() *cobra.Command {
-	return ask.Command("show", "Show the cluster CA and the progress of a rotation", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	return cli.Command("show", "Show the cluster CA and the progress of a rotation", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var v admin.AuthorityView
 		if err := nodes.GetJSON(c.Context(), authorityPath, &v); err != nil {
 			return err
@@ -35,7 +35,7 @@ func caShowCommand() *cobra.Command {
 }
 
 func caExportCommand() *cobra.Command {
-	c := ask.Command("export", "Print the CA certificate that clients need to verify the HTTP APIs", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	c := cli.Command("export", "Print the CA certificate that clients need to verify the HTTP APIs", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		pem, err := nodes.Download(c.Context(), "/muster/v1/ca.pem")
 		if err != nil {
 			return err
@@ -52,7 +52,7 @@ func caExportCommand() *cobra.Command {
 
 func caRotateCommand() *cobra.Command {
 	overlap := admin.DefaultOverlap
-	c := ask.Command("rotate", "Rotate the CA key that signs member certificates", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	c := cli.Command("rotate", "Rotate the CA key that signs member certificates", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var v admin.AuthorityView
 		seconds := overlap.Seconds()
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, authorityPath+"/rotate", admin.RotateRequest{Overlap: &seconds}, &v); err != nil {
@@ -76,7 +76,7 @@ retired as soon as all live members have new certificates.`
 }
 
 func caRetireCommand() *cobra.Command {
-	c := ask.Command("retire", "End the overlap of a CA rotation early", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	c := cli.Command("retire", "End the overlap of a CA rotation early", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var v admin.AuthorityView
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, authorityPath+"/retire", nil, &v); err != nil {
 			return err

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -50,7 +50,7 @@ func withPrefix(mark, text string) string {
 
 // agentCommand returns a command that sends one operator call about one agent.
 func agentCommand(use, short, state string, call func(*mesos.AgentID) *master.Call) *cobra.Command {
-	return ask.Change(use+" NODE", short, ask.One("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return cli.OperateCommand(use+" NODE", short, cli.ExactlyOne("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		t, err := resolve.Agent(c.Context(), nodes, args[0])
 		if err != nil {
 			return err
@@ -87,7 +87,7 @@ func goneCommand() *cobra.Command {
 func drainCommand() *cobra.Command {
 	var grace, deadline time.Duration
 	var gone, wait bool
-	c := ask.Change("drain NODE", "Move services off a node, stop its other tasks, and place nothing new on it", ask.One("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := cli.OperateCommand("drain NODE", "Move services off a node, stop its other tasks, and place nothing new on it", cli.ExactlyOne("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		t, err := resolve.Agent(c.Context(), nodes, args[0])
 		if err != nil {
 			return err

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/admin"
 	"muster/node/client"
@@ -21,7 +21,7 @@ import (
 )
 
 func eventsCommand() *cobra.Command {
-	c := ask.Query("events", "Stream cluster events", printEvents)
+	c := cli.Query("events", "Stream cluster events", printEvents)
 	c.Long = `Streams cluster events: changes to agents, frameworks, tasks, nodes, voters and the leader. Callers
 who may manage the cluster also see join token events and each step of a CA rotation.
 

@@ -10,7 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/isolate/image"
 	"muster/node"
@@ -18,9 +18,9 @@ import (
 )
 
 func imagesCommand() *cobra.Command {
-	c := ask.Command("images [NODE]", "List the container images cached on nodes", cobra.MaximumNArgs(1),
+	c := cli.Command("images [NODE]", "List the container images cached on nodes", cobra.MaximumNArgs(1),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			views, err := ask.Each[node.ImagesView](c, nodes, strings.Join(args, ""), "/muster/v1/images", nil)
+			views, err := cli.Each[node.ImagesView](c, nodes, strings.Join(args, ""), "/muster/v1/images", nil)
 			if err != nil {
 				return err
 			}
@@ -53,7 +53,7 @@ func imageID(i image.Listed) string {
 
 func imagesPruneCommand() *cobra.Command {
 	var exclude []string
-	c := ask.Command("prune [NODE]", "Remove unused container images from a node", cobra.MaximumNArgs(1),
+	c := cli.Command("prune [NODE]", "Remove unused container images from a node", cobra.MaximumNArgs(1),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			query := url.Values{"exclude": exclude}
 			if len(args) == 1 {

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -22,7 +22,7 @@ import (
 
 func leaveCommand() *cobra.Command {
 	var drain bool
-	c := ask.Command("leave", "Remove this node from its cluster gracefully", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	c := cli.Command("leave", "Remove this node from its cluster gracefully", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var view peers.NodesView
 		if err := nodes.GetJSON(c.Context(), "/muster/v1/nodes", &view); err != nil {
 			return err

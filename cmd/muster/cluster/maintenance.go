@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -44,7 +44,7 @@ func scheduleCommand() *cobra.Command {
 	var start string
 	var length time.Duration
 	var remove, force bool
-	c := ask.Change("schedule [MACHINE...]", "Show the maintenance schedule, or add machines to it", nil, func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := cli.OperateCommand("schedule [MACHINE...]", "Show the maintenance schedule, or add machines to it", nil, func(c *cobra.Command, nodes *client.Client, args []string) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_MAINTENANCE_SCHEDULE)
 		if err != nil {
 			return err
@@ -135,7 +135,7 @@ func showSchedule(c *cobra.Command, s *maintenance.Schedule) error {
 }
 
 func maintenanceStatusCommand() *cobra.Command {
-	return ask.Change("status", "Show draining and down machines, and the responses of frameworks", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	return cli.OperateCommand("status", "Show draining and down machines, and the responses of frameworks", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_MAINTENANCE_STATUS)
 		if err != nil {
 			return err
@@ -144,11 +144,11 @@ func maintenanceStatusCommand() *cobra.Command {
 		return output.ShowMessage(c, status, func(out *output.Printer) {
 			var rows [][]string
 			for _, d := range status.GetDrainingMachines() {
-				var said []string
+				var printed []string
 				for _, s := range d.GetStatuses() {
-					said = append(said, s.GetFrameworkId().GetValue()+" "+strings.ToLower(s.GetStatus().String()))
+					printed = append(printed, s.GetFrameworkId().GetValue()+" "+strings.ToLower(s.GetStatus().String()))
 				}
-				rows = append(rows, []string{resolve.MachineName(d.GetId()), "draining", strings.Join(said, ", ")})
+				rows = append(rows, []string{resolve.MachineName(d.GetId()), "draining", strings.Join(printed, ", ")})
 			}
 			for _, id := range status.GetDownMachines() {
 				rows = append(rows, []string{resolve.MachineName(id), "down", ""})
@@ -171,7 +171,7 @@ func stopCommand() *cobra.Command {
 }
 
 func machineCommand(use, short, state string, call func([]*mesos.MachineID) *master.Call) *cobra.Command {
-	return ask.Change(use+" MACHINE...", short, ask.Some("MACHINE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return cli.OperateCommand(use+" MACHINE...", short, cli.AtLeastOne("MACHINE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		list, err := resolve.Agents(c.Context(), nodes)
 		if err != nil {
 			return err

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -24,7 +24,7 @@ func nodeCommand() *cobra.Command {
 }
 
 func nodeListCommand() *cobra.Command {
-	return ask.Command("list", "List all members, including unresponsive ones, with their roles and join tokens", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	return cli.Command("list", "List all members, including unresponsive ones, with their roles and join tokens", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var list []peers.MemberInfo
 		if err := nodes.GetJSON(c.Context(), membersPath, &list); err != nil {
 			return err
@@ -45,7 +45,7 @@ func nodeListCommand() *cobra.Command {
 
 func nodeRemoveCommand() *cobra.Command {
 	var force bool
-	c := ask.Command("remove NODE", "Permanently remove a member from the cluster", ask.One("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := cli.Command("remove NODE", "Permanently remove a member from the cluster", cli.ExactlyOne("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		var list []peers.MemberInfo
 		if err := nodes.GetJSON(c.Context(), membersPath, &list); err != nil {
 			return err

@@ -3,7 +3,7 @@ package cluster
 import (
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -11,7 +11,7 @@ import (
 )
 
 func nodesCommand() *cobra.Command {
-	c := ask.Query("nodes", "List the nodes of the cluster", func(c *cobra.Command, nodes *client.Client) error {
+	c := cli.Query("nodes", "List the nodes of the cluster", func(c *cobra.Command, nodes *client.Client) error {
 		var view peers.NodesView
 		if err := nodes.GetJSON(c.Context(), "/muster/v1/nodes", &view); err != nil {
 			return err
@@ -39,9 +39,9 @@ func nodesCommand() *cobra.Command {
 			}
 			out.Spare("PEER", "VERSION", "AGENT")
 			out.Table([]string{"NAME", "ROLE", "STATE", "API", "AGENT", "ZONE", "VERSION", "PEER"}, rows)
-			if view.TurnedAway() {
+			if view.Rejected() {
 				out.Line("\nOther members reject this node: run `muster doctor` on it to see why.")
-			} else if ask.LeaderName(view) == "" {
+			} else if cli.LeaderName(view) == "" {
 				out.Line("\nNo leader is known, so the cluster cannot make changes; tasks keep running. See `muster quorum`.")
 			}
 		})

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/consensus"
 	"muster/node/client"
@@ -24,7 +24,7 @@ import (
 const eventsShown = 20
 
 func quorumCommand() *cobra.Command {
-	c := ask.Query("quorum", "Show the state of the Raft quorum", func(c *cobra.Command, nodes *client.Client) error {
+	c := cli.Query("quorum", "Show the state of the Raft quorum", func(c *cobra.Command, nodes *client.Client) error {
 		view, err := fetchQuorumReport(c.Context(), nodes)
 		if err != nil {
 			return err
@@ -108,7 +108,7 @@ func quorumViews(ctx context.Context, nodes *client.Client, members peers.NodesV
 			ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 			defer cancel()
 			var v peers.QuorumView
-			err := nodes.GetJSON(ctx, ask.OfNode("/muster/v1/quorum", string(n.Peer), nil), &v)
+			err := nodes.GetJSON(ctx, cli.NodePath("/muster/v1/quorum", string(n.Peer), nil), &v)
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
@@ -186,9 +186,9 @@ func printLeaderless(out *output.Printer, view quorumReport) {
 // changeLabel returns the text that the table shows for the kind of a quorum event.
 func changeLabel(what string) string {
 	switch what {
-	case consensus.Leads:
+	case consensus.BecameLeader:
 		return "became leader"
-	case consensus.LeadsNoMore:
+	case consensus.SteppedDown:
 		return "stepped down"
 	}
 	return what

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/admin"
 	"muster/node/client"
@@ -32,9 +32,9 @@ func tokenCreateCommand() *cobra.Command {
 	ttl := time.Hour
 	var uses uint32
 	var role string
-	c := ask.Command("create", "Create a join token", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	c := cli.Command("create", "Create a join token", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var t admin.TokenView
-		order := admin.TokenOrder{Role: role, Uses: uses, TTL: ttl.Seconds()}
+		order := admin.TokenRequest{Role: role, Uses: uses, TTL: ttl.Seconds()}
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, tokensPath, order, &t); err != nil {
 			return err
 		}
@@ -78,7 +78,7 @@ func tokenBounds(t admin.TokenView) string {
 }
 
 func tokenListCommand() *cobra.Command {
-	return ask.Command("list", "List valid join tokens, without their secrets", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	return cli.Command("list", "List valid join tokens, without their secrets", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var list []admin.TokenView
 		if err := nodes.GetJSON(c.Context(), tokensPath, &list); err != nil {
 			return err
@@ -101,7 +101,7 @@ func tokenListCommand() *cobra.Command {
 }
 
 func tokenRevokeCommand() *cobra.Command {
-	return ask.Command("revoke ID", "Revoke a join token; nodes that joined with it remain members", ask.One("ID"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return cli.Command("revoke ID", "Revoke a join token; nodes that joined with it remain members", cli.ExactlyOne("ID"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		err := nodes.SendJSON(c.Context(), http.MethodDelete, tokensPath+"/"+url.PathEscape(args[0]), nil, nil)
 		if status := (*client.StatusError)(nil); errors.As(err, &status) && status.Code == http.StatusNotFound {
 			return fmt.Errorf("token %q not found or no longer valid: see `muster token list`", args[0])

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 )
@@ -30,7 +30,7 @@ func Add(c *cobra.Command) {
 	for _, below := range c.Commands() {
 		Add(below)
 	}
-	if c.Flags().Lookup("principal") == nil { // see ask.AddFlags
+	if c.Flags().Lookup("principal") == nil { // see cli.AddFlags
 		return
 	}
 	if wanted := listers(c.Use); c.ValidArgsFunction == nil && wanted != nil {
@@ -90,7 +90,7 @@ func suggest(c *cobra.Command, list lister, begun string) ([]cobra.Completion, c
 	ctx, cancel := context.WithTimeout(c.Context(), timeout)
 	defer cancel()
 	c.SetContext(ctx)
-	nodes, err := ask.Connect(c)
+	nodes, err := cli.Connect(c)
 	if err != nil {
 		return nil, directive
 	}

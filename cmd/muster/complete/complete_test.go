@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -56,13 +56,13 @@ func TestCompletionSuggestsClusterObjects(t *testing.T) {
 		for _, api := range []string{live, strings.TrimPrefix(gone.URL, "http://")} {
 			root := &cobra.Command{Use: "muster"}
 			root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
-			one := ask.Command(c.use, "", cobra.ArbitraryArgs, nothing)
+			one := cli.Command(c.use, "", cobra.ArbitraryArgs, nothing)
 			one.Flags().String("role", "", "")
 			root.AddCommand(one)
 			Add(root)
-			var out, told bytes.Buffer
+			var out, reported bytes.Buffer
 			root.SetOut(&out)
-			root.SetErr(&told)
+			root.SetErr(&reported)
 			root.SetArgs(append([]string{cobra.ShellCompRequestCmd, one.Name(), "--api", api}, strings.Split(c.args, " ")...))
 			if err := root.ExecuteContext(t.Context()); err != nil {
 				t.Fatal(err)
@@ -72,8 +72,8 @@ func TestCompletionSuggestsClusterObjects(t *testing.T) {
 				want = ""
 			}
 			got := strings.ReplaceAll(strings.TrimSuffix(strings.TrimSuffix(out.String(), ":4\n"), "\n"), "\n", " ")
-			if got != want || strings.Contains(told.String(), "rror") {
-				t.Errorf("%s, %q: got %q, want %q; messages: %s", c.use, c.args, got, want, told.String())
+			if got != want || strings.Contains(reported.String(), "rror") {
+				t.Errorf("%s, %q: got %q, want %q; messages: %s", c.use, c.args, got, want, reported.String())
 			}
 		}
 	}

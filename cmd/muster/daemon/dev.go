@@ -19,7 +19,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	"golang.org/x/sync/errgroup"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/lock"
 	"muster/cmd/muster/machine"
 	"muster/cmd/muster/output"
@@ -293,8 +293,8 @@ func awaitQuorum(ctx context.Context, cluster []*devNode) (string, error) {
 				return "", err
 			}
 			nodes, err := fetchNodes(ctx, n.cfg.API)
-			if err == nil && ask.LeaderName(nodes) != "" && len(nodes.Nodes) == len(cluster) && voting(nodes) >= wanted {
-				leader = ask.LeaderName(nodes)
+			if err == nil && cli.LeaderName(nodes) != "" && len(nodes.Nodes) == len(cluster) && voting(nodes) >= wanted {
+				leader = cli.LeaderName(nodes)
 				break
 			}
 			select {

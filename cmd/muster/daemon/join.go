@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/lock"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/settings"
@@ -59,7 +59,7 @@ func initCommand() *cobra.Command {
 
 func joinCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "join TOKEN", Short: "Join this node to an existing cluster", GroupID: "node", Args: ask.Some("TOKEN"),
+		Use: "join TOKEN", Short: "Join this node to an existing cluster", GroupID: "node", Args: cli.AtLeastOne("TOKEN"),
 		Example: `  muster join TOKEN
   muster daemon`,
 		Long: `Joins this node to a cluster, using a token from "muster init" or "muster token create". It contacts
@@ -124,7 +124,7 @@ func joinWithNewIdentity(ctx context.Context, cfg config.Config, token string) (
 		return nil, err
 	}
 	defer unlock()
-	if err := node.Forget(cfg); err != nil {
+	if err := node.DeleteIdentity(cfg); err != nil {
 		return nil, err
 	}
 	return node.Join(ctx, cfg, token)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/settings"
 	"muster/consensus"
@@ -36,7 +36,7 @@ Store snapshots and their decryption key outside the cluster.`,
 
 func snapshotKeyCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "key FILE", Short: "Create a key pair for encrypting snapshots and write the secret key to FILE", Args: ask.One("FILE"),
+		Use: "key FILE", Short: "Create a key pair for encrypting snapshots and write the secret key to FILE", Args: cli.ExactlyOne("FILE"),
 		RunE: func(c *cobra.Command, args []string) error {
 			public, err := snapshot.NewKey(args[0])
 			if err != nil {
@@ -54,7 +54,7 @@ func snapshotKeyCommand() *cobra.Command {
 }
 
 func snapshotSaveCommand() *cobra.Command {
-	c := ask.Command("save FILE", "Save the replicated state: members, agents, frameworks, quotas, weights, maintenance", ask.One("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := cli.Command("save FILE", "Save the replicated state: members, agents, frameworks, quotas, weights, maintenance", cli.ExactlyOne("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		key, sealed, err := sealingKey(c)
 		if err != nil {
 			return err
@@ -104,7 +104,7 @@ func addKeyFlag(c *cobra.Command, help string) {
 
 // givenKey returns the key from --key or the environment, and false if neither is set.
 func givenKey(c *cobra.Command) (snapshot.Key, bool, error) {
-	text, err := ask.FlagOrEnv(c, "key", keyVariable, "")
+	text, err := cli.FlagOrEnv(c, "key", keyVariable, "")
 	if err == nil && text == "" && c.Flags().Changed("key") { // for example from an unset shell variable
 		err = errors.New("--key is empty: expecting a public key, or a file that contains a key or a passphrase")
 	}
@@ -117,7 +117,7 @@ func givenKey(c *cobra.Command) (snapshot.Key, bool, error) {
 
 // checkNotKeyFile prevents a snapshot from overwriting its own key file.
 func checkNotKeyFile(c *cobra.Command, file string) error {
-	text, err := ask.FlagOrEnv(c, "key", keyVariable, "")
+	text, err := cli.FlagOrEnv(c, "key", keyVariable, "")
 	key, noFile := os.Stat(text)
 	to, isNew := os.Stat(file)
 	if noFile == nil && isNew == nil && os.SameFile(key, to) {
@@ -183,7 +183,7 @@ func openSnapshot(c *cobra.Command, file string) (*registry.State, error) {
 func snapshotRestoreCommand() *cobra.Command {
 	var confirm string
 	c := &cobra.Command{
-		Use: "restore FILE", Short: "Restore a snapshot on this node while its daemon is stopped", Args: ask.One("FILE"),
+		Use: "restore FILE", Short: "Restore a snapshot on this node while its daemon is stopped", Args: cli.ExactlyOne("FILE"),
 		Long: `Restores a snapshot and makes this node the cluster's only voter. The daemon must be stopped.
 
 On a new machine, use this after all machines were lost. The machine becomes a member, unless an

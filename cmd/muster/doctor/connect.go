@@ -7,14 +7,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/node/client"
 	"muster/node/config"
 )
 
 // connect returns a client for this node's daemon.
 func connect(c *cobra.Command, cfg config.Config) (*client.Client, error) {
-	return ask.ConnectTo(c, dialAddress(cfg.API))
+	return cli.ConnectTo(c, dialAddress(cfg.API))
 }
 
 // dialAddress replaces a wildcard listen address, which no certificate covers, with loopback.
@@ -32,7 +32,7 @@ func checkAPIError(c *cobra.Command, nodes *client.Client, err error) finding {
 	const setCredentials = "set MUSTER_PRINCIPAL and MUSTER_SECRET; with sudo, add " +
 		"--preserve-env=MUSTER_PRINCIPAL,MUSTER_SECRET"
 	status, ok := errors.AsType[*client.StatusError](err)
-	principal, flagErr := ask.FlagOrEnv(c, "principal", "MUSTER_PRINCIPAL", "")
+	principal, flagErr := cli.FlagOrEnv(c, "principal", "MUSTER_PRINCIPAL", "")
 	switch {
 	case ok && status.Code == http.StatusUnauthorized && flagErr == nil && principal == "":
 		return finding{
@@ -42,5 +42,5 @@ func checkAPIError(c *cobra.Command, nodes *client.Client, err error) finding {
 	case ok && status.Code == http.StatusUnauthorized:
 		return finding{Check: "api", Verdict: trouble, What: "the daemon rejects the credentials of " + principal, Do: setCredentials}
 	}
-	return finding{Check: "api", Verdict: trouble, What: ask.Explain(err, nodes).Error(), Do: "specify the daemon's address with --api"}
+	return finding{Check: "api", Verdict: trouble, What: cli.Explain(err, nodes).Error(), Do: "specify the daemon's address with --api"}
 }

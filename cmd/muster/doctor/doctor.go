@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/cluster"
 	"muster/cmd/muster/lock"
 	"muster/cmd/muster/machine"
@@ -68,7 +68,7 @@ The exit code is 1 if a check fails, and 0 if there are only warnings.`,
 		},
 	}
 	settings.AddFlags(c, "dir", "api", "agent_api")
-	ask.AddCredentialFlags(c)
+	cli.AddCredentialFlags(c)
 	c.Flags().StringVar(&write, writeFlag, "", "")
 	if err := c.Flags().MarkHidden(writeFlag); err != nil {
 		panic(err) // unreachable: the flag is defined above
@@ -103,13 +103,13 @@ func dirOf(c *cobra.Command, cfg config.Config) string {
 		return cfg.Dir
 	}
 	nodes, err := connect(c, cfg)
-	var told struct{ Flags map[string]string }
+	var reported struct{ Flags map[string]string }
 	if err == nil {
 		ctx, cancel := context.WithTimeout(c.Context(), daemonTimeout)
 		defer cancel()
-		err = nodes.GetJSON(ctx, "/flags", &told)
+		err = nodes.GetJSON(ctx, "/flags", &reported)
 	}
-	if dir := told.Flags["work_dir"]; err == nil && dir != "" {
+	if dir := reported.Flags["work_dir"]; err == nil && dir != "" {
 		return filepath.Dir(dir)
 	}
 	return cfg.Dir
@@ -193,7 +193,7 @@ func queryDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	found = append(found, evaluateVersions(view.Nodes)...)
 	if view.Leader != "" {
 		var announced node.AnnouncedView
-		if err := nodes.GetJSON(c.Context(), ask.OfNode("/muster/v1/announced", string(view.Leader), nil), &announced); err == nil && announced.Place != "" { // older leaders do not report this
+		if err := nodes.GetJSON(c.Context(), cli.NodePath("/muster/v1/announced", string(view.Leader), nil), &announced); err == nil && announced.Place != "" { // older leaders do not report this
 			found = append(found, evaluateAnnounced(announced))
 		}
 	}
@@ -214,7 +214,7 @@ func evaluateAnnounced(a node.AnnouncedView) finding {
 // examineClocks compares the clocks of all responding nodes.
 func examineClocks(c *cobra.Command, nodes *client.Client, view peers.NodesView) finding {
 	var all peers.Everyone[node.ClockView]
-	if err := nodes.GetJSON(c.Context(), ask.OfNode("/muster/v1/clock", "*", nil), &all); err != nil {
+	if err := nodes.GetJSON(c.Context(), cli.NodePath("/muster/v1/clock", "*", nil), &all); err != nil {
 		return finding{Check: "clocks", Verdict: warning, What: "not compared: " + err.Error()}
 	}
 	for _, n := range view.Nodes {
@@ -347,7 +347,7 @@ func inBrackets(names []string) string {
 func leaderless(view peers.NodesView) finding {
 	f := finding{Check: "quorum", Verdict: trouble}
 	switch others := slices.ContainsFunc(view.Nodes, func(n peers.NodeView) bool { return n.Alive && !n.Self }); {
-	case view.TurnedAway():
+	case view.Rejected():
 		f.What = "no leader is known: the other members may have one, but they reject this node"
 	case others || len(view.Nodes) < 2:
 		f.What = "no leader is known: the responding nodes cannot make changes, but tasks keep running"
@@ -360,7 +360,7 @@ func leaderless(view peers.NodesView) finding {
 }
 
 func examineQuorum(c *cobra.Command, nodes *client.Client, view peers.NodesView) finding {
-	leader := ask.LeaderName(view)
+	leader := cli.LeaderName(view)
 	if leader == "" {
 		return leaderless(view)
 	}

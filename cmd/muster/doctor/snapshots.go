@@ -14,11 +14,11 @@ import (
 
 // examineSnapshots checks that periodic snapshots are being saved. It returns nil if they are not configured.
 func examineSnapshots(c *cobra.Command, nodes *client.Client, cfg config.Config) []finding {
-	var told map[string]float64
-	if err := nodes.GetJSON(c.Context(), "/metrics/snapshot", &told); err != nil {
+	var reported map[string]float64
+	if err := nodes.GetJSON(c.Context(), "/metrics/snapshot", &reported); err != nil {
 		return nil // the API check reports this error
 	}
-	overdue, keeps := told["snapshots/overdue_secs"]
+	overdue, keeps := reported["snapshots/overdue_secs"]
 	if !keeps {
 		return nil
 	}

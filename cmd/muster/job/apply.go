@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
@@ -17,7 +17,7 @@ import (
 )
 
 func runCommand() *cobra.Command {
-	c := service.Command("run FILE…", "Create or update jobs from files", ask.Some("FILE"), applyFiles)
+	c := service.Command("run FILE…", "Create or update jobs from files", cli.AtLeastOne("FILE"), applyFiles)
 	deffile.AddFlags(c)
 	c.Long = `Creates the jobs that the files define, or updates them to match the files. A schedule that is no
 longer in a job's file is removed. This command starts no run: a job runs when its schedule is due,

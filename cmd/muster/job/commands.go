@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
 	"muster/cmd/muster/tasks"
@@ -24,8 +24,8 @@ that has the fields of a Metronome job.`,
 	c.AddCommand(
 		runCommand(),
 		service.Command("list", "List jobs", cobra.NoArgs, listJobs),
-		service.Command("show JOB", "Show a job and its runs", ask.One("JOB"), showJob),
-		service.Command("start JOB", "Run a job now", ask.One("JOB"), startRun),
+		service.Command("show JOB", "Show a job and its runs", cli.ExactlyOne("JOB"), showJob),
+		service.Command("start JOB", "Run a job now", cli.ExactlyOne("JOB"), startRun),
 		service.Command("stop JOB [RUN…]", "Stop all or some runs of a job", cobra.MinimumNArgs(1), stopRuns),
 		removeCommand(),
 		logsCommand(),
@@ -94,7 +94,7 @@ func removeCommand() *cobra.Command {
 			}
 		})
 	}
-	c := service.Command("remove JOB…", "Delete jobs and their history", ask.Some("JOB"), remove)
+	c := service.Command("remove JOB…", "Delete jobs and their history", cli.AtLeastOne("JOB"), remove)
 	c.Flags().BoolVar(&stop, "stop", false, "also stop their active runs")
 	return c
 }

@@ -59,16 +59,16 @@ func TestIsDownMatchesAgentHostAndIP(t *testing.T) {
 }
 
 func TestRevocableResourcesDoNotOvercommitAgent(t *testing.T) {
-	cpus := func(v float64, lent *mesos.Resource_RevocableInfo) *mesos.Resource {
-		return &mesos.Resource{Name: proto.String("cpus"), Scalar: &mesos.Value_Scalar{Value: &v}, Revocable: lent}
+	cpus := func(v float64, revocable *mesos.Resource_RevocableInfo) *mesos.Resource {
+		return &mesos.Resource{Name: proto.String("cpus"), Scalar: &mesos.Value_Scalar{Value: &v}, Revocable: revocable}
 	}
-	lent := &mesos.Resource_RevocableInfo{}
+	revocable := &mesos.Resource_RevocableInfo{}
 	agent := &master.Response_GetAgents_Agent{Active: proto.Bool(true), TotalResources: []*mesos.Resource{cpus(2, nil)},
-		AllocatedResources: []*mesos.Resource{cpus(2, nil), cpus(1, lent)}} // the revocable pool has shrunk since these were allocated
+		AllocatedResources: []*mesos.Resource{cpus(2, nil), cpus(1, revocable)}} // the revocable pool has shrunk since these were allocated
 	if state := AgentState(agent); state != "" {
 		t.Errorf("state = %s, want none", state)
 	}
-	agent.TotalResources, agent.AllocatedResources = append(agent.TotalResources, cpus(1, lent)), []*mesos.Resource{cpus(3, nil)}
+	agent.TotalResources, agent.AllocatedResources = append(agent.TotalResources, cpus(1, revocable)), []*mesos.Resource{cpus(3, nil)}
 	if state := AgentState(agent); state != "overcommitted" {
 		t.Errorf("with 3 of 2 CPUs allocated, state = %q, want overcommitted", state)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/node/client"
 	"muster/offers/mesos/agent"
 	"muster/offers/mesos/master"
@@ -57,7 +57,7 @@ func tryAgentAPI(c *cobra.Command, nodes *client.Client, id string) (*client.Cli
 		if a.GetAgentInfo().GetId().GetValue() != id {
 			continue
 		}
-		itself, err := nodes.At(ask.AgentAddress(a.GetPid()))
+		itself, err := nodes.At(cli.AgentAddress(a.GetPid()))
 		if err != nil {
 			return nil, err
 		}

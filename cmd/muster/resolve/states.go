@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/peers"
@@ -51,7 +51,7 @@ func AgentState(a *master.Response_GetAgents_Agent) string {
 // an error, so that the nodes can still be listed.
 func AgentStates(c *cobra.Command, nodes *client.Client, view peers.NodesView) (func(peers.NodeView) string, error) {
 	unknown := func(peers.NodeView) string { return "" }
-	if ask.LeaderName(view) == "" {
+	if cli.LeaderName(view) == "" {
 		return unknown, nil
 	}
 	r, err := nodes.Get(c.Context(), master.Call_GET_AGENTS)

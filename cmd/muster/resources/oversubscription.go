@@ -11,7 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node"
 	"muster/node/agent/oversubscribe"
@@ -23,12 +23,12 @@ import (
 
 func oversubscriptionCommand() *cobra.Command {
 	var back time.Duration
-	c := ask.Command("oversubscription [NODE]", "Show revocable resources and QoS corrections on each node", cobra.MaximumNArgs(1),
+	c := cli.Command("oversubscription [NODE]", "Show revocable resources and QoS corrections on each node", cobra.MaximumNArgs(1),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if back < 0 || back > telemetry.Day {
 				return fmt.Errorf("invalid --since %v: must be between 0 and %v", back, telemetry.Day)
 			}
-			views, err := ask.Each[node.OversubscriptionView](c, nodes, strings.Join(args, ""), "/muster/v1/oversubscription",
+			views, err := cli.Each[node.OversubscriptionView](c, nodes, strings.Join(args, ""), "/muster/v1/oversubscription",
 				url.Values{"since": {cmp.Or(back, time.Hour).String()}})
 			if err != nil {
 				return err

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -26,7 +26,7 @@ type reservationView struct {
 
 // reservationCommand returns a command that reserves or unreserves resources for one role on one node.
 func reservationCommand(use, short, state, done string, call func(c *cobra.Command, h agentResources, role string, want resource.Set) (*master.Call, error)) *cobra.Command {
-	return ask.Change(use+" NODE ROLE RESOURCES", short, ask.Words("NODE", "ROLE", "RESOURCES (such as cpus:2,mem:512,ports:[31000-31010])"),
+	return cli.OperateCommand(use+" NODE ROLE RESOURCES", short, cli.Exactly("NODE", "ROLE", "RESOURCES (such as cpus:2,mem:512,ports:[31000-31010])"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			want, err := parseResources(args[2])
 			if err != nil {
@@ -56,7 +56,7 @@ func reserveCommand() *cobra.Command {
 			if what := describeShortage(want, h.unused().Unreserved(), "unreserved and not in use"); what != "" {
 				return nil, fmt.Errorf("%s has %s: see `muster resources %s` for what is reserved or in use", h.label(), what, h.label())
 			}
-			principal, err := ask.FlagOrEnv(c, "principal", "MUSTER_PRINCIPAL", "")
+			principal, err := cli.FlagOrEnv(c, "principal", "MUSTER_PRINCIPAL", "")
 			if err != nil {
 				return nil, err
 			}

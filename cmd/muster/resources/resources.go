@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -213,7 +213,7 @@ func formatResources(by map[string]float64, ports string) string {
 }
 
 func resourcesCommand() *cobra.Command {
-	c := ask.Command("resources [NODE]", "Show the resources, reservations and volumes of nodes", cobra.MaximumNArgs(1),
+	c := cli.Command("resources [NODE]", "Show the resources, reservations and volumes of nodes", cobra.MaximumNArgs(1),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			var list []agentResources
 			var err error

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -46,7 +46,7 @@ func readRoles(c *cobra.Command, nodes *client.Client) ([]roleView, error) {
 }
 
 func rolesCommand() *cobra.Command {
-	return ask.Query("roles", "List resource roles with their weights, quotas and usage", func(c *cobra.Command, nodes *client.Client) error {
+	return cli.Query("roles", "List resource roles with their weights, quotas and usage", func(c *cobra.Command, nodes *client.Client) error {
 		roles, err := readRoles(c, nodes)
 		if err != nil {
 			return err
@@ -86,7 +86,7 @@ func quotaCommand() *cobra.Command {
 }
 
 func quotaShowCommand() *cobra.Command {
-	return ask.Command("show [ROLE]", "Show all quotas, or the quota of one role", cobra.MaximumNArgs(1),
+	return cli.Command("show [ROLE]", "Show all quotas, or the quota of one role", cobra.MaximumNArgs(1),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			roles, err := readRoles(c, nodes)
 			if err != nil {
@@ -114,7 +114,7 @@ func quotaShowCommand() *cobra.Command {
 func quotaSetCommand() *cobra.Command {
 	var guarantee, limit string
 	var force bool
-	c := ask.Command("set ROLE", "Set the quota of a role, including its sub-roles", ask.One("ROLE"),
+	c := cli.Command("set ROLE", "Set the quota of a role, including its sub-roles", cli.ExactlyOne("ROLE"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if guarantee == "" && limit == "" {
 				return fmt.Errorf("specify --guarantee, --limit or both, such as --limit cpus:4,mem:4096; to remove the quota, run `muster quota remove %s`", args[0])
@@ -201,7 +201,7 @@ func parseAmounts(text string) (map[string]*mesos.Value_Scalar, error) {
 }
 
 func quotaRemoveCommand() *cobra.Command {
-	return ask.Command("remove ROLE", "Remove the quota of a role", ask.One("ROLE"),
+	return cli.Command("remove ROLE", "Remove the quota of a role", cli.ExactlyOne("ROLE"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if _, err := nodes.Master(c.Context(), &master.Call{
 				Type: master.Call_REMOVE_QUOTA.Enum(), RemoveQuota: &master.Call_RemoveQuota{Role: proto.String(args[0])},
@@ -214,7 +214,7 @@ func quotaRemoveCommand() *cobra.Command {
 
 func weightCommand() *cobra.Command {
 	c := &cobra.Command{Use: "weight", Short: "Manage the fair-share weights of roles", GroupID: "use"}
-	c.AddCommand(ask.Command("set ROLE WEIGHT", "Set the weight of a role; its fair share is proportional to the weight", weightArgs,
+	c.AddCommand(cli.Command("set ROLE WEIGHT", "Set the weight of a role; its fair share is proportional to the weight", weightArgs,
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			weight, err := strconv.ParseFloat(args[1], 64)
 			if err != nil {

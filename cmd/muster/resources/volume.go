@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -56,7 +56,7 @@ func changeVolume(c *cobra.Command, nodes *client.Client, h agentResources, volu
 
 func volumeCreateCommand() *cobra.Command {
 	var path string
-	c := ask.Change("create NODE ROLE ID SIZE_MB", "Create a volume from disk space that is reserved for a role", ask.Words("NODE", "ROLE", "ID", "SIZE_MB"),
+	c := cli.OperateCommand("create NODE ROLE ID SIZE_MB", "Create a volume from disk space that is reserved for a role", cli.Exactly("NODE", "ROLE", "ID", "SIZE_MB"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			role, id := args[1], args[2]
 			size, err := megabytes(args[3])
@@ -74,7 +74,7 @@ func volumeCreateCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			principal, err := ask.FlagOrEnv(c, "principal", "MUSTER_PRINCIPAL", "")
+			principal, err := cli.FlagOrEnv(c, "principal", "MUSTER_PRINCIPAL", "")
 			if err != nil {
 				return err
 			}
@@ -107,7 +107,7 @@ func reservedDisk(h agentResources, role string, size float64) (*mesos.Resource,
 }
 
 func volumeDestroyCommand() *cobra.Command {
-	return oneVolumeCommand("destroy NODE ID", "Destroy a volume and all data in it; its disk stays reserved", ask.Words("NODE", "ID"),
+	return oneVolumeCommand("destroy NODE ID", "Destroy a volume and all data in it; its disk stays reserved", cli.Exactly("NODE", "ID"),
 		func(c *cobra.Command, nodes *client.Client, h agentResources, volume *mesos.Resource, _ []string) error {
 			if h.uses(volume) {
 				return fmt.Errorf("volume %s of %s is in use: stop the tasks that use it first; see `muster tasks`", volume.GetDisk().GetPersistence().GetId(), h.label())
@@ -120,7 +120,7 @@ func volumeDestroyCommand() *cobra.Command {
 }
 
 func volumeResizeCommand() *cobra.Command {
-	return oneVolumeCommand("resize NODE ID SIZE_MB", "Grow or shrink a volume within its reservation", ask.Words("NODE", "ID", "SIZE_MB"),
+	return oneVolumeCommand("resize NODE ID SIZE_MB", "Grow or shrink a volume within its reservation", cli.Exactly("NODE", "ID", "SIZE_MB"),
 		func(c *cobra.Command, nodes *client.Client, h agentResources, volume *mesos.Resource, args []string) error {
 			size, err := megabytes(args[2])
 			if err != nil {
@@ -167,7 +167,7 @@ func resize(h agentResources, volume *mesos.Resource, size float64) (*master.Cal
 // oneVolumeCommand returns a command that acts on the volume selected by its first two arguments, NODE and ID.
 func oneVolumeCommand(use, short string, args cobra.PositionalArgs, do func(c *cobra.Command, nodes *client.Client, h agentResources, volume *mesos.Resource, args []string) error) *cobra.Command {
 	var role string
-	c := ask.Change(use, short, args, func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := cli.OperateCommand(use, short, args, func(c *cobra.Command, nodes *client.Client, args []string) error {
 		h, err := getAgentResources(c, nodes, args[0])
 		if err != nil {
 			return err

@@ -6,17 +6,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node"
 	"muster/node/client"
 )
 
 func volumeAcceptCommand() *cobra.Command {
-	c := ask.Change("accept NODE VOLUME", "Accept a volume's directory after restoring or moving its data",
-		ask.Words("NODE", "VOLUME"),
+	c := cli.OperateCommand("accept NODE VOLUME", "Accept a volume's directory after restoring or moving its data",
+		cli.Exactly("NODE", "VOLUME"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			path := ask.OfNode("/muster/v1/disks/accept", args[0], url.Values{"volume": {args[1]}})
+			path := cli.NodePath("/muster/v1/disks/accept", args[0], url.Values{"volume": {args[1]}})
 			var accepted node.AcceptedVolume
 			if err := nodes.SendJSON(c.Context(), http.MethodPost, path, nil, &accepted); err != nil {
 				return err

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/app"
@@ -43,28 +43,28 @@ func formatAPIError(err error) error {
 	if !ok {
 		return err
 	}
-	var said struct {
+	var printed struct {
 		Message string
 		Details json.RawMessage
 	}
-	if json.Unmarshal([]byte(status.Text), &said) != nil || said.Message == "" {
+	if json.Unmarshal([]byte(status.Text), &printed) != nil || printed.Message == "" {
 		return err
 	}
-	text := said.Message
+	text := printed.Message
 	var fields app.Errors
-	if json.Unmarshal(said.Details, &fields) == nil {
+	if json.Unmarshal(printed.Details, &fields) == nil {
 		for _, f := range fields {
 			text += fmt.Sprintf("\n  %s: %s", f.Path, strings.Join(f.Errors, "; "))
 		}
-	} else if len(said.Details) > 0 {
-		text += ": " + strings.Trim(string(said.Details), `"`)
+	} else if len(printed.Details) > 0 {
+		text += ": " + strings.Trim(string(printed.Details), `"`)
 	}
 	return &client.StatusError{Code: status.Code, Text: text}
 }
 
-// command is ask.Command with errors formatted by formatAPIError.
+// command is cli.Command with errors formatted by formatAPIError.
 func command(use, short string, args cobra.PositionalArgs, do func(c *cobra.Command, nodes *client.Client, args []string) error) *cobra.Command {
-	return ask.Command(use, short, args, func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return cli.Command(use, short, args, func(c *cobra.Command, nodes *client.Client, args []string) error {
 		return formatAPIError(do(c, nodes, args))
 	})
 }
@@ -84,7 +84,7 @@ func getApp(c *cobra.Command, nodes *client.Client, id string) (*marathon.App, e
 }
 
 func scaleCommand() *cobra.Command {
-	return withDetachFlag(command("scale SERVICE N", "Change the number of instances of a service", ask.Words("SERVICE", "N"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return withDetachFlag(command("scale SERVICE N", "Change the number of instances of a service", cli.Exactly("SERVICE", "N"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		n, err := strconv.Atoi(args[1])
 		if err != nil || n < 0 {
 			return fmt.Errorf("invalid number of instances %q: must be an integer of 0 or more", args[1])
@@ -97,7 +97,7 @@ func scaleCommand() *cobra.Command {
 }
 
 func restartCommand() *cobra.Command {
-	return withDetachFlag(command("restart SERVICE", "Restart all instances of a service with a rolling restart", ask.One("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return withDetachFlag(command("restart SERVICE", "Restart all instances of a service with a rolling restart", cli.ExactlyOne("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		return change(c, nodes, http.MethodPost, appPath(args[0])+"/restart", nil)
 	}))
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -27,7 +27,7 @@ import (
 
 func logsCommand() *cobra.Command {
 	var follow, stderr bool
-	c := command("logs SERVICE", "Print the output of a service's instances", ask.One("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := command("logs SERVICE", "Print the output of a service's instances", cli.ExactlyOne("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		a, err := getApp(c, nodes, args[0])
 		if err != nil {
 			return err

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/output"
 	"muster/node/client"
@@ -37,7 +37,7 @@ func planCommand() *cobra.Command {
 		}
 		return output.Show(c, p, p.print)
 	}
-	c := command("plan FILE…", "Show what `muster service run` would change", ask.Some("FILE"), run)
+	c := command("plan FILE…", "Show what `muster service run` would change", cli.AtLeastOne("FILE"), run)
 	deffile.AddFlags(c)
 	return c
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/deffile"
 	"muster/node/client"
 	"muster/node/frameworks/app"
@@ -15,7 +15,7 @@ import (
 
 func runCommand() *cobra.Command {
 	var inTurn bool
-	c := withDetachFlag(command("run FILE…", "Create or update services from files and wait until they are ready", ask.Some("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := withDetachFlag(command("run FILE…", "Create or update services from files and wait until they are ready", cli.AtLeastOne("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		list, err := readDefinitions(c, args)
 		if err != nil {
 			return err

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/dns"
@@ -67,7 +67,7 @@ func parseTime(stamp string) time.Time {
 }
 
 func showCommand() *cobra.Command {
-	return command("show SERVICE", "Show a service with its instances, volumes and versions", ask.One("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return command("show SERVICE", "Show a service with its instances, volumes and versions", cli.ExactlyOne("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		a, err := getApp(c, nodes, args[0])
 		if err != nil {
 			return err

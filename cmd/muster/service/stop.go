@@ -10,14 +10,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 )
 
 func stopCommand() *cobra.Command {
-	c := withDetachFlag(command("stop SERVICE…", "Stop and delete services", ask.Some("SERVICE"), stop))
+	c := withDetachFlag(command("stop SERVICE…", "Stop and delete services", cli.AtLeastOne("SERVICE"), stop))
 	c.Long = `Stops and deletes services in one deployment. If one of them cannot be deleted, none is.`
 	c.Flags().Bool("wipe", false, "also delete the data in persistent volumes")
 	return c

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/app"
@@ -119,7 +119,7 @@ func changeVolume(c *cobra.Command, nodes *client.Client, args []string, method,
 
 func attachCommand() *cobra.Command {
 	c := command("attach SERVICE VOLUME INDEX", "Give an instance a spare or orphaned volume",
-		ask.Words("SERVICE", "VOLUME", "INDEX"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+		cli.Exactly("SERVICE", "VOLUME", "INDEX"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 			return changeVolume(c, nodes, args, http.MethodPost, "/attach?index="+url.QueryEscape(args[2]),
 				"now belongs to instance "+args[2])
 		})
@@ -131,7 +131,7 @@ The instance restarts on the node that has the volume. The volume that it used b
 
 func wipeCommand() *cobra.Command {
 	c := command("wipe SERVICE VOLUME", "Delete the persistent volumes of one instance, with their data",
-		ask.Words("SERVICE", "VOLUME"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+		cli.Exactly("SERVICE", "VOLUME"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 			return changeVolume(c, nodes, args, http.MethodDelete, "", "is being deleted")
 		})
 	c.Long = `Deletes the persistent volumes of one instance. The data cannot be recovered.

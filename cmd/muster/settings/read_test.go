@@ -18,24 +18,24 @@ func read(t *testing.T, name, text string, flags ...string) (config.Config, stri
 	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	said := &strings.Builder{}
+	printed := &strings.Builder{}
 	c := &cobra.Command{Use: "daemon"}
-	c.SetErr(said)
+	c.SetErr(printed)
 	AddAllFlags(c)
 	if err := c.ParseFlags(append(flags, "--config", name)); err != nil {
 		return config.Config{}, "", err
 	}
 	cfg, err := Read(c)
-	return cfg, said.String(), err
+	return cfg, printed.String(), err
 }
 
 func TestFlagsOverrideEnvironmentOverridesFile(t *testing.T) {
 	t.Setenv("MUSTER_ZONE", "of the variable")
 	t.Setenv("MUSTER_REGION", "of the variable")
 	t.Setenv("MUSTER_ROLES", "") // an empty variable counts as unset
-	cfg, said, err := read(t, "muster.yaml", "name: of the file\nzone: of the file\nregion: of the file\nroles: web\n", "--region", "of the flag", "--no-mdns")
-	if err != nil || said != "" {
-		t.Fatal(err, said)
+	cfg, printed, err := read(t, "muster.yaml", "name: of the file\nzone: of the file\nregion: of the file\nroles: web\n", "--region", "of the flag", "--no-mdns")
+	if err != nil || printed != "" {
+		t.Fatal(err, printed)
 	}
 	if cfg.Name != "of the file" || cfg.Zone != "of the variable" || cfg.Region != "of the flag" || cfg.Roles != "web" || !cfg.NoMDNS || cfg.OfferTimeout != 5*time.Minute {
 		t.Errorf("%+v", cfg)
@@ -76,9 +76,9 @@ func TestInvalidValuesAreRejectedWithAnExample(t *testing.T) {
 }
 
 func TestZeroThatSelectsDefaultIsReported(t *testing.T) {
-	cfg, said, err := read(t, "muster.yaml", "gc_delay: 0\nadvertise_port: 0\n", "--pids-limit=0")
-	if err != nil || cfg.GCDelay > time.Second || cfg.PidsLimit != 4096 || said != "muster: pids_limit: 0 in --pids-limit selects the default value, 4096\n" {
-		t.Errorf("%v, %d, %q, %v", cfg.GCDelay, cfg.PidsLimit, said, err)
+	cfg, printed, err := read(t, "muster.yaml", "gc_delay: 0\nadvertise_port: 0\n", "--pids-limit=0")
+	if err != nil || cfg.GCDelay > time.Second || cfg.PidsLimit != 4096 || printed != "muster: pids_limit: 0 in --pids-limit selects the default value, 4096\n" {
+		t.Errorf("%v, %d, %q, %v", cfg.GCDelay, cfg.PidsLimit, printed, err)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/recording"
 	"muster/offers/record"
@@ -20,7 +20,7 @@ import (
 func replayCommand() *cobra.Command {
 	var o replayOptions
 	c := &cobra.Command{
-		Use: "replay FILE", Short: "Replay a recording of a leader's decisions", GroupID: "node", Args: ask.One("recording"),
+		Use: "replay FILE", Short: "Replay a recording of a leader's decisions", GroupID: "node", Args: cli.ExactlyOne("recording"),
 		Long: `Replays a recording of one leader term, made by a daemon with --record DIR. It feeds the recorded
 inputs to an in-process master and prints each input with its effects. It does not contact any node.
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -27,7 +27,7 @@ func attachCommand() *cobra.Command {
 	var a attachment
 	var framework, keys string
 	c := &cobra.Command{
-		Use: "attach [-i] [-t] TASK", Short: "Attach to the terminal of a running task", GroupID: "use", Args: ask.One("TASK"),
+		Use: "attach [-i] [-t] TASK", Short: "Attach to the terminal of a running task", GroupID: "use", Args: cli.ExactlyOne("TASK"),
 		Long: `Streams a task's output from now until the task exits, and exits with the task's exit code. With -i,
 also forwards standard input to the task. The task must have been launched with a terminal (tty_info
 in its ContainerInfo).
@@ -44,13 +44,13 @@ instead.`,
 			if a.terminal && !a.input {
 				return errors.New("-t requires -i")
 			}
-			nodes, err := ask.Connect(c)
+			nodes, err := cli.Connect(c)
 			if err != nil {
 				return err
 			}
 			agent, id, err := containerOf(c, nodes, framework, a.task)
 			if err != nil {
-				return ask.Explain(err, nodes)
+				return cli.Explain(err, nodes)
 			}
 			return a.run(c, agent, id)
 		},
@@ -59,7 +59,7 @@ instead.`,
 	c.Flags().BoolVarP(&a.terminal, "tty", "t", false, "forward all keys and the terminal size to the task (requires -i)")
 	c.Flags().StringVar(&keys, "detach-keys", "ctrl-p,ctrl-q", "key sequence that detaches when -t is set; \"\" disables it")
 	c.Flags().StringVar(&framework, "framework", "", "framework of the task: an ID, ID prefix or suffix, or name (default: any)")
-	ask.AddFlags(c)
+	cli.AddFlags(c)
 	return c
 }
 
@@ -119,7 +119,7 @@ func (a attachment) explainError(err error, agent *client.Client) error {
 	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusBadRequest {
 		return fmt.Errorf("task %s: %w (use `muster logs -f` to follow its output, or `muster exec` to run a command in it)", a.task, err)
 	}
-	return ask.Explain(err, agent)
+	return cli.Explain(err, agent)
 }
 
 // waitExit waits for the task's container to exit and returns its exit status as an error.

@@ -3,7 +3,7 @@ package tasks
 import (
 	"context"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/resolve"
 	"muster/node"
 	"muster/node/client"
@@ -19,7 +19,7 @@ func addAwaited(ctx context.Context, nodes *client.Client, to *master.Response_G
 		return
 	}
 	var awaited node.AwaitedView
-	if nodes.GetJSON(ctx, ask.OfNode("/muster/v1/awaited", string(view.Leader), nil), &awaited) != nil {
+	if nodes.GetJSON(ctx, cli.NodePath("/muster/v1/awaited", string(view.Leader), nil), &awaited) != nil {
 		return // the leader runs an older version, or has just stepped down
 	}
 	for _, text := range awaited.Tasks {

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/resolve"
 	"muster/isolate"
 	"muster/node/client"
@@ -38,13 +38,13 @@ TASK is a task ID, a unique ID suffix, or a unique task name.`,
 		Example: `  muster exec web.5c0878e6 -- ps
   muster exec -it web.5c0878e6 -- sh`,
 		RunE: func(c *cobra.Command, args []string) error {
-			nodes, err := ask.Connect(c)
+			nodes, err := cli.Connect(c)
 			if err != nil {
 				return err
 			}
 			agent, id, err := containerOf(c, nodes, framework, args[0])
 			if err != nil {
-				return ask.Explain(err, nodes)
+				return cli.Explain(err, nodes)
 			}
 			argv := args[1:]
 			if argv[0] == "--" && len(argv) > 1 {
@@ -57,7 +57,7 @@ TASK is a task ID, a unique ID suffix, or a unique task name.`,
 	c.Flags().BoolVarP(&input, "stdin", "i", false, "forward standard input to CMD")
 	c.Flags().BoolVarP(&terminal, "tty", "t", false, "allocate a terminal for CMD")
 	c.Flags().StringVar(&framework, "framework", "", "framework of the task: an ID, ID prefix or suffix, or name (default: any)")
-	ask.AddFlags(c)
+	cli.AddFlags(c)
 	return c
 }
 
@@ -132,14 +132,14 @@ func explainStartError(err error, agent *client.Client) error {
 			return exitError{errors.New(why), 127}
 		}
 	}
-	return ask.Explain(err, agent)
+	return cli.Explain(err, agent)
 }
 
 // explainStreamError explains why an agent's stream ended early. If the agent no longer responds, it returns that error
 // instead of err.
 func explainStreamError(ctx context.Context, agent *client.Client, err error) error {
 	if why := resolve.Answers(ctx, agent); why != nil {
-		return ask.Explain(why, agent)
+		return cli.Explain(why, agent)
 	}
 	return err
 }

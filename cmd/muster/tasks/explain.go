@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -21,7 +21,7 @@ import (
 
 func explainCommand() *cobra.Command {
 	var role, agent string
-	c := ask.Command("explain FRAMEWORK", "Explain why a framework is not offered more resources", ask.One("FRAMEWORK"),
+	c := cli.Command("explain FRAMEWORK", "Explain why a framework is not offered more resources", cli.ExactlyOne("FRAMEWORK"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			list, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 			if err != nil {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/peers"
@@ -42,17 +42,17 @@ To estimate how much oversubscription would have freed on these nodes, pass the 
 		Example: `  muster usage export -o usage.csv.gz
   muster usage export --node rack1-a --node rack1-b > usage.csv`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			nodes, err := ask.Connect(c)
+			nodes, err := cli.Connect(c)
 			if err != nil {
 				return err
 			}
-			return ask.Explain(e.write(c, nodes), nodes)
+			return cli.Explain(e.write(c, nodes), nodes)
 		},
 	}
 	c.Flags().StringSliceVar(&e.nodes, "node", nil, "node to export, by name or peer ID; may be repeated (default: all reachable nodes)")
 	c.Flags().StringVarP(&e.file, "output", "o", "-", "file to write, compressed if its name ends with .gz; - is standard output")
 	_ = c.MarkFlagFilename("output") // cannot fail: the flag is defined above
-	ask.AddFlags(c)
+	cli.AddFlags(c)
 	return c
 }
 
@@ -142,7 +142,7 @@ const progressEvery = 2 * time.Second
 
 // copyNode copies the CSV rows of one node. It writes the header once, before the first row of the export.
 func (p *progress) copyNode(ctx context.Context, nodes *client.Client, s source, out *bufio.Writer) error {
-	body, err := nodes.Download(ctx, ask.OfNode("/muster/v1/usage/history", s.peer, nil))
+	body, err := nodes.Download(ctx, cli.NodePath("/muster/v1/usage/history", s.peer, nil))
 	var status *client.StatusError
 	if s.mayMiss && errors.As(err, &status) && status.Code == http.StatusServiceUnavailable {
 		output.Fprintf(p.to, "muster: skipped: %s\n", status.Text)

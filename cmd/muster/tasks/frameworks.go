@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -18,7 +18,7 @@ import (
 
 func frameworksCommand() *cobra.Command {
 	var all bool
-	c := ask.Query("frameworks", "List frameworks", func(c *cobra.Command, nodes *client.Client) error {
+	c := cli.Query("frameworks", "List frameworks", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 		if err != nil {
 			return err
@@ -49,7 +49,7 @@ func frameworksCommand() *cobra.Command {
 }
 
 func frameworkShowCommand() *cobra.Command {
-	return ask.Command("show FRAMEWORK", "Show a framework by ID, ID prefix or suffix, or name", ask.One("FRAMEWORK"),
+	return cli.Command("show FRAMEWORK", "Show a framework by ID, ID prefix or suffix, or name", cli.ExactlyOne("FRAMEWORK"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			frameworks, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 			if err != nil {
@@ -124,7 +124,7 @@ func printFramework(out *output.Printer, f *master.Response_GetFrameworks_Framew
 }
 
 func frameworkTeardownCommand() *cobra.Command {
-	return ask.Command("teardown FRAMEWORK", "Remove a framework and kill all its tasks; its ID cannot be reused", ask.One("FRAMEWORK"),
+	return cli.Command("teardown FRAMEWORK", "Remove a framework and kill all its tasks; its ID cannot be reused", cli.ExactlyOne("FRAMEWORK"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			r, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 			if err != nil {

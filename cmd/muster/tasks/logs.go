@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -31,7 +31,7 @@ func logsCommand() *cobra.Command {
 	var follow, stderr bool
 	var framework string
 	c := &cobra.Command{
-		Use: "logs TASK", Short: "Print the output of a task", GroupID: "use", Args: ask.One("TASK"),
+		Use: "logs TASK", Short: "Print the output of a task", GroupID: "use", Args: cli.ExactlyOne("TASK"),
 		Example: `  muster logs web.5c0878e6
   muster logs --follow --stderr web.5c0878e6`,
 		Long: `Prints a task's standard output, starting with the oldest rotated file that its agent still has. The
@@ -39,7 +39,7 @@ output of a finished task is available until its sandbox is deleted.
 
 TASK is a task ID, a unique ID suffix, or a unique task name.`,
 		RunE: func(c *cobra.Command, args []string) error {
-			nodes, err := ask.Connect(c)
+			nodes, err := cli.Connect(c)
 			if err != nil {
 				return err
 			}
@@ -51,13 +51,13 @@ TASK is a task ID, a unique ID suffix, or a unique task name.`,
 			if follow && c.Context().Err() != nil { // Ctrl-C is the normal way to stop following
 				return nil
 			}
-			return ask.Explain(err, nodes)
+			return cli.Explain(err, nodes)
 		},
 	}
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new output until the task exits")
 	c.Flags().BoolVar(&stderr, "stderr", false, "print standard error instead of standard output")
 	c.Flags().StringVar(&framework, "framework", "", "framework of the task: an ID, ID prefix or suffix, or name (default: any)")
-	ask.AddFlags(c)
+	cli.AddFlags(c)
 	return c
 }
 

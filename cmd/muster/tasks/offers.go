@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -13,7 +13,7 @@ import (
 )
 
 func offersCommand() *cobra.Command {
-	return ask.Query("offers", "List outstanding resource offers", func(c *cobra.Command, nodes *client.Client) error {
+	return cli.Query("offers", "List outstanding resource offers", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 		if err != nil {
 			return err

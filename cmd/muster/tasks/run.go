@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/service"
@@ -53,7 +53,7 @@ tasks running as a service; see "muster service".`,
 			if len(o.ports) > 0 || o.check != "" {
 				return errors.New("--port and --check require --detach")
 			}
-			nodes, err := ask.Connect(c)
+			nodes, err := cli.Connect(c)
 			if err != nil {
 				return err
 			}
@@ -63,9 +63,9 @@ tasks running as a service; see "muster service".`,
 			}
 			// The framework retries lost connections, so check the node first to fail fast on a wrong address.
 			if _, err := nodes.Get(c.Context(), master.Call_GET_HEALTH); err != nil {
-				return ask.Explain(err, nodes)
+				return cli.Explain(err, nodes)
 			}
-			return ask.Explain(r.run(c.Context()), nodes)
+			return cli.Explain(r.run(c.Context()), nodes)
 		},
 	}
 	f := c.Flags()
@@ -86,7 +86,7 @@ tasks running as a service; see "muster service".`,
 	f.BoolVarP(&o.detach, "detach", "d", false, "run the tasks as a service, which replaces tasks that exit")
 	f.StringArrayVar(&o.ports, "port", nil, "service port as NAME or NAME=NUMBER, passed in $PORT_NAME; may be repeated (requires --detach)")
 	f.StringVar(&o.check, "check", "", "health check: an HTTP path or a command (requires --detach)")
-	ask.AddFlags(c)
+	cli.AddFlags(c)
 	output.AddFlag(c)
 	return c
 }
@@ -96,11 +96,11 @@ func (o runOptions) runAsService(c *cobra.Command) error {
 	if o.revocable || o.follow || o.network != "" && o.network != "muster" {
 		return errors.New("--detach cannot be combined with --revocable, --follow, or a --network other than muster")
 	}
-	nodes, err := ask.Connect(c)
+	nodes, err := cli.Connect(c)
 	if err != nil {
 		return err
 	}
-	return ask.Explain(service.Detached{
+	return cli.Explain(service.Detached{
 		Name: o.taskName(), Argv: o.argv, Shell: o.shell, User: o.user, Role: o.role, Image: o.image, Own: o.network != "", Env: o.env,
 		Instances: o.instances, CPUs: o.cpus, Mem: o.mem, Disk: o.disk, Ports: o.ports, Check: o.check,
 	}.Run(c, nodes), nodes)
@@ -219,7 +219,7 @@ func (r *run) run(ctx context.Context) error {
 // whyWaiting returns a hint about why no task has been launched yet.
 func (r *run) whyWaiting(ctx context.Context) string {
 	var view peers.NodesView
-	if err := r.nodes.GetJSON(ctx, "/muster/v1/nodes", &view); err == nil && ask.LeaderName(view) == "" {
+	if err := r.nodes.GetJSON(ctx, "/muster/v1/nodes", &view); err == nil && cli.LeaderName(view) == "" {
 		return "no leader is known, so no resources are offered: see `muster quorum`"
 	}
 	if r.o.revocable {
@@ -361,13 +361,13 @@ func (r *run) follow(ctx context.Context, s *client.Session, t *runTask, id stri
 	r.logs.Go(func() {
 		agent, err := resolve.API(r.cmd, r.nodes, t.agent)
 		if err != nil {
-			r.out.note("%s: failed to follow its output: %v", t.name, ask.Explain(err, r.nodes))
+			r.out.note("%s: failed to follow its output: %v", t.name, cli.Explain(err, r.nodes))
 			return
 		}
 		for name, out := range map[string]io.Writer{"stdout": stdout, "stderr": r.cmd.ErrOrStderr()} {
 			r.logs.Go(func() {
 				if _, err := agent.Follow(ctx, path+name, wholeFile, out, followEvery, t.done); err != nil && ctx.Err() == nil {
-					r.out.note("%s: failed to follow its %s: %v", t.name, name, ask.Explain(err, agent))
+					r.out.note("%s: failed to follow its %s: %v", t.name, name, cli.Explain(err, agent))
 				}
 			})
 		}

@@ -13,8 +13,8 @@ func TestOnlyCPUsAreRevocable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if lent, firm := need.Revocable().String(), need.NonRevocable().String(); lent != "cpus{REV}:1.5" || firm != "mem:64" {
-		t.Errorf("wrong request: revocable %s, non-revocable %s", lent, firm)
+	if revocable, firm := need.Revocable().String(), need.NonRevocable().String(); revocable != "cpus{REV}:1.5" || firm != "mem:64" {
+		t.Errorf("wrong request: revocable %s, non-revocable %s", revocable, firm)
 	}
 }
 

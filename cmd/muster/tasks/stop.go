@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -47,7 +47,7 @@ const stopping = "stopping"
 func stopCommand() *cobra.Command {
 	var framework string
 	var noWait bool
-	c := ask.Command("stop TASK…", "Stop tasks of any framework", ask.Some("TASK"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := cli.Command("stop TASK…", "Stop tasks of any framework", cli.AtLeastOne("TASK"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		list, err := tasksToStop(c.Context(), nodes, framework, args)
 		if err != nil {
 			return err
@@ -216,15 +216,15 @@ func (s *stopped) mayBe(t *mesos.Task) bool {
 
 // wait blocks until the task has terminated, and records its final state.
 func (s *stopped) wait(c *cobra.Command, nodes *client.Client) error {
-	for told := false; ; {
+	for reported := false; ; {
 		t, away := s.findFinalState(c, nodes)
 		if t != nil {
 			s.State, s.Message = taskState(t), statusMessage(t)
 			return nil
 		}
-		if away != nil && !told && c.Context().Err() == nil {
+		if away != nil && !reported && c.Context().Err() == nil {
 			output.Notef(c, "%s will be stopped when its agent reconnects: %v", s.Task, away)
-			told = true
+			reported = true
 		}
 		if pause(c.Context()) != nil {
 			return fmt.Errorf("interrupted: task %s has not stopped yet, but the request stays in effect", s.Task)

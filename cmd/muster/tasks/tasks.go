@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -18,7 +18,7 @@ import (
 
 func tasksCommand() *cobra.Command {
 	var all bool
-	c := ask.Query("tasks", "List tasks", func(c *cobra.Command, nodes *client.Client) error {
+	c := cli.Query("tasks", "List tasks", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_TASKS)
 		if err != nil {
 			return err

@@ -7,15 +7,15 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node"
 	"muster/node/client"
 )
 
 func usageCommand() *cobra.Command {
-	c := ask.Query("usage", "Show the resource usage of running tasks", func(c *cobra.Command, nodes *client.Client) error {
-		views, err := ask.Each[node.UsageView](c, nodes, "", "/muster/v1/usage", nil)
+	c := cli.Query("usage", "Show the resource usage of running tasks", func(c *cobra.Command, nodes *client.Client) error {
+		views, err := cli.Each[node.UsageView](c, nodes, "", "/muster/v1/usage", nil)
 		if err != nil {
 			return err
 		}

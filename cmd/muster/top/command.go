@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
 )
@@ -20,7 +20,7 @@ func Command() *cobra.Command {
 	var once bool
 	var by string
 	var every time.Duration
-	c := ask.Query("top", "Show live resource usage of nodes and tasks", func(c *cobra.Command, nodes *client.Client) error {
+	c := cli.Query("top", "Show live resource usage of nodes and tasks", func(c *cobra.Command, nodes *client.Client) error {
 		o, err := parseOrder(by)
 		if err != nil {
 			return err

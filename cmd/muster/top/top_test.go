@@ -31,7 +31,7 @@ func example(t *testing.T) *Use {
 				{TaskID: "pod", CPUs: 1, CPUsAllocated: 1, MemWorkingSet: 10 << 20, MemAllocated: 32 << 20},
 				{TaskID: "part", Pod: "pod", CPUs: 1, MemWorkingSet: 10 << 20},
 			}}},
-			Away: []peers.Absent{{Node: "away", Reason: "node away is silent"}},
+			Unreachable: []peers.Absent{{Node: "away", Reason: "node away is silent"}},
 		},
 		&master.Response_GetAgents{Agents: []*master.Response_GetAgents_Agent{{
 			AgentInfo: &mesos.AgentInfo{Id: &mesos.AgentID{Value: proto.String("S1")}}, TotalResources: has("cpus:8;mem:4096"), AllocatedResources: has("cpus:3;mem:544"),

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/cmd/muster/ask"
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node"
 	"muster/node/client"
@@ -55,7 +55,7 @@ func fetchUsage(ctx context.Context, nodes *client.Client) (*Use, error) {
 		return nil, err
 	}
 	var usage peers.Everyone[node.UsageView]
-	if err := nodes.GetJSON(ctx, ask.OfNode("/muster/v1/usage", "*", nil), &usage); err != nil {
+	if err := nodes.GetJSON(ctx, cli.NodePath("/muster/v1/usage", "*", nil), &usage); err != nil {
 		return nil, err
 	}
 	agents, err := nodes.Get(ctx, master.Call_GET_AGENTS)
@@ -66,7 +66,7 @@ func fetchUsage(ctx context.Context, nodes *client.Client) (*Use, error) {
 }
 
 func aggregateUsage(members peers.NodesView, usage peers.Everyone[node.UsageView], agents *master.Response_GetAgents) *Use {
-	u := &Use{Cluster: members.Cluster, Nodes: []NodeUse{}, Tasks: []TaskUse{}, Unreachable: usage.Away}
+	u := &Use{Cluster: members.Cluster, Nodes: []NodeUse{}, Tasks: []TaskUse{}, Unreachable: usage.Unreachable}
 	of := map[string]*master.Response_GetAgents_Agent{}
 	for _, a := range agents.GetAgents() {
 		of[a.GetAgentInfo().GetId().GetValue()] = a
@@ -90,8 +90,8 @@ func aggregateUsage(members peers.NodesView, usage peers.Everyone[node.UsageView
 	}
 	for _, m := range members.Nodes {
 		n := NodeUse{}
-		if told := used[m.Name]; told != nil {
-			n = *told
+		if reported := used[m.Name]; reported != nil {
+			n = *reported
 		}
 		n.Node = m.Name
 		if a := of[m.AgentID]; a != nil {

@@ -81,7 +81,7 @@ func (r *rig) startVoters(ctx context.Context) (err error) {
 		return err
 	}
 	var token admin.TokenView
-	err = post(ctx, r.voters.Daemons[0], admin.TokensPath, admin.TokenOrder{Role: registry.RoleWorker}, &token)
+	err = post(ctx, r.voters.Daemons[0], admin.TokensPath, admin.TokenRequest{Role: registry.RoleWorker}, &token)
 	r.token = token.Token
 	return err
 }

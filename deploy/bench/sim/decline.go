@@ -132,8 +132,8 @@ func (r *DeclineRun) Cycle() (time.Duration, error) {
 	return d, r.check()
 }
 
-// DeclineAtOnce declines every outstanding offer and allocates after each decline, as the master does.
-func (r *DeclineRun) DeclineAtOnce() (time.Duration, error) {
+// DeclineAll declines every outstanding offer and allocates after each decline, as the master does.
+func (r *DeclineRun) DeclineAll() (time.Duration, error) {
 	next := make([]allocator.Offer, 0, len(r.offers))
 	d := elapsed(func() {
 		for i := range r.offers {

@@ -57,7 +57,7 @@ func BenchmarkDeclineAtOnce(b *testing.B) {
 	for _, w := range points {
 		b.Run(w.name(), func(b *testing.B) {
 			benchmarkRounds(b, w, func(r *DeclineRun) {
-				if _, err := r.DeclineAtOnce(); err != nil {
+				if _, err := r.DeclineAll(); err != nil {
 					b.Fatal(err)
 				}
 			})

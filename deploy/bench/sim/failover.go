@@ -28,7 +28,7 @@ const failoverBatch = 64
 // Run returns the time that the core needs to register all agents. Building their messages is not counted, as if they
 // came from the network.
 func (w Failover) Run() (time.Duration, error) {
-	master.MakeRoom(w.Agents) // preallocate memory, as a real leader does
+	master.ReserveHeap(w.Agents) // preallocate memory, as a real leader does
 	r, err := w.start(nil)
 	if err != nil {
 		return 0, err
@@ -41,7 +41,7 @@ func (w Failover) Run() (time.Duration, error) {
 		}
 		took += elapsed(func() {
 			for j, m := range batch {
-				r.back(offers.Link(i+j+1), m)
+				r.reregister(offers.Link(i+j+1), m)
 			}
 			r.step(offers.Tick{})
 		})
@@ -149,8 +149,8 @@ func (r *failoverRun) history(i int) *protocol.AgentToMaster {
 	return &protocol.AgentToMaster{Message: &protocol.AgentToMaster_History{History: h}}
 }
 
-// back connects and registers an agent.
-func (r *failoverRun) back(l offers.Link, m *protocol.AgentToMaster) {
+// reregister connects and registers an agent.
+func (r *failoverRun) reregister(l offers.Link, m *protocol.AgentToMaster) {
 	r.step(offers.AgentConnected{Link: l})
 	r.step(offers.FromAgent{Link: l, Message: m})
 }

@@ -20,13 +20,13 @@ import (
 // fleet is a set of simulated agents whose tasks become running and healthy immediately. The agents share one goroutine
 // of their own, so that they never block the leader's.
 type fleet struct {
-	each       []*obedient
+	each       []*simAgent
 	kept       atomic.Int64 // bytes used by the agents' task records
 	registered atomic.Int64 // number of agents registered with the current leader
 }
 
-// obedient is one simulated agent.
-type obedient struct {
+// simAgent is one simulated agent.
+type simAgent struct {
 	host  string
 	total []*mesos.Resource
 	id    *mesos.AgentID // set once it is registered
@@ -36,19 +36,19 @@ type obedient struct {
 	fleet *fleet
 }
 
-type told struct {
-	by *obedient
+type taskUpdate struct {
+	by *simAgent
 	m  *protocol.MasterToAgent
 }
 
 // inbox queues the leader's messages to the agents.
 type inbox struct {
 	mu    sync.Mutex
-	queue []told
+	queue []taskUpdate
 	wake  chan struct{}
 }
 
-func (b *inbox) take() []told {
+func (b *inbox) take() []taskUpdate {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	list := b.queue
@@ -56,14 +56,14 @@ func (b *inbox) take() []told {
 	return list
 }
 
-// hears is the agent's end of a link.
-type hears struct{ *obedient }
+// agentReceiver is the agent's end of a link.
+type agentReceiver struct{ *simAgent }
 
-func (h hears) Close(error) {}
+func (h agentReceiver) Close(error) {}
 
-func (h hears) Send(m *protocol.MasterToAgent) error {
+func (h agentReceiver) Send(m *protocol.MasterToAgent) error {
 	h.inbox.mu.Lock()
-	h.inbox.queue = append(h.inbox.queue, told{h.obedient, m})
+	h.inbox.queue = append(h.inbox.queue, taskUpdate{h.simAgent, m})
 	h.inbox.mu.Unlock()
 	select {
 	case h.inbox.wake <- struct{}{}:
@@ -72,8 +72,8 @@ func (h hears) Send(m *protocol.MasterToAgent) error {
 	return nil
 }
 
-// come registers all agents and their running tasks with the leader.
-func (f *fleet) come(ctx context.Context, running *sync.WaitGroup, w Services, leader link.Port[*protocol.AgentToMaster, *protocol.MasterToAgent]) error {
+// registerAll registers all agents and their running tasks with the leader.
+func (f *fleet) registerAll(ctx context.Context, running *sync.WaitGroup, w Services, leader link.Port[*protocol.AgentToMaster, *protocol.MasterToAgent]) error {
 	if f.each == nil {
 		tasks := (w.Services*w.Instances+w.Agents-1)/w.Agents + w.SpareTasks
 		total, err := resource.Parse(fmt.Sprintf("cpus:%d;mem:%d;disk:100000;ports:[31000-32000]", tasks/10+2, 32*tasks+64))
@@ -82,13 +82,13 @@ func (f *fleet) come(ctx context.Context, running *sync.WaitGroup, w Services, l
 		}
 		shared := total.Proto()
 		for i := range w.Agents {
-			f.each = append(f.each, &obedient{fleet: f, host: fmt.Sprintf("host-%d", i), total: shared})
+			f.each = append(f.each, &simAgent{fleet: f, host: fmt.Sprintf("host-%d", i), total: shared})
 		}
 	}
 	f.registered.Store(0)
 	b := &inbox{wake: make(chan struct{}, 1)}
 	for i, a := range f.each {
-		_, up, err := leader.Open(fmt.Sprint("peer-", i), hears{a})
+		_, up, err := leader.Open(fmt.Sprint("peer-", i), agentReceiver{a})
 		if err != nil {
 			return err
 		}
@@ -110,7 +110,7 @@ func (f *fleet) come(ctx context.Context, running *sync.WaitGroup, w Services, l
 	running.Go(func() {
 		for ctx.Err() == nil {
 			for _, t := range b.take() {
-				t.by.obey(t.m)
+				t.by.handle(t.m)
 			}
 			select {
 			case <-ctx.Done():
@@ -136,7 +136,7 @@ var steps = []mesos.TaskStatus{
 
 const serviceSteps, jobSteps, killSteps = 0, 4, 7
 
-func (a *obedient) obey(m *protocol.MasterToAgent) {
+func (a *simAgent) handle(m *protocol.MasterToAgent) {
 	switch m := m.GetMessage().(type) {
 	case *protocol.MasterToAgent_Registered:
 		a.id = m.Registered.GetAgentId()
@@ -144,7 +144,7 @@ func (a *obedient) obey(m *protocol.MasterToAgent) {
 	case *protocol.MasterToAgent_RunTask:
 		for _, t := range m.RunTask.GetTasks() {
 			if m.RunTask.GetFramework().GetName() == "metronome" {
-				a.tell(m.RunTask.GetFramework().GetId(), t.TaskId, jobSteps)
+				a.sendUpdate(m.RunTask.GetFramework().GetId(), t.TaskId, jobSteps)
 				continue
 			}
 			encoded, _ := proto.Marshal(&mesos.Task{ // cannot fail, because the fields were just decoded
@@ -153,23 +153,23 @@ func (a *obedient) obey(m *protocol.MasterToAgent) {
 			})
 			a.tasks = append(a.tasks, encoded)
 			a.fleet.kept.Add(int64(len(encoded)))
-			a.tell(m.RunTask.GetFramework().GetId(), t.TaskId, serviceSteps)
+			a.sendUpdate(m.RunTask.GetFramework().GetId(), t.TaskId, serviceSteps)
 		}
 	case *protocol.MasterToAgent_KillTask:
 		id := []byte(m.KillTask.GetTaskId().GetValue())
 		if at := slices.IndexFunc(a.tasks, func(t []byte) bool { return bytes.Contains(t, id) }); at >= 0 {
 			a.fleet.kept.Add(-int64(len(a.tasks[at])))
 			a.tasks = slices.Delete(a.tasks, at, at+1)
-			a.tell(m.KillTask.GetFrameworkId(), m.KillTask.GetTaskId(), killSteps)
+			a.sendUpdate(m.KillTask.GetFrameworkId(), m.KillTask.GetTaskId(), killSteps)
 		}
 	case *protocol.MasterToAgent_Acknowledge:
 		if next := int(m.Acknowledge.GetUuid()[0]) + 1; steps[next].State != nil {
-			a.tell(m.Acknowledge.GetFrameworkId(), m.Acknowledge.GetTaskId(), next)
+			a.sendUpdate(m.Acknowledge.GetFrameworkId(), m.Acknowledge.GetTaskId(), next)
 		}
 	}
 }
 
-func (a *obedient) tell(framework *mesos.FrameworkID, task *mesos.TaskID, step int) {
+func (a *simAgent) sendUpdate(framework *mesos.FrameworkID, task *mesos.TaskID, step int) {
 	s := proto.CloneOf(&steps[step])
 	s.TaskId, s.AgentId, s.Source = task, a.id, mesos.TaskStatus_SOURCE_EXECUTOR.Enum()
 	s.Uuid, s.Timestamp = make([]byte, 16), proto.Float64(float64(time.Now().UnixMilli())/1e3)

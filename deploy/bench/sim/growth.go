@@ -111,14 +111,14 @@ func (r *growthRun) do(inputs ...offers.Input) {
 			case offers.Propose:
 				inputs = append(inputs, offers.Committed{Op: e.Op})
 			case offers.ToGateway:
-				r.hear(e.Message)
+				r.recordEffects(e.Message)
 			}
 		}
 	}
 }
 
-// hear records outstanding offers and failed calls.
-func (r *growthRun) hear(m *protocol.MasterToGateway) {
+// recordEffects records outstanding offers and failed calls.
+func (r *growthRun) recordEffects(m *protocol.MasterToGateway) {
 	for _, o := range m.GetEvent().GetEvent().GetOffers().GetOffers() {
 		r.offers[o.GetAgentId().GetValue()] = &offered{o.GetId().GetValue(), o.GetFrameworkId().GetValue(), m.GetEvent().GetSessionId()}
 	}

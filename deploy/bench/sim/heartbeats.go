@@ -61,9 +61,9 @@ func (w Heartbeats) Lead(ctx context.Context, l net.Listener) error {
 	}
 }
 
-// Attend runs the agents until ctx is done, and calls ready when all are registered. The report covers only the time
+// RunAgents runs the agents until ctx is done, and calls ready when all are registered. The report covers only the time
 // after that.
-func (w Heartbeats) Attend(ctx context.Context, leader string, ready func()) (HeartbeatReport, error) {
+func (w Heartbeats) RunAgents(ctx context.Context, leader string, ready func()) (HeartbeatReport, error) {
 	res, err := resource.Parse("cpus:24;mem:65536;disk:100000;ports:[31000-32000]")
 	if err != nil {
 		return HeartbeatReport{}, err
@@ -78,7 +78,7 @@ func (w Heartbeats) Attend(ctx context.Context, leader string, ready func()) (He
 		return new(net.Dialer).DialContext(ctx, "tcp", peer)
 	}
 	for i := range w.Agents {
-		a := &attendant{h: h, register: &protocol.Register{
+		a := &heartbeatAgent{h: h, register: &protocol.Register{
 			Agent:       &mesos.AgentInfo{Hostname: proto.String(fmt.Sprintf("host-%d.example.org", i)), Resources: res.Proto()},
 			Incarnation: proto.String("i"), HttpAddress: proto.String("10.0.0.1:5051"),
 		}}
@@ -146,8 +146,8 @@ func (h *heartbeats) end() {
 	h.measuring, h.ended = false, true
 }
 
-// attendant is one simulated agent and the handler of its link.
-type attendant struct {
+// heartbeatAgent is one simulated agent and the handler of its link.
+type heartbeatAgent struct {
 	h        *heartbeats
 	uplink   *link.Uplink[*protocol.AgentToMaster, *protocol.MasterToAgent]
 	register *protocol.Register
@@ -159,11 +159,11 @@ type attendant struct {
 	known bool
 }
 
-func (a *attendant) Connected(uint64) {
+func (a *heartbeatAgent) Connected(uint64) {
 	_ = a.uplink.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: a.register}}) // a failure closes the link
 }
 
-func (a *attendant) Receive(m *protocol.MasterToAgent) error {
+func (a *heartbeatAgent) Receive(m *protocol.MasterToAgent) error {
 	switch m.GetMessage().(type) {
 	case *protocol.MasterToAgent_Registered:
 		a.registered()
@@ -176,7 +176,7 @@ func (a *attendant) Receive(m *protocol.MasterToAgent) error {
 }
 
 // registered schedules the first heartbeat at an arbitrary point in the first interval.
-func (a *attendant) registered() {
+func (a *heartbeatAgent) registered() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.known {
@@ -191,10 +191,10 @@ func (a *attendant) registered() {
 	}
 	first := rand.N(a.h.every)
 	a.next = time.Now().Add(first)
-	a.timer = time.AfterFunc(first, a.beat)
+	a.timer = time.AfterFunc(first, a.sendHeartbeat)
 }
 
-func (a *attendant) beat() {
+func (a *heartbeatAgent) sendHeartbeat() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.timer == nil {
@@ -208,7 +208,7 @@ func (a *attendant) beat() {
 	_ = a.uplink.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Heartbeat{Heartbeat: &protocol.Heartbeat{}}}) // a failure closes the link
 }
 
-func (a *attendant) answered(now time.Time) {
+func (a *heartbeatAgent) answered(now time.Time) {
 	a.mu.Lock()
 	due := a.due
 	a.due = time.Time{}
@@ -224,7 +224,7 @@ func (a *attendant) answered(now time.Time) {
 	}
 }
 
-func (a *attendant) Disconnected() {
+func (a *heartbeatAgent) Disconnected() {
 	a.mu.Lock()
 	if a.timer != nil {
 		a.timer.Stop()

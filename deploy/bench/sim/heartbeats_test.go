@@ -24,7 +24,7 @@ func TestHeartbeatsAreAnswered(t *testing.T) {
 	}
 	led := make(chan error, 1)
 	go func() { led <- w.Lead(ctx, l) }()
-	report, err := w.Attend(attending, l.Addr().String(), func() {})
+	report, err := w.RunAgents(attending, l.Addr().String(), func() {})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func TestHeartbeatsAreAnswered(t *testing.T) {
 func TestLeaderlessFleetReportsMissingAgents(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
-	if _, err := (Heartbeats{Agents: 2}).Attend(ctx, "127.0.0.1:1", func() { t.Error("ready without a leader") }); err == nil {
+	if _, err := (Heartbeats{Agents: 2}).RunAgents(ctx, "127.0.0.1:1", func() { t.Error("ready without a leader") }); err == nil {
 		t.Fatal("got nil, want an error")
 	}
 }

@@ -36,9 +36,9 @@ type Interference struct {
 
 // InterferenceReport holds the times to reoffer declined resources, grouped by turn.
 type InterferenceReport struct {
-	Alone, Read [][]time.Duration
-	Reads       int           // total over all readers
-	For         time.Duration // total time with readers
+	Baseline, Read [][]time.Duration
+	Reads          int           // total over all readers
+	For            time.Duration // total time with readers
 }
 
 // Run runs the workload from beginning to end.
@@ -63,19 +63,19 @@ func (w Interference) Run(ctx context.Context) (report InterferenceReport, err e
 		if err != nil {
 			return report, err
 		}
-		read, reads, err := w.beside(ctx, load, handler)
+		read, reads, err := w.runWithReaders(ctx, load, handler)
 		if err != nil {
 			return report, err
 		}
-		report.Alone, report.Read = append(report.Alone, alone), append(report.Read, read)
+		report.Baseline, report.Read = append(report.Baseline, alone), append(report.Read, read)
 		report.Reads += reads
 	}
 	return report, nil
 }
 
-// beside runs one turn with readers. Measurement starts after each reader's first response, which is served without
-// delay.
-func (w Interference) beside(ctx context.Context, l *load, h http.Handler) (samples []time.Duration, reads int, err error) {
+// runWithReaders runs one turn with readers. Measurement starts after each reader's first response, which is served
+// without delay.
+func (w Interference) runWithReaders(ctx context.Context, l *load, h http.Handler) (samples []time.Duration, reads int, err error) {
 	reading, done := context.WithCancel(ctx)
 	var readers, first sync.WaitGroup
 	counts := make([]int, w.Readers)

@@ -32,13 +32,13 @@ func TestOverlay(t *testing.T) {
 	if *nodes > 0 {
 		w = Overlay{Nodes: *nodes, For: *rest, Dir: w.Dir}
 	}
-	patience := 6*time.Second + time.Duration(w.Nodes)*5*time.Millisecond // voters send heartbeats less often in larger clusters
+	timeout := 6*time.Second + time.Duration(w.Nodes)*5*time.Millisecond // voters send heartbeats less often in larger clusters
 	synctest.Test(t, func(t *testing.T) {
 		r, err := w.Run(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if max(r.Known, r.Record, r.Leader, r.Lost, r.All-2*time.Second) > patience {
+		if max(r.Known, r.Record, r.Leader, r.Lost, r.All-2*time.Second) > timeout {
 			t.Errorf("the overlay converged too slowly: %+v", r)
 		}
 		if *nodes > 0 {

@@ -45,7 +45,7 @@ func (w Pages) Serve(ctx context.Context, l net.Listener) error {
 	cfg := api.Config{Version: &mesos.VersionInfo{Version: proto.String("sim")}}
 	members := w.members()
 	pages := browse.New(browse.Config{Snapshot: s.replica.Snapshot, Members: func() []browse.Member { return members }})
-	h := masterapi.New(cfg, gateway.New(nobody{}, func(link.Heard) {}, nil), views{s.replica}, files.New(nil, "", nil), metrics.New(),
+	h := masterapi.New(cfg, gateway.New(nobody{}, func(link.Position) {}, nil), views{s.replica}, files.New(nil, "", nil), metrics.New(),
 		map[string]http.Handler{"GET " + browse.Path + "{what}": pages})
 	return api.Serve(ctx, l, h, 100, nil, nil)
 }

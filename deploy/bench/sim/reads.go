@@ -89,7 +89,7 @@ func (nobody) Send(*protocol.GatewayToMaster) error { return errors.New("there i
 // reader returns the API handler of a node with the view v.
 func reader(v masterapi.Views) http.Handler {
 	cfg := api.Config{Version: &mesos.VersionInfo{Version: proto.String("sim")}}
-	return masterapi.New(cfg, gateway.New(nobody{}, func(link.Heard) {}, nil), v, files.New(nil, "", nil), metrics.New(), nil)
+	return masterapi.New(cfg, gateway.New(nobody{}, func(link.Position) {}, nil), v, files.New(nil, "", nil), metrics.New(), nil)
 }
 
 // State is a workload that reads a cluster's state while it changes.
@@ -109,7 +109,7 @@ type StateRun struct {
 
 // Start registers all agents and builds the complete view.
 func (w State) Start() (*StateRun, error) {
-	master.MakeRoom(w.Agents) // preallocate memory, as a real leader does
+	master.ReserveHeap(w.Agents) // preallocate memory, as a real leader does
 	s := &StateRun{replica: link.NewReplica(), every: w.Every}
 	r, err := w.start(func(e *protocol.ViewEvent) { s.replica.Apply(e) })
 	if err != nil {
@@ -118,7 +118,7 @@ func (w State) Start() (*StateRun, error) {
 	s.run = r
 	s.replica.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{}}})
 	for i := range w.Agents {
-		r.back(offers.Link(i+1), r.registration(i))
+		r.reregister(offers.Link(i+1), r.registration(i))
 	}
 	r.step(offers.Tick{})
 	if r.registered != w.Agents {
@@ -133,7 +133,7 @@ func (s *StateRun) Read(r Read) (took time.Duration, size int, err error) {
 	time.Sleep(s.every)
 	last := s.run.workload.Agents
 	s.links++
-	s.run.back(offers.Link(last+s.links), s.run.registration(last-1))
+	s.run.reregister(offers.Link(last+s.links), s.run.registration(last-1))
 	s.run.step(offers.Tick{})
 	took = elapsed(func() { size, err = r.Do(s.handler) })
 	return took, size, err

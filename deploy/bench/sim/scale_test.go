@@ -45,7 +45,7 @@ func TestDeclinedResourcesAreReofferedDuringReads(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	report, err := Interference{Failover: Failover{Agents: 100, Tasks: 2, Frameworks: 20}, Every: time.Millisecond, For: 200 * time.Millisecond, Turns: 5}.Run(ctx)
-	alone, read := slices.Concat(report.Alone...), slices.Concat(report.Read...)
+	alone, read := slices.Concat(report.Baseline...), slices.Concat(report.Read...)
 	if err != nil || len(alone) != 200 || len(read) != 200 || report.Reads == 0 {
 		t.Fatalf("%d and %d samples, %d reads, %v", len(alone), len(read), report.Reads, err)
 	}

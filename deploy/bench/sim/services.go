@@ -138,7 +138,7 @@ func (r *ServicesRun) Lead() error {
 		return &mesos.MasterInfo{Id: &id, Ip: proto.Uint32(0), Port: proto.Uint32(5050)}
 	}}, r.quorum, nil)
 	up := link.NewUplink("n", "gateway/1", fixed{link.Leadership{Peer: "n", Term: r.term}}, nil, m.Gateways(), nil)
-	gateway := gateway.New(up, func(link.Heard) {}, nil)
+	gateway := gateway.New(up, func(link.Position) {}, nil)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
@@ -166,14 +166,14 @@ func (r *ServicesRun) Lead() error {
 	})
 	l.running.Go(func() { l.run.Lead(ctx) })
 	l.running.Go(func() { l.jobs.Lead(ctx) })
-	if err := r.agents.come(ctx, &l.running, r.workload, m.Agents()); err != nil {
+	if err := r.agents.registerAll(ctx, &l.running, r.workload, m.Agents()); err != nil {
 		return err
 	}
 	if err := await(r.ctx, l.jobs, func(*jobs.Scheduler) bool { return true }); err != nil {
 		return err
 	}
 	return await(r.ctx, l.run, func(s *services.Scheduler) bool {
-		return s.Unheard() == 0 && int(r.agents.registered.Load()) == r.workload.Agents
+		return s.Unconfirmed() == 0 && int(r.agents.registered.Load()) == r.workload.Agents
 	})
 }
 
@@ -200,7 +200,7 @@ func newRunner[C runner.Core[E], E any](
 func await[C runner.Core[E], E any](ctx context.Context, run *runner.Runner[C, E], ok func(C) bool) error {
 	for done := false; ; {
 		err := run.Do(ctx, func(s C, _ time.Time) error { done = ok(s); return nil })
-		if done || err != nil && !errors.Is(err, runner.ErrAway) {
+		if done || err != nil && !errors.Is(err, runner.ErrNotLeader) {
 			return err
 		}
 		select {

@@ -13,7 +13,7 @@ import (
 	"muster/offers/view"
 )
 
-// fixedLeader is a link.Compass for a cluster whose leader never changes.
+// fixedLeader is a link.LeaderLocator for a cluster whose leader never changes.
 type fixedLeader struct{}
 
 func (fixedLeader) Leader() (link.Leadership, bool) {

@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// Outweigh gives the containers below a cgroup CPU priority over everything else on this machine, so that unrelated
-// processes do not distort measurements. It has an effect only while containers exist; restore undoes it. The weights
-// are written repeatedly because every daemon resets them when it starts.
-func Outweigh(cgroup string) (restore func() error, err error) {
+// PrioritizeCPU gives the containers below a cgroup CPU priority over everything else on this machine, so that
+// unrelated processes do not distort measurements. It has an effect only while containers exist; restore undoes it. The
+// weights are written repeatedly because every daemon resets them when it starts.
+func PrioritizeCPU(cgroup string) (restore func() error, err error) {
 	root, file, most := "/sys/fs/cgroup/cpu", "cpu.shares", "262144"
 	if _, err := os.Stat("/sys/fs/cgroup/cgroup.controllers"); err == nil {
 		root, file, most = "/sys/fs/cgroup", "cpu.weight", "10000"

@@ -223,9 +223,9 @@ func task(o *mesos.Offer, id, command, side string) *mesos.TaskInfo {
 	}
 }
 
-// Tend kills long-running tasks when they are due or the framework is finishing, and reconciles tasks whose launch is
-// in doubt. Call it periodically.
-func (f *Framework) Tend(ctx context.Context) {
+// Maintain kills long-running tasks when they are due or the framework is finishing, and reconciles tasks whose launch
+// is in doubt. Call it periodically.
+func (f *Framework) Maintain(ctx context.Context) {
 	s, kill, unsure := f.due(time.Now())
 	if s == nil {
 		return

@@ -122,7 +122,7 @@ func (w *World) Restore(ctx context.Context) (r Restored, err error) {
 		return r, err
 	}
 	for i := range w.Daemons[1:] {
-		if err := insist(ctx, func() error { return w.join(ctx, i+1) }); err != nil {
+		if err := retry(ctx, func() error { return w.join(ctx, i+1) }); err != nil {
 			return r, err
 		}
 		if err := w.startNew(i + 1); err != nil {
@@ -133,7 +133,7 @@ func (w *World) Restore(ctx context.Context) (r Restored, err error) {
 		if lost == now.Leader {
 			continue
 		}
-		if err := insist(ctx, func() error { return w.shutOut(ctx, lost) }); err != nil {
+		if err := retry(ctx, func() error { return w.shutOut(ctx, lost) }); err != nil {
 			return r, err
 		}
 	}
@@ -141,8 +141,8 @@ func (w *World) Restore(ctx context.Context) (r Restored, err error) {
 	return r, err
 }
 
-// insist retries an operator command until it succeeds, because a new cluster may lose its leader on a busy machine.
-func insist(ctx context.Context, do func() error) (err error) {
+// retry retries an operator command until it succeeds, because a new cluster may lose its leader on a busy machine.
+func retry(ctx context.Context, do func() error) (err error) {
 	late := cluster.Await(ctx, "an operator command to succeed after the restore", func() bool {
 		err = do()
 		return err == nil

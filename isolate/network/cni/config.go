@@ -146,13 +146,13 @@ func (c config) withNetworkInfo(info *mesos.NetworkInfo) (json.RawMessage, error
 	if err != nil {
 		return nil, fmt.Errorf("network %q: encode: %w", c.name, err)
 	}
-	told := json.RawMessage(text)
+	reported := json.RawMessage(text)
 	for _, p := range c.plugins {
 		args, _ := p["args"].(map[string]any) // validated by check
 		if args == nil {
 			args = map[string]any{}
 		}
-		args[mesosKey] = map[string]any{"network_info": told}
+		args[mesosKey] = map[string]any{"network_info": reported}
 		p["args"] = args
 	}
 	c.whole["plugins"] = c.plugins

@@ -25,9 +25,9 @@ func TestFindIgnoresNonConfigFiles(t *testing.T) {
 	write("10-web.conf~", of("older"))
 	n := Networks{Configs: dir}
 	info := &mesos.NetworkInfo{IpAddresses: []*mesos.NetworkInfo_IPAddress{{Protocol: mesos.NetworkInfo_IPv4.Enum()}}}
-	told, err := n.Find("web", info)
-	if err != nil || !strings.Contains(string(told), `"bridge":"new"`) || !strings.Contains(string(told), `"protocol":"IPv4"`) {
-		t.Errorf("%s, %v", told, err)
+	reported, err := n.Find("web", info)
+	if err != nil || !strings.Contains(string(reported), `"bridge":"new"`) || !strings.Contains(string(reported), `"protocol":"IPv4"`) {
+		t.Errorf("%s, %v", reported, err)
 	}
 	write("10-web-old.conf", of("old"))
 	if _, err := n.Find("web", info); err == nil || !strings.HasSuffix(err.Error(), "several files in "+n.Configs+": 10-web-old.conf, 10-web.conf") {

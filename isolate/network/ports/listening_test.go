@@ -72,9 +72,9 @@ func TestListeningGroupsPortsByCgroup(t *testing.T) {
 	}
 	defer cmd.Wait()
 	defer cmd.Process.Kill()
-	var said string
-	if _, err := fmt.Fscan(out, &said); err != nil || said != "<nil>" {
-		t.Fatalf("%q, %v", said, err)
+	var printed string
+	if _, err := fmt.Fscan(out, &printed); err != nil || printed != "<nil>" {
+		t.Fatalf("%q, %v", printed, err)
 	}
 	found, err := ports.Listening()
 	if err != nil {

@@ -24,7 +24,7 @@ func joinParent(config *configs.Config, task *state.Task) (func(), error) {
 			f.Close()
 		}
 	}
-	if err := state.Branch(filepath.Dir(task.Cgroup)); err != nil {
+	if err := state.EnableChildren(filepath.Dir(task.Cgroup)); err != nil {
 		return release, err
 	}
 	shared := map[configs.NamespaceType]string{}

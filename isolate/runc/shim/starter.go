@@ -139,7 +139,7 @@ func reap() {
 }
 
 // handleRequest starts a container and hands it to a keeper. If the container needs more than a keeper can do (see
-// Task.Stays), this process becomes its shim and exits with it.
+// Task.NeedsStarter), this process becomes its shim and exits with it.
 func handleRequest(r request, driver driver) error {
 	defer r.lock.Close()
 	task, err := claimContainer(r)
@@ -156,7 +156,7 @@ func handleRequest(r request, driver driver) error {
 	}
 	driver.reply(state.Report{Started: c.started})
 	crash.At(crash.ShimReported)
-	if !task.Stays() {
+	if !task.NeedsStarter() {
 		return nil
 	}
 	driver.Close()
@@ -180,7 +180,7 @@ func startSupervised(r request, c *container) (_ *container, err error) {
 	}
 	if err == nil {
 		crash.At(crash.ShimBegan)
-		if !c.task.Stays() {
+		if !c.task.NeedsStarter() {
 			err = c.handOverToKeeper(r.lock)
 		}
 	}

@@ -50,10 +50,10 @@ func (s *Started) Alive() bool {
 // start with a dot, so the name cannot collide.
 const leaf = ".leaf"
 
-// Branch prepares a container's cgroup to have child cgroups with their own limits. cgroup v2 forbids processes in such
-// a cgroup, so Branch moves them to a leaf. The container's limits and statistics still cover the whole subtree. On v1,
-// Branch does nothing.
-func Branch(cgroup string) error {
+// EnableChildren prepares a container's cgroup to have child cgroups with their own limits. cgroup v2 forbids processes
+// in such a cgroup, so EnableChildren moves them to a leaf. The container's limits and statistics still cover the whole
+// subtree. On v1, EnableChildren does nothing.
+func EnableChildren(cgroup string) error {
 	if !Unified() {
 		return nil
 	}
@@ -100,9 +100,9 @@ func moveToLeaf(dir string) error {
 	return nil
 }
 
-// Standing reports whether a container or one of its ancestors is frozen, in which case a process that joins it would
+// FrozenTree reports whether a container or one of its ancestors is frozen, in which case a process that joins it would
 // not run.
-func Standing(cgroups map[string]string) bool {
+func FrozenTree(cgroups map[string]string) bool {
 	if dir, ok := cgroups["freezer"]; ok {
 		body, err := os.ReadFile(filepath.Join(dir, "freezer.state")) // includes the state of the ancestors
 		return err == nil && strings.TrimSpace(string(body)) != "THAWED"

@@ -72,9 +72,9 @@ type Task struct {
 	Seccomp bool // install a seccomp filter: Rights.Filter, or else the built-in one
 }
 
-// Stays reports whether the starter must remain as the container's shim instead of handing it to a keeper. That is the
-// case if clients can attach, if the container shares a PID namespace, or if the command is PID 1.
-func (t *Task) Stays() bool {
+// NeedsStarter reports whether the starter must remain as the container's shim instead of handing it to a keeper. That
+// is the case if clients can attach, if the container shares a PID namespace, or if the command is PID 1.
+func (t *Task) NeedsStarter() bool {
 	return t.First || t.Terminal != nil || t.Streams || t.Debug || t.Rights.ParentPIDs || t.Rights.HostPIDs
 }
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// Join creates and configures the shared cgroup parent, as Weigh does, unless it already exists. Other daemons cannot
-// remove that cgroup until done is called, by which time it holds a container.
+// Join creates and configures the shared cgroup parent, as SetParentLimits does, unless it already exists. Other
+// daemons cannot remove that cgroup until done is called, by which time it holds a container.
 func Join(parent string, cpus int) (done func(), err error) {
 	done = func() {}
 	roots, err := Hierarchies()
@@ -32,11 +32,10 @@ func Join(parent string, cpus int) (done func(), err error) {
 	return done, errors.Join(setParentWeight(roots, parent, cpus), setParentPidsLimit(roots, parent))
 }
 
-// Weigh creates the shared cgroup parent if necessary, gives it the CPU weight of cpus CPUs, and limits its number of
-// processes. Without the weight, all containers together would get only as much CPU time as any sibling cgroup or
-// thread.
-// Kubernetes: pkg/kubelet/cm/node_container_manager_linux.go, enforceNodeAllocatableCgroups.
-func Weigh(parent string, cpus int) error {
+// SetParentLimits creates the shared cgroup parent if necessary, gives it the CPU weight of cpus CPUs, and limits its
+// number of processes. Without the weight, all containers together would get only as much CPU time as any sibling
+// cgroup or thread. Kubernetes: pkg/kubelet/cm/node_container_manager_linux.go, enforceNodeAllocatableCgroups.
+func SetParentLimits(parent string, cpus int) error {
 	roots, err := Hierarchies()
 	if err != nil {
 		return err

@@ -33,8 +33,8 @@ func (l *Leader) Send(m *protocol.AgentToMaster) error {
 	return nil
 }
 
-// Hush(true) stops acknowledgements. Hush(false) resumes them and answers all recorded messages again.
-func (l *Leader) Hush(on bool) {
+// PauseAcks(true) stops acknowledgements. PauseAcks(false) resumes them and answers all recorded messages again.
+func (l *Leader) PauseAcks(on bool) {
 	l.Lock()
 	defer l.Unlock()
 	if l.Acks = !on; l.Acks {

@@ -121,7 +121,7 @@ func (a Calls) KillContainer(ctx context.Context, id *mesos.ContainerID, signal 
 }
 
 // RemoveContainer deletes a terminated API container and its sandbox. An unknown container counts as already removed,
-// unless its top-level container is unknown too. Errors: ErrRuns, ErrUnknown, loop.ErrStopped.
+// unless its top-level container is unknown too. Errors: ErrRunning, ErrUnknown, loop.ErrStopped.
 func (a Calls) RemoveContainer(ctx context.Context, id *mesos.ContainerID) error {
 	remove, err := loop.Query(ctx, a.s.Loop, func(answer func(func() error, error)) {
 		c, err := a.s.remove(id)
@@ -148,18 +148,18 @@ func (s *Containers) remove(id *mesos.ContainerID) (*container, error) {
 			return nil, unknownContainer(id)
 		}
 		if _, own := s.Find(id.Path()); own {
-			return nil, fmt.Errorf("container %s of a task or an executor %w", id.Path(), ErrRuns)
+			return nil, fmt.Errorf("container %s of a task or an executor %w", id.Path(), ErrRunning)
 		}
 		return nil, nil
 	}
 	if c.phase != ended || c.exit == nil {
-		return nil, fmt.Errorf("container %s %w", c.path, ErrRuns)
+		return nil, fmt.Errorf("container %s %w", c.path, ErrRunning)
 	}
 	for _, o := range s.sorted() {
 		switch {
 		case !o.within(c.path):
 		case o.exit == nil:
-			return nil, fmt.Errorf("container %s nested in it %w", o.path, ErrRuns)
+			return nil, fmt.Errorf("container %s nested in it %w", o.path, ErrRunning)
 		default:
 			s.drop(o)
 		}

@@ -33,8 +33,8 @@ var (
 	ErrUnknown = errors.New("cannot be found")
 	// ErrLaunch means that the container cannot be launched as requested.
 	ErrLaunch = errors.New("container cannot be launched")
-	// ErrRuns means that the container cannot be removed because it has not terminated.
-	ErrRuns = errors.New("has not terminated yet")
+	// ErrRunning means that the container cannot be removed because it has not terminated.
+	ErrRunning = errors.New("has not terminated yet")
 )
 
 // Containers tracks the containers launched through the agent API. They are standalone, or nested in the container of a

@@ -32,7 +32,7 @@ const compactAfter = 4 << 20
 // ErrClosed means that the journal was closed before the records were written.
 var ErrClosed = errors.New("journal is closed")
 
-// Journal writes records. Append, Urge and Try may be called by any goroutine; Run's
+// Journal writes records. Append, AppendOrReport and Try may be called by any goroutine; Run's
 // goroutine owns the file.
 type Journal struct {
 	cfg      Config
@@ -56,7 +56,7 @@ type Journal struct {
 	wake       chan struct{} // holds a token while queue may be non-empty
 }
 
-// entry holds the records of one Append, Urge or Try call, which are written together.
+// entry holds the records of one Append, AppendOrReport or Try call, which are written together.
 type entry struct {
 	records []*Record
 	done    func(error)
@@ -136,9 +136,9 @@ func (j *Journal) Append(done func(error), records ...*Record) {
 	j.push(entry{records: records, done: done})
 }
 
-// Urge is like Append, but reports the first failed write to done instead of waiting for success. done is called only
-// once. The records are still retried, ahead of any that are appended later.
-func (j *Journal) Urge(done func(error), records ...*Record) {
+// AppendOrReport is like Append, but reports the first failed write to done instead of waiting for success. done is
+// called only once. The records are still retried, ahead of any that are appended later.
+func (j *Journal) AppendOrReport(done func(error), records ...*Record) {
 	j.push(entry{records: records, done: done, urgent: true})
 }
 
@@ -192,7 +192,7 @@ func (j *Journal) Run(ctx context.Context) error {
 				due = true
 			case <-j.wake:
 				if due = len(rest) == 0; !due {
-					// Writes are failing, so report that to new Try and Urge callers immediately.
+					// Writes are failing, so report that to new Try and AppendOrReport callers immediately.
 					rest = append(rest, j.rejectTryEntries(j.notifyUrgent(j.takeQueue()))...)
 				}
 			}

@@ -59,7 +59,8 @@ func (j *Journal) rejectTryEntries(entries []entry) []entry {
 	return left
 }
 
-// notifyUrgent reports the write failure to the callers of Urge. It returns all entries, because they are retried.
+// notifyUrgent reports the write failure to the callers of AppendOrReport. It returns all entries, because they are
+// retried.
 func (j *Journal) notifyUrgent(entries []entry) []entry {
 	for i, e := range entries {
 		if e.urgent {

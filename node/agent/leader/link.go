@@ -88,8 +88,8 @@ func (d *Delivery) Stop() {
 // Restart resets the backoff to its minimum.
 func (d *Delivery) Restart() { d.delay = 0 }
 
-// Unheard reports whether d has been retried so often that the next retry may be minutes away.
-func (l *Link) Unheard(d *Delivery) bool { return d.delay > 2*l.retryMin }
+// BackedOff reports whether d has been retried so often that the next retry may be minutes away.
+func (l *Link) BackedOff(d *Delivery) bool { return d.delay > 2*l.retryMin }
 
 // Repeat schedules send as the next retry of d on this connection, and doubles the backoff.
 func (l *Link) Repeat(d *Delivery, send func()) {

@@ -87,18 +87,18 @@ func TestCanceledJobRunsWithoutSlot(t *testing.T) {
 		l := New()
 		stop := run(t, l)
 		ctx, cancel := context.WithCancel(t.Context())
-		told := 0
+		reported := 0
 		l.Post(func() {
 			p := l.NewPool(1, 0, nil)
 			p.Do("", func() { <-l.Context().Done() })
-			p.DoUntil(ctx, "", func() { told++ })
+			p.DoUntil(ctx, "", func() { reported++ })
 		})
 		synctest.Wait()
 		cancel()
 		synctest.Wait()
 		stop()
-		if told != 1 {
-			t.Errorf("the callback ran %d times, want 1", told)
+		if reported != 1 {
+			t.Errorf("the callback ran %d times, want 1", reported)
 		}
 	})
 }

@@ -63,8 +63,8 @@ func New(cfg Config) *Queue {
 	return &Queue{Config: cfg, all: make(map[string]*operation)}
 }
 
-// Concern reports whether a pending operation creates, changes or destroys one of the volumes.
-func (q *Queue) Concern(volumes []volume.Volume) bool {
+// Affects reports whether a pending operation creates, changes or destroys one of the volumes.
+func (q *Queue) Affects(volumes []volume.Volume) bool {
 	if len(volumes) == 0 {
 		return false
 	}

@@ -104,9 +104,9 @@ func (q *Queue) Messages() []*mesos.Operation {
 
 func (q *Queue) publish() { q.Published.SetOperations(q.Messages()) }
 
-// Disown discards all operations except one that has already started. It is called when the agent has been marked gone,
-// which their frameworks already know.
-func (q *Queue) Disown() {
+// DiscardPending discards all operations except one that has already started. It is called when the agent has been
+// marked gone, which their frameworks already know.
+func (q *Queue) DiscardPending() {
 	for _, o := range q.sorted() {
 		if o.ended() {
 			q.forget(o)

@@ -79,8 +79,8 @@ func TestRevocableTotalDoesNotGrowWhileUsageIsUnreadable(t *testing.T) {
 			time.Sleep(time.Minute)
 			fails.Store(true)
 			time.Sleep(20 * time.Second)
-			if lent := l.Report().Now.Revocable.CPUs; lent > .2 {
-				t.Errorf("%v CPUs are revocable while usage cannot be measured", lent)
+			if revocable := l.Report().Now.Revocable.CPUs; revocable > .2 {
+				t.Errorf("%v CPUs are revocable while usage cannot be measured", revocable)
 			}
 			fails.Store(false)
 		}
@@ -254,8 +254,8 @@ func TestStaleReadingIsIgnored(t *testing.T) {
 		l, stop := r.oversubscribeWith(b, b.machine, Config{Estimator: "learned"})
 		defer stop()
 		time.Sleep(2 * time.Hour)
-		if lent := l.Report().Now.Revocable.CPUs; lent < 1 {
-			t.Errorf("only %v CPUs are revocable, want at least 1", lent)
+		if revocable := l.Report().Now.Revocable.CPUs; revocable < 1 {
+			t.Errorf("only %v CPUs are revocable, want at least 1", revocable)
 		}
 		u, _ := b.Usage(web)
 		b.stuck.Store(&u)
@@ -264,8 +264,8 @@ func TestStaleReadingIsIgnored(t *testing.T) {
 			t.Errorf("reported usage is %v CPUs, want at least 0.9", now.Used.CPUs)
 		}
 		time.Sleep(time.Hour)
-		if lent := l.Report().Now.Revocable.CPUs; lent != 0 {
-			t.Errorf("%v CPUs are still revocable an hour after the last sample", lent)
+		if revocable := l.Report().Now.Revocable.CPUs; revocable != 0 {
+			t.Errorf("%v CPUs are still revocable an hour after the last sample", revocable)
 		}
 	})
 }

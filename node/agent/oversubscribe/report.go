@@ -68,9 +68,9 @@ func (r Report) Since(t time.Time) Report {
 	return r
 }
 
-// Thin returns a copy of r with at most points past samples. It divides the time span into equal intervals and keeps
-// the latest sample of each.
-func (r Report) Thin(points int) Report {
+// Downsample returns a copy of r with at most points past samples. It divides the time span into equal intervals and
+// keeps the latest sample of each.
+func (r Report) Downsample(points int) Report {
 	if len(r.Past) <= points {
 		return r
 	}

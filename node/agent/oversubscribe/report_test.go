@@ -65,16 +65,16 @@ func TestThinSpreadsSamplesEvenly(t *testing.T) {
 		r.Past = append(r.Past, Sample{At: began.Add(time.Duration(i) * time.Minute)})
 	}
 	for _, points := range []int{1, 7, 99, 100, 1000} {
-		thin := r.Thin(points).Past
+		thin := r.Downsample(points).Past
 		if len(thin) != min(points, 100) || !thin[len(thin)-1].At.Equal(r.Past[99].At) {
 			t.Errorf("Thin(%d) returned %d samples", points, len(thin))
 		}
 	}
 	r.Past[0].At = began.AddDate(1, 0, 0) // the clock was set back after this sample
-	if thin := r.Thin(10).Past; len(thin) == 0 {
+	if thin := r.Downsample(10).Past; len(thin) == 0 {
 		t.Error("no samples remain after the clock was set back")
 	}
-	if len((Report{}).Thin(5).Past) != 0 {
+	if len((Report{}).Downsample(5).Past) != 0 {
 		t.Error("thinning an empty report produced samples")
 	}
 }

@@ -226,9 +226,9 @@ func TestPoolShrinksImmediatelyAndGrowsSlowly(t *testing.T) {
 		{16 * time.Second, .97, 1, false}, {17 * time.Second, .5, .5, true}, {18 * time.Second, 3, .5, false},
 		{30 * time.Second, 3, .5, false}, {45 * time.Second, 3, 3, true}, {46 * time.Second, .05, 0, true},
 	} {
-		got, told := p.next(step.at, 15*time.Second, Amounts{CPUs: step.free})
-		if got.CPUs != step.want || told != step.told {
-			t.Errorf("at %v with %v free: got %v, reported %v", step.at, step.free, got.CPUs, told)
+		got, reported := p.next(step.at, 15*time.Second, Amounts{CPUs: step.free})
+		if got.CPUs != step.want || reported != step.told {
+			t.Errorf("at %v with %v free: got %v, reported %v", step.at, step.free, got.CPUs, reported)
 		}
 	}
 }
@@ -270,9 +270,9 @@ func TestNodesLearnFromEachOther(t *testing.T) {
 		g := &fakeMachine{began: time.Now(), busy: map[string]float64{web: 1}, waits: map[string]float64{}, swing: 20 * time.Second}
 		l := r.oversubscribe(g, Config{Estimator: "learned"})
 		time.Sleep(3*time.Hour + time.Minute)
-		told := r.leader.Heartbeat()
-		if own := told.GetMarginOffsets(); own.GetNodes() != 1 || !(own.GetCpus() < 0 && own.GetMem() < 0) || told.GetLessons() != nil {
-			t.Errorf("after hours of accurate predictions, the reported margin offsets are %v", told)
+		reported := r.leader.Heartbeat()
+		if own := reported.GetMarginOffsets(); own.GetNodes() != 1 || !(own.GetCpus() < 0 && own.GetMem() < 0) || reported.GetLessons() != nil {
+			t.Errorf("after hours of accurate predictions, the reported margin offsets are %v", reported)
 		}
 		before := l.Report().Now.Predicted.CPUs
 		others := &protocol.Lessons{Nodes: proto.Uint32(3), Cpus: proto.Float64(4)}

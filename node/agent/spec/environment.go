@@ -93,7 +93,7 @@ func OutputLimits(c *mesos.CommandInfo, in *mesos.ContainerInfo) map[string]stri
 			} else if name != "max-size" {
 				continue
 			}
-			if _, said := env[of]; !said {
+			if _, printed := env[of]; !printed {
 				env[of] = text
 			}
 		}

@@ -163,8 +163,9 @@ func (s Size) Equal(o Size) bool {
 	return maps.Equal(s.Limits, o.Limits) && s.Resources.Equal(o.Resources) && slices.Equal(s.Volumes, o.Volumes)
 }
 
-// Wants returns the size that the container needs for the executor and all its tasks that have claimed resources.
-func (e *Executor) Wants() Size {
+// RequiredSize returns the size that the container needs for the executor and all its tasks that have claimed
+// resources.
+func (e *Executor) RequiredSize() Size {
 	all := e.Claim.All
 	var infos []*mesos.TaskInfo
 	for _, t := range e.Sorted() {

@@ -105,8 +105,8 @@ func (t *Task) State() mesos.TaskState {
 	return mesos.TaskState_TASK_STAGING
 }
 
-// Was reports whether t has ever been in the given state.
-func (t *Task) Was(state mesos.TaskState) bool {
+// HasBeen reports whether t has ever been in the given state.
+func (t *Task) HasBeen(state mesos.TaskState) bool {
 	for _, u := range t.Updates {
 		if u.Status.GetState() == state {
 			return true

@@ -79,7 +79,7 @@ func (h *agentAPI) stream(w http.ResponseWriter, r *http.Request, ctx context.Co
 	defer from.Close()
 	defer context.AfterFunc(ctx, func() { from.Close() })()
 	st := newOutputStream(noWriteDeadline{w}, r, out)
-	pieces, done := make(chan isolate.Piece), make(chan struct{})
+	pieces, done := make(chan isolate.OutputChunk), make(chan struct{})
 	defer close(done)
 	var cut error // safe to read after pieces is closed
 	go func() {
@@ -124,7 +124,7 @@ func newOutputStream(w http.ResponseWriter, r *http.Request, out api.Codec) *api
 }
 
 // pipe sends the output from pieces. It returns io.EOF when the channel is closed.
-func pipe(ctx context.Context, s *api.Stream, pieces <-chan isolate.Piece) error {
+func pipe(ctx context.Context, s *api.Stream, pieces <-chan isolate.OutputChunk) error {
 	if err := s.Send(ioHeartbeat); err != nil {
 		return err
 	}

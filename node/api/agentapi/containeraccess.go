@@ -14,7 +14,7 @@ import (
 )
 
 // visibleAgent returns the agent's state filtered to the objects that the caller may view.
-func visibleAgent(see api.Sight, a *state.Agent) *state.Agent {
+func visibleAgent(see api.Visibility, a *state.Agent) *state.Agent {
 	if see.All() {
 		return a
 	}
@@ -28,7 +28,7 @@ func visibleAgent(see api.Sight, a *state.Agent) *state.Agent {
 }
 
 // visibleContainers returns the agent's state filtered to the containers that the caller may view.
-func visibleContainers(see api.Sight, a *state.Agent) *state.Agent {
+func visibleContainers(see api.Visibility, a *state.Agent) *state.Agent {
 	out := *a
 	out.Tasks = slices.DeleteFunc(slices.Clone(a.Tasks), func(t *state.Task) bool {
 		return !see.Allows(acl.ViewContainers, cmp.Or(t.Executor.GetCommand().GetUser(), t.Task.GetUser(), t.Framework.GetUser()))

@@ -107,7 +107,7 @@ func (h *agentAPI) containers(w http.ResponseWriter, r *http.Request) error {
 	if id != "" && framework+executor != "" || executor != "" && framework == "" {
 		return api.Refuse(http.StatusBadRequest, "Supported query parameters are container_id only, framework_id only, or executor_id and framework_id only")
 	}
-	all := h.running(visibleContainers(h.cfg.Sight(r), h.agent.State()), q.Get("show_nested") == "true", q.Get("show_standalone") == "true")
+	all := h.running(visibleContainers(h.cfg.Visibility(r), h.agent.State()), q.Get("show_nested") == "true", q.Get("show_standalone") == "true")
 	chosen := slices.DeleteFunc(all, func(c container) bool {
 		return id != "" && c.GetContainerId().GetValue() != id || framework != "" && c.GetFrameworkId().GetValue() != framework || executor != "" && c.GetExecutorId().GetValue() != executor
 	})

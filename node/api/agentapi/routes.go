@@ -45,7 +45,7 @@ type agentAPI struct {
 // New returns the handler of this node's agent API. extra adds muster's own
 // endpoints by pattern.
 func New(cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *metrics.Set, extra map[string]http.Handler) http.Handler {
-	cfg.Figures = nil // an agent reports only its own metrics
+	cfg.ClusterMetrics = nil // an agent reports only its own metrics
 	h := &agentAPI{cfg: cfg, agent: a, meter: meter, files: files, metrics: set}
 	// Executors authenticate with tokens, not as principals.
 	root := api.NewRouter()
@@ -65,7 +65,7 @@ func New(cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *met
 // NewRemote returns the agent API handler for operator requests that another node forwards. It omits the executor API,
 // which executors use locally, and muster's own endpoints, which would treat a forwarded request as a direct one.
 func NewRemote(cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *metrics.Set) http.Handler {
-	cfg.Figures = nil // an agent reports only its own metrics
+	cfg.ClusterMetrics = nil // an agent reports only its own metrics
 	h := &agentAPI{cfg: cfg, agent: a, meter: meter, files: files, metrics: set}
 	return api.Alias("/slave(1)", api.LimitBodies(api.Guard(cfg, agentRealm, h.endpoints(nil))))
 }
@@ -94,7 +94,7 @@ func (h *agentAPI) endpoints(extra map[string]http.Handler) http.Handler {
 // read returns a handler that responds with the JSON that build writes for the agent's state.
 func (h *agentAPI) read(build func(*encode.Writer, *state.Agent)) api.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		return api.WriteObject(w, r, func(out *encode.Writer) { build(out, visibleAgent(h.cfg.Sight(r), h.agent.State())) })
+		return api.WriteObject(w, r, func(out *encode.Writer) { build(out, visibleAgent(h.cfg.Visibility(r), h.agent.State())) })
 	}
 }
 
@@ -135,7 +135,7 @@ func (h *agentAPI) call(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *agentAPI) response(r *http.Request, call *agentv1.Call) (*agentv1.Response, error) {
-	s := visibleAgent(h.cfg.Sight(r), h.agent.State())
+	s := visibleAgent(h.cfg.Visibility(r), h.agent.State())
 	files := h.files.Of(r)
 	switch call.GetType() {
 	case agentv1.Call_GET_HEALTH:
@@ -177,7 +177,7 @@ func (h *agentAPI) response(r *http.Request, call *agentv1.Call) (*agentv1.Respo
 		}}, nil
 	case agentv1.Call_GET_CONTAINERS:
 		out := &agentv1.Response_GetContainers{}
-		for _, c := range h.running(visibleContainers(h.cfg.Sight(r), h.agent.State()), call.GetGetContainers().GetShowNested(), call.GetGetContainers().GetShowStandalone()) {
+		for _, c := range h.running(visibleContainers(h.cfg.Visibility(r), h.agent.State()), call.GetGetContainers().GetShowNested(), call.GetGetContainers().GetShowStandalone()) {
 			out.Containers = append(out.Containers, c.Response_GetContainers_Container)
 		}
 		return &agentv1.Response{GetContainers: out}, nil

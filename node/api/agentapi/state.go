@@ -56,7 +56,7 @@ func allocated(s *state.Agent) (all []*mesos.Resource) {
 // sandboxes serves /files/debug, which maps virtual paths to directories. A sandbox's virtual path is its real path.
 // The dcos CLI uses this to find the sandboxes of tasks.
 func (h *agentAPI) sandboxes(w http.ResponseWriter, r *http.Request) error {
-	s, names := visibleAgent(h.cfg.Sight(r), h.agent.State()), h.files.Names()
+	s, names := visibleAgent(h.cfg.Visibility(r), h.agent.State()), h.files.Names()
 	for _, t := range slices.Concat(s.Tasks, s.Completed) {
 		if t.Executor == nil {
 			names[t.Directory] = t.Directory

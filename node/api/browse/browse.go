@@ -178,7 +178,7 @@ func (b *browser) buildResponse(v *view.View, principal string, fill func(*clust
 	defer b.turn.Unlock()
 	b.pace.Begin()
 	defer b.pace.End()
-	seen := api.Seen(b.cfg.ACLs, principal, v)
+	seen := api.VisibleTo(b.cfg.ACLs, principal, v)
 	c := &cluster{View: seen, now: time.Now(), pause: b.pace.Pause}
 	c.sees = func(do acl.Action, role string) bool { return b.cfg.ACLs.Allows(principal, do, role) }
 	if b.cfg.Awaited != nil {

@@ -168,13 +168,13 @@ func TestOverviewListsProblemsBySeverity(t *testing.T) {
 	r.task("sick", mesos.TaskState_TASK_RUNNING, &mesos.TaskStatus{Timestamp: now, Healthy: proto.Bool(false)}, 1)
 	var o overview
 	r.get("overview", &o)
-	var told []string
+	var reported []string
 	for _, x := range o.Trouble {
-		told = append(told, x.Level+" "+x.What)
+		reported = append(reported, x.Level+" "+x.What)
 	}
 	want := []string{"bad Node node-b is unresponsive", "warn 9 tasks of name of F0: failed", "warn Task sick is unhealthy"}
-	if len(told) < 3 || !slices.Equal(told[:3], want) {
-		t.Errorf("%q, want %q", told, want)
+	if len(reported) < 3 || !slices.Equal(reported[:3], want) {
+		t.Errorf("%q, want %q", reported, want)
 	}
 	if o.Nodes[silent] != 1 || o.Nodes[up] != 1 || o.Tasks[unhealthy] != 1 || o.Total.CPUs != 16 || o.Leader != "node-a" {
 		t.Errorf("%+v", o)

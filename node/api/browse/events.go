@@ -38,17 +38,17 @@ func (c *cluster) listEvents(q listing.Query) (any, error) {
 	l, kinds, frameworks, agents, tasks := &listing.List{}, q.Filter("kind"), q.Filter("framework"), q.Filter("agent"), q.Filter("task")
 	add := func(h rawEvent, kind string, texts ...string) {
 		l.Total++
-		if kinds.Lets(kind) && q.Finds(texts...) {
+		if kinds.Matches(kind) && q.Matches(texts...) {
 			l.Matched++
 			rows.Add(h)
 		}
 	}
 	c.tasks(func(e *entry) {
-		if !frameworks.Lets(e.framework) || !agents.Lets(e.agent) || !tasks.Lets(e.id) {
+		if !frameworks.Matches(e.framework) || !agents.Matches(e.agent) || !tasks.Matches(e.id) {
 			return
 		}
 		for _, s := range e.GetStatuses() {
-			if at := s.GetTimestamp(); q.Search != "" || !rows.Beyond(rawEvent{at: at}) {
+			if at := s.GetTimestamp(); q.Search != "" || !rows.PastPage(rawEvent{at: at}) {
 				add(rawEvent{at: at, task: e, status: s}, "task", e.id, c.frameworkNamed[e.framework], c.agentNamed[e.agent], s.GetMessage(), stateName(s.GetState()))
 			} else {
 				l.Total++
@@ -58,7 +58,7 @@ func (c *cluster) listEvents(q listing.Query) (any, error) {
 	})
 	if tasks == nil {
 		for _, e := range c.lifecycleEvents() {
-			if frameworks.Lets(e.Framework) && agents.Lets(e.Agent) {
+			if frameworks.Matches(e.Framework) && agents.Matches(e.Agent) {
 				add(rawEvent{at: e.Time, other: e}, e.Kind, e.Node, e.FrameworkName, e.What)
 			}
 		}

@@ -108,11 +108,11 @@ func (c *cluster) listFrameworks(q listing.Query) (any, error) {
 	}
 	l, ids, states := &listing.List{Total: len(all), States: map[string]int{}}, q.Filter("id"), q.Filter("state")
 	for _, r := range all {
-		if !ids.Lets(r.ID) || q.Get("role") != "" && !anyWithin(q.Get("role"), r.Roles) || !q.Finds(append(r.Roles, r.ID, r.Name, r.Principal, r.Hostname)...) {
+		if !ids.Matches(r.ID) || q.Get("role") != "" && !anyWithin(q.Get("role"), r.Roles) || !q.Matches(append(r.Roles, r.ID, r.Name, r.Principal, r.Hostname)...) {
 			continue
 		}
 		l.States[r.State]++
-		if states.Lets(r.State) {
+		if states.Matches(r.State) {
 			l.Matched++
 			rows.Add(r)
 		}
@@ -180,7 +180,7 @@ func (c *cluster) listRoles(q listing.Query) (any, error) {
 			r.Guarantee, r.Limit, r.Consumed = nil, nil, nil
 		}
 		l.Total++
-		if (q.Get("id") == "" || q.Get("id") == r.Name) && q.Finds(r.Name) {
+		if (q.Get("id") == "" || q.Get("id") == r.Name) && q.Matches(r.Name) {
 			l.Matched++
 			rows.Add(r)
 		}
@@ -228,7 +228,7 @@ func (c *cluster) listOffers(q listing.Query) (any, error) {
 		for _, o := range run {
 			framework, agent := o.GetFrameworkId().GetValue(), o.GetAgentId().GetValue()
 			l.Total++
-			if frameworks.Lets(framework) && agents.Lets(agent) && q.Finds(o.GetId().GetValue(), c.frameworkNamed[framework], c.agentNamed[agent], o.GetAllocationInfo().GetRole()) {
+			if frameworks.Matches(framework) && agents.Matches(agent) && q.Matches(o.GetId().GetValue(), c.frameworkNamed[framework], c.agentNamed[agent], o.GetAllocationInfo().GetRole()) {
 				l.Matched++
 				rows.Add(o)
 			}

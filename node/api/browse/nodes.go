@@ -142,11 +142,11 @@ func (c *cluster) listNodes(q listing.Query) (any, error) {
 	l, states := &listing.List{Total: len(all), States: map[string]int{}}, q.Filter("state")
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		r := all[id]
-		if q.Get("id") != "" && q.Get("id") != r.Agent && q.Get("id") != r.Peer || !q.Finds(r.Name, r.Hostname, r.Agent, r.Peer, r.Zone, r.Role, r.Address) {
+		if q.Get("id") != "" && q.Get("id") != r.Agent && q.Get("id") != r.Peer || !q.Matches(r.Name, r.Hostname, r.Agent, r.Peer, r.Zone, r.Role, r.Address) {
 			continue
 		}
 		l.States[r.State]++
-		if states.Lets(r.State) {
+		if states.Matches(r.State) {
 			l.Matched++
 			rows.Add(r)
 		}

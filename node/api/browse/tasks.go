@@ -210,13 +210,13 @@ func (c *cluster) listTasks(q listing.Query) (any, error) {
 			return
 		}
 		l.Total++
-		if !frameworks.Lets(e.framework) || !agents.Lets(e.agent) || role != "" && !within(role, roleOf(e.GetResources())) ||
-			q.Search != "" && !q.Finds(e.id, e.GetName(), c.frameworkNamed[e.framework], c.agentNamed[e.agent]) {
+		if !frameworks.Matches(e.framework) || !agents.Matches(e.agent) || role != "" && !within(role, roleOf(e.GetResources())) ||
+			q.Search != "" && !q.Matches(e.id, e.GetName(), c.frameworkNamed[e.framework], c.agentNamed[e.agent]) {
 			return
 		}
 		state := c.state(e)
 		l.States[state]++
-		if states.Lets(state) {
+		if states.Matches(state) {
 			l.Matched++
 			rows.Add(e)
 		}

@@ -61,8 +61,8 @@ func TestCommandsHaveBothNamesOfTheirArguments(t *testing.T) {
 func TestReservationsIncludeLegacyFields(t *testing.T) {
 	made := &mesos.Resource{Name: proto.String("cpus"), Reservations: []*mesos.Resource_ReservationInfo{
 		{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: proto.String("web"), Principal: proto.String("ops")}}}
-	if told := new(resourcePool).endpointForm([]*mesos.Resource{made})[0]; told.GetRole() != "web" || told.GetReservation().GetPrincipal() != "ops" || made.Role != nil {
-		t.Errorf("got %v for %v", told, made)
+	if reported := new(resourcePool).endpointForm([]*mesos.Resource{made})[0]; reported.GetRole() != "web" || reported.GetReservation().GetPrincipal() != "ops" || made.Role != nil {
+		t.Errorf("got %v for %v", reported, made)
 	}
 }
 

@@ -52,8 +52,8 @@ func Parse(values url.Values) (Query, error) {
 	return q, nil
 }
 
-// Finds reports whether one of the texts contains the search term.
-func (q Query) Finds(texts ...string) bool {
+// Matches reports whether one of the texts contains the search term.
+func (q Query) Matches(texts ...string) bool {
 	return q.Search == "" || slices.ContainsFunc(texts, func(s string) bool { return strings.Contains(strings.ToLower(s), q.Search) })
 }
 
@@ -68,8 +68,8 @@ func (q Query) Filter(name string) Filter {
 	return nil
 }
 
-// Lets reports whether the filter matches a value.
-func (f Filter) Lets(value string) bool { return f == nil || slices.Contains(f, value) }
+// Matches reports whether the filter matches a value.
+func (f Filter) Matches(value string) bool { return f == nil || slices.Contains(f, value) }
 
 // List is a response that contains one page of a list.
 type List struct {
@@ -105,16 +105,16 @@ type Sorter[T any] struct {
 	Text   func(T) string
 }
 
-// Chosen collects the first rows of a list in the requested order, without sorting the whole list.
-type Chosen[T any] struct {
+// TopRows collects the first rows of a list in the requested order, without sorting the whole list.
+type TopRows[T any] struct {
 	most    int // number of rows needed: offset plus limit
 	compare func(a, b T) int
 	rows    []T
 	sorted  int // number of leading rows that are sorted
 }
 
-// Choose returns an empty Chosen. normal is the sort column to use if the query has none.
-func Choose[T any](q Query, columns map[string]Sorter[T], normal string) (*Chosen[T], error) {
+// Choose returns an empty TopRows. normal is the sort column to use if the query has none.
+func Choose[T any](q Query, columns map[string]Sorter[T], normal string) (*TopRows[T], error) {
 	name, down := q.sort, q.down
 	if name == "" {
 		name, down = strings.CutPrefix(normal, "-")
@@ -133,17 +133,17 @@ func Choose[T any](q Query, columns map[string]Sorter[T], normal string) (*Chose
 		up := compare
 		compare = func(a, b T) int { return up(b, a) }
 	}
-	return &Chosen[T]{most: q.offset + q.limit, compare: compare}, nil
+	return &TopRows[T]{most: q.offset + q.limit, compare: compare}, nil
 }
 
-// Beyond reports whether a row is already known to sort after the requested page.
-func (c *Chosen[T]) Beyond(row T) bool {
+// PastPage reports whether a row is already known to sort after the requested page.
+func (c *TopRows[T]) PastPage(row T) bool {
 	return c.sorted == c.most && (c.most == 0 || c.compare(row, c.rows[c.most-1]) >= 0)
 }
 
 // Add adds a row that matches the query.
-func (c *Chosen[T]) Add(row T) {
-	if c.Beyond(row) {
+func (c *TopRows[T]) Add(row T) {
+	if c.PastPage(row) {
 		return
 	}
 	if c.rows = append(c.rows, row); len(c.rows) >= 2*c.most+64 {
@@ -151,14 +151,14 @@ func (c *Chosen[T]) Add(row T) {
 	}
 }
 
-func (c *Chosen[T]) cut() {
+func (c *TopRows[T]) cut() {
 	slices.SortStableFunc(c.rows, c.compare)
 	c.rows = c.rows[:min(len(c.rows), c.most)]
 	c.sorted = len(c.rows)
 }
 
 // Page returns the requested page of rows.
-func (c *Chosen[T]) Page(q Query) []T {
+func (c *TopRows[T]) Page(q Query) []T {
 	c.cut()
 	return c.rows[min(q.offset, len(c.rows)):]
 }

@@ -30,7 +30,7 @@ func TestAReadWaitsWhileItsViewArrives(t *testing.T) {
 					case <-ctx.Done():
 					}
 					if time.Since(began) < c.arrives {
-						return link.ErrArriving
+						return link.ErrViewPending
 					}
 					return context.Cause(ctx)
 				})

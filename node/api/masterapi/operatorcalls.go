@@ -75,7 +75,7 @@ func (m *masterAPI) writeStateResponse(w http.ResponseWriter, r *http.Request, o
 	body, done, err := m.encodeView(r, call.String()+" "+out.Media, func(e *encode.Cache, v *view.View) ([][]byte, error) {
 		t := encode.NewMessageWriter(out.Media == api.MediaProtobuf, e)
 		t.Put(t.Fields(nil, &master.Response{Type: responseType(call)}))
-		t.Message(encode.FieldOf(&master.Response{}, strings.ToLower(call.String())), func() { write(t, m.cfg.Sight(r).Of(v)) })
+		t.Message(encode.FieldOf(&master.Response{}, strings.ToLower(call.String())), func() { write(t, m.cfg.Visibility(r).Of(v)) })
 		return t.Body(), nil
 	})
 	if err != nil {
@@ -118,7 +118,7 @@ func (m *masterAPI) response(r *http.Request, call *master.Call) (*master.Respon
 	if err != nil {
 		return nil, err
 	}
-	return m.responseFromView(r, call.GetType(), m.cfg.Sight(r).Of(v))
+	return m.responseFromView(r, call.GetType(), m.cfg.Visibility(r).Of(v))
 }
 
 // responseFromView returns the response to a read from the view, omitting objects that the caller may not view.

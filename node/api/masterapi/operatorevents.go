@@ -34,7 +34,7 @@ func (m *masterAPI) subscribe(w http.ResponseWriter, r *http.Request, out api.Co
 	ctx, leave := m.subscribers.join(r.Context())
 	defer leave()
 	st := api.NewStream(w, out)
-	see := m.cfg.Sight(r)
+	see := m.cfg.Visibility(r)
 	known := newSubscriberState(see, watch.Snapshot)
 	if err = m.subscribed(ctx, st, out, see.Of(watch.Snapshot)); err == nil {
 		err = st.Send(operatorHeartbeat)

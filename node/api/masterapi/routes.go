@@ -140,7 +140,7 @@ func (m *masterAPI) encodeView(r *http.Request, kind string, write func(*encode.
 	if _, err := snapshot(ctx, m.views); err != nil {
 		return nil, nil, err
 	}
-	if !m.cfg.Sight(r).All() {
+	if !m.cfg.Visibility(r).All() {
 		kind = ""
 	}
 	return m.answers.Make(ctx, kind, func(e *encode.Cache) ([][]byte, error) {
@@ -168,7 +168,7 @@ func whileArriving(ctx context.Context, read func(context.Context) error) error 
 		turn, cancel := context.WithTimeoutCause(ctx, readWait, gateway.ErrNoLeader)
 		err := read(turn)
 		cancel()
-		if !errors.Is(err, link.ErrArriving) || ctx.Err() != nil {
+		if !errors.Is(err, link.ErrViewPending) || ctx.Err() != nil {
 			return err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 // state writes the cluster's /state.
 func (m *masterAPI) state(w *encode.Writer, r *http.Request, v *view.View) error {
-	v = m.cfg.Sight(r).Of(v)
+	v = m.cfg.Visibility(r).Of(v)
 	w.Object(func() {
 		m.master(w, v.Master(), m.cfg.VisibleFlags(r))
 		w.Key("slaves").Array(func() { encode.EachRun(w, v.AgentRuns(), writeAgent) })

@@ -35,7 +35,7 @@ func (m *masterAPI) slaves(w *encode.Writer, r *http.Request, v *view.View) erro
 }
 
 func (m *masterAPI) frameworks(w *encode.Writer, r *http.Request, v *view.View) error {
-	v = m.cfg.Sight(r).Of(v)
+	v = m.cfg.Visibility(r).Of(v)
 	id, d := r.URL.Query().Get("framework_id"), detailsOf(w.Kept, v)
 	pick := func(list []*master.Response_GetFrameworks_Framework) {
 		d.write(w, slices.DeleteFunc(list, func(f *master.Response_GetFrameworks_Framework) bool {
@@ -53,7 +53,7 @@ func (m *masterAPI) frameworks(w *encode.Writer, r *http.Request, v *view.View) 
 // tasks writes active, unreachable and completed tasks, sorted by the time of their first status. Mesos:
 // src/master/http.cpp, TaskComparator.
 func (m *masterAPI) tasks(w *encode.Writer, r *http.Request, v *view.View) error {
-	v = m.cfg.Sight(r).Of(v)
+	v = m.cfg.Visibility(r).Of(v)
 	q := r.URL.Query()
 	framework, id := q.Get("framework_id"), q.Get("task_id")
 	tasks := slices.DeleteFunc(slices.Concat(v.Tasks(), v.UnreachableTasks(), v.CompletedTasks()), func(t *mesos.Task) bool {
@@ -112,7 +112,7 @@ func countValue(q url.Values, name string, unset int) (int, error) {
 // summary writes the task counts by state for each registered framework and each agent. Mesos:
 // src/master/readonly_handler.cpp, stateSummary.
 func (m *masterAPI) summary(w *encode.Writer, r *http.Request, v *view.View) error {
-	v = m.cfg.Sight(r).Of(v)
+	v = m.cfg.Visibility(r).Of(v)
 	byFramework, byAgent := map[string]*tally{}, map[string]*tally{}
 	for _, f := range v.Frameworks() {
 		byFramework[f.GetFrameworkInfo().GetId().GetValue()] = newTally()

@@ -15,7 +15,7 @@ import (
 
 // subscriberState tracks the state that has been sent to one subscriber, to distinguish additions from updates.
 type subscriberState struct {
-	api.Sight
+	api.Visibility
 	agents     map[string]bool
 	frameworks map[string]*master.Response_GetFrameworks_Framework
 	tasks      map[taskID]mesos.TaskState
@@ -24,9 +24,9 @@ type subscriberState struct {
 // taskID identifies a task. Task IDs are unique only within a framework.
 type taskID struct{ framework, task string }
 
-func newSubscriberState(by api.Sight, v *view.View) *subscriberState {
+func newSubscriberState(by api.Visibility, v *view.View) *subscriberState {
 	s := &subscriberState{
-		Sight:      by,
+		Visibility: by,
 		agents:     map[string]bool{},
 		frameworks: map[string]*master.Response_GetFrameworks_Framework{},
 		tasks:      map[taskID]mesos.TaskState{},

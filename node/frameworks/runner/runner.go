@@ -49,8 +49,8 @@ const frameworkKey = "framework"
 // with a wrong clock that is corrected later.
 const maxSleep = time.Minute
 
-// ErrAway means that this node is not the leader. The request had no effect.
-var ErrAway = errors.New("the scheduler is not running on this node")
+// ErrNotLeader means that this node is not the leader. The request had no effect.
+var ErrNotLeader = errors.New("the scheduler is not running on this node")
 
 // ErrNotStored means that a request could not be committed. It had no effect, unless the error says that this is
 // unknown.
@@ -119,7 +119,7 @@ func (r *Runner[C, E]) setOpen(open bool) {
 	defer r.mu.Unlock()
 	r.open, r.health = open, Health{}
 	if !open {
-		r.failQueued(ErrAway)
+		r.failQueued(ErrNotLeader)
 	}
 }
 
@@ -142,7 +142,7 @@ func (r *Runner[C, E]) put(j job[C]) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.open {
-		go j.done(ErrAway)
+		go j.done(ErrNotLeader)
 		return
 	}
 	r.queue = append(r.queue, j)

@@ -39,9 +39,9 @@ func TestUnstoredChangeHasNoEffect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		full := errors.New("the disk is full")
 		var refuse error
-		stored, told := registry.NewState(), 0
+		stored, reported := registry.NewState(), 0
 		r := New(Config[*counter, string]{
-			Store: "counts", Entries: func() map[string][]byte { return stored.Entries("counts") }, Publish: func(list []string) { told += len(list) },
+			Store: "counts", Entries: func() map[string][]byte { return stored.Entries("counts") }, Publish: func(list []string) { reported += len(list) },
 			New: func(entries map[string][]byte) (*counter, error) {
 				c := &counter{}
 				if b := entries["n"]; b != nil {
@@ -62,7 +62,7 @@ func TestUnstoredChangeHasNoEffect(t *testing.T) {
 			},
 		})
 		count := func(c *counter, _ time.Time) error { c.n++; return nil }
-		if err := r.Do(t.Context(), count); !errors.Is(err, ErrAway) {
+		if err := r.Do(t.Context(), count); !errors.Is(err, ErrNotLeader) {
 			t.Errorf("Do before becoming leader: got %v, want ErrAway", err)
 		}
 		ctx, stop := context.WithCancel(t.Context())
@@ -85,8 +85,8 @@ func TestUnstoredChangeHasNoEffect(t *testing.T) {
 		}); err != nil {
 			t.Error(err)
 		}
-		if told != 1 {
-			t.Errorf("published %d events, want 1", told)
+		if reported != 1 {
+			t.Errorf("published %d events, want 1", reported)
 		}
 		stop()
 		running.Wait()

@@ -169,14 +169,14 @@ func (s *Scheduler) enterStep(d *Deployment) {
 // stir schedules a check of a deployment, because one of its services has changed.
 func (s *Scheduler) stir(d *Deployment) {
 	if d != nil {
-		s.stirred[d] = true
+		s.dirtyDeployments[d] = true
 	}
 }
 
 // advance moves the stirred deployments past their finished steps, and rolls back those that are overdue.
 func (s *Scheduler) advance(now time.Time) {
-	stirred := slices.SortedFunc(maps.Keys(s.stirred), byVersion)
-	s.stirred = map[*Deployment]bool{} // a cleared map would keep its size, and cost that much to iterate
+	stirred := slices.SortedFunc(maps.Keys(s.dirtyDeployments), byVersion)
+	s.dirtyDeployments = map[*Deployment]bool{} // a cleared map would keep its size, and cost that much to iterate
 	for _, d := range stirred {
 		for d.Current < len(d.Steps) && s.stepDone(now, d) {
 			s.emitDeployment("deployment_step_success", d, "")
@@ -224,7 +224,7 @@ func (s *Scheduler) endDeployment(d *Deployment, event, reason string) {
 	if at, found := slices.BinarySearchFunc(s.deployments, d, byVersion); found {
 		s.deployments = slices.Delete(s.deployments, at, at+1)
 	}
-	delete(s.stirred, d)
+	delete(s.dirtyDeployments, d)
 	s.timers.Stop(d.timer)
 	s.write(deploymentKeys+d.ID, nil)
 	if d.Current > 0 {

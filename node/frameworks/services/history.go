@@ -110,9 +110,9 @@ func (s *Scheduler) GroupAt(group, version string) (GroupStatus, bool) {
 	return out, existed
 }
 
-// Back returns the update that rolls a group back to a version. It returns false where GroupAt does, so a version
-// from before the group's creation cannot delete it.
-func (s *Scheduler) Back(group, version string) (Update, bool) {
+// RollbackUpdate returns the update that rolls a group back to a version. It returns false where GroupAt does, so a
+// version from before the group's creation cannot delete it.
+func (s *Scheduler) RollbackUpdate(group, version string) (Update, bool) {
 	if _, existed := s.GroupAt(group, version); !existed {
 		return Update{}, false
 	}

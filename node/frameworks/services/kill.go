@@ -77,9 +77,9 @@ func (s *Scheduler) shrink(now time.Time, named []*Instance, force bool) (*Deplo
 	return s.Deploy(now, u)
 }
 
-// Undelay resets a service's backoff, so that it starts instances immediately. It reports whether the service was
+// ResetBackoff resets a service's backoff, so that it starts instances immediately. It reports whether the service was
 // waiting to start any.
-func (s *Scheduler) Undelay(now time.Time, id string) bool {
+func (s *Scheduler) ResetBackoff(now time.Time, id string) bool {
 	sv := s.services[id]
 	if sv == nil || sv.App == nil || !now.Before(sv.Until) && sv.starts() == 0 {
 		return false

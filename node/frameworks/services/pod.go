@@ -23,8 +23,8 @@ type Member struct {
 	Message string    `json:"message,omitempty"`
 }
 
-// Over reports whether the container has ended.
-func (m Member) Over() bool {
+// Terminated reports whether the container has ended.
+func (m Member) Terminated() bool {
 	s := mesos.TaskState(mesos.TaskState_value[m.State])
 	return s.Terminal() || s == mesos.TaskState_TASK_UNKNOWN
 }
@@ -46,7 +46,7 @@ func (i *Instance) live() (out []string) {
 		return []string{i.Task}
 	}
 	for _, m := range i.Members {
-		if !m.Over() {
+		if !m.Terminated() {
 			out = append(out, m.Task)
 		}
 	}
@@ -76,7 +76,7 @@ func (s *Scheduler) mergeMemberStatus(now time.Time, sv *Service, i *Instance, s
 		s.emit(statusUpdate(&c, status))
 	}
 	m.Message = status.GetMessage()
-	if m.Healthy = status.Healthy; m.Over() {
+	if m.Healthy = status.Healthy; m.Terminated() {
 		m.Healthy = nil
 		s.driver.Untrack(m.Task)
 	}
@@ -111,7 +111,7 @@ func (i *Instance) healthOfMembers(a *app.App) *bool {
 	for _, m := range i.Members {
 		at := slices.IndexFunc(a.Pod.Containers, func(c app.PodContainer) bool { return c.Name == m.Name && c.HealthCheck != nil })
 		switch {
-		case at < 0 || m.Over():
+		case at < 0 || m.Terminated():
 			continue
 		case m.Healthy == nil:
 			return nil

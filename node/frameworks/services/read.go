@@ -135,8 +135,8 @@ func (s *Scheduler) Deployments() []Deployment {
 	return out
 }
 
-// Unheard returns how many instances have had no status update since they were launched or loaded.
-func (s *Scheduler) Unheard() (n int) {
+// Unconfirmed returns how many instances have had no status update since they were launched or loaded.
+func (s *Scheduler) Unconfirmed() (n int) {
 	for _, i := range s.tasks {
 		if !i.Dormant && slices.ContainsFunc(i.live(), s.driver.Unconfirmed) {
 			n++

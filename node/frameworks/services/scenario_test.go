@@ -109,7 +109,7 @@ func (w *world) play(text string) string {
 	return w.out.String()
 }
 
-func (w *world) say(format string, args ...any) { fmt.Fprintf(&w.out, "  "+format+"\n", args...) }
+func (w *world) printf(format string, args ...any) { fmt.Fprintf(&w.out, "  "+format+"\n", args...) }
 
 func (w *world) do(line string) {
 	line, rest, _ := strings.Cut(line, " :: ")
@@ -120,7 +120,7 @@ func (w *world) do(line string) {
 	case "change": // change ID [force] [undo=DURATION] :: JSON: updates some fields of a service
 		f, err := app.Parse([]byte(rest))
 		if err != nil {
-			w.say("%v", err)
+			w.printf("%v", err)
 			return
 		}
 		a, err := f.Merge(w.s.App(words[1]))
@@ -152,18 +152,18 @@ func (w *world) do(line string) {
 		if err != nil {
 			w.t.Fatal(err)
 		}
-		w.say("%s", text)
+		w.printf("%s", text)
 	case "end", "shrink", "wipe": // end|shrink|wipe TASK…: kills instances by their IDs
 		var ids []string
 		for _, name := range words[1:] {
 			ids = append(ids, w.s.instance(w.ids[name]).ID())
 		}
 		if _, _, err := w.s.Kill(w.now, ids, words[0] == "shrink", words[0] == "wipe", false); err != nil {
-			w.say("%v", err)
+			w.printf("%v", err)
 		}
 	case "ids": // ids TASK…: their task IDs
 		for _, name := range words[1:] {
-			w.say("%s", w.ids[name])
+			w.printf("%s", w.ids[name])
 		}
 	case "restart": // restart ID
 		w.apply(Change{words[1]: Restarted(w.s.App(words[1]))}, false, nil)
@@ -203,7 +203,7 @@ func (w *world) do(line string) {
 		}
 	case "cancel": // cancels the oldest deployment without a rollback
 		if err := w.s.Cancel(w.now, w.s.deployments[0].ID); err != nil {
-			w.say("%v", err)
+			w.printf("%v", err)
 		}
 	case "stored": // prints the number of stored entries, excluding rollback history
 		n := 0
@@ -212,7 +212,7 @@ func (w *world) do(line string) {
 				n++
 			}
 		}
-		w.say("%d", n)
+		w.printf("%d", n)
 	case "lost": // lost HOST: reports the agent as lost
 		w.handle(&scheduler.Event{Type: scheduler.Event_FAILURE.Enum(), Failure: &scheduler.Event_Failure{AgentId: &mesos.AgentID{Value: proto.String("agent-" + words[1])}}})
 	case "teardown": // the framework is removed, and subscribes again
@@ -246,11 +246,11 @@ func (w *world) do(line string) {
 		}
 	case "problems":
 		for _, p := range w.s.Problems() {
-			w.say("%s: %s", p.ID, p.Reason)
+			w.printf("%s: %s", p.ID, p.Reason)
 		}
 	case "volumes":
 		for _, v := range w.s.Volumes(w.reservations()) {
-			w.say("%s of %s on %s: index %d, %s", w.volumeName(v.Volumes[0].ID), v.Service, v.Host, v.Index, v.State)
+			w.printf("%s of %s on %s: index %d, %s", w.volumeName(v.Volumes[0].ID), v.Service, v.Host, v.Index, v.State)
 		}
 	case "attach", "destroy": // attach TASK INDEX, destroy TASK: the volumes that a task had
 		id, _ := placement.SplitTaskID(w.ids[words[1]])
@@ -263,7 +263,7 @@ func (w *world) do(line string) {
 			err = w.s.Attach(w.now, id, index, w.reservations())
 		}
 		if err != nil {
-			w.say("%v", err)
+			w.printf("%v", err)
 		}
 	case "orphan": // orphan TASK: its instance is deleted from the store, as earlier releases did
 		delete(w.entries, instanceKeys+w.ids[words[1]])
@@ -282,7 +282,7 @@ func (w *world) define(force bool, text string) {
 	for one := range strings.SplitSeq(text, " ;; ") {
 		a, err := defined(one)
 		if err != nil {
-			w.say("%v", err)
+			w.printf("%v", err)
 			return
 		}
 		c[a.ID] = a
@@ -307,7 +307,7 @@ func (w *world) apply(c Change, force bool, err error) {
 		d, err = w.s.Apply(w.now, c, force)
 	}
 	if err != nil {
-		w.say("%v", err)
+		w.printf("%v", err)
 		return
 	}
 	for n, step := range d.Steps {
@@ -315,10 +315,10 @@ func (w *world) apply(c Change, force bool, err error) {
 		for _, a := range step.Actions {
 			parts = append(parts, a.Action+" "+a.App)
 		}
-		w.say("step %d: %s", n+1, strings.Join(parts, ", "))
+		w.printf("step %d: %s", n+1, strings.Join(parts, ", "))
 	}
 	if len(d.Steps) == 0 {
-		w.say("nothing to do")
+		w.printf("nothing to do")
 	}
 }
 
@@ -356,11 +356,11 @@ func (w *world) offered(words []string) (offers []*mesos.Offer) {
 
 func (w *world) status(words []string, message string) {
 	var healthy *bool
-	var told *mesos.Labels
+	var reported *mesos.Labels
 	if last := words[len(words)-1]; strings.HasSuffix(last, "healthy") || last == "failing" {
 		healthy, words = proto.Bool(last == "healthy"), words[:len(words)-1]
 		if last == "failing" {
-			told = &mesos.Labels{Labels: []*mesos.Label{
+			reported = &mesos.Labels{Labels: []*mesos.Label{
 				{Key: new("consecutive_failures"), Value: new("4")}, {Key: new("kill_task"), Value: new("true")},
 			}}
 		}
@@ -379,7 +379,7 @@ func (w *world) status(words []string, message string) {
 			delete(w.uses, id)
 		}
 		w.handle(&scheduler.Event{Type: scheduler.Event_UPDATE.Enum(), Update: &scheduler.Event_Update{Status: &mesos.TaskStatus{
-			TaskId: taskID(id), AgentId: &mesos.AgentID{Value: proto.String(w.agents[id])}, State: mesos.TaskState(state).Enum(), Healthy: healthy, Message: &message, Labels: told,
+			TaskId: taskID(id), AgentId: &mesos.AgentID{Value: proto.String(w.agents[id])}, State: mesos.TaskState(state).Enum(), Healthy: healthy, Message: &message, Labels: reported,
 		}}})
 	}
 }
@@ -399,7 +399,7 @@ func (w *world) take() {
 		case scheduler.Call_ACCEPT:
 			for _, op := range c.GetAccept().GetOperations() {
 				if op.GetLaunch() == nil && op.GetLaunchGroup() == nil {
-					w.say("%s", strings.ToLower(op.GetType().String()))
+					w.printf("%s", strings.ToLower(op.GetType().String()))
 					w.convert(w.offerAgents[c.GetAccept().GetOfferIds()[0].GetValue()], op)
 				}
 			}
@@ -420,13 +420,13 @@ func (w *world) take() {
 				}
 			}
 		case scheduler.Call_DECLINE:
-			w.say("decline")
+			w.printf("decline")
 		case scheduler.Call_KILL:
-			w.say("kill %s", w.names[c.GetKill().GetTaskId().GetValue()])
+			w.printf("kill %s", w.names[c.GetKill().GetTaskId().GetValue()])
 		case scheduler.Call_RECONCILE:
-			w.say("reconcile %d", len(c.GetReconcile().GetTasks()))
+			w.printf("reconcile %d", len(c.GetReconcile().GetTasks()))
 		default:
-			w.say("%s", strings.ToLower(c.GetType().String()))
+			w.printf("%s", strings.ToLower(c.GetType().String()))
 		}
 	}
 }
@@ -452,7 +452,7 @@ func (w *world) launched(t *mesos.TaskInfo, end string) {
 	if ports := resource.Of(t.GetResources()...).Reserved().Ranges("ports"); len(ports) > 0 {
 		details += fmt.Sprintf(" and port %d", ports[0].Begin)
 	}
-	w.say("launch %s on %s%s", name, strings.TrimPrefix(w.agents[id], "agent-"), details)
+	w.printf("launch %s on %s%s", name, strings.TrimPrefix(w.agents[id], "agent-"), details)
 }
 
 // volumeName numbers volumes in the order in which they appear.
@@ -511,7 +511,7 @@ func (w *world) show() {
 		if sv.LastFailure != nil {
 			line += ", last failure: " + sv.LastFailure.Message
 		}
-		w.say("%s", line)
+		w.printf("%s", line)
 		for _, i := range sv.Instances {
 			health := ""
 			if i.Healthy != nil {
@@ -521,17 +521,17 @@ func (w *world) show() {
 			if len(i.Members) > 0 {
 				name, _, _ = strings.Cut(w.names[i.Members[0].Task], "/")
 			}
-			w.say("  %s %s%s on %s", name, i.State, health, i.Host)
+			w.printf("  %s %s%s on %s", name, i.State, health, i.Host)
 		}
 		for _, i := range sv.Suspended {
-			w.say("  suspended: index %d with %s on %s, spare: %t", i.Index, w.volumeName(i.Volumes[0].ID), i.Host, i.Spare)
+			w.printf("  suspended: index %d with %s on %s, spare: %t", i.Index, w.volumeName(i.Volumes[0].ID), i.Host, i.Spare)
 		}
 		for _, r := range sv.Refusals {
 			not := map[bool]string{true: "never on", false: "not on"}[r.Never]
-			w.say("  %s %s: %s, %s", not, r.Host, r.Reason, r.Text)
+			w.printf("  %s %s: %s, %s", not, r.Host, r.Reason, r.Text)
 		}
 	}
 	for _, d := range w.s.Deployments() {
-		w.say("deployment: step %d of %d", d.Current+1, len(d.Steps))
+		w.printf("deployment: step %d of %d", d.Current+1, len(d.Steps))
 	}
 }

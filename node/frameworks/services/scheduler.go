@@ -31,10 +31,10 @@ type Scheduler struct {
 	servicePorts portUsers
 	problems     map[string]string // quarantine reasons by service ID, and read errors by entry key
 
-	deployments []*Deployment        // oldest first
-	stirred     map[*Deployment]bool // deployments whose current step may have finished
-	past        []past               // earlier versions, oldest first
-	last        time.Time            // timestamp of the latest version
+	deployments      []*Deployment        // oldest first
+	dirtyDeployments map[*Deployment]bool // deployments whose current step may have finished
+	past             []past               // earlier versions, oldest first
+	last             time.Time            // timestamp of the latest version
 
 	tasks    map[string]*Instance // by Instance.Task
 	members  map[string]*Instance // pods' instances, by the task IDs of their containers
@@ -86,7 +86,7 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 	s := &Scheduler{
 		driver: driver.New("marathon", Store, seed), policy: policy,
 		services: map[string]*Service{}, groups: map[string]Group{}, problems: map[string]string{},
-		stirred: map[*Deployment]bool{}, tasks: map[string]*Instance{}, members: map[string]*Instance{},
+		dirtyDeployments: map[*Deployment]bool{}, tasks: map[string]*Instance{}, members: map[string]*Instance{},
 		releases: releases{map[string]*release{}, map[string]*release{}, map[string]map[*release]bool{}},
 		changed:  map[string]bool{}, starting: map[string]*Service{}, demand: demand{},
 		agents: map[string]*placement.Node{},
@@ -155,7 +155,7 @@ func (s *Scheduler) settle(now time.Time) {
 	s.lastSettled = now
 	s.timers.Due(now)
 	s.applyEvacuations(now)
-	for len(s.changed)+len(s.stirred) > 0 {
+	for len(s.changed)+len(s.dirtyDeployments) > 0 {
 		ids := slices.Sorted(maps.Keys(s.changed))
 		s.changed = map[string]bool{} // a cleared map would keep its size, and cost that much to iterate
 		for _, id := range ids {

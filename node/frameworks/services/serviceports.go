@@ -99,11 +99,11 @@ func (s *Scheduler) ServicePortPeer(id string, port int) string {
 
 // portAssigner assigns the service ports of one change. It does not modify the Scheduler.
 type portAssigner struct {
-	s      *Scheduler
-	change Change
-	named  map[int]bool // ports that the change sets explicitly or has restored
-	given  map[int]bool // ports that the change has assigned
-	next   int          // no port below this is free
+	s        *Scheduler
+	change   Change
+	named    map[int]bool // ports that the change sets explicitly or has restored
+	assigned map[int]bool // ports that the change has assigned
+	next     int          // no port below this is free
 }
 
 // assignServicePorts replaces each definition in c by one in which all service ports have numbers. An assigned port
@@ -167,8 +167,8 @@ func withOwnPorts(a *app.App) *app.App {
 func (p *portAssigner) keepPorts(before, next *app.App) {
 	old, ports, own := servicePorts(before), servicePorts(next), portSet(next)
 	keep := func(port servicePort, number int) {
-		if *port.number == 0 && !port.fixed && inServicePortRange(number) && !own[number] && !p.given[number] {
-			*port.number, p.given[number] = number, true
+		if *port.number == 0 && !port.fixed && inServicePortRange(number) && !own[number] && !p.assigned[number] {
+			*port.number, p.assigned[number] = number, true
 		}
 	}
 	byName := map[string]int{}
@@ -188,7 +188,7 @@ func (p *portAssigner) keepPorts(before, next *app.App) {
 // restorePort lets a rollback have a port back, unless another service uses it after the change.
 func (p *portAssigner) restorePort(port servicePort) {
 	number := *port.number
-	taken := p.named[number] || p.given[number]
+	taken := p.named[number] || p.assigned[number]
 	for id := range p.s.servicePorts.byPort[number] {
 		if _, changed := p.change[id]; !changed {
 			taken = true
@@ -207,11 +207,11 @@ func (p *portAssigner) assignFreePorts(before, next *app.App) error {
 		if *port.number != 0 || port.fixed {
 			continue
 		}
-		for p.named[p.next] || p.given[p.next] || p.s.servicePorts.byPort[p.next] != nil {
+		for p.named[p.next] || p.assigned[p.next] || p.s.servicePorts.byPort[p.next] != nil {
 			p.next++
 		}
 		if p.next <= LastServicePort {
-			*port.number, p.given[p.next] = p.next, true
+			*port.number, p.assigned[p.next] = p.next, true
 			continue
 		}
 		if portSet(before)[0] { // an earlier release accepted it without a port; it must remain changeable

@@ -37,7 +37,7 @@ func (n *node) reactivate() {
 
 // markGone marks the agents of replaced machines gone if there are any, and otherwise the current agent.
 func (n *node) markGone() {
-	n.replaced = slices.DeleteFunc(n.replaced, func(id string) bool { return !n.w.master.Remembers(id) })
+	n.replaced = slices.DeleteFunc(n.replaced, func(id string) bool { return !n.w.master.MayReturn(id) })
 	ids := n.replaced
 	if len(ids) == 0 && n.id != "" {
 		ids = []string{n.id}
@@ -92,7 +92,7 @@ func (n *node) leaving() bool {
 // restore undoes the operator's requests for a node as far as is possible now, and reports whether it is in service.
 func (n *node) restore() bool {
 	n.reactivate()
-	if slices.ContainsFunc(n.replaced, n.w.master.Remembers) {
+	if slices.ContainsFunc(n.replaced, n.w.master.MayReturn) {
 		n.markGone()
 		return false
 	}

@@ -184,7 +184,7 @@ func (w *world) revertGroup(st step) {
 		if st.number(1) >= len(versions) {
 			return services.ErrUnknown
 		}
-		u, _ := s.Back(st.args[0], versions[st.number(1)])
+		u, _ := s.RollbackUpdate(st.args[0], versions[st.number(1)])
 		u.Force = true
 		_, err := w.apply(now, u)
 		return err
@@ -248,7 +248,7 @@ func (a *attempt) instance() string {
 
 func (w *world) resetBackoff(st step) {
 	w.request(func(s *services.Scheduler, now time.Time) error {
-		s.Undelay(now, st.args[0])
+		s.ResetBackoff(now, st.args[0])
 		return nil
 	})
 }

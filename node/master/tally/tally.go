@@ -131,15 +131,15 @@ func (t *Tally) bindSession(session, framework string) {
 }
 
 // event counts an event that is sent to a framework.
-func (t *Tally) event(told *protocol.Event, in offers.Input, effects []offers.Effect) {
-	e := told.GetEvent()
+func (t *Tally) event(reported *protocol.Event, in offers.Input, effects []offers.Effect) {
+	e := reported.GetEvent()
 	if e.GetType() == scheduler.Event_SUBSCRIBED {
-		t.bindSession(told.GetSessionId(), e.GetSubscribed().GetFrameworkId().GetValue())
-		if f := t.sessions[told.GetSessionId()]; f != nil {
+		t.bindSession(reported.GetSessionId(), e.GetSubscribed().GetFrameworkId().GetValue())
+		if f := t.sessions[reported.GetSessionId()]; f != nil {
 			f.Calls[scheduler.Call_SUBSCRIBE]++
 		}
 	}
-	f := t.sessions[told.GetSessionId()]
+	f := t.sessions[reported.GetSessionId()]
 	if f == nil {
 		return
 	}

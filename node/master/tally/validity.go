@@ -8,13 +8,13 @@ import (
 	"muster/offers/protocol"
 )
 
-// Judged lists the message types for which Mesos has valid_… and invalid_… counters.
-var Judged = []string{
+// Validated lists the message types for which Mesos has valid_… and invalid_… counters.
+var Validated = []string{
 	"status_updates", "status_update_acknowledgements", "operation_status_updates", "operation_status_update_acknowledgements",
 	"framework_to_executor_messages", "executor_to_framework_messages",
 }
 
-// classify returns the entry of Judged for an input, and whether the input had its intended effect.
+// classify returns the entry of Validated for an input, and whether the input had its intended effect.
 func (t *Tally) classify(in offers.Input, effects []offers.Effect) (name string, valid bool) {
 	switch in := in.(type) {
 	case offers.FromAgent:

@@ -16,8 +16,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// Patience is the timeout for a test condition. It is long enough for a heavily loaded machine.
-const Patience = 30 * time.Second
+// Timeout is the timeout for a test condition. It is long enough for a heavily loaded machine.
+const Timeout = 30 * time.Second
 
 // Visitor is a plain libp2p host that belongs to no cluster and is connected to the host under test.
 type Visitor struct {
@@ -71,7 +71,7 @@ func (v *Visitor) Open(p protocol.ID) network.Stream {
 	if err != nil {
 		v.t.Fatal(err)
 	}
-	_ = s.SetDeadline(time.Now().Add(Patience))
+	_ = s.SetDeadline(time.Now().Add(Timeout))
 	v.t.Cleanup(func() { _ = s.Reset() })
 	return s
 }
@@ -126,10 +126,10 @@ func (v *Visitor) exchange(s io.ReadWriter, h host.Hello, answer *host.Hello) {
 	}
 }
 
-// Eventually polls ok until it returns true, and fails the test after Patience.
+// Eventually polls ok until it returns true, and fails the test after Timeout.
 func Eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(Patience); !ok(); {
+	for deadline := time.Now().Add(Timeout); !ok(); {
 		if time.Now().After(deadline) {
 			t.Fatalf("timed out waiting for: %s", what)
 		}

@@ -61,7 +61,7 @@ func TestSmallMessageOvertakesLargeTransfer(t *testing.T) {
 				large := make([]byte, 1<<20)
 				_, _ = rand.Read(large)
 				from, to := open()
-				pulse, heard := open()
+				pulse, received := open()
 				arrived := make(chan []byte)
 				go func() { arrived <- must(io.ReadAll(to)) }()
 				go func() {
@@ -74,7 +74,7 @@ func TestSmallMessageOvertakesLargeTransfer(t *testing.T) {
 					time.Sleep(time.Second)
 					sent := time.Now()
 					must(pulse.Write([]byte{1}))
-					must(heard.Read(make([]byte, 1)))
+					must(received.Read(make([]byte, 1)))
 					if took := time.Since(sent); took > 300*time.Millisecond {
 						t.Errorf("a heartbeat took %v, want at most 300ms", took)
 					}

@@ -149,7 +149,7 @@ func errorResponse(err error) (code int, response any) {
 		return http.StatusNotFound, body
 	case errors.Is(err, jobs.ErrExists), errors.Is(err, jobs.ErrInUse):
 		return http.StatusConflict, body
-	case errors.Is(err, runner.ErrAway), errors.Is(err, runner.ErrNotStored), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, runner.ErrNotLeader), errors.Is(err, runner.ErrNotStored), errors.Is(err, context.DeadlineExceeded):
 		return http.StatusServiceUnavailable, body
 	}
 	return http.StatusBadRequest, body

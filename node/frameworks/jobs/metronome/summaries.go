@@ -68,12 +68,12 @@ func listSummaries(r *request) (int, any, error) {
 	l, states := &listing.List{States: map[string]int{}}, q.Filter("state")
 	for _, v := range r.scheduler.Jobs() {
 		l.Total++
-		if !q.Finds(v.ID) {
+		if !q.Matches(v.ID) {
 			continue
 		}
 		row := summaryOf(v)
 		l.States[row.State]++
-		if states.Lets(row.State) {
+		if states.Matches(row.State) {
 			l.Matched++
 			chosen.Add(row)
 		}

@@ -148,7 +148,7 @@ func refusalOf(err error) *refusal {
 		code = http.StatusNotFound
 	case errors.Is(err, services.ErrExists):
 		code = http.StatusConflict
-	case errors.Is(err, runner.ErrAway), errors.Is(err, runner.ErrNotStored), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, runner.ErrNotLeader), errors.Is(err, runner.ErrNotStored), errors.Is(err, context.DeadlineExceeded):
 		code = http.StatusServiceUnavailable
 	}
 	return &refusal{code, body}

@@ -156,7 +156,7 @@ func (a *API) updateGroup(w http.ResponseWriter, r *http.Request, id string, raw
 		version, rollsBack := raw["version"].(string)
 		switch {
 		case rollsBack && hasOnly(raw, "id", "version"):
-			u, known := s.Back(id, canonicalVersion(version))
+			u, known := s.RollbackUpdate(id, canonicalVersion(version))
 			if !known {
 				return u, unknownGroupVersion(id, version)
 			}

@@ -158,7 +158,7 @@ func podInstanceOf(a *app.App, i services.Instance) PodInstance {
 
 func anyOver(i services.Instance) bool {
 	for _, m := range i.Members {
-		if m.Over() {
+		if m.Terminated() {
 			return true
 		}
 	}
@@ -185,7 +185,7 @@ func podContainerOf(m services.Member, i services.Instance, endpoints []app.Endp
 	if m.Healthy != nil {
 		v.Conditions = append(v.Conditions, Condition{"healthy", strconv.FormatBool(*m.Healthy), m.Message, stamp, stamp})
 	}
-	if m.Over() {
+	if m.Terminated() {
 		v.Termination = &Ended{Message: m.Message}
 		if m.State == "TASK_FINISHED" {
 			v.Termination.ExitCode = new(int)

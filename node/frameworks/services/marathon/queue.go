@@ -143,7 +143,7 @@ func (a *API) undelay(w http.ResponseWriter, r *http.Request) error {
 		if err := a.may(r, s.App(id)); err != nil {
 			return err
 		}
-		if !s.Undelay(now, id) {
+		if !s.ResetBackoff(now, id) {
 			return refuse(http.StatusNotFound, "App '%s' is not in the queue", id)
 		}
 		return nil

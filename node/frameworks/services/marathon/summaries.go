@@ -44,12 +44,12 @@ func (a *API) summaries(w http.ResponseWriter, r *http.Request) error {
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		for one := range s.Summaries(now) {
 			l.Total++
-			if !ids.Lets(one.App.ID) || !q.Finds(one.App.ID) {
+			if !ids.Matches(one.App.ID) || !q.Matches(one.App.ID) {
 				continue
 			}
 			state := standing(one)
 			l.States[state]++
-			if states.Lets(state) {
+			if states.Matches(state) {
 				l.Matched++
 				chosen.Add(one)
 			}
@@ -119,7 +119,7 @@ func (a *API) instances(w http.ResponseWriter, r *http.Request) error {
 	l := &listing.List{}
 	for _, t := range tasksOf(st) {
 		l.Total++
-		if q.Finds(t.ID, t.Host) {
+		if q.Matches(t.ID, t.Host) {
 			l.Matched++
 			chosen.Add(instance{t, t.Version < st.App.VersionInfo.LastConfigChange})
 		}

@@ -1,4 +1,4 @@
-package ask
+package cli
 
 import (
 	"maps"
@@ -38,15 +38,15 @@ func Command(use, short string, args cobra.PositionalArgs, call func(c *cobra.Co
 	return c
 }
 
-// Change is like Command, for the "operate" group of commands that modify the cluster.
-func Change(use, short string, args cobra.PositionalArgs, do func(c *cobra.Command, nodes *client.Client, args []string) error) *cobra.Command {
+// OperateCommand is like Command, for the "operate" group of commands that modify the cluster.
+func OperateCommand(use, short string, args cobra.PositionalArgs, do func(c *cobra.Command, nodes *client.Client, args []string) error) *cobra.Command {
 	c := Command(use, short, args, do)
 	c.GroupID = "operate"
 	return c
 }
 
-// OfNode returns a URL path that any node forwards to the named node. The name * selects all nodes.
-func OfNode(path, name string, query url.Values) string {
+// NodePath returns a URL path that any node forwards to the named node. The name * selects all nodes.
+func NodePath(path, name string, query url.Values) string {
 	q := url.Values{"node": {name}}
 	maps.Copy(q, query)
 	return path + "?" + q.Encode()
@@ -57,14 +57,14 @@ func OfNode(path, name string, query url.Values) string {
 func Each[T any](c *cobra.Command, nodes *client.Client, only, path string, query url.Values) ([]T, error) {
 	if only != "" {
 		var v T
-		err := nodes.GetJSON(c.Context(), OfNode(path, only, query), &v)
+		err := nodes.GetJSON(c.Context(), NodePath(path, only, query), &v)
 		return []T{v}, err
 	}
 	var all peers.Everyone[T]
-	if err := nodes.GetJSON(c.Context(), OfNode(path, "*", query), &all); err != nil {
+	if err := nodes.GetJSON(c.Context(), NodePath(path, "*", query), &all); err != nil {
 		return nil, err
 	}
-	for _, a := range all.Away {
+	for _, a := range all.Unreachable {
 		output.Notef(c, "muster: %s", a.Reason)
 	}
 	return all.Nodes, nil

@@ -1,4 +1,4 @@
-package ask
+package cli
 
 import (
 	"fmt"
@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func Some(what string) cobra.PositionalArgs {
+func AtLeastOne(what string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return fmt.Errorf("expecting at least one %s: see `%s --help`", what, c.CommandPath())
@@ -16,8 +16,8 @@ func Some(what string) cobra.PositionalArgs {
 	}
 }
 
-// Words requires exactly one argument for each name, and lists the names in its error.
-func Words(names ...string) cobra.PositionalArgs {
+// Exactly requires exactly one argument for each name, and lists the names in its error.
+func Exactly(names ...string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) != len(names) {
 			return fmt.Errorf("expecting %s, got %d arguments: see `%s --help`", strings.Join(names, " "), len(args), c.CommandPath())
@@ -26,8 +26,8 @@ func Words(names ...string) cobra.PositionalArgs {
 	}
 }
 
-// One requires exactly one argument, and names it in its error.
-func One(what string) cobra.PositionalArgs {
+// ExactlyOne requires exactly one argument, and names it in its error.
+func ExactlyOne(what string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) != 1 {
 			return fmt.Errorf("expecting one %s, got %d arguments: see `%s --help`", what, len(args), c.CommandPath())
