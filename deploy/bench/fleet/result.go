@@ -14,7 +14,7 @@ const (
 	WorkerCPUPercent = "worker cpu %"      // of one core, one sample per worker
 	Traffic          = "worker IP bytes/s" // sent plus received, one sample per worker
 	MeanTraffic      = "mean IP bytes/s"   // one sample: the traffic of the whole cluster, divided by its nodes
-	TasksKilled      = "tasks killed"      // one sample
+	TasksKilled      = "tasks killed"      // one sample per run
 )
 
 // Result is the outcome of one phase. If the cluster did not converge, the times in it are lower bounds.
