@@ -41,7 +41,11 @@ func (n *Node) newResolver() *dns.Resolver {
 	return dns.NewResolver(dns.NewBook(n.newNameSource()), voters)
 }
 
-func (v *nameVoters) IsVoter() bool {
+// BuildsRecords is true for every node of a small cluster, so that a site that is cut off can resolve all names.
+func (v *nameVoters) BuildsRecords() bool {
+	if v.node.mesh.Directory().Size() <= directory.SmallCluster {
+		return true
+	}
 	if l, announced := v.node.mesh.Directory().Leadership(); announced { // cheaper than asking Raft
 		return l.Leader == v.node.mesh.ID() || slices.Contains(l.Voters, v.node.mesh.ID())
 	}

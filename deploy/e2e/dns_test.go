@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -114,12 +115,17 @@ func TestInstancesResolveTheirOwnNames(t *testing.T) {
 }
 
 // A worker resolves names and serves its metrics without replicating the leader's view.
-func TestWorkerResolvesNamesWithoutTheView_Long(t *testing.T) {
+func TestWorkerOfLargeClusterResolvesNamesWithoutTheView_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
 	}
 	voter := machines(t, nil, "koeln")[0]
+	voter.kill() // a leader assumes for ten minutes that the cluster is as large as it was before a restart
+	if err := os.WriteFile(filepath.Join(voter.dir, "identity", "heard.json"), []byte(`{"size":40}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	voter.begin()
 	settle(t, []*machine{voter})
 	var join struct{ Token string }
 	parse(t, voter.must("token", "create", "--role", "worker", "-o", "json"), &join)

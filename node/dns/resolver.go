@@ -20,8 +20,8 @@ var errTooManyFetches = errors.New("too many names are being resolved")
 
 // Voters connects a node to the voters, which build the records for the whole cluster.
 type Voters interface {
-	// IsVoter reports whether this node is one of them. It does not block.
-	IsVoter() bool
+	// BuildsRecords reports whether this node builds the records itself, as a voter does. It does not block.
+	BuildsRecords() bool
 	// Self describes this node. It does not block.
 	Self() Client
 	// Lookup requests the entry of a canonical name from a voter. It returns errors.ErrUnsupported if the voters run a
@@ -84,7 +84,7 @@ func (r *Resolver) Run(ctx context.Context) error {
 
 // Lookup returns the entry of a name, which must not be modified.
 func (r *Resolver) Lookup(ctx context.Context, name string) (Entry, error) {
-	if r.voters.IsVoter() {
+	if r.voters.BuildsRecords() {
 		return r.book.Lookup(ctx, name, r.voters.Self())
 	}
 	c, pending, deadline := r.requestFetch(canonical(name))

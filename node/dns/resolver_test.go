@@ -25,7 +25,7 @@ type fakeVoters struct {
 	requests  atomic.Int32
 }
 
-func (v *fakeVoters) IsVoter() bool { return v.book.Load() == nil }
+func (v *fakeVoters) BuildsRecords() bool { return v.book.Load() == nil }
 func (v *fakeVoters) Self() Client  { return v.self }
 
 func (v *fakeVoters) Lookup(ctx context.Context, name string, c Client) (received Entry, err error) {
