@@ -35,10 +35,6 @@ func (n *Node) lastSeenOfDeadMembers() map[string]time.Time {
 	return out
 }
 
-// A quorum member's record says how many members it reaches. Every node receives each change of a voter's record, so
-// the interval between counts grows with the cluster.
-const recountInterval, recountEach = time.Second, 30 * time.Millisecond
-
 // announceLoop keeps the quorum and the mesh directory in sync. It announces this node's leadership again whenever the
 // quorum changes, passes other leaders' announcements to the quorum, and republishes this node's record when its labels
 // (such as a disk fault) change.
@@ -48,9 +44,9 @@ func (n *Node) announceLoop(ctx context.Context) error {
 		quorum, directory := n.quorum.Changed(), n.mesh.Directory().CoreChanged()
 		var recount <-chan time.Time
 		if n.quorum.Status().Role != consensus.Outsider {
-			every := max(recountInterval, time.Duration(n.mesh.Directory().Size())*recountEach)
+			every := n.peers.RecountInterval()
 			if time.Since(counted) >= every {
-				n.reaches, counted = n.mesh.Directory().CountResponding(time.Now()), time.Now()
+				n.reaches, counted = n.mesh.Directory().CountResponding(0, time.Now()), time.Now()
 			}
 			recount = time.After(every - time.Since(counted))
 		}

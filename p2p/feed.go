@@ -83,7 +83,7 @@ func (m *Mesh) followLoop(ctx context.Context) error {
 	for ctx.Err() == nil {
 		changed := m.directory.CoreChanged()
 		leader := m.directory.Leader()
-		if id, err := leader.Decode(); err != nil || !m.host.HandshakeDone(id) || m.host.IsLegacy(id) {
+		if id, err := leader.Decode(); err != nil || !m.host.HandshakeDone(id) || m.host.IsLegacy(id) || !m.directory.Led(time.Now()) {
 			select {
 			case <-ctx.Done():
 			case <-changed:

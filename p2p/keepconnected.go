@@ -168,7 +168,7 @@ func (m *Mesh) needs(id peer.ID) bool {
 	d, now := m.directory, time.Now()
 	leader := d.Leader()
 	return leader == m.id.Peer || d.IsVoter(identity.PeerOf(id)) || m.reach.IsRelay(id) || m.probing(now) ||
-		d.Size() <= directory.SmallCluster && !d.Alive(leader, now) || // searchLoop would dial it again
+		d.Size() <= directory.SmallCluster && !d.Led(now) || // searchLoop would dial it again
 		slices.ContainsFunc(m.host.OpenProtocols(id), func(name string) bool { return name == host.Relaying || isApplication(name) })
 }
 
@@ -184,6 +184,9 @@ func (m *Mesh) connect(ctx context.Context, p identity.PeerID, mayRelay bool) er
 	if err != nil {
 		return err
 	}
+	if !m.directory.IsVoter(p) && m.isClone() {
+		return host.ErrTwin
+	}
 	if !m.host.HandshakeDone(id) {
 		m.host.NoteAddresses(id, m.addressesOf(p))
 	}
@@ -191,6 +194,12 @@ func (m *Mesh) connect(ctx context.Context, p identity.PeerID, mayRelay bool) er
 		return m.host.Meet(ctx, id)
 	}
 	return err
+}
+
+// isClone reports whether a voter has rejected this process because another machine has the same identity. A clone must
+// stay away from the workers, which have no connection to the original and would take it for that node.
+func (m *Mesh) isClone() bool {
+	return slices.ContainsFunc(m.directory.LastVoters(), func(p identity.PeerID) bool { return errors.Is(m.RefusedBy(p), host.ErrTwin) })
 }
 
 // needsRelay reports whether a dial failed for want of a network path. A relay does not help with a slow peer.

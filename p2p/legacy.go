@@ -30,13 +30,18 @@ const (
 	legacyLinger     = time.Minute // how long announcements are repeated after the last pulse
 )
 
-// legacyPeers reports whether a legacy node has been connected recently.
-func (m *Mesh) legacyPeers() bool {
-	at := m.lastPulse.Load()
-	return at != nil && time.Since(*at) < legacyLinger
+// legacyPeers reports whether a legacy node has been connected to this node recently.
+func (m *Mesh) legacyPeers() bool { return recent(m.lastPulse.Load()) }
+
+func recent(at *time.Time) bool { return at != nil && time.Since(*at) < legacyLinger }
+
+// noteLegacy records that the cluster has legacy nodes, although they may be connected only to the leader.
+func (m *Mesh) noteLegacy(now time.Time) {
+	m.lastLegacy.Store(&now)
+	poke(m.legacyMet)
 }
 
-// repeatLoop repeats this node's announcements for as long as there are legacy peers.
+// repeatLoop repeats this node's announcements for as long as the cluster has legacy nodes.
 func (m *Mesh) repeatLoop(ctx context.Context) error {
 	for {
 		select {
@@ -44,7 +49,7 @@ func (m *Mesh) repeatLoop(ctx context.Context) error {
 			return nil
 		case <-m.legacyMet:
 		}
-		for recordDue := time.Now(); m.legacyPeers(); {
+		for recordDue := time.Now(); recent(m.lastLegacy.Load()); {
 			if err := m.announceLeadership(); err != nil && !errors.Is(err, directory.ErrStale) {
 				m.log.Warn("failed to announce leadership", "err", err)
 			}
@@ -171,7 +176,7 @@ func (m *Mesh) handlePulse(p peer.ID, every time.Duration, heartbeat [pulseSize]
 	now := time.Now()
 	m.directory.Contact(identity.PeerOf(p), m.heartbeatTTL(every), now)
 	m.lastPulse.Store(&now)
-	poke(m.legacyMet)
+	m.noteLegacy(now)
 	theirs := directory.Version{
 		Term:   binary.BigEndian.Uint64(heartbeat[8:]),
 		Led:    binary.BigEndian.Uint64(heartbeat[16:]),

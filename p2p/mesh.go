@@ -48,6 +48,7 @@ type Mesh struct {
 	exchanged         atomic.Bool     // an exchange has completed since startup
 
 	lastPulse    atomic.Pointer[time.Time]            // when a legacy peer last sent a heartbeat
+	lastLegacy   atomic.Pointer[time.Time]            // when the cluster was last known to have a legacy node
 	partedLeader atomic.Pointer[directory.Leadership] // the leadership when the connection to the leader last closed
 	issuing      atomic.Uint64                        // number of the CA that currently issues certificates
 	started      atomic.Bool

@@ -52,7 +52,11 @@ func (m *Mesh) renewCertificateLoop(ctx context.Context) error {
 			pause, due = renewPause, renewDue(m.id.Certificate())
 			_, by := m.id.Certificate().Issued()
 			m.log.Info("certificate renewed", "until", m.id.Certificate().NotAfter, "authority", by)
-			m.republishRecord() // announce the new certificate
+			// Both announcements contain the certificate.
+			if err := m.announceLeadership(); err != nil {
+				m.log.Warn("failed to announce leadership", "err", err)
+			}
+			m.republishRecord()
 		default:
 			m.log.Warn("failed to renew certificate, will retry", "until", m.id.Certificate().NotAfter, "err", err)
 			due = time.Now().Add(pause)

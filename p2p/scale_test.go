@@ -1,7 +1,9 @@
 package p2p_test
 
 import (
+	"errors"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"strconv"
 	"sync"
@@ -262,4 +264,45 @@ func TestLegacyNodesShareTheMesh(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestReportsResumeAfterTheLeaderStalls(t *testing.T) {
+	inFleet(t, 5, nil, func(t *testing.T, f fleet) {
+		for range 4 { // each false alarm makes the connections outlast a longer stall
+			f.machine(0).Stall(7 * time.Second)
+			if elapse(15 * time.Second); !f.alive(3, 4) {
+				t.Fatal("a worker considers another one dead after the leader has recovered")
+			}
+		}
+	})
+}
+
+// The other voters are lost, so the former leader responds but cannot lead.
+func TestWorkersProbeWhenTheLeaderNoLongerLeads(t *testing.T) {
+	inFleet(t, 5, nil, func(t *testing.T, f fleet) {
+		for i := range voters {
+			f.Stop(i)
+		}
+		f.Start(0)
+		elapse(30 * time.Second)
+		began := time.Now()
+		if f.Mesh(3).AwaitDirectory(t.Context()); time.Since(began) > 2*time.Second || !f.alive(3, 4) || !f.alive(3, 0) {
+			t.Errorf("after %s: the other worker is alive: %t, the former leader: %t", time.Since(began), f.alive(3, 4), f.alive(3, 0))
+		}
+	})
+}
+
+func TestRejectedCloneStaysAwayFromTheWorkers(t *testing.T) {
+	inFleet(t, 5, nil, func(t *testing.T, f fleet) {
+		dir := t.TempDir()
+		if err := os.CopyFS(dir, os.DirFS(f.Dir(4))); err != nil {
+			t.Fatal(err)
+		}
+		clone := run(t, p2p.Config{Dir: dir, Listen: []string{addressOf(9).String() + ":5055"}, Transport: f.machine(9).Transport, NoQUIC: true})
+		elapse(time.Second)
+		clone.AwaitDirectory(t.Context())
+		if elapse(2 * time.Minute); !errors.Is(clone.RefusedBy(f.Mesh(0).ID()), host.ErrTwin) || clone.Via(f.Mesh(3).ID()) != "" {
+			t.Errorf("the leader's verdict: %v; connected to a worker via %q", clone.RefusedBy(f.Mesh(0).ID()), clone.Via(f.Mesh(3).ID()))
+		}
+	})
 }

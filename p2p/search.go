@@ -21,6 +21,8 @@ const (
 	sweepAfter     = 300 * time.Millisecond // time for the workers to dial a new leader themselves
 	searchStepEach = 30 * time.Millisecond  // pause between two visits, for each member of the cluster
 	sweepStep      = 20 * time.Millisecond  // pause between two dials of the leader
+
+	formerPeersEach = 8 // former members to visit in each pass
 )
 
 // searchLoop dials the unconnected members while this node is the leader or has none.
@@ -50,8 +52,7 @@ func (m *Mesh) searchLoop(ctx context.Context) error {
 
 // followsLeader reports whether this node is connected to another node that leads and responds.
 func (m *Mesh) followsLeader() bool {
-	leader := m.directory.Leader()
-	return m.connectedTo(leader) && m.directory.Alive(leader, time.Now())
+	return m.connectedTo(m.directory.Leader()) && m.directory.Led(time.Now())
 }
 
 // searchDelay returns how long to wait before the first pass. The nodes of a large cluster need longer to reach the
@@ -66,14 +67,20 @@ func (m *Mesh) searchDelay() time.Duration {
 	return m.directory.Extend(searchAfter + m.scaled(0, searchStepEach) + m.spread(searchStepEach))
 }
 
-// searchPass dials each unconnected member once. Of the members that have been gone for more than an hour it dials one,
-// and another in the next pass.
+// searchPass dials each unconnected member once. Of the members that it has not heard of for more than an hour it dials
+// a few, and others in the next pass.
 func (m *Mesh) searchPass(ctx context.Context, pass int, over func() bool) {
 	leads, known := m.directory.Leader() == m.id.Peer, m.knownPeers()
 	recent := m.directory.Addresses()
 	m.host.Sightings.AddTo(recent, time.Now())
 	if gone := m.former.Except(recent, time.Now()); len(gone) > 0 {
-		known = append(known, gone[pass%len(gone)])
+		count := min(len(gone), formerPeersEach)
+		if leads { // it has the records of the current members, so these are probably gone for good
+			count = 1
+		}
+		for i := range count {
+			known = append(known, gone[(pass*count+i)%len(gone)])
+		}
 	}
 	if len(known) > 0 && !m.host.AnyConnected() {
 		m.visitAddresses(known[pass%len(known)])
@@ -159,6 +166,9 @@ func (m *Mesh) bootstrap(ctx context.Context, addr string) error {
 	}
 	if info.ID == m.self {
 		return host.ErrSelf
+	}
+	if m.isClone() {
+		return host.ErrTwin
 	}
 	if err := m.host.Libp2p().Connect(ctx, info); err != nil {
 		return err

@@ -211,6 +211,7 @@ func (s *session) timeout(now time.Time) time.Duration {
 
 func (s *session) heartbeat(kind frameKind, now time.Time) frame {
 	f := frame{kind: kind, leads: s.m.leads(), needed: s.m.needs(s.id), digest: s.m.directory.CoreDigest()}
+	f.legacy = f.leads && s.m.legacyPeers()
 	if f.needed {
 		s.neededAt = now
 	}
@@ -243,7 +244,10 @@ func (s *session) handleHeartbeat(f frame, now time.Time) error {
 	s.due = now.Add(s.interval)
 	d.Contact(s.peer, s.timeout(now), now)
 	if f.leads {
-		d.ConfirmLeader(s.peer)
+		d.ConfirmLeader(s.peer, now)
+		if f.legacy && s.peer == d.Leader() {
+			s.m.noteLegacy(now)
+		}
 	}
 	if f.needed {
 		s.neededAt = now

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 
+	"golang.org/x/time/rate"
+
 	"muster/p2p/directory"
 	"muster/p2p/host"
 )
@@ -24,6 +26,10 @@ const (
 	kindMask   = 0x0f
 	leadsFlag  = 0x10
 	neededFlag = 0x20
+	legacyFlag = 0x40
+
+	// Limits on incoming frames, far above what a healthy peer sends. Most frames cost a signature check or a response.
+	framesPerSecond, frameBurst = 10, 100
 )
 
 // frame is one message of a session.
@@ -31,6 +37,7 @@ type frame struct {
 	kind         frameKind
 	leads        bool   // the sender is the leader
 	needed       bool   // the sender needs the connection
+	legacy       bool   // the sender is the leader and has legacy peers
 	digest       uint32 // the sender's directory.CoreDigest
 	announcement []byte
 }
@@ -42,6 +49,9 @@ func (f frame) appendTo(b []byte) []byte {
 	}
 	if f.needed {
 		head |= neededFlag
+	}
+	if f.legacy {
+		head |= legacyFlag
 	}
 	if f.kind == pingFrame || f.kind == pongFrame {
 		return binary.BigEndian.AppendUint32(append(b, head), f.digest)
@@ -55,7 +65,7 @@ func readFrame(r io.Reader) (f frame, err error) {
 	if _, err := io.ReadFull(r, b[:1]); err != nil {
 		return f, err
 	}
-	f = frame{kind: frameKind(b[0] & kindMask), leads: b[0]&leadsFlag != 0, needed: b[0]&neededFlag != 0}
+	f = frame{kind: frameKind(b[0] & kindMask), leads: b[0]&leadsFlag != 0, needed: b[0]&neededFlag != 0, legacy: b[0]&legacyFlag != 0}
 	switch f.kind {
 	case pingFrame, pongFrame:
 		_, err = io.ReadFull(r, b[:])
@@ -70,8 +80,11 @@ func readFrame(r io.Reader) (f frame, err error) {
 
 // readFrames passes the frames from r to out until reading fails or ctx is done.
 func readFrames(ctx context.Context, r io.Reader, out chan<- frame) error {
-	for {
+	for limit := rate.NewLimiter(framesPerSecond, frameBurst); ; {
 		f, err := readFrame(r)
+		if err == nil {
+			err = limit.Wait(ctx)
+		}
 		if err != nil {
 			return err
 		}

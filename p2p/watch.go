@@ -99,7 +99,7 @@ func (m *Mesh) probing(now time.Time) bool {
 	if id, err := leader.Decode(); err == nil && m.host.IsLegacy(id) {
 		return true
 	}
-	return now.Before(m.watch.ends()) && !m.directory.Alive(leader, now)
+	return now.Before(m.watch.ends()) && !m.directory.Led(now)
 }
 
 // startProbe connects to the members, unless that has been done for the current readers. The returned channel is closed

@@ -56,13 +56,23 @@ func wantedVoters(d directory.Node) int {
 	return 0
 }
 
+// followerDelay is how much later than the leader another voter may notice that a worker has stopped responding.
+const followerDelay = 30 * time.Second
+
+// RecountInterval returns how often a quorum member updates its ReachesLabel. Every node receives each change of a
+// voter's record, so the interval grows with the cluster.
+func (p *Peers) RecountInterval() time.Duration {
+	return max(time.Second, time.Duration(p.mesh.Directory().Size())*30*time.Millisecond)
+}
+
 // Electable returns the nodes to consider when choosing voters, each marked as eligible or not.
 func (p *Peers) Electable() []elect.Node {
 	var nodes []elect.Node
 	for _, d := range p.mesh.Directory().Nodes() {
 		reaches, _ := strconv.Atoi(d.Labels[ReachesLabel]) // 0 if the label is missing
 		if d.Peer == p.mesh.ID() {
-			reaches = p.mesh.Directory().CountResponding(time.Now())
+			// The other voters notice a lost member later. Until they have, they must not seem better connected.
+			reaches = p.mesh.Directory().CountResponding(followerDelay+p.RecountInterval(), time.Now())
 		}
 		nodes = append(nodes, elect.Node{
 			ID: string(d.Peer), Alive: d.Alive && d.Labels[FaultLabel] == "", Since: d.Started, Zone: d.Labels[ZoneLabel],

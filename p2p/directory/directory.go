@@ -53,26 +53,27 @@ type Directory struct {
 	changes
 	admitted  map[identity.PeerID]time.Time // when the nodes joined that have no entry yet
 	nextCheck time.Time                     // when Expire asked to be called next
-	silence   silenceTimeout
 }
 
 type entry struct {
-	record         *Announcement // nil if the peer is connected but its record has not arrived yet
-	since          uint64        // sequence number of the announcement that last changed the record
-	learned        time.Time     // when the record arrived
-	recordRevision uint64        // the directory's revision at the last change of the record
-	aliveRevision  uint64        // the directory's revision at the last change of isAlive
+	record         *Announcement     // nil if the peer is connected but its record has not arrived yet
+	sum            [sha256.Size]byte // hash of the record
+	since          uint64            // sequence number of the announcement that last changed the record
+	learned        time.Time         // when the record arrived
+	recordRevision uint64            // the directory's revision at the last change of the record
+	aliveRevision  uint64            // the directory's revision at the last change of isAlive
 
 	connected   bool
-	relayed     bool        // the connection goes through a relay
-	contacted   bool        // a heartbeat has arrived on the current connection
-	lastContact time.Time   // when this node last heard from the peer directly
-	until       time.Time   // the peer counts as alive until this time, by direct contact
-	report      report      // what the leader reports about the peer
-	reportFeed  uint64      // the feed that carried report
-	seen        time.Time   // when the peer was last known to be alive
-	isAlive     bool        // liveness as last reported to watchers
-	timedOutAt  time.Time   // when the peer's connections were last closed because it was unresponsive
+	relayed     bool      // the connection goes through a relay
+	contacted   bool      // a heartbeat has arrived on the current connection
+	lastContact time.Time // when this node last heard from the peer directly
+	until       time.Time // the peer counts as alive until this time, by direct contact
+	report      report    // what the leader reports about the peer
+	reportFeed  uint64    // the feed that carried report
+	seen        time.Time // when the peer was last known to be alive
+	isAlive     bool      // liveness as last reported to watchers
+	timedOutAt  time.Time // when the peer's connections were last closed because it was unresponsive
+	silence     silenceTimeout
 	trips       *roundTrips // nil if the peer has never been connected
 
 	syncedVersion Version   // version in a legacy peer's heartbeat at the last completed sync
@@ -82,7 +83,7 @@ type entry struct {
 // New returns an empty directory for node self. A peer counts as alive for the duration alive after it connects.
 func New(self identity.PeerID, alive time.Duration) *Directory {
 	return &Directory{
-		self: self, alive: alive, silence: silenceTimeout{least: alive}, changes: newChanges(),
+		self: self, alive: alive, changes: newChanges(),
 		entries: map[identity.PeerID]*entry{}, held: map[[sha256.Size]byte]identity.PeerID{},
 	}
 }
@@ -180,9 +181,10 @@ func (d *Directory) applyRecord(a *Announcement, replace bool, now time.Time) (b
 	}
 	news := e.record == nil || !sameRecord(e.record, a)
 	if e.record != nil {
-		delete(d.held, sha256.Sum256(e.record.Raw))
+		delete(d.held, e.sum)
 	}
-	d.held[sha256.Sum256(a.Raw)] = a.Peer
+	e.sum = sha256.Sum256(a.Raw)
+	d.held[e.sum] = a.Peer
 	e.record, e.learned = a, now
 	if issued := a.issued(); issued.After(e.seen) && !issued.After(now) {
 		e.seen = issued
@@ -239,7 +241,7 @@ func (d *Directory) deleteEntry(p identity.PeerID) {
 	e := d.entries[p]
 	delete(d.entries, p)
 	if e != nil && e.record != nil {
-		delete(d.held, sha256.Sum256(e.record.Raw))
+		delete(d.held, e.sum)
 		d.notifyChanged(p)
 	}
 }
@@ -248,7 +250,13 @@ func sameRecord(a, b *Announcement) bool {
 	x, y := a.Record, b.Record
 	return x.Name == y.Name && x.API == y.API && x.AgentAPI == y.AgentAPI && x.Version == y.Version &&
 		x.Started.Equal(y.Started) && maps.Equal(x.Labels, y.Labels) && slices.Equal(a.Addresses, b.Addresses) && a.Reach == b.Reach &&
-		a.Trusts == b.Trusts && a.signer() == b.signer()
+		a.Trusts == b.Trusts && sameCertificate(a, b)
+}
+
+// sameCertificate reports whether the signer has not renewed its certificate between two announcements. An announcement
+// must be replaced everywhere before the certificate in it expires.
+func sameCertificate(a, b *Announcement) bool {
+	return a.signer() == b.signer() && (a.By == nil || b.By == nil || a.By.NotAfter.Equal(b.By.NotAfter))
 }
 
 // Addresses returns the addresses of all other known members.

@@ -299,3 +299,19 @@ func TestPeerWithoutRecordIsDeleted(t *testing.T) {
 		t.Errorf("the directory has %d nodes, want 0", n)
 	}
 }
+
+// A leadership that is never replaced would become unverifiable when the certificate in it expires.
+func TestRenewedCertificateIsNews(t *testing.T) {
+	now := time.Unix(1e6, 0)
+	d := New("me", time.Second)
+	for sequence, tc := range []struct {
+		expires time.Duration
+		news    bool
+	}{{time.Hour, true}, {time.Hour, false}, {2 * time.Hour, true}} {
+		a := led(1, "a", uint64(sequence), "a")
+		a.By = &identity.Certificate{NotAfter: now.Add(tc.expires)}
+		if news, err := d.Apply(a, now); err != nil || news != tc.news {
+			t.Errorf("announcement %d: news = %t, %v; want %t", sequence, news, err, tc.news)
+		}
+	}
+}

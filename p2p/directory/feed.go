@@ -1,7 +1,6 @@
 package directory
 
 import (
-	"crypto/sha256"
 	"slices"
 	"time"
 
@@ -97,10 +96,8 @@ func (d *Directory) addChanges(u *Update, p identity.PeerID, e *entry, since uin
 	if e == nil || e.record == nil || max(e.recordRevision, e.aliveRevision) <= since {
 		return
 	}
-	if e.recordRevision > since {
-		if sum := sha256.Sum256(e.record.Raw); !held[[IndexEach]byte(sum[:])] {
-			u.Announcements = append(u.Announcements, e.record.Raw)
-		}
+	if e.recordRevision > since && !held[[IndexEach]byte(e.sum[:])] {
+		u.Announcements = append(u.Announcements, e.record.Raw)
 	}
 	if p == d.self {
 		return
@@ -112,14 +109,16 @@ func (d *Directory) addChanges(u *Update, p identity.PeerID, e *entry, since uin
 	u.Members = append(u.Members, s)
 }
 
-// contacts returns the addresses of a few live workers that any node can dial. Map iteration makes the choice random.
+// contacts returns the addresses of a few live workers, preferring those that any node can dial. Map iteration makes the
+// choice random.
 func (d *Directory) contacts() map[identity.PeerID][]string {
 	some, examined := map[identity.PeerID][]string{}, 0
 	for p, e := range d.entries {
 		if examined++; len(some) == maxContacts || examined > 16*maxContacts {
 			break
 		}
-		if e.record != nil && e.isAlive && e.record.Reach != ReachRelayed && !slices.Contains(d.voters, p) {
+		settle := examined > min(8*maxContacts, len(d.entries)/2) // for workers behind NATs
+		if e.record != nil && e.isAlive && (settle || e.record.Reach != ReachRelayed) && !slices.Contains(d.voters, p) {
 			some[p] = e.record.Addresses
 		}
 	}

@@ -58,6 +58,7 @@ type leaderState struct {
 	leadershipSeq      uint64        // sequence number of the announcement that last changed the leadership
 	leadershipRevision uint64        // the directory's revision at that change
 	leaderSince        time.Time     // when this node learned of the current leader
+	led                bool          // result of Led as last reported to watchers
 	leadsUntil         time.Time     // the leader has shown that it still leads until this time
 }
 
@@ -130,7 +131,7 @@ func (d *Directory) applyLeadership(a *Announcement, now time.Time) (bool, error
 }
 
 func (d *Directory) setLeadership(a *Announcement, now time.Time) (bool, error) {
-	news := d.leading == nil || !d.leading.Leadership.Equal(*a.Leadership)
+	news := d.leading == nil || !d.leading.Leadership.Equal(*a.Leadership) || !sameCertificate(d.leading, a)
 	if d.leading == nil || d.leading.Peer != a.Peer {
 		d.leaderSince = now
 	}
@@ -147,11 +148,32 @@ func (d *Directory) setLeadership(a *Announcement, now time.Time) (bool, error) 
 
 // ConfirmLeader records that a peer's heartbeat claims that it still leads. The claim holds for as long as the
 // heartbeat keeps the peer alive.
-func (d *Directory) ConfirmLeader(p identity.PeerID) {
+func (d *Directory) ConfirmLeader(p identity.PeerID, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if e := d.entries[p]; e != nil && d.leading != nil && d.leading.Peer == p {
 		d.leadsUntil = e.until
+		d.updateLed(now)
+	}
+}
+
+// Led reports whether this node is the last announced leader, or that leader is alive and still claims to lead. A node
+// that has lost its quorum responds to heartbeats, but no longer leads.
+func (d *Directory) Led(now time.Time) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.isLed(now)
+}
+
+func (d *Directory) isLed(now time.Time) bool {
+	return d.leader() == d.self || d.aliveNow(d.leader(), now) && now.Before(d.leadsUntil)
+}
+
+// updateLed notifies the watchers if the result of Led has changed. The caller must hold d.mu.
+func (d *Directory) updateLed(now time.Time) {
+	if led := d.isLed(now); led != d.led {
+		d.led = led
+		d.notifyChanged(d.leader())
 	}
 }
 

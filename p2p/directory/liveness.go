@@ -43,12 +43,13 @@ func (d *Directory) Alive(p identity.PeerID, now time.Time) bool {
 	return d.aliveNow(p, now)
 }
 
-// CountResponding returns the number of members that respond to this node without a relay, including itself.
-func (d *Directory) CountResponding(now time.Time) (n int) {
+// CountResponding returns the number of members that respond to this node without a relay, including itself. It also
+// counts those that stopped responding less than the duration recently ago.
+func (d *Directory) CountResponding(recently time.Duration, now time.Time) (n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for p, e := range d.entries {
-		if e.record != nil && (e.until.After(now) && !e.relayed || p == d.self) {
+		if e.record != nil && (e.until.Add(recently).After(now) && !e.relayed || p == d.self) {
 			n++
 		}
 	}
@@ -91,7 +92,7 @@ func (d *Directory) Connected(p identity.PeerID, now time.Time) {
 	defer d.mu.Unlock()
 	e := d.entryOf(p)
 	if now.Sub(e.timedOutAt) < falseAlarmWindow {
-		d.silence.falseAlarm(now)
+		e.silence.falseAlarm(d.alive, now)
 	}
 	e.connected, e.contacted, e.timedOutAt = true, false, time.Time{}
 	d.contact(p, e, d.alive, now)
@@ -152,7 +153,7 @@ func (d *Directory) Expire(now time.Time) (silent []identity.PeerID, next time.T
 		if lost > maxCheckInterval {
 			lost += maxCheckInterval // time to read the heartbeats that have queued up
 		}
-		d.reportsUntil = d.reportsUntil.Add(lost)
+		d.reportsUntil, d.leadsUntil = d.reportsUntil.Add(lost), d.leadsUntil.Add(lost)
 	}
 	if d.leader() == d.self && now.Sub(d.leaderSince) > sizeSettlesAfter && d.reportedSize > 0 {
 		d.reportedSize = 0
@@ -170,7 +171,7 @@ func (d *Directory) Expire(now time.Time) (silent []identity.PeerID, next time.T
 			connected++
 			e.until = e.until.Add(lost)
 		}
-		if e.report == reportedAlive && !d.reportsUntil.After(now) {
+		if e.report == reportedAlive && d.reporter == "" && !d.reportsUntil.After(now) { // a stalled feed may resume
 			e.report = unreported
 		}
 		d.updateLiveness(p, e, now)
@@ -184,6 +185,7 @@ func (d *Directory) Expire(now time.Time) (silent []identity.PeerID, next time.T
 			d.deleteEntry(p)
 		}
 	}
+	d.updateLed(now)
 	for _, p := range overdue {
 		if e := d.entries[p]; now.Sub(e.until) > d.closeTimeout(p, len(overdue), connected, now) {
 			silent, e.timedOutAt = append(silent, p), now

@@ -22,7 +22,7 @@ const (
 // Of this node's connected peers, overdue are unresponsive. Reconnecting costs more CPU than anything else, so the
 // timeout is long wherever overload is a likelier cause than a failure. The caller must hold d.mu.
 func (d *Directory) closeTimeout(p identity.PeerID, overdue, connected int, now time.Time) time.Duration {
-	timeout := d.silence.now(now)
+	timeout := d.entries[p].silence.now(d.alive, now)
 	switch {
 	case !d.entries[p].contacted: // the connection is still being set up
 		timeout = max(timeout, maxSilenceTimeout)
@@ -35,23 +35,23 @@ func (d *Directory) closeTimeout(p identity.PeerID, overdue, connected int, now 
 	return d.lag.Extend(timeout, now)
 }
 
-// silenceTimeout is the base of closeTimeout. It doubles after each false alarm.
+// silenceTimeout is the base of closeTimeout for one peer. It starts at least, and doubles after each false alarm.
 type silenceTimeout struct {
-	least, grown time.Duration
-	last         time.Time // time of the last false alarm
+	grown time.Duration
+	last  time.Time // time of the last false alarm
 }
 
-func (t *silenceTimeout) now(now time.Time) time.Duration {
+func (t *silenceTimeout) now(least time.Duration, now time.Time) time.Duration {
 	if now.Sub(t.last) > silenceResetAfter {
-		return t.least
+		return least
 	}
-	return max(t.least, t.grown)
+	return max(least, t.grown)
 }
 
 // falseAlarm doubles the timeout because a peer that timed out was in fact alive. False alarms that occur together
 // count once.
-func (t *silenceTimeout) falseAlarm(now time.Time) {
-	if before := t.now(now); now.Sub(t.last) > before {
+func (t *silenceTimeout) falseAlarm(least time.Duration, now time.Time) {
+	if before := t.now(least, now); now.Sub(t.last) > before {
 		t.grown, t.last = min(2*before, maxSilenceTimeout), now
 	}
 }

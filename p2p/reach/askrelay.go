@@ -33,15 +33,16 @@ const (
 
 var errNoRelay = errors.New("no connected peer can relay to it")
 
-// DialThroughPeer connects to a member through one of this node's peers, preferring voters.
+// DialThroughPeer connects to a member through one of this node's peers. It prefers voters, which are connected to all
+// members, and tries the leader last to spare it the traffic.
 func (r *Reach) DialThroughPeer(ctx context.Context, target peer.ID) error {
-	var voters, others []peer.ID
+	var leader, voters, others []peer.ID
 	for _, id := range r.host.Libp2p().Network().Peers() {
 		switch p := identity.PeerOf(id); {
 		case id == target || !r.host.HandshakeDone(id) || r.host.IsLegacy(id) || r.host.Via(p) != host.ViaDirect:
 		case !r.directory.Alive(p, time.Now()):
-		case p == r.directory.Leader(): // connected to every member
-			voters = slices.Insert(voters, 0, id)
+		case p == r.directory.Leader():
+			leader = append(leader, id)
 		case r.directory.IsVoter(p):
 			voters = append(voters, id)
 		default:
@@ -49,7 +50,7 @@ func (r *Reach) DialThroughPeer(ctx context.Context, target peer.ID) error {
 		}
 	}
 	relays := append(voters, others...)
-	for _, relay := range relays[:min(len(relays), maxAskedPeers)] {
+	for _, relay := range slices.Concat(relays[:min(len(relays), maxAskedPeers-len(leader))], leader) {
 		if err := r.request(ctx, relay, askRelayProtocol, []byte(target)); err != nil {
 			continue
 		}
@@ -58,7 +59,9 @@ func (r *Reach) DialThroughPeer(ctx context.Context, target peer.ID) error {
 			return err
 		}
 		r.host.Libp2p().Peerstore().AddAddr(target, circuit, peerstore.TempAddrTTL)
-		return r.host.Meet(ctx, target)
+		if r.host.Meet(ctx, target) == nil {
+			return nil
+		}
 	}
 	return errNoRelay
 }
