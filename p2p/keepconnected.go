@@ -40,7 +40,7 @@ type target struct {
 
 // attempt holds the dial backoff for one target.
 type attempt struct {
-	since time.Time // when the connection was first missed
+	since time.Time // when the connection was first missed, or the leader last changed
 	next  time.Time
 	retry backoff.Backoff
 	busy  bool
@@ -52,14 +52,19 @@ type attempt struct {
 func (m *Mesh) connectLoop(ctx context.Context) error {
 	attempts, finished := map[string]*attempt{}, make(chan *attempt)
 	var leader identity.PeerID
+	var followed bool
 	for {
 		changed := m.directory.CoreChanged()
-		if now := m.directory.Leader(); now != leader {
-			leader = now
-			if a := attempts[string(leader)]; a != nil && !a.busy {
-				delete(attempts, string(leader)) // it is evidently back
+		now, follows := m.directory.Leader(), m.followsLeader()
+		if now != leader || follows != followed {
+			for _, a := range attempts { // start the delays again, so that no reserve is dialed during the failover
+				a.since = time.Now()
 			}
 		}
+		if a := attempts[string(now)]; now != leader && a != nil && !a.busy {
+			delete(attempts, string(now)) // it is evidently back
+		}
+		leader, followed = now, follows
 		next := m.dialWanted(attempts, finished, time.Now())
 		select {
 		case <-ctx.Done():
