@@ -26,7 +26,7 @@ type fakeVoters struct {
 }
 
 func (v *fakeVoters) BuildsRecords() bool { return v.book.Load() == nil }
-func (v *fakeVoters) Self() Client  { return v.self }
+func (v *fakeVoters) Self() Client        { return v.self }
 
 func (v *fakeVoters) Lookup(ctx context.Context, name string, c Client) (received Entry, err error) {
 	v.requests.Add(1)
