@@ -465,7 +465,7 @@ func TestBadNamesAndResponsesFail(t *testing.T) {
 }
 
 func TestStalledRegistryTimesOut(t *testing.T) {
-	r, s := registry.New(t), open(t, Config{Stall: 50 * time.Millisecond})
+	r, s := registry.New(t), open(t, Config{Stall: time.Second})
 	img := registry.Image(t, v1.Config{}, text(t, "a", strings.Repeat("x", 1<<16)))
 	full := r.Push("slow:1", img)
 	digest, size := blob(t, img, 0)
