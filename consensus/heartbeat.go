@@ -15,7 +15,8 @@ func (c *raftTransport) heartbeat(id raft.ServerID, to raft.ServerAddress, req *
 		return nil
 	}
 	beat := *req
-	beat.Leader = nil // repeats the address in the header
+	//lint:ignore SA1019 Raft still fills in this deprecated copy of the header's address, which would only add traffic
+	beat.Leader = nil
 	if *resp, err = c.sendHeartbeat(context.Background(), id, to, beat); err != nil {
 		return err
 	}

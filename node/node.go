@@ -308,7 +308,7 @@ func (n *Node) runQuorum(ctx context.Context) error {
 		return nil
 	case <-n.mesh.Ready():
 	}
-	n.log.Info("node runs", "peer", n.mesh.ID(), "name", n.cfg.Name, "role", n.role(), "api", n.cfg.API, "agent_api", n.cfg.AgentAPI)
+	n.log.Info("node started", "peer", n.mesh.ID(), "name", n.cfg.Name, "role", n.role(), "api", n.cfg.API, "agent_api", n.cfg.AgentAPI)
 	return n.quorum.Run(ctx)
 }
 

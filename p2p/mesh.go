@@ -246,7 +246,7 @@ func (m *Mesh) start(ctx context.Context) (*gossip, error) {
 		return nil, err
 	}
 	m.host.SetReady()
-	m.log.Info("mesh listens", "peer", m.id.Peer, "cluster", m.id.Cluster, "addresses", m.host.Libp2p().Addrs())
+	m.log.Info("mesh listening", "peer", m.id.Peer, "cluster", m.id.Cluster, "addresses", m.host.Libp2p().Addrs())
 	return g, nil
 }
 

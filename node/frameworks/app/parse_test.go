@@ -156,7 +156,7 @@ func TestStoredPodsKeepSharingTheirLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	if again := mustParse(t, string(text)); !again.Pod.SharesCgroups() || !again.Same(old) {
-		t.Errorf("sending back %s changes the pod", text)
+		t.Errorf("the pod changed when its JSON was parsed again: %s", text)
 	}
 }
 
