@@ -2,10 +2,13 @@ package host
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -26,6 +29,9 @@ const (
 	// upgradeTurn is how long an upgrade counts against that limit, so that distant or stalled peers do not block the
 	// others. It grows while this process is late, which lowers the rate of admissions.
 	upgradeTurn = 200 * time.Millisecond
+	// maxUpgradeWait is how long an upgrade may wait for its turn. It is well below slowPeerTimeout, so that a long queue
+	// does not admit only those whose dialers are about to give up.
+	maxUpgradeWait = slowPeerTimeout / 2
 	// quicFallbackAfter is how long a QUIC dial waits for a TCP upgrade to the same peer. A middlebox may accept TCP
 	// connections and then drop their data.
 	quicFallbackAfter = 10 * time.Second
@@ -35,7 +41,8 @@ const (
 type upgrades struct {
 	extend          func(time.Duration) time.Duration // adds a margin for local scheduling delay
 	workers, voters chan struct{}                     // semaphores for incoming upgrades
-	mismatches      mismatchWatchers
+	backlog         backlogGate
+	watchers        failureWatchers
 
 	mu       sync.Mutex
 	voterIPs []net.IP
@@ -45,6 +52,9 @@ type upgrades struct {
 type outgoingUpgrades struct {
 	count int
 	done  chan struct{} // closed when count drops to zero
+	// responded is set when the peer's process has negotiated a security protocol. The network path works, so any
+	// further delay or failure means that the peer is busy.
+	responded atomic.Bool
 }
 
 func newUpgrades(extend func(time.Duration) time.Duration) *upgrades {
@@ -69,6 +79,8 @@ func (u *upgrades) prioritize(addrs []ma.Multiaddr) {
 
 // admit waits for the turn of an incoming upgrade. The caller must call release when the upgrade is done.
 func (u *upgrades) admit(ctx context.Context, from net.Addr) (release func(), err error) {
+	ctx, cancel := context.WithTimeout(ctx, maxUpgradeWait)
+	defer cancel()
 	queue := u.workers
 	u.mu.Lock()
 	if tcp, ok := from.(*net.TCPAddr); ok && slices.ContainsFunc(u.voterIPs, tcp.IP.Equal) {
@@ -79,6 +91,9 @@ func (u *upgrades) admit(ctx context.Context, from net.Addr) (release func(), er
 	case queue <- struct{}{}:
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
+	}
+	if queue == u.workers {
+		u.backlog.await(ctx)
 	}
 	leave := sync.OnceFunc(func() { <-queue })
 	turn := time.AfterFunc(u.extend(upgradeTurn), leave)
@@ -105,14 +120,11 @@ func (u *upgrades) begin(p peer.ID) (end func()) {
 	}
 }
 
-// pending returns a channel that is closed when the outgoing upgrades to a peer are done, or nil if there are none.
-func (u *upgrades) pending(p peer.ID) <-chan struct{} {
+// pending returns the state of the outgoing upgrades to a peer, or nil if there are none.
+func (u *upgrades) pending(p peer.ID) *outgoingUpgrades {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if o := u.outgoing[p]; o != nil {
-		return o.done
-	}
-	return nil
+	return u.outgoing[p]
 }
 
 // pacedSecurity makes incoming security handshakes wait for their turn.
@@ -130,6 +142,22 @@ func (s pacedSecurity) SecureInbound(ctx context.Context, c net.Conn, p peer.ID)
 	return s.SecureTransport.SecureInbound(ctx, c, p)
 }
 
+func (s pacedSecurity) SecureOutbound(ctx context.Context, c net.Conn, p peer.ID) (sec.SecureConn, error) {
+	o := s.upgrades.pending(p)
+	if o == nil {
+		return s.SecureTransport.SecureOutbound(ctx, c, p)
+	}
+	o.responded.Store(true)
+	conn, err := s.SecureTransport.SecureOutbound(ctx, c, p)
+	if errors.As(err, new(sec.ErrPeerIDMismatch)) {
+		o.responded.Store(false) // the peer may be at another address
+	} else if err != nil {
+		err = fmt.Errorf("%w: %w", ErrSlow, err)
+	}
+	s.upgrades.watchers.report(p, err)
+	return conn, err
+}
+
 // trackedUpgrader records the outgoing upgrades. Listeners do not go through its Upgrade method.
 type trackedUpgrader struct {
 	transport.Upgrader
@@ -139,9 +167,7 @@ type trackedUpgrader struct {
 func (t trackedUpgrader) Upgrade(ctx context.Context, by transport.Transport, c manet.Conn, dir network.Direction, p peer.ID,
 	scope network.ConnManagementScope) (transport.CapableConn, error) {
 	defer t.upgrades.begin(p)()
-	conn, err := t.Upgrader.Upgrade(ctx, by, c, dir, p, scope)
-	t.upgrades.mismatches.report(p, err)
-	return conn, err
+	return t.Upgrader.Upgrade(ctx, by, c, dir, p, scope)
 }
 
 // fallbackQUIC is a QUIC transport that does not give a slow peer a second handshake to work on.
@@ -151,12 +177,15 @@ type fallbackQUIC struct {
 }
 
 func (t fallbackQUIC) Dial(ctx context.Context, a ma.Multiaddr, p peer.ID) (transport.CapableConn, error) {
-	if done := t.upgrades.pending(p); done != nil {
+	if o := t.upgrades.pending(p); o != nil {
 		select {
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		case <-time.After(quicFallbackAfter):
-		case <-done:
+		case <-o.done:
+		}
+		if o.responded.Load() { // QUIC handshakes are not paced, so they would overload a busy peer
+			return nil, ErrSlow
 		}
 		select { // if the upgrade has succeeded, the swarm is about to cancel this dial
 		case <-ctx.Done():

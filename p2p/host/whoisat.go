@@ -53,14 +53,17 @@ func dialForMismatch(ctx context.Context, h libp2p.Host, nobody peer.ID, addrs [
 	defer cancel(nil)
 	own, tracked := h.(*libp2pHost)
 	if tracked { // the swarm would go on to QUIC after the first mismatch, which costs the peer a second handshake
-		own.upgrades.mismatches.Store(nobody, cancel)
-		defer own.upgrades.mismatches.Delete(nobody)
+		own.upgrades.watchers.Store(nobody, cancel)
+		defer own.upgrades.watchers.Delete(nobody)
 	}
-	// A busy peer gets more time once its machine has accepted the connection. A retry would only add to its load.
+	// A busy peer gets more time once its process has responded. A retry would only add to its load.
 	defer time.AfterFunc(DialTimeout, func() {
-		if !tracked || own.upgrades.pending(nobody) == nil {
-			cancel(context.DeadlineExceeded)
+		if tracked {
+			if o := own.upgrades.pending(nobody); o != nil && o.responded.Load() {
+				return
+			}
 		}
+		cancel(context.DeadlineExceeded)
 	}).Stop()
 	_, err := h.Network().DialPeer(ctx, nobody)
 	var other sec.ErrPeerIDMismatch
@@ -70,12 +73,12 @@ func dialForMismatch(ctx context.Context, h libp2p.Host, nobody peer.ID, addrs [
 	return "", cmp.Or(context.Cause(ctx), err)
 }
 
-// mismatchWatchers holds a context.CancelCauseFunc for each peer ID that WhoIsAt is dialing.
-type mismatchWatchers struct{ sync.Map }
+// failureWatchers holds a context.CancelCauseFunc for each peer ID that WhoIsAt is dialing.
+type failureWatchers struct{ sync.Map }
 
-// report cancels the dial to p if err says that another peer has responded.
-func (w *mismatchWatchers) report(p peer.ID, err error) {
-	if cancel, ok := w.Load(p); ok && errors.As(err, new(sec.ErrPeerIDMismatch)) {
+// report cancels the dial to p if its security handshake has failed.
+func (w *failureWatchers) report(p peer.ID, err error) {
+	if cancel, ok := w.Load(p); ok && err != nil {
 		cancel.(context.CancelCauseFunc)(err)
 	}
 }

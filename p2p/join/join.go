@@ -200,7 +200,7 @@ func (j *joiner) tryAddresses(ctx context.Context, addresses []string) (given *a
 // has exceeded one of its limits, or responds too slowly.
 var errBusy = errors.New("it is busy")
 
-func isBusy(err error) bool { return errors.Is(err, errBusy) }
+func isBusy(err error) bool { return errors.Is(err, errBusy) || errors.Is(err, host.ErrSlow) }
 
 // allOtherCluster reports whether every contacted node belongs to another cluster, in which case retrying is pointless.
 func allOtherCluster(errs []error) bool {
@@ -233,21 +233,25 @@ func (j *joiner) browseMDNS(ctx context.Context, near chan<- peer.AddrInfo) {
 }
 
 func (j *joiner) requestAdmissionAt(ctx context.Context, addr string) (admission, error) {
+	var err error
 	info, known := j.busyAt[addr]
-	if !known {
-		var err error
-		if info, err = host.WhoIsAt(ctx, j.host, addr, j.cfg.transports()); err != nil {
-			return admission{}, err
-		}
+	if delete(j.busyAt, addr); !known {
+		info, err = host.WhoIsAt(ctx, j.host, addr, j.cfg.transports())
 	}
 	j.requesting.Lock()
 	defer j.requesting.Unlock()
-	given, err := j.requestAdmission(ctx, info)
-	if !known && errors.Is(err, host.ErrUnreachable) && !isBusy(err) {
-		err = fmt.Errorf("%w: %w", errBusy, err)
+	var given admission
+	if err == nil {
+		given, err = j.requestAdmission(ctx, info)
+		if !known && errors.Is(err, host.ErrUnreachable) && !isBusy(err) {
+			err = fmt.Errorf("%w: %w", errBusy, err)
+		}
+		if isBusy(err) {
+			j.busyAt[addr] = info
+		}
 	}
-	if delete(j.busyAt, addr); isBusy(err) {
-		j.busyAt[addr], j.lastBusy = info, time.Now()
+	if isBusy(err) {
+		j.lastBusy = time.Now()
 	}
 	return given, err
 }

@@ -1,0 +1,31 @@
+package host
+
+import (
+	"context"
+	"runtime"
+	"runtime/metrics"
+	"sync"
+)
+
+const (
+	maxRunnable = 16 // goroutines that may be waiting for a CPU when another connection is admitted
+	maxYields   = 64 // a process that is always busy still admits a connection after this many passes of the scheduler
+)
+
+// backlogGate admits new connections only as fast as this process works off the earlier ones. Most of a connection's
+// cost comes after its security handshake, so limiting the handshakes is not enough: a busy leader would soon have so
+// many half-established connections that all of them time out.
+type backlogGate struct{ mu sync.Mutex }
+
+// await yields to other goroutines until few of them are waiting for a CPU. Callers pass one at a time.
+func (g *backlogGate) await(ctx context.Context) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
+	for range maxYields {
+		if metrics.Read(runnable); runnable[0].Value.Uint64() <= maxRunnable || ctx.Err() != nil {
+			return
+		}
+		runtime.Gosched()
+	}
+}
