@@ -16,6 +16,9 @@ const (
 	minMassSilence = 8
 	// leaderPatienceEach is how much longer a worker waits for the leader for each member of the cluster.
 	leaderPatienceEach = 50 * time.Millisecond
+	// crowdTimeoutEach is how much longer a voter and a worker wait for each other, for each member beyond crowdSize. From
+	// that size on, heartbeats become rarer anyway, and reconnecting a few percent of the workers overloads a voter.
+	crowdSize, crowdTimeoutEach = 400, 20 * time.Millisecond
 )
 
 // closeTimeout returns how long a peer that counts as dead may stay unresponsive before its connections are closed.
@@ -31,6 +34,8 @@ func (d *Directory) closeTimeout(p identity.PeerID, overdue, connected int, now 
 	case p == d.leader() && !slices.Contains(d.voters, d.self) && d.size() > SmallCluster:
 		// All workers would reconnect to a leader that is already late. If it is dead, its successor announces itself.
 		timeout += min(time.Duration(d.size())*leaderPatienceEach, maxSilenceTimeout)
+	case d.size() > crowdSize && slices.Contains(d.voters, p) != slices.Contains(d.voters, d.self):
+		timeout += min(time.Duration(d.size()-crowdSize)*crowdTimeoutEach, maxSilenceTimeout)
 	}
 	return d.lag.Extend(timeout, now)
 }
