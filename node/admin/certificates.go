@@ -43,7 +43,7 @@ func (l *Leader) certify(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if !l.isTrustedSource(r) {
-		o.Names = withoutOthersNames(mayOwn(l.mesh.Directory(), o.Names), identity.PeerID(Forwarder(r.Context())), o.Names)
+		o.Names = withoutOthersNames(l.mesh.Directory(), identity.PeerID(Forwarder(r.Context())), o.Names)
 	}
 	var all []identity.Authority
 	l.quorum.Read(func(s *registry.State) {
@@ -73,39 +73,16 @@ func (l *Leader) certify(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// mayOwn returns a superset of the members that have one of names as their name, hostname or address. Every member
-// requests a certificate, so it avoids copying or parsing all records.
-func mayOwn(d *directory.Directory, names []string) []directory.Node {
-	var hosts, ips []string
-	for _, name := range names {
-		ip, err := netip.ParseAddr(name)
-		if err == nil && ip.IsLoopback() {
-			continue
-		}
-		if hosts = append(hosts, name); err == nil {
-			ips = append(ips, "/"+name+"/") // as in a multiaddr
-		}
-	}
-	return d.Select(directory.MaxNodes, func(_ identity.PeerID, r *directory.Record, addresses []string) bool {
-		hostname := r.Labels[peers.HostLabel]
-		return slices.ContainsFunc(hosts, func(name string) bool {
-			return strings.EqualFold(name, r.Name) || strings.EqualFold(name, hostname)
-		}) || slices.ContainsFunc(ips, func(ip string) bool {
-			return slices.ContainsFunc(addresses, func(a string) bool { return strings.Contains(a, ip) })
-		})
-	})
-}
-
 // withoutOthersNames removes leader.mesos and the names and addresses of other members from names, so that a member
 // without the right to vote cannot impersonate them. Members that may vote are exempt, because they can obtain the CA
 // key anyway.
-func withoutOthersNames(members []directory.Node, peer identity.PeerID, names []string) []string {
+func withoutOthersNames(members *directory.Directory, peer identity.PeerID, names []string) []string {
 	return slices.DeleteFunc(names, func(name string) bool {
 		if strings.EqualFold(name, "leader.mesos") {
 			return true
 		}
 		ip, err := netip.ParseAddr(name)
-		return (err != nil || !ip.IsLoopback()) && slices.ContainsFunc(members, func(d directory.Node) bool {
+		return (err != nil || !ip.IsLoopback()) && slices.ContainsFunc(members.Named(name), func(d directory.Node) bool {
 			c := peers.CalledAs(d)
 			return d.Peer != peer && (strings.EqualFold(c.Name, name) || strings.EqualFold(c.Hostname, name) || c.Address == name)
 		})

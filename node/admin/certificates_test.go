@@ -32,7 +32,7 @@ func TestWorkerCannotGetCertificateForOtherMember(t *testing.T) {
 	addMember(t, d, "third", "", "10.0.0.1")
 	addMember(t, d, "worker", "", "10.0.0.2")
 	names := []string{"worker", "Leader", "leader.example", "leader.mesos", "localhost", "127.0.0.1", "10.0.0.1", "10.0.0.2"}
-	got := withoutOthersNames(mayOwn(d, names), "worker", names)
+	got := withoutOthersNames(d, "worker", names)
 	if want := []string{"worker", "localhost", "127.0.0.1", "10.0.0.2"}; !slices.Equal(got, want) {
 		t.Errorf("certified as %q, want %q", got, want)
 	}
@@ -45,6 +45,6 @@ func BenchmarkFilterNames(b *testing.B) {
 	}
 	for b.Loop() {
 		names := []string{"node7", "host7", "localhost", "127.0.0.1", "master.mesos", "marathon.mesos", "10.0.0.7"}
-		withoutOthersNames(mayOwn(d, names), "node7", names)
+		withoutOthersNames(d, "node7", names)
 	}
 }

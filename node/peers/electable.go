@@ -29,7 +29,7 @@ const (
 	VotersLabel = "voters"
 	KindsLabel  = "operations"
 	// HostLabel holds the hostname that appears in offers. AgentLabel holds the ID of the node's agent.
-	HostLabel  = "host"
+	HostLabel  = directory.HostLabel
 	AgentLabel = "agent"
 
 	LongestLabel = 256 // maximum length of a label value, in bytes

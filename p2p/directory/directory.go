@@ -44,9 +44,10 @@ type Directory struct {
 	mu      sync.Mutex
 	entries map[identity.PeerID]*entry
 	held    map[[sha256.Size]byte]identity.PeerID // maps the hash of each stored record to its peer
-	epoch   uint64                                // latest known epoch of the cluster
-	voters  []identity.PeerID                     // voters of the latest leadership, possibly restored from disk
-	saved   savedLeadership                       // copy of the data on disk; owned by the caller of Save
+	names   nameIndex
+	epoch   uint64            // latest known epoch of the cluster
+	voters  []identity.PeerID // voters of the latest leadership, possibly restored from disk
+	saved   savedLeadership   // copy of the data on disk; owned by the caller of Save
 	removed removedMembers
 	leaderState
 	reports
@@ -83,7 +84,7 @@ type entry struct {
 // New returns an empty directory for node self. A peer counts as alive for the duration alive after it connects.
 func New(self identity.PeerID, alive time.Duration) *Directory {
 	return &Directory{
-		self: self, alive: alive, changes: newChanges(),
+		self: self, alive: alive, changes: newChanges(), names: nameIndex{},
 		entries: map[identity.PeerID]*entry{}, held: map[[sha256.Size]byte]identity.PeerID{},
 	}
 }
@@ -185,6 +186,7 @@ func (d *Directory) applyRecord(a *Announcement, replace bool, now time.Time) (b
 	}
 	e.sum = sha256.Sum256(a.Raw)
 	d.held[e.sum] = a.Peer
+	d.names.replace(a.Peer, e.record, a)
 	e.record, e.learned = a, now
 	if issued := a.issued(); issued.After(e.seen) && !issued.After(now) {
 		e.seen = issued
@@ -242,6 +244,7 @@ func (d *Directory) deleteEntry(p identity.PeerID) {
 	delete(d.entries, p)
 	if e != nil && e.record != nil {
 		delete(d.held, e.sum)
+		d.names.replace(p, e.record, nil)
 		d.notifyChanged(p)
 	}
 }

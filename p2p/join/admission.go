@@ -98,7 +98,7 @@ const maxSeedPeers = 16
 func (srv *Server) describeCluster(r admitRequest, response *admitResponse) {
 	response.Electors, response.Size = srv.directory.LastVoters(), srv.directory.Size()
 	response.Peers = map[identity.PeerID][]string{srv.id.Peer: srv.addresses()}
-	others := srv.directory.Select(maxSeedPeers, func(identity.PeerID, *directory.Record, []string) bool { return true })
+	others := srv.directory.Sample(maxSeedPeers)
 	for _, voter := range response.Electors {
 		if n, known := srv.directory.Node(voter); known {
 			others = append(others, n)
@@ -109,11 +109,10 @@ func (srv *Server) describeCluster(r admitRequest, response *admitResponse) {
 			response.Peers[n.Peer] = n.Addresses
 		}
 	}
-	sameName := func(p identity.PeerID, record *directory.Record, _ []string) bool {
-		return record.Name == r.Name && p != r.Peer
-	}
-	for _, n := range srv.directory.Select(maxNamesakes, sameName) {
-		response.Namesakes = append(response.Namesakes, Namesake{n.Peer, n.Alive})
+	for _, n := range srv.directory.Named(r.Name) {
+		if n.Name == r.Name && n.Peer != r.Peer && len(response.Namesakes) < maxNamesakes {
+			response.Namesakes = append(response.Namesakes, Namesake{n.Peer, n.Alive})
+		}
 	}
 }
 
