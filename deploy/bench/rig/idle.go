@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -42,12 +43,30 @@ func (r *rig) sampleIdle(ctx context.Context, daemons ...*cluster.Daemon) (s idl
 	return s, err
 }
 
-// measureIdle records what the leader, another voter and a worker use while nothing changes. It first waits for half
-// the duration of the measurement, so that the work of the previous phase can finish.
-func (r *rig) measureIdle(ctx context.Context) error {
-	if err := cluster.Pause(ctx, r.opts.idle/2); err != nil {
-		return err
+// settle waits until each voter has a socket for nearly every worker; QUIC connections have none. Workers connect to the
+// voters other than the leader only gradually.
+func (r *rig) settle(ctx context.Context) error {
+	began := time.Now()
+	err := r.await(ctx, func() error {
+		for _, d := range r.voters.Daemons {
+			u, err := readUsage(d.PID())
+			if err != nil {
+				return err
+			}
+			if u.sockets < r.opts.nodes*95/100 {
+				return fmt.Errorf("%s has %d sockets", d.Name, u.sockets)
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		r.record("time", time.Since(began).Seconds(), "s")
 	}
+	return err
+}
+
+// measureIdle records what the leader, another voter and a worker use while nothing changes.
+func (r *rig) measureIdle(ctx context.Context) error {
 	leader, _, err := r.leader(ctx)
 	if err != nil {
 		return err

@@ -69,7 +69,7 @@ func parseOptions(args []string) (o options, err error) {
 	flags := flag.NewFlagSet("rig", flag.ContinueOnError)
 	flags.IntVar(&o.nodes, "nodes", 2000, "number of workers")
 	flags.IntVar(&o.perProcess, "per-process", 500, "maximum number of workers in one process")
-	flags.BoolVar(&o.burst, "burst", false, "start all workers immediately, even if that starves them of CPU time")
+	flags.BoolVar(&o.burst, "burst", false, "overload test: start all workers immediately, and give the voters no priority")
 	flags.StringVar(&o.muster, "muster", "bin/muster", "binary that the voters run")
 	flags.StringVar(&o.phases, "phases", defaultPhases, "phases to run after the workers have joined")
 	flags.DurationVar(&o.idle, "idle", 30*time.Second, "duration of the idle measurement")

@@ -20,9 +20,10 @@ type phase struct {
 	run  func(*rig, context.Context) error
 }
 
-const defaultPhases = "idle,service,reads,dns,leader-killed,restart"
+const defaultPhases = "settle,idle,leader-killed,service,restart,reads,dns"
 
 var optionalPhases = []phase{
+	{"settle", (*rig).settle},
 	{"idle", (*rig).measureIdle}, {"service", (*rig).deployService}, {"reads", (*rig).measureReads},
 	{"dns", (*rig).resolveNames}, {"leader-killed", (*rig).killLeader}, {"restart", (*rig).restartAll},
 }

@@ -23,6 +23,7 @@ import (
 
 const (
 	voterCount       = 3
+	hostNiceness     = 10
 	pollInterval     = 200 * time.Millisecond
 	progressInterval = 5 * time.Second
 )
@@ -132,6 +133,11 @@ func (r *rig) startHost(cfg hostConfig) error {
 		close(h.exited)
 	}()
 	r.hosts = append(r.hosts, h)
+	if !r.opts.burst { // real voters do not share their CPUs with thousands of workers
+		if err := syscall.Setpriority(syscall.PRIO_PGRP, h.cmd.Process.Pid, hostNiceness); err != nil {
+			return err
+		}
+	}
 	return json.NewEncoder(in).Encode(cfg)
 }
 
@@ -151,7 +157,7 @@ func (r *rig) checkHosts() error {
 		select {
 		case <-h.exited:
 			text, err := os.ReadFile(h.log)
-			return errors.Join(fmt.Errorf("a host exited; its log ends with:\n%s", text[max(0, len(text)-2000):]), err)
+			return errors.Join(fmt.Errorf("a host exited; its log ends with:\n%s", text[max(0, len(text)-1000):]), err)
 		default:
 		}
 	}

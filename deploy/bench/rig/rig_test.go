@@ -51,7 +51,7 @@ func TestTwentyWorkersPassAllPhases_Long(t *testing.T) {
 	if got["idle/leader-sockets"] < 20 {
 		t.Errorf("the leader has %v sockets, fewer than workers", got["idle/leader-sockets"])
 	}
-	if before, after := got["dns/raft-term"], got["leader-killed/raft-term"]; after <= before {
+	if before, after := got["join/raft-term"], got["leader-killed/raft-term"]; after <= before {
 		t.Errorf("the Raft term is %v before the leader was killed, and %v after", before, after)
 	}
 }
