@@ -239,7 +239,7 @@ func (x *acceptance) startExecutor(info *mesos.ExecutorInfo, res resource.Set) b
 
 func (x *acceptance) start(w *task.Prepared) {
 	x.consume(w.Resources)
-	w.Info.AgentId = x.agent.Info.GetId() // an equal value, shared by all tasks to save memory
+	w.Info.AgentId = x.agent.Info.GetId() // replace the ID with an equal value that all tasks share, to save memory
 	t := task.Launched(x.framework.Info, w, &x.framework.TaskUse)
 	x.framework.Ends.Launched(t)
 	x.m.AddTask(x.agent, t)

@@ -86,7 +86,8 @@ func TestReservationsPerAgentAreLimited(t *testing.T) {
 	if n := s.w.core.Agents["m1-S0"].Total.Parts(); n != validate.MaxParts {
 		t.Errorf("the agent has %d resource parts, want MaxParts", n)
 	}
-	// Unreserving each part costs as much as the number of parts, so unreserving all of them exceeds maxConverted.
+	// The cost of unreserving one part equals the agent's number of parts, so unreserving all parts exceeds
+	// maxConverted.
 	s.w.advance(10 * time.Second)
 	s.heartbeats()
 	s.w.log = nil

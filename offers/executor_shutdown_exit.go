@@ -13,7 +13,9 @@ import (
 func (m *Master) executorExited(a *cluster.Agent, msg *protocol.ExecutorExited) {
 	fid, id := msg.GetFrameworkId().GetValue(), msg.GetExecutorId().GetValue()
 	if e := a.Executors[fid][id]; e != nil && !e.Started {
-		m.ReleaseExecutor(a, fid, id) // if it has a task, it is a new executor and the exit refers to its predecessor
+		// An executor that has not started but has a task is a new executor, and the exit refers to its predecessor.
+		// ReleaseExecutor keeps such an executor.
+		m.ReleaseExecutor(a, fid, id)
 	} else {
 		m.RemoveExecutor(a, fid, id)
 	}

@@ -50,7 +50,8 @@ func (m *Master) recoverEndedFrameworks() {
 	for _, f := range m.Registry.EndedFrameworks() {
 		fact := &master.Response_GetFrameworks_Framework{
 			FrameworkInfo: f.GetInfo(), Active: proto.Bool(false), Connected: proto.Bool(false), Recovered: proto.Bool(false),
-			UnregisteredTime: &mesos.TimeInfo{Nanoseconds: proto.Int64(f.GetTime())}, // must be set, because it marks the framework as completed
+			// UnregisteredTime must be set, because it marks the framework as completed.
+			UnregisteredTime: &mesos.TimeInfo{Nanoseconds: proto.Int64(f.GetTime())},
 		}
 		m.Publish(view.FrameworkEvent(fact))
 		m.Publish(view.FrameworkRemovedEvent(f.GetInfo().GetId().GetValue()))

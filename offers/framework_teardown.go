@@ -7,7 +7,8 @@ import "muster/offers/cluster"
 func (m *Master) tearDown(f *cluster.Framework, done func()) {
 	m.ProposeSurely(m.Removal(f), func() {
 		m.EndFramework(f)
-		if !m.Registry.FrameworkRemoved(f.ID) { // the framework was known only from agents
+		// A framework that was known only from agents' reports is not marked as removed in the replicated state.
+		if !m.Registry.FrameworkRemoved(f.ID) {
 			m.Removed[f.ID] = true
 		}
 		done()

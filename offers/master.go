@@ -85,7 +85,9 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 		m.Unlinked(in.Link)
 	case GatewayDisconnected:
 		m.Unlinked(in.Link)
-	case Committed: // includes operations proposed elsewhere; of those, only member removals are relevant
+	case Committed:
+		// Committed also reports operations that were proposed elsewhere. Of those operations, only member removals
+		// matter here.
 		if o := in.Op.GetRemoveMember(); o != nil && in.Err == nil {
 			m.MemberRemoved(o.GetPeerId())
 		} else {

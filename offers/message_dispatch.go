@@ -15,7 +15,7 @@ func (m *Master) fromAgent(id cluster.Link, msg *protocol.AgentToMaster) {
 		return
 	}
 	if l.Registration != nil {
-		return // a registration is pending, so this message belongs to the agent's previous one
+		return // a registration is pending, so the message belongs to the agent's previous registration
 	}
 	a := l.Agent
 	if a == nil {

@@ -21,7 +21,7 @@ func (m *Master) expireOffer(o *cluster.Offer) {
 	f := o.Framework
 	m.BeginSilence(f)
 	if m.Rescind(o, nil); len(f.Offers) == 0 {
-		f.Ignoring = time.Time{} // the next offer starts a new period
+		f.Ignoring = time.Time{} // the next offer starts a new period of ignored offers
 	}
 }
 
@@ -53,7 +53,8 @@ func (m *Master) expireHoarded() {
 	since := m.Now.Add(-max(minOfferHold, m.Config.OfferTimeout/10))
 	hoarded := map[string]*cluster.Offer{}
 	for _, f := range m.Frameworks {
-		silent := !f.Ignoring.After(since) && holdsSince(f, m.Now.Add(-hoardingCheckInterval)) // give a newly subscribed scheduler time to respond
+		// Give a newly subscribed scheduler time to respond.
+		silent := !f.Ignoring.After(since) && holdsSince(f, m.Now.Add(-hoardingCheckInterval))
 		if silent && (f.Silence.Lasts == 0 || holdsSince(f, asked)) {
 			maps.Copy(hoarded, f.Offers)
 		}

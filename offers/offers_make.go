@@ -50,7 +50,8 @@ func (m *Master) addOffer(f *cluster.Framework, a *cluster.Agent, role string, r
 	o := &cluster.Offer{Framework: f, Agent: a, Role: role, Resources: res, Created: m.Now}
 	o.ID, o.Number = m.IDs.Offer()
 	m.Offers[o.ID] = o
-	if f.Ignoring.IsZero() || len(f.Offers) == 0 && m.Now.Sub(f.LastHeld) > minOfferHold { // offers that were ignored long ago do not count
+	// Offers that were ignored long ago do not count.
+	if f.Ignoring.IsZero() || len(f.Offers) == 0 && m.Now.Sub(f.LastHeld) > minOfferHold {
 		f.Ignoring = m.Now
 	}
 	f.Offers[o.ID] = o

@@ -91,7 +91,8 @@ func (m *Master) killForOperator(l cluster.Link, msg *protocol.Operate) {
 		m.Reply(l, id, cluster.StatusNotFound, "No task '"+k.GetTaskId().GetValue()+"' of framework "+named+" is known, or its agent has not re-registered yet")
 		return
 	}
-	if s := f.Session; s != nil && s.Link != nil { // the gateway repeats the kill to the next leader
+	// Notify the gateway of the kill, so that the gateway can repeat the kill to the next leader.
+	if s := f.Session; s != nil && s.Link != nil {
 		m.NotifyGateway(s, &scheduler.Call{Type: scheduler.Call_KILL.Enum(), Kill: &scheduler.Call_Kill{
 			TaskId: k.GetTaskId(), AgentId: cluster.AgentID(t.Agent), KillPolicy: k.GetKillPolicy(),
 		}})

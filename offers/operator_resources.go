@@ -24,7 +24,7 @@ func (m *Master) operateResources(l cluster.Link, id uint64, principal string, c
 	target := on.GetValue()
 	a := m.Agents[target]
 	switch {
-	case on == nil: // the field is optional in calls that can also target a resource provider
+	case on == nil: // agent_id is optional in calls that can also target a resource provider
 		m.Reply(l, id, cluster.StatusBadRequest, "Failed to validate master::Call: Expecting '"+strings.ToLower(call.GetType().String())+".agent_id' to be present")
 		return
 	case a == nil && !m.MayReturn(target):

@@ -127,7 +127,8 @@ func TestReconciliationUsesStateAtSendTime(t *testing.T) {
 	r.s.run("ack 1 s1 m1-0000 m1-S0 t2 3")
 	r.reads(3 * outbox.Window)
 	r.reads(3 * outbox.Window)
-	if reported := fmt.Sprint(r.received[2*outbox.Window:]); reported != "[t1 t2]" { // t1 is reconciled; t2 has only its terminal update
+	// t1 is reconciled; t2 has only its terminal update.
+	if reported := fmt.Sprint(r.received[2*outbox.Window:]); reported != "[t1 t2]" {
 		t.Fatalf("unexpected events after the burst: %v", reported)
 	}
 }

@@ -39,7 +39,7 @@ func (m *Master) reconciliationStatus(f *cluster.Framework, i outbox.Item) *meso
 func (m *Master) stateNow(f *cluster.Framework, i outbox.Item) *mesos.TaskStatus {
 	if i.Task != nil {
 		if f.Tasks.Get(i.Task.ID) != i.Task {
-			return nil // the task has finished since it was queued, and the framework was notified
+			return nil // the task finished while the item was queued, and the framework was already notified
 		}
 		return m.latestStatus(i.Task)
 	}

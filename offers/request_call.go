@@ -11,7 +11,8 @@ import (
 // setRequests replaces a framework's resource requests. It ignores an invalid list.
 func (m *Master) setRequests(f *cluster.Framework, list []*mesos.Request) {
 	if validate.Requests(list) != nil {
-		return // a gateway can announce requests that an earlier leader accepted but this one rejects
+		// A gateway can announce requests that an earlier leader accepted but that this leader rejects.
+		return
 	}
 	requests := make([]allocator.Request, len(list))
 	for i, r := range list {

@@ -63,7 +63,8 @@ func (m *Master) reconcileSession(s *cluster.Session, msg *protocol.Subscribe) {
 			FrameworkInfo: f.Info, SuppressedRoles: f.Suppressed, OfferConstraints: f.Constraints,
 		}})
 	}
-	if f.Requests == nil { // cleared while the gateway was disconnected, and not set again since
+	// The requests were cleared while the gateway was disconnected, and have not been set again since.
+	if f.Requests == nil {
 		m.setRequests(f, msg.GetRequests())
 	} else if !slices.EqualFunc(f.Requests, msg.GetRequests(), func(a, b *mesos.Request) bool { return proto.Equal(a, b) }) {
 		m.NotifyGateway(s, &scheduler.Call{Type: scheduler.Call_REQUEST.Enum(), Request: &scheduler.Call_Request{Requests: f.Requests}})

@@ -24,7 +24,8 @@ func (s *simulation) checkSharing() {
 		s.w.do(s.callOf(f, f.updateFramework()))
 		s.w.do(s.callOf(f, &scheduler.Call{Type: scheduler.Call_REQUEST.Enum(), Request: &scheduler.Call_Request{}}))
 	}
-	for _, role := range slices.Backward(simRoles) { // children first, because a quota cannot be removed while a child has a guarantee
+	// Start with child roles, because a quota cannot be removed while a child has a guarantee.
+	for _, role := range slices.Backward(simRoles) {
 		s.setQuota(role, nil)
 	}
 	if left := s.w.core.Registry.Quotas(); len(left) > 0 {

@@ -47,7 +47,8 @@ func (m *Master) subscribe(l *cluster.Connection, msg *protocol.Subscribe) {
 		return
 	}
 	if info.GetId().GetValue() == "" {
-		if f := m.frameworkForSession(id); f != nil { // an earlier leader admitted the framework, but failed before it sent SUBSCRIBED
+		// An earlier leader admitted the framework, but failed before it sent SUBSCRIBED.
+		if f := m.frameworkForSession(id); f != nil {
 			m.resubscribe(l, msg, f, withID(info, f.ID), wanted)
 			return
 		}
@@ -121,7 +122,8 @@ func (m *Master) admit(l *cluster.Connection, msg *protocol.Subscribe, info *mes
 // earlier leader has already sent SUBSCRIBED on the stream.
 func (m *Master) proposeAdmission(f *cluster.Framework, session string, greet bool) {
 	m.Propose(cluster.AdmitFramework(f.Info, session), func(err error) {
-		if err != nil && !cluster.Final(err) && len(m.AgentsOf(f)) > 0 { // agents have since reported tasks or executors of the framework, so keep it
+		// Keep the framework and retry if agents have since reported its tasks or executors.
+		if err != nil && !cluster.Final(err) && len(m.AgentsOf(f)) > 0 {
 			m.After(cluster.RetryProposal, func() { m.proposeAdmission(f, session, greet) })
 			return
 		}
@@ -173,14 +175,14 @@ func (m *Master) resubscribe(l *cluster.Connection, msg *protocol.Subscribe, f *
 	}
 	m.Timers.Stop(f.Deadline)
 	f.Deadline = nil
-	m.EndSilence(f) // the penalty applied to the previous scheduler instance
+	m.EndSilence(f) // the penalty for ignoring offers applied only to the previous scheduler instance
 	for _, o := range f.SortedOffers() {
 		m.Discard(o, nil)
 	}
 	for _, o := range m.Inverse.To(f) {
 		m.Inverse.Take(o)
 	}
-	if !f.Admitted() { // the admission is not yet committed, so the new stream waits for it
+	if !f.Admitted() { // the framework's admission is not committed yet, so the new stream waits for the commit
 		f.Set(info)
 		f.OfferPreferences = w
 		m.Sessions.Add(l, msg, f)

@@ -43,7 +43,7 @@ func (m *Master) resume(l *cluster.Connection, msg *protocol.Subscribe) {
 		return
 	}
 	w, err := m.compilePreferences(call.GetSuppressedRoles(), call.GetOfferConstraints())
-	if err != nil { // this leader has stricter limits than the previous one
+	if err != nil { // this leader has stricter limits than the previous leader
 		m.RefuseStream(l, msg.GetSessionId(), err.Error())
 		return
 	}

@@ -73,7 +73,8 @@ func (m *Master) completeStatus(s *mesos.TaskStatus, a *cluster.Agent, t *task.T
 	}
 	s = task.CopyStatus(s)
 	if badUUID {
-		s.Uuid = nil // otherwise the framework would send an acknowledgement that cannot be forwarded
+		// Drop an invalid UUID, or the framework would send an acknowledgement that cannot be forwarded.
+		s.Uuid = nil
 	}
 	if s.State == nil {
 		s.State = mesos.TaskState_TASK_UNKNOWN.Enum()

@@ -131,7 +131,8 @@ func (m *Lifecycle) commitAndReply(l cluster.Link, id uint64, op *registry.Op, t
 		case err == nil:
 			then()
 			m.Reply(l, id, cluster.StatusOK, "")
-		case cluster.Final(err): // the change was valid when requested, but conflicts with one committed since
+		case cluster.Final(err):
+			// The change was valid when requested, but conflicts with a change that was committed since.
 			m.Reply(l, id, cluster.StatusConflict, err.Error())
 		default:
 			m.Reply(l, id, cluster.StatusUnavailable, err.Error())

@@ -42,7 +42,7 @@ func (m *Lifecycle) MarkAgentGone(l cluster.Link, id uint64, call *master.Call_M
 
 // MemberRemoved marks the agents of a removed node as gone, because the node cannot rejoin.
 func (m *Lifecycle) MemberRemoved(peer string) {
-	m.removedPeers[peer] = true // the admission of its agent may still be in flight
+	m.removedPeers[peer] = true // the admission of the node's agent may still be in flight
 	for _, a := range m.Registry.Agents() {
 		if a.GetPeerId() == peer {
 			m.ShutOut(a.GetInfo().GetId().GetValue())

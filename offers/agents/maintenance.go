@@ -78,7 +78,9 @@ func (m *Lifecycle) StopMaintenance(l cluster.Link, id uint64, machines []*mesos
 // new agent.
 func (m *Lifecycle) removeIfMachineDown(a *cluster.Agent) {
 	if m.Busy(a.ID) || !m.onDownMachine(a.Info, a.Address) {
-		return // if the pending removal commits, a later registration is rejected; otherwise cancelRemoval checks again
+		// If the pending removal commits, the agent's next registration is rejected. Otherwise cancelRemoval repeats
+		// this check.
+		return
 	}
 	m.markLeaving(a.ID)
 	if a.Link != nil {

@@ -50,7 +50,9 @@ func (m *Lifecycle) Register(l *cluster.Connection, reg *protocol.Register) {
 	}
 	m.registerKnown(l, id, reg)
 	if l.Agent != nil {
-		m.removeIfMachineDown(l.Agent) // done after registering, so that the agent's tasks are known and can be reported as lost
+		// Check for maintenance after the registration, so that the agent's tasks are known and can be reported as
+		// lost.
+		m.removeIfMachineDown(l.Agent)
 	}
 }
 
@@ -144,7 +146,7 @@ func (m *Lifecycle) admitAgent(l *cluster.Connection, id string, reg *protocol.R
 		case present:
 			m.addAgent(l, id, c.Reg, returning)
 			if a := m.Agents[id]; a != nil {
-				m.removeIfMachineDown(a) // its machine may have gone down during the admission
+				m.removeIfMachineDown(a) // the agent's machine may have gone down during the admission
 			}
 		default:
 			m.expectAgent(m.Registry.Agent(id))
@@ -221,7 +223,8 @@ func (m *Lifecycle) addAgent(l *cluster.Connection, id string, reg *protocol.Reg
 	if changed {
 		m.storeAgentInfo(a)
 	}
-	m.Operations.Merge(a, reg) // no operations were known, so none can be missing
+	// Ignore the result: the leader knew no operations of this agent, so the registration cannot be missing any.
+	m.Operations.Merge(a, reg)
 	m.attach(l, a)
 	m.sendRegistered(a)
 	m.updateUnavailability(a)

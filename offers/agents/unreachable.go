@@ -86,7 +86,8 @@ func (m *Lifecycle) reportReturnedTasks(a *cluster.Agent, found []*task.Task) {
 		t.AddHealth(s)
 		m.SendStatus(f, s)
 	}
-	m.removeUnreachableTasks(a.ID, func(f *cluster.Framework) bool { return f.Caps.PartitionAware }, // other frameworks have already received TASK_LOST
+	// Notify only partition-aware frameworks. The others have already received TASK_LOST.
+	m.removeUnreachableTasks(a.ID, func(f *cluster.Framework) bool { return f.Caps.PartitionAware },
 		func(t *task.Task) *mesos.TaskStatus {
 			return m.Status(t.ID, a.ID, t.ExecutorID, mesos.TaskState_TASK_GONE, mesos.TaskStatus_REASON_RECONCILIATION,
 				"Unreachable agent reregistered without the task")

@@ -115,7 +115,7 @@ func (a *Allocator) RemoveFramework(id string) {
 		c.subscribed = false
 		a.updateClient(c)
 	}
-	delete(a.frameworks, id) // needed if the framework had no roles
+	delete(a.frameworks, id) // needed for a framework without roles, which has no client for the loop above
 }
 
 // holds reports whether the framework holds resources on any agent.

@@ -153,7 +153,8 @@ func (a *Allocator) findMatchingAgent(c *client) (done bool) {
 		}
 		d.next++
 	}
-	d.next, d.revision = 0, d.began // if the revision changed during the search, it will be repeated
+	// If the revision changed during the search, the search will be repeated.
+	d.next, d.revision = 0, d.began
 	return true
 }
 

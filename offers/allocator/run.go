@@ -199,7 +199,7 @@ func prefetch(agents []*agent) (n int) {
 // visit offers an agent's available resources to the clients that accept them, in DRF order.
 func (r *run) visit(ag *agent) {
 	r.beginAgent(ag)
-	wasQuiet := ag.quiet // if so, only fresh clients need to be checked
+	wasQuiet := ag.quiet // on a quiet agent, only fresh clients need to be checked
 	if !wasQuiet {
 		ag.withheld = false
 	}
@@ -330,7 +330,8 @@ func (r *run) offer(c *client, set resource.Set) {
 			r.recordSharedOffer(shared)
 		}
 	}
-	if r.quotas > 0 { // without quotas, the update at the end of the visit is sufficient
+	// Without quotas, updating the headroom once at the end of the agent's visit is sufficient.
+	if r.quotas > 0 {
 		r.countHeadroom(ag)
 	}
 	r.availableChanged()

@@ -90,7 +90,7 @@ func (c *Cluster) subtractUsage(a *Agent, f *Framework, r resource.Set) {
 // UsedBy returns the resources that each framework uses on the agent, sorted by framework ID. It appends them to used,
 // which must be empty.
 func (a *Agent) UsedBy(used []allocator.Use) []allocator.Use {
-	for _, t := range a.Tasks { // sorted by framework ID
+	for _, t := range a.Tasks { // a.Tasks is sorted by framework ID
 		if t.Freed {
 			continue
 		}

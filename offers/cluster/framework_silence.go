@@ -45,7 +45,8 @@ func (c *Cluster) BeginSilence(f *Framework) {
 func (c *Cluster) InheritSilence(f *Framework) {
 	if c.storedAsUnresponsive(f) && c.Config.OfferTimeout > 0 {
 		c.BeginSilence(f)
-		f.Ignoring, f.LastHeld = c.Now.Add(-c.Config.OfferTimeout), c.Now // it has already had a full offer timeout
+		// Backdate Ignoring, because the framework has already had a full offer timeout under the earlier leader.
+		f.Ignoring, f.LastHeld = c.Now.Add(-c.Config.OfferTimeout), c.Now
 	}
 }
 
@@ -75,7 +76,9 @@ func (c *Cluster) EndSilence(f *Framework) {
 // storeUnresponsive records in the replicated state whether a framework is unresponsive, so that the next leader does
 // not offer it the whole cluster. The write is best-effort: if it fails, the next leader detects the condition itself.
 func (c *Cluster) storeUnresponsive(f *Framework, silent *bool) {
-	if !f.Active() || f.Session == nil || f.Session.Link == nil { // the operation would also mark the framework as connected
+	// Skip a disconnected or inactive framework, because the FrameworkConnected operation would also mark it as
+	// connected.
+	if !f.Active() || f.Session == nil || f.Session.Link == nil {
 		return
 	}
 	c.Propose(&registry.Op{Op: &registry.Op_FrameworkConnected{FrameworkConnected: &registry.FrameworkConnected{

@@ -34,7 +34,7 @@ func (c *Cluster) AnswerPendingOn(f *Framework, agent string) {
 	}
 	for _, p := range Sorted(f.Unanswered[agent]) {
 		if f.Tasks.Get(p.Task) != nil || f.Unreachable[p.Task] != nil || f.Done.Has(p.Task) || a != nil && a.hasCompletedTask(c.seed, f.ID, p.Task) {
-			continue // the agent knows the task, so it has sent or will send its updates
+			continue // the agent knows the task, and has sent or will send the task's updates
 		}
 		s := c.Status(p.Task, p.Agent, p.Executor, mesos.TaskState_TASK_DROPPED, mesos.TaskStatus_REASON_RECONCILIATION,
 			"The task was lost when the leading master failed over")

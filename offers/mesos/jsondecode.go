@@ -103,7 +103,9 @@ func readMessage(s *scanner, p *plan, v reflect.Value, depth int) *fieldError {
 		name := s.string()
 		s.expect(':')
 		f := p.byName[string(name)]
-		if f == nil && p.duration { // e.g. DurationInfo's 'nanoseconds'; skipping it would yield a zero duration
+		// Reject an unknown field in a duration, such as DurationInfo's "nanoseconds". Skipping the field would yield a
+		// zero duration.
+		if f == nil && p.duration {
 			return &fieldError{problem: "not a duration: '" + truncate(string(name)) + "' is not one of its fields, 'seconds' and 'nanos'"}
 		}
 		if f == nil && s.strict {

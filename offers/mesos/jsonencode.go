@@ -229,7 +229,8 @@ func AppendFloat(dst []byte, x float64) []byte {
 	if size := math.Abs(x); size != 0 && (size < 1e-6 || size >= 1e21) {
 		return strconv.AppendFloat(dst, x, 'e', -1, 64)
 	}
-	if x >= 1 && x < 1<<53 && x == math.Trunc(x) { // formatting with a fixed precision is slow
+	// Format whole numbers as integers, because formatting a float with a fixed precision is slow.
+	if x >= 1 && x < 1<<53 && x == math.Trunc(x) {
 		return append(strconv.AppendInt(dst, int64(x), 10), ".0"...)
 	}
 	if x == math.Trunc(x) {

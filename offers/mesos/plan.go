@@ -90,7 +90,7 @@ func planOf(t reflect.Type) (*plan, error) {
 		old := plans.Load()
 		next := map[reflect.Type]*plan{t: p}
 		if old != nil {
-			maps.Copy(next, *old) // if another goroutine stored a plan for t first, keep that one
+			maps.Copy(next, *old) // if another goroutine stored a plan for t first, keep the stored plan
 		}
 		if plans.CompareAndSwap(old, &next) {
 			return next[t], nil

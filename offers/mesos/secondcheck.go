@@ -10,7 +10,7 @@ const secondCheckLabel = "second_check"
 func (s *TaskStatus) SetSecondCheck(result *CheckStatusInfo) {
 	text, err := MarshalJSON(result)
 	if err != nil {
-		panic(err) // a CheckStatusInfo has neither required fields nor strings
+		panic(err) // cannot happen: a CheckStatusInfo has neither required fields nor strings
 	}
 	label := &Label{Key: proto.String(secondCheckLabel), Value: proto.String(string(text))}
 	s.Labels = &Labels{Labels: append(s.GetLabels().GetLabels(), label)}

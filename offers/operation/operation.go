@@ -57,7 +57,8 @@ func (o *Operation) Complete(s *mesos.OperationStatus) *mesos.OperationStatus {
 		Uuid: s.Uuid, AgentId: o.Msg.GetAgentId(), ResourceProviderId: s.ResourceProviderId,
 	}
 	if len(s.GetUuid().GetValue()) != uuidSize {
-		c.Uuid = nil // otherwise the framework would send an acknowledgement that cannot be forwarded
+		// Drop an invalid UUID, or the framework would send an acknowledgement that cannot be forwarded.
+		c.Uuid = nil
 	}
 	return c
 }

@@ -24,7 +24,7 @@ func TestSetRetainsMostRecentKeys(t *testing.T) {
 
 func TestRemoveDeletesKeyFromBothGenerations(t *testing.T) {
 	var s Set[string]
-	for range 2 { // once in each generation
+	for range 2 { // add the key once to each generation
 		s.Add("a", 1)
 	}
 	if all := slices.Collect(s.All()); len(all) != 1 {

@@ -387,7 +387,7 @@ func TestDecodeReadsOlderVersions(t *testing.T) {
 				t.Fatal(err)
 			}
 			if name == "1" {
-				got.endedFrameworks = want.endedFrameworks // that version did not store them
+				got.endedFrameworks = want.endedFrameworks // version 1 did not store ended frameworks
 			}
 			if !bytes.Equal(encode(t, got), encode(t, want)) {
 				t.Errorf("the stored state decodes to an unexpected value: %v", got)

@@ -228,12 +228,14 @@ func Decode(b []byte) (*State, error) {
 	for _, v := range snap.GetVariables() {
 		s.setVariable(keyOf(v), v)
 	}
-	if s.newest = int(snap.GetNewestKind()); s.newest == 0 { // written by a version that did not record the newest kind
+	// The snapshot was written by a version that did not record the newest operation kind.
+	if s.newest = int(snap.GetNewestKind()); s.newest == 0 {
 		if len(s.entries) > 0 {
 			s.newest = (&Op{Op: &Op_UpdateEntries{}}).Kind()
 		}
 		if len(s.variables) > 0 {
-			s.newest = (&Op{Op: &Op_ExpungeVariable{}}).Kind() // added in the same version as StoreVariable
+			// ExpungeVariable was added in the same version as StoreVariable.
+			s.newest = (&Op{Op: &Op_ExpungeVariable{}}).Kind()
 		}
 	}
 	return s, nil

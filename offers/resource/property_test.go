@@ -190,7 +190,7 @@ func FuzzFromProto(f *testing.F) {
 		f.Add(encode(f, messages(f, text)))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		offer := &mesos.Offer{} // any message with repeated resources
+		offer := &mesos.Offer{} // Offer stands in for any message with a list of resources
 		if proto.Unmarshal(b, offer) != nil {
 			return
 		}

@@ -18,7 +18,8 @@ type Interner struct {
 // Intern returns values equal to r and its protobuf form written, which may be shared with other tasks.
 func (x *Interner) Intern(r resource.Set, written []*mesos.Resource) (*resource.Set, []*mesos.Resource) {
 	last := x.written
-	if x.set == nil || !x.set.Plain() || !r.Plain() || !x.set.Equal(r) { // equal sets that are not plain may have different principals
+	// Equal sets that are not plain may have different principals.
+	if x.set == nil || !x.set.Plain() || !r.Plain() || !x.set.Equal(r) {
 		own := r
 		x.set, x.written = &own, nil
 	}
@@ -52,7 +53,8 @@ func shareScalars(rs, others []*mesos.Resource) []*mesos.Resource {
 
 // internReported parses and interns the resources that an agent reports for a task.
 func (x *Interner) internReported(written []*mesos.Resource, role string) (*resource.Set, []*mesos.Resource) {
-	if x.written != nil && x.set.WrittenAs(written) { // same as the previous task, so skip parsing
+	// The resources equal those of the previous task, so skip parsing.
+	if x.written != nil && x.set.WrittenAs(written) {
 		return x.set, x.written
 	}
 	res, complete := Used(written, role)

@@ -15,7 +15,7 @@ func TestTimersFireInOrder(t *testing.T) {
 	set("b", 2*time.Second)
 	set("a", time.Second)
 	stopped := set("x", time.Second)
-	set("c", 2*time.Second) // same time as b, but set later
+	set("c", 2*time.Second) // c is due at the same time as b, but is set later
 	q.Set(start.Add(time.Second), func() { set("d", 0) })
 	q.Stop(stopped)
 	q.Stop(stopped)

@@ -109,7 +109,8 @@ func FrameworkRemovedEvent(id string) *protocol.ViewEvent {
 
 // TaskEvent returns the event for a new or changed task. status is the update that caused the change, or nil.
 func TaskEvent(t *mesos.Task, status *mesos.TaskStatus, unreachable bool) *protocol.ViewEvent {
-	e := &struct { // a single allocation, because a re-registering agent creates one event per task
+	// Allocate all parts of the event together, because a re-registering agent creates one event per task.
+	e := &struct {
 		event protocol.ViewEvent
 		kind  protocol.ViewEvent_Task
 		task  protocol.ViewEvent_TaskUpdated

@@ -274,7 +274,8 @@ func endKey(t *mesos.Task) string {
 		ended = max(0, t.GetStatuses()[n-1].GetTimestamp())
 	}
 	id := t.GetTaskId().GetValue()
-	key := binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(id)), math.Float64bits(ended)) // the bits of non-negative floats sort numerically
+	// The bits of non-negative floats sort numerically.
+	key := binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(id)), math.Float64bits(ended))
 	return string(append(key, id...))
 }
 
