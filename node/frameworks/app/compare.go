@@ -29,7 +29,8 @@ func (a *App) taskFields() *App {
 	t.ExecutorResources = nil
 	t.Labels = nil // tasks keep the labels that they were started with
 	t.RequirePorts = t.RequirePorts && t.Mode() == HostNetwork
-	// The agent runs the readiness check as part of the task, but the scheduler evaluates its results.
+	// The agent runs a readiness check as part of the task, but the scheduler evaluates the results, so ignore the
+	// fields that only the scheduler uses.
 	t.ReadinessChecks = slices.Clone(t.ReadinessChecks)
 	for i := range t.ReadinessChecks {
 		r := &t.ReadinessChecks[i]
@@ -45,7 +46,7 @@ func (a *App) taskFields() *App {
 	if t.Pod != nil {
 		pod := *t.Pod
 		pod.Executor, pod.LegacySharedCgroups, t.Pod = Amounts{}, new(pod.SharesCgroups()), &pod
-		t.CPUs, t.Mem, t.Disk, t.GPUs = 0, 0, 0, 0 // these totals include the executor
+		t.CPUs, t.Mem, t.Disk, t.GPUs = 0, 0, 0, 0 // a pod's resource totals include the executor's resources
 	}
 	return &t
 }
@@ -54,7 +55,7 @@ func (a *App) taskFields() *App {
 func encoded(a *App) []byte {
 	b, err := json.Marshal(a)
 	if err != nil {
-		panic(err) // an App was decoded from JSON
+		panic(err) // cannot happen: every App was decoded from JSON
 	}
 	return b
 }

@@ -15,7 +15,8 @@ type Fields map[string]any
 // json.Number. An environment variable written as 1.10 therefore keeps its text. Errors wrap ErrSyntax.
 func Decode(body []byte) (map[string]any, error) {
 	var raw map[string]any
-	if err := json.Unmarshal(body, &raw); err != nil { // unlike a Decoder, this rejects trailing data and 1e999
+	// Unlike json.Decoder, json.Unmarshal rejects trailing data and numbers such as 1e999.
+	if err := json.Unmarshal(body, &raw); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrSyntax, err)
 	}
 	if raw == nil {
@@ -84,7 +85,7 @@ func FieldsOf(raw map[string]any) (Fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	delete(f, "version") // ignore it, because users send back the definition that they received
+	delete(f, "version") // ignore the version, because users send back the definition that they received
 	var v violations
 	f.translatePorts(&v)
 	f.translateURIs(&v)
@@ -133,7 +134,8 @@ func (f Fields) Merge(old *App) (*App, error) {
 		return nil, err
 	}
 	if n, ok := f["instances"].(float64); ok && (len(f) == 1 || len(f) == 2 && f["id"] == old.ID) {
-		return old.Scaled(n) // changes nothing else, not even the defaults of later releases
+		// Scaling changes only the instance count. It does not even apply defaults that later releases have added.
+		return old.Scaled(n)
 	}
 	var merged Fields
 	if err := convert(old, &merged); err != nil {

@@ -174,7 +174,7 @@ func (m *matcher) holds(inst *syntax.Inst, pos int) bool {
 	}
 	a, ok := m.assertions[int(inst.Arg/2)]
 	switch {
-	case !ok || inst.Op != syntax.InstCapture || inst.Arg%2 == 1: // odd: the end of a group
+	case !ok || inst.Op != syntax.InstCapture || inst.Arg%2 == 1: // an odd Arg marks the end of a capture group
 		return true
 	case a.behind:
 		return m.run(a.prog, 0, pos, pos, pos) != a.negated

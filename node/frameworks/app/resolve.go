@@ -47,7 +47,8 @@ func (a *App) Resolve(c Context) (*App, error) {
 	}
 	next := *a
 	next.unresolved = unresolved{}
-	// Volumes are reserved for a role, so only an explicit role may change it.
+	// Volumes are reserved for a role, so a service with volumes keeps its role unless the definition sets one
+	// explicitly.
 	if p := c.Previous; a.unresolved.role && p != nil && p.Resident() && a.Resident() {
 		next.Role = p.Role
 		next.validateRoles(&v)

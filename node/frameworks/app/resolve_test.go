@@ -21,7 +21,7 @@ func TestRelativeDependencies(t *testing.T) {
 		{"db", "", "", "/blog/db"},
 		{"../db/a", "/db/a", "", "/db/a"},
 		{"/db", "/blog/db", "", "/db"},
-		{"../db", "/blog/db", "", "/blog/db"}, // written for an earlier release
+		{"../db", "/blog/db", "", "/blog/db"}, // a dependency written for an earlier release
 		{"../db", "/blog/db /db", "", "/db"},
 		{"../db", "/blog/db /db", "/blog/db", "/blog/db"},
 	} {

@@ -61,10 +61,10 @@ func newAppSchema() *schema {
 	s := schemaFor[App]().deprecate(schemaFor[deprecatedAppFields]())
 	s.fields["pod"].hidden = true
 	s.fields["check"] = schemaFor[TaskCheck]()
-	// Status fields in responses. Users send back what they received.
+	// Ignore the status fields of responses, because users send back the definitions that they received.
 	s.ignore("versionInfo", "tasksStaged", "tasksRunning", "tasksHealthy", "tasksUnhealthy", "deployments", "tasks",
 		"readinessCheckResults", "lastTaskFailure", "taskStats", "tasksStats", "quarantine", "persistentVolumes")
-	// Fields that Marathon has dropped.
+	// Ignore fields that Marathon has dropped.
 	s.ignore("residency", "storeUrls")
 
 	container := s.fields["container"].ignore("appc")

@@ -88,7 +88,8 @@ func (a *App) validateVolumes(v *violations) {
 			if strings.ContainsFunc(volume.ContainerPath, func(r rune) bool { return r == '\\' || r < ' ' || r == 0x7f }) {
 				v.add(field+"/containerPath", "is part of the volume's ID, which cannot have backslashes or control characters")
 			}
-			if path.IsAbs(volume.ContainerPath) && a.Image() == "" { // for images, see validateNewVolumes
+			// validateNewVolumes checks apps that have an image.
+			if path.IsAbs(volume.ContainerPath) && a.Image() == "" {
 				v.absolutePersistentPath(field, volume)
 			}
 			if volume.Mode == "RO" {
@@ -133,7 +134,8 @@ func (v *violations) relativePath(field, value string) {
 // created it, and tmpfs.
 func (v *violations) external(field string, volume Volume, names map[string]bool) {
 	x, err := volume.AsExternal()
-	if x.Provider != "dvdi" { // before err, because the options of CSI volumes do not decode
+	// Check the provider before err, because the options of CSI volumes fail to decode.
+	if x.Provider != "dvdi" {
 		v.add(field+"/provider", "%s is not supported: use dvdi with the driver local or tmpfs", quote(x.Provider))
 		return
 	}

@@ -122,7 +122,7 @@ func (s *Scheduler) Delete(now time.Time, id string, stop bool) (*Job, error) {
 		s.abortRun(r, "the job was deleted")
 	}
 	for _, r := range sortedRuns(j.finished) {
-		r.job, r.Stopped = nil, true // a new job with the same ID must not adopt it
+		r.job, r.Stopped = nil, true // a new job with the same ID must not adopt the run
 		s.markChanged(r)
 	}
 	for _, r := range j.history.Runs {

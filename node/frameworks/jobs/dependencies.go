@@ -21,7 +21,7 @@ func (s *Scheduler) checkDependencies(def *Job) error {
 			return invalid(path, "there is no job %.80q", d.ID)
 		}
 		if len(s.dependents[def.ID]) == 0 {
-			continue // a cycle needs a job that depends on this one
+			continue // a cycle is impossible if no job depends on def
 		}
 		if s.collectUpstream(d.ID, upstream); upstream[def.ID] {
 			return invalid(path, "would form a cycle: %s depends on %s", d.ID, def.ID)

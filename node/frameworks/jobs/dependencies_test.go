@@ -23,7 +23,7 @@ func TestJobRunsAfterAllItsDependencies(t *testing.T) {
 	w.expect("c", counts{runs: 1, tasks: 1})
 	w.end("c", finished)
 	w.start("a")
-	w.end("a", finished) // b has not run since
+	w.end("a", finished) // b has not run since c's last run, so c does not start
 	w.expect("c", counts{succeeded: 1})
 }
 

@@ -96,7 +96,9 @@ func (s *Scheduler) setWaiting(r *run, waiting bool) {
 	s.dequeue(r)
 	if s.waiting.queues[key] == nil {
 		s.waiting.queues[key] = &queue{key: key}
-		s.driver.Revive() // otherwise the offers that were declined do not fit this run either
+		// Revive offers only for a new queue. Offers that were declined for an existing queue do not fit this run
+		// either.
+		s.driver.Revive()
 	}
 	s.waiting.tickets++
 	r.queue, r.ticket = s.waiting.queues[key], s.waiting.tickets

@@ -149,12 +149,13 @@ func (s *Scheduler) advanceRun(r *run) {
 }
 
 func (s *Scheduler) advanceActiveRun(r *run) {
-	if r.Stopped { // stored by an earlier release, or its job is gone
+	// An active run is marked as stopped if an earlier release stored it that way, or if its job is gone.
+	if r.Stopped {
 		s.abortRun(r, "stopped")
 		return
 	}
 	spec := r.template.def.Run
-	// The leader that set these deadlines may have had a clock that was ahead.
+	// Cap the run's deadlines, because the leader that set them may have had a clock that was ahead.
 	if limit := s.now.Add(app.Duration(r.Delay)); r.Until.After(limit) {
 		r.Until = limit
 	}

@@ -181,7 +181,7 @@ func (w *world) partition() []string {
 	w.agents = nil
 	tasks := w.end("", unreachable)
 	w.pass(2 * time.Minute)
-	w.killed = nil // no call reaches the agent
+	w.killed = nil // kills do not reach the partitioned agent
 	return tasks
 }
 
@@ -201,7 +201,7 @@ func TestSuccessDuringAPartitionCounts(t *testing.T) {
 			w.start("a")
 			tasks := w.partition()
 			w.failOver()
-			w.offer("a") // arrives before the agent's status updates
+			w.offer("a") // the offer arrives before the agent's status updates
 			for _, state := range append(c.states, finished) {
 				for _, task := range tasks {
 					w.report(task, state)

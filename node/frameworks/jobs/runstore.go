@@ -219,7 +219,7 @@ func (s *Scheduler) loadPastRun(path string, value []byte, deltas storedDeltas) 
 	if stored.Result == "" || stored.Job != jobID {
 		return errors.New("it is not a finished run of this job")
 	}
-	stored.Order = cmp.Or(stored.Order, stored.Completed.UnixNano()) // earlier releases stored none
+	stored.Order = cmp.Or(stored.Order, stored.Completed.UnixNano()) // earlier releases did not store Order
 	s.order = max(s.order, stored.Order)
 	j.history.Runs = append(j.history.Runs, stored)
 	if s.runs[id] == nil && slices.ContainsFunc(stored.Tasks, func(t Task) bool { return t.Lost }) {

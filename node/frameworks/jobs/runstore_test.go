@@ -120,7 +120,7 @@ func (w *world) encodeRuns(s *Scheduler) []byte {
 	v, err := s.Job("a")
 	w.check(err)
 	for i := range v.Runs {
-		v.Runs[i].Message = "" // why a run waits is not stored
+		v.Runs[i].Message = "" // the reason why a run is waiting is not stored
 	}
 	encoded, err := json.Marshal([]any{v.Runs, v.History.Runs})
 	w.check(err)

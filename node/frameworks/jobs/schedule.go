@@ -124,7 +124,8 @@ func (s *Scheduler) triggerDueRun(j *job) {
 	t, evaluated := j.trigger, j.clock.Due
 	due := t.expression.Last(evaluated, s.now, t.zone)
 	startUntil := due.Add(app.Duration(t.StartingDeadline))
-	// A leader whose clock was far behind has moved Due back, so runs that took place look missed.
+	// A leader whose clock was far behind may have moved clock.Due back, which makes runs that did take place look
+	// missed.
 	alreadyRan := !j.clock.Last.Before(due) && s.now.Sub(j.clock.Last) > time.Minute
 	if evaluated.Before(j.clock.Last) {
 		evaluated = j.clock.Last

@@ -35,7 +35,7 @@ func TestMissedRunStartsOnlyWithinItsDeadline(t *testing.T) {
 		outage        time.Duration
 		runs, skipped int
 	}{
-		{14*time.Hour + 40*time.Minute, 1, 0}, // 10 minutes late, of 15
+		{14*time.Hour + 40*time.Minute, 1, 0}, // 10 minutes late, with a deadline of 15 minutes
 		{15 * time.Hour, 0, 1},
 		{62*time.Hour + 35*time.Minute, 1, 2},
 	} {
@@ -165,7 +165,7 @@ func TestScheduleInThePastIsRejected(t *testing.T) {
 	once := scheduled("0 13 1 1 * 2026", "", "")
 	w := newWorld(t, once)
 	w.pass(2 * time.Hour)
-	w.replace(once) // unchanged, so the same file can be applied again
+	w.replace(once) // an unchanged schedule is accepted, so that the same file can be applied again
 	j, schedules := w.parse(scheduled("0 0 1 1 * 2020", "", ""))
 	expectInvalid(t, w.s.Replace(w.now, j, schedules), "/schedules(0)/cron")
 }

@@ -203,7 +203,8 @@ func (s *Scheduler) settle() {
 	if len(s.waiting.queues) > 0 {
 		roles = []string{role}
 	}
-	s.driver.EvacuationChanges(s.now) // only expires them: runs stay on a draining node until they end or are killed
+	// Call EvacuationChanges only to expire evacuations. Runs stay on a draining node until they finish or are killed.
+	s.driver.EvacuationChanges(s.now)
 	s.driver.Tick(s.now, roles)
 }
 

@@ -91,7 +91,7 @@ func neverLaunched(status *mesos.TaskStatus) bool {
 func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 	id, state := status.GetTaskId().GetValue(), status.GetState()
 	r := s.tasks[id]
-	if r == nil { // no run wants this task
+	if r == nil { // the task belongs to no run
 		if state.Terminal() || isLost(state) {
 			s.driver.Untrack(id)
 		} else {
@@ -102,7 +102,8 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 	switch t := r.tasks.byID[id]; {
 	case t.Lost:
 		s.handleLostTaskStatus(r, t, status)
-	case t.Started.IsZero() && neverLaunched(status): // not a failure, so it does not use up the only attempt
+	case t.Started.IsZero() && neverLaunched(status):
+		// A task that was never launched has not failed, so it does not use up the run's only attempt.
 		if status.GetSource() == mesos.TaskStatus_SOURCE_AGENT {
 			r.rejection = fmt.Sprintf("%s rejected its task: %s", t.Host, statusMessage(status))
 			r.job.recordFailure(t.Agent)

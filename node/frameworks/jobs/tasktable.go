@@ -85,7 +85,8 @@ func (s slotState) index() int { return bits.TrailingZeros8(uint8(s)) }
 func (table *taskTable) add(launched Task) *task {
 	t := &task{Task: launched}
 	t.position, table.byID[t.ID] = table.launched.PushBack(t), t
-	table.grow(t.Number + 1) // the definition that a stored run began with may be unknown
+	// Grow the table on demand, because the job definition that a stored run began with may be unknown.
+	table.grow(t.Number + 1)
 	table.slots[t.Number].attempts = append(table.slots[t.Number].attempts, t)
 	table.recount(t)
 	return t

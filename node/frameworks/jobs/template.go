@@ -71,7 +71,8 @@ func (j *Job) app(build func(app.Fields) (*app.App, error)) (*app.App, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	// The job's ID is set afterwards: the rules for service IDs, such as reserved words, do not apply to it.
+	// The job's ID is set afterwards, because the rules for service IDs, such as reserved words, do not apply to job
+	// IDs.
 	fields := app.Fields{
 		"id": "/job", "instances": 1, "cpus": r.CPUs, "mem": r.Mem, "disk": r.Disk, "gpus": r.GPUs, "user": r.User,
 		"labels": j.Labels, "env": r.Env, "secrets": r.Secrets, "fetch": r.Artifacts, "networks": r.Networks,

@@ -34,7 +34,7 @@ func acceptDefinition(body []byte, old *app.App) (*app.App, error) {
 	if err != nil {
 		return nil, err
 	}
-	app.UnknownFields(raw) // must not panic either
+	app.UnknownFields(raw) // called only to check that UnknownFields does not panic
 	var a *app.App
 	var f app.Fields
 	if app.IsPod(raw) {

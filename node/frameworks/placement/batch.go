@@ -57,7 +57,7 @@ func (b *Batch) Choose(r *Request) *Offer {
 	budget := r.MaxRefusals
 	for _, o := range b.byRoom {
 		if budget <= 0 && o.free.Scalar("cpus") < cpus {
-			break // the remaining offers have even less
+			break // the remaining offers have even fewer free CPUs
 		}
 		rank := r.rank(b.now, o.Node)
 		if best != nil && rank.compare(bestRank) >= 0 || budget <= 0 && o.free.Scalar("mem") < mem {
@@ -82,7 +82,9 @@ func (b *Batch) Choose(r *Request) *Offer {
 		})
 		return nil
 	}
-	if len(r.App.Constraints) == 0 { // with constraints, placing an instance can make other offers suitable
+	// Remember the best rank only for apps without constraints. With constraints, placing an instance can make other
+	// offers suitable.
+	if len(r.App.Constraints) == 0 {
 		r.bestPossible = bestRank
 	}
 	return best

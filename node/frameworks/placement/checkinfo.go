@@ -41,7 +41,9 @@ func healthCheck(h app.HealthCheck, ports []taskPort) *mesos.HealthCheck {
 		failures = max(failures, 1)
 	case failures == 0: // a limit of 0 means that failures never kill the task
 		failures, c.DelaySeconds = math.MaxUint32, seconds(0)
-	default: // Marathon's leader has no delay, and kills at the first failure beyond the maximum
+	default:
+		// Marathon runs these checks on its leader without an initial delay, and kills the task at the first failure
+		// beyond the maximum.
 		failures, c.DelaySeconds = failures+1, seconds(0)
 	}
 	c.ConsecutiveFailures = &failures
@@ -97,7 +99,7 @@ func checks(a *app.App, ports []taskPort) *mesos.CheckInfo {
 
 func taskCheck(a *app.App, ports []taskPort) *mesos.CheckInfo {
 	check, err := a.TaskCheck()
-	if check == nil || err != nil { // the parser has verified that it decodes
+	if check == nil || err != nil { // the parser has already verified that the check decodes
 		return nil
 	}
 	port := func() uint32 {
@@ -146,7 +148,8 @@ func memberHealthCheck(h *app.PodHealthCheck, ports []taskPort) *mesos.HealthChe
 	c := &mesos.HealthCheck{
 		IntervalSeconds: seconds(h.Interval), TimeoutSeconds: seconds(h.Timeout),
 		GracePeriodSeconds: seconds(h.GracePeriod), DelaySeconds: seconds(h.Delay), LeaveRunning: proto.Bool(true),
-		ConsecutiveFailures: proto.Uint32(cmp.Or(uint32(min(h.MaxFailures, math.MaxInt32)), math.MaxUint32)), // 0: never
+		// MaxFailures 0 means that failures never kill the task.
+		ConsecutiveFailures: proto.Uint32(cmp.Or(uint32(min(h.MaxFailures, math.MaxInt32)), math.MaxUint32)),
 	}
 	switch {
 	case h.Exec != nil:

@@ -34,14 +34,15 @@ type Reservation struct {
 func MachineOf(a *mesos.AgentInfo, total ...*mesos.Resource) Machine {
 	all, err := resource.FromProto(a.GetResources())
 	if err != nil {
-		all = resource.Set{} // such an agent is not offered either
+		all = resource.Set{} // an agent with invalid resources is never offered either
 	}
 	m := Machine{node: newNode(a.GetId().GetValue(), a.GetHostname(), a.GetDomain(), a.GetAttributes()), all: all}
 	_, reserved := splitReserved(total)
 	for _, id := range slices.Sorted(maps.Keys(reserved)) {
 		info := reserved[id][0].LastReservation()
 		if info.GetPrincipal() != acl.Services {
-			continue // a real Marathon uses the same label
+			// Only the principal distinguishes muster's reservations from those of a real Marathon, which uses the same label.
+			continue
 		}
 		r := Reservation{Instance: id, Role: info.GetRole(), Agent: m.node.Agent, Host: m.node.Host}
 		set := resource.Of(reserved[id]...)

@@ -78,7 +78,8 @@ func execCommand(e *app.Exec, hasImage bool) *mesos.CommandInfo {
 
 func memberContainer(a *app.App, c app.PodContainer) *mesos.ContainerInfo {
 	linux := linuxInfo(c.LinuxInfo)
-	if !a.Pod.SharesCgroups() { // the master requires the same value in all tasks of a group
+	// The master requires the same share_cgroups value in all tasks of a group.
+	if !a.Pod.SharesCgroups() {
 		linux = cmp.Or(linux, &mesos.LinuxInfo{})
 		linux.ShareCgroups = proto.Bool(false)
 	}

@@ -70,7 +70,7 @@ func (a rank) compare(b rank) int {
 func (r *Request) rank(now time.Time, n *Node) rank {
 	failures := r.Failures.count(now, n.Agent)
 	if failures == 1 {
-		failures = 0 // a single crash says little about the node
+		failures = 0 // a single crash is no evidence of a bad node
 	}
 	out := rank{failures: failures, instances: r.perAgent[n.Agent]}
 	// Marathon excludes remote agents unless a constraint names a region or zone. Here they only come last, so that a

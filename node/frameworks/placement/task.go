@@ -83,9 +83,9 @@ func command(a *app.App) *mesos.CommandInfo {
 	switch {
 	case len(a.Args) > 0 && a.Image() == "":
 		c.Value, c.Arguments = &a.Args[0], a.Args
-	case a.Cmd != "": // only a job can have args as well
+	case a.Cmd != "": // only a job can have both cmd and args
 		c.Value, c.Arguments = &a.Cmd, a.Args
-	default: // the arguments of the image's entrypoint
+	default: // args are passed to the image's entrypoint
 		c.Arguments = a.Args
 	}
 	return c

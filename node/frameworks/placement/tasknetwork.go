@@ -61,7 +61,7 @@ func taskPorts(a *app.App, i *Instance) []taskPort {
 		}
 		used[p.listen] = true
 	}
-	// The instance has a network namespace of its own in this case, so any other number is free.
+	// A port has no number yet only if the instance has its own network namespace, where every unused number is free.
 	next := uint32(firstAssignedContainerPort)
 	for n := range ports {
 		for ; ports[n].listen == 0; next++ {
@@ -123,7 +123,8 @@ func networkInfos(a *app.App, ports []taskPort) (out []*mesos.NetworkInfo) {
 		info := &mesos.NetworkInfo{
 			Name: optional(n.Name), Labels: labels(n.Labels), PortMappings: portMappings(ports, n.Name),
 		}
-		if info.Name == nil && len(info.PortMappings) == 0 { // the agent would take that for the host network
+		// The agent would treat a network without a name and port mappings as the host network.
+		if info.Name == nil && len(info.PortMappings) == 0 {
 			info.Name = proto.String(bridgeName)
 		}
 		out = append(out, info)

@@ -98,7 +98,8 @@ func validateLaunch(a *app.App, i *Instance, checkTask func(*mesos.TaskInfo) err
 	if err == nil && checkTask != nil {
 		err = checkTasks(operations, checkTask)
 	}
-	if errors.Is(err, errBuilderPanic) { // the rules for new definitions usually name the field at fault
+	// Prefer the error from Validate, which usually names the invalid field.
+	if errors.Is(err, errBuilderPanic) {
 		return cmp.Or(a.Validate(), invalid("/", "cannot be launched: %v", err))
 	}
 	if err != nil {

@@ -42,7 +42,8 @@ const headStart = 100 * time.Millisecond
 
 // deliver sends the calls until ctx is cancelled.
 func (o *outbox) deliver(ctx context.Context, call func(context.Context, *scheduler.Call)) {
-	var unanswered, launching sync.WaitGroup // concurrent calls, without and with task launches
+	// launching tracks the concurrent calls that launch tasks, and unanswered tracks the other concurrent calls.
+	var unanswered, launching sync.WaitGroup
 	defer unanswered.Wait()
 	defer launching.Wait()
 	for {
@@ -53,9 +54,10 @@ func (o *outbox) deliver(ctx context.Context, call func(context.Context, *schedu
 		}
 		calls := o.take()
 		for n, c := range calls {
-			calls[n] = nil // release its memory early; thousands of launches may be queued
+			calls[n] = nil // release the call's memory early; thousands of launches may be queued
 			if c.GetKill() != nil || c.GetReconcile() != nil {
-				launching.Wait() // otherwise the leader might not know their tasks yet
+				// Wait for pending launches, or the leader might not yet know the tasks to kill or reconcile.
+				launching.Wait()
 			}
 			operations, group := c.GetAccept().GetOperations(), &unanswered
 			if !slices.ContainsFunc(operations, converts) {

@@ -17,7 +17,9 @@ const maxStored = 1 << 19
 
 // store commits all writes or none. Large ones are staged in parts.
 func (r *Runner[C, E]) store(ctx context.Context, writes []*registry.Entry) error {
-	r.storing <- struct{}{} // the current holder also returns when the leadership ends
+	// Acquire the commit lock. The wait needs no cancellation, because the lock's holder also returns when the
+	// leadership ends.
+	r.storing <- struct{}{}
 	defer func() { <-r.storing }()
 	parts := split(writes)
 	if len(parts) > 1 {
@@ -26,7 +28,8 @@ func (r *Runner[C, E]) store(ctx context.Context, writes []*registry.Entry) erro
 				Store: &r.cfg.Store, Entries: part, Part: proto.Uint32(uint32(i)), Last: proto.Bool(i == len(parts)-1),
 			}}})
 			if errors.Is(err, registry.ErrTooNew) {
-				break // a voter cannot stage; the parts staged so far have no effect without the last
+				// A voter is too old to support staging. The parts staged so far have no effect without the last part.
+				break
 			}
 			if err != nil || i == len(parts)-1 {
 				return err

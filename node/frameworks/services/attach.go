@@ -62,7 +62,7 @@ func (s *Scheduler) Volumes(machines []placement.Machine) (out []VolumeSet) {
 	for _, m := range machines {
 		for _, r := range m.Reservations() {
 			if at, known := owned[r.Instance]; !known && s.releases.byID[r.Instance] != nil {
-				add(s.releases.byID[r.Instance].Instance) // the attempt to destroy it has failed
+				add(s.releases.byID[r.Instance].Instance) // the attempt to destroy the reservation has failed
 			} else if !known {
 				out = append(out, VolumeSet{r, placement.ServiceOf(r.Instance), noIndex, Orphaned})
 			} else if len(r.Volumes) > 0 {
@@ -184,7 +184,9 @@ func (s *Scheduler) WipeVolumes(now time.Time, id string, machines []placement.M
 		_, _, err = s.Kill(now, []string{i.Task}, false, true, false)
 		return err
 	}
-	if !i.resident() { // only its resources are reserved; a stored release needs at least one volume
+	// The instance has reserved resources but no volumes. Add a placeholder, because a stored release needs at least
+	// one volume.
+	if !i.resident() {
 		i.Volumes = []placement.Volume{{}}
 	}
 	s.startRelease(i)

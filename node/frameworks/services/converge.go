@@ -62,7 +62,9 @@ func (s *Scheduler) expire(now time.Time, sv *Service) {
 		switch expunge := i.Unreachable.Add(seconds(sv.Active.UnreachableStrategy.ExpungeAfter)); {
 		case i.Dormant:
 		case !i.Killed.IsZero() && !i.Unreachable.IsZero():
-			s.suspend(sv, i) // the kill cannot be confirmed; the leader delivers it if the agent returns
+			// The kill cannot be confirmed while the agent is unreachable. The leader delivers the kill if the agent
+			// returns.
+			s.suspend(sv, i)
 		case i.Inactive(now, sv.Active) && !now.Before(expunge):
 			s.deleteInstance(sv, i)
 			s.keepIndex(sv, i)
@@ -83,7 +85,8 @@ func bounds(a *app.App) (floor, ceiling int) {
 	if a.Resident() { // only one task at a time can use a volume
 		return max(min(floor, a.Instances-1), 0), a.Instances
 	}
-	return floor, max(ceiling, floor+1) // without room for one more, no instance could be replaced
+	// Allow at least one instance above the floor, or no instance could ever be replaced.
+	return floor, max(ceiling, floor+1)
 }
 
 // killReplaced kills the outdated, leaving and failing instances that the floor allows, and reports whether it killed
@@ -127,7 +130,8 @@ func (c *census) mayLeave(now time.Time, sv *Service, i *Instance) bool {
 	if replacement := c.byIndex[i.Index].current; replacement != nil {
 		return sv.ready(replacement) || !sv.ready(i)
 	}
-	// The replacement may be on a draining node too. One of the two must be killed, or a third could not be started.
+	// The replacement may be on a draining node too. One of the two instances must then be killed, or a third could not
+	// be started.
 	if slices.ContainsFunc(c.byIndex[i.Index].all, func(other *Instance) bool { return other != i && sv.ready(other) }) {
 		return true
 	}
@@ -142,7 +146,7 @@ func (c *census) openSlots(sv *Service) (open []*slot, missing int) {
 	room := ceiling
 	for _, i := range c.stopping {
 		if i.Spare && !i.resident() && i.Config != sv.Active.VersionInfo.LastConfigChange {
-			room-- // an outdated instance outside the slots
+			room-- // an outdated instance that is in no slot still counts against the ceiling
 		}
 	}
 	substitutes := c.substitutesAllowed(sv)

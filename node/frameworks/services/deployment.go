@@ -176,7 +176,8 @@ func (s *Scheduler) stir(d *Deployment) {
 // advance moves the stirred deployments past their finished steps, and rolls back those that are overdue.
 func (s *Scheduler) advance(now time.Time) {
 	stirred := slices.SortedFunc(maps.Keys(s.dirtyDeployments), byVersion)
-	s.dirtyDeployments = map[*Deployment]bool{} // a cleared map would keep its size, and cost that much to iterate
+	// Allocate a new map, because a cleared map keeps its capacity and stays slow to iterate.
+	s.dirtyDeployments = map[*Deployment]bool{}
 	for _, d := range stirred {
 		for d.Current < len(d.Steps) && s.stepDone(now, d) {
 			s.emitDeployment("deployment_step_success", d, "")

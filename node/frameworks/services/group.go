@@ -87,7 +87,8 @@ func (s *Scheduler) groupChanges(u Update) (GroupChange, error) {
 	c := GroupChange{}
 	maps.Copy(c, u.Groups)
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
-		if u.Services[id] == nil || s.App(id) != nil { // earlier releases allowed the conflict
+		// Check only new services, because earlier releases allowed a service's ID to conflict with a group's.
+		if u.Services[id] == nil || s.App(id) != nil {
 			continue
 		}
 		if err := s.checkAncestors(u.Services, id); err != nil {

@@ -119,7 +119,7 @@ func (s *Scheduler) applyHealth(now time.Time, i *Instance, status *mesos.TaskSt
 	h := status.Healthy
 	if h == nil {
 		if i.Healthy == nil && status.GetReason() == mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED {
-			i.Cause = status.GetMessage() // a failure during the grace period
+			i.Cause = status.GetMessage() // the health check failed during the grace period
 		}
 		return
 	}

@@ -187,7 +187,7 @@ func (s *Scheduler) deleteInstance(sv *Service, i *Instance) {
 
 // suspend makes an instance dormant, because its task has ended or can no longer be waited for.
 func (s *Scheduler) suspend(sv *Service, i *Instance) {
-	s.write(instanceKey(i), nil) // the key of a vacant instance is different
+	s.write(instanceKey(i), nil) // delete the old entry, because a vacant instance is stored under a different key
 	if s.untrack(i); i.resident() {
 		s.track(i, i.taskIDs())
 	}

@@ -15,7 +15,7 @@ import (
 // load restores the state from the stored entries. An entry that cannot be read is left in the store and reported by
 // Problems; it does not affect the others.
 func (s *Scheduler) load(entries map[string][]byte) {
-	keys := slices.Sorted(maps.Keys(entries)) // this also sorts versions by time
+	keys := slices.Sorted(maps.Keys(entries)) // sorting the keys also sorts the versions by time
 	for _, key := range keys {
 		if id, ok := strings.CutPrefix(key, serviceKeys); ok && strings.HasPrefix(id, "/") {
 			s.loadService(id, entries[key])
@@ -94,7 +94,8 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 func (s *Scheduler) loadInstance(key string, value []byte) error {
 	i := &Instance{Index: noIndex}
 	if err := json.Unmarshal(value, i); err != nil {
-		// Its replacement could come up on an empty volume, so its service must not start anything.
+		// A replacement for the unreadable instance could start on an empty volume, so quarantine a service with
+		// volumes.
 		if sv := s.services[placement.ServiceOf(key[strings.Index(key, "/")+1:])]; sv != nil && sv.App != nil && sv.App.Resident() {
 			s.quarantine(sv, fmt.Errorf("failed to read the stored instance %s: %w", key, err))
 		}
@@ -105,7 +106,7 @@ func (s *Scheduler) loadInstance(key string, value []byte) error {
 		s.addRelease(i)
 	case sv != nil:
 		s.index(sv, i)
-	case i.vacant(): // an earlier release has deleted its service
+	case i.vacant(): // an earlier release has deleted the instance's service
 		s.write(key, nil)
 	}
 	return nil

@@ -43,7 +43,8 @@ func (s *Scheduler) assignIndexes(sv *Service) {
 		}
 		i.Index, used[key{false, next[false]}] = next[false], true
 	}
-	// Outgoing instances first take the indexes that are still free, because they are the ones not yet replaced.
+	// Outgoing instances first take the free indexes, because an index is free if its instance has not been replaced
+	// yet.
 	wanted, free, shared := 0, []int(nil), []int(nil)
 	if sv.Active != nil {
 		wanted = sv.Active.Instances
@@ -67,7 +68,8 @@ func (s *Scheduler) assignIndexes(sv *Service) {
 				i.Index = beyond
 			}
 		}
-		// Earlier releases did not restart instances when a readiness check was added, so they never report one.
+		// Earlier releases did not restart instances when a readiness check was added, so those instances never report
+		// a readiness result.
 		if at := slices.IndexFunc(sv.versions, func(a *app.App) bool { return a.Version == i.Version }); at >= 0 {
 			i.Ready = i.Ready || len(sv.versions[at].ReadinessChecks) == 0
 		}

@@ -90,7 +90,7 @@ func (s *Scheduler) request(now time.Time, sv *Service, maxRefusals int) *placem
 	}
 	for _, i := range sv.Instances {
 		switch {
-		case i.resident(): // its volumes stay on the agent, even while no task runs
+		case i.resident(): // the instance's volumes stay on the agent, even while no task runs
 			r.Add(i.Agent, s.constraintValues(sv, i))
 		case i.Dormant || !i.Killed.IsZero():
 		case i.Failing || i.evacuation != driver.Stay || i.Inactive(now, sv.Active),

@@ -191,7 +191,7 @@ func (sv *Service) summary(now time.Time) Summary {
 		}
 		if i.Healthy != nil && !*i.Healthy {
 			out.Ill++
-			out.Cause = max(out.Cause, i.Cause) // max picks the same cause on every call
+			out.Cause = max(out.Cause, i.Cause) // max makes the choice among several causes deterministic
 		}
 	}
 	if sv.Active != nil && now.Before(sv.Until) {

@@ -119,7 +119,7 @@ func (s *Scheduler) handleReleasedStatus(status *mesos.TaskStatus) {
 		s.setWantsOffers(r, true)
 	default:
 		r.unended[task] = true
-		s.driver.Track(task, r.Agent) // keep polling
+		s.driver.Track(task, r.Agent) // keep polling the task's state
 		s.setWantsOffers(r, state != mesos.TaskState_TASK_UNREACHABLE)
 	}
 }
@@ -152,7 +152,9 @@ func (s *Scheduler) releaseReservations(now time.Time, b *placement.Batch) {
 				continue
 			}
 			if r.offer != nil && now.Sub(r.attempted).Abs() >= driver.RetryInterval {
-				s.driver.Decline(r.offer) // if the request was lost, that offer still holds the reservation
+				// If the release request was lost, the earlier offer still holds the reservation, so decline that
+				// offer.
+				s.driver.Decline(r.offer)
 				r.offer = nil
 			}
 			if r.confirmAbsence(now) {

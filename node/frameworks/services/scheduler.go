@@ -157,7 +157,8 @@ func (s *Scheduler) settle(now time.Time) {
 	s.applyEvacuations(now)
 	for len(s.changed)+len(s.dirtyDeployments) > 0 {
 		ids := slices.Sorted(maps.Keys(s.changed))
-		s.changed = map[string]bool{} // a cleared map would keep its size, and cost that much to iterate
+		// Allocate a new map, because a cleared map keeps its capacity and stays slow to iterate.
+		s.changed = map[string]bool{}
 		for _, id := range ids {
 			if sv := s.services[id]; sv != nil {
 				s.converge(now, sv)

@@ -125,7 +125,7 @@ func (s *Scheduler) assignServicePorts(c Change) error {
 			}
 		}
 	}
-	// Services keep their ports before any rollback gets one back, and both come before new assignments.
+	// Assign ports in this order: ports that services already hold, ports that a rollback restores, and new ports.
 	for _, id := range ids {
 		p.keepPorts(s.App(id), c[id])
 	}
@@ -214,7 +214,8 @@ func (p *portAssigner) assignFreePorts(before, next *app.App) error {
 			*port.number, p.assigned[p.next] = p.next, true
 			continue
 		}
-		if portSet(before)[0] { // an earlier release accepted it without a port; it must remain changeable
+		// An earlier release accepted the service without a service port, and the service must remain changeable.
+		if portSet(before)[0] {
 			return nil
 		}
 		path := "/portDefinitions"

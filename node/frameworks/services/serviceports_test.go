@@ -61,7 +61,7 @@ func TestRequirePortsStillAssignsServicePortsOfMappings(t *testing.T) {
 		`{"id":"/bridged","cmd":"x","requirePorts":true,"networks":[{"mode":"container/bridge"}],
 		  "container":{"type":"MESOS","portMappings":[{"containerPort":80,"hostPort":0}]}}`))
 	w.wantServicePorts("/bridged", 10000)
-	w.wantServicePorts("/host", 0) // a number would be required of the host
+	w.wantServicePorts("/host", 0) // with requirePorts, an assigned port would have to be free on the host
 }
 
 func TestServicePortsSurviveUpdates(t *testing.T) {

@@ -29,7 +29,8 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 	task := status.GetTaskId().GetValue()
 	i := s.instanceOfTask(task)
 	if i == nil {
-		if s.handleReleasedStatus(status); alive(status.GetState()) { // the task was replaced while its agent was unreachable, or its service was deleted
+		// The task was replaced while its agent was unreachable, or its service was deleted.
+		if s.handleReleasedStatus(status); alive(status.GetState()) {
 			s.driver.Kill(task, status.GetAgentId().GetValue())
 		} else if status.GetState().Terminal() {
 			s.emit(Event{Type: "unknown_instance_terminated_event", Instance: &Instance{Task: task, State: status.GetState().String()}})
@@ -66,7 +67,7 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 // resume makes a dormant instance active again, because its task turns out to be running. The leader reports a task
 // as unknown or gone when it has lost track of the agent, and the agent can still return.
 func (s *Scheduler) resume(now time.Time, sv *Service, i *Instance) {
-	s.deleteInstance(sv, i) // the key of a vacant instance is different
+	s.deleteInstance(sv, i) // delete the old entry, because a vacant instance is stored under a different key
 	i.Dormant, i.agentMissing, i.Members = false, false, slices.Clone(i.Members)
 	i.State = mesos.TaskState_TASK_STAGING.String()
 	for n := range i.Members {
@@ -74,7 +75,8 @@ func (s *Scheduler) resume(now time.Time, sv *Service, i *Instance) {
 	}
 	s.index(sv, i)
 	s.storeInstance(i)
-	if i.KillPending { // the leader is about to kill it, so it must not count towards the floor
+	// The leader is about to kill the task, so the instance must not count towards the minimum of ready instances.
+	if i.KillPending {
 		i.KillPending = false
 		s.kill(now, i)
 	}
@@ -96,7 +98,7 @@ func (s *Scheduler) handleDormantStatus(sv *Service, i *Instance, status *mesos.
 			i.agentMissing, s.changed[sv.id] = missing, true
 		}
 		if i.agentMissing || !i.Spare {
-			s.driver.Track(status.GetTaskId().GetValue(), i.Agent) // keep polling
+			s.driver.Track(status.GetTaskId().GetValue(), i.Agent) // keep polling the task's state
 		}
 	}
 }

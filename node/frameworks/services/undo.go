@@ -62,7 +62,7 @@ func (s *Scheduler) Cancel(now time.Time, id string) error {
 			c[id] = sv.Active
 		}
 	}
-	if err := s.assignServicePorts(c); err != nil { // this call also copies the definitions
+	if err := s.assignServicePorts(c); err != nil { // assignServicePorts also copies the definitions
 		return err
 	}
 	if len(c) > 0 {

@@ -33,7 +33,7 @@ func (w *world) finish() {
 		for _, p := range w.processesOf(id) {
 			sick := p.state == mesos.TaskState_TASK_RUNNING && p.healthy != nil && !*p.healthy
 			if sick && p.does != "unhealthy" && p.serial%2 == 0 {
-				p.check(true) // half of them recover, and the others must be replaced
+				p.check(true) // half of the unhealthy tasks recover, and the others must be replaced
 			}
 		}
 	}
@@ -279,7 +279,8 @@ func (w *world) lateSchedule(v jobs.View) string {
 // deleteEverything deletes the definitions that are left, and describes a remnant or returns "".
 func (w *world) deleteEverything() string {
 	for _, v := range w.jobScheduler().Jobs() {
-		w.deleteJob(step{args: []string{v.ID}}) // a parent is rejected until its children are deleted
+		// Deleting a job is rejected until the jobs that depend on it are deleted.
+		w.deleteJob(step{args: []string{v.ID}})
 	}
 	if slices.ContainsFunc(w.serviceIDs, func(id string) bool { return w.scheduler().App(id) != nil }) {
 		w.deleteServices(step{args: []string{"/"}})

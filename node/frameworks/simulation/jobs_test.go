@@ -126,7 +126,8 @@ func (w *world) clockStepped(by time.Duration) {
 
 // observeJobs checks a stored batch of the jobs scheduler.
 func (w *world) observeJobs(b *batch) {
-	finished := map[*attempt]bool{} // in this batch, possibly after the scheduler had launched a successor
+	// finished holds the attempts that finished in this batch, possibly after the scheduler had launched a successor.
+	finished := map[*attempt]bool{}
 	w.recordUpdates(b, func(a *attempt) {
 		finished[a] = finished[a] || !a.finished && a.reports[0].state == mesos.TaskState_TASK_FINISHED
 		a.finished = a.finished || finished[a]
@@ -236,7 +237,8 @@ func (w *world) checkTrigger(now uint64, r jobs.Run, views []jobs.View) {
 		}
 	}
 	for _, d := range m.definition.Dependencies {
-		if p := w.jobModel(d.ID); p.succeeded == 0 || p.succeeded < previous { // the order within a batch is unknown
+		// Accept a success in the same batch as the previous run, because the order within a batch is unknown.
+		if p := w.jobModel(d.ID); p.succeeded == 0 || p.succeeded < previous {
 			w.fail("dependency", "job %s runs although %s has not succeeded since its last run", r.Job, d.ID)
 		}
 		parent := views[slices.IndexFunc(views, func(v jobs.View) bool { return v.ID == d.ID })]

@@ -101,7 +101,8 @@ func (n *node) connect() {
 		return
 	}
 	if n.id == "" && n.w.registry.DownAt(n.name, "") {
-		n.w.inTerm(resendInterval, n.connect) // the master would reject it
+		// Retry later, because the master rejects a new agent on a machine that is down for maintenance.
+		n.w.inTerm(resendInterval, n.connect)
 		return
 	}
 	n.link = offers.Link(n.w.nextSerial())

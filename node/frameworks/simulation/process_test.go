@@ -79,7 +79,8 @@ func (n *node) launch(m *protocol.RunTask) {
 	}
 	needs := resource.Of(resources...).Unallocate()
 	for _, r := range resources {
-		if r.GetName() == "ports" { // without reservations, so that sets of different roles can be compared
+		// Record ports without their reservations, so that the ports of different roles can be compared.
+		if r.GetName() == "ports" {
 			p.ports = p.ports.Add(resource.Of(&mesos.Resource{Name: r.Name, Type: r.Type, Ranges: r.Ranges}))
 		}
 	}

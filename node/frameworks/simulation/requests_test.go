@@ -27,7 +27,8 @@ func (w *world) checkRejection(err error) {
 	}
 	w.logf("rejected: %v", err)
 	injected := slices.ContainsFunc(w.serviceIDs, func(id string) bool { return w.serviceModels[id].injected })
-	if !injected && strings.Contains(err.Error(), "runtime error") { // a request may repeat a stored mistake
+	// Tolerate the panic if an earlier release stored a possibly invalid definition, which the request may repeat.
+	if !injected && strings.Contains(err.Error(), "runtime error") {
 		w.fail("panic", "%v", err)
 	}
 }
@@ -226,7 +227,8 @@ func (w *world) killInstance(st step) {
 func (w *world) kill(now time.Time, instance string, scale, wipe bool) error {
 	attempts := w.byOwner[w.scheduler().ServiceOf(instance)]
 	if at := slices.IndexFunc(attempts, func(a *attempt) bool { return a.instance() == instance }); at >= 0 {
-		for _, a := range attempts { // scaling down removes the index, also while it has an old and a new instance
+		// Scaling down removes the whole index, so both the old and the new instance at that index may be killed.
+		for _, a := range attempts {
 			a.killAllowed = a.killAllowed || a.instance() == instance || scale && a.index() == attempts[at].index()
 		}
 	}

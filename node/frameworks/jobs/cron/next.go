@@ -142,7 +142,8 @@ func (s *Schedule) nextOnDay(d date, after time.Time) time.Time {
 func (d date) at(hour, minute int, zone *time.Location) time.Time {
 	t := time.Date(d.year, d.month, d.day, hour, minute, 0, 0, zone)
 	start, end := t.ZoneBounds()
-	if t.Hour() != hour || t.Minute() != minute { // skipped: use the nearest transition
+	// A clock change skipped this time of day, so use the nearest zone transition.
+	if t.Hour() != hour || t.Minute() != minute {
 		if !end.IsZero() && (start.IsZero() || end.Sub(t) < t.Sub(start)) {
 			return end
 		}

@@ -180,7 +180,7 @@ func (f *field) parseSpan(span string, hasStep bool) (from, to int, err error) {
 	case f == weekdayField:
 		return from, to + 7, nil
 	}
-	// Metronome accepts such a range but uses only its first value, which is never what the user means.
+	// Metronome accepts a descending range but uses only its first value, which is never what the user means.
 	return 0, 0, fmt.Errorf("%s: range %s ends before it starts; write %d-%d,%d-%d",
 		f.name, span, from, f.max, f.min, to)
 }

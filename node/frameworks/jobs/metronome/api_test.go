@@ -69,7 +69,8 @@ func TestChangesRequireTheRightToRunAsTheJobsUser(t *testing.T) {
 	f.expect("DELETE /v1/jobs/a", "", 403, "as root")
 	f.expect("PUT /v1/jobs/a", `{`+asNobody+`}`, 403, "as root")
 	f.expect("POST /v1/jobs", `{"id":"b",`+run+`}`, 403, "as root")
-	f.expect("POST /v1/jobs", `{"id":"b",`+asNobody+`,`+run+`}`, 403, "as root") // the last key counts
+	// The last of the duplicate JSON keys wins.
+	f.expect("POST /v1/jobs", `{"id":"b",`+asNobody+`,`+run+`}`, 403, "as root")
 	f.expect("POST /v1/jobs", `{"id":"b",`+asNobody+`}`, 201, "")
 	f.expect("PUT /v1/jobs/b", `{`+run+`}`, 403, "as root")
 }

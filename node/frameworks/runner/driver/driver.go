@@ -178,7 +178,8 @@ func (d *Driver) Take() ([]*registry.Entry, []*scheduler.Call) {
 		writes = append(writes, d.writes[key])
 	}
 	if len(writes) > 0 {
-		d.writes = map[string]*registry.Entry{} // a cleared map would keep its size, and cost that much to iterate
+		// Allocate a new map, because a cleared map keeps its capacity and stays slow to iterate.
+		d.writes = map[string]*registry.Entry{}
 	}
 	calls := d.calls
 	d.calls = nil

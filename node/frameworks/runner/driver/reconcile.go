@@ -73,7 +73,8 @@ func (d *Driver) reconcileTasks(now time.Time) {
 		if t.mayHaveStrays && !t.nextFull.IsZero() {
 			d.Call(&scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: &scheduler.Call_Reconcile{}})
 		}
-		t.mayHaveStrays = t.nextFull.IsZero() // after a new subscription, agents have yet to register
+		// After a new subscription, some agents have yet to register, so look for untracked tasks again next time.
+		t.mayHaveStrays = t.nextFull.IsZero()
 		t.nextFull, t.nextPoll = now.Add(fullReconcileInterval), time.Time{}
 	case !t.nextPoll.IsZero() && due(now, t.nextPoll, pollInterval):
 		ids = slices.Sorted(maps.Keys(t.unconfirmed))

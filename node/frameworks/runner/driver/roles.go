@@ -53,7 +53,7 @@ func (d *Driver) updateRoles(now time.Time, roles []string) {
 	update := false
 	for _, role := range roles {
 		wanted[role] = true
-		retry := check && r.starved[role] // the call that requested its offers may have been lost
+		retry := check && r.starved[role] // the call that requested the role's offers may have been lost
 		update = update || !r.member[role] || retry && role != defaultRole
 		if r.member[role] && (retry || r.newDemand || !r.active[role]) {
 			revive = append(revive, role)
@@ -69,7 +69,7 @@ func (d *Driver) updateRoles(now time.Time, roles []string) {
 	}
 	r.active, r.newDemand = wanted, false
 	if update {
-		d.updateFramework() // this also suppresses the inactive roles
+		d.updateFramework() // updating the framework also suppresses the inactive roles
 	} else if len(suppress) > 0 {
 		d.Call(&scheduler.Call{Type: scheduler.Call_SUPPRESS.Enum(), Suppress: &scheduler.Call_Suppress{Roles: suppress}})
 	}

@@ -119,7 +119,7 @@ func (a *API) handle(pattern string, h func(http.ResponseWriter, *http.Request) 
 	a.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 		if err := h(w, r); err != nil {
 			no := refusalOf(err)
-			_ = write(w, no.code, no.body) // the client may have gone
+			_ = write(w, no.code, no.body) // the client may have disconnected
 		}
 	})
 }

@@ -116,7 +116,8 @@ func (a *API) deleteDeployment(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
-		u, err := s.Undo(id) // a cancellation reverts a part of this
+		// A cancellation reverts a part of what Undo would revert, so authorize the Undo update.
+		u, err := s.Undo(id)
 		if err != nil {
 			return err
 		}

@@ -59,7 +59,8 @@ func (s *stream) addLazily(kind string, compute func() map[string]any) {
 		id = max(id, s.events[n-1].id+1)
 	}
 	s.events = append(s.events, event{id, kind, data})
-	if extra := len(s.events) - keptEvents; extra >= keptEvents/4 { // evict in batches, because each eviction moves all other events
+	// Evict in batches, because each eviction moves all other events.
+	if extra := len(s.events) - keptEvents; extra >= keptEvents/4 {
 		s.dropped = s.events[extra-1].id
 		s.events = slices.Delete(s.events, 0, extra)
 	}
@@ -174,7 +175,8 @@ func (a *API) publishDeployment(e services.Event) {
 		a.events.add(e.Type, map[string]any{"groupId": commonGroup(d.Previous, d.PreviousGroups), "version": d.Version})
 		return
 	}
-	// Every step has events that hold the whole plan, so they are costly for a deployment of many steps.
+	// The events of every step hold the whole plan, which is costly for a deployment of many steps, so build them
+	// lazily.
 	id, version, steps, current, reason := d.ID, d.Version, d.Steps, d.Current, e.Message
 	a.events.addLazily(e.Type, func() map[string]any {
 		root := map[string]any{"id": "/"}
@@ -182,7 +184,8 @@ func (a *API) publishDeployment(e services.Event) {
 			"id": id,
 			"plan": map[string]any{
 				"id": id, "version": version, "steps": stepsOf(steps),
-				"original": root, "target": root, // Marathon has dropped these, but marathon-python fails without them
+				// Marathon has dropped "original" and "target", but marathon-python fails without them.
+				"original": root, "target": root,
 			},
 			"currentStep": map[string]any{"actions": currentActionsOf(steps, current)},
 		}
@@ -254,7 +257,7 @@ func (a *API) serveEvents(w http.ResponseWriter, r *http.Request) error {
 	}
 	a.events.add("event_stream_attached", map[string]any{"remoteAddress": clientIP(r)})
 	defer a.events.add("event_stream_detached", map[string]any{"remoteAddress": clientIP(r)})
-	_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // fails only if there are no deadlines
+	_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // fails only if deadlines are not supported
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-cache")
 	w.WriteHeader(http.StatusOK)
@@ -267,7 +270,7 @@ func (a *API) serveEvents(w http.ResponseWriter, r *http.Request) error {
 func (a *API) streamEvents(w http.ResponseWriter, r *http.Request, last int64) {
 	rc, kinds := http.NewResponseController(w), r.URL.Query()["event_type"]
 	send := func(format string, args ...any) bool {
-		_ = rc.SetWriteDeadline(time.Now().Add(writeTimeout)) // fails only if there are no deadlines
+		_ = rc.SetWriteDeadline(time.Now().Add(writeTimeout)) // fails only if deadlines are not supported
 		_, err := fmt.Fprintf(w, format, args...)
 		return err == nil
 	}

@@ -13,7 +13,7 @@ import (
 // groups serves /v2/groups and everything below it.
 func (a *API) groups(w http.ResponseWriter, r *http.Request) error {
 	id := "/" + strings.Trim(r.PathValue("rest"), "/")
-	owner, resource, name := subResource("/"+id, "versions", "apps") // the extra slash is the root group
+	owner, resource, name := subResource("/"+id, "versions", "apps") // the extra slash stands for the root group
 	owner = app.Path(owner, "/")
 	_, err := time.Parse(time.RFC3339Nano, name)
 	atVersion := resource == "versions" && err == nil
@@ -29,7 +29,7 @@ func (a *API) groups(w http.ResponseWriter, r *http.Request) error {
 		}
 		return a.showGroup(w, r, id, "")
 	case http.MethodPost, http.MethodPut, http.MethodPatch:
-		if atVersion && r.Method == http.MethodPut { // marathon-python rolls back this way
+		if atVersion && r.Method == http.MethodPut { // marathon-python rolls back with a PUT to the version's URL
 			return a.updateGroup(w, r, owner, map[string]any{"version": name})
 		}
 		raw, err := readObject(r)

@@ -176,7 +176,8 @@ func (b *updateBuilder) addMember(path, group, kind string, member any) {
 		b.fail(path, "expecting an object")
 		return
 	}
-	if spec, ok := raw["spec"].(map[string]any); ok && kind == "pods" { // the status that GET returned
+	// The member is a pod status as returned by GET, which holds the definition in "spec".
+	if spec, ok := raw["spec"].(map[string]any); ok && kind == "pods" {
 		raw = spec
 	}
 	name, _ := raw["id"].(string)

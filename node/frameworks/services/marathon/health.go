@@ -51,7 +51,8 @@ func healthOf(a *app.App, i *services.Instance, now time.Time) (out []Health) {
 		return nil
 	}
 	results := i.Health
-	if len(results) == 0 { // a pod, or stored by an earlier release
+	// Pods, and instances stored by an earlier release, have no per-check results.
+	if len(results) == 0 {
 		joint := services.HealthResult{FirstSuccess: i.Since, LastSuccess: i.Since}
 		if !*i.Healthy {
 			joint = services.HealthResult{LastFailure: i.Since, Failures: max(i.Failures, 1), Cause: i.Cause}

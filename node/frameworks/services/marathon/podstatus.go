@@ -134,7 +134,8 @@ func podInstanceOf(a *app.App, i services.Instance) PodInstance {
 	since, port := i.Staged, 0
 	for n, m := range i.Members {
 		var endpoints []app.Endpoint
-		if n < len(a.Pod.Containers) && a.Pod.Containers[n].Name == m.Name { // otherwise the container belongs to an earlier definition
+		// A container that does not match by name belongs to an earlier definition of the pod.
+		if n < len(a.Pod.Containers) && a.Pod.Containers[n].Name == m.Name {
 			endpoints = a.Pod.Containers[n].Endpoints
 		}
 		v.Containers = append(v.Containers, podContainerOf(m, i, endpoints, port))

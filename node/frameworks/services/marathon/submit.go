@@ -129,7 +129,8 @@ func (a *API) authorizeUpdate(r *http.Request, s *services.Scheduler, u services
 			}
 		}
 	}
-	if len(affected) == 0 && len(u.Groups) > 0 { // without a service, there is no other user to check
+	// An update that affects only groups has no service whose user could be checked, so check a placeholder app.
+	if len(affected) == 0 && len(u.Groups) > 0 {
 		affected = append(affected, &app.App{ID: slices.Min(slices.Collect(maps.Keys(u.Groups)))})
 	}
 	return a.may(r, affected...)

@@ -148,7 +148,8 @@ func standing(s services.Summary) string {
 }
 
 func summaryOf(s services.Summary, machines []placement.Machine) summary {
-	changed, _ := time.Parse(time.RFC3339Nano, s.App.VersionInfo.LastConfigChange) // the scheduler wrote it, so it is valid
+	// Parsing cannot fail, because the scheduler wrote the timestamp.
+	changed, _ := time.Parse(time.RFC3339Nano, s.App.VersionInfo.LastConfigChange)
 	out := summary{ID: s.App.ID, State: standing(s), Ready: s.Ready, Instances: s.App.Instances, Changed: float64(changed.UnixMilli()) / 1e3}
 	switch out.State {
 	case "quarantined":

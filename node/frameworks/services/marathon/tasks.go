@@ -86,7 +86,8 @@ func (a *API) appTasks(w http.ResponseWriter, r *http.Request, id, task string) 
 	anyHost := r.Method == http.MethodGet || host == "" || host == "*"
 	ids, out := []string{}, []Task{}
 	for _, st := range list {
-		st.Instances = append(st.Instances, st.Suspended...) // this is where users find the ID to wipe
+		// Include suspended instances, because users look in this list for the ID of an instance to wipe.
+		st.Instances = append(st.Instances, st.Suspended...)
 		for _, t := range tasksOf(st) {
 			if (task == "" || instanceID(t.ID) == task || t.ID == task) && (anyHost || host == t.Host) {
 				ids, out = append(ids, t.ID), append(out, t)

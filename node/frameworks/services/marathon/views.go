@@ -195,7 +195,8 @@ func tasksOf(st services.Status) []Task {
 		for _, m := range i.Members {
 			t.Containers = append(t.Containers, Container{m.Name, m.Task, m.State})
 		}
-		if i.Dormant { // load balancers must not route to it; Marathon: raml/TaskConversion.scala
+		// Load balancers must not route to a dormant instance. Marathon: raml/TaskConversion.scala.
+		if i.Dormant {
 			t.Ports = []uint64{}
 		} else if !i.Started.IsZero() {
 			t.StartedAt = app.Timestamp(i.Started)

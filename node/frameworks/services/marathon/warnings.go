@@ -62,7 +62,8 @@ func ignoredFields(prefix string, raw map[string]any) (texts []string) {
 // Load balancers would mix their traffic.
 func sharedServicePorts(s *services.Scheduler, c services.Change) (texts []string) {
 	for _, id := range slices.Sorted(maps.Keys(c)) {
-		if c[id] == nil || c[id].RequirePorts && c[id].Mode() == app.HostNetwork { // required ports may be equal, because they are on different hosts
+		// Services that require host ports may use the same port numbers, because they then run on different hosts.
+		if c[id] == nil || c[id].RequirePorts && c[id].Mode() == app.HostNetwork {
 			continue
 		}
 		for _, port := range services.ServicePorts(c[id]) {
