@@ -254,7 +254,7 @@ func TestStandaloneContainer(t *testing.T) {
 		if spec, _ := r.driver.Spec("alone"); spec.Parent != "" || spec.Sandbox != filepath.Join(r.cfg.Dir, "containers", "alone") {
 			t.Fatalf("spec %+v", spec)
 		}
-		r.mustLaunch(idOf([]string{"latest"})) // same name as the link in an executor's runs directory
+		r.mustLaunch(idOf([]string{"latest"})) // "latest" is also the name of the link in an executor's runs directory
 		if n := len(r.agent.State().Containers); n != 3 {
 			t.Fatalf("wrong number of containers in the state: %d", n)
 		}
@@ -360,7 +360,8 @@ func TestSessionDoesNotOutliveTheDaemon(t *testing.T) {
 		}}); err != nil {
 			t.Fatal(err)
 		}
-		// The session inherits its user and all other variables from its parent, which may have them from an image.
+		// The session inherits the user and all other variables from the parent container, which may have got them from
+		// an image.
 		spec, _ := r.driver.Spec(apicontainer.DriverID(id))
 		if !spec.Debug || !spec.Streams || spec.Sandbox != "" || spec.User != "" || !slices.Equal(spec.Env, []string{"TERM=vt100"}) {
 			t.Fatalf("spec %+v", spec)

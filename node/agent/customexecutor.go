@@ -350,7 +350,7 @@ func (c *customExecutor) RecoverTask(t *workload.Task, _ bool) {
 func (c *customExecutor) reattach() {
 	a, e := c.a, c.e
 	e.Advance(workload.ExecutorStarting)
-	e.Cancel = func(error) {} // there is nothing to interrupt
+	e.Cancel = func(error) {} // reattaching has no container start to cancel
 	e.Size = e.RequiredSize()
 	a.supervisor.Reattach(e.Supervised(), false, c.reattached)
 }

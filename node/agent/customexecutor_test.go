@@ -329,7 +329,7 @@ func TestExternallyIssuedExecutorTokensAreAccepted(t *testing.T) {
 		r.ready()
 		defer func() { r.end() }()
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
-		p := r.executor("e").subscribe(nil) // its token was issued before Tokens was set
+		p := r.executor("e").subscribe(nil) // the executor's token was issued before Tokens was set
 		p.sendStatus("t1", runs)
 		r.end()
 		r.cfg.Authenticate, r.cfg.Tokens = true, plainTokens{}
@@ -727,7 +727,7 @@ func TestDroppedGroupReleasesResources(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
-		v1, v2 := volumeResource(t, "v1"), volumeResource(t, "v2") // both have the same mount path
+		v1, v2 := volumeResource(t, "v1"), volumeResource(t, "v2") // both volumes have the same mount path
 		r.apply("r", reserveOp(reserved(t, "disk:20")...))
 		r.apply("c", createOp(v1, v2))
 		e := executorInfo("e")

@@ -28,7 +28,8 @@ func TestDeadDiskStopsOffersButReportsExits(t *testing.T) {
 		r.launch(frameworkInfo(), command("b"))
 		r.wantStates("b", lost)
 		offered(false)
-		r.world.fillDisk(nil) // the queue is empty, so only the journal's probe can notice this
+		// No write is queued, so only the journal's probe can notice that the disk has recovered.
+		r.world.fillDisk(nil)
 		time.Sleep(2 * time.Second)
 		r.settle()
 		offered(true)

@@ -167,7 +167,7 @@ func TestStuckContainerTimesOutAndKeepsResources(t *testing.T) {
 		if s := r.last("early"); s.GetReason() != mesos.TaskStatus_REASON_INVALID_OFFERS {
 			t.Errorf("the container's resources were given to another task: %v", s)
 		}
-		time.Sleep(2 * time.Minute) // Destroy succeeds by now
+		time.Sleep(2 * time.Minute) // long enough for Destroy to succeed
 		r.launch(f, needs(command("late"), "cpus:3;mem:64"))
 		time.Sleep(2 * time.Second)
 		r.settle()
@@ -270,7 +270,7 @@ func TestStuckContainerKeepsResourcesAfterRestart(t *testing.T) {
 					t.Errorf("%v after the kill, the container's resources were given to another task: %v", after, s)
 				}
 			}
-			time.Sleep(2 * time.Minute) // Destroy succeeds by now
+			time.Sleep(2 * time.Minute) // long enough for Destroy to succeed
 			r.wantTotal("cpus:4;mem:4096;disk:1000;ports:[31000-31010]")
 			r.launch(f, needs(command("late"), "cpus:3;mem:64"))
 			time.Sleep(2 * time.Second)

@@ -34,7 +34,7 @@ var (
 func (a *Agent) Subscribe(ctx context.Context, token string, call *executorv1.Call) (*executorstream.Stream, error) {
 	return loop.Query(ctx, a.loop, func(answer func(*executorstream.Stream, error)) {
 		if ctx.Err() != nil {
-			return // the caller has left, so any events sent now would be lost
+			return // the caller has disconnected, so any events sent now would be lost
 		}
 		c, err := a.authenticateExecutor(token, call)
 		if err != nil {
@@ -137,7 +137,8 @@ func (a *Agent) ExecutorIn(container string) (framework, executor string, known 
 // newToken returns an authentication token for e.
 func (a *Agent) newToken(e *workload.Executor) string {
 	if a.cfg.Tokens != nil {
-		if token, err := a.cfg.Tokens.Make(e.Key().Framework, e.Key().Executor, e.Launch.GetContainerId()); err == nil { // on error, fall back to a random token
+		// If Make fails, fall back to a random token.
+		if token, err := a.cfg.Tokens.Make(e.Key().Framework, e.Key().Executor, e.Launch.GetContainerId()); err == nil {
 			return token
 		}
 	}

@@ -175,7 +175,9 @@ func destroyUnderATask(t *testing.T, at int) (complete bool) {
 	r.connect()
 	defer func() { r.end() }()
 	waiting := r.agent.State().Operations
-	if complete && len(waiting) != 2+2 { // two are finished, but the fake leader never acknowledges operations
+	// Two of the four operations are finished. They are still listed because the fake leader never acknowledges
+	// operations.
+	if complete && len(waiting) != 2+2 {
 		t.Errorf("operations %v", waiting)
 	}
 	if !exists(filepath.Join(r.cfg.Dir, volumeDir)) {
@@ -208,7 +210,8 @@ func TestFailedOperationIsNotAppliedAfterRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		first, second := operationNamed("c", createOp(volumeResource(t, "v1"))), operationNamed("d", destroyOp(volumeResource(t, "v1")))
-		r.agent.loop.Post(func() { // send both together, or the first would fail before the second arrives
+		// Send both operations together, or the first would fail before the second arrives.
+		r.agent.loop.Post(func() {
 			r.agent.handle(first)
 			r.agent.handle(second)
 		})
@@ -442,7 +445,8 @@ func TestTaskWhoseVolumeCannotBeMadeIsDropped(t *testing.T) {
 			"t2": {Framework: frameworkInfo(), Tasks: []*mesos.TaskInfo{member}, Executor: pod},
 		} {
 			create := operationNamed(id[1:], createOp(volumeResource(t, "v1")))
-			r.agent.loop.Post(func() { // send both together, so that CREATE fails while the task is being checkpointed
+			// Send both messages together, so that CREATE fails while the task is being checkpointed.
+			r.agent.loop.Post(func() {
 				r.agent.handle(create)
 				r.agent.handle(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: run}})
 			})

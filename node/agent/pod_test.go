@@ -107,7 +107,7 @@ func TestPodExitsWithItsLastTask(t *testing.T) {
 		root := r.root("a")
 		r.exit("a", isolate.Exit{})
 		r.wantStates("a", tSTARTING, tRUNNING, tFINISHED)
-		r.wantStates("b", tSTARTING, tRUNNING) // b keeps running without a
+		r.wantStates("b", tSTARTING, tRUNNING) // task b keeps running after task a has exited
 		if spec, _ := r.driver.Spec(root); spec.Resources.Scalar("mem") != 64*resource.Milli {
 			t.Fatalf("the pod has unexpected resources %v", spec.Resources)
 		}
@@ -375,7 +375,8 @@ func TestPodSurvivesTheDaemon_Long(t *testing.T) {
 				a, b := r.last("a").GetState(), r.last("b").GetState()
 				want := map[string][2]mesos.TaskState{"finish": {tFINISHED, tFINISHED}, "fail": {tFAILED, tKILLED}, "kill": {tKILLED, tKILLED}}[end]
 				ok := a == want[0] && b == want[1]
-				if end == "fail" && !done { // both may have failed while the daemon was down, and either can be seen first
+				// Both tasks may have failed while the daemon was down, and the agent can see either failure first.
+				if end == "fail" && !done {
 					ok = ok || b == tFAILED && (a == tFAILED || a == tKILLED)
 				}
 				if !ok {

@@ -122,7 +122,7 @@ func TestStatusesIncludeContainerNetworks(t *testing.T) {
 			t.Errorf("told %s", got)
 		}
 		r.end()
-		r.ready() // a later daemon
+		r.ready() // restart the daemon
 		defer r.end()
 		r.exit("t", isolate.Exit{})
 		r.settle()

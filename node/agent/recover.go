@@ -39,7 +39,9 @@ func (a *Agent) recover() {
 	a.resumeDrain()
 	a.operations.Next()
 	if state.Agent.GetBootId() != a.boot {
-		a.saveAgent() // written after the terminal updates of the previous boot's tasks, so that none is restarted
+		// Save the new boot ID only after the terminal updates of the previous boot's tasks, so that none of those
+		// tasks is restarted.
+		a.saveAgent()
 	}
 	if len(a.work.Frameworks) > 0 {
 		a.log.Info("recovered tasks from the previous agent run", "agent_id", a.work.AgentID, "tasks", len(a.work.Tasks), "rebooted", rebooted)
@@ -77,7 +79,7 @@ func (a *Agent) restore(state *checkpoint.State) {
 }
 
 func (a *Agent) restoredClaim(f *workload.Framework, resources []*mesos.Resource) *inventory.Claim {
-	c, _ := inventory.NewClaim(a.cfg.Dir, "", resources) // validated before the launch
+	c, _ := inventory.NewClaim(a.cfg.Dir, "", resources) // the resources were validated before the launch
 	c.Leaving = f.Shutdown
 	return c
 }
@@ -112,7 +114,8 @@ func (a *Agent) destroyOrphans(ids []isolate.ID) {
 	a.clearVanished(ids)
 	owned := make(map[isolate.ID]bool, len(a.work.Tasks))
 	for _, t := range a.work.Tasks {
-		if !t.State().Terminal() { // the container is needed for its exit status until that is checkpointed
+		// Keep a task's container until the exit status has been read from the container and checkpointed.
+		if !t.State().Terminal() {
 			owned[t.ContainerID()] = true
 		}
 	}
@@ -183,7 +186,7 @@ func (a *Agent) restartKilled(t *workload.Task) {
 // reattach resumes watching a container that a previous agent started.
 func (a *Agent) reattach(t *workload.Task) {
 	t.Enter(workload.Starting)
-	t.Cancel = func(error) {} // there is nothing to interrupt
+	t.Cancel = func(error) {} // reattaching has no container start to cancel
 	a.supervisor.Reattach(t.Supervised(), !t.Executor.IsCommandTask(), func(s isolate.Status, measured bool, err error) { a.reattached(t, s, measured, err) })
 }
 

@@ -286,7 +286,8 @@ func crashAndRecover(t *testing.T, at int) (complete bool) {
 			if !launched[id] && !r.world.dead() {
 				launched[id] = true
 				info := command(id)
-				info.AgentId = r.agent.State().Agent.GetId() // the ID changes if the first one was not checkpointed
+				// The agent ID changes if the first ID was not checkpointed.
+				info.AgentId = r.agent.State().Agent.GetId()
 				r.launch(f, info)
 			}
 		}

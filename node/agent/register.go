@@ -62,7 +62,9 @@ func (a *Agent) register() {
 		}
 	}
 	for _, t := range a.work.Sorted() {
-		if t.Done() { // listed as ended, because on a dead disk its state is stale and no update would follow
+		// List a task whose terminal update was acknowledged as ended. On a dead disk, the task's state is stale and no
+		// update would follow.
+		if t.Done() {
 			m.Ended = append(m.Ended, &protocol.Reconcile_Task{FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Info().GetTaskId()})
 			continue
 		}
@@ -70,7 +72,9 @@ func (a *Agent) register() {
 		addFramework(t.Framework)
 	}
 	for _, e := range a.work.Executors() {
-		if e.State != workload.ExecutorExitReported { // includes exited executors: the leader ignores the exit of one it does not know
+		// Also list executors whose exit is not reported yet, because the leader ignores the exit of an unknown
+		// executor.
+		if e.State != workload.ExecutorExitReported {
 			m.Executors = append(m.Executors, e.Info())
 			addFramework(e.Framework)
 		}
@@ -167,7 +171,7 @@ func (a *Agent) handleRegistered(m *protocol.Registered) {
 	if first {
 		// Clamp the interval, so that a bad value can neither flood the leader nor stop the heartbeats.
 		every := min(m.GetHeartbeatIntervalSeconds(), maxHeartbeat)
-		if !(every >= minHeartbeat) { // also true for NaN
+		if !(every >= minHeartbeat) { // the negated comparison also catches NaN
 			every = minHeartbeat
 		}
 		a.heartbeat(time.Duration(every * float64(time.Second)))

@@ -74,7 +74,7 @@ func TestEvictionIsTaskGone(t *testing.T) {
 			r.agent.Evict(string(r.container("batch")), "the server suffers")
 			r.settle()
 			synctest.Wait()
-			time.Sleep(time.Second) // on synctest's fake clock
+			time.Sleep(time.Second)
 			r.settle()
 			r.wantStates("batch", mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING, c.want)
 			r.wantStates("firm", mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING)

@@ -39,7 +39,7 @@ func TestRegistrationEndsDrainThatSparesTasks(t *testing.T) {
 					t.Error("the drain is still in the checkpoint")
 				}
 				r.connect()
-				r.drainSparing(f) // a leader that still has the drain repeats it
+				r.drainSparing(f) // if the drain is still in force, the leader sends the drain again
 				r.launch(f, command("repeated"))
 				r.wantStates("repeated", mesos.TaskState_TASK_DROPPED)
 				r.wantStates("spared", starting, runs)

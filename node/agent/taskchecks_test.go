@@ -280,7 +280,7 @@ func TestChecksResumeAfterRestart(t *testing.T) {
 		if ids := r.runningChecks(); len(ids) != 0 {
 			t.Errorf("the previous agent's check commands are still running: %v", ids)
 		}
-		r.wantSeen("t1", before...) // nothing has changed
+		r.wantSeen("t1", before...) // the restart caused no new updates
 		code.Store(3)
 		r.pass(5 * time.Second)
 		if s := r.last("t1"); s.GetState() != wasKilled || s.Healthy == nil || s.GetHealthy() {

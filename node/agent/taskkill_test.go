@@ -27,7 +27,8 @@ func TestKillReportsKillingAndKilled(t *testing.T) {
 		r.launch(frameworkInfo(), command("t1"))
 		r.launch(frameworkInfo(mesos.FrameworkInfo_Capability_TASK_KILLING_STATE), command("t2"))
 		r.killTask("t1", nil)
-		r.wantStates("t1", starting, runs, killing, wasKilled) // the framework has the capability by now
+		// The launch of t2 added the TASK_KILLING_STATE capability to the framework.
+		r.wantStates("t1", starting, runs, killing, wasKilled)
 		r.killTask("t2", nil)
 		r.wantStates("t2", starting, runs, killing, wasKilled)
 		if m := r.last("t2").GetMessage(); m != "Command terminated with signal SIGTERM" {
@@ -205,7 +206,8 @@ func TestFrameworkShutdownKillsTasks(t *testing.T) {
 		r.launch(frameworkInfo(), needs(command("a"), "cpus:3"))
 		r.leader.Acks = false
 		r.shutdown("f")
-		// The framework's resources are offered again immediately. A task that gets them waits until they are free.
+		// The framework's resources are offered again immediately. A task launched on those resources waits until they
+		// are free.
 		r.launch(other, needs(command("b"), "cpus:4"))
 		r.leader.Acks = true
 		r.launch(other, needs(command("c"), "cpus:1"))

@@ -28,7 +28,9 @@ func (a *Agent) launch(tasks []*workload.Task) {
 	if !e.IsCommandTask() && f.Executors[e.ID] != e {
 		a.placeExecutor(e, now)
 	}
-	if !e.IsCommandTask() && e.State == workload.ExecutorNew { // repeated until persisted, because an earlier write may fail
+	// Write the executor's launch record with every task until the record is persisted, because an earlier write may
+	// fail.
+	if !e.IsCommandTask() && e.State == workload.ExecutorNew {
 		records = append(records, &checkpoint.Record{Record: &checkpoint.Record_ExecutorLaunch{ExecutorLaunch: e.Launch}})
 	}
 	for _, t := range tasks {
@@ -129,7 +131,8 @@ func (a *Agent) admitWaiting() {
 	waiting := a.waiting
 	a.waiting = nil
 	for _, t := range waiting {
-		if t.Phase == workload.Ended || a.failIfImpossible(t) { // an earlier task in this loop may have terminated it
+		// Handling an earlier task in this loop may have terminated t.
+		if t.Phase == workload.Ended || a.failIfImpossible(t) {
 			continue
 		}
 		if a.claimOrWait(t); t.Claim.Taken() && t.Phase == workload.WaitingForResources {
@@ -146,7 +149,7 @@ func (a *Agent) failIfImpossible(t *workload.Task) bool {
 	case a.inventory.Has(needs):
 		return false
 	case t.Phase == workload.Writing:
-		a.waiting = append(a.waiting, t) // checked again after its launch is checkpointed
+		a.waiting = append(a.waiting, t) // check the task again after its launch is checkpointed
 		return true
 	}
 	a.finishTask(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_INVALID_OFFERS,

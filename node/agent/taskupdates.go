@@ -38,7 +38,7 @@ func (a *Agent) onUpdatePersisted(t *workload.Task, u *workload.Update) func(err
 			a.loop.Post(func() { a.updatePersisted(t, u) })
 			return
 		}
-		// This happens only if the agent is stopping or the record can never be written.
+		// The write fails only if the agent is stopping or the record can never be written.
 		a.log.Error("failed to checkpoint status update", "framework_id", t.Key.Framework, "task_id", t.Key.Task,
 			"state", u.Status.GetState().String(), "err", err)
 	}
@@ -120,7 +120,8 @@ func (a *Agent) acknowledge(m *protocol.Acknowledge) {
 	}
 	t.Delivery.Acknowledged = true
 	a.journal.Append(a.loop.Then(func() {
-		if t.Acked < len(t.Updates) && t.Updates[t.Acked] == u { // otherwise advanceWithoutCheckpoint has handled it
+		// Skip the acknowledgement if advanceWithoutCheckpoint has already handled it.
+		if t.Acked < len(t.Updates) && t.Updates[t.Acked] == u {
 			a.acknowledged(t)
 		}
 	}), &checkpoint.Record{Record: &checkpoint.Record_Acknowledged{Acknowledged: &checkpoint.Acknowledged{

@@ -120,7 +120,8 @@ func DriverID(id *mesos.ContainerID) isolate.ID {
 		root = "container"
 	}
 	sum := sha256.Sum256([]byte(path))
-	return isolate.ID(root + ".." + hex.EncodeToString(sum[:16])) // cannot collide: no path contains ".."
+	// A hashed ID cannot collide with a plain ID, because no container path contains "..".
+	return isolate.ID(root + ".." + hex.EncodeToString(sum[:16]))
 }
 
 func (c *container) id() isolate.ID { return DriverID(c.launch.GetContainerId()) }
@@ -280,7 +281,7 @@ func (s *Containers) exited(c *container, exit isolate.Exit, err error) {
 	if s.all[c.path] != c || c.phase == ended {
 		return
 	}
-	if err != nil { // destroyed with its parent
+	if err != nil { // the container was destroyed with its parent
 		exit = isolate.Exit{Signal: int(syscall.SIGKILL), Message: err.Error()}
 	}
 	c.phase = ended
@@ -295,7 +296,8 @@ func (s *Containers) exited(c *container, exit isolate.Exit, err error) {
 		}
 	}
 	s.EndWithin(c.path)
-	if c.session { // not checkpointed, but kept so that the client can query the exit status
+	// A session is not checkpointed, but stays in memory so that the client can query the exit status.
+	if c.session {
 		finish()
 		s.evictOldest()
 		return

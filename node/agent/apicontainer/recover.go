@@ -39,7 +39,7 @@ func (s *Containers) Recover(rebooted bool) {
 // reattach resumes watching a container that a previous agent started.
 func (s *Containers) reattach(c *container) {
 	c.phase = starting
-	c.cancel = func(error) {} // there is nothing to interrupt
+	c.cancel = func(error) {} // reattaching has no container start to cancel
 	s.Supervisor.Reattach(c.supervised(), c.launch.GetContainerId().GetParent() != nil, func(status isolate.Status, measured bool, err error) {
 		if err == nil {
 			s.attached(c, status, measured)

@@ -353,7 +353,8 @@ func TestWritesWaitForDirectorySyncAfterCompaction(t *testing.T) {
 	for range 3 { // duplicate launches are dropped by the compaction
 		entries = append(entries, entry{records: []*Record{large}})
 	}
-	// With write but not read permission, a user can create and rename files in the directory but cannot open it.
+	// With write but not read permission, a user can create and rename files in a directory, but cannot open the
+	// directory.
 	above := filepath.Dir(dir)
 	if err := errors.Join(os.Chmod(above, 0o711), os.Chown(dir, 65534, 65534), os.Chmod(dir, 0o300)); err != nil {
 		t.Fatal(err)

@@ -17,7 +17,8 @@ func (j *Journal) recordFailure(err error) {
 		j.log.Error("failed to write journal; no tasks will start until it is writable", "path", j.path, "err", err)
 	}
 	j.failing = err
-	j.setHealth(0, err) // on every failure, because the cause can change from a full disk to a dead one
+	// Update the health on every failure, because the cause can change from a full disk to a dead disk.
+	j.setHealth(0, err)
 }
 
 func (j *Journal) recordRecovery() {

@@ -192,7 +192,7 @@ func (j *Journal) Run(ctx context.Context) error {
 				due = true
 			case <-j.wake:
 				if due = len(rest) == 0; !due {
-					// Writes are failing, so report that to new Try and AppendOrReport callers immediately.
+					// Writes are failing, so return the error to new Try and AppendOrReport callers immediately.
 					rest = append(rest, j.rejectTryEntries(j.notifyUrgent(j.takeQueue()))...)
 				}
 			}

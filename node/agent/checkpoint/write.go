@@ -108,7 +108,9 @@ func (j *Journal) commit(b []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
-	if j.renamed { // otherwise a crash could restore the old file, which lacks b
+	// Sync the directory after a rename. Otherwise a crash could restore the old journal file, which lacks the records
+	// in b.
+	if j.renamed {
 		if err := durable.SyncDir(filepath.Dir(j.path)); err != nil {
 			return err
 		}

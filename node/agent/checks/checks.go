@@ -39,7 +39,8 @@ func (c *Checks) End() {
 // Restore loads the results from a status that a previous agent reported.
 func (c *Checks) Restore(s *mesos.TaskStatus) {
 	if s.GetState() == mesos.TaskState_TASK_RUNNING {
-		c.healthy, c.status[0] = s.Healthy, s.CheckStatus // the second check reports its result again
+		// The result of the second check is not restored, because that check reports its result again.
+		c.healthy, c.status[0] = s.Healthy, s.CheckStatus
 	}
 }
 

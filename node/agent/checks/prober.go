@@ -76,13 +76,15 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 					if !c.observeGrace(task, n, v.Why) {
 						return
 					}
-					if task.GetHealthCheck().GetLeaveRunning() { // frameworks written for Mesos expect no update
+					// Send an update only if leave_running is set. Frameworks written for Mesos expect no update during
+					// the grace period.
+					if task.GetHealthCheck().GetLeaveRunning() {
 						notify(mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED)
 						return
 					}
 					p.log.Info("task is unhealthy", "framework_id", framework, "task_id", task.GetTaskId().GetValue(),
 						"why", c.Why)
-					c.Why = "" // keep it out of the updates of a general check
+					c.Why = "" // keep the health check's failure reason out of the updates of a general check
 				})
 			}
 		})

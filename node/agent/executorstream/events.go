@@ -35,7 +35,7 @@ func (s *Stream) Acknowledge(u *mesos.TaskStatus) {
 // Message queues a message from the framework.
 func (s *Stream) Message(data []byte) {
 	if data == nil {
-		data = []byte{} // the field is required
+		data = []byte{} // data is a required protobuf field, so it must not be nil
 	}
 	s.push(&executorv1.Event{Type: executorv1.Event_MESSAGE.Enum(), Message: &executorv1.Event_Message{Data: data}})
 }

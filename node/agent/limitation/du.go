@@ -60,7 +60,7 @@ func (d *usage) entry(dir *os.File, name string, depth int) error {
 	var st unix.Stat_t
 	err := unix.Fstatat(int(dir.Fd()), name, &st, unix.AT_SYMLINK_NOFOLLOW)
 	if err == unix.ENOENT || err == nil && st.Dev != d.device {
-		return nil // deleted in the meantime, or a mount point
+		return nil // the entry was deleted in the meantime, or is a mount point
 	}
 	if err != nil {
 		return err

@@ -102,7 +102,8 @@ func (w *Watcher) watchPorts() {
 			w.watchPorts()
 			return
 		}
-		before := make(map[string][]resource.Range, len(dirs)) // a task may exit and be removed during the query
+		// Record the allocated ports first, because a task may exit and be removed while the kernel is queried.
+		before := make(map[string][]resource.Range, len(dirs))
 		for id := range dirs {
 			before[id], _ = w.Containers.Ports(id)
 		}
@@ -197,7 +198,8 @@ func (w *Watcher) killIfStillFull(next time.Time) {
 // needed because a sandbox is deleted only after the framework has acknowledged the task's termination.
 func (w *Watcher) killLargest(x *Excess) time.Duration {
 	if x == nil {
-		return 12 * reserveInterval // measuring is expensive, and tasks are not the cause
+		// Tasks are not what fills the disk, so wait longer before the next expensive measurement.
+		return 12 * reserveInterval
 	}
 	w.Log.Warn("disk is nearly full; killing the container that most exceeds its disk allocation", "container_id", x.Container, "reason", x.Message)
 	w.Containers.End(*x)

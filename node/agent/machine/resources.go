@@ -100,7 +100,7 @@ func validateConfigured(s resource.Set) error {
 		switch source := r.GetDisk().GetSource(); {
 		case source == nil:
 		case source.GetType() == mesos.Resource_DiskInfo_Source_MOUNT:
-			if !filepath.IsAbs(source.GetMount().GetRoot()) { // volume.Open checks that it exists
+			if !filepath.IsAbs(source.GetMount().GetRoot()) { // volume.Open checks that the directory exists
 				return fmt.Errorf("disk.source.mount.root %q is not the absolute path of a directory", source.GetMount().GetRoot())
 			}
 		case source.GetType() == mesos.Resource_DiskInfo_Source_PATH:
@@ -118,7 +118,7 @@ func validateConfigured(s resource.Set) error {
 // repaired file system can report slightly less than before. If everything was reserved, the agent would otherwise fail
 // to start.
 func Steady(own resource.Set, text string, made []*mesos.Resource) resource.Set {
-	given, _ := resource.Parse(text) // text and made were both validated earlier
+	given, _ := resource.Parse(text) // the arguments text and made were validated earlier
 	needed, _ := resource.FromProto(made)
 	for _, name := range []string{"mem", "disk"} {
 		lacking := needed.Original().Named(name).Sub(own)

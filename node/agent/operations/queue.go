@@ -256,7 +256,7 @@ func (q *Queue) finish(o *operation) {
 	pending := o.msg
 	o.setStatus(mesos.OperationState_OPERATION_FINISHED, "")
 	finished := o.msg
-	o.msg = pending // stays pending until the record is written
+	o.msg = pending // the operation stays pending until its journal record is written
 	done := func(err error) {
 		q.Loop.Post(func() {
 			if err != nil {
@@ -326,7 +326,7 @@ func (q *Queue) reportFailure(o *operation, message string) {
 		return
 	}
 	failed := o.msg
-	o.msg = pending // stays pending until the record is written
+	o.msg = pending // the operation stays pending until its journal record is written
 	q.Journal.Append(q.Loop.Then(func() {
 		o.msg = failed
 		q.publish()
@@ -359,7 +359,8 @@ func (q *Queue) Restore(list []*mesos.Operation) {
 		case o.ended():
 			o.applied = true
 		case len(q.waiting) == 0 && q.isInterruptedDestroy(o):
-			// The journal already includes the operation's effect. Undo it in Settled until the operation finishes.
+			// The journal already includes the operation's effect. Undo that effect in Settled until the operation
+			// finishes.
 			o.applied = true
 			for _, c := range o.conversions {
 				q.Inventory.Settled = q.Inventory.Settled.Sub(c.Converted).Add(c.Consumed)

@@ -43,7 +43,7 @@ func (a Amounts) revocable() resource.Set {
 	add("mem", a.Mem/(1<<20))
 	set, err := resource.FromProto(out)
 	if err != nil {
-		return resource.Set{} // the amounts are finite and positive
+		return resource.Set{} // cannot happen: the amounts are finite and positive
 	}
 	return set
 }

@@ -34,7 +34,8 @@ func (c Config) withDefaults() Config {
 	c.Grow = cmp.Or(c.Grow, 15*time.Second)
 	c.Window = cmp.Or(c.Window, 100*time.Millisecond)
 	if c.Now == nil {
-		c.Now = func() time.Time { return time.Now().Round(0) } // strip the monotonic reading, which Sub would use
+		// Round(0) strips the monotonic clock reading, so that Time.Sub compares wall clock times.
+		c.Now = func() time.Time { return time.Now().Round(0) }
 	}
 	if c.Slept == nil {
 		c.Slept = slept

@@ -109,7 +109,7 @@ func (o *Oversubscriber) Run(ctx context.Context) error {
 	o.peak = o.predict()
 	o.began, o.anchor, o.slept = time.Now(), o.cfg.Now(), o.cfg.Slept()
 	if end := o.history.End(); end.After(o.anchor) {
-		o.anchor = end // the clock was ahead at the last save; the first sample corrects this
+		o.anchor = end // the clock was ahead when the history was saved; the first sample corrects the anchor
 	}
 	o.sample()
 	timer := time.NewTimer(o.cfg.Window)
@@ -131,7 +131,9 @@ func (o *Oversubscriber) Run(ctx context.Context) error {
 			timer.Reset(delay)
 		case <-active:
 			active = nil
-			timer.Reset(o.cfg.Window) // the agent publishes a new task after it has added it to the gauge
+			// The gauge already knows a new task, because the agent adds the task to the gauge before publishing the
+			// task.
+			timer.Reset(o.cfg.Window)
 		}
 	}
 }

@@ -128,7 +128,8 @@ func TestRevocableTaskIsThrottledReleasedAndEvicted(t *testing.T) {
 		g.set(func() { g.busy[web] = .5 })
 		time.Sleep(40 * time.Second)
 		r.settle()
-		if n := l.Report().Now; n.Revocable.CPUs != 1.8 || n.Allocated.CPUs != 4 { // half of 4, minus a margin of .2
+		// 1.8 revocable CPUs are half of the 4 CPUs, minus a margin of 0.2.
+		if n := l.Report().Now; n.Revocable.CPUs != 1.8 || n.Allocated.CPUs != 4 {
 			t.Fatalf("lent %+v", n)
 		}
 		r.launch(f, revocableTask("batch", "1"))
@@ -138,7 +139,8 @@ func TestRevocableTaskIsThrottledReleasedAndEvicted(t *testing.T) {
 		if cpus, frozen := r.driver.Limited(batch); frozen || !math.IsInf(cpus, 1) {
 			t.Errorf("the task was limited to %v without a violation", cpus)
 		}
-		g.set(func() { g.waits[web] = .2 }) // 20 ms per 100 ms; the cumulative counter jumps once at this point
+		// The web task now waits 20 ms per 100 ms. The cumulative wait counter jumps once when the rate changes.
+		g.set(func() { g.waits[web] = .2 })
 		time.Sleep(1500 * time.Millisecond)
 		cpus, _ := r.driver.Limited(batch)
 		report := l.Report()

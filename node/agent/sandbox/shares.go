@@ -76,7 +76,7 @@ func (s *Sandboxes) makeShares(spec isolate.Spec, user string) error {
 	for _, v := range spec.Volumes {
 		inside, err := filepath.Rel(spec.ParentSandbox, v.Source)
 		if err != nil || !filepath.IsLocal(inside) {
-			continue // a persistent volume
+			continue // a source outside the parent's sandbox is a persistent volume
 		}
 		if root == nil {
 			if root, err = spec.OpenSandbox(spec.ParentSandbox); err != nil {

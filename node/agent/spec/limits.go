@@ -32,7 +32,8 @@ func ShareLimits(spec *isolate.Spec, c *mesos.ContainerInfo) {
 		return
 	}
 	spec.Limits = nil
-	for _, name := range []string{"cpus", "mem"} { // without an explicit limit, the request would become the limit
+	// Set infinite limits explicitly. Without a limit, the resource request would become the limit.
+	for _, name := range []string{"cpus", "mem"} {
 		if spec.Resources.Scalar(name) > 0 {
 			if spec.Limits == nil {
 				spec.Limits = map[string]float64{}

@@ -132,7 +132,7 @@ func (s *Supervisor) start(ctx context.Context, spec isolate.Spec, prepare func(
 			if statusErr != nil {
 				return isolate.Status{}, false, err
 			}
-			// An earlier daemon started this container, which keeps the mounts that it got then.
+			// An earlier daemon started the container, so the container keeps its original mounts.
 			return status, s.measure(spec.ID, status, spec.Parent != ""), nil
 		}
 	}

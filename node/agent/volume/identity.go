@@ -75,7 +75,7 @@ func fingerprintOf(dir string) (fingerprint, error) {
 	f := fingerprint{FileSystem: uint32(system.Type)}
 	switch f.FileSystem {
 	case unix.FUSE_SUPER_MAGIC, unix.MSDOS_SUPER_MAGIC, unix.EXFAT_SUPER_MAGIC:
-		return f, nil // these file systems may assign new inode numbers at each mount
+		return f, nil // FUSE, FAT and exFAT may assign new inode numbers at each mount
 	}
 	var stat unix.Statx_t
 	if err := unix.Statx(unix.AT_FDCWD, dir, 0, unix.STATX_INO|unix.STATX_BTIME, &stat); err != nil {

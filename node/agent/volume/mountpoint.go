@@ -69,7 +69,7 @@ var fstabEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\134`, `\`)
 func configuredMountPoint(fstab, dir, work string) string {
 	text, err := os.ReadFile(fstab)
 	if err != nil {
-		return "" // the file is only a hint, and containers have none
+		return "" // fstab is only a hint, and containers have no fstab
 	}
 	listed := map[string]bool{}
 	for line := range strings.Lines(string(text)) {

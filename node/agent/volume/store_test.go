@@ -183,7 +183,7 @@ func TestUnusedDiskMustStayMounted(t *testing.T) {
 	at := t.TempDir()
 	m := newMachine(t, mountDisk(at))
 	s := m.boot()
-	unplug := plug(t, newDisk(t, "tmpfs"), at) // after the daemon has started
+	unplug := plug(t, newDisk(t, "tmpfs"), at) // mount the disk after the daemon has started
 	s.Check()
 	unplug()
 	must(t, os.Remove(at))

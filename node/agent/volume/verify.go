@@ -106,7 +106,8 @@ func (s *Store) compare(v Volume) error {
 	same, err := id.matches(v.Dir)
 	switch {
 	case same && err == nil && id.Marker != "":
-		return nil // the marker moves with the data, so it counts wherever the directory now lies
+		// The marker moves with the data, so a matching marker identifies the volume regardless of which disk holds it.
+		return nil
 	case diskErr != nil:
 		return diskErr
 	case errors.Is(err, fs.ErrNotExist):
@@ -127,7 +128,8 @@ func (s *Store) adopt(v Volume) error {
 	if err != nil {
 		return err
 	}
-	// Other volumes have a directory only if their disk is present. A MOUNT disk leaves an empty one behind.
+	// Only whole-disk volumes need this check: an unmounted MOUNT disk leaves an empty directory behind, whereas other
+	// volumes have a directory only if their disk is present.
 	if v.WholeDisk && !marked {
 		mounted, err := isMountPoint(resolve(v.Dir))
 		if err != nil {
@@ -220,8 +222,9 @@ func (s *Store) Check() []Problem {
 		_ = s.checkDisk(disk) // Problems reports the result
 	}
 	for _, e := range entries {
-		if e.busy.TryLock() { // deleting a volume can take long; its last result stands
-			if s.containing(e.Dir) == e { // not destroyed in the meantime
+		// Skip a busy volume and keep its last result, because deleting a volume can take a long time.
+		if e.busy.TryLock() {
+			if s.containing(e.Dir) == e { // the volume was not destroyed in the meantime
 				_ = s.verify(e) // Problems reports the result
 			}
 			e.busy.Unlock()

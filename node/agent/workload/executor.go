@@ -201,7 +201,7 @@ func (e *Executor) Ports() []resource.Range {
 	}
 	var out []resource.Range
 	for _, l := range lists {
-		if set, err := resource.FromProto(l); err == nil { // validated before the launch
+		if set, err := resource.FromProto(l); err == nil { // the resources were validated before the launch
 			out = append(out, set.Ranges("ports")...)
 		}
 	}
