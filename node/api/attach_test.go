@@ -66,7 +66,7 @@ func TestContainerOutputHasNoDeadlineAndAbortsOnError(t *testing.T) {
 func TestLastAcceptHeaderSelectsRecordIO(t *testing.T) {
 	h := agentapi.New(api.Config{Attacher: &wrote{end: io.EOF}}, fixedAgent{s: &state.Agent{}, Containers: &namedContainers{}}, fixedMeter{}, files.New(nil, "", nil), metrics.New(), nil)
 	w := do(h, request("POST /api/v1", `{"type":"ATTACH_CONTAINER_OUTPUT","attach_container_output":{"container_id":{"value":"a"}}}`,
-		jsonType, "Accept: application/x-protobuf", "Accept: application/recordio", "Message-Accept: application/x-protobuf")) // the headers that mesos-go sends
+		jsonType, "Accept: application/x-protobuf", "Accept: application/recordio", "Message-Accept: application/x-protobuf")) // mesos-go sends these headers
 	if got := w.Header(); got.Get("Content-Type") != api.MediaRecordIO || got.Get("Message-Content-Type") != api.MediaProtobuf {
 		t.Fatalf("unexpected response headers %v", got)
 	}

@@ -114,7 +114,7 @@ func TestContainerCallsEnforceACLs(t *testing.T) {
 func TestPublicEndpointsNeedNoCredentials(t *testing.T) {
 	for _, c := range []struct {
 		line         string
-		closed, open int // without and with OpenReads
+		closed, open int // expected status codes without and with OpenReads
 	}{
 		{"GET /health", 200, 200}, {"GET /version", 200, 200}, {"GET /master/redirect", 307, 307},
 		{"GET /state", 401, 200}, {"GET /metrics/snapshot", 401, 200}, {"GET /metrics", 401, 200},

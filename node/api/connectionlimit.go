@@ -159,7 +159,7 @@ func (c *limitedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 && !c.begun.Load() {
 		c.begun.Store(true)
-		_ = c.SetReadDeadline(time.Now().Add(headerTimeout)) // if this fails, so does the next Read
+		_ = c.SetReadDeadline(time.Now().Add(headerTimeout)) // if setting the deadline fails, the next Read fails too
 	}
 	return n, err
 }

@@ -85,7 +85,7 @@ func TestListenerHoldsABoundedNumberOfConnections(t *testing.T) {
 			t.Fatalf("accepted %d connections at the limit, want 1", len(accepted)-1)
 		}
 		one.Close()
-		one.Close() // frees the slot only once
+		one.Close() // a second Close must not free another slot
 		synctest.Wait()
 		if len(accepted) != 2 {
 			t.Fatal("a freed connection slot was not reused")
@@ -128,7 +128,7 @@ func TestNoTaskTakesAllConnections(t *testing.T) {
 		if n := len(accepted); n < 50 || n > 70 {
 			t.Errorf("a task holds %d of 100 connections, want 50 to 70", n)
 		}
-		from = "" // another client
+		from = "" // the next connection comes from another client
 		before := len(accepted)
 		here, there := net.Pipe()
 		defer here.Close()

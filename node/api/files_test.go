@@ -122,7 +122,8 @@ func TestPathsCannotEscapeSandbox(t *testing.T) {
 			}
 		}
 	}
-	for _, raw := range []string{"%2e%2e", "..%2f..", "%2fetc%2fpasswd"} { // not escaped again in the query
+	// These values go into the query without further escaping.
+	for _, raw := range []string{"%2e%2e", "..%2f..", "%2fetc%2fpasswd"} {
 		if rec := readFile(h, "offset=0&path="+virtual+"/"+raw+"/other/stdout"); rec.Code < 400 {
 			t.Fatalf("%s: %d", raw, rec.Code)
 		}

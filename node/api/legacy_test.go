@@ -278,7 +278,8 @@ func TestJSONP(t *testing.T) {
 	if rec.Header().Get("Content-Type") != "text/javascript" || !strings.HasSuffix(rec.Body.String(), "});") {
 		t.Fatalf("%q %s", rec.Header().Get("Content-Type"), rec.Body)
 	}
-	for site, code := range map[string]int{"same-site": 200, "cross-site": 403} { // the site of a page that an operator has open
+	// Sec-Fetch-Site tells where the page that is open in the operator's browser comes from.
+	for site, code := range map[string]int{"same-site": 200, "cross-site": 403} {
 		wantSingle(t, do(w.handler, request("GET /version?jsonp=f", "", "Sec-Fetch-Site: "+site)), code, "")
 	}
 }

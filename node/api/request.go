@@ -151,7 +151,8 @@ func ReadBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	case err != nil:
 		return nil, Refuse(http.StatusBadRequest, "Failed to read request body: %v", err)
 	}
-	return mesos.Text(body), nil // safe for protobuf, which never starts with a byte order mark
+	// Stripping a byte order mark is safe for protobuf bodies, which never start with one.
+	return mesos.Text(body), nil
 }
 
 // ResponseCodec chooses the codec of the response. It prefers JSON if the client accepts both or sends no Accept

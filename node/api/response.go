@@ -112,7 +112,8 @@ func WriteError(w http.ResponseWriter, err error) {
 		code = r.code
 	case errors.Is(err, gateway.ErrNoLeader), errors.Is(err, gateway.ErrLeaderLost), errors.Is(err, gateway.ErrStopping):
 		code = http.StatusServiceUnavailable
-	case errors.Is(err, gateway.ErrTooManyCalls): // not 429, which makes Mesos's C++ library drop its subscription
+	case errors.Is(err, gateway.ErrTooManyCalls):
+		// Respond with 503, because 429 makes Mesos's C++ library drop its subscription.
 		w.Header().Set("Retry-After", "1")
 		code = http.StatusServiceUnavailable
 	case errors.Is(err, errUnknownCaller):
@@ -150,7 +151,7 @@ func WriteJSON(w http.ResponseWriter, r *http.Request, body ...[]byte) error {
 		return nil
 	}
 	var packed bytes.Buffer
-	z, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed) // the level is valid
+	z, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed) // cannot fail: the compression level is valid
 	_ = writeAll(z, body)                                // writing to memory cannot fail
 	_ = z.Close()
 	w.Header().Set("Content-Encoding", "gzip")

@@ -257,7 +257,7 @@ func TestEachRecordIsAChunk(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for range 2 { // SUBSCRIBED, HEARTBEAT
+	for range 2 { // one record each for SUBSCRIBED and HEARTBEAT
 		var size, record int
 		if _, err := fmt.Fscanf(from, "%x\r\n", &size); err != nil {
 			t.Fatal(err)

@@ -254,7 +254,8 @@ func TestServeEndsWithItsStreams(t *testing.T) {
 			t.Fatalf("%v after %s", err, time.Since(began))
 		}
 		reported := w.up.take()
-		if last := reported[len(reported)-1].GetClosed(); !last.GetCutOff() { // otherwise the framework's tasks would be killed
+		// Unless the stream is reported as cut off, the leader would kill the framework's tasks.
+		if last := reported[len(reported)-1].GetClosed(); !last.GetCutOff() {
 			t.Errorf("the leader received %v for a client that did not disconnect", last)
 		}
 	})

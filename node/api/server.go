@@ -86,7 +86,9 @@ func recoverPanics(h http.Handler, log *slog.Logger) http.Handler {
 		if c, ok := r.Context().Value(connKey{}).(maybeTLS); ok {
 			r.TLS = c.TLS()
 		}
-		if r.Body != http.NoBody { // without a body, net/http's background read would treat the deadline as a disconnect
+		// Set a read deadline only for requests with a body. Without a body, net/http's background read would treat the
+		// expired deadline as a disconnect.
+		if r.Body != http.NoBody {
 			_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout)) // fails only if deadlines are not supported
 		}
 		h.ServeHTTP(w, r)

@@ -51,9 +51,9 @@ func (h *agentAPI) launchSession(w http.ResponseWriter, r *http.Request, call *a
 		return api.Refuse(http.StatusConflict, "container %s already exists", c.GetContainerId().Path())
 	}
 	if err != nil && ctx.Err() == nil {
-		return containerError(err) // no container exists, or it belongs to another call
+		return containerError(err) // no container was created, or the existing container belongs to another call
 	}
-	// Kill the container even if the client disconnected during the launch. It may have exited already.
+	// Kill the container even if the client disconnected during the launch. The container may have exited already.
 	defer func() { _ = h.agent.KillContainer(context.WithoutCancel(ctx), c.GetContainerId(), 9) }()
 	if err != nil {
 		return containerError(err)
@@ -254,7 +254,7 @@ func feedInput(to isolate.Input, call *agentv1.Call_AttachContainerInput) error 
 		}
 		return to.Resize(uint16(size.GetRows()), uint16(size.GetColumns()))
 	case p.GetType() == agentv1.ProcessIO_CONTROL:
-		return nil // a heartbeat
+		return nil // any other control message is a heartbeat
 	case p.GetType() != agentv1.ProcessIO_DATA || p.GetData().GetType() != agentv1.ProcessIO_Data_STDIN:
 		return invalidCall("Expecting 'process_io.data.type' to be STDIN")
 	case len(p.GetData().GetData()) == 0:

@@ -175,7 +175,7 @@ func (h *agentAPI) callingExecutor(r *http.Request) (container string, known boo
 // the other tasks on the agent. It passes all other requests to next.
 func (h *agentAPI) readByExecutor(all, next http.Handler) api.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		to := next // next rejects callers that cannot be identified
+		to := next // the next handler rejects callers that cannot be identified
 		if _, known, err := h.callingExecutor(r); err == nil && known {
 			to = all
 		}

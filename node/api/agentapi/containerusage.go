@@ -145,9 +145,9 @@ func statisticsOf(allocated resource.Set, u telemetry.Usage) *mesos.ResourceStat
 		CpusThrottledTimeSecs: proto.Float64(u.Throttled.Seconds()),
 		MemTotalBytes:         &u.MemTotal,
 		MemRssBytes:           &u.MemRSS,
-		MemAnonBytes:          &u.MemRSS, // the name before Mesos 0.23
+		MemAnonBytes:          &u.MemRSS, // the name of MemRssBytes before Mesos 0.23
 		MemCacheBytes:         &u.MemCache,
-		MemFileBytes:          &u.MemCache, // the name before Mesos 0.23
+		MemFileBytes:          &u.MemCache, // the name of MemCacheBytes before Mesos 0.23
 		MemMappedFileBytes:    &u.MemMapped,
 		MemUnevictableBytes:   &u.MemUnevictable,
 		MemSoftLimitBytes:     proto.Uint64(uint64(allocated.Scalar("mem")) << 20 / resource.Milli),

@@ -99,7 +99,8 @@ func (h *agentAPI) subscribe(w http.ResponseWriter, r *http.Request, token strin
 	if stream.Flush() != nil {
 		return nil // the executor has disconnected
 	}
-	_ = stream.Follow(r.Context(), executorHeartbeatInterval, func(beat <-chan time.Time) ([]proto.Message, error) { // returns when the executor disconnects or is too slow
+	// Follow returns when the executor disconnects or reads too slowly.
+	_ = stream.Follow(r.Context(), executorHeartbeatInterval, func(beat <-chan time.Time) ([]proto.Message, error) {
 		next, err := events.Next(r.Context(), beat)
 		if len(next) == 0 {
 			return []proto.Message{&executorv1.Event{Type: executorv1.Event_HEARTBEAT.Enum()}}, err

@@ -24,7 +24,9 @@ func (h *agentAPI) state(w *encode.Writer, s *state.Agent, flags map[string]stri
 		w.Built(h.cfg.Version, flags)
 		w.AgentInfo(info)
 		w.Key("pid").Str("slave(1)@" + h.cfg.Flags["agent_api"])
-		w.Key("master_hostname").Str(info.GetHostname())                 // every node acts as the master; Datadog's agent check gets the cluster name there
+		// Report this node as the master, because every node acts as one. Datadog's agent check gets the cluster name
+		// from that host.
+		w.Key("master_hostname").Str(info.GetHostname())
 		encode.Capabilities(w.Key("capabilities"), agent.Capabilities()) // required by the parsers of Marathon and USI
 		w.Key("start_time").Num(float64(s.Started.UnixNano()) / 1e9)
 		if s.Drain != nil {
@@ -208,7 +210,7 @@ func executorName(t *state.Task) string {
 	if t.Executor != nil {
 		return t.Executor.GetName()
 	}
-	const most = 15 // bytes
+	const most = 15 // maximum length of the command text, in bytes
 	c := t.Info.GetCommand()
 	text, format := c.GetValue(), "sh -c '%s'"
 	if !c.GetShell() {

@@ -192,7 +192,8 @@ func (c *cluster) listRoles(q listing.Query) (any, error) {
 func (c *cluster) total() (q resource.Quantities) {
 	for run := range c.AgentRuns() {
 		for _, a := range run {
-			if set, err := resource.FromProto(a.GetTotalResources()); err == nil { // skip resources that this version cannot parse
+			// Skip resources that this version cannot parse.
+			if set, err := resource.FromProto(a.GetTotalResources()); err == nil {
 				q = q.Add(set.Quantities())
 			}
 		}

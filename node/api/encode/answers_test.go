@@ -126,7 +126,7 @@ func TestBackToBackAnswerPausesBetweenParts(t *testing.T) {
 func TestAnswerStaysValidUntilDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := NewAnswers()
-		var facts [200]*[1]int // each one is encoded as its number
+		var facts [200]*[1]int // each fact is encoded as its index
 		for i := range facts {
 			facts[i] = &[1]int{i}
 		}

@@ -31,7 +31,8 @@ func (p *resourcePool) next() *mesos.Resource {
 // reservation refinement. Refined reservations have no legacy form. Mesos: src/common/resources_utils.cpp,
 // convertResourceFormat, ENDPOINT.
 func (p *resourcePool) endpointForm(list []*mesos.Resource) []*mesos.Resource {
-	out := make([]*mesos.Resource, len(list)) // never recycled: mesos.Encoder recognizes a list by its address
+	// Always allocate a new slice, because mesos.Encoder recognizes a list by its address.
+	out := make([]*mesos.Resource, len(list))
 	for i, from := range list {
 		r := p.next()
 		*r = mesos.Resource{

@@ -126,7 +126,9 @@ func (w *Writer) Part(of any, fill func(*Writer)) {
 func (w *Writer) appendTo(dst []byte, fill func(*Writer)) []byte {
 	w.b, w.full, w.due = dst[len(dst):], nil, true
 	fill(w)
-	if len(w.full) > 0 { // some chunks lie in the spare capacity of dst, where appending another would overwrite them
+	// Concatenate the chunks first. Some lie in the spare capacity of dst, where appending one chunk could overwrite
+	// another.
+	if len(w.full) > 0 {
 		return append(dst, slices.Concat(w.Chunks()...)...)
 	}
 	return append(dst, w.b...)

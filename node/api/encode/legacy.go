@@ -66,7 +66,8 @@ func (w *Writer) status(s *mesos.TaskStatus) {
 	w.Object(func() {
 		w.Key("state").Str(stateName(s.GetState()))
 		w.Key("timestamp").Num(s.GetTimestamp())
-		if s.GetMessage() != "" && s.GetState() != mesos.TaskState_TASK_FINISHED { // not in Mesos, but readers want to know why a task failed
+		// Mesos omits the message, but users want to know why a task failed.
+		if s.GetMessage() != "" && s.GetState() != mesos.TaskState_TASK_FINISHED {
 			w.Key("message").Str(s.GetMessage())
 		}
 		w.Labels(s.GetLabels())

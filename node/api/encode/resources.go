@@ -171,7 +171,7 @@ func (w *Writer) Full(list []*mesos.Resource) {
 func (w *Writer) Reservations(by map[string][]*mesos.Resource, whole bool) {
 	w.Object(func() {
 		if len(by) == 0 {
-			return // sorting allocates
+			return // avoid the allocation that sorting makes
 		}
 		for _, role := range slices.Sorted(maps.Keys(by)) {
 			if w.Key(role); whole {

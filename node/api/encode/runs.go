@@ -164,7 +164,7 @@ func encodeAhead[T comparable](e *Cache, runs iter.Seq[[]T], encoder func() elem
 	}
 	all.Wait()
 	if r := broken.Load(); r != nil {
-		panic(*r) // propagate to the request's goroutine
+		panic(*r) // propagate the panic to the request's goroutine
 	}
 	for i, run := range missing {
 		e.addRun(&run[0], made[i])

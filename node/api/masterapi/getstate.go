@@ -54,7 +54,7 @@ func writeState(t encode.MessageWriter, v *view.View) {
 }
 
 func writeTasks(t encode.MessageWriter, v *view.View) {
-	t.List(fieldPendingTask, func() {}) // in Mesos, tasks that are waiting for authorization
+	t.List(fieldPendingTask, func() {}) // always empty; Mesos lists tasks that are waiting for authorization here
 	encode.ListRuns(t, fieldTask, v.TaskRuns(), encode.AsIs)
 	encode.ListRuns(t, fieldUnreachableTask, v.UnreachableTaskRuns(), encode.AsIs)
 	encode.ListRuns(t, fieldCompletedTask, v.CompletedTaskRuns(), encode.AsIs)
@@ -91,7 +91,8 @@ func writeFrameworks(t encode.MessageWriter, v *view.View) {
 			})
 		}
 	})
-	t.List(fieldCompletedFramework, func() { // no offers: the view may still have some from before they completed
+	// List completed frameworks without offers, although the view may still hold offers made before they completed.
+	t.List(fieldCompletedFramework, func() {
 		for _, f := range v.CompletedFrameworks() {
 			framework(fieldCompletedFramework, f, func(string) {})
 		}

@@ -24,7 +24,7 @@ func (m *masterAPI) kill(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if reply.Code == http.StatusBadRequest { // an older leader expects a Mesos call
+	if reply.Code == http.StatusBadRequest { // an older leader rejects the request because it contains no Mesos call
 		return api.Refuse(http.StatusNotImplemented, "the leader's version does not support killing a single task: upgrade it")
 	}
 	writeReply(w, reply)
