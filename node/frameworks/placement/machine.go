@@ -41,7 +41,7 @@ func MachineOf(a *mesos.AgentInfo, total ...*mesos.Resource) Machine {
 	for _, id := range slices.Sorted(maps.Keys(reserved)) {
 		info := reserved[id][0].LastReservation()
 		if info.GetPrincipal() != acl.Services {
-			// Only the principal distinguishes muster's reservations from those of a real Marathon, which uses the same label.
+			// The reservation is not muster's. A real Marathon uses the same label, so check the principal.
 			continue
 		}
 		r := Reservation{Instance: id, Role: info.GetRole(), Agent: m.node.Agent, Host: m.node.Host}
