@@ -65,7 +65,7 @@ Run a command:            muster run -- echo hello`,
 func checkSubcommand(c *cobra.Command, args []string) error {
 	holder, rest, err := c.Find(args)
 	if err != nil || holder == c || holder.Runnable() || len(rest) == 0 || strings.HasPrefix(rest[0], "-") {
-		return nil // valid, or cobra reports the error itself
+		return nil // the command is valid, or cobra reports the error itself
 	}
 	return fmt.Errorf("unknown command %q for %q: see `%s --help`", rest[0], holder.CommandPath(), holder.CommandPath())
 }

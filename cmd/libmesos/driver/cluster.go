@@ -168,7 +168,7 @@ func (s *clusterStore) remove(ctx context.Context, v client.Variable) (bool, err
 	if !again {
 		return false, nil
 	}
-	now, err := s.get(ctx, v.Name) // an earlier attempt may have removed it
+	now, err := s.get(ctx, v.Name) // an earlier attempt may have removed the variable
 	return now.Version == "", err
 }
 

@@ -159,7 +159,7 @@ func (d *schedulerDriver) abort(last *callback) Status {
 		return was
 	}
 	d.callbacks.close(last)
-	go func() { // the queue may be full
+	go func() { // use a goroutine, because the queue may be full
 		d.put(&job{call: &scheduler.Call{Type: scheduler.Call_SUPPRESS.Enum()}})
 		d.release()
 	}()

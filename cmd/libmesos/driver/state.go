@@ -72,7 +72,7 @@ func (s *State) Ask(method string, p Parameters) *Answer {
 	a := &Answer{stop: stop, ready: make(chan struct{})}
 	s.inFlight.Go(func() {
 		defer stop()
-		var out callback // only its items are used
+		var out callback // only out.items is used
 		if err := s.do(ctx, method, p, &out); err != nil {
 			out = callback{}
 			out.add('x', []byte(err.Error()+"\x00"))

@@ -113,7 +113,7 @@ func ConnectTo(c *cobra.Command, address string) (*client.Client, error) {
 	return client.New(client.Config{
 		Address: address, Principal: principal, Secret: os.Getenv("MUSTER_SECRET"), CA: ca, Patience: livenessCheckAfter,
 		OnWarning: func(text string) {
-			// With that flag, deffile has already reported each unknown field with its line.
+			// With --allow-unknown-fields, deffile has already reported each unknown field with its line.
 			if !c.Flags().Changed("allow-unknown-fields") || !strings.HasPrefix(text, "ignored unknown field") {
 				output.Notef(c, "muster: warning: %s", text)
 			}

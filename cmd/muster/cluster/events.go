@@ -77,7 +77,7 @@ func printEvents(c *cobra.Command, nodes *client.Client) error {
 		err := readEvents(ctx, nodes, func(e *master.Event) error { return emit(describeEvent(e), e) })
 		switch {
 		case c.Context().Err() != nil:
-			return nil // interrupted
+			return nil // the user interrupted the command
 		case errors.Is(err, errNeverOpen) && !opened:
 			return err
 		case !errors.Is(err, errNeverOpen) && !errors.Is(err, client.ErrDisconnected) && !errors.Is(err, client.ErrSilent):

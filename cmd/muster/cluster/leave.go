@@ -82,7 +82,9 @@ func requestLeave(c *cobra.Command, nodes *client.Client, drained bool) error {
 // receive new tasks; leaving removes the agent anyway. A node without a registered agent, such as a gateway, is not
 // drained. If it still runs tasks, it rejects the request to leave.
 func drainSelf(c *cobra.Command, nodes *client.Client, self peers.NodeView) (drained bool, err error) {
-	if self.AgentID == "" && self.Hostname != "" { // only versions that report agent IDs set Hostname
+	// Older versions report neither AgentID nor Hostname, so an empty AgentID alone does not mean that there is no
+	// agent.
+	if self.AgentID == "" && self.Hostname != "" {
 		output.Notef(c, "not drained: %s has no agent", self.Name)
 		return false, nil
 	}

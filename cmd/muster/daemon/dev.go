@@ -335,7 +335,7 @@ func watchDev(ctx context.Context, out io.Writer, cluster []*devNode) error {
 			}
 		}
 	}
-	<-ctx.Done() // the user may have restarted daemons manually
+	<-ctx.Done() // keep waiting, because the user may have restarted daemons manually
 	return nil
 }
 
@@ -357,7 +357,7 @@ func (n *devNode) cleanUp() error {
 	unlock, err := lock.Dir(n.cfg.Dir)
 	var busy lock.BusyError
 	if errors.As(err, &busy) && busy.PID > 0 {
-		_ = syscall.Kill(busy.PID, syscall.SIGTERM) // it may have exited already
+		_ = syscall.Kill(busy.PID, syscall.SIGTERM) // the process may have exited already
 		for end := time.Now().Add(devStop); errors.As(err, &busy) && time.Now().Before(end); {
 			time.Sleep(devPoll)
 			unlock, err = lock.Dir(n.cfg.Dir)
@@ -376,7 +376,7 @@ func (n *devNode) stop() {
 	if n.cmd == nil || n.exited == nil {
 		return
 	}
-	_ = n.cmd.Process.Signal(syscall.SIGTERM) // it may have exited already
+	_ = n.cmd.Process.Signal(syscall.SIGTERM) // the daemon may have exited already
 	select {
 	case <-n.exited:
 	case <-time.After(devStop):

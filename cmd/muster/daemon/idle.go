@@ -106,7 +106,8 @@ func setIdleMode(idle bool) {
 		setTimerSlack(time.Millisecond, time.Millisecond)
 	}
 	if os.Getenv("GOGC") == "" {
-		if idle { // the little garbage of an idle daemon is then collected about once a minute
+		// An idle daemon produces little garbage. With a target of 50 %, the collector runs about once a minute.
+		if idle {
 			debug.SetGCPercent(50)
 		} else {
 			debug.SetGCPercent(100)
@@ -132,7 +133,7 @@ func setTimerSlack(all, sysmon time.Duration) {
 	if err != nil {
 		return
 	}
-	const maxThreadID = 1 << 22 // IDs wrap around here
+	const maxThreadID = 1 << 22 // thread IDs wrap around at this value
 	var offsets []int           // thread IDs relative to the process ID, which sorts the threads by age
 	for _, e := range entries {
 		if id, err := strconv.Atoi(e.Name()); err == nil {

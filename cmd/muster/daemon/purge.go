@@ -38,7 +38,7 @@ them if the daemon will not be restarted. The command fails while the daemon is 
 			}
 			defer unlock()
 			n, err := machine.EndTasks(c.Context(), cfg, grace)
-			if err != nil && n == 0 { // it failed before it found any container
+			if err != nil && n == 0 { // EndTasks failed before it found any container
 				output.Notef(c, "muster: warning: %v; retrying with only the setting dir", err)
 				if cfg, err = settings.ReadSubset(c, "dir"); err == nil {
 					n, err = machine.EndTasks(c.Context(), cfg, grace)

@@ -17,7 +17,7 @@ const maxStartupCPU = 500 * time.Millisecond
 // tuneForStartup tunes the runtime for the start of the daemon, and reports whether the machine is overloaded. In that
 // case, the caller must call setIdleMode later.
 func tuneForStartup() (overloaded bool) {
-	schedstat, _ := os.ReadFile("/proc/self/schedstat") // not every kernel has it
+	schedstat, _ := os.ReadFile("/proc/self/schedstat") // not every kernel provides this file
 	if !isStarved(string(schedstat)) {
 		setTimerSlack(time.Millisecond, time.Millisecond)
 		return false

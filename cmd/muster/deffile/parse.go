@@ -71,7 +71,7 @@ func parse(name string, text []byte) ([]*yaml.Node, error) {
 			return roots, nil
 		}
 	}
-	roots, err := parseYAML(name, text) // its flow style looks like JSON
+	roots, err := parseYAML(name, text) // text that looks like JSON may be YAML in flow style
 	if err != nil && named {
 		return nil, jsonErr
 	}
@@ -100,7 +100,7 @@ func yamlError(name string, text []byte, err error) error {
 		problem = problem[len(m[0]):]
 		line, _ = strconv.Atoi(m[1]) // 0 if the parser reports no line
 	}
-	// An error that mentions a tab has the line on which the preceding scalar starts.
+	// For an error about a tab, the parser reports the line on which the preceding scalar starts.
 	namesTab, badToken := strings.Contains(problem, "tab character"), strings.Contains(problem, "start any token")
 	number := 0
 	for content := range bytes.Lines(text) {
@@ -169,7 +169,8 @@ func (p *jsonParser) parseValue(depth int) (*yaml.Node, error) {
 	case bool:
 		n.Tag = "!!bool"
 	case nil:
-		n.Tag, n.Value, n.Style = "!!null", "null", yaml.TaggedStyle // null in JSON is never text
+		// Tag the node explicitly, so that a JSON null is never read as a string.
+		n.Tag, n.Value, n.Style = "!!null", "null", yaml.TaggedStyle
 	case json.Delim:
 		if n.Kind, n.Value = yaml.SequenceNode, ""; token == '{' {
 			n.Kind = yaml.MappingNode
@@ -181,7 +182,7 @@ func (p *jsonParser) parseValue(depth int) (*yaml.Node, error) {
 			}
 			n.Content = append(n.Content, child)
 		}
-		_, err = p.decoder.Token() // the closing bracket
+		_, err = p.decoder.Token() // consume the closing bracket
 	}
 	return n, err
 }

@@ -91,7 +91,8 @@ func examine(c *cobra.Command, cfg config.Config) []finding {
 		found[i] = evaluateDisk(cfg, disk)
 	}
 	if found[i].Verdict != trouble {
-		found = append(found, examineContainers(c.Context(), cfg)) // with a broken disk this check would fail too
+		// Check containers only if the disk works, because a broken disk would fail this check too.
+		found = append(found, examineContainers(c.Context(), cfg))
 	}
 	return append(found, examineDaemon(c, cfg)...)
 }
@@ -193,7 +194,8 @@ func queryDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	found = append(found, evaluateVersions(view.Nodes)...)
 	if view.Leader != "" {
 		var announced node.AnnouncedView
-		if err := nodes.GetJSON(c.Context(), cli.NodePath("/muster/v1/announced", string(view.Leader), nil), &announced); err == nil && announced.Place != "" { // older leaders do not report this
+		// Skip this check for older leaders, which do not report where they are announced.
+		if err := nodes.GetJSON(c.Context(), cli.NodePath("/muster/v1/announced", string(view.Leader), nil), &announced); err == nil && announced.Place != "" {
 			found = append(found, evaluateAnnounced(announced))
 		}
 	}

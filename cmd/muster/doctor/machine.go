@@ -162,7 +162,7 @@ func examineBTF() finding {
 
 func examineOverlay() finding {
 	kinds, err := os.ReadFile("/proc/filesystems")
-	modules, _ := filepath.Glob("/lib/modules/*/kernel/fs/overlayfs/*") // a kernel without modules has none
+	modules, _ := filepath.Glob("/lib/modules/*/kernel/fs/overlayfs/*") // no match on a kernel without modules
 	if err == nil && !strings.Contains(string(kinds), "\toverlay\n") && len(modules) == 0 {
 		return finding{"images", trouble, "the kernel has no overlayfs", "container images require it: run `modprobe overlay`, or boot a kernel that has it"}
 	}

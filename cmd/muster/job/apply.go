@@ -57,7 +57,8 @@ func readDefinitions(c *cobra.Command, files []string) ([]deffile.Definition, er
 			return nil, fmt.Errorf("%s: job %.255q is already defined at %s", def.Position("id"), id, first)
 		}
 		positions[id] = def.Position("id")
-		jobs.FileSchema.DeleteUnknownFields(def.Fields) // allowed by the flag, but the API would reject them
+		// --allow-unknown-fields permits unknown fields in the file, but the API would reject them.
+		jobs.FileSchema.DeleteUnknownFields(def.Fields)
 		if def.Fields["schedules"] == nil {
 			def.Fields["schedules"] = []any{} // earlier releases keep the schedule if the field is missing
 		}

@@ -62,7 +62,7 @@ func stopRuns(c *cobra.Command, nodes *client.Client, args []string) error {
 	for _, run := range runs {
 		err := nodes.SendJSON(c.Context(), http.MethodPost, jobPath(id, "runs", run, "actions", "stop"), nil, nil)
 		if all && hasStatus(err, http.StatusNotFound) {
-			continue // it has finished in the meantime
+			continue // the run has finished in the meantime
 		}
 		if err != nil {
 			return err

@@ -108,7 +108,7 @@ func TestManualListsAllFlags(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(before + mark + "\nIf a flag of mesos-master or mesos-agent is not listed here, muster has a setting with the same name.\n\n| flag | muster |\n|---|---|\n")
 	var answers []string
-	flags := map[string][]string{} // flag names by their conversion
+	flags := map[string][]string{} // flag names, grouped by the description of their conversion
 	for _, name := range slices.Sorted(maps.Keys(rules)) {
 		says := answer(t, name)
 		if flags[says] == nil {

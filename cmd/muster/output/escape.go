@@ -53,7 +53,7 @@ func Fprintf(w io.Writer, format string, args ...any) (int, error) {
 	safe := make([]any, len(args))
 	for i, a := range args {
 		if safe[i] = (escaped{a}); reflect.TypeOf(a) == reflect.TypeFor[int]() {
-			safe[i] = a // it may be a width, as in %*s
+			safe[i] = a // an int may be a width argument, as in %*s
 		}
 	}
 	return fmt.Fprintf(w, format, safe...)

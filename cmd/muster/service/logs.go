@@ -134,7 +134,7 @@ func (p *logPrinter) failedSandbox(a *marathon.App) string { return p.filesOf(a,
 func (p *logPrinter) follow(a *marathon.App) error {
 	var readers sync.WaitGroup
 	defer readers.Wait()
-	active := map[string]chan struct{}{} // by sandbox; closed when the task is gone
+	active := map[string]chan struct{}{} // keyed by sandbox; each channel is closed when its task is gone
 	defer func() {
 		for _, done := range active {
 			close(done)
@@ -167,7 +167,7 @@ func (p *logPrinter) follow(a *marathon.App) error {
 				delete(active, key)
 			}
 		}
-		if a.LastFailure != nil && !seen[p.failedSandbox(a)] { // it ran too briefly to be listed
+		if a.LastFailure != nil && !seen[p.failedSandbox(a)] { // the failed task ran too briefly to be listed
 			seen[p.failedSandbox(a)] = true
 			p.warn(p.printFailure(a))
 		}
@@ -256,7 +256,8 @@ func (p *logPrinter) filesOf(a *marathon.App, t marathon.Task) (files []logFile)
 		// A pod's executor ID depends on the incarnation, which is the last part of its containers' task IDs.
 		instance, _ := placement.SplitTaskID(t.ID)
 		first := t.Containers[0]
-		incarnation, _ := strconv.Atoi(first.Task[strings.LastIndexByte(first.Task, '.')+1:]) // 0 for other forms
+		// The incarnation is 0 if the task ID does not end in a number.
+		incarnation, _ := strconv.Atoi(first.Task[strings.LastIndexByte(first.Task, '.')+1:])
 		executor = placement.NewInstance(a.App, instance, incarnation).Executor
 	case a.Custom():
 		executor = placement.ExecutorOf(t.ID)

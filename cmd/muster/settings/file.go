@@ -62,7 +62,8 @@ func parseFile(name, format string, text []byte, only []string) (map[string]stri
 		if _, twice := out[s.Key]; twice {
 			return nil, fmt.Errorf("%s: %s is set twice, in different letter case", position(typed), s.Key)
 		}
-		if _, lossy := fields[typed].(float64); lossy && s.Type() == "string" { // only TOML gives a float64
+		// A number is not accepted for a string setting if it was parsed as a float64, which happens only with TOML.
+		if _, lossy := fields[typed].(float64); lossy && s.Type() == "string" {
 			return nil, fmt.Errorf("%s: %s: expecting a string; put the value in quotes", position(typed), s.Key)
 		}
 		if out[s.Key], err = s.Text(fields[typed]); err != nil {

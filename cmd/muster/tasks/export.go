@@ -163,7 +163,8 @@ func (p *progress) copyNode(ctx context.Context, nodes *client.Client, s source,
 			continue
 		}
 		if p.samples == 0 {
-			_, _ = fmt.Fprintln(out, strings.Join(telemetry.CSVHeader, ",")) // out records the error for the next write
+			// If this write fails, the next write to out returns the error.
+			_, _ = fmt.Fprintln(out, strings.Join(telemetry.CSVHeader, ","))
 		}
 		if _, err := fmt.Fprintln(out, text); err != nil {
 			return err

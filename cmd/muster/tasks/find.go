@@ -23,7 +23,7 @@ func findNamed(ctx context.Context, nodes *client.Client, framework, text string
 		}
 		if f, err := findFramework(frameworks.GetGetFrameworks(), framework, true); err == nil {
 			framework = f.GetFrameworkInfo().GetId().GetValue()
-		} // otherwise use it as an ID, which agents may still know
+		} // otherwise treat the argument as a framework ID, which agents may still know
 	}
 	t, err := findTask(ctx, nodes, framework, text)
 	if !errors.Is(err, errNoTask) {

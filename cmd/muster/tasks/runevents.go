@@ -42,7 +42,7 @@ func (e *events) update(t *runTask, status *mesos.TaskStatus) {
 			line["reason"] = status.GetReason().String()
 		}
 		maps.DeleteFunc(line, func(_, v string) bool { return v == "" })
-		_ = output.WriteJSON(e.out, line, "") // the task keeps running if its reader has gone away
+		_ = output.WriteJSON(e.out, line, "") // keep the task running even if the output is no longer read
 		return
 	}
 	line := fmt.Sprintf("%s  %-24s %-9s %s  %s", time.Now().Format(time.TimeOnly), status.GetTaskId().GetValue(), state, t.host, status.GetMessage())

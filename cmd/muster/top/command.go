@@ -54,6 +54,7 @@ memory, or n by name. Outside a terminal, or with --once or -o json, all rows ar
 	c.Flags().BoolVar(&once, "once", false, "print all rows once")
 	c.Flags().StringVar(&by, "sort", string(byCPU), "sort order: cpu, mem or name")
 	c.Flags().DurationVar(&every, "every", 2*time.Second, "refresh interval; at least 3 ms per node")
-	_ = c.RegisterFlagCompletionFunc("sort", cobra.FixedCompletions([]string{string(byCPU), string(byMem), string(byName)}, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
+	// Registration cannot fail, because the flag exists.
+	_ = c.RegisterFlagCompletionFunc("sort", cobra.FixedCompletions([]string{string(byCPU), string(byMem), string(byName)}, cobra.ShellCompDirectiveNoFileComp))
 	return c
 }
