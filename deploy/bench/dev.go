@@ -56,7 +56,7 @@ func firstTask(ctx context.Context, m *machine) (took time.Duration, err error) 
 		close(done)
 	}()
 	defer func() {
-		_ = cmd.Process.Signal(syscall.SIGINT) // it may have exited already
+		_ = cmd.Process.Signal(syscall.SIGINT) // the process may have exited already
 		<-done
 		if err != nil {
 			err = fmt.Errorf("%w:\n%s", err, out.Bytes())

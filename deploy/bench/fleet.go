@@ -79,7 +79,7 @@ func (r row) versusNomad(published float64) row {
 		for _, note := range nomad.notes {
 			o.note("Nomad: %s", note)
 		}
-		if !nomad.missed { // a timeout must not relax the goal
+		if !nomad.missed { // if Nomad timed out, its result must not relax muster's goal
 			o.reference = median(nomad.samples)
 		}
 		return o, nil
@@ -165,7 +165,7 @@ func (s fleetSeries) from(run fleetRun) (outcome, error) {
 				o.missed = o.missed || slices.Max(killed) > 0
 			}
 			if i < len(run.results)-1 {
-				return o, nil // an error belongs to a later phase
+				return o, nil // run.err, if any, belongs to a later phase
 			}
 			return o, run.err
 		}

@@ -51,7 +51,8 @@ func TestFleetRowMissesAfterTimeoutOrKilledTask(t *testing.T) {
 
 func TestFleetGoalsFollowNomadAndTheSmallCluster(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "nomad"), nil, 0o755); err != nil { // found, but never run
+	// The nomad binary must exist, but is never run.
+	if err := os.WriteFile(filepath.Join(dir, "nomad"), nil, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir)

@@ -297,7 +297,7 @@ func (f *framework) close() error {
 // abandon closes the connection without a teardown.
 func (f *framework) abandon() {
 	f.cancel()
-	_ = f.session.Close() // it may be closed already
+	_ = f.session.Close() // the session may be closed already
 	<-f.ended
 	f.client.Close()
 }

@@ -69,8 +69,8 @@ func nomadDeploys(ctx context.Context) (rate float64, err error) {
 	}
 	defer func() {
 		_, stopped := timed(context.WithoutCancel(ctx), "nomad", "job", "stop", "-purge", "web") // Nomad leaves tasks running when it exits
-		_ = agent.Cancel()                                                                       // it may have exited already
-		_ = agent.Wait()                                                                         // it exits because of the signal
+		_ = agent.Cancel()                                                                       // the agent may have exited already
+		_ = agent.Wait()                                                                         // the error only reports the signal
 		err = errors.Join(err, stopped)
 	}()
 	if err := cluster.Await(ctx, "a Nomad node to be ready", func() bool {

@@ -19,7 +19,9 @@ func overlay(nodes int) func(context.Context, *machine) (outcome, error) {
 	return func(ctx context.Context, _ *machine) (o outcome, err error) {
 		ctx, cancel := context.WithTimeout(ctx, rowTimeout)
 		defer cancel()
-		within := "/dev/shm" // every node saves its peers each 2 s of virtual time, which is very often in real time
+		// Prefer a memory file system: every node saves its peers every 2 s of virtual time, which is very often in
+		// real time.
+		within := "/dev/shm"
 		if _, err := os.Stat(within); err != nil {
 			within = ""
 		}
@@ -38,7 +40,7 @@ func overlay(nodes int) func(context.Context, *machine) (outcome, error) {
 		if err != nil {
 			return o, fmt.Errorf("%d nodes: %w: %s", nodes, err, bytes.TrimSpace(out))
 		}
-		var r struct{ Known, Record, Leader, Lost time.Duration } // as TestOverlay prints it
+		var r struct{ Known, Record, Leader, Lost time.Duration } // the JSON result that TestOverlay prints
 		if err := json.NewDecoder(bytes.NewReader(out)).Decode(&r); err != nil {
 			return o, fmt.Errorf("%d nodes: %w: %s", nodes, err, bytes.TrimSpace(out))
 		}

@@ -61,7 +61,7 @@ func TestCARotationWhileTasksRun_Long(t *testing.T) {
 		return false
 	})
 	leader.muster("ca", "rotate", "--overlap", "1h", "--api", c.other(leader).API())
-	leader.Kill() // at an arbitrary step of the rotation
+	leader.Kill() // the kill hits an arbitrary step of the rotation
 	for _, args := range []string{"ca rotate", "ca rotate --overlap -1s"} {
 		if _, err := command(append(strings.Fields(args), "--api", c.other(leader).API())...); err == nil {
 			t.Errorf("%s succeeded during a CA rotation", args)

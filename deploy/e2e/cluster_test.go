@@ -140,7 +140,7 @@ func (d *daemon) at(address string, format client.Format) *client.Client {
 	d.t.Helper()
 	cfg := client.Config{Address: address, Format: format, Principal: os.Getenv("MUSTER_PRINCIPAL"), Secret: os.Getenv("MUSTER_SECRET")}
 	c, err := client.New(cfg)
-	if d.Host != nil { // its addresses are reachable only from that host
+	if d.Host != nil { // the daemon's addresses are reachable only from its own host
 		c, err = d.Client(cfg)
 	}
 	if err != nil {

@@ -175,7 +175,7 @@ func TestFrozenLeaderIsReplacedSafely(t *testing.T) {
 	if now == leader {
 		t.Fatal("the frozen node is still the leader")
 	}
-	f.offered(leader.IP, true) // its agent has re-registered with the new leader
+	f.offered(leader.IP, true) // the old leader's agent has re-registered with the new leader
 	after := f.launch(leader.IP, "after", 2, "exit 0")
 	f.in(mesos.TaskState_TASK_FINISHED, after...)
 	all := slices.Concat(before, during)

@@ -121,7 +121,9 @@ func TestWorkerOfLargeClusterResolvesNamesWithoutTheView_Long(t *testing.T) {
 		return
 	}
 	voter := machines(t, nil, "koeln")[0]
-	voter.kill() // a leader assumes for ten minutes that the cluster is as large as it was before a restart
+	// Simulate a large cluster: for ten minutes after a restart, a leader assumes that the cluster still has the size
+	// that it had before.
+	voter.kill()
 	if err := os.WriteFile(filepath.Join(voter.dir, "identity", "heard.json"), []byte(`{"size":40}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +148,7 @@ func TestWorkerOfLargeClusterResolvesNamesWithoutTheView_Long(t *testing.T) {
 		parse(t, []byte(worker.httpGet("/metrics/snapshot")), &metrics)
 		return metrics["mesh/view/bytes_received"] > 0
 	}
-	replicated() // the next call would see the effect of this one
+	replicated() // this call may affect the metric, so check the result of a second call
 	if replicated() {
 		t.Error("the worker replicates the view")
 	}

@@ -59,7 +59,7 @@ func TestCommandsRunInTasks_Long(t *testing.T) {
 			t.Errorf("exec %v: %q, code %d", bad.args, errs, code)
 		}
 	}
-	// Run twenty commands concurrently, and one whose client disconnects.
+	// Run twenty commands concurrently, plus one command whose client disconnects.
 	ended := make(chan string, 20)
 	for range cap(ended) {
 		go func() {
@@ -78,7 +78,7 @@ func TestCommandsRunInTasks_Long(t *testing.T) {
 	}
 	await(t, "the command of a client", func() bool { return running("4321") })
 	_ = gone.Process.Kill()
-	_ = gone.Wait() // it was killed
+	_ = gone.Wait() // the error only reports the kill
 	await(t, "a command to exit after its client disconnected", func() bool { return !running("4321") })
 	if n := <-paused; n != 20_000_000 {
 		t.Errorf("the reader that paused got %d of 20000000 bytes", n)

@@ -174,7 +174,7 @@ func TestThirdPartyExecutor(t *testing.T) {
 			"-tasks", "3", "-executor", filepath.Join(clients, "example-executor"), "-exec.image", "", "-cpu", "0.1", "-codec", codec,
 			"-server.address", c.nodes[0].IP, "-metrics.port", fmt.Sprint(64000+i))
 		cmd.Stdout, cmd.Stderr = out, out
-		_ = cmd.Run() // it exits with 1 even after success
+		_ = cmd.Run() // the command exits with 1 even after success
 		if !strings.Contains(out.String(), "mission accomplished") {
 			t.Errorf("in %s:\n%s", codec, out)
 		}

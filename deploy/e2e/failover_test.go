@@ -100,7 +100,7 @@ func TestEveryTaskAcceptedAroundAKillGetsAStatus(t *testing.T) {
 		}
 	}
 	t.Logf("%d tasks were accepted", len(ids))
-	leader.start() // some of the tasks run on its agent
+	leader.start() // some of the tasks run on the old leader's agent
 	c.settled()
 	f.end(ids...)
 }
@@ -127,7 +127,7 @@ func TestTasksSurviveTheirDaemon(t *testing.T) {
 			t.Fatalf("process %d died with the daemon", pid)
 		}
 	}
-	for _, task := range brief { // these exit while the daemon is down
+	for _, task := range brief { // these tasks exit while the daemon is down
 		d.touch(id.GetValue(), task, "go")
 	}
 	await(t, "the short tasks to finish", func() bool {
@@ -191,7 +191,8 @@ func TestForwardedCallsSurviveFailover(t *testing.T) {
 	if code, text := post(t, "http://"+leader.API()+"/api/v1/scheduler", f.session.ID(), `{"type": "SUPPRESS", "framework_id": {"value": "`+id+`"}}`); code != http.StatusAccepted {
 		t.Fatal(code, text)
 	}
-	if err := f.session.Reconcile(t.Context()); err != nil { // its response is ordered after the gateway's update for the previous call
+	// Use RECONCILE as a barrier: its response arrives after the gateway has received the update for the SUPPRESS call.
+	if err := f.session.Reconcile(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	leader.Kill()

@@ -51,7 +51,8 @@ func flood(t *testing.T, d *daemon) {
 	if max(crowded, full) > memoryLimit {
 		t.Errorf("the daemon uses too much memory: %d MB", max(crowded, full)>>20)
 	}
-	for _, r := range slow { // the server disconnects them after 30 seconds, before or after this read
+	// The server disconnects slow readers after 30 seconds, which may be before or after this read.
+	for _, r := range slow {
 		if _, err := io.Copy(io.Discard, r.Body); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("a slow reader's stream was not closed: %v", err)
 		}
@@ -133,7 +134,7 @@ func idle(t *testing.T, d *daemon) {
 		conn := dial(t, d)
 		switch i % 3 {
 		case 0:
-		case 1: // half a request
+		case 1: // send half a request
 			_, _ = conn.Write([]byte("POST /api/v1/scheduler HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 1000\r\n\r\n{"))
 		case 2:
 			_, _ = conn.Write([]byte("GET /health HTTP/1.1\r\nHost: x\r\n\r\n"))

@@ -66,7 +66,8 @@ func TestNodeWithAFullDisk_Long(t *testing.T) {
 	room := fill(t, dir)
 	d.touch(f.id(), "plain", "go")
 	touch(t, d.podFile(f.id(), "nested", "go"))
-	f.messageExecutor(f.status("custom").GetAgentId(), "e", "finish custom") // its update is written to the reserved space
+	// The custom executor's status update is written to the reserved disk space.
+	f.messageExecutor(f.status("custom").GetAgentId(), "e", "finish custom")
 	f.in(mesos.TaskState_TASK_FINISHED, "custom")
 	d.isFull()
 	out, err := command("doctor", "--dir", d.Dir, "--api", d.API(), "-o", "json")

@@ -47,7 +47,8 @@ func hostile(t *testing.T, d *daemon) {
 			t.Errorf("a task of %s has signalled the host's processes", user)
 		}
 		out := d.awaitOutput(f.id(), thief, "stdout")
-		if strings.ReplaceAll(out, "agent\n", "") != "looked\n" { // only the path to its own sandbox is visible
+		// The task can see only the path to its own sandbox.
+		if strings.ReplaceAll(out, "agent\n", "") != "looked\n" {
 			t.Errorf("a task of %s has read from the data directory:\n%s", user, out)
 		}
 		beside := "beside-those-of-" + user

@@ -57,7 +57,7 @@ func TestClusterOverIPv6(t *testing.T) {
 			t.Errorf("%+v", n)
 		}
 	}
-	for _, h := range all { // submit a task from each host; it may run on any node
+	for _, h := range all { // submit a task from each host; the task may run on any node
 		out := h.must(append([]string{"run", "--cpus", "1", "--mem", "32", "-o", "json"}, append(api, "--", "true")...)...)
 		if !strings.Contains(string(out), "TASK_FINISHED") {
 			t.Errorf("%s: %s", h.name, out)

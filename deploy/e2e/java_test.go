@@ -158,7 +158,8 @@ func TestSparkCountsWhileTheLeaderDies_Long(t *testing.T) {
 			t.Logf("Spark:\n%s", log)
 		}
 	}()
-	lines := bufio.NewScanner(out) // bounded by ctx, because Spark takes longer to start than the usual timeout
+	// Reads time out with ctx, because Spark takes longer to start than the usual test timeout.
+	lines := bufio.NewScanner(out)
 	count := func(when string) {
 		t.Helper()
 		if lines.Scan(); lines.Text() != "counted be:1200 not:600 or:600 to:1200" {

@@ -144,7 +144,7 @@ func TestLargeTransfersShareSlowLink_Long(t *testing.T) {
 	defer nodes.Close()
 
 	large := client.Variable{Name: "large", Version: "1", Value: make([]byte, 900<<10)}
-	_, _ = rand.Read(large.Value) // it never fails
+	_, _ = rand.Read(large.Value) // rand.Read never fails
 	key, saved := filepath.Join(t.TempDir(), "key"), filepath.Join(t.TempDir(), "saved")
 	must(t, "snapshot", "key", key)
 	done := make(chan error, 1)

@@ -292,7 +292,8 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 			}
 		}
 	}
-	if got := all[1].httpGet("/muster/v1/explain?framework=" + f.id() + "&agent=aachen"); !strings.Contains(got, `"frameworks":[{`) { // these requests are rate-limited
+	// Query explain only once, because explain requests are rate-limited.
+	if got := all[1].httpGet("/muster/v1/explain?framework=" + f.id() + "&agent=aachen"); !strings.Contains(got, `"frameworks":[{`) {
 		t.Errorf("explain: %s", got)
 	}
 	t.Run("streams", func(t *testing.T) {

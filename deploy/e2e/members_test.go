@@ -229,7 +229,7 @@ func TestNodeRemovalPreservesQuorum(t *testing.T) {
 		return err
 	}
 	await(t, "the removal of a needed voter to be rejected", func() bool {
-		leader := c.settled() // the leader may change
+		leader := c.settled() // look up the leader on each attempt, because it may change
 		err := remove(c.other(leader), leader, "--force")
 		if err == nil {
 			t.Fatal("one of the only two responsive voters was removed")

@@ -309,7 +309,7 @@ func TestPoorlyConnectedLeaderTransfersLeadership_Long(t *testing.T) {
 		return slices.IndexFunc(all, func(h *host) bool { return h.name == m.LeaderName() })
 	}
 	var lost []netip.Addr
-	var from, hub int // the leader, and the voter that stays connected to it
+	var from, hub int // indexes of the leader and of the voter that stays connected to the leader
 	await(t, "three voters", func() bool {
 		m := all[0].members()
 		from = leader(m)

@@ -117,7 +117,7 @@ func (d *daemon) unblockTask(f *framework, task string) {
 	if err != nil {
 		d.t.Fatal(err)
 	}
-	d.t.Cleanup(func() { w.Close() }) // keep it open, because the task may not have read yet
+	d.t.Cleanup(func() { w.Close() }) // keep the writer open, because the task may not have read yet
 }
 
 // oversubscriptionReport is the response of /muster/v1/oversubscription.
@@ -289,7 +289,8 @@ func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 	// the server's waiting.
 	await(t, "the younger revocable task to be frozen",
 		func() bool { return d.oversubscription().indexOf("freeze", "young") >= 0 })
-	// Stop the contention. If the server kept waiting despite the freeze, no task would be evicted for it.
+	// Stop the contention. If the server kept waiting despite the freeze, the revocable tasks would be ruled out as the
+	// cause, and none would be evicted.
 	if err := web.session.Kill(t.Context(), &mesos.TaskID{Value: proto.String("rival")}, nil); err != nil {
 		t.Fatal(err)
 	}

@@ -57,7 +57,9 @@ func TestPurgeLeavesNothing(t *testing.T) {
 	c.settled()
 	f = subscribe(t, d, client.Protobuf, func(info *mesos.FrameworkInfo) { info.Id = f.session.FrameworkID() })
 	f.in(mesos.TaskState_TASK_FAILED, "networked", "custom", "asked")
-	f.end("a", "b") // the first task found missing fails, which kills the other unless it is already known to be missing
+	// Accept any terminal state. The first task that is found missing fails, which kills the other task unless that
+	// task is already known to be missing too.
+	f.end("a", "b")
 	d.awaitNoContainers(t, links)
 }
 

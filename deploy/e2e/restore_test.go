@@ -53,7 +53,7 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 	}
 	bonn.kill()
 	for _, m := range all {
-		m.cut(netip.MustParseAddr("198.18.0.3"), netip.MustParseAddr("198.18.0.4")) // the hosts are unreachable too
+		m.cut(netip.MustParseAddr("198.18.0.3"), netip.MustParseAddr("198.18.0.4")) // make the hosts unreachable too
 	}
 	await(t, "the worker to lose its leader", func() bool { return trier.members().LeaderName() == "" })
 

@@ -54,7 +54,7 @@ func TestExampleSiteSurvivesUpdateAndFailure_Long(t *testing.T) {
 		return rest[0].daemon.JSON(t.Context(), "/v2/apps/web", &web) == nil && web.App.Healthy == 3 &&
 			!slices.ContainsFunc(web.App.Tasks, func(i instance) bool { return i.Host == dies.name && i.State == "TASK_RUNNING" })
 	})
-	_ = dies.cmd.Wait() // it was killed
+	_ = dies.cmd.Wait() // the error only reports the kill
 	dies.begin("--agent-ping-timeout", "1s")
 	await(t, "the database", func() bool { return rest[0].daemon.JSON(t.Context(), "/v2/apps/db", &db) == nil && db.App.Healthy == 1 })
 	if next := visitor(rest[1]); next <= count {

@@ -73,7 +73,7 @@ func killing(t *testing.T, d *daemon) {
 	}
 	f.begin("polite", "trap 'echo bye; exit 0' TERM; echo ready; while :; do sleep 0.05; done", grace(testTimeout))
 	f.begin("deaf", "trap '' TERM; echo ready; while :; do sleep 0.05; done", grace(1500*time.Millisecond))
-	d.awaitOutput(f.id(), "polite", "stdout", "ready") // the traps are set
+	d.awaitOutput(f.id(), "polite", "stdout", "ready") // the tasks print "ready" after setting their traps
 	d.awaitOutput(f.id(), "deaf", "stdout", "ready")
 	deaf := tasksOf(t, d, "deaf")["deaf"].PID
 	begun := time.Now()

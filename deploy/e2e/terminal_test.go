@@ -58,7 +58,7 @@ func runInTerminal(t *testing.T, rows, columns uint16, args ...string) *typist {
 	}()
 	t.Cleanup(func() {
 		_ = p.cmd.Process.Kill()
-		_ = p.cmd.Wait() // exit may have called Wait already
+		_ = p.cmd.Wait() // the exit method may have called Wait already
 		<-p.done
 		keys.Close()
 	})

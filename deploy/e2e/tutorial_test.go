@@ -50,7 +50,7 @@ func TestTutorial(t *testing.T) {
 		}
 	}
 
-	// The page claims that its ACLs deny changes to the viewer and take none away from the administrator.
+	// Check the tutorial's claim that its ACLs deny changes to the viewer without restricting the administrator.
 	admin, viewer := all[0], all[1]
 	for _, command := range []string{
 		"muster deactivate host3", "muster reactivate host3", "muster weight set web 2", "muster token create",
@@ -233,7 +233,7 @@ func (h *tutorialHost) stopDaemon() {
 	if h.cmd == nil {
 		return
 	}
-	_ = h.cmd.Process.Signal(syscall.SIGTERM) // if it has already exited, Wait reports why
+	_ = h.cmd.Process.Signal(syscall.SIGTERM) // if the process has already exited, Wait reports why
 	if err := h.cmd.Wait(); err != nil {
 		h.t.Errorf("daemon of %s: %v", h.name, err)
 	}

@@ -144,5 +144,5 @@ func (o *visitor) logsIn() {
 			o.must(o.Sees("Invalid principal or secret"))
 		}
 	}
-	o.must(o.Sees("shop_web", "Log out ops")) // this task is replaced even if it ran on the lost node
+	o.must(o.Sees("shop_web", "Log out ops")) // shop_web is replaced even if it ran on the lost node
 }

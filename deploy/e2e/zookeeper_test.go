@@ -58,7 +58,7 @@ func TestLeaderIsAnnouncedInZooKeeper_Long(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	deleted := slices.Max(records) // json.info_…
+	deleted := slices.Max(records) // the record whose name starts with json.info_
 	if err := conn.Delete("/site/mesos/"+deleted, -1); err != nil {
 		t.Fatal(err)
 	}

@@ -68,7 +68,7 @@ func changes(records []history.Record) (all []change) {
 				others[n] = true
 			}
 		}
-		c.understood = c.understood || len(others) > 1 // assumes three voters
+		c.understood = c.understood || len(others) > 1 // with three voters, two nodes are all the other voters
 		if leads >= 0 {
 			all = append(all, c)
 		}

@@ -201,7 +201,8 @@ func (t *trial) breakThings(ctx context.Context) error {
 			return fmt.Errorf("%v: %w", s.Event, err)
 		}
 		if s.Event.Kind == schedule.Restore {
-			begin = begin.Add(time.Since(begin.Add(s.At))) // shift the remaining steps by the time that this one took
+			// Delay the remaining steps by the duration of this step.
+			begin = begin.Add(time.Since(begin.Add(s.At)))
 		}
 	}
 	return cluster.Pause(ctx, time.Until(begin.Add(t.duration)))

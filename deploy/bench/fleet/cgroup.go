@@ -68,7 +68,7 @@ func killCgroups(name string) error {
 	return cluster.Await(context.Background(), "the processes in cgroup "+name+" to exit", func() bool {
 		pids := cgroupPIDs(name)
 		for _, pid := range pids {
-			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have exited already
+			_ = syscall.Kill(pid, syscall.SIGKILL) // the process may have exited already
 		}
 		return len(pids) == 0
 	})

@@ -52,7 +52,8 @@ func (s *scenario) measureIdle(ctx context.Context, r *Result) error {
 	if err != nil {
 		return err
 	}
-	end, err := s.await(ctx, time.Now(), s.complete) // a cluster that has fallen apart may look cheap
+	// Check that the cluster is still complete, because a broken cluster could appear to use few resources.
+	end, err := s.await(ctx, time.Now(), s.complete)
 	if err != nil {
 		return err
 	}

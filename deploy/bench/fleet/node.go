@@ -89,12 +89,12 @@ func (n *node) pid() int { return n.daemon.Process.Pid }
 func kill(nodes ...*node) {
 	for _, n := range nodes {
 		if n.daemon != nil {
-			_ = n.daemon.Process.Kill() // it may have exited already
+			_ = n.daemon.Process.Kill() // the daemon may have exited already
 		}
 	}
 	for _, n := range nodes {
 		if n.daemon != nil {
-			_ = n.daemon.Wait() // reports the signal
+			_ = n.daemon.Wait() // the error only reports the kill signal
 			n.daemon = nil
 			n.client.CloseIdleConnections()
 		}

@@ -41,10 +41,11 @@ func Run(ctx context.Context, cfg Config) (results []Result, err error) {
 			return nil, err
 		}
 	}
-	if cfg.Nomad && len(findCgroups(nomadCgroup)) == 0 { // otherwise they belong to another Nomad agent
+	// Remove Nomad's cgroups afterwards, unless they already exist and so belong to another Nomad agent.
+	if cfg.Nomad && len(findCgroups(nomadCgroup)) == 0 {
 		defer func() { err = errors.Join(err, removeCgroups(nomadCgroup)) }()
 	}
-	// The child does this too. Either process may have been killed.
+	// Both this process and the child clean up the cgroups, because either may be killed.
 	defer func() { err = errors.Join(err, killCgroups(req.Cgroup), removeCgroups(req.Cgroup)) }()
 	return runChild(ctx, req)
 }

@@ -253,7 +253,8 @@ func sentBy(all []*p2p.Mesh) (sum []host.Traffic) {
 
 // since subtracts the counters in before from those in now.
 func since(now, before []host.Traffic) []host.Traffic {
-	for i := range now { // there are few protocols; one missing from before is new
+	// There are few protocols, so a linear search is enough. A protocol that is missing from before is new.
+	for i := range now {
 		for _, b := range before {
 			if b.Protocol == now[i].Protocol {
 				now[i].Sent -= b.Sent

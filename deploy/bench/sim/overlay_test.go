@@ -130,7 +130,8 @@ func (w Overlay) Run(ctx context.Context) (report OverlayReport, err error) {
 
 // watch waits until the cluster is idle and then measures its traffic.
 func (w Overlay) watch(ctx context.Context, all []*p2p.Mesh) ([]host.Traffic, error) {
-	if err := pause(ctx, 2*time.Minute); err != nil { // until no node has a reader
+	// Wait until no node is watching the whole directory any more.
+	if err := pause(ctx, 2*time.Minute); err != nil {
 		return nil, err
 	}
 	before := sentBy(all)

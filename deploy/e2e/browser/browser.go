@@ -85,11 +85,11 @@ func (b *Browser) open(driver string, width, height int) error {
 
 // Close stops the browser and removes its temporary files.
 func (b *Browser) Close() error {
-	_ = b.call(http.MethodDelete, "", nil, nil) // try a graceful exit before killing it
+	_ = b.call(http.MethodDelete, "", nil, nil) // let the browser exit gracefully before it is killed
 	err := b.kill()
-	_ = b.driver.Wait() // it was killed
+	_ = b.driver.Wait() // the error only reports the kill
 	for end := time.Now().Add(timeout); ; time.Sleep(50 * time.Millisecond) {
-		gone := os.RemoveAll(b.dir) // a browser process may still be writing there
+		gone := os.RemoveAll(b.dir) // retried, because a browser process may still be writing to the directory
 		if gone == nil || time.Now().After(end) {
 			return errors.Join(err, gone)
 		}

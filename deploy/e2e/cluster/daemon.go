@@ -122,7 +122,7 @@ func (d *Daemon) Died(ctx context.Context) error {
 
 // Kill simulates a crash by sending SIGKILL, and waits for the daemon to exit.
 func (d *Daemon) Kill() {
-	_ = d.cmd.Process.Kill() // it may have exited already
+	_ = d.cmd.Process.Kill() // the daemon may have exited already
 	<-d.done
 }
 
@@ -142,7 +142,7 @@ func (d *Daemon) Signal(s os.Signal) error { return d.cmd.Process.Signal(s) }
 
 func (d *Daemon) terminate() {
 	if d.Running() {
-		_ = d.Signal(syscall.SIGTERM) // it may have exited already
+		_ = d.Signal(syscall.SIGTERM) // the daemon may have exited already
 	}
 }
 

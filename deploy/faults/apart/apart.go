@@ -39,7 +39,7 @@ func Run(args []string, out io.Writer) error {
 	for {
 		select {
 		case s := <-signals:
-			_ = cmd.Process.Signal(s) // it may have exited already
+			_ = cmd.Process.Signal(s) // the child may have exited already
 		case err := <-ended:
 			return err
 		}

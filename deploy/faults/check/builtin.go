@@ -36,7 +36,7 @@ func jobRuns(records []history.Record) (out []Violation) {
 	for _, r := range records {
 		switch n := r.Note; {
 		case n == nil:
-		case n.Event == history.MachinesLost: // the snapshot may be older than a start
+		case n.Event == history.MachinesLost: // the restored snapshot may predate the starts seen so far
 			clear(started)
 			restored = true
 		case n.Event == history.Started:

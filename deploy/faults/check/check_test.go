@@ -145,7 +145,8 @@ func TestRestoreMayLoseOnlyWritesAfterSnapshot(t *testing.T) {
 	if broken := check.All(append(slices.Clone(lost), read(1))); len(broken) > 0 {
 		t.Error(broken)
 	}
-	for _, value := range []int64{0, 2} { // 0 loses a write from before the snapshot; 2 keeps one from after it
+	// Reading 0 means that a write from before the snapshot was lost. Reading 2 means that a later write survived.
+	for _, value := range []int64{0, 2} {
 		if broken := check.All(append(slices.Clone(lost), read(value))); len(broken) != 1 || broken[0].Invariant != "I4" {
 			t.Errorf("reads %d: %v", value, broken)
 		}

@@ -74,7 +74,7 @@ func Registry(records []history.Record) (out []Violation) {
 	}
 	answered := map[place][]written{}
 	restores := restoresOf(records)
-	for _, r := range records { // in order of their responses
+	for _, r := range records { // records are sorted by response time
 		op := r.Op
 		if op == nil || op.No || op.Err != "" && !(op.Write && seen[value{op.Key, op.Value}] > 0) {
 			continue

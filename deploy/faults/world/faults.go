@@ -159,7 +159,7 @@ func (w *World) drain(i int) error {
 	if err := os.Remove(w.ballast(i)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if w.down[i] { // a kill fault is active and restarts it later
+	if w.down[i] { // an active kill fault restarts the daemon later
 		return nil
 	}
 	return w.start(i)
