@@ -84,7 +84,8 @@ func (s *Stepwise) Destroy(ctx context.Context, id ID) error {
 		crash.At(crash.CleanedUp(step.Name()))
 	}
 	if len(errs) > 0 {
-		return fmt.Errorf("%w: %w", ErrCleanup, errors.Join(errs...)) // omits ErrUnknownContainer, because something is left
+		// Do not include ErrUnknownContainer, because the failed steps have left something behind.
+		return fmt.Errorf("%w: %w", ErrCleanup, errors.Join(errs...))
 	}
 	return unknown
 }

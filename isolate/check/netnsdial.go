@@ -42,7 +42,8 @@ func (n Network) dialTask(ctx context.Context, to netip.AddrPort) (net.Conn, err
 		if err == nil {
 			return conn, nil
 		}
-		failed = fmt.Errorf("%w; %s", failed, err.Error()) // not wrapped: ErrUnavailable would hide the refusal
+		// Do not wrap err: if it is ErrUnavailable, it would hide the earlier refused connection.
+		failed = fmt.Errorf("%w; %s", failed, err.Error())
 	}
 	return nil, failed
 }

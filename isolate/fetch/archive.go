@@ -90,7 +90,7 @@ type readOnlyDir struct {
 // file is unpacked, and the format of content without a signature.
 func (x *unpacker) unpack(it item, file *os.File) error {
 	from, kind := bufio.NewReader(contextReader{x.ctx, file}), archiveKind(it)
-	if kind == "gz" { // a single file, even if it is an archive
+	if kind == "gz" { // decompress to a single file, even if that file is an archive
 		z, err := gzip.NewReader(from)
 		if err != nil {
 			return err
@@ -330,7 +330,8 @@ func (x *unpacker) link(name, target string) error {
 	if err != nil {
 		return fmt.Errorf("link to %q: %w", target, err)
 	}
-	if same, err := localName(name); err == nil && same == old { // GNU tar writes this for a file that is named twice
+	// GNU tar writes a link from a file to itself if the file is named twice.
+	if same, err := localName(name); err == nil && same == old {
 		_, err := x.root.Lstat(old)
 		return err
 	}

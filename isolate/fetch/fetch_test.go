@@ -388,7 +388,7 @@ func TestCacheEvictsLeastRecentlyUsed(t *testing.T) {
 	get("a")
 	get("b")
 	get("a") // b is now the least recently used
-	get("c") // this evicts b from the cache
+	get("c") // evicts b from the cache
 	get("a")
 	if n := site.requests.Load(); n != 3 {
 		t.Errorf("got %d requests for a, b, a, c, a, want 3", n)

@@ -108,7 +108,8 @@ func (j *job) runHadoop(ctx context.Context, client string, u *url.URL) (content
 		}
 		cmd.SysProcAttr.Credential = as
 	}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // a script has children
+	// Kill the whole process group, because the client may be a script with child processes.
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	stderr := &tailBuffer{}
 	cmd.Stderr = stderr
 	out, err := cmd.StdoutPipe()

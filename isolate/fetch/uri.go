@@ -201,7 +201,7 @@ func (it *item) locateRemote(scheme string) error {
 	default:
 		u, err = url.Parse(it.key)
 	}
-	needsHost := builtIn && scheme != "hdfs" // the hadoop client has a default
+	needsHost := builtIn && scheme != "hdfs" // the hadoop client has a default host
 	if err != nil || u.Scheme != scheme || needsHost && u.Host == "" {
 		return errors.New("it is not a valid URL")
 	}

@@ -68,7 +68,7 @@ func TestDoCreatesFilesOwnedByUser(t *testing.T) {
 	if err := os.Chown(dir, 1234, 5678); err != nil {
 		t.Fatal(err)
 	}
-	root, err := os.OpenRoot(dir) // opened first, because the user may not be able to reach it
+	root, err := os.OpenRoot(dir) // open the directory first, because the user may not be able to reach it
 	if err != nil {
 		t.Fatal(err)
 	}

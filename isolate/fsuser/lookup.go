@@ -115,7 +115,7 @@ func hasEntry(text, key string) bool {
 func (a *accounts) hasOtherSources(database string) bool {
 	text, err := os.ReadFile(a.etc + "/nsswitch.conf")
 	if err != nil {
-		return false // the C library then uses only the files, too
+		return false // without nsswitch.conf, the C library also uses only the files
 	}
 	for line := range strings.Lines(string(text)) {
 		line, _, _ = strings.Cut(line, "#")
@@ -143,7 +143,7 @@ func (a *accounts) query(database, key string) (string, error) {
 
 func (a *accounts) runGetent(database, key string) (string, error) {
 	if strings.HasPrefix(key, "-") {
-		return "", nil // getent would parse it as an option
+		return "", nil // getent would parse the key as an option
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), getentTimeout)
 	defer cancel()

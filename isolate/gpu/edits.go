@@ -49,7 +49,8 @@ func Apply(spec *isolate.Spec, edits []*Edits) {
 				continue
 			}
 			spec.Volumes = append(slices.Clip(spec.Volumes), m)
-			if strings.Contains(filepath.Base(m.Target), ".so") { // instead of the hook that runs ldconfig
+			// Add library directories to LD_LIBRARY_PATH instead of running the ldconfig hook.
+			if strings.Contains(filepath.Base(m.Target), ".so") {
 				spec.Env = appendToPathList(spec.Env, "LD_LIBRARY_PATH", filepath.Dir(m.Target))
 			}
 		}

@@ -112,7 +112,7 @@ func (s *Store) unused(stay []string, alsoRetained bool) []*Image {
 			busy[n.Image] = true
 		}
 	}
-	retained := map[string]int{} // 1 sorts last
+	retained := map[string]int{} // 1 for retained images, so that they sort last
 	for _, ids := range s.catalog.Retained {
 		for _, id := range ids {
 			retained[id] = 1

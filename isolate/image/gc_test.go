@@ -160,7 +160,7 @@ func TestCollectEvictsByAgeAndDiskPressure(t *testing.T) {
 	if err := s.Collect(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(stays, young)) {
 		t.Errorf("collection by age left the wrong images: %v, %v", s.ids(t), err)
 	}
-	s.cfg.GC.Headroom = 0.999999 // more than can ever be free
+	s.cfg.GC.Headroom = 0.999999 // more space than can ever be free
 	if err := s.Collect(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(stays)) {
 		t.Errorf("collection for free space left the wrong images: %v, %v", s.ids(t), err)
 	}

@@ -214,7 +214,8 @@ func TestLayerWithWrongDigestIsRejected(t *testing.T) {
 	if got := s.files(t); strings.Contains(got, "part/") || len(strings.Fields(got)) > 1 {
 		t.Errorf("left %s", got)
 	}
-	r.Meddle = nil // the layer that was stored is not fetched again
+	// Pull again without interference. The layer that was already stored must not be fetched again.
+	r.Meddle = nil
 	before := r.Requests("/blobs/")
 	s.mustPull(t, Request{Name: full})
 	if n := r.Requests("/blobs/") - before; n > 3 {
@@ -416,7 +417,8 @@ func TestImagesOnDisk(t *testing.T) {
 	s.expectPullError(t, Request{Name: "none"}, "neither the archive none:latest.tar nor an OCI layout")
 	s.expectPullError(t, Request{Name: "unnamed:4"}, "neither the archive")
 	s.expectPullError(t, Request{Name: "../../etc/x"}, "image name")
-	r := registry.New(t) // a name with a registry bypasses the directory
+	// An image name that includes a registry is pulled from that registry, not from the directory.
+	r := registry.New(t)
 	s.mustPull(t, Request{Name: r.Push("x:1", img("r"))})
 }
 

@@ -60,7 +60,7 @@ func applyLayer(ctx context.Context, root string, below []string, r io.Reader, a
 func (l *overlayLayer) redirect(h *tar.Header) error {
 	dir, base := path.Split(path.Join("/", h.Name))
 	if info, err := os.Lstat(filepath.Join(l.layers[0], dir)); err == nil && info.IsDir() {
-		return nil // the usual case
+		return nil // usually the parent directory already exists in this layer
 	}
 	resolved, _, err := l.resolveDir(dir)
 	if err == nil && resolved != path.Clean(dir) {
@@ -147,7 +147,8 @@ func (l *overlayLayer) lookup(dirs []string, name string) (found []string) {
 			if n, err := unix.Lgetxattr(at, opaqueXattr, nil); err == nil && n > 0 {
 				return found
 			}
-		case len(found) > 0 || kind == unix.S_IFCHR && st.Rdev == 0: // below a directory, or a whiteout
+		// Stop at an entry that lies below a directory of a higher layer, or that is a whiteout.
+		case len(found) > 0 || kind == unix.S_IFCHR && st.Rdev == 0:
 			return found
 		default:
 			return []string{at}

@@ -230,7 +230,7 @@ func platformRank(p *v1.Platform) int {
 
 // checkPlatform rejects an image that was built for another OS or architecture.
 func checkPlatform(c *v1.ConfigFile) error {
-	also := map[string]string{"amd64": "386", "arm64": "arm"} // most 64-bit processors also run these
+	also := map[string]string{"amd64": "386", "arm64": "arm"} // most 64-bit processors also run 32-bit code
 	if c.OS != "" && c.OS != "linux" {
 		return fmt.Errorf("%w: the image is for %s, this machine is linux", isolate.ErrStart, c.OS)
 	}

@@ -33,7 +33,7 @@ func TestInterruptedDownloadResumes(t *testing.T) {
 		asked  int32
 		err    error
 	}{
-		"registry supports range requests":         {true, 9, nil}, // five parts, with a failed attempt between each two
+		"registry supports range requests":         {true, 9, nil}, // five parts, separated by failed attempts
 		"registry does not support range requests": {false, 3, io.ErrUnexpectedEOF},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -120,7 +120,7 @@ func TestFindUserReadsImageFiles(t *testing.T) {
 	if got, _, err := findUser(dirs(linked), "ann"); err != nil || got.UID != 700 {
 		t.Errorf("lookup through a symlink: got %+v, %v", got, err)
 	}
-	// Nix builds images like this.
+	// In images built by Nix, /etc is a symlink into the store.
 	store := registry.Layer(t, registry.File{Name: "store/etc/passwd", Body: "bob:x:1:1::/:/x\n"})
 	etc := registry.Layer(t, registry.File{Name: "etc", Type: '2', Link: "/store/etc"})
 	if got, _, err := findUser(dirs(store, etc), "bob"); err != nil || got.UID != 1 {

@@ -33,7 +33,7 @@ func (r *rotation) shift() error {
 // makeRoom deletes the parts that the next one would displace, so that their space is free before the copy.
 func (r *rotation) makeRoom() error {
 	if r.limit.Keep < 2 {
-		return nil // the newest part stores the position, so keep it
+		return nil // keep the newest part, because it stores the log position
 	}
 	return r.prune(r.limit.Keep-1, r.limit.Size*int64(r.limit.Keep-1))
 }

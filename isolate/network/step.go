@@ -58,7 +58,7 @@ func New(cfg Config, log *slog.Logger) (*Step, error) {
 		s.cfg.resolver(bridge.Gateway(l)) // start serving DNS to the containers of an earlier daemon
 		break
 	}
-	// Not fatal: a machine that forbids this can still run containers in the host's network.
+	// A failure is not fatal: a machine that forbids bridge changes can still run containers in the host's network.
 	if err := s.bridge.Sweep(); err != nil {
 		log.Warn("failed to clean up the container network from the previous daemon run", "err", err)
 	}
@@ -213,7 +213,7 @@ func (s *Step) shareParentNetwork(spec *isolate.Spec) error {
 		return err
 	}
 	err = s.applyToSpec(spec, r, s.dirOf(owner))
-	spec.Hostname = "" // it also shares the parent's UTS namespace
+	spec.Hostname = "" // the container also shares its parent's UTS namespace
 	return err
 }
 

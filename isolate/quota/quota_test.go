@@ -118,7 +118,7 @@ func TestProjectIDsAreReused(t *testing.T) {
 		if err := os.Rename(a, aside); err != nil {
 			t.Fatal(err)
 		}
-		bound(t, mkdir(t, a), 0) // the same name tries the same ID first
+		bound(t, mkdir(t, a), 0) // a directory with the same name tries the same project ID first
 		if use(t, a).Project == before {
 			t.Error("two directories share a project ID")
 		}

@@ -152,7 +152,7 @@ func (d *Driver) unblockShim(id isolate.ID) {
 	}
 	defer conn.Close()
 	if conn.SetDeadline(time.Now().Add(shimExitTimeout)) == nil && state.WriteFrame(conn, state.FrameOutput, nil) == nil {
-		_, _, _ = state.ReadFrame(conn) // after the reply, the shim counts us as a reader
+		_, _, _ = state.ReadFrame(conn) // once the shim has replied, it counts this connection as a reader
 	}
 }
 

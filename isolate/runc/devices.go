@@ -158,7 +158,7 @@ func (d *Driver) awaitGPUs(ctx context.Context, task *state.Task, spec isolate.S
 func (d *Driver) assignGPUs(task *state.Task, spec isolate.Spec) (written func(), err error) {
 	g, n := &d.rights.gpus, int(spec.Resources.Scalar("gpus")/resource.Milli)
 	switch {
-	case spec.Pause: // containers nested in it later may use any GPU
+	case spec.Pause: // containers that are later nested in the pause container may use any GPU
 		task.Rights.Nested = g.withCompanions(g.all)
 		n = 0
 	case task.Parent != nil && !spec.Debug && spec.Resources.Empty():
@@ -213,7 +213,8 @@ func (d *Driver) addGPUDevices(task *state.Task, spec isolate.Spec, chosen []sta
 	}
 	if len(edits) > 0 {
 		gpu.Apply(&spec, edits)
-		edited, err := d.resolve(spec) // resolve again with the edits; choosing the GPUs needed the first result
+		// Resolve the spec again, now with the edits. The first result was needed to choose the GPUs.
+		edited, err := d.resolve(spec)
 		if err != nil {
 			return err
 		}
@@ -233,7 +234,7 @@ func editedDevices(host []state.Device, edits []*gpu.Edits) []state.Device {
 		for _, n := range e.Nodes {
 			i := slices.IndexFunc(host, func(d state.Device) bool { return d.Path == n.HostPath })
 			if i < 0 {
-				continue // not configured as a file of this GPU
+				continue // the device is not configured as a file of this GPU
 			}
 			d := host[i]
 			d.Path, d.Access = n.Path, cmp.Or(n.Access, d.Access)

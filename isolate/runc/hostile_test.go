@@ -52,7 +52,7 @@ func TestForbiddenOperationsAreDenied(t *testing.T) {
 	}
 	b := newBench(t)
 	refused := []string{"EPERM", "EACCES", "EROFS", "ENOSYS"}
-	absent := []string{ // these may also fail because the file does not exist
+	absent := []string{ // these operations may also fail because the file does not exist
 		"open /dev/mem", "open /dev/kmsg", "open /dev/port", "open /dev/fuse", "write uevent_helper", "write modprobe", "write sysrq", "make a cgroup",
 	}
 	for _, user := range users {

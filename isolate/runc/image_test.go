@@ -81,7 +81,7 @@ func TestRootIsBuiltFromImageLayers(t *testing.T) {
 func TestImageMountPointsAreNeverCreatedOnHost(t *testing.T) {
 	b := newBench(t)
 	outside, links := t.TempDir(), layer(t, map[string]string{"etc": "->/mnt/mesos/sandbox/a", "srv": "->/mnt/mesos/sandbox/a"})
-	for range 20 { // without the protection, two attempts were enough to fail
+	for range 20 { // without the protection, the test failed within two attempts
 		spec := b.image("cwd", links)
 		spec.Volumes = []isolate.Volume{{Source: b.volume("v"), Target: "/srv/made"}}
 		dir, link := filepath.Join(spec.Sandbox, "a"), filepath.Join(spec.Sandbox, "b")

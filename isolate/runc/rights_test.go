@@ -221,7 +221,7 @@ func TestHostPIDNamespaceRequiresPermission(t *testing.T) {
 	if err != nil || out != host+"\nseen\n" {
 		t.Errorf("got %q, want the host's namespace %s (%v)", out, host, err)
 	}
-	// All of its processes still exit with the container.
+	// Even in the host's PID namespace, all of a container's processes exit with the container.
 	spec := b.with(share, "setsid sleep 1000 & exit 4")
 	if exit, _ := b.run(spec); exit.Code != 4 || exit.Message != "" {
 		t.Errorf("exit %+v", exit)

@@ -34,7 +34,7 @@ func TestArgumentsArePassedVerbatim(t *testing.T) {
 func TestEnvironmentInheritsNothingFromDaemon(t *testing.T) {
 	b := newBench(t)
 	t.Setenv("SECRET_OF_THE_DAEMON", "1")
-	spec := b.shell("env | grep -v SHLVL | sort") // some shells add it
+	spec := b.shell("env | grep -v SHLVL | sort") // some shells add SHLVL
 	spec.Env = []string{"PATH=/usr/bin:/bin", "A=1", "MESOS_SANDBOX=" + isolate.SandboxPath}
 	_, out := b.run(spec)
 	want := "A=1\nHOME=/root\nMESOS_SANDBOX=/mnt/mesos/sandbox\nPATH=/usr/bin:/bin\nPWD=/mnt/mesos/sandbox\n"

@@ -66,7 +66,7 @@ func (p *program) load() error {
 		return err
 	}
 	collapseToHugePages(p.file)
-	// Make it executable for everyone, because a container's first process runs as the task's user.
+	// Make the shim executable for everyone, because a container's first process runs as the task's user.
 	if err := p.file.Chmod(0o555); err != nil {
 		return err
 	}

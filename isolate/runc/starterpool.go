@@ -58,7 +58,8 @@ func (p *program) start(ctx context.Context, dir state.Dir, stays bool) (state.R
 		}
 		p.reap(dir)
 		unread := errors.Is(err, unix.EPIPE) || errors.Is(err, unix.ECONNRESET)
-		if s.used.IsZero() || !unread { // otherwise a reused starter was killed while idle, so retry
+		// Retry only if a reused starter did not read the request, which means that it was killed while idle.
+		if s.used.IsZero() || !unread {
 			return state.Report{}, fmt.Errorf("the shim exited before its container started: %s", lastLogLine(dir))
 		}
 	}

@@ -137,7 +137,7 @@ func TestFrozenContainerUsesNoCPUUntilThawed(t *testing.T) {
 		time.Sleep(50 * time.Millisecond) // give the container time to use CPU
 		return cpuTime(t, s) != from
 	}
-	for range 2 { // a restarted daemon may freeze it again
+	for range 2 { // a restarted daemon may freeze the container again
 		if err := b.open().Freeze(spec.ID); err != nil {
 			t.Fatal(err)
 		}

@@ -348,7 +348,7 @@ func TestSystemdResolvedSocketsAreHidden(t *testing.T) {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		defer os.Remove(filepath.Dir(dir)) // fails harmlessly if it has other content
+		defer os.Remove(filepath.Dir(dir)) // fails harmlessly if the directory is not empty
 		defer os.Remove(dir)
 		l, err := net.Listen("unix", dir+"/io.systemd.Resolve.Monitor")
 		if err != nil {

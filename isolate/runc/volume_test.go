@@ -322,7 +322,7 @@ func TestRemountChangesVolumesOfRunningContainer(t *testing.T) {
 	}
 	both := []isolate.Volume{first, second}
 	change([]isolate.Volume{first}, both)
-	change(nil, both) // repeated, as by a restarted daemon
+	change(nil, both) // repeat the change, as a restarted daemon would
 	sees("cat a/one/file a/two/file "+spec.Sandbox+"/a/two/file; touch a/two/x 2>/dev/null || echo no; echo w > a/one/w", "one\ntwo\ntwo\nno\n")
 	if body, err := os.ReadFile(filepath.Join(one, "w")); string(body) != "w\n" {
 		t.Errorf("written %q, %v", body, err)

@@ -187,7 +187,7 @@ func (s *Step) resolveSource(spec *isolate.Spec, v *mesos.Volume, n int) (isolat
 func cleanTarget(to string) (string, error) {
 	clean := path.Clean(to)
 	if below, ok := strings.CutPrefix(clean, isolate.SandboxPath+"/"); ok {
-		clean = below // make it relative, so that it appears under both paths of the sandbox
+		clean = below // make the path relative, so that the volume appears under both paths of the sandbox
 	}
 	switch {
 	case to == "":

@@ -191,7 +191,7 @@ func (h *host) request(ns, network, at string) (answer string, err error) {
 
 func TestUDPClientReachesAPortThatIsMappedLater(t *testing.T) {
 	h := newHost(t)
-	h.container("first") // its rules make the kernel track connections
+	h.container("first") // this container's rules make the kernel track connections
 	var client net.Conn
 	h.must(netns.Do(h.other, func() (err error) {
 		client, err = net.Dial("udp4", "10.9.0.1:31000")
@@ -418,7 +418,7 @@ func TestRestartAdoptsLeasesAndSweepsTheRest(t *testing.T) {
 	delete(h.leases, "next")
 	h.leases = map[string]bridge.Lease{}
 	h.Bridge = h.open()
-	h.must(h.Sweep()) // clean then checks that nothing is left
+	h.must(h.Sweep()) // the test's cleanup then checks that nothing is left
 }
 
 func TestForeignFirewallRulesAreLoggedNotChanged(t *testing.T) {

@@ -95,7 +95,8 @@ func (b *Bridge) deleteTable() error {
 func (b *Bridge) unmapPorts(l Lease) error {
 	var failed error
 	for _, e := range elements(l.Ports, l.Address.Addr()) {
-		c := &nftables.Conn{} // one transaction each, so that a missing element does not fail the others
+		// Use one transaction per element, so that a missing element does not prevent deleting the others.
+		c := &nftables.Conn{}
 		err := c.SetDeleteElements(portMap(b.table()), []nftables.SetElement{e})
 		if err == nil {
 			err = c.Flush()

@@ -73,7 +73,7 @@ func (s *stager) makeDevice(d state.Device) {
 		kind = unix.S_IFBLK
 	}
 	err := unix.Mknod(path, kind|d.Mode, int(unix.Mkdev(d.Major, d.Minor)))
-	if err == nil || errors.Is(err, unix.EEXIST) { // EEXIST: it is one of the default devices
+	if err == nil || errors.Is(err, unix.EEXIST) { // EEXIST means that the device is a default device
 		err = errors.Join(os.Chmod(path, os.FileMode(d.Mode)), os.Chown(path, d.UID, d.GID)) // Chmod is not affected by the umask
 	}
 	s.recordError(err, "create device %s", d.Path)

@@ -104,7 +104,7 @@ func (s *streams) serveInput(conn *net.UnixConn) {
 
 // handleInputFrame handles one frame from the client that is attached to the input.
 func (s *streams) handleInputFrame(conn *net.UnixConn, kind byte, data []byte) error {
-	stdin := s.stdin // no lock needed: only the single input client changes it
+	stdin := s.stdin // no lock needed: only the single input client changes s.stdin
 	switch {
 	case kind == state.FrameWindow && s.term && len(data) == 4 && stdin != nil:
 		return resize(stdin, state.Window{Rows: binary.BigEndian.Uint16(data), Columns: binary.BigEndian.Uint16(data[2:])})

@@ -263,7 +263,9 @@ func (c *container) prepare() (func(), error) {
 		Stdout:           stdout,
 		Stderr:           stderr,
 		ExtraFiles:       []*os.File{program, theirs},
-		LogLevel:         "4", // logrus's "info", as in this process; otherwise the setup sends two dozen lines that are discarded
+		// Level 4 is logrus's "info", as in this process. Without it, the container setup sends two dozen log lines
+		// that are discarded.
+		LogLevel: "4",
 	}
 	c.reap = c.process.Wait
 	return closeAll, nil
@@ -272,7 +274,7 @@ func (c *container) prepare() (func(), error) {
 // awaitExec waits until the first process has executed the command.
 func (c *container) awaitExec() error {
 	switch kind, value, ok := c.conn.next(); {
-	case !ok && c.task.First: // the command has replaced the process that would report
+	case !ok && c.task.First: // no report arrives, because the command has replaced the reporting process
 		return nil
 	case !ok:
 		return errors.New("the container exited before its command started")

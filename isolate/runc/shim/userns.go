@@ -34,7 +34,7 @@ func openUserNamespace(task *state.Task) (*os.File, error) {
 		}
 		return f, nil
 	}
-	// Creating a namespace takes a process. The namespace then lives for as long as it is open.
+	// Creating a namespace requires a process. The namespace then exists for as long as a descriptor for it is open.
 	idle := int(C.muster_idle_user())
 	if idle < 0 {
 		return nil, fmt.Errorf("create a user namespace (sysctl user.max_user_namespaces): %w", unix.Errno(-idle))
@@ -83,7 +83,7 @@ func (s *stager) shiftOwner(path string) {
 	}
 	var f unix.Stat_t
 	err := unix.Lstat(path, &f)
-	if err == nil && f.Uid < state.UserRange && f.Gid < state.UserRange { // otherwise it is already shifted
+	if err == nil && f.Uid < state.UserRange && f.Gid < state.UserRange { // higher IDs are already shifted
 		err = os.Lchown(path, s.rootID+int(f.Uid), s.rootID+int(f.Gid))
 	}
 	s.recordError(err, "give %s to the container", path)

@@ -194,7 +194,7 @@ func Leave(parent string) error {
 	}
 	c, err := openCgroupLocks(roots, os.O_RDWR)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) {
-		return nil // this process cannot have created any cgroups either
+		return nil // a process that cannot open the locks cannot have created any cgroups
 	}
 	if err != nil {
 		return err

@@ -30,7 +30,7 @@ func unified(t *testing.T) string {
 			if err := os.Remove(dir); err != nil {
 				t.Error(err)
 			}
-			_ = os.Remove(filepath.Dir(dir)) // succeeds only for its last user
+			_ = os.Remove(filepath.Dir(dir)) // succeeds only if no other test is using the parent cgroup
 		})
 		return dir
 	}
