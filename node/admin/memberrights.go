@@ -55,7 +55,8 @@ type askerKey struct{}
 func FromMembers(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		rc := http.NewResponseController(w)
-		_, _ = rc.SetReadDeadline(time.Time{}), rc.SetWriteDeadline(time.Time{}) // if these fail, so do reads and writes
+		// If clearing the deadlines fails, later reads and writes fail too.
+		_, _ = rc.SetReadDeadline(time.Time{}), rc.SetWriteDeadline(time.Time{})
 		h.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), askerKey{}, r.RemoteAddr)))
 	})
 }

@@ -171,7 +171,7 @@ func AdmitMember(p identity.PeerID, name string, addresses []string) *registry.O
 func (l *Leader) readmitLostMembers(ctx context.Context) error {
 	var recovery *registry.Recovery
 	if l.quorum.Read(func(s *registry.State) { recovery = s.Recovery() }); recovery == nil {
-		return nil // without copying the directory
+		return nil // return early to avoid copying the member directory
 	}
 	var lost []*registry.Op
 	nodes := l.mesh.Directory().Nodes()

@@ -97,7 +97,8 @@ func (t *Tokens) Read(token string) (Claims, error) {
 	})
 	switch {
 	case err != nil:
-	case c.ExpiresAt != nil && !time.Now().Before(c.ExpiresAt.Time): // the parser's leeway also applies to exp
+	// Check the expiry again, because the parser also applies its leeway to the exp claim.
+	case c.ExpiresAt != nil && !time.Now().Before(c.ExpiresAt.Time):
 		err = jwt.ErrTokenExpired
 	case c.hasAudience && !slices.Contains(c.Audience, t.audience): // RFC 7519, 4.1.3
 		err = fmt.Errorf("its claim 'aud' is %.64q and does not include %q (jwt_audience)", c.Audience, t.audience)

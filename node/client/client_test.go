@@ -156,7 +156,7 @@ func TestJSONAndFilesAreRead(t *testing.T) {
 			t.Error(err)
 		}
 		from := min(call.GetReadFile().GetOffset(), uint64(len(content)))
-		to := min(from+3, uint64(len(content))) // fewer bytes than requested
+		to := min(from+3, uint64(len(content))) // return fewer bytes than requested
 		w.Header().Set("Content-Type", string(client.Protobuf))
 		if err := write(w, r, &agent.Response{ReadFile: &agent.Response_ReadFile{Size: proto.Uint64(uint64(len(content))), Data: content[from:to:to]}}); err != nil {
 			t.Error(err)

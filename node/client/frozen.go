@@ -20,7 +20,9 @@ type probingTransport struct {
 }
 
 func (w probingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Body != nil && r.Body != http.NoBody && r.GetBody == nil { // streaming input gets no response until it ends, and survives stalls
+	// Do not probe during a request with a streaming body: it gets no response until the body ends, and it survives
+	// stalls.
+	if r.Body != nil && r.Body != http.NoBody && r.GetBody == nil {
 		return w.next.RoundTrip(r)
 	}
 	call, giveUp := context.WithCancelCause(r.Context())

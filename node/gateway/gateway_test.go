@@ -257,7 +257,7 @@ func TestCallIsNeverSentTwice(t *testing.T) {
 		}
 		r.Connected(2)
 		r.none()
-		r.reply(id, 202, "") // from the previous leader; no call is waiting for it
+		r.reply(id, 202, "") // a reply from the previous leader, which no call is waiting for
 	})
 }
 

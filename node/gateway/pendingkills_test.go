@@ -54,7 +54,7 @@ func TestKillsAreReplayedUntilTaskTerminates(t *testing.T) {
 			r.done(c, 202)
 		}
 		r.done(killCall("refused"), 403)
-		printed(1) // the same leader needs no replay
+		printed(1) // reconnecting to the same leader replays nothing
 		printed(2, "e1", "e2", "t1", "t2")
 		status("t1", mesos.TaskState_TASK_RUNNING)
 		status("t2", mesos.TaskState_TASK_KILLING)

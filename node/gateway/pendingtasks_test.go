@@ -120,7 +120,7 @@ func TestTasksOfRemoteStreamExpire(t *testing.T) {
 		pass(pendingFor + time.Second)
 		r.done(acceptCall("F9", []string{"O1"}, []string{"young"}), 202)
 		r.Disconnected()
-		pass(time.Hour) // regardless of how long there is no leader
+		pass(time.Hour) // pending tasks do not expire while there is no leader
 		r.Connected(2)
 		if got := fmt.Sprint(r.pendings()); got != "map[F9:[young]]" {
 			t.Fatalf("announced %s", got)

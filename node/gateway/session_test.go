@@ -99,7 +99,7 @@ func TestReadProgressIsReportedToLeader(t *testing.T) {
 		}
 		r.Disconnected()
 		r.Connected(2)
-		r.one() // the session is resumed, and the count restarts
+		r.one() // the session is resumed, and its count of read events restarts
 		read(reportEvery)
 		if p := r.one().GetProgress(); p.GetRead() != reportEvery {
 			t.Fatalf("wrong progress report %v on the second link", p)

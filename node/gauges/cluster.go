@@ -26,7 +26,8 @@ func Cluster(v *view.View, counts tally.Counts, awaited int, emit metrics.Emit) 
 	for state, name := range taskGauges {
 		emit("master/tasks_"+name, float64(states[state])+float64(v.Ended(state)+counts.Unlaunched[state]))
 	}
-	maps.DeleteFunc(ends, func(e view.End, _ uint64) bool { return e.Source == mesos.TaskStatus_SOURCE_MASTER }) // counts.Ends has these
+	// Drop the terminal statuses that came from the master, because counts.Ends already includes them.
+	maps.DeleteFunc(ends, func(e view.End, _ uint64) bool { return e.Source == mesos.TaskStatus_SOURCE_MASTER })
 	maps.Copy(ends, counts.Ends)
 	endGauges(ends, emit)
 	emit("master/tasks_unreachable", float64(len(v.UnreachableTasks())))

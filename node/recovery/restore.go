@@ -80,7 +80,7 @@ func (o Others) nextEpoch() uint64 { return max(o.Epoch+1, clockEpoch(time.Now()
 // snapshot, which neither it nor a new machine knows about, and members that know about them ignore earlier epochs.
 // Raft terms grow with the epoch (see consensus.Recover), and a new node accepts terms up to those of the year 2095.
 func clockEpoch(now time.Time) uint64 {
-	const eachHour = 16 // random range, in case two operators restore in the same hour
+	const eachHour = 16 // epochs per hour; one is chosen at random, in case two operators restore in the same hour
 	return uint64(max(0, now.Unix())/3600)*eachHour + rand.Uint64N(eachHour)
 }
 
@@ -89,7 +89,7 @@ func clockEpoch(now time.Time) uint64 {
 func readmit(cfg config.Config, saved *registry.State) error {
 	id, err := identity.Load(cfg.IdentityDir())
 	if err != nil || id.Cluster != saved.Cluster().GetClusterId() || saved.MemberRemoved(string(id.Peer)) {
-		return err // recoverWith reports the other two cases
+		return err // recoverWith reports a different cluster ID or a removed member
 	}
 	m, c := saved.Member(string(id.Peer)), id.Certificate()
 	counts := registry.MayVote(c.Role) && time.Now().Before(c.NotAfter)

@@ -144,7 +144,8 @@ func TestSurvivingMemberTrustsRestoredNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = old.ApplyRotation(restored.Introduction().Handover, nil) // the nodes do this when they connect
+		// Nodes apply the handover when they connect.
+		_, err = old.ApplyRotation(restored.Introduction().Handover, nil)
 		if err == nil {
 			_, err = old.Verify(restored.Credential())
 		}

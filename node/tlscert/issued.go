@@ -57,7 +57,7 @@ func LoadStored(dir string) (*Issued, error) {
 	}
 	if pair, err := tls.X509KeyPair(own, own); err == nil { // a damaged certificate is requested again
 		i.current = &pair
-		if first, _ := pem.Decode(own); first.Type == requestBlock { // earlier releases do not store it
+		if first, _ := pem.Decode(own); first.Type == requestBlock { // earlier releases do not store the request
 			i.request = first.Bytes
 		}
 	}
