@@ -29,7 +29,7 @@ func TestHistoryReportsLatestMinuteAndDay(t *testing.T) {
 			return 5 // a spike of one reading
 		}
 		if s >= 3540 {
-			return 2 // the last minute
+			return 2 // usage during the last minute
 		}
 		return 1
 	})

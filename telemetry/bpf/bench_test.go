@@ -27,7 +27,7 @@ func addEmptyContainers(b *testing.B, s *Source, n int) {
 		if err := os.Remove(parent); err != nil {
 			b.Error(err)
 		}
-		_ = os.Remove(filepath.Dir(parent)) // succeeds only if no other test is using it
+		_ = os.Remove(filepath.Dir(parent)) // succeeds only if no other test is using the cgroup
 	})
 	for i := range n {
 		id := strconv.Itoa(i)
@@ -95,7 +95,7 @@ func BenchmarkSwitch(b *testing.B) {
 	s := openOrSkip(b)
 	box := newTestCgroup(b, "switch")
 	add(b, s, box.Container)
-	const switchLink = 1 // attached after the egress program
+	const switchLink = 1 // index in links; the switch program is attached after the egress program
 	program, err := programOf(s.p.links[switchLink])
 	if err != nil {
 		b.Fatal(err)

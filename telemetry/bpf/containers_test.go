@@ -124,7 +124,7 @@ func TestContainerOutsideCgroup2IsMeasuredFromItsFiles(t *testing.T) {
 }
 
 func TestAttachFailureDisablesOnlyItsMetric(t *testing.T) {
-	openOrSkip(t) // skips the test if eBPF is unavailable
+	openOrSkip(t)
 	var text bytes.Buffer
 	p, err := load("/nowhere", options{}, slog.New(slog.NewTextHandler(&text, nil)))
 	if err != nil {

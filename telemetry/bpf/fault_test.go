@@ -17,7 +17,7 @@ import (
 // Each program fails to load in turn. The others must keep working, except that Open fails if a required program is
 // missing.
 func TestLoadFailureDisablesOnlyItsMetric(t *testing.T) {
-	openOrSkip(t) // skips the test if eBPF is unavailable
+	openOrSkip(t)
 	for _, c := range []struct{ program, warns string }{
 		{usageProgFlush, "usage of running tasks will be reported with a delay"},
 		{usageProgMarkVictim, ""}, // no warning, because cgroup files report OOM kills
@@ -55,7 +55,7 @@ func TestLoadFailureDisablesOnlyItsMetric(t *testing.T) {
 // Containers that do not fit in the map are measured from their cgroup files. Only one warning is logged for all of
 // them.
 func TestFullMapMeasuresFromFiles(t *testing.T) {
-	openOrSkip(t) // skips the test if eBPF is unavailable
+	openOrSkip(t)
 	var log bytes.Buffer
 	s, err := open(slog.New(slog.NewTextHandler(&log, nil)), options{places: 2})
 	if err != nil {
@@ -94,7 +94,7 @@ func TestFullMapMeasuresFromFiles(t *testing.T) {
 	for _, b := range boxes {
 		s.Remove(b.ID)
 	}
-	add(t, s, boxes[2].Container) // a place is free again
+	add(t, s, boxes[2].Container) // a slot is free again
 	if s.all["full-2"].place == 0 {
 		t.Error("a freed slot was not reused")
 	}

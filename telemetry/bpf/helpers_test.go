@@ -90,7 +90,7 @@ func (b *testCgroup) mkdir(controller, dir string) {
 	if controller == "" {
 		for _, p := range []string{filepath.Dir(parent), parent} {
 			for _, c := range []string{"cpu", "memory", "io", "pids"} {
-				// This fails on a hybrid machine, where the controllers are on cgroup v1.
+				// Enabling a controller fails on a hybrid machine, where the controllers are on cgroup v1.
 				_ = os.WriteFile(filepath.Join(p, "cgroup.subtree_control"), []byte("+"+c), 0)
 			}
 		}
@@ -100,7 +100,7 @@ func (b *testCgroup) mkdir(controller, dir string) {
 		if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			b.t.Errorf("failed to remove cgroup: %v", err)
 		}
-		_ = os.Remove(parent) // succeeds only if no other test is using it
+		_ = os.Remove(parent) // succeeds only if no other test is using the cgroup
 	})
 }
 

@@ -30,7 +30,7 @@ func TestOnDemandLoadsOnceAndFallsBack(t *testing.T) {
 }
 
 func TestOnDemandUsesTheProgramsUnlessClosed(t *testing.T) {
-	openOrSkip(t) // skips the test if eBPF is unavailable
+	openOrSkip(t)
 	used, unused := NewOnDemand(slog.New(slog.DiscardHandler)), NewOnDemand(slog.New(slog.DiscardHandler))
 	if name := used.Name(); name != "ebpf" {
 		t.Errorf("source is %q", name)
@@ -44,7 +44,7 @@ func TestOnDemandUsesTheProgramsUnlessClosed(t *testing.T) {
 }
 
 func TestOpenFailsOnCrowdedMachine(t *testing.T) {
-	openOrSkip(t) // the first copy
+	openOrSkip(t) // load the first copy of the programs
 	if s, err := open(nil, options{copies: 1}); !errors.Is(err, ErrCrowded) {
 		t.Errorf("open with a limit of one copy = %v, %v", s, err)
 	}

@@ -147,7 +147,7 @@ func TestPreemptedExcludesThrottling(t *testing.T) {
 
 // Preemption is also reported for a container that is measured only from its cgroup files.
 func TestPreemptedIsReportedWithoutCounters(t *testing.T) {
-	openOrSkip(t) // skips the test if eBPF is unavailable
+	openOrSkip(t)
 	s, err := open(nil, options{places: 2})
 	if err != nil {
 		t.Fatal(err)

@@ -112,7 +112,7 @@ func (c *counters) flush() error {
 			return fmt.Errorf("read current tasks: %w", err)
 		}
 		if task == 0 {
-			continue // idle
+			continue // the CPU is idle
 		}
 		_, err := c.flusher.Run(&ebpf.RunOptions{CPU: uint32(cpu), Flags: unix.BPF_F_TEST_RUN_ON_CPU})
 		if err != nil && !errors.Is(err, unix.ENXIO) { // ENXIO: the CPU went offline

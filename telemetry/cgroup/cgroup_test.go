@@ -184,7 +184,7 @@ func TestRealCgroupReportsCPUTimeAndRunQueue(t *testing.T) {
 		if err := os.Remove(dir); err != nil {
 			t.Error(err)
 		}
-		_ = os.Remove(filepath.Dir(dir)) // succeeds only if no other test is using it
+		_ = os.Remove(filepath.Dir(dir)) // succeeds only if no other test is using the cgroup
 	})
 	cmd := exec.Command("sh", "-c", "while :; do :; done")
 	if err := cmd.Start(); err != nil {
@@ -192,7 +192,7 @@ func TestRealCgroupReportsCPUTimeAndRunQueue(t *testing.T) {
 	}
 	defer cmd.Wait()
 	defer cmd.Process.Kill()
-	nested := filepath.Join(dir, "nested") // its threads also belong to the container
+	nested := filepath.Join(dir, "nested") // threads in a nested cgroup also belong to the container
 	if err := os.Mkdir(nested, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -231,7 +231,7 @@ func TestOldThrottlingHidesNoWaits(t *testing.T) {
 	for _, step := range []struct{ waited, throttled, want time.Duration }{
 		{2 * time.Second, 0, 2 * time.Second},
 		{3 * time.Second, time.Second, 2 * time.Second},
-		{3 * time.Second, 2 * time.Second, 2 * time.Second}, // its threads resume after this reading
+		{3 * time.Second, 2 * time.Second, 2 * time.Second}, // the throttled threads resume after this reading
 		{4 * time.Second, 2 * time.Second, 2 * time.Second},
 		{5 * time.Second, 2 * time.Second, 3 * time.Second},
 		{4 * time.Second, time.Second, 3 * time.Second}, // a stale reading from another goroutine

@@ -53,7 +53,7 @@ func (f *fileReader) read(dir, file string) string {
 		}
 		text.Write((*buf)[:n])
 		if n < 2<<10 {
-			return text.String() // end of file: the kernel returns about a page if there is more data
+			return text.String() // a short read means end of file: the kernel returns about a page if there is more
 		}
 	}
 }

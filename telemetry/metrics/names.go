@@ -107,7 +107,7 @@ func rename(rules []rule, path string) (s series, matched bool) {
 }
 
 func labelValue(label, text string) string {
-	if label == "framework" { // Mesos percent-encodes it
+	if label == "framework" { // Mesos percent-encodes framework names
 		if name, err := url.PathUnescape(text); err == nil {
 			text = name
 		}

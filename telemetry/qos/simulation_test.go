@@ -110,7 +110,7 @@ func TestNoisyPlantSettles(t *testing.T) {
 				if turns > 12 {
 					t.Errorf("the quota changed direction %d times in 25 minutes", turns)
 				}
-				if used < .9 { // 4 × .75 − 1.2 − .1 would do no harm at all
+				if used < .9 { // revocable tasks could use 4 × .75 − 1.2 − .1 = 1.7 CPUs without any harm
 					t.Errorf("revocable tasks used only %.2f of 1.7 available CPUs", used)
 				}
 				if evicted > 0 {

@@ -442,7 +442,7 @@ func bursts(tasks, steps, at int) *Trace {
 // No estimator can predict a simultaneous burst of all tasks. The overload must last only one step and not exceed the
 // freed capacity, and no revocable tasks may start during the burst.
 func TestSimultaneousBurstOverloadsOneStep(t *testing.T) {
-	const at = 300 // a day and an hour
+	const at = 300 // the step of the burst, one day and one hour into the trace
 	trace := bursts(48, 400, at)
 	w := place(trace, Placement{Seed: 1, Lasting: 1})
 	for i := range w.machines {
