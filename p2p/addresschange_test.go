@@ -24,7 +24,7 @@ func TestRestartedNodeFindsMovedPeersThroughOneSavedPeer(t *testing.T) {
 	p2ptest.Eventually(t, c.Mesh(5), func() bool { _, ok := c.Mesh(5).Directory().Leadership(); return ok })
 	self := c.Mesh(5).ID()
 	c.Stop(5)
-	for i := 1; i < 5; i++ { // includes the leader and all voters
+	for i := 1; i < 5; i++ { // nodes 1 to 4 include the leader and all voters
 		before := c.Mesh(i).Token().Addresses[0]
 		c.Stop(i)
 		if c.Start(i).Token().Addresses[0] == before {
@@ -47,7 +47,8 @@ func TestRestartedNodeFindsMovedPeersThroughOneSavedPeer(t *testing.T) {
 // The peer's old address now belongs to a listener that never responds.
 func TestDialReturnsWhenPeerConnectsFirst(t *testing.T) {
 	c := p2ptest.New(t, 2, withDebugLog)
-	for range 10 { // retry, because a slow machine may need longer to start a node than the 3 s dial timeout
+	// Retry, because a slow machine may need longer to start a node than the 3 s dial timeout.
+	for range 10 {
 		c.Connected()
 		at, id := c.Mesh(1).Token().Addresses[0], c.Mesh(1).ID()
 		c.Stop(1)

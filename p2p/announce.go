@@ -36,7 +36,8 @@ func (m *Mesh) Announce(l directory.Leadership) error {
 		return errors.New("announce: the mesh is not running yet")
 	}
 	l = l.Clone()
-	if m.applyRotation(l.Handover, nil) { // the warrant may be signed by the CA that this handover introduces
+	// Apply the CA handover first, because the leader's warrant may be signed by the CA that the handover introduces.
+	if m.applyRotation(l.Handover, nil) {
 		m.republishRecord()
 	}
 	if err := m.setRemoved(&l); err != nil {
@@ -80,7 +81,8 @@ func (m *Mesh) nextSequence() uint64 {
 
 // announceRecord signs a new announcement of this node's record and adds it to the local directory.
 func (m *Mesh) announceRecord() error {
-	m.announcing.Lock() // concurrent calls could give an older record the higher sequence number
+	// Without this lock, concurrent calls could give an older record the higher sequence number.
+	m.announcing.Lock()
 	defer m.announcing.Unlock()
 	m.mu.Lock()
 	r := m.record
@@ -110,7 +112,9 @@ func (m *Mesh) announceLeadership() error {
 // renewLeadership signs a new leadership announcement and adds it to the local directory. If the directory already
 // knows a newer leader, this node stops announcing itself.
 func (m *Mesh) renewLeadership() (a *directory.Announcement, news bool, err error) {
-	m.announcing.Lock() // otherwise the lower of two concurrent sequence numbers would look like a lost leadership
+	// Without this lock, concurrent calls could apply their sequence numbers out of order. The lower number would then
+	// be rejected as stale, which would look like a lost leadership.
+	m.announcing.Lock()
 	defer m.announcing.Unlock()
 	m.mu.Lock()
 	leading := m.leading
@@ -129,7 +133,8 @@ func (m *Mesh) renewLeadership() (a *directory.Announcement, news bool, err erro
 	news, err = m.directory.Apply(a, time.Now())
 	if errors.Is(err, directory.ErrStale) {
 		m.mu.Lock()
-		if m.leading == leading { // unless Announce has replaced it in the meantime
+		// Stop announcing, unless Announce has set a new leadership in the meantime.
+		if m.leading == leading {
 			m.leading = nil
 		}
 		m.mu.Unlock()
@@ -137,8 +142,8 @@ func (m *Mesh) renewLeadership() (a *directory.Announcement, news bool, err erro
 	return a, news, err
 }
 
-// announceLoop gossips this node's leadership whenever it changes. Records travel in sessions and in the feed, and are
-// gossiped only for legacy nodes.
+// announceLoop gossips this node's leadership whenever it changes. It gossips node records only for legacy nodes,
+// because other nodes receive records through sessions and the leader's feed.
 func (m *Mesh) announceLoop(ctx context.Context, g *gossip) error {
 	publish := func(a *directory.Announcement) {
 		if err := g.topic.Publish(ctx, a.Raw); err != nil && ctx.Err() == nil {

@@ -64,7 +64,8 @@ func intruder(t *testing.T, m *Mesh, f *identity.Founding) visitor {
 	t.Helper()
 	v := visitor{hosttest.Visit(t, m.host), t}
 	v.Prove(f)
-	m.directory.Contact(v.Peer, time.Hour, time.Now()) // the peer sends no heartbeats
+	// The visitor sends no heartbeats, so mark it as alive for an hour.
+	m.directory.Contact(v.Peer, time.Hour, time.Now())
 	return v
 }
 
@@ -302,7 +303,7 @@ func TestInvalidGossipIsLoggedOnce(t *testing.T) {
 	}
 	v.gossip(m, junk...)
 	hosttest.Eventually(t, "it is refused", func() bool { return log.count("announcement refused") > 0 })
-	_ = v.Member(exchangeProtocol) // the peer is still served
+	_ = v.Member(exchangeProtocol) // the mesh still accepts streams from the peer
 	junk = nil
 	grown := resident() - before
 	t.Logf("3000 announcements of 4 KB: %d KB more memory, %d log lines", grown>>10, log.count("\n"))
@@ -314,8 +315,8 @@ func TestInvalidGossipIsLoggedOnce(t *testing.T) {
 	}
 }
 
-// The limit applies both to exchanges that a member requests and to those that it triggers with heartbeats that always
-// claim a newer version.
+// The limit on directory exchanges applies both to those that a member requests and to those that the member triggers
+// with heartbeats that always claim a newer version.
 func TestExchangesPerMemberAreLimited(t *testing.T) {
 	m, f := founded(t)
 	v := intruder(t, m, f)
@@ -391,7 +392,7 @@ func TestLeadershipRequiresValidWarrant(t *testing.T) {
 	}
 }
 
-// The role in its certificate is enough to reject a compromised worker that claims leadership.
+// A compromised worker that claims leadership is rejected because of the node role in its certificate.
 func TestLeadershipFromWorkerRoleIsRejected(t *testing.T) {
 	m, f := founded(t)
 	m.cfg.MayLead = func(role string) bool { return role != "worker" }

@@ -17,7 +17,7 @@ func TestMeshToleratesClockSkew_Long(t *testing.T) {
 		skew := skews[filepath.Base(cfg.Dir)]
 		cfg.Clock = func() time.Time { return time.Now().Add(skew) }
 	})
-	c.Lead(1, 1, 0, 1, 2) // this node's clock is three hours behind
+	c.Lead(1, 1, 0, 1, 2) // node 1's clock is three hours behind
 	for i := range c.Len() {
 		p2ptest.Eventually(t, c.Mesh(i), func() bool { l, ok := c.Mesh(i).Directory().Leadership(); return ok && l.Term == 1 })
 	}
@@ -38,7 +38,8 @@ func TestMeshToleratesClockSkew_Long(t *testing.T) {
 	}
 	heartbeats(20) // let the remaining handshakes finish
 	before := sent("directory") + sent("feed")
-	heartbeats(40) // five heartbeats with the leader and between the voters, in both directions
+	// This covers five heartbeats with the leader and between the voters, in both directions.
+	heartbeats(40)
 	if more := sent("directory") + sent("feed") - before; more > 10 {
 		t.Errorf("%d more announcements were exchanged while idle", more)
 	}

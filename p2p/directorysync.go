@@ -36,7 +36,8 @@ func (m *Mesh) exchange(ctx context.Context, with peer.ID) bool {
 		m.log.Debug("failed to sync peer directory", "peer", identity.PeerOf(with), "err", err)
 		return false
 	}
-	select { // run one exchange at a time, or every peer would send a new node the whole directory
+	// Run one exchange at a time. Otherwise every peer would send the whole directory to a new node.
+	select {
 	case m.exchangeSem <- struct{}{}:
 		defer func() { <-m.exchangeSem }()
 	case <-time.After(exchangeQueueTimeout):
@@ -84,7 +85,8 @@ func (m *Mesh) syncAnnouncements(s host.Stream, indexes func() ([]byte, error)) 
 		return false
 	}
 	news := m.directory.Core()
-	// A node that has just joined may not know yet that the cluster is too large for this.
+	// Send all missing records only to a legacy peer or in a small cluster. A peer that has just joined may request an
+	// exchange because it does not know yet that the cluster is large.
 	if id, _ := s.RemotePeer().Decode(); m.host.IsLegacy(id) || m.directory.Size() <= directory.SmallCluster {
 		news = m.directory.Except(index)
 	}
@@ -95,7 +97,7 @@ func (m *Mesh) syncAnnouncements(s host.Stream, indexes func() ([]byte, error)) 
 			_ = s.Reset()
 			return
 		}
-		_ = s.CloseWrite() // a failure here also makes the read fail
+		_ = s.CloseWrite() // if CloseWrite fails, the read below fails too
 	})
 	if whole = m.receive(s); whole {
 		m.exchanged.Store(true)

@@ -13,8 +13,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// Every node follows the leader's feed of the directory, which is silent while nothing changes. See directory/feed.go
-// for its contents.
+// The feed is a stream on which the leader sends its directory, and then each change, to another node. It carries no
+// traffic while nothing changes. See directory/feed.go for its contents.
 
 const (
 	feedProtocol   = "feed/1"
@@ -22,20 +22,21 @@ const (
 	feedChunk      = 64 // maximum number of announcements per frame
 	maxFeedRequest = 2 * directory.MaxIndex
 	maxFeedFrame   = 8 << 20
-	// feedPauseEach is the pause after an update of a complete feed, for each member of the cluster. Computing the update
-	// takes time in proportion to the cluster, so this limits the share of the leader's CPU that one follower can use.
+	// feedPauseEach, multiplied by the cluster size, is the pause after each update of a feed that covers all members.
+	// Computing an update takes time proportional to the cluster size, so the pause limits the share of the leader's
+	// CPU that one follower can use.
 	feedPauseEach = 50 * time.Microsecond
 )
 
 var errFeedChanged = errors.New("the leader or the scope of the feed has changed")
 
-// feedRequest starts a feed.
+// feedRequest is the message that a follower sends to the leader to start a feed.
 type feedRequest struct {
 	All   bool   `json:"all,omitempty"`   // the follower wants all members even in a large cluster
 	Index []byte `json:"index,omitempty"` // the records that the follower already has
 }
 
-// serveFeed sends a member the feed for as long as this node is the last announced leader.
+// serveFeed streams directory updates to a member for as long as this node is the last announced leader.
 func (m *Mesh) serveFeed(ctx context.Context, s host.Stream) {
 	ctx, cancel := context.WithCancel(ctx)
 	context.AfterFunc(ctx, func() { _ = s.Reset() })
@@ -46,7 +47,8 @@ func (m *Mesh) serveFeed(ctx context.Context, s host.Stream) {
 	if err := host.ReadFrame(s, maxFeedRequest, &request); err != nil {
 		return
 	}
-	reader.Go(func() { // the follower sends nothing more, so this returns when it closes the stream
+	// The follower sends nothing after its request, so this read returns when the follower closes the stream.
+	reader.Go(func() {
 		_, _ = io.ReadFull(s, make([]byte, 1))
 		cancel()
 	})
@@ -105,7 +107,7 @@ func (m *Mesh) followLoop(ctx context.Context) error {
 	return nil
 }
 
-// follow receives one feed until it fails or this node needs another.
+// follow receives the leader's feed until the stream fails, the leader changes or the result of wantsAll changes.
 func (m *Mesh) follow(ctx context.Context, leader identity.PeerID) error {
 	all := m.wantsAll(time.Now())
 	ctx, cancel := context.WithCancelCause(ctx)

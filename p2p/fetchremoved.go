@@ -66,7 +66,8 @@ func (m *Mesh) fetchRemoved(ctx context.Context) bool {
 	if _, have := m.directory.RemovedList(); !known || len(l.RemovedSum) == 0 || bytes.Equal(have, l.RemovedSum) {
 		return true
 	}
-	if _, err := m.directory.SetRemoved([]byte("null"), l.RemovedSum); err == nil { // the empty list needs no request
+	// If the digest is that of the empty list, there is nothing to fetch.
+	if _, err := m.directory.SetRemoved([]byte("null"), l.RemovedSum); err == nil {
 		m.evictRemoved(nil)
 		return true
 	}

@@ -13,8 +13,8 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-// A member stays rejected after a thousand later removals. Nodes that were offline during its removal reject it too,
-// whichever member they fetch the list from.
+// A removed member is still rejected after a thousand later removals. Nodes that were offline during the removal also
+// reject the member, regardless of the peer from which they fetch the list.
 func TestAllRemovedMembersAreRejected(t *testing.T) {
 	c := p2ptest.New(t, 4, withDebugLog)
 	leader, gone := c.Mesh(0), c.Mesh(3).ID()

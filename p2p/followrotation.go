@@ -80,11 +80,13 @@ func (m *Mesh) republishRecord() {
 		m.log.Warn("failed to announce node record", "err", err)
 	}
 	poke(m.announceNow)
-	m.sessions.wakeAll() // the directory notifies its watchers only if the record's content has changed
+	// Wake the sessions explicitly, because the directory notifies its watchers only if the record's content has
+	// changed.
+	m.sessions.wakeAll()
 }
 
-// learnCAFrom applies the CA handover in a leadership announcement that could not be verified, because the announcement
-// may depend on the CA that it introduces. It reports whether a new CA is now trusted.
+// learnCAFrom applies the CA handover in a leadership announcement that could not be verified. Verification may need
+// the new CA that the handover introduces. learnCAFrom reports whether a new CA is now trusted.
 func (m *Mesh) learnCAFrom(raw []byte) bool {
 	var a struct {
 		Leadership *struct {

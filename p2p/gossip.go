@@ -18,7 +18,8 @@ import (
 
 const gossipProtocol = "gossip/1"
 
-// gossip spreads leadership announcements through the cluster, and records while there are legacy nodes.
+// gossip is the GossipSub topic that spreads leadership announcements through the cluster. While the cluster has legacy
+// nodes, it also spreads node records.
 type gossip struct {
 	topic *pubsub.Topic
 }
@@ -28,8 +29,9 @@ type gossip struct {
 // announcements, so the node only relays the topic and avoids the extra queue of a subscription.
 func (m *Mesh) newGossip(ctx context.Context) (*gossip, error) {
 	params := pubsub.DefaultGossipSubParams()
-	// The publisher sends to all its peers, and sessions repair lost messages. So GossipSub's own upkeep can be slow and
-	// its degree low. In particular, thousands of workers must not keep asking the same few voters to be their neighbors.
+	// GossipSub's heartbeat can be slow and its mesh degree low, because the publisher sends to all its peers and
+	// sessions repair lost messages. In particular, thousands of workers must not keep asking the same few voters to be
+	// their mesh neighbors.
 	params.HeartbeatInterval, params.PruneBackoff = 10*time.Second, time.Hour
 	params.D, params.Dlo, params.Dhi, params.Dscore, params.Dout, params.Dlazy = 4, 3, 6, 2, 1, 4
 	proto := m.host.Protocol(gossipProtocol)

@@ -192,7 +192,7 @@ func TestFailedJoinsAreRateLimited(t *testing.T) {
 			t.Fatalf("attempt %d with the same token: %v", i, err)
 		}
 	}
-	// Machines with an outdated token do not block those at the same address that have a valid one.
+	// Machines with an outdated token must not block other machines that share their address and have a valid token.
 	if err := joinWith(c.Founding.Secret); err != nil {
 		t.Fatalf("the right token: %v", err)
 	}
@@ -202,7 +202,7 @@ func TestFailedJoinsAreRateLimited(t *testing.T) {
 			t.Fatalf("token %d: %v", i, err)
 		}
 	}
-	// An address that guesses tokens is blocked, even for the right one.
+	// An address that guesses tokens is blocked, even if it then presents the right token.
 	if err := joinWith(c.Founding.Secret); err == nil || !strings.Contains(err.Error(), "too many") {
 		t.Errorf("the right token after guessing: %v", err)
 	}

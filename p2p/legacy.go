@@ -35,7 +35,7 @@ func (m *Mesh) legacyPeers() bool { return recent(m.lastPulse.Load()) }
 
 func recent(at *time.Time) bool { return at != nil && time.Since(*at) < legacyLinger }
 
-// noteLegacy records that the cluster has legacy nodes, although they may be connected only to the leader.
+// noteLegacy records that the cluster has legacy nodes, which need not be connected to this node, and wakes repeatLoop.
 func (m *Mesh) noteLegacy(now time.Time) {
 	m.lastLegacy.Store(&now)
 	poke(m.legacyMet)
@@ -65,12 +65,14 @@ func (m *Mesh) repeatLoop(ctx context.Context) error {
 	}
 }
 
-// forwardToLegacy gossips a record that the leader has received in a session. Its node may have no legacy peer.
+// forwardToLegacy gossips a node record that the leader has received in a session. The node that sent the record may
+// have no legacy peer to gossip it to.
 func (m *Mesh) forwardToLegacy(a *directory.Announcement) {
 	if a.Record != nil && m.legacyPeers() && m.leads() {
 		select {
 		case m.forward <- a:
-		default: // legacy nodes also get the record when they next exchange directories
+		default:
+			// The queue is full. Legacy nodes will get the record in their next directory exchange.
 		}
 	}
 }
@@ -168,10 +170,10 @@ func intervalOf(heartbeat [pulseSize]byte) time.Duration {
 	return min(time.Duration(binary.BigEndian.Uint64(heartbeat[:])%(1<<20))*time.Millisecond, maxPulseInterval)
 }
 
-// handlePulse records a heartbeat, and starts a directory exchange if the sender has a newer leadership or record
-// than this node. Gossip can lose messages, especially between nodes that have just connected. It also starts an
-// exchange as long as none has succeeded since startup, because two nodes that dial each other simultaneously may each
-// expect the other to start it.
+// handlePulse records a legacy peer's heartbeat. It starts a directory exchange if the sender has a newer leadership or
+// record than this node, because gossip can lose messages, especially between nodes that have just connected. It also
+// starts an exchange if none has succeeded since startup, because two nodes that dial each other simultaneously may
+// each expect the other to start one.
 func (m *Mesh) handlePulse(p peer.ID, every time.Duration, heartbeat [pulseSize]byte) {
 	now := time.Now()
 	m.directory.Contact(identity.PeerOf(p), m.heartbeatTTL(every), now)

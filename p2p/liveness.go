@@ -14,8 +14,9 @@ import (
 
 const (
 	voterHeartbeatInterval = time.Second
-	// idleHeartbeatInterval applies to connections that are only held in reserve. It is below the keepalive intervals
-	// of TCP and yamux, which therefore send nothing, and below the timeouts of NATs.
+	// idleHeartbeatInterval applies to unused connections, such as those that are kept open for a failover. It is
+	// shorter than NAT timeouts, and shorter than the keepalive intervals of TCP and yamux, which therefore send no
+	// keepalives.
 	idleHeartbeatInterval = 25 * time.Second
 	heartbeatMargin       = 500 * time.Millisecond // a heartbeat may be late by AliveTimeout minus this margin
 
@@ -27,7 +28,7 @@ const (
 	strangerCheckInterval = 10 * time.Second
 )
 
-// heartbeatInterval returns how often this node wants to hear from a connected peer.
+// heartbeatInterval returns the interval at which this node wants heartbeats from a connected peer.
 func (m *Mesh) heartbeatInterval(id peer.ID) time.Duration {
 	d, self, p := m.directory, m.id.Peer, identity.PeerOf(id)
 	switch leader := d.Leader(); {
@@ -39,14 +40,16 @@ func (m *Mesh) heartbeatInterval(id peer.ID) time.Duration {
 	return idleHeartbeatInterval
 }
 
-// workerHeartbeatInterval returns the heartbeat interval between the leader and a worker. It is 1 s for up to 16
-// members and 2 s for 32 to 400. Beyond that it holds the leader to 200 heartbeats per second, until it reaches 20 s.
+// workerHeartbeatInterval returns the heartbeat interval between the leader and a worker. The interval is 1 s for up to
+// 16 members and 2 s for 32 to 400. In larger clusters it grows, up to 20 s, to limit the leader to 200 heartbeats per
+// second.
 func workerHeartbeatInterval(members int) time.Duration {
 	n := time.Duration(members) * time.Second
 	return min(max(time.Second, min(n/16, 2*time.Second), n/200), 20*time.Second).Round(100 * time.Millisecond)
 }
 
-// isApplication reports whether a stream of the named protocol has a user outside the mesh, who is waiting on it.
+// isApplication reports whether the named protocol is used by code outside the mesh, which may be waiting on its
+// streams.
 func isApplication(protocol string) bool {
 	return !slices.Contains([]string{"session", "gossip", "hello", "libp2p", "reach", host.Relaying}, protocol)
 }
@@ -87,8 +90,8 @@ func (m *Mesh) watchLiveness(ctx context.Context) error {
 	}
 }
 
-// checkEnded marks a disconnected peer as dead immediately if its machine confirms that its process has exited. The
-// leader would otherwise give it time to reconnect.
+// checkEnded marks a disconnected peer as dead immediately if the peer's machine confirms that the process has exited.
+// Otherwise the leader would give the peer time to reconnect.
 func (m *Mesh) checkEnded(ctx context.Context, p identity.PeerID) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

@@ -128,7 +128,7 @@ func TestFrozenAndKilledPeersAreNoticed_Long(t *testing.T) {
 	}
 }
 
-// On a slow link, heartbeats can wait behind a large transfer. In this test they get no response at all.
+// On a slow link, heartbeats can wait behind a large transfer. In this test, heartbeats get no response at all.
 func TestBusyConnectionSurvivesMissedHeartbeats_Long(t *testing.T) {
 	t.Parallel()
 	const alive = 2 * time.Second

@@ -19,8 +19,8 @@ import (
 
 const (
 	addressCheckInterval = 5 * time.Second        // how often to check whether this node's addresses have changed
-	browseAfter          = time.Second            // how long a node is without a leader before it sends queries
-	browseAfterEach      = 500 * time.Millisecond // in a large cluster, the workers start this far apart
+	browseAfter          = time.Second            // how long a node waits without a leader before it queries
+	browseAfterEach      = 500 * time.Millisecond // average spacing between the workers of a large cluster
 )
 
 // watchAddresses announces a new record when this node's addresses change, and runs multicast DNS.
@@ -48,7 +48,8 @@ func (m *Mesh) watchAddresses(ctx context.Context) error {
 		}
 		if !m.cfg.NoMDNS {
 			browser.set(leaderless && untilBrowse <= 0)
-			fed, _ := m.directory.Feed(now) // a node that has just joined learns the size of the cluster from the feed
+			// A node that has just joined does not know the size of the cluster until it receives the leader's feed.
+			fed, _ := m.directory.Feed(now)
 			small := m.directory.Size() <= directory.SmallCluster && (fed || m.probing(now) || browser.on() || advertiser.on())
 			advertiser.set(small || m.directory.IsVoter(m.id.Peer))
 		}
@@ -79,8 +80,8 @@ func (t *toggle) set(on bool) {
 	}
 }
 
-// advertise responds to queries until stop is called. If multicast is unavailable, as in some containers and restricted
-// networks, the mesh works without it.
+// advertise responds to multicast DNS queries until stop is called. If multicast is unavailable, as in some containers
+// and restricted networks, the mesh works without it.
 func (m *Mesh) advertise() (stop func()) {
 	stop, err := m.host.Advertise()
 	if err != nil {
@@ -90,7 +91,7 @@ func (m *Mesh) advertise() (stop func()) {
 	return stop
 }
 
-// browse sends queries and visits the members that respond, until stop is called.
+// browse sends multicast DNS queries and connects to the members that respond, until stop is called.
 func (m *Mesh) browse(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -114,7 +115,7 @@ func (m *Mesh) handleDiscovered(info peer.AddrInfo) {
 	if m.host.Sightings.Note(p, addrs, time.Now()) && !m.connectedTo(p) && m.discoveries.Enter(string(p)) {
 		m.host.Go(func(ctx context.Context) {
 			defer m.discoveries.Leave(string(p))
-			_ = m.visit(ctx, p) // searchLoop tries again
+			_ = m.visit(ctx, p) // searchLoop retries if the connection fails
 		})
 	}
 }

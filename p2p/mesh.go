@@ -38,12 +38,12 @@ type Mesh struct {
 	sessions  sessions
 	watch     watch
 	created   time.Time
-	seed      maphash.Seed // determines this node's order of peers and its place in staggered actions
+	seed      maphash.Seed // seeds this node's peer order (shuffled) and delays (spread)
 
 	invalidLog        host.LogLimiter // rate-limits log messages about invalid announcements
-	discoveries       *host.Limit     // limits the visits that multicast DNS triggers
+	discoveries       *host.Limit     // limits the dials that multicast DNS triggers
 	incomingExchanges *host.Limit     // limits incoming directory exchanges
-	outgoingExchanges *host.Limit     // limits the outgoing exchanges that pulses trigger
+	outgoingExchanges *host.Limit     // limits the exchanges that legacy heartbeats trigger
 	exchangeSem       chan struct{}   // semaphore held during an outgoing exchange
 	exchanged         atomic.Bool     // an exchange has completed since startup
 
@@ -111,7 +111,8 @@ func New(cfg Config) (*Mesh, error) {
 	if m.host, err = m.newHost(); err != nil {
 		return nil, fmt.Errorf("mesh: %w", err)
 	}
-	if removed, err := m.directory.Restore(cfg.Dir); err != nil { // not fatal: the leader announces it again
+	// A failure to restore is not fatal, because the leader announces the leadership again.
+	if removed, err := m.directory.Restore(cfg.Dir); err != nil {
 		m.log.Warn("failed to load saved leadership", "err", err)
 	} else {
 		m.host.Remove(removed)
@@ -216,7 +217,7 @@ func (m *Mesh) Run(ctx context.Context) error {
 	defer relays.Close() // closing the relay cannot fail
 	gossip, err := m.start(ctx)
 	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
-		return nil // canceled during startup
+		return nil // ctx was canceled during startup
 	}
 	if err != nil {
 		return fmt.Errorf("mesh: %w", err)
@@ -276,8 +277,8 @@ type dialFunc func(ctx context.Context, to identity.PeerID, protocol string) (ho
 
 func (m *Mesh) dial(ctx context.Context, to identity.PeerID, protocol string, open dialFunc) (host.Stream, error) {
 	id, _ := to.Decode() // open reports an invalid ID
-	// connectLoop looks after the voters. If all workers kept dialing a dead leader, or asked for relays to it, they would
-	// delay the election.
+	// Fail fast instead of dialing the leader, which is connectLoop's job. If all workers of a large cluster kept
+	// dialing a dead leader or requesting relays to it, they would delay the election.
 	if to == m.directory.Leader() && m.inCrowd() && !m.host.HandshakeDone(id) {
 		return nil, fmt.Errorf("dial %s: %w: not connected to the leader %s", protocol, host.ErrUnreachable, to.Short())
 	}

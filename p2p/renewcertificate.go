@@ -35,7 +35,8 @@ func (m *Mesh) renewCertificateLoop(ctx context.Context) error {
 			return nil
 		case <-m.renewing:
 			t.Stop()
-			if pause > renewSoonMax { // otherwise an urgent renewal is already scheduled
+			// Renew soon. If the pause is already short, an urgent renewal is already scheduled.
+			if pause > renewSoonMax {
 				pause, due = renewSoon, time.Now().Add(m.renewSpread())
 			}
 			continue
@@ -52,7 +53,7 @@ func (m *Mesh) renewCertificateLoop(ctx context.Context) error {
 			pause, due = renewPause, renewDue(m.id.Certificate())
 			_, by := m.id.Certificate().Issued()
 			m.log.Info("certificate renewed", "until", m.id.Certificate().NotAfter, "authority", by)
-			// Both announcements contain the certificate.
+			// Announce the leadership and the record again, because both announcements contain the certificate.
 			if err := m.announceLeadership(); err != nil {
 				m.log.Warn("failed to announce leadership", "err", err)
 			}

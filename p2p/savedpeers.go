@@ -39,7 +39,7 @@ func (m *Mesh) remember(p identity.PeerID, addrs []string) {
 	m.host.NoteAddresses(id, addrs)
 }
 
-// saveLoop saves the peers after each change of the directory.
+// saveLoop writes the known peers to disk after each change of the directory.
 func (m *Mesh) saveLoop(ctx context.Context) error {
 	for {
 		changed := m.directory.Changed()

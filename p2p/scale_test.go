@@ -52,7 +52,8 @@ func inFleet(t *testing.T, size int, edit func(i int, cfg *p2p.Config), test fun
 		for f.Len() < size {
 			f.Add()
 		}
-		elapse(90 * time.Second) // until the watches and the connections of the start have lapsed
+		// Wait until the directory watches and the extra connections from startup have expired.
+		elapse(90 * time.Second)
 		test(t, f)
 	})
 }
@@ -84,7 +85,8 @@ func (f fleet) traffic(i int) map[string]uint64 {
 	return bytes
 }
 
-// expectLeader checks that the nodes from first on know the leader and that it considers them alive.
+// expectLeader checks that all nodes with an index of at least first know the leader, and that the leader considers
+// them alive.
 func (f fleet) expectLeader(t *testing.T, leader, first int) {
 	t.Helper()
 	for i := first; i < f.Len(); i++ {
@@ -160,7 +162,7 @@ func TestFailoverNeedsNoNewConnections_Long(t *testing.T) {
 	})
 }
 
-// The workers know the new leader neither as a voter nor by its address.
+// The workers have neither the new leader's address nor its ID in their list of voters.
 func TestWorkersFindALeaderAfterAllVotersAreLost_Long(t *testing.T) {
 	inFleet(t, large, nil, func(t *testing.T, f fleet) {
 		for i := range voters {
@@ -192,14 +194,14 @@ func TestStalledLeaderCausesNoConnectionStorm_Long(t *testing.T) {
 		f.machine(0).Stall(25 * time.Second)
 		elapse(27 * time.Second)
 		f.expectLeader(t, 0, 0)
-		// The leader's timers keep running here, so it also dials the members, which a starved leader would not.
+		// Unlike a leader that is starved of CPU, this leader's timers keep running, so it also dials the members.
 		if more := f.network.Connections() - opened; more > 2*large {
 			t.Errorf("%d connections were opened", more)
 		}
 	})
 }
 
-// After a power cut, the voters need 20 s to get to the first handshake.
+// The test simulates a restart after a power cut, in which the voters take 20 s to handle their first handshake.
 func TestSlowVotersCauseNoRelays_Long(t *testing.T) {
 	inFleet(t, large, nil, func(t *testing.T, f fleet) {
 		for i := voters; i < large; i++ {
@@ -248,7 +250,7 @@ func TestWorkersThatCannotDialEachOtherGetARelayOnDemand(t *testing.T) {
 	})
 }
 
-// deploy/e2e tests the same with the binaries of earlier releases.
+// deploy/e2e tests mixed-version clusters with the real binaries of earlier releases.
 func TestLegacyNodesShareTheMesh(t *testing.T) {
 	for name, legacy := range map[string]func(i int) bool{
 		"legacy leader": func(i int) bool { return i%2 == 0 }, "legacy workers": func(i int) bool { return i%2 == 1 },
@@ -268,7 +270,8 @@ func TestLegacyNodesShareTheMesh(t *testing.T) {
 
 func TestReportsResumeAfterTheLeaderStalls(t *testing.T) {
 	inFleet(t, 5, nil, func(t *testing.T, f fleet) {
-		for range 4 { // each false alarm makes the connections outlast a longer stall
+		// Each false timeout raises the limit, so the connections survive a longer stall the next time.
+		for range 4 {
 			f.machine(0).Stall(7 * time.Second)
 			if elapse(15 * time.Second); !f.alive(3, 4) {
 				t.Fatal("a worker considers another one dead after the leader has recovered")

@@ -11,21 +11,23 @@ import (
 	"muster/p2p/identity"
 )
 
-// Workers normally dial the voters. Two kinds of node look further, at a rate that is limited across the cluster:
+// Workers normally dial only the voters. Two kinds of node also dial other members, at a rate that is limited across
+// the cluster:
 //
-//   - A node without a leader visits the other members, because one of them may know a leader that it has not heard of.
-//   - The leader dials the members that have not connected, because they may be unable to dial it or may not know it.
+//   - A node without a leader connects to the other members, because one of them may know a newer leader.
+//   - The leader dials the members that have not connected, because they may not know the leader or be able to dial
+//     it.
 
 const (
 	searchAfter    = 2 * time.Second        // longer than an election, so that a failover causes no search
 	sweepAfter     = 300 * time.Millisecond // time for the workers to dial a new leader themselves
-	searchStepEach = 30 * time.Millisecond  // pause between two visits, for each member of the cluster
+	searchStepEach = 30 * time.Millisecond  // pause between a leaderless node's dials, per cluster member
 	sweepStep      = 20 * time.Millisecond  // pause between two dials of the leader
 
-	formerPeersEach = 8 // former members to visit in each pass
+	formerPeersEach = 8 // number of former members to dial in each pass
 )
 
-// searchLoop dials the unconnected members while this node is the leader or has none.
+// searchLoop dials the unconnected members while this node is the leader or has no leader.
 func (m *Mesh) searchLoop(ctx context.Context) error {
 	pause := backoff.Backoff{Min: time.Second, Max: lastBackoff}
 	for pass := 0; ctx.Err() == nil; {
@@ -50,7 +52,7 @@ func (m *Mesh) searchLoop(ctx context.Context) error {
 	return nil
 }
 
-// followsLeader reports whether this node is connected to another node that leads and responds.
+// followsLeader reports whether this node is connected to another node that is the leader and is responsive.
 func (m *Mesh) followsLeader() bool {
 	return m.connectedTo(m.directory.Leader()) && m.directory.Led(time.Now())
 }
@@ -67,15 +69,16 @@ func (m *Mesh) searchDelay() time.Duration {
 	return m.directory.Extend(searchAfter + m.scaled(0, searchStepEach) + m.spread(searchStepEach))
 }
 
-// searchPass dials each unconnected member once. Of the members that it has not heard of for more than an hour it dials
-// a few, and others in the next pass.
+// searchPass dials each unconnected member once. It also dials a few former members, which have not been seen for more
+// than an hour. Each pass picks different former members.
 func (m *Mesh) searchPass(ctx context.Context, pass int, over func() bool) {
 	leads, known := m.directory.Leader() == m.id.Peer, m.knownPeers()
 	recent := m.directory.Addresses()
 	m.host.Sightings.AddTo(recent, time.Now())
 	if gone := m.former.Except(recent, time.Now()); len(gone) > 0 {
 		count := min(len(gone), formerPeersEach)
-		if leads { // it has the records of the current members, so these are probably gone for good
+		// The leader has the records of all current members, so the former members have probably left permanently.
+		if leads {
 			count = 1
 		}
 		for i := range count {
@@ -94,7 +97,7 @@ func (m *Mesh) searchPass(ctx context.Context, pass int, over func() bool) {
 		}
 		step := m.directory.Extend(sweepStep)
 		if leads {
-			m.host.Go(func(ctx context.Context) { _ = m.connect(ctx, p, false) }) // the next pass tries again
+			m.host.Go(func(ctx context.Context) { _ = m.connect(ctx, p, false) }) // the next pass retries a failed dial
 		} else {
 			step = m.directory.Extend(backoff.Jitter(m.scaled(0, searchStepEach)))
 			m.host.Go(func(ctx context.Context) { _ = m.visit(ctx, p) })
@@ -144,19 +147,19 @@ func (m *Mesh) visit(ctx context.Context, p identity.PeerID) error {
 	return err
 }
 
-// visitAddresses connects to whichever member is at the addresses of member p. A different one may be there now, for
-// example after a lost cluster was restored on a new machine.
+// visitAddresses connects to whichever member now listens at the addresses of member p. That may be a different member,
+// for example after a lost cluster was restored on a new machine.
 func (m *Mesh) visitAddresses(p identity.PeerID) {
 	var places []string
 	for _, a := range host.DirectAddrs(m.addressesOf(p)) {
 		if at, ok := host.TextHostPort(a); ok && !slices.Contains(places, at) {
 			places = append(places, at)
-			m.host.Go(func(ctx context.Context) { _ = m.bootstrap(ctx, at) }) // a later pass tries again
+			m.host.Go(func(ctx context.Context) { _ = m.bootstrap(ctx, at) }) // a later pass retries a failed dial
 		}
 	}
 }
 
-// bootstrap visits the peer at an address, whose ID is not known in advance.
+// bootstrap connects to the peer at an address, without knowing the peer's ID in advance.
 func (m *Mesh) bootstrap(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, host.MeetTimeout)
 	defer cancel()

@@ -17,18 +17,20 @@ import (
 	"muster/p2p/lag"
 )
 
-// Two connected members run one session: a stream that carries their heartbeats, their own records and, if they
-// disagree about it, the core of the directory. An open connection is no proof of life: a frozen process keeps its
-// connections, and those of a machine that lost power stay open for minutes.
+// A session is a stream between two connected members. It carries their heartbeats and their own records. It also
+// carries the core of the directory (the leadership and the voters' records) when their copies differ. Heartbeats are
+// needed because an open connection does not prove that the peer is alive: a frozen process keeps its connections, and
+// those of a machine that lost power stay open for minutes.
 //
-// Nothing is negotiated. Each side pings when the session has been quiet for the interval that it wants, and the other
-// responds immediately. One side waits slightly longer, so that only one of them pings.
+// The heartbeat interval is not negotiated. Each side pings when the session has been idle for its own interval, and
+// the other side responds immediately. One side waits slightly longer, so that only one of them pings.
 
 const (
 	sessionProtocol = "session/1"
 	deferPing       = 250 * time.Millisecond // how much longer the side that should not ping waits
 	idleTimeout     = 30 * time.Second       // a connection that neither side needs is closed after this time
-	// sessionWriteTimeout only breaks the deadlock of two sides that both write. A peer's death is detected sooner.
+	// sessionWriteTimeout exists only to break the deadlock in which both sides block in a write. Missed heartbeats
+	// detect a dead peer sooner.
 	sessionWriteTimeout = 2 * time.Minute
 )
 
@@ -174,14 +176,14 @@ func (s *session) step(now time.Time) (time.Duration, error) {
 	return idleHeartbeatInterval, s.write(s.heartbeat(pingFrame, now))
 }
 
-// adjustInterval follows changes in the roles of the two nodes and in their use of the connection.
+// adjustInterval updates the heartbeat interval when the roles of the two nodes or their use of the connection change.
 func (s *session) adjustInterval(now time.Time) {
 	d := s.m.directory
 	interval, leader := s.m.heartbeatInterval(s.id), d.Leader()
-	// A node that is not connected to a new leader learns of it from the digest in this node's next ping.
+	// A peer that is not connected to the new leader learns about the change from the digest in this node's next ping.
 	newLeader := leader != s.leader && (d.IsVoter(s.m.id.Peer) || d.Size() <= directory.SmallCluster)
 	if s.interval != 0 && (2*interval < s.interval || newLeader) {
-		// Ping soon, but not all peers at the same moment.
+		// Ping soon, after a random delay so that not all peers are pinged at the same moment.
 		s.quietSince = now.Add(rand.N(min(interval, time.Duration(d.Size())*time.Millisecond)+1) - interval)
 		s.due = time.Time{}
 	}
@@ -191,8 +193,9 @@ func (s *session) adjustInterval(now time.Time) {
 	}
 }
 
-// pingDelay returns how much longer than the interval this side waits before it pings. The leader pings the workers,
-// which saves them a wake-up. Other pairs take turns, so that both sides measure the round trip.
+// pingDelay returns how much longer than the interval this side waits before it pings. Between the leader and a worker,
+// the leader pings, which saves the worker a timer wake-up. Other pairs take turns, so that both sides measure the
+// round trip.
 func (s *session) pingDelay() time.Duration {
 	d, self := s.m.directory, s.m.id.Peer
 	switch {
@@ -227,7 +230,8 @@ func (s *session) handleFrame(f frame, now time.Time) error {
 	}
 	err := s.m.handleAnnouncement(f.announcement, viaSession, now)
 	if f.kind == ownRecordFrame && errors.Is(err, directory.ErrStale) && !s.m.directory.Holds(f.announcement) {
-		// The peer's clock may have been set back. It needs the newer record to continue from its sequence number.
+		// The peer's clock may have been set back. Send the peer its own newer record, so that it can continue from
+		// that record's sequence number.
 		if newer := s.m.directory.RecordOf(s.peer); newer != nil {
 			return s.write(frame{kind: announcementFrame, announcement: newer.Raw})
 		}
@@ -253,7 +257,7 @@ func (s *session) handleHeartbeat(f frame, now time.Time) error {
 		s.neededAt = now
 	}
 	if f.kind == pingFrame {
-		// If both sides pinged at the same time, the one with the smaller ID goes first next time.
+		// If both sides pinged at the same time, the side with the smaller ID sends the next ping.
 		s.quietSince, s.pingedLast = now, !s.pingedAt.IsZero() && s.m.self > s.id
 		if err := s.write(s.heartbeat(pongFrame, now)); err != nil {
 			return err
@@ -268,8 +272,9 @@ func (s *session) handleHeartbeat(f frame, now time.Time) error {
 	return s.reconcileCore(f.digest, now)
 }
 
-// reconcileCore sends the core of the directory if the peer's differs. If the same difference persists, the peer has
-// rejected something, and the core is repeated less and less often.
+// reconcileCore sends the core of the directory (the leadership and the voters' records) if the peer's digest differs
+// from this node's. If the same difference persists, the peer has rejected an announcement, and the core is resent with
+// backoff.
 func (s *session) reconcileCore(theirs uint32, now time.Time) error {
 	digests := [2]uint32{s.m.directory.CoreDigest(), theirs}
 	if digests != s.digests {

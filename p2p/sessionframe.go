@@ -12,8 +12,8 @@ import (
 	"muster/p2p/host"
 )
 
-// A session frame starts with one byte that holds its kind and flags. A heartbeat continues with four bytes of digest,
-// and an announcement with a length and that many bytes.
+// frameKind is the type of a session frame. A frame starts with one byte that holds its kind and flags. In a heartbeat,
+// a four-byte digest follows. In an announcement, a length and that many bytes follow.
 
 type frameKind byte
 

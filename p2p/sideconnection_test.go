@@ -25,7 +25,7 @@ func listenSideways(t *testing.T, m *p2p.Mesh) {
 }
 
 // sideStream returns a side stream on which a response has been received. It retries, because after simultaneous dials
-// one main connection closes and takes the side connection with it.
+// one of the main connections closes, which also closes the side connection.
 func sideStream(t *testing.T, from, to *p2p.Mesh) (s net.Conn) {
 	t.Helper()
 	var printed string

@@ -93,7 +93,7 @@ func TestCARotationWithRunningMembers(t *testing.T) {
 	c := p2ptest.New(t, 4, withDebugLog)
 	cluster := c.Mesh(0).ClusterID()
 	away := filepath.Join(t.TempDir(), "away")
-	c.Stop(3) // it restarts while both CAs are trusted
+	c.Stop(3) // node 3 restarts later, while both CAs are trusted
 	ch := beginRotation(t, c)
 	ch.all(trustsNextCA, 0, 1, 2)
 	ch.issue()

@@ -9,8 +9,9 @@ import (
 	"muster/p2p/identity"
 )
 
-// A node pays for knowing about other workers only while a reader is interested in them. With a leader, it then follows
-// the complete feed. Without one, it probes the members itself by connecting to them.
+// A node tracks the other workers only while a caller of AwaitDirectory needs them, because tracking is expensive. If
+// there is a leader, the node then follows the feed of all members. Otherwise it probes the members by connecting to
+// them.
 
 const (
 	watchFor       = time.Minute      // how long the directory is kept complete after AwaitDirectory
@@ -20,11 +21,11 @@ const (
 	maxProbedPeers = directory.LegacyFullMesh
 )
 
-// watch records the interest of readers in the whole directory.
+// watch records until when callers of AwaitDirectory need the whole directory.
 type watch struct {
 	mu     sync.Mutex
 	until  time.Time
-	probed chan struct{} // closed when the probe for the current readers is done; nil if none has been needed
+	probed chan struct{} // closed when the current probe is done; nil if no probe has been needed
 }
 
 func (w *watch) ends() time.Time {
@@ -33,7 +34,7 @@ func (w *watch) ends() time.Time {
 	return w.until
 }
 
-// renew extends the watch and reports whether it had lapsed.
+// renew extends the watch by watchFor and reports whether it had expired.
 func (w *watch) renew(now time.Time) (lapsed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -44,7 +45,8 @@ func (w *watch) renew(now time.Time) (lapsed bool) {
 	return lapsed
 }
 
-// probe returns the channel that is closed when the current probe is done. If start is true, the caller must run it.
+// probe returns a channel that is closed when the current probe is done. If start is true, the caller must run the
+// probe.
 func (w *watch) probe() (done chan struct{}, start bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -54,7 +56,7 @@ func (w *watch) probe() (done chan struct{}, start bool) {
 	return w.probed, start
 }
 
-// forgetProbe makes the next reader without a leader wait for a new probe.
+// forgetProbe discards the current probe, so that the next AwaitDirectory call without a leader starts a new one.
 func (w *watch) forgetProbe() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -62,8 +64,8 @@ func (w *watch) forgetProbe() {
 }
 
 // AwaitDirectory blocks until the directory lists all members that this node can learn of, with their current liveness,
-// and keeps it that way for a minute. In a large cluster this transfers every record, so call it on behalf of a user,
-// and never from something that all nodes do.
+// and keeps the directory complete for a minute. In a large cluster this transfers every record, so call it only on
+// behalf of a user, and never from code that runs on every node.
 func (m *Mesh) AwaitDirectory(ctx context.Context) {
 	if m.watch.renew(time.Now()) {
 		poke(m.refollow)
@@ -102,8 +104,8 @@ func (m *Mesh) probing(now time.Time) bool {
 	return now.Before(m.watch.ends()) && !m.directory.Led(now)
 }
 
-// startProbe connects to the members, unless that has been done for the current readers. The returned channel is closed
-// when all have responded or failed, or after a timeout.
+// startProbe connects to the members, unless the current watch has already probed them. The returned channel is closed
+// when every member has responded or failed, or after a timeout.
 func (m *Mesh) startProbe(ctx context.Context) <-chan struct{} {
 	select {
 	case <-m.host.Ready():
@@ -119,7 +121,7 @@ func (m *Mesh) startProbe(ctx context.Context) <-chan struct{} {
 		poke(m.redial)
 		var dials sync.WaitGroup
 		for _, p := range m.probedPeers() {
-			dials.Go(func() { _ = m.visit(ctx, p) }) // the directory shows the outcome
+			dials.Go(func() { _ = m.visit(ctx, p) }) // the directory records whether the member responded
 		}
 		dials.Wait()
 	}) {
