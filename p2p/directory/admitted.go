@@ -7,11 +7,11 @@ import (
 	"muster/p2p/identity"
 )
 
-// admittedFor is how long a node that has joined counts towards the size of the cluster without having connected.
+// admittedFor is how long a node that has joined but not yet connected counts towards the size of the cluster.
 const admittedFor = 2 * time.Minute
 
-// Admitted records on the leader that a node has joined. When thousands join together, most have not connected yet, and
-// all of them would otherwise use the timing of a small cluster.
+// Admitted records on the leader that a node has joined, so that it counts towards the cluster size before it connects.
+// Otherwise thousands of nodes that join together would all use the timing of a small cluster.
 func (d *Directory) Admitted(p identity.PeerID, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -39,7 +39,8 @@ type Announcement struct {
 	Reach     Reachability    `json:"reach,omitempty"`     // how the peer can be reached; set with Record
 	// Trusts is the number of the newest CA that the peer trusts. It is set with Record.
 	Trusts uint64 `json:"trusts,omitempty"`
-	// Asks is always set with Record. Without it, leaders of the first release push the whole list of removed members.
+	// Asks means that the peer fetches the list of removed members itself. It is always set with Record, because
+	// leaders of the first release otherwise push the whole list.
 	Asks       bool        `json:"asks,omitempty"`
 	Leadership *Leadership `json:"leadership,omitempty"`
 

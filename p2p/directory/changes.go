@@ -31,8 +31,8 @@ func (d *Directory) Changed() <-chan struct{} {
 	return d.changed
 }
 
-// CoreChanged is like Changed, but only for the leadership, the voters, this node's own record and substantial changes
-// of Size. These are rare regardless of the cluster's size, so the leader can afford a watcher for each member.
+// CoreChanged is like Changed, but covers only the leadership, the voters, this node's own record and substantial
+// changes of Size. Such changes are rare at any cluster size, so the leader can afford one watcher per member.
 func (d *Directory) CoreChanged() <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -53,14 +53,15 @@ func (d *Directory) notifyChanged(p identity.PeerID) uint64 {
 	return d.revision
 }
 
-// CoreDigest returns a digest of the core. Two nodes whose digests differ send each other their Core.
+// CoreDigest returns a digest of the leadership and the voters' addresses. Two nodes whose digests differ send each
+// other the result of Core.
 func (d *Directory) CoreDigest() uint32 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.coreDigest
 }
 
-// digestCore covers the leadership and the voters' addresses, but not the sequence numbers, which change whenever an
+// digestCore hashes the leadership and the voters' addresses. It omits the sequence numbers, which change whenever an
 // announcement is repeated for legacy nodes.
 func (d *Directory) digestCore() uint32 {
 	if d.leading == nil {

@@ -30,7 +30,7 @@ type Node struct {
 	Trusts    uint64 // number of the newest CA that the node trusts
 	Signer    uint64 // number of the CA that issued the node's certificate
 	LastSeen  time.Time
-	Alive     bool          // responds to this node, or the leader reports that it responds
+	Alive     bool          // the node responds to this node, or the leader reports it as alive
 	RoundTrip time.Duration // round-trip time from this node; 0 if not measured
 }
 
@@ -52,8 +52,8 @@ type Directory struct {
 	leaderState
 	reports
 	changes
-	admitted  map[identity.PeerID]time.Time // when the nodes joined that have no entry yet
-	nextCheck time.Time                     // when Expire asked to be called next
+	admitted  map[identity.PeerID]time.Time // join times of the nodes that have no entry yet
+	nextCheck time.Time                     // when the next call of Expire is due
 }
 
 type entry struct {
@@ -67,10 +67,10 @@ type entry struct {
 	connected   bool
 	relayed     bool      // the connection goes through a relay
 	contacted   bool      // a heartbeat has arrived on the current connection
-	lastContact time.Time // when this node last heard from the peer directly
-	until       time.Time // the peer counts as alive until this time, by direct contact
+	lastContact time.Time // time of the last direct contact with the peer
+	until       time.Time // direct contact keeps the peer alive until this time
 	report      report    // what the leader reports about the peer
-	reportFeed  uint64    // the feed that carried report
+	reportFeed  uint64    // number of the feed that delivered report
 	seen        time.Time // when the peer was last known to be alive
 	isAlive     bool      // liveness as last reported to watchers
 	timedOutAt  time.Time // when the peer's connections were last closed because it was unresponsive
@@ -160,8 +160,9 @@ func (d *Directory) Apply(a *Announcement, now time.Time) (news bool, err error)
 	return d.applyRecord(a, false, now)
 }
 
-// ApplyFromLeader is like Apply, but lets the leader's copy of an unconnected node's record replace one with a higher
-// sequence number. That number is from before the node's clock was set back.
+// ApplyFromLeader is like Apply, but for a node that is not connected, the leader's copy of the record replaces the
+// stored one even if the stored one has a higher sequence number. The higher number dates from before that node's clock
+// was set back.
 func (d *Directory) ApplyFromLeader(a *Announcement, now time.Time) (news bool, err error) {
 	if a.Leadership != nil {
 		return d.Apply(a, now)
@@ -256,8 +257,8 @@ func sameRecord(a, b *Announcement) bool {
 		a.Trusts == b.Trusts && sameCertificate(a, b)
 }
 
-// sameCertificate reports whether the signer has not renewed its certificate between two announcements. An announcement
-// must be replaced everywhere before the certificate in it expires.
+// sameCertificate reports whether two announcements carry the same certificate of their signer. A renewed certificate
+// counts as a change, because an announcement must be replaced on all nodes before its certificate expires.
 func sameCertificate(a, b *Announcement) bool {
 	return a.signer() == b.signer() && (a.By == nil || b.By == nil || a.By.NotAfter.Equal(b.By.NotAfter))
 }

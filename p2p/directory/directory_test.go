@@ -117,7 +117,7 @@ func TestLocalPauseDoesNotExpirePeers(t *testing.T) {
 	}
 }
 
-// closedAfter calls Expire on schedule, and returns how long it takes until the connection to p is to be closed.
+// closedAfter calls Expire on schedule, and returns the time that passes until Expire reports p as unresponsive.
 func closedAfter(t *testing.T, d *Directory, p identity.PeerID, start time.Time) time.Duration {
 	t.Helper()
 	for now := start; now.Sub(start) < time.Hour; {
@@ -162,7 +162,7 @@ func TestConnectionsAreClosedLaterWhenOverloadIsLikely(t *testing.T) {
 	}
 }
 
-// A legacy leader reports no liveness, but the nodes under it repeat their records.
+// A legacy leader does not report liveness, but the nodes of its cluster gossip their records periodically.
 func TestGossipShowsLivenessUnderLegacyLeader(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", time.Second)
@@ -219,7 +219,7 @@ func TestUnchangedPeerIsNotResyncedImmediately(t *testing.T) {
 	if !d.Misses("a", newer, now) {
 		t.Fatal("no sync with a peer that has newer data")
 	}
-	d.Answered("a", newer, now) // none of its announcements were accepted
+	d.Answered("a", newer, now) // none of the peer's announcements were accepted
 	if d.Misses("a", newer, now.Add(time.Second)) {
 		t.Error("the same data was requested again")
 	}

@@ -11,13 +11,13 @@ import (
 // state first, and then the changes. This file computes the feed on the leader and applies it on the other nodes.
 
 const (
-	// SmallCluster is the size up to which every node receives the whole directory. Beyond it, the cost of sending each
-	// change to each node grows too fast.
+	// SmallCluster is the cluster size up to which every node receives the whole directory. In larger clusters, sending
+	// each change to each node is too expensive.
 	SmallCluster = 32
 
-	maxContacts = 8 // number of other workers whose addresses a worker with a partial directory receives
-	// sizeSettlesAfter is how long a new leader assumes that the cluster is as large as before. After a restart, its
-	// directory starts out empty.
+	maxContacts = 8 // number of worker addresses sent to a worker that has a partial directory
+	// sizeSettlesAfter is how long a new leader keeps using the previously reported cluster size. It cannot count the
+	// members yet, because its directory is empty after a restart.
 	sizeSettlesAfter = 10 * time.Minute
 )
 
@@ -66,7 +66,8 @@ func (d *Directory) Advance(c *Cursor, now time.Time) (u Update, news bool, chan
 	if d.leading != nil && d.leadershipRevision > since {
 		u.Announcements = append(u.Announcements, d.leading.Raw)
 	}
-	if first || !u.Complete && d.leadershipRevision > since { // the feed covers other members than before
+	// The set of members that the feed covers may have changed, so send their full state.
+	if first || !u.Complete && d.leadershipRevision > since {
 		since = 0
 	}
 	if u.Complete {
@@ -117,7 +118,8 @@ func (d *Directory) contacts() map[identity.PeerID][]string {
 		if examined++; len(some) == maxContacts || examined > 16*maxContacts {
 			break
 		}
-		settle := examined > min(8*maxContacts, len(d.entries)/2) // for workers behind NATs
+		// If the search finds too few workers that can be dialed directly, also accept workers behind NATs.
+		settle := examined > min(8*maxContacts, len(d.entries)/2)
 		if e.record != nil && e.isAlive && (settle || e.record.Reach != ReachRelayed) && !slices.Contains(d.voters, p) {
 			some[p] = e.record.Addresses
 		}
@@ -125,7 +127,7 @@ func (d *Directory) contacts() map[identity.PeerID][]string {
 	return some
 }
 
-// report is what the leader has last reported about a member.
+// report is a member's liveness as last reported by the leader.
 type report int
 
 const (
@@ -158,7 +160,8 @@ func (d *Directory) ApplyReports(leader identity.PeerID, u Update, now time.Time
 		switch {
 		case s.Alive:
 			e.report = reportedAlive
-		case now.Sub(e.lastContact) < d.alive && e.connected: // it still responds to this node
+		case now.Sub(e.lastContact) < d.alive && e.connected:
+			// The member still responds to this node, so ignore the leader's report that it is dead.
 			e.report = unreported
 		default:
 			e.report = reportedDead
@@ -179,8 +182,8 @@ func (d *Directory) ApplyReports(leader identity.PeerID, u Update, now time.Time
 	d.notifyChanged("")
 }
 
-// dropUncovered discards what the feed does not keep up to date: the reports of earlier feeds and, unless the feed is
-// complete, everything about the members outside the core except the records of connected peers.
+// dropUncovered discards data that the current feed does not update. It always discards the reports of earlier feeds.
+// If the feed is partial, it also deletes all members other than this node, the voters and the connected peers.
 func (d *Directory) dropUncovered(complete bool, now time.Time) {
 	for p, e := range d.entries {
 		covered := complete || p == d.self || slices.Contains(d.voters, p)
@@ -194,15 +197,16 @@ func (d *Directory) dropUncovered(complete bool, now time.Time) {
 	}
 }
 
-// extendReports keeps the reports valid for as long as their sender is alive, and for a grace period afterwards.
+// extendReports keeps the liveness reports valid while the leader that sent them is alive, and for a grace period
+// afterwards.
 func (d *Directory) extendReports(reporter *entry) {
 	if reporter != nil {
 		d.reportsUntil = later(d.reportsUntil, reporter.until.Add(d.reportGrace()))
 	}
 }
 
-// reportGrace is how long reports outlive their feed. It bridges an election and the time that the members need to
-// reach the new leader.
+// reportGrace returns how long liveness reports stay valid after their feed ends. This covers an election and the time
+// that the members need to reach the new leader.
 func (d *Directory) reportGrace() time.Duration {
 	return 2*time.Second + time.Duration(d.size())*5*time.Millisecond
 }
@@ -238,7 +242,8 @@ func (d *Directory) Size() int {
 
 func (d *Directory) size() int { return max(len(d.entries)+len(d.admitted), d.reportedSize) }
 
-// similarSize reports whether two cluster sizes differ by so little that they lead to the same timing and scope.
+// similarSize reports whether two cluster sizes are within 25 % of each other and on the same side of SmallCluster, so
+// that the same timing and feed scope suit both.
 func similarSize(a, b int) bool {
 	return 4*max(a, b) <= 5*min(a, b) && (a <= SmallCluster) == (b <= SmallCluster)
 }

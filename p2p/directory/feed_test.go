@@ -51,11 +51,11 @@ func TestFollowerMatchesLeader(t *testing.T) {
 				f.cursor = NewCursor(r.IntN(2) == 0, f.Index())
 			}
 			if r.IntN(3) == 0 {
-				continue // changes accumulate
+				continue // let changes accumulate before the next update
 			}
 			if u, news, _ := leader.Advance(f.cursor, now); news {
 				for _, raw := range u.Announcements {
-					_, _ = f.ApplyFromLeader(signed[string(raw)], now) // a repeated announcement is stale
+					_, _ = f.ApplyFromLeader(signed[string(raw)], now) // repeated announcements fail with ErrStale
 				}
 				f.ApplyReports("leader", u, now)
 			}

@@ -16,11 +16,11 @@ const (
 	maxSilent = 128
 	maxTerm   = 1 << 62
 
-	// MaxLeap is the most by which an announced term may exceed the known one. An election raises the term by one, and
-	// a recovery raises it to the next million.
+	// MaxLeap is the maximum amount by which an announced term may exceed the known term. An election raises the term
+	// by one, and a recovery raises it to the next million.
 	MaxLeap = 1 << 32
 
-	takeoverGrace = LeadershipEvery * 3 / 2 // how long an announcement shows that its sender still leads
+	takeoverGrace = LeadershipEvery * 3 / 2 // how long an announcement proves that its sender is the leader
 )
 
 // Reasons for rejecting a leadership announcement.
@@ -59,7 +59,7 @@ type leaderState struct {
 	leadershipRevision uint64        // the directory's revision at that change
 	leaderSince        time.Time     // when this node learned of the current leader
 	led                bool          // result of Led as last reported to watchers
-	leadsUntil         time.Time     // the leader has shown that it still leads until this time
+	leadsUntil         time.Time     // the leader's last claim to lead is valid until this time
 }
 
 // Check verifies that the leadership is signed by its leader, that the leader is one of the voters, and that all fields
@@ -146,8 +146,8 @@ func (d *Directory) setLeadership(a *Announcement, now time.Time) (bool, error) 
 	return news, nil
 }
 
-// ConfirmLeader records that a peer's heartbeat claims that it still leads. The claim holds for as long as the
-// heartbeat keeps the peer alive.
+// ConfirmLeader records that a peer has claimed in a heartbeat that it is still the leader. The claim is valid for as
+// long as that heartbeat keeps the peer alive.
 func (d *Directory) ConfirmLeader(p identity.PeerID, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -157,8 +157,9 @@ func (d *Directory) ConfirmLeader(p identity.PeerID, now time.Time) {
 	}
 }
 
-// Led reports whether this node is the last announced leader, or that leader is alive and still claims to lead. A node
-// that has lost its quorum responds to heartbeats, but no longer leads.
+// Led reports whether the cluster has a working leader: either this node is the last announced leader, or that leader
+// is alive and still claims to lead. Being alive is not enough, because a leader that has lost its quorum still
+// responds to heartbeats.
 func (d *Directory) Led(now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

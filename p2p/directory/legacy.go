@@ -25,8 +25,8 @@ func (d *Directory) RecordInterval() time.Duration {
 	return max(recordEvery, time.Duration(d.Size())*time.Second/recordsPerSecond)
 }
 
-// Outdated reports whether a record that a third node has forwarded is so old that its node may be long gone. If the
-// node is connected, the record only looks old because one of the two clocks is wrong.
+// Outdated reports whether a forwarded record is so old that the node it describes may have left long ago. The record
+// of a connected node is never outdated, because it can only look old if one of the two clocks is wrong.
 func (d *Directory) Outdated(a *Announcement, now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -34,8 +34,8 @@ func (d *Directory) Outdated(a *Announcement, now time.Time) bool {
 	return a.Record != nil && (e == nil || !e.connected) && now.Sub(a.issued()) > deleteAfter
 }
 
-// Gossiped records that a node's record has just arrived through gossip. Under a legacy leader, which reports no
-// liveness, that is the only sign of life from an unconnected member of a large cluster.
+// Gossiped notes that a node's record has just arrived through gossip. A legacy leader does not report liveness, so in
+// a large cluster such a record is the only evidence that an unconnected member is alive.
 func (d *Directory) Gossiped(p identity.PeerID, now time.Time) {
 	holds := 5 * d.RecordInterval() / 2
 	d.mu.Lock()
@@ -88,8 +88,8 @@ func (d *Directory) Version() Version {
 	return v
 }
 
-// resyncInterval is the minimum time between syncs with a peer whose version has not changed. Even if some of its
-// announcements were rejected, it would only send the same ones again.
+// resyncInterval is the minimum time between syncs with a peer whose version has not changed. Syncing sooner would not
+// help even if some announcements were rejected, because the peer would send the same ones again.
 const resyncInterval = time.Minute
 
 // Misses reports whether this node should sync with a peer whose directory has the given version.

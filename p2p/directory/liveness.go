@@ -13,7 +13,8 @@ import (
 const (
 	linger      = time.Second // grace period for redialing a peer whose connection broke
 	deleteAfter = time.Hour   // a node that has been unresponsive for this long is deleted
-	// minRetention is how long a record is kept regardless of its age, so that the leader can report on its node.
+	// minRetention is the minimum time for which a received record is kept, however old it is. This gives the leader
+	// time to report whether the node is alive.
 	minRetention = time.Minute
 
 	minCheckInterval = 50 * time.Millisecond // minimum time between two calls of Expire
@@ -43,8 +44,8 @@ func (d *Directory) Alive(p identity.PeerID, now time.Time) bool {
 	return d.aliveNow(p, now)
 }
 
-// CountResponding returns the number of members that respond to this node without a relay, including itself. It also
-// counts those that stopped responding less than the duration recently ago.
+// CountResponding returns the number of members that respond to this node without a relay, including this node. The
+// count includes members that stopped responding within the duration given by recently.
 func (d *Directory) CountResponding(recently time.Duration, now time.Time) (n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -56,7 +57,7 @@ func (d *Directory) CountResponding(recently time.Duration, now time.Time) (n in
 	return n
 }
 
-// Contact records a heartbeat from a peer, which then counts as alive for the duration holds.
+// Contact records a heartbeat from a peer. The peer then counts as alive for the duration given by holds.
 func (d *Directory) Contact(p identity.PeerID, holds time.Duration, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -151,7 +152,7 @@ func (d *Directory) Expire(now time.Time) (silent []identity.PeerID, next time.T
 		lost = now.Sub(d.nextCheck)
 		d.lag.Observe(d.nextCheck, now)
 		if lost > maxCheckInterval {
-			lost += maxCheckInterval // time to read the heartbeats that have queued up
+			lost += maxCheckInterval // allow time to read the heartbeats that have queued up
 		}
 		d.reportsUntil, d.leadsUntil = d.reportsUntil.Add(lost), d.leadsUntil.Add(lost)
 	}
@@ -171,7 +172,8 @@ func (d *Directory) Expire(now time.Time) (silent []identity.PeerID, next time.T
 			connected++
 			e.until = e.until.Add(lost)
 		}
-		if e.report == reportedAlive && d.reporter == "" && !d.reportsUntil.After(now) { // a stalled feed may resume
+		// Discard an expired report only if the feed has ended, because a stalled feed may resume.
+		if e.report == reportedAlive && d.reporter == "" && !d.reportsUntil.After(now) {
 			e.report = unreported
 		}
 		d.updateLiveness(p, e, now)
@@ -181,7 +183,8 @@ func (d *Directory) Expire(now time.Time) (silent []identity.PeerID, next time.T
 		case e.connected:
 			overdue = append(overdue, p)
 		case e.isAlive || now.Sub(e.learned) < minRetention || slices.Contains(d.voters, p):
-		case now.Sub(e.seen) > deleteAfter, d.reporter != "" && !d.complete: // a partial feed does not keep it up to date
+		case now.Sub(e.seen) > deleteAfter, d.reporter != "" && !d.complete:
+			// The node has been unresponsive for too long, or the feed is partial and does not update this entry.
 			d.deleteEntry(p)
 		}
 	}

@@ -12,9 +12,11 @@ const (
 	maxSilenceTimeout = 30 * time.Second
 	silenceResetAfter = time.Minute
 
-	// minMassSilence is how many peers must stop responding together, and a quarter of all, to suggest overload.
+	// minMassSilence is the minimum number of unresponsive peers that suggests overload rather than failures. They must
+	// also be more than a quarter of the connected peers.
 	minMassSilence = 8
-	// leaderPatienceEach is how much longer a worker waits for the leader for each member of the cluster.
+	// leaderPatienceEach, multiplied by the cluster size, is the extra time that a worker waits for an unresponsive
+	// leader.
 	leaderPatienceEach = 50 * time.Millisecond
 	// crowdTimeoutEach is how much longer a voter and a worker wait for each other, for each member beyond crowdSize. From
 	// that size on, heartbeats become rarer anyway, and reconnecting a few percent of the workers overloads a voter.
@@ -22,8 +24,9 @@ const (
 )
 
 // closeTimeout returns how long a peer that counts as dead may stay unresponsive before its connections are closed.
-// Of this node's connected peers, overdue are unresponsive. Reconnecting costs more CPU than anything else, so the
-// timeout is long wherever overload is a likelier cause than a failure. The caller must hold d.mu.
+// connected is the number of this node's connected peers, and overdue is how many of them are unresponsive.
+// Reconnecting costs more CPU than anything else, so the timeout is long wherever overload is a likelier cause than a
+// failure. The caller must hold d.mu.
 func (d *Directory) closeTimeout(p identity.PeerID, overdue, connected int, now time.Time) time.Duration {
 	timeout := d.entries[p].silence.now(d.alive, now)
 	switch {
@@ -32,7 +35,8 @@ func (d *Directory) closeTimeout(p identity.PeerID, overdue, connected int, now 
 	case overdue >= minMassSilence && 4*overdue > connected:
 		timeout = max(timeout, maxSilenceTimeout)
 	case p == d.leader() && !slices.Contains(d.voters, d.self) && d.size() > SmallCluster:
-		// All workers would reconnect to a leader that is already late. If it is dead, its successor announces itself.
+		// Wait longer, or all workers would reconnect to a leader that is already overloaded. If the leader is dead,
+		// its successor announces itself anyway.
 		timeout += min(time.Duration(d.size())*leaderPatienceEach, maxSilenceTimeout)
 	case d.size() > crowdSize && slices.Contains(d.voters, p) != slices.Contains(d.voters, d.self):
 		timeout += min(time.Duration(d.size()-crowdSize)*crowdTimeoutEach, maxSilenceTimeout)
@@ -40,7 +44,8 @@ func (d *Directory) closeTimeout(p identity.PeerID, overdue, connected int, now 
 	return d.lag.Extend(timeout, now)
 }
 
-// silenceTimeout is the base of closeTimeout for one peer. It starts at least, and doubles after each false alarm.
+// silenceTimeout is the base value of closeTimeout for one peer. It starts at the minimum that the caller passes, and
+// doubles each time the peer times out but turns out to be alive.
 type silenceTimeout struct {
 	grown time.Duration
 	last  time.Time // time of the last false alarm
