@@ -18,8 +18,9 @@ import (
 	"muster/p2p/identity"
 )
 
-// A node learns its reachability from the few peers that it is connected to. Another node may still be unable to dial
-// it, and then arranges a relay on demand: it asks one of its own peers, which asks the target to make a reservation.
+// A node learns its reachability from the few peers that it is connected to, so another node may still be unable to
+// dial it. That dialer then arranges a relay on demand: it sends a request to one of its own peers, and that peer asks
+// the target to make a relay reservation.
 
 const (
 	askRelayProtocol = "askrelay/1" // from the dialer to the relay
@@ -27,14 +28,14 @@ const (
 	maxAskedPeers    = 3
 	maxAsksEach      = 64  // concurrent requests from one member
 	maxAsks          = 256 // concurrent requests from all members
-	maxPeerID        = 128 // bytes
+	maxPeerID        = 128 // maximum size of a peer ID in bytes
 	askTimeout       = 2 * reserveTimeout
 )
 
 var errNoRelay = errors.New("no connected peer can relay to it")
 
-// DialThroughPeer connects to a member through one of this node's peers. It prefers voters, which are connected to all
-// members, and tries the leader last to spare it the traffic.
+// DialThroughPeer connects to a member, using one of this node's peers as a relay. It prefers voters, which are
+// connected to all members, and tries the leader last to keep relayed traffic off the leader.
 func (r *Reach) DialThroughPeer(ctx context.Context, target peer.ID) error {
 	var leader, voters, others []peer.ID
 	for _, id := range r.host.Libp2p().Network().Peers() {
@@ -83,7 +84,7 @@ func (r *Reach) request(ctx context.Context, to peer.ID, protocol string, payloa
 	return err
 }
 
-// answer is the other side of request.
+// answer serves a stream opened by request. It reads the payload, calls do, and confirms success with one byte.
 func (r *Reach) answer(ctx context.Context, s host.Stream, do func(ctx context.Context, payload []byte) error) {
 	defer s.Close()
 	timeout := r.directory.Extend(askTimeout)
@@ -105,7 +106,8 @@ func (r *Reach) answer(ctx context.Context, s host.Stream, do func(ctx context.C
 	}
 }
 
-// answerAskRelay asks a directly connected member to make a reservation at this node.
+// answerAskRelay handles a request to relay to a target. It asks the target, which must be directly connected, to make
+// a relay reservation at this node.
 func (r *Reach) answerAskRelay(ctx context.Context, s host.Stream) {
 	r.answer(ctx, s, func(ctx context.Context, payload []byte) error {
 		target := peer.ID(payload)
@@ -116,8 +118,8 @@ func (r *Reach) answerAskRelay(ctx context.Context, s host.Stream) {
 	})
 }
 
-// answerReserve makes a reservation at the member that asks for it. The reservation is neither announced nor renewed,
-// because it only has to last until the dialer has connected.
+// answerReserve makes a relay reservation at the member that sent the request. The reservation is neither announced nor
+// renewed, because it only has to last until the dialer has connected.
 func (r *Reach) answerReserve(ctx context.Context, s host.Stream) {
 	r.answer(ctx, s, func(ctx context.Context, _ []byte) error {
 		relay, err := s.RemotePeer().Decode()

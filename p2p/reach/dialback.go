@@ -70,7 +70,9 @@ func (r *Reach) dialBack(ctx context.Context, p peer.ID) byte {
 	addrs = addrs[:min(len(addrs), maxDialBack)]
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var slow atomic.Bool // the peer's machine accepted a connection, so only its process or this one is late
+	// slow is set if the peer's machine accepted the connection but the handshake timed out. In that case the network
+	// works, and one of the two processes is slow.
+	var slow atomic.Bool
 	defer time.AfterFunc(r.directory.Extend(host.DialTimeout), func() { slow.Store(r.host.Slow(p)); cancel() }).Stop()
 	dial := r.tryToDial
 	if !slices.ContainsFunc(conns, func(c network.Conn) bool { return !host.IsRelayed(c.RemoteMultiaddr()) }) {
@@ -121,7 +123,7 @@ func (r *Reach) tryToDial(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) 
 			if c, err := t.Dial(ctx, at.Addr, p); err == nil {
 				reached <- struct{}{}
 				_ = c.Close() // the connection was only a test
-				cancel()      // one address is enough
+				cancel()      // stop the other dials, because one reachable address is enough
 			}
 		})
 	}

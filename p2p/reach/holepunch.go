@@ -134,7 +134,8 @@ func (r *Reach) punch(ctx context.Context, p peer.ID) error {
 	if _, err := s.Write([]byte{host.Accepted}); err != nil {
 		return err
 	}
-	if _, err := io.ReadFull(s, make([]byte, 1)); err != nil { // the peer started dialing half a round trip ago
+	// Wait for the peer's confirmation. When it arrives, the peer has been dialing for half a round trip.
+	if _, err := io.ReadFull(s, make([]byte, 1)); err != nil {
 		return err
 	}
 	r.log.Debug("hole punching", "peer", identity.PeerOf(p), "at", theirs.Addresses, "rtt", time.Since(asked))
@@ -236,7 +237,7 @@ func (r *Reach) observeAt(ctx context.Context, sw *swarm.Swarm, relay peer.ID, a
 	if err != nil {
 		return o, err
 	}
-	defer c.Close() // needed only to show the relay this node's address
+	defer c.Close() // the connection only shows this node's address to the relay
 	for range observeTries {
 		s, err := r.host.Open(dctx, relay, observeProtocol)
 		if err != nil {
@@ -248,7 +249,8 @@ func (r *Reach) observeAt(ctx context.Context, sw *swarm.Swarm, relay peer.ID, a
 		if err != nil || len(o.Addresses) > 0 {
 			return o, err
 		}
-		select { // the relay has not registered the connection yet
+		// The relay has not registered the connection yet, so wait and retry.
+		select {
 		case <-time.After(observePause):
 		case <-dctx.Done():
 			return o, context.Cause(dctx)

@@ -32,23 +32,24 @@ const (
 	reachSoon     = time.Second      // retry delay after an inconclusive result or a first failure
 	reachRetry    = 2 * time.Minute  // upper limit of the exponential backoff after failures, in a small cluster
 	resultTTL     = 10 * time.Minute // how long a peer's result counts after the peer has disconnected
-	// refusalsCount is how many consecutive failures are required, because a single one may be caused by load.
+	// refusalsCount is the number of consecutive failed dial-backs after which a peer counts as unable to dial this
+	// node. A single failure may be caused by load.
 	refusalsCount          = 2
 	maxConcurrentDialBacks = 8
 	maxDialBack            = 8 // maximum number of addresses to dial back
 
-	// A dial-back costs a voter as much as a new connection. In a large cluster, the delays before the first request and
-	// between retries therefore grow by these times for each member.
+	// A dial-back costs a voter as much as a new connection. In a large cluster, the delay before the first request and
+	// the delay between retries are therefore these durations multiplied by the cluster size.
 	firstDialBackEach = 100 * time.Millisecond
 	retryEach         = time.Second
-	evaluateEach      = time.Millisecond // minimum time between evaluations, which visit every connection
+	evaluateEach      = time.Millisecond // minimum time between evaluations, each of which scans all connections
 )
 
 // One-byte responses to a dial-back request.
 const (
 	canDial       = 'y'
 	cannotDial    = 'n'
-	resultUnknown = '?' // the peer does not have this node's record yet, or one of the two was too slow
+	resultUnknown = '?' // the peer lacks this node's record, or one of the two nodes was too slow
 )
 
 // Config configures reachability detection.
@@ -153,9 +154,9 @@ func (r *Reach) Run(ctx context.Context) error {
 	}
 }
 
-// startDueDialBacks sends the dial-back requests that are due, and returns the time until the next one. A peer that has
-// dialed this node needs none. A worker of a large cluster stops at the first peer that can dial it, except that it
-// always tries to replace a relayed connection.
+// startDueDialBacks sends the dial-back requests that are due, and returns the time until the next one is due. It skips
+// peers that have already dialed this node. A worker of a large cluster stops after one peer has dialed it
+// successfully, but still sends requests over relayed connections, to replace them with direct ones.
 func (r *Reach) startDueDialBacks(now time.Time) (next time.Duration) {
 	size := r.directory.Size()
 	oneIsEnough := size > directory.SmallCluster && !r.directory.IsVoter(identity.PeerOf(r.self))
@@ -199,16 +200,19 @@ func (r *Reach) stateOf(id peer.ID, size int, now time.Time) *dialBackState {
 		q = new(dialBackState)
 		r.dialBacks[p] = q
 	}
-	if q.seen = now; q.conn != conn { // either node may have moved
+	// On a new connection, test again, because either node may have changed its address.
+	if q.seen = now; q.conn != conn {
 		q.conn, q.yes, q.next = conn, false, now
 		q.retry = backoff.Backoff{Min: reachSoon, Max: max(reachRetry, time.Duration(size)*retryEach)}
 		if size > directory.SmallCluster {
 			q.next = now.Add(backoff.Jitter(time.Duration(size) * firstDialBackEach))
 		}
 	}
+	// An inbound direct connection proves that the peer can dial this node. QUIC connections do not count, because they
+	// may be the result of hole punching.
 	if !q.yes && slices.ContainsFunc(r.host.Libp2p().Network().ConnsToPeer(id), func(c network.Conn) bool {
 		return c.Stat().Direction == network.DirInbound && !host.IsRelayed(c.RemoteMultiaddr()) && !isQUIC(c.RemoteMultiaddr())
-	}) { // over QUIC, the peer may have come through a punched hole
+	}) {
 		q.yes, q.refusals = true, 0
 	}
 	return q
@@ -227,12 +231,12 @@ func (r *Reach) recordDialBack(q *dialBackState, verdict byte, now time.Time) {
 	poke(r.wake)
 }
 
-// updateVerdict recomputes this node's reachability from its peers' results, and reports whether it changed. A single
-// peer that cannot dial this node makes it relayed, because every node must be able to reach every other.
+// updateVerdict recomputes this node's reachability from its peers' dial-back results, and reports whether it changed.
+// The node counts as relayed if even one peer cannot dial it, because every node must be able to reach every other.
 //
-// If fewer than two members can be dialed by all, a member that cannot dial out is indistinguishable from one whose
-// peers are behind NATs. Those peers then count as relayed, so they make reservations and rank lower in tokens and in
-// the choice of voters.
+// If fewer than two members can be dialed by all nodes, a member that cannot dial out is indistinguishable from one
+// whose peers are behind NATs. Those peers then count as relayed, so they make reservations and rank lower in tokens
+// and in the choice of voters.
 func (r *Reach) updateVerdict() bool {
 	now := time.Now()
 	r.mu.Lock()

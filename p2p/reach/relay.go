@@ -142,10 +142,11 @@ func (r *Reach) candidates(now time.Time) (all []candidate) {
 	return all
 }
 
-// dialCandidate connects to one more member that could act as a relay. That is needed when the voters are behind NATs
-// too. Members whose reachability is still unknown qualify, because they learn it only from a connection like this one.
+// dialCandidate connects to one more member that could act as a relay, which is needed when the voters are behind NATs
+// too. Members whose reachability is still unknown qualify, because they can learn their reachability only when a peer
+// connects to them.
 func (r *Reach) dialCandidate(now time.Time) {
-	for p := range r.directory.Addresses() { // in random order
+	for p := range r.directory.Addresses() { // map iteration picks the candidate at random
 		id, err := p.Decode()
 		n := r.directory.RecordOf(p)
 		if err != nil || n == nil || n.Reach == directory.ReachRelayed || r.host.HandshakeDone(id) || !r.directory.Alive(p, now) || r.recentlyFailed(id, now) {
