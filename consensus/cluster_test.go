@@ -37,8 +37,8 @@ type network struct {
 	far       map[string]time.Duration // extra one-way delay per pair of nodes, keyed by their sorted names
 	loss      *rand.Rand               // if set, 1% of delayed packets are lost and retransmitted
 	stalled   time.Time                // main connections deliver nothing until this time
-	jitter    float64                  // each delay is lengthened by a random fraction of at most this much; needs loss
-	frozen    map[string]time.Time     // until when each node's process does not run
+	jitter    float64                  // maximum random fraction added to each delay; requires loss to be set
+	frozen    map[string]time.Time     // time until which each node's process is suspended
 	traffic   map[string]int           // bytes written to or by each node
 	dropped   bool                     // main connections drop all data
 }
@@ -386,7 +386,7 @@ func (c *cluster) until(limit time.Duration, what string, ok func() bool) time.D
 	return time.Since(begin)
 }
 
-// leader waits for a leader and returns it. If but is given, it ignores the node named by but[0].
+// leader waits for a leader and returns it. The optional argument names a node that does not count as the leader.
 func (c *cluster) leader(limit time.Duration, but ...string) *node {
 	c.t.Helper()
 	var found *node
@@ -468,7 +468,8 @@ func removeOp(id string) *registry.Op {
 // virtual runs a test in virtual time.
 func virtual(t *testing.T, f func(t *testing.T)) {
 	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(time.Minute) }) // runs last, to drain data that is still on a slow link
+		// This cleanup runs last, and drains data that is still in flight on a slow link.
+		t.Cleanup(func() { time.Sleep(time.Minute) })
 		f(t)
 	})
 }

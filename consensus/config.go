@@ -45,8 +45,8 @@ type Config struct {
 	Pending   int           // maximum number of operations queued for commit [8192]
 	Log       *slog.Logger  // destination of log messages [discard]
 
-	// NeverVotes is set on a node that can never be a Raft member. Run then does not start Raft, which would
-	// preallocate a log segment and run timers for nothing.
+	// NeverVotes is set on a node that can never be a Raft member. Run then does not start Raft, which would needlessly
+	// preallocate a log segment and run timers.
 	NeverVotes bool
 
 	// Nodes returns the cluster's current nodes from the peer directory. The leader calls it twice per second, and less
@@ -124,7 +124,8 @@ func (c Config) delayFactor(delay time.Duration) float64 {
 	return max(1, float64(answered)*margin/float64(c.lease()))
 }
 
-// heartbeatInterval returns the time between heartbeats to a peer. A heartbeat may be late by the rest of the lease.
+// heartbeatInterval returns the time between heartbeats to a peer. The rest of the lease is the margin for a late
+// heartbeat.
 func (c Config) heartbeatInterval() time.Duration { return c.Heartbeat / 2 }
 
 // standbyInterval returns the time between heartbeats to a standby while the leader does not need a fresh response.
@@ -133,8 +134,8 @@ func (c Config) standbyInterval() time.Duration { return 8 * c.Heartbeat }
 // lease returns how long a leader keeps leading without contact with a majority.
 func (c Config) lease() time.Duration { return c.Heartbeat * 7 / 5 }
 
-// leaderTimeout returns how long a follower waits for its leader. It is longer than the lease, so a leader that is
-// still alive has stepped down by then.
+// leaderTimeout returns how long a follower waits for its leader. The timeout is longer than the leader's lease, so a
+// leader that is still alive steps down before its followers time out.
 func (c Config) leaderTimeout() time.Duration { return c.Heartbeat * 3 / 2 }
 
 // standbyLease returns how long a leader keeps contacting standbys without contact with a majority.

@@ -12,9 +12,9 @@ import (
 type contact struct {
 	at      time.Time     // time of the last response; zero if there has been none in this term
 	match   uint64        // highest index at which the peer's log matches the leader's
-	silence time.Duration // how long the leader has been running since that response, or since it added the member
+	silence time.Duration // leader's running time since that response, or since it added the member
 	voter   bool
-	standby bool      // both are false until addSilence has seen the member
+	standby bool      // voter and standby are both false until addSilence has seen the member
 	synced  syncPoint // last replication request that the peer accepted
 }
 
@@ -41,7 +41,7 @@ func (c *raftTransport) recordContact(id raft.ServerID, match uint64) {
 	c.peers[id] = p
 }
 
-// longestSilence returns the longest silence of any member.
+// longestSilence returns the longest time for which any member has not responded.
 func (c *raftTransport) longestSilence() (longest time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -51,8 +51,8 @@ func (c *raftTransport) longestSilence() (longest time.Duration) {
 	return longest
 }
 
-// addSilence adds the time for which the leader has been running to the silence of each member. It deletes the records
-// of nodes that are no longer members.
+// addSilence adds ran, the time for which the leader's process has been running, to each member's time without a
+// response. It deletes the records of nodes that are no longer members.
 func (c *raftTransport) addSilence(members []raft.Server, ran time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,8 +68,9 @@ func (c *raftTransport) addSilence(members []raft.Server, ran time.Duration) {
 
 var errNoMajority = errors.New("not sent to a standby while no majority of the voters responds")
 
-// checkStandbyLease returns an error if the peer is a standby and no majority has responded within standbyLease. A node
-// that has lost its log relies on this limit (see caughtUpAsStandby), so it is measured in elapsed time and not scaled.
+// checkStandbyLease returns an error if the peer is a standby and no majority of the voters has responded within
+// standbyLease. A node that has lost its log relies on this limit (see caughtUpAsStandby), so the limit is measured in
+// wall-clock time and is never scaled.
 func (c *raftTransport) checkStandbyLease(id raft.ServerID) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -52,7 +52,8 @@ func openStore(dir string, log hclog.Logger) (s *store, err error) {
 	if s.lock, err = lockFile(filepath.Join(dir, "lock")); err != nil {
 		return s, err
 	}
-	if err := checkSegments(logDir); err != nil { // must run before raft-wal modifies any file
+	// Check the segments before raft-wal opens them, because it may modify the files.
+	if err := checkSegments(logDir); err != nil {
 		return s, err
 	}
 	w, err := wal.Open(logDir, wal.WithMetaStore(s.meta), wal.WithSegmentSize(segmentSize), wal.WithLogger(log))
@@ -67,7 +68,8 @@ func openStore(dir string, log hclog.Logger) (s *store, err error) {
 		return s, err
 	}
 	files, err := raft.NewFileSnapshotStoreWithLogger(dir, keptSnapshots, log)
-	if err != nil { // the constructor only tests write access, so this is not corruption
+	// The constructor only tests write access, so its failure does not indicate corruption.
+	if err != nil {
 		return s, fmt.Errorf("%w: snapshots: %w", ErrStorage, err)
 	}
 	s.snaps = &snapshots{FileSnapshotStore: files, opened: func(*raft.SnapshotMeta) {}}

@@ -17,20 +17,20 @@ const (
 
 	sampleInterval        = 5 * time.Second        // time between a follower's pings
 	initialSampleInterval = 100 * time.Millisecond // time between the first pings after the voters have changed
-	minSamples            = 3                      // more than one, because the first may include stream setup
+	minSamples            = 3                      // several samples, because the first may include stream setup
 
 	nearby = 10 * time.Millisecond // round-trip times up to this value count as the same site
 )
 
-// delays tracks how late this process and each other member have recently been, and derives the timeouts from that. A
-// timeout grows with the first late event, and shrinks again over some tens of seconds.
+// delays tracks the recent scheduling delay of this process and the response delay of each other member, and derives
+// the Raft timeouts from them. A timeout grows with the first delay, and shrinks again over some tens of seconds.
 type delays struct {
 	base Config // unscaled timeouts
 
 	mu      sync.Mutex
 	local   peakDelay // lateness of this process's timers
 	links   map[raft.ServerID]*linkDelay
-	doubled int // see elect.TimeoutBackoff
+	doubled int // number of times that timeouts are doubled; see elect.TimeoutBackoff
 }
 
 // linkDelay describes the link to one member, including the time that the member takes to respond.
@@ -48,11 +48,11 @@ func (l *linkDelay) roundTrip() time.Duration { return slices.Min(l.trips[:]) }
 // link that was down once, is not slow, and must not delay the next failover by as long as the outage lasted.
 type peakDelay struct {
 	lag.Meter
-	raised time.Time // when a delay was last cut to the limit
+	raised time.Time // when a delay last exceeded the limit and was capped
 }
 
-// observe records a delay from began to now, and returns how much of it counts. A delay counts in full up to limit.
-// Beyond that it can at most double the peak, and delays that overlap in time do so only once.
+// observe records a delay from began to now, and returns the delay after capping. A delay up to limit counts in full. A
+// longer delay can at most double the current peak, and delays that overlap in time double the peak only once.
 func (p *peakDelay) observe(began, now time.Time, limit time.Duration) time.Duration {
 	peak := p.Recent(now)
 	if !began.Before(p.raised) {
@@ -136,8 +136,8 @@ func (d *delays) timing(peers ...raft.ServerID) Config {
 	return d.base.scaled(min(factor*float64(int(1)<<d.doubled), maxTimeoutScale))
 }
 
-// distant reports whether a member is at another site: its round-trip time is long, and this process's own scheduling
-// delay does not explain that.
+// distant reports whether a member is at another site, which is assumed if its round-trip time is long and exceeds this
+// process's own scheduling delay.
 func (d *delays) distant(id raft.ServerID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -103,7 +103,7 @@ func TestVoterWithCorruptLogRecoversFromPeers(t *testing.T) {
 		if !strings.Contains(reasons, "has lost its log") {
 			t.Errorf("the leader's events do not mention the lost log: %s", reasons)
 		}
-		// The next restart must be a normal one.
+		// After the recovery, the next restart must not report a lost log.
 		c.kill(victim)
 		if n = c.run(victim); n.Status().Lost {
 			t.Error("the node still reports a lost log after a restart")
@@ -112,8 +112,8 @@ func TestVoterWithCorruptLogRecoversFromPeers(t *testing.T) {
 	})
 }
 
-// An entry that only one surviving voter has must not be lost because the node without a log votes for a stale
-// candidate.
+// A node that has lost its log must not vote for a stale candidate, because that could lose an entry that only one
+// surviving voter has.
 func TestNodeWithLostLogDoesNotVote(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
@@ -248,7 +248,7 @@ func testFullDisk(t *testing.T, leads bool) {
 		full = "n1" // n1 bootstraps the cluster, so it is the leader
 	}
 	disk(t, c.dir(full), 24<<20)
-	defer c.stop(full) // before its disk is unmounted
+	defer c.stop(full) // stop the node before its disk is unmounted
 	c.grow(4, 3, 1)
 	c.until(20*time.Second, "the vote", func() bool { return isMember(c.leader(time.Second).Status().Voters, full) })
 	before := c.leader(time.Second)

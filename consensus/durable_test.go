@@ -148,7 +148,8 @@ func TestSnapshotReplacesLog(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		index := n.replica.configIndex()
-		for _, n := range c.all() { // take a snapshot on every node and truncate the whole log
+		// Take a snapshot on every node and truncate the whole log.
+		for _, n := range c.all() {
 			r := n.running.Load().raft
 			n.running.Load().timers.update(func(c *raft.Config) { c.TrailingLogs = 0 })
 			if err := r.Snapshot().Error(); err != nil {

@@ -15,31 +15,31 @@ import (
 const excludedTimeout = 30 * time.Second
 
 // failureDetector decides when a follower's leader has timed out, and when a leader steps down. It replaces Raft's own
-// timers for two reasons. Its timeouts follow the measured delays from one moment to the next. And it counts only time
-// in which this process was running: it sleeps in short steps, and a step that ends late counts only as long as it was
-// planned. Only the goroutine of run accesses it.
+// timers for two reasons. First, its timeouts adapt immediately to the measured delays. Second, it counts only time in
+// which this process was running: it sleeps in short steps, and a step that ends late counts only for its planned
+// duration. Only the goroutine that calls run accesses a failureDetector.
 type failureDetector struct {
 	q      *Quorum
 	raft   *raft.Raft
 	trans  *raftTransport
 	timers *raftTimers
 
-	state    raft.RaftState // as of the last check
-	term     uint64         // as of the last check
+	state    raft.RaftState // Raft state at the last check
+	term     uint64         // Raft term at the last check
 	tempo    elect.TimeoutBackoff
-	election time.Duration // election timeout that Raft has; 0 while its timers are parked
+	election time.Duration // Raft's current election timeout; 0 while its timers are disabled
 	timedOut bool          // a leader timeout or the lease has expired, and this node has seen no leader since
 	excluded bool          // a leader's announcement has omitted this node, and it has seen no leader since
 
-	contact leaderContact // a follower's last contact
-	silence time.Duration // how long this follower has been running since then
+	contact leaderContact // this follower's last contact with a leader
+	silence time.Duration // how long this process has been running since that contact
 }
 
 type leaderContact struct {
 	at     time.Time
-	leader raft.ServerID // empty if the contact was a vote or this node's own stepping down
+	leader raft.ServerID // empty if the contact was a granted vote or this node stepping down
 	term   uint64
-	voter  bool // whether this node was a voter, which gets every heartbeat
+	voter  bool // whether this node was a voter; standbys get fewer heartbeats
 }
 
 // run checks the timeouts until ctx is done. It also drives the fast failover.
@@ -88,7 +88,8 @@ func (d *failureDetector) run(ctx context.Context) {
 			ran = step
 		}
 		if step == never {
-			ran, d.silence = 0, 0 // this node was not waiting for a leader
+			// This node was not waiting for a leader, so the elapsed time does not count.
+			ran, d.silence = 0, 0
 		}
 	}
 }
@@ -100,8 +101,8 @@ func (d *failureDetector) handleAnnouncement(a announcement) {
 	}
 }
 
-// check acts on the timeouts, given that this process has been running for ran since the last check. It returns the
-// time until the next check.
+// check handles any expired timeouts and returns the time until the next check. ran is how long this process has been
+// running since the last check.
 func (d *failureDetector) check(ctx context.Context, ran time.Duration) time.Duration {
 	term, state := termAndState(d.raft)
 	entered := state != d.state || state == raft.Leader && term != d.term
@@ -120,13 +121,14 @@ func (d *failureDetector) check(ctx context.Context, ran time.Duration) time.Dur
 		return d.checkLease(ctx, ran)
 	case raft.Candidate:
 		d.armTimers()
-		return d.election / 2 // the responses to a pre-vote may show that the vote needs more time
+		// Check again before the election times out, because the pre-vote responses may show that it needs more time.
+		return d.election / 2
 	default:
 		return d.checkLeader(ran)
 	}
 }
 
-// updateBackoff lengthens all timeouts if they keep causing new terms, and shortens them again later.
+// updateBackoff lengthens all timeouts while expired timeouts keep causing new terms, and shortens them again later.
 func (d *failureDetector) updateBackoff(term uint64) {
 	now, before := time.Now(), d.tempo.Doubled
 	if term != d.term && d.timedOut {
@@ -138,8 +140,8 @@ func (d *failureDetector) updateBackoff(term uint64) {
 	}
 }
 
-// armTimers lets Raft run elections and send heartbeats. Arming postpones a candidate's next attempt, so small changes
-// of the election timeout are ignored.
+// armTimers enables Raft's timers, so that Raft runs elections and sends heartbeats. Setting the timers postpones a
+// candidate's next attempt, so small changes of the election timeout are ignored.
 func (d *failureDetector) armTimers() {
 	election := d.q.delays.timing(votersOf(d.raft)...).Heartbeat
 	if d.excluded {
@@ -158,11 +160,12 @@ func (d *failureDetector) parkTimers() {
 	}
 }
 
-// checkLeader makes a follower's Raft time out if the leader has been unresponsive for too long. A voter then starts an
-// election.
+// checkLeader runs on a follower, and lets Raft time out if the leader has been unresponsive for too long. If this node
+// is a voter, Raft then starts an election.
 func (d *failureDetector) checkLeader(ran time.Duration) time.Duration {
 	interval := d.q.cfg.heartbeatInterval()
-	overdue := interval * 5 / 2 // while the leader is healthy, wake up only for every other heartbeat
+	// While the leader is healthy, wake up only for every other heartbeat.
+	overdue := interval * 5 / 2
 	_, leader := d.raft.LeaderWithID()
 	voters := votersOf(d.raft)
 	voter := slices.Contains(voters, d.trans.self)
@@ -199,11 +202,13 @@ func (d *failureDetector) checkLeader(ran time.Duration) time.Duration {
 	return max(overdue-d.silence, min(timeout-d.silence, interval))
 }
 
-// checkLease makes the leader step down unless a majority has responded within the lease. Each voter has its own lease,
-// which depends on the same link as that voter's timeout.
+// checkLease makes the leader step down unless a majority has responded within the lease. The lease is computed for
+// each voter, from the delay of the same link that determines that voter's own timeout.
 func (d *failureDetector) checkLease(ctx context.Context, ran time.Duration) time.Duration {
-	next := d.trans.untilNextHeartbeat()    // aligned with the heartbeats to avoid an extra wakeup
-	if d.trans.newestTerm.Load() > d.term { // Raft ignores the term in the response to a heartbeat
+	// Align the next check with the heartbeats to avoid an extra wakeup.
+	next := d.trans.untilNextHeartbeat()
+	// Step down if a peer has reported a newer term. Raft itself ignores the term in the response to a heartbeat.
+	if d.trans.newestTerm.Load() > d.term {
 		d.trans.incoming.stepDown(ctx, d.term)
 		return next
 	}

@@ -23,7 +23,8 @@ func virtualCluster(t *testing.T, n int, test func(*testing.T, *cluster)) {
 	})
 }
 
-// starve lets each of the nodes run only for an instant at a time, after pauses of up to longest.
+// starve simulates CPU starvation: each of the nodes runs only for an instant at a time, between pauses of at most the
+// duration longest.
 func (c *cluster) starve(total, longest time.Duration, nodes ...string) {
 	var all sync.WaitGroup
 	end := time.Now().Add(total)
@@ -117,7 +118,7 @@ func TestSlowVoterIsNotReplaced(t *testing.T) {
 		}
 
 		time.Sleep(time.Minute)
-		c.net.freeze(slow, 30*time.Second) // the directory keeps reporting it as alive
+		c.net.freeze(slow, 30*time.Second) // the directory keeps reporting the frozen node as alive
 		c.until(15*time.Second, "the replacement of a voter that hangs", func() bool {
 			return !isMember(c.leader(time.Second).Status().Voters, slow)
 		})
@@ -142,7 +143,8 @@ func TestNewStandbyGetsTimeToRespond(t *testing.T) {
 	})
 }
 
-// Whichever node leads loses its link for 1.5 s at a time. Dropped packets yield no measurement of a delay.
+// The current leader repeatedly loses its link for 1.5 s. Dropped packets yield no delay measurement, so only the
+// repeated elections can lengthen the timeouts.
 func TestRepeatedElectionsLengthenTimeouts(t *testing.T) {
 	virtualCluster(t, 3, func(t *testing.T, c *cluster) {
 		for range 5 {
@@ -168,7 +170,7 @@ func TestLeaderWithoutMajorityStopsContactingStandbys(t *testing.T) {
 	virtualCluster(t, 4, func(t *testing.T, c *cluster) {
 		leader := c.leader(time.Second)
 		st := leader.Status()
-		leader.delays.setDoubled(4) // the longest lease
+		leader.delays.setDoubled(4) // scale the lease to its maximum
 		for _, v := range st.Voters {
 			c.net.isolate(v.ID, v.ID != st.Node)
 		}
@@ -223,7 +225,7 @@ func TestDetectorSleepsOnNonMember(t *testing.T) {
 	})
 }
 
-// The voter whose turn it is takes 200 ms to start its election, as on a busy machine.
+// The voter that goes first in a fast failover takes 200 ms to start its election, as on a busy machine.
 func TestSlowFirstCandidateCausesNoSecondElection(t *testing.T) {
 	virtualCluster(t, 3, func(t *testing.T, c *cluster) {
 		leader, before := c.leader(time.Second), c.term()

@@ -23,7 +23,7 @@ type fastFailover struct {
 	ended  chan raft.ServerID // result of a probe: the leader's ID if it has exited, otherwise ""
 	dead   raft.ServerID      // leader that is confirmed to have exited
 	term   uint64             // term of the leader that was probed
-	next   bool               // the current candidate's log is behind this node's, so this node goes next
+	next   bool               // this node campaigns next, because the current candidate's log is behind
 	due    *time.Timer
 }
 
@@ -78,8 +78,8 @@ func (s *fastFailover) electionDelay() time.Duration {
 }
 
 // observeCandidate handles a vote request from another voter. If the candidate's log is behind this node's, this node
-// will reject it, and so starts its own election next. It needs no probe for that, because the candidate's term has
-// already deposed the leader.
+// will reject the candidate, so it schedules its own election. There is no need to probe the old leader first, because
+// the candidate's higher term has already deposed it.
 func (s *fastFailover) observeCandidate(lastIndex uint64) {
 	if s.next = lastIndex < s.raft.LastIndex(); s.next {
 		s.due.Reset(s.q.cfg.Heartbeat / 50) // give Raft time to reject the candidate first
@@ -96,7 +96,8 @@ func (s *fastFailover) startElection() {
 	if s.raft.State() != raft.Follower || leader != "" && leader != s.dead || !votes || s.q.running.Load().store.lost.Load() {
 		return
 	}
-	if s.raft.CurrentTerm() > s.term && !s.next { // this node has voted for another; wait for its first heartbeat
+	// If this node has voted for another candidate, wait for that candidate's first heartbeat.
+	if s.raft.CurrentTerm() > s.term && !s.next {
 		return
 	}
 	s.q.cfg.Log.Debug("leader process exited", "peer", string(s.dead))

@@ -18,8 +18,8 @@ func localSuccess(req *raft.AppendEntriesRequest) raft.AppendEntriesResponse {
 // syncPoint describes the state of a peer after it has accepted a replication request.
 type syncPoint struct {
 	term, index, commit uint64
-	// dials identifies the peer's process. A restarted peer needs the commit index again, and the leader must open a new
-	// stream to reach it.
+	// dials is the number of attempts to open a stream to the peer, and serves to detect the peer's restart. A
+	// restarted peer needs the commit index again, and the leader must open a new stream to reach it.
 	dials uint64
 }
 
@@ -36,7 +36,8 @@ func (c *raftTransport) recordSyncPoint(id raft.ServerID, point syncPoint) {
 	c.peers[id] = p
 }
 
-// skipHeartbeat reports whether a peer is a standby that needs no heartbeat yet. If so, it does not count as silent.
+// skipHeartbeat reports whether a peer is a standby that needs no heartbeat yet. A skipped standby does not count as
+// unresponsive.
 func (c *raftTransport) skipHeartbeat(id raft.ServerID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -49,7 +50,7 @@ func (c *raftTransport) skipHeartbeat(id raft.ServerID) bool {
 	return true
 }
 
-// hurry makes the standbys get every heartbeat for at least d.
+// hurry sends heartbeats to the standbys at the voters' rate for at least the duration d.
 func (c *raftTransport) hurry(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -154,8 +154,8 @@ func TestLeaderToleratesCongestedLinks_Long(t *testing.T) {
 	})
 }
 
-// Voters detect the leader's exit at different times, so one's turn to start an election may come just after it has
-// voted for the other.
+// Voters detect the leader's exit at different times, so a voter's scheduled election may come due just after it has
+// voted for another candidate.
 func TestVoterDoesNotDeposeLeaderItJustElected_Long(t *testing.T) {
 	for late := time.Duration(0); late <= time.Second; late += 50 * time.Millisecond {
 		virtual(t, func(t *testing.T) {
@@ -172,7 +172,8 @@ func TestVoterDoesNotDeposeLeaderItJustElected_Long(t *testing.T) {
 			cl.leader(time.Minute, dies)
 			won := cl.term()
 			time.Sleep(10 * time.Second)
-			if now := cl.term(); won == before+1 && now != won { // a higher term means that the vote was split
+			// A term above before+1 means that the vote was split, which this check ignores.
+			if now := cl.term(); won == before+1 && now != won {
 				t.Errorf("failure detected %v late: the leader of term %d was succeeded in term %d", late, won, now)
 			}
 		})

@@ -33,8 +33,8 @@ type leadership struct {
 }
 
 // enter registers a caller that is about to wait on a Raft future, or returns false if the leadership is over. The
-// caller must call users.Done afterward. Raft must not be shut down before then, because it would never complete the
-// future.
+// caller must call users.Done afterward. Raft must not be shut down until then, because a stopped Raft never completes
+// its futures.
 func (n *leadership) enter() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -157,8 +157,8 @@ func (l *leaderMonitor) run(n *leadership) {
 }
 
 // catchUp waits until all entries committed before term n have been applied on this node. Those entries are all in the
-// local log, which is often fully applied by the time of the election. catchUp therefore returns as soon as the whole
-// log is applied or a Raft barrier completes. The barrier takes two round trips between distant voters.
+// local log, which is often fully applied by the time of the election. A Raft barrier takes two round trips, which is
+// slow between distant voters, so catchUp returns as soon as either the whole log is applied or the barrier completes.
 func (l *leaderMonitor) catchUp(n *leadership) error {
 	passed := make(chan error, 1)
 	l.calls.Go(func() { passed <- n.await(l.raft.Barrier, 0) })
@@ -187,7 +187,7 @@ func (n *leadership) await(request func(time.Duration) raft.Future, timeout time
 	return request(timeout).Error()
 }
 
-// runOnLead runs OnLead and accepts proposals until it returns.
+// runOnLead calls Config.OnLead, and accepts proposals for as long as OnLead is running.
 func (l *leaderMonitor) runOnLead(n *leadership) {
 	if !n.enter() {
 		return

@@ -36,9 +36,10 @@ func (q *Quorum) highWaterLoop(ctx context.Context, r *raft.Raft, s *store) {
 	}
 }
 
-// caughtUpAsStandby reports whether this node has been demoted since it lost its log: it has applied all entries that
-// were committed when it first had contact with the leader, and they make it a standby. A deposed leader may keep
-// contacting standbys for up to standbyLease, so the condition must hold for longer before the node votes again.
+// caughtUpAsStandby reports whether this node has been demoted to a standby since it lost its log. That is the case if
+// it has applied all entries that were committed at its first contact with the leader, and the resulting membership
+// lists it as a standby. A deposed leader may keep contacting standbys for up to standbyLease, so the condition must
+// hold for longer than that before the node votes again.
 func (q *Quorum) caughtUpAsStandby(r *raft.Raft) bool {
 	run := q.running.Load()
 	_, leader := r.LeaderWithID()

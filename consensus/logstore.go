@@ -71,8 +71,8 @@ var ErrDiskHung = errors.New("the disk is unresponsive")
 // therefore stops sending heartbeats after this timeout, and the other voters elect a new one.
 const diskHangTimeout = 10 * time.Second
 
-// diskHangTimeout extends the constant of that name by the scheduling delay, because a write on an overloaded machine
-// also waits for the CPU, once for each of its system calls.
+// diskHangTimeout returns the constant diskHangTimeout plus a margin for scheduling delay. On an overloaded machine, a
+// write also waits for the CPU once for each of its system calls.
 func (q *Quorum) diskHangTimeout() time.Duration { return diskHangTimeout + 10*q.delays.longest() }
 
 // watchForHang calls do, and counts the call in l.late for as long as it runs past diskHangTimeout.
@@ -126,7 +126,7 @@ func (l *logStore) SetUint64(key []byte, value uint64) error {
 }
 
 // Keys that Raft uses in the stable store. Raft stores a vote's term before the rest of the vote. If that write fails,
-// it votes neither for another node nor for itself.
+// Raft casts no vote, not even for this node.
 const (
 	currentTermKey  = "CurrentTerm"
 	lastVoteTermKey = "LastVoteTerm"

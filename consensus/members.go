@@ -30,8 +30,8 @@ const (
 	// slowMemberFactor is how many times longer the leader waits for an unresponsive member while the directory still
 	// reports it as alive. Such a member is more likely overloaded than dead.
 	slowMemberFactor = 5
-	// scanDelayPerNode spaces the scans of the directory while the members are unchanged, so that the leader spends the
-	// same share of its time on them in a cluster of any size.
+	// scanDelayPerNode, multiplied by the number of nodes, is the time between directory scans while the Raft members
+	// are unchanged. The leader thus spends the same share of its time on scans at any cluster size.
 	scanDelayPerNode = time.Millisecond
 )
 
@@ -40,8 +40,8 @@ func (l *leaderMonitor) manageMembers(n *leadership) {
 	if l.q.cfg.Nodes == nil {
 		return
 	}
-	// Wait until the replicated state is up to date. Otherwise the most recently admitted node would be missing from it
-	// and would be demoted.
+	// Wait until the replicated state is up to date. Otherwise the most recently admitted node would be missing from
+	// the state and would be demoted.
 	for n.await(l.raft.Barrier, 0) != nil {
 		if pause(n.ctx, l.q.cfg.Heartbeat/10); n.ctx.Err() != nil {
 			return
@@ -66,7 +66,8 @@ func (l *leaderMonitor) manageMembers(n *leadership) {
 		switch {
 		case c.Do == elect.None:
 			if time.Since(calm.since) > l.q.cfg.DeadAfter && l.contacts.longestSilence() < l.q.cfg.Heartbeat {
-				pause(n.ctx, l.contacts.untilNextHeartbeat()) // in the steady state, skip every other heartbeat
+				// In the steady state, wake up only for every other heartbeat.
+				pause(n.ctx, l.contacts.untilNextHeartbeat())
 			}
 		case l.change(n, c, v):
 			last = directoryScan{}
@@ -79,24 +80,26 @@ func (l *leaderMonitor) manageMembers(n *leadership) {
 	}
 }
 
-// hasUnhealthyMember reports whether the directory lists a member as dead or as having lost its log. The former must be
-// confirmed soon, and the latter needs steady contact with the leader before it votes again.
+// hasUnhealthyMember reports whether the directory lists a Raft member as dead or as having lost its log. Both cases
+// need frequent heartbeats: a death must be confirmed soon, and a member without a log needs steady contact with the
+// leader before it votes again.
 func hasUnhealthyMember(v elect.View) bool {
 	return slices.ContainsFunc(v.Nodes, func(n elect.Node) bool {
 		return (n.Lost || !n.Alive) && slices.ContainsFunc(v.Members, func(m elect.Member) bool { return m.ID == n.ID })
 	})
 }
 
-// directoryScan records the circumstances of the last scan of all nodes.
+// directoryScan records the inputs of the last scan of all nodes, to decide when the next scan is needed.
 type directoryScan struct {
 	next     time.Time      // when the next scan is due; zero if it is due immediately
-	members  []elect.Member // judged by their responses only
-	releases int            // see Quorum.releases
+	members  []elect.Member // member states based on Raft responses only, without the directory
+	releases int            // value of Quorum.releases at the time of the scan
 }
 
 func newDirectoryScan(v elect.View, members []elect.Member, releases int) directoryScan {
 	if !slices.Equal(members, v.Members) {
-		return directoryScan{} // the directory decides whether some member is dead
+		// Some member's liveness depends on the directory, so scan again at the next tick.
+		return directoryScan{}
 	}
 	return directoryScan{time.Now().Add(time.Duration(len(v.Nodes)) * scanDelayPerNode), members, releases}
 }
@@ -168,14 +171,16 @@ func (l *leaderMonitor) view() elect.View {
 		if b, ok := l.backoffs[node.ID]; ok {
 			node.Alive = node.Alive && now.After(b.until)
 			if b.until.After(node.Since) {
-				node.Since = b.until // the process stayed up, but a network outage also resets its uptime
+				// Count the node's uptime from the end of its backoff. Its process stayed up, but it was unreachable.
+				node.Since = b.until
 			}
 		}
 		node.Eligible = node.Eligible && !out[node.ID] && (cfg.SupportedKind == nil || cfg.SupportedKind(node.ID) >= least)
 		v.Nodes = append(v.Nodes, node)
 		delete(out, node.ID)
 	}
-	for id := range out { // not in the directory
+	// Add the excluded nodes that are not in the directory.
+	for id := range out {
 		v.Nodes = append(v.Nodes, elect.Node{ID: id})
 	}
 	return v
@@ -258,7 +263,8 @@ func (q *Quorum) TransferLeadership(ctx context.Context) error {
 		return errors.New("this node is the only voter")
 	}
 	done := make(chan error, 1)
-	go func() { done <- run.raft.LeadershipTransfer().Error() }() // Raft may not respond during shutdown
+	// Wait in a goroutine, because Raft may never complete the future during shutdown.
+	go func() { done <- run.raft.LeadershipTransfer().Error() }()
 	select {
 	case err := <-done:
 		return err
@@ -267,8 +273,9 @@ func (q *Quorum) TransferLeadership(ctx context.Context) error {
 	}
 }
 
-// confirmLive reports whether enough returns true within one heartbeat timeout when only members that respond after
-// this call count as alive. The check is needed because a member that died a moment ago still appears to be alive.
+// confirmLive waits up to one heartbeat timeout for the callback enough to return true, and reports whether it did. The
+// callback sees a member as alive only if the member has responded since confirmLive was called, because a member that
+// died a moment ago would otherwise still appear to be alive.
 func (q *Quorum) confirmLive(ctx context.Context, r *raft.Raft, contacts *raftTransport, enough func([]elect.Member) bool) bool {
 	began, cfg := time.Now(), q.delays.timing(votersOf(r)...)
 	contacts.hurry(cfg.Heartbeat + q.cfg.DeadAfter)
@@ -304,11 +311,13 @@ func (q *Quorum) releases() int {
 // errUnconfirmed means that a change was skipped because fresh responses from the members did not confirm it.
 var errUnconfirmed = errors.New("a member that the change relies on is not responding")
 
-// change applies a membership change, provided that this node is still the leader, the membership has not changed in
-// the meantime, and fresh responses from the members lead to the same decision. It reports whether it did.
+// change applies a membership change and reports whether it succeeded. The change is applied only if this node is still
+// the leader, the membership has not changed in the meantime, and fresh responses from the members lead to the same
+// decision.
 func (l *leaderMonitor) change(n *leadership, c elect.Change, v elect.View) bool {
 	index := l.q.replica.configIndex()
-	checked, confirmed := v.Members, true // the latest result, because Next is expensive in a large cluster
+	// Cache the latest input and result of elect.Next, which is expensive in a large cluster.
+	checked, confirmed := v.Members, true
 	same := func(members []elect.Member) bool {
 		if slices.Equal(members, v.Members) {
 			return true

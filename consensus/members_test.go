@@ -24,7 +24,7 @@ func TestReleaseKeepsQuorumAvailable(t *testing.T) {
 		if err := l.Release(ctx, victim); err != nil {
 			t.Fatal(err)
 		}
-		c.kill(victim) // as if all nodes now rejected it
+		c.kill(victim) // simulates that all nodes now reject the released node
 		if err := propose(l, memberOp("x")); err != nil {
 			t.Errorf("proposal after releasing the member failed: %v", err)
 		}

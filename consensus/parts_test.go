@@ -126,7 +126,8 @@ func TestStandbysReplaceTwoPartitionedVoters(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, func(c *Config) { c.Voters = 5 })
 		c.grow(7, 5, 2)
-		for range 2 { // isolate two of five voters, twice; the second time, the returned nodes replace them
+		// Isolate two of the five voters, twice. In the second round, the nodes that have returned replace them.
+		for range 2 {
 			st := c.leader(5 * time.Second).Status()
 			out := []string{st.Node, other(st.Voters, st.Node)}
 			for _, id := range out {

@@ -28,7 +28,7 @@ type preVotes struct {
 	votedAt  time.Time
 }
 
-// campaign is one request of this node for a pre-vote or a vote.
+// campaign is one pre-vote or vote request that this node has sent.
 type campaign struct {
 	preVote *raft.RequestPreVoteRequest // nil if the request is for a vote
 	yields  uint64                      // value of preVotes.yields when the request was made
@@ -45,7 +45,8 @@ func (p *preVotes) begin(peer raft.ServerID, preVote *raft.RequestPreVoteRequest
 	return c
 }
 
-// finish records the response to a request, and reports whether it grants a request that has not been abandoned.
+// finish records the response to a request. It reports whether the peer granted the request and this node has not
+// abandoned it.
 func (p *preVotes) finish(c *campaign, granted bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,7 +57,7 @@ func (p *preVotes) finish(c *campaign, granted bool) bool {
 	return granted
 }
 
-// review sees each of Raft's responses before it is sent, and may turn a granted pre-vote into a denied one.
+// review inspects each of Raft's responses before it is sent, and may turn a granted pre-vote into a denied one.
 func (p *preVotes) review(request, response any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -70,8 +71,9 @@ func (p *preVotes) review(request, response any) {
 			p.votedFor, p.votedAt = raft.ServerID(request.(*raft.RequestVoteRequest).ID), time.Now()
 		}
 	case *raft.AppendEntriesResponse:
-		// Raft handles a heartbeat outside its main loop, which would still increment the term if a pre-vote arrived
-		// after the heartbeat has ended the candidacy.
+		// Abandon pending pre-vote requests when a leader makes contact. Raft handles a heartbeat outside its main
+		// loop, so the main loop would still increment the term if a granted pre-vote arrived after the heartbeat had
+		// ended the candidacy.
 		if r.Success {
 			p.yields++
 			p.votedFor = ""
@@ -79,7 +81,8 @@ func (p *preVotes) review(request, response any) {
 	}
 }
 
-// mayGrant applies the rules to a peer's request. The caller must hold p.mu.
+// mayGrant reports whether the rules described at preVotes allow granting a peer's pre-vote request. The caller must
+// hold p.mu.
 func (p *preVotes) mayGrant(request *raft.RequestPreVoteRequest) bool {
 	peer := raft.ServerID(request.ID)
 	if p.votedFor != "" && p.votedFor != peer && time.Since(p.votedAt) < p.delays.timing(p.votedFor).Heartbeat {
@@ -95,7 +98,8 @@ func (p *preVotes) mayGrant(request *raft.RequestPreVoteRequest) bool {
 	}
 }
 
-// outranks reports whether a is from the better candidate: the one with the newer log or, failing that, the lower ID.
+// outranks reports whether request a is from a better candidate than request b. The candidate with the newer log is
+// better, and the lower ID breaks a tie.
 func outranks(a, b *raft.RequestPreVoteRequest) bool {
 	return cmp.Or(
 		cmp.Compare(a.LastLogTerm, b.LastLogTerm),
@@ -108,12 +112,14 @@ func outranks(a, b *raft.RequestPreVoteRequest) bool {
 func (c *raftTransport) RequestPreVote(
 	id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
-	if c.lost.Load() { // this node could not vote for itself, and would only get in the way of the other candidates
+	// A node that has lost its log cannot vote for itself, so its candidacy would only delay the other candidates.
+	if c.lost.Load() {
 		*resp = raft.RequestPreVoteResponse{Term: req.Term}
 		return nil
 	}
 	campaign := c.incoming.preVotes.begin(id, req)
-	// The other followers time out at almost the same moment, and deny the request until they have.
+	// Wait briefly. The other followers time out at almost the same moment, and deny pre-votes until their own timeout
+	// has expired.
 	time.Sleep(c.delays.base.Heartbeat / 10)
 	took, err := c.main.timedCall(to, requestPreVote, req, resp)
 	if err == nil {

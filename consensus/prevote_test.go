@@ -16,7 +16,7 @@ func preVoteFrom(id string, lastIndex uint64) *raft.RequestPreVoteRequest {
 	return &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte(id)}, LastLogIndex: lastIndex}
 }
 
-// grants reports whether p lets Raft's grant of a request pass.
+// grants reports whether a pre-vote that Raft has granted is still granted after p.review.
 func (p *preVotes) grants(request *raft.RequestPreVoteRequest) bool {
 	response := &raft.RequestPreVoteResponse{Granted: true}
 	p.review(request, response)

@@ -197,8 +197,9 @@ func (q *Quorum) checkSupported(op *registry.Op) error {
 }
 
 // newestKindOf returns the newest operation kind that a member's version supports. The version is unknown if the member
-// has not been seen since it stopped, for example after a power failure. It must then support every kind in the
-// replicated state: otherwise it could not have become a member, or the operation could not have been proposed.
+// has not been seen since it stopped, for example after a power failure. Such a member is assumed to support every kind
+// in the replicated state, because otherwise either it could not have become a member or the operation could not have
+// been proposed.
 func (q *Quorum) newestKindOf(member string) int {
 	kind := q.cfg.SupportedKind(member)
 	if kind == 0 {

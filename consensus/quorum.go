@@ -69,7 +69,8 @@ func New(cfg Config, tr Transport) (*Quorum, error) {
 	return q, nil
 }
 
-// raftConfig returns the configuration with which Raft starts. Its timeouts are parked; see failureDetector.
+// raftConfig returns the configuration with which Raft starts. Raft's own timeouts are disabled, because
+// failureDetector decides when to time out.
 func (q *Quorum) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(q.cfg.Node)
@@ -122,8 +123,8 @@ func (q *Quorum) signal() {
 	q.changed = make(chan struct{})
 }
 
-// ObserveLeader passes a verified leader announcement to the quorum. A node that still considers itself a voter learns
-// from it that it no longer is. Correctness does not depend on these calls.
+// ObserveLeader passes a verified leader announcement to the quorum. The announcement tells a node that was demoted
+// while offline that it is no longer a voter. Correctness does not depend on these calls.
 func (q *Quorum) ObserveLeader(term uint64, leader string, voters []string) {
 	if leader == q.cfg.Node {
 		return

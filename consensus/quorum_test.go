@@ -136,7 +136,8 @@ func TestPartitionedLeaderStepsDownBeforeNextIsElected(t *testing.T) {
 			}
 			c.leader(2*time.Second, id)
 			c.net.isolate(id, false)
-			c.settled(20*time.Second, 3, 0) // the simulated network never resends, so requests must time out first
+			// The simulated network never retransmits, so pending requests must time out first.
+			c.settled(20*time.Second, 3, 0)
 		}
 	})
 }
@@ -164,7 +165,7 @@ func TestDeadVoterIsReplacedWithinFourSeconds(t *testing.T) {
 				})
 				t.Log("time until the leader was replaced:", time.Since(begin))
 
-				c.run(id) // it is added back as a standby after its backoff
+				c.run(id) // the node is added back as a standby after its backoff
 				c.settled(20*time.Second, 3, 2)
 				if st := c.leader(time.Second).Status(); !isMember(st.Standbys, id) {
 					t.Errorf("%+v", st)
@@ -190,7 +191,7 @@ func TestPartitionedLeaderRejoinsAsStandby(t *testing.T) {
 			t.Errorf("proposal on the old leader: got %v, want ErrNotLeader", err)
 		}
 
-		// Once it learns that it is no longer a voter, it rarely starts elections.
+		// Once the node learns that it is no longer a voter, it rarely starts elections.
 		time.Sleep(5 * time.Second)
 		st := c.leader(time.Second, id).Status()
 		old.ObserveLeader(st.Term, st.Node, []string{st.Voters[0].ID, st.Voters[1].ID, st.Voters[2].ID})

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// never is the value of a Raft timeout that failureDetector has taken over.
+// never is a timeout that is long enough to disable a Raft timer whose job failureDetector does instead.
 const never = 24 * time.Hour
 
 // raftTimers changes the configuration of a running Raft instance, and keeps Raft's own leader lease disabled.
@@ -23,7 +23,7 @@ const never = 24 * time.Hour
 type raftTimers struct {
 	mu       sync.Mutex       // serializes updates
 	conf     *atomic.Value    // holds a raft.Config, which Raft loads on every use
-	reloaded [2]chan struct{} // make Raft's leader and follower loops restart their timers
+	reloaded [2]chan struct{} // signaled to restart the timers of Raft's leader and follower loops
 }
 
 // newRaftTimers fails if Raft does not have the expected fields, so every test detects an incompatible version.
@@ -54,7 +54,7 @@ func (t *raftTimers) update(change func(*raft.Config)) {
 	t.conf.Store(c)
 }
 
-// park keeps a follower from timing out.
+// park disables Raft's heartbeat and election timeouts, so that a follower does not time out.
 func (t *raftTimers) park() {
 	t.update(func(c *raft.Config) { c.HeartbeatTimeout, c.ElectionTimeout = never, never })
 }
@@ -75,7 +75,9 @@ func (t *raftTimers) arm(heartbeat, election time.Duration) {
 // leader steps down when it receives a heartbeat for its own term. The heartbeat names no sender, so no leader is known
 // afterward.
 func (in *rpcServer) stepDown(ctx context.Context, term uint64) {
-	in.heartbeatMu.Lock() // Raft would handle a real heartbeat concurrently, and could overwrite its newer term
+	// Block real heartbeats. Raft would handle them concurrently with the fake one, which could then overwrite a newer
+	// term.
+	in.heartbeatMu.Lock()
 	defer in.heartbeatMu.Unlock()
 	done := make(chan raft.RPCResponse, 1)
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}

@@ -10,9 +10,10 @@ import (
 	"muster/offers/registry"
 )
 
-// termsApart is the granularity by which a recovery advances the Raft term. The old voters may have held elections that
-// this node never saw, and agents reject terms lower than the highest they have seen. The term also grows with the
-// recovery epoch, so a newer epoch has higher terms than an older one that this node never saw.
+// termsApart is the step to whose next multiple a recovery advances the Raft term. The step is large because the old
+// voters may have held elections that this node never saw, and agents reject terms lower than the highest they have
+// seen. The term also grows with the recovery epoch, so a newer epoch has higher terms than an older one that this node
+// never saw.
 const termsApart = 1_000_000
 
 // ErrNoLog means that the data directory contains no Raft log.
@@ -119,7 +120,8 @@ func (s *store) recover(cfg *raft.Config, state *registry.State) error {
 	if err != nil {
 		return err
 	}
-	if !has { // a backup can be restored on a node that was never a member
+	// Bootstrap an empty store, because a backup can be restored on a node that was never a member.
+	if !has {
 		if err := s.bootstrap(cfg, nil); err != nil {
 			return err
 		}
@@ -134,7 +136,8 @@ func (s *store) recover(cfg *raft.Config, state *registry.State) error {
 	if err := raft.RecoverCluster(cfg, recovered{newReplica(func(uint64) {}), state}, s.log, s.log, s.snaps, trans, self); err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
-	if err := s.clearLost(); err != nil { // the operator has declared this log authoritative
+	// Allow this node to vote, because the operator has declared its log authoritative.
+	if err := s.clearLost(); err != nil {
 		return err
 	}
 	return s.log.SetUint64([]byte(currentTermKey), max(term/termsApart+1, state.Recovery().GetEpoch())*termsApart)

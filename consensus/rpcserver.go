@@ -21,9 +21,9 @@ const (
 	maxRequest = 128 << 20
 	// maxSnapshot is the maximum size of a snapshot in bytes.
 	maxSnapshot = 1 << 30
-	// maxTermIncrease is the most by which one request may raise the term. An election raises it by one, a recovery by
-	// up to a billion, and a new node starts at 0. Without a limit, a request could raise the term to its maximum and
-	// make further elections impossible.
+	// maxTermIncrease is the maximum amount by which one request may raise the term. An election raises the term by
+	// one, a recovery by up to a billion, and a new node starts at 0. Without a limit, a request could raise the term
+	// to its maximum and make further elections impossible.
 	maxTermIncrease = 1 << 44
 )
 
@@ -118,7 +118,8 @@ func (in *rpcServer) dispatch(rpc raft.RPC) (response raft.RPCResponse, ok bool)
 	case response = <-responses:
 		in.preVotes.review(rpc.Command, response.Response)
 		if r, ok := response.Response.(*raft.AppendEntriesResponse); ok {
-			r.ID, r.Addr = nil, nil // half of the response, and the leader does not read them
+			// The leader does not read these fields, and they make up half of the response's size.
+			r.ID, r.Addr = nil, nil
 		}
 		return response, true
 	case <-in.streams.ctx.Done():

@@ -170,7 +170,8 @@ func FuzzRequest(f *testing.F) {
 	})
 }
 
-// Shutdown closes the log next, and a heartbeat with a new term writes to the log.
+// Shutdown must wait for a running heartbeat handler, because the log is closed next and a heartbeat with a new term
+// writes to the log.
 func TestShutdownWaitsForInFlightHeartbeat(t *testing.T) {
 	in, entered, goOn := new(rpcServer), make(chan struct{}), make(chan struct{})
 	var closed atomic.Bool
@@ -188,7 +189,8 @@ func TestShutdownWaitsForInFlightHeartbeat(t *testing.T) {
 		in.setHeartbeatHandler(nil)
 		closed.Store(true)
 	})
-	for !closed.Load() && in.heartbeatMu.TryRLock() { // wait until the shutdown blocks, or wrongly completes
+	// Wait until the shutdown blocks on the lock or, wrongly, completes.
+	for !closed.Load() && in.heartbeatMu.TryRLock() {
 		in.heartbeatMu.RUnlock()
 		runtime.Gosched()
 	}

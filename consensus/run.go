@@ -25,7 +25,8 @@ func (q *Quorum) Run(ctx context.Context) error {
 		q.cfg.Log.Warn("failed to load saved quorum events", "err", err)
 	}
 	var keeper sync.WaitGroup
-	noting, noted := context.WithCancel(context.WithoutCancel(ctx)) // outlives ctx to record the loss of leadership
+	// The history is saved until after ctx is done, so that it includes the loss of leadership during shutdown.
+	noting, noted := context.WithCancel(context.WithoutCancel(ctx))
 	keeper.Go(func() { q.saveHistoryLoop(noting) })
 	defer keeper.Wait()
 	defer noted()
@@ -134,7 +135,8 @@ func (q *Quorum) startRaft(s *store, trans *raftTransport) (r *raft.Raft, err er
 func (q *Quorum) serve(ctx context.Context, lead *leaderMonitor, timers *raftTimers) (err error) {
 	r, store := lead.raft, lead.store
 	var wg sync.WaitGroup
-	// The detector outlives ctx, because the pending operations of a partitioned leader fail only when it steps down.
+	// The failure detector outlives ctx, because the pending operations of a partitioned leader fail only when the
+	// detector makes the leader step down.
 	detecting, stopDetecting := context.WithCancel(context.WithoutCancel(ctx))
 	detector := &failureDetector{q: q, raft: r, trans: lead.contacts, timers: timers}
 	wg.Go(func() { detector.run(detecting) })

@@ -28,8 +28,8 @@ func (q *Quorum) isOnlyVoter(r *raft.Raft) bool {
 	return slices.Equal(votersOf(r), []raft.ServerID{raft.ServerID(q.cfg.Node)})
 }
 
-// awaitMembership blocks until this node is a voter or standby, or a leader is about to make it one. It returns false
-// if ctx is done.
+// awaitMembership blocks until this node is a voter or standby, or a leader has contacted it and is about to add it. It
+// returns false if ctx is done.
 func (q *Quorum) awaitMembership(ctx context.Context, r *raft.Raft) bool {
 	for ctx.Err() == nil {
 		changed := q.Changed()

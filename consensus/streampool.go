@@ -65,8 +65,8 @@ func (p *pool) callOnce(peer raft.ServerAddress, kind byte, request, response an
 	return took, err
 }
 
-// timeoutBackoff is the factor by which the timeout grows after a request has timed out. Only responses lengthen the
-// timeouts permanently, so a peer that has become very slow must get the time to send one.
+// timeoutBackoff is the factor by which the next request's timeout grows after a request has timed out. Only measured
+// responses lengthen the regular timeouts, so a peer that has become very slow must get enough time to respond once.
 const timeoutBackoff = 3
 
 // minBandwidth is the lowest throughput that timeouts allow for, in bytes per second. One TCP connection carries about
@@ -128,7 +128,7 @@ func (p *pool) release(peer raft.ServerAddress, conn *rpcConn) {
 
 // lane tracks the requests to one peer on one connection.
 type lane struct {
-	turn     chan struct{} // semaphore for one heartbeat in flight; more would only queue behind it
+	turn     chan struct{} // semaphore that allows one heartbeat in flight; more would only queue
 	timedOut atomic.Bool   // whether the last heartbeat timed out
 	backOff  atomic.Bool   // whether the last request of any kind timed out
 	dials    atomic.Uint64 // number of finished attempts to open a stream

@@ -16,7 +16,7 @@ type slowLink struct{ net.Conn }
 
 func (c slowLink) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b[:min(len(b), 2000)])
-	time.Sleep(time.Duration(n) * time.Second / 20_000) // in virtual time
+	time.Sleep(time.Duration(n) * time.Second / 20_000) // sleeps in virtual time
 	return n, err
 }
 

@@ -29,7 +29,7 @@ type raftTransport struct {
 	mu         sync.Mutex
 	since      time.Time // time of the last reset; only later responses count
 	peers      map[raft.ServerID]contact
-	hurryUntil time.Time // standbys get every heartbeat until then
+	hurryUntil time.Time // until this time, standbys get heartbeats at the voters' rate
 }
 
 func (q *Quorum) newRaftTransport(s *streams, lost *atomic.Bool) *raftTransport {
@@ -87,7 +87,8 @@ func (c *raftTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, r
 		*resp = localSuccess(req)
 		return nil
 	}
-	for _, e := range req.Entries { // do not replicate local corruption to the peer
+	// Verify the entries, so that local corruption is not replicated to the peer.
+	for _, e := range req.Entries {
 		if err := verify(e); err != nil {
 			c.damaged(err)
 			return err
