@@ -29,7 +29,8 @@ func (f *previousView) last() *view.View {
 	return f.lost
 }
 
-// awaited returns the tasks of the agents that have not re-registered according to v, and releases all other tasks.
+// awaited returns the tasks of the agents that, according to view v, have not re-registered. It releases the tasks of
+// all other agents.
 func (f *previousView) awaited(v *view.View) (out []*mesos.Task) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -37,7 +38,8 @@ func (f *previousView) awaited(v *view.View) (out []*mesos.Task) {
 	for _, a := range v.RecoveredAgents() {
 		left[a.GetId().GetValue()] = f.tasks[a.GetId().GetValue()]
 	}
-	if f.lost != nil && f.lost.Master().GetInfo().GetId() != v.Master().GetInfo().GetId() { // equal IDs mean that v predates the failover
+	// Reduce the previous view only if v is from a new leader. Equal master IDs mean that v predates the failover.
+	if f.lost != nil && f.lost.Master().GetInfo().GetId() != v.Master().GetInfo().GetId() {
 		f.collectTasks(left)
 		f.lost = nil
 	}
@@ -50,7 +52,8 @@ func (f *previousView) awaited(v *view.View) (out []*mesos.Task) {
 	return out
 }
 
-// collectTasks fills in the non-terminal tasks of those agents in left that were registered with the previous leader.
+// collectTasks fills the map left, which is keyed by agent ID, with the non-terminal tasks of the agents that were
+// registered with the previous leader.
 func (f *previousView) collectTasks(left map[string][]*mesos.Task) {
 	for id := range left {
 		if f.lost.Agent(id) != nil {

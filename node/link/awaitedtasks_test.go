@@ -12,8 +12,8 @@ import (
 	"muster/offers/view"
 )
 
-// viewOf returns a leader's view. Each agent in heard is registered, and has a task with its own name and a terminated
-// task. The agents in awaited have not re-registered.
+// viewOf returns a leader's view. Each agent in received is registered, and has one task named after the agent and one
+// terminated task. The agents in awaited have not re-registered.
 func viewOf(leader string, received, awaited []string) *view.View {
 	v := view.New()
 	v.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Master_{Master: &protocol.ViewEvent_Master{Info: &mesos.MasterInfo{Id: &leader}}}})

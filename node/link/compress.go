@@ -22,8 +22,8 @@ const (
 	maxDeflateSize = 2 << 20 // maximum size of a frame after decompression, in bytes
 )
 
-// compressible reports whether m may be compressed. Launches must not be, because the compressed size would reveal
-// whether one framework has guessed another's secret.
+// compressible reports whether m may be compressed. Task launches must not be compressed, because the compressed size
+// would reveal whether one framework has guessed another's secret.
 func compressible(m proto.Message) bool {
 	switch m.(type) {
 	case *protocol.ViewEvent, *protocol.AgentToMaster:

@@ -17,9 +17,9 @@ import (
 
 const (
 	keepalive = 2500 * time.Millisecond // interval between empty frames on an idle link that the mesh does not monitor
-	silence   = 8 * time.Second         // such a link is closed if nothing is received for this long
-	// The mesh detects a dead peer, so these timeouts only need to catch a stuck one. They are long because giving up on
-	// a busy leader would only make it repeat its work.
+	silence   = 8 * time.Second         // an unmonitored link is closed if nothing is received for this long
+	// The mesh detects a dead peer, so these timeouts only need to catch a stuck one. They are long because timing out
+	// on a busy leader would only make the leader repeat its work.
 	helloTimeout = 30 * time.Second // for dialing and for the handshake
 	writeTimeout = time.Minute      // for writing one chunk
 
@@ -27,7 +27,7 @@ const (
 	burstSize = 64 << 10 // frames are batched up to this many bytes
 	keptSize  = 4 << 10  // buffer size of an idle link in bytes, per direction
 	queueSize = 16384    // maximum number of queued messages per link
-	maxFrame  = 64 << 20 // bytes
+	maxFrame  = 64 << 20 // maximum size of a frame in bytes
 )
 
 // errLarge means that a frame is larger than any that this version writes.
@@ -60,7 +60,8 @@ type chunkedStream struct {
 
 func (p *chunkedStream) Read(b []byte) (int, error) {
 	if p.silence > 0 {
-		// This can fail if the peer has closed the stream, but buffered data must still be read.
+		// Ignore the error. Setting the deadline fails if the peer has closed the stream, but buffered data must still
+		// be read.
 		_ = p.SetReadDeadline(time.Now().Add(p.silence))
 	}
 	return p.Stream.Read(b)

@@ -24,7 +24,7 @@ type monitoredConn struct{ countedConn }
 
 func (monitoredConn) Monitored() {}
 
-// A node of an earlier release is like one whose stream is not monitored: it expects keepalives.
+// An unmonitored stream stands in for a node of an earlier release, because both expect keepalives.
 func TestIdleLinkIsSilentOnlyIfBothEndsAreMonitored(t *testing.T) {
 	for _, monitored := range [][2]bool{{true, true}, {true, false}, {false, true}} {
 		synctest.Test(t, func(t *testing.T) {

@@ -39,8 +39,7 @@ func newQueue[T any](bound int) *queue[T] {
 	return &queue[T]{bound: bound, wake: make(chan struct{}, 1)}
 }
 
-// push appends v. The push that finds the queue full fails with ErrSlow and
-// closes it, later ones fail with ErrClosed.
+// push appends v. If the queue is full, push closes it and returns ErrSlow. Later calls return ErrClosed.
 func (q *queue[T]) push(v T) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()

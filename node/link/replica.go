@@ -31,7 +31,7 @@ type Replica struct {
 	ended      bool
 	watchers   map[*Watch]struct{}
 	log        eventLog
-	transfer   chan struct{} // held while a snapshot is sent to a follower
+	transfer   chan struct{} // semaphore held while a snapshot is sent to a follower
 
 	position uint64        // number of the leader's published events that this view reflects
 	awaited  uint64        // the lowest value of position that a reader is waiting for
@@ -58,7 +58,7 @@ func (w *Watch) Next(ctx context.Context) (*protocol.ViewEvent, error) {
 	return w.q.pop(ctx)
 }
 
-// NextOr is Next, but returns nil when beat fires first.
+// NextOr is like Next, but returns nil if the channel beat fires before an event arrives.
 func (w *Watch) NextOr(ctx context.Context, beat <-chan time.Time) (*protocol.ViewEvent, error) {
 	for {
 		e, ok, _, err := w.q.tryPop()
@@ -119,7 +119,8 @@ func (r *Replica) apply(e *protocol.ViewEvent) {
 			r.isComplete = true
 			close(r.synced)
 		}
-		if e.Synced.Published != nil { // the preceding events were a snapshot, so adopt the leader's count
+		// The preceding events were a snapshot, so adopt the leader's count of published events.
+		if e.Synced.Published != nil {
 			r.position = e.Synced.GetPublished()
 		}
 	}

@@ -15,26 +15,28 @@ const (
 	// after its last view link has closed.
 	resumeFor = 10 * time.Minute
 
-	// The leader logs as many events as its view has entries, within minLogSize and watchSize. If more has changed, a
-	// snapshot costs little more than the changes.
+	// minLogSize is the minimum length of the leader's event log. The log holds as many events as the view has entries,
+	// but at least minLogSize and at most watchSize. If a follower has missed more events than that, a snapshot costs
+	// little more than the events would.
 	minLogSize = 128
 )
 
 // eventLog holds the leader's latest events, from which followers resume. It is guarded by Replica.mu.
 type eventLog struct {
-	events []*protocol.ViewEvent // the last one is at the replica's position
+	events []*protocol.ViewEvent // oldest first; the last event is at the replica's position
 	limit  int
 	links  int       // open view links
 	until  time.Time // when logging stops if there are no links
 }
 
-// add appends events to the log of v.
+// add appends events to the log. The size of view v determines how many events are retained.
 func (l *eventLog) add(v *view.View, events []*protocol.ViewEvent) {
 	if l.links == 0 && time.Now().After(l.until) {
 		l.events = nil
 		return
 	}
-	if len(l.events)+len(events) > cap(l.events) { // Len is too slow to call for every event
+	// Recompute the limit only when the slice must grow, because v.Len is too slow to call for every event.
+	if len(l.events)+len(events) > cap(l.events) {
 		l.limit = min(max(v.Len(), minLogSize), watchSize)
 	}
 	l.events = append(l.events, events...)
@@ -44,7 +46,7 @@ func (l *eventLog) add(v *view.View, events []*protocol.ViewEvent) {
 	}
 }
 
-// countLink records that a view link is open until closed is called.
+// countLink counts a view link as open until the returned function is called.
 func (r *Replica) countLink() (closed func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -57,8 +59,8 @@ func (r *Replica) countLink() (closed func()) {
 	}
 }
 
-// resume returns the events that the sender of hello has missed, and a watch without a snapshot that continues after
-// them. The watch is nil if the sender needs a snapshot.
+// resume returns the events that the follower that sent hello has missed, and a watch for the events after them. The
+// watch has no snapshot. It is nil if the follower cannot resume and needs a snapshot.
 func (r *Replica) resume(hello *protocol.Hello) (missed []*protocol.ViewEvent, w *Watch) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -72,10 +74,11 @@ func (r *Replica) resume(hello *protocol.Hello) (missed []*protocol.ViewEvent, w
 
 func masterID(v *view.View) string { return v.Master().GetInfo().GetId() }
 
-// helloExtender is a User that adds to the hello of each link.
+// helloExtender is a User that adds fields to the hello message of each link.
 type helloExtender interface{ extendHello(*protocol.Hello) }
 
-// suspendedView keeps a follower's replica between two links to the same leader.
+// suspendedView stores a follower's view after its link has closed, so that the next link to the same leader can resume
+// from it.
 type suspendedView struct {
 	mu             sync.Mutex
 	v              *view.View // nil if there is none
@@ -83,7 +86,7 @@ type suspendedView struct {
 	expiry         *time.Timer
 }
 
-// save keeps the contents of r if it is complete.
+// save stores a copy of r's view, unless the view is incomplete.
 func (s *suspendedView) save(r *Replica, term uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,8 +108,8 @@ func (s *suspendedView) discard() {
 	s.v = nil
 }
 
-// restore puts the saved view into r, which must be incomplete, and asks the leader to resume from it. A leader that
-// cannot resume sends a snapshot, whose first event resets r.
+// restore copies the saved view into r, which must be incomplete, and adds the view's position to hello so that the
+// leader resumes from there. A leader that cannot resume sends a snapshot, whose first event resets r.
 func (s *suspendedView) restore(r *Replica, hello *protocol.Hello) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -77,8 +77,8 @@ func TestFollowerResumesFromItsLastPosition(t *testing.T) {
 	}
 }
 
-// TestSnapshotsAreSentOneAtATime lets followers that never read take their turns. The reader behind them must be told
-// to keep waiting, and must get its view on the link that it first opened.
+// TestSnapshotsAreSentOneAtATime queues a follower behind others that never read their snapshots. That follower must be
+// told to keep waiting, and must get its view without reconnecting.
 func TestSnapshotsAreSentOneAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, r := newCluster(t), largeReplica("m", 1)
@@ -97,7 +97,8 @@ func TestSnapshotsAreSentOneAtATime(t *testing.T) {
 				}
 			})
 			ends.Go(func() {
-				for f := newFrames(here); f.next() == nil; { // discards the resets
+				// Discard the reset events that the leader sends to waiting followers.
+				for f := newFrames(here); f.next() == nil; {
 				}
 			})
 		}

@@ -68,8 +68,10 @@ func streamView(ctx context.Context, f *frames, r *Replica, hello *protocol.Hell
 			return err
 		}
 		events = w.Snapshot.Events()
-		events = events[:len(events)-1] // its Synced has no position
-		w.Snapshot = nil                // otherwise replaced entries would stay in memory as long as the link
+		// Drop the snapshot's final Synced event, which has no position. It is replaced below.
+		events = events[:len(events)-1]
+		// Release the snapshot, or its outdated entries would stay in memory for as long as the link is open.
+		w.Snapshot = nil
 	}
 	defer w.Close()
 	for _, e := range events {
@@ -85,9 +87,9 @@ func streamView(ctx context.Context, f *frames, r *Replica, hello *protocol.Hell
 	return pump(ctx, f, w.q, &protocol.ViewEvent{})
 }
 
-// awaitTransferTurn waits until no other snapshot is being sent. Otherwise reads on many nodes at the same time would
-// take all of the leader's CPUs and memory. Meanwhile it sends resets, which tell the follower's readers to keep
-// waiting. end may be called repeatedly.
+// awaitTransferTurn waits until no other snapshot is being sent, because concurrent snapshots for many nodes would use
+// all of the leader's CPUs and memory. While waiting it sends reset events, which tell the follower's readers to keep
+// waiting. The returned function lets the next transfer start, and may be called repeatedly.
 func awaitTransferTurn(ctx context.Context, f *frames, r *Replica) (end func(), err error) {
 	tick := time.NewTicker(maxTransferTurn)
 	defer tick.Stop()

@@ -86,8 +86,8 @@ func (u *Uplink[Out, In]) set(s *sender[Out]) {
 	u.mu.Unlock()
 }
 
-// maxAhead limits how far the term in a leader's hello may be ahead of its announced term. An agent rejects all leaders
-// with lower terms afterwards, so a bogus term would lock them out.
+// maxAhead limits how far the term in a leader's hello may be ahead of its announced term. An agent rejects leaders
+// with a lower term than it has seen, so a bogus high term would make it reject all real leaders.
 const maxAhead = 1000
 
 // Backoff between attempts to connect to a leader. In a large cluster both limits grow with the number of nodes, which
@@ -144,7 +144,8 @@ func (u *Uplink[Out, In]) Run(ctx context.Context, user User[In]) error {
 				continue
 			}
 			met = leader
-			retry.Reset() // a new leader may need a moment before it accepts links
+			// Retry quickly at first, because a new leader may need a moment before it accepts links.
+			retry.Reset()
 		}
 		began := time.Now()
 		err := u.connect(ctx, leader, user)
@@ -200,7 +201,7 @@ type attempt[Out, In proto.Message] struct {
 	abort  context.CancelCauseFunc
 }
 
-// watch closes the link when another node becomes the leader, or the same node does so in a new term.
+// watch closes the link when another node becomes the leader, or the same node is re-elected in a new term.
 func (l *attempt[Out, In]) watch(ctx context.Context) {
 	for {
 		changed := l.locator.Changed()
@@ -279,7 +280,7 @@ func (l *attempt[Out, In]) notifyDisconnected(up *sender[Out]) {
 	l.user.Disconnected()
 }
 
-// direct runs the link on the leader's own node: two queues, no stream.
+// direct runs a link on the leader's own node, using two in-memory queues instead of a stream.
 func (l *attempt[Out, In]) direct(ctx context.Context) error {
 	down := sender[In]{q: newQueue[In](queueSize), abort: l.abort}
 	term, port, err := l.local.Open(l.self, down)

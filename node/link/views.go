@@ -14,8 +14,8 @@ import (
 	"muster/offers/view"
 )
 
-// ErrViewPending means that a reader timed out while the leader's view was being transferred. Waiting longer will
-// succeed.
+// ErrViewPending means that a reader timed out while the leader's view was being transferred. A later read can succeed
+// once the transfer is complete.
 var ErrViewPending = errors.New("the cluster view is still being transferred from the leader")
 
 // Leading returns the leader's own replica and term while this node is the leader, and nil otherwise.
@@ -84,15 +84,15 @@ func (v *Views) Snapshot(ctx context.Context) (*view.View, error) {
 	return s, err
 }
 
-// Ready reports whether a view is available without waiting. If not, it starts fetching one.
+// Ready reports whether a view is available without waiting. If none is, Ready starts fetching one.
 func (v *Views) Ready() bool {
 	r, _, done := v.replica()
 	defer done()
 	return r.last() != nil
 }
 
-// Awaited returns the tasks of the agents that have not re-registered according to s, as the previous leader last
-// reported them. This node knows them only if it was replicating that leader's view.
+// Awaited returns the tasks of the agents that, according to view s, have not re-registered. The tasks are as the
+// previous leader last reported them, so this node knows them only if it was replicating that leader's view.
 func (v *Views) Awaited(s *view.View) []*mesos.Task { return v.previous.awaited(s) }
 
 // Ended returns the completed tasks from the latest view that this node replicated from another leader, or nil if there
@@ -146,9 +146,9 @@ func readWhenComplete[T any](ctx context.Context, v *Views, read func(*Replica, 
 	}
 }
 
-// catchUp waits until r reflects heard, the position that this node had reached when the read began. It does not wait
-// for later positions, because a view that lags on a slow link might never reach them. term is this node's term if it
-// is the leader, and 0 otherwise.
+// catchUp waits until r reflects received, the position that this node had observed when the read began. It does not
+// wait for later positions, because a view that lags on a slow link might never reach them. term is this node's term if
+// it is the leader, and 0 otherwise.
 func (v *Views) catchUp(ctx context.Context, r *Replica, term uint64, received Position) error {
 	if err := r.waitForPosition(ctx, 0); err != nil {
 		return err
@@ -164,7 +164,8 @@ func (v *Views) catchUp(ctx context.Context, r *Replica, term uint64, received P
 	case term == received.Term:
 		return r.waitForPosition(ctx, received.Published)
 	}
-	<-ctx.Done() // the view's link has not switched to the new leader yet
+	// The replica still follows an older leader, so wait until this attempt times out.
+	<-ctx.Done()
 	return context.Cause(ctx)
 }
 
@@ -172,7 +173,8 @@ func (v *Views) catchUp(ctx context.Context, r *Replica, term uint64, received P
 // call done when it has finished.
 func (v *Views) replica() (r *Replica, term uint64, done func()) {
 	if r, term := v.leading(); r != nil {
-		v.suspended.discard() // it is from an earlier term
+		// This node is the leader, so any saved view is from an earlier term.
+		v.suspended.discard()
 		return r, term, func() {}
 	}
 	v.mu.Lock()
@@ -237,8 +239,8 @@ func (v *Views) Hold() (release func()) {
 	return v.addReader()
 }
 
-// setIdleClosing marks the start or end of closing the link for lack of readers. At the start it reduces the previous
-// leader's view to the tasks of agents that have not re-registered.
+// setIdleClosing records whether the link is being closed because it has no readers. When the closing begins, it also
+// reduces the previous leader's view to the tasks of agents that have not re-registered.
 func (v *Views) setIdleClosing(begins bool) {
 	v.mu.Lock()
 	v.idleClosing = begins
@@ -261,7 +263,7 @@ func (v *Views) idleSince(t time.Time) bool {
 	return v.readers == 0 && !v.idle.After(t)
 }
 
-// remoteUser feeds the replica from the link.
+// remoteUser is the User of the view link. It applies the leader's events to the replica.
 type remoteUser Views
 
 func (u *remoteUser) extendHello(h *protocol.Hello) { u.suspended.restore(u.remote, h) }
@@ -270,7 +272,8 @@ func (u *remoteUser) Connected(term uint64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if term == u.follows {
-		u.previous.set(nil) // only the link was lost, not the leader
+		// Only the link was lost and the leader is unchanged, so there is no previous leader's view to keep.
+		u.previous.set(nil)
 	}
 	u.follows = term
 }

@@ -262,7 +262,7 @@ func TestReadWaitsForLastReceivedPosition(t *testing.T) {
 		t.Run("at "+reader, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t)
-				r := completeReplica("x") // two events
+				r := completeReplica("x") // the replica has published two events
 				c.lead("a", 3, r)
 				n := c.node(reader)
 				n.Observe(Position{Term: 3, Published: 3})
@@ -313,7 +313,7 @@ func TestReaderThatWaitsOutlivesAChangeOfLeader(t *testing.T) {
 		t.Run("to "+next, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t)
-				c.lead("a", 1, NewReplica()) // never becomes complete
+				c.lead("a", 1, NewReplica()) // this replica never becomes complete
 				b := c.node("b")
 				got := make(chan []string, 1)
 				go func() { got <- read(t, b) }()
@@ -395,7 +395,7 @@ func TestReadWithoutALeaderEndsWithItsContext(t *testing.T) {
 func TestAReaderWaitsForAViewThatLags(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		r := completeReplica() // one event
+		r := completeReplica() // the replica has published one event
 		c.lead("a", 1, r)
 		b := c.node("b")
 		var reported sync.WaitGroup
