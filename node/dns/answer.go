@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	ttl            = 5 // seconds; tasks move
+	ttl            = 5 // TTL of all records in seconds; short because tasks move
 	refreshSeconds = 60
 	hostmaster     = "root." + Zone
 
-	firstRecordsWait = 2 * time.Second // how long a query waits after the daemon has started
-	maxQuerySize     = 1232            // bytes over UDP, as advertised by EDNS
+	firstRecordsWait = 2 * time.Second // how long a query waits for the first records after startup
+	maxQuerySize     = 1232            // maximum UDP query size in bytes, as advertised by EDNS
 )
 
 // ServeDNS answers one query.
@@ -30,7 +30,8 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	}
 	if e := q.IsEdns0(); e != nil {
 		size = max(size, int(e.UDPSize()))
-		if reply.IsEdns0() == nil { // RFC 6891, 6.1.1
+		// The response to an EDNS query must have an OPT record (RFC 6891, section 6.1.1).
+		if reply.IsEdns0() == nil {
 			reply.SetEdns0(maxQuerySize, e.Do())
 		}
 	}
@@ -38,13 +39,14 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	packed, err := reply.Pack()
 	if err != nil {
 		s.log.Warn("failed to encode a DNS response", "question", q.Question, "err", err)
-		_ = w.WriteMsg(failure(q, dns.RcodeServerFailure)) // the client may have gone
+		_ = w.WriteMsg(failure(q, dns.RcodeServerFailure)) // the client may have disconnected
 		return
 	}
-	_, _ = w.Write(packed) // the client may have gone
+	_, _ = w.Write(packed) // the client may have disconnected
 }
 
-// truncate fits a reply into size bytes. Omitting only additional records does not set TC (RFC 2181, 9).
+// truncate shortens a reply to size bytes. It does not set the TC (truncated) flag if it omits only additional records
+// (RFC 2181, section 9).
 func truncate(m *dns.Msg, size int) {
 	truncated, required := m.Truncated, len(m.Answer)+len(m.Ns)
 	m.Truncate(size)
@@ -65,7 +67,8 @@ func (s *Server) reply(network string, q *dns.Msg) *dns.Msg {
 	switch e := q.IsEdns0(); {
 	case !dns.IsSubDomain(Zone, strings.ToLower(question.Name)):
 		return s.forwarder.forward(network, q)
-	case e != nil && e.Version() != 0: // RFC 6891, 6.1.3
+	case e != nil && e.Version() != 0:
+		// Only EDNS version 0 is supported (RFC 6891, section 6.1.3).
 		return failure(q, dns.RcodeBadVers)
 	case question.Qclass != dns.ClassINET && question.Qclass != dns.ClassANY,
 		question.Qtype == dns.TypeAXFR, question.Qtype == dns.TypeIXFR:
@@ -85,7 +88,7 @@ func (s *Server) reply(network string, q *dns.Msg) *dns.Msg {
 	return e.answer(q)
 }
 
-// answer answers a query for the entry's name.
+// answer builds the response to a query for the entry's name.
 func (e Entry) answer(q *dns.Msg) *dns.Msg {
 	m := new(dns.Msg).SetReply(q)
 	m.Authoritative, m.RecursionAvailable = true, true
@@ -113,7 +116,8 @@ func (e Entry) answer(q *dns.Msg) *dns.Msg {
 	}
 	if len(m.Answer) == 0 {
 		m.Ns = []dns.RR{soa()}
-		if !e.Exists { // NXDOMAIN would also deny all names below (RFC 8020)
+		// Return NXDOMAIN only if no name below this one exists either, because it denies them all (RFC 8020).
+		if !e.Exists {
 			m.Rcode = dns.RcodeNameError
 		}
 	}

@@ -9,21 +9,24 @@ import (
 
 const (
 	freshFor       = time.Second
-	missFreshFor   = 50 * time.Millisecond // for a name that does not exist: its task may have just started
+	missFreshFor   = 50 * time.Millisecond // replaces freshFor for an unknown name, whose task may have just started
 	buildShare     = 4                     // records stay fresh for at least this many times their build time
-	refreshTimeout = 10 * time.Second      // for one attempt to get the cluster's state
+	refreshTimeout = 10 * time.Second      // timeout for one attempt to get the cluster's state
 
-	// A query waits for a refresh only this long after it began. A node that was queried within warmFor still has the
-	// leader's view and refreshes within milliseconds. Any other must fetch the view, and its records may be hours old.
+	// warmWait and coldWait limit how long queries wait for a refresh, counted from the start of the refresh. warmWait
+	// applies on a node that was queried within warmFor, which still has the leader's view and refreshes within
+	// milliseconds. coldWait applies on other nodes, which must fetch the view first and whose records may be hours
+	// old.
 	warmWait = 100 * time.Millisecond
 	coldWait = time.Second
 	warmFor  = 30 * time.Second
 
-	// Entries are valid for longer in large clusters. A name that every machine keeps resolving then causes at most
-	// 2,000 requests a second in total.
+	// validPerMachine, multiplied by the number of machines, is the minimum time for which an entry is valid. A name
+	// that every machine keeps resolving then causes at most 2,000 requests per second in total.
 	validPerMachine = 500 * time.Microsecond
 
-	// Even a refresh that finds no change reads every machine, so it is less frequent in large clusters.
+	// checkPerMachine, multiplied by the number of machines, is the minimum time between refreshes. Even a refresh that
+	// finds no change has to read every machine.
 	checkPerMachine = 100 * time.Microsecond
 )
 
@@ -37,8 +40,8 @@ type Source interface {
 	HasLeader() bool
 }
 
-// Book caches the records. It refreshes them only when they are queried, so an idle node does no work, and keeps
-// them for as long as no newer ones can be built.
+// Book caches the DNS records. It refreshes them only when they are queried, so an idle node does no work. If a refresh
+// fails, it keeps serving the old records.
 type Book struct {
 	source Source
 	wanted chan struct{} // wakes Run
@@ -48,7 +51,8 @@ type Book struct {
 	pending *refresh // nil unless a refresh is requested or running
 }
 
-// snapshot is an index, or nil, and when it was last known to be current.
+// snapshot holds an index, which is nil before the first refresh, and the time when the index was last known to be
+// current.
 type snapshot struct {
 	*index
 	at time.Time
@@ -59,7 +63,8 @@ type refresh struct {
 	done  chan struct{}
 }
 
-// wait waits until the refresh is done, ctx is done or the deadline passes, unless that is zero. r may be nil.
+// wait blocks until the refresh is done, ctx is done or the deadline passes. A zero deadline means no deadline. If r is
+// nil, wait returns immediately.
 func (r *refresh) wait(ctx context.Context, deadline time.Time) {
 	if r == nil {
 		return
@@ -75,7 +80,7 @@ func (r *refresh) wait(ctx context.Context, deadline time.Time) {
 	}
 }
 
-// deadline returns how long a query waits for the refresh if it can fall back on data of the given age.
+// deadline returns the time until which a query waits for the refresh, if it can fall back on data of the given age.
 func (r *refresh) deadline(age time.Duration) time.Time {
 	if age < warmFor {
 		return r.began.Add(warmWait)
@@ -101,13 +106,15 @@ func (b *Book) Run(ctx context.Context) error {
 func (b *Book) refresh(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
-	// Only Run writes b.zone. If there is an error, it stays, and the next query tries again.
+	// No lock is needed to read b.zone, because only Run writes it. After an error the old zone is kept, and the next
+	// query requests another refresh.
 	zone := b.zone
 	if cluster, err := b.source.Cluster(ctx); err == nil {
 		if zone.index == nil || !sameRecords(zone.cluster, cluster) {
 			zone.index = newIndex(cluster, zone.index)
 		} else {
-			zone.cost.Store(0) // reset the cost, because it has been accounted for
+			// Nothing was rebuilt, and the earlier build time has already delayed this refresh.
+			zone.cost.Store(0)
 		}
 		zone.at = time.Now()
 	}
@@ -118,8 +125,9 @@ func (b *Book) refresh(ctx context.Context) {
 	b.pending = nil
 }
 
-// Records returns all of the newest records, not to be modified. Without a leader it returns the last ones. It fails
-// only if there have never been any, and none arrive before ctx is done or the refresh times out.
+// Records returns all current records, which the caller must not modify. Without a leader it returns the last known
+// records. It fails only if no records have ever been built, and none are built before ctx is done or the refresh times
+// out.
 func (b *Book) Records(ctx context.Context) (*Records, error) {
 	zone, err := b.newerThan(ctx, freshFor)
 	if err != nil {
@@ -148,7 +156,8 @@ func (b *Book) Lookup(ctx context.Context, name string, c Client) (Entry, error)
 	switch {
 	case e.Leaderless:
 		e.ValidFor = max(freshFor, forSize)
-	case e.Age > warmFor: // the refresh is still fetching the leader's view
+	case e.Age > warmFor:
+		// The refresh is still fetching the leader's view, so the client should ask again soon.
 		e.ValidFor = warmWait
 	default:
 		e.ValidFor = max(maxAge-e.Age, missFreshFor, forSize)
@@ -156,7 +165,7 @@ func (b *Book) Lookup(ctx context.Context, name string, c Client) (Entry, error)
 	return e, nil
 }
 
-// newerThan returns the zone, and refreshes it first if it has reached maxAge.
+// newerThan returns the zone, after refreshing it if it is at least maxAge old.
 func (b *Book) newerThan(ctx context.Context, maxAge time.Duration) (snapshot, error) {
 	pending, deadline := b.requestRefresh(b.source.HasLeader(), maxAge)
 	pending.wait(ctx, deadline)
@@ -168,8 +177,8 @@ func (b *Book) newerThan(ctx context.Context, maxAge time.Duration) (snapshot, e
 	return b.zone, nil
 }
 
-// requestRefresh returns the refresh that a query should wait for, if any, and until when. The deadline is zero if
-// there are no records to fall back on.
+// requestRefresh requests a refresh if the records are stale. It returns the refresh that the query should wait for, or
+// nil, and the deadline for that wait. The deadline is zero if there are no records to fall back on.
 func (b *Book) requestRefresh(hasLeader bool, maxAge time.Duration) (*refresh, time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -181,7 +190,8 @@ func (b *Book) requestRefresh(hasLeader bool, maxAge time.Duration) (*refresh, t
 	}
 	if b.pending == nil {
 		b.pending = &refresh{began: time.Now(), done: make(chan struct{})}
-		b.wanted <- struct{}{} // never blocks: Run has received the previous request
+		// This send never blocks, because Run has already received the previous request.
+		b.wanted <- struct{}{}
 	}
 	if b.zone.index == nil {
 		return b.pending, time.Time{}

@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// Client identifies the node for which a name is resolved. Some addresses depend on it.
+// Client identifies the node for which a name is resolved. Some names resolve to different addresses on different
+// nodes.
 type Client struct {
-	Agent      string     // ID; "" if it has none
-	NameServer netip.Addr // at which it answers DNS
+	Agent      string     // the node's agent ID; "" if it has no agent
+	NameServer netip.Addr // address at which the node serves DNS
 }
 
 // Entry is everything needed to answer queries for one name. Voters send it to other nodes as JSON.
@@ -19,16 +20,18 @@ type Entry struct {
 	Services  []Service               `json:"services,omitempty"`
 	Targets   map[string][]netip.Addr `json:"targets,omitempty"` // addresses of the hosts in SRV and NS records
 
-	Age        time.Duration `json:"age_ns"`               // of the records that it was taken from
-	ValidFor   time.Duration `json:"valid_for_ns"`         // how long the client may use it without asking again
-	Leaderless bool          `json:"leaderless,omitempty"` // the records cannot be refreshed
+	Age        time.Duration `json:"age_ns"`               // age of the records from which the entry was taken
+	ValidFor   time.Duration `json:"valid_for_ns"`         // how long the client may cache the entry
+	Leaderless bool          `json:"leaderless,omitempty"` // there is no leader, so the records may be stale
 }
 
 // address is the data of an A or AAAA record. A container behind a bridge has one address on its own machine and
 // another everywhere else.
 type address struct {
 	netip.Addr
-	scope int32 // 0: valid everywhere; n: only on machine number n; -n: everywhere except there
+	// scope is 0 if the address is valid on all machines, n if it is valid only on machine number n, and -n if it is
+	// valid on all machines except n.
+	scope int32
 }
 
 func (a address) validOn(machine int32) bool {
@@ -76,7 +79,8 @@ func (sets recordSets) addresses(name string, c Client) (out []netip.Addr) {
 				valid, scoped = append(valid, a.Addr), scoped || a.scope != 0
 			}
 		}
-		if scoped { // an address can be listed once per scope
+		// Remove duplicates, because the same address can be listed once for each scope.
+		if scoped {
 			valid = distinct(valid)
 		}
 		out = union(out, valid)
@@ -84,7 +88,8 @@ func (sets recordSets) addresses(name string, c Client) (out []netip.Addr) {
 	return out
 }
 
-// union joins two lists, neither of which has duplicates. It modifies neither, but may return one of them.
+// union returns the union of two lists that each have no duplicates. It modifies neither list, but may return one of
+// them.
 func union[V comparable](a, b []V) []V {
 	switch {
 	case len(a) == 0:

@@ -13,8 +13,8 @@ import (
 const (
 	forwardTimeout = 2 * time.Second // timeout for one name server
 	maxForwards    = 256             // maximum number of concurrent forwarded queries
-	// preferFor is how long the server that responded is asked before unresponsive ones. The machine's order then
-	// applies again, because its first server may know names that the others do not.
+	// preferFor is how long a server that responded is tried first, after the servers before it were unresponsive. The
+	// order in resolv.conf then applies again, because the first server may know names that the others do not.
 	preferFor = time.Minute
 )
 
@@ -90,8 +90,8 @@ func (f *forwarder) prefer(server netip.Addr) {
 	f.preferred, f.preferUntil = server, time.Now().Add(preferFor)
 }
 
-// setFailing records whether forwarding fails, and warns when it begins to, at most once a minute: one unresolvable
-// name among others can make it alternate.
+// setFailing records whether forwarding is failing, and logs a warning when it starts to fail. It warns at most once a
+// minute, because one unresolvable name among resolvable ones makes the state flip repeatedly.
 func (f *forwarder) setFailing(failing bool, servers []netip.Addr) {
 	f.mu.Lock()
 	warn := failing && !f.failing && time.Since(f.warned) > time.Minute
@@ -111,7 +111,7 @@ func (f *forwarder) isFailing() bool {
 	return f.failing
 }
 
-// nameServers returns the name servers in a resolv.conf file; none if it cannot be read.
+// nameServers returns the name servers in a resolv.conf file, or nil if the file cannot be read.
 func nameServers(file string) (servers []netip.Addr) {
 	c, err := dns.ClientConfigFromFile(file)
 	if err != nil {

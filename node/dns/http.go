@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Handlers returns the HTTP endpoints of Mesos-DNS, by pattern. Only those that list the whole zone make a node that
-// is not a voter build the records.
+// Handlers returns the HTTP endpoints of Mesos-DNS, keyed by route pattern. On a node that is not a voter, only the
+// endpoints that list the whole zone cause the records to be built locally.
 func (r *Resolver) Handlers(version string) map[string]http.Handler {
 	return map[string]http.Handler{
 		"GET /v1/version": jsonHandler(func(*http.Request) (any, error) {
@@ -39,7 +39,7 @@ func (h jsonHandler) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(v) // the client may have gone
+	_ = json.NewEncoder(w).Encode(v) // the client may have disconnected
 }
 
 func (r *Resolver) enumerate(request *http.Request) (any, error) {
@@ -55,7 +55,8 @@ type hostView struct {
 	IP   string `json:"ip"`
 }
 
-// hosts returns one empty element for an unknown name, as Mesos-DNS does. So does services.
+// hosts serves /v1/hosts. For an unknown name it returns one empty element, as Mesos-DNS does. The services method does
+// the same.
 func (r *Resolver) hosts(request *http.Request) (any, error) {
 	name := canonical(request.PathValue("host"))
 	e, err := r.Lookup(request.Context(), name)
@@ -91,7 +92,7 @@ func (r *Resolver) services(request *http.Request) (any, error) {
 	return out, err
 }
 
-// zoneTransfer returns all records, as Mesos-DNS's models.AXFR.
+// zoneTransfer returns all records in the format of Mesos-DNS's models.AXFR.
 func (r *Resolver) zoneTransfer(request *http.Request) (any, error) {
 	records, err := r.book.Records(request.Context())
 	if err != nil {

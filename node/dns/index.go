@@ -13,14 +13,14 @@ import (
 	"muster/offers/mesos"
 )
 
-// index is the zone at one moment. Building all records takes seconds in a large cluster, so it only sorts the tasks
-// into buckets by name. A query builds the records of the buckets that its labels select, and the next index inherits
-// those of the buckets that have not changed.
+// index holds the zone at one point in time. Building all records takes seconds in a large cluster, so an index only
+// sorts the tasks into buckets by name. A query builds the records of the buckets that its labels select, and the next
+// index reuses the records of the buckets that have not changed.
 type index struct {
 	cluster Cluster
 	base    *builder           // the records that belong to no task
-	buckets map[string]*bucket // by bucketKey
-	domains map[string]bool    // the names directly below which tasks have records
+	buckets map[string]*bucket // keyed by bucketKey
+	domains map[string]bool    // domains that have task records directly below them
 	whole   func() *Records    // builds all records on its first call
 	cost    atomic.Int64       // nanoseconds spent on building the index and its records so far
 }
@@ -32,22 +32,23 @@ type bucket struct {
 	records atomic.Pointer[Records] // nil until they are needed
 }
 
-// placedTask is everything that the records of a task depend on, except for Cluster.Indexes.
+// placedTask holds all inputs for building a task's records, except for Cluster.Indexes.
 type placedTask struct {
 	*mesos.Task
 	domain  string
 	machine netip.Addr
 }
 
-// bucketKey returns the part of a label that a task's name shares with all labels that are derived from it: "web" for
-// web-shop, _web-shop and web-shop-jhy6r-s12.
+// bucketKey returns the prefix of a label that is the same for a task's name and all labels derived from that name. For
+// example, it returns "web" for web-shop, _web-shop and web-shop-jhy6r-s12.
 func bucketKey(label string) string {
 	key, _, _ := strings.Cut(strings.TrimPrefix(label, "_"), "-")
 	return key[:min(len(key), minUniquePrefix)]
 }
 
-// bucketKeys returns the buckets of the tasks with a given name. Each of their records, and each parent domain below
-// the framework's, contains the last label of the name in its form with hyphens or with dots.
+// bucketKeys returns the keys of the buckets for tasks with the given name. A name has a form with hyphens and a form
+// with dots. Every record of such a task, and every parent domain below the framework's domain, contains the last label
+// of one of the two forms.
 func bucketKeys(name string) []string {
 	withDots := dotted(name)
 	last := withDots[strings.LastIndexByte(withDots, '.')+1:]
@@ -124,7 +125,9 @@ func (x *index) entry(name string, c Client) Entry {
 	}
 	e := parts.entry(name, c)
 	if first, parent, _ := strings.Cut(name, "."); strings.HasPrefix(first, "_") && x.domains[parent] {
-		e.Exists = true // a protocol such as _tcp, below which any bucket may have SRV records
+		// The name is a protocol domain such as _tcp. Assume that it exists, because any bucket may have SRV records
+		// below it.
+		e.Exists = true
 	}
 	return e
 }

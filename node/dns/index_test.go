@@ -14,8 +14,8 @@ import (
 	"muster/offers/view"
 )
 
-// FuzzIndexAgreesWithBuild compares the two for every name that exists. The tasks differ in health, so that the result
-// is wrong if tasks that share a name do not share their buckets.
+// FuzzIndexAgreesWithBuild checks that the index and Build return the same records for every name that exists. The
+// tasks differ in health, so the test fails if tasks with the same name end up in different buckets.
 func FuzzIndexAgreesWithBuild(f *testing.F) {
 	long := strings.Repeat("x", 70)
 	for _, names := range [][3]string{

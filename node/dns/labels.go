@@ -8,16 +8,16 @@ import (
 	"strings"
 )
 
-// Zone contains all of the cluster's names.
+// Zone is the DNS zone that contains all of the cluster's names.
 const Zone = "mesos."
 
-// Limits of RFC 1035, 2.3.4, in characters. A name includes its final dot.
+// Maximum lengths in characters (RFC 1035, section 2.3.4). The length of a name includes its final dot.
 const (
 	maxLabel = 63
 	maxName  = 254
 )
 
-// The frameworks of the built-in schedulers.
+// Framework names of the built-in schedulers.
 const (
 	ServicesFramework = "marathon"
 	jobsFramework     = "metronome"
@@ -76,11 +76,11 @@ func isValidName(name string) bool {
 	return len(name) <= maxName
 }
 
-// minUniquePrefix is how much of a name's last label uniqueName keeps at least.
+// minUniquePrefix is the minimum number of characters of a name's last label that uniqueName keeps.
 const minUniquePrefix = maxLabel - len("-jhy6r-") - maxLabel/2
 
-// uniqueName returns the name of one task among those that share a name: web-jhy6r-s12 for a task web on the agent
-// whose ID ends in S12. It shortens the name's last label to make room.
+// uniqueName returns a name that identifies one task among those with the same name: web-jhy6r-s12 for a task named web
+// on the agent whose ID ends in S12. If necessary, it shortens the name's last label so that the suffix fits.
 func uniqueName(name, taskID, agentID string) string {
 	agent := label(agentID[strings.LastIndexByte(agentID, '-')+1:])
 	suffix := "-" + hash(taskID) + "-" + agent[:min(len(agent), maxLabel/2)]
@@ -95,8 +95,8 @@ func hash(taskID string) string {
 	return zbase32.EncodeToString(sum[:])[:5]
 }
 
-// canonical returns the key under which Records holds a queried name. As in Mesos-DNS, a label * other than the first
-// is ignored.
+// canonical returns the key under which Records stores a queried name. As in Mesos-DNS, "*" labels are ignored unless
+// they come first.
 func canonical(name string) string {
 	name = strings.ToLower(strings.TrimSuffix(name, ".")) + "."
 	for strings.Contains(name, ".*.") {

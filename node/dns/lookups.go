@@ -37,8 +37,8 @@ type resolvedHost struct {
 	at    time.Time
 }
 
-// Hostnames returns the addresses of the frameworks' hostnames. nodes has the addresses of the cluster's own machines
-// by lower-case hostname; DNS often does not know those.
+// Hostnames returns the addresses of the frameworks' hostnames. nodes maps the lower-case hostnames of the cluster's
+// own machines to their addresses, because external DNS often cannot resolve them.
 func (l *Lookups) Hostnames(ctx context.Context, v *view.View, nodes map[string]netip.Addr) map[string][]netip.Addr {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()

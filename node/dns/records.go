@@ -25,12 +25,12 @@ type Cluster struct {
 
 // Machine is a node of the cluster.
 type Machine struct {
-	Agent   string     // ID; "" if it has none
+	Agent   string     // the node's agent ID; "" if it has no agent
 	Address netip.Addr // address at which other machines reach the node
 	API     uint16     // port of the cluster's API
 	Leads   bool
 	NoVote  bool // the node's role is worker or gateway, so it never leads
-	Local   bool // the node is this node
+	Local   bool // this is the local node
 }
 
 // Service is the target of an SRV record.
@@ -47,7 +47,7 @@ type Records struct {
 	services   map[string][]Service
 	ancestors  map[string]bool // parent domains of the names that have records
 	frameworks []Framework
-	scopes     map[string]int32 // by agent ID, the numbers of the machines in address.scope
+	scopes     map[string]int32 // maps agent IDs to the machine numbers used in address.scope
 	local      Client           // this node
 }
 
@@ -79,7 +79,7 @@ type builder struct {
 	cluster Cluster
 	agents  map[string]Machine
 
-	// See insert.
+	// Overflow sets for detecting duplicates in names that have many values. See insert.
 	manyHosts    map[member[address]]bool
 	manyServices map[member[Service]]bool
 }
@@ -96,10 +96,11 @@ func newBuilder(c Cluster) *builder {
 	}
 }
 
-// Build returns all records of a cluster, in time proportional to their number.
-// Mesos-DNS: records/generator.go.
+// Build returns all records of a cluster, in time proportional to their number. It corresponds to records/generator.go
+// in Mesos-DNS.
 func Build(c Cluster) *Records {
-	// Growing the map is a large part of the cost. An instance of a service in a group has six names of its own.
+	// Preallocate the map, because growing it is a large part of the cost. An instance of a service in a group has six
+	// names of its own.
 	expected := 0
 	for run := range c.View.TaskRuns() {
 		expected += 6 * len(run)
@@ -177,14 +178,15 @@ func (b *builder) addScheduler(info *mesos.FrameworkInfo, domain string) {
 	}
 }
 
-// addBuiltInScheduler points a framework's name at all nodes, since each serves its API, unless an external framework
-// has that name and an address.
+// addBuiltInScheduler makes a built-in framework's name resolve to all nodes, because every node serves the framework's
+// API. It does nothing if an external framework with that name has an address.
 func (b *builder) addBuiltInScheduler(domain string) {
 	name := domain + "." + Zone
 	if b.hosts[name] != nil {
 		return
 	}
-	// Clients of Mesos-DNS take the first address from /v1/hosts for the scheduler's leader.
+	// Add the leader first, because clients of Mesos-DNS assume that the first address from /v1/hosts is the
+	// scheduler's leader.
 	if at := slices.IndexFunc(b.cluster.Machines, func(m Machine) bool { return m.Leads }); at >= 0 {
 		b.addHost(nil, name, b.cluster.Machines[at].Address)
 	}
@@ -201,7 +203,8 @@ func (b *builder) addHost(owner *Task, name string, at netip.Addr) {
 func (b *builder) addAddress(owner *Task, name string, at address) {
 	if at.IsValid() && isValidName(name) && insert(b.hosts, b.manyHosts, name, at) {
 		b.addAncestors(name)
-		if owner != nil && at.validOn(b.scopes[b.local.Agent]) { // list the records as this node resolves them
+		// List only the addresses that are valid on this node.
+		if owner != nil && at.validOn(b.scopes[b.local.Agent]) {
 			owner.Records = append(owner.Records, Record{name, at.String(), addressType(at.Addr)})
 		}
 	}
@@ -221,8 +224,8 @@ type member[V comparable] struct {
 	value V
 }
 
-// insert appends a value to a name's list and reports whether it was new. Most names have few values, so only those
-// beyond the first few are also kept in a set.
+// insert appends a value to a name's list unless it is a duplicate, and reports whether it was added. Most names have
+// few values, so the first few are searched linearly and only the rest are also stored in the overflow set.
 func insert[V comparable](lists map[string][]V, overflow map[member[V]]bool, name string, value V) bool {
 	const few = 4
 	list := lists[name]
@@ -239,7 +242,8 @@ func insert[V comparable](lists map[string][]V, overflow map[member[V]]bool, nam
 // addAncestors records the parent domains of a name.
 func (b *builder) addAncestors(name string) {
 	for _, name, _ := strings.Cut(name, "."); !b.ancestors[name]; _, name, _ = strings.Cut(name, ".") {
-		b.ancestors[name] = true // the zone is already there and ends the loop
+		// The loop ends at Zone at the latest, which is always in the map.
+		b.ancestors[name] = true
 	}
 }
 

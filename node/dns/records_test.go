@@ -140,7 +140,7 @@ func TestNamesMatchMesosDNS(t *testing.T) {
 		"A api-shop.marathon.slave.mesos":         "10.0.0.2",
 		"A mapped.marathon.mesos":                 "10.0.0.1",
 		"A near.marathon.mesos":                   "172.30.0.3",
-		"A far.marathon.mesos":                    "10.0.0.2", // here, its bridge address belongs to another task
+		"A far.marathon.mesos":                    "10.0.0.2", // locally, its bridge address is another task's
 		"A db-shop.marathon.mesos":                "10.0.0.1", // the others are not healthy
 		"A sick.marathon.mesos":                   "10.0.0.2", // no instance is healthy, so all are returned
 		"A awaited.marathon.mesos":                "10.0.0.2",

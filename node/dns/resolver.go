@@ -41,7 +41,7 @@ type Resolver struct {
 	names map[string]*cachedName
 }
 
-// cachedName is guarded by Resolver.mu.
+// cachedName is the cache entry for one name. It is guarded by Resolver.mu.
 type cachedName struct {
 	name    string
 	entry   Entry
@@ -60,7 +60,7 @@ func NewResolver(book *Book, voters Voters) *Resolver {
 	}
 }
 
-// Book returns this node's own records. Using them makes the node replicate the leader's view.
+// Book returns the cache of locally built records. Querying it makes this node replicate the leader's view.
 func (r *Resolver) Book() *Book { return r.book }
 
 // Run runs the book and fetches the names that queries request, until ctx is done.
@@ -97,8 +97,9 @@ func (r *Resolver) Lookup(ctx context.Context, name string) (Entry, error) {
 	return c.entry, nil
 }
 
-// requestFetch returns a name's place in the cache, the fetch that a query should wait for, if any, and until when. The
-// deadline is zero if there is no entry to fall back on.
+// requestFetch queues a fetch for a name if its cache entry is missing or has expired. It returns the cache entry, the
+// fetch that the query should wait for, or nil, and the deadline for that wait. The deadline is zero if there is no
+// cached entry to fall back on.
 func (r *Resolver) requestFetch(name string) (*cachedName, *refresh, time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

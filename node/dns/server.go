@@ -28,9 +28,10 @@ var (
 // Config configures where a Server listens.
 type Config struct {
 	Address    netip.Addr // listen address on this machine
-	Explicit   bool       // the operator chose Address; otherwise it yields to the machine's own resolver
+	Explicit   bool       // the operator set Address; if false, a local resolver takes priority
 	ResolvConf string     // the machine's resolv.conf
-	// LegacyResolvConf is the file that earlier releases gave to tasks: their own address, then a copy of ResolvConf.
+	// LegacyResolvConf is the resolv.conf that earlier releases gave to tasks. It lists muster's own address, followed
+	// by a copy of ResolvConf.
 	LegacyResolvConf string
 }
 
@@ -38,14 +39,16 @@ type Config struct {
 // for tasks that an earlier release started.
 func (c Config) addresses() (primary, secondary netip.Addr) {
 	legacy := nameServers(c.LegacyResolvConf)
-	// The operator has pointed the machine at muster if its file named the address while muster was listening there.
+	// If the machine's resolv.conf listed the address while muster was listening there, the operator has configured the
+	// machine to use muster, and the address does not belong to another resolver.
 	pointsAtUs := len(legacy) > 0 && legacy[0] == c.Address && slices.Contains(legacy[1:], c.Address)
 	switch {
 	case c.Explicit:
 		return c.Address, netip.Addr{}
 	case slices.Contains(nameServers(c.ResolvConf), c.Address) && !pointsAtUs:
 		return defaultAddress, netip.Addr{}
-	case c.Address == localhost: // a resolver may claim it later, and tasks must outlast that
+	case c.Address == localhost:
+		// Give tasks another address, because a resolver may bind localhost later, while the tasks are still running.
 		return defaultAddress, localhost
 	}
 	return c.Address, netip.Addr{}
@@ -61,7 +64,7 @@ type Server struct {
 
 	mu       sync.Mutex
 	open     map[netip.Addr][]*dns.Server
-	udpOnly  []netip.Addr // addresses whose TCP port waits for the machine's resolver to start
+	udpOnly  []netip.Addr // addresses whose TCP port is opened after the local resolver starts
 	tcpTried time.Time
 	closed   bool
 }
@@ -92,8 +95,9 @@ func NewServer(cfg Config, log *slog.Logger) (*Server, error) {
 // Answer makes the server use r for the names in the zone.
 func (s *Server) Answer(r *Resolver) { s.resolver.Store(r) }
 
-// For returns the address at which containers behind a gateway reach the server, and listens there. Without a
-// gateway, it returns the address for the host's network. The result is invalid if there is no server.
+// For starts listening on a bridge's gateway address and returns that address, at which the bridged containers reach
+// the server. If gateway is not valid, For returns the address for tasks in the host's network. The result is the zero
+// address if s is nil or cannot listen.
 func (s *Server) For(gateway netip.Addr) netip.Addr {
 	if s == nil {
 		return netip.Addr{}
@@ -108,7 +112,7 @@ func (s *Server) For(gateway netip.Addr) netip.Addr {
 	return gateway
 }
 
-// Forwarding returns how many name servers there are to forward to, and whether none responded to the last query.
+// Forwarding returns the number of upstream name servers, and whether all of them failed to respond to the last query.
 func (s *Server) Forwarding() (servers int, failing bool) {
 	return len(s.upstreams()), s.forwarder.isFailing()
 }
@@ -121,10 +125,11 @@ func (s *Server) upstreams() []netip.Addr {
 	return slices.DeleteFunc(servers, func(a netip.Addr) bool { return s.open[a] != nil })
 }
 
-// listen serves an address, which the machine need not have yet. It is idempotent.
+// listen starts serving on an address, which need not be assigned to the machine yet. It is idempotent.
 //
-// A resolver on localhost may bind all addresses, as dnsmasq does by default. The kernel lets that coexist with a UDP
-// socket that has SO_REUSEADDR, but with no TCP listener. TCP therefore waits until that resolver has started.
+// A resolver on localhost may bind all addresses, as dnsmasq does by default. The kernel allows that next to a UDP
+// socket that has SO_REUSEADDR, but not next to a TCP listener. The TCP port is therefore opened only after that
+// resolver has started.
 func (s *Server) listen(at netip.Addr) error {
 	shared := at != localhost && slices.ContainsFunc(s.upstreams(), func(a netip.Addr) bool {
 		return a == localhost || a == netip.IPv6Loopback()
@@ -144,12 +149,13 @@ func (s *Server) listen(at netip.Addr) error {
 	} else if err := s.listenTCP(at); err != nil {
 		return errors.Join(err, packets.Close())
 	}
-	const never = 24 * time.Hour // a read that times out only wakes the daemon
+	// Use a long read timeout, because a read that times out only wakes the daemon needlessly.
+	const never = 24 * time.Hour
 	s.serve(at, &dns.Server{PacketConn: packets, ReadTimeout: never, UDPSize: maxQuerySize})
 	return nil
 }
 
-// listenTCP is called with the lock held.
+// listenTCP starts serving TCP on an address. The caller must hold s.mu.
 func (s *Server) listenTCP(at netip.Addr) error {
 	streams, err := listenConfig(false).Listen(context.Background(), "tcp", netip.AddrPortFrom(at, port).String())
 	if err != nil {
@@ -159,8 +165,8 @@ func (s *Server) listenTCP(at netip.Addr) error {
 	return nil
 }
 
-// retryTCP opens the TCP ports that listen has deferred, if the machine's resolver has started. Every query calls
-// it, and clients use TCP only after a truncated response over UDP.
+// retryTCP opens the TCP ports that listen has deferred, if the machine's resolver has started. Calling it for every
+// query is early enough, because clients use TCP only after a truncated response over UDP.
 func (s *Server) retryTCP() {
 	s.mu.Lock()
 	due := len(s.udpOnly) > 0 && time.Since(s.tcpTried) >= time.Second
@@ -173,9 +179,9 @@ func (s *Server) retryTCP() {
 	}
 	resolver, err := net.DialTimeout("tcp", netip.AddrPortFrom(localhost, port).String(), 100*time.Millisecond)
 	if err != nil {
-		return // the server has not started yet
+		return // the machine's resolver has not started yet
 	}
-	_ = resolver.Close() // nothing was sent
+	_ = resolver.Close() // the connection was only a probe
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, at := range s.udpOnly {
@@ -198,7 +204,7 @@ func listenConfig(reuse bool) *net.ListenConfig {
 	}}
 }
 
-// serve starts a server that Close stops. It is called with the lock held.
+// serve starts a DNS server, which runs until Close is called. The caller must hold s.mu.
 func (s *Server) serve(at netip.Addr, server *dns.Server) {
 	started, stopped := make(chan struct{}), make(chan struct{})
 	server.Handler, server.NotifyStartedFunc = s, func() { close(started) }
@@ -228,7 +234,8 @@ func (s *Server) Close() (err error) {
 		}
 	}
 	s.closed, s.udpOnly = true, nil
-	s.mu.Unlock() // Shutdown waits for handlers, which take the lock
+	// Unlock first, because Shutdown waits for handlers that acquire the lock.
+	s.mu.Unlock()
 	for _, server := range all {
 		err = errors.Join(err, server.Shutdown())
 	}

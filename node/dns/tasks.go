@@ -16,14 +16,15 @@ const (
 	maxPorts      = 100               // maximum number of ports per task that get SRV records
 )
 
-// fitness orders the tasks that share a name. The name resolves only to the fittest. If none is healthy, it resolves
-// to all that run, because they may have to find each other before they can become healthy.
+// fitness ranks the tasks that share a name. The name resolves only to the tasks with the highest rank. If none is
+// healthy, the name resolves to all running tasks, because they may have to find each other before they can become
+// healthy.
 type fitness int
 
 const (
 	unfit    fitness = iota
-	starting         // only its instance name resolves, so that a process can look itself up as it starts
-	stopping         // only its instance name resolves, so that it can hand over its work
+	starting         // only the instance name resolves, so that the task can look itself up as it starts
+	stopping         // only the instance name resolves, so that the task can hand over its work
 	running
 	healthy
 )
@@ -47,8 +48,8 @@ func fitnessOf(t *mesos.Task) fitness {
 	return unfit
 }
 
-// usesMachineAddress reports whether a task that does not run yet is certain to be reached at its machine's address.
-// That is not known for a task in its executor's network.
+// usesMachineAddress reports whether a task that is not running yet will certainly be reachable at its machine's
+// address. It returns false for a task that shares its executor's network, whose address is unknown.
 func usesMachineAddress(t *mesos.Task) bool {
 	docker := t.GetContainer().GetDocker()
 	unmapped := func(n *mesos.NetworkInfo) bool { return n.GetName() != "" && len(n.GetPortMappings()) == 0 }
@@ -77,7 +78,7 @@ func labelledIndex(t *mesos.Task) (index int, ok bool) {
 	return 0, false
 }
 
-// group identifies the tasks that share a name: all of a service, or those of one of its instances.
+// group identifies a set of tasks that share a DNS name: either all tasks of a service, or the tasks of one instance.
 type group struct {
 	name  string
 	index int // wholeService, or an instance's index
@@ -97,7 +98,7 @@ func (b *builder) groupsOf(t *mesos.Task, domain string) (service, instance grou
 	return group{name, wholeService}, group{name, index}
 }
 
-// resolvable removes the tasks that have no records.
+// resolvable returns the tasks that get DNS records, by filtering the slice in place.
 func (b *builder) resolvable(tasks []*mesos.Task) []*mesos.Task {
 	return slices.DeleteFunc(tasks, func(t *mesos.Task) bool {
 		_, alive := b.agents[t.GetAgentId().GetValue()]
@@ -105,7 +106,8 @@ func (b *builder) resolvable(tasks []*mesos.Task) []*mesos.Task {
 	})
 }
 
-// addTasks adds the records of one framework's resolvable tasks. It also lists them in listing, unless that is nil.
+// addTasks adds the records of one framework's resolvable tasks. If listing is not nil, it also appends the tasks and
+// their records to listing.
 func (b *builder) addTasks(tasks []*mesos.Task, domain string, listing *Framework) {
 	best := map[group]fitness{}
 	for _, t := range tasks {
@@ -136,7 +138,8 @@ func (b *builder) addTasks(tasks []*mesos.Task, domain string, listing *Framewor
 	}
 }
 
-// taskNames returns a task's names below its framework's. A discovery name counts with hyphens and with its dots.
+// taskNames returns a task's names relative to its framework's domain. A discovery name yields two names: one in which
+// dots are replaced by hyphens, and one that keeps them.
 func taskNames(t *mesos.Task) []string {
 	all := []string{label(t.GetName())}
 	if name := t.GetDiscovery().GetName(); name != "" {
@@ -183,8 +186,9 @@ func (b *builder) addTask(out *Task, t *mesos.Task, name, domain string) {
 	}
 }
 
-// taskAddresses returns the addresses of a task's containers. It returns the machine's instead if the task is in the
-// host's network or has host ports mapped to it. If the task is only behind a bridge, other machines get its machine's.
+// taskAddresses returns the addresses of a task's containers. It returns the machine's address instead if the task uses
+// the host's network or has host ports mapped to it. If the task has only a bridge address, that address is valid on
+// its own machine, and other machines get the machine's address.
 func (b *builder) taskAddresses(t *mesos.Task) (out []address) {
 	agent, routable := t.GetAgentId().GetValue(), false
 	for _, n := range lastRunning(t).GetContainerStatus().GetNetworkInfos() {
@@ -214,7 +218,7 @@ func (b *builder) taskAddresses(t *mesos.Task) (out []address) {
 func allocatedPorts(t *mesos.Task) (out []uint16) {
 	set, err := resource.FromProto(t.GetResources())
 	if err != nil {
-		return nil // the leader has validated them
+		return nil // cannot happen: the leader has validated the resources
 	}
 	for _, r := range set.Ranges("ports") {
 		for p := r.Begin; p <= r.End && len(out) < maxPorts; p++ {
