@@ -274,7 +274,8 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 	if p.leader.Registered(string(spare.ID())) == nil {
 		t.Error("a member was removed by another member without permission")
 	}
-	// A node that may vote can obtain the key anyway, so its own authentication of the operator is sufficient.
+	// A node that may vote can obtain the CA key anyway, so the leader trusts that node's authentication of the
+	// operator.
 	if status, answer := p.joinAttacker(registry.RoleAny).request("GET", admin.RegistryPath, "", ""); status != 200 {
 		t.Errorf("request through a node that may vote: got %d %s, want 200", status, answer)
 	}

@@ -26,7 +26,8 @@ func (n *Node) browseAnywhere() http.Handler {
 				peers.PassOn(w, response)
 				return
 			}
-			if err == nil { // the leader runs an older version without these routes
+			// A 404 means that the leader runs an older version without these routes.
+			if err == nil {
 				_ = response.Body.Close() // the body is not needed
 			}
 		}

@@ -32,7 +32,9 @@ func (n *Node) reports() map[string]http.Handler {
 		"GET " + disksPath:                peers.Report(func(url.Values) (any, error) { return n.disksView(), nil }),
 		"POST " + disksPath + "/accept":   http.HandlerFunc(n.acceptVolume),
 		"GET " + historyPath:              http.HandlerFunc(n.usageHistory),
-		"GET " + awaitedPath:              http.HandlerFunc(awaited.ServeHTTP), // not fanned out to all nodes: each would fetch the leader's view
+		// This is not wrapped as a Report, so it cannot be queried on all nodes, each of which would fetch the leader's
+		// view.
+		"GET " + awaitedPath: http.HandlerFunc(awaited.ServeHTTP),
 	}
 }
 
@@ -51,7 +53,8 @@ func (n *Node) serveMembers(ctx context.Context) error {
 			mux.Handle(pattern, h)
 		}
 	}
-	mux.Handle("GET "+browse.Path+"{what}", n.browse(nil)) // only for callers that may view everything
+	// No ACLs apply here, because members forward only requests from callers that may view everything.
+	mux.Handle("GET "+browse.Path+"{what}", n.browse(nil))
 	n.peers.HandleGathers(mux, n.reports())
 	mux.HandleFunc("GET "+dnsEntryPath, n.serveDNSEntry)
 	mux.Handle("GET "+clusterMetricsPath, peers.Report(n.clusterMetricsView))

@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	// jobDeltasLabel is in the record of a node whose version reads the deltas of job runs.
+	// jobDeltasLabel marks the directory record of a node whose version can read job runs that are stored as deltas.
 	jobDeltasLabel = "job-deltas"
-	// minDeltaTasks is the size from which a run is stored with deltas. A smaller run is only a few kilobytes.
+	// minDeltaTasks is the minimum number of tasks for which a job run is stored as deltas. A smaller run is only a few
+	// kilobytes.
 	minDeltaTasks = 32
 )
 

@@ -17,8 +17,10 @@ func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { n.services.lead(ctx) })
-	n.announcing.Go(func() { n.announceLeader(ctx) }) // not waited for, so that ZooKeeper cannot delay the next term
-	facts.DropVariables()                             // the core does not use variables, and would retain replaced values
+	// lead does not wait for this goroutine, so that ZooKeeper cannot delay the next term.
+	n.announcing.Go(func() { n.announceLeader(ctx) })
+	// The master core does not use variables, and its copy would keep replaced values in memory.
+	facts.DropVariables()
 	n.master.Lead(ctx, term, facts)
 	cancel()
 	wg.Wait()

@@ -29,7 +29,8 @@ type Machine struct {
 	// Spare evicts data that is cached for future tasks. If all is true it evicts everything that is unused, otherwise
 	// only enough to relieve the disk. It is nil if nothing is cached.
 	Spare func(ctx context.Context, all bool) error
-	// SpareRetained evicts the images of services and jobs, which Spare keeps, as far as the disk needs it. May be nil.
+	// SpareRetained evicts the images of services and jobs, which Spare keeps, until the disk has enough free space. It
+	// may be nil.
 	SpareRetained func(ctx context.Context) error
 }
 
@@ -66,13 +67,14 @@ func (n *Node) agentConfig() agent.Config {
 	return c
 }
 
-// taskIP returns the address of tasks in the host's network: the one that DNS gives for this node.
+// taskIP returns the IP address of tasks in the host's network, which is the address that DNS returns for this node.
 func (n *Node) taskIP() string {
 	self, announced := n.mesh.Directory().Node(n.mesh.ID())
 	if ip := peers.MachineAddress(self); announced && ip.IsValid() {
 		return ip.String()
 	}
-	// The agent recovers its tasks before the mesh has announced an address.
+	// Fall back on the configured address, because the agent recovers its tasks before the mesh has announced an
+	// address.
 	ip, _ := config.HostPort(append(n.cfg.MeshAddresses(), n.cfg.AdvertisedAgentAPI())[0])
 	return ip
 }

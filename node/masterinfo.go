@@ -38,7 +38,8 @@ func (n *Node) leaderInfo(id string) *mesos.MasterInfo {
 	info := n.masterInfo(id)
 	if n.announcer != nil {
 		select {
-		case <-n.pendingMasterInfo: // left over from a term that ended immediately
+		case <-n.pendingMasterInfo:
+			// Discard the MasterInfo of an earlier term that ended before it was registered.
 		default:
 		}
 		n.pendingMasterInfo <- info

@@ -122,9 +122,9 @@ func (n *Node) fileGauges(emit metrics.Emit) {
 	emit("containerizer/fetcher/cache_size_used_bytes", float64(s.CacheUsed))
 }
 
-// clusterMetricsPath is where the leader serves the cluster-wide metrics to other members. Every node includes them in
-// /metrics/snapshot, because Mesos monitoring tools query a single address. /metrics is scraped from all nodes and
-// summed, so followers report 0 there.
+// clusterMetricsPath is where the leader serves the cluster-wide metrics to other members. Every node includes those
+// metrics in /metrics/snapshot, because Mesos monitoring tools query a single address. In /metrics, followers report
+// them as 0, because that endpoint is scraped from all nodes and summed.
 
 const clusterMetricsPath = "/muster/v1/figures"
 
@@ -170,7 +170,8 @@ func (n *Node) fetchClusterMetrics(ctx context.Context) map[string]float64 {
 		err = json.Unmarshal(body, &out)
 	}
 	if err != nil {
-		n.log.Debug("failed to get cluster metrics from the leader", "err", err) // older versions lack the route
+		// This is logged only at debug level, because leaders of older versions lack the route.
+		n.log.Debug("failed to get cluster metrics from the leader", "err", err)
 		return nil
 	}
 	return out

@@ -43,7 +43,8 @@ func (s *nameSource) Cluster(ctx context.Context) (dns.Cluster, error) {
 	if err != nil {
 		return dns.Cluster{}, err
 	}
-	// A voter normally has the whole directory. Asking for it anyway would make it probe members if the leader fails.
+	// Skip AwaitDirectory on a voter that already has the whole directory. The call would make the voter probe the
+	// members if the leader fails.
 	if _, complete := n.mesh.Directory().Feed(time.Now()); !complete || !n.mesh.Directory().IsVoter(n.mesh.ID()) {
 		n.mesh.AwaitDirectory(ctx)
 	}
@@ -73,7 +74,8 @@ func (n *Node) storedInstanceIndexes() map[string]int {
 	return services.InstanceIndexes(entries)
 }
 
-// fetchInstanceIndexes returns the leader's storedInstanceIndexes. Workers have no replicated state.
+// fetchInstanceIndexes returns the leader's storedInstanceIndexes. It queries the leader because workers have no
+// replicated state.
 func (n *Node) fetchInstanceIndexes(ctx context.Context) (indexes map[string]int, err error) {
 	if n.services.run.Leading() {
 		return n.storedInstanceIndexes(), nil

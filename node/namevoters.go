@@ -23,8 +23,8 @@ import (
 
 const (
 	dnsEntryPath    = "/muster/v1/dns-entry" // where voters serve a dns.Entry to other members
-	dnsEntryTimeout = 3 * time.Second        // for one voter
-	maxDNSEntrySize = 16 << 20               // bytes
+	dnsEntryTimeout = 3 * time.Second        // timeout for a request to one voter
+	maxDNSEntrySize = 16 << 20               // maximum size of a response in bytes
 )
 
 var errNoVoter = errors.New("no voter is reachable")
@@ -32,7 +32,7 @@ var errNoVoter = errors.New("no voter is reachable")
 // nameVoters requests DNS entries from the voters.
 type nameVoters struct {
 	node      *Node
-	preferred atomic.Uint32 // selects the follower to ask first; starts at random, to spread the nodes over them
+	preferred atomic.Uint32 // selects the first follower to query; random, to spread the load
 }
 
 func (n *Node) newResolver() *dns.Resolver {
@@ -41,12 +41,14 @@ func (n *Node) newResolver() *dns.Resolver {
 	return dns.NewResolver(dns.NewBook(n.newNameSource()), voters)
 }
 
-// BuildsRecords is true for every node of a small cluster, so that a site that is cut off can resolve all names.
+// BuildsRecords reports whether this node builds DNS records itself. Voters do, and so does every node of a small
+// cluster, so that a partitioned site can resolve all names.
 func (v *nameVoters) BuildsRecords() bool {
 	if v.node.mesh.Directory().Size() <= directory.SmallCluster {
 		return true
 	}
-	if l, announced := v.node.mesh.Directory().Leadership(); announced { // cheaper than asking Raft
+	// Prefer the announced leadership, which is cheaper to read than Raft's status.
+	if l, announced := v.node.mesh.Directory().Leadership(); announced {
 		return l.Leader == v.node.mesh.ID() || slices.Contains(l.Voters, v.node.mesh.ID())
 	}
 	role := v.node.quorum.Status().Role
@@ -58,9 +60,10 @@ func (v *nameVoters) Self() dns.Client {
 	return dns.Client{Agent: agent, NameServer: v.node.machine.Names.For(netip.Addr{})}
 }
 
-// Lookup asks one voter after another until one has current records. If none has, it returns the newest entry.
+// Lookup queries the voters in turn until one has current records. If none has, it returns the newest of their entries.
 func (v *nameVoters) Lookup(ctx context.Context, name string, c dns.Client) (dns.Entry, error) {
-	if len(v.node.peers.Leadership().Voters) == 0 { // the daemon has just started
+	// If no voters are known, the daemon has just started, so wait for a leader.
+	if len(v.node.peers.Leadership().Voters) == 0 {
 		v.node.leader.AwaitLeader(ctx)
 	}
 	var newest *dns.Entry
@@ -81,7 +84,8 @@ func (v *nameVoters) Lookup(ctx context.Context, name string, c dns.Client) (dns
 	return dns.Entry{}, err
 }
 
-// candidates returns the responsive voters in the order in which they are asked. The leader is last, to spare it.
+// candidates returns the responsive voters in the order in which to query them. The leader comes last, to keep load off
+// it.
 func (v *nameVoters) candidates() (out []directory.Node) {
 	l, mesh := v.node.peers.Leadership(), v.node.mesh
 	var leader []directory.Node
@@ -135,7 +139,8 @@ func (n *Node) serveDNSEntry(w http.ResponseWriter, r *http.Request) {
 	}
 	timeout := dnsEntryTimeout
 	if n.peers.Leadership().Leader == "" {
-		timeout = 0 // if this node has no records, it cannot get any, so let the member try the next voter
+		// Without a leader this node cannot get new records. Do not wait, so that the member can try the next voter.
+		timeout = 0
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// findNativeLibrary returns the path of muster's libmesos.so for executors, or "" if there is none. It looks where
-// the daemon's own environment points, next to its binary, and in ../lib from there, as the package installs it.
+// findNativeLibrary returns the path of muster's libmesos.so for executors, or "" if there is none. It checks
+// $MESOS_NATIVE_JAVA_LIBRARY, the directory of the daemon's binary, and ../lib relative to that directory, where the
+// package installs the library.
 func findNativeLibrary() string {
 	candidates := []string{os.Getenv("MESOS_NATIVE_JAVA_LIBRARY")}
 	if binary, err := os.Executable(); err == nil {
@@ -15,7 +16,8 @@ func findNativeLibrary() string {
 		candidates = append(candidates, filepath.Join(dir, "libmesos.so"), filepath.Join(dir, "../lib/libmesos.so"))
 	}
 	for _, path := range candidates {
-		invisible := strings.HasPrefix(path, "/tmp/") || strings.HasPrefix(path, "/run/") // containers have their own copies of these directories
+		// Containers have their own /tmp and /run, so they cannot see a library there.
+		invisible := strings.HasPrefix(path, "/tmp/") || strings.HasPrefix(path, "/run/")
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && filepath.IsAbs(path) && !invisible {
 			return path
 		}

@@ -92,7 +92,7 @@ type Node struct {
 
 	isLeaving   atomic.Bool
 	labels      map[string]string // the labels last published; owned by announceLoop after Run starts
-	reaches     int               // number of members that responded to this node at the last count; owned like labels
+	reaches     int               // members that responded at the last count; owned by announceLoop
 	releaseView func()            // releases the leader's view; nil if not held; owned by announceLoop
 }
 
@@ -203,9 +203,10 @@ func (n *Node) newQuorum() (*consensus.Quorum, error) {
 	return consensus.New(consensus.Config{
 		Node: string(n.mesh.ID()), Dir: n.cfg.QuorumDir(),
 		Heartbeat: n.cfg.Heartbeat, Voters: n.cfg.Voters, Log: n.log,
-		// The role setting does not count here: a voter whose setting has changed needs Raft to be demoted.
+		// Use the certificate's role and not the role setting. A voter whose setting has changed must still run Raft,
+		// so that the leader can demote it.
 		NeverVotes: !registry.MayVote(n.mesh.Certificate().Role),
-		// n.peers is set before the quorum runs and calls these functions.
+		// n.peers is still nil here, but is set before the quorum calls these functions.
 		Nodes: func() []elect.Node { return n.peers.Electable() }, SupportedKind: func(peer string) int { return n.peers.SupportedKind(peer) }, OnLead: n.lead,
 	}, consensus.Transport{
 		Dial: func(ctx context.Context, peer string) (net.Conn, error) {
@@ -322,7 +323,7 @@ func openFiles() (int, error) {
 	return int(min(limit.Cur, 1<<20)), nil
 }
 
-// watchMesh returns an error, which stops the node, if the mesh stops first.
+// watchMesh returns an error if the mesh stops before ctx is done. The error stops the node.
 func (n *Node) watchMesh(ctx context.Context, ended chan error) error {
 	select {
 	case <-ctx.Done():

@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// pipe is a listener that is dialled within this process.
+// pipe is an in-memory net.Listener for connections from within this process.
 type pipe struct {
 	conns chan net.Conn
 	ended chan struct{}

@@ -82,7 +82,8 @@ func (n *Node) newServices() (*schedulers, error) {
 	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := dial(ctx, network, address)
 		if err != nil {
-			return nil, &net.OpError{Op: "dial", Net: network, Err: err} // client.Untaken recognizes this error
+			// Wrap the error as a dial error, which client.Untaken recognizes.
+			return nil, &net.OpError{Op: "dial", Net: network, Err: err}
 		}
 		return c, nil
 	}

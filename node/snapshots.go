@@ -50,7 +50,8 @@ func (n *Node) snapshotLoop(ctx context.Context) error {
 	if k == nil {
 		return nil
 	}
-	latest, err := runDetached(ctx, func() (time.Time, error) { return k.folder.Latest(time.Now()) }) // the latest snapshot may be from an earlier run
+	// Continue the schedule from the latest snapshot, which may be from an earlier run of the daemon.
+	latest, err := runDetached(ctx, func() (time.Time, error) { return k.folder.Latest(time.Now()) })
 	if err == nil && !latest.IsZero() {
 		k.dueIn(time.Until(latest.Add(k.interval)))
 	}

@@ -29,7 +29,8 @@ const (
 
 	certifyRetry         = 2 * time.Second // delay before the first retry of a failed request
 	certifyCheckInterval = time.Minute     // average interval between checks for renewal
-	// certifySpreadEach spreads the first requests in a large cluster, per member, so that registrations go first.
+	// certifySpreadEach, multiplied by the cluster size, is the period over which the nodes of a large cluster spread
+	// their first certificate requests, so that the leader can handle agent registrations first.
 	certifySpreadEach = 20 * time.Millisecond
 )
 
@@ -92,8 +93,8 @@ func (n *Node) isLocal(r *http.Request) bool {
 }
 
 // renewCertificateLoop obtains this node's TLS certificate and renews it when it is due. It also requests a new one
-// when the node's names change and at each step of a CA rotation. A restart alone is no reason, because after a power
-// failure the leader would have to sign a certificate for every node while they all register.
+// when the node's names change and at each step of a CA rotation. A restart does not trigger a request, because after a
+// power failure the leader would have to sign a certificate for every node while they all register.
 func (n *Node) renewCertificateLoop(ctx context.Context) error {
 	if n.issued == nil {
 		return nil
@@ -125,7 +126,8 @@ func (n *Node) renewCertificateLoop(ctx context.Context) error {
 		names := n.certificateNames(fullName)
 		request := n.describeCertificateRequest(l, names)
 		wait = backoff.Jitter(certifyCheckInterval)
-		// The leader withholds the names of other members. A restart tries them again, in case those have been removed.
+		// The leader omits names that belong to other members from the certificate. Request those names again after a
+		// restart, in case the other members have been removed.
 		withheld := first && !n.issued.Covers(names)
 		if n.issued.IssuedFor(request) && !withheld && !n.issued.Due(time.Now()) {
 			first = false
@@ -144,7 +146,8 @@ func (n *Node) renewCertificateLoop(ctx context.Context) error {
 	}
 }
 
-// describeCertificateRequest returns a digest of everything whose change requires a new certificate.
+// describeCertificateRequest returns a digest of the inputs to a certificate request. When the digest changes, the node
+// needs a new certificate.
 func (n *Node) describeCertificateRequest(l directory.Leadership, names []string) []byte {
 	digest := sha256.Sum256(fmt.Appendln(nil, n.mesh.ClusterID(), n.mesh.ID(), l.Epoch, names,
 		l.Issuing, len(l.Retirement), l.Handover)) // the last three fields change with each step of a CA rotation
