@@ -13,8 +13,9 @@ import (
 // addresses of all devices in numerical order, container bridges included.
 const RankedLabel = "ranked_addresses"
 
-// MachineAddress returns the IP address of a node's machine, which DNS gives for its tasks. It is the address of the
-// agent API if the node announces that one, and otherwise the best announced address. It is invalid if there is none.
+// MachineAddress returns the IP address of a node's machine, which DNS returns for the node's tasks. That is the IP
+// address of the agent API if it is among the node's announced addresses, and otherwise the best announced address. The
+// result is the zero address if the node announces none.
 func MachineAddress(d directory.Node) netip.Addr {
 	ips := directIPs(d.Addresses)
 	if len(ips) == 0 {
@@ -59,8 +60,9 @@ var guestSubnets = []netip.Prefix{
 	netip.MustParsePrefix("192.168.122.0/24"),
 }
 
-// suspicion guesses how unlikely other machines are to reach an address that an earlier release announces. A bridge
-// has the first address of a private subnet, which on a LAN usually belongs to the router.
+// suspicion ranks an address announced by an earlier release: the higher the result, the less likely other machines can
+// reach the address. The first address of a private subnet is probably a container bridge, because on a LAN that
+// address usually belongs to the router.
 func suspicion(ip netip.Addr) int {
 	switch {
 	case ip.IsLoopback():

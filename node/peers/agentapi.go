@@ -49,10 +49,10 @@ func (p *Peers) AgentAPIs(here http.Handler) map[string]http.Handler {
 	return map[string]http.Handler{AgentsPath + "/{node}": h, AgentsPath + "/{node}/{path...}": h}
 }
 
-// relay proxies a request to a member's agent. It sets no timeouts and leaves them to that node.
+// relay proxies a request to a member's agent. It sets no timeouts, because the target node enforces its own.
 func relay(w http.ResponseWriter, r *http.Request, to directory.Node, transport http.RoundTripper) {
 	rc := http.NewResponseController(w)
-	// A container may respond before it has read the whole request.
+	// Enable full duplex, because a container may respond before it has read the whole request.
 	if err := errors.Join(rc.SetReadDeadline(time.Time{}), rc.SetWriteDeadline(time.Time{}), rc.EnableFullDuplex()); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
@@ -77,7 +77,8 @@ func relay(w http.ResponseWriter, r *http.Request, to directory.Node, transport 
 	}
 	through.ServeHTTP(&relayWriter{ResponseWriter: w, body: w}, r)
 	if r.ContentLength != 0 && !body.whole.Load() {
-		_ = rc.SetReadDeadline(time.Now()) // otherwise the server waits for the rest of the unused body
+		// Expire the read deadline, or the server would wait for the rest of the unused request body.
+		_ = rc.SetReadDeadline(time.Now())
 	}
 }
 

@@ -71,7 +71,8 @@ func (p *Peers) Electable() []elect.Node {
 	for _, d := range p.mesh.Directory().Nodes() {
 		reaches, _ := strconv.Atoi(d.Labels[ReachesLabel]) // 0 if the label is missing
 		if d.Peer == p.mesh.ID() {
-			// The other voters notice a lost member later. Until they have, they must not seem better connected.
+			// Count recently lost members too. The other voters notice a lost member later than the leader, and must
+			// not seem better connected in the meantime.
 			reaches = p.mesh.Directory().CountResponding(followerDelay+p.RecountInterval(), time.Now())
 		}
 		nodes = append(nodes, elect.Node{
@@ -80,7 +81,8 @@ func (p *Peers) Electable() []elect.Node {
 			Eligible: registry.MayVote(d.Labels[RoleLabel]) && d.Labels[LeavingLabel] == "",
 		})
 	}
-	p.quorum.Read(func(s *registry.State) { // a node's labels cannot grant more than its membership does
+	// Check the replicated state too, because a node's labels must not grant more than its membership does.
+	p.quorum.Read(func(s *registry.State) {
 		draining := s.Draining()
 		for i := range nodes {
 			m := s.Member(nodes[i].ID)

@@ -22,7 +22,7 @@ const (
 	// leader, which is already connected to every node, instead of opening thousands of connections.
 	maxDirectGather = 64
 
-	// A twentieth of the nodes are queried concurrently, within these limits.
+	// A gather queries 5 % of the nodes concurrently, but no fewer and no more than these limits.
 	minConcurrentQueries, maxConcurrentQueries = 16, 256
 
 	maxGatherTime = 20 * time.Second
@@ -40,7 +40,8 @@ type Absent struct {
 	Reason string `json:"reason"`
 }
 
-// HandleGathers registers, for each GET pattern of a Report, the route through which members collect it from all nodes.
+// HandleGathers registers a route for each Report with a GET pattern. Members use that route to have this node collect
+// the report from all nodes.
 func (p *Peers) HandleGathers(mux *http.ServeMux, reports map[string]http.Handler) {
 	for pattern, h := range reports {
 		path, isGet := strings.CutPrefix(pattern, "GET ")
@@ -81,7 +82,8 @@ func (p *Peers) gatherAtLeader(w http.ResponseWriter, r *http.Request) bool {
 	switch {
 	case err != nil:
 		http.Error(w, "failed to query all nodes through the leader: "+err.Error(), http.StatusServiceUnavailable)
-	case response.StatusCode == http.StatusNotFound: // it runs an earlier release
+	case response.StatusCode == http.StatusNotFound:
+		// The leader runs an earlier release that lacks this route.
 		_ = response.Body.Close() // the body is not needed
 		return false
 	default:
@@ -90,7 +92,8 @@ func (p *Peers) gatherAtLeader(w http.ResponseWriter, r *http.Request) bool {
 	return true
 }
 
-// collect returns the Everyone for a report. In a large cluster, concurrent requests for the same URL share one result.
+// collect queries all members for a report and returns their responses as an Everyone. In a large cluster, concurrent
+// requests for the same URL share one result.
 func (p *Peers) collect(what *url.URL, own Report) (any, error) {
 	query := func() (any, error) {
 		mine, err := own(what.Query())

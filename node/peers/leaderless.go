@@ -31,7 +31,8 @@ func (p *Peers) WatchLeader(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-		case <-time.After(leaderlessAfter): // there is no change event if there has never been a leader
+		case <-time.After(leaderlessAfter):
+			// Poll too, because there is no change event if there has never been a leader.
 		}
 	}
 }

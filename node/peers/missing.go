@@ -23,15 +23,17 @@ func (p *Peers) everyMember(ctx context.Context) []directory.Node {
 	return all
 }
 
-// missing returns the members that are in the replicated state but not in the mesh's directory, because they have been
-// down for an hour or since this node started. Until a leader is known, the Raft log provides at least the voters.
+// missing returns the members that are in the replicated state but not in the mesh's directory. Such members have been
+// down for an hour, or ever since this node started. Until a leader is known, the Raft log provides at least the
+// voters.
 func (p *Peers) missing(known []directory.Node) (out []NodeView) {
 	quorum := p.quorum.Status()
 	members := map[identity.PeerID]*registry.AdmitMember{}
 	for _, m := range slices.Concat(quorum.Voters, quorum.Standbys) {
 		members[identity.PeerID(m.ID)] = nil
 	}
-	if _, takesPart := members[p.mesh.ID()]; !takesPart { // outside the quorum, the local replicated state is stale
+	// A node outside the quorum has only a stale copy of the replicated state.
+	if _, takesPart := members[p.mesh.ID()]; !takesPart {
 		return nil
 	}
 	p.quorum.Read(func(s *registry.State) {

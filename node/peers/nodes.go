@@ -73,7 +73,8 @@ func (p *Peers) Nodes(ctx context.Context) NodesView {
 	known := p.mesh.Directory().Nodes()
 	for _, d := range known {
 		called := CalledAs(d)
-		if called.Hostname == "" { // older versions do not publish it
+		// Older versions do not publish the hostname, so read it from the replicated state.
+		if called.Hostname == "" {
 			info := agents()[string(d.Peer)].GetInfo()
 			called.Hostname, called.Agent = info.GetHostname(), info.GetId().GetValue()
 		}

@@ -29,7 +29,8 @@ type QuorumView struct {
 
 // Since returns the time elapsed since t on the responding node's clock.
 func (v QuorumView) Since(t time.Time) time.Duration {
-	if v.Time.IsZero() { // older versions do not set it
+	// Older versions do not set Time, so use the local clock.
+	if v.Time.IsZero() {
 		return time.Since(t)
 	}
 	return v.Time.Sub(t)
@@ -44,7 +45,7 @@ type MemberView struct {
 	Alive       bool      `json:"alive"` // according to the responding node's directory
 	Zone        string    `json:"zone,omitempty"`
 	Started     time.Time `json:"started,omitzero"`
-	Why         string    `json:"why,omitempty"` // why it has this role, if the responding node knows
+	Why         string    `json:"why,omitempty"` // reason for the member's role, if the responding node knows it
 }
 
 // QuorumEvent is a change that the responding node made as the leader, or an event that affected that node.
