@@ -46,7 +46,8 @@ func (m *Master) Allocation() (a offers.Allocation, ok bool) {
 	return a, false
 }
 
-// watchAllocation times an allocator run. If one happens before stop is called, stop reports it to Config.Allocated.
+// watchAllocation starts timing a step of the core. If the allocator has run by the time stop is called, stop reports
+// the run's delay and duration to Config.Allocated.
 func (r *leaderTerm) watchAllocation(in offers.Input) (stop func()) {
 	core, real := r.core.(*offers.Master)
 	if _, tick := in.(offers.Tick); !tick || !real || r.m.cfg.Allocated == nil {

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	memoryOfAgent    = 20 << 10 // bytes for an agent with ten tasks, including garbage
-	minPreallocation = 64 << 20 // smaller heaps do not benefit
+	memoryOfAgent    = 20 << 10 // heap bytes for one agent with ten tasks, including garbage
+	minPreallocation = 64 << 20 // ReserveHeap does nothing below this many bytes, where it has no benefit
 	ballastLifetime  = time.Minute
 )
 

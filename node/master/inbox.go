@@ -54,8 +54,8 @@ func newInbox() *inbox {
 	return &inbox{agentSlots: make(chan struct{}, agentInputs), wake: make(chan struct{}, 1), lanes: map[laneKey]*lane{}}
 }
 
-// gateway queues a gateway's connect or disconnect. Inputs that are still queued after a disconnect reach the core
-// without a link, and get no response.
+// gateway queues a gateway's connect or disconnect event. The gateway's messages that are still queued at a disconnect
+// reach the core after the link is gone, and get no response.
 func (b *inbox) gateway(in offers.Input) {
 	b.mu.Lock()
 	b.gateways = append(b.gateways, in)

@@ -47,7 +47,8 @@ func (p gatewayPort) Open(peer string, down link.Sender[*protocol.MasterToGatewa
 	}
 	l := addLink(r, r.gateways, down)
 	if r.ctx.Err() != nil {
-		return 0, nil, errTermEnded // the term may have ended too early to close this link
+		// The term may have closed its links before this one was added, so reject it here.
+		return 0, nil, errTermEnded
 	}
 	r.inbox.gateway(offers.GatewayConnected{Link: l, Peer: peer})
 	return r.term, gatewayLink{r, l, make(chan struct{}, gatewayInputs)}, nil

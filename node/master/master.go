@@ -188,7 +188,8 @@ func (r *leaderTerm) run() {
 	defer timer.Stop()
 	running := time.NewTicker(clockTick)
 	defer running.Stop()
-	close(due) // overdue ticks bypass the timer, which fires late in a busy process
+	// The closed channel makes an overdue tick ready immediately. A timer would fire late in a busy process.
+	close(due)
 	r.step(offers.Start{})
 	r.inherit(r.before)
 	r.before = nil
@@ -221,8 +222,8 @@ func (r *leaderTerm) run() {
 	}
 }
 
-// processBatch processes a limited batch of queued inputs and then returns, so that timers are checked again. Offers
-// are made on a timer, and a single call can take half a second.
+// processBatch processes a limited batch of queued inputs and then returns, so that timers are checked again. The limit
+// matters because offers are made on a timer, and a single call can take half a second.
 func (r *leaderTerm) processBatch() {
 	began := time.Now()
 	for n := 0; n < 64 && time.Since(began) < 10*time.Millisecond; n++ {
@@ -283,7 +284,8 @@ func (r *leaderTerm) dispatch(e offers.Effect) {
 		}
 	case offers.ToGateway:
 		if s := sender(r, r.gateways, e.Link); s != nil {
-			reported := r.position // set in a copy, so that the recording has the core's original message
+			// Set the position in a copy of the message, so that the recording keeps the core's original.
+			reported := r.position
 			err := s.Send(&protocol.MasterToGateway{Term: e.Message.Term, Message: e.Message.Message, Published: &reported})
 			if errors.Is(err, link.ErrFull) {
 				err = s.Send(&protocol.MasterToGateway{Term: e.Message.Term, Message: placeholderEvent(e.Message.GetEvent()), Published: &reported})

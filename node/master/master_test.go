@@ -275,7 +275,7 @@ func TestPanicOnTickEndsTerm(t *testing.T) {
 }
 
 // busy is a core that takes half a second per call and always has a tick due.
-type busy struct{ calls, most int } // calls since the last Tick; the maximum between two
+type busy struct{ calls, most int } // calls since the last Tick, and the most between two Ticks
 
 func (*busy) Deadline() time.Time { return time.Now() }
 
