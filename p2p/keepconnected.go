@@ -24,23 +24,24 @@ const (
 	maxConcurrentDials = 16
 	minConnectPause    = 10 * time.Millisecond // minimum time between two passes of connectLoop
 
-	// In a large cluster, workers spread their dials over these times for each member.
-	leaderDialEach  = 500 * time.Microsecond // to the leader
-	reserveDialEach = 30 * time.Millisecond  // to the other voters, and through relays
-	// failoverTime is how long those workers leave the CPU and the network to an election, when a voter has gone.
+	// In a large cluster, workers spread their dials over a period of these durations multiplied by the cluster size.
+	leaderDialEach  = 500 * time.Microsecond // for dials to the leader
+	reserveDialEach = 30 * time.Millisecond  // for dials to the other voters, and for dials through relays
+	// failoverTime is how long the workers of a large cluster postpone their dials after losing a voter, so that the
+	// dials do not compete with an election for CPU and network.
 	failoverTime = 3 * time.Second
 )
 
 // target is a peer or an address that this node should be connected to.
 type target struct {
-	delay time.Duration // how long after the connection is first missed to dial it
-	// dial connects to the target, which has been missing for the given time.
+	delay time.Duration // how long the connection must be missing before it is dialed
+	// dial connects to the target. missing is how long the connection has been missing.
 	dial func(ctx context.Context, missing time.Duration) error
 }
 
 // attempt holds the dial backoff for one target.
 type attempt struct {
-	since time.Time // when the connection was first missed, or the leader last changed
+	since time.Time // when the connection went missing, or the leader last changed
 	next  time.Time
 	retry backoff.Backoff
 	busy  bool
@@ -57,12 +58,14 @@ func (m *Mesh) connectLoop(ctx context.Context) error {
 		changed := m.directory.CoreChanged()
 		now, follows := m.directory.Leader(), m.followsLeader()
 		if now != leader || follows != followed {
-			for _, a := range attempts { // start the delays again, so that no reserve is dialed during the failover
+			// Restart the dial delays, so that non-urgent dials to other voters do not happen during the failover.
+			for _, a := range attempts {
 				a.since = time.Now()
 			}
 		}
 		if a := attempts[string(now)]; now != leader && a != nil && !a.busy {
-			delete(attempts, string(now)) // it is evidently back
+			// The node has just announced itself as the leader, so it is up again. Reset its dial backoff.
+			delete(attempts, string(now))
 		}
 		leader, followed = now, follows
 		next := m.dialWanted(attempts, finished, time.Now())
@@ -134,13 +137,16 @@ func (m *Mesh) wanted(now time.Time) map[string]target {
 		}}
 		switch {
 		case !m.inCrowd():
-		case p == m.directory.Leader() && anyVoter && m.lostLeader(p): // it may have died, and that voter succeeds it
+		case p == m.directory.Leader() && anyVoter && m.lostLeader(p):
+			// The leader may have died. Wait for an election, whose result the connected voter will report.
 			t.delay = failoverTime + m.spread(leaderDialEach)
 		case p == m.directory.Leader():
 			t.delay = m.spread(leaderDialEach)
-		case anyVoter: // that voter reports the next leader, so this connection is not urgent
+		case anyVoter:
+			// This connection is not urgent, because the voter that is already connected will report any new leader.
 			t.delay = 2*failoverTime + m.spread(reserveDialEach)
-		default: // one voter is enough to begin with
+		default:
+			// No voter is connected. One is enough to learn who the leader is, so dial the voters one after another.
 			t.delay = m.spread(leaderDialEach) + time.Duration(rank)*host.DialTimeout
 			rank++
 		}
@@ -161,7 +167,7 @@ func (m *Mesh) wanted(now time.Time) map[string]target {
 	return want
 }
 
-// lostLeader reports whether p was the leader when this node last lost its connection to a leader, and still is.
+// lostLeader reports whether p is the leader, and this node has lost a connection to p during the current term.
 func (m *Mesh) lostLeader(p identity.PeerID) bool {
 	lost := m.partedLeader.Load()
 	l, _ := m.directory.Leadership()
@@ -173,7 +179,7 @@ func (m *Mesh) needs(id peer.ID) bool {
 	d, now := m.directory, time.Now()
 	leader := d.Leader()
 	return leader == m.id.Peer || d.IsVoter(identity.PeerOf(id)) || m.reach.IsRelay(id) || m.probing(now) ||
-		d.Size() <= directory.SmallCluster && !d.Led(now) || // searchLoop would dial it again
+		d.Size() <= directory.SmallCluster && !d.Led(now) || // without a leader, searchLoop would redial the peer
 		slices.ContainsFunc(m.host.OpenProtocols(id), func(name string) bool { return name == host.Relaying || isApplication(name) })
 }
 
@@ -182,8 +188,8 @@ func (m *Mesh) connectedTo(p identity.PeerID) bool {
 	return err == nil && m.host.HandshakeDone(id)
 }
 
-// connect dials a member at all its known addresses. If that fails and mayRelay is true, it asks its other peers for a
-// relayed connection.
+// connect dials a member at all its known addresses. If that fails and mayRelay is true, connect asks this node's other
+// peers to relay a connection to the member.
 func (m *Mesh) connect(ctx context.Context, p identity.PeerID, mayRelay bool) error {
 	id, err := p.Decode()
 	if err != nil {
@@ -202,17 +208,18 @@ func (m *Mesh) connect(ctx context.Context, p identity.PeerID, mayRelay bool) er
 }
 
 // isClone reports whether a voter has rejected this process because another machine has the same identity. A clone must
-// stay away from the workers, which have no connection to the original and would take it for that node.
+// not dial workers, because they have no connection to the original node and would accept the clone in its place.
 func (m *Mesh) isClone() bool {
 	return slices.ContainsFunc(m.directory.LastVoters(), func(p identity.PeerID) bool { return errors.Is(m.RefusedBy(p), host.ErrTwin) })
 }
 
-// needsRelay reports whether a dial failed for want of a network path. A relay does not help with a slow peer.
+// needsRelay reports whether a dial failed because there is no network path. A relay does not help with a slow peer.
 func needsRelay(err error) bool {
 	return errors.Is(err, host.ErrUnreachable) && !errors.Is(err, host.ErrSlow)
 }
 
-// addressesOf returns the addresses at which a member may be. Those in its record are outdated if it has moved.
+// addressesOf returns all known addresses of a member. It includes those from sightings, because the addresses in the
+// member's record are outdated if the member has moved.
 func (m *Mesh) addressesOf(p identity.PeerID) []string {
 	addrs := m.former.Addresses(p)
 	if a := m.directory.RecordOf(p); a != nil {
@@ -221,7 +228,7 @@ func (m *Mesh) addressesOf(p identity.PeerID) []string {
 	return slices.Concat(addrs, m.host.Sightings.Addresses(p))
 }
 
-// knownPeers returns the other members that are in the directory or have been sighted, in this node's order.
+// knownPeers returns the other members that are in the directory or in the host's Sightings, ordered by shuffled.
 func (m *Mesh) knownPeers() []identity.PeerID {
 	all := m.directory.Addresses()
 	m.host.Sightings.AddTo(all, time.Now())
@@ -237,18 +244,20 @@ func (m *Mesh) shuffled(peers []identity.PeerID) []identity.PeerID {
 	})
 }
 
-// scaled returns the duration each for every member of the cluster, but at least least.
+// scaled returns max(least, each × cluster size).
 func (m *Mesh) scaled(least, each time.Duration) time.Duration {
 	return max(least, time.Duration(m.directory.Size())*each)
 }
 
-// inCrowd reports whether this node is a worker of a large cluster, so that many others do whatever it does.
+// inCrowd reports whether this node is a non-voter in a large cluster. Many such nodes react to the same event at the
+// same time, so they must stagger their actions.
 func (m *Mesh) inCrowd() bool {
 	return m.directory.Size() > directory.SmallCluster && !m.directory.IsVoter(m.id.Peer)
 }
 
-// spread returns this node's delay for an action that the whole crowd takes, such that the nodes are on average the
-// duration each apart. It is zero for voters and in small clusters.
+// spread returns this node's delay for an action that all workers of a large cluster take at the same time. The delays
+// lie between zero and each × cluster size, so the nodes act on average one such duration apart. The delay is zero for
+// voters and in small clusters.
 func (m *Mesh) spread(each time.Duration) time.Duration {
 	if !m.inCrowd() {
 		return 0
