@@ -18,8 +18,9 @@ const (
 	// leaderPatienceEach, multiplied by the cluster size, is the extra time that a worker waits for an unresponsive
 	// leader.
 	leaderPatienceEach = 50 * time.Millisecond
-	// crowdTimeoutEach is how much longer a voter and a worker wait for each other, for each member beyond crowdSize. From
-	// that size on, heartbeats become rarer anyway, and reconnecting a few percent of the workers overloads a voter.
+	// Beyond crowdSize members, a voter and a worker wait longer for each other, by crowdTimeoutEach per additional
+	// member. At that size heartbeats become rarer anyway, and reconnecting a few percent of the workers overloads a
+	// voter.
 	crowdSize, crowdTimeoutEach = 400, 20 * time.Millisecond
 )
 
