@@ -11,8 +11,8 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// rankingTTL is how long a ranking is reused while the listening addresses stay the same. The default route can
-// change without them. libp2p caches the machine's addresses for as long.
+// rankingTTL is how long a ranking of addresses is reused while the listening addresses stay the same. The ranking must
+// expire because the default route can change on its own. libp2p caches the machine's addresses for the same time.
 const rankingTTL = time.Minute
 
 // addressRanker chooses which of the machine's addresses a host announces when it listens on all of them. libp2p
@@ -47,7 +47,8 @@ func (r *addressRanker) announced(listening []ma.Multiaddr) []ma.Multiaddr {
 			}
 		}
 	}
-	if len(out) == 0 { // ranking failed, or libp2p has not noticed yet that the machine's address has changed
+	// Either ranking failed, or libp2p has not noticed yet that the machine's address has changed.
+	if len(out) == 0 {
 		if out = slices.Clone(listening); last != nil && len(last.announced) > 0 {
 			out = last.announced
 		}

@@ -80,7 +80,8 @@ func (h *Host) onHandshakeDone(c network.Conn, dialled bool) {
 	h.directory.SetRelayed(identity.PeerOf(p), IsRelayed(c.RemoteMultiaddr()))
 	h.log.Debug("connected", "peer", identity.PeerOf(p), "dialled", dialled)
 	h.cfg.Notify(Met{Peer: p, Conn: c.ID(), Dialled: dialled})
-	if c.IsClosed() { // if it closed before the handshake was recorded, onDisconnected did not clean up
+	// If the connection closed before the handshake was recorded, onDisconnected has not cleaned up, so do it here.
+	if c.IsClosed() {
 		h.roster.dropHandshake(p, c.ID())
 		if h.libp2p.Network().Connectedness(p) != network.Connected {
 			h.onPeerDisconnected(p)
@@ -112,7 +113,7 @@ func (h *Host) connect(ctx context.Context, p peer.ID) error {
 }
 
 // dialPeer runs one dial. It calls slow if the peer's machine has responded but the connection is not complete after
-// DialTimeout. It clears libp2p's dial backoff, because the mesh has its own and the caller needs the peer now.
+// DialTimeout. It clears libp2p's dial backoff, because the mesh has its own backoff and the caller needs the peer now.
 func (h *Host) dialPeer(ctx context.Context, p peer.ID, slow func()) error {
 	if s, ok := h.libp2p.Network().(*swarm.Swarm); ok {
 		s.Backoff().Clear(p)
@@ -225,8 +226,8 @@ func (h *Host) Prioritize(voters []identity.PeerID) {
 	h.upgrades.prioritize(addrs)
 }
 
-// OpenProtocols returns the names of the protocols of the open streams to a peer, as in Traffic, except that relayed
-// connections of other nodes count as Relaying.
+// OpenProtocols returns the protocol name of each open stream to a peer. The names are the same as in Traffic, except
+// that a stream that carries a relayed connection is named Relaying.
 func (h *Host) OpenProtocols(p peer.ID) (names []string) {
 	for _, c := range h.libp2p.Network().ConnsToPeer(p) {
 		for _, s := range c.GetStreams() {

@@ -30,16 +30,18 @@ const (
 type processes struct {
 	current    int64
 	legacy     bool    // the latest process runs a release without sessions
-	duplicates []int64 // rejected until they restart
+	duplicates []int64 // clones, which are rejected until they restart
 }
 
-// rejectDuplicate returns ErrTwin if the process that sent theirs on conn must yield to another with its identity.
-// If the other process must yield instead, its connections are closed.
+// rejectDuplicate checks whether another running process has the same identity as the one that sent the hello theirs on
+// conn. It returns ErrTwin if the sender is the clone. If the other process is the clone, it closes that process's
+// connections instead.
 func (h *Host) rejectDuplicate(conn network.Conn, theirs Hello) error {
 	p := conn.RemotePeer()
 	known := h.roster.processesOf(p)
 	switch {
-	case theirs.Process == 0: // a command that uses the identity, not a daemon
+	case theirs.Process == 0:
+		// The sender is a CLI command that uses the node's identity, not a daemon.
 		return nil
 	case theirs.Duplicate || slices.Contains(known.duplicates, theirs.Process):
 		return ErrTwin
@@ -52,7 +54,8 @@ func (h *Host) rejectDuplicate(conn network.Conn, theirs Hello) error {
 		}
 		running, err := h.probe(other)
 		if err == nil && running.Process == theirs.Process {
-			continue // both sides dialled at the same time
+			// This is a second connection to the same process, because both sides dialed at the same time.
+			continue
 		}
 		if err == nil && running.Process != 0 && !slices.Contains(known.duplicates, running.Process) {
 			h.log.Warn("two machines have the same node identity, rejecting the one that connected later", "peer", identity.PeerOf(p))
@@ -68,8 +71,8 @@ func (h *Host) rejectDuplicate(conn network.Conn, theirs Hello) error {
 	return nil
 }
 
-// startedBefore reports whether a's process is older than b's. It prefers uptimes, because a clone may boot with a
-// wrong clock; earlier releases send none.
+// startedBefore reports whether a's process is older than b's. It compares uptimes, because a clone may boot with a
+// wrong clock. If either is from an earlier release that sends no uptime, it compares start times.
 func startedBefore(a, b Hello) bool {
 	if a.Uptime > 0 && b.Uptime > 0 {
 		return a.Uptime > b.Uptime
@@ -77,8 +80,8 @@ func startedBefore(a, b Hello) bool {
 	return a.Process < b.Process
 }
 
-// probe asks the process at the other end of conn to introduce itself. It sends a joining node's hello, which every
-// release answers without changing any state.
+// probe requests a Hello from the process at the other end of conn. It sends a joining node's hello, to which every
+// release responds without changing any state.
 func (h *Host) probe(conn network.Conn) (Hello, error) {
 	ctx, cancel := context.WithTimeout(h.ctx, h.directory.Extend(probeTimeout))
 	defer cancel()
@@ -100,10 +103,10 @@ func (h *Host) probe(conn network.Conn) (Hello, error) {
 }
 
 // closeIfDuplicate closes the connection of a rejected clone, which libp2p could otherwise pick for a stream to the
-// original. It first waits until the clone has read the verdict and closed the stream.
+// original node. It first waits until the clone has read the rejection and closed the stream.
 func closeIfDuplicate(s network.Stream, verdict error) {
 	if errors.Is(verdict, ErrTwin) {
-		_, _ = s.Read(make([]byte, 1)) // bounded by the handshake's timeout
+		_, _ = s.Read(make([]byte, 1)) // the handshake's deadline limits this read
 		_ = s.Conn().Close()
 	}
 }

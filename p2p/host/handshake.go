@@ -220,9 +220,9 @@ func (h *Host) answerHello(s network.Stream) {
 // simultaneousDialWindow is the largest gap between the two connections of nodes that dial each other at the same time.
 const simultaneousDialWindow = time.Second
 
-// closeSuperseded closes the connections to a peer that are older than fresh by more than apart. A peer repeats the
-// handshake only if it has lost its earlier connections, typically by restarting. Over QUIC, this side would not notice
-// that until the idle timeout, and would keep opening streams on a dead connection.
+// closeSuperseded closes the connections to a peer that were opened more than the duration apart before the connection
+// fresh. A peer repeats the handshake only if it has lost its earlier connections, typically by restarting. Over QUIC,
+// this side would not notice the loss until the idle timeout, and would keep opening streams on a dead connection.
 func (h *Host) closeSuperseded(fresh network.Conn, apart time.Duration) {
 	p := fresh.RemotePeer()
 	for _, c := range h.libp2p.Network().ConnsToPeer(p) {
@@ -243,7 +243,8 @@ func (h *Host) verifyHello(p peer.ID, theirs Hello) (*identity.Certificate, erro
 	c, err := h.id.Verify(theirs.Certificate)
 	if errors.Is(err, identity.ErrNotMember) && len(theirs.Handover) > 0 {
 		h.cfg.Notify(Introduced{theirs.Handover})
-		c, err = h.id.Verify(theirs.Certificate) // verify again even if another peer supplied the handover first
+		// Verify again regardless of the event's outcome, because another peer may have supplied the handover first.
+		c, err = h.id.Verify(theirs.Certificate)
 	}
 	if err == nil {
 		err = c.Check(id, time.Now())

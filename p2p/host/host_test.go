@@ -218,7 +218,8 @@ func TestDialEarlyWritesBeforeStreamIsAccepted(t *testing.T) {
 	}
 }
 
-// Over QUIC, the next exit of the peer's process would go unnoticed.
+// A peer that was recently connected over TCP must not be dialed over QUIC, which would not report the next exit of the
+// peer's process.
 func TestRecentTCPPeerIsNotDialedOverQUIC(t *testing.T) {
 	m := listening(t)
 	v := hosttest.Visit(t, m.Host)
@@ -309,7 +310,8 @@ func TestOneAddressCannotLockOutOtherPeers(t *testing.T) {
 			t.Errorf("one address holds %d of %d slots", taken, all)
 		}
 		_, _, all := l.Count()
-		for i := range all { // then many other addresses use up the total quota
+		// Then many other addresses use up the total quota.
+		for i := range all {
 			l.Enter(fmt.Sprint("10.1.", i))
 		}
 	}
@@ -341,7 +343,8 @@ func TestStreamsPerMemberAreLimited(t *testing.T) {
 	go func() {
 		defer close(ended)
 		for {
-			if _, err := l.Accept(); err != nil { // never closes the accepted streams
+			// The accepted streams are never closed, so they keep counting against the limit.
+			if _, err := l.Accept(); err != nil {
 				return
 			}
 			accepted <- struct{}{}

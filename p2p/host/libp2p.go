@@ -41,7 +41,7 @@ type Libp2pConfig struct {
 	Relayed    bool                        // enables incoming and outgoing connections through relays
 	traffic    *traffic                    // counts the bytes on streams [not counted]
 	Transport  Transport                   // optional replacement for TCP
-	upgrades   *upgrades                   // paces and tracks the security handshakes [a private one]
+	upgrades   *upgrades                   // paces and tracks the security handshakes [a new instance]
 	side       func(transport.CapableConn) // receives incoming side connections [none are accepted]
 }
 
@@ -139,7 +139,7 @@ func newBasicHost(key crypto.PrivKey, limits network.ResourceManager, cfg Libp2p
 	return &libp2pHost{BasicHost: h, upgrades: cfg.upgrades}, nil
 }
 
-// quicDelay is the head start that TCP gets over QUIC. It equals four round trips to a distant site.
+// quicDelay is how much later than TCP a QUIC dial starts. It equals four round trips to a distant site.
 const quicDelay = 1500 * time.Millisecond
 
 // Rank orders addresses for dialing. TCP comes first, because it uses less CPU and the kernel reports the death of the
@@ -164,7 +164,7 @@ func Rank(addrs []ma.Multiaddr) []network.AddrDelay {
 	return ranked
 }
 
-// relayDelay is the head start that a peer's direct addresses get over its relay addresses.
+// relayDelay is how much later than its direct addresses a peer's relay addresses are dialed.
 const relayDelay = 300 * time.Millisecond
 
 // Gate is a libp2p connection gater. It lets tests simulate partitions and NATs, and keeps recent TCP peers from being

@@ -54,8 +54,8 @@ func (h *Host) recordTCPClose(c network.Conn) {
 }
 
 // recentlyOnTCP reports whether a peer was recently connected over TCP, in which case it is not dialed over QUIC. While
-// the peer's daemon restarts, TCP dials are refused but a QUIC dial keeps waiting, so QUIC would win. The next exit of
-// the peer's process would then go unnoticed.
+// the peer's daemon restarts, TCP dials are refused but a QUIC dial keeps waiting, so the QUIC dial would succeed
+// first. Unlike TCP, that connection would not report the next exit of the peer's process.
 func (h *Host) recentlyOnTCP(p peer.ID) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -81,7 +81,8 @@ func (h *Host) Ended(ctx context.Context, p identity.PeerID) bool {
 // connectionRefused reports whether a TCP connection to address is refused.
 func connectionRefused(ctx context.Context, address *net.TCPAddr) bool {
 	err := probeTCP(ctx, address)
-	if errors.Is(err, syscall.ECONNRESET) { // the kernel was still closing the process's sockets
+	// A reset means that the kernel was still closing the process's sockets, so probe again.
+	if errors.Is(err, syscall.ECONNRESET) {
 		err = probeTCP(ctx, address)
 	}
 	return errors.Is(err, syscall.ECONNREFUSED)

@@ -15,7 +15,7 @@ import (
 // With headers, this size fits into IPv6's minimum MTU of 1,280 bytes.
 const segment = 1220
 
-// smallPackets returns a dialer that limits TCP segments to the size given by segment.
+// smallPackets returns a dialer that sets the TCP maximum segment size to the constant segment.
 func smallPackets(ma.Multiaddr) (tcp.ContextDialer, error) {
 	return &net.Dialer{Control: func(_, _ string, c syscall.RawConn) error {
 		var err error

@@ -52,7 +52,8 @@ type Limit struct {
 	sum       int
 }
 
-// NewLimit returns a Limit that allows each concurrent operations per key and all in total.
+// NewLimit returns a Limit. each is the maximum number of concurrent operations per key, and all is the maximum for all
+// keys together.
 func NewLimit(each, all int) *Limit { return &Limit{each: each, all: all, of: map[string]int{}} }
 
 // Enter takes a slot for the key who and reports whether one was free. If so, the caller must call Leave when it is

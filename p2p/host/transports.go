@@ -159,7 +159,7 @@ func quicConnections(key crypto.PrivKey, limits network.ResourceManager) (*quicr
 		quicreuse.ConnContext(func(ctx context.Context, peer *quic.ClientInfo) (context.Context, error) {
 			address, err := quicreuse.ToQuicMultiaddr(peer.RemoteAddr, quic.Version1)
 			if err != nil {
-				address = nil // apply the limits without an address
+				address = nil // the connection limits then apply without an address
 			}
 			scope, err := limits.OpenConnection(network.DirInbound, false, address)
 			if err != nil {

@@ -19,18 +19,19 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// An upgrade turns a raw TCP or relayed connection into an encrypted, multiplexed one. It is the most expensive thing
-// that the mesh does, and after a power cut every node needs it at the same time.
+// An upgrade turns a raw TCP or relayed connection into an encrypted, multiplexed one. It is the mesh's most expensive
+// operation, and after a power cut every node needs one at the same time.
 
 const (
 	// maxInboundUpgrades is how many incoming upgrades run concurrently. The others wait in order of arrival, so that
-	// Raft and established links never queue behind more than this many for the CPU.
+	// Raft and established links never compete with more than this many upgrades for the CPU.
 	maxInboundUpgrades = 64
-	// upgradeTurn is how long an upgrade counts against that limit, so that distant or stalled peers do not block the
-	// others. It grows while this process is late, which lowers the rate of admissions.
+	// upgradeTurn is the longest time for which an upgrade counts against maxInboundUpgrades, so that distant or
+	// stalled peers do not block the others. It is extended while this process has scheduling delays, which lowers the
+	// rate of admissions.
 	upgradeTurn = 200 * time.Millisecond
-	// maxUpgradeWait is how long an upgrade may wait for its turn. It is well below slowPeerTimeout, so that a long queue
-	// does not admit only those whose dialers are about to give up.
+	// maxUpgradeWait is how long an upgrade may wait in the queue. It is well below slowPeerTimeout, because a long
+	// queue would otherwise admit only connections whose dialers are about to time out.
 	maxUpgradeWait = slowPeerTimeout / 2
 	// quicFallbackAfter is how long a QUIC dial waits for a TCP upgrade to the same peer. A middlebox may accept TCP
 	// connections and then drop their data.
@@ -77,7 +78,7 @@ func (u *upgrades) prioritize(addrs []ma.Multiaddr) {
 	u.voterIPs = ips
 }
 
-// admit waits for the turn of an incoming upgrade. The caller must call release when the upgrade is done.
+// admit blocks until an incoming upgrade may start. The caller must call release when the upgrade is done.
 func (u *upgrades) admit(ctx context.Context, from net.Addr) (release func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, maxUpgradeWait)
 	defer cancel()
@@ -127,7 +128,7 @@ func (u *upgrades) pending(p peer.ID) *outgoingUpgrades {
 	return u.outgoing[p]
 }
 
-// pacedSecurity makes incoming security handshakes wait for their turn.
+// pacedSecurity is a security transport that queues incoming handshakes with upgrades.admit.
 type pacedSecurity struct {
 	sec.SecureTransport
 	upgrades *upgrades
@@ -150,7 +151,8 @@ func (s pacedSecurity) SecureOutbound(ctx context.Context, c net.Conn, p peer.ID
 	o.responded.Store(true)
 	conn, err := s.SecureTransport.SecureOutbound(ctx, c, p)
 	if errors.As(err, new(sec.ErrPeerIDMismatch)) {
-		o.responded.Store(false) // the peer may be at another address
+		// A different peer responded at this address. The wanted peer may still be at another one.
+		o.responded.Store(false)
 	} else if err != nil {
 		err = fmt.Errorf("%w: %w", ErrSlow, err)
 	}
@@ -170,7 +172,8 @@ func (t trackedUpgrader) Upgrade(ctx context.Context, by transport.Transport, c 
 	return t.Upgrader.Upgrade(ctx, by, c, dir, p, scope)
 }
 
-// fallbackQUIC is a QUIC transport that does not give a slow peer a second handshake to work on.
+// fallbackQUIC is a QUIC transport that delays or skips a dial while a TCP upgrade to the same peer is pending, so that
+// a slow peer does not have to process a second handshake.
 type fallbackQUIC struct {
 	transport.Transport
 	upgrades *upgrades
@@ -184,10 +187,12 @@ func (t fallbackQUIC) Dial(ctx context.Context, a ma.Multiaddr, p peer.ID) (tran
 		case <-time.After(quicFallbackAfter):
 		case <-o.done:
 		}
-		if o.responded.Load() { // QUIC handshakes are not paced, so they would overload a busy peer
+		// The peer responded over TCP but is busy. QUIC handshakes are not paced, so they would overload it.
+		if o.responded.Load() {
 			return nil, ErrSlow
 		}
-		select { // if the upgrade has succeeded, the swarm is about to cancel this dial
+		// Wait briefly. If the TCP upgrade has succeeded, the swarm is about to cancel this dial.
+		select {
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		case <-time.After(upgradeTurn):

@@ -13,7 +13,8 @@ func TestIncomingUpgradesTakeTurnsAndVotersDoNotQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := newUpgrades(func(turn time.Duration) time.Duration { return turn })
 		u.prioritize([]ma.Multiaddr{ma.StringCast("/ip4/10.0.0.1/tcp/5055")})
-		wait := func(ip string) time.Duration { // starts an upgrade that never finishes
+		// wait starts an upgrade that never finishes, and returns how long it was queued.
+		wait := func(ip string) time.Duration {
 			began := time.Now()
 			if _, err := u.admit(t.Context(), &net.TCPAddr{IP: net.ParseIP(ip)}); err != nil {
 				t.Fatal(err)

@@ -6,9 +6,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// connectWaiters notifies pending dials when their peer connects some other way. A peer that was offline may have new
-// addresses, or may have been down when the dial started. It often connects to this node long before that dial times
-// out.
+// connectWaiters notifies pending dials when their peer becomes connected in another way. A dial can hang because the
+// peer has new addresses or was down when the dial started. Such a peer often connects to this node long before the
+// dial times out.
 type connectWaiters struct {
 	mu      sync.Mutex
 	waiting map[*waiter]struct{}

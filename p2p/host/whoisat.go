@@ -52,11 +52,14 @@ func dialForMismatch(ctx context.Context, h libp2p.Host, nobody peer.ID, addrs [
 	ctx, cancel := context.WithCancelCause(network.WithDialPeerTimeout(ctx, slowPeerTimeout))
 	defer cancel(nil)
 	own, tracked := h.(*libp2pHost)
-	if tracked { // the swarm would go on to QUIC after the first mismatch, which costs the peer a second handshake
+	// Cancel the dial at the first ID mismatch. The swarm would otherwise try QUIC next, which costs the peer a second
+	// handshake.
+	if tracked {
 		own.upgrades.watchers.Store(nobody, cancel)
 		defer own.upgrades.watchers.Delete(nobody)
 	}
-	// A busy peer gets more time once its process has responded. A retry would only add to its load.
+	// Cancel the dial after DialTimeout, unless the peer's process has responded. Such a peer is only busy, and a retry
+	// would add to its load.
 	defer time.AfterFunc(DialTimeout, func() {
 		if tracked {
 			if o := own.upgrades.pending(nobody); o != nil && o.responded.Load() {
