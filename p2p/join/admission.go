@@ -88,13 +88,13 @@ type Namesake struct {
 	Alive bool            `json:"alive"`
 }
 
-// maxNamesakes keeps the response well below maxAdmission.
+// maxNamesakes is the maximum number of namesakes in a response. It keeps the response well below maxAdmission.
 const maxNamesakes = 10
 
 // maxSeedPeers is the number of members whose addresses a joining node receives, apart from the voters.
 const maxSeedPeers = 16
 
-// describeCluster adds what a joining node needs to know about the other members to a response.
+// describeCluster fills in the response's voters, cluster size, peer addresses and namesakes.
 func (srv *Server) describeCluster(r admitRequest, response *admitResponse) {
 	response.Electors, response.Size = srv.directory.LastVoters(), srv.directory.Size()
 	response.Peers = map[identity.PeerID][]string{srv.id.Peer: srv.addresses()}
@@ -153,7 +153,8 @@ func (srv *Server) handleJoin(ctx context.Context, s network.Stream) {
 
 // admitLimited calls admit, unless too many requests from the same address have been rejected.
 func (srv *Server) admitLimited(ctx context.Context, r admitRequest, from string) (admitResponse, error) {
-	token, err := identity.CheckProof(r.Claim, srv.id.Cluster, r.Peer, r.Name) // all invalid proofs count as one token
+	// An invalid proof yields no token, so all invalid proofs are counted together.
+	token, err := identity.CheckProof(r.Claim, srv.id.Cluster, r.Peer, r.Name)
 	if blocked := srv.failures.check(from, string(token), time.Now()); blocked != nil {
 		return admitResponse{}, blocked
 	}
@@ -185,7 +186,8 @@ func (srv *Server) handleForwardedJoin(ctx context.Context, s host.Stream) {
 	if response.Certificate, err = srv.admitLocally(ctx, r); err != nil {
 		response.Refusal = host.RefusalOf(err)
 	} else {
-		srv.describeCluster(r, &response) // the forwarding member may know only a part of the cluster
+		// The leader describes the cluster, because the forwarding member may know only a part of it.
+		srv.describeCluster(r, &response)
 	}
 	if err := host.WriteFrame(s, maxAdmission, response); err != nil {
 		srv.log.Debug("failed to reply to relayed join request", "peer", s.RemotePeer(), "err", err)
@@ -206,7 +208,8 @@ func (srv *Server) admit(ctx context.Context, r admitRequest) (response admitRes
 	if err != nil {
 		return response, err
 	}
-	if response.Peers == nil { // this node leads, or a leader of an earlier release has sent only the certificate
+	// Peers is nil if this node is the leader, or if a leader of an earlier release has sent only the certificate.
+	if response.Peers == nil {
 		srv.describeCluster(r, &response)
 	}
 	response.Peers[srv.id.Peer] = srv.addresses()

@@ -20,7 +20,7 @@ const (
 
 // joinFailures counts rejected tokens per IP address, so that an attacker can neither guess secrets quickly nor keep
 // the leader busy. It counts by address because peer IDs are free to create. A whole site may share one address, so
-// machines that repeat an expired token block only that token, and not their neighbours that have a valid one.
+// repeating an expired token blocks only that token, and not other machines at the address that have a valid one.
 type joinFailures struct {
 	mu   sync.Mutex
 	from map[string]*addressFailures

@@ -115,14 +115,17 @@ type joiner struct {
 	cfg   Config
 	log   *slog.Logger
 
-	busyAt map[string]peer.AddrInfo // busy members by address; saves each retry the handshake that identifies them
+	// busyAt caches the IDs of busy members by address, so that a retry needs no handshake to identify the member.
+	busyAt map[string]peer.AddrInfo
 
-	requesting sync.Mutex // held during a request to a peer that has responded; defers the timeout
-	lastBusy   time.Time  // guarded by requesting
+	// requesting is held during a request to a peer that has responded. The join does not time out while it is held.
+	requesting sync.Mutex
+	lastBusy   time.Time // when a member was last busy; guarded by requesting
 }
 
-// run tries the candidate members in rounds, until the node is admitted, is permanently rejected, or times out. A
-// member that is busy restarts the timeout, because thousands of nodes that join together have to take turns.
+// run tries the candidate members in rounds, until the node is admitted, is permanently rejected, or times out. The
+// timeout restarts whenever a member is busy, because thousands of nodes that join together cannot all be admitted at
+// once.
 func (j *joiner) run(ctx context.Context) (admission, error) {
 	longest := busyTimeoutFactor * j.cfg.Timeout
 	ctx, stop := context.WithTimeoutCause(ctx, longest,
@@ -130,7 +133,8 @@ func (j *joiner) run(ctx context.Context) (admission, error) {
 	defer stop()
 	ctx, cancel := context.WithCancelCause(ctx)
 	timeout := time.AfterFunc(j.cfg.Timeout, func() {
-		j.requesting.Lock() // a slow response is a sign of a busy member, so wait for it
+		// Wait for a request in progress, because a slow response indicates a busy member.
+		j.requesting.Lock()
 		defer j.requesting.Unlock()
 		if time.Since(j.lastBusy) >= j.cfg.Timeout {
 			cancel(fmt.Errorf("no member admitted this node within %s: check that a member's daemon is running and "+
@@ -196,8 +200,8 @@ func (j *joiner) tryAddresses(ctx context.Context, addresses []string) (given *a
 	return nil, errs
 }
 
-// errBusy marks the failure of a request to a peer that has just completed a handshake, so it is up and reachable. It
-// has exceeded one of its limits, or responds too slowly.
+// errBusy marks a failed request to a peer that has just completed a handshake. Such a peer is up and reachable, so it
+// has either exceeded one of its limits or is responding too slowly.
 var errBusy = errors.New("it is busy")
 
 func isBusy(err error) bool { return errors.Is(err, errBusy) || errors.Is(err, host.ErrSlow) }
