@@ -21,7 +21,7 @@ import (
 
 // HTTPProtocol is the mesh protocol for HTTP requests between members. It lets any node serve data that only another
 // node has, by forwarding the request there. The node that received the request has authenticated the client.
-// Administrative requests are executed only as far as that node is trusted (see leader/memberrights.go).
+// Administrative requests are executed only as far as that node is trusted (see admin/memberrights.go).
 const HTTPProtocol = "tell/1"
 
 const (
