@@ -193,7 +193,8 @@ func (s *Scheduler) suspend(sv *Service, i *Instance) {
 	}
 	i.agentMissing = i.State == mesos.TaskState_TASK_UNREACHABLE.String() || i.State == mesos.TaskState_TASK_UNKNOWN.String()
 	i.KillPending = i.agentMissing && !i.Killed.IsZero()
-	i.Dormant, i.Restart, i.Failing = true, false, false
+	// A task whose agent is missing may return, and has then still failed its health checks.
+	i.Dormant, i.Restart, i.Failing = true, false, i.Failing && i.agentMissing
 	i.Killed, i.Unreachable, i.Healthy = time.Time{}, time.Time{}, nil
 	s.storeInstance(i)
 	s.changed[sv.id] = true

@@ -167,6 +167,7 @@ func (s *Scheduler) addInstance(
 		At: o.Node.Values(a.Constraints), Ports: launch.Ports, Volumes: launch.Volumes, State: staging, Staged: now,
 	}
 	i.Provisional = i.resident() && (previous == nil || !previous.resident())
+	i.Unverified = previous != nil && previous.Unverified // the leader also offers volumes that an agent has not confirmed
 	for n, task := range launch.Members {
 		i.Members = append(i.Members, Member{Name: a.Pod.Containers[n].Name, Task: task, State: staging})
 	}

@@ -55,8 +55,8 @@ func (sv *Service) hadVolumeSize(path string, size float64) bool {
 	return slices.ContainsFunc(sv.versions, func(a *app.App) bool { return placement.DeclaredVolumes(a)[path].Size == size })
 }
 
-// confirmVolumes clears Provisional once a status shows that the task may have run. From then on, the volumes may
-// hold data.
+// confirmVolumes clears Provisional and Unverified once a status shows that the task may have run. From then on, the
+// volumes may hold data.
 func (s *Scheduler) confirmVolumes(i *Instance, status *mesos.TaskStatus) {
 	switch status.GetState() {
 	case mesos.TaskState_TASK_STAGING, mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_UNREACHABLE,
@@ -64,6 +64,10 @@ func (s *Scheduler) confirmVolumes(i *Instance, status *mesos.TaskStatus) {
 	default:
 		if i.Provisional && !i.neverRan(status) {
 			i.Provisional = false
+			s.storeInstance(i)
+		}
+		if state := status.GetState(); i.Unverified && state != mesos.TaskState_TASK_DROPPED && state != mesos.TaskState_TASK_ERROR {
+			i.Unverified = false
 			s.storeInstance(i)
 		}
 	}
