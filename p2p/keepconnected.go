@@ -167,6 +167,12 @@ func (m *Mesh) wanted(now time.Time) map[string]target {
 	return want
 }
 
+// partedLeader records the leadership at the time when the connection to the leader closed.
+type partedLeader struct {
+	directory.Leadership
+	at time.Time
+}
+
 // lostLeader reports whether p is the leader, and this node has lost a connection to p during the current term.
 func (m *Mesh) lostLeader(p identity.PeerID) bool {
 	lost := m.partedLeader.Load()

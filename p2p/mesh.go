@@ -47,10 +47,10 @@ type Mesh struct {
 	exchangeSem       chan struct{}   // semaphore held during an outgoing exchange
 	exchanged         atomic.Bool     // an exchange has completed since startup
 
-	lastPulse    atomic.Pointer[time.Time]            // when a legacy peer last sent a heartbeat
-	lastLegacy   atomic.Pointer[time.Time]            // when the cluster was last known to have a legacy node
-	partedLeader atomic.Pointer[directory.Leadership] // the leadership when the connection to the leader last closed
-	issuing      atomic.Uint64                        // number of the CA that currently issues certificates
+	lastPulse    atomic.Pointer[time.Time]    // when a legacy peer last sent a heartbeat
+	lastLegacy   atomic.Pointer[time.Time]    // when the cluster was last known to have a legacy node
+	partedLeader atomic.Pointer[partedLeader] // the leadership when the connection to the leader last closed
+	issuing      atomic.Uint64                // number of the CA that currently issues certificates
 	started      atomic.Bool
 	announcing   sync.Mutex // held while creating and applying this node's own announcements; acquired before mu
 
@@ -173,8 +173,8 @@ func (m *Mesh) handleHostEvent(e host.Event) {
 			m.host.Go(func(ctx context.Context) { m.openSessions(ctx, e.Peer, e.Conn) })
 		}
 	case host.Parted:
-		if l, _ := m.directory.Leadership(); l.Leader == identity.PeerOf(e.Peer) && m.directory.Alive(l.Leader, time.Now()) {
-			m.partedLeader.Store(&l)
+		if l, _ := m.directory.Leadership(); l.Leader == identity.PeerOf(e.Peer) {
+			m.partedLeader.Store(&partedLeader{l, time.Now()})
 		}
 		m.handleConnectionChange(e.Peer)
 		if p := identity.PeerOf(e.Peer); m.leads() && !m.connectedTo(p) && m.directory.Alive(p, time.Now()) {

@@ -111,6 +111,9 @@ func (m *Mesh) searchPass(ctx context.Context, pass int, over func() bool) {
 // votersAreSlow reports whether a large cluster has no responsive leader only because its voters are overloaded. A search
 // would add to the load and find nothing.
 func (m *Mesh) votersAreSlow() bool {
+	if lost := m.partedLeader.Load(); lost != nil && m.inCrowd() && time.Since(lost.at) < 2*failoverTime+m.spread(leaderDialEach) {
+		return true // connectLoop has not dialed the leader again yet, so the leader may only be slow
+	}
 	return m.directory.Size() > directory.SmallCluster && slices.ContainsFunc(m.directory.LastVoters(), func(p identity.PeerID) bool {
 		id, err := p.Decode()
 		return err == nil && (m.host.Slow(id) || m.host.HandshakeDone(id) && !m.directory.Alive(p, time.Now()))

@@ -167,11 +167,12 @@ func (r *Reach) startDueDialBacks(now time.Time) (next time.Duration) {
 	for _, id := range r.host.Libp2p().Network().Peers() {
 		if q := r.stateOf(id, size, now); q != nil && q.busy {
 			busy++
-		} else if q != nil && q.yes {
-			confirmed = true
-		} else if q != nil {
+		} else if q != nil && !q.yes {
 			open = append(open, id)
 		}
+	}
+	for _, q := range r.dialBacks { // including disconnected peers, or a failover would make every worker ask again
+		confirmed = confirmed || q.yes
 	}
 	next = idleTick
 	for _, id := range open {
