@@ -18,7 +18,7 @@ const (
 	// shorter than NAT timeouts, and shorter than the keepalive intervals of TCP and yamux, which therefore send no
 	// keepalives.
 	idleHeartbeatInterval = 25 * time.Second
-	heartbeatMargin       = 500 * time.Millisecond // a heartbeat may be late by AliveTimeout minus this margin
+	heartbeatMargin       = 750 * time.Millisecond // a heartbeat may be late by AliveTimeout minus this margin
 
 	// busyGrace is how much longer to wait for a peer's heartbeats while other data is arriving from it. On a slow
 	// link, heartbeats can wait for seconds behind a large transfer, and closing the connection would restart that
@@ -41,11 +41,11 @@ func (m *Mesh) heartbeatInterval(id peer.ID) time.Duration {
 }
 
 // workerHeartbeatInterval returns the heartbeat interval between the leader and a worker. The interval is 1 s for up to
-// 16 members and 2 s for 32 to 400. In larger clusters it grows, up to 20 s, to limit the leader to 200 heartbeats per
+// 16 members and 2 s for 33 to 400. In larger clusters it grows, up to 20 s, to limit the leader to 200 heartbeats per
 // second.
 func workerHeartbeatInterval(members int) time.Duration {
 	n := time.Duration(members) * time.Second
-	return min(max(time.Second, min(n/16, 2*time.Second), n/200), 20*time.Second).Round(100 * time.Millisecond)
+	return min(max(time.Second, min((n-time.Second)/16, 2*time.Second), n/200), 20*time.Second).Round(100 * time.Millisecond)
 }
 
 // isApplication reports whether the named protocol is used by code outside the mesh, which may be waiting on its

@@ -26,9 +26,10 @@ import (
 // the other side responds immediately. One side waits slightly longer, so that only one of them pings.
 
 const (
-	sessionProtocol = "session/1"
-	deferPing       = 250 * time.Millisecond // how much longer the side that should not ping waits
-	idleTimeout     = 30 * time.Second       // a connection that neither side needs is closed after this time
+	sessionProtocol  = "session/1"
+	deferPing        = 250 * time.Millisecond // how much longer the side that should not ping waits
+	ordinaryLateness = 400 * time.Millisecond // a delay of a heartbeat that the base timeout already allows for
+	idleTimeout      = 30 * time.Second       // a connection that neither side needs is closed after this time
 	// sessionWriteTimeout exists only to break the deadlock in which both sides block in a write. Missed heartbeats
 	// detect a dead peer sooner.
 	sessionWriteTimeout = 2 * time.Minute
@@ -242,7 +243,7 @@ func (s *session) handleFrame(f frame, now time.Time) error {
 
 func (s *session) handleHeartbeat(f frame, now time.Time) error {
 	d := s.m.directory
-	if !s.due.IsZero() {
+	if !s.due.IsZero() && now.Sub(s.due) > ordinaryLateness {
 		s.late.Observe(s.due, now)
 	}
 	s.due = now.Add(s.interval)

@@ -19,6 +19,8 @@ const (
 
 	minCheckInterval = 50 * time.Millisecond // minimum time between two calls of Expire
 	maxCheckInterval = time.Second
+
+	ordinaryLag = 100 * time.Millisecond // a scheduling delay that the base timeouts already allow for
 )
 
 // updateLiveness recomputes e.isAlive and notifies the watchers of a change. The caller must hold d.mu.
@@ -150,7 +152,9 @@ func (d *Directory) Expire(now time.Time) (silent []identity.PeerID, next time.T
 	lost := time.Duration(0)
 	if !d.nextCheck.IsZero() && now.After(d.nextCheck) {
 		lost = now.Sub(d.nextCheck)
-		d.lag.Observe(d.nextCheck, now)
+		if lost > ordinaryLag {
+			d.lag.Observe(d.nextCheck, now)
+		}
 		if lost > maxCheckInterval {
 			lost += maxCheckInterval // allow time to read the heartbeats that have queued up
 		}
@@ -190,7 +194,10 @@ func (d *Directory) Expire(now time.Time) (silent []identity.PeerID, next time.T
 	}
 	d.updateLed(now)
 	for _, p := range overdue {
-		if e := d.entries[p]; now.Sub(e.until) > d.closeTimeout(p, len(overdue), connected, now) {
+		e := d.entries[p]
+		if closeAt := e.until.Add(d.closeTimeout(p, len(overdue), connected, now)); now.Before(closeAt) {
+			next = earlier(next, closeAt)
+		} else {
 			silent, e.timedOutAt = append(silent, p), now
 		}
 	}
