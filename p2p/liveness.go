@@ -41,7 +41,7 @@ func (m *Mesh) heartbeatInterval(id peer.ID) time.Duration {
 }
 
 // workerHeartbeatInterval returns the heartbeat interval between the leader and a worker. The interval is 1 s for up to
-// 16 members and 2 s for 33 to 400. In larger clusters it grows, up to 20 s, to limit the leader to 200 heartbeats per
+// 17 members and 2 s for 33 to 400. In larger clusters it grows, up to 20 s, to limit the leader to 200 heartbeats per
 // second.
 func workerHeartbeatInterval(members int) time.Duration {
 	n := time.Duration(members) * time.Second
