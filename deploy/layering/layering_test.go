@@ -110,6 +110,8 @@ var mayImport = map[string][]string{
 	"node/api/masterapi": {"node/api/encode", "node/api/files", "node/api/ui", "node/gateway", "node/link", "offers", "telemetry/metrics"},
 	"node/api/ui":        {},
 
+	"node/network/netmap": {},
+
 	"node/recordio":  {},
 	"node/hugepages": {},
 

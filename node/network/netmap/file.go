@@ -1,0 +1,77 @@
+package netmap
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/fsnotify/fsnotify"
+)
+
+// File is the name of the map's file in the node's network directory. The daemon replaces the file atomically.
+const File = "map.json"
+
+// Load reads the map in dir. If there is no file yet, it returns an empty map.
+func Load(dir string) (*Map, error) {
+	path := filepath.Join(dir, File)
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return &Map{}, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read network map: %w", err)
+	}
+	m := &Map{}
+	if err = json.Unmarshal(data, m); err == nil {
+		err = m.Check()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read network map %s: %w", path, err)
+	}
+	return m, nil
+}
+
+// Check returns an error if the map lacks a value that its readers depend on.
+func (m *Map) Check() error {
+	for id, n := range m.Nodes {
+		if n == nil || len(n.Blocks) == 0 {
+			return fmt.Errorf("node %s has no address block", id)
+		}
+	}
+	for name, s := range m.Services {
+		if s == nil || !s.VIP.Is4() {
+			return fmt.Errorf("service %s has no virtual IP", name)
+		}
+	}
+	return nil
+}
+
+// Watch calls changed with the result of Load, first immediately and then whenever the file is replaced. It returns
+// when ctx is done.
+func Watch(ctx context.Context, dir string, changed func(*Map, error)) error {
+	w, err := fsnotify.NewWatcher()
+	if err != nil {
+		return fmt.Errorf("watch network map: %w", err)
+	}
+	defer w.Close()
+	if err := w.Add(dir); err != nil {
+		return fmt.Errorf("watch network map in %s: %w", dir, err)
+	}
+	changed(Load(dir))
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-w.Errors: // the event queue overflowed, so a change may have been missed
+			changed(Load(dir))
+		case e := <-w.Events:
+			if filepath.Base(e.Name) == File && e.Has(fsnotify.Create) {
+				changed(Load(dir))
+			}
+		}
+	}
+}

@@ -1,0 +1,122 @@
+package netmap
+
+import (
+	"net/netip"
+	"slices"
+)
+
+// Domains of the names in the map.
+const (
+	ServiceDomain = "muster"                  // db.shop.muster is the service /shop/db
+	VIPDomain     = "l4lb.thisdcos.directory" // NAME.FRAMEWORK.l4lb.thisdcos.directory is a VIP from a port label
+)
+
+// NodeID is a node's peer ID.
+type NodeID string
+
+// Map is one version of the network map. It is immutable. A later version shares the Node and Service values that have
+// not changed, so in the daemon a pointer comparison finds the changes.
+type Map struct {
+	Self     NodeID              `json:"self"`     // the node that holds this copy
+	Ranges   Ranges              `json:"ranges"`   // the address ranges in use
+	Nodes    map[NodeID]*Node    `json:"nodes"`    // the nodes that take part in the cluster network
+	Services map[string]*Service `json:"services"` // by Service.Name
+}
+
+// Ranges holds the IPv4 ranges that the cluster network uses.
+type Ranges struct {
+	Tasks []netip.Prefix `json:"tasks"` // the nodes' blocks are taken from these
+	VIPs  []netip.Prefix `json:"vips"`  // the virtual IPs of named services are taken from these
+}
+
+// Contains reports whether ip is a task, node or virtual address of the cluster network.
+func (r Ranges) Contains(ip netip.Addr) bool {
+	contains := func(p netip.Prefix) bool { return p.Contains(ip) }
+	return slices.ContainsFunc(r.Tasks, contains) || slices.ContainsFunc(r.VIPs, contains)
+}
+
+// Node is a member that takes part in the cluster network.
+type Node struct {
+	Name     string         `json:"name"`
+	Hostname string         `json:"hostname,omitempty"` // the host name in the node's offers
+	Agent    string         `json:"agent,omitempty"`    // the agent ID; empty if the node runs no tasks
+	Key      []byte         `json:"key"`                // the WireGuard public key
+	Blocks   []netip.Prefix `json:"blocks"`             // the addresses of the node and its containers; never empty
+	Machine  netip.Addr     `json:"machine"`            // the machine's address, which may be valid only at its site
+	Ingress  bool           `json:"ingress,omitempty"`  // whether the node runs the ingress proxy
+
+	// Endpoints lists the UDP addresses at which the node's tunnel may be reachable, including the address of its NAT.
+	Endpoints []netip.AddrPort `json:"endpoints,omitempty"`
+	// Site is an opaque value that is equal for nodes that can reach each other's Machine addresses.
+	Site string `json:"site"`
+}
+
+// Address returns the node's own address in the cluster network, which is the first address of its first block. Tasks
+// in the host's network are reachable at this address.
+func (n *Node) Address() netip.Addr { return n.Blocks[0].Addr().Next() }
+
+// Service is a virtual IP and its backends.
+type Service struct {
+	// Name is a lower-case DNS name without a final dot, in ServiceDomain or VIPDomain. For a label that has a literal
+	// IP address, it is that address, and the VIP may lie outside Ranges.
+	Name     string     `json:"name"`
+	ID       string     `json:"id,omitempty"` // such as /shop/db; empty for a VIP from a port label
+	VIP      netip.Addr `json:"vip"`
+	Backends []Backend  `json:"backends,omitempty"` // sorted by task ID
+
+	// AllowFrom lists the IDs of the services and groups whose tasks may connect to the backends. If it is empty, every
+	// task may connect.
+	AllowFrom []string `json:"allow_from,omitempty"`
+	Routes    []Route  `json:"routes,omitempty"` // how the ingress nodes publish the service
+}
+
+// Backend is a task behind a virtual IP.
+type Backend struct {
+	Task  string `json:"task"`
+	Node  NodeID `json:"node"`            // absent from Map.Nodes if the node is outside the cluster network
+	Index *int   `json:"index,omitempty"` // the instance index, if the task has one
+	State State  `json:"state"`
+
+	// Address is where clients reach the task. It is the container's own address if Own is set. Otherwise it is the
+	// node's Address, or the machine's address if the node is outside the cluster network.
+	Address netip.Addr `json:"address"`
+	// Own means that the task does not share Address. A port of a Service with an ID that is not listed in Ports is then
+	// forwarded unchanged.
+	Own   bool   `json:"own,omitempty"`
+	Ports []Port `json:"ports,omitempty"`
+}
+
+// State determines whether a backend gets new connections. Established connections continue in every state.
+type State string
+
+// The states of a backend.
+const (
+	Ready    State = "ready"    // running and healthy; the only state that gets new connections
+	Unready  State = "unready"  // running, but its health check has not passed
+	Draining State = "draining" // being stopped
+)
+
+// Port maps a port of the virtual IP to a port at the backend's address.
+type Port struct {
+	Name     string `json:"name,omitempty"`
+	Protocol string `json:"protocol"` // tcp or udp
+	Virtual  uint16 `json:"virtual"`
+	Target   uint16 `json:"target"`
+}
+
+// Route publishes a port of a service on the ingress nodes.
+type Route struct {
+	Host     string `json:"host,omitempty"`
+	Path     string `json:"path,omitempty"`      // a path prefix; empty matches every path
+	PortName string `json:"port_name,omitempty"` // selects the backend's Port by its name
+	Port     uint16 `json:"port,omitempty"`      // selects it by its virtual port if PortName is empty
+}
+
+// Local returns the node that holds this copy of the map, or nil if it has not been given a block yet.
+func (m *Map) Local() *Node { return m.Nodes[m.Self] }
+
+// SameSite reports whether a node is at the local node's site.
+func (m *Map) SameSite(id NodeID) bool {
+	local, other := m.Local(), m.Nodes[id]
+	return local != nil && other != nil && local.Site == other.Site
+}
