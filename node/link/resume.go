@@ -83,6 +83,7 @@ type suspendedView struct {
 	mu             sync.Mutex
 	v              *view.View // nil if there is none
 	term, position uint64
+	expires        time.Time
 	expiry         *time.Timer
 }
 
@@ -96,10 +97,21 @@ func (s *suspendedView) save(r *Replica, term uint64) {
 		return
 	}
 	s.v, s.term, s.position = r.v.Clone(), term, r.position
+	s.expires = time.Now().Add(resumeFor)
 	if s.expiry == nil {
-		s.expiry = time.AfterFunc(resumeFor, s.discard)
+		s.expiry = time.AfterFunc(resumeFor, s.discardIfExpired)
 	}
 	s.expiry.Reset(resumeFor)
+}
+
+// discardIfExpired checks the time itself, because Reset does not stop a timer that has already fired for an earlier
+// view.
+func (s *suspendedView) discardIfExpired() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !time.Now().Before(s.expires) {
+		s.v = nil
+	}
 }
 
 func (s *suspendedView) discard() {

@@ -77,6 +77,25 @@ func TestFollowerResumesFromItsLastPosition(t *testing.T) {
 	}
 }
 
+func TestTimerOfEarlierViewDoesNotDiscardLaterView(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s suspendedView
+		s.save(largeReplica("m", 1), 1)
+		s.discardIfExpired() // the timer of an earlier view fired just before save
+		resumes := func() bool {
+			hello := &protocol.Hello{Term: new(uint64(1))}
+			s.restore(NewReplica(), hello)
+			return hello.ResumePublished != nil
+		}
+		if !resumes() {
+			t.Error("the view was discarded immediately")
+		}
+		if pass(resumeFor); resumes() {
+			t.Errorf("the view is still saved after %v", resumeFor)
+		}
+	})
+}
+
 // TestSnapshotsAreSentOneAtATime queues a follower behind others that never read their snapshots. That follower must be
 // told to keep waiting, and must get its view without reconnecting.
 func TestSnapshotsAreSentOneAtATime(t *testing.T) {

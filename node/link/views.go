@@ -205,7 +205,10 @@ func (v *Views) Run(ctx context.Context) error {
 			return nil
 		case <-v.wanted:
 		}
-		v.follow(ctx)
+		// The signal may be left over from a reader that the previous link has served.
+		if !v.idleSince(time.Now().Add(-idleAfter)) {
+			v.follow(ctx)
+		}
 	}
 }
 
