@@ -268,7 +268,7 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 			response.Body.Close()
 		}
 		if p.leader.Registered(string(s.ID())) != nil {
-			t.Errorf("%s: the node is still a member after leaving", role)
+			t.Errorf("expected a node with role %s to be removed after leaving, but it is still a member", role)
 		}
 	}
 	if p.leader.Registered(string(spare.ID())) == nil {
@@ -277,7 +277,7 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 	// A node that may vote can obtain the CA key anyway, so the leader trusts that node's authentication of the
 	// operator.
 	if status, answer := p.joinAttacker(registry.RoleAny).request("GET", admin.RegistryPath, "", ""); status != 200 {
-		t.Errorf("request through a node that may vote: got %d %s, want 200", status, answer)
+		t.Errorf("admin request through a voter-eligible node returned %d %s, want status 200", status, answer)
 	}
 }
 
@@ -347,11 +347,11 @@ func TestLinksRequireMembership(t *testing.T) {
 		}
 	}
 	if r, _ := p.viewForMember("nobody")(); r != nil {
-		t.Error("a non-member was given the view")
+		t.Error("expected a non-member to be denied the cluster view, but it received one")
 	}
 	for _, e := range p.peers.Electable() {
 		if e.ID == string(gateway.ID()) && e.Eligible {
-			t.Error("a gateway is eligible for election")
+			t.Error("a gateway node is listed as eligible for election, want it ineligible")
 		}
 	}
 }
@@ -384,7 +384,7 @@ func TestRaftRequiresVoterRole(t *testing.T) {
 		_, _ = c.Write(request.Bytes()) // the stream may have been reset
 		n, _ := c.Read(make([]byte, 1))
 		if (n > 0) != want {
-			t.Errorf("role %s: got a response = %v", role, n > 0)
+			t.Errorf("Raft request from a node with role %s: got a response = %v, want %v", role, n > 0, want)
 		}
 		_ = c.Reset()
 	}
@@ -431,18 +431,20 @@ func TestMalformedFramesCloseOnlyTheirStream(t *testing.T) {
 			_, err = io.Copy(io.Discard, c)
 			var late net.Error
 			if errors.As(err, &late) && late.Timeout() {
-				t.Errorf("%s: %s did not close its stream", protocol, name)
+				t.Errorf("protocol %s: expected the leader to close the stream after the malformed frame %q, but it "+
+					"stayed open", protocol, name)
 			}
 			_ = c.Reset()
 		}
 	}
 	runtime.ReadMemStats(&after)
 	if _, now := p.master.Leading(); now != term {
-		t.Errorf("the leader's term changed from %d to %d", term, now)
+		t.Errorf("the leader's term changed from %d to %d, want it unaffected by malformed frames", term, now)
 	}
 	grown, reported := (after.TotalAlloc-before.TotalAlloc)>>20, p.log.count("\n")-lines
 	t.Logf("%d frames per protocol: %d MB allocated in total, %d log lines", len(frames), grown, reported)
 	if grown > 256 || reported > 20 {
-		t.Errorf("allocated %d MB and logged %d lines, want at most 256 and 20", grown, reported)
+		t.Errorf("handling malformed frames allocated %d MB and logged %d lines, want at most 256 MB and 20 lines",
+			grown, reported)
 	}
 }

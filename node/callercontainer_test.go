@@ -17,7 +17,7 @@ func TestContainerOfCgroup(t *testing.T) {
 		"/muster-other/user.slice/tree": "",
 	} {
 		if got := containerOf(cgroup, "muster", func(id isolate.ID) bool { return id == "c3" || id == "c3.c4" }); got != want {
-			t.Errorf("%s is of container %q, want %q", cgroup, got, want)
+			t.Errorf("containerOf(%q) = %q, want %q", cgroup, got, want)
 		}
 	}
 }

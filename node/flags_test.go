@@ -17,6 +17,6 @@ func TestFlagsUseMesosNames(t *testing.T) {
 		}
 	}
 	if reported, there := flags["docker_config"]; there {
-		t.Errorf("the flags reveal secrets: %s", reported)
+		t.Errorf("the flags include docker_config = %s, want it omitted because it may contain secrets", reported)
 	}
 }

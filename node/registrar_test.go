@@ -28,13 +28,13 @@ func TestRegistrarReportsStalledWrites(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 		if got := r.stalled(); got != 2*time.Minute {
-			t.Errorf("stalled for %v, want 2m", got)
+			t.Errorf("stalled() = %v while a write is pending, want 2m", got)
 		}
 		for _, done := range quorum.done {
 			done(consensus.ErrUncertain)
 		}
 		if time.Sleep(time.Minute); r.stalled() != 0 {
-			t.Errorf("reported a stall of %v without a pending write", r.stalled())
+			t.Errorf("stalled() = %v with no pending write, want 0", r.stalled())
 		}
 	})
 }

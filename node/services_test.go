@@ -22,6 +22,6 @@ func TestRequestBodyIsConvertedToUTF8(t *testing.T) {
 	}
 	r := httptest.NewRequest(http.MethodPost, "/v2/apps", strings.NewReader(strings.Repeat("x", maxServiceCall+1)))
 	if _, err := readBodyUTF8(httptest.NewRecorder(), r); err == nil {
-		t.Error("an endless request body was accepted")
+		t.Error("readBodyUTF8() accepted an endless request body, want an error")
 	}
 }

@@ -27,7 +27,7 @@ func TestVersionReportsBuildInfo(t *testing.T) {
 	}
 	for version, commit := range map[string]string{"066714f": "066714f", "066714f-dirty": "066714f", "v1.2-3-g066714f": "066714f", "1.2.0+066714f-dirty": "066714f", "v1.2": "", "unknown": "", "": ""} {
 		if got := versionOf(version, nil).GetGitSha(); got != commit {
-			t.Errorf("%q is of commit %q, want %q", version, got, commit)
+			t.Errorf("versionOf(%q) has commit %q, want %q", version, got, commit)
 		}
 	}
 }

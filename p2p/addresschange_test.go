@@ -28,14 +28,14 @@ func TestRestartedNodeFindsMovedPeersThroughOneSavedPeer(t *testing.T) {
 		before := c.Mesh(i).Token().Addresses[0]
 		c.Stop(i)
 		if c.Start(i).Token().Addresses[0] == before {
-			t.Fatalf("the address of node %d did not change", i)
+			t.Fatalf("expected node %d to restart with a new address, but it kept the old one", i)
 		}
 	}
 	c.Lead(1, 2, 1, 2, 3)
 	c.Connected()
 	m := run(t, p2p.Config{Dir: c.Dir(5), NoQUIC: true}) // no bootstrap addresses and no mDNS
 	if m.ID() != self {
-		t.Fatalf("ID is %s, want %s", m.ID(), self)
+		t.Fatalf("the restarted node's peer ID is %s, want %s", m.ID(), self)
 	}
 	awaitNodesAlive(t, c, m, 5)
 	l, _ := m.Directory().Leadership()
@@ -91,7 +91,7 @@ func TestDialReturnsWhenPeerConnectsFirst(t *testing.T) {
 			return
 		}
 	}
-	t.Error("no dial was canceled")
+	t.Error("expected an incoming connection to cancel a pending dial, but that happened in none of the attempts")
 }
 
 // When nodes 0 and 1 stop for the second time, their directories contain only each other, and the other nodes have only

@@ -163,7 +163,7 @@ func TestProtocolsRejectUnauthenticatedPeers(t *testing.T) {
 		}
 		s := v.Open(p)
 		if err := host.ReadWelcome(s); err == nil {
-			t.Errorf("a non-member was admitted to %s", p)
+			t.Errorf("a non-member was allowed to use protocol %s, want it rejected", p)
 		}
 	}
 	if _, err := client.Reserve(t.Context(), v.Host, peer.AddrInfo{ID: m.self}); err == nil || !strings.Contains(err.Error(), "PERMISSION_DENIED") {
@@ -206,7 +206,8 @@ func TestMalformedFramesCloseTheirStreams(t *testing.T) {
 			_, _ = s.Write(raw) // the stream may already have been reset
 			_ = s.CloseWrite()
 			if got, err := io.ReadAll(io.LimitReader(s, directory.MaxAnnouncement)); len(got) == directory.MaxAnnouncement {
-				t.Errorf("%s responded to %s with more than one frame: %v", p, name, err)
+				t.Errorf("protocol %s answered the malformed frame %q with more than one frame of data (read error: "+
+					"%v)", p, name, err)
 			}
 			_ = s.Reset()
 		}
@@ -269,7 +270,7 @@ func TestForgedAnnouncementsChangeNothing(t *testing.T) {
 	hosttest.Eventually(t, "a valid announcement to be accepted afterwards", func() bool { n, _ := m.directory.Node(v.Peer); return n.Name == "honest" })
 	for name, raw := range all {
 		if m.validate(t.Context(), v.ID(), &pubsub.Message{Message: &pb.Message{Data: raw}}) == pubsub.ValidationAccept {
-			t.Errorf("forwarded an announcement %s", name)
+			t.Errorf("gossip validation accepted the forged announcement %q, want it rejected", name)
 		}
 		s := v.Member(exchangeProtocol)
 		if err := host.WriteRaw(s, directory.MaxIndex, nil); err != nil {
@@ -280,14 +281,14 @@ func TestForgedAnnouncementsChangeNothing(t *testing.T) {
 		_ = s.CloseWrite()
 		_, _ = io.Copy(io.Discard, s)
 		if now, _ := m.directory.Leadership(); now.Term != 6 || now.Leader != l.Leader || !bytes.Equal(now.RemovedSum, l.RemovedSum) || now.Epoch != 0 {
-			t.Errorf("accepted an announcement %s: %+v", name, now)
+			t.Errorf("the forged announcement %q changed the leadership to %+v, want it unchanged", name, now)
 		}
 		if n, _ := m.directory.Node(m.id.Peer); n.Name != "one" && n.Name != "" && strings.Contains(n.Name, "taken") {
-			t.Errorf("accepted an announcement %s: %+v", name, n)
+			t.Errorf("the forged announcement %q changed the node record to %+v, want it unchanged", name, n)
 		}
 	}
 	if m.host.IsRemoved(m.id.Peer) {
-		t.Error("the leader was removed")
+		t.Error("a forged announcement removed the leader from the cluster, want it ignored")
 	}
 }
 
@@ -308,7 +309,7 @@ func TestInvalidGossipIsLoggedOnce(t *testing.T) {
 	grown := resident() - before
 	t.Logf("3000 announcements of 4 KB: %d KB more memory, %d log lines", grown>>10, log.count("\n"))
 	if n := log.count("announcement refused"); n != 1 {
-		t.Errorf("logged %d times, want 1", n)
+		t.Errorf("the invalid gossip was logged %d times, want once", n)
 	}
 	if grown > 32<<20 {
 		t.Errorf("memory grew by %d MB, want at most 32", grown>>20)
@@ -328,7 +329,7 @@ func TestExchangesPerMemberAreLimited(t *testing.T) {
 		}
 	}
 	if served != maxExchangesEach {
-		t.Errorf("served %d exchanges concurrently, want maxExchangesEach", served)
+		t.Errorf("served %d concurrent directory exchanges for one member, want %d", served, maxExchangesEach)
 	}
 	asked := make(chan struct{}, 1000)
 	v.SetStreamHandler(m.host.Protocol(exchangeProtocol), func(s network.Stream) { asked <- struct{}{} })
@@ -341,7 +342,7 @@ func TestExchangesPerMemberAreLimited(t *testing.T) {
 	}
 	<-asked
 	if len(asked) > 0 {
-		t.Errorf("requested %d more exchanges concurrently", len(asked))
+		t.Errorf("requested %d extra directory exchanges concurrently, want none", len(asked))
 	}
 	v.Leave()
 }
@@ -367,7 +368,7 @@ func TestLeadershipRequiresValidWarrant(t *testing.T) {
 	}
 	forged := &directory.Leadership{Term: 1 << 50, Leader: thief.Peer, Voters: []identity.PeerID{thief.Peer}}
 	if err := tell(thief, forged); !errors.Is(err, identity.ErrNoWarrant) {
-		t.Errorf("before any leader is known: got %v, want ErrNoWarrant", err)
+		t.Errorf("leadership claim without a warrant before any leader is known: got %v, want ErrNoWarrant", err)
 	}
 	if err := tell(leader, warranted(t, f, 7, leader.Peer)); err != nil {
 		t.Fatal(err)
@@ -381,14 +382,14 @@ func TestLeadershipRequiresValidWarrant(t *testing.T) {
 		"with a self-signed warrant": {Term: 9, Leader: thief.Peer, Voters: []identity.PeerID{thief.Peer}, Warrant: []byte(`{"body":"e30=","signature":""}`)},
 	} {
 		if err := tell(thief, l); err == nil {
-			t.Errorf("accepted a leadership %s", name)
+			t.Errorf("a leadership claim %s was accepted, want an error", name)
 		}
 	}
 	if err := tell(leader, warranted(t, f, 7+directory.MaxLeap+1, leader.Peer)); !errors.Is(err, directory.ErrLeap) {
 		t.Errorf("large jump in the term: got %v, want ErrLeap", err)
 	}
 	if l, _ := m.directory.Leadership(); l.Leader != leader.Peer || l.Term != 7 {
-		t.Errorf("unexpected leader %s in term %d", l.Leader, l.Term)
+		t.Errorf("the leader is %s in term %d, want %s in term 7", l.Leader, l.Term, leader.Peer)
 	}
 }
 
@@ -433,7 +434,7 @@ func TestJoinerFramesAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := io.ReadAll(s); err == nil && len(got) > 0 {
-			t.Errorf("%s responded to a 4 GB frame with %q", proto, got)
+			t.Errorf("protocol %s responded to a 4 GB frame with %q, want no response", proto, got)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func TestMeshToleratesClockSkew_Long(t *testing.T) {
 	// This covers five heartbeats with the leader and between the voters, in both directions.
 	heartbeats(40)
 	if more := sent("directory") + sent("feed") - before; more > 10 {
-		t.Errorf("%d more announcements were exchanged while idle", more)
+		t.Errorf("idle nodes exchanged %d more announcements, want at most 10", more)
 	}
 	c.Connected()
 }

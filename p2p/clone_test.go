@@ -59,7 +59,7 @@ func testCopiedIdentity(t *testing.T, clockOffset time.Duration) {
 				break
 			}
 			if err == nil || time.Now().After(deadline) {
-				t.Fatalf("the copy dialled member %d: got error %v, want ErrTwin", i, err)
+				t.Fatalf("a node with a copied identity dialed member %d and got error %v, want ErrTwin", i, err)
 			}
 			<-retry.C
 		}
@@ -70,7 +70,7 @@ func testCopiedIdentity(t *testing.T, clockOffset time.Duration) {
 			_, err = s.Read(make([]byte, 1))
 		}
 		if err != nil {
-			t.Errorf("the original's stream to member %d: %v", i, err)
+			t.Errorf("expected the original node's stream to member %d to keep working, but it failed: %v", i, err)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func TestAllRemovedMembersAreRejected(t *testing.T) {
 	c.Stop(2)
 	c.Start(2)
 	if list, err := directory.Removed(c.Dir(2)); err != nil || len(list) != 1001 || list[0] != gone {
-		t.Errorf("stored %d removed members, want 1001: %v", len(list), err)
+		t.Errorf("the node stored %d removed members (error %v), want 1001", len(list), err)
 	}
 	refused(2)
 	c.Stop(3)

@@ -32,7 +32,7 @@ func FuzzPulse(f *testing.F) {
 		var p [pulseSize]byte
 		copy(p[:], raw)
 		if every := intervalOf(p); every < 0 || every > 20*time.Second {
-			t.Errorf("heartbeat %x has the out-of-range interval %s", raw, every)
+			t.Errorf("heartbeat %x has an interval of %s, want 0 to 20s", raw, every)
 		}
 	})
 }
@@ -58,7 +58,8 @@ func FuzzExchange(f *testing.F) {
 				return
 			}
 			if len(got) > len(raw) {
-				t.Fatalf("read a frame of %d bytes from %d bytes of input", len(got), len(raw))
+				t.Fatalf("read a frame of %d bytes from %d bytes of input, want it no larger than the input",
+					len(got), len(raw))
 			}
 			if a, err := directory.Unseal(id, got, time.Now()); err == nil && a.Peer != id.Peer {
 				t.Errorf("forged: %+v", a)
@@ -77,7 +78,7 @@ func FuzzSessionFrame(f *testing.F) {
 			return
 		}
 		if again := got.appendTo(nil); !bytes.Equal(again[1:], raw[1:len(again)]) {
-			t.Errorf("%x was decoded as %+v", raw, got)
+			t.Errorf("frame %x was decoded as %+v, which does not encode back to the same bytes", raw, got)
 		}
 	})
 }

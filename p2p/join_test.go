@@ -127,7 +127,7 @@ func TestJoinThroughAMemberThatDoesNotLead(t *testing.T) {
 		})
 	}
 	if got := m.Token(); got.Digest != c.Mesh(0).Token().Digest || !bytes.Equal(got.Secret, c.Founding.Secret) {
-		t.Error("the new member cannot print the cluster's token")
+		t.Error("the new member's join token differs from the cluster's token, want them equal")
 	}
 }
 
@@ -143,7 +143,7 @@ func TestJoinReportsMembersWithTheSameName(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(got) != want || want == 1 && got[0].Peer != existing.Peer {
-			t.Errorf("joining as %q: got %+v", name, got)
+			t.Errorf("joining as %q reported these members with the same name: %+v, want %d", name, got, want)
 		}
 	}
 }
@@ -173,7 +173,7 @@ func TestWrongTokenIsRefusedOnBothSides(t *testing.T) {
 	}
 	j.eventually(t, "join token refused: wrong secret")
 	if _, err := os.Stat(filepath.Join(dir, "membership.json")); err == nil {
-		t.Error("a rejected node stored a membership")
+		t.Error("a node whose join was rejected wrote membership.json, want no such file")
 	}
 }
 
@@ -189,12 +189,13 @@ func TestFailedJoinsAreRateLimited(t *testing.T) {
 	for i := range 12 {
 		err := joinWith(wrong(0))
 		if !errors.Is(err, identity.ErrTokenRefused) || strings.Contains(err.Error(), "too many") != (i >= 10) {
-			t.Fatalf("attempt %d with the same token: %v", i, err)
+			t.Fatalf("join attempt %d with the same wrong token returned %v, want a rejection, rate limited from "+
+				"attempt 10", i, err)
 		}
 	}
 	// Machines with an outdated token must not block other machines that share their address and have a valid token.
 	if err := joinWith(c.Founding.Secret); err != nil {
-		t.Fatalf("the right token: %v", err)
+		t.Fatalf("joining with the correct token failed: %v", err)
 	}
 	for i := 1; i < 12; i++ {
 		err := joinWith(wrong(i))
@@ -204,7 +205,7 @@ func TestFailedJoinsAreRateLimited(t *testing.T) {
 	}
 	// An address that guesses tokens is blocked, even if it then presents the right token.
 	if err := joinWith(c.Founding.Secret); err == nil || !strings.Contains(err.Error(), "too many") {
-		t.Errorf("the right token after guessing: %v", err)
+		t.Errorf("joining with the correct token after many wrong ones returned %v, want a rate limit error", err)
 	}
 }
 
@@ -260,7 +261,7 @@ func TestJoinOutlastsItsTimeoutWhileTheMemberIsBusy(t *testing.T) {
 	select {
 	case <-busy.seen:
 	case err := <-joined:
-		t.Errorf("a join returned while the member was busy: %v", err)
+		t.Errorf("Join() returned %v while the member was busy, want it to keep retrying", err)
 		joined <- nil
 	}
 	close(a.release)
@@ -292,7 +293,7 @@ func TestSecretIsNotShownToAnotherCluster(t *testing.T) {
 		t.Errorf("joining: %v", err)
 	}
 	if len(s.asked) > 0 {
-		t.Errorf("the other cluster received join requests: %+v", <-s.asked)
+		t.Errorf("another cluster received the join request %+v, want it to receive none", <-s.asked)
 	}
 }
 
@@ -315,7 +316,7 @@ func TestClustersDoNotMix(t *testing.T) {
 		}
 	}
 	if n := a.count("belongs to another cluster"); n > 2 {
-		t.Errorf("logged %d times, want at most 2", n)
+		t.Errorf("\"belongs to another cluster\" was logged %d times, want at most 2", n)
 	}
 }
 
@@ -329,7 +330,7 @@ func TestRestartKeepsIdentity(t *testing.T) {
 	})
 	m := c.Start(1)
 	if m.ID() != before {
-		t.Errorf("ID is %s, want %s", m.ID(), before)
+		t.Errorf("the node's peer ID is %s, want %s", m.ID(), before)
 	}
 	c.Connected()
 }
@@ -343,7 +344,7 @@ func TestRemovedMemberIsRefused(t *testing.T) {
 	for i := range 2 {
 		p2ptest.Eventually(t, c.Mesh(i), func() bool { _, known := c.Mesh(i).Directory().Node(gone); return !known })
 		if _, err := c.Mesh(i).Dial(t.Context(), gone, "echo"); err == nil {
-			t.Error("a removed member can be dialled")
+			t.Error("dialing a removed member succeeded, want an error")
 		}
 	}
 	c.Stop(2)

@@ -114,7 +114,7 @@ func TestFrozenAndKilledPeersAreNoticed_Long(t *testing.T) {
 				t.Errorf("dialling a frozen peer: got %v, want ErrUnreachable", err)
 			}
 			if took := time.Since(began); took > 4*time.Second {
-				t.Errorf("the dial hung for %s", took)
+				t.Errorf("dialing a frozen peer took %s, want at most 4s", took)
 			}
 			awaitAlive(t, m, p, false)
 			t.Logf("freeze detected after %s", time.Since(began))
@@ -212,7 +212,7 @@ func TestPartitionIsNoticedAndHeals(t *testing.T) {
 		return l.Term == 2 && l.Leader == c.Mesh(1).ID()
 	})
 	if err := c.Mesh(0).Announce(c.Warranted(directory.Leadership{Term: 1, Leader: c.Mesh(0).ID(), Voters: []identity.PeerID{c.Mesh(0).ID()}})); err == nil {
-		t.Error("a deposed leader was able to announce its old term")
+		t.Error("a deposed leader announced its old term successfully, want an error")
 	}
 }
 

@@ -37,7 +37,7 @@ func TestStreamsReachMembers(t *testing.T) {
 			})
 			s := dial(t, c.Mesh(0), c.Mesh(1).ID(), "echo")
 			if s.RemotePeer() != c.Mesh(1).ID() {
-				t.Errorf("wrong remote peer %s", s.RemotePeer())
+				t.Errorf("RemotePeer() = %s, want %s", s.RemotePeer(), c.Mesh(1).ID())
 			}
 			_, _ = s.Write([]byte("hello"))
 			_ = s.CloseWrite()
@@ -174,10 +174,10 @@ func TestEndedDetectsStoppedPeer(t *testing.T) {
 	c := p2ptest.New(t, 2, withDebugLog)
 	peer := c.Mesh(1).ID()
 	if c.Mesh(0).Ended(t.Context(), peer) {
-		t.Error("a running peer is reported as exited")
+		t.Error("Ended() = true for a running peer, want false")
 	}
 	c.Stop(1)
 	if !c.Mesh(0).Ended(t.Context(), peer) {
-		t.Error("an exited peer is not reported as exited")
+		t.Error("Ended() = false for a peer that has exited, want true")
 	}
 }

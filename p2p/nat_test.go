@@ -68,7 +68,7 @@ func checkEcho(t *testing.T, from, to *p2p.Mesh) {
 		_ = s.CloseWrite()
 	}()
 	if got, err := io.ReadAll(s); string(got) != text || err != nil {
-		t.Errorf("%d bytes of %d came back: %v", len(got), len(text), err)
+		t.Errorf("the echo returned %d bytes (error %v), want the %d bytes that were sent", len(got), err, len(text))
 	}
 }
 
@@ -100,7 +100,7 @@ func TestNodesBehindNATReachEachOther(t *testing.T) {
 	checkEcho(t, c.Mesh(4), c.Mesh(3))
 	for _, hp := range c.Mesh(2).Token().Addresses[:2] {
 		if hp != c.Mesh(0).Token().Addresses[0] && hp != c.Mesh(1).Token().Addresses[0] {
-			t.Errorf("the token's first address is %s, which is not publicly reachable", hp)
+			t.Errorf("the token's first address is %s, want a publicly reachable address", hp)
 		}
 	}
 	c.Stop(0) // node 0 is one of the relays
@@ -168,10 +168,10 @@ func TestRemovedMemberBehindNATIsRejected(t *testing.T) {
 		p2ptest.Eventually(t, c.Mesh(i), func() bool { _, known := c.Mesh(i).Directory().Node(gone); return !known })
 	}
 	if _, err := c.Mesh(1).Dial(t.Context(), gone, "echo"); err == nil {
-		t.Error("a removed member can be dialled through a relay")
+		t.Error("dialing a removed member through a relay succeeded, want an error")
 	}
 	if _, err := c.Mesh(2).Dial(t.Context(), c.Mesh(1).ID(), "echo"); err == nil {
-		t.Error("a removed member can dial through a relay")
+		t.Error("a removed member dialed another node through a relay, want an error")
 	}
 }
 
@@ -184,6 +184,6 @@ func TestConfiguredReachabilityOverridesDetection(t *testing.T) {
 		awaitReachability(t, c.Mesh(2), c.Mesh(i).ID(), want)
 	}
 	if _, err := p2p.New(p2p.Config{Dir: filepath.Join(t.TempDir(), "n"), Reachability: "sometimes"}); err == nil {
-		t.Error("a mesh was created without an identity")
+		t.Error("New() succeeded without an identity, want an error")
 	}
 }

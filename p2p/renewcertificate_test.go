@@ -33,7 +33,7 @@ func TestCertificateIsRenewedBeforeExpiry(t *testing.T) {
 	first := m.Certificate().NotAfter
 	for deadline := time.Now().Add(p2ptest.Timeout); m.Certificate().NotAfter.Equal(first); {
 		if time.Now().After(deadline) {
-			t.Fatal("the certificate was not renewed")
+			t.Fatal("timed out waiting for the certificate to be renewed")
 		}
 		time.Sleep(10 * time.Millisecond) // polling interval; certificates use the real clock
 	}

@@ -91,7 +91,8 @@ func (f fleet) expectLeader(t *testing.T, leader, first int) {
 	t.Helper()
 	for i := first; i < f.Len(); i++ {
 		if got := f.Mesh(i).Directory().Leader(); got != f.Mesh(leader).ID() || !f.alive(leader, i) {
-			t.Errorf("node %d: leader = %s, want node %d; alive at the leader: %t", i, got.Short(), leader, f.alive(leader, i))
+			t.Errorf("node %d knows leader %s, want node %d; the leader considers it alive = %t, want true",
+				i, got.Short(), leader, f.alive(leader, i))
 		}
 	}
 }
@@ -102,7 +103,8 @@ func TestIdleWorkerCostsOnlyHeartbeatsWithTheVoters_Long(t *testing.T) {
 			worker := size - 1
 			for i := range worker {
 				if f.connected(worker, i) != (i < voters) {
-					t.Errorf("%d nodes: connected to node %d = %t", size, i, i >= voters)
+					t.Errorf("in a cluster of %d nodes, the worker's connection to node %d is open = %t, want "+
+						"connections to voters only", size, i, i >= voters)
 				}
 			}
 			want := size
@@ -110,12 +112,15 @@ func TestIdleWorkerCostsOnlyHeartbeatsWithTheVoters_Long(t *testing.T) {
 				want = voters + 1
 			}
 			if d := f.Mesh(worker).Directory(); d.Len() != want || 5*d.Size() < 4*size {
-				t.Errorf("%d nodes: the worker holds %d records and estimates %d members, want %d records", size, d.Len(), d.Size(), want)
+				t.Errorf("in a cluster of %d nodes, the worker holds %d records and estimates %d members, want %d "+
+					"records and at least 80%% of the members", size, d.Len(), d.Size(), want)
 			}
 			// A heartbeat and its response have 10 bytes: at most 60 with the leader, and 3 with each other voter.
 			opened := f.network.Connections()
 			if bytes := f.traffic(worker); len(bytes) != 1 || bytes["session"] > 670 || f.network.Connections() != opened {
-				t.Errorf("%d nodes: an idle minute had the traffic %v and %d new connections", size, bytes, f.network.Connections()-opened)
+				t.Errorf("in a cluster of %d nodes, an idle worker's traffic per minute is %v with %d new "+
+					"connections, want at most 670 bytes of session traffic and no new connections",
+					size, bytes, f.network.Connections()-opened)
 			}
 		})
 	}
@@ -127,18 +132,21 @@ func TestWorkerLearnsAboutOthersOnDemand_Long(t *testing.T) {
 		serveEcho(f.Cluster)
 		s := dial(t, f.Mesh(reader), f.Mesh(peer).ID(), "echo")
 		if n := f.Mesh(reader).Directory().Len(); n != large || !f.alive(reader, lost) {
-			t.Errorf("after a dial, the worker knows %d of %d nodes; another worker is alive: %t", n, large, f.alive(reader, lost))
+			t.Errorf("after a dial, the worker knows %d of %d nodes and considers another worker alive = %t, want "+
+				"all nodes and true", n, large, f.alive(reader, lost))
 		}
 		f.machine(lost).Vanish()
 		if elapse(3600 * time.Millisecond); f.alive(0, lost) || f.alive(reader, lost) {
-			t.Errorf("3.6 s after a power loss, alive at the leader: %t, at the reader: %t", f.alive(0, lost), f.alive(reader, lost))
+			t.Errorf("3.6 s after losing power, a worker is considered alive by the leader = %t and by another "+
+				"worker = %t, want false for both", f.alive(0, lost), f.alive(reader, lost))
 		}
 		if elapse(2 * time.Minute); !f.connected(reader, peer) {
-			t.Error("a connection with an open stream was closed")
+			t.Error("a connection was closed while it had an open stream, want it kept open")
 		}
 		_ = s.Reset()
 		if elapse(2 * time.Minute); f.connected(reader, peer) || f.Mesh(reader).Directory().Len() > voters+2 {
-			t.Errorf("after its use, connected = %t, and the worker holds %d records", f.connected(reader, peer), f.Mesh(reader).Directory().Len())
+			t.Errorf("2 minutes after the last stream closed, the worker has connected = %t and %d records, want "+
+				"false and at most %d", f.connected(reader, peer), f.Mesh(reader).Directory().Len(), voters+2)
 		}
 	})
 }
@@ -153,11 +161,11 @@ func TestFailoverNeedsNoNewConnections_Long(t *testing.T) {
 		f.expectLeader(t, 1, 1)
 		f.machine(7).Vanish()
 		if elapse(7 * time.Second); f.alive(1, 7) {
-			t.Error("the new leader has not detected a lost worker")
+			t.Error("the new leader still considers a lost worker alive, want it marked dead")
 		}
 		f.expectLeader(t, 1, 8)
 		if more := f.network.Connections() - opened; more != 0 {
-			t.Errorf("%d connections were opened", more)
+			t.Errorf("the failover opened %d new connections, want 0", more)
 		}
 	})
 }
@@ -181,7 +189,8 @@ func TestStalledWorkersKeepTheirConnections_Long(t *testing.T) {
 			f.machine(i).Stall(25 * time.Second)
 		}
 		if elapse(20 * time.Second); f.alive(0, large-1) || !f.connected(0, large-1) {
-			t.Errorf("stalled worker: alive = %t, connected = %t", f.alive(0, large-1), f.connected(0, large-1))
+			t.Errorf("the leader sees a stalled worker as alive = %t and connected = %t, want false and true",
+				f.alive(0, large-1), f.connected(0, large-1))
 		}
 		elapse(10 * time.Second)
 		f.expectLeader(t, 0, 0)
@@ -196,7 +205,7 @@ func TestStalledLeaderCausesNoConnectionStorm_Long(t *testing.T) {
 		f.expectLeader(t, 0, 0)
 		// Unlike a leader that is starved of CPU, this leader's timers keep running, so it also dials the members.
 		if more := f.network.Connections() - opened; more > 2*large {
-			t.Errorf("%d connections were opened", more)
+			t.Errorf("opened %d connections while the leader was stalled, want at most %d", more, 2*large)
 		}
 	})
 }
@@ -218,14 +227,15 @@ func TestSlowVotersCauseNoRelays_Long(t *testing.T) {
 			elapse(time.Second)
 			for i := range large {
 				if n, _ := f.Mesh(i).Directory().Node(f.Mesh(i).ID()); n.Reach == directory.ReachRelayed {
-					t.Fatalf("node %d considers itself to be behind a NAT", i)
+					t.Fatalf("node %d concluded that it needs a relay because the voters are slow, want it directly "+
+						"reachable", i)
 				}
 			}
 		}
 		f.expectLeader(t, 0, 0)
 		for i := voters; i < large; i++ {
 			if via := f.Mesh(i).Via(f.Mesh(0).ID()); via != host.ViaDirect {
-				t.Errorf("node %d is connected to the leader via %q", i, via)
+				t.Errorf("node %d is connected to the leader via %q, want a direct connection", i, via)
 			}
 		}
 	})
@@ -261,7 +271,8 @@ func TestLegacyNodesShareTheMesh(t *testing.T) {
 				f.Connected()
 				f.machine(5).Vanish()
 				if elapse(4 * time.Second); f.alive(3, 5) || f.alive(4, 5) || !f.alive(3, 4) {
-					t.Errorf("lost node alive: %t and %t; live node alive: %t", f.alive(3, 5), f.alive(4, 5), f.alive(3, 4))
+					t.Errorf("two nodes consider the lost node alive = %t and %t, and a running node alive = %t; "+
+						"want false, false and true", f.alive(3, 5), f.alive(4, 5), f.alive(3, 4))
 				}
 			})
 		})
@@ -274,7 +285,7 @@ func TestReportsResumeAfterTheLeaderStalls(t *testing.T) {
 		for range 4 {
 			f.machine(0).Stall(7 * time.Second)
 			if elapse(15 * time.Second); !f.alive(3, 4) {
-				t.Fatal("a worker considers another one dead after the leader has recovered")
+				t.Fatal("a worker considers another worker dead after the leader has recovered, want it alive")
 			}
 		}
 	})
@@ -290,7 +301,8 @@ func TestWorkersProbeWhenTheLeaderNoLongerLeads(t *testing.T) {
 		elapse(30 * time.Second)
 		began := time.Now()
 		if f.Mesh(3).AwaitDirectory(t.Context()); time.Since(began) > 2*time.Second || !f.alive(3, 4) || !f.alive(3, 0) {
-			t.Errorf("after %s: the other worker is alive: %t, the former leader: %t", time.Since(began), f.alive(3, 4), f.alive(3, 0))
+			t.Errorf("AwaitDirectory() took %s, with the other worker alive = %t and the former leader alive = %t; "+
+				"want at most 2s and both alive", time.Since(began), f.alive(3, 4), f.alive(3, 0))
 		}
 	})
 }
@@ -305,7 +317,8 @@ func TestRejectedCloneStaysAwayFromTheWorkers(t *testing.T) {
 		elapse(time.Second)
 		clone.AwaitDirectory(t.Context())
 		if elapse(2 * time.Minute); !errors.Is(clone.RefusedBy(f.Mesh(0).ID()), host.ErrTwin) || clone.Via(f.Mesh(3).ID()) != "" {
-			t.Errorf("the leader's verdict: %v; connected to a worker via %q", clone.RefusedBy(f.Mesh(0).ID()), clone.Via(f.Mesh(3).ID()))
+			t.Errorf("a node with a copied identity got %v from the leader and is connected to a worker via %q, "+
+				"want ErrTwin and no connection", clone.RefusedBy(f.Mesh(0).ID()), clone.Via(f.Mesh(3).ID()))
 		}
 	})
 }

@@ -48,7 +48,7 @@ func expectBroken(t *testing.T, what string, s net.Conn) {
 	_ = s.SetReadDeadline(time.Now().Add(hosttest.Timeout)) // fails only if the stream is already broken
 	_, err := s.Read(make([]byte, 1))
 	if late, _ := err.(net.Error); err == nil || late != nil && late.Timeout() {
-		t.Errorf("%s is still open: %v", what, err)
+		t.Errorf("expected %s to be closed, but it is still open (error: %v)", what, err)
 	}
 }
 

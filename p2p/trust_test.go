@@ -147,7 +147,7 @@ func TestCARotationWithRunningMembers(t *testing.T) {
 	}
 	again := run(t, p2p.Config{Dir: away, NoQUIC: true})
 	if again.ID() != m.Peer {
-		t.Errorf("ID is %s, want %s", again.ID(), m.Peer)
+		t.Errorf("the node's peer ID is %s, want %s", again.ID(), m.Peer)
 	}
 	p2ptest.Eventually(t, c.Mesh(0), func() bool { n, ok := c.Mesh(0).Directory().Node(m.Peer); return ok && n.Alive })
 }
@@ -203,7 +203,7 @@ func TestCARotationRequiresCASignature(t *testing.T) {
 	for i := range 2 {
 		for _, n := range c.Mesh(i).Directory().Nodes() {
 			if n.Trusts != 0 || n.Signer != 0 {
-				t.Errorf("%s trusts CA %d, want 0", n.Name, n.Trusts)
+				t.Errorf("node %s trusts CA number %d, want it to still use CA number 0", n.Name, n.Trusts)
 			}
 		}
 	}

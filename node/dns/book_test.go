@@ -55,18 +55,19 @@ func TestBookKeepsItsLastRecords(t *testing.T) {
 			began := time.Now()
 			r, err := b.newerThan(t.Context(), freshFor)
 			if err != nil || time.Since(began) != wait {
-				t.Fatalf("%s: %v after %v, want records after %v", situation, err, time.Since(began), wait)
+				t.Fatalf("%s: the query returned error %v after %v, want records after %v",
+					situation, err, time.Since(began), wait)
 			}
 			return r
 		}
 		first := query("first query", 0)
 		time.Sleep(time.Hour)
 		if source.calls.Load() != 1 {
-			t.Error("the records were refreshed without a query")
+			t.Error("the DNS records were refreshed without a query, want refreshes only on demand")
 		}
 		last := query("after an idle hour", 0)
 		if last == first {
-			t.Error("stale records were served although the leader responds")
+			t.Error("expected fresh DNS records while the leader is reachable, but got the stale ones")
 		}
 
 		source.stalls.Store(true)
@@ -77,13 +78,13 @@ func TestBookKeepsItsLastRecords(t *testing.T) {
 		source.noLeader.Store(true)
 		time.Sleep(24 * time.Hour)
 		if query("a day without a leader", 0) != last {
-			t.Error("the records changed without a leader")
+			t.Error("expected the last known DNS records while there is no leader, but got different ones")
 		}
 
 		source.noLeader.Store(false)
 		source.stalls.Store(false)
 		if query("the leader is back", 0) == last {
-			t.Error("the records were not refreshed")
+			t.Error("expected the DNS records to be refreshed after the leader returned, but got the old ones")
 		}
 	})
 }
@@ -160,12 +161,13 @@ func TestIndexesAreFetchedOnlyForUnlabelledTasks(t *testing.T) {
 		}}
 		events := []string{framework("f", "marathon", ""), task("new", "db", 1, "RUNNING", indexed("0"))}
 		if l.InstanceIndexes(t.Context(), viewOf(t, events...)); fetches != 0 {
-			t.Error("indexes were fetched although all tasks are labelled")
+			t.Error("InstanceIndexes() fetched indexes, want no fetch when every task has an index label")
 		}
 		v := viewOf(t, append(events, task("old", "db", 1, "RUNNING", ""))...)
 		for _, want := range []int{1, 1, 2, 2} {
 			if got := l.InstanceIndexes(t.Context(), v); got["old"] != 3 || fetches != want {
-				t.Errorf("got %v after %d fetches, want %d fetches", got, fetches, want)
+				t.Errorf("InstanceIndexes() = %v after %d fetches, want index 3 for task \"old\" after %d fetches",
+					got, fetches, want)
 			}
 			fails = true
 			time.Sleep(lookupTTL / 2)
@@ -201,7 +203,8 @@ func TestEntriesAreValidUntilTheNextRefreshIsDue(t *testing.T) {
 			t.Helper()
 			time.Sleep(after)
 			if e, err := b.Lookup(t.Context(), "web.marathon.mesos", Client{}); err != nil || e.ValidFor != want {
-				t.Errorf("%s: valid for %v, %v; want %v", situation, e.ValidFor, err, want)
+				t.Errorf("%s: Lookup() returned an entry valid for %v (error %v), want it valid for %v",
+					situation, e.ValidFor, err, want)
 			}
 		}
 		expect("new records", 0, freshFor)

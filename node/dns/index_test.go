@@ -38,7 +38,8 @@ func FuzzIndexAgreesWithBuild(f *testing.F) {
 				q := question(name, dns.TypeANY)
 				got, want := zone.entry(name, client).answer(q), recordSets{whole}.entry(name, client).answer(q)
 				if name != Zone && (summary(got) != summary(want) || len(got.Extra) != len(want.Extra)) {
-					t.Errorf("%s on %s: got %v, want %v", name, client.Agent, got, want)
+					t.Errorf("query for %s from agent %s: the index returned %v, want %v as returned by Build",
+						name, client.Agent, got, want)
 				}
 			}
 		}
@@ -60,17 +61,17 @@ func TestIndexRebuildsOnlyChangedBuckets(t *testing.T) {
 		return names
 	}
 	if rebuilt(); zone.buckets["db"].records.Load() != nil {
-		t.Error("records were built without a query")
+		t.Error("expected the records of \"db\" to be built only on a query, but they were built without one")
 	}
 	c.View = c.View.Clone()
 	c.View.Apply(view.TaskEvent(proto.CloneOf(c.View.Task("f", "web.1")), nil, false))
 	if got := rebuilt(); !slices.Equal(got, []string{"web"}) {
-		t.Errorf("after a task changed, rebuilt %v", got)
+		t.Errorf("after a task changed, the index rebuilt buckets %v, want [web]", got)
 	}
 	c.Machines = slices.Clone(c.Machines)
 	c.Machines[1].Address = netip.MustParseAddr("10.9.9.9")
 	if got := rebuilt(); !slices.Equal(got, []string{"far", "web"}) {
-		t.Errorf("after a machine's address changed, rebuilt %v", got)
+		t.Errorf("after a machine's address changed, the index rebuilt buckets %v, want [far web]", got)
 	}
 }
 

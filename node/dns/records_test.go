@@ -267,7 +267,7 @@ func TestBuiltInSchedulersListTheLeaderFirst(t *testing.T) {
 	c := clusterOf(t)
 	c.Machines[0].Leads, c.Machines[1].Leads = false, true
 	if got := fmt.Sprint((recordSets{Build(c)}).addresses("marathon."+Zone, Client{})); got != "[10.0.0.2 10.0.0.1]" {
-		t.Errorf("got %s, want the leader 10.0.0.2 and then 10.0.0.1", got)
+		t.Errorf("the scheduler's name resolves to %s, want the leader 10.0.0.2 first and then 10.0.0.1", got)
 	}
 }
 

@@ -88,7 +88,8 @@ func (w worker) expect(name, want string, wait time.Duration) {
 		got = summary(e.answer(question(name+".", dns.TypeA)))
 	}
 	if got != want || time.Since(began) != wait {
-		w.t.Errorf("%s: got %s (%v) after %v, want %s after %v", name, got, err, time.Since(began), want, wait)
+		w.t.Errorf("lookup of %s returned %s (error %v) after %v, want %s after %v",
+			name, got, err, time.Since(began), want, wait)
 	}
 }
 
@@ -110,7 +111,8 @@ func TestWorkerResolvesEveryNameWithoutBuildingRecords(t *testing.T) {
 		w.expect("far.marathon.mesos", "172.30.0.3", 0)
 		w.expect("ns1.mesos", "127.0.0.2", 0)
 		if calls, requests := w.own.calls.Load(), int(w.voters.requests.Load()); calls != 0 || requests > len(names) {
-			t.Errorf("the worker read the view %d times and sent %d requests for %d names", calls, requests, len(names))
+			t.Errorf("the worker read the cluster view %d times and sent %d requests for %d names, want no reads "+
+				"and at most one request per name", calls, requests, len(names))
 		}
 	})
 }
@@ -174,7 +176,8 @@ func TestMissingNamesDoNotEvictExistingOnes(t *testing.T) {
 			w.expect(fmt.Sprint(i, ".mesos"), "NXDOMAIN", 0)
 		}
 		if len(w.names) > maxCachedNames || w.names["web.marathon.mesos."] == nil {
-			t.Errorf("%d names are cached; the existing one is %v", len(w.names), w.names["web.marathon.mesos."])
+			t.Errorf("the cache has %d names and the entry %v for web.marathon.mesos, want at most %d names and a "+
+				"non-nil entry", len(w.names), w.names["web.marathon.mesos."], maxCachedNames)
 		}
 	})
 }

@@ -73,7 +73,7 @@ func TestServerFollowsTheProtocol(t *testing.T) {
 	}
 	m := send(t, "udp", localhost, question(srv, dns.TypeSRV))
 	if m.Truncated || len(m.Answer) != 7 || len(m.Extra) == 7 {
-		t.Errorf("only additional records should be omitted, without TC: %v", m)
+		t.Errorf("got UDP response %v, want all 7 answers, some additional records omitted and no truncation flag", m)
 	}
 	m = send(t, "udp", localhost, question(srv, dns.TypeSRV).SetEdns0(4096, false))
 	if m.IsEdns0() == nil || len(m.Extra) != 8 {
@@ -83,7 +83,7 @@ func TestServerFollowsTheProtocol(t *testing.T) {
 	q.IsEdns0().SetVersion(1)
 	m = send(t, "udp", localhost, q)
 	if m.Rcode != dns.RcodeBadVers || m.IsEdns0().Version() != 0 || len(m.Answer) > 0 {
-		t.Errorf("with EDNS version 1: %v", m)
+		t.Errorf("a query with EDNS version 1 returned %v, want BADVERS with version 0 and no answers", m)
 	}
 	q = question(srv, dns.TypeSRV)
 	q.Question[0].Qclass = dns.ClassCHAOS
@@ -92,11 +92,12 @@ func TestServerFollowsTheProtocol(t *testing.T) {
 	}
 	m = send(t, "udp", localhost, question("example.org.", dns.TypeA))
 	if servers, failing := s.Forwarding(); m.Rcode != dns.RcodeServerFailure || servers != 0 || !failing {
-		t.Errorf("with only itself as upstream: got %d servers, failing %v, %v", servers, failing, m)
+		t.Errorf("server with itself as its only upstream: Forwarding() = %d, %v and the response is %v, want 0, "+
+			"true and SERVFAIL", servers, failing, m)
 	}
 	s.Answer(runResolver(t, &fakeSource{cluster: largeService(t, 50)}, &fakeVoters{}))
 	if m := send(t, "udp", localhost, question(srv, dns.TypeSRV)); !m.Truncated {
-		t.Errorf("answers were omitted without TC: %v", m)
+		t.Errorf("expected the truncation flag on a UDP response that omits answers, but got %v", m)
 	}
 }
 
@@ -183,7 +184,8 @@ func TestForwarderSkipsFailingServers(t *testing.T) {
 			began := time.Now()
 			m := f.forward("udp", question("example.org.", dns.TypeA))
 			if m.Rcode != want || time.Since(began) != wait {
-				t.Errorf("first server %d: got %d after %v, want %d after %v",
+				t.Errorf("with rcode %d from the first name server, forward() returned rcode %d after %v, want %d "+
+					"after %v",
 					ofFirst, m.Rcode, time.Since(began), want, wait)
 			}
 		}

@@ -41,7 +41,7 @@ func TestRecordsAreRebuiltOnlyIfTheirInputsChange(t *testing.T) {
 		after := before
 		after.View, after.Machines = before.View.Clone(), slices.Clone(before.Machines)
 		if c.change(&after); sameRecords(before, after) != c.same {
-			t.Errorf("%s: same records: got %v", name, !c.same)
+			t.Errorf("%s: sameRecords() = %v, want %v", name, !c.same, c.same)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func written(t *testing.T, hello *protocol.Hello, burst []proto.Message) []byte 
 		}
 	}
 	if cap(f.out) > keptSize {
-		t.Errorf("the buffer still holds %d bytes after the burst", cap(f.out))
+		t.Errorf("the write buffer has a capacity of %d bytes after the burst, want at most %d", cap(f.out), keptSize)
 	}
 	return s.written.Bytes()
 }
@@ -77,7 +77,8 @@ func TestBurstsAreCompressedIfPeerSupportsIt(t *testing.T) {
 			}
 			sent := written(t, c.hello, c.burst)
 			if c.deflated && len(sent) > plain.Len()/5 || !c.deflated && !bytes.Equal(sent, plain.Bytes()) {
-				t.Fatalf("sent %d bytes for %d bytes of input", len(sent), plain.Len())
+				t.Fatalf("sent %d bytes for %d bytes of input, want at most a fifth if compressed and identical "+
+					"bytes otherwise", len(sent), plain.Len())
 			}
 			f := newFrames(bytesStream{bytes.NewReader(sent)})
 			for i, want := range c.burst {
@@ -100,6 +101,6 @@ func TestDecompressedSizeIsLimited(t *testing.T) {
 	}
 	frame := append(binary.AppendUvarint(nil, uint64(body.Len())), body.Bytes()...)
 	if err := newFrames(bytesStream{bytes.NewReader(frame)}).next(); !errors.Is(err, errLarge) {
-		t.Errorf("got %v, want errLarge", err)
+		t.Errorf("reading a frame that decompresses beyond the size limit returned %v, want errLarge", err)
 	}
 }

@@ -52,7 +52,8 @@ func TestIdleLinkIsSilentOnlyIfBothEndsAreMonitored(t *testing.T) {
 			pass(10 * silence)
 			live, links, _ := client.state()
 			if silent := writes.Load() == hellos; !live || links != 1 || silent != (monitored[0] && monitored[1]) {
-				t.Errorf("monitored %v: live = %t after %d links, silent = %t", monitored, live, links, silent)
+				t.Errorf("with monitored ends %v: link up = %t, links opened = %d, no keepalives = %t; want one "+
+					"live link that omits keepalives only if both ends are monitored", monitored, live, links, silent)
 			}
 		})
 	}

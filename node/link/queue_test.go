@@ -63,7 +63,7 @@ func TestQueueKeepsOrderOverManyItems(t *testing.T) {
 		t.Fatalf("popped %d items, want 20000", next)
 	}
 	if q.items != nil {
-		t.Fatal("an empty queue holds memory")
+		t.Fatal("expected an empty queue to release its buffer, but it is still allocated")
 	}
 }
 
@@ -102,7 +102,7 @@ func testMessagesThatWait[M any](t *testing.T, message, other M) {
 			}
 		}
 		if taken != maxMessages>>20 {
-			t.Errorf("wrong amount queued: %d MB", taken)
+			t.Errorf("the queue accepted %d MB of messages, want %d MB", taken, maxMessages>>20)
 		}
 		if err := q.push(other); err != nil {
 			t.Errorf("pushing another message failed: %v", err)

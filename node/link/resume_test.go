@@ -66,10 +66,12 @@ func TestFollowerResumesFromItsLastPosition(t *testing.T) {
 					}
 					before := b.received.Load()
 					if got, want := read(t, b), names(r.last()); !slices.Equal(got, want) {
-						t.Fatalf("read %d agents that differ from the leader's %d", len(got), len(want))
+						t.Fatalf("the follower's view (%d agents) differs from the leader's view (%d agents), want "+
+							"them equal", len(got), len(want))
 					}
 					if got := int(b.received.Load() - before); (got == c.changes+1) != c.resumes {
-						t.Errorf("received %d events for %d changes; should resume: %v", got, c.changes, c.resumes)
+						t.Errorf("the follower received %d events for %d changes, want resumption without a "+
+							"snapshot = %v", got, c.changes, c.resumes)
 					}
 				}
 			})
@@ -130,7 +132,7 @@ func TestSnapshotsAreSentOneAtATime(t *testing.T) {
 			t.Errorf("got %v after %v", err, waited)
 		}
 		if c.open() != 1 {
-			t.Errorf("%d links were opened", c.open())
+			t.Errorf("opened %d links to the leader, want 1", c.open())
 		}
 	})
 }

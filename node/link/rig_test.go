@@ -214,7 +214,7 @@ func (w *world) wantLink(links int) {
 	w.t.Helper()
 	synctest.Wait()
 	if live, n, _ := w.user.state(); !live || n != links {
-		w.t.Fatalf("link is up: %t, link number %d; want link %d", live, n, links)
+		w.t.Fatalf("link state: up = %t, links opened = %d; want up with %d links opened", live, n, links)
 	}
 }
 
@@ -222,7 +222,7 @@ func (w *world) wantNone() {
 	w.t.Helper()
 	synctest.Wait()
 	if live, _, _ := w.user.state(); live {
-		w.t.Fatal("the link is unexpectedly up")
+		w.t.Fatal("expected the link to the leader to be down, but it is up")
 	}
 	if err := w.uplink.Send(upward("x")); !errors.Is(err, ErrNoLeader) {
 		w.t.Fatalf("Send without a link: got %v, want ErrNoLeader", err)

@@ -71,7 +71,7 @@ func TestUplinkFollowsLeader(t *testing.T) {
 		pass(time.Second)
 		w.wantLink(2)
 		if _, _, closed := a.state(); len(closed) != 1 {
-			t.Fatalf("the deposed leader's side closed %d times", len(closed))
+			t.Fatalf("the deposed leader's end of the link was closed %d times, want 1", len(closed))
 		}
 		w.local.term = 3
 		w.compass.point(self, 3)
@@ -118,7 +118,8 @@ func TestImplausibleTermIsRejected(t *testing.T) {
 		w.compass.point("a", 5)
 		pass(time.Second)
 		if len(w.user.terms) > 0 {
-			t.Fatalf("the client received unexpected terms %d", w.user.terms)
+			t.Fatalf("the client was connected with terms %d, want no connection to a leader with an implausible term",
+				w.user.terms)
 		}
 	})
 }
@@ -254,7 +255,7 @@ func TestSlowLeaderClosesLink(t *testing.T) {
 					t.Fatalf("Send to a leader that does not read: got %v, want ErrSlow", err)
 				}
 				if err := w.uplink.Send(upward("x")); err == nil {
-					t.Fatal("a closed link accepted a message")
+					t.Fatal("Send() on a closed link succeeded, want an error")
 				}
 				close(p.blocked)
 				pass(time.Second)
@@ -332,7 +333,7 @@ func TestReceiveErrorClosesLink(t *testing.T) {
 		}
 		pass(time.Second)
 		if _, _, closed := p.state(); len(closed) != 1 {
-			t.Fatalf("the leader's side closed %d times", len(closed))
+			t.Fatalf("the leader's end of the link was closed %d times, want 1", len(closed))
 		}
 	})
 }
@@ -344,13 +345,13 @@ func TestServeTimesOutWithoutHello(t *testing.T) {
 		p := &port{term: 1}
 		began := time.Now()
 		if err := Serve(t.Context(), there, "mute", Port[up, down](p)); err == nil {
-			t.Fatal("served a caller that sent no hello")
+			t.Fatal("Serve() succeeded for a client that sent no hello, want an error")
 		}
 		if took := time.Since(began); took > helloTimeout {
-			t.Fatalf("timed out only after %s", took)
+			t.Fatalf("Serve() timed out after %s, want at most %s", took, helloTimeout)
 		}
 		if opened, _, _ := p.state(); opened != 0 {
-			t.Fatal("the port was opened")
+			t.Fatal("Serve() opened the port for a client that sent no hello, want it left unopened")
 		}
 	})
 }
@@ -395,10 +396,10 @@ func TestFrameLengthIsNotTrusted(t *testing.T) {
 	short := append(binary.AppendUvarint(nil, maxFrame), 1, 2, 3)
 	f := newFrames(bytesStream{bytes.NewReader(short)})
 	if _, err := f.read(&protocol.Hello{}); err == nil {
-		t.Fatal("a truncated frame was read")
+		t.Fatal("reading a truncated frame succeeded, want an error")
 	}
 	if cap(f.buf) > 1<<20 {
-		t.Fatalf("allocated %d bytes for a frame with 3 bytes of data", cap(f.buf))
+		t.Fatalf("allocated %d bytes for a frame with 3 bytes of data, want at most 1 MiB", cap(f.buf))
 	}
 }
 
@@ -448,7 +449,8 @@ func TestConnectionsToNewLeaderAreStaggered(t *testing.T) {
 					last = max(last, <-dialled)
 				}
 				if last < c.first || last > c.last {
-					t.Errorf("the last of %d dials came at an unexpected time, after %s", c.followers, last)
+					t.Errorf("with %d followers, the last dial to the leader came after %s, want between %s and %s",
+						c.followers, last, c.first, c.last)
 				}
 				cancel()
 				all.Wait()

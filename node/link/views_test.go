@@ -50,7 +50,7 @@ func TestSnapshotWaitsForCompleteView(t *testing.T) {
 		synctest.Wait()
 		select {
 		case <-got:
-			t.Fatal("an incomplete view was returned")
+			t.Fatal("Snapshot() returned while the view was incomplete, want it to block")
 		default:
 		}
 		r.Apply(agentEvent("b"), synced)
@@ -63,7 +63,8 @@ func TestSnapshotIsSharedUntilTheViewChanges(t *testing.T) {
 	one, err1 := r.Snapshot(t.Context())
 	two, err2 := r.Snapshot(t.Context())
 	if err1 != nil || err2 != nil || one != two {
-		t.Fatal("two reads of one state made two copies", err1, err2)
+		t.Fatal("two Snapshot() calls on an unchanged view returned different copies or failed, want one shared copy:",
+			err1, err2)
 	}
 	r.Apply(agentEvent("b"))
 	wantStrings(t, names(one), "a")
@@ -143,7 +144,7 @@ func TestWatchEndsWhenViewIsRebuilt(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			cancel()
 			if _, err := r.Snapshot(ctx); err == nil {
-				t.Fatal("an incomplete view was returned")
+				t.Fatal("Snapshot() succeeded while the view was incomplete, want an error")
 			}
 		})
 	}
@@ -270,7 +271,8 @@ func TestReadWaitsForLastReceivedPosition(t *testing.T) {
 				go func() { got <- read(t, n) }()
 				pass(time.Second)
 				if len(got) > 0 {
-					t.Fatalf("read %q, which is older than an update already seen", <-got)
+					t.Fatalf("the read returned %q, want it to wait until the view includes the last received update",
+						<-got)
 				}
 				r.Apply(agentEvent("y"))
 				wantStrings(t, <-got, "x", "y")
@@ -279,7 +281,8 @@ func TestReadWaitsForLastReceivedPosition(t *testing.T) {
 				go func() { got <- read(t, n) }()
 				pass(time.Second)
 				if len(got) > 0 {
-					t.Fatalf("read %q from an older leader than the one already seen", <-got)
+					t.Fatalf("the read returned %q from an old leader, want it to wait for the new leader's view",
+						<-got)
 				}
 				c.lead("c", 4, completeReplica("z"))
 				wantStrings(t, <-got, "z")
@@ -297,13 +300,13 @@ func TestReplicaIsKeptOnlyWhileItIsRead(t *testing.T) {
 		b := c.node("b")
 		pass(time.Minute)
 		if c.open() != 0 {
-			t.Fatal("a view was requested although it has no readers")
+			t.Fatal("a link to the leader was opened although nothing reads the view, want no link")
 		}
 		wantStrings(t, read(t, b), "x")
 		pass(2 * idleAfter)
 		wantStrings(t, read(t, b), "x")
 		if c.open() != 2 {
-			t.Fatalf("opened %d streams for two reads far apart, want 2", c.open())
+			t.Fatalf("opened %d streams to the leader for two reads separated by an idle period, want 2", c.open())
 		}
 	})
 }
@@ -366,7 +369,7 @@ func TestEndedReturnsPreviousLeadersCompletedTasks(t *testing.T) {
 			t.Helper()
 			synctest.Wait()
 			if got := b.Ended(); len(got) != want {
-				t.Errorf("%s: unexpected completed tasks %v", when, got)
+				t.Errorf("%s: Ended() = %v, want %d completed tasks", when, got, want)
 			}
 		}
 		knows("before it was read", 0)
@@ -385,7 +388,7 @@ func TestReadWithoutALeaderEndsWithItsContext(t *testing.T) {
 		ctx, cancel := context.WithTimeoutCause(t.Context(), 5*time.Second, why)
 		defer cancel()
 		if _, err := b.Snapshot(ctx); !errors.Is(err, why) || errors.Is(err, ErrViewPending) {
-			t.Fatalf("read without a leader: unexpected error %v", err)
+			t.Fatalf("Snapshot() without a leader returned %v, want the context's cause and not ErrViewPending", err)
 		}
 	})
 }
@@ -414,7 +417,7 @@ func TestAReaderWaitsForAViewThatLags(t *testing.T) {
 			t.Errorf("read with a short timeout: got %v, want ErrArriving", err)
 		}
 		if got := read(t, b); len(got) < 38 {
-			t.Errorf("the view has %d agents, fewer than were already reported", len(got))
+			t.Errorf("the view has %d agents, want at least the 38 that were already reported", len(got))
 		}
 	})
 }
@@ -431,7 +434,7 @@ func TestLargeViewArrivesWhole(t *testing.T) {
 		r.Apply(synced)
 		c.lead("a", 1, r)
 		if got := read(t, c.node("b")); len(got) != 5000 {
-			t.Fatalf("received %d of 5000 facts", len(got))
+			t.Fatalf("the replicated view has %d agents, want 5000", len(got))
 		}
 	})
 }

@@ -20,6 +20,6 @@ func TestDelaysDoubleUpToTheLimitWithJitter(t *testing.T) {
 		b.Reset()
 	}
 	if len(distinct) < 400 {
-		t.Errorf("only %d of 500 delays are distinct", len(distinct))
+		t.Errorf("only %d of 500 jittered delays are distinct, want at least 400", len(distinct))
 	}
 }

@@ -17,7 +17,7 @@ func TestAdmittedNodesCountOnceUntilTheyExpire(t *testing.T) {
 		t.Errorf("size = %d, want 2", d.Size())
 	}
 	if d.Expire(now.Add(admittedFor + time.Second)); d.Size() != 1 {
-		t.Errorf("size after b has not started = %d, want 1", d.Size())
+		t.Errorf("Size() = %d after admitted node b failed to start in time, want 1", d.Size())
 	}
 }
 

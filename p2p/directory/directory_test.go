@@ -81,18 +81,18 @@ func TestChangedIsClosedOnlyOnChange(t *testing.T) {
 	}
 	d.Connected("a", now)
 	if !reported() {
-		t.Error("no notification when the peer became alive")
+		t.Error("expected a change notification when the peer became alive, but got none")
 	}
 	d.Contact("a", time.Second, now)
 	if reported() {
-		t.Error("a heartbeat caused a notification")
+		t.Error("a heartbeat caused a change notification, want none")
 	}
 	d.Expire(now)
 	if reported() {
 		t.Error("got a notification although nothing changed")
 	}
 	if d.Expire(now.Add(1500 * time.Millisecond)); !reported() {
-		t.Error("no notification when the peer died")
+		t.Error("expected a change notification when the peer died, but got none")
 	}
 }
 
@@ -109,11 +109,12 @@ func TestLocalPauseDoesNotExpirePeers(t *testing.T) {
 		t.Errorf("silent: %v", silent)
 	}
 	if n, _ := d.Node("a"); !n.Alive {
-		t.Error("a peer was declared dead because this process was paused")
+		t.Error("a peer was marked dead after this process was paused, want it to stay alive")
 	}
 	d.Contact("a", time.Second, now)
 	if after := closedAfter(t, d, "a", now); after < 10*time.Second || after > time.Minute {
-		t.Errorf("right after a pause, an unresponsive peer was closed after %s, want a longer timeout", after)
+		t.Errorf("after a local pause, the connection to an unresponsive peer was closed after %s, want 10s to 1m",
+			after)
 	}
 }
 
@@ -127,7 +128,7 @@ func closedAfter(t *testing.T, d *Directory, p identity.PeerID, start time.Time)
 		}
 		now = next
 	}
-	t.Fatalf("%s was never closed", p)
+	t.Fatalf("expected the connection to peer %s to be closed, but it stayed open", p)
 	return 0
 }
 
@@ -157,7 +158,7 @@ func TestConnectionsAreClosedLaterWhenOverloadIsLikely(t *testing.T) {
 			d.Contact(p, holds, now)
 		}
 		if after := closedAfter(t, d, "0", now); after < tc.least || after > tc.most {
-			t.Errorf("%s: closed after %s, want %s to %s", name, after, tc.least, tc.most)
+			t.Errorf("%s: the connection was closed after %s, want between %s and %s", name, after, tc.least, tc.most)
 		}
 	}
 }
@@ -172,19 +173,20 @@ func TestGossipShowsLivenessUnderLegacyLeader(t *testing.T) {
 		}
 	}
 	if !d.Outdated(recorded("c", now.Add(-2*deleteAfter), "c"), now) {
-		t.Error("a record from two hours ago is not outdated")
+		t.Error("Outdated() = false for a record from two hours ago, want true")
 	}
 	if d.Gossiped("0", now); !d.Alive("0", now) || d.Alive("1", now) {
-		t.Errorf("alive: gossiped %t, other %t", d.Alive("0", now), d.Alive("1", now))
+		t.Errorf("Alive() = %t for a peer seen in gossip and %t for another peer, want true and false",
+			d.Alive("0", now), d.Alive("1", now))
 	}
 	if silent := d.Unresponsive(now); len(silent) != LegacyFullMesh || slices.Contains(silent, "0") {
-		t.Errorf("silent = %v, want all but 0", silent)
+		t.Errorf("Unresponsive() = %v, want every peer except \"0\"", silent)
 	}
 	for step := time.Duration(0); step <= deleteAfter+time.Minute; step += time.Second {
 		d.Expire(now.Add(step))
 	}
 	if nodes := d.Nodes(); len(nodes) != 0 {
-		t.Errorf("nodes were not removed: %+v", nodes)
+		t.Errorf("the directory still has nodes %+v after they expired, want none", nodes)
 	}
 }
 
@@ -206,7 +208,8 @@ func TestConnectedPeerIsAcceptedDespiteClockSkew(t *testing.T) {
 			now = now.Add(time.Second)
 		}
 		if known := now.Sub(time.Unix(1e6, 0)); known < deleteAfter || known > deleteAfter+5*time.Minute {
-			t.Errorf("record from a clock that is %s ahead was retained for %s", skew, known)
+			t.Errorf("a record from a clock that is %s ahead was retained for %s, want about %s",
+				skew, known, deleteAfter)
 		}
 	}
 }
@@ -217,17 +220,17 @@ func TestUnchangedPeerIsNotResyncedImmediately(t *testing.T) {
 	d.Connected("a", now)
 	newer := Version{Term: 3, Led: 7, Record: 9}
 	if !d.Misses("a", newer, now) {
-		t.Fatal("no sync with a peer that has newer data")
+		t.Fatal("Misses() = false for a peer that has newer data, want true")
 	}
 	d.Answered("a", newer, now) // none of the peer's announcements were accepted
 	if d.Misses("a", newer, now.Add(time.Second)) {
-		t.Error("the same data was requested again")
+		t.Error("Misses() = true for a version that was just requested, want false")
 	}
 	if !d.Misses("a", Version{Term: 4, Led: 8, Record: 9}, now.Add(time.Second)) {
-		t.Error("no sync with a peer that has other new data")
+		t.Error("Misses() = false for a peer whose version has changed again, want true")
 	}
 	if !d.Misses("a", newer, now.Add(2*resyncInterval)) {
-		t.Error("the sync was never retried")
+		t.Error("Misses() = false after the resync interval, want true so that the sync is retried")
 	}
 }
 
@@ -284,7 +287,7 @@ func TestHoldsMatchesOnlyCurrentAnnouncements(t *testing.T) {
 	want("leads", true)
 	want("two", false)
 	if len(d.held) != 0 {
-		t.Errorf("%d digests are left", len(d.held))
+		t.Errorf("the directory still holds %d announcement digests after ForgetAll, want 0", len(d.held))
 	}
 }
 
@@ -311,7 +314,7 @@ func TestRenewedCertificateIsNews(t *testing.T) {
 		a := led(1, "a", uint64(sequence), "a")
 		a.By = &identity.Certificate{NotAfter: now.Add(tc.expires)}
 		if news, err := d.Apply(a, now); err != nil || news != tc.news {
-			t.Errorf("announcement %d: news = %t, %v; want %t", sequence, news, err, tc.news)
+			t.Errorf("Apply(announcement %d) = %t, %v; want %t, nil", sequence, news, err, tc.news)
 		}
 	}
 }

@@ -34,6 +34,6 @@ func TestNewerEpochOverridesTerm(t *testing.T) {
 	restarted := New("me", time.Second)
 	restarted.epoch = 1
 	if _, err := restarted.Apply(led(9, "a", 12, "a"), now); !errors.Is(err, ErrStale) {
-		t.Errorf("after a restart: got %v, want ErrStale", err)
+		t.Errorf("applying an old epoch's announcement after a restart returned %v, want ErrStale", err)
 	}
 }

@@ -60,13 +60,15 @@ func TestFollowerMatchesLeader(t *testing.T) {
 				f.ApplyReports("leader", u, now)
 			}
 			if _, news, _ := leader.Advance(f.cursor, now); news {
-				t.Fatalf("seed %d, step %d: the feed repeats itself", seed, step)
+				t.Fatalf("seed %d, step %d: Advance() returned another update to an up-to-date follower, want none",
+					seed, step)
 			}
 			for _, want := range leader.Nodes() {
 				got, known := f.Node(want.Peer)
 				covered := f.cursor.complete || leader.IsVoter(want.Peer)
 				if known != covered || known && (got.Name != want.Name || want.Peer != "leader" && got.Alive != want.Alive) {
-					t.Fatalf("seed %d, step %d: covered = %t, follower has %+v, leader has %+v", seed, step, covered, got, want)
+					t.Fatalf("seed %d, step %d: the follower's node record differs from the leader's (in the feed: "+
+						"%t): got %+v, want %+v", seed, step, covered, got, want)
 				}
 			}
 		}
@@ -87,13 +89,15 @@ func TestReportsLapseWithoutALeader(t *testing.T) {
 		d.Expire(now)
 	}
 	if n, _ := d.Node("a"); !n.Alive || !n.LastSeen.Equal(now) {
-		t.Errorf("while the leader responds: alive = %t, last seen %s ago", n.Alive, now.Sub(n.LastSeen))
+		t.Errorf("while the leader responds, the node has Alive = %t and was last seen %s ago, want alive and seen "+
+			"just now", n.Alive, now.Sub(n.LastSeen))
 	}
 	for range 5 {
 		now = now.Add(time.Second)
 		d.Expire(now)
 	}
 	if n, _ := d.Node("a"); n.Alive {
-		t.Error("a report is still valid 5 s after the leader's last heartbeat")
+		t.Error("the node is still alive 5 s after the leader's last heartbeat, want the leader's report about it " +
+			"to expire")
 	}
 }

@@ -22,7 +22,8 @@ func TestRoundTripIsMinimumOfRecentSamples(t *testing.T) {
 			d.NoteRoundTrip("other", step.took)
 		}
 		if got := d.entries["other"].trips.shortest(); got != step.want {
-			t.Errorf("after %d of %v: %v, want %v", step.times, step.took, got, step.want)
+			t.Errorf("after %d samples of %v, the shortest round trip is %v, want %v",
+				step.times, step.took, got, step.want)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func FuzzHello(f *testing.F) {
 			return
 		}
 		if c, err := m.verifyHello(stranger, h); err == nil {
-			t.Errorf("a non-member was verified as %+v", c)
+			t.Errorf("verifyHello() accepted a non-member with certificate %+v, want an error", c)
 		}
 	})
 }

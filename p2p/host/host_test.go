@@ -104,13 +104,13 @@ func TestUnauthenticatedPeerReachesNoHandler(t *testing.T) {
 	s := v.Open(m.Protocol("echo"))
 	var no *host.RefusedError
 	if err := host.ReadWelcome(s); !errors.As(err, &no) {
-		t.Errorf("a non-member was not rejected: %v", err)
+		t.Errorf("ReadWelcome() as a non-member returned %v, want a rejection", err)
 	}
 	if rest, _ := io.ReadAll(s); len(rest) > 0 {
-		t.Errorf("the non-member read %q", rest)
+		t.Errorf("a rejected non-member read %q from the stream, want no data", rest)
 	}
 	if len(reached) > 0 {
-		t.Error("a non-member reached a handler")
+		t.Error("a stream from a non-member reached a protocol handler, want it rejected")
 	}
 	if code, text := refusal(v.Introduce(hello(m.founding.ClusterID, nil))); code != "not-member" {
 		t.Errorf("hello without a certificate: got %s %q, want not-member", code, text)
@@ -154,7 +154,7 @@ func TestHandshakeIsDroppedWhenConnectionCloses(t *testing.T) {
 	_ = v.Close()
 	hosttest.Eventually(t, "the peer has disconnected", func() bool { return m.HandshakeOn(v.ID()) == "" })
 	if !m.CompleteHandshake(conn) {
-		t.Fatal("the handshake was not completed")
+		t.Fatal("CompleteHandshake() = false, want true")
 	}
 	if m.HandshakeOn(v.ID()) != "" || m.directory.Len() > 0 {
 		t.Error("a disconnected peer still counts as connected")
@@ -202,7 +202,7 @@ func TestDialEarlyWritesBeforeStreamIsAccepted(t *testing.T) {
 		"refused": func(s host.Stream) error {
 			_, err := s.Write([]byte("hello"))
 			if _, rerr := s.Read(make([]byte, 1)); !errors.Is(rerr, host.ErrRemoved) {
-				t.Errorf("got %v, want ErrRemoved", rerr)
+				t.Errorf("Read() on a rejected stream returned %v, want ErrRemoved", rerr)
 			}
 			return err
 		},
@@ -227,13 +227,13 @@ func TestRecentTCPPeerIsNotDialedOverQUIC(t *testing.T) {
 	gate := host.Gate{ByTCP: m.ByTCP}
 	tcp, quic := ma.StringCast("/ip4/198.18.0.1/tcp/5055"), ma.StringCast("/ip4/198.18.0.1/udp/5055/quic-v1")
 	if !gate.InterceptAddrDial(v.ID(), quic) {
-		t.Error("a peer that was never connected is not dialled over QUIC")
+		t.Error("QUIC dial to a peer that was never connected is blocked, want it allowed")
 	}
 	_ = v.Close()
 	hosttest.Eventually(t, "the peer is dialled only over TCP",
 		func() bool { return !gate.InterceptAddrDial(v.ID(), quic) })
 	if !gate.InterceptAddrDial(v.ID(), tcp) {
-		t.Error("the peer is not dialled over TCP")
+		t.Error("TCP dial to the peer is blocked, want it allowed")
 	}
 }
 
@@ -263,7 +263,7 @@ func TestUnauthenticatedStreamsAreLimited(t *testing.T) {
 	}
 	all, _, _ := m.Waiting().Count()
 	if all > host.MaxWaitingEach {
-		t.Errorf("served %d streams from one address, which exceeds the limit", all)
+		t.Errorf("served %d unauthenticated streams from one address, want at most %d", all, host.MaxWaitingEach)
 	}
 	grown := resident() - before
 	t.Logf("%d streams: %d served, %d KB more memory", 3*each, all, grown>>10)
@@ -288,7 +288,7 @@ func TestRefusalsAreLoggedOnce(t *testing.T) {
 	}
 	hosttest.Eventually(t, "it is logged", func() bool { return m.log.count("peer refused") > 0 })
 	if n := m.log.count("level=WARN"); n != 1 {
-		t.Errorf("logged %d times, want 1:\n%s", n, m.log.text.String())
+		t.Errorf("logged %d warnings about the rejected peer, want 1:\n%s", n, m.log.text.String())
 	}
 }
 
@@ -307,7 +307,8 @@ func TestOneAddressCannotLockOutOtherPeers(t *testing.T) {
 			taken++
 		}
 		if _, each, all := l.Count(); taken != each || !l.Enter("10.0.0.1") {
-			t.Errorf("one address holds %d of %d slots", taken, all)
+			t.Errorf("one address took %d of %d slots, want it limited to %d so that other addresses can enter",
+				taken, all, each)
 		}
 		_, _, all := l.Count()
 		// Then many other addresses use up the total quota.
@@ -318,7 +319,7 @@ func TestOneAddressCannotLockOutOtherPeers(t *testing.T) {
 	stranger := hosttest.Visit(t, m.Host).Open(host.HelloProtocol)
 	if err := host.WriteFrame(stranger, host.MaxHello, host.Hello{}); err == nil {
 		if n, err := stranger.Read(make([]byte, 1)); err == nil {
-			t.Errorf("a non-member over the limit read %d bytes", n)
+			t.Errorf("a non-member over the stream limit read %d bytes, want a read error", n)
 		}
 	}
 	back.Return()

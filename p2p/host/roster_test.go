@@ -24,7 +24,7 @@ func TestPeerWithExpiredCertificateIsNotMember(t *testing.T) {
 	p := peer.ID("p")
 	r.admit(p, &identity.Certificate{Peer: "x", NotBefore: now, NotAfter: now.Add(time.Minute)})
 	if !r.member(p, now.Add(time.Second)) || r.member(p, now.Add(2*time.Minute)) {
-		t.Error("an expired certificate is still accepted")
+		t.Error("expected a peer to be a member until its certificate expires, and not afterwards")
 	}
 }
 
@@ -36,22 +36,22 @@ func TestUnauthenticatedConnectionsAreLimited(t *testing.T) {
 	}
 	for i := range maxUnprovenEach {
 		if !add("s", i, "1.1.1.1") {
-			t.Fatalf("connection %d was rejected", i)
+			t.Fatalf("unauthenticated connection %d was rejected, want it accepted below the limit", i)
 		}
 	}
 	if add("t", 0, "1.1.1.1") {
-		t.Error("one address exceeded its connection limit")
+		t.Error("a connection over the per-address limit was accepted, want it rejected")
 	}
 	for i := range maxUnproven - maxUnprovenEach {
 		if !add("u", i, fmt.Sprint("2.2.2.", i%100)) {
-			t.Fatalf("connection %d from other addresses was rejected", i)
+			t.Fatalf("connection %d from another address was rejected, want it accepted", i)
 		}
 	}
 	if add("v", 0, "3.3.3.3") {
-		t.Error("a non-member over the limit was accepted")
+		t.Error("a non-member's connection over the total limit was accepted, want it rejected")
 	}
 	if !add("m", 0, "1.1.1.1") {
-		t.Error("non-members' connections blocked a member")
+		t.Error("a member's connection was rejected because non-members reached their limit, want it accepted")
 	}
 	u.drop("u0")
 	if !add("v", 0, "3.3.3.3") {
@@ -59,6 +59,6 @@ func TestUnauthenticatedConnectionsAreLimited(t *testing.T) {
 	}
 	known = func(p peer.ID) bool { return p[0] == 'm' || p[0] == 's' } // the first batch has now authenticated
 	if !add("t", 0, "1.1.1.1") {
-		t.Error("members count against the limit for non-members")
+		t.Error("a non-member's connection was rejected, want members' connections not to count against its limit")
 	}
 }

@@ -16,7 +16,7 @@ func TestSideConnectionDialsBackOff(t *testing.T) {
 		}
 	}
 	if want := []float64{0, .25, .75, 1.75, 3.75, 7.75, 15.75, 31.75, 61.75, 91.75}; !slices.Equal(dials, want) {
-		t.Errorf("dials at %v s, want %v", dials, want)
+		t.Errorf("dials were allowed at %v seconds, want %v", dials, want)
 	}
 	if s.drop("far"); !s.mayDial("far", began.Add(100*time.Second)) {
 		t.Error("the backoff was not reset when the main connection closed")

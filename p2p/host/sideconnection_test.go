@@ -17,7 +17,7 @@ func TestSideConnectionFromNonMemberIsClosed(t *testing.T) {
 	defer c.Close()
 	hosttest.Eventually(t, "it is closed", c.IsClosed)
 	if conns := m.Libp2p().Network().Conns(); len(conns) > 0 {
-		t.Errorf("the side connection was added to the swarm: %v", conns)
+		t.Errorf("the host has connections %v, want none after a side connection from a non-member", conns)
 	}
 }
 
@@ -37,11 +37,11 @@ func TestMemberWithoutSideConnectionsStaysConnected(t *testing.T) {
 	hosttest.Eventually(t, "the dial fails", func() bool {
 		_, err := m.DialSide(t.Context(), v.Peer, "side")
 		if !errors.Is(err, host.ErrNoSideConnection) {
-			t.Fatalf("got %v, want ErrNoSideConnection", err)
+			t.Fatalf("dialing a peer without support for side connections returned %v, want ErrNoSideConnection", err)
 		}
 		return err != host.ErrNoSideConnection // the unwrapped error means that no dial was attempted
 	})
 	if !m.HandshakeDone(v.ID()) {
-		t.Error("the peer is no longer connected")
+		t.Error("expected the peer to stay connected after the side connection failed, but it was disconnected")
 	}
 }

@@ -36,7 +36,8 @@ func TestBothEndsSendSmallPackets(t *testing.T) {
 		var size int
 		fault := raw.Control(func(fd uintptr) { size, err = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_MAXSEG) })
 		if err != nil || fault != nil || size > segment {
-			t.Errorf("%s sends segments of %d bytes: %v, %v", name, size, err, fault)
+			t.Errorf("%s sends TCP segments of %d bytes (errors: %v, %v), want at most %d",
+				name, size, err, fault, segment)
 		}
 	}
 }

@@ -23,14 +23,14 @@ func TestIncomingUpgradesTakeTurnsAndVotersDoNotQueue(t *testing.T) {
 		}
 		for i := range maxInboundUpgrades {
 			if took := wait("10.0.0.2"); took != 0 {
-				t.Fatalf("upgrade %d waited for %s", i, took)
+				t.Fatalf("connection upgrade %d waited for %s, want no wait", i, took)
 			}
 		}
 		if took := wait("10.0.0.1"); took != 0 {
-			t.Errorf("a voter waited for %s", took)
+			t.Errorf("a voter's connection upgrade waited for %s, want no wait", took)
 		}
 		if took := wait("10.0.0.2"); took != upgradeTurn {
-			t.Errorf("a worker waited for %s behind stalled upgrades, want one turn", took)
+			t.Errorf("a worker's connection upgrade waited for %s behind stalled upgrades, want one time slice", took)
 		}
 	})
 }

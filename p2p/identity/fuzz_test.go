@@ -18,7 +18,7 @@ func FuzzToken(f *testing.F) {
 		}
 		again, err := ParseToken(token.String())
 		if err != nil || again.Digest != token.Digest || again.Cluster() != token.Cluster() || !bytes.Equal(again.Secret, token.Secret) {
-			t.Errorf("%q parses as %+v, %v", token, again, err)
+			t.Errorf("ParseToken(%q) = %+v, %v; want the original token", token, again, err)
 		}
 	})
 }
@@ -51,7 +51,7 @@ func FuzzSigned(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		if _, err := parseAuthority(raw); err == nil && len(raw) > maxCertificate {
-			t.Error("an oversized CA certificate was accepted")
+			t.Error("parseAuthority() accepted an oversized CA certificate, want an error")
 		}
 		if c, err := id.Verify(raw); err == nil && body(raw) != body(own) {
 			t.Errorf("forged: %+v", c)
@@ -66,13 +66,13 @@ func TestTokenRoundTrips(t *testing.T) {
 	token := NewToken([]byte("ca"), bytes.Repeat([]byte{9}, secretSize), []string{"10.1.2.3:5055", "[2001:db8::1]:5055", "node.example:80"})
 	text := token.String()
 	if !strings.HasPrefix(text, "muster2-") || strings.ContainsAny(text[8:], "-_+/= ") {
-		t.Errorf("the token has a wrong prefix or punctuation that hinders copying: %s", text)
+		t.Errorf("token = %s, want the prefix \"muster2-\" and no punctuation or spaces after it", text)
 	}
 	for _, form := range []string{text, strings.ToUpper(text), " " + text[:30] + "\n  " + text[30:] + "\n"} {
 		got, err := ParseToken(form)
 		if err != nil || got.Digest != token.Digest || !bytes.Equal(got.Secret, token.Secret) ||
 			strings.Join(got.Addresses, " ") != strings.Join(token.Addresses, " ") {
-			t.Errorf("%q parses as %+v, %v", form, got, err)
+			t.Errorf("ParseToken(%q) = %+v, %v; want the original token", form, got, err)
 		}
 	}
 	for name, form := range map[string]string{
@@ -82,7 +82,7 @@ func TestTokenRoundTrips(t *testing.T) {
 			form = text[:20] + "6" + text[21:]
 		}
 		if _, err := ParseToken(form); err == nil {
-			t.Errorf("%s token is accepted", name)
+			t.Errorf("ParseToken() accepted the %s token, want an error", name)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestJoinProofAdmitsOnlyItsPeer(t *testing.T) {
 		t.Fatalf("valid request: got %x, %v, want the secret's hash", got, err)
 	}
 	if bytes.Contains(shown, secret) {
-		t.Error("the request contains the secret")
+		t.Error("the join request contains the token's secret in plain text, want only a proof of it")
 	}
 	for what, c := range map[string]struct {
 		shown   []byte

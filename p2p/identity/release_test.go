@@ -19,7 +19,8 @@ func TestLoadReadsFirstReleaseIdentity(t *testing.T) {
 	}
 	const cluster = "wn7zbtqex7yr4tkj"
 	if c := id.Certificate(); c.Name != "one" || c.Cluster != cluster || c.Peer != id.Peer || id.ClusterName() != "muster" {
-		t.Errorf("unexpected certificate %+v for cluster %s", c, id.ClusterName())
+		t.Errorf("loaded certificate %+v with cluster name %s, want node \"one\" in cluster \"muster\"",
+			c, id.ClusterName())
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "token"))
 	if err != nil {
@@ -27,9 +28,9 @@ func TestLoadReadsFirstReleaseIdentity(t *testing.T) {
 	}
 	token, err := ParseToken(string(text))
 	if err != nil || token.Cluster() != cluster || !bytes.Equal(token.Secret, id.Secret) || len(token.Addresses) != 1 {
-		t.Errorf("the token parses as %+v, %v", token, err)
+		t.Errorf("ParseToken() = %+v, %v; want this cluster's ID and secret, and one address", token, err)
 	}
 	if again := id.Token(id.Secret, token.Addresses).String(); again != string(bytes.TrimSpace(text)) {
-		t.Errorf("the token is now encoded differently: %s", again)
+		t.Errorf("the token is encoded as %s, want the same text as in the first release", again)
 	}
 }

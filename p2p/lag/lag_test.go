@@ -11,7 +11,7 @@ func TestTimeoutGrowsWithDelayAndRecovers(t *testing.T) {
 	check := func(after, want time.Duration) {
 		t.Helper()
 		if got := m.Extend(time.Second, now.Add(after)).Round(time.Millisecond); got != want {
-			t.Errorf("timeout after %s = %s, want %s", after, got, want)
+			t.Errorf("Extend(1s) after %s = %s, want %s", after, got, want)
 		}
 	}
 	m.Observe(now.Add(time.Second), now) // early

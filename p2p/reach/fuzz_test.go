@@ -21,7 +21,7 @@ func FuzzObserved(f *testing.F) {
 		}
 		for _, a := range addrs {
 			if !isQUIC(a) || host.IsRelayed(a) {
-				t.Errorf("%s would be dialled", a)
+				t.Errorf("quic() returned address %s, want only direct QUIC addresses", a)
 			}
 		}
 	})

@@ -110,7 +110,7 @@ func TestBlockedWriteIsInterrupted(t *testing.T) {
 				}
 				time.Sleep(10 * time.Millisecond) // much less than one turn, which takes 250 ms
 				if len(failed) == 0 || <-failed == nil {
-					t.Error("the write did not fail")
+					t.Error("expected the blocked write to be interrupted with an error, but it was not")
 				}
 			})
 		})
@@ -149,10 +149,10 @@ func TestSocketLimitsUnsentData(t *testing.T) {
 	}
 	unsent := 0
 	if err := c.(socket).raw.Control(func(fd uintptr) { unsent = must(unix.IoctlGetInt(int(fd), unix.SIOCOUTQNSD)) }); err != nil || unsent > 2*turn {
-		t.Errorf("too many unsent bytes: %d, %v", unsent, err)
+		t.Errorf("the socket holds %d unsent bytes (error %v), want at most %d", unsent, err, 2*turn)
 	}
 	_ = c.Close()
 	if got := must(io.ReadAll(peer)); !bytes.Equal(got, sent) {
-		t.Errorf("sent %d bytes, but received %d different bytes", len(sent), len(got))
+		t.Errorf("the received data (%d bytes) differs from the sent data (%d bytes)", len(got), len(sent))
 	}
 }
