@@ -274,8 +274,8 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 	if p.leader.Registered(string(spare.ID())) == nil {
 		t.Error("a member was removed by another member without permission")
 	}
-	// A node that may vote can obtain the CA key anyway, so the leader trusts that node's authentication of the
-	// operator.
+	// The leader trusts a voter-eligible node to authenticate the operator, because such a node can obtain the CA key
+	// anyway.
 	if status, answer := p.joinAttacker(registry.RoleAny).request("GET", admin.RegistryPath, "", ""); status != 200 {
 		t.Errorf("admin request through a voter-eligible node returned %d %s, want status 200", status, answer)
 	}

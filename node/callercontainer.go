@@ -29,8 +29,9 @@ func (n *Node) callerResolver() (api.Caller, error) {
 	}, nil
 }
 
-// containerOf returns the outermost container that owns cgroup, or "" if there is none. Containers normally live below
-// the cgroup root given by above. If that setting has changed, older containers are still below the previous root.
+// containerOf returns the outermost container that owns cgroup, or "" if there is none. The parameter above is the
+// cgroup root under which containers normally live. If that setting has changed, older containers are still under the
+// previous root.
 func containerOf(cgroup, above string, runs func(isolate.ID) bool) string {
 	if below, ok := strings.CutPrefix(cgroup, "/"+above+"/"); ok {
 		container, _, _ := strings.Cut(below, "/")

@@ -32,8 +32,8 @@ func (n *Node) reports() map[string]http.Handler {
 		"GET " + disksPath:                peers.Report(func(url.Values) (any, error) { return n.disksView(), nil }),
 		"POST " + disksPath + "/accept":   http.HandlerFunc(n.acceptVolume),
 		"GET " + historyPath:              http.HandlerFunc(n.usageHistory),
-		// This is not wrapped as a Report, so it cannot be queried on all nodes, each of which would fetch the leader's
-		// view.
+		// This endpoint is deliberately not a Report. Reports can be queried on all nodes at once, which would make
+		// every node fetch the leader's view.
 		"GET " + awaitedPath: http.HandlerFunc(awaited.ServeHTTP),
 	}
 }

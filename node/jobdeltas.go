@@ -24,7 +24,8 @@ func (n *Node) newJobScheduler(seed [32]byte, entries map[string][]byte, p place
 	return s, err
 }
 
-// quorumReadsJobDeltas reports whether all voters and standbys are known to read the deltas of job runs.
+// quorumReadsJobDeltas reports whether all voters and non-voting replicas are known to run a version that can read job
+// runs stored as deltas.
 func (n *Node) quorumReadsJobDeltas() bool {
 	status := n.quorum.Status()
 	for _, member := range slices.Concat(status.Voters, status.Standbys) {

@@ -17,9 +17,10 @@ func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { n.services.lead(ctx) })
-	// lead does not wait for this goroutine, so that ZooKeeper cannot delay the next term.
+	// Register in ZooKeeper in the background, so that a slow ZooKeeper cannot delay the next leadership term.
 	n.announcing.Go(func() { n.announceLeader(ctx) })
-	// The master core does not use variables, and its copy would keep replaced values in memory.
+	// Drop the variables from the master's copy of the state. The master does not use them, and the copy would keep
+	// outdated values in memory.
 	facts.DropVariables()
 	n.master.Lead(ctx, term, facts)
 	cancel()

@@ -29,8 +29,8 @@ type Machine struct {
 	// Spare evicts data that is cached for future tasks. If all is true it evicts everything that is unused, otherwise
 	// only enough to relieve the disk. It is nil if nothing is cached.
 	Spare func(ctx context.Context, all bool) error
-	// SpareRetained evicts the images of services and jobs, which Spare keeps, until the disk has enough free space. It
-	// may be nil.
+	// SpareRetained evicts the images of services and jobs until the disk has enough free space. Spare never evicts
+	// those images. SpareRetained may be nil.
 	SpareRetained func(ctx context.Context) error
 }
 

@@ -122,8 +122,8 @@ func shortFault(fault error) string {
 	return fmt.Sprintf("%.200s", fault)
 }
 
-// role returns this node's effective role, which allows only the functions that both its certificate and its settings
-// allow.
+// role returns this node's effective role: the intersection of the role in its certificate and the role in its
+// settings.
 func (n *Node) role() string {
 	member := n.mesh.Certificate().Role
 	vote := registry.MayVote(member) && registry.MayVote(n.cfg.Role)

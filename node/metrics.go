@@ -37,7 +37,7 @@ func (n *Node) registerMetrics() {
 		agents, gateways := n.master.Waiting()
 		emit("master/event_queue_messages", float64(agents))
 		emit("master/event_queue_http_requests", float64(gateways))
-		emit("master/event_queue_dispatches", 0) // muster has no dispatches, and senders block instead of dropping
+		emit("master/event_queue_dispatches", 0) // always 0: muster has no dispatch queue, and its senders block
 		emit("master/dropped_messages", 0)
 	})
 	n.metrics.Gauges(n.agentGauges)

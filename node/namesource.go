@@ -43,8 +43,8 @@ func (s *nameSource) Cluster(ctx context.Context) (dns.Cluster, error) {
 	if err != nil {
 		return dns.Cluster{}, err
 	}
-	// Skip AwaitDirectory on a voter that already has the whole directory. The call would make the voter probe the
-	// members if the leader fails.
+	// Skip AwaitDirectory on a voter that already has the whole directory. Calling it would make the voter probe every
+	// member if the leader fails.
 	if _, complete := n.mesh.Directory().Feed(time.Now()); !complete || !n.mesh.Directory().IsVoter(n.mesh.ID()) {
 		n.mesh.AwaitDirectory(ctx)
 	}

@@ -92,7 +92,7 @@ type Node struct {
 
 	isLeaving   atomic.Bool
 	labels      map[string]string // the labels last published; owned by announceLoop after Run starts
-	reaches     int               // members that responded at the last count; owned by announceLoop
+	reaches     int               // last count of responding members; owned by announceLoop
 	releaseView func()            // releases the leader's view; nil if not held; owned by announceLoop
 }
 
@@ -164,7 +164,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	if n.agent, err = agent.New(n.agentConfig(), m.Driver, n.monitor, n.agents, log); err != nil {
 		return nil, err
 	}
-	// The oversubscriber offers the resources that the agent's tasks do not use as revocable.
+	// The oversubscriber offers resources that are allocated but unused as revocable resources.
 	if n.oversubscriber, err = n.newOversubscriber(); err != nil {
 		return nil, err
 	}

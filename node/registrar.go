@@ -16,7 +16,7 @@ type registrar struct {
 	took         *metrics.Timer
 	slow         *metrics.Counter
 	waiting      atomic.Int64
-	lastProgress atomic.Pointer[time.Time] // when a write last finished, or started with none pending
+	lastProgress atomic.Pointer[time.Time] // when a write last finished, or the first pending write began
 	written      func(*registry.Op)        // called for each committed operation
 }
 

@@ -16,7 +16,7 @@ type snapshotSchedule struct {
 	folder   snapshot.Folder
 	key      snapshot.Key
 	interval time.Duration
-	due      atomic.Pointer[time.Time] // uses the monotonic clock
+	due      atomic.Pointer[time.Time] // when the next snapshot is due, on the monotonic clock
 	saved    *metrics.Counter
 	failed   *metrics.Counter
 }

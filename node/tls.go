@@ -29,8 +29,8 @@ const (
 
 	certifyRetry         = 2 * time.Second // delay before the first retry of a failed request
 	certifyCheckInterval = time.Minute     // average interval between checks for renewal
-	// certifySpreadEach, multiplied by the cluster size, is the period over which the nodes of a large cluster spread
-	// their first certificate requests, so that the leader can handle agent registrations first.
+	// certifySpreadEach staggers the first certificate requests in a large cluster, so that the leader can handle agent
+	// registrations first. The requests are spread over certifySpreadEach × cluster size.
 	certifySpreadEach = 20 * time.Millisecond
 )
 
@@ -126,8 +126,8 @@ func (n *Node) renewCertificateLoop(ctx context.Context) error {
 		names := n.certificateNames(fullName)
 		request := n.describeCertificateRequest(l, names)
 		wait = backoff.Jitter(certifyCheckInterval)
-		// The leader omits names that belong to other members from the certificate. Request those names again after a
-		// restart, in case the other members have been removed.
+		// The leader leaves a hostname out of the certificate if another member owns it. Request such names again after
+		// a restart, in case that member has been removed.
 		withheld := first && !n.issued.Covers(names)
 		if n.issued.IssuedFor(request) && !withheld && !n.issued.Due(time.Now()) {
 			first = false

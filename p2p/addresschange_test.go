@@ -94,8 +94,8 @@ func TestDialReturnsWhenPeerConnectsFirst(t *testing.T) {
 	t.Error("expected an incoming connection to cancel a pending dial, but that happened in none of the attempts")
 }
 
-// When nodes 0 and 1 stop for the second time, their directories contain only each other, and the other nodes have only
-// their old addresses.
+// Nodes 0 and 1 restart during a partition. When they stop again, their directories contain only each other, and the
+// other nodes know only their old addresses. The two sites must still reconnect.
 func TestSitesReconnectAfterRestartsDuringPartition(t *testing.T) {
 	c := p2ptest.New(t, 4, withDebugLog)
 	c.Partition([]int{0, 1}, []int{2, 3})

@@ -316,8 +316,8 @@ func TestInvalidGossipIsLoggedOnce(t *testing.T) {
 	}
 }
 
-// The limit on directory exchanges applies both to those that a member requests and to those that the member triggers
-// with heartbeats that always claim a newer version.
+// The number of concurrent directory exchanges per member is limited. The limit covers exchanges that the member
+// requests, and exchanges that it triggers by claiming a newer version in every heartbeat.
 func TestExchangesPerMemberAreLimited(t *testing.T) {
 	m, f := founded(t)
 	v := intruder(t, m, f)

@@ -9,7 +9,7 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-// A clock that is wrong by hours must neither hide its node nor cause repeated directory exchanges.
+// A node whose clock is off by hours must stay visible to its peers and must not cause repeated directory exchanges.
 func TestMeshToleratesClockSkew_Long(t *testing.T) {
 	skews := map[string]time.Duration{"1": -3 * time.Hour, "2": 3 * time.Hour}
 	c := p2ptest.New(t, 4, func(cfg *p2p.Config) {

@@ -22,9 +22,9 @@ const (
 	feedChunk      = 64 // maximum number of announcements per frame
 	maxFeedRequest = 2 * directory.MaxIndex
 	maxFeedFrame   = 8 << 20
-	// feedPauseEach, multiplied by the cluster size, is the pause after each update of a feed that covers all members.
-	// Computing an update takes time proportional to the cluster size, so the pause limits the share of the leader's
-	// CPU that one follower can use.
+	// feedPauseEach is the pause, per cluster member, after each update of a feed that covers all members. Computing an
+	// update takes time proportional to the cluster size, so the pause limits the share of the leader's CPU that one
+	// follower can use.
 	feedPauseEach = 50 * time.Microsecond
 )
 

@@ -221,7 +221,7 @@ func (a slowAdmitter) Admit(ctx context.Context, r identity.AdmitRequest) ([]byt
 	return a.Admitter.Admit(ctx, r)
 }
 
-// notifyingWriter closes a channel when a log line contains a text for the given number of times.
+// notifyingWriter is a log writer that closes a channel once the given text has been logged count times.
 type notifyingWriter struct {
 	text  string
 	count int
@@ -254,7 +254,8 @@ func TestJoinOutlastsItsTimeoutWhileTheMemberIsBusy(t *testing.T) {
 		start(cfg)
 		<-a.entered
 	}
-	// The first ten delays add up to more than the timeout: at least 0.1 s, 0.2 s, and eight times 0.25 s.
+	// Wait for 11 attempts, because the first ten retry delays exceed the join timeout. They are at least 0.1 s, 0.2 s,
+	// and then 0.25 s each.
 	busy := &notifyingWriter{text: "member is busy", count: 11, seen: make(chan struct{})}
 	cfg.Timeout, cfg.Log = 2*time.Second, slog.New(slog.NewTextHandler(busy, nil))
 	start(cfg)

@@ -24,7 +24,8 @@ const (
 	maxConcurrentDials = 16
 	minConnectPause    = 10 * time.Millisecond // minimum time between two passes of connectLoop
 
-	// In a large cluster, workers spread their dials over a period of these durations multiplied by the cluster size.
+	// In a large cluster, workers stagger their dials. Each constant below is multiplied by the cluster size to give
+	// the period over which the dials are spread.
 	leaderDialEach  = 500 * time.Microsecond // for dials to the leader
 	reserveDialEach = 30 * time.Millisecond  // for dials to the other voters, and for dials through relays
 	// failoverTime is how long the workers of a large cluster postpone their dials after losing a voter, so that the
@@ -261,9 +262,9 @@ func (m *Mesh) inCrowd() bool {
 	return m.directory.Size() > directory.SmallCluster && !m.directory.IsVoter(m.id.Peer)
 }
 
-// spread returns this node's delay for an action that all workers of a large cluster take at the same time. The delays
-// lie between zero and each × cluster size, so the nodes act on average one such duration apart. The delay is zero for
-// voters and in small clusters.
+// spread returns this node's delay for an action that all workers of a large cluster would otherwise take at the same
+// time. The parameter each is the average spacing between nodes, so the delays range from zero to each × cluster size.
+// The delay is zero for voters and in small clusters.
 func (m *Mesh) spread(each time.Duration) time.Duration {
 	if !m.inCrowd() {
 		return 0

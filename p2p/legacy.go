@@ -27,7 +27,7 @@ const (
 	pulseProtocol    = "pulse/1"
 	pulseSize        = 32 // four 8-byte numbers; see encodePulse
 	maxPulseInterval = 20 * time.Second
-	legacyLinger     = time.Minute // how long announcements are repeated after the last pulse
+	legacyLinger     = time.Minute // how long to keep gossiping announcements after the last legacy heartbeat
 )
 
 // legacyPeers reports whether a legacy node has been connected to this node recently.

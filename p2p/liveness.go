@@ -18,7 +18,7 @@ const (
 	// shorter than NAT timeouts, and shorter than the keepalive intervals of TCP and yamux, which therefore send no
 	// keepalives.
 	idleHeartbeatInterval = 25 * time.Second
-	heartbeatMargin       = 750 * time.Millisecond // a heartbeat may be late by AliveTimeout minus this margin
+	heartbeatMargin       = 750 * time.Millisecond // subtracted from AliveTimeout to get the allowed heartbeat delay
 
 	// busyGrace is how much longer to wait for a peer's heartbeats while other data is arriving from it. On a slow
 	// link, heartbeats can wait for seconds behind a large transfer, and closing the connection would restart that
@@ -62,7 +62,7 @@ func (m *Mesh) heartbeatTTL(every time.Duration) time.Duration {
 // watchLiveness periodically re-evaluates which peers are alive. It closes the connections of peers that stay
 // unresponsive, so that streams to them fail and callers can fail over.
 func (m *Mesh) watchLiveness(ctx context.Context) error {
-	var busy map[identity.PeerID]time.Time // when each peer that is still sending data first missed its heartbeats
+	var busy map[identity.PeerID]time.Time // when each peer began to miss heartbeats while still sending data
 	strangersChecked := time.Now()
 	for {
 		now, before := time.Now(), busy

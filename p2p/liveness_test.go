@@ -128,7 +128,8 @@ func TestFrozenAndKilledPeersAreNoticed_Long(t *testing.T) {
 	}
 }
 
-// On a slow link, heartbeats can wait behind a large transfer. In this test, heartbeats get no response at all.
+// On a slow link, heartbeats can wait behind a large transfer. A connection that is carrying data must stay open, even
+// though its heartbeats get no response in this test.
 func TestBusyConnectionSurvivesMissedHeartbeats_Long(t *testing.T) {
 	t.Parallel()
 	const alive = 2 * time.Second

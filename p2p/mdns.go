@@ -20,7 +20,7 @@ import (
 const (
 	addressCheckInterval = 5 * time.Second        // how often to check whether this node's addresses have changed
 	browseAfter          = time.Second            // how long a node waits without a leader before it queries
-	browseAfterEach      = 500 * time.Millisecond // average spacing between the workers of a large cluster
+	browseAfterEach      = 500 * time.Millisecond // average delay between queries from different workers
 )
 
 // watchAddresses announces a new record when this node's addresses change, and runs multicast DNS.

@@ -49,7 +49,7 @@ type Mesh struct {
 
 	lastPulse    atomic.Pointer[time.Time]    // when a legacy peer last sent a heartbeat
 	lastLegacy   atomic.Pointer[time.Time]    // when the cluster was last known to have a legacy node
-	partedLeader atomic.Pointer[partedLeader] // the leadership when the connection to the leader last closed
+	partedLeader atomic.Pointer[partedLeader] // leader and term when the leader's connection last closed
 	issuing      atomic.Uint64                // number of the CA that currently issues certificates
 	started      atomic.Bool
 	announcing   sync.Mutex // held while creating and applying this node's own announcements; acquired before mu

@@ -11,7 +11,7 @@ import (
 const (
 	renewPause    = time.Minute
 	renewPauseMax = time.Hour
-	renewSoon     = 2 * time.Second // replaces renewPause during a CA rotation
+	renewSoon     = 2 * time.Second // retry delay during a CA rotation, used instead of renewPause
 	renewSoonMax  = renewPause / 2
 	renewEach     = 20 * time.Millisecond // average spacing between nodes when all members renew together
 )
@@ -35,7 +35,7 @@ func (m *Mesh) renewCertificateLoop(ctx context.Context) error {
 			return nil
 		case <-m.renewing:
 			t.Stop()
-			// Renew soon. If the pause is already short, an urgent renewal is already scheduled.
+			// Schedule an urgent renewal, unless the short pause shows that one is already scheduled.
 			if pause > renewSoonMax {
 				pause, due = renewSoon, time.Now().Add(m.renewSpread())
 			}

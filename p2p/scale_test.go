@@ -115,7 +115,8 @@ func TestIdleWorkerCostsOnlyHeartbeatsWithTheVoters_Long(t *testing.T) {
 				t.Errorf("in a cluster of %d nodes, the worker holds %d records and estimates %d members, want %d "+
 					"records and at least 80%% of the members", size, d.Len(), d.Size(), want)
 			}
-			// A heartbeat and its response have 10 bytes: at most 60 with the leader, and 3 with each other voter.
+			// A heartbeat and its response total 10 bytes. In a minute, a worker exchanges at most 60 of them with the
+			// leader and 3 with each other voter.
 			opened := f.network.Connections()
 			if bytes := f.traffic(worker); len(bytes) != 1 || bytes["session"] > 670 || f.network.Connections() != opened {
 				t.Errorf("in a cluster of %d nodes, an idle worker's traffic per minute is %v with %d new "+
@@ -170,7 +171,7 @@ func TestFailoverNeedsNoNewConnections_Long(t *testing.T) {
 	})
 }
 
-// The workers have neither the new leader's address nor its ID in their list of voters.
+// The workers must find a new leader even though they know neither its address nor that it is a voter.
 func TestWorkersFindALeaderAfterAllVotersAreLost_Long(t *testing.T) {
 	inFleet(t, large, nil, func(t *testing.T, f fleet) {
 		for i := range voters {
@@ -281,7 +282,8 @@ func TestLegacyNodesShareTheMesh(t *testing.T) {
 
 func TestReportsResumeAfterTheLeaderStalls(t *testing.T) {
 	inFleet(t, 5, nil, func(t *testing.T, f fleet) {
-		// Each false timeout raises the limit, so the connections survive a longer stall the next time.
+		// Each timeout of a peer that was in fact alive lengthens the next timeout, so the connections survive a longer
+		// stall each time.
 		for range 4 {
 			f.machine(0).Stall(7 * time.Second)
 			if elapse(15 * time.Second); !f.alive(3, 4) {

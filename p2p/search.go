@@ -21,7 +21,7 @@ import (
 const (
 	searchAfter    = 2 * time.Second        // longer than an election, so that a failover causes no search
 	sweepAfter     = 300 * time.Millisecond // time for the workers to dial a new leader themselves
-	searchStepEach = 30 * time.Millisecond  // pause between a leaderless node's dials, per cluster member
+	searchStepEach = 30 * time.Millisecond  // pause between dials while there is no leader, times the cluster size
 	sweepStep      = 20 * time.Millisecond  // pause between two dials of the leader
 
 	formerPeersEach = 8 // number of former members to dial in each pass

@@ -27,8 +27,8 @@ import (
 
 const (
 	sessionProtocol  = "session/1"
-	deferPing        = 250 * time.Millisecond // how much longer the side that should not ping waits
-	ordinaryLateness = 400 * time.Millisecond // a delay of a heartbeat that the base timeout already allows for
+	deferPing        = 250 * time.Millisecond // extra ping delay on one side, so that both sides do not ping at once
+	ordinaryLateness = 400 * time.Millisecond // heartbeat delay that the base timeout already tolerates
 	idleTimeout      = 30 * time.Second       // a connection that neither side needs is closed after this time
 	// sessionWriteTimeout exists only to break the deadlock in which both sides block in a write. Missed heartbeats
 	// detect a dead peer sooner.
@@ -105,8 +105,8 @@ type session struct {
 
 	record   *directory.Announcement // this node's record as last sent
 	leader   identity.PeerID         // the leader as of the last step
-	digests  [2]uint32               // this node's and the peer's core digests when the core was last sent
-	coreAt   time.Time               // earliest time to send the core again for the same digests
+	digests  [2]uint32               // local and remote CoreDigest when the leadership and voters were last sent
+	coreAt   time.Time               // earliest time to resend the leadership and voters if the digests are unchanged
 	coreWait backoff.Backoff
 }
 

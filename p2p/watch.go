@@ -17,11 +17,11 @@ const (
 	watchFor       = time.Minute      // how long the directory is kept complete after AwaitDirectory
 	feedTimeout    = 20 * time.Second // how long AwaitDirectory waits for a live leader's feed
 	probeTimeout   = time.Second      // how long AwaitDirectory waits for the members when there is no leader
-	startupTimeout = 3 * time.Second  // replaces probeTimeout after startup; enough to connect between distant sites
+	startupTimeout = 3 * time.Second  // probe timeout just after startup; long enough to reach distant sites
 	maxProbedPeers = directory.LegacyFullMesh
 )
 
-// watch records until when callers of AwaitDirectory need the whole directory.
+// watch records how long callers of AwaitDirectory still need the whole directory.
 type watch struct {
 	mu     sync.Mutex
 	until  time.Time

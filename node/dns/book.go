@@ -9,8 +9,8 @@ import (
 
 const (
 	freshFor       = time.Second
-	missFreshFor   = 50 * time.Millisecond // replaces freshFor for an unknown name, whose task may have just started
-	buildShare     = 4                     // records stay fresh for at least this many times their build time
+	missFreshFor   = 50 * time.Millisecond // cache lifetime for an unknown name, whose task may have just started
+	buildShare     = 4                     // records are cached for at least buildShare × the time taken to build them
 	refreshTimeout = 10 * time.Second      // timeout for one attempt to get the cluster's state
 
 	// warmWait and coldWait limit how long queries wait for a refresh, counted from the start of the refresh. warmWait
@@ -113,7 +113,7 @@ func (b *Book) refresh(ctx context.Context) {
 		if zone.index == nil || !sameRecords(zone.cluster, cluster) {
 			zone.index = newIndex(cluster, zone.index)
 		} else {
-			// Nothing was rebuilt, and the earlier build time has already delayed this refresh.
+			// No records were rebuilt, so reset the build cost. The previous cost has already delayed one refresh.
 			zone.cost.Store(0)
 		}
 		zone.at = time.Now()

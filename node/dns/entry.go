@@ -20,7 +20,7 @@ type Entry struct {
 	Services  []Service               `json:"services,omitempty"`
 	Targets   map[string][]netip.Addr `json:"targets,omitempty"` // addresses of the hosts in SRV and NS records
 
-	Age        time.Duration `json:"age_ns"`               // age of the records from which the entry was taken
+	Age        time.Duration `json:"age_ns"`               // age of the voter's DNS records when it created this entry
 	ValidFor   time.Duration `json:"valid_for_ns"`         // how long the client may cache the entry
 	Leaderless bool          `json:"leaderless,omitempty"` // there is no leader, so the records may be stale
 }

@@ -18,7 +18,7 @@ import (
 // index reuses the records of the buckets that have not changed.
 type index struct {
 	cluster Cluster
-	base    *builder           // the records that belong to no task
+	base    *builder           // records of machines and schedulers, as opposed to tasks
 	buckets map[string]*bucket // keyed by bucketKey
 	domains map[string]bool    // domains that have task records directly below them
 	whole   func() *Records    // builds all records on its first call

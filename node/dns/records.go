@@ -29,7 +29,7 @@ type Machine struct {
 	Address netip.Addr // address at which other machines reach the node
 	API     uint16     // port of the cluster's API
 	Leads   bool
-	NoVote  bool // the node's role is worker or gateway, so it never leads
+	NoVote  bool // the node is a worker or gateway and cannot become the leader
 	Local   bool // this is the local node
 }
 
@@ -242,7 +242,7 @@ func insert[V comparable](lists map[string][]V, overflow map[member[V]]bool, nam
 // addAncestors records the parent domains of a name.
 func (b *builder) addAncestors(name string) {
 	for _, name, _ := strings.Cut(name, "."); !b.ancestors[name]; _, name, _ = strings.Cut(name, ".") {
-		// The loop ends at Zone at the latest, which is always in the map.
+		// The loop terminates because the root name, Zone, is always in the map.
 		b.ancestors[name] = true
 	}
 }

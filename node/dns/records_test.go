@@ -132,7 +132,7 @@ func expectAnswers(t *testing.T, c Cluster, want map[string]string) {
 func TestNamesMatchMesosDNS(t *testing.T) {
 	web := "web-" + hash("web.1") + "-s1.marathon.slave.mesos."
 	expectAnswers(t, example(t), map[string]string{
-		"A WEB.marathon.Mesos":                    "10.0.0.1", // the other task is not running
+		"A WEB.marathon.Mesos":                    "10.0.0.1", // the second "web" task is not running
 		"AAAA web.marathon.mesos":                 "",
 		"A web.*.marathon.mesos":                  "10.0.0.1",
 		"A api-shop.marathon.mesos":               "192.168.7.7",
@@ -140,8 +140,8 @@ func TestNamesMatchMesosDNS(t *testing.T) {
 		"A api-shop.marathon.slave.mesos":         "10.0.0.2",
 		"A mapped.marathon.mesos":                 "10.0.0.1",
 		"A near.marathon.mesos":                   "172.30.0.3",
-		"A far.marathon.mesos":                    "10.0.0.2", // locally, its bridge address is another task's
-		"A db-shop.marathon.mesos":                "10.0.0.1", // the others are not healthy
+		"A far.marathon.mesos":                    "10.0.0.2", // its bridge address is valid only on its machine
+		"A db-shop.marathon.mesos":                "10.0.0.1", // the other instances are unhealthy
 		"A sick.marathon.mesos":                   "10.0.0.2", // no instance is healthy, so all are returned
 		"A awaited.marathon.mesos":                "10.0.0.2",
 		"SRV _web._tcp.marathon.mesos":            "0 1 7 " + web + ", 0 1 8 " + web,
@@ -168,11 +168,11 @@ func TestNamesMatchMesosDNS(t *testing.T) {
 
 func TestInstancesHaveTheirOwnNames(t *testing.T) {
 	expectAnswers(t, example(t), map[string]string{
-		"A " + InstanceName("/shop/db", 0): "10.0.0.1", // its replacement is not healthy yet
+		"A " + InstanceName("/shop/db", 0): "10.0.0.1", // the replacement task is not healthy yet
 		"A 0.db.shop.marathon.mesos":       "10.0.0.1",
 		"A 1.db-shop.marathon.mesos":       "10.0.0.2", // unhealthy
 		"A 2.db-shop.marathon.mesos":       "10.0.0.2", // starting
-		"A 3.db-shop.marathon.mesos":       "NXDOMAIN", // starting, and its address is not known yet
+		"A 3.db-shop.marathon.mesos":       "NXDOMAIN", // the task is starting and has no address yet
 		"A 4.db-shop.marathon.mesos":       "10.0.0.2", // started by an earlier release
 		"A 5.db-shop.marathon.mesos":       "10.0.0.2", // stopping
 		"A 6.db-shop.marathon.mesos":       "NXDOMAIN",
@@ -240,7 +240,7 @@ func TestRecordsAreNotDuplicated(t *testing.T) {
 	}
 }
 
-// Ten times the instances should take at most fifteen times the CPU.
+// A service with ten times as many instances should take at most fifteen times as much CPU time.
 func BenchmarkBuild(b *testing.B) {
 	for _, instances := range []int{1000, 10_000, 100_000} {
 		b.Run(fmt.Sprint("instances=", instances), func(b *testing.B) {

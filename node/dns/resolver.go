@@ -45,7 +45,7 @@ type Resolver struct {
 type cachedName struct {
 	name    string
 	entry   Entry
-	err     error     // why there is no entry; nil once there is one
+	err     error     // error from fetching the entry; nil once an entry is cached
 	built   time.Time // when the voter built the entry's records
 	expires time.Time
 	used    time.Time

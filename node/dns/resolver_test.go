@@ -61,7 +61,8 @@ func runVoter(t *testing.T, c Cluster) *Resolver {
 	return runResolver(t, &fakeSource{cluster: c}, &fakeVoters{self: Client{"x-S1", c.NameServer}})
 }
 
-// worker is the second machine of the example cluster. The first one is a voter.
+// worker is the non-voting node under test. It is the second machine of the example cluster, whose first machine is a
+// voter.
 type worker struct {
 	*Resolver
 	t                *testing.T
@@ -107,7 +108,7 @@ func TestWorkerResolvesEveryNameWithoutBuildingRecords(t *testing.T) {
 				t.Errorf("%s: got %v, %v; want %v", name, got, err, want)
 			}
 		}
-		w.expect("near.marathon.mesos", "10.0.0.1", 0) // behind the voter's bridge
+		w.expect("near.marathon.mesos", "10.0.0.1", 0) // this task is on the voter's bridge network
 		w.expect("far.marathon.mesos", "172.30.0.3", 0)
 		w.expect("ns1.mesos", "127.0.0.2", 0)
 		if calls, requests := w.own.calls.Load(), int(w.voters.requests.Load()); calls != 0 || requests > len(names) {

@@ -39,8 +39,8 @@ type Config struct {
 // for tasks that an earlier release started.
 func (c Config) addresses() (primary, secondary netip.Addr) {
 	legacy := nameServers(c.LegacyResolvConf)
-	// If the machine's resolv.conf listed the address while muster was listening there, the operator has configured the
-	// machine to use muster, and the address does not belong to another resolver.
+	// If the machine's resolv.conf already listed the address while muster was listening on it, the operator has
+	// pointed the machine at muster. The address then does not belong to another resolver.
 	pointsAtUs := len(legacy) > 0 && legacy[0] == c.Address && slices.Contains(legacy[1:], c.Address)
 	switch {
 	case c.Explicit:

@@ -23,8 +23,8 @@ type fitness int
 
 const (
 	unfit    fitness = iota
-	starting         // only the instance name resolves, so that the task can look itself up as it starts
-	stopping         // only the instance name resolves, so that the task can hand over its work
+	starting         // only the per-instance DNS name resolves, so that a starting task can look itself up
+	stopping         // only the per-instance DNS name resolves, so that a stopping task can hand over its work
 	running
 	healthy
 )

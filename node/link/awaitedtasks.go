@@ -11,7 +11,7 @@ import (
 // re-registered with the new leader. There is no other source for these tasks until the agents return.
 type previousView struct {
 	mu    sync.Mutex
-	lost  *view.View               // the previous leader's view; nil once it has been reduced to tasks
+	lost  *view.View               // the previous leader's view; nil once its tasks have been extracted
 	tasks map[string][]*mesos.Task // tasks by agent ID
 }
 
@@ -38,7 +38,8 @@ func (f *previousView) awaited(v *view.View) (out []*mesos.Task) {
 	for _, a := range v.RecoveredAgents() {
 		left[a.GetId().GetValue()] = f.tasks[a.GetId().GetValue()]
 	}
-	// Reduce the previous view only if v is from a new leader. Equal master IDs mean that v predates the failover.
+	// Extract the tasks from the previous view only if v is from a new leader. Equal master IDs mean that v predates
+	// the failover.
 	if f.lost != nil && f.lost.Master().GetInfo().GetId() != v.Master().GetInfo().GetId() {
 		f.collectTasks(left)
 		f.lost = nil

@@ -45,7 +45,7 @@ type Port[In, Out proto.Message] interface {
 // ErrNotLeading means that the node is not the leader, or is not ready to act as the leader yet.
 var ErrNotLeading = errors.New("this node is not the leader")
 
-// sender is the sending side of a link: a queue that one goroutine empties.
+// sender is the sending side of a link. It is a queue that a single goroutine drains.
 type sender[M proto.Message] struct {
 	q     *queue[M]
 	abort context.CancelCauseFunc

@@ -26,7 +26,7 @@ type Replica struct {
 	mu         sync.Mutex
 	v          *view.View
 	snapshot   *view.View    // copy of v that readers share; nil once v has changed
-	synced     chan struct{} // closed while v is complete, and permanently after End
+	synced     chan struct{} // closed when the view is complete or End has been called
 	isComplete bool
 	ended      bool
 	watchers   map[*Watch]struct{}
@@ -119,7 +119,7 @@ func (r *Replica) apply(e *protocol.ViewEvent) {
 			r.isComplete = true
 			close(r.synced)
 		}
-		// The preceding events were a snapshot, so adopt the leader's count of published events.
+		// A full snapshot has just been received, so take the position from the leader's count of published events.
 		if e.Synced.Published != nil {
 			r.position = e.Synced.GetPublished()
 		}

@@ -15,9 +15,9 @@ const (
 	// after its last view link has closed.
 	resumeFor = 10 * time.Minute
 
-	// minLogSize is the minimum length of the leader's event log. The log holds as many events as the view has entries,
-	// but at least minLogSize and at most watchSize. If a follower has missed more events than that, a snapshot costs
-	// little more than the events would.
+	// minLogSize is the minimum capacity of the leader's event log. The capacity equals the number of entries in the
+	// view, clamped between minLogSize and watchSize. A follower that has missed more events gets a snapshot, which
+	// then costs little more than the events.
 	minLogSize = 128
 )
 
@@ -59,8 +59,8 @@ func (r *Replica) countLink() (closed func()) {
 	}
 }
 
-// resume returns the events that the follower that sent hello has missed, and a watch for the events after them. The
-// watch has no snapshot. It is nil if the follower cannot resume and needs a snapshot.
+// resume returns the events that a follower has missed since the position in its hello, and a watch for later events.
+// The watch has no snapshot. The watch is nil if the follower cannot resume and needs a snapshot.
 func (r *Replica) resume(hello *protocol.Hello) (missed []*protocol.ViewEvent, w *Watch) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

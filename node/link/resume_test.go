@@ -129,7 +129,8 @@ func TestSnapshotsAreSentOneAtATime(t *testing.T) {
 		defer cancel()
 		_, err := b.Snapshot(ctx)
 		if waited := time.Since(began); err != nil || waited < maxTransferTurn || waited > stalled*maxTransferTurn {
-			t.Errorf("got %v after %v", err, waited)
+			t.Errorf("Snapshot() returned %v after %v, want success after %v to %v",
+				err, waited, maxTransferTurn, stalled*maxTransferTurn)
 		}
 		if c.open() != 1 {
 			t.Errorf("opened %d links to the leader, want 1", c.open())

@@ -57,7 +57,7 @@ func (c *compass) Changed() <-chan struct{} {
 	return c.changed
 }
 
-// user records the calls from its uplink.
+// user is a fake User that records the calls made by its uplink.
 type user struct {
 	mu    sync.Mutex
 	terms []uint64 // term of each link
@@ -159,7 +159,7 @@ func downward(text string) down {
 	return &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Refused{Refused: &protocol.Refused{Message: &text}}}
 }
 
-// world is a node with an uplink, and the peers that can become its leader.
+// world is the test fixture: a node with an uplink, and the peers that can become its leader.
 type world struct {
 	t       *testing.T
 	ctx     context.Context
@@ -204,7 +204,7 @@ func (w *world) dial(ctx context.Context, peer, _ string) (Stream, error) {
 	return here, nil
 }
 
-// bubble runs f in virtual time with a world.
+// bubble runs f with a new test fixture in virtual time.
 func bubble(t *testing.T, f func(t *testing.T, w *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) { f(t, newWorld(t)) })

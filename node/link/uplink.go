@@ -197,7 +197,7 @@ type attempt[Out, In proto.Message] struct {
 	*Uplink[Out, In]
 	user   User[In]
 	leader Leadership
-	term   atomic.Uint64 // the term from the leader's hello, or the announced term before that
+	term   atomic.Uint64 // the leader's announced term, replaced by the term in its hello
 	abort  context.CancelCauseFunc
 }
 

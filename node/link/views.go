@@ -29,7 +29,7 @@ type Views struct {
 
 	mu          sync.Mutex
 	remote      *Replica
-	follows     uint64 // the term of the leader that remote replicates
+	follows     uint64 // term of the leader whose view is being replicated
 	observed    Position
 	readers     int
 	idle        time.Time     // when the last reader finished
@@ -146,9 +146,9 @@ func readWhenComplete[T any](ctx context.Context, v *Views, read func(*Replica, 
 	}
 }
 
-// catchUp waits until r reflects received, the position that this node had observed when the read began. It does not
-// wait for later positions, because a view that lags on a slow link might never reach them. term is this node's term if
-// it is the leader, and 0 otherwise.
+// catchUp waits until replica r has reached the position received, which this node had observed when the read began. It
+// does not wait for later positions, because a view that lags on a slow link might never reach them. term is this
+// node's term if it is the leader, and 0 otherwise.
 func (v *Views) catchUp(ctx context.Context, r *Replica, term uint64, received Position) error {
 	if err := r.waitForPosition(ctx, 0); err != nil {
 		return err

@@ -7,11 +7,11 @@ import (
 
 // Backoff is the retry state of one operation. It is not safe for concurrent use.
 type Backoff struct {
-	Min, Max time.Duration // mean delay before the first retry, and the limit of the mean delay
+	Min, Max time.Duration // initial and maximum delay, before jitter is applied
 	mean     time.Duration
 }
 
-// Next returns the delay before the next retry, and doubles the mean of the one after it.
+// Next returns the jittered delay before the next retry, and doubles the base delay for the following retry.
 func (b *Backoff) Next() time.Duration {
 	b.mean = min(max(b.Min, 2*b.mean), b.Max)
 	return Jitter(b.mean)

@@ -33,7 +33,7 @@ type Record struct {
 type Announcement struct {
 	Cluster   string          `json:"cluster"`
 	Peer      identity.PeerID `json:"peer"`
-	Sequence  uint64          `json:"sequence"` // increases with each announcement; the peer's clock in nanoseconds
+	Sequence  uint64          `json:"sequence"` // increases with each announcement; based on the sender's clock, in ns
 	Record    *Record         `json:"record,omitempty"`
 	Addresses []string        `json:"addresses,omitempty"` // the peer's multiaddrs; set with Record
 	Reach     Reachability    `json:"reach,omitempty"`     // how the peer can be reached; set with Record

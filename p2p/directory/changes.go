@@ -8,14 +8,14 @@ import (
 	"muster/p2p/identity"
 )
 
-// The core of a directory is the part that every node holds: the leadership and the records of the voters.
+// The "core" of a directory is the subset that every node stores: the current leadership and the voters' records.
 
 // changes notifies the watchers of a Directory.
 type changes struct {
 	revision     uint64        // increases with every change
 	changed      chan struct{} // closed at the next change
-	coreChanged  chan struct{} // closed at the next change that CoreChanged describes
-	coreDigest   uint32        // 0 while the core is empty
+	coreChanged  chan struct{} // the channel that CoreChanged returns
+	coreDigest   uint32        // result of CoreDigest; 0 while no leader is known
 	notifiedSize int           // size of the cluster when coreChanged was last closed
 }
 

@@ -68,7 +68,7 @@ type entry struct {
 	relayed     bool      // the connection goes through a relay
 	contacted   bool      // a heartbeat has arrived on the current connection
 	lastContact time.Time // time of the last direct contact with the peer
-	until       time.Time // direct contact keeps the peer alive until this time
+	until       time.Time // the peer counts as alive until this time, based on direct contact
 	report      report    // what the leader reports about the peer
 	reportFeed  uint64    // number of the feed that delivered report
 	seen        time.Time // when the peer was last known to be alive
@@ -77,8 +77,8 @@ type entry struct {
 	silence     silenceTimeout
 	trips       *roundTrips // nil if the peer has never been connected
 
-	syncedVersion Version   // version in a legacy peer's heartbeat at the last completed sync
-	syncedAt      time.Time // time of that sync
+	syncedVersion Version   // directory version that a legacy peer reported at the last sync
+	syncedAt      time.Time // time of the last completed sync
 }
 
 // New returns an empty directory for node self. A peer counts as alive for the duration alive after it connects.
@@ -160,9 +160,9 @@ func (d *Directory) Apply(a *Announcement, now time.Time) (news bool, err error)
 	return d.applyRecord(a, false, now)
 }
 
-// ApplyFromLeader is like Apply, but for a node that is not connected, the leader's copy of the record replaces the
-// stored one even if the stored one has a higher sequence number. The higher number dates from before that node's clock
-// was set back.
+// ApplyFromLeader is like Apply, but treats the leader as authoritative for nodes that this node is not connected to.
+// The leader's copy of such a record replaces the stored one even if the stored sequence number is higher, which
+// happens after the node's clock was set back.
 func (d *Directory) ApplyFromLeader(a *Announcement, now time.Time) (news bool, err error) {
 	if a.Leadership != nil {
 		return d.Apply(a, now)

@@ -190,7 +190,7 @@ func TestGossipShowsLivenessUnderLegacyLeader(t *testing.T) {
 	}
 }
 
-// The signer's clock is hours ahead of or behind this node's.
+// A connected peer's record must be accepted even if the peer's clock is hours ahead of or behind this node's.
 func TestConnectedPeerIsAcceptedDespiteClockSkew(t *testing.T) {
 	for _, skew := range []time.Duration{-3 * time.Hour, 3 * time.Hour} {
 		now := time.Unix(1e6, 0)
@@ -291,7 +291,8 @@ func TestHoldsMatchesOnlyCurrentAnnouncements(t *testing.T) {
 	}
 }
 
-// An entry without a record occurs when a member's last heartbeat arrives while it is being removed.
+// A peer can have a directory entry but no record if its last heartbeat arrives while it is being removed. Such an
+// entry must be deleted too.
 func TestPeerWithoutRecordIsDeleted(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", time.Second)
@@ -303,7 +304,8 @@ func TestPeerWithoutRecordIsDeleted(t *testing.T) {
 	}
 }
 
-// A leadership that is never replaced would become unverifiable when the certificate in it expires.
+// A leadership announcement with a renewed certificate must replace the stored one. Otherwise the stored announcement
+// would become unverifiable when its certificate expires.
 func TestRenewedCertificateIsNews(t *testing.T) {
 	now := time.Unix(1e6, 0)
 	d := New("me", time.Second)

@@ -29,8 +29,8 @@ type Update struct {
 	// voters.
 	Contacts map[identity.PeerID][]string `json:"contacts,omitempty"`
 	Size     int                          `json:"size,omitempty"`     // number of members
-	Complete bool                         `json:"complete,omitempty"` // the feed covers all members, not only the core
-	More     bool                         `json:"more,omitempty"`     // the next message continues this one
+	Complete bool                         `json:"complete,omitempty"` // the feed covers all members, not just voters
+	More     bool                         `json:"more,omitempty"`     // the update continues in the next message
 }
 
 // Status is the leader's report on one member.
@@ -118,7 +118,8 @@ func (d *Directory) contacts() map[identity.PeerID][]string {
 		if examined++; len(some) == maxContacts || examined > 16*maxContacts {
 			break
 		}
-		// If the search finds too few workers that can be dialed directly, also accept workers behind NATs.
+		// Once enough entries have been examined, also accept workers behind NATs instead of only directly reachable
+		// ones.
 		settle := examined > min(8*maxContacts, len(d.entries)/2)
 		if e.record != nil && e.isAlive && (settle || e.record.Reach != ReachRelayed) && !slices.Contains(d.voters, p) {
 			some[p] = e.record.Addresses
@@ -139,9 +140,9 @@ const (
 // reports is the state of the feed that a Directory receives.
 type reports struct {
 	reporter     identity.PeerID // leader whose feed is being received; "" if there is none
-	feed         uint64          // number of feeds that have ended
+	feed         uint64          // sequence number of the current feed; incremented when a feed ends
 	reportsUntil time.Time       // the reports are valid until this time
-	complete     bool            // the feed covers all members and has caught up
+	complete     bool            // the feed covers all members and is up to date
 	reportedSize int             // size of the cluster as last reported, possibly restored from disk
 }
 

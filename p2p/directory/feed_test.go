@@ -15,8 +15,8 @@ type follower struct {
 	cursor *Cursor
 }
 
-// Under random joins, changes, deaths, new voters and restarts of the feed, a follower always agrees with the leader
-// about every member that its feed covers, and holds nothing else.
+// The test applies random joins, record changes, node failures, voter changes and feed restarts. After each update, the
+// follower must agree with the leader about every member in its feed, and must store no other members.
 func TestFollowerMatchesLeader(t *testing.T) {
 	for seed := range uint64(40) {
 		r, now := rand.New(rand.NewPCG(seed, 0)), time.Unix(1e6, 0)

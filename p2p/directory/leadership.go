@@ -20,7 +20,7 @@ const (
 	// by one, and a recovery raises it to the next million.
 	MaxLeap = 1 << 32
 
-	takeoverGrace = LeadershipEvery * 3 / 2 // how long an announcement proves that its sender is the leader
+	takeoverGrace = LeadershipEvery * 3 / 2 // how long after an announcement its sender is assumed to still lead
 )
 
 // Reasons for rejecting a leadership announcement.
@@ -56,7 +56,7 @@ type Leadership struct {
 type leaderState struct {
 	leading            *Announcement // latest leadership announcement
 	leadershipSeq      uint64        // sequence number of the announcement that last changed the leadership
-	leadershipRevision uint64        // the directory's revision at that change
+	leadershipRevision uint64        // directory revision at the last leadership change
 	leaderSince        time.Time     // when this node learned of the current leader
 	led                bool          // result of Led as last reported to watchers
 	leadsUntil         time.Time     // the leader's last claim to lead is valid until this time

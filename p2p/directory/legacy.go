@@ -66,8 +66,8 @@ func (d *Directory) Unresponsive(now time.Time) (all []identity.PeerID) {
 	return all[:min(len(all), maxSilent)]
 }
 
-// Version summarizes how up to date a directory is. It contains the sequence numbers of the announcements that last
-// changed the directory, and ignores announcements that only repeated it.
+// Version summarizes how up to date a directory is. It contains the sequence numbers of the last announcements that
+// changed the directory. Repeated announcements do not affect it.
 type Version struct {
 	Term   uint64 // term of the known leadership
 	Led    uint64 // sequence number of the announcement that last changed the leadership

@@ -46,8 +46,8 @@ func (d *Directory) Alive(p identity.PeerID, now time.Time) bool {
 	return d.aliveNow(p, now)
 }
 
-// CountResponding returns the number of members that respond to this node without a relay, including this node. The
-// count includes members that stopped responding within the duration given by recently.
+// CountResponding returns the number of members that respond to this node without a relay, including this node. A
+// member that stopped responding still counts if it did so within the period passed as recently.
 func (d *Directory) CountResponding(recently time.Duration, now time.Time) (n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -59,7 +59,7 @@ func (d *Directory) CountResponding(recently time.Duration, now time.Time) (n in
 	return n
 }
 
-// Contact records a heartbeat from a peer. The peer then counts as alive for the duration given by holds.
+// Contact records a heartbeat from a peer. The holds parameter is how long the peer then counts as alive.
 func (d *Directory) Contact(p identity.PeerID, holds time.Duration, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

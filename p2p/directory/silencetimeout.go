@@ -12,15 +12,14 @@ const (
 	maxSilenceTimeout = 30 * time.Second
 	silenceResetAfter = time.Minute
 
-	// minMassSilence is the minimum number of unresponsive peers that suggests overload rather than failures. They must
-	// also be more than a quarter of the connected peers.
+	// minMassSilence is the number of unresponsive peers from which overload is assumed to be the cause, provided that
+	// they are also more than a quarter of the connected peers.
 	minMassSilence = 8
-	// leaderPatienceEach, multiplied by the cluster size, is the extra time that a worker waits for an unresponsive
-	// leader.
+	// leaderPatienceEach is the extra time, per cluster member, that a worker waits for an unresponsive leader.
 	leaderPatienceEach = 50 * time.Millisecond
-	// Beyond crowdSize members, a voter and a worker wait longer for each other, by crowdTimeoutEach per additional
-	// member. At that size heartbeats become rarer anyway, and reconnecting a few percent of the workers overloads a
-	// voter.
+	// In clusters with more than crowdSize members, the timeout between a voter and a worker grows by crowdTimeoutEach
+	// per additional member. At that size heartbeats are less frequent anyway, and reconnecting even a few percent of
+	// the workers overloads a voter.
 	crowdSize, crowdTimeoutEach = 400, 20 * time.Millisecond
 )
 
@@ -49,7 +48,7 @@ func (d *Directory) closeTimeout(p identity.PeerID, overdue, connected int, now 
 // doubles each time the peer times out but turns out to be alive.
 type silenceTimeout struct {
 	grown time.Duration
-	last  time.Time // time of the last false alarm
+	last  time.Time // when the peer last timed out although it was alive
 }
 
 func (t *silenceTimeout) now(least time.Duration, now time.Time) time.Duration {

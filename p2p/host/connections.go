@@ -56,7 +56,8 @@ func (h *Host) onDisconnected(n network.Network, c network.Conn) {
 	h.unauthenticated.drop(c.ID())
 	h.recordTCPClose(c)
 	h.sides.drop(p)
-	// If both sides dialed simultaneously, the connection that carried the handshake may close before the other one.
+	// If both sides dialed simultaneously, there are two connections. The one that was used for the handshake may close
+	// while the other is still open.
 	if greeted := h.roster.dropHandshake(p, c.ID()); (greeted || h.IsMember(p)) && n.Connectedness(p) != network.Connected {
 		h.onPeerDisconnected(p)
 	}

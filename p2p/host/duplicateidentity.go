@@ -15,8 +15,9 @@ import (
 )
 
 // A machine that was cloned from another's disk has the same identity. If both were admitted, each would replace the
-// other's connections and agent, and both would vote. A clone differs from a restarted daemon in that the other
-// process still responds. So before a handshake admits a new process, it probes the peer's existing connections.
+// other's connections and agent, and both would vote. To tell a clone from a restarted daemon, the handshake probes the
+// peer's existing connections before it admits a new process. If the earlier process still responds, one of the two is
+// a clone.
 
 const (
 	// probeTimeout is how long a process has to respond before it counts as dead. The connections of a dead process
@@ -29,13 +30,13 @@ const (
 // processes tracks the processes that have used one identity. They are identified by Hello.Process.
 type processes struct {
 	current    int64
-	legacy     bool    // the latest process runs a release without sessions
+	legacy     bool    // the peer's latest process runs an older release without the session protocol
 	duplicates []int64 // clones, which are rejected until they restart
 }
 
-// rejectDuplicate checks whether another running process has the same identity as the one that sent the hello theirs on
-// conn. It returns ErrTwin if the sender is the clone. If the other process is the clone, it closes that process's
-// connections instead.
+// rejectDuplicate checks whether the sender of the hello on conn shares its identity with another running process. It
+// returns ErrTwin if the sender is the clone. If the other process is the clone, it closes that process's connections
+// instead.
 func (h *Host) rejectDuplicate(conn network.Conn, theirs Hello) error {
 	p := conn.RemotePeer()
 	known := h.roster.processesOf(p)
@@ -80,8 +81,8 @@ func startedBefore(a, b Hello) bool {
 	return a.Process < b.Process
 }
 
-// probe requests a Hello from the process at the other end of conn. It sends a joining node's hello, to which every
-// release responds without changing any state.
+// probe requests a Hello from the process at the other end of conn. It poses as a joining node, because every release
+// responds to such a hello without changing any state.
 func (h *Host) probe(conn network.Conn) (Hello, error) {
 	ctx, cancel := context.WithTimeout(h.ctx, h.directory.Extend(probeTimeout))
 	defer cancel()

@@ -19,8 +19,8 @@ const (
 	MaxHello      = 16 << 10
 )
 
-// Hello is a handshake message. A handshake has three: the dialer's introduction, the listener's introduction together
-// with its verdict on the dialer, and the dialer's verdict on the listener.
+// Hello is a handshake message. A handshake consists of three of them. First the dialer presents its certificate. Then
+// the listener presents its own, and accepts or rejects the dialer. Finally the dialer accepts or rejects the listener.
 type Hello struct {
 	identity.Introduction
 	Joining bool     `json:"joining,omitempty"` // the dialer has a join token instead of a certificate
@@ -33,8 +33,8 @@ type Hello struct {
 	Sessions bool `json:"sessions,omitempty"`
 
 	Uptime time.Duration `json:"uptime,omitempty"` // uptime of the sender's process
-	// Duplicate means that the receiver has rejected the sender's process as a clone before. The receiver may have
-	// restarted since, and must not admit the clone just because it connects before the original.
+	// Duplicate is set if the receiver has previously rejected the sender's process as a clone. It reminds a receiver
+	// that has restarted since, which would otherwise admit the clone if the clone connected before the original.
 	Duplicate bool `json:"duplicate,omitempty"`
 }
 
@@ -220,9 +220,10 @@ func (h *Host) answerHello(s network.Stream) {
 // simultaneousDialWindow is the largest gap between the two connections of nodes that dial each other at the same time.
 const simultaneousDialWindow = time.Second
 
-// closeSuperseded closes the connections to a peer that were opened more than the duration apart before the connection
-// fresh. A peer repeats the handshake only if it has lost its earlier connections, typically by restarting. Over QUIC,
-// this side would not notice the loss until the idle timeout, and would keep opening streams on a dead connection.
+// closeSuperseded closes a peer's stale connections: those that predate the connection fresh by more than the given
+// duration. A peer repeats the handshake only if it has lost its earlier connections, typically by restarting. Over
+// QUIC, this side would not notice the loss until the idle timeout, and would keep opening streams on a dead
+// connection.
 func (h *Host) closeSuperseded(fresh network.Conn, apart time.Duration) {
 	p := fresh.RemotePeer()
 	for _, c := range h.libp2p.Network().ConnsToPeer(p) {
@@ -243,7 +244,8 @@ func (h *Host) verifyHello(p peer.ID, theirs Hello) (*identity.Certificate, erro
 	c, err := h.id.Verify(theirs.Certificate)
 	if errors.Is(err, identity.ErrNotMember) && len(theirs.Handover) > 0 {
 		h.cfg.Notify(Introduced{theirs.Handover})
-		// Verify again regardless of the event's outcome, because another peer may have supplied the handover first.
+		// Verify the certificate again even if this peer's CA handover was not applied, because another peer may have
+		// supplied the same handover first.
 		c, err = h.id.Verify(theirs.Certificate)
 	}
 	if err == nil {

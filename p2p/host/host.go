@@ -77,7 +77,7 @@ type Host struct {
 	sides     sides
 	upgrades  *upgrades
 
-	Sightings directory.Sightings // possible members, which are exempt from the limits for unknown peers
+	Sightings directory.Sightings // probable members, exempt from the limits on unknown peers
 
 	ready chan struct{} // closed once libp2p is set up and listening
 	done  chan struct{} // closed once Close has finished

@@ -172,7 +172,8 @@ func TestPeerIsDisconnectedWhenLastConnectionCloses(t *testing.T) {
 	hosttest.Eventually(t, "the peer has disconnected", func() bool { return m.directory.Len() == 0 })
 }
 
-// Data written early is read once the stream is accepted, and a rejection is returned by Read.
+// Data that the dialer writes before the stream is accepted must be delivered afterwards. If the stream is rejected,
+// the dialer's Read must return the error.
 func TestDialEarlyWritesBeforeStreamIsAccepted(t *testing.T) {
 	m := listening(t)
 	v := hosttest.Visit(t, m.Host)
@@ -311,7 +312,7 @@ func TestOneAddressCannotLockOutOtherPeers(t *testing.T) {
 				taken, all, each)
 		}
 		_, _, all := l.Count()
-		// Then many other addresses use up the total quota.
+		// Next, fill the total quota with streams from many other addresses.
 		for i := range all {
 			l.Enter(fmt.Sprint("10.1.", i))
 		}

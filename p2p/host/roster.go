@@ -136,7 +136,8 @@ func (r *roster) completeHandshake(p peer.ID, conn string) bool {
 	return news
 }
 
-// dropHandshake deletes the peer's handshake if it was made on connection conn, and reports whether it was.
+// dropHandshake deletes the peer's handshake if it was made on connection conn. It reports whether a handshake was
+// deleted.
 func (r *roster) dropHandshake(p peer.ID, conn string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -57,7 +57,7 @@ func TestUnauthenticatedConnectionsAreLimited(t *testing.T) {
 	if !add("v", 0, "3.3.3.3") {
 		t.Error("a connection was rejected although a slot was freed")
 	}
-	known = func(p peer.ID) bool { return p[0] == 'm' || p[0] == 's' } // the first batch has now authenticated
+	known = func(p peer.ID) bool { return p[0] == 'm' || p[0] == 's' } // the "s" peers have now authenticated
 	if !add("t", 0, "1.1.1.1") {
 		t.Error("a non-member's connection was rejected, want members' connections not to count against its limit")
 	}

@@ -21,7 +21,7 @@ func TestSideConnectionFromNonMemberIsClosed(t *testing.T) {
 	}
 }
 
-// Like a node of an earlier version, a visitor does not support side connections.
+// The test peer does not support side connections, like a node of an earlier version. It must stay connected anyway.
 func TestMemberWithoutSideConnectionsStaysConnected(t *testing.T) {
 	m := listening(t)
 	v := hosttest.Visit(t, m.Host)

@@ -22,7 +22,7 @@ const (
 	maxJoining      = 256  // concurrent join requests
 	maxJoiningEach  = 32   // concurrent join requests from one address
 	maxReturning    = 4096 // concurrent streams from all known peers that have not authenticated yet
-	maxReturnEach   = 32   // concurrent streams from one such peer
+	maxReturnEach   = 32   // concurrent streams from one known peer that has not authenticated yet
 	maxUnproven     = 1024 // connections from all unknown peers
 	maxUnprovenEach = maxUnproven / 2
 	maxOfMember     = 1024    // concurrent streams per protocol from one member
@@ -150,7 +150,7 @@ type unauthenticatedConns struct {
 
 type caller struct {
 	peer peer.ID
-	from string // result of origin for the connection
+	from string // the connection's source, as returned by origin
 }
 
 // add registers a connection and reports whether it is within the limits. Connections of peers for which known returns

@@ -41,7 +41,7 @@ const (
 // upgrades paces a host's incoming upgrades and tracks its outgoing ones.
 type upgrades struct {
 	extend          func(time.Duration) time.Duration // adds a margin for local scheduling delay
-	workers, voters chan struct{}                     // semaphores for incoming upgrades
+	workers, voters chan struct{}                     // semaphores that limit concurrent incoming connection upgrades
 	backlog         backlogGate
 	watchers        failureWatchers
 

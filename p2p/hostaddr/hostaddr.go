@@ -23,22 +23,22 @@ type class int
 
 const (
 	external class = iota // an address on a device that leads to other machines
-	doubtful              // on a bridge or dummy device without a default route, or on a device that is down
-	guest                 // on a device that matches guestDevice and has no default route
+	doubtful              // an address on a device that is down, or on a bridge or dummy without a default route
+	guest                 // an address on a container or VM device (guestDevice) without a default route
 	loopback
 )
 
 type candidate struct {
 	addr  netip.Addr
 	class class
-	route int // position in the result of defaultRoutes; beyond its end if the address has no default route
-	// source is 0 for the address that its default route sends from, and 1 for the device's other addresses.
+	route int // index into defaultRoutes, or past its end if the address has no default route
+	// source is 0 if this is the source address of the device's default route, and 1 otherwise.
 	source int
 }
 
-// Ranked returns this machine's addresses, without link-local ones. IPv4 comes before IPv6, and within each the
-// address of the default route is first. Addresses of container bridges are returned only if there are no others, and
-// loopback addresses only if there are not even those.
+// Ranked returns this machine's addresses, without link-local ones. IPv4 comes before IPv6, and within each family the
+// address of the default route is first. Addresses of container bridges are returned only if there are no others.
+// Loopback addresses are the last resort.
 func Ranked() ([]netip.Addr, error) {
 	all, err := candidates()
 	// The kernel interrupts a listing when a device changes, as one does whenever a container starts.

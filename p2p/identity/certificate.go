@@ -118,7 +118,7 @@ func SignCertificate(caCertificate, caKey []byte, peer PeerID, name, role string
 	}
 	now := time.Now().UTC().Truncate(time.Second)
 	if now.Before(ca.Created) {
-		now = ca.Created // the local clock is behind: the CA already exists
+		now = ca.Created // the local clock is behind, so use the CA's creation time
 	}
 	return sign(caKey, membershipContext, Certificate{
 		Cluster: ca.cluster(), Peer: peer, Name: name, Role: role,

@@ -19,8 +19,9 @@ func (id *Identity) Introduction() Introduction {
 	return Introduction{Cluster: id.Cluster, Certificate: id.Credential(), Handover: id.trust.Load().handover}
 }
 
-// IntroductionFor returns the introduction for a joining node whose token contains the CA digest wanted. It includes
-// that CA's certificate if this node trusts the CA, and otherwise the certificate of this node's own CA.
+// IntroductionFor returns the credentials to present to a joining node. wanted is the CA digest in that node's token.
+// The result includes the certificate of the matching CA if this node trusts it, and otherwise the certificate of this
+// node's own CA.
 func (id *Identity) IntroductionFor(wanted []byte) Introduction {
 	i := id.Introduction()
 	i.CACertificate = id.ca().raw

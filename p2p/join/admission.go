@@ -88,7 +88,8 @@ type Namesake struct {
 	Alive bool            `json:"alive"`
 }
 
-// maxNamesakes is the maximum number of namesakes in a response. It keeps the response well below maxAdmission.
+// maxNamesakes limits how many members with the same name a join response lists. It keeps the response well below
+// maxAdmission.
 const maxNamesakes = 10
 
 // maxSeedPeers is the number of members whose addresses a joining node receives, apart from the voters.
@@ -153,7 +154,7 @@ func (srv *Server) handleJoin(ctx context.Context, s network.Stream) {
 
 // admitLimited calls admit, unless too many requests from the same address have been rejected.
 func (srv *Server) admitLimited(ctx context.Context, r admitRequest, from string) (admitResponse, error) {
-	// An invalid proof yields no token, so all invalid proofs are counted together.
+	// An invalid proof does not identify a token, so all invalid proofs share one failure counter.
 	token, err := identity.CheckProof(r.Claim, srv.id.Cluster, r.Peer, r.Name)
 	if blocked := srv.failures.check(from, string(token), time.Now()); blocked != nil {
 		return admitResponse{}, blocked

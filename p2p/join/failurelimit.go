@@ -13,8 +13,8 @@ import (
 
 const (
 	failureWindow       = time.Minute
-	maxFailuresPerToken = 10   // rejected attempts per address, token and failureWindow
-	maxRejectedTokens   = 10   // different rejected tokens per address and failureWindow
+	maxFailuresPerToken = 10   // maximum rejected attempts with one token from one address in failureWindow
+	maxRejectedTokens   = 10   // maximum distinct rejected tokens from one address in failureWindow
 	maxTrackedAddresses = 1024 // addresses whose failures are tracked
 )
 

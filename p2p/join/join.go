@@ -118,7 +118,8 @@ type joiner struct {
 	// busyAt caches the IDs of busy members by address, so that a retry needs no handshake to identify the member.
 	busyAt map[string]peer.AddrInfo
 
-	// requesting is held during a request to a peer that has responded. The join does not time out while it is held.
+	// requesting is locked while a join request to a responsive peer is in progress. The join does not time out during
+	// that time.
 	requesting sync.Mutex
 	lastBusy   time.Time // when a member was last busy; guarded by requesting
 }

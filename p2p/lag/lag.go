@@ -7,12 +7,12 @@ import (
 )
 
 const (
-	halfLife = 10 * time.Second // time after which an observed delay counts half
+	halfLife = 10 * time.Second // the weight of an observed delay halves after this time
 	// maxDelay caps one observation. After a long pause, such as a suspended machine, timeouts would otherwise stay
 	// long for minutes.
 	maxDelay = 10 * time.Second
-	// margin is how many times the recent delay a timeout is extended by, because one exchange needs several turns on
-	// the CPU.
+	// margin is the factor by which Extend multiplies the recent delay before adding it to a timeout. It is greater
+	// than 1 because a process must be scheduled several times to complete one request.
 	margin = 3
 )
 
@@ -23,7 +23,7 @@ type Meter struct {
 	at   time.Time // when peak was observed
 }
 
-// Observe records that an event which was due at the time due happened at the time now.
+// Observe records the delay of an event. due is when the event was scheduled, and now is when it happened.
 func (m *Meter) Observe(due, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -32,7 +32,7 @@ func (m *Meter) Observe(due, now time.Time) {
 	}
 }
 
-// Recent returns the largest recent delay. An observation counts half as much after every 10 s.
+// Recent returns the largest recent delay. Observations decay with a half-life of 10 s.
 func (m *Meter) Recent(now time.Time) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -70,8 +70,8 @@ func (r *Reach) dialBack(ctx context.Context, p peer.ID) byte {
 	addrs = addrs[:min(len(addrs), maxDialBack)]
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	// slow is set if the peer's machine accepted the connection but the handshake timed out. In that case the network
-	// works, and one of the two processes is slow.
+	// slow is set if the peer's machine accepted the connection but the handshake timed out. The network then works,
+	// and either this process or the peer is overloaded.
 	var slow atomic.Bool
 	defer time.AfterFunc(r.directory.Extend(host.DialTimeout), func() { slow.Store(r.host.Slow(p)); cancel() }).Stop()
 	dial := r.tryToDial

@@ -38,8 +38,8 @@ const (
 	maxConcurrentDialBacks = 8
 	maxDialBack            = 8 // maximum number of addresses to dial back
 
-	// A dial-back costs a voter as much as a new connection. In a large cluster, the delay before the first request and
-	// the delay between retries are therefore these durations multiplied by the cluster size.
+	// A dial-back costs a voter as much as a new connection, so large clusters space the requests out. These durations
+	// are multiplied by the cluster size to give the delay before the first request and between retries.
 	firstDialBackEach = 100 * time.Millisecond
 	retryEach         = time.Second
 	evaluateEach      = time.Millisecond // minimum time between evaluations, each of which scans all connections
@@ -171,7 +171,7 @@ func (r *Reach) startDueDialBacks(now time.Time) (next time.Duration) {
 			open = append(open, id)
 		}
 	}
-	for _, q := range r.dialBacks { // including disconnected peers, or a failover would make every worker ask again
+	for _, q := range r.dialBacks { // include disconnected peers, so that a failover triggers no new requests
 		confirmed = confirmed || q.yes
 	}
 	next = idleTick

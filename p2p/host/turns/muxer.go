@@ -110,7 +110,7 @@ type stream struct {
 	network.MuxedStream
 	queue *queue
 
-	written atomic.Int64 // bytes written in the current turn
+	written atomic.Int64 // bytes written since the stream last waited for its queue to drain
 	last    atomic.Int64 // queue position of the last byte written
 
 	deadline atomic.Pointer[time.Time] // write deadline; nil or zero if there is none
@@ -167,8 +167,8 @@ func (s *stream) ResetWithError(code network.StreamErrorCode) error {
 	return s.markClosed(s.MuxedStream.ResetWithError(code))
 }
 
-// storeDeadline and markClosed mirror a change that was made on the yamux stream, wake any blocked Write, and return
-// yamux's error.
+// storeDeadline records a write deadline that was set on the underlying yamux stream, wakes any blocked Write, and
+// returns yamux's error. markClosed does the same for closing the stream.
 func (s *stream) storeDeadline(t time.Time, err error) error {
 	s.deadline.Store(&t)
 	s.queue.advance(0, false)

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Security wraps a security transport to limit the unsent data in each socket to one turn. This is the only place where
-// libp2p exposes the sockets that it accepts.
+// Security wraps a security transport to limit the unsent data in each socket to 8 KB (the constant turn). The limit is
+// set here because libp2p exposes accepted sockets nowhere else.
 type Security struct{ sec.SecureTransport }
 
 // SecureInbound secures an incoming connection.

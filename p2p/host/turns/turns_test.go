@@ -108,7 +108,7 @@ func TestBlockedWriteIsInterrupted(t *testing.T) {
 				if err := end(near, s); err != nil {
 					t.Fatal(err)
 				}
-				time.Sleep(10 * time.Millisecond) // much less than one turn, which takes 250 ms
+				time.Sleep(10 * time.Millisecond) // much less than the 250 ms that one 8 KB write takes
 				if len(failed) == 0 || <-failed == nil {
 					t.Error("expected the blocked write to be interrupted with an error, but it was not")
 				}
