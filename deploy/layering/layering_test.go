@@ -119,7 +119,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/placement":         {"node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/resource", "offers/task", "offers/validate"},
 	"node/frameworks/runner":            {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":     {"offers/acl", "offers/mesos", "offers/registry"},
-	"node/frameworks/services":          {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
+	"node/frameworks/services":          {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/network/netmap", "offers/acl", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
 	"node/frameworks/services/marathon": {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "offers/registry", "offers/resource", "offers/mesos"},
 	"node/frameworks/jobs":              {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
 	"node/frameworks/simulation":        {"node/frameworks", "offers"},

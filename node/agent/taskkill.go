@@ -39,12 +39,14 @@ func (a *Agent) gracePeriod(t *workload.Task, override *mesos.KillPolicy) time.D
 }
 
 // shutdownDelay returns how long t keeps running between the kill decision and SIGTERM. There is no delay if the task's
-// resources are needed immediately, if it is unhealthy or out of time, or if a custom executor runs it.
+// resources are needed immediately, if it is unhealthy or out of time, or if a custom executor runs it. The kill
+// request can lengthen the task's own delay.
 func (a *Agent) shutdownDelay(t *workload.Task, k *workload.Kill) time.Duration {
 	if k.Grace == 0 || k.Completion || k.Preempted != "" || k.Unhealthy != "" || !t.Executor.AgentManaged() {
 		return 0
 	}
-	return max(time.Duration(t.Info().GetKillPolicy().GetShutdownDelay().GetNanoseconds()), 0)
+	own, requested := t.Info().GetKillPolicy().GetShutdownDelay(), k.Policy.GetShutdownDelay()
+	return time.Duration(max(own.GetNanoseconds(), requested.GetNanoseconds(), 0))
 }
 
 // kill kills t in any phase. All its processes get SIGTERM, and SIGKILL after the grace period. Ten seconds after

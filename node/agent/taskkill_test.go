@@ -77,6 +77,23 @@ func TestShutdownDelayPostponesSIGTERM(t *testing.T) {
 	})
 }
 
+func TestKillRequestAddsShutdownDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, ignoreTerm).ready()
+		defer r.end()
+		r.launch(frameworkInfo(mesos.FrameworkInfo_Capability_TASK_KILLING_STATE), command("t1"))
+		id := r.container("t1")
+		r.killTask("t1", &mesos.KillPolicy{ShutdownDelay: &mesos.DurationInfo{Nanoseconds: new(int64(time.Second))}})
+		for _, want := range [][]int{nil, {15}} {
+			time.Sleep(600 * time.Millisecond)
+			r.settle()
+			if got := r.driver.Signals(id); !slices.Equal(got, want) {
+				t.Fatalf("signals %v, want %v", got, want)
+			}
+		}
+	})
+}
+
 func TestGracePeriod(t *testing.T) {
 	for _, c := range []struct {
 		name     string

@@ -83,6 +83,8 @@ func (s *State) apply(op *Op) error {
 		return s.updateEntries(o.UpdateEntries)
 	case *Op_UpdateNewerEntries:
 		return s.updateEntries(o.UpdateNewerEntries)
+	case *Op_UpdateNetworkEntries:
+		return s.updateEntries(o.UpdateNetworkEntries)
 	case *Op_StageEntries:
 		return s.stageEntries(o.StageEntries)
 	case *Op_StoreVariable:

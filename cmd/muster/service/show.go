@@ -86,11 +86,11 @@ func showCommand() *cobra.Command {
 			Volumes []marathon.VolumeSet `json:"persistentVolumes,omitempty"`
 		}{a, volumes}
 		return output.Show(c, shown, func(out *output.Printer) {
-			out.Columns([][]string{
+			out.Columns(append([][]string{
 				{"service", a.ID}, {"command", cmp.Or(a.Cmd, strings.Join(a.Args, " "), a.Image(), containers(a))},
 				{"state", state(a) + why}, {"dns", dnsNames(a)}, {"resources", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},
 				{"versions", strings.Join(known.Versions[:min(5, len(known.Versions))], " ")},
-			})
+			}, networkRows(a)...))
 			out.Line("")
 			printTasks(out, *a.Tasks)
 			if len(volumes) > 0 {
@@ -103,6 +103,21 @@ func showCommand() *cobra.Command {
 
 func dnsNames(a *marathon.App) string {
 	return fmt.Sprintf("%s (instance 0: %s)", dns.ServiceName(a.ID), dns.InstanceName(a.ID, 0))
+}
+
+// networkRows describes a service's ingress addresses and allowed clients.
+func networkRows(a *marathon.App) (rows [][]string) {
+	for _, e := range a.Expose {
+		text := e.Address() + " -> " + cmp.Or(string(e.Port), "first port")
+		if e.Host != "" {
+			text += " (certificate: " + cmp.Or(e.Certificate, "auto") + ")"
+		}
+		rows = append(rows, []string{"expose", text})
+	}
+	if len(a.AllowFrom) > 0 {
+		rows = append(rows, []string{"allow from", strings.Join(a.AllowFrom, " ")})
+	}
+	return rows
 }
 
 func printTasks(out *output.Printer, tasks []marathon.Task) {

@@ -27,6 +27,7 @@ func (a *App) taskFields() *App {
 	t.UpgradeStrategy, t.UnreachableStrategy = UpgradeStrategy{}, Unreachable{}
 	t.Version, t.VersionInfo = "", VersionInfo{}
 	t.ExecutorResources = nil
+	t.Expose, t.AllowFrom = nil, nil
 	t.Labels = nil // tasks keep the labels that they were started with
 	t.RequirePorts = t.RequirePorts && t.Mode() == HostNetwork
 	// The agent runs a readiness check as part of the task, but the scheduler evaluates the results, so ignore the

@@ -38,6 +38,7 @@ func (a *App) complete() {
 	a.ID = Path(a.ID, "/")
 	a.completeDependencies()
 	a.completeRole()
+	a.completeExpose()
 	normalizeConstraints(a.Constraints)
 	if a.Labels == nil {
 		a.Labels = map[string]string{}

@@ -11,6 +11,8 @@ type PodForm struct {
 	Secrets             map[string]Secret   `json:"secrets"`
 	Volumes             []PodVolume         `json:"volumes"`
 	Networks            []Network           `json:"networks"`
+	Expose              []Expose            `json:"expose,omitempty"`
+	AllowFrom           []string            `json:"allowFrom,omitempty"`
 	Scaling             Scaling             `json:"scaling"`
 	Scheduling          Scheduling          `json:"scheduling"`
 	ExecutorResources   Amounts             `json:"executorResources"`
@@ -88,7 +90,7 @@ func (f PodForm) app() *App {
 	s := f.Scheduling
 	a := &App{
 		ID: f.ID, User: f.User, Env: f.Environment, Secrets: f.Secrets, Labels: f.Labels, Role: f.Role,
-		Instances: f.Scaling.Instances, Networks: f.Networks,
+		Instances: f.Scaling.Instances, Networks: f.Networks, Expose: f.Expose, AllowFrom: f.AllowFrom,
 		BackoffSeconds: s.Backoff.Backoff, BackoffFactor: s.Backoff.BackoffFactor,
 		MaxLaunchDelaySeconds: s.Backoff.MaxLaunchDelay,
 		UpgradeStrategy:       s.Upgrade, KillSelection: s.KillSelection, UnreachableStrategy: s.UnreachableStrategy,
@@ -113,6 +115,7 @@ func (a *App) PodForm() PodForm {
 	f := PodForm{
 		ID: a.ID, Version: a.Version, User: a.User, Environment: a.Env, Secrets: a.Secrets, Labels: a.Labels,
 		Scaling: Scaling{"fixed", a.Instances}, Role: a.Role, Networks: a.Networks,
+		Expose: a.Expose, AllowFrom: a.AllowFrom,
 		Containers: a.Pod.Containers, Volumes: a.Pod.Volumes, ExecutorResources: a.Pod.Executor,
 		LinuxInfo: a.Pod.LinuxInfo, LegacySharedCgroups: a.Pod.SharesCgroups(),
 	}

@@ -110,6 +110,8 @@ func schemaOf(t reflect.Type) *schema {
 		return &schema{types: variableTypes, fields: map[string]*schema{"secret": {types: jsonString}}}
 	case reflect.TypeFor[Constraint]():
 		return &schema{types: jsonArray, elem: &schema{types: jsonScalar}}
+	case reflect.TypeFor[PortRef]():
+		return &schema{types: jsonString | jsonInteger}
 	case reflect.TypeFor[Limit]():
 		return &schema{types: jsonNumber | jsonString, enum: []string{"unlimited"}}
 	case reflect.TypeFor[Unreachable]():

@@ -54,6 +54,8 @@ func (a *App) validate() (v violations) {
 	a.validateStrategies(&v)
 	a.validateConstraints(&v)
 	a.validateNetworks(&v)
+	a.validateExpose(&v)
+	a.validateAllowFrom(&v)
 	a.validateEnv(a.fieldPath("/env"), a.Env, &v)
 	v.argument("/user", a.User)
 	for _, name := range slices.Sorted(maps.Keys(a.Labels)) {

@@ -57,9 +57,7 @@ func memberInfo(a *app.App, i *Instance, n int, ports []taskPort) *mesos.TaskInf
 	}
 	t.Command.User, t.Command.Uris = optional(cmp.Or(c.User, a.User)), uris(c.Artifacts)
 	t.Command.Environment = memberEnvironment(a, i, n, ports)
-	if c.Lifecycle != nil {
-		t.KillPolicy = killPolicy(c.Lifecycle.KillGracePeriod, 0)
-	}
+	t.KillPolicy = killPolicy(cmp.Or(c.Lifecycle, &app.Lifecycle{}).KillGracePeriod, a.EffectiveShutdownDelay())
 	return t
 }
 

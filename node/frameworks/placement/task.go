@@ -34,7 +34,7 @@ func taskInfo(a *app.App, i *Instance, uses resource.Set) *mesos.TaskInfo {
 		Container:   container(a, ports),
 		HealthCheck: healthChecks(a, ports),
 		Check:       checks(a, ports),
-		KillPolicy:  killPolicy(a.KillGracePeriod, a.ShutdownDelay),
+		KillPolicy:  killPolicy(a.KillGracePeriod, a.EffectiveShutdownDelay()),
 		Discovery:   discovery(a, ports),
 	}
 	t.Command.Environment = environment(a, i, ports)

@@ -30,13 +30,14 @@ type Core[E any] interface {
 	Problems() []driver.Problem // returns the quarantined definitions
 }
 
-// Config configures a Runner. All fields except Newer and Log are required.
+// Config configures a Runner. All fields except Newer, Network and Log are required.
 type Config[C Core[E], E any] struct {
 	Store   string                                      // the registry store that holds the Core's entries
 	New     func(entries map[string][]byte) (C, error)  // restores the Core
 	Entries func() map[string][]byte                    // reads the stored entries
 	Propose func(op *registry.Op, done func(err error)) // commits an operation
 	Newer   func(e *registry.Entry) bool                // whether an earlier release would misread an entry [never]
+	Network func(e *registry.Entry) bool                // whether an entry needs the cluster network [never]
 	Node    *client.Client                              // the node to subscribe at
 	Publish func([]E)                                   // receives the Core's events; must not block
 	Log     *slog.Logger

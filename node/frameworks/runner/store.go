@@ -22,6 +22,12 @@ func (r *Runner[C, E]) store(ctx context.Context, writes []*registry.Entry) erro
 	r.storing <- struct{}{}
 	defer func() { <-r.storing }()
 	parts := split(writes)
+	if len(parts) > 1 && r.needsNetwork(writes) {
+		// Releases without the cluster network support staging. An empty update fails if a voter runs one of them.
+		if err := r.propose(ctx, networkUpdate(&registry.UpdateEntries{})); err != nil {
+			return err
+		}
+	}
 	if len(parts) > 1 {
 		for i, part := range parts {
 			err := r.propose(ctx, &registry.Op{Op: &registry.Op_StageEntries{StageEntries: &registry.StageEntries{
@@ -75,8 +81,19 @@ func (r *Runner[C, E]) propose(ctx context.Context, op *registry.Op) error {
 // the operation only after all its members have been upgraded.
 func (r *Runner[C, E]) update(writes []*registry.Entry) *registry.Op {
 	update := &registry.UpdateEntries{Entries: writes}
+	if r.needsNetwork(writes) {
+		return networkUpdate(update)
+	}
 	if r.cfg.Newer != nil && slices.ContainsFunc(writes, r.cfg.Newer) {
 		return &registry.Op{Op: &registry.Op_UpdateNewerEntries{UpdateNewerEntries: update}}
 	}
 	return &registry.Op{Op: &registry.Op_UpdateEntries{UpdateEntries: update}}
+}
+
+func (r *Runner[C, E]) needsNetwork(writes []*registry.Entry) bool {
+	return r.cfg.Network != nil && slices.ContainsFunc(writes, r.cfg.Network)
+}
+
+func networkUpdate(update *registry.UpdateEntries) *registry.Op {
+	return &registry.Op{Op: &registry.Op_UpdateNetworkEntries{UpdateNetworkEntries: update}}
 }

@@ -25,7 +25,7 @@ func (s *Scheduler) admit(c Change, force bool) error {
 			return err
 		}
 	}
-	return nil
+	return s.checkExposeConflicts(c)
 }
 
 // admitService checks one new definition. sv is nil for a new service. An existing service can always be left as it

@@ -216,7 +216,7 @@ func (s *Scheduler) kill(now time.Time, i *Instance) {
 	i.Killed = now
 	s.storeInstance(i)
 	for _, task := range i.live() {
-		s.driver.Kill(task, i.Agent)
+		s.driver.KillWithPolicy(task, i.Agent, s.drainPolicy(i))
 	}
 }
 

@@ -144,10 +144,13 @@ func due(now, deadline time.Time, interval time.Duration) bool {
 func (d *Driver) Call(calls ...*scheduler.Call) { d.calls = append(d.calls, calls...) }
 
 // Kill queues a KILL call.
-func (d *Driver) Kill(task, agent string) {
+func (d *Driver) Kill(task, agent string) { d.KillWithPolicy(task, agent, nil) }
+
+// KillWithPolicy queues a KILL call with a kill policy, which may be nil.
+func (d *Driver) KillWithPolicy(task, agent string, policy *mesos.KillPolicy) {
 	d.tasks.mayHaveStrays = true
 	d.Call(&scheduler.Call{Type: scheduler.Call_KILL.Enum(), Kill: &scheduler.Call_Kill{
-		TaskId: &mesos.TaskID{Value: &task}, AgentId: &mesos.AgentID{Value: &agent},
+		TaskId: &mesos.TaskID{Value: &task}, AgentId: &mesos.AgentID{Value: &agent}, KillPolicy: policy,
 	}})
 }
 

@@ -1,0 +1,137 @@
+package app
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Expose publishes a port of a service on the ingress nodes, either for an HTTP host or on a TCP port.
+type Expose struct {
+	Host         string  `json:"host,omitempty"`
+	Path         string  `json:"path,omitempty"`
+	Listen       int     `json:"listen,omitempty"` // a TCP port of the ingress nodes; excludes Host
+	Port         PortRef `json:"port,omitempty"`   // empty for the service's first TCP port
+	Protocol     string  `json:"protocol,omitempty" enum:"http h2c"`
+	Certificate  string  `json:"certificate,omitempty" enum:"auto file acme cluster none"`
+	RedirectHTTP bool    `json:"redirectHttp,omitempty"`
+}
+
+// Address returns the host and path, or the TCP port, that clients connect to. It is unique in the cluster.
+func (e Expose) Address() string {
+	if e.Listen != 0 {
+		return "TCP port " + strconv.Itoa(e.Listen)
+	}
+	return e.Host + e.Path
+}
+
+// PortRef is the name or the number of one of a service's ports.
+type PortRef string
+
+func (p PortRef) number() (int, bool) {
+	n, err := strconv.Atoi(string(p))
+	return n, err == nil && strconv.Itoa(n) == string(p)
+}
+
+// MarshalJSON writes a number or a string.
+func (p PortRef) MarshalJSON() ([]byte, error) {
+	if n, ok := p.number(); ok {
+		return json.Marshal(n)
+	}
+	return json.Marshal(string(p))
+}
+
+// UnmarshalJSON reads a number or a string.
+func (p *PortRef) UnmarshalJSON(b []byte) error { return scalarText(b, (*string)(p)) }
+
+// TCPPort is a TCP port that a service declares.
+type TCPPort struct {
+	Name   string
+	Number int // the port that every instance listens on; 0 if it differs between instances
+	Index  int // the position among the service's TCP ports
+
+	declared int // the number in the definition, which can be a service port
+}
+
+// tcpPorts returns the service's TCP ports in the order of the definition.
+func (a *App) tcpPorts() (out []TCPPort) {
+	add := func(name string, protocols []string, declared int, fixed bool) {
+		if !slices.ContainsFunc(protocols, func(p string) bool { return p != "udp" }) {
+			return
+		}
+		p := TCPPort{Name: name, Index: len(out), declared: declared}
+		if fixed {
+			p.Number = declared
+		}
+		out = append(out, p)
+	}
+	switch host := a.Mode() == HostNetwork; {
+	case a.Pod != nil:
+		for _, e := range a.Pod.Endpoints() {
+			number := e.ContainerPort
+			if host && e.HostPort != nil {
+				number = *e.HostPort
+			}
+			add(e.Name, e.Protocol, number, true)
+		}
+	case host || a.Container == nil:
+		for _, p := range a.PortDefinitions {
+			add(p.Name, strings.Split(p.Protocol, ","), p.Port, a.RequirePorts)
+		}
+	default:
+		for _, m := range a.Container.PortMappings {
+			add(m.Name, strings.Split(m.Protocol, ","), m.ContainerPort, true)
+		}
+	}
+	return out
+}
+
+// TCPPort returns the port that ref selects: by name, else by number, or the first one if ref is empty.
+func (a *App) TCPPort(ref PortRef) (TCPPort, bool) {
+	ports := a.tcpPorts()
+	at := slices.IndexFunc(ports, func(p TCPPort) bool { return ref == "" || p.Name == string(ref) })
+	if n, ok := ref.number(); at < 0 && ok && n > 0 {
+		at = slices.IndexFunc(ports, func(p TCPPort) bool { return p.declared == n })
+	}
+	if at < 0 {
+		return TCPPort{}, false
+	}
+	return ports[at], true
+}
+
+// completeExpose gives hosts and paths their canonical form, so that equal addresses have equal text.
+func (a *App) completeExpose() {
+	for i := range a.Expose {
+		e := &a.Expose[i]
+		e.Host, e.Path = strings.TrimRight(strings.ToLower(e.Host), "."), strings.TrimRight(e.Path, "/")
+	}
+}
+
+// DefaultShutdownDelay is the shutdown delay, in seconds, of services behind the ingress or a labeled virtual IP. The
+// nodes stop sending new requests within one second, and the rest of the time is for the requests in progress.
+const DefaultShutdownDelay = 5
+
+// EffectiveShutdownDelay returns the seconds between the decision to stop an instance and SIGTERM.
+func (a *App) EffectiveShutdownDelay() float64 {
+	if a.ShutdownDelay <= 0 && !a.Custom() && (len(a.Expose) > 0 || a.hasVIPLabel()) {
+		return DefaultShutdownDelay
+	}
+	return a.ShutdownDelay
+}
+
+func (a *App) hasVIPLabel() bool {
+	isVIP := func(labels map[string]string) bool {
+		for key := range labels {
+			if strings.HasPrefix(key, "VIP") || strings.HasPrefix(key, "vip") {
+				return true
+			}
+		}
+		return false
+	}
+	if a.Pod != nil {
+		return slices.ContainsFunc(a.Pod.Endpoints(), func(e Endpoint) bool { return isVIP(e.Labels) })
+	}
+	return slices.ContainsFunc(a.PortDefinitions, func(p Port) bool { return isVIP(p.Labels) }) || a.Container != nil &&
+		slices.ContainsFunc(a.Container.PortMappings, func(m PortMapping) bool { return isVIP(m.Labels) })
+}

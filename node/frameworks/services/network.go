@@ -1,0 +1,135 @@
+package services
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"muster/node/frameworks/app"
+	"muster/node/network/netmap"
+	"muster/offers/mesos"
+	"muster/offers/registry"
+)
+
+// NetworkDefinition is the part of a service's definition that the cluster network applies.
+type NetworkDefinition struct {
+	ID        string
+	AllowFrom []string
+	Routes    []netmap.Route
+}
+
+// NetworkDefinitions returns the definition of every service in the scheduler's stored entries, sorted by ID. It
+// decodes only the entries that have expose or allowFrom.
+func NetworkDefinitions(entries map[string][]byte) (out []NetworkDefinition) {
+	for key, value := range entries {
+		if d, ok := NetworkDefinitionOf(key, value); ok {
+			out = append(out, d)
+		}
+	}
+	slices.SortFunc(out, func(a, b NetworkDefinition) int { return cmp.Compare(a.ID, b.ID) })
+	return out
+}
+
+// NetworkDefinitionOf is like NetworkDefinitions for one entry. It reports whether the entry is a service.
+func NetworkDefinitionOf(key string, value []byte) (NetworkDefinition, bool) {
+	if !strings.HasPrefix(key, serviceKeys+"/") {
+		return NetworkDefinition{}, false
+	}
+	d := NetworkDefinition{ID: key[len(serviceKeys):]}
+	var r serviceRecord
+	switch {
+	case !hasNetworkFields(value):
+	case json.Unmarshal(value, &r) != nil: // the scheduler reports the entry; keep other services out until it is fixed
+		d.AllowFrom = []string{d.ID}
+	case r.App != nil:
+		d.AllowFrom, d.Routes = r.App.AllowFrom, routes(r.App)
+	case r.Active != nil: // the service is being deleted, and another one may already use its hosts
+		d.AllowFrom = r.Active.AllowFrom
+	}
+	return d, true
+}
+
+func routes(a *app.App) (out []netmap.Route) {
+	for _, e := range a.Expose {
+		port, ok := a.TCPPort(e.Port)
+		if !ok {
+			continue // validation rejects such a definition
+		}
+		out = append(out, netmap.Route{
+			Host: e.Host, Path: e.Path, Listen: uint16(e.Listen),
+			PortName: port.Name, Port: uint16(port.Number), PortIndex: port.Index,
+			H2C: e.Protocol == "h2c", RedirectHTTP: e.RedirectHTTP,
+			Certificate: netmap.CertificateSource(cmp.Or(e.Certificate, "auto")),
+		})
+	}
+	return out
+}
+
+// UsesNetwork reports whether an entry is a service with expose or allowFrom. A leader of a release without the cluster
+// network would drop these fields.
+func UsesNetwork(e *registry.Entry) bool {
+	return strings.HasPrefix(e.GetKey(), serviceKeys+"/") && hasNetworkFields(e.GetValue())
+}
+
+// hasNetworkFields cannot match inside a string, where quotes are escaped, or a label or variable, which is no array.
+func hasNetworkFields(record []byte) bool {
+	return bytes.Contains(record, []byte(`"expose":[`)) || bytes.Contains(record, []byte(`"allowFrom":[`))
+}
+
+// drainPolicy returns the kill policy that gives an instance of an exposed service the default shutdown delay, or nil.
+// The task's own policy lacks that delay if the service was exposed after the task had started.
+func (s *Scheduler) drainPolicy(i *Instance) *mesos.KillPolicy {
+	a := s.App(i.Service)
+	if a == nil || a.EffectiveShutdownDelay() == a.ShutdownDelay {
+		return nil
+	}
+	delay := seconds(a.EffectiveShutdownDelay()).Nanoseconds()
+	return &mesos.KillPolicy{ShutdownDelay: &mesos.DurationInfo{Nanoseconds: &delay}}
+}
+
+// checkExposeConflicts rejects a change after which two services would have the same ingress address, or different
+// certificate sources for one host.
+func (s *Scheduler) checkExposeConflicts(c Change) error {
+	var changed []*app.App
+	for _, id := range slices.Sorted(maps.Keys(c)) {
+		if c[id] != nil && len(c[id].Expose) > 0 {
+			changed = append(changed, c[id])
+		}
+	}
+	if len(changed) == 0 {
+		return nil
+	}
+	type hostUse struct{ service, certificate string }
+	addresses, hosts := map[string]string{}, map[string]hostUse{}
+	claim := func(a *app.App) {
+		for _, e := range a.Expose {
+			addresses[e.Address()] = a.ID
+			if first, ok := hosts[e.Host]; e.Host != "" && (!ok || a.ID < first.service) { // independent of map order
+				hosts[e.Host] = hostUse{a.ID, cmp.Or(e.Certificate, "auto")}
+			}
+		}
+	}
+	for id, sv := range s.services {
+		if _, replaced := c[id]; !replaced && sv.App != nil {
+			claim(sv.App)
+		}
+	}
+	for _, a := range changed {
+		for i, e := range a.Expose {
+			at, certificate := fmt.Sprintf("/expose(%d)", i), cmp.Or(e.Certificate, "auto")
+			if other, taken := addresses[e.Address()]; taken {
+				return invalid(at, "%s cannot use %s, because %s already exposes it", a.ID, e.Address(), other)
+			}
+			if other, shared := hosts[e.Host]; shared && other.certificate != certificate {
+				return invalid(at+"/certificate", "%s has %q for %s, but %s has %q: a host has one certificate",
+					a.ID, certificate, e.Host, other.service, other.certificate)
+			}
+		}
+		claim(a)
+	}
+	return nil
+}

@@ -1,0 +1,107 @@
+package services
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"muster/node/network/netmap"
+)
+
+func applyDefinitions(t *testing.T, w *world, texts ...string) error {
+	t.Helper()
+	c := Change{}
+	for _, text := range texts {
+		a, err := defined(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c[a.ID] = a
+	}
+	_, err := w.s.Apply(w.now, c, true)
+	return err
+}
+
+func TestNetworkDefinitions(t *testing.T) {
+	w := newWorld(t)
+	if err := applyDefinitions(t, w, `{"id":"/plain","cmd":"x","labels":{"expose":"\"expose\":["}}`,
+		`{"id":"/host","cmd":"x","portDefinitions":[{"port":1,"protocol":"udp"},{"port":2,"name":"http"},{"port":3}],
+			"expose":[{"host":"A.org.","path":"/api/","protocol":"H2C"},{"listen":22,"port":3}]}`,
+		`{"id":"/pod","allowFrom":["/host"],"networks":[{"mode":"container/bridge"}],
+			"expose":[{"host":"b.org","port":80,"certificate":"acme","redirectHttp":true}],
+			"containers":[{"name":"c","exec":{"command":{"shell":"x"}},"resources":{"cpus":1,"mem":32},
+				"endpoints":[{"name":"web","containerPort":80}]}]}`); err != nil {
+		t.Fatal(err)
+	}
+	writes, _, _ := w.s.Take()
+	entries := map[string][]byte{}
+	var guarded []string
+	for _, e := range writes {
+		if entries[e.GetKey()] = e.Value; UsesNetwork(e) {
+			guarded = append(guarded, e.GetKey())
+		}
+	}
+	if slices.Sort(guarded); !slices.Equal(slices.Compact(guarded), []string{"service/host", "service/pod"}) {
+		t.Errorf("UsesNetwork is true for %v", guarded)
+	}
+	want := []NetworkDefinition{
+		{ID: "/host", Routes: []netmap.Route{
+			{Host: "a.org", Path: "/api", PortName: "http", H2C: true, Certificate: "auto"},
+			{Listen: 22, PortIndex: 1, Certificate: "auto"},
+		}},
+		{ID: "/plain"},
+		{ID: "/pod", AllowFrom: []string{"/host"}, Routes: []netmap.Route{
+			{Host: "b.org", PortName: "web", Port: 80, RedirectHTTP: true, Certificate: "acme"},
+		}},
+	}
+	if diff := cmp.Diff(want, NetworkDefinitions(entries)); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestExposeConflicts(t *testing.T) {
+	service := func(id, expose string) string { return `{"id":"` + id + `","cmd":"x","expose":[` + expose + `]}` }
+	for _, c := range []struct {
+		change []string
+		want   string
+	}{
+		{[]string{service("/b", `{"host":"A.org","path":"/"}`)}, "/b cannot use a.org, because /a already exposes it"},
+		{[]string{service("/b", `{"listen":22}`)}, "/b cannot use TCP port 22, because /a"},
+		{[]string{service("/b", `{"host":"a.org","path":"/b","certificate":"none"}`)}, `but /a has "auto"`},
+		{[]string{service("/b", `{"host":"b"}`), service("/c", `{"host":"b"}`)}, "/c cannot use b, because /b"},
+		{[]string{service("/b", `{"host":"a.org","path":"/b"}`)}, ""},
+		{[]string{service("/a", ``), service("/b", `{"host":"a.org"}`)}, ""},
+	} {
+		w := newWorld(t)
+		if err := applyDefinitions(t, w, service("/a", `{"host":"a.org"},{"listen":22}`)); err != nil {
+			t.Fatal(err)
+		}
+		err := applyDefinitions(t, w, c.change...)
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want %q", c.change, err, c.want)
+		}
+	}
+}
+
+func TestExposingRestartsNothingButDelaysLaterKills(t *testing.T) {
+	w, instance := newWorld(t), &Instance{}
+	instance.Service = "/a"
+	if err := applyDefinitions(t, w, `{"id":"/a","cmd":"x"}`); err != nil {
+		t.Fatal(err)
+	}
+	config := w.s.App("/a").VersionInfo.LastConfigChange
+	if p := w.s.drainPolicy(instance); p != nil {
+		t.Errorf("a service that is not exposed has the kill policy %v", p)
+	}
+	if err := applyDefinitions(t, w, `{"id":"/a","cmd":"x","expose":[{"host":"a"}],"allowFrom":["/b"]}`); err != nil {
+		t.Fatal(err)
+	}
+	if got := w.s.App("/a").VersionInfo.LastConfigChange; got != config {
+		t.Errorf("the configuration version changed from %s to %s", config, got)
+	}
+	if p := w.s.drainPolicy(instance); p.GetShutdownDelay().GetNanoseconds() != 5e9 || p.GracePeriod != nil {
+		t.Errorf("the kill policy is %v, want only a delay of 5 s", p)
+	}
+}
