@@ -26,6 +26,10 @@ type Machine struct {
 	Images   ImageStore         // nil if containers with images are not supported
 	Names    *dns.Server        // nil if this node does not serve DNS
 
+	// ClusterNetwork is true if the node takes part in the cluster network. Otherwise NetworkOff may hold the reason.
+	ClusterNetwork bool
+	NetworkOff     error
+
 	// Spare evicts data that is cached for future tasks. If all is true it evicts everything that is unused, otherwise
 	// only enough to relieve the disk. It is nil if nothing is cached.
 	Spare func(ctx context.Context, all bool) error

@@ -78,6 +78,9 @@ func (c Config) Defaults() (Config, error) {
 	if _, err := volume.New(c.Volumes()); err != nil {
 		return c, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
+	if err := c.checkClusterNetwork(); err != nil {
+		return c, err
+	}
 	return c, cmp.Or(
 		c.checkResources(), c.checkAddresses(), c.checkTLS(),
 		errorOf(c.NameServer()), errorOf(c.ContainerEnvironment()), errorOf(c.Fetcher()), errorOf(c.LogRules()), errorOf(c.DiskRules()), errorOf(c.PortRules()), errorOf(c.Collection()),

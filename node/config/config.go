@@ -119,6 +119,7 @@ type Config struct {
 
 	Isolation
 	Networks
+	ClusterNetwork
 	Images
 	SecretDir        string `key:"secret_dir" kind:"dir" unset:"none" help:"directory of secrets that tasks can reference, stored as files NAME or NAME/KEY; the directory itself is hidden from tasks"`
 	HostPathVolumes  string `key:"host_path_volumes" list:"," unset:"none" example:"/srv,/etc/ssl:ro" help:"host paths, including their subdirectories, that tasks may mount as volumes, such as {}"`

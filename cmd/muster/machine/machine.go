@@ -90,6 +90,10 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	if what, do := checkFilesystem(cfg.Dir); what != "" {
 		log.Warn("node directory does not support all tasks", "what", what, "do", do)
 	}
+	networkOff, err := openClusterNetwork(cfg)
+	if err != nil {
+		return node.Machine{}, nil, err
+	}
 	gpus, err := findGPUs(cfg, log)
 	if err != nil {
 		return node.Machine{}, nil, err
@@ -131,7 +135,7 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	return node.Machine{
 		Driver:  measuredDriver{isolate.WithSteps(driver, steps...), source},
 		Control: driver, Attacher: driver, Source: source, Fetched: fetcher.Stats, Images: images, Names: server, Spare: spare,
-		SpareRetained: images.CollectRetained,
+		SpareRetained: images.CollectRetained, ClusterNetwork: networkOff == nil, NetworkOff: networkOff,
 	}, done, nil
 }
 

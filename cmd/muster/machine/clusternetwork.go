@@ -1,0 +1,35 @@
+package machine
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+
+	"muster/node/config"
+)
+
+// openClusterNetwork prepares the machine for the cluster network. If the node cannot or should not take part, off
+// holds the reason. That reason is returned as err instead if cluster_network is on.
+func openClusterNetwork(cfg config.Config) (off, err error) {
+	switch listen, _ := netip.ParseAddr(cfg.Listen); { // validated by Defaults
+	case cfg.NetworkMode == config.NetworkOff:
+		return errors.New("cluster_network is off"), nil
+	case cfg.NetworkMode == config.NetworkAuto && listen.IsLoopback():
+		return errors.New("the node listens only on a loopback address"), nil
+	}
+	off = claimClusterNetwork(cfg)
+	if off != nil && cfg.NetworkMode == config.NetworkOn {
+		return nil, fmt.Errorf("%w: cluster_network is on, but %w", config.ErrConfig, off)
+	}
+	return off, nil
+}
+
+// claimClusterNetwork checks that the machine has everything that the cluster network needs.
+func claimClusterNetwork(cfg config.Config) error {
+	tun, err := os.OpenFile("/dev/net/tun", os.O_RDWR, 0)
+	if err != nil {
+		return fmt.Errorf("the tunnel device is unavailable: %w", err)
+	}
+	return errors.Join(tun.Close(), os.MkdirAll(cfg.ClusterNetworkDir(), 0o700))
+}
