@@ -1,0 +1,179 @@
+package ipam
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net/netip"
+	"reflect"
+	"slices"
+
+	"muster/node/network/netmap"
+)
+
+// node is the stored record of a member. A member keeps its blocks until it is removed from the cluster.
+type node struct {
+	Report
+	Blocks []netip.Prefix `json:"blocks"`
+	NAT    netip.Addr     `json:"nat,omitzero"`  // the public address of the node's NAT, as a leader last saw it
+	Off    bool           `json:"off,omitempty"` // the node has turned the cluster network off
+}
+
+// Register stores a member's report and allocates the blocks that it needs. observed is the source address of the
+// member's connection, or invalid if that is unknown. If not all blocks could be allocated, the member keeps those that
+// it has.
+func (s *State) Register(id netmap.NodeID, r Report, observed netip.Addr) error {
+	if err := r.Check(); err != nil {
+		return err
+	}
+	old := s.nodes[id]
+	if old == nil {
+		old = &node{}
+	}
+	if err := s.checkKeyIsUnique(old, r.Key); err != nil {
+		return err
+	}
+	holds := r.Holds
+	r.Holds = nil
+	n := &node{Report: r, Blocks: slices.Clone(old.Blocks), NAT: natAddress(old, r, observed)}
+	s.nodes[id] = n
+	err := s.allocateBlocks(n, holds)
+	if !reflect.DeepEqual(old, n) {
+		s.changed[nodeKeys+string(id)] = true
+	}
+	return err
+}
+
+func (s *State) checkKeyIsUnique(owner *node, key []byte) error {
+	if bytes.Equal(owner.Key, key) {
+		return nil
+	}
+	for _, n := range s.nodes {
+		if bytes.Equal(n.Key, key) {
+			return fmt.Errorf("node %q has the same tunnel key: remove that node, or delete this node's key", n.Name)
+		}
+	}
+	return nil
+}
+
+// natAddress returns the address of the NAT in front of a node. A leader on the node's own side of the NAT cannot see
+// it, so the stored address stays for as long as the node is on the same LAN.
+func natAddress(old *node, r Report, observed netip.Addr) netip.Addr {
+	isObserved := func(e netip.AddrPort) bool { return e.Addr() == observed }
+	switch {
+	case observed.IsGlobalUnicast() && observed != r.Machine && !slices.ContainsFunc(r.Endpoints, isObserved):
+		return observed
+	case old.LAN == r.LAN:
+		return old.NAT
+	}
+	return netip.Addr{}
+}
+
+func (s *State) allocateBlocks(n *node, holds []netip.Prefix) error {
+	if len(n.Blocks) > 0 {
+		holds = nil
+	}
+	for len(n.Blocks) < n.Needs {
+		block, found := s.freeBlock(holds)
+		if found {
+			n.Blocks, s.blocks[block] = append(n.Blocks, block), true
+		} else if err := s.addRange(&s.ranges.Tasks); err != nil {
+			return err
+		}
+	}
+	if len(s.ranges.VIPs) == 0 {
+		return s.addRange(&s.ranges.VIPs)
+	}
+	return nil
+}
+
+// freeBlock returns a free block that overlaps no member's route. It prefers the blocks in preferred.
+func (s *State) freeBlock(preferred []netip.Prefix) (netip.Prefix, bool) {
+	for _, b := range preferred {
+		if b.Bits() == blockBits && b == b.Masked() && !s.blocks[b] && slices.ContainsFunc(s.ranges.Tasks, b.Overlaps) {
+			return b, true
+		}
+	}
+	routes := s.memberRoutes()
+	for _, r := range s.ranges.Tasks {
+		for b := range subnets(r, blockBits) {
+			if !s.blocks[b] && !slices.ContainsFunc(routes, b.Overlaps) {
+				return b, true
+			}
+		}
+	}
+	return netip.Prefix{}, false
+}
+
+// Withdraw takes a member out of the network. It keeps its blocks, because its containers may still use them.
+func (s *State) Withdraw(id netmap.NodeID) {
+	if n := s.nodes[id]; n != nil && !n.Off {
+		n.Off, s.changed[nodeKeys+string(id)] = true, true
+	}
+}
+
+// RemoveFormerMembers deletes the nodes that are no longer members, and frees their blocks.
+func (s *State) RemoveFormerMembers(isMember func(netmap.NodeID) bool) {
+	for id, n := range s.nodes {
+		if isMember(id) {
+			continue
+		}
+		for _, b := range n.Blocks {
+			delete(s.blocks, b)
+		}
+		delete(s.nodes, id)
+		s.changed[nodeKeys+string(id)] = true
+	}
+}
+
+// Nodes returns the nodes that take part in the network, without their agent IDs.
+func (s *State) Nodes() map[netmap.NodeID]*netmap.Node {
+	ambiguous := s.ambiguousLANs()
+	out := make(map[netmap.NodeID]*netmap.Node, len(s.nodes))
+	for id, n := range s.nodes {
+		if !n.Off && len(n.Blocks) > 0 {
+			out[id] = &netmap.Node{
+				Name: n.Name, Hostname: n.Hostname, Key: n.Key, Blocks: n.Blocks, Machine: n.Machine, Ingress: n.Ingress,
+				Endpoints: n.endpoints(), Site: n.site(ambiguous[n.LAN]),
+			}
+		}
+	}
+	return out
+}
+
+// ambiguousLANs returns the LAN values that occur behind more than one NAT. Routers that use VRRP, and the gateways of
+// some clouds, have the same MAC address at every site.
+func (s *State) ambiguousLANs() map[string]bool {
+	first, ambiguous := map[string]netip.Addr{}, map[string]bool{}
+	for _, n := range s.nodes {
+		if !n.NAT.IsValid() {
+			continue
+		}
+		if nat, seen := first[n.LAN]; seen && nat != n.NAT {
+			ambiguous[n.LAN] = true
+		}
+		first[n.LAN] = n.NAT
+	}
+	return ambiguous
+}
+
+func (n *node) site(byNAT bool) string {
+	if n.Site != "" {
+		return n.Site
+	}
+	lan := n.LAN
+	if byNAT {
+		lan += " behind " + n.NAT.String()
+	}
+	sum := sha256.Sum256([]byte(lan))
+	return "lan-" + hex.EncodeToString(sum[:6])
+}
+
+// endpoints returns the reported endpoints and, for a node behind a NAT, the one that it has if the NAT preserves ports.
+func (n *node) endpoints() []netip.AddrPort {
+	if !n.NAT.IsValid() || len(n.Endpoints) == 0 {
+		return n.Endpoints
+	}
+	return append(slices.Clip(n.Endpoints), netip.AddrPortFrom(n.NAT, n.Endpoints[0].Port()))
+}

@@ -1,0 +1,73 @@
+package ipam
+
+import (
+	"encoding/binary"
+	"errors"
+	"iter"
+	"net/netip"
+	"slices"
+)
+
+const (
+	blockBits = 24 // prefix length of a node's block
+	rangeBits = 16 // prefix length of a range, unless the pool is too small to hold eight of those
+)
+
+// ErrExhausted means that no free range is left.
+var ErrExhausted = errors.New("no free address range: set cluster_network_range to a range that no site uses")
+
+// defaultPools lists where ranges are taken from, in order: 10.192.0.0/10 beginning at 10.213.0.0, and then, for sites
+// that route all of 10.0.0.0/8, part of 172.16.0.0/12 and the range that RFC 2544 reserves for benchmarks.
+var defaultPools = []netip.Prefix{
+	netip.MustParsePrefix("10.213.0.0/16"), netip.MustParsePrefix("10.214.0.0/15"),
+	netip.MustParsePrefix("10.216.0.0/13"), netip.MustParsePrefix("10.224.0.0/11"),
+	netip.MustParsePrefix("10.192.0.0/10"), netip.MustParsePrefix("172.24.0.0/14"),
+	netip.MustParsePrefix("198.18.0.0/15"),
+}
+
+// addRange appends a range to list that overlaps neither an existing range nor a member's route.
+func (s *State) addRange(list *[]netip.Prefix) error {
+	pools, bits := defaultPools, rangeBits
+	if s.pool.IsValid() {
+		pools, bits = []netip.Prefix{s.pool}, max(rangeBits, s.pool.Bits()+3)
+	}
+	taken := slices.Concat(s.ranges.Tasks, s.ranges.VIPs, s.memberRoutes())
+	for _, pool := range pools {
+		for r := range subnets(pool, bits) {
+			if !slices.ContainsFunc(taken, r.Overlaps) {
+				*list, s.changed[rangesKey] = append(slices.Clip(*list), r), true
+				return nil
+			}
+		}
+	}
+	return ErrExhausted
+}
+
+// memberRoutes returns the ranges that the members' machines use for something else. It omits routes that cover the
+// whole configured pool, because the operator has set that pool aside.
+func (s *State) memberRoutes() (out []netip.Prefix) {
+	seen := map[netip.Prefix]bool{}
+	for _, n := range s.nodes {
+		for _, r := range n.Routes {
+			coversPool := s.pool.IsValid() && r.Bits() <= s.pool.Bits() && r.Overlaps(s.pool)
+			if !coversPool && !seen[r] {
+				out, seen[r] = append(out, r), true
+			}
+		}
+	}
+	return out
+}
+
+// subnets iterates over the subnets of an IPv4 prefix that have the given prefix length.
+func subnets(p netip.Prefix, bits int) iter.Seq[netip.Prefix] {
+	return func(yield func(netip.Prefix) bool) {
+		first := binary.BigEndian.Uint32(p.Addr().AsSlice())
+		for i := range uint32(1) << (bits - p.Bits()) {
+			var ip [4]byte
+			binary.BigEndian.PutUint32(ip[:], first+i<<(32-bits))
+			if !yield(netip.PrefixFrom(netip.AddrFrom4(ip), bits)) {
+				return
+			}
+		}
+	}
+}

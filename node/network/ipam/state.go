@@ -1,0 +1,104 @@
+package ipam
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"strings"
+
+	"muster/node/network/netmap"
+)
+
+// Store is the name of the store in the replicated state that holds a State's entries.
+const Store = "network"
+
+// Keys of the entries. The ranges sort first, so they are stored before the addresses that are taken from them.
+const (
+	rangesKey = "addresses"
+	nodeKeys  = "node/"
+	vipKeys   = "vip/"
+)
+
+// State holds all allocations. It is not safe for concurrent use.
+type State struct {
+	pool   netip.Prefix // the configured range; invalid for the default pools
+	ranges ranges
+	nodes  map[netmap.NodeID]*node
+	vips   map[string]*vip // by name
+
+	blocks  map[netip.Prefix]bool // the allocated blocks
+	usedVIP map[netip.Addr]bool
+	changed map[string]bool // keys of the entries that Changes has not returned yet
+}
+
+type ranges struct {
+	netmap.Ranges
+	LastVIP netip.Addr `json:"last_vip,omitzero"` // the search for a free virtual IP continues after this address
+}
+
+// Load returns the State that entries describe. New ranges are taken from pool, or from the default pools if pool is
+// invalid.
+func Load(entries map[string][]byte, pool netip.Prefix) (*State, error) {
+	s := &State{
+		pool: pool, nodes: map[netmap.NodeID]*node{}, vips: map[string]*vip{},
+		blocks: map[netip.Prefix]bool{}, usedVIP: map[netip.Addr]bool{}, changed: map[string]bool{},
+	}
+	for key, value := range entries {
+		if err := s.load(key, value); err != nil {
+			return nil, fmt.Errorf("read network entry %q: %w", key, err)
+		}
+	}
+	return s, nil
+}
+
+// load adds one entry. It ignores unknown keys, which a later version may have written.
+func (s *State) load(key string, value []byte) (err error) {
+	if id, ok := strings.CutPrefix(key, nodeKeys); ok {
+		n := &node{}
+		s.nodes[netmap.NodeID(id)], err = n, json.Unmarshal(value, n)
+		for _, b := range n.Blocks {
+			s.blocks[b] = true
+		}
+	} else if name, ok := strings.CutPrefix(key, vipKeys); ok {
+		v := &vip{}
+		s.vips[name], err = v, json.Unmarshal(value, v)
+		s.usedVIP[v.Address] = true
+	} else if key == rangesKey {
+		err = json.Unmarshal(value, &s.ranges)
+	}
+	return err
+}
+
+// Changes returns the entries that have changed since the last call. A nil value deletes its entry. The caller must
+// store the entries, in the order of their keys, before it publishes any address.
+func (s *State) Changes() (map[string][]byte, error) {
+	out := make(map[string][]byte, len(s.changed))
+	for key := range s.changed {
+		value, exists := s.entry(key)
+		if !exists {
+			out[key] = nil
+			continue
+		}
+		var err error
+		if out[key], err = json.Marshal(value); err != nil {
+			return nil, fmt.Errorf("encode network entry %q: %w", key, err)
+		}
+	}
+	clear(s.changed)
+	return out, nil
+}
+
+func (s *State) entry(key string) (value any, exists bool) {
+	if id, ok := strings.CutPrefix(key, nodeKeys); ok {
+		value, exists = s.nodes[netmap.NodeID(id)]
+		return value, exists
+	}
+	if name, ok := strings.CutPrefix(key, vipKeys); ok {
+		value, exists = s.vips[name]
+		return value, exists
+	}
+	return s.ranges, true
+}
+
+// Ranges returns the ranges in use. The caller must not modify them.
+func (s *State) Ranges() netmap.Ranges { return s.ranges.Ranges }

@@ -1,0 +1,81 @@
+package replica
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+
+	"muster/node/network/netmap"
+)
+
+// Keys of the entries. Each backend is an entry of its own, so that a change to one instance of a large service does
+// not send the others again.
+const (
+	rangesKey   = "ranges"
+	nodeKeys    = "n/" // followed by the node ID
+	serviceKeys = "s/" // followed by the name; the value has no backends
+	backendKeys = "b/" // followed by the service's name, a slash and the task ID
+)
+
+// Diff returns the entries that differ between two versions of a map.
+func Diff(old, next *netmap.Map) (Entries, error) {
+	changed := map[string]any{}
+	if !reflect.DeepEqual(old.Ranges, next.Ranges) {
+		changed[rangesKey] = next.Ranges
+	}
+	diffValues(changed, nodeKeys, old.Nodes, next.Nodes)
+	for name, s := range old.Services {
+		if next.Services[name] == nil {
+			diffService(changed, name, s, nil)
+		}
+	}
+	for name, s := range next.Services {
+		if s != old.Services[name] {
+			diffService(changed, name, old.Services[name], s)
+		}
+	}
+	out := make(Entries, len(changed))
+	for key, value := range changed {
+		var err error
+		if out[key], err = json.Marshal(value); err != nil {
+			return nil, fmt.Errorf("encode entry %q of the network map: %w", key, err)
+		}
+	}
+	return out, nil
+}
+
+// diffService adds the differences between two versions of a service, either of which may be nil.
+func diffService(changed map[string]any, name string, old, next *netmap.Service) {
+	oldHeader, oldBackends := split(old)
+	header, backends := split(next)
+	if !reflect.DeepEqual(oldHeader, header) {
+		changed[serviceKeys+name] = header
+	}
+	diffValues(changed, backendKeys+name+"/", oldBackends, backends)
+}
+
+// split returns a service without its backends, and its backends by task ID.
+func split(s *netmap.Service) (*netmap.Service, map[string]*netmap.Backend) {
+	if s == nil {
+		return nil, nil
+	}
+	header, backends := *s, make(map[string]*netmap.Backend, len(s.Backends))
+	for i := range s.Backends {
+		backends[s.Backends[i].Task] = &s.Backends[i]
+	}
+	header.Backends = nil
+	return &header, backends
+}
+
+func diffValues[K ~string, V any](changed map[string]any, prefix string, old, next map[K]*V) {
+	for key := range old {
+		if next[key] == nil {
+			changed[prefix+string(key)] = nil
+		}
+	}
+	for key, value := range next {
+		if value != old[key] && !reflect.DeepEqual(value, old[key]) {
+			changed[prefix+string(key)] = value
+		}
+	}
+}

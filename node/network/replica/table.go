@@ -1,0 +1,136 @@
+package replica
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"hash/fnv"
+	"maps"
+)
+
+// numBuckets is part of the protocol. A node that reconnects receives every bucket that differs from the leader's.
+const numBuckets = 64
+
+// Entries holds encoded parts of a map by key. In a set of changes, a nil or null value deletes its entry.
+type Entries map[string]json.RawMessage
+
+// Table holds all entries of one version of the map. It is immutable, and versions share their unchanged buckets. The
+// zero value is an empty table.
+type Table struct{ buckets [numBuckets]*bucket }
+
+type bucket struct {
+	entries Entries
+	digest  uint64 // XOR of the entries' hashes
+}
+
+// Update turns one Table into another.
+type Update struct {
+	Reset   []int   `json:"reset,omitempty"` // buckets to empty before Entries are applied
+	Entries Entries `json:"entries,omitempty"`
+}
+
+// Empty reports whether the update changes nothing.
+func (u Update) Empty() bool { return len(u.Reset) == 0 && len(u.Entries) == 0 }
+
+func bucketOf(key string) int {
+	h := fnv.New32a()
+	h.Write([]byte(key))
+	return int(h.Sum32() % numBuckets)
+}
+
+func hashOf(key string, value []byte) uint64 {
+	sum := sha256.Sum256(append([]byte(key+"\x00"), value...))
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+func isDeletion(value json.RawMessage) bool { return value == nil || string(value) == "null" }
+
+func (t *Table) bucket(i int) bucket {
+	if t.buckets[i] == nil {
+		return bucket{}
+	}
+	return *t.buckets[i]
+}
+
+// With returns a table with the changes applied.
+func (t *Table) With(changes Entries) *Table {
+	next := &Table{t.buckets}
+	for key, value := range changes {
+		i := bucketOf(key)
+		if next.buckets[i] == t.buckets[i] {
+			next.buckets[i] = &bucket{entries: Entries{}, digest: t.bucket(i).digest}
+			maps.Copy(next.buckets[i].entries, t.bucket(i).entries)
+		}
+		b := next.buckets[i]
+		if old, exists := b.entries[key]; exists {
+			b.digest ^= hashOf(key, old)
+			delete(b.entries, key)
+		}
+		if !isDeletion(value) {
+			b.entries[key], b.digest = value, b.digest^hashOf(key, value)
+		}
+	}
+	return next
+}
+
+// Since returns the update that turns old into t.
+func (t *Table) Since(old *Table) Update {
+	u := Update{Entries: Entries{}}
+	for i := range numBuckets {
+		from, to := old.bucket(i), t.bucket(i)
+		if from.digest == to.digest {
+			continue
+		}
+		for key := range from.entries {
+			if _, kept := to.entries[key]; !kept {
+				u.Entries[key] = nil
+			}
+		}
+		for key, value := range to.entries {
+			if !bytes.Equal(from.entries[key], value) {
+				u.Entries[key] = value
+			}
+		}
+	}
+	return u
+}
+
+// Digests returns a summary of the table for SinceDigests.
+func (t *Table) Digests() (out []byte) {
+	for i := range numBuckets {
+		out = binary.BigEndian.AppendUint64(out, t.bucket(i).digest)
+	}
+	return out
+}
+
+// SinceDigests returns the update that turns the table with the given digests into t.
+func (t *Table) SinceDigests(digests []byte) Update {
+	u := Update{Entries: Entries{}}
+	for i := range numBuckets {
+		if len(digests) != 8*numBuckets || binary.BigEndian.Uint64(digests[8*i:]) != t.bucket(i).digest {
+			u.Reset = append(u.Reset, i)
+			maps.Copy(u.Entries, t.bucket(i).entries)
+		}
+	}
+	return u
+}
+
+// Changes returns the entries that an update really changes in t.
+func (t *Table) Changes(u Update) Entries {
+	changes := Entries{}
+	for _, i := range u.Reset {
+		if i < 0 || i >= numBuckets {
+			continue
+		}
+		for key := range t.bucket(i).entries {
+			changes[key] = nil
+		}
+	}
+	for key, value := range u.Entries {
+		if changes[key] = value; bytes.Equal(t.bucket(bucketOf(key)).entries[key], value) {
+			delete(changes, key)
+		}
+	}
+	return changes
+}
