@@ -149,7 +149,7 @@ var onlyIn = map[string]string{
 // pureFolders lists the folders that must be free of side effects. "offers" includes its subfolders.
 var pureFolders = []string{
 	"offers", "telemetry/estimate", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver",
-	"node/frameworks/services", "node/frameworks/jobs", "node/frameworks/jobs/cron",
+	"node/frameworks/services", "node/frameworks/jobs", "node/frameworks/jobs/cron", "node/network/netmap/route",
 }
 
 // pure lists the packages that pureFolders may use: none of them does I/O, reads a

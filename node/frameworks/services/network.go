@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"muster/node/frameworks/app"
-	"muster/node/network/netmap"
+	"muster/node/network/netmap/route"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 )
@@ -19,7 +19,7 @@ import (
 type NetworkDefinition struct {
 	ID        string
 	AllowFrom []string
-	Routes    []netmap.Route
+	Routes    []route.Route
 }
 
 // NetworkDefinitions returns the definition of every service in the scheduler's stored entries, sorted by ID. It
@@ -53,17 +53,17 @@ func NetworkDefinitionOf(key string, value []byte) (NetworkDefinition, bool) {
 	return d, true
 }
 
-func routes(a *app.App) (out []netmap.Route) {
+func routes(a *app.App) (out []route.Route) {
 	for _, e := range a.Expose {
 		port, ok := a.TCPPort(e.Port)
 		if !ok {
 			continue // validation rejects such a definition
 		}
-		out = append(out, netmap.Route{
+		out = append(out, route.Route{
 			Host: e.Host, Path: e.Path, Listen: uint16(e.Listen),
 			PortName: port.Name, Port: uint16(port.Number), PortIndex: port.Index,
 			H2C: e.Protocol == "h2c", RedirectHTTP: e.RedirectHTTP,
-			Certificate: netmap.CertificateSource(cmp.Or(e.Certificate, "auto")),
+			Certificate: route.CertificateSource(cmp.Or(e.Certificate, "auto")),
 		})
 	}
 	return out

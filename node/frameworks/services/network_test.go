@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"muster/node/network/netmap"
+	"muster/node/network/netmap/route"
 )
 
 func applyDefinitions(t *testing.T, w *world, texts ...string) error {
@@ -47,12 +47,12 @@ func TestNetworkDefinitions(t *testing.T) {
 		t.Errorf("UsesNetwork is true for %v", guarded)
 	}
 	want := []NetworkDefinition{
-		{ID: "/host", Routes: []netmap.Route{
+		{ID: "/host", Routes: []route.Route{
 			{Host: "a.org", Path: "/api", PortName: "http", H2C: true, Certificate: "auto"},
 			{Listen: 22, PortIndex: 1, Certificate: "auto"},
 		}},
 		{ID: "/plain"},
-		{ID: "/pod", AllowFrom: []string{"/host"}, Routes: []netmap.Route{
+		{ID: "/pod", AllowFrom: []string{"/host"}, Routes: []route.Route{
 			{Host: "b.org", PortName: "web", Port: 80, RedirectHTTP: true, Certificate: "acme"},
 		}},
 	}

@@ -3,6 +3,8 @@ package netmap
 import (
 	"net/netip"
 	"slices"
+
+	"muster/node/network/netmap/route"
 )
 
 // Domains of the names in the map.
@@ -105,31 +107,7 @@ type Port struct {
 }
 
 // Route publishes a port of a service on the ingress nodes.
-type Route struct {
-	Host   string `json:"host,omitempty"`   // a lower-case DNS name, whose first label may be "*"
-	Path   string `json:"path,omitempty"`   // a path prefix without a final slash; empty matches every path
-	Listen uint16 `json:"listen,omitempty"` // a port of the ingress nodes for plain TCP; set if Host is empty
-
-	PortName  string `json:"port_name,omitempty"`  // selects the backend's Port by its name
-	Port      uint16 `json:"port,omitempty"`       // selects it by its virtual port if no name matches
-	PortIndex int    `json:"port_index,omitempty"` // selects it among the TCP ports if it has no name and no number
-
-	H2C          bool              `json:"h2c,omitempty"`           // the backends speak HTTP/2 without TLS
-	RedirectHTTP bool              `json:"redirect_http,omitempty"` // redirect plain HTTP requests to HTTPS
-	Certificate  CertificateSource `json:"certificate,omitempty"`
-}
-
-// CertificateSource selects where the TLS certificate of a route's host comes from.
-type CertificateSource string
-
-// The sources of certificates.
-const (
-	AutoCertificate    CertificateSource = "auto"    // the first of the next three that is available
-	FileCertificate    CertificateSource = "file"    // the operator's files
-	ACMECertificate    CertificateSource = "acme"    // the ACME CA that the operator has configured
-	ClusterCertificate CertificateSource = "cluster" // the cluster's CA
-	NoCertificate      CertificateSource = "none"    // the host is not served over HTTPS
-)
+type Route = route.Route
 
 // Local returns the node that holds this copy of the map, or nil if it has not been given a block yet.
 func (m *Map) Local() *Node { return m.Nodes[m.Self] }

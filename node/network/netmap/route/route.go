@@ -1,0 +1,28 @@
+package route
+
+// Route publishes a port of a service on the ingress nodes.
+type Route struct {
+	Host   string `json:"host,omitempty"`   // a lower-case DNS name, whose first label may be "*"
+	Path   string `json:"path,omitempty"`   // a path prefix without a final slash; empty matches every path
+	Listen uint16 `json:"listen,omitempty"` // a port of the ingress nodes for plain TCP; set if Host is empty
+
+	PortName  string `json:"port_name,omitempty"`  // selects the backend's Port by its name
+	Port      uint16 `json:"port,omitempty"`       // selects it by its virtual port if no name matches
+	PortIndex int    `json:"port_index,omitempty"` // selects it among the TCP ports if it has no name and no number
+
+	H2C          bool              `json:"h2c,omitempty"`           // the backends speak HTTP/2 without TLS
+	RedirectHTTP bool              `json:"redirect_http,omitempty"` // redirect plain HTTP requests to HTTPS
+	Certificate  CertificateSource `json:"certificate,omitempty"`
+}
+
+// CertificateSource selects where the TLS certificate of a route's host comes from.
+type CertificateSource string
+
+// The sources of certificates.
+const (
+	AutoCertificate    CertificateSource = "auto"    // the first of the next three that is available
+	FileCertificate    CertificateSource = "file"    // the operator's files
+	ACMECertificate    CertificateSource = "acme"    // the ACME CA that the operator has configured
+	ClusterCertificate CertificateSource = "cluster" // the cluster's CA
+	NoCertificate      CertificateSource = "none"    // the host is not served over HTTPS
+)
