@@ -92,7 +92,7 @@ func (d *docker) run(name, arguments string, parameters ...string) string {
 	out, failed := os.ReadFile(filepath.Join(sandbox, "stdout"))
 	if err != nil || failed != nil || exit.Code != 0 || exit.Signal != 0 {
 		complaints, _ := os.ReadFile(filepath.Join(sandbox, "stderr")) // may not exist
-		d.t.Errorf("%s ended with %+v, %v, %v: %s", name, exit, err, failed, complaints)
+		d.t.Errorf("container %s failed: exit %+v, errors %v, %v, stderr: %s", name, exit, err, failed, complaints)
 	}
 	return strings.ReplaceAll(strings.TrimSpace(string(out)), "\n", "; ")
 }

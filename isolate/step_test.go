@@ -66,7 +66,7 @@ func TestFailedStepPreventsStart(t *testing.T) {
 		t.Errorf("start: %v", err)
 	}
 	if len(fake.Running()) != 0 {
-		t.Error("the container was started despite the error")
+		t.Error("the container was started although a preparation step failed")
 	}
 	if err := d.Destroy(t.Context(), "c"); !errors.Is(err, full) {
 		t.Errorf("destroy: %v", err)
@@ -99,7 +99,7 @@ func TestCleanupErrorOverridesUnknownContainer(t *testing.T) {
 	broken := map[string]error{"clean": busy}
 	d := isolate.WithSteps(unknowing{}, &step{name: "network", did: &did, broken: broken})
 	if err := d.Destroy(t.Context(), "c"); !errors.Is(err, busy) || errors.Is(err, isolate.ErrUnknownContainer) {
-		t.Errorf("Destroy returned %v, which callers would not retry", err)
+		t.Errorf("Destroy() returned %v, want the step's error so that callers retry", err)
 	}
 	delete(broken, "clean")
 	if err := d.Destroy(t.Context(), "c"); !errors.Is(err, isolate.ErrUnknownContainer) {

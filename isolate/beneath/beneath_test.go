@@ -49,7 +49,7 @@ func TestOpenAndRemoveFollowNoSymlinks(t *testing.T) {
 	must(t, os.Rename(filepath.Join(root, "a"), filepath.Join(root, "moved")))
 	must(t, held.WriteFile("file", nil, 0o600))
 	if _, err := os.Stat(filepath.Join(root, "moved/file")); err != nil {
-		t.Errorf("the open directory was resolved again by path: %v", err)
+		t.Errorf("expected the file in the directory that was renamed while open: %v", err)
 	}
 }
 

@@ -94,7 +94,7 @@ func TestCheckReportsOnlyChanges(t *testing.T) {
 		}
 	}
 	if got := NewCheck(&mesos.CheckInfo{Type: mesos.CheckInfo_COMMAND.Enum()}, exited(3)).Observe(exited(3), nil); got != nil {
-		t.Errorf("the result was reported again after a restart: %v", got)
+		t.Errorf("an unchanged check result was reported again after a restart, want nil: %v", got)
 	}
 }
 

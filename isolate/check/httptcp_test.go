@@ -199,7 +199,7 @@ func TestTCPProbeOfUnresponsiveServerTimesOut(t *testing.T) {
 		cancel()
 		return
 	}
-	t.Error("the queue never filled")
+	t.Error("test setup failed to fill the listener's accept queue")
 }
 
 func TestProbesEnterTheNetworkOfTheContainer(t *testing.T) {

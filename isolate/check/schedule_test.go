@@ -68,7 +68,7 @@ func TestIntervalIsCountedFromTheEndOfAProbe(t *testing.T) {
 			return exited(1), nil
 		})
 		if want := []time.Duration{5 * time.Second, 17 * time.Second, 29 * time.Second}; !slices.Equal(calls, want) {
-			t.Errorf("probed at %v, want %v", calls, want)
+			t.Errorf("the check ran at %v, want %v", calls, want)
 		}
 		// The probe that was still running at the end is not reported.
 		if want := []string{"7s 1 <nil>", "19s 1 <nil>"}; !slices.Equal(reports, want) {
@@ -116,7 +116,7 @@ func TestUnavailableIsNotReported(t *testing.T) {
 			return exited(int32(n)), nil
 		})
 		if want := []string{"0s 1 <nil>", "2s 3 <nil>"}; len(calls) != 3 || !slices.Equal(reports, want) {
-			t.Errorf("probes %v, reports %v, want %v", calls, reports, want)
+			t.Errorf("got probes at %v and reports %v, want 3 probes and reports %v", calls, reports, want)
 		}
 	})
 }
@@ -129,7 +129,7 @@ func TestTimeoutExcludesWaitForTurn(t *testing.T) {
 		_, reports := probed(t, Plan{Timeout: time.Second, Interval: time.Hour}, turnOf(turns), 2*time.Minute,
 			func(context.Context) (*mesos.CheckStatusInfo, error) { return exited(0), nil })
 		if want := []string{"1m0s 0 <nil>"}; !slices.Equal(reports, want) || len(turns) != 0 {
-			t.Errorf("reported %v, want %v; %d turns taken", reports, want, len(turns))
+			t.Errorf("got reports %v, want %v; %d slots are still held, want 0", reports, want, len(turns))
 		}
 	})
 }
@@ -145,7 +145,7 @@ func TestResumedProbesSpread(t *testing.T) {
 		{-time.Hour, 0, 15 * time.Second},
 	} {
 		if got := p.Resumed(c.ran, c.part).Delay; got != c.want {
-			t.Errorf("after %v, part %v: %v, want %v", c.ran, c.part, got, c.want)
+			t.Errorf("Resumed(%v, %v).Delay = %v, want %v", c.ran, c.part, got, c.want)
 		}
 	}
 }

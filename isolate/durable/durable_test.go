@@ -22,7 +22,7 @@ func TestWritesAreAtomic(t *testing.T) {
 			t.Fatal(err)
 		}
 		if string(body) != name || info.Mode().Perm() != 0o640 {
-			t.Errorf("%s wrote %q with mode %v", name, body, info.Mode())
+			t.Errorf("file contains %q with mode %v, want %q with mode 0640", body, info.Mode(), name)
 		}
 	}
 	full := errors.New("disk full")
@@ -36,7 +36,7 @@ func TestWritesAreAtomic(t *testing.T) {
 		t.Errorf("a failed write returned the wrong error: %v", err)
 	}
 	if body, err := os.ReadFile(path); err != nil || string(body) == "half" {
-		t.Errorf("after a failed write the file holds %q, %v", body, err)
+		t.Errorf("after a failed write the file contains %q (error %v), want its previous content", body, err)
 	}
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {
 		t.Errorf("unexpected files in the directory: %v, %v", entries, err)

@@ -33,7 +33,7 @@ func TestSemaphoreServesNewOwnerBeforeBacklog(t *testing.T) {
 			t.Errorf("waited %v, want 1s", waited)
 		}
 		if waited := work(t, s, "burst"); waited < 48*time.Second {
-			t.Errorf("an owner's last request overtook its earlier ones: it waited only %v", waited)
+			t.Errorf("a request waited only %v, want at least 48s behind the same owner's earlier requests", waited)
 		}
 	})
 }

@@ -137,7 +137,8 @@ func TestArchivesAreUnpacked(t *testing.T) {
 			}
 			_, err := os.Stat(filepath.Join(s.Sandbox, name))
 			if kept := err == nil; kept == cache {
-				t.Errorf("%s, cached %v: archive kept in the sandbox = %v", name, cache, kept)
+				t.Errorf("%s (cache: %v): archive exists in the sandbox = %v, want it there only if it is not cached",
+					name, cache, kept)
 			}
 			_ = os.Chmod(filepath.Join(s.Sandbox, "closed"), 0o755) // so that the cleanup can remove it
 		}
@@ -254,7 +255,7 @@ func TestConcurrentLargeArchivesAreLimited(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if err := f.Prepare(ctx, spec(t, uri(site.URL+"/a.zip"))); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("one more fetch: got %v, want DeadlineExceeded", err)
+		t.Errorf("a fetch beyond the concurrency limit returned %v, want DeadlineExceeded", err)
 	}
 }
 

@@ -164,7 +164,7 @@ func TestFetchErrorsNameTheURI(t *testing.T) {
 		f, s := newFetcher(t, 1<<20), spec(t, c.uri)
 		err := f.Prepare(t.Context(), s)
 		if err != nil && !strings.Contains(err.Error(), "Failed to fetch all URIs for container") {
-			t.Errorf("%v lacks the text that Mesos reports", err)
+			t.Errorf("error %v does not contain Mesos's text \"Failed to fetch all URIs for container\"", err)
 		}
 		if !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), c.says) || !strings.Contains(err.Error(), c.uri.GetValue()) {
 			t.Errorf("%s: %v, want %q", c.uri, err, c.says)
@@ -391,11 +391,11 @@ func TestCacheEvictsLeastRecentlyUsed(t *testing.T) {
 	get("c") // evicts b from the cache
 	get("a")
 	if n := site.requests.Load(); n != 3 {
-		t.Errorf("got %d requests for a, b, a, c, a, want 3", n)
+		t.Errorf("the server got %d requests for the fetch sequence a, b, a, c, a, want 3", n)
 	}
 	get("big") // larger than the cache, so it is fetched directly
 	if u := f.Stats().CacheUsed; u != 800 {
-		t.Errorf("cache holds %d bytes, want 7 to 14", u)
+		t.Errorf("cache holds %d bytes, want 800", u)
 	}
 	s := spec(t, cached(site.URL+"/a?chunked=1"))
 	site.files["/a"] = make([]byte, 100_000) // too long for net/http to send a Content-Length
@@ -419,7 +419,7 @@ func TestCacheEvictsLeastRecentlyUsed(t *testing.T) {
 	}
 	get("b")
 	if u := f.Stats().CacheUsed; u != 800 {
-		t.Errorf("cache holds %d bytes, want 7 to 14", u)
+		t.Errorf("cache holds %d bytes, want 800", u)
 	}
 }
 
@@ -493,6 +493,6 @@ func TestFIFOAtDestinationDoesNotBlockFetch(t *testing.T) {
 	}
 	defer reader.Close()
 	if err := newFetcher(t, 0).Prepare(t.Context(), s); err == nil {
-		t.Error("a pipe was accepted as a file")
+		t.Error("fetching a named pipe succeeded, want an error")
 	}
 }

@@ -125,7 +125,7 @@ func TestHadoopGetsKerberosVariablesAndHome(t *testing.T) {
 func TestWebHDFSKeepsDelegationTokenOutOfNames(t *testing.T) {
 	it, err := parse(uri("swebhdfs://nn/dir/f?delegation=token"), "")
 	if err != nil || it.name != "f" || strings.Contains(it.redacted, "token") {
-		t.Fatalf("name %q, shown as %q, %v", it.name, it.redacted, err)
+		t.Fatalf("got file name %q and redacted URI %q (error %v), want \"f\" and no token", it.name, it.redacted, err)
 	}
 	const want = "https://nn:9871/webhdfs/v1/dir/f?delegation=token&op=OPEN"
 	if got := new(job).webHDFSAddress(it.remote); got != want {
@@ -162,7 +162,7 @@ func TestFTPTransferNeedsConfirmation(t *testing.T) {
 		go func() { printed <- serveFTP(control, reply) }()
 		err = newFetcher(t, 0).Prepare(t.Context(), spec(t, uri("ftp://"+control.Addr().String()+"/%2Fabs/f")))
 		if complete != (err == nil) {
-			t.Errorf("final reply %q: unexpected result %v", reply, err)
+			t.Errorf("FTP download with final reply %q returned %v, want success: %t", reply, err, complete)
 		}
 		if commands := <-printed; !slices.Contains(commands, "RETR /abs/f") {
 			t.Errorf("commands = %q", commands)

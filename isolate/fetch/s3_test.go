@@ -95,7 +95,8 @@ func TestS3ServerErrorsAreRetriedAndCodesReported(t *testing.T) {
 		requests.Store(0)
 		err := f.Prepare(t.Context(), spec(t, uri("s3://b/"+c.key)))
 		if !strings.Contains(fmt.Sprint(err), c.err) || requests.Load() != c.requests {
-			t.Errorf("%s: %v after %d requests, want %s after %d", c.key, err, requests.Load(), c.err, c.requests)
+			t.Errorf("fetching %s returned %v after %d requests, want error %s after %d requests",
+				c.key, err, requests.Load(), c.err, c.requests)
 		}
 	}
 }

@@ -27,14 +27,15 @@ func TestPasswordsOfInvalidURLsStayHidden(t *testing.T) {
 	} {
 		it, err := parse(uri(text), "")
 		if err == nil || !strings.Contains(err.Error(), "%2F") || strings.Contains(it.redacted+err.Error(), "hush") {
-			t.Errorf("%s is shown as %s, with error %v", text, it.redacted, err)
+			t.Errorf("%s is redacted to %s with error %v, want a hint to use %%2F and no password",
+				text, it.redacted, err)
 		}
 	}
 	for text, shown := range map[string]string{
 		"https://u:hush@h/100%": "https://u:xxxxx@h/100%", "http://h:80/@scope/f": "http://h:80/@scope/f",
 	} {
 		if got := redact(text); got != shown {
-			t.Errorf("%s is shown as %s, want %s", text, got, shown)
+			t.Errorf("redact(%s) = %s, want %s", text, got, shown)
 		}
 	}
 }
@@ -66,7 +67,8 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("%q has the unsafe output name %q", value, it.name)
 		}
 		if (it.remote == nil) == (it.local == "") || it.local != "" && !filepath.IsAbs(it.local) {
-			t.Errorf("%q has the inconsistent sources %v and %q", value, it.remote, it.local)
+			t.Errorf("URI %q has remote source %v and local path %q, want either a remote source or an absolute path",
+				value, it.remote, it.local)
 		}
 	})
 }

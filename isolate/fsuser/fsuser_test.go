@@ -46,10 +46,10 @@ func TestDoEnforcesReadPermissions(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := nobody.Do(func() error { return open(secret) }); !errors.Is(err, fs.ErrPermission) {
-		t.Errorf("user nobody opened root's file: %v", err)
+		t.Errorf("opening root's file as nobody returned %v, want ErrPermission", err)
 	}
 	if err := nobody.Do(func() error { return open(shared) }); !errors.Is(err, fs.ErrPermission) {
-		t.Errorf("user nobody opened another group's file: %v", err)
+		t.Errorf("opening another group's file as nobody returned %v, want ErrPermission", err)
 	}
 	member := User{UID: nobody.UID, GID: nobody.GID, Groups: []int{12345}}
 	if err := member.Do(func() error { return open(shared) }); err != nil {

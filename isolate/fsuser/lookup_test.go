@@ -53,16 +53,16 @@ func TestLookupFollowsNsswitch(t *testing.T) {
 		}
 	}
 	if _, err := a.lookup("broken"); err == nil || !strings.Contains(err.Error(), "getent passwd: exit status 1") {
-		t.Errorf("lookup with a failing source: %v", err)
+		t.Errorf("lookup with a failing getent returned %v, want getent's exit status", err)
 	}
 }
 
 func TestLookupRunsNoProgramForLocalFiles(t *testing.T) {
 	a := fakeAccounts(t, "passwd: files # sss\ngroup: files\n")
 	if _, err := a.lookup("bob"); err != nil || a.known("ann") {
-		t.Errorf("lookup(bob): %v; ann is known: %t", err, a.known("ann"))
+		t.Errorf("lookup(bob) returned %v and known(ann) = %t, want nil and false", err, a.known("ann"))
 	}
 	if calls, err := os.ReadFile(a.getent + ".log"); err == nil {
-		t.Errorf("getent was run: %s", calls)
+		t.Errorf("expected no calls to getent, got: %s", calls)
 	}
 }

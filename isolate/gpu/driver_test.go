@@ -63,7 +63,7 @@ func TestFindDiscoversNVIDIADriver(t *testing.T) {
 		},
 	}
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("found\n%+v, want\n%+v", got, want)
+		t.Errorf("discovered GPUs:\n%+v, want\n%+v", got, want)
 	}
 	old, err := Find(machine(t, map[string]string{"dev/nvidia10": "", "dev/nvidia2": "", "dev/nvidiactl": ""}))
 	if err != nil || !reflect.DeepEqual(old.GPUs, []GPU{{File: "/dev/nvidia2"}, {File: "/dev/nvidia10"}}) {
@@ -91,7 +91,7 @@ func TestLoadCreatesMissingDevices(t *testing.T) {
 	}
 	calls = nil
 	if err := Load(t.Context(), machine(t, divided), run); err != nil || len(calls) > 0 {
-		t.Errorf("ran %q and got %v although all devices exist", calls, err)
+		t.Errorf("Load() ran %q and returned %v, want no commands because all devices exist", calls, err)
 	}
 }
 
@@ -175,7 +175,7 @@ func TestStepMountsRequestedDriverCapabilities(t *testing.T) {
 		var got []string
 		for _, v := range spec.Volumes {
 			if !v.ReadOnly {
-				t.Errorf("mount %+v is writable", v)
+				t.Errorf("mount %+v is writable, want read-only", v)
 			}
 			got = append(got, strings.TrimPrefix(strings.TrimPrefix(v.Target, lib), bin))
 		}
@@ -200,7 +200,7 @@ func FuzzSpecifications(f *testing.F) {
 		}
 		for _, g := range d.GPUs {
 			if g.File == "" {
-				t.Errorf("a GPU without a device file: %+v", d)
+				t.Errorf("discovered a GPU without a device file: %+v", d)
 			}
 		}
 	})

@@ -72,7 +72,8 @@ func TestRateLimitedRequestHonorsRetryAfter(t *testing.T) {
 	}
 	answer, err := w.RoundTrip(r)
 	if err != nil || answer.StatusCode != http.StatusOK || asked != 2 || len(reported) != 1 || !strings.Contains(reported[0], "rate limiting") {
-		t.Fatalf("got %v, %v after %d requests, with messages %q", answer, err, asked, reported)
+		t.Fatalf("got %v, %v after %d requests with messages %q, want one retry and a rate limit message",
+			answer, err, asked, reported)
 	}
 	answer.Body.Close()
 	for text, want := range map[string]time.Duration{"120": 2 * time.Minute, "": 30 * time.Second, "Mon, 02 Jan 2006 15:04:05 GMT": 0} {
@@ -107,7 +108,7 @@ func TestPaaSTADockerParametersAreAccepted(t *testing.T) {
 		t.Errorf("%v CPUs, %+v", got, o)
 	}
 	if got := o.limits(map[string]float64{"cpus": 2})["cpus"]; got != 2 {
-		t.Errorf("the task's own CPU limit changed to %v", got)
+		t.Errorf("the task's own CPU limit changed to %v, want 2", got)
 	}
 }
 

@@ -158,11 +158,11 @@ func TestCollectEvictsByAgeAndDiskPressure(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.Collect(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(stays, young)) {
-		t.Errorf("collection by age left the wrong images: %v, %v", s.ids(t), err)
+		t.Errorf("unexpected images after garbage collection by age: %v, %v", s.ids(t), err)
 	}
 	s.cfg.GC.Headroom = 0.999999 // more space than can ever be free
 	if err := s.Collect(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(stays)) {
-		t.Errorf("collection for free space left the wrong images: %v, %v", s.ids(t), err)
+		t.Errorf("unexpected images after garbage collection for free space: %v, %v", s.ids(t), err)
 	}
 }
 
@@ -185,10 +185,10 @@ func TestImagesOfServicesAndJobsAreEvictedLast(t *testing.T) {
 	}
 	err := errors.Join(s.Collect(t.Context()), s.PruneUnretained(t.Context()))
 	if err != nil || !slices.Equal(s.ids(t), ids(current)) {
-		t.Errorf("left %v (%v), want only the job's current image", s.ids(t), err)
+		t.Errorf("remaining images are %v (error %v), want only the job's current image", s.ids(t), err)
 	}
 	if err := s.CollectRetained(t.Context()); err != nil || len(s.ids(t))+len(s.catalog.Retained) != 0 {
-		t.Errorf("left %v and %v (%v), want nothing", s.ids(t), s.catalog.Retained, err)
+		t.Errorf("images %v and retained entries %v remain (error %v), want none", s.ids(t), s.catalog.Retained, err)
 	}
 }
 
@@ -219,7 +219,7 @@ func TestPullEvictsUnusedImagesForSpace(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.Prune(t.Context(), nil); err != nil || len(s.ids(t)) != 0 {
-		t.Errorf("prune on a full disk left %v, %v", s.ids(t), err)
+		t.Errorf("Prune() on a full disk left images %v (error %v), want none", s.ids(t), err)
 	}
 }
 
@@ -317,7 +317,7 @@ func TestCollectEvictsWhenInodesRunOut(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{Dir: filepath.Join(dir, "images"), GC: GC{Headroom: .5}})
 	img := s.mustPull(t, Request{Name: r.Push("x:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))})
 	if err := s.Collect(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(img)) {
-		t.Errorf("collection with enough free space left %v, %v", s.ids(t), err)
+		t.Errorf("Collect() with enough free space left images %v (error %v), want the image to be kept", s.ids(t), err)
 	}
 	for i := range 100 {
 		if err := os.WriteFile(filepath.Join(dir, fmt.Sprint(i)), nil, 0o600); err != nil {
@@ -348,7 +348,7 @@ func TestScratchIsRemovedWithoutFreeInodes(t *testing.T) {
 		t.Error(err)
 	}
 	if got := s.files(t); got != "" {
-		t.Errorf("leftover files (listing of %d bytes)", len(got))
+		t.Errorf("the store still contains files (listing of %d bytes), want none", len(got))
 	}
 }
 
@@ -398,7 +398,8 @@ func TestPullIsCanceledWhenLastWaiterLeaves(t *testing.T) {
 	<-asked // a request is now in progress
 	first()
 	if err := <-firstErr; err == nil || len(ended) > 0 {
-		t.Errorf("first caller: got %v; the download was aborted %d times", err, len(ended))
+		t.Errorf("the first caller got %v and the download was aborted %d times, want an error and no abort",
+			err, len(ended))
 	}
 	second()
 	if err := <-secondErr; err == nil {

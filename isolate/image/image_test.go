@@ -63,7 +63,7 @@ func (s *Store) expectPullError(t *testing.T, r Request, want string) error {
 		t.Errorf("%s: %v, want %q", r.Name, err, want)
 	}
 	if after := s.files(t); after != before {
-		t.Errorf("%s changed the store's files to %s from %s", r.Name, after, before)
+		t.Errorf("pulling %s changed the store's files to %s, want them unchanged: %s", r.Name, after, before)
 	}
 	return err
 }
@@ -109,7 +109,7 @@ func TestLayersAreUnpackedForAnOverlay(t *testing.T) {
 		return st
 	}
 	if st := stat(dirs[1] + "/etc/a"); st.Uid != 5 || st.Gid != 6 || st.Mode&0o7777 != 0o4711 || st.Ino != stat(dirs[1]+"/etc/hard").Ino {
-		t.Errorf("etc/a: %+v", st)
+		t.Errorf("etc/a has the wrong owner, mode or inode: %+v", st)
 	}
 	var value [64]byte
 	if n, err := unix.Lgetxattr(dirs[1]+"/etc/cap", "security.capability", value[:]); err != nil || string(value[:n]) != capability {
@@ -219,7 +219,7 @@ func TestLayerWithWrongDigestIsRejected(t *testing.T) {
 	before := r.Requests("/blobs/")
 	s.mustPull(t, Request{Name: full})
 	if n := r.Requests("/blobs/") - before; n > 3 {
-		t.Errorf("requested %d blobs, want 3", n)
+		t.Errorf("requested %d blobs, want at most 3", n)
 	}
 }
 
@@ -270,7 +270,7 @@ func TestImplausibleManifestSizesAreRejected(t *testing.T) {
 		s.expectPullError(t, Request{Name: full, Fresh: true}, want)
 	}
 	if n := r.Requests("/blobs/"); n > 0 {
-		t.Errorf("requested %d blobs, want 3", n)
+		t.Errorf("requested %d blobs, want 0", n)
 	}
 }
 
@@ -334,7 +334,8 @@ func TestMovedTagIsSeenOnlyByFreshPull(t *testing.T) {
 	r.Push("moves:1", registry.Image(t, v1.Config{User: "two"}, text(t, "a", "2")))
 	before := r.Requests("")
 	if img := s.mustPull(t, Request{Name: full}); img.Run.User != "one" || r.Requests("") != before {
-		t.Errorf("cached image: got %q after %d requests", img.Run.User, r.Requests("")-before)
+		t.Errorf("pulling a cached image returned user %q after %d requests, want \"one\" and no requests",
+			img.Run.User, r.Requests("")-before)
 	}
 	if img := s.mustPull(t, Request{Name: full, Fresh: true}); img.Run.User != "two" {
 		t.Errorf("fresh: %q", img.Run.User)
@@ -461,7 +462,7 @@ func TestBadNamesAndResponsesFail(t *testing.T) {
 			t.Fatal(err)
 		}
 		if answer, err := s.transport.RoundTrip(q); !errors.Is(err, errPlain) {
-			t.Errorf("%s was requested over plain HTTP: %v %v", host, answer, err)
+			t.Errorf("plain HTTP request to %s returned %v, %v, want it rejected", host, answer, err)
 		}
 	}
 }

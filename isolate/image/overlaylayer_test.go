@@ -57,7 +57,7 @@ func TestLayersApplyToTheMergedLayersBelow(t *testing.T) {
 		}
 	}
 	if escaped, err := os.ReadDir(outside); err != nil || len(escaped) > 0 {
-		t.Errorf("written outside the layer: %v, %v", escaped, err)
+		t.Errorf("files were written outside the layer directory: %v, %v", escaped, err)
 	}
 }
 

@@ -57,7 +57,8 @@ func TestInterruptedDownloadResumes(t *testing.T) {
 			defer response.Body.Close()
 			got, err := io.ReadAll(response.Body)
 			if !errors.Is(err, c.err) || err == nil && !bytes.Equal(got, layer) || asked.Load() != c.asked {
-				t.Errorf("got %d of %d bytes in %d requests: %v", len(got), len(layer), asked.Load(), err)
+				t.Errorf("read %d of %d bytes in %d requests with error %v, want %d requests and error %v",
+					len(got), len(layer), asked.Load(), err, c.asked, c.err)
 			}
 		})
 	}

@@ -68,7 +68,7 @@ func table(t *testing.T, task *mesos.CommandInfo, want [4]string, docker bool) {
 		case want[n] == "=" && err == nil && proto.Equal(got, task):
 		case want[n] == text && err == nil && !got.GetShell() && got.GetValue() == got.GetArguments()[0]:
 		default:
-			t.Errorf("%v of image %d: %v %q, %v; want %q", task, n, got, text, err, want[n])
+			t.Errorf("task %v with image %d: got %v %q, error %v; want %q", task, n, got, text, err, want[n])
 		}
 	}
 }
@@ -118,13 +118,13 @@ func TestFindUserReadsImageFiles(t *testing.T) {
 	}
 	linked := registry.Layer(t, registry.File{Name: "etc/passwd", Type: '2', Link: "/opt/users"}, registry.File{Name: "opt/users", Body: passwd})
 	if got, _, err := findUser(dirs(linked), "ann"); err != nil || got.UID != 700 {
-		t.Errorf("lookup through a symlink: got %+v, %v", got, err)
+		t.Errorf("findUser() through a symlink = %+v, %v, want UID 700", got, err)
 	}
 	// In images built by Nix, /etc is a symlink into the store.
 	store := registry.Layer(t, registry.File{Name: "store/etc/passwd", Body: "bob:x:1:1::/:/x\n"})
 	etc := registry.Layer(t, registry.File{Name: "etc", Type: '2', Link: "/store/etc"})
 	if got, _, err := findUser(dirs(store, etc), "bob"); err != nil || got.UID != 1 {
-		t.Errorf("lookup through a symlink into another layer: got %+v, %v", got, err)
+		t.Errorf("findUser() through a symlink into another layer = %+v, %v, want UID 1", got, err)
 	}
 }
 
@@ -226,7 +226,7 @@ func TestTaskUserPrecedence(t *testing.T) {
 				got = spec.Root.User.UID
 			}
 			if got != want {
-				t.Errorf("%+v of type %v: user %d, want %d", c.container, kind, got, want)
+				t.Errorf("container %+v of type %v runs as UID %d, want %d", c.container, kind, got, want)
 			}
 			if info, err := os.Stat(spec.Sandbox); err != nil || got != host && int(info.Sys().(*syscall.Stat_t).Uid) != got {
 				t.Errorf("%+v of type %v: the sandbox is not owned by the container's user: %v", c.container, kind, err)
@@ -248,7 +248,8 @@ func TestImageCannotMapUserToRoot(t *testing.T) {
 		ofTask.User, ofTask.Command.User, ofFramework.User = who, &who, who
 		for _, spec := range []*isolate.Spec{ofTask, ofFramework} {
 			if err := s.Step().Prepare(t.Context(), spec); !errors.Is(err, isolate.ErrStart) {
-				t.Errorf("%s: got %v and user %+v, expected result %q", who, err, spec.Root.User, spec.User)
+				t.Errorf("Prepare() as %s returned %v, want ErrStart (image user %+v, task user %q)",
+					who, err, spec.Root.User, spec.User)
 			}
 		}
 	}
@@ -278,7 +279,7 @@ func TestDockerParametersAreApplied(t *testing.T) {
 		!slices.Contains(spec.Root.User.Groups, 7) || spec.Sysctls["kernel.shmmax"] != "1000" || !spec.Root.ReadOnly || !slices.Equal(spec.Command.GetArguments(), []string{"/own"}) ||
 		len(limits) != 1 || limits[0].GetSoft() != 10 || limits[0].GetHard() != 20 || len(caps) != 1 || caps[0] != mesos.CapabilityInfo_NET_ADMIN ||
 		len(c.GetVolumes()) != 1 || c.GetVolumes()[0].GetHostPath() != "/a" || c.GetVolumes()[0].GetMode() != mesos.Volume_RO || c.GetLinuxInfo().GetShmSize() != 64 {
-		t.Errorf("spec %+v\nroot %+v", spec, spec.Root)
+		t.Errorf("unexpected result of Prepare():\nspec %+v\nroot %+v", spec, spec.Root)
 	}
 	for key, value := range map[string]string{
 		"device": "/dev/x", "env": "novalue", "ulimit": "nofile=x", "cap-add": "nosuch", "read-only": "maybe", "volume": "a:b", "security-opt": "seccomp=x",
@@ -406,7 +407,8 @@ func TestImageWritesCountTowardsSandboxQuota(t *testing.T) {
 	}
 	for _, dir := range []string{spec.Root.Scratch, filepath.Dir(spec.Root.Scratch)} {
 		if u, err := quota.Of(dir); err != nil || u.Project != sandbox.Project {
-			t.Errorf("%s has project %v (%v), but the sandbox has %v", dir, u.Project, err, sandbox.Project)
+			t.Errorf("%s has quota project %v (error %v), want the sandbox's project %v",
+				dir, u.Project, err, sandbox.Project)
 		}
 	}
 }

@@ -18,7 +18,8 @@ func TestStartTwiceRunsOnce(t *testing.T) {
 	}
 	second, err := d.Start(t.Context(), isolate.Spec{ID: "a"})
 	if err != nil || second.PID != first.PID || d.Starts("a") != 2 {
-		t.Fatalf("second start: %v, %v, %d starts", second, err, d.Starts("a"))
+		t.Fatalf("second Start() = %v, %v with %d recorded starts, want the same PID and 2 starts",
+			second, err, d.Starts("a"))
 	}
 }
 

@@ -95,7 +95,7 @@ func (r *rig) read() (text string, from int64) {
 		if first {
 			from, first = c.At, false
 		} else if c.At != at {
-			r.t.Fatalf("read at offset %d, want %d", c.At, at)
+			r.t.Fatalf("Read() returned a chunk at offset %d, want %d", c.At, at)
 		}
 		text += string(buf[:c.N])
 		if at = c.At + int64(c.N); at == c.End {
@@ -113,11 +113,11 @@ func (r *rig) checkComplete() {
 	}
 	text, want := r.text(), all.String()
 	if !strings.HasSuffix(want, text) || text == "" {
-		r.t.Fatalf("wrote %d bytes, but the %d retained bytes are not the most recent", len(want), len(text))
+		r.t.Fatalf("wrote %d bytes; expected the %d retained bytes to be the end of that output", len(want), len(text))
 	}
 	read, from := r.read()
 	if read != text || from != int64(len(want)-len(text)) {
-		r.t.Fatalf("Read returned %d bytes at offset %d, but %d are retained", len(read), from, len(text))
+		r.t.Fatalf("Read() returned %d bytes at offset %d, want all %d retained bytes", len(read), from, len(text))
 	}
 }
 
@@ -159,7 +159,7 @@ func TestOldOutputMovesToNumberedFiles(t *testing.T) {
 			r.size("stdout.3"), r.size("stdout.4"))
 	}
 	if kept := len(r.text()); kept < 3*60<<10 || int64(kept) > 4*small.Size {
-		t.Errorf("%d bytes are retained, which is outside the limits", kept)
+		t.Errorf("the log retains %d bytes, want between 3 and 4 full files", kept)
 	}
 	entries, _ := os.ReadDir(r.path)
 	if len(entries) != 4 {
@@ -173,13 +173,13 @@ func TestBurstIsTrimmedToRetentionLimit(t *testing.T) {
 	r.rotate(small)
 	r.checkComplete()
 	if kept := int64(len(r.text())); kept < 3*small.Size || kept > 4*small.Size {
-		t.Errorf("%d bytes are retained, which is outside the limits", kept)
+		t.Errorf("the log retains %d bytes, want between 3 and 4 full files", kept)
 	}
 	r.write(64 << 10)
 	r.rotate(small)
 	r.checkComplete()
 	if kept := int64(len(r.text())); kept > 4*small.Size {
-		t.Errorf("%d bytes are retained, which is outside the limits", kept)
+		t.Errorf("the log retains %d bytes, want at most 4 full files", kept)
 	}
 }
 
@@ -190,7 +190,8 @@ func TestNothingIsKeptWithRotateZero(t *testing.T) {
 		r.rotate(Limit{Size: 64 << 10})
 		r.checkComplete()
 		if r.size("stdout") > 4096 || r.size("stdout.1") != -1 {
-			t.Errorf("too much output was retained: %d and %d bytes", r.size("stdout"), r.size("stdout.1"))
+			t.Errorf("stdout has %d bytes and stdout.1 has %d, want at most 4096 and no rotated file",
+				r.size("stdout"), r.size("stdout.1"))
 		}
 	}
 	r.write(100 << 10)
@@ -224,10 +225,10 @@ func TestRotateFallsBackOnLimitedFileSystems(t *testing.T) {
 					all.WriteString(line(n))
 				}
 				if text := r.text(); !strings.HasSuffix(all.String(), text) || len(text) == 0 {
-					t.Fatalf("the %d retained bytes are not the most recent", len(text))
+					t.Fatalf("expected the %d retained bytes to be the end of the written output", len(text))
 				}
 				if Written(r.dir, "stdout") > 8<<10 {
-					t.Errorf("the file still holds %d bytes", Written(r.dir, "stdout"))
+					t.Errorf("stdout still holds %d bytes, want at most 8 KiB", Written(r.dir, "stdout"))
 				}
 			}
 			if c.modes&unix.FALLOC_FL_PUNCH_HOLE == 0 {
@@ -283,7 +284,7 @@ func TestCrashNeitherLosesNorDuplicatesOutput(t *testing.T) {
 						all.WriteString(line(n))
 					}
 					if text := r.text(); !strings.HasSuffix(all.String(), text) || int64(len(text)) < small.Size {
-						t.Errorf("the %d retained bytes are not the most recent", len(text))
+						t.Errorf("expected the %d retained bytes to be the end of the written output", len(text))
 					}
 					if modes&unix.FALLOC_FL_PUNCH_HOLE == 0 {
 						r.checkComplete()
@@ -317,7 +318,7 @@ func TestConcurrentWritesAreNotLost(t *testing.T) {
 		for text.Len() < lines*lineSize {
 			c, err := Read(r.dir, "stdout", at, buf)
 			if err != nil || c.At != at {
-				fmt.Fprintf(&text, "read at %d, not %d: %v", c.At, at, err)
+				fmt.Fprintf(&text, "Read() returned a chunk at offset %d, want %d (error: %v)", c.At, at, err)
 				break
 			}
 			text.Write(buf[:c.N])
@@ -340,10 +341,11 @@ func TestConcurrentWritesAreNotLost(t *testing.T) {
 	r.written = lines
 	r.checkComplete()
 	if len(r.text()) != lines*lineSize {
-		t.Errorf("%d bytes are retained, which is outside the limits", len(r.text()))
+		t.Errorf("the log retains %d bytes, want %d", len(r.text()), lines*lineSize)
 	}
 	if text := <-followed; text != r.text() {
-		t.Errorf("the follower read the wrong %d bytes: …%q", len(text), text[max(len(text)-100, 0):])
+		t.Errorf("the %d bytes read while following the log differ from its content: …%q",
+			len(text), text[max(len(text)-100, 0):])
 	}
 }
 
@@ -419,11 +421,11 @@ func TestHolesDoNotCountTowardsLimit(t *testing.T) {
 	}
 	r.write(30 << 10)
 	if n := Written(r.dir, "stdout"); n > 100<<10 {
-		t.Errorf("the file still holds %d bytes", n)
+		t.Errorf("stdout still holds %d bytes, want at most 100 KiB", n)
 	}
 	r.rotate(small)
 	if r.size("stdout.1") != -1 {
-		t.Error("a sparse file was rotated because of its hole")
+		t.Error("a sparse file was rotated, but its hole must not count towards the size limit")
 	}
 	r.write(60 << 10)
 	r.rotate(small)

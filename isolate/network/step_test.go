@@ -85,13 +85,13 @@ func (b *bench) checkNoLeftovers() {
 	mounts, err := os.ReadFile("/proc/self/mounts")
 	b.must(err)
 	if strings.Contains(string(mounts), b.cfg.Dir) {
-		b.t.Errorf("left behind: mounts %s", mounts)
+		b.t.Errorf("mounts were not cleaned up: %s", mounts)
 	}
 	links, err := netlink.LinkList()
 	b.must(err)
 	for _, l := range links {
 		if strings.HasPrefix(l.Attrs().Name, "muster") {
-			b.t.Errorf("left behind: device %s", l.Attrs().Name)
+			b.t.Errorf("network device %s was not cleaned up", l.Attrs().Name)
 		}
 	}
 	if left, err := os.ReadDir(b.cfg.Dir); err != nil || len(left) > 0 {
@@ -130,7 +130,7 @@ func (b *bench) prepare(spec *isolate.Spec) *isolate.Network {
 	b.t.Helper()
 	b.must(b.Prepare(b.t.Context(), spec))
 	if spec.Network == nil {
-		b.t.Fatal("no network was created")
+		b.t.Fatal("spec.Network is nil, want a network")
 	}
 	return spec.Network
 }
@@ -229,7 +229,8 @@ func TestPrepareReusesExistingNetwork(t *testing.T) {
 	again := b.spec("one", c)
 	again.Hostname = "web"
 	if m := b.prepare(again); address(m) != address(n) || inode() != before || again.Hostname != "web" {
-		t.Errorf("the network changed from %s in %s to %s in %s", address(n), before, address(m), inode())
+		t.Errorf("a repeated Prepare() changed the network from address %s in namespace %s to %s in %s",
+			address(n), before, address(m), inode())
 	}
 	if other := b.prepare(b.spec("two", named(network.Name))); address(other) == address(n) || !strings.HasSuffix(b.file(other, "hosts"), " two\n") {
 		t.Errorf("the second container has unexpected address %s or hosts file %q",
@@ -307,11 +308,11 @@ func TestNestedContainersShareTheirParentsNetwork(t *testing.T) {
 	}
 	b.must(b.Cleanup(t.Context(), "p.a"))
 	if !netns.Mounted(n.Namespace) {
-		t.Error("the parent's network was removed with a nested container")
+		t.Error("removing a nested container also removed its parent's network namespace")
 	}
 	debug := nest("check", "p", nil)
 	debug.Debug = true
-	for _, s := range []*isolate.Spec{nest("q.a", "q", nil), debug} { // q is in the host's network
+	for _, s := range []*isolate.Spec{nest("q.a", "q", nil), debug} { // container q uses the host's network
 		b.must(b.Prepare(t.Context(), s))
 		if s.Network != nil || s.Hostname != "" {
 			t.Errorf("%s: %+v, %s", s.ID, s.Network, s.Hostname)
@@ -419,7 +420,7 @@ func TestPluginsReceiveMesosMetadata(t *testing.T) {
 	body, err = os.ReadFile(filepath.Join(b.seen, "DEL-c-eth0"))
 	b.must(err)
 	if !strings.Contains(string(body), `"network_info"`) || !strings.Contains(string(body), `"prevResult"`) {
-		t.Errorf("DEL received unexpected input %s", body)
+		t.Errorf("the CNI DEL call received %s, want network_info and prevResult in it", body)
 	}
 }
 

@@ -99,11 +99,11 @@ func TestWritesBeyondLimitFail(t *testing.T) {
 			t.Error("a write beyond the quota succeeded")
 		}
 		if !write(t, b, "free", 8) || use(t, b).Project == got.Project {
-			t.Error("the quota also applies to another directory")
+			t.Error("one directory's quota also applies to another directory, want separate quotas")
 		}
 		bound(t, a, 16)
 		if !write(t, a, "four", 8) || use(t, a).Project != got.Project {
-			t.Error("the limit was not raised")
+			t.Error("a write failed or the project ID changed after raising the quota")
 		}
 	})
 }
@@ -131,7 +131,7 @@ func TestProjectIDsAreReused(t *testing.T) {
 			}
 		}
 		if got := use(t, a); got.Limit != 0 || !write(t, a, "file", 2) {
-			t.Errorf("%+v, want no limit", got)
+			t.Errorf("quota usage = %+v, want no limit", got)
 		}
 	})
 }

@@ -72,7 +72,8 @@ func TestAttachToInputAndOutput(t *testing.T) {
 	}()
 	stdout, stderr := b.all(first)
 	if other := <-seen; stdout != big || stderr != "bad\n" || other != [2]string{stdout, stderr} {
-		t.Errorf("read %d bytes and stderr %q; the other reader got %d bytes", len(stdout), stderr, len(other[0]))
+		t.Errorf("attached clients got unexpected output: %d bytes and stderr %q; the second client got %d bytes",
+			len(stdout), stderr, len(other[0]))
 	}
 	if exit := b.wait(spec); exit.Code != 3 {
 		t.Errorf("got exit %+v, want code 3", exit)
@@ -113,7 +114,7 @@ func TestCommandHasResizableTerminal(t *testing.T) {
 	}
 	b.all(out)
 	if exit := b.wait(spec); exit.Signal != 2 && exit.Code != 130 {
-		t.Errorf("got exit %+v, want code 3", exit)
+		t.Errorf("got exit %+v, want SIGINT or code 130", exit)
 	}
 }
 
@@ -158,6 +159,6 @@ func TestUnreadDebugContainerExitsWithParent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if exit := b.wait(spec); exit.Lost || exit.Signal != 9 {
-		t.Errorf("got exit %+v, want code 3", exit)
+		t.Errorf("got exit %+v, want SIGKILL", exit)
 	}
 }

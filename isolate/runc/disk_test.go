@@ -63,6 +63,7 @@ func TestOutputOfATerminalIsKeptAfterAFullDisk(t *testing.T) {
 	b.wait(spec)
 	out, err := os.ReadFile(filepath.Join(spec.Sandbox, "stdout"))
 	if err != nil || !strings.HasPrefix(string(out), "one") || !strings.HasSuffix(strings.TrimSpace(string(out)), "three") {
-		t.Errorf("unexpected retained output: %.20q… of %d, %v", out, len(out), err)
+		t.Errorf("the rotated log contains %.20q… (%d bytes, error %v), want it to run from \"one\" to \"three\"",
+			out, len(out), err)
 	}
 }

@@ -79,7 +79,7 @@ func (b *bench) open() *runc.Driver {
 func (b *bench) leftCgroups() {
 	for _, pattern := range []string{"/sys/fs/cgroup/", "/sys/fs/cgroup/*/"} {
 		if left, err := filepath.Glob(pattern + b.cfg.Cgroup); err != nil || len(left) > 0 {
-			b.t.Errorf("left behind: cgroups %v, %v", left, err)
+			b.t.Errorf("cgroups were not cleaned up: %v, %v", left, err)
 		}
 	}
 }
@@ -97,11 +97,11 @@ func (b *bench) clean() {
 	}
 	left, err := isolatetest.Processes(b.cfg.Dir)
 	if err != nil || len(left) > 0 {
-		b.t.Errorf("left behind: processes %v, %v", left, err)
+		b.t.Errorf("processes were not cleaned up: %v, %v", left, err)
 	}
 	mounts, err := os.ReadFile("/proc/self/mounts")
 	if err != nil || strings.Contains(string(mounts), b.cfg.Dir) {
-		b.t.Errorf("left behind: mounts, %v\n%s", err, mounts)
+		b.t.Errorf("mounts were not cleaned up (error %v):\n%s", err, mounts)
 	}
 }
 
@@ -184,7 +184,7 @@ func TestExitCodeIsKept(t *testing.T) {
 	begin := time.Now()
 	exit, out := b.run(b.shell("echo hello; exit 7"))
 	if exit.At.Before(begin) || exit.At.After(time.Now()) {
-		t.Errorf("exit time %v is not after %v", exit.At, begin)
+		t.Errorf("exit time is %v, want between %v and now", exit.At, begin)
 	}
 	if exit.Code != 7 || exit.Signal != 0 || exit.OOM || exit.Lost || exit.Message != "" || out != "hello\n" {
 		t.Fatalf("unexpected exit %+v or output %q", exit, out)

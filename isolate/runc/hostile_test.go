@@ -59,7 +59,7 @@ func TestForbiddenOperationsAreDenied(t *testing.T) {
 		_, out := b.run(b.hostile(user, "$look attempt"))
 		got := outcomes(out)
 		if len(got) < 55 {
-			t.Fatalf("user %s: only %d operations were attempted:\n%s", user, len(got), out)
+			t.Fatalf("user %s: only %d operations were attempted, want at least 55:\n%s", user, len(got), out)
 		}
 		for name, how := range got {
 			switch {
@@ -86,7 +86,7 @@ func TestSeccompOnlyOperationsSucceedWhenUnconfined(t *testing.T) {
 		"unshare mounts": "EPERM", "mount": "EPERM", "set the clock": "EPERM", "sniff": "EPERM", "write core_pattern": "EROFS", // these are also prevented by other means
 	} {
 		if got[name] != want {
-			t.Errorf("%s without seccomp: %s, want %s", name, got[name], want)
+			t.Errorf("result of %s without seccomp = %s, want %s", name, got[name], want)
 		}
 	}
 }
@@ -124,7 +124,7 @@ func TestOtherProcessesAreInaccessible(t *testing.T) {
 		}
 	}
 	if syscall.Kill(status.PID, 0) != nil {
-		t.Fatal("the other container has exited")
+		t.Fatal("expected the neighbouring container to keep running, but it exited")
 	}
 }
 
@@ -213,7 +213,7 @@ func TestHostSetuidBinariesGrantNoPrivileges(t *testing.T) {
 	outside := exec.Command(program, "^Uid:", "/proc/self/status")
 	outside.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
 	if out, err := outside.CombinedOutput(); err != nil || strings.Fields(string(out))[2] != "0" {
-		t.Fatalf("the setuid binary does not gain root outside a container either: %s, %v", out, err)
+		t.Fatalf("test setup failed: the setuid binary does not gain root outside a container: %s, %v", out, err)
 	}
 	spec := b.shell(program + " ^Uid: /proc/self/status")
 	spec.User = "nobody"
@@ -281,12 +281,13 @@ func TestNestedSandboxCannotBeASymlink(t *testing.T) {
 		for _, dir := range []string{victim, filepath.Join(victim, "child")} {
 			var s syscall.Stat_t
 			if err := syscall.Stat(dir, &s); err != nil || s.Uid != 0 {
-				t.Errorf("%s: %s now belongs to %d, %v", link, dir, s.Uid, err)
+				t.Errorf("symlink %s: the owner of host directory %s changed to UID %d, want 0 (error: %v)",
+					link, dir, s.Uid, err)
 			}
 		}
 		for _, name := range []string{"child/file", "child/stdout", "stdout", "file"} {
 			if _, err := os.Lstat(filepath.Join(victim, name)); err == nil {
-				t.Errorf("%s: %s was written on the host", link, name)
+				t.Errorf("symlink %s: file %s was written on the host, outside the sandbox", link, name)
 			}
 		}
 	}
@@ -363,7 +364,7 @@ func TestNothingIsMountedThroughALinkInAnOuterSandbox(t *testing.T) {
 	}
 	if err := filepath.WalkDir(victim, func(path string, entry os.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
-			t.Errorf("%s was created on the host", path)
+			t.Errorf("file %s was created on the host, outside the sandbox", path)
 		}
 		return err
 	}); err != nil {
@@ -411,12 +412,13 @@ func TestSharedCgroupReservesPIDsForHost(t *testing.T) {
 	for _, root := range []string{"/sys/fs/cgroup/pids/", "/sys/fs/cgroup/"} {
 		if text, err := os.ReadFile(root + b.cfg.Cgroup + "/pids.max"); err == nil {
 			if n, err := strconv.Atoi(strings.TrimSpace(string(text))); err != nil || n > all*3/4 {
-				t.Errorf("the process limit for all containers is %s of %d, which is too high (%v)", text, all, err)
+				t.Errorf("the combined process limit of all containers is %s, want at most 3/4 of %d (error: %v)",
+					text, all, err)
 			}
 			return
 		}
 	}
-	t.Error("there is no process limit for all containers together")
+	t.Error("expected a combined process limit for all containers, but found none")
 }
 
 // Tasks do not inherit the daemon's OOM protection, and revocable tasks are killed first.
@@ -452,7 +454,7 @@ func TestTasksDoNotInheritOOMProtection(t *testing.T) {
 		debug := b.shell("cat /proc/self/oom_score_adj")
 		debug.Parent, debug.Debug = spec.ID, true
 		if _, out := b.run(debug); out != fmt.Sprintln(want) {
-			t.Errorf("debug container, revocable %q: %q, want %d", revocable, out, want)
+			t.Errorf("debug container (revocable: %q) printed %q, want %d", revocable, out, want)
 		}
 	}
 }
@@ -496,7 +498,7 @@ func TestSignalAndFileFloodsStayInContainer(t *testing.T) {
 			t.Errorf("a container failed during the signal storm: %+v, %q", exit, out)
 		}
 		if exit := b.wait(spec); exit.Lost || exit.OOM || exit.Code != 0 {
-			t.Errorf("the signal storm as user %s exited with %+v", user, exit)
+			t.Errorf("the container that sent signals as user %s exited with %+v, want code 0", user, exit)
 		}
 	}
 }

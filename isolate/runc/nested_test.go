@@ -74,7 +74,7 @@ func TestNestedContainerSharesNetworkIPCAndHostName(t *testing.T) {
 	}
 	for name, dir := range below.Cgroups {
 		if filepath.Dir(dir) != above.Cgroups[name] {
-			t.Errorf("cgroup %s: %s is not below %s", name, dir, above.Cgroups[name])
+			t.Errorf("the nested container's %s cgroup is %s, want a child of %s", name, dir, above.Cgroups[name])
 		}
 	}
 	eventually(t, "output", func() bool { return strings.Count(b.output(nested), "\n") == 5 })
@@ -84,10 +84,11 @@ func TestNestedContainerSharesNetworkIPCAndHostName(t *testing.T) {
 	}
 	deeper := b.in(nested, "uname -n")
 	if exit, out := b.run(deeper); out != "pod-1\n" || exit.Code != 0 {
-		t.Errorf("doubly nested container: got %+v, %q", exit, out)
+		t.Errorf("doubly nested container exited with %+v and output %q, want code 0 and \"pod-1\"", exit, out)
 	}
 	if exit, out := b.run(b.debug(nested, "cat /dev/shm/file")); out != "shared\n" || exit.Code != 0 {
-		t.Errorf("debug container in a nested container: got %+v, %q", exit, out)
+		t.Errorf("debug container in a nested container exited with %+v and output %q, want code 0 and \"shared\"",
+			exit, out)
 	}
 }
 
@@ -100,7 +101,7 @@ func TestNestedContainerMayHaveANetworkOfItsOwn(t *testing.T) {
 	spec.Network, spec.Hostname = b.network(), "apart"
 	below := b.start(spec)
 	if namespace(t, above.PID, "net") == namespace(t, below.PID, "net") {
-		t.Error("the container shares its parent's network namespace")
+		t.Error("the nested container shares its parent's network namespace, want a separate one")
 	}
 	eventually(t, "output", func() bool { return b.output(spec) == "apart\n" })
 	if _, out := b.run(b.in(spec, "uname -n; cat /etc/hostname")); out != "apart\nmade\n" {
@@ -124,7 +125,7 @@ func TestNestedContainerHasLimitsOfItsOwn(t *testing.T) {
 	hog := b.in(small, "exec tail /dev/zero")
 	hog.Resources = resources(t, "cpus:1;mem:256")
 	if exit, _ := b.run(hog); exit.Signal != int(syscall.SIGKILL) || exit.PeakMem > 65<<20 {
-		t.Errorf("a container that exceeds its parent's limit exited with %+v", exit)
+		t.Errorf("a container that exceeds its parent's memory limit exited with %+v, want SIGKILL", exit)
 	}
 }
 
@@ -150,7 +151,7 @@ func TestNestedCPULimitMayExceedParents(t *testing.T) {
 			want[1], want[2] = "200000", "50000"
 		}
 		if got := [3]string{quota(t, outer), quota(t, more), quota(t, less)}; got != want {
-			t.Errorf("limited to %v: quotas %v, want %v", step.cpus, got, want)
+			t.Errorf("with a limit of %v CPUs, the CPU quotas are %v, want %v", step.cpus, got, want)
 		}
 	}
 }
@@ -172,11 +173,11 @@ func TestDebugContainerJoinsParent(t *testing.T) {
 	below := b.start(debug)
 	for _, kind := range []string{"net", "ipc", "uts", "mnt", "cgroup"} {
 		if namespace(t, above.PID, kind) != namespace(t, below.PID, kind) {
-			t.Errorf("the %s namespace differs from the parent's", kind)
+			t.Errorf("expected the container to share its parent's %s namespace", kind)
 		}
 	}
 	if namespace(t, above.PID, "pid_for_children") != namespace(t, below.PID, "pid_for_children") {
-		t.Error("the PID namespace differs from the parent's")
+		t.Error("expected the container to share its parent's PID namespace")
 	}
 	eventually(t, "output", func() bool { return strings.Count(b.output(debug), "\n") >= 12 })
 	t.Log(b.output(debug))
@@ -233,7 +234,8 @@ func TestDebugContainerLeavesNoProcess(t *testing.T) {
 	}
 	pids, err := state.Processes("/" + b.cfg.Cgroup + "/" + string(parent.ID))
 	if err != nil || len(pids) != 2 {
-		t.Errorf("processes %v, %v; want those of %d", pids, err, above.PID)
+		t.Errorf("the cgroup contains processes %v (error %v), want only the 2 of the parent container with PID %d",
+			pids, err, above.PID)
 	}
 }
 
@@ -363,7 +365,7 @@ func TestNestingInFrozenParentFails(t *testing.T) {
 			t.Fatal(err)
 		}
 		if exit := b.wait(spec); exit.Signal != int(syscall.SIGKILL) || time.Since(begun) > 5*time.Second {
-			t.Errorf("exit %+v after %v", exit, time.Since(begun))
+			t.Errorf("the container exited with %+v after %v, want SIGKILL within 5s", exit, time.Since(begun))
 		}
 	}
 	if err := b.Thaw(parent.ID); err != nil {
@@ -386,7 +388,7 @@ func TestNestedContainerIsFrozenIndependently(t *testing.T) {
 		}
 	}
 	if exit, _ := b.run(b.debug(parent, "exit 5")); exit.Code != 5 {
-		t.Errorf("a frozen nested container blocks its parent: %+v", exit)
+		t.Errorf("with a nested container frozen, a command in its parent exited with %+v, want code 5", exit)
 	}
 	if err := b.Signal(nested.ID, int(syscall.SIGTERM), true); err != nil {
 		t.Fatal(err)
@@ -407,7 +409,7 @@ func TestNestedContainerOutlivesItsDaemon(t *testing.T) {
 		pid := b.daemon(spec, 0)
 		b.Driver = b.open()
 		if status := b.start(spec); status.PID != pid {
-			t.Fatalf("found PID %d, want %d", status.PID, pid)
+			t.Fatalf("Start() returned PID %d, want the existing PID %d", status.PID, pid)
 		}
 		sandbox := spec.Sandbox
 		if spec.Debug { // a debug container sees its parent's sandbox
@@ -434,7 +436,7 @@ func TestDaemonKilledAtAnyMomentOfANestedStart(t *testing.T) {
 		b.start(spec)
 		eventually(t, "the output", func() bool { return b.output(spec) != "" })
 		if out := b.output(spec); out != "run\n" {
-			t.Fatalf("after %v: unexpected output %q", after, out)
+			t.Fatalf("with a crash after %v, the container printed %q, want \"run\" exactly once", after, out)
 		}
 		if err := b.Destroy(t.Context(), spec.ID); err != nil {
 			t.Fatal(err)

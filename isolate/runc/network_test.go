@@ -85,6 +85,6 @@ func TestUnpreparedNetworkIsRejected(t *testing.T) {
 	}
 	spec.Container.NetworkInfos[0].Name = nil // selects the host's network
 	if _, err := b.Start(t.Context(), spec); err != nil {
-		t.Errorf("start in the host's network: %v", err)
+		t.Errorf("failed to start a container in the host's network: %v", err)
 	}
 }

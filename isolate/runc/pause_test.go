@@ -31,6 +31,6 @@ func TestPauseContainerHostsNestedContainers(t *testing.T) {
 		t.Fatalf("%+v, %v", exit, err)
 	}
 	if _, err := b.Start(t.Context(), b.in(pod, "true")); err == nil {
-		t.Error("a container was started inside an exited one")
+		t.Error("starting a container inside an exited parent succeeded, want an error")
 	}
 }

@@ -68,7 +68,7 @@ func TestPrivilegedContainerHasDaemonPrivileges(t *testing.T) {
 	}
 	for _, e := range entries {
 		if e.Type()&os.ModeDevice != 0 && e.Name() != "console" && !slices.Contains(strings.Fields(out), e.Name()) {
-			t.Errorf("/dev/%s is missing", e.Name())
+			t.Errorf("/dev/%s is missing in the privileged container", e.Name())
 		}
 	}
 

@@ -129,7 +129,7 @@ func TestContainerOutlivesItsDaemon(t *testing.T) {
 	}
 	status, err := b.Start(t.Context(), spec)
 	if err != nil || status.PID != pid {
-		t.Fatalf("found %+v, %v, want PID %d", status, err, pid)
+		t.Fatalf("got container status %+v (error %v), want PID %d", status, err, pid)
 	}
 	if err := os.WriteFile(filepath.Join(spec.Sandbox, "go"), nil, 0o644); err != nil {
 		t.Fatal(err)
@@ -208,7 +208,7 @@ func TestDaemonKilledAtAnyMomentOfAStart(t *testing.T) {
 		}
 		eventually(t, "the output", func() bool { return b.output(spec) != "" })
 		if out := b.output(spec); out != "run\n" {
-			t.Fatalf("after %v: unexpected output %q", after, out)
+			t.Fatalf("with a crash after %v, the container printed %q, want \"run\" exactly once", after, out)
 		}
 		if err := b.Destroy(t.Context(), spec.ID); err != nil {
 			t.Fatal(err)
@@ -282,7 +282,7 @@ func TestDirectoryMayHaveAnyName(t *testing.T) {
 	}
 	b.Driver = b.open()
 	if _, err := os.Stat(left); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("an earlier daemon's trash was not removed: %v", err)
+		t.Errorf("expected the files that an earlier daemon left for deletion to be removed: %v", err)
 	}
 	if exit, out := b.run(b.shell("echo run")); exit.Code != 0 || out != "run\n" {
 		t.Errorf("unexpected exit %+v or output %q", exit, out)
@@ -406,12 +406,12 @@ func TestShimIsSmallAndDetached(t *testing.T) {
 	}
 	links, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", shim))
 	if err != nil || len(links) > 16 {
-		t.Errorf("shim holds %d files, %v", len(links), err)
+		t.Errorf("the shim has %d open files, want at most 16 (error: %v)", len(links), err)
 	}
 	for _, l := range links {
 		target, err := os.Readlink(fmt.Sprintf("/proc/%d/fd/%s", shim, l.Name()))
 		if err == nil && strings.HasSuffix(target, "/stdout") {
-			t.Errorf("shim holds the task's output: %s", target)
+			t.Errorf("the shim keeps the task's stdout file open: %s", target)
 		}
 	}
 	var first, parent int

@@ -146,7 +146,7 @@ func TestAllRlimitsAreSet(t *testing.T) {
 	for title, limits := range want {
 		i := strings.Index(out, title+" ")
 		if i < 0 || !strings.HasPrefix(strings.Join(strings.Fields(out[i+len(title):]), " "), limits+" ") {
-			t.Errorf("%s is not %s in\n%s", title, limits, out)
+			t.Errorf("expected resource limit %s to be %s in:\n%s", title, limits, out)
 		}
 	}
 	spec = b.shell("ulimit -n")
@@ -237,7 +237,7 @@ func TestHostPIDNamespaceRequiresPermission(t *testing.T) {
 
 func TestRequestedSeccompProfileIsApplied(t *testing.T) {
 	if !seccomp.Available {
-		t.Skip("no filters for this architecture")
+		t.Skip("seccomp filters are not available for this architecture")
 	}
 	b := newBench(t)
 	dir := t.TempDir()
@@ -380,7 +380,7 @@ func TestContainerGetsTheEditsOfItsOwnGPU(t *testing.T) {
 		}
 		eventually(t, "its output", func() bool { return b.output(spec) != "" })
 		if got, want := b.output(spec), fmt.Sprintf("%d %d 0 %d\n", i, i, 40+i); got != want {
-			t.Errorf("variable, minor number and groups are %q, want %q", got, want)
+			t.Errorf("the container's GPU variable, device minor number and groups are %q, want %q", got, want)
 		}
 	}
 }
@@ -473,7 +473,7 @@ func TestContainersDoNotInheritSessionKeyring(t *testing.T) {
 	for _, s := range []isolate.Spec{spec, inside} {
 		eventually(t, "output", func() bool { return b.output(s) != "" })
 		if out := b.output(s); !strings.Contains(out, "keyring;") || strings.Contains(out, "of-the-daemon") {
-			t.Errorf("session keyring of %s: %q", s.ID, out)
+			t.Errorf("container %s has session keyring %q, want one without the daemon's keys", s.ID, out)
 		}
 	}
 }

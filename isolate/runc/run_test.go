@@ -223,7 +223,7 @@ func TestStartedTwiceRunsOnce(t *testing.T) {
 	first := <-pids
 	for range 3 {
 		if pid := <-pids; pid != first || pid == 0 {
-			t.Fatalf("got different PIDs %d and %d", first, pid)
+			t.Fatalf("concurrent Start() calls returned PIDs %d and %d, want the same PID", first, pid)
 		}
 	}
 	status, err := b.Status(spec.ID)

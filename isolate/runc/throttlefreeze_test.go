@@ -65,7 +65,7 @@ func TestCPULimitChangesWhileItRuns(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := quota(t, s); got != step.want {
-				t.Errorf("limited to %v: quota %s, want %s", step.cpus, got, step.want)
+				t.Errorf("with a limit of %v CPUs, the CPU quota is %s, want %s", step.cpus, got, step.want)
 			}
 		}
 	}
@@ -86,13 +86,13 @@ func TestResizeLiftsAndRestoresMemoryLimit(t *testing.T) {
 	}
 	for _, mb := range []float64{math.Inf(1), 64, math.Inf(1)} {
 		if err := b.Resize(spec.ID, spec.Resources, map[string]float64{"mem": mb}); err != nil {
-			t.Fatalf("resize to %v MB: %v", mb, err)
+			t.Fatalf("failed to resize to %v MB: %v", mb, err)
 		}
 		text, err := os.ReadFile(file)
 		limit := strings.TrimSpace(string(text))
 		unlimited := limit == "max" || len(limit) > 18
 		if err != nil || unlimited != math.IsInf(mb, 1) || !unlimited && limit != "67108864" {
-			t.Errorf("after a resize to %v MB the limit is %s (%v)", mb, limit, err)
+			t.Errorf("unexpected memory limit after a resize to %v MB: %s (error: %v)", mb, limit, err)
 		}
 	}
 }
@@ -119,7 +119,7 @@ func TestResizedContainerKeepsNoOldCPULimit(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := quota(t, s); got != step.want {
-			t.Errorf("step %d: quota %s, want %s", i, got, step.want)
+			t.Errorf("step %d: CPU quota = %s, want %s", i, got, step.want)
 		}
 	}
 }
@@ -144,7 +144,7 @@ func TestFrozenContainerUsesNoCPUUntilThawed(t *testing.T) {
 		// Each process stops at its next opportunity, which can take a while on a busy machine.
 		eventually(t, "the container to freeze", func() bool { return !used() })
 		if !state.Frozen(s.Cgroups) {
-			t.Error("the container is stopped, but not reported as frozen")
+			t.Error("Frozen() = false for a frozen container, want true")
 		}
 	}
 	for range 2 {
@@ -154,7 +154,7 @@ func TestFrozenContainerUsesNoCPUUntilThawed(t *testing.T) {
 	}
 	eventually(t, "the container to resume", used)
 	if state.Frozen(s.Cgroups) {
-		t.Error("the container is running, but reported as frozen")
+		t.Error("Frozen() = true for a running container, want false")
 	}
 }
 

@@ -37,7 +37,7 @@ func rootIsNobody(t *testing.T) {
 	status := b.start(spec)
 	own := namespace(t, status.PID, "user")
 	if own == namespace(t, os.Getpid(), "user") {
-		t.Fatal("the container is in the host's user namespace")
+		t.Fatal("the container is in the host's user namespace, want a separate one")
 	}
 	for what, beside := range map[string]isolate.Spec{
 		"nested": b.in(spec, "readlink /proc/self/ns/user; id -u; echo x > mine"),

@@ -60,7 +60,7 @@ func TestTmpIsPrivateAndSandboxShared(t *testing.T) {
 		t.Fatalf("sandbox: %q, %v", body, err)
 	}
 	if out := b.lines("ls -A /tmp | wc -l"); out[0] != "0" {
-		t.Fatalf("another container's /tmp holds %s files", out)
+		t.Fatalf("a new container's /tmp contains %s files, want 0", out)
 	}
 }
 
@@ -259,7 +259,7 @@ func TestSmallestTaskStarts(t *testing.T) {
 	spec = b.shell("echo ran")
 	spec.Resources = resource.Set{}
 	if exit, out := b.run(spec); out != "ran\n" {
-		t.Fatalf("without resources: exit %+v, output %q", exit, out)
+		t.Fatalf("a container without resources exited with %+v and output %q, want \"ran\"", exit, out)
 	}
 }
 
@@ -284,7 +284,7 @@ func TestNamespacesAndPrivileges(t *testing.T) {
 	// The capabilities are Docker's without CAP_MKNOD and, in the host's network, CAP_NET_RAW.
 	for _, want := range []string{"NoNewPrivs:1\n", mode, "CapEff:00000000a00405fb\n", "CapBnd:00000000a00405fb\n", "\n/\n", "null", "zero", "urandom"} {
 		if !strings.Contains(out+"\n", want) {
-			t.Errorf("%q is not in:\n%s", want, out)
+			t.Errorf("expected %q in the output:\n%s", want, out)
 		}
 	}
 	for _, gone := range []string{"sda", "vda", "kmsg", "mem"} {
@@ -319,7 +319,7 @@ func TestPrivilegedCommandsFail(t *testing.T) {
 		}
 	}
 	if out := b.lines("cd /proc/$$/fd; for f in 3 4 5 6 7 8 9; do readlink $f; done"); out[0] != "" {
-		t.Errorf("the command has inherited files: %q", out)
+		t.Errorf("the command inherited unexpected file descriptors: %q", out)
 	}
 }
 

@@ -53,7 +53,7 @@ func TestVolumesAreMountedAtTargets(t *testing.T) {
 		}
 	}
 	if mounts, err := os.ReadFile("/proc/self/mountinfo"); err != nil || strings.Contains(string(mounts), data) {
-		t.Errorf("the volume is also mounted on the host (%v)", err)
+		t.Errorf("expected the volume to be mounted only in the container, but the host has it too (error: %v)", err)
 	}
 }
 
@@ -338,6 +338,6 @@ func TestRemountChangesVolumesOfRunningContainer(t *testing.T) {
 		}
 	}
 	if mounts, err := os.ReadFile("/proc/self/mountinfo"); err != nil || strings.Contains(string(mounts), one) {
-		t.Errorf("the volume is also mounted on the host (%v)", err)
+		t.Errorf("expected the volume to be mounted only in the container, but the host has it too (error: %v)", err)
 	}
 }

@@ -79,7 +79,7 @@ func prepared(t *testing.T, s *Step, v *mesos.Volume) (isolate.Volume, *isolate.
 func expectVolume(t *testing.T, got, want isolate.Volume, err error) {
 	t.Helper()
 	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("%+v, %v, want %+v", got, err, want)
+		t.Errorf("got volume %+v (error %v), want %+v", got, err, want)
 	}
 }
 
@@ -235,7 +235,7 @@ func TestCreatedSandboxPathsBelongToSandboxOwner(t *testing.T) {
 			t.Fatal(err)
 		}
 		if s := info.Sys().(*syscall.Stat_t); s.Uid != want[0] || s.Gid != want[1] {
-			t.Errorf("%s is of %d:%d, want %v", path, s.Uid, s.Gid, want)
+			t.Errorf("%s is owned by %d:%d, want %v", path, s.Uid, s.Gid, want)
 		}
 	}
 }
@@ -327,7 +327,7 @@ func TestNamedVolumesPersist(t *testing.T) {
 		expectVolume(t, got, isolate.Volume{Source: filepath.Join(dir, "cache"), Target: "/data"}, err)
 		file := filepath.Join(dir, "cache", "kept")
 		if _, err := os.Stat(file); err != nil && driver == "" {
-			t.Error("the volume was recreated")
+			t.Error("the volume lost its file, so it was recreated instead of reused")
 		}
 		if err := os.WriteFile(file, nil, 0o600); err != nil {
 			t.Fatal(err)
@@ -360,7 +360,7 @@ func TestTargets(t *testing.T) {
 		if c.why != "" {
 			expectRejected(t, err, c.why)
 		} else if err != nil || got.Target != c.want {
-			t.Errorf("%q is at %q, %v, want %q", c.to, got.Target, err, c.want)
+			t.Errorf("container path %q is mounted at %q (error %v), want %q", c.to, got.Target, err, c.want)
 		}
 	}
 }
@@ -385,11 +385,11 @@ func TestDefaultContainerInfoIsApplied(t *testing.T) {
 	}
 	want := []isolate.Volume{{Source: "/etc", Within: "/etc", Target: "/shared", ReadOnly: true}, {Source: filepath.Join(sp.Sandbox, "own"), Within: sp.Sandbox, Target: "/own"}}
 	if !reflect.DeepEqual(sp.Volumes, want) {
-		t.Errorf("%+v, want %+v", sp.Volumes, want)
+		t.Errorf("got volumes %+v, want %+v", sp.Volumes, want)
 	}
 	asks := spec(t)
 	if err := s.Prepare(t.Context(), asks); err != nil || len(asks.Volumes) > 0 {
-		t.Errorf("a task with its own container got volumes %+v, %v", asks.Volumes, err)
+		t.Errorf("a task with its own container got volumes %+v (error %v), want none", asks.Volumes, err)
 	}
 	_, _, err = prepared(t, s, host("/etc", "/a", rw))
 	expectRejected(t, err, "read-only")

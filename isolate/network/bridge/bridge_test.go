@@ -40,7 +40,7 @@ type host struct {
 	log    bytes.Buffer
 	dir    string
 	leases map[string]bridge.Lease
-	other  string // namespace of the other machine, 10.9.0.2; this one is 10.9.0.1
+	other  string // network namespace of the neighbouring machine (10.9.0.2; this machine is 10.9.0.1)
 }
 
 func newHost(t *testing.T) *host {
@@ -191,7 +191,7 @@ func (h *host) request(ns, network, at string) (answer string, err error) {
 
 func TestUDPClientReachesAPortThatIsMappedLater(t *testing.T) {
 	h := newHost(t)
-	h.container("first") // this container's rules make the kernel track connections
+	h.container("first") // starting a container adds the rules that enable connection tracking
 	var client net.Conn
 	h.must(netns.Do(h.other, func() (err error) {
 		client, err = net.Dial("udp4", "10.9.0.1:31000")
@@ -241,7 +241,7 @@ func TestMappedPortIsReachableFromEverywhere(t *testing.T) {
 			}
 		}
 		if got, err := h.request("", network, "127.0.0.1:31001"); err == nil {
-			t.Errorf("%s request to an unmapped port got response %q", network, got)
+			t.Errorf("%s request to an unmapped port got response %q, want an error", network, got)
 		}
 	}
 	if !strings.Contains(h.log.String(), "ip_forward") {
@@ -276,10 +276,10 @@ func TestHostLoopbackIsUnreachableFromContainers(t *testing.T) {
 	defer l.Close()
 	for _, at := range []string{"127.0.0.1:5050", gateway.String() + ":5050", "10.9.0.1:5050"} {
 		if _, err := h.request(c, "tcp4", at); err == nil {
-			t.Errorf("%s is reachable from a container", at)
+			t.Errorf("a container connected to %s, want the connection to fail", at)
 		}
 	}
-	// A root user with more capabilities than containers have could route loopback addresses through the bridge.
+	// Route loopback addresses through the bridge, as root in a container with extra capabilities could.
 	h.must(netns.Do(c, func() error {
 		lo, err := netlink.LinkByName("lo")
 		if err != nil {
@@ -297,7 +297,7 @@ func TestHostLoopbackIsUnreachableFromContainers(t *testing.T) {
 		return errors.Join(netlink.LinkSetDown(lo), netlink.RouteAdd(&netlink.Route{LinkIndex: eth.Attrs().Index, Dst: dst, Gw: gateway.AsSlice()}))
 	}))
 	if _, err := h.request(c, "tcp4", "127.0.0.1:5050"); err == nil {
-		t.Error("the host's 127.0.0.1 is reachable through the bridge")
+		t.Error("a container reached the host's 127.0.0.1 through the bridge, want the connection to fail")
 	}
 }
 
@@ -373,7 +373,7 @@ func TestAddressesAreReusedAsLateAsPossible(t *testing.T) {
 		t.Errorf("sixth lease in a subnet of five addresses: got %v, want ErrFull", err)
 	}
 	if again := take("0"); again != "10.77.0.2" {
-		t.Errorf("the same container got a different address: %s", again)
+		t.Errorf("a repeated lease for the same container returned %s, want 10.77.0.2", again)
 	}
 }
 
@@ -431,7 +431,7 @@ func TestForeignFirewallRulesAreLoggedNotChanged(t *testing.T) {
 	firewalld := c.AddTable(&nftables.Table{Name: "firewalld", Family: nftables.TableFamilyINet})
 	forward := c.AddChain(&nftables.Chain{Table: firewalld, Name: "filter_FORWARD", Type: nftables.ChainTypeFilter,
 		Hooknum: nftables.ChainHookForward, Priority: nftables.ChainPriorityFilter})
-	// iifname "lo" accept; reject with icmpx admin-prohibited
+	// Add firewalld's rules: `iifname "lo" accept` and `reject with icmpx admin-prohibited`.
 	c.AddRule(&nftables.Rule{Table: firewalld, Chain: forward, Exprs: []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyIIFNAME, Register: 1}, &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte("lo\x00")}, &expr.Verdict{Kind: expr.VerdictAccept}}})
 	c.AddRule(&nftables.Rule{Table: firewalld, Chain: forward, Exprs: []expr.Any{&expr.Reject{Type: unix.NFT_REJECT_ICMPX_UNREACH, Code: unix.NFT_REJECT_ICMPX_ADMIN_PROHIBITED}}})

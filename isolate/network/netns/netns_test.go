@@ -45,13 +45,13 @@ func TestNamespacePersistsUntilReleased(t *testing.T) {
 		t.Error("the namespace is not mounted")
 	}
 	if after := links(t); len(after) != len(before) {
-		t.Errorf("the calling thread changed its namespace; its links are %v", after)
+		t.Errorf("expected the calling thread to stay in its network namespace, but it now sees the devices %v", after)
 	}
 	if err := netns.Do(path, func() error { _, err := netlink.LinkByName("inside"); return err }); err != nil {
 		t.Error(err)
 	}
 	if err := netns.Create(path, nil); !errors.Is(err, os.ErrExist) {
-		t.Errorf("second Make: got %v, want ErrExist", err)
+		t.Errorf("second Create() returned %v, want ErrExist", err)
 	}
 	for range 2 {
 		if err := netns.Release(path); err != nil {
@@ -91,14 +91,14 @@ func TestAloneIsExclusive(t *testing.T) {
 	}()
 	select {
 	case <-second:
-		t.Fatal("two callers hold the lock")
+		t.Fatal("a second caller acquired the lock while the first still holds it")
 	default:
 	}
 	unlock()
 	(<-second)()
 }
 
-// Any task in the host's network can open the namespace's file, whichever user it runs as.
+// A task in the host's network can open the namespace's file as any user, so that file must not be used as the lock.
 func TestTaskCannotHoldNamespaceLock(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	theirs, err := os.Open("/proc/self/ns/net")
@@ -123,7 +123,7 @@ func TestTaskCannotHoldNamespaceLock(t *testing.T) {
 			t.Error(err)
 		}
 	case <-time.After(10 * time.Second):
-		t.Error("the lock is blocked by a task")
+		t.Error("timed out acquiring the lock, which a task must not be able to block")
 		theirs.Close()
 		<-ours
 	}

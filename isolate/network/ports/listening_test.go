@@ -34,7 +34,7 @@ func unified(t *testing.T) string {
 			return root
 		}
 	}
-	t.Fatal("no unified hierarchy: cgroup2 is needed")
+	t.Fatal("this test requires cgroup v2")
 	return ""
 }
 

@@ -48,7 +48,7 @@ func TestOwnerOfASocket(t *testing.T) {
 		}
 		c.Close()
 		if got, err := ports.Owner(client, server); err == nil {
-			t.Errorf("%s: a closed connection is attributed to %q", at, got)
+			t.Errorf("%s: Owner() of a closed connection = %q, want an error", at, got)
 		}
 	}
 }

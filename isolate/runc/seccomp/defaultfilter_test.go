@@ -57,7 +57,7 @@ func TestFilterMatchesAllowList(t *testing.T) {
 			want = allow
 		}
 		if got := run(t, program(), architecture, number, 0); got != want {
-			t.Errorf("system call %d: %#x, want %#x", number, got, want)
+			t.Errorf("filter action for system call %d = %#x, want %#x", number, got, want)
 		}
 	}
 }
@@ -81,7 +81,7 @@ func TestFilterChecksArgumentsAndArchitecture(t *testing.T) {
 		"io_uring":               {architecture, unix.SYS_IO_URING_SETUP, 0, deny},
 	} {
 		if got := run(t, program(), c.arch, c.number, c.arg); got != c.want {
-			t.Errorf("%s: %#x, want %#x", name, got, c.want)
+			t.Errorf("%s: filter action = %#x, want %#x", name, got, c.want)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func TestQuotaFilterDeniesAttributeChanges(t *testing.T) {
 		}
 	}
 	if own := append(denyAttributeChanges(), program()...); run(t, own, architecture, unix.SYS_MOUNT, 0) != deny || run(t, own, architecture, unix.SYS_IOCTL, 0) != allow {
-		t.Error("the rules after the prefix were not evaluated")
+		t.Error("expected the filter to evaluate the rules that follow denyAttributeChanges()")
 	}
 }
 
@@ -115,7 +115,7 @@ func TestFilterFitsTheKernel(t *testing.T) {
 		t.Error("a system call is listed twice")
 	}
 	if numbers[len(numbers)-1] > lastKnown {
-		t.Errorf("system call %d is listed but beyond the last known", numbers[len(numbers)-1])
+		t.Errorf("system call %d is listed, but is higher than lastKnown", numbers[len(numbers)-1])
 	}
 }
 

@@ -13,7 +13,7 @@ func TestRulesApplyToMultiplexedCalls(t *testing.T) {
 		want   uint32
 	}{{socketcall, 3, deny}, {socketcall, 2, allow}, {ipc, 21, deny}, {ipc, 1<<16 | 21, deny}, {ipc, 22, allow}} {
 		if got := interpret(t, code, architecture32, c.number, c.which); got != c.want {
-			t.Errorf("%d of %d: %#x, want %#x", c.which, c.number, got, c.want)
+			t.Errorf("filter action for operation %d of system call %d = %#x, want %#x", c.which, c.number, got, c.want)
 		}
 	}
 }

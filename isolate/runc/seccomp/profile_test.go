@@ -82,7 +82,7 @@ func TestComparisonsUseAll64Bits(t *testing.T) {
 				want = allow
 			}
 			if got := interpret(t, code, architecture, unix.SYS_WRITE, 0, 0, v); got != want {
-				t.Errorf("%#x %s %#x: %#x, want %#x", v, op, uint64(edge), got, want)
+				t.Errorf("filter action for the comparison %#x %s %#x = %#x, want %#x", v, op, uint64(edge), got, want)
 			}
 		}
 	}
@@ -113,7 +113,7 @@ func TestConditionsAreCombinedAsInRunc(t *testing.T) {
 		"x32":                         {x32 | unix.SYS_READ, []uint64{1, 2}, absent},
 	} {
 		if got := interpret(t, code, architecture, c.number, c.args...); got != c.want {
-			t.Errorf("%s: %#x, want %#x", name, got, c.want)
+			t.Errorf("%s: filter action = %#x, want %#x", name, got, c.want)
 		}
 	}
 	if got := interpret(t, code, unix.AUDIT_ARCH_MIPS, unix.SYS_READ, 1, 2); got != absent {
@@ -145,7 +145,7 @@ func TestRulesHonorIncludesAndExcludes(t *testing.T) {
 		"all but this architecture's": {machine{}, unix.SYS_GETPID, usual},
 	} {
 		if got := interpret(t, compiled(t, body, c.m), architecture, c.number); got != c.want {
-			t.Errorf("%s: %#x, want %#x", name, got, c.want)
+			t.Errorf("%s: filter action = %#x, want %#x", name, got, c.want)
 		}
 	}
 }
@@ -162,7 +162,7 @@ func Test32BitProgramsUseTheirOwnSyscallNumbers(t *testing.T) {
 			want = allow
 		}
 		if got := interpret(t, code, architecture32, c.number); got != want && got != absent {
-			t.Errorf("%s: %#x, want %#x", c.name, got, want)
+			t.Errorf("%s: filter action = %#x, want %#x", c.name, got, want)
 		}
 	}
 }
@@ -186,7 +186,7 @@ func TestRuleSemanticsMatchDocker(t *testing.T) {
 			continue
 		}
 		if got[0] != got[1] {
-			t.Errorf("%s: %#x, want %#x", what, got[0], got[1])
+			t.Errorf("%s: filter action = %#x, want %#x", what, got[0], got[1])
 		}
 	}
 }
@@ -243,7 +243,7 @@ func TestDockerProfileFitsKernelLimit(t *testing.T) {
 		"ptrace since 4.8": {unix.SYS_PTRACE, 0, allow},
 	} {
 		if got := interpret(t, p, architecture, c.number, c.arg); got != c.want {
-			t.Errorf("%s: %#x, want %#x", name, got, c.want)
+			t.Errorf("%s: filter action = %#x, want %#x", name, got, c.want)
 		}
 	}
 }

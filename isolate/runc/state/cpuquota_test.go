@@ -67,11 +67,11 @@ func TestFreezeSuspendsProcessesOnCgroupV2(t *testing.T) {
 			t.Fatal(err)
 		}
 		if Frozen(cgroups) != want {
-			t.Errorf("Frozen does not match the requested state %v", !want)
+			t.Errorf("Frozen() = %v, want %v", !want, want)
 		}
 		for end := time.Now().Add(10 * time.Second); frozen(t, dir) != want; {
 			if time.Now().After(end) {
-				t.Fatalf("the kernel does not report frozen = %v", want)
+				t.Fatalf("timed out waiting for the kernel to report frozen = %v", want)
 			}
 		}
 	}
@@ -87,7 +87,7 @@ func TestCPUQuotaOnCgroupV2(t *testing.T) {
 			t.Errorf("%d: %q, %v", quota, got, err)
 		}
 		if got, err := cpuQuota(map[string]string{"": dir}); err != nil || got != quota {
-			t.Errorf("wrote quota %d, but read %d, %v", quota, got, err)
+			t.Errorf("cpuQuota() did not return the written quota %d: got %d, %v", quota, got, err)
 		}
 	}
 	// Also test against the real kernel if the CPU controller is on cgroup v2.

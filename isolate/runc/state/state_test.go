@@ -15,7 +15,7 @@ import (
 func TestRecordsAreReadBack(t *testing.T) {
 	d := Dir(filepath.Join(t.TempDir(), "c"))
 	if d.Exists() {
-		t.Fatal("the directory exists before it was created")
+		t.Fatal("Exists() = true before the directory was created, want false")
 	}
 	if s, err := d.Started(); s != nil || err != nil {
 		t.Fatalf("started: %v, %v", s, err)
@@ -105,14 +105,14 @@ func TestLockIsInheritedByShim(t *testing.T) {
 	lock.Close()
 	shim, err := d.Shim()
 	if err != nil || shim == nil || shim.PID != child.Process.Pid {
-		t.Fatalf("shim %+v, %v, want %d", shim, err, child.Process.Pid)
+		t.Fatalf("Shim() = %+v, %v, want PID %d", shim, err, child.Process.Pid)
 	}
 	defer shim.File.Close()
 	if err := child.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	if err := child.Wait(); err == nil {
-		t.Fatal("child was not killed")
+		t.Fatal("the child process exited normally, want it killed")
 	}
 	if shim, err := d.Shim(); shim != nil || err != nil {
 		t.Fatalf("Shim after the shim died: got %v, %v, want nil", shim, err)
@@ -127,7 +127,7 @@ func TestLockIsInheritedByShim(t *testing.T) {
 func TestStartTimeIdentifiesProcess(t *testing.T) {
 	mine, alive := StartTime(os.Getpid())
 	if !alive || mine == 0 {
-		t.Fatalf("StartTime of this process = %d, %v", mine, alive)
+		t.Fatalf("StartTime() of this process = %d, %v, want a non-zero time and true", mine, alive)
 	}
 	if _, alive := StartTime(1 << 30); alive {
 		t.Fatal("a nonexistent process is reported as alive")

@@ -58,7 +58,7 @@ func TestWeightScalesWithCPUs(t *testing.T) {
 		}
 		got, err := os.ReadFile(filepath.Join(root, "muster/a", c.file))
 		if err != nil || string(got) != c.want {
-			t.Errorf("%s for %d CPUs: %q, %v, want %s", c.file, c.cpus, got, err, c.want)
+			t.Errorf("%s for %d CPUs = %q (error %v), want %s", c.file, c.cpus, got, err, c.want)
 		}
 		for _, dir := range []string{root, filepath.Join(root, "muster")} {
 			got, err := os.ReadFile(filepath.Join(dir, "cgroup.subtree_control"))
