@@ -56,7 +56,8 @@ func TestQuantilesInterpolate(t *testing.T) {
 	}
 }
 
-// Goals are ratios: if the reference takes half as long on this machine, so must muster.
+// Goals are ratios to a reference system. If the reference takes half as long on this machine, muster's goal is halved
+// too.
 func TestGoalScalesWithLocalReference(t *testing.T) {
 	r := row{name: "x", unit: "ms", goal: 40, better: lower, reference: reference{"runc", 107}}
 	r.measure = func(context.Context, *machine) (outcome, error) {
@@ -64,7 +65,8 @@ func TestGoalScalesWithLocalReference(t *testing.T) {
 	}
 	got := measureOne(t.Context(), &machine{}, r)
 	if got.goal != 20 || got.met() || got.ratio() != 2.14 || got.shownReference() != "runc here 53.5 ms" {
-		t.Errorf("goal %v, met %v, ratio %v, reference %q", got.goal, got.met(), got.ratio(), got.shownReference())
+		t.Errorf("got goal %v, met %v, ratio %v, reference %q; want 20, false, 2.14, \"runc here 53.5 ms\"",
+			got.goal, got.met(), got.ratio(), got.shownReference())
 	}
 }
 
@@ -144,7 +146,7 @@ func TestGoBenchmarkOutputIsParsed(t *testing.T) {
 
 func TestCoreWorkloadsExist(t *testing.T) {
 	if err := runWorkload("none"); err == nil {
-		t.Error("an unknown workload ran")
+		t.Error("runWorkload() succeeded for an unknown workload, want an error")
 	}
 	for name, do := range map[string]func() (workloadResult, error){
 		"decline": func() (workloadResult, error) { return decline(small) },

@@ -14,8 +14,8 @@ import (
 	"muster/node/client"
 )
 
-// plenty is the resources that each node advertises, so that all tasks of a row can run concurrently. The tasks use
-// almost none of them.
+// plenty is the amount of resources that each node advertises. It is large enough for all tasks of a benchmark to run
+// concurrently, because the tasks actually use almost nothing.
 const plenty = "cpus:128;mem:131072;disk:65536"
 
 // withCluster starts a cluster, calls do, and then stops the cluster and its tasks.
@@ -158,7 +158,7 @@ func stat(pid int) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The command name before these fields may contain any character, including parentheses.
+	// Skip the command name, which may contain any character, including parentheses.
 	f := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
 	if len(f) < 15 {
 		return nil, fmt.Errorf("/proc/%d/stat: %q", pid, text)

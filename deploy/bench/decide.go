@@ -29,8 +29,8 @@ type figure struct {
 	Samples []float64
 }
 
-// workloads maps names to workloads of the core. Each run is a separate process on one CPU core, so peak memory is
-// measured per run and garbage collection counts towards the time.
+// workloads maps names to workloads of the scheduling core. Each run is a separate process on one CPU, so peak memory
+// is measured per run and garbage collection counts towards the time.
 var workloads = map[string]func() (workloadResult, error){
 	"decline-10k-1k":     func() (workloadResult, error) { return decline(sim.Decline{Agents: 10_000, Frameworks: 1000}) },
 	"decline-20k-2k":     func() (workloadResult, error) { return decline(sim.Decline{Agents: 20_000, Frameworks: 2000}) },
@@ -55,7 +55,7 @@ var workloads = map[string]func() (workloadResult, error){
 	"services-1000":     func() (workloadResult, error) { return servicesAtSize(1000) },
 }
 
-// parallel lists the workloads that involve more than the core and may use all CPUs.
+// parallel lists the workloads that involve more than the scheduling core. They may use all CPUs.
 var parallel = []string{"register-10k", "read-interference", "heartbeats-1k", "heartbeats-10k", "meshes-50", "page-first-paint", "page-update", "services-1000"}
 
 // decline measures the allocation cycle after each round of declines, and then a round in which declined resources are
@@ -170,7 +170,7 @@ func workload(name string, runs int) func(context.Context, *machine) (outcome, e
 		for _, n := range names {
 			notes = append(notes, n+" "+quantity(median(also[n]), "ms"))
 		}
-		if len(all.samples) >= 100 { // this many samples means that they measure single events, not rounds
+		if len(all.samples) >= 100 { // with this many samples, each one is a single event rather than a round
 			notes = append(notes, "99th percentile "+quantity(quantile(all.samples, 0.99), "ms"))
 		}
 		all.notes = []string{strings.Join(append(notes, others...), ", ")}

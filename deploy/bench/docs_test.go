@@ -45,7 +45,7 @@ func TestDocumentedBenchCommandsSelectRows(t *testing.T) {
 	}
 }
 
-// The README repeats some rows of the manual's benchmarks, which have the commands.
+// The measurements in the README must be copies of rows in the manual's benchmark table.
 func TestReadmeMeasurementsMatchManual(t *testing.T) {
 	manual := readPage(t, repository+"/deploy/docs/benchmarks.md")
 	_, section, _ := strings.Cut(readPage(t, repository+"/README.md"), "\n## Measurements\n")

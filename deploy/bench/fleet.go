@@ -28,7 +28,8 @@ func fleetRows() []row {
 		fleetSeries{large, fleet.Idle, fleet.WorkerCPUPercent}.growthRow("cpu-growth", small, 1.3),
 		fleetSeries{large, fleet.Idle, fleet.Traffic}.growthRow("traffic-growth", small, 1.3),
 		fleetSeries{large, fleet.Idle, fleet.Traffic}.monthlyRow("traffic-month", 1),
-		// The goals are the slowest times of a full mesh with heartbeats on every connection, rounded up.
+		// The goals are the slowest times measured with a full mesh that sends heartbeats on every connection, rounded
+		// up.
 		deadRow(small, "dead-node", 3, fleet.NotAlive),
 		deadRow(small, "dead-agent", 5, fleet.Inactive),
 		deadRow(small, "dead-tasks", 77, fleet.Unreachable),
@@ -63,7 +64,8 @@ func (s fleetSeries) row(name, unit string, goal float64) row {
 	}
 }
 
-// versusNomad makes Nomad the reference of a row with one series. It is measured if it is on the PATH.
+// versusNomad uses Nomad as the reference system for a row with one series. Nomad is measured only if it is on the
+// PATH.
 func (r row) versusNomad(published float64) row {
 	r.reference = reference{"Nomad", published}
 	muster := r.measure
@@ -122,7 +124,8 @@ func (s fleetSeries) monthlyRow(name string, goal float64) row {
 	return r
 }
 
-// deadRow returns a row that reports the longest time from any fault to a stage.
+// deadRow returns a row that reports how long the leader takes to reach a stage after a worker fails, for the slowest
+// kind of fault.
 func deadRow(nodes int, name string, goal float64, stage fleet.Stage) row {
 	r := fleetSeries{nodes: nodes, phase: fleet.Dead}.row(name, "s", goal)
 	r.worst = true
@@ -155,7 +158,8 @@ func (s fleetSeries) measure(ctx context.Context, m *machine, nomad bool) (outco
 	return s.from(run)
 }
 
-// from extracts the series from a scenario's results. A timeout or a killed task is a miss, whatever the samples are.
+// from extracts the series from a scenario's results. If a phase timed out or a task was killed, the goal counts as
+// missed regardless of the samples.
 func (s fleetSeries) from(run fleetRun) (outcome, error) {
 	for i, r := range run.results {
 		if r.Phase == s.phase && len(r.Series[s.name]) > 0 {

@@ -19,7 +19,7 @@ func TestFleetRunsOnlyThePhasesOfChosenRows(t *testing.T) {
 		{60, false}: "[restart starve]", {60, true}: "[restart]", {25, false}: "[idle]", {250, false}: "[idle]",
 	} {
 		if got := fmt.Sprint(c.phases(chosen)); got != want {
-			t.Errorf("%+v: got %s, want %s", c, got, want)
+			t.Errorf("phases() for cluster %+v = %s, want %s", c, got, want)
 		}
 	}
 }

@@ -226,7 +226,7 @@ func (f *framework) launch(ctx context.Context, t tasks) ([]string, time.Time, e
 func (f *framework) reach(ctx context.Context, state mesos.TaskState, ids ...string) (time.Time, error) {
 	var last time.Time
 	var wrong error
-	open := ids // check in order; rescanning all tasks after each event would take CPU from the measured burst
+	open := ids // check tasks in order, to avoid rescanning all of them after each event
 	err := f.await(ctx, fmt.Sprintf("%d tasks in %v", len(ids), state), func() bool {
 		for ; len(open) > 0; open = open[1:] {
 			s, ok := f.tasks[open[0]]

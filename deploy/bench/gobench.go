@@ -29,7 +29,7 @@ func (b benchmark) measure(ctx context.Context, m *machine) (outcome, error) {
 	for part := range strings.SplitSeq(b.name, "/") {
 		patterns = append(patterns, "^"+regexp.QuoteMeta(part)+"$")
 	}
-	// Let the benchmark finish after an interrupt, because it cleans up only at the end.
+	// Let the benchmark finish after an interrupt, because it cleans up only when it completes.
 	whole, cancel := context.WithTimeout(context.WithoutCancel(ctx), rowTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(whole, "go", "test", "-run", "^$", "-bench", strings.Join(patterns, "/"), "-benchtime", cmp.Or(b.time, "1s"),
@@ -38,7 +38,8 @@ func (b benchmark) measure(ctx context.Context, m *machine) (outcome, error) {
 	if b.oneCore {
 		cmd.Env = append(cmd.Env, "GOMAXPROCS=1") // also slows the build, which is not measured
 	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // groups go test with its child and shields both from Ctrl-C
+	// a separate process group shields go test and its child from Ctrl-C
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = 10 * time.Second
 	var out bytes.Buffer

@@ -19,8 +19,8 @@ const (
 	siteCount = 3
 )
 
-// farSites runs three voters over high-latency links. The leader must not change during a fault-free period. It then
-// kills the leader, as leaderKilled does.
+// farSites runs three voters over high-latency links and checks that the leader does not change while there are no
+// faults. It then kills the leader and measures the failover, as leaderKilled does.
 func farSites(ctx context.Context, m *machine) (o outcome, err error) {
 	err = withSites(ctx, m, hosts.NewDistance(farTrip/2, farLoss), func(c *cluster.Cluster) error {
 		elections, err := countElections(ctx, c, idleSettle, farQuiet, func() {})
@@ -36,7 +36,8 @@ func farSites(ctx context.Context, m *machine) (o outcome, err error) {
 
 func siteAddress(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 77, 0, byte(i + 1)}) }
 
-// withSites is like withCluster, with each daemon in its own network namespace on the network between, which it closes.
+// withSites is like withCluster, but runs each daemon in its own network namespace on the given simulated network. It
+// closes that network when it returns.
 func withSites(ctx context.Context, m *machine, between *hosts.Distance, do func(*cluster.Cluster) error) (err error) {
 	dir, err := os.MkdirTemp("", "muster-bench-far-")
 	if err != nil {
@@ -50,7 +51,7 @@ func withSites(ctx context.Context, m *machine, between *hosts.Distance, do func
 		if err != nil {
 			return err
 		}
-		defer func() { _ = h.Release() }() // a failure surfaces when the directory is removed
+		defer func() { _ = h.Release() }() // if this fails, removing the directory reports an error later
 		if err := between.Plug(h, siteAddress(i).String()+"/24"); err != nil {
 			return err
 		}

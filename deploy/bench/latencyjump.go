@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	jumpSettle  = 10 * time.Second // time on the LAN before the jump
-	jumpObserve = time.Minute      // time for which elections are counted after it
+	jumpSettle  = 10 * time.Second // time with LAN latency before the latency is raised
+	jumpObserve = time.Minute      // how long elections are counted after the latency is raised
 )
 
-// latencyJump counts the elections after the round-trip time between three voters has jumped from that of a LAN, as
+// latencyJump counts the elections after the round-trip time between three voters suddenly rises from LAN levels, as
 // when a site fails over to a mobile link. Each sample is from a new cluster and a different round-trip time.
 func latencyJump(ctx context.Context, m *machine) (o outcome, err error) {
 	for _, trip := range []time.Duration{farTrip, 4 * farTrip} {

@@ -10,8 +10,8 @@ import (
 	"muster/deploy/bench/sim"
 )
 
-// meshes runs the meshes of many nodes in one process. It measures the seconds until every node knows all others, and
-// the cost per node.
+// meshes runs the peer-to-peer layer of many nodes in one process. It measures the seconds until every node knows all
+// others, and the cost per node.
 func meshes(nodes int) (workloadResult, error) {
 	if err := manyFiles(); err != nil {
 		return workloadResult{}, err

@@ -18,10 +18,12 @@ import (
 )
 
 const (
-	p99Rounds = 3               // more rounds would take minutes, because repeated interference suspends oversubscription for longer each time
-	p99Window = 2 * time.Second // about 10,000 requests; short, so that both halves of a pair see the same background load
-	p99Tries  = 40              // attempts to find a window without background load
-	quiet     = .1              // maximum share of the server's CPU that background load may use in a baseline window
+	// few rounds, because repeated interference suspends oversubscription for longer each time
+	p99Rounds = 3
+	// about 10,000 requests; short, so that both runs of a pair see the same background load
+	p99Window = 2 * time.Second
+	p99Tries  = 40 // attempts to find a window without background load
+	quiet     = .1 // maximum share of the server's CPU that background load may use in a baseline window
 )
 
 // p99Ratio measures how revocable tasks affect a server that has reserved most of the machine: the ratio of its p99

@@ -51,8 +51,8 @@ type rigRun struct {
 	}
 }
 
-// outcome returns one measurement, with those that start with one of the prefixes as a note. The first call runs the
-// rig.
+// outcome returns one measurement of the rig, which it runs on the first call. Measurements whose names start with one
+// of the prefixes are added as a note.
 func (r *rigRun) outcome(ctx context.Context, m *machine, name string, prefixes []string) (o outcome, err error) {
 	if !r.done {
 		r.done, r.err = true, r.run(ctx, m)

@@ -26,8 +26,8 @@ type row struct {
 	measure   func(ctx context.Context, m *machine) (outcome, error)
 }
 
-// reference is the result of another or an earlier system for the same workload. If that is a range, it is the end
-// least favourable to muster.
+// reference is the result of another system, or an earlier version, for the same workload. If that result is a range,
+// the value least favourable to muster is used.
 type reference struct {
 	of    string // name of the system; "" if there is no reference
 	value float64
@@ -38,7 +38,7 @@ type outcome struct {
 	samples   []float64
 	notes     []string // additional observations, such as memory usage
 	reference float64  // reference value measured on this machine; 0 uses the published value
-	missed    bool     // the goal is missed whatever the samples are; a note gives the reason
+	missed    bool     // forces the goal to count as missed; a note gives the reason
 }
 
 // result is a row with its value, or the error that prevented measuring it.
@@ -77,8 +77,8 @@ func (r result) ratio() float64 {
 	}
 }
 
-// withLocalReference returns the row with a reference measured on this machine. Goals are ratios, so the goal scales
-// with it.
+// withLocalReference returns the row with a reference value that was measured on this machine. The goal is scaled by
+// the same factor as the reference.
 func (r row) withLocalReference(measured float64) row {
 	if measured > 0 {
 		r.goal = rounded(r.goal*measured/r.reference.value, 3)

@@ -68,7 +68,7 @@ func newBundle(ctx context.Context) (*bundle, error) {
 func (b *bundle) remove() {
 	_ = os.RemoveAll(b.dir) // best effort; the directory is temporary
 	for _, pattern := range []string{"/sys/fs/cgroup/muster", "/sys/fs/cgroup/*/muster"} {
-		above, _ := filepath.Glob(pattern) // the pattern is valid
+		above, _ := filepath.Glob(pattern) // Glob fails only for an invalid pattern
 		for _, dir := range above {
 			_ = os.Remove(dir) // runc leaves the parent cgroup behind; removal fails if it is in use
 		}
@@ -82,7 +82,7 @@ func (b *bundle) fill(ctx context.Context) error {
 		return err
 	}
 	var mounts []specs.Mount
-	for _, name := range []string{"bin", "lib", "lib64", "usr"} { // the first three are either symlinks into /usr or directories
+	for _, name := range []string{"bin", "lib", "lib64", "usr"} { // the first three may be symlinks into /usr
 		if to, err := os.Readlink("/" + name); err == nil {
 			if err := os.Symlink(to, filepath.Join(root, name)); err != nil {
 				return err

@@ -53,7 +53,7 @@ func savings(ctx context.Context, _ *machine) (outcome, error) {
 	if err := replays.Wait(); err != nil {
 		return outcome{}, err
 	}
-	var rates []float64 // one rate per group
+	var rates []float64 // one rate per group of traces
 	var names []string
 	var tuned, hindsight float64
 	for seed, report := range reports {

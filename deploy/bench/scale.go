@@ -87,8 +87,8 @@ func interference() (workloadResult, error) {
 	if err != nil {
 		return workloadResult{}, err
 	}
-	// Take the median of the per-turn quantiles, because a garbage collection skews the one or two turns that it
-	// overlaps, with or without readers.
+	// Take the median of the quantiles of all measurement intervals. A garbage collection skews the one or two
+	// intervals that it overlaps, with or without readers.
 	usual := func(turns [][]time.Duration, q float64) float64 {
 		var each []float64
 		for _, turn := range turns {

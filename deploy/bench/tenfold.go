@@ -11,13 +11,14 @@ import (
 	"muster/deploy/bench/sim"
 )
 
-// tenfoldGoal is how many times more CPU time ten times the services, instances, jobs or DNS records may take.
+// tenfoldGoal is the factor by which CPU time may grow when the number of services, instances, jobs or DNS records
+// grows tenfold.
 const tenfoldGoal = 15
 
 // tenfoldRuns is the number of runs at each size. Other processes can only add CPU time, so the cheapest run counts.
 const tenfoldRuns = 3
 
-// tenfoldRow compares each phase of a workload at a size and at ten times that size.
+// tenfoldRow compares the cost of each phase of a workload at a base size and at ten times that size.
 func tenfoldRow(kind string, size int) row {
 	measure := func(ctx context.Context, _ *machine) (out outcome, err error) {
 		small, err := cheapestPhases(ctx, kind, size)
@@ -128,8 +129,8 @@ func measurePhases(w sim.Services, phases func(*sim.ServicesRun) []phase) (out w
 	return out, nil
 }
 
-// scalingRow compares the cases of a Go benchmark at a size and at ten times that size. b.name is a format for the case
-// and the size.
+// scalingRow compares the cases of a Go benchmark at a base size and at ten times that size. b.name is a format string
+// that takes the case and the size.
 func scalingRow(name string, b benchmark, size int, cases ...string) row {
 	b.scale, b.count, b.oneCore = 1e-6, tenfoldRuns, true
 	measure := func(ctx context.Context, m *machine) (out outcome, err error) {

@@ -155,7 +155,8 @@ func TestSplitOffersSharesAgent(t *testing.T) {
 	}
 	for _, f := range []*framework{first, second} {
 		if o := f.offer(""); scalar(o, "cpus") != 4 || scalar(o, "mem") != 2048 {
-			t.Errorf("unexpected offer: cpus %g, mem %g; the agent has %g and %g", scalar(o, "cpus"), scalar(o, "mem"), scalar(all, "cpus"), scalar(all, "mem"))
+			t.Errorf("got an offer of cpus %g and mem %g, want 4 and 2048; the agent has %g and %g",
+				scalar(o, "cpus"), scalar(o, "mem"), scalar(all, "cpus"), scalar(all, "mem"))
 		}
 	}
 }

@@ -23,7 +23,7 @@ func TestAlertRulesFire(t *testing.T) {
 	t.Parallel()
 	out, err := exec.Command("../../bin/clients/promtool", "test", "rules", observability+"muster.rules.test.yaml").CombinedOutput()
 	if err != nil {
-		t.Fatalf("%v (make clients installs promtool)\n%s", err, out)
+		t.Fatalf("promtool failed: %v (install it with `make clients`)\n%s", err, out)
 	}
 	tests := observabilityFile(t, "muster.rules.test.yaml")
 	for _, alert := range alertNames.FindAllStringSubmatch(observabilityFile(t, "muster.rules.yaml"), -1) {
@@ -52,7 +52,7 @@ func TestAlertAndDashboardMetricsAreExported(t *testing.T) {
 	shown := observabilityFile(t, "muster.rules.yaml") + observabilityFile(t, "muster.dashboard.json")
 	names := metricNames.FindAllString(shown, -1)
 	if len(names) < 20 {
-		t.Errorf("found only %d metric names: %v", len(names), names)
+		t.Errorf("found only %d metric names, want at least 20: %v", len(names), names)
 	}
 	for _, name := range names {
 		if !strings.Contains(reported, "\n"+name+" ") {

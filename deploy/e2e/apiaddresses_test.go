@@ -28,7 +28,7 @@ func TestCommandsFailOverToAnotherNode(t *testing.T) {
 			t.Errorf("wrong completion for %s: %s", args, reported)
 		}
 		if reported := string(other.muster(append(line, "--api", leader.API(), "")...)); strings.TrimSpace(reported) != ":4" {
-			t.Errorf("wrong completion for %s without a node: %s", args, reported)
+			t.Errorf("completion for %s without a reachable node = %s, want no suggestions", args, reported)
 		}
 	}
 	if _, err := command("tasks", "--api", leader.API()+",127.0.0.1:1"); err == nil || !strings.Contains(err.Error(), leader.API()) || !strings.Contains(err.Error(), "127.0.0.1:1") {

@@ -37,7 +37,7 @@ func with(pairs ...string) map[string]string {
 	return h
 }
 
-// Mesos: src/master/http.cpp, Master::Http::scheduler, for the order and texts.
+// The order of the checks and the error texts follow Mesos: src/master/http.cpp, Master::Http::scheduler.
 func badCalls(t *testing.T, d *daemon) {
 	url := "http://" + d.API() + "/api/v1/scheduler"
 	next, stream := subscribeByHand(t, url, plainSubscribe)

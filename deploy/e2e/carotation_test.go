@@ -27,8 +27,8 @@ func (d *daemon) authority() (a authority) {
 	return a
 }
 
-// The leader dies during a CA rotation and its successor completes it. A member that was down rejoins within the
-// overlap period. Afterwards, tokens and snapshots that depend on the old key are rejected.
+// The leader dies during a CA rotation, and the next leader completes it. A member that was down rejoins while both CAs
+// are still trusted. After the rotation, tokens and snapshots that depend on the old key are rejected.
 func TestCARotationWhileTasksRun_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4)
@@ -64,7 +64,7 @@ func TestCARotationWhileTasksRun_Long(t *testing.T) {
 	leader.Kill() // the kill hits an arbitrary step of the rotation
 	for _, args := range []string{"ca rotate", "ca rotate --overlap -1s"} {
 		if _, err := command(append(strings.Fields(args), "--api", c.other(leader).API())...); err == nil {
-			t.Errorf("%s succeeded during a CA rotation", args)
+			t.Errorf("muster %s succeeded during a CA rotation, want an error", args)
 		}
 	}
 	start(t, leader)

@@ -104,7 +104,7 @@ func TestRunEnforcesRequestedDisk(t *testing.T) {
 			command += " && sleep 1000" // keep running until disk usage is checked
 		}
 		if p := d.run("--disk", disk, "--shell", "--", command); p.exit() != want {
-			t.Errorf("wrong exit code with %s MB of disk: %s", disk, p.err.String())
+			t.Errorf("muster run with %s MB of disk did not exit with code %d: %s", disk, want, p.err.String())
 		}
 	}
 	long := d.run("--disk", "7", "--", "sleep", "1000")
@@ -162,7 +162,7 @@ func logsFollow(t *testing.T, d *daemon) {
 	p := begin(t, "logs", "-f", "talker", "--api", d.API())
 	await(t, "the first line", func() bool { return p.out.String() == "first\n" })
 	if out := d.muster("logs", "talker", "--stderr", "--api", d.API()); string(out) != "aside\n" {
-		t.Errorf("standard error is %q", out)
+		t.Errorf("muster logs --stderr printed %q, want \"aside\"", out)
 	}
 	leaves := begin(t, "logs", "-f", "talker", "--api", d.API())
 	await(t, "the first line again", func() bool { return leaves.out.String() == "first\n" })
@@ -175,7 +175,7 @@ func logsFollow(t *testing.T, d *daemon) {
 		t.Errorf("%d, %q, %s", code, p.out.String(), p.err.String())
 	}
 	if _, err := command("logs", "no-such-task", "--api", d.API()); err == nil || !strings.Contains(err.Error(), `no task "no-such-task" is known`) {
-		t.Errorf("logs of an unknown task: unexpected result %v", err)
+		t.Errorf("muster logs for an unknown task returned %v, want an unknown-task error", err)
 	}
 }
 
@@ -185,7 +185,7 @@ func eventsReportTasks(t *testing.T, d *daemon) {
 		return strings.Contains(text.out.String(), "1 agents") && strings.Contains(lines.out.String(), "SUBSCRIBED")
 	})
 	f := subscribe(t, d, client.Protobuf, nil)
-	f.launchOne("told", "exit 0") // exits before it can be observed running
+	f.launchOne("told", "exit 0") // the task exits too quickly to be seen running
 	await(t, "its end", func() bool {
 		return strings.Contains(text.out.String(), "task told of "+f.id()+": TASK_FINISHED (Command exited with status 0)") &&
 			strings.Contains(lines.out.String(), `"TASK_FINISHED"`)
@@ -198,7 +198,7 @@ func eventsReportTasks(t *testing.T, d *daemon) {
 			Type string `json:"type"`
 		}
 		if parse(t, []byte(line), &e); e.Type == "" {
-			t.Errorf("line is not an event: %s", line)
+			t.Errorf("muster events printed a line without an event type: %s", line)
 		}
 	}
 }
@@ -225,12 +225,12 @@ func outputs(t *testing.T, d *daemon) {
 		switch name {
 		case "tasks", "usage":
 			if !bytes.Contains(text, []byte("listed")) || !bytes.Contains(table, []byte("listed")) {
-				t.Errorf("%s does not show the task: %s%s", name, text, table)
+				t.Errorf("muster %s does not list the task: %s%s", name, text, table)
 			}
 		case "version":
 		default:
 			if !bytes.Contains(table, []byte(d.IP)) && !bytes.Contains(table, []byte(d.Name)) && name != "frameworks" {
-				t.Errorf("%s does not show the node: %s", name, table)
+				t.Errorf("muster %s does not list the node: %s", name, table)
 			}
 		}
 		if _, err := command(append([]string{name, "-o", "xml"}, args[3:]...)...); err == nil {
@@ -238,11 +238,11 @@ func outputs(t *testing.T, d *daemon) {
 		}
 	}
 	if _, err := command("nodes", "--api", "127.0.0.1:1"); err == nil || !strings.Contains(err.Error(), "check that its daemon is running") {
-		t.Errorf("muster nodes without a daemon: unexpected result %v", err)
+		t.Errorf("muster nodes without a daemon returned %v, want advice to check the daemon", err)
 	}
 	for _, shell := range []string{"bash", "zsh", "fish"} {
 		if len(d.muster("completion", shell)) < 1000 {
-			t.Errorf("no completion for %s", shell)
+			t.Errorf("the completion script for %s is missing or too short", shell)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func TestThirdPartyFrameworkRunsThroughEveryPeer(t *testing.T) {
 		finished += n
 	}
 	if finished == 0 {
-		t.Error("no node's metrics count the finished tasks")
+		t.Error("expected a node's metrics to count the finished tasks, but all report 0")
 	}
 	await(t, "the tasks in the operator's event stream", func() bool { return strings.Count(watched.String(), "TASK_FINISHED") >= before+3 })
 }
@@ -232,7 +232,7 @@ func subscribeByHand(t *testing.T, url, call string) (next func() map[string]any
 		t.Helper()
 		line, err := body.ReadString('\n')
 		if err != nil {
-			t.Fatalf("read a record's length: %v", err)
+			t.Fatalf("failed to read a record's length: %v", err)
 		}
 		size, err := strconv.Atoi(strings.TrimSpace(line))
 		if err != nil {

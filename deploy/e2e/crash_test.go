@@ -23,7 +23,7 @@ import (
 // death is a crash point at which a daemon or a shim is killed.
 type death struct {
 	step crash.Step
-	kill bool            // the step occurs while the task is being killed
+	kill bool            // the crash point is reached while the task is being killed
 	shim mesos.TaskState // expected task state if the shim dies; 0 if the daemon dies
 }
 
@@ -55,8 +55,8 @@ type crashTest struct {
 	victim *daemon
 	f      *framework
 	image  string
-	file   string // file that names the step at which the victim or its shim dies
-	side   string // directory in which each run of a task appends a line to a file named after the task
+	file   string // file that names the crash point for the victim or its shim
+	side   string // directory with one file per task, to which each run of the task appends a line
 	uri    string
 	n      int
 	before map[string]bool // host resources that belong to the long-running tasks
@@ -71,7 +71,7 @@ func TestDaemonKilledAtEveryStep_Long(t *testing.T) {
 	}
 	program, err := os.ReadFile(binary)
 	if err != nil || bytes.Contains(program, []byte(crash.Variable)) {
-		t.Fatalf("%s contains crash injection points (%v)", binary, err)
+		t.Fatalf("expected the release binary %s to be built without crash injection (read error: %v)", binary, err)
 	}
 	images := registry.New(t)
 	dir := t.TempDir()
@@ -107,7 +107,7 @@ func TestDaemonKilledAtEveryStep_Long(t *testing.T) {
 	for _, id := range []string{steady, pod, "custom"} {
 		s := k.f.status(id)
 		if s.GetState() != mesos.TaskState_TASK_RUNNING || id != "custom" && k.runs(id) != 1 {
-			t.Errorf("a long-running task was disturbed: %v", s)
+			t.Errorf("expected the long-running task to keep running without a restart, got status %v", s)
 		}
 		if _, err := os.Stat(fmt.Sprint("/proc/", s.GetContainerStatus().GetExecutorPid())); err != nil {
 			t.Errorf("the process of %s is missing: %v", id, err)
@@ -119,8 +119,8 @@ func TestDaemonKilledAtEveryStep_Long(t *testing.T) {
 	})
 }
 
-// launch starts a task on the victim with an image, a volume, a URI to fetch and, unless it is in a pod, its own
-// network. The task records its run and then executes verb.
+// launch starts a task on the victim node with an image, a volume and a URI to fetch. A task outside a pod also gets
+// its own network. The task records that it ran and then executes verb.
 func (k *crashTest) launch(verb string, pod bool) (id string) {
 	k.Helper()
 	armed := !k.died()
@@ -130,7 +130,7 @@ func (k *crashTest) launch(verb string, pod bool) (id string) {
 		if s := k.f.status(id); s == nil || s.GetSource() != mesos.TaskStatus_SOURCE_MASTER {
 			return id
 		}
-		k.Log("the crash hit the previous victim: ", k.f.status(id).GetMessage())
+		k.Log("the injected crash affected the previous task instead of the current one: ", k.f.status(id).GetMessage())
 	}
 }
 
@@ -216,11 +216,11 @@ func (k *crashTest) awaitCleanup(id string) {
 	}()
 	await(k.T, "the cleanup of the resources of "+id, func() bool { left = k.leftovers(); return len(left) == 0 })
 	if n := k.f.count(func() int { return len(k.f.terminalUpdates[id]) }); n != 1 {
-		k.Errorf("%d terminal updates for %s: %v", n, id, k.f.statesOf(id))
+		k.Errorf("got %d terminal updates for %s, want 1: %v", n, id, k.f.statesOf(id))
 	}
 	runs, last := k.runs(id), k.f.status(id).GetState()
 	if runs > 1 || last == mesos.TaskState_TASK_FINISHED && runs != 1 || last == mesos.TaskState_TASK_DROPPED && runs != 0 {
-		k.Errorf("%s has run %d times, and is %v", id, runs, last)
+		k.Errorf("task %s ran %d times, which is inconsistent with its final state %v", id, runs, last)
 	}
 }
 

@@ -112,7 +112,7 @@ func TestACLsRestrictPrincipals(t *testing.T) {
 		}
 	}
 	keep("ann", "a")
-	keep("bob", "b") // bob's variable of the same name is separate
+	keep("bob", "b") // bob's variable is separate from the other principal's of the same name
 }
 
 // An API that other hosts can reach requires credentials.

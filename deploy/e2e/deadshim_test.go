@@ -103,8 +103,8 @@ func (d *daemon) hasNoContainer() {
 	})
 }
 
-// A task terminates when its shim is killed, with or without the daemon. Its framework is notified, and no process or
-// container is left.
+// A task terminates when its shim is killed, whether or not the daemon is running. Its framework is notified, and no
+// process or container is left.
 func TestDeadShims(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

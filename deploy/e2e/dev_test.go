@@ -55,7 +55,7 @@ func TestDevelopmentCluster(t *testing.T) {
 			t.Errorf("exit code %d: %s%s", code, dev.out.String(), dev.err.String())
 		}
 		if found := referencesTo(dir); len(found) > 0 {
-			t.Errorf("leftovers after exit: %v", found)
+			t.Errorf("muster dev did not clean up after exiting: %v", found)
 		}
 		if err := left.cmd.Process.Kill(); err != nil {
 			t.Fatal(err)

@@ -41,7 +41,8 @@ func TestVoterRecoversFromCorruptLogAndFullDisk_Long(t *testing.T) {
 	leader := c.settled()
 	victim := c.other(leader)
 	leader.muster("weight", "set", "web", "3", "--api", leader.API())
-	// The log's last index is recorded every second and on a clean shutdown.
+	// Stop the daemon cleanly, so that it records the last index of its Raft log. Otherwise that happens only once a
+	// second.
 	if err := victim.Signal(unix.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +62,7 @@ func TestVoterRecoversFromCorruptLogAndFullDisk_Long(t *testing.T) {
 	if !strings.Contains(own, leader.Name) {
 		t.Errorf("the quorum view does not name the leader: %s", own)
 	}
-	leader.muster("weight", "set", "db", "5", "--api", leader.API()) // the other voters still commit
+	leader.muster("weight", "set", "db", "5", "--api", leader.API()) // the other voters can still commit this change
 
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
@@ -133,7 +134,8 @@ func onSmallDisk(t *testing.T, dir string) (ballast string) {
 	return ballast
 }
 
-// A frozen leader is replaced. When it resumes, still acting as the leader, it causes no damage.
+// A frozen leader is replaced. When it resumes, it still believes that it is the leader, but it must not cause any
+// damage.
 func TestFrozenLeaderIsReplacedSafely(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -173,7 +175,7 @@ func TestFrozenLeaderIsReplacedSafely(t *testing.T) {
 	thaw()
 	now := c.settled()
 	if now == leader {
-		t.Fatal("the frozen node is still the leader")
+		t.Fatal("expected a new leader, but the frozen node still leads")
 	}
 	f.offered(leader.IP, true) // the old leader's agent has re-registered with the new leader
 	after := f.launch(leader.IP, "after", 2, "exit 0")

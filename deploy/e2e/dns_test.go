@@ -37,7 +37,8 @@ func TestTasksFindEachOtherByName(t *testing.T) {
 	}
 }
 
-// Container bridges have addresses that sort before those of a 192.168.x LAN.
+// Names must resolve to the LAN address, although the addresses of container bridges sort before those of a 192.168.x
+// LAN.
 func TestNamesResolveToTheLANAddressDespiteBridges(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -59,7 +60,7 @@ func TestNamesResolveToTheLANAddressDespiteBridges(t *testing.T) {
 	f.launchAt("bonn", "bridged", "exec sleep 1000", in(&mesos.NetworkInfo{Name: proto.String("muster")}))
 	f.in(mesos.TaskState_TASK_RUNNING, "web", "bridged")
 
-	// A running daemon notices a new device after a minute; a restarted one sees it immediately.
+	// Restart the daemon so that it sees the new device immediately. A running daemon would take a minute to notice it.
 	if err := bonn.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +75,7 @@ func TestNamesResolveToTheLANAddressDespiteBridges(t *testing.T) {
 			return strings.TrimSpace(m.httpGet("/v1/hosts/web.shop.mesos")) == want
 		})
 		if nodes := m.httpGet("/muster/v1/nodes"); strings.Contains(nodes, "/ip4/172.") {
-			t.Errorf("a bridge address was announced to %s: %s", m.name, nodes)
+			t.Errorf("node %s lists the address of a container bridge, which must not be announced: %s", m.name, nodes)
 		}
 	}
 	if tasks := bonn.httpGet("/tasks"); !strings.Contains(tasks, fmt.Sprintf(`"ip_address":%q`, bonn.address)) {
@@ -121,8 +122,8 @@ func TestWorkerOfLargeClusterResolvesNamesWithoutTheView_Long(t *testing.T) {
 		return
 	}
 	voter := machines(t, nil, "koeln")[0]
-	// Simulate a large cluster: for ten minutes after a restart, a leader assumes that the cluster still has the size
-	// that it had before.
+	// Restart the voter to simulate a large cluster. For ten minutes after a restart, the leader assumes that the
+	// cluster still has its previous size.
 	voter.kill()
 	if err := os.WriteFile(filepath.Join(voter.dir, "identity", "heard.json"), []byte(`{"size":40}`), 0o600); err != nil {
 		t.Fatal(err)
@@ -150,14 +151,14 @@ func TestWorkerOfLargeClusterResolvesNamesWithoutTheView_Long(t *testing.T) {
 	}
 	replicated() // this call may affect the metric, so check the result of a second call
 	if replicated() {
-		t.Error("the worker replicates the view")
+		t.Error("the worker replicates the cluster state, but should not need it for DNS")
 	}
 	if worker.httpGet("/state"); !replicated() {
-		t.Error("the worker served /state without the view")
+		t.Error("expected the worker to start replicating the cluster state after a /state request")
 	}
 	voter.kill()
 	await(t, "the worker to miss its leader", func() bool { return worker.members().LeaderName() == "" })
 	if got := worker.httpGet("/v1/hosts/web.shop.mesos"); !strings.Contains(got, voter.address) {
-		t.Errorf("without a voter, web resolves to %s", got)
+		t.Errorf("with a voter down, web.shop.mesos resolves to %s, want %s", got, voter.address)
 	}
 }

@@ -64,7 +64,7 @@ func oldEndpoints(t *testing.T, d *daemon) {
 			for _, method := range []string{http.MethodGet, http.MethodPost} {
 				code, header, text := send(t, method, "http://"+d.API()+url, nil, nil)
 				if code != http.StatusOK || header.Get("Content-Length") != strconv.Itoa(len(text)) {
-					t.Errorf("%s %s: status %d, Content-Length %q, body of %d bytes",
+					t.Errorf("%s %s: got status %d, Content-Length %q and %d bytes, want 200 and matching lengths",
 						method, url, code, header.Get("Content-Length"), len(text))
 				}
 				var v any
@@ -82,7 +82,7 @@ func oldEndpoints(t *testing.T, d *daemon) {
 	checkValueFormats(t, d, f)
 	code, header, text := send(t, http.MethodGet, "http://"+d.API()+"/state", map[string]string{"Accept-Encoding": "gzip"}, nil)
 	if code != http.StatusOK || header.Get("Content-Length") != strconv.Itoa(len(text)) {
-		t.Errorf("compressed response: status %d, Content-Length %q, body of %d bytes",
+		t.Errorf("compressed response: got status %d, Content-Length %q and %d bytes, want 200 and matching lengths",
 			code, header.Get("Content-Length"), len(text))
 	}
 }
@@ -138,7 +138,7 @@ func agentEndpoints(t *testing.T, d *daemon) {
 		for _, url := range []string{path, path + "/", path + ".json", "/slave(1)" + path} {
 			code, header, text := send(t, http.MethodGet, "http://"+d.AgentAPI()+url, nil, nil)
 			if code != http.StatusOK || header.Get("Content-Length") != strconv.Itoa(len(text)) {
-				t.Errorf("%s: status %d, Content-Length %q, body of %d bytes: %.200s",
+				t.Errorf("%s: got status %d, Content-Length %q and %d bytes, want 200 and matching lengths: %.200s",
 					url, code, header.Get("Content-Length"), len(text), text)
 			}
 			var v any

@@ -36,14 +36,15 @@ func TestCommandsRunInTasks_Long(t *testing.T) {
 	from := c.other(d)
 	paused := d.readLater("host", "--", "head", "-c", "20000000", "/dev/zero")
 	if out, errs, code := from.execIn("", "host", "--", "/bin/sh", "-c", "cat file; echo $MESOS_TASK_ID; tr '\\0' ' ' </proc/*/cmdline >/dev/null; pgrep -c sleep; echo bad >&2; exit 3"); out != "mine\nhost\n1\n" || !strings.Contains(errs, "bad") || code != 3 {
-		t.Errorf("got stdout %q, stderr %q, exit code %d", out, errs, code)
+		t.Errorf("muster exec returned unexpected results: stdout %q, stderr %q, exit code %d", out, errs, code)
 	}
 	if out, errs, code := from.execIn("unread", "host", "--", "cat"); out != "" || code != 0 {
-		t.Errorf("command that reads stdin without -i: got stdout %q, stderr %q, exit code %d", out, errs, code)
+		t.Errorf("muster exec without -i: got stdout %q, stderr %q, exit code %d; want no output and code 0",
+			out, errs, code)
 	}
 	large := strings.Repeat("0123456789abcdef", 20_000)
 	if out, errs, code := d.execIn(large, "-i", "host", "--", "cat"); out != large || code != 0 {
-		t.Errorf("cat returned %d of %d bytes, stderr %q, exit code %d", len(out), len(large), errs, code)
+		t.Errorf("muster exec cat echoed %d bytes, want %d (stderr %q, exit code %d)", len(out), len(large), errs, code)
 	}
 	if _, errs, code := from.execIn("", "host", "--", "/no/such/program"); errs != "muster: exec \"/no/such/program\": no such file or directory\n" || code != 127 {
 		t.Errorf("missing program: got %s and exit code %d, want 127", errs, code)
@@ -81,7 +82,7 @@ func TestCommandsRunInTasks_Long(t *testing.T) {
 	_ = gone.Wait() // the error only reports the kill
 	await(t, "a command to exit after its client disconnected", func() bool { return !running("4321") })
 	if n := <-paused; n != 20_000_000 {
-		t.Errorf("the reader that paused got %d of 20000000 bytes", n)
+		t.Errorf("a client that paused reading received %d bytes, want 20000000", n)
 	}
 }
 

@@ -68,7 +68,7 @@ func TestCustomExecutor(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	leader := c.settled()
-	home := c.other(leader) // this node is killed, so it must not be the leader or carry the framework's stream
+	home := c.other(leader) // this node will be killed, so it must be neither the leader nor the framework's node
 	f := subscribe(t, leader, client.Protobuf, nil)
 	launch := func(id string) {
 		o := f.offer(home.IP)
@@ -84,7 +84,8 @@ func TestCustomExecutor(t *testing.T) {
 	agent := f.status("t1").GetAgentId()
 	first, second := f.status("t1").GetContainerStatus(), f.status("t2").GetContainerStatus()
 	if first.GetContainerId().GetValue() != second.GetContainerId().GetValue() {
-		t.Errorf("the tasks run in different containers: %v and %v", first.GetContainerId(), second.GetContainerId())
+		t.Errorf("expected both tasks to share a container, got %v and %v",
+			first.GetContainerId(), second.GetContainerId())
 	}
 	f.messageExecutor(agent, "e", "hello")
 	await(t, "the message sent back", func() bool { return f.receivedMessage("hello") })
@@ -174,7 +175,7 @@ func TestThirdPartyExecutor(t *testing.T) {
 			"-tasks", "3", "-executor", filepath.Join(clients, "example-executor"), "-exec.image", "", "-cpu", "0.1", "-codec", codec,
 			"-server.address", c.nodes[0].IP, "-metrics.port", fmt.Sprint(64000+i))
 		cmd.Stdout, cmd.Stderr = out, out
-		_ = cmd.Run() // the command exits with 1 even after success
+		_ = cmd.Run() // the command exits with status 1 even on success
 		if !strings.Contains(out.String(), "mission accomplished") {
 			t.Errorf("in %s:\n%s", codec, out)
 		}

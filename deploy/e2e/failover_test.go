@@ -22,7 +22,7 @@ func TestFrameworkKeepsItsStreamWhenTheLeaderIsKilled(t *testing.T) {
 	f := subscribe(t, gateway, client.Protobuf, nil)
 	before := f.launch(gateway.IP, "before", 3, "sleep 1000")
 	f.in(mesos.TaskState_TASK_RUNNING, before...)
-	held := f.offer("") // must be rescinded after the failover
+	held := f.offer("") // this offer must be rescinded after the failover
 	f.mu.Lock()
 	f.offers[held.GetId().GetValue()] = held
 	rescinds := f.rescinded
@@ -31,7 +31,7 @@ func TestFrameworkKeepsItsStreamWhenTheLeaderIsKilled(t *testing.T) {
 	leader.Kill()
 	now := c.settled()
 	if now == leader {
-		t.Fatal("the killed node is still the leader")
+		t.Fatal("expected a new leader, but the killed node is still reported as the leader")
 	}
 	await(t, "RESCIND of the dead leader's offers", func() bool { return f.count(func() int { return f.rescinded }) > rescinds })
 	after := f.launch(gateway.IP, "after", 2, "exit 0")
@@ -41,7 +41,7 @@ func TestFrameworkKeepsItsStreamWhenTheLeaderIsKilled(t *testing.T) {
 	}
 	select {
 	case <-f.ended:
-		t.Fatal("the event stream was closed")
+		t.Fatal("the framework's event stream was closed, want it to stay open")
 	default:
 	}
 	for _, id := range before {
@@ -91,7 +91,7 @@ func TestEveryTaskAcceptedAroundAKillGetsAStatus(t *testing.T) {
 		if err != nil {
 			t.Logf("%s: %v", id, err) // the outcome of this call is unknown
 			if len(ids) < 10 {
-				t.Fatal("too few tasks were launched before the kill")
+				t.Fatal("fewer than 10 tasks were launched before the leader was killed")
 			}
 			continue
 		}
@@ -124,7 +124,7 @@ func TestTasksSurviveTheirDaemon(t *testing.T) {
 	d.Kill()
 	for _, pid := range before {
 		if syscall.Kill(pid, 0) != nil {
-			t.Fatalf("process %d died with the daemon", pid)
+			t.Fatalf("task process %d exited when the daemon was killed, want it to keep running", pid)
 		}
 	}
 	for _, task := range brief { // these tasks exit while the daemon is down
@@ -178,8 +178,8 @@ func pids(t *testing.T, d *daemon) map[string]int {
 	return out
 }
 
-// A framework's offer settings survive a failover. The old leader sends them to the node that carries the framework's
-// stream, and that node passes them to the new leader.
+// A framework's offer settings survive a failover. The old leader sends them to the node that the framework is
+// connected to, and that node passes them to the new leader.
 func TestForwardedCallsSurviveFailover(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -212,8 +212,8 @@ func TestForwardedCallsSurviveFailover(t *testing.T) {
 	}
 }
 
-// A framework without a failover timeout is removed when its scheduler disconnects, but not when the node that carries
-// its stream dies.
+// A framework without a failover timeout is removed when its scheduler disconnects, but not when the node that it is
+// connected to dies.
 func TestTasksOutliveTheNodeOfTheirFrameworksStream_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -258,7 +258,7 @@ func connected(t *testing.T, d *daemon, id string) bool {
 			return f.Connected
 		}
 	}
-	t.Fatalf("framework %s is gone", id)
+	t.Fatalf("framework %s is no longer listed", id)
 	return false
 }
 

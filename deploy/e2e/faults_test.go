@@ -24,7 +24,7 @@ func TestFaultsViolateNoInvariant_Long(t *testing.T) {
 	}
 	for _, nothing := range []string{"faults: none", "registry: none", " 0 ran", "samples of leaders: 0"} {
 		if strings.Contains(string(out), nothing) {
-			t.Errorf("the run did not exercise the cluster: %s", nothing)
+			t.Errorf("the fault run did not exercise the cluster: its summary contains %s", nothing)
 		}
 	}
 	t.Logf("%s", out)

@@ -51,10 +51,10 @@ func flood(t *testing.T, d *daemon) {
 	if max(crowded, full) > memoryLimit {
 		t.Errorf("the daemon uses too much memory: %d MB", max(crowded, full)>>20)
 	}
-	// The server disconnects slow readers after 30 seconds, which may be before or after this read.
+	// The server disconnects slow readers after 30 seconds, so each stream may or may not be closed before this read.
 	for _, r := range slow {
 		if _, err := io.Copy(io.Discard, r.Body); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
-			t.Errorf("a slow reader's stream was not closed: %v", err)
+			t.Errorf("expected the daemon to close the stream of a slow reader, but reading returned %v", err)
 		}
 	}
 	if n, err := d.Metric(t.Context(), "master/frameworks_connected"); err != nil || n != 1 {
@@ -62,7 +62,8 @@ func flood(t *testing.T, d *daemon) {
 	}
 }
 
-// burst requests more updates in one call than any queue can hold. They must arrive as fast as the client reads them.
+// burst requests more status updates in one call than any queue can hold, and checks that they arrive as fast as the
+// client reads them.
 func burst(t *testing.T, f *framework) {
 	t.Helper()
 	const n = 40_000

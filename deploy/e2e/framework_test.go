@@ -70,7 +70,7 @@ func (f *framework) listen(ctx context.Context) {
 		e, err := f.session.Next()
 		if err != nil {
 			if ctx.Err() == nil && !errors.Is(err, client.ErrClosed) {
-				f.t.Logf("the stream ended: %v", err)
+				f.t.Logf("the framework's event stream closed unexpectedly: %v", err)
 			}
 			return
 		}

@@ -42,8 +42,8 @@ func fill(t *testing.T, dir string) (room func()) {
 	}
 }
 
-// A node with a full disk is not offered and reports the reason. Tasks of any kind that exit in that time, even while
-// the daemon is down, are reported once there is free space.
+// A node with a full disk reports the problem, and its resources are not offered. Tasks that exit during that time,
+// even while the daemon is down, are reported once there is free space again.
 func TestNodeWithAFullDisk_Long(t *testing.T) {
 	t.Parallel()
 	isolatetest.NeedRoot(t)
@@ -66,7 +66,7 @@ func TestNodeWithAFullDisk_Long(t *testing.T) {
 	room := fill(t, dir)
 	d.touch(f.id(), "plain", "go")
 	touch(t, d.podFile(f.id(), "nested", "go"))
-	// The custom executor's status update is written to the reserved disk space.
+	// The custom executor can still finish its task, because its status update is written to reserved disk space.
 	f.messageExecutor(f.status("custom").GetAgentId(), "e", "finish custom")
 	f.in(mesos.TaskState_TASK_FINISHED, "custom")
 	d.isFull()

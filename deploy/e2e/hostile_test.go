@@ -44,12 +44,12 @@ func hostile(t *testing.T, d *daemon) {
 		d.awaitOutput(f.id(), thief, "stdout", "looked")
 		await(t, "the neighbour's progress", func() bool { return steps(t, d, f.id()) >= before+20 })
 		if out := d.awaitOutput(f.id(), storm, "stdout"); strings.Contains(out, "hit") {
-			t.Errorf("a task of %s has signalled the host's processes", user)
+			t.Errorf("a task running as %s was able to signal host processes", user)
 		}
 		out := d.awaitOutput(f.id(), thief, "stdout")
-		// The task can see only the path to its own sandbox.
+		// In the data directory, the task must see nothing but the path to its own sandbox.
 		if strings.ReplaceAll(out, "agent\n", "") != "looked\n" {
-			t.Errorf("a task of %s has read from the data directory:\n%s", user, out)
+			t.Errorf("a task running as %s was able to read the daemon's data directory:\n%s", user, out)
 		}
 		beside := "beside-those-of-" + user
 		f.launchOne(beside, "true")
@@ -86,7 +86,7 @@ func abstract(t *testing.T, d *daemon) {
 	own := make(map[string]bool)
 	files, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", d.PID()))
 	if err != nil || len(files) == 0 {
-		t.Fatalf("found no files of the daemon: %v, %v", files, err)
+		t.Fatalf("found no files in the daemon's data directory: %v, %v", files, err)
 	}
 	for _, file := range files {
 		if to, err := os.Readlink(file); err == nil { // files may be closed concurrently
@@ -106,7 +106,8 @@ func abstract(t *testing.T, d *daemon) {
 }
 
 // nestedEscape checks that a task cannot reach the host through the directories of its nested containers. The task can
-// replace them with symlinks, which volume mounts, output files and cleanup must not follow.
+// replace those directories with symlinks. Mounting volumes, writing output files and cleaning up must not follow the
+// symlinks.
 func nestedEscape(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.JSON, nil)
 	f.begin("outer", "sleep 1000")

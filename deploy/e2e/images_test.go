@@ -90,7 +90,7 @@ func TestTasksRunImages(t *testing.T) {
 		t.Errorf("two concurrent tasks fetched %d blobs, want a configuration and two layers", n)
 	}
 
-	// Move the tag. Only tasks that disable the cache see the new image.
+	// Point the tag at a new image. Only tasks that disable the image cache must get the new one.
 	r.Push("tests/look:1", registry.Look(t, v1.Config{Entrypoint: []string{"/look", "moved"}}))
 	fresh := mesosImage(full)
 	fresh.GetMesos().GetImage().Cached = proto.Bool(false)
@@ -138,7 +138,7 @@ func TestTasksRunImages(t *testing.T) {
 	}
 	parse(t, d.muster("images", "prune", "--exclude", "saved:2", "--api", d.API(), "-o", "json"), &left)
 	if len(left.Images) != 2 {
-		t.Errorf("prune left %+v, want 2 images", left)
+		t.Errorf("images after pruning = %+v, want 2 images", left)
 	}
 	for _, i := range left.Images {
 		if i.Size < 1<<20 || len(i.Names) != 1 || (i.Names[0] == full) != (len(i.Containers) == 1) {
@@ -153,7 +153,7 @@ func TestTasksRunImages(t *testing.T) {
 	if out := d.awaitOutput(g.id(), "mighty", "stdout", "clock: "); !strings.Contains(out, "NoNewPrivs:\t0\n") || !strings.Contains(out, "mount: done\n") || !strings.Contains(out, "clock: EPERM\n") {
 		t.Errorf("unexpected output of a privileged task:\n%s", out)
 	}
-	// Tear down through the operator API, because the stream closed with the daemon.
+	// Tear down the frameworks through the operator API, because their streams were closed when the daemon was killed.
 	for _, f := range []*framework{f, g} {
 		end := &master.Call{Type: master.Call_TEARDOWN.Enum(), Teardown: &master.Call_Teardown{FrameworkId: f.session.FrameworkID()}}
 		if _, err := d.at(d.API(), client.JSON).Master(t.Context(), end); err != nil {

@@ -35,7 +35,8 @@ func TestInstallRejectsUnusablePrefix(t *testing.T) {
 	}
 }
 
-// The installed files are complete, and the binary needs nothing from the clone. The test needs bin/libmesos.so.
+// The installation contains all files, and the installed binary works without the source tree. The test needs
+// bin/libmesos.so.
 func TestInstalledBinaryRunsContainer_Long(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -35,7 +35,7 @@ func absolute(t *testing.T, path string) string {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(path); err != nil {
-		t.Fatalf("run make build java (%v)", err)
+		t.Fatalf("a required file is missing; run `make build java`: %v", err)
 	}
 	return path
 }
@@ -281,7 +281,7 @@ func TestLibmesosExportsAllNativeMethods_Long(t *testing.T) {
 		for i, class := range classes {
 			natives := nativeNames(class, listings[i])
 			if len(natives) == 0 {
-				t.Errorf("%s of %s has no native method", class, version)
+				t.Errorf("class %s in version %s has no native methods, want at least one", class, version)
 			}
 			for _, names := range natives {
 				if !has[names[0]] && !has[names[1]] {
@@ -342,7 +342,7 @@ func TestTablesAreJavas_Long(t *testing.T) {
 		default:
 			if n, _ := fmt.Sscanf(line, "\tvoid *from%d[%d];", &from, &many); n == 2 {
 				if from != place {
-					t.Errorf("%s is at the wrong position, %d", strings.TrimSpace(line), place)
+					t.Errorf("%s is at position %d, want %v", strings.TrimSpace(line), place, from)
 				}
 				place += many
 			}

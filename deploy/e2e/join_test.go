@@ -21,7 +21,7 @@ func TestInvalidJoinTokensAreRejected(t *testing.T) {
 			t.Errorf("join: %v, want %q", err, want)
 		}
 		if _, err := command("daemon", "--dir", dir, "--listen", "127.0.0.1"); err == nil || !strings.Contains(err.Error(), "does not belong to a cluster yet") {
-			t.Errorf("daemon that was not admitted: unexpected result %v", err)
+			t.Errorf("a daemon that was not admitted returned %v, want an error that it belongs to no cluster", err)
 		}
 	}
 	join("nonsense", "join token")

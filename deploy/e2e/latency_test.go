@@ -68,7 +68,8 @@ func TestLeaderIsStableWithHighLatency_Long(t *testing.T) {
 	f.in(mesos.TaskState_TASK_RUNNING, before...)
 }
 
-// Operations that need many round trips, or more time than a small request is allowed, succeed over high-latency links.
+// Large operations succeed over high-latency links, even if they need many round trips or exceed the timeout for small
+// requests.
 func TestOperationsSucceedWithHighLatency_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -167,7 +168,7 @@ func TestLargeTransfersShareSlowLink_Long(t *testing.T) {
 		t.Errorf("the snapshot is too small to contain the variable: %v, %v", info, err)
 	}
 	if now := follower.members().Term; now != term {
-		t.Errorf("the term changed from %d to %d", term, now)
+		t.Errorf("the Raft term changed from %d to %d, want no election", term, now)
 	}
 }
 

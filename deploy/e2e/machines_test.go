@@ -24,8 +24,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// machine is a host set up as a user would do it: muster uses the hostname, a private /var/lib/muster and the default
-// settings. Both APIs of every machine therefore listen on 127.0.0.1.
+// machine is a host that is set up as a user would set it up, with its own hostname, its own /var/lib/muster and the
+// default settings. The cluster API and the agent API therefore listen on 127.0.0.1.
 type machine struct {
 	*host
 	address string
@@ -88,7 +88,7 @@ func (m *machine) runLocal(args ...string) []byte {
 	return out
 }
 
-// tryLocal is like own for commands that may fail. The error includes the standard error.
+// tryLocal is like runLocal for commands that may fail. The error includes the command's standard error.
 func (m *machine) tryLocal(args ...string) (out []byte, err error) {
 	err = m.Do(func() (err error) {
 		out, err = m.Command(m.dir, built(m.t), args...).Output()
@@ -248,7 +248,7 @@ func (f *framework) outstanding() map[string]*mesos.Offer {
 	return maps.Clone(f.offers)
 }
 
-// With default settings, every task and agent command works from every machine for the tasks of every other.
+// With default settings, every task and agent command works on any machine, for tasks that run on any other machine.
 func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -262,7 +262,7 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 	commands := []struct {
 		name string
 		do   func(from *machine, of string) string
-		want string // % stands for the target machine
+		want string // expected output; % is replaced by the target machine's name
 	}{
 		{"logs", func(m *machine, of string) string { return m.runWithInput("", "logs", "of-"+of) }, "out of %\n"},
 		{"logs --stderr", func(m *machine, of string) string { return m.runWithInput("", "logs", "--stderr", "of-"+of) }, "error of %\n"},
@@ -287,7 +287,8 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 			for _, to := range all {
 				want := strings.ReplaceAll(c.want, "%", to.name)
 				if got := c.do(from, to.name); got != want && !(strings.HasPrefix(want, `"`) && strings.Contains(got, want)) {
-					t.Errorf("%s at %s of %s: %q, want %q", c.name, from.name, to.name, got, want)
+					t.Errorf("%s, run on node %s against node %s, printed %q, want %q",
+						c.name, from.name, to.name, got, want)
 				}
 			}
 		}
@@ -316,7 +317,7 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 		}
 	})
 	t.Run("run --follow", func(t *testing.T) {
-		most := fmt.Sprint(0.6 * float64(runtime.NumCPU())) // forces one task per machine
+		most := fmt.Sprint(0.6 * float64(runtime.NumCPU())) // with this many CPUs, only one task fits on a machine
 		for _, from := range all {
 			got := from.runWithInput("", "run", "--follow", "-n", "3", "--cpus", most, "--mem", "32", "--shell", "--", "echo ran; exec sleep 0.1")
 			if strings.Count(got, "ran\n") != 3 {
@@ -336,11 +337,12 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 			from.must("unreserve", to, "ops", "mem:32,disk:32")
 			from.must("deactivate", to)
 			if got := other.runWithInput("", "agents"); !strings.Contains(got, "deactivated") {
-				t.Errorf("%s deactivated %s, but %s shows %q", from.name, to, other.name, got)
+				t.Errorf("node %s deactivated agent %s, but `muster agents` on %s does not show it: %q",
+					from.name, to, other.name, got)
 			}
 			from.must("reactivate", to)
 			if got := from.runWithInput("", "stop", "--no-wait", "shell-"+to); got != "shell-"+to+" stopping\n" { // the shell is slow to exit
-				t.Errorf("muster stop on %s for a task on %s printed %q", from.name, to, got)
+				t.Errorf("muster stop on %s for a task on %s printed %q, want \"stopping\"", from.name, to, got)
 			}
 		}
 		for _, m := range all {
@@ -354,7 +356,7 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 			drained[to.name] = true
 			got := from.runWithInput("", "drain", to.name, "--wait")
 			if want := "node " + to.name + " on host " + to.name + " at " + to.address; !strings.Contains(got, " drained: "+want) {
-				t.Errorf("drain %s at %s: %q, want %q", to.name, from.name, got, want)
+				t.Errorf("muster drain %s on node %s printed %q, want %q", to.name, from.name, got, want)
 			}
 			f.end("of-" + to.name)
 			for _, m := range all {
@@ -366,13 +368,13 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 			from.must("reactivate", to.name)
 		}
 		if got := all[0].runWithInput("", "drain", "trier"); !strings.Contains(got, `none is called "trier"; there are:`) || !strings.Contains(got, "bonn at 198.18.0.2") {
-			t.Errorf("draining an unknown node printed %q", got)
+			t.Errorf("draining an unknown node printed %q, want an error that lists the known nodes", got)
 		}
 	})
 }
 
-// When a machine dies, sessions connected to it close with a reason. Even if it was the leader, all nodes immediately
-// list it as waiting to re-register, along with its tasks.
+// When a machine dies, exec sessions on it close with an error that gives the reason. All nodes immediately list the
+// machine and its tasks as waiting to re-register, even if it was the leader.
 func TestMachineFailureIsReported_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -387,7 +389,7 @@ func TestMachineFailureIsReported_Long(t *testing.T) {
 		m, err := rest[0].daemon.Members(t.Context())
 		return err == nil && len(m.Voters()) == 3
 	})
-	most := fmt.Sprint(0.6 * float64(runtime.NumCPU())) // forces one task per machine
+	most := fmt.Sprint(0.6 * float64(runtime.NumCPU())) // with this many CPUs, only one task fits on a machine
 	rest[0].must("run", "-n", "3", "--name", "past", "--cpus", most, "--mem", "32", "--", "sleep", "0.1")
 	ended := func(when string) {
 		t.Helper()
@@ -404,7 +406,8 @@ func TestMachineFailureIsReported_Long(t *testing.T) {
 	await(t, "the command", func() bool { return session.out.String() == "begun\n" })
 	dies.kill()
 	if code := session.exit(); code == 0 || !strings.Contains(session.err.String(), "node "+dies.name) {
-		t.Errorf("a command on a machine that crashed exited with %d: %s", code, session.err.String())
+		t.Errorf("muster exec on a crashed machine exited with %d, want an error that names the node: %s",
+			code, session.err.String())
 	}
 	next := settle(t, rest)
 	ended("after the leader's death")
@@ -433,12 +436,13 @@ func TestMachineFailureIsReported_Long(t *testing.T) {
 		t.Errorf("logs after the machine returned: unexpected output %q", got)
 	}
 	ended("after its return")
-	// A partitioned machine cannot even close its connections.
+	// Unlike a crash, a partition does not close the machine's connections, so the session has to time out.
 	session = rest[0].startCommand("exec", "of-"+dies.name, "--", "sh", "-c", "echo begun; exec sleep 1000")
 	await(t, "the command", func() bool { return session.out.String() == "begun\n" })
 	dies.cut(netip.MustParseAddr(rest[0].address), netip.MustParseAddr(rest[1].address))
 	if code := session.exit(); code == 0 || !strings.Contains(session.err.String(), "node "+dies.name+" has been unresponsive since") {
-		t.Errorf("a command on an unresponsive machine exited with %d: %s", code, session.err.String())
+		t.Errorf("muster exec on an unresponsive machine exited with %d, want an error that says so: %s",
+			code, session.err.String())
 	}
 }
 
@@ -485,7 +489,8 @@ func TestForwardedAgentRequestsNeedCredentials(t *testing.T) {
 					"log level": {louder(from, to.name), who.louder},
 				} {
 					if want := strings.ReplaceAll(c.want, "%", to.name); !strings.Contains(c.got, want) {
-						t.Errorf("%s at %s of %s as %q: %q, want %q", what, from.name, to.name, who.principal, c.got, want)
+						t.Errorf("%s, run on node %s against node %s as %q, printed %q, want %q",
+							what, from.name, to.name, who.principal, c.got, want)
 					}
 				}
 			}

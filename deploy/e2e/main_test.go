@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// remaining returns the traces that are not in before and do not disappear in time.
+// remaining returns the leaked resources: those that are not listed in before and do not disappear in time.
 func remaining(before map[string]bool) map[string]bool {
 	left := leakedResources()
 	for what := range before {
@@ -127,8 +127,8 @@ func mounts(found map[string]bool) {
 	}
 }
 
-// cgroups finds container cgroups, except those of other packages' tests and of other clusters on this machine. It also
-// reports an empty parent cgroup, which should be removed with its last container.
+// cgroups lists container cgroups, except those that belong to other packages' tests or other clusters on this machine.
+// It includes an empty parent cgroup, which should have been removed with its last container.
 func cgroups(found map[string]bool) {
 	held := others()
 	_ = filepath.WalkDir("/sys/fs/cgroup", func(p string, d fs.DirEntry, err error) error {

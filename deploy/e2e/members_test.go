@@ -110,7 +110,8 @@ func TestEventsReportTokenAndCAChanges(t *testing.T) {
 	}
 }
 
-// A voter that leaves hands over its vote and is removed completely. A forcibly removed node is rejected by all others.
+// When a voter leaves, another node becomes a voter and the old one is removed from the cluster. A forcibly removed
+// node is rejected by all others.
 func TestNodeLeaveAndForcedRemoval(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4)
@@ -232,7 +233,7 @@ func TestNodeRemovalPreservesQuorum(t *testing.T) {
 		leader := c.settled() // look up the leader on each attempt, because it may change
 		err := remove(c.other(leader), leader, "--force")
 		if err == nil {
-			t.Fatal("one of the only two responsive voters was removed")
+			t.Fatal("removing one of the only two responsive voters succeeded, want an error")
 		}
 		return strings.Contains(err.Error(), "the quorum cannot do without it: start the unresponsive voters")
 	})
@@ -301,17 +302,17 @@ func TestDoctorReportsProblems_Long(t *testing.T) {
 		t.Fatal(err)
 	}
 	if frozen := verdicts("--dir", d.Dir); !strings.Contains(frozen["daemon"], "no response within") {
-		t.Errorf("wrong verdicts for a frozen daemon: %v", frozen)
+		t.Errorf("doctor reported %v for a frozen daemon, want a timeout", frozen)
 	}
 	if err := d.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
 	nowhere := filepath.Join(t.TempDir(), "nowhere")
 	if lost := verdicts("--dir", nowhere); !strings.HasPrefix(lost["membership"], "trouble: ") || !strings.HasPrefix(lost["daemon"], "trouble: ") {
-		t.Errorf("wrong verdicts without a node: %v", lost)
+		t.Errorf("doctor reported %v for a missing data directory, want the membership and daemon checks to fail", lost)
 	}
 	if _, err := os.Stat(nowhere); !os.IsNotExist(err) {
-		t.Error("doctor created the missing directory")
+		t.Error("muster doctor created the data directory, but must not change anything")
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// without maps prefixes of documented Mesos metrics to the reason why they are absent here.
+// without lists the documented Mesos metrics that muster does not export. It maps a name prefix to the reason.
 var without = map[string]string{
 	"resource_providers/":                 "agents have no CSI volume providers",
 	"volume_gid_manager/":                 "a task's user owns its volumes",

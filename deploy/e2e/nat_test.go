@@ -283,7 +283,7 @@ func (h *host) cut(others ...netip.Addr) {
 	}
 }
 
-// When the leader and another site are partitioned, they connect through a third site that reaches both.
+// When the leader is partitioned from another site, the two connect through a third site that can reach both.
 func TestPartitionedSitesConnectThroughRelay_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {

@@ -99,7 +99,8 @@ func TestTasksInContainerNetworks_Long(t *testing.T) {
 		left, err := os.ReadDir(filepath.Join(d.Dir, "networks"))
 		mounts, _ := os.ReadFile("/proc/self/mounts")
 		devices, _ := net.Interfaces()
-		return err == nil && len(left) == 0 && !strings.Contains(string(mounts), d.Dir) && len(devices) == 2 // lo and the link to the other host
+		// only lo and the link to the other host remain
+		return err == nil && len(left) == 0 && !strings.Contains(string(mounts), d.Dir) && len(devices) == 2
 	})
 }
 
@@ -125,7 +126,7 @@ func mappedPort(t *testing.T, d *daemon, f *framework, other isolatetest.OtherHo
 	err := other.Do(func() error {
 		got, err := fetchReply("10.9.0.1:31000")
 		if err == nil && got != "web to 10.9.0.2" {
-			t.Errorf("another host got response %q", got)
+			t.Errorf("a request from another host got response %q, want \"web to 10.9.0.2\"", got)
 		}
 		return err
 	})

@@ -23,9 +23,9 @@ import (
 // revocableCgroup is the cgroup for the tasks of these tests. Concurrent tests of other packages use sibling cgroups.
 var revocableCgroup = fmt.Sprintf("muster/test-lending-%d", os.Getpid())
 
-// lender starts one node with oversubscription enabled. Role web reserves 1.8 of two CPUs and six of seven units of
-// memory; unit is in MB. The node counts only two CPUs, on which muster's tasks have priority, so the results do not
-// depend on other load on the machine.
+// lender starts one node with oversubscription enabled. The role "web" reserves 1.8 of its 2 CPUs and 6 of its 7 units
+// of memory, where unit is in MB. The node uses only two CPUs, on which muster's tasks have priority, so other load on
+// the machine does not affect the results.
 func lender(t *testing.T, unit uint64, settings ...string) *daemon {
 	t.Helper()
 	if runtime.NumCPU() < 2 {
@@ -160,7 +160,7 @@ func (l oversubscriptionReport) indexOf(action, task string) int {
 	return -1
 }
 
-// idle describes how the CPU controller restricts a task to otherwise idle CPU time, if it does.
+// idle returns the cgroup setting that restricts a task to otherwise idle CPU time, or "" if there is none.
 func (d *daemon) idle(task string) (how string) {
 	d.t.Helper()
 	var u struct {
@@ -242,9 +242,9 @@ func (f *framework) evicted(id, why string) {
 	}
 }
 
-// Resources that role web has reserved but does not use are offered as revocable, and revocable tasks run on idle CPU
-// time. When web's tasks wait for CPU, revocable offers stop immediately, and revocable tasks are throttled, frozen and
-// evicted, youngest first. Web keeps its reservation and all of its tasks.
+// Resources that the role "web" has reserved but does not use are offered as revocable, and revocable tasks run on idle
+// CPU time. When web's tasks have to wait for a CPU, revocable offers stop immediately. Revocable tasks are then
+// throttled, frozen and evicted, youngest first. The role keeps its reservation and all of its tasks.
 func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 	d := lender(t, 1024)
 	web := owner(t, d)
@@ -252,8 +252,9 @@ func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 	if part(o, "cpus", 0.001, true) != nil {
 		t.Fatalf("a framework without the capability was offered revocable resources: %v", o.GetResources())
 	}
-	// The busy tasks get a low CPU weight. The kernel divides the total container weight among the CPUs in proportion
-	// to the weights on each, and the nearly weightless revocable tasks must still get time on the second CPU.
+	// Give the busy tasks a low CPU weight. The kernel divides the containers' total weight among the CPUs in
+	// proportion to the weights on each CPU. With a high weight here, the revocable tasks would get no time on the
+	// second CPU.
 	web.run(o, job(o, "server", waiting+fmt.Sprintf(spinning, 0), part(o, "cpus", 0.02, false), part(o, "mem", 64, false)),
 		job(o, "rival", waiting+fmt.Sprintf(spinning, 0), part(o, "cpus", 0.02, false), part(o, "mem", 64, false)),
 		job(o, "spare", "sleep 100000", part(o, "cpus", 1.76, false), part(o, "mem", 3072, false)))
@@ -262,35 +263,35 @@ func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 	b := batch(t, d)
 	o = b.awaitOfferWith(0.9, 128, true)
 	if got := scalarOf(o, "cpus", false); got > 0.2 {
-		t.Errorf("the offer also contains %v non-revocable CPUs that other tasks have reserved", got)
+		t.Errorf("the offer contains %v non-revocable CPUs, want at most 0.2 because other tasks hold the rest", got)
 	}
 	b.run(o, job(o, "old", fmt.Sprintf(spinning, 1), part(o, "cpus", 0.1, true), part(o, "mem", 64, true)),
 		job(o, "young", fmt.Sprintf(spinning, 1), part(o, "cpus", 0.8, true), part(o, "mem", 64, true)))
 	for _, id := range []string{"old", "young"} {
 		if how := d.idle(id); how == "" {
-			t.Errorf("%s runs at full CPU weight", id)
+			t.Errorf("revocable task %s runs at normal CPU priority, want the lowest", id)
 		} else {
-			t.Logf("%s has the lowest %s", id, how)
+			t.Logf("revocable task %s runs with the lowest %s, as expected", id, how)
 		}
 	}
 	if how := d.idle("server"); how != "" {
-		t.Errorf("the non-revocable task has the lowest %s", how)
+		t.Errorf("the non-revocable task runs with the lowest %s, want normal CPU priority", how)
 	}
 	b.awaitOfferWith(0.01, 0, true) // removes the offer from the list without declining it
 	rescinded := b.count(func() int { return b.rescinded })
 
-	// Revocable tasks keep a fraction of their usage when throttled. If their usage were low, they would then be nearly
-	// idle and would not interfere with the server.
+	// Wait until the revocable tasks are busy. Throttling limits them to a fraction of their current usage, so tasks
+	// with low usage would become nearly idle and stop interfering with the server.
 	await(t, "the revocable tasks to keep a CPU busy", func() bool { return d.oversubscription().Now.RevocableUsed.CPUs > 0.8 })
 	burst := time.Now()
 	d.unblockTask(web, "server")
 	d.unblockTask(web, "rival")
-	// The older task may never be frozen: once throttled this far, the revocable tasks can be ruled out as the cause of
-	// the server's waiting.
+	// Wait only for the younger task. The older one may never be frozen, because the agent may conclude that the
+	// throttled tasks are not what delays the server.
 	await(t, "the younger revocable task to be frozen",
 		func() bool { return d.oversubscription().indexOf("freeze", "young") >= 0 })
-	// Stop the contention. If the server kept waiting despite the freeze, the revocable tasks would be ruled out as the
-	// cause, and none would be evicted.
+	// Stop the contention. If the server were still delayed after the freeze, the agent would conclude that the
+	// revocable tasks are not the cause, and would not evict them.
 	if err := web.session.Kill(t.Context(), &mesos.TaskID{Value: proto.String("rival")}, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -304,22 +305,22 @@ func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 		}
 		at := l.indexOf(action, task)
 		if at < 0 || l.Corrections[at].Reason == "" {
-			t.Fatalf("found no correction %s %s in %+v", action, task, l.Corrections)
+			t.Fatalf("expected a QoS correction %s for task %s, got %+v", action, task, l.Corrections)
 		}
 		c := l.Corrections[at]
 		if i < 3 && c.Cause != "server" && c.Cause != "rival" {
-			t.Errorf("%s has unexpected cause %q", action, c.Cause)
+			t.Errorf("QoS correction %s has cause %q, want server or rival", action, c.Cause)
 		}
 		t.Logf("%s %s after %v: %s", action, c.Task, c.Time.Sub(burst).Round(10*time.Millisecond), c.Reason)
 	}
 	if old, young := l.indexOf("freeze", "old"), l.indexOf("freeze", "young"); old >= 0 && old < young {
-		t.Error("the older task was frozen first")
+		t.Error("expected the younger task to be frozen before the older one")
 	}
 	if old := l.indexOf("evict", "old"); old >= 0 && old < l.indexOf("evict", "young") {
-		t.Error("the older task was evicted first")
+		t.Error("expected the younger task to be evicted before the older one")
 	}
 	if l.Totals.Violations == 0 {
-		t.Error("no violation was counted")
+		t.Error("the QoS violation count is 0, want at least 1")
 	}
 	if n := b.count(func() int { return b.rescinded }); n == rescinded {
 		t.Error("an offer of withdrawn revocable resources was not rescinded")
@@ -338,9 +339,9 @@ func scalarOf(o *mesos.Offer, name string, revocable bool) (sum float64) {
 	return sum
 }
 
-// Oversubscribed memory cannot be taken from a running task. When its owner uses it and memory runs short, the
-// revocable tasks are evicted, the youngest first. A limit on the tasks' cgroup defines "short" here, so what other
-// processes allocate or free in the meantime does not count.
+// Memory cannot be taken back from a running task. When the role that reserved it uses it and memory runs short, the
+// revocable tasks are therefore evicted, youngest first. The test sets a memory limit on the tasks' cgroup, so that
+// other processes on the machine do not affect the result.
 func TestRevocableMemoryIsReclaimedByEviction_Long(t *testing.T) {
 	const (
 		unit, mb            = 200 << 20, 200.
@@ -374,7 +375,7 @@ func TestRevocableMemoryIsReclaimedByEviction_Long(t *testing.T) {
 	var l oversubscriptionReport
 	await(t, "the non-revocable task to get all its memory", func() bool { l = d.oversubscription(); return l.Now.Used.Mem >= float64(wanted) })
 	if l.indexOf("evict", "younger") > l.indexOf("evict", "older") {
-		t.Errorf("the older task was evicted first: %+v", l.Corrections)
+		t.Errorf("expected the younger task to be evicted before the older one: %+v", l.Corrections)
 	}
 	for _, c := range l.Corrections {
 		t.Logf("%s %s after %v: %s", c.Action, c.Task, c.Time.Sub(wants).Round(10*time.Millisecond), c.Reason)

@@ -111,7 +111,7 @@ func TestMassHealthCheckFailureKillsNoInstance(t *testing.T) {
 	now := d.service("web")
 	for _, task := range before.Tasks {
 		if !slices.Contains(now.Tasks, task) {
-			t.Errorf("%s was stopped together with the others: %+v", task.ID, now.Tasks)
+			t.Errorf("task %s was stopped along with the others, want it to keep running: %+v", task.ID, now.Tasks)
 		}
 	}
 	if list := string(d.muster("service", "list", "--api", d.API())); !strings.Contains(list, "unhealthy") {

@@ -40,7 +40,7 @@ func TestPurgeLeavesNothing(t *testing.T) {
 	d.awaitOutput(f.id(), "asked", "stdout", "ready")
 	asked := d.sandbox(f.id(), "asked")
 	if interfaces(t) == links || entries(t, d, "networks") == 0 || entries(t, d, "volume-secrets") != 1 || entries(t, d, "images/containers") != 1 {
-		t.Fatal("the setup left nothing to purge")
+		t.Fatal("test setup failed to create the state that purge should remove")
 	}
 	d.Kill()
 	if out := string(d.muster("purge", "--grace", "5s", "--dir", d.Dir)); !strings.Contains(out, "Removed 6 containers") {
@@ -57,8 +57,8 @@ func TestPurgeLeavesNothing(t *testing.T) {
 	c.settled()
 	f = subscribe(t, d, client.Protobuf, func(info *mesos.FrameworkInfo) { info.Id = f.session.FrameworkID() })
 	f.in(mesos.TaskState_TASK_FAILED, "networked", "custom", "asked")
-	// Accept any terminal state. The first task that is found missing fails, which kills the other task unless that
-	// task is already known to be missing too.
+	// Accept any terminal state. Whichever task the daemon first finds missing fails. The other task in the pod is then
+	// killed, unless it has also been found missing by then.
 	f.end("a", "b")
 	d.awaitNoContainers(t, links)
 }

@@ -38,7 +38,7 @@ func TestLostAgentReturnsWithItsTasks_Long(t *testing.T) {
 		how.lose()
 		f.offered(lost.IP, false)
 		if s := f.status(ids[0]).GetState(); s != mesos.TaskState_TASK_RUNNING {
-			t.Errorf("%s: a task became %v immediately, want TASK_RUNNING", name, s)
+			t.Errorf("%s: the task became %v right after its agent was lost, want TASK_RUNNING", name, s)
 		}
 		how.find()
 		f.offered(lost.IP, true)
@@ -125,7 +125,7 @@ func TestMajorityLost_Long(t *testing.T) {
 		t.Errorf("received SUBSCRIBED %d times, want 1", n)
 	}
 
-	// Simulate a power failure, after which no running node has ever had contact with the missing voter.
+	// Simulate a power failure. After the restart, none of the running nodes has had contact with the missing voter.
 	leader.Kill()
 	last.Kill()
 	leader.start()

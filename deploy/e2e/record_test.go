@@ -20,7 +20,7 @@ type replayed struct {
 	Difference, End         string
 }
 
-// Replaying each leader's recording reproduces its decisions byte for byte, including under load and with kills.
+// Replaying each leader's recording reproduces its decisions byte for byte, even if it was under load or was killed.
 func TestRecordedDecisionsReplay_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -64,11 +64,12 @@ func TestRecordedDecisionsReplay_Long(t *testing.T) {
 		again := out + "2"
 		replay(t, file, again, "--until", strconv.FormatUint(first.Steps, 10)) // the current leader's recording is still growing
 		if a, b := read(t, out), read(t, again); a != b || len(a) == 0 {
-			t.Errorf("%s: two replays differ: %d and %d bytes", file, len(a), len(b))
+			t.Errorf("%s: replaying the recording twice gave different or empty results (%d and %d bytes)",
+				file, len(a), len(b))
 		}
 	}
 	if killed == 0 {
-		t.Error("three leaders were killed, but no recording shows it")
+		t.Error("expected a recording to show that its leader was killed, but none does")
 	}
 }
 

@@ -102,7 +102,7 @@ func TestNodeNewerThanSnapshotRejoins_Long(t *testing.T) {
 	c.settled()
 }
 
-// Operators on each side of a partition may each recover from their own node. Only one recovery wins.
+// If operators on both sides of a partition each recover the cluster from their own node, only one recovery wins.
 func TestOneOfConcurrentRecoveriesWins_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)

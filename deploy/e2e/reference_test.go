@@ -45,11 +45,11 @@ func TestMetricsPageListsEveryExportedMetric(t *testing.T) {
 	_, text := get(t, "http://"+d.API()+"/metrics?legacy=false")
 	exported := regexp.MustCompile(`(?m)^# TYPE muster_(.*)`).FindAllStringSubmatch(text, -1)
 	if len(exported) == 0 {
-		t.Fatalf("no metrics in:\n%s", text)
+		t.Fatalf("found no metrics in the response:\n%s", text)
 	}
 	for _, metric := range exported {
 		if !documented.MatchString(metric[1]) {
-			t.Errorf("metrics.md lacks %s", metric[1])
+			t.Errorf("metric %s is not documented in metrics.md", metric[1])
 		}
 	}
 }
@@ -63,17 +63,17 @@ func TestAPIPageMatchesRoutes(t *testing.T) {
 		_, help := get(t, "http://"+address+"/help")
 		endpoints := regexp.MustCompile("(?m)^> `(?:/master|/slave\\(1\\))?(/[^`]+)`").FindAllStringSubmatch(help, -1)
 		if len(endpoints) == 0 {
-			t.Fatalf("no endpoints in:\n%s", help)
+			t.Fatalf("found no endpoints in the help response:\n%s", help)
 		}
 		for _, endpoint := range endpoints {
 			if rows[endpoint[1]] == "" {
-				t.Errorf("api.md lacks %s", endpoint[1])
+				t.Errorf("endpoint %s is not documented in api.md", endpoint[1])
 			}
 		}
 	}
 	for path, methods := range rows {
 		if !strings.Contains(methods, "GET") || path != strings.ToLower(path) || path == "/v2/events" {
-			continue // changes state, has a placeholder, or streams
+			continue // skip endpoints that change state, have a path placeholder, or stream
 		}
 		code, body := get(t, "http://"+d.API()+path)
 		if code == http.StatusNotFound {

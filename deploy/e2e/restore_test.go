@@ -108,7 +108,8 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 	settle(t, append(alive, bonn))
 }
 
-// A partitioned node refers its operator to the other nodes, and does not undo their changes when it returns.
+// On a partitioned node, doctor advises the operator to check the other nodes. When the node reconnects, it does not
+// undo their changes.
 func TestPartitionedNodeRevertsNoChanges_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -145,7 +146,7 @@ func TestPartitionedNodeRevertsNoChanges_Long(t *testing.T) {
 	lone.begin()
 	settle(t, all)
 	if got := string(lone.must("roles")); !strings.Contains(got, "web") {
-		t.Errorf("the role that the other nodes committed is missing: %s", got)
+		t.Errorf("expected the role committed by the other nodes to be listed, got: %s", got)
 	}
 }
 

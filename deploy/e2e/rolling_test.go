@@ -32,13 +32,13 @@ func earlierMuster(t *testing.T) string {
 	dir := t.TempDir()
 	script := `git -C "$1" archive HEAD~1 | tar -x -C "$2" && make -s -C "$2" build VERSION=` + earlierVersion
 	if out, err := exec.Command("sh", "-ec", script, "sh", top, dir).CombinedOutput(); err != nil {
-		t.Fatalf("build the earlier version: %v: %s", err, out)
+		t.Fatalf("failed to build the earlier version: %v: %s", err, out)
 	}
 	return filepath.Join(dir, "bin/muster")
 }
 
-// A cluster is upgraded from the previous version one node at a time. At each step, regardless of the leader, both
-// versions run tasks, store operator changes and keep the existing state.
+// A cluster is upgraded from the previous version one node at a time. At each step, whichever version the leader runs,
+// nodes of both versions run tasks, store operator changes and keep the existing state.
 func TestRollingUpgradeWithMixedVersions_Long(t *testing.T) {
 	t.Parallel()
 	isolatetest.NeedRoot(t)

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// markedDatabase prints its index and a random mark that it keeps in its volume.
+// markedDatabase is a test service that prints its instance index and a random marker that it stores in its volume.
 const markedDatabase = `
 id: /db
 cmd: test -f data/mark || cp /proc/sys/kernel/random/uuid data/mark; echo $MUSTER_INSTANCE $(cat data/mark); exec sleep 9999
@@ -61,7 +61,7 @@ func TestVolumeStaysWithItsInstance_Long(t *testing.T) {
 	d.runService(markedDatabase)
 	first, port := d.databaseOutput(), d.serviceVolumes()[0].Ports
 	if !strings.HasPrefix(first, "0 ") || len(port) != 1 {
-		t.Fatalf("the first instance prints %q and has the ports %v", first, port)
+		t.Fatalf("the first instance printed %q and has ports %v, want the prefix \"0 \" and one port", first, port)
 	}
 	expectFirst := func(after string) {
 		t.Helper()
@@ -69,7 +69,7 @@ func TestVolumeStaysWithItsInstance_Long(t *testing.T) {
 			t.Fatalf("after %s the database prints %q, want %q", after, got, first)
 		}
 		if got := d.serviceVolumes()[0].Ports; !slices.Equal(got, port) {
-			t.Errorf("after %s its ports are %v, want %v", after, got, port)
+			t.Errorf("after %s the volume's ports are %v, want %v", after, got, port)
 		}
 	}
 
@@ -87,7 +87,7 @@ func TestVolumeStaysWithItsInstance_Long(t *testing.T) {
 	host := d.serviceVolumes()[0].Host
 	warning, err := exec.Command(binary, "drain", host, "--wait", "--api", d.API()).CombinedOutput()
 	if err != nil || !strings.Contains(string(warning), "warning: instance 0 of /db") {
-		t.Errorf("drain does not warn: %v\n%s", err, warning)
+		t.Errorf("expected muster drain to warn about the instance with a volume: %v\n%s", err, warning)
 	}
 	run("reactivate", host)
 	expectFirst("a drain")

@@ -58,7 +58,8 @@ func TestExampleSiteSurvivesUpdateAndFailure_Long(t *testing.T) {
 	dies.begin("--agent-ping-timeout", "1s")
 	await(t, "the database", func() bool { return rest[0].daemon.JSON(t.Context(), "/v2/apps/db", &db) == nil && db.App.Healthy == 1 })
 	if next := visitor(rest[1]); next <= count {
-		t.Errorf("the counter was %d before the database's machine failed, but is %d afterwards", count, next)
+		t.Errorf("the counter was %d before the database's machine failed and %d afterwards, want an increase",
+			count, next)
 	}
 	rest[0].must("job", "start", "backup")
 	await(t, "a complete backup", func() bool {
@@ -99,7 +100,7 @@ func updateUnderLoad(t *testing.T, all []*machine) {
 		t.Fatal(err)
 	}
 	all[0].must("service", "run", "--detach", web(t, "Hello"))
-	old := func(states ...string) bool { // reports whether any old instance is in none of these states
+	old := func(states ...string) bool { // reports whether an old instance is in any state other than these
 		now.App = service{}
 		return all[0].daemon.JSON(t.Context(), "/v2/apps/web", &now) != nil || slices.ContainsFunc(now.App.Tasks, func(i instance) bool {
 			return !slices.Contains(states, i.State) && slices.ContainsFunc(before.App.Tasks, func(b instance) bool { return b.ID == i.ID })
@@ -111,7 +112,8 @@ func updateUnderLoad(t *testing.T, all []*machine) {
 	clients.Wait()
 	for _, v := range asked {
 		if text, err := v.get(); err != nil || !strings.HasPrefix(text, "Hello, ") || len(v.failed) > 0 || len(v.answers) == 0 {
-			t.Errorf("%s (proxy: %t): responses %v, failures %q; after the update: %q, %v", v.m.name, v.proxied, v.answers, v.failed, text, err)
+			t.Errorf("%s (proxy: %t): want no failed requests; got responses %v, failures %q, last response %q, %v",
+				v.m.name, v.proxied, v.answers, v.failed, text, err)
 		}
 	}
 }

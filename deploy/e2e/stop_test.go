@@ -23,7 +23,7 @@ func TestOperatorsStopTasks(t *testing.T) {
 		return p
 	}
 	if p := stop(ids[0], "nobody"); p.exit() == 0 || strings.Contains(p.err.String(), "stopping") || !strings.Contains(p.err.String(), `no task "nobody"`) {
-		t.Errorf("stop with an unknown task printed %s", p.err.String())
+		t.Errorf("muster stop with an unknown task printed %s, want an unknown-task error", p.err.String())
 	}
 	p := stop(ids[0])
 	if reported := p.err.String(); p.exit() != 0 || !strings.Contains(reported, "stopping "+ids[0]) || !strings.Contains(reported, f.id()) || !strings.Contains(reported, "node "+far.Name) {

@@ -37,7 +37,7 @@ func userAndEnvironment(t *testing.T, d *daemon) {
 		}
 	}
 	if strings.Contains(out, "writes") {
-		t.Error("a task can write to /etc")
+		t.Error("a task was able to write to /etc, which should be read-only")
 	}
 	f.launchOne("argv", "", func(info *mesos.TaskInfo) {
 		info.Command = &mesos.CommandInfo{Shell: proto.Bool(false), Value: proto.String("/bin/echo"), Arguments: []string{"echo", "$HOME", "a  b"}}
@@ -152,8 +152,8 @@ func tasksOf(t *testing.T, d *daemon, ids ...string) map[string]used {
 	return out
 }
 
-// measured compares reported usage with the kernel's accounting once the task is idle and both are stable. It skips
-// samples from before the task allocated its memory.
+// measured compares the usage that muster reports with the kernel's accounting, once the task is idle and both values
+// are stable. It skips samples from before the task allocated its memory.
 func measured(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.Protobuf, nil)
 	const held = 16 << 20 // memory that the task holds, in bytes
@@ -170,14 +170,14 @@ func measured(t *testing.T, d *daemon) {
 	})
 	t.Logf("CPU: %.3f s reported, %.3f s according to the kernel; memory: %.1f MB in use, %.1f MB in total", got.CPUSeconds, kernel, got.WorkingSet/(1<<20), got.MemTotal/(1<<20))
 	if kernel < 0.3 {
-		t.Errorf("only %.3f s of CPU in 4 s", kernel)
+		t.Errorf("the busy task used only %.3f s of CPU time in 4 s, want at least 0.3 s", kernel)
 	}
 	if got.MemTotal > 32<<20 || got.WorkingSet > got.MemTotal || got.Allocated != 32<<20 || got.Processes < 2 {
 		t.Errorf("%+v", got)
 	}
 	// The task must really be idle for the comparison to be valid.
 	if again := cpuOf(t, got.ContainerID); again-kernel > 0.05 {
-		t.Errorf("the task is not idle: %.3f s, then %.3f s", kernel, again)
+		t.Errorf("expected the task to be idle, but its CPU time rose from %.3f s to %.3f s", kernel, again)
 	}
 }
 

@@ -168,13 +168,13 @@ func TestTerminals(t *testing.T) {
 		p.sendKeys("kept=1$kept; echo kept is $kept.\n", "kept is 1.")
 		p.sendKeys("\x10\x11", "detached from shell")
 		if code := p.exit(); code != 0 {
-			t.Errorf("got exit code %d, want 7; screen: %q", code, p.screen())
+			t.Errorf("got exit code %d, want 0; screen: %q", code, p.screen())
 		}
 		p = in("attach", "-it", "shell")
 		p.sendKeys("kept=1$kept; echo kept is $kept.\n", "kept is 11.")
 		p.sendKeys("exit 5\n", "exit 5")
 		if code := p.exit(); code != 5 {
-			t.Errorf("got exit code %d, want 7; screen: %q", code, p.screen())
+			t.Errorf("got exit code %d, want 5; screen: %q", code, p.screen())
 		}
 		if code := watches.exit(); code != 5 {
 			t.Errorf("the read-only session exited with %d, want 5: %s", code, watches.err.String())

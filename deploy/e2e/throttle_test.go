@@ -21,7 +21,8 @@ const (
 	quietCalls = 100 // sequential calls of the quiet framework
 )
 
-// A framework that calls as fast as it can is throttled. A quiet framework is unaffected, whichever node both call.
+// A framework that floods the API with calls is throttled. A second framework that makes few calls is unaffected,
+// whichever node the two are connected to.
 func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 	t.Setenv("MUSTER_FRAMEWORK_QPS", "50")
 	t.Setenv("MUSTER_FRAMEWORK_CAPACITY", "200")
@@ -51,7 +52,8 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 					case code == http.StatusTooManyRequests && again > 0:
 						refused.Add(1)
 					default:
-						t.Errorf("the noisy framework got status %d, retry after %d s: %s", code, again, text)
+						t.Errorf("the flooding framework got unexpected status %d (Retry-After %d s): %s",
+							code, again, text)
 						return
 					}
 				}
@@ -69,10 +71,11 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 		close(flood)
 		flooding.Wait()
 		h.CloseIdleConnections()
-		// Each noisy connection should get about the same throughput as the quiet framework's single connection. The
-		// quiet framework would get much less if it were queued behind the noisy calls.
+		// Each connection of the flooding framework should get about the same throughput as the quiet framework's
+		// single connection. The quiet framework would get much less if its calls were queued behind the flood.
 		if share := float64(during) / quietCalls; share > 4*callers {
-			t.Errorf("the noisy framework completed %.0f calls per call of the quiet one", share)
+			t.Errorf("the flooding framework completed %.0f calls per call of the quiet framework, want a fairer share",
+				share)
 		} else {
 			t.Logf("%s: %d calls accepted, %d rejected; %.0f completed per call of the quiet framework", d.Name, taken.Load(), refused.Load(), share)
 		}
@@ -88,7 +91,7 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 			t.Errorf("only %g messages of the quiet framework were processed (%v)", n, err)
 		}
 		if n, err := d.Metric(t.Context(), "gateway/calls_throttled"); err != nil || n < float64(refused.Load()) {
-			t.Errorf("%s counted only %g rejected calls (%v)", d.Name, n, err)
+			t.Errorf("node %s counted %g throttled calls, want at least %d (error: %v)", d.Name, n, refused.Load(), err)
 		}
 	}
 }

@@ -246,7 +246,7 @@ func busyboxImageDir(t *testing.T) string {
 	t.Helper()
 	path, err := exec.LookPath("busybox")
 	if err != nil {
-		t.Fatalf("install the Debian package busybox-static: %v", err)
+		t.Fatalf("this test requires the Debian package busybox-static: %v", err)
 	}
 	program, err := os.ReadFile(path)
 	if err != nil {

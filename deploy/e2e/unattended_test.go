@@ -63,7 +63,7 @@ func TestAgentTimeoutSpansFailovers_Long(t *testing.T) {
 		return err == nil && n == 1
 	})
 	if time.Since(died) < 60*time.Second || time.Since(changed) >= 75*time.Second {
-		t.Errorf("the node timed out %v after it died and %v after the second leader died",
+		t.Errorf("unexpected timing: the node was marked unreachable %v after it died, %v after the second leader died",
 			time.Since(died), time.Since(changed))
 	}
 	await(t, "the log message about it", func() bool { return strings.Contains(rest[0].tail()+rest[1].tail(), `msg="agent marked unreachable`) })
@@ -108,7 +108,8 @@ func TestLaunchBurstDoesNotBlockOtherFrameworks_Long(t *testing.T) {
 		}
 	}
 	if before > len(ids)*3/4 {
-		t.Errorf("%d of one framework's %d tasks finished before another framework's first task ran", before, len(ids))
+		t.Errorf("unfair scheduling: %d of one framework's %d tasks finished before another framework's first task ran",
+			before, len(ids))
 	}
 }
 
@@ -148,7 +149,7 @@ func TestDaemonSurvivesSIGHUPAndDoctorHandlesFreeze_Long(t *testing.T) {
 	signal(syscall.SIGHUP)
 	await(t, "the daemon to log SIGHUP", func() bool { return strings.Contains(m.tail(), "received SIGHUP") })
 	if left, err := m.daemon.Metric(t.Context(), "mesh/certificate_remaining_secs"); err != nil || left < (24*time.Hour).Seconds() {
-		t.Errorf("the certificate is valid for only %v s, %v", left, err)
+		t.Errorf("the certificate expires in %v s, want at least 24 hours (error: %v)", left, err)
 	}
 	await(t, "the node's TLS certificate expiry metric", func() bool {
 		left, err := m.daemon.Metric(t.Context(), "tls/certificate_remaining_secs")

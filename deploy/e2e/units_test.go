@@ -38,7 +38,7 @@ func TestSystemdAcceptsUnits(t *testing.T) {
 	}
 	for _, line := range []string{"StartLimitIntervalSec=0", "Restart=on-failure", "LimitNOFILE=1024:1048576"} {
 		if !strings.Contains(string(daemon), "\n"+line+"\n") {
-			t.Errorf("muster.service lacks %s", line)
+			t.Errorf("muster.service does not contain the line %s", line)
 		}
 	}
 	if out, err := exec.Command("systemd-analyze", arguments...).CombinedOutput(); err != nil || len(out) > 0 {

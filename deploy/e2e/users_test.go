@@ -28,7 +28,7 @@ func TestTasksInUserNamespaces(t *testing.T) {
 	}
 	for id, pid := range pids {
 		if users(pid) == users("self") {
-			t.Errorf("%s runs in the host's user namespace", id)
+			t.Errorf("task %s runs in the host's user namespace, want a separate one", id)
 		}
 	}
 	d.Kill()

@@ -169,7 +169,8 @@ func TestOperatorReservesAndMakesVolumes(t *testing.T) {
 			}
 		}
 		if has != reserved || left != free || size != volume {
-			t.Errorf("reserved %g, free %g, volumes %g; want %g, %g, %g", has, left, size, reserved, free, volume)
+			t.Errorf("got %g reserved, %g free and %g in volumes; want %g, %g and %g",
+				has, left, size, reserved, free, volume)
 		}
 	}
 	do := func(args ...string) { t.Helper(); d.muster(append(args, "--api", d.API(), "--principal", "ops")...) }

@@ -54,7 +54,7 @@ func (o *visitor) findAnswer(question string, clicks []string, answer ...string)
 		}
 		at.must(o.Sees(answer...))
 		if o.Clicks > 3 {
-			t.Errorf("needed %d clicks, want at most 3", o.Clicks)
+			t.Errorf("the UI workflow needed %d clicks, want at most 3", o.Clicks)
 		}
 	})
 }

@@ -33,12 +33,12 @@ func TestFunctionsInFlowsPageExist(t *testing.T) {
 			declared[dir] = functionsOf(t, dir)
 		}
 		if !slices.Contains(declared[dir], name) {
-			t.Errorf("%s: there is no %s in %s", filepath.Base(flowsPage), name, dir)
+			t.Errorf("%s mentions %s, which is not declared in %s", filepath.Base(flowsPage), name, dir)
 		}
 		named++
 	}
 	if named < 40 {
-		t.Errorf("%s names only %d functions", filepath.Base(flowsPage), named)
+		t.Errorf("%s mentions only %d functions, want at least 40", filepath.Base(flowsPage), named)
 	}
 }
 

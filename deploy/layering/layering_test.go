@@ -265,7 +265,7 @@ func TestImportsFollowLayeringRules(t *testing.T) {
 	for _, s := range sources(t) {
 		rule := longest(mayImport, s.dir)
 		if rule == "" {
-			t.Errorf("%s: no rule for folder %s", s.file, s.dir)
+			t.Errorf("%s: no import rule is defined for folder %s", s.file, s.dir)
 			continue
 		}
 		for _, i := range s.imports {
@@ -274,7 +274,7 @@ func TestImportsFollowLayeringRules(t *testing.T) {
 				continue
 			}
 			if !slices.ContainsFunc(mayImport[rule], func(f string) bool { return below(ours, f) }) {
-				t.Errorf("%s imports %s: %s may import %v", s.file, i, rule, mayImport[rule])
+				t.Errorf("%s imports %s, but %s may import only %v", s.file, i, rule, mayImport[rule])
 			}
 		}
 	}

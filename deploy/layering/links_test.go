@@ -84,7 +84,7 @@ func TestMarkdownLinksResolve(t *testing.T) {
 		return err
 	})
 	if err != nil || len(pages) == 0 {
-		t.Fatalf("found %d Markdown files: %v", len(pages), err)
+		t.Fatalf("failed to find Markdown files (got %d): %v", len(pages), err)
 	}
 	for path, page := range pages {
 		for _, link := range page.links {
@@ -96,7 +96,7 @@ func TestMarkdownLinksResolve(t *testing.T) {
 			if _, err := os.Stat(target); err != nil {
 				t.Errorf("%s: link %s: %v", path, link, err)
 			} else if linked, ok := pages[target]; ok && anchor != "" && !slices.Contains(linked.anchors, anchor) {
-				t.Errorf("%s: link %s: no such heading", path, link)
+				t.Errorf("%s: link %s points to a heading that does not exist", path, link)
 			}
 		}
 	}

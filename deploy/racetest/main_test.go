@@ -24,7 +24,8 @@ func TestOnlyRaceDetectorCrashesAreRetried(t *testing.T) {
 	} {
 		crashed, failed, err := parseOutput(strings.NewReader(c.output))
 		if err != nil || !slices.Equal(crashed, c.crashed) || failed != c.failed {
-			t.Errorf("%s: crashed %v, failed %d, %v; want %v, %d", name, crashed, failed, err, c.crashed, c.failed)
+			t.Errorf("%s: got crashed packages %v and %d failures (error %v), want %v and %d",
+				name, crashed, failed, err, c.crashed, c.failed)
 		}
 	}
 }

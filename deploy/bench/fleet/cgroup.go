@@ -24,7 +24,7 @@ func findCgroups(pattern string) (dirs []string) {
 	if !unified() {
 		pattern = filepath.Join("*", pattern)
 	}
-	tops, _ := filepath.Glob(filepath.Join(cgroupRoot, pattern)) // the patterns are valid
+	tops, _ := filepath.Glob(filepath.Join(cgroupRoot, pattern)) // Glob fails only for an invalid pattern
 	for _, top := range tops {
 		_ = filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error { // the callback never fails
 			if err == nil && d.IsDir() { // cgroups may be removed concurrently

@@ -10,7 +10,8 @@ import (
 // Phase is one step of a scenario.
 type Phase string
 
-// Every scenario starts with Join. The phases that inject a fault deploy the service first, if it does not run yet.
+// Every scenario starts with Join. A phase that injects a fault first deploys the test service, unless it is already
+// running.
 const (
 	Join     Phase = "join"      // create the cluster and join all nodes
 	Idle     Phase = "idle"      // measure CPU usage and traffic
@@ -32,7 +33,7 @@ type Config struct {
 	Nodes    int
 	Phases   []Phase
 	Args     []string      // extra arguments for each daemon
-	Dir      string        // new directory for logs and data, which is kept [a temporary one, which is removed]
+	Dir      string        // directory to create for logs and data; kept after the run (default: a temporary directory)
 	Window   time.Duration // length of an idle measurement [5m]
 	Timeout  time.Duration // how long each phase waits for the cluster to converge [3m]
 	Progress bool          // print progress to standard error

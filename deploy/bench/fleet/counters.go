@@ -79,7 +79,8 @@ func parseCounters(text string) (c counters, err error) {
 		return cell(label, 1, column)
 	}
 	const rxBytes, rxPackets, txPackets = 0, 1, 9 // columns of net/dev
-	// IP counts each loopback packet twice. The loopback device counts it without a link header.
+	// Exclude loopback traffic. The IP counters include each loopback packet twice, and the loopback device counts it
+	// once, without a link header.
 	c.bytes = named("IpExt", "InOctets") + named("IpExt", "OutOctets") - 2*cell("lo", 0, rxBytes)
 	c.packets = cell(device, 0, rxPackets) + cell(device, 0, txPackets)
 	c.connections = named("Tcp", "CurrEstab")

@@ -22,7 +22,7 @@ func TestInvalidScenarioIsRejected(t *testing.T) {
 		"must be positive":                        {Nodes: 9, Window: -1},
 	} {
 		if _, err := Run(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%+v: got %v, want %q", cfg, err, want)
+			t.Errorf("Run(%+v) returned %v, want an error containing %q", cfg, err, want)
 		}
 	}
 	if err := (Config{Nodes: 9, Phases: Phases}).validate(); err != nil {
@@ -38,7 +38,7 @@ func TestPlanDeploysTheServiceOnce(t *testing.T) {
 		"[join restart]":                     {Phases: []Phase{Restart}, Nomad: true},
 	} {
 		if got := fmt.Sprint(cfg.plan()); got != want {
-			t.Errorf("%+v: got %s, want %s", cfg, got, want)
+			t.Errorf("plan() for configuration %+v = %s, want %s", cfg, got, want)
 		}
 	}
 }
@@ -56,10 +56,10 @@ RssAnon:	   14000 kB
 func TestTrafficExcludesLoopback(t *testing.T) {
 	got, err := parseCounters(procFiles)
 	if want := (counters{bytes: 6000, packets: 60, connections: 3, privateKB: 14000}); err != nil || got != want {
-		t.Errorf("got %+v, %v, want %+v", got, err, want)
+		t.Errorf("parseCounters() = %+v, %v, want %+v", got, err, want)
 	}
 	if got, err := parseCounters(strings.Replace(procFiles, "OutOctets", "Other", 1)); err == nil {
-		t.Errorf("got %+v although a counter is missing", got)
+		t.Errorf("parseCounters() = %+v, want an error because a counter is missing", got)
 	}
 }
 
@@ -67,7 +67,7 @@ func FuzzParseCounters(f *testing.F) {
 	f.Add(procFiles)
 	f.Fuzz(func(t *testing.T, text string) {
 		if c, err := parseCounters(text); err == nil && !strings.Contains(text, "InOctets") {
-			t.Errorf("got %+v from text without counters", c)
+			t.Errorf("parseCounters() = %+v for text without counters, want an error", c)
 		}
 	})
 }

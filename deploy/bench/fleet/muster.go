@@ -82,7 +82,8 @@ func (m *muster) join(ctx context.Context, r *Result) error {
 	return err
 }
 
-func (m *muster) beforeRestart(context.Context) error { return nil } // a new leader starts with no active agents
+// nothing to do: a new leader starts with no active agents
+func (m *muster) beforeRestart(context.Context) error { return nil }
 
 func (m *muster) status(ctx context.Context) (st status, err error) {
 	err = errors.New("no voter is running")

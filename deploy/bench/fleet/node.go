@@ -85,7 +85,8 @@ func (n *node) start(cmd *exec.Cmd) error {
 
 func (n *node) pid() int { return n.daemon.Process.Pid }
 
-// kill sends SIGKILL to all daemons before it waits for any, so that none of them sees another one fail.
+// kill sends SIGKILL to all daemons before waiting for them to exit, so that no daemon has time to notice another's
+// failure.
 func kill(nodes ...*node) {
 	for _, n := range nodes {
 		if n.daemon != nil {

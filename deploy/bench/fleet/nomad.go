@@ -10,7 +10,7 @@ import (
 
 const (
 	nomadAPI    = "http://127.0.0.1:4646"
-	nomadCgroup = "nomad*" // nomad with cgroup v1, nomad.slice with v2
+	nomadCgroup = "nomad*" // matches "nomad" on cgroup v1 and "nomad.slice" on v2
 )
 
 // NomadOffline is Nomad configuration that stops an agent from contacting anything but its own cluster: the update

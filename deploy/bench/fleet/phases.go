@@ -14,7 +14,7 @@ import (
 	"muster/deploy/e2e/cluster"
 )
 
-// restBeforeFault lets the cluster finish its reaction to the previous fault.
+// restBeforeFault is the pause before each fault, which lets the cluster recover from the previous one.
 const restBeforeFault = 5 * time.Second
 
 // joinAll measures the time from creating the cluster until it is complete.
@@ -129,8 +129,8 @@ func (s *scenario) restartOnce(ctx context.Context, r *Result) error {
 	return errors.Join(err, s.noteCPU(r, nil))
 }
 
-// startAll starts all daemons at the moment when it returns. Each one waits in a shell until a pipe is closed, because
-// otherwise this process would compete with the first daemons for the CPU, and the last would start much later.
+// startAll starts all daemons simultaneously, just before it returns. Each daemon waits in a shell until a pipe is
+// closed. Otherwise this process would compete with the first daemons for the CPU, and the last would start much later.
 func (s *scenario) startAll() error {
 	gate, release, err := os.Pipe()
 	if err != nil {
@@ -151,12 +151,12 @@ func (s *scenario) startAll() error {
 
 const (
 	starveFor   = 60 * time.Second
-	starveShare = 0.0002           // of a core, per node: a tenth of the goal for an idle worker
+	starveShare = 0.0002           // fraction of a core per node; a tenth of the CPU goal for an idle worker
 	stableFor   = 20 * time.Second // longer than an agent's heartbeat interval, so that late timeouts are seen
 )
 
-// starve throttles all daemons, and measures the time from lifting the limit until the cluster is complete and then
-// stays complete in the same Raft term.
+// starve throttles the CPU of all daemons and then lifts the limit. It measures the time until all voters, agents and
+// tasks are back and stay so without another election.
 func (s *scenario) starve(ctx context.Context, r *Result) error {
 	old, err := s.await(ctx, time.Now(), s.complete)
 	if err != nil {

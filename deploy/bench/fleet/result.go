@@ -10,8 +10,8 @@ import (
 // Names of the series in a Result. The phase Dead has one series for each fault and stage; see DeadSeries.
 const (
 	Seconds          = "seconds"           // time until the cluster converged, one sample per run
-	CPUPercent       = "cpu %"             // of one core, one sample per node
-	WorkerCPUPercent = "worker cpu %"      // of one core, one sample per worker
+	CPUPercent       = "cpu %"             // percent of one core, one sample per node
+	WorkerCPUPercent = "worker cpu %"      // percent of one core, one sample per worker
 	Traffic          = "worker IP bytes/s" // sent plus received, one sample per worker
 	MeanTraffic      = "mean IP bytes/s"   // one sample: the traffic of the whole cluster, divided by its nodes
 	TasksKilled      = "tasks killed"      // one sample per run
@@ -53,7 +53,7 @@ func (r Result) String() string {
 	return strings.Join(lines, "\n")
 }
 
-// Median returns the median of at least one sample.
+// Median returns the median of the samples, which must not be empty.
 func Median(samples []float64) float64 {
 	s := slices.Sorted(slices.Values(samples))
 	return (s[(len(s)-1)/2] + s[len(s)/2]) / 2

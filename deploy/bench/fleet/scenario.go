@@ -170,7 +170,7 @@ func (s *scenario) poll(ctx context.Context, begin time.Time, check func() (done
 		if time.Since(begin) > s.Timeout && ctx.Err() == nil {
 			return fmt.Errorf("%w after %v: %s", errTimeout, s.Timeout, state)
 		}
-		// Polling takes CPU time from the cluster, so the resolution is only 2 % of the elapsed time.
+		// Polling takes CPU time from the cluster, so pause for 2% of the elapsed time between polls.
 		if err := cluster.Pause(ctx, min(max(minPause, time.Since(begin)/50), maxPause)); err != nil {
 			return err
 		}

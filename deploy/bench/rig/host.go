@@ -31,7 +31,7 @@ type hostConfig struct {
 	Dir          string // parent of the workers' data directories
 	Token        string
 	LogLevel     string
-	Burst        bool // start all workers without waiting for CPU time
+	Burst        bool // start all workers immediately, even if this process is short of CPU
 }
 
 func workerName(i int) string { return fmt.Sprintf("rig%d", i) }
@@ -46,8 +46,8 @@ func parseLevel(text string) (level slog.Level, err error) {
 	return level, nil
 }
 
-// runHost reads a hostConfig from in, and starts its workers. It returns when a worker fails. The
-// process exits when in is closed, so that it never outlives the driver.
+// runHost reads a hostConfig from in, and starts its workers. It returns when a worker fails. The process exits when in
+// is closed, so that it never outlives its parent.
 func runHost(ctx context.Context, in io.Reader) error {
 	var cfg hostConfig
 	if err := json.NewDecoder(in).Decode(&cfg); err != nil {
@@ -85,9 +85,9 @@ func runHost(ctx context.Context, in io.Reader) error {
 // maxRunnable is the number of goroutines that may be waiting for a CPU when another worker starts.
 const maxRunnable = 16
 
-// awaitIdleCPU waits until this process keeps up with the workers that it has started. Real workers have a CPU each and
-// respond immediately, however many of them start. Without this wait, each of their round trips would queue for seconds
-// behind the other workers. It does not wait for the voters: the slower they are, the sooner the next worker starts.
+// awaitIdleCPU waits until this process has spare CPU time to start another worker. Real workers have a CPU each and
+// respond immediately. Without this wait, each simulated worker's round trips would queue for seconds behind the other
+// workers. The voters' load is deliberately ignored, so slow voters do not slow down the arrival of workers.
 func awaitIdleCPU() {
 	runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
 	for {
@@ -99,7 +99,7 @@ func awaitIdleCPU() {
 	}
 }
 
-// heapPerWorker is a little less than the heap that a worker needs, in bytes.
+// heapPerWorker is a slight underestimate of the heap that one worker needs, in bytes.
 const heapPerWorker = 2 << 20
 
 // preferHugePages makes the heap grow into huge pages. On a virtual machine, faulting in gigabytes of small pages would

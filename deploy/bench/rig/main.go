@@ -16,7 +16,7 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// The rig executes itself in two roles, which this environment variable selects.
+// The rig re-executes its own binary as child processes. This environment variable selects the child's role.
 const (
 	roleVariable = "RIG_ROLE"
 	roleDriver   = "driver" // runs the phases, inside the rig's namespaces
@@ -107,8 +107,8 @@ func parseOptions(args []string) (o options, err error) {
 	return o, nil
 }
 
-// runInNamespaces executes the rig again in new network and mount namespaces. The first isolates its addresses and
-// traffic counters, and the second its tmpfs.
+// runInNamespaces re-executes the rig in new network and mount namespaces, which isolate its addresses, traffic
+// counters and tmpfs from the host.
 func runInNamespaces(ctx context.Context, args []string) error {
 	if os.Geteuid() != 0 {
 		return errors.New("creating namespaces needs root")

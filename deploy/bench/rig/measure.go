@@ -10,7 +10,7 @@ import (
 
 // measurement is one result. The file that -o writes is a list of them.
 type measurement struct {
-	Name  string  `json:"name"` // the phase, a slash and the quantity
+	Name  string  `json:"name"` // has the form "phase/quantity"
 	Value float64 `json:"value"`
 	Unit  string  `json:"unit"`
 }
@@ -90,7 +90,7 @@ func readUsage(pid int) (u usage, err error) {
 	u.cpu, u.memory = time.Duration(user+system)*clockTick, float64(pages)*float64(os.Getpagesize())
 	files, err := os.ReadDir(dir + "/fd")
 	for _, f := range files {
-		// The link cannot be read if the file has been closed meanwhile.
+		// Readlink fails if the process has closed the file since the directory was listed.
 		if target, err := os.Readlink(dir + "/fd/" + f.Name()); err == nil && strings.HasPrefix(target, "socket:") {
 			u.sockets++
 		}

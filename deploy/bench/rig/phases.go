@@ -14,7 +14,7 @@ import (
 	"muster/node/client"
 )
 
-// phase is one step of a run. It leaves the cluster complete and registered.
+// phase is one step of a run. When it finishes, all nodes are running and registered.
 type phase struct {
 	name string
 	run  func(*rig, context.Context) error
@@ -109,8 +109,8 @@ func (r *rig) killLeader(ctx context.Context) error {
 	return r.awaitRegistered(ctx)
 }
 
-// restartAll simulates a power cut: it kills all voters and workers, which loses their containers, starts them at the
-// same moment, and waits until all agents are registered.
+// restartAll simulates a power cut. It kills all voters and workers, whose containers are lost. It then restarts them
+// simultaneously and waits until all agents are registered.
 func (r *rig) restartAll(ctx context.Context) error {
 	r.killHosts()
 	for _, d := range r.voters.Daemons {

@@ -55,7 +55,7 @@ func (r *rig) saveProfiles(ctx context.Context) error {
 		return nil
 	}
 	names := r.profiled()
-	if leader, _, err := r.leader(context.WithoutCancel(ctx)); err == nil { // a failed phase may have none
+	if leader, _, err := r.leader(context.WithoutCancel(ctx)); err == nil { // a failed phase may have no leader
 		names[leader.PID()] = "leader"
 	}
 	errs := []error{os.MkdirAll(p.out, 0o755)}

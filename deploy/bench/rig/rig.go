@@ -33,7 +33,7 @@ type rig struct {
 	opts         options
 	dir          string
 	voters       *cluster.Cluster
-	token        string // admits workers, which can never vote
+	token        string // join token for workers, which are not allowed to vote
 	hosts        []*host
 	measurements []measurement
 
@@ -54,7 +54,8 @@ func newRig(opts options) (*rig, error) {
 		return nil, err
 	}
 	r := &rig{opts: opts, dir: dir, profiler: profiler{sockets: filepath.Join(dir, "sockets"), out: opts.profiles}}
-	// Real workers have a disk each. On one shared disk, the rig would measure their fsync calls.
+	// Keep the workers' data on a tmpfs. Real workers have a disk each; on one shared disk, their fsync calls would
+	// dominate the measurement.
 	err = errors.Join(os.Mkdir(r.workersDir(), 0o700), os.Mkdir(r.profiler.sockets, 0o700))
 	if err == nil {
 		err = syscall.Mount("tmpfs", r.workersDir(), "tmpfs", 0, "")

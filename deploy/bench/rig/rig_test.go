@@ -49,10 +49,11 @@ func TestTwentyWorkersPassAllPhases_Long(t *testing.T) {
 		}
 	}
 	if got["idle/leader-sockets"] < 20 {
-		t.Errorf("the leader has %v sockets, fewer than workers", got["idle/leader-sockets"])
+		t.Errorf("the leader has %v sockets, want at least one for each of the 20 workers", got["idle/leader-sockets"])
 	}
 	if before, after := got["join/raft-term"], got["leader-killed/raft-term"]; after <= before {
-		t.Errorf("the Raft term is %v before the leader was killed, and %v after", before, after)
+		t.Errorf("expected the Raft term to increase after killing the leader, but it went from %v to %v",
+			before, after)
 	}
 }
 
@@ -63,7 +64,7 @@ func TestInvalidOptionsAreRejected(t *testing.T) {
 		"-muster /no/such/file": "make build", "2000": `"2000"`,
 	} {
 		if _, err := parseOptions(strings.Fields(args)); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got %v, want an error with %s", args, err, want)
+			t.Errorf("parseOptions(%s) returned %v, want an error containing %s", args, err, want)
 		}
 	}
 }

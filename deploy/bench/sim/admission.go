@@ -95,7 +95,7 @@ func slot(ctx context.Context, slots chan error) error {
 	}
 }
 
-// newcomer is the agent's end of a new link.
+// newcomer is the agent side of the link of a registering agent.
 type newcomer struct {
 	once  sync.Once
 	slots chan error
@@ -177,7 +177,7 @@ func (q *quorum) start(ctx context.Context, n int, dir string) (*master.Master, 
 	}
 }
 
-// named is a connection that knows its dialer's name.
+// named is a connection that carries the name of the node that dialed it.
 type named struct {
 	net.Conn
 	by string
@@ -185,7 +185,7 @@ type named struct {
 
 func (c named) RemoteAddr() net.Addr { return &net.UnixAddr{Name: c.by} }
 
-// introduced accepts connections that start with the dialer's length-prefixed name.
+// introduced is a listener whose connections start with the dialing node's length-prefixed name.
 type introduced struct{ net.Listener }
 
 func (l introduced) Accept() (net.Conn, error) {

@@ -19,7 +19,7 @@ func TestEveryAgentIsOfferedUntilAllFrameworksRefused(t *testing.T) {
 	}
 	r.Decline()
 	if _, err := r.Cycle(); err == nil || len(r.offers) != 0 {
-		t.Errorf("got %d offers after all frameworks declined", len(r.offers))
+		t.Errorf("got %d offers after all frameworks declined, want none", len(r.offers))
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 // already in the replicated state.
 type Failover struct {
 	Agents, Tasks, Frameworks int
-	Ended                     int // recently finished tasks per agent; the agent lists them and sends details of as many as the leader requests
+	Ended                     int // recently finished tasks per agent; the leader may request their details
 }
 
 // failoverBatch is the number of agents that register between two clock readings. It equals the batch size of the

@@ -17,8 +17,8 @@ import (
 	"muster/offers/resource"
 )
 
-// fleet is a set of simulated agents whose tasks become running and healthy immediately. The agents share one goroutine
-// of their own, so that they never block the leader's.
+// fleet is a set of simulated agents whose tasks become running and healthy immediately. All agents run on one separate
+// goroutine, so that they never block the leader.
 type fleet struct {
 	each       []*simAgent
 	kept       atomic.Int64 // bytes used by the agents' task records
@@ -121,7 +121,8 @@ func (f *fleet) registerAll(ctx context.Context, running *sync.WaitGroup, w Serv
 	return nil
 }
 
-// steps are the status updates of tasks. An acknowledgement triggers the next one, until an empty one ends the series.
+// steps lists the status updates that each task sends, in order. Each acknowledgement triggers the next update. An
+// empty entry ends the series.
 var steps = []mesos.TaskStatus{
 	serviceSteps: {State: mesos.TaskState_TASK_STARTING.Enum()},
 	{State: mesos.TaskState_TASK_RUNNING.Enum()},

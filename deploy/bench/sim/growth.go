@@ -38,7 +38,7 @@ type EventCost struct {
 	Bytes       float64
 }
 
-// growthRun is the core with all agents and frameworks, connected through one gateway.
+// growthRun holds the scheduling core with all agents and frameworks, which are connected through one gateway.
 type growthRun struct {
 	*failoverRun
 	calls  uint64
@@ -103,7 +103,7 @@ func agentLink(i int) offers.Link { return offers.Link(i + 1) }
 
 func sessionName(i int) string { return fmt.Sprint("session", i) }
 
-// do feeds inputs to the core and commits its proposals immediately.
+// do feeds inputs to the scheduling core and commits the state changes that it proposes immediately.
 func (r *growthRun) do(inputs ...offers.Input) {
 	for ; len(inputs) > 0; inputs = inputs[1:] {
 		for _, e := range r.core.Step(r.now, inputs[0]) {
@@ -204,7 +204,8 @@ func (r *growthRun) agentLost(i int) []offers.Input {
 	}}})}
 }
 
-// frameworkRemoved tears down a framework. Its number of tasks and offers grows with the agents per framework.
+// frameworkRemoved tears down a framework. The cost depends on the framework's tasks and offers, which grow with the
+// number of agents per framework.
 func (r *growthRun) frameworkRemoved(i int) []offers.Input {
 	i = r.workload.Frameworks - 1 - i
 	return []offers.Input{r.call(&offered{framework: frameworkName(i), session: sessionName(i)}, &scheduler.Call{Type: scheduler.Call_TEARDOWN.Enum()})}

@@ -31,11 +31,12 @@ type Heartbeats struct {
 
 // HeartbeatReport holds the agents' measurements.
 type HeartbeatReport struct {
-	Answered []time.Duration // sorted times from a heartbeat being due to its response
+	Answered []time.Duration // heartbeat latencies, sorted; measured from the due time to the response
 	Broken   int             // number of links that closed unexpectedly
 }
 
-// Lead accepts agents' links on l until ctx is done. Its proposals commit immediately.
+// Lead acts as the leader and accepts agent connections on l until ctx is done. State changes commit immediately,
+// without Raft.
 func (w Heartbeats) Lead(ctx context.Context, l net.Listener) error {
 	leader := master.New(master.Config{
 		Core: offers.Config{AgentHeartbeat: w.Every},
@@ -98,7 +99,7 @@ func (w Heartbeats) RunAgents(ctx context.Context, leader string, ready func()) 
 	return h.report, err
 }
 
-// fixed is a leadership that never changes.
+// fixed is a stub that always reports the same leader.
 type fixed struct{ link.Leadership }
 
 func (f fixed) Leader() (link.Leadership, bool) { return f.Leadership, true }

@@ -29,7 +29,8 @@ func TestHeartbeatsAreAnswered(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(report.Answered) < 2*w.Agents || report.Broken > 0 {
-		t.Errorf("%d heartbeats of %d agents were answered, %d links broke", len(report.Answered), w.Agents, report.Broken)
+		t.Errorf("got %d heartbeat responses for %d agents and %d broken links, want 2 per agent and 0",
+			len(report.Answered), w.Agents, report.Broken)
 	}
 	stop()
 	if err := <-led; err != nil {
@@ -41,6 +42,6 @@ func TestLeaderlessFleetReportsMissingAgents(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
 	if _, err := (Heartbeats{Agents: 2}).RunAgents(ctx, "127.0.0.1:1", func() { t.Error("ready without a leader") }); err == nil {
-		t.Fatal("got nil, want an error")
+		t.Fatal("RunAgents() succeeded without a leader, want an error")
 	}
 }

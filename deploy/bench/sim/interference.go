@@ -102,7 +102,7 @@ func (w Interference) runWithReaders(ctx context.Context, l *load, h http.Handle
 	return samples, reads, errors.Join(append(errs, err)...)
 }
 
-// committed is a replicated state that commits every proposal immediately.
+// committed is a stub for the replicated state that commits every proposal immediately.
 type committed struct{}
 
 func (committed) Propose(_ *registry.Op, done func(error)) { done(nil) }
@@ -182,7 +182,7 @@ func (l *load) await(ctx context.Context, ok func() bool) error {
 	}
 }
 
-// deaf is an agent's end of a link that discards all messages.
+// deaf is a stub agent connection that discards all messages.
 type deaf struct{}
 
 func (deaf) Send(*protocol.MasterToAgent) error { return nil }

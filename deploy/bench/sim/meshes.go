@@ -31,9 +31,9 @@ const meshesAtOnce = 4
 
 // MeshesReport holds the results of a run.
 type MeshesReport struct {
-	All    time.Duration  // from the first node's start until every node knows all others and the leader
-	Last   time.Duration  // like All, from the last node's start
-	Spread time.Duration  // from a change of one node's record until every node has it
+	All    time.Duration  // time from the first node's start until every node knows all others and the leader
+	Last   time.Duration  // time from the last node's start until every node knows all others
+	Spread time.Duration  // time for a change to one node's record to reach every node
 	Sent   []host.Traffic // traffic of all nodes during the idle period
 	Took   time.Duration  // length of the idle period
 }
@@ -97,7 +97,7 @@ func (w Meshes) prepare() (cluster, error) {
 // knownNodes is the number of bootstrap nodes, whose addresses all nodes know.
 const knownNodes = 4
 
-// cluster holds the nodes' meshes and the CA that signs the leader's warrant.
+// cluster holds the nodes' meshes and the CA that signs the leader's proof of leadership.
 type cluster struct {
 	all       []*p2p.Mesh
 	authority identity.Authority
@@ -204,7 +204,7 @@ func spread(ctx context.Context, all []*p2p.Mesh) (time.Duration, error) {
 	return time.Since(begin), err
 }
 
-// readAll gives every node a reader, so that it keeps the whole directory for a minute.
+// readAll registers a reader on every node, which makes the node cache the full node directory for a minute.
 func readAll(ctx context.Context, all []*p2p.Mesh) {
 	var readers sync.WaitGroup
 	for _, m := range all {
@@ -213,7 +213,7 @@ func readAll(ctx context.Context, all []*p2p.Mesh) {
 	readers.Wait()
 }
 
-// everyone waits until holds is true for every node's directory.
+// everyone waits until the condition holds is true for the directory of every node.
 func everyone(ctx context.Context, all []*p2p.Mesh, holds func(*directory.Directory) bool) error {
 	for i, m := range all {
 		for {

@@ -23,7 +23,7 @@ import (
 )
 
 var (
-	nodes = flag.Int("nodes", 0, "number of nodes in the overlay; its report is printed")
+	nodes = flag.Int("nodes", 0, "number of nodes to simulate; also prints the results")
 	rest  = flag.Duration("rest", 0, "how long to measure the idle overlay")
 )
 
@@ -60,11 +60,11 @@ type Overlay struct {
 
 // OverlayReport holds the results of a run.
 type OverlayReport struct {
-	Known  time.Duration  // from the last node's start until every node knows all others and the leader
-	Record time.Duration  // from a change of one node's record until every node has it
-	Leader time.Duration  // from a new leader's announcement until every node has it
-	Lost   time.Duration  // from the loss of a tenth of the nodes until all voters have detected it
-	All    time.Duration  // like Lost, until all other nodes have detected it
+	Known  time.Duration  // time from the last node's start until every node knows all others and the leader
+	Record time.Duration  // time for a change to one node's record to reach every node
+	Leader time.Duration  // time for a new leader's announcement to reach every node
+	Lost   time.Duration  // time for all voters to detect the loss of a tenth of the nodes
+	All    time.Duration  // time for all remaining nodes to detect the same loss
 	Sent   []host.Traffic // traffic of all nodes during the idle measurement
 }
 

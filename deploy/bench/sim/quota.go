@@ -23,8 +23,8 @@ type QuotaReport struct {
 	AddAgents     time.Duration
 	AddFrameworks time.Duration
 	SetQuotas     time.Duration
-	FullCycle     time.Duration // the cycle that satisfies every quota
-	EmptyCycle    time.Duration // a cycle with nothing to allocate
+	FullCycle     time.Duration // duration of the allocation cycle that satisfies every quota
+	EmptyCycle    time.Duration // duration of an allocation cycle with nothing to allocate
 	Offers        int
 }
 

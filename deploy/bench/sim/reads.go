@@ -70,7 +70,7 @@ func (s *sink) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// views serves the API's reads from one view.
+// views serves the API's read requests from a single view of the cluster state.
 type views struct{ *link.Replica }
 
 func (v views) Watch(ctx context.Context) (*link.Watch, func(), error) {
@@ -81,7 +81,7 @@ func (v views) Watch(ctx context.Context) (*link.Watch, func(), error) {
 	return w, w.Close, nil
 }
 
-// nobody is a stub uplink for a read-only gateway.
+// nobody is a stub connection to the leader, for a gateway that only serves reads.
 type nobody struct{}
 
 func (nobody) Send(*protocol.GatewayToMaster) error { return errors.New("there is no leader") }

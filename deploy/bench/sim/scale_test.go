@@ -37,7 +37,7 @@ func TestStateResponseIsComplete(t *testing.T) {
 		}
 	}
 	if _, _, err := s.Read(Read{Name: "nothing", Method: "GET", Path: "/nothing"}); err == nil {
-		t.Error("reading a missing path succeeded")
+		t.Error("reading a missing path succeeded, want an error")
 	}
 }
 
@@ -47,7 +47,8 @@ func TestDeclinedResourcesAreReofferedDuringReads(t *testing.T) {
 	report, err := Interference{Failover: Failover{Agents: 100, Tasks: 2, Frameworks: 20}, Every: time.Millisecond, For: 200 * time.Millisecond, Turns: 5}.Run(ctx)
 	alone, read := slices.Concat(report.Baseline...), slices.Concat(report.Read...)
 	if err != nil || len(alone) != 200 || len(read) != 200 || report.Reads == 0 {
-		t.Fatalf("%d and %d samples, %d reads, %v", len(alone), len(read), report.Reads, err)
+		t.Fatalf("got %d samples without readers, %d with readers, %d reads and error %v; want 200, 200 and some reads",
+			len(alone), len(read), report.Reads, err)
 	}
 }
 
@@ -64,7 +65,8 @@ func TestEventCostAsClusterGrows(t *testing.T) {
 		l := large.Events[i]
 		t.Logf("%-18s %6.1f and %6.1f allocations, %7.0f and %7.0f bytes", s.Name, s.Allocations, l.Allocations, s.Bytes, l.Bytes)
 		if touchesMore := s.Name == "framework removed"; !touchesMore && (l.Allocations > 1.2*s.Allocations+5 || l.Bytes > 1.5*s.Bytes+2000) {
-			t.Errorf("%s: %.1f allocations and %.0f bytes with 2000 agents, %.1f and %.0f with 100", s.Name, l.Allocations, l.Bytes, s.Allocations, s.Bytes)
+			t.Errorf("%s: %.1f allocations and %.0f bytes with 2000 agents, want about %.1f and %.0f as with 100",
+				s.Name, l.Allocations, l.Bytes, s.Allocations, s.Bytes)
 		}
 	}
 }

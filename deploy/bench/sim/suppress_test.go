@@ -58,9 +58,9 @@ func BenchmarkAddUpdate(b *testing.B) {
 }
 
 // Suppress is a workload in which frameworks return every offer without a filter and then suppress offers. A fifth of
-// them suppress after each of five rounds or, if Extreme is set, 99% before the first. The agents are as in Decline,
-// with less memory in use.
-// Mesos: src/tests/hierarchical_allocator_tests.cpp, SuppressOffers, ExtremeSuppressOffers.
+// the frameworks suppress offers after each of five rounds. If Extreme is set, 99% suppress before the first round. The
+// agents are as in Decline, with less memory in use. Mesos: src/tests/hierarchical_allocator_tests.cpp, SuppressOffers,
+// ExtremeSuppressOffers.
 type Suppress struct {
 	Agents, Frameworks int
 	Extreme            bool
@@ -105,7 +105,8 @@ func (w Suppress) Run() ([]SuppressRound, error) {
 		round.Cycle = elapsed(func() { r.offers = r.allocator.Allocate(r.now) })
 		round.Offers, round.Suppressed = len(r.offers), suppressed
 		if want := w.Agents; suppressed < w.Frameworks && round.Offers != want || suppressed == w.Frameworks && round.Offers > 0 {
-			return rounds, fmt.Errorf("got %d offers for %d agents while %d of %d frameworks suppress offers", round.Offers, want, suppressed, w.Frameworks)
+			return rounds, fmt.Errorf("wrong offer count %d for %d agents while %d of %d frameworks are suppressed",
+				round.Offers, want, suppressed, w.Frameworks)
 		}
 		rounds = append(rounds, round)
 	}
@@ -162,7 +163,7 @@ func (w AddUpdate) Run() (AddUpdateReport, error) {
 		}
 	})
 	if report.Offers != 2*w.Agents {
-		return report, fmt.Errorf("got %d offers for %d agents with regular and revocable resources",
+		return report, fmt.Errorf("got %d offers for %d agents, want one regular and one revocable offer per agent",
 			report.Offers, w.Agents)
 	}
 	return report, nil

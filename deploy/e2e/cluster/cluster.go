@@ -134,7 +134,7 @@ func (c *Cluster) checkSettled(ctx context.Context) (leader *Daemon, lacks strin
 		return nil, fmt.Sprintf("agents: %v of %d are active (%v)", n, running, err)
 	}
 	if running < len(c.Daemons) {
-		return leader, "" // a dead voter stays a voter unless it can be replaced
+		return leader, "" // skip the voter count: a dead voter is removed only if it can be replaced
 	}
 	voters := max(1, min(running-(running+1)%2, c.cfg.Voters))
 	if m, err := leader.Members(ctx); err != nil || len(m.Voters()) != voters {
@@ -241,8 +241,8 @@ func AwaitFor(ctx context.Context, most time.Duration, what string, ok func() bo
 	}
 }
 
-// Pause sleeps for d or until ctx is done. Use it when the duration itself matters, such as an idle period; use Await
-// to wait for an event.
+// Pause sleeps for d or until ctx is done. Use it when the duration itself matters, such as for an idle period. To wait
+// for an event, use Await.
 func Pause(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():

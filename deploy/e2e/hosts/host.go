@@ -15,7 +15,7 @@ import (
 
 // Host is a simulated machine, implemented as a network namespace.
 type Host struct {
-	Name      string // also names the bridge end of its veth pair, so at most 15 bytes
+	Name      string // also used as the name of its veth device, so at most 15 bytes
 	Namespace string // file that keeps the namespace alive
 }
 
@@ -63,8 +63,8 @@ func Bridge(name, cidr string) error {
 	return Up(name, cidr)
 }
 
-// Plug connects the host to a bridge through a new device with the address cidr. The bridge is on the host at, or in
-// the caller's namespace if at is nil. A non-empty via becomes the default gateway.
+// Plug connects the host to a bridge through a new device with the address cidr. The parameter at is the host that has
+// the bridge, or nil for the caller's namespace. If via is not empty, it becomes the default gateway.
 func (h *Host) Plug(device, cidr, via string, at *Host, bridge string) error {
 	connect := func() error { return h.cable(device, bridge) }
 	if at != nil {

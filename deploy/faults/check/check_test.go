@@ -121,7 +121,7 @@ func TestEveryViolationIsDetected(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			broken := check.All(c.spoil(good()))
 			if !slices.ContainsFunc(broken, func(v check.Violation) bool { return strings.HasPrefix(v.Invariant, c.promise) }) {
-				t.Errorf("the violation was not detected; got %v", broken)
+				t.Errorf("the checker did not report the expected invariant violation; got %v", broken)
 			}
 		})
 	}
@@ -193,7 +193,7 @@ func TestReadMayBeAsOldAsNodesLastWrite(t *testing.T) {
 	}
 	for _, value := range []int64{0, 1} {
 		if broken := check.Registry(append(slices.Clone(late), read(value, 1, 1001*ms))); len(broken) == 0 {
-			t.Errorf("reading %d was not reported as a violation", value)
+			t.Errorf("expected a read of value %d to be reported as a violation, but got none", value)
 		}
 	}
 }

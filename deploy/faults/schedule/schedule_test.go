@@ -43,7 +43,7 @@ func TestFaultsEndInTimeAndDoNotConflict(t *testing.T) {
 			}
 			for at := e.At; at <= e.End(); at += time.Second {
 				if at%(stretch+rest) > stretch {
-					t.Fatalf("%v is scheduled during a pause", e)
+					t.Fatalf("fault %v is scheduled during a period that should be free of faults", e)
 				}
 			}
 			for _, o := range events[:i] {
@@ -55,7 +55,7 @@ func TestFaultsEndInTimeAndDoNotConflict(t *testing.T) {
 		}
 		steps := Steps(events)
 		if !slices.IsSortedFunc(steps, func(a, b Step) int { return int(a.At - b.At) }) {
-			t.Fatal("steps are not in order")
+			t.Fatal("the schedule's steps are not sorted by time")
 		}
 	})
 }
@@ -65,7 +65,7 @@ func TestUpgradeHasOneStepPerNode(t *testing.T) {
 	for _, s := range Steps([]Event{{At: time.Second, Kind: Upgrade, Nodes: []int{0, 1, 2}, For: 3 * turn}}) {
 		turns = append(turns, s.Node)
 		if s.Over {
-			t.Error("the fault has an end time")
+			t.Error("an upgrade has a step that ends the fault, want none")
 		}
 	}
 	if !slices.Equal(turns, []int{0, 1, 2}) {
