@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Messages on standard error quote names and status messages that other users have chosen.
+// Messages on standard error must be escaped, because they quote names and status messages chosen by other users.
 func TestCommandsEscapeWhatTheyPrintToStandardError(t *testing.T) {
 	unescaped := regexp.MustCompile(`fmt\.Fprint\w*\(\w+\.ErrOrStderr\(\).*`)
 	err := fs.WalkDir(os.DirFS("."), ".", func(name string, _ fs.DirEntry, err error) error {

@@ -15,7 +15,7 @@ import (
 	"muster/cmd/muster/output"
 )
 
-var update = flag.Bool("update", false, "write deploy/docs/cli.md")
+var update = flag.Bool("update", false, "regenerate deploy/docs/cli.md")
 
 const referenceIntro = `# CLI
 

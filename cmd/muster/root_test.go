@@ -35,7 +35,7 @@ func TestClusterArgumentsHaveCompletion(t *testing.T) {
 		}
 	}
 	if check(root()); proposed < 20 {
-		t.Errorf("found only %d commands with arguments", proposed)
+		t.Errorf("found only %d commands with arguments, want at least 20", proposed)
 	}
 }
 

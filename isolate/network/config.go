@@ -18,14 +18,13 @@ const Name = "muster"
 // Config configures a Step. Dir is required.
 type Config struct {
 	Dir     string // holds one subdirectory per container; owned by the step
-	Subnet  string // subnet of the bridge, such as 172.30.0.0/20 [one that the machine has no route to]
+	Subnet  string // subnet of the bridge, such as 172.30.0.0/20 (default: an unused subnet)
 	Configs string // directory of CNI configurations [none]
 	Plugins string // directories of CNI plugins, separated by colons [none]
-	DNS     string // default DNS settings for containers, in Mesos's JSON format [the machine's]
+	DNS     string // default DNS settings for containers, in Mesos's JSON format (default: the host's)
 
-	// Resolver returns the address of the cluster's DNS server for containers behind gateway, or for containers in the
-	// host's network if gateway is invalid. An invalid result means that there is no such server, as does a nil
-	// Resolver.
+	// Resolver returns the address of the cluster's DNS server for containers behind gateway. An invalid gateway stands
+	// for the host's network. If Resolver is nil or returns an invalid address, there is no cluster DNS server.
 	Resolver func(gateway netip.Addr) netip.Addr
 
 	PortWait time.Duration // how long to wait for host ports that another container may soon release [30s]

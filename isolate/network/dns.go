@@ -38,8 +38,9 @@ func (d dns) text() []byte {
 	return b.Bytes()
 }
 
-// only returns d with the cluster's DNS server as its only name server. Other servers would deny the cluster's
-// names: musl queries all concurrently and accepts the first response, and glibc alternates with the option rotate.
+// only returns d with the cluster's DNS server as its only name server. Any other server could answer first and report
+// that cluster names do not exist: musl queries all servers concurrently, and glibc alternates between them with the
+// rotate option.
 func (d dns) only(server netip.Addr) dns {
 	d.Nameservers = []string{server.String()}
 	d.Options = slices.DeleteFunc(slices.Clone(d.Options), func(o string) bool { return o == "rotate" })
@@ -212,7 +213,7 @@ func parseResolv(text string) (d dns) {
 				d.Nameservers = append(d.Nameservers, fields[1])
 			}
 		case "domain":
-			d.Domain, d.Search = fields[1], nil // the later of domain and search applies
+			d.Domain, d.Search = fields[1], nil // if both "domain" and "search" appear, the last one wins
 		case "search":
 			d.Search = fields[1:]
 		case "options":

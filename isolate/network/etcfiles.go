@@ -56,8 +56,8 @@ func writeWorldReadable(path string, body []byte) error {
 	return os.Chmod(path, 0o644)
 }
 
-// resolv returns a container's resolv.conf. Its name servers are the first of these that exist: those in its Docker
-// parameters, those of its networks, the cluster's DNS server, the machine's.
+// resolv returns a container's resolv.conf. The name servers come from the first source that has any: the container's
+// Docker parameters, its networks, the cluster's DNS server, or the host.
 func (s *Step) resolv(spec *isolate.Spec, r *record) ([]byte, error) {
 	asked, err := dnsParameters(spec.Container)
 	if err != nil {

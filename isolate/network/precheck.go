@@ -6,7 +6,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// Precheck reports why this step would reject a container's DNS and host parameters on any node. It does no I/O.
+// Precheck returns an error if a container's DNS or host parameters are invalid on every node. It does no I/O.
 func Precheck(c *mesos.ContainerInfo) error {
 	if _, err := dnsParameters(c); err != nil {
 		return err

@@ -22,7 +22,7 @@ import (
 // can always find what exists.
 type record struct {
 	Boot     string     // the machine's boot ID; namespaces do not survive a reboot
-	Shares   isolate.ID // if set, the container has no network of its own and uses this container's
+	Shares   isolate.ID // ID of the container whose network this one shares, if any
 	Hostname string
 	Joined   []joined
 	Done     bool // the setup is complete
@@ -35,7 +35,8 @@ type joined struct {
 	Info   []byte          // the requested NetworkInfo, encoded
 	Lease  *bridge.Lease   `json:",omitempty"` // set for the built-in network
 	Config json.RawMessage `json:",omitempty"` // set for a CNI network
-	// Plugins lists the plugin directories in use when the container joined, because the setting may change.
+	// Plugins lists the CNI plugin directories at the time when the container joined. They are recorded because the
+	// setting may change later.
 	Plugins []string   `json:",omitempty"`
 	Ports   []cni.Port `json:",omitempty"`
 	// The remaining fields are the result from the CNI plugins.

@@ -154,7 +154,8 @@ func initNamespace() error {
 	if err != nil {
 		return fmt.Errorf("device lo: %w", err)
 	}
-	// As in Docker, non-root users may bind any port and may ping. The ports are private to the container.
+	// As in Docker, allow non-root users to bind any port and to use ping. This is safe because the ports are private
+	// to the container.
 	for name, value := range map[string]string{"ip_unprivileged_port_start": "0", "ping_group_range": "0 2147483647"} {
 		if err := os.WriteFile("/proc/sys/net/ipv4/"+name, []byte(value), 0); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err

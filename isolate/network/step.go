@@ -147,8 +147,8 @@ func (s *Step) useClusterDNS(spec *isolate.Spec) error {
 	return nil
 }
 
-// LegacyResolvConf returns the path of the resolv.conf that earlier releases gave to containers in the host's network,
-// for a Config.Dir. It shows where those containers send their queries.
+// LegacyResolvConf returns the path, below a Config.Dir, of the resolv.conf that earlier releases gave to containers in
+// the host's network. The file names the DNS server that those containers still use.
 func LegacyResolvConf(dir string) string { return dir + ".resolv.conf" }
 
 // writeHostNetworkFiles applies the DNS and add-host parameters of a container in the host's network, as Docker does.

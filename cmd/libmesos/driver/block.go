@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// confirmGone returns verdict unchanged, unless its only objection is that unresponsive voters may still be alive. In
-// that case it requires the operator to confirm that they are gone, with --gone or at a prompt.
+// Parameters holds the arguments of a native method, or the fields that a Java constructor has set. Each position maps
+// to one value, or to the elements of a collection.
 type Parameters map[uint32][][]byte
 
 // Parse decodes the parameters that the C code has encoded. See block.h.

@@ -21,7 +21,7 @@ type Callbacks struct {
 type call struct {
 	block []byte
 	done  chan struct{} // closed when the callback has returned or was dropped
-	ok    bool          // the callback returned without an exception; valid once made is closed
+	ok    bool          // the callback returned without an exception; valid once done is closed
 }
 
 func newCallbacks() *Callbacks {
@@ -39,8 +39,8 @@ func (c *Callbacks) Enter() bool {
 	return first
 }
 
-// Next completes the previous callback, which threw an exception if threw is set, and waits for the next one. It
-// returns nil when the queue is closed and empty.
+// Next marks the previous callback as complete and waits for the next one. threw reports whether the previous callback
+// threw an exception. Next returns nil when the queue is closed and empty.
 func (c *Callbacks) Next(threw bool) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -22,11 +22,11 @@ type clusterStore struct {
 	log   *slog.Logger
 	given []*client.Client
 
-	legacySpace string // space without the chroot; "" if there is no chroot
+	legacySpace string // variable namespace without the chroot; "" if there is no chroot
 	warned      atomic.Bool
 
 	mu          sync.Mutex
-	nodes       []*client.Client // known nodes; the first is in use
+	nodes       []*client.Client // known nodes; requests go to the first one
 	lastQueried *client.Client   // the node that was last queried for the list of nodes
 }
 
@@ -49,7 +49,7 @@ func newClusterStore(servers, path, scheme, credentials string) (*clusterStore, 
 		return nil, err
 	}
 	s := &clusterStore{space: path, log: logger(slog.LevelWarn), nodes: nodes, given: nodes}
-	// ZooKeeper's connect string may end in a chroot, below which all paths lie.
+	// A ZooKeeper connect string may end in a chroot, which is a prefix for all paths.
 	scheme, rest, _ := strings.Cut(servers, "://")
 	if _, chroot, _ := strings.Cut(rest, "/"); scheme == "zk" && strings.Trim(chroot, "/") != "" {
 		s.space, s.legacySpace = "/"+strings.Trim(chroot, "/")+"/"+strings.Trim(path, "/"), "/"+strings.Trim(path, "/")
@@ -57,8 +57,8 @@ func newClusterStore(servers, path, scheme, credentials string) (*clusterStore, 
 	return s, nil
 }
 
-// warnOfLegacyVariable warns, once, if a variable that is missing below the chroot exists without it, where earlier
-// releases stored it. It is not used, because it may be another tenant's.
+// warnOfLegacyVariable logs one warning if a variable is missing below the chroot but exists at the unprefixed path
+// that earlier releases used. The old variable is not read, because it may belong to another tenant.
 func (s *clusterStore) warnOfLegacyVariable(ctx context.Context, node *client.Client, name string) {
 	if s.legacySpace == "" || s.warned.Load() {
 		return
@@ -76,9 +76,9 @@ func (s *clusterStore) close() error {
 	return nil
 }
 
-// call tries nodes in turn until one responds. again reports whether an earlier attempt may have taken effect without a
-// response. The timeout doubles after each attempt that times out, because a large variable takes minutes on a slow
-// link.
+// call tries nodes in turn until one responds. The again argument reports whether an earlier attempt, which got no
+// response, may have taken effect. The timeout doubles after each attempt that times out, because a large variable
+// takes minutes on a slow link.
 func (s *clusterStore) call(ctx context.Context, do func(context.Context, *client.Client) error) (again bool, err error) {
 	timeout := callTimeout
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, 2*time.Second) {

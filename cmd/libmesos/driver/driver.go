@@ -41,7 +41,7 @@ const (
 
 const protos = "org.apache.mesos.Protos$"
 
-// lifecycle is the state that all drivers share: they are started, possibly aborted, and stopped.
+// lifecycle tracks the state that is common to all drivers: started, aborted or stopped.
 type lifecycle struct {
 	mu        sync.Mutex
 	status    Status
@@ -85,7 +85,7 @@ func (l *lifecycle) transition(to Status, from ...Status) (was Status, turned bo
 	return was, false
 }
 
-// join waits until the last callback has run, so that no callback follows its return.
+// join waits until the last callback has run. No callback runs after join returns.
 func (l *lifecycle) join() Status {
 	if l.currentStatus() == NotStarted {
 		return NotStarted

@@ -82,7 +82,7 @@ func (j *java) expectCallbacks(want ...string) {
 				j.t.Fatalf("heard %q, want %q", got, w)
 			}
 		case <-time.After(testTimeout):
-			j.t.Fatalf("heard nothing, want %q", w)
+			j.t.Fatalf("timed out waiting for callback %q", w)
 		}
 	}
 }

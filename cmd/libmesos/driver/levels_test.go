@@ -22,7 +22,7 @@ func FuzzEntries(f *testing.F) {
 		}
 		again, err := appendEntry(nil, v)
 		if w, bad := parseEntry(again); err != nil || bad != nil || w.Name != v.Name || w.Version != v.Version || !bytes.Equal(w.Value, v.Value) {
-			t.Errorf("%+v became %+v: %v, %v", v, w, err, bad)
+			t.Errorf("variable %+v changed to %+v after encoding and decoding (errors: %v, %v)", v, w, err, bad)
 		}
 	})
 }

@@ -13,8 +13,9 @@ import (
 	"muster/offers/mesos"
 )
 
-// nodesVariable is the environment variable that names the nodes when a setting names ZooKeeper. Frameworks such as
-// Chronos have one setting for both their state and a real ZooKeeper.
+// nodesVariable is the environment variable that lists the muster nodes when a framework's master setting is a
+// ZooKeeper URL. Frameworks such as Chronos need it, because they use one setting for both their state and a real
+// ZooKeeper.
 const nodesVariable = "MUSTER_NODES"
 
 // masters parses a framework's Mesos master setting and returns node addresses. It accepts every form that Mesos and

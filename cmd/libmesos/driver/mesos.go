@@ -15,12 +15,12 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// v1Mesos implements V1Mesos and V0Mesos of org.apache.mesos.v1.scheduler. The framework subscribes itself after each
+// v1Mesos implements V1Mesos and V0Mesos of org.apache.mesos.v1.scheduler. The framework must send SUBSCRIBE after each
 // connection, and receives every event. The object starts connecting as soon as it is created.
 type v1Mesos struct {
 	lifecycle
 	log       *slog.Logger
-	info      *mesos.FrameworkInfo // the FrameworkInfo that a V0Mesos was created with and subscribes with; nil for V1Mesos
+	info      *mesos.FrameworkInfo // FrameworkInfo that a V0Mesos subscribes with; nil for V1Mesos
 	queue     chan *scheduler.Call
 	reconnect chan struct{}
 }

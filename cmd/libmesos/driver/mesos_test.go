@@ -14,7 +14,7 @@ func subscribe(info *mesos.FrameworkInfo) *scheduler.Call {
 	return &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: &scheduler.Call_Subscribe{FrameworkInfo: info}}
 }
 
-// A v1 framework subscribes itself after each connection, and receives an event when a node rejects a call.
+// A v1 framework sends its own SUBSCRIBE call after each connection, and receives an event when a node rejects a call.
 func TestV1MesosForwardsCallsAndEvents(t *testing.T) {
 	n := serve(t)
 	n.answer = func(proto.Message) int { return http.StatusBadRequest }

@@ -26,7 +26,7 @@ func newOutbox() *outbox {
 
 type queuedCall struct {
 	call *executor.Call
-	sent bool // sent on the current stream, or included in its SUBSCRIBE call
+	sent bool // the call was sent on the current stream, or included in its SUBSCRIBE call
 }
 
 func wake(who chan struct{}) {
@@ -67,7 +67,8 @@ func (o *outbox) next(ctx context.Context) *executor.Call {
 	}
 }
 
-// markSent records that the agent has received a call. Only a status update that was not rejected stays queued.
+// markSent records that the agent has received a call, and removes it from the queue. An accepted status update stays
+// queued until it is acknowledged.
 func (o *outbox) markSent(call *executor.Call, refused bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

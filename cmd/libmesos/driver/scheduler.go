@@ -35,15 +35,15 @@ type schedulerDriver struct {
 	held       offers
 }
 
-// job is a queued call. A job without a call is a barrier that completes after the jobs before it.
+// job is a queued call. A job without a call acts as a barrier: it completes when all earlier jobs have.
 type job struct {
 	call *scheduler.Call
 	done chan struct{} // closed when the call was sent or dropped
 }
 
 const (
-	maxJobs      = 1024             // queued calls before Java threads block
-	callTimeout  = 30 * time.Second // longer than a node waits for a leader
+	maxJobs      = 1024             // maximum number of queued calls; further calls block the Java thread
+	callTimeout  = 30 * time.Second // must exceed the time that a node waits for a leader
 	flushTimeout = 5 * time.Second  // how long stop waits for pending calls and the teardown
 )
 
@@ -135,7 +135,8 @@ func (d *schedulerDriver) stop(failover bool) Status {
 	return Stopped
 }
 
-// flush queues last and waits up to flushTimeout for it and all earlier jobs. It reports whether they completed.
+// flush queues the job last, and waits up to flushTimeout for the queue to drain. It reports whether all jobs
+// completed.
 func (d *schedulerDriver) flush(last *job) bool {
 	ctx, cancel := context.WithTimeout(d.ctx, flushTimeout)
 	defer cancel()
@@ -175,7 +176,7 @@ func (d *schedulerDriver) release() {
 
 // send sends the queued calls until the driver is stopped.
 func (d *schedulerDriver) send() {
-	var kept []*job // deferred until there is a session
+	var kept []*job // calls deferred until there is a session
 	for {
 		select {
 		case <-d.ctx.Done():
@@ -242,8 +243,8 @@ func repeatable(call *scheduler.Call) bool {
 	return call.GetType() != scheduler.Call_ACCEPT && call.GetType() != scheduler.Call_MESSAGE
 }
 
-// failed reports a failed call to the framework. If unclear is set, the cluster may have accepted the call, and
-// client.Run reconciles its tasks instead.
+// failed reports a failed call to the framework. unclear means that the cluster may have accepted the call. In that
+// case the call's tasks are not reported as failed, and client.Run reconciles them.
 func (d *schedulerDriver) failed(call *scheduler.Call, err error, unclear bool) {
 	d.log.Warn("call failed", "call", call.GetType(), "err", err)
 	if call.GetType() == scheduler.Call_UPDATE_FRAMEWORK {

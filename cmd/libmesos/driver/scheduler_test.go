@@ -180,7 +180,8 @@ func TestSchedulerAcknowledgesExplicitly(t *testing.T) {
 	}
 }
 
-// Marathon matches on this exact text to discard its framework ID.
+// The error text must be passed on unchanged, because Marathon matches on it to decide when to discard its framework
+// ID.
 func TestSchedulerPassesErrorTextUnchanged(t *testing.T) {
 	n := serve(t)
 	d, j := driverOf(t, n, true, nil)
@@ -277,7 +278,7 @@ func FuzzCalls(f *testing.F) {
 		p := Parse(block)
 		for method := range schedulerCalls {
 			if c, err := schedulerCall(method, p); err == nil && c.Type == nil && method != "acknowledgeStatusUpdate" {
-				t.Errorf("method %s did not produce a call", method)
+				t.Errorf("schedulerCall(%s) returned a call without a type", method)
 			}
 		}
 	})

@@ -23,7 +23,7 @@ type State struct {
 // store is a storage backend for variables. Its methods retry until ctx is done or the error is permanent.
 type store interface {
 	get(ctx context.Context, name string) (client.Variable, error)
-	// set stores v, unless the variable exists with a version other than replaces.
+	// set stores v if the variable does not exist or if its current version equals replaces.
 	set(ctx context.Context, v client.Variable, replaces string) (stored bool, err error)
 	remove(ctx context.Context, v client.Variable) (removed bool, err error)
 	names(ctx context.Context) ([]string, error)
@@ -82,7 +82,7 @@ func (s *State) Ask(method string, p Parameters) *Answer {
 	return a
 }
 
-// set completes the answer unless it is complete, and reports whether it did.
+// set stores the result and reports true, unless the answer is already complete.
 func (a *Answer) set(block []byte, cancelled bool) (first bool) {
 	a.complete.Do(func() {
 		a.block, a.cancelled, first = block, cancelled, true
@@ -91,7 +91,7 @@ func (a *Answer) set(block []byte, cancelled bool) (first bool) {
 	return first
 }
 
-// Cancel stops further attempts and completes the answer. It returns false if that was already complete. A change
+// Cancel stops further attempts and completes the answer. It returns false if the answer was already complete. A change
 // that has been sent may still take effect.
 func (a *Answer) Cancel() bool {
 	defer a.stop()

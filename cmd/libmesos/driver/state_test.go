@@ -110,7 +110,7 @@ func TestChrootSeparatesStates(t *testing.T) {
 		"h:2181": "/state", "h:2181/": "/state", "g:2181,h:2181/tenant1": "/tenant1/state", "zk://h/a/b/": "/a/b/state",
 	} {
 		if s, err := newClusterStore(servers, "/state", "", ""); err != nil || s.space != want {
-			t.Errorf("%s: got %+v, %v; want %s", servers, s, err, want)
+			t.Errorf("newClusterStore(%s) = %+v, %v; want namespace %s", servers, s, err, want)
 		}
 	}
 }
@@ -124,7 +124,7 @@ func TestNodesCanBeNamedSeparatelyFromZooKeeper(t *testing.T) {
 	}
 }
 
-// stalledStore never finishes a get.
+// stalledStore is a store whose get method never finishes.
 type stalledStore struct{ failedStore }
 
 func (stalledStore) get(ctx context.Context, _ string) (client.Variable, error) {
@@ -138,10 +138,10 @@ func TestCancelCompletesAndStopsAnOperation(t *testing.T) {
 		pending, finished := s.Ask("fetch", nil), s.Ask("names", nil)
 		synctest.Wait()
 		if pending.Cancelled() || !pending.Cancel() || !pending.Cancelled() || pending.Wait(0) == nil || pending.Cancel() {
-			t.Error("a pending operation must be cancelled once, and be done immediately")
+			t.Error("expected only the first Cancel() of a pending operation to succeed and complete it immediately")
 		}
 		if finished.Cancel() || finished.Cancelled() {
-			t.Error("a finished operation was cancelled")
+			t.Error("Cancel() of a finished operation succeeded, want it to have no effect")
 		}
 		s.inFlight.Wait() // deadlocks if the fetch is still running
 	})

@@ -40,7 +40,7 @@ func Connect(c *cobra.Command) (*client.Client, error) {
 		return nil, err
 	}
 	addresses := strings.Split(text, ",")
-	if len(addresses) == 1 { // a single node needs no health probe
+	if len(addresses) == 1 { // skip the health probe if there is only one node
 		return ConnectTo(c, text)
 	}
 	var each []*client.Client
@@ -155,7 +155,7 @@ func Explain(err error, nodes *client.Client) error {
 	}
 	status := (*client.StatusError)(nil)
 	if !errors.As(err, &status) {
-		if errors.Is(err, mesos.ErrMissingRequired) { // an agent API treats the request as an incomplete agent call
+		if errors.Is(err, mesos.ErrMissingRequired) { // an agent's API reports a master call as missing required fields
 			return notTheAPI(nodes)
 		}
 		return err

@@ -47,10 +47,11 @@ func agentsCommand() *cobra.Command {
 	})
 }
 
-// unresponsiveNodes returns the names of unresponsive nodes whose agents are not in rows. GET_AGENTS omits unreachable
-// agents.
+// unresponsiveNodes returns the names of the unresponsive nodes whose agents are missing from rows. They are missing
+// because GET_AGENTS omits unreachable agents.
 func unresponsiveNodes(c *cobra.Command, nodes *client.Client, rows [][]string) (names []string) {
-	view, _ := resolve.Nodes(c.Context(), nodes) // a caller who may not list nodes still gets the agents
+	// ignore the error: listing agents must work without permission to list nodes
+	view, _ := resolve.Nodes(c.Context(), nodes)
 	listed := map[string]bool{}
 	for _, row := range rows {
 		listed[row[0]] = true

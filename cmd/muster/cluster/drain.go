@@ -184,7 +184,7 @@ func drainState(ctx context.Context, nodes *client.Client, t resolve.Target, gon
 			return s, nil
 		}
 	}
-	if gone && t.Hostname != "" { // the agent was registered before, and no longer is
+	if gone && t.Hostname != "" { // the agent was registered earlier and has since been removed
 		s.State = "gone"
 	}
 	return s, nil

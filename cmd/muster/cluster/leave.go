@@ -78,9 +78,11 @@ func requestLeave(c *cobra.Command, nodes *client.Client, drained bool) error {
 	}
 }
 
-// drainSelf stops the node's tasks. It does not mark the agent as gone, because the node would register a new agent and
-// receive new tasks; leaving removes the agent anyway. A node without a registered agent, such as a gateway, is not
-// drained. If it still runs tasks, it rejects the request to leave.
+// drainSelf stops the node's tasks. It does not mark the agent as gone, because the node would then register a new
+// agent and receive new tasks. Leaving removes the agent anyway.
+//
+// A node without a registered agent, such as a gateway, is not drained. If such a node still runs tasks, it rejects the
+// request to leave.
 func drainSelf(c *cobra.Command, nodes *client.Client, self peers.NodeView) (drained bool, err error) {
 	// Older versions report neither AgentID nor Hostname, so an empty AgentID alone does not mean that there is no
 	// agent.

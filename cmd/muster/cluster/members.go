@@ -77,9 +77,9 @@ To remove a running node, prefer "muster leave".`
 	return c
 }
 
-// memberToRemove returns the member that text selects, using the rules of peers.Pick. If several members have exactly
-// that name, it picks the only unresponsive one: typically a machine rejoined under its old name after a disk
-// replacement. With force it does not guess, because the user may mean a live member.
+// memberToRemove returns the member that text selects, using the rules of peers.Pick. If several members have that name
+// and exactly one is unresponsive, it picks that one. This is typical after a machine has rejoined under its old name
+// with a new disk. With force, an ambiguous name is an error, because the user may mean a live member.
 func memberToRemove(list []peers.MemberInfo, text string, force bool) (peers.MemberInfo, error) {
 	m, err := peers.Pick(list, peers.MemberInfo.Called, text)
 	e := (*peers.NameError)(nil)

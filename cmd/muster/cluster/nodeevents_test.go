@@ -36,7 +36,7 @@ func TestNodeEventsReportChanges(t *testing.T) {
 			var got []string
 			for _, e := range nodeEvents(before, c.now) {
 				if got = append(got, e.text); e.Type == "" {
-					t.Errorf("%s has no type", e.text)
+					t.Errorf("event %q has no type", e.text)
 				}
 			}
 			if !slices.Equal(got, c.want) {

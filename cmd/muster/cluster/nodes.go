@@ -50,8 +50,8 @@ func nodesCommand() *cobra.Command {
 	return c
 }
 
-// unresponsiveState returns the STATE of an unresponsive node. The duration is unknown if the connected node has not
-// seen it since starting.
+// unresponsiveState returns the text of the STATE column for an unresponsive node. The duration is unknown if the
+// queried node has not seen that node since it started.
 func unresponsiveState(n peers.NodeView) string {
 	if n.LastSeen.IsZero() {
 		return "unresponsive"

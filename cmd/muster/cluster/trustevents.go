@@ -20,9 +20,10 @@ type admissions struct {
 	members []peers.MemberInfo
 }
 
-// readAdmissions returns a function that reads a consistent snapshot. It rereads the members until the tokens are the
-// same before and after, so that a used-up token is not mistaken for a revoked one. It reads the members even if the
-// tokens are unchanged, because a token may have been created and used up in between.
+// readAdmissions returns a function that reads a consistent snapshot of tokens and members. The function rereads the
+// members until the token list is the same before and after, so that a used-up token is not mistaken for a revoked one.
+// The members are read even if the tokens are unchanged, because a token may have been created and used up between two
+// snapshots.
 func readAdmissions(nodes *client.Client) func(context.Context) (admissions, error) {
 	tokens, members := readJSON[[]admin.TokenView](nodes, tokensPath), readJSON[[]peers.MemberInfo](nodes, membersPath)
 	var last admissions

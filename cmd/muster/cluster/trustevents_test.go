@@ -18,7 +18,7 @@ func texts(t *testing.T, events []clusterEvent) (out []string) {
 	t.Helper()
 	for _, e := range events {
 		if out = append(out, e.Type+" "+e.text); e.Type == "" {
-			t.Errorf("%s has no type", e.text)
+			t.Errorf("event %q has no type", e.text)
 		}
 	}
 	return out
@@ -64,7 +64,8 @@ func TestTokenEventsReportLifecycle(t *testing.T) {
 	}
 }
 
-// One node joins between the reads of members and tokens. Another joins with a token that no read has seen.
+// One node joins between the read of the members and the read of the tokens. A second node joins with a token that is
+// created and used up between two reads.
 func TestReadAdmissionsReturnsConsistentSnapshot(t *testing.T) {
 	one := uint32(1)
 	tokens, members := []admin.TokenView{{ID: "once", Uses: &one}}, []peers.MemberInfo{}

@@ -14,8 +14,8 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
-// warnAboutVolumes warns about each service instance that has its persistent volumes on an agent that is about to be
-// drained or, if permanent is set, removed. A failure to find out does not stop the operation.
+// warnAboutVolumes prints a warning for each service instance that has persistent volumes on an agent. The agent is
+// about to be drained, or removed if permanent is set. A failure to list the volumes does not stop the operation.
 func warnAboutVolumes(c *cobra.Command, nodes *client.Client, t resolve.Target, permanent bool) {
 	var response struct{ Volumes []marathon.VolumeSet }
 	err := nodes.GetJSON(c.Context(), "/v2/volumes", &response)

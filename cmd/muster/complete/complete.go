@@ -100,7 +100,7 @@ func suggest(c *cobra.Command, list lister, begun string) ([]cobra.Completion, c
 	}
 	var matches []cobra.Completion
 	for _, one := range all {
-		// The shell prints descriptions, and inserts values into the command line.
+		// Control characters are unsafe here: the shell prints descriptions and inserts values into the command line.
 		value, description, described := strings.Cut(one, "\t")
 		if !strings.HasPrefix(value, begun) || value != output.Escape(value) {
 			continue

@@ -73,7 +73,8 @@ func TestCompletionSuggestsClusterObjects(t *testing.T) {
 			}
 			got := strings.ReplaceAll(strings.TrimSuffix(strings.TrimSuffix(out.String(), ":4\n"), "\n"), "\n", " ")
 			if got != want || strings.Contains(reported.String(), "rror") {
-				t.Errorf("%s, %q: got %q, want %q; messages: %s", c.use, c.args, got, want, reported.String())
+				t.Errorf("completion of %s with arguments %q = %q, want %q; messages: %s",
+					c.use, c.args, got, want, reported.String())
 			}
 		}
 	}

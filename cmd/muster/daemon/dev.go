@@ -162,7 +162,8 @@ func newDevNode(dir string, i int, version string) (*devNode, error) {
 	return &devNode{cfg: cfg, file: file}, os.WriteFile(file, text, 0o644)
 }
 
-// checkPorts reports an address that is already in use, with better advice than the daemon's own log would give.
+// checkPorts returns an error if one of the addresses is already in use. Checking first gives a more helpful message
+// than the daemon's own error.
 func (n *devNode) checkPorts() error {
 	for _, address := range []string{n.cfg.API, n.cfg.AgentAPI} {
 		l, err := net.Listen("tcp", address)
@@ -280,7 +281,7 @@ func tail(file string, size int64) string {
 }
 
 // awaitQuorum returns the leader's name once every node responds, knows the leader, and sees the final number of
-// voters. Before that, losing one node could stop the cluster.
+// voters. Until then, losing one node could stop the cluster.
 func awaitQuorum(ctx context.Context, cluster []*devNode) (string, error) {
 	var leader string
 	wanted := 1

@@ -20,10 +20,11 @@ import (
 // timers, until it has to start a container or uses more CPU. The benchmark row run/idle-cpu measures the result.
 
 const (
-	idleAfter     = 10                    // consecutive quiet seconds
-	quietCPU      = 50 * time.Millisecond // the most CPU time that a quiet second may use
-	maxIdleMemory = 128 << 20             // bytes; a daemon with more knows a large cluster, and must take over quickly
-	minRegrowth   = 2 << 20               // bytes by which memory must grow before it is released again
+	idleAfter = 10                    // consecutive quiet seconds
+	quietCPU  = 50 * time.Millisecond // the daemon counts as idle if it uses at most this much CPU time per second
+	// bytes; a larger daemon is in a large cluster and must be ready to take over quickly
+	maxIdleMemory = 128 << 20
+	minRegrowth   = 2 << 20 // bytes by which memory must grow before it is released again
 )
 
 // idleState tracks whether this process is idle.
@@ -31,7 +32,7 @@ type idleState struct {
 	cpuUsed      time.Duration // CPU time at the last sample
 	quietSeconds int
 	idle         bool
-	baseline     int // private bytes after memory was last released; 0 until the next sample
+	baseline     int // private memory in bytes after the last release; 0 until the next sample
 }
 
 // sample is called once a second with the CPU time used so far. It reports whether to return free memory to the
@@ -88,7 +89,7 @@ func idleLoop(ctx context.Context, work <-chan struct{}, starting bool) {
 			if s.sample(cpuTime(), privateMemory) {
 				debug.FreeOSMemory()
 			}
-			s.cpuUsed = cpuTime() // releasing memory does not count as work
+			s.cpuUsed = cpuTime() // exclude the CPU time spent on releasing memory
 			started = s.cpuUsed > maxStartupCPU
 		}
 		if s.idle != wasIdle || starting && started {
@@ -106,7 +107,7 @@ func setIdleMode(idle bool) {
 		setTimerSlack(time.Millisecond, time.Millisecond)
 	}
 	if os.Getenv("GOGC") == "" {
-		// An idle daemon produces little garbage. With a target of 50 %, the collector runs about once a minute.
+		// An idle daemon produces little garbage. With GOGC=50, the garbage collector runs about once a minute.
 		if idle {
 			debug.SetGCPercent(50)
 		} else {
@@ -134,7 +135,7 @@ func setTimerSlack(all, sysmon time.Duration) {
 		return
 	}
 	const maxThreadID = 1 << 22 // thread IDs wrap around at this value
-	var offsets []int           // thread IDs relative to the process ID, which sorts the threads by age
+	var offsets []int           // thread IDs relative to the process ID; sorting them orders the threads by age
 	for _, e := range entries {
 		if id, err := strconv.Atoi(e.Name()); err == nil {
 			offsets = append(offsets, (id-os.Getpid()+maxThreadID)%maxThreadID)

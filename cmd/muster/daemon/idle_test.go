@@ -33,7 +33,8 @@ func TestIdleDaemonReleasesMemory(t *testing.T) {
 			}
 		}
 		if cleaned != step.cleaned || r.idle != step.rests {
-			t.Errorf("%s: cleaned up %d times, want %d; idle: %v", step.what, cleaned, step.cleaned, r.idle)
+			t.Errorf("%s: cleanup ran %d times, want %d; idle = %v, want %v",
+				step.what, cleaned, step.cleaned, r.idle, step.rests)
 		}
 	}
 }
@@ -42,6 +43,7 @@ func TestProcessUsageIsReadableAfterIdleMode(t *testing.T) {
 	setIdleMode(true)
 	setIdleMode(false)
 	if privateMemory() == 0 || cpuTime() == 0 {
-		t.Errorf("got %d bytes and %v of CPU time, want both above zero", privateMemory(), cpuTime())
+		t.Errorf("this process reports %d bytes of memory and %v of CPU time, want both above zero",
+			privateMemory(), cpuTime())
 	}
 }

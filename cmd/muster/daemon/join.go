@@ -105,7 +105,7 @@ configuration file.`,
 	return c
 }
 
-// warnAboutNamesakes explains a duplicate name, which usually means that the machine was reinstalled.
+// warnAboutNamesakes warns if another member has the same name, which usually means that the machine was reinstalled.
 func warnAboutNamesakes(c *cobra.Command, name string, namesakes []join.Namesake) {
 	for _, n := range namesakes {
 		state := "an unresponsive member"
@@ -130,7 +130,7 @@ func joinWithNewIdentity(ctx context.Context, cfg config.Config, token string) (
 	return node.Join(ctx, cfg, token)
 }
 
-// refreshAddresses updates an existing member's addresses of the other members from a token.
+// refreshAddresses uses a join token to update the peer addresses of a node that is already a member.
 func refreshAddresses(c *cobra.Command, cfg config.Config, token string) error {
 	unlock, err := lock.Dir(cfg.Dir)
 	if err != nil {

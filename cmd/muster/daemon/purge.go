@@ -11,7 +11,7 @@ import (
 	"muster/cmd/muster/settings"
 )
 
-// cleanupSettings locate the containers, and the cgroups and networks that are released with them.
+// cleanupSettings lists the settings needed to find a node's containers and their cgroups and networks.
 var cleanupSettings = []string{
 	"dir", "cgroups_root", "container_subnet", "network_cni_config_dir", "network_cni_plugins_dir", "local_volumes",
 }
@@ -23,7 +23,8 @@ func purgeCommand() *cobra.Command {
 		Long: `Tasks keep running when their daemon stops, so that the daemon can be upgraded. Use purge to kill
 them if the daemon will not be restarted. The command fails while the daemon is running.`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			// Package removal and shutdown run this command, so mistakes in other settings must not stop it.
+			// Read only the required settings. This command runs during package removal and shutdown, where a mistake
+			// in an unrelated setting must not stop it.
 			cfg, err := settings.ReadSubset(c, cleanupSettings...)
 			if err != nil {
 				first := err

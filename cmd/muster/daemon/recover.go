@@ -79,8 +79,8 @@ or with --gone.`,
 	return c
 }
 
-// confirmGone returns verdict, unless it only says that unresponsive voters may still be alive. In that case it
-// requires the operator to confirm that they are gone, with --gone or at a prompt.
+// confirmGone returns verdict unchanged, unless the only problem is that unresponsive voters may still be alive. In
+// that case the operator must confirm that they are gone, with --gone or at a prompt.
 func confirmGone(c *cobra.Command, cluster string, verdict error, gone bool) error {
 	switch {
 	case !errors.Is(verdict, recovery.ErrMaybeAlive):

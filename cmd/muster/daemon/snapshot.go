@@ -105,7 +105,7 @@ func addKeyFlag(c *cobra.Command, help string) {
 // givenKey returns the key from --key or the environment, and false if neither is set.
 func givenKey(c *cobra.Command) (snapshot.Key, bool, error) {
 	text, err := cli.FlagOrEnv(c, "key", keyVariable, "")
-	if err == nil && text == "" && c.Flags().Changed("key") { // for example from an unset shell variable
+	if err == nil && text == "" && c.Flags().Changed("key") { // an empty --key can come from an unset shell variable
 		err = errors.New("--key is empty: expecting a public key, or a file that contains a key or a passphrase")
 	}
 	if err != nil || text == "" {

@@ -154,11 +154,12 @@ func (d *decoder) decodeScalar(n *yaml.Node, path []string) (any, error) {
 	return nil, d.errorf(n, "unknown YAML tag %.80q; quote values that start with !", n.Tag)
 }
 
-// anyKey is not the name of a field, so it is expected to be a string only in a map of strings.
+// anyKey is a key that matches no field name. If a string is expected under it, the enclosing value is a map of
+// strings.
 const anyKey = "*"
 
-// isPlain reports whether a null was written without a tag. In a list or map of strings, such as args
-// or env, a plain ~ or null is text. In a named field it means that the field is not set.
+// isPlain reports whether a null was written without a YAML tag. In a list or map of strings, such as args or env, an
+// untagged ~ or null is read as text. In a named field it means that the field is not set.
 func isPlain(n *yaml.Node) bool { return resolveAlias(n).Style&yaml.TaggedStyle == 0 }
 
 // leadingZeros matches an integer such as 0128. It is decimal in YAML 1.2, but the library reads octal.

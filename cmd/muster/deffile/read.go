@@ -39,7 +39,7 @@ type Definition struct {
 
 const (
 	allowUnknownFlag = "allow-unknown-fields"
-	maxReported      = 20 // unknown fields that are listed
+	maxReported      = 20 // maximum number of unknown fields to list in an error
 )
 
 // AddFlags adds --allow-unknown-fields to a command that calls Read.
@@ -140,7 +140,7 @@ func (def Definition) Position(path ...string) string {
 		var children []entry
 		switch n = resolveAlias(n); n.Kind {
 		case yaml.MappingNode:
-			children, _ = d.entries(n, 0) // Parse has reported any error
+			children, _ = d.entries(n, 0) // Parse has already reported any error
 		case yaml.SequenceNode:
 			if i, err := strconv.Atoi(step); err == nil && i >= 0 && i < len(n.Content) {
 				children = []entry{{step, n.Content[i].Line, n.Content[i]}}

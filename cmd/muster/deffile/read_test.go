@@ -129,7 +129,7 @@ func FuzzRead(f *testing.F) {
 			return
 		}
 		if second, _, err := read(first, "--allow-unknown-fields"); err != nil {
-			t.Errorf("the result %s cannot be read again: %s, %v", first, second, err)
+			t.Errorf("failed to read the normalized definition %s again: got %s, %v", first, second, err)
 		}
 	})
 }

@@ -15,7 +15,7 @@ import (
 	"muster/node/config"
 )
 
-// writeFlag is the hidden flag that makes doctor only do a test write in a directory.
+// writeFlag is a hidden flag that makes doctor perform a test write in a directory and exit.
 const writeFlag = "write-to"
 
 var errHangs = errors.New("a test write timed out")

@@ -97,8 +97,8 @@ func examine(c *cobra.Command, cfg config.Config) []finding {
 	return append(found, examineDaemon(c, cfg)...)
 }
 
-// dirOf returns the node directory to check. If the configured directory holds no node, it returns that of the
-// responding daemon, such as one started by `muster dev`.
+// dirOf returns the node directory to check. If the configured directory holds no node, it returns the directory of the
+// daemon that responds at the API address, such as one started by `muster dev`.
 func dirOf(c *cobra.Command, cfg config.Config) string {
 	if _, err := node.Membership(cfg); !errors.Is(err, identity.ErrNoIdentity) {
 		return cfg.Dir
@@ -194,7 +194,7 @@ func queryDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	found = append(found, evaluateVersions(view.Nodes)...)
 	if view.Leader != "" {
 		var announced node.AnnouncedView
-		// Skip this check for older leaders, which do not report where they are announced.
+		// Skip this check for leaders of older versions, which do not report their ZooKeeper announcement.
 		if err := nodes.GetJSON(c.Context(), cli.NodePath("/muster/v1/announced", string(view.Leader), nil), &announced); err == nil && announced.Place != "" {
 			found = append(found, evaluateAnnounced(announced))
 		}
@@ -227,7 +227,8 @@ func examineClocks(c *cobra.Command, nodes *client.Client, view peers.NodesView)
 	return evaluateClocks("", all.Nodes)
 }
 
-// maxClockSkew is how far a clock may differ from the median. It allows for the responses arriving at different times.
+// maxClockSkew is how far a node's clock may differ from the median of all clocks. It includes a margin, because the
+// nodes' responses arrive at different times.
 const maxClockSkew = 10 * time.Second
 
 // evaluateClocks reports the clocks that differ from the median by more than maxClockSkew.
@@ -295,7 +296,7 @@ func examineMembers(view peers.NodesView) finding {
 			Do: "stop the daemon and join again with a new token; if this node is a copy of another, use an empty directory",
 		}
 	}
-	if !met && view.Leader == "" { // a single-node cluster would be its own leader
+	if !met && view.Leader == "" { // a single-node cluster would have elected itself
 		return finding{
 			Check: "members", Verdict: trouble, What: "no other member responds at its last known address" + inBrackets(silent),
 			Do: "start their daemons, or check that TCP and UDP port 5055 is reachable; if all their addresses changed, set bootstrap to one of the new addresses",
@@ -344,8 +345,9 @@ func inBrackets(names []string) string {
 	return " (" + output.Abridge(names, ", ") + ")"
 }
 
-// leaderless returns the finding for a node that knows no leader. It does not claim that the cluster has none: if the
-// others are running behind a partition, recovering this node would undo their changes.
+// leaderless returns the finding for a node that knows no leader. The finding does not claim that the cluster has no
+// leader. The other nodes may be running behind a partition, and recovering from this node would then undo their
+// changes.
 func leaderless(view peers.NodesView) finding {
 	f := finding{Check: "quorum", Verdict: trouble}
 	switch others := slices.ContainsFunc(view.Nodes, func(n peers.NodeView) bool { return n.Alive && !n.Self }); {

@@ -34,16 +34,16 @@ func TestDoctorReportsClockSkew(t *testing.T) {
 func TestDoctorSuggestsBootstrapWhenNoMemberResponds(t *testing.T) {
 	self := peers.NodeView{Name: "me", Alive: true, Self: true}
 	if f := examineMembers(peers.NodesView{Leader: "me", Nodes: []peers.NodeView{self}}); f.Verdict != fine {
-		t.Errorf("wrong finding for a single member: %+v", f)
+		t.Errorf("finding for a single-member cluster = %+v, want no problem", f)
 	}
 	if f := examineMembers(peers.NodesView{Nodes: []peers.NodeView{self}}); f.Verdict != trouble || !strings.Contains(f.Do, "bootstrap") {
-		t.Errorf("wrong finding for a node that the others have left: %+v", f)
+		t.Errorf("finding for a node that the others have left = %+v, want a failure that mentions bootstrap", f)
 	}
 	if f := examineMembers(peers.NodesView{Nodes: []peers.NodeView{self, {Name: "b"}, {Peer: "c"}}}); !strings.Contains(f.What, "(b, c)") || !strings.Contains(f.Do, "bootstrap") {
 		t.Errorf("wrong finding for a node that was bootstrapped separately: %+v", f)
 	}
 	if f := examineMembers(peers.NodesView{Leader: "me", Nodes: []peers.NodeView{self, {Name: "b"}}}); f.Verdict != warning || !strings.HasSuffix(f.What, "1 of 2 members are unresponsive: b") {
-		t.Errorf("wrong finding for an unresponsive member: %+v", f)
+		t.Errorf("finding for an unresponsive member = %+v, want a warning that names the member", f)
 	}
 }
 

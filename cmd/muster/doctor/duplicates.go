@@ -6,7 +6,7 @@ import (
 	"muster/node/peers"
 )
 
-// checkDuplicateNames finds unresponsive members whose name a running member has taken.
+// checkDuplicateNames finds unresponsive members that have the same name as a running member.
 func checkDuplicateNames(nodes []peers.NodeView) (found []finding) {
 	running := map[string]bool{}
 	for _, n := range nodes {

@@ -36,8 +36,9 @@ type finding struct {
 }
 
 const (
-	lowDiskFraction   = .05                 // free fraction of the disk below which doctor warns
-	fullDisk          = 8 << 20             // bytes; enough for the checkpoint's reserve and a task's own files
+	lowDiskFraction = .05 // free fraction of the disk below which doctor warns
+	// bytes; enough for the space reserved for checkpoints and for a task's own files
+	fullDisk          = 8 << 20
 	certExpiryWarning = 60 * 24 * time.Hour // remaining certificate lifetime below which doctor warns
 )
 

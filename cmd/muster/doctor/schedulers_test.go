@@ -22,7 +22,8 @@ func TestSchedulerProblemsAreReported(t *testing.T) {
 	} {
 		found := evaluateScheduler(c.health)
 		if len(found) != 1 || found[0].Verdict != c.verdict || !strings.Contains(found[0].What, c.text) {
-			t.Errorf("%+v: got %+v, want %s with %q", c.health, found, c.verdict, c.text)
+			t.Errorf("findings for scheduler health %+v = %+v, want one with verdict %s containing %q",
+				c.health, found, c.verdict, c.text)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 )
 
-// muster-shim.txt is always there, so that the pattern always matches.
+// The placeholder muster-shim.txt always exists, so the embed pattern matches even if the shim has not been built.
 //
 //go:embed muster-shim*
 var files embed.FS

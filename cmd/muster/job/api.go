@@ -93,7 +93,7 @@ func (j job) nextRun() string {
 		}
 		zone, err := time.LoadLocation(s.Timezone)
 		if err != nil {
-			zone = time.UTC // the leader knows a zone that this machine does not
+			zone = time.UTC // this machine's time zone database lacks the schedule's zone
 		}
 		return s.NextRunAt.In(zone).Format("Mon 2006-01-02 15:04 MST")
 	}

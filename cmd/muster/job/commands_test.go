@@ -63,7 +63,7 @@ func (s *server) expect(args, stdin string, parts ...string) {
 	_ = root.ExecuteContext(s.t.Context()) // cobra prints the error
 	for _, part := range parts {
 		if !strings.Contains(out.String(), part) {
-			s.t.Errorf("job %s: the output lacks %q:\n%s", args, part, &out)
+			s.t.Errorf("muster job %s: expected the output to contain %q, got:\n%s", args, part, &out)
 		}
 	}
 }

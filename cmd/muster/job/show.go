@@ -64,7 +64,7 @@ func showJob(c *cobra.Command, nodes *client.Client, args []string) error {
 	})
 }
 
-// maxNotes is the number of runs whose message "job show" prints.
+// maxNotes is the maximum number of runs for which "job show" prints a message.
 const maxNotes = 10
 
 func (j job) facts() [][]string {

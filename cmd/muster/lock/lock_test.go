@@ -18,7 +18,8 @@ func TestDirWaitsForLockOfDeadDaemon(t *testing.T) {
 		}
 		began := time.Now()
 		if _, err := Dir(dir); !errors.Is(err, BusyError{dir, os.Getpid()}) || time.Since(began) > 0 {
-			t.Errorf("locking the directory of a running daemon: returned after %v with %v", time.Since(began), err)
+			t.Errorf("locking the directory of a running daemon returned after %v with %v, want BusyError immediately",
+				time.Since(began), err)
 		}
 		const nobody = "2147483647" // above the kernel's maximum process ID
 		if err := os.WriteFile(filepath.Join(dir, "lock"), []byte(nobody), 0o600); err != nil {

@@ -58,7 +58,7 @@ func TestSelectGPUsHonorsSetting(t *testing.T) {
 	for _, c := range []struct {
 		numbers string
 		offered int64
-		want    string // the files, or a part of the error
+		want    string // expected files, or a substring of the expected error
 	}{
 		{"", 2, "/dev/nvidia1 /dev/nvidia0"}, {"1", 1, "/dev/nvidia0"}, {"0-1", 0, "/dev/nvidia1 /dev/nvidia0"},
 		{"", 3, "resources: gpus:3"}, {"0", 2, "resources: gpus:2"}, {"2", 0, "configuration: nvidia_gpu_devices: there is no GPU 2"}, {"first", 0, "nvidia_gpu_devices"},

@@ -122,7 +122,8 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 			log.Warn("failed to shut down cleanly", "err", err)
 		}
 	}
-	// Fetching comes before volumes: a volume may name a fetched file, and creates a directory if its path is missing.
+	// Fetch URIs before setting up volumes. A volume may refer to a fetched file, and would be created as a directory
+	// if the file did not exist yet.
 	first := []isolate.Step{secret.Step{Dir: secret.Dir(cfg.SecretDir)}, images.Step(), gpu.Step{Driver: gpus}, fetcher}
 	steps = slices.Concat(first, steps)
 	spare := func(ctx context.Context, all bool) error {

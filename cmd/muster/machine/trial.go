@@ -39,8 +39,8 @@ func checkFilesystem(dir string) (what, do string) {
 }
 
 // Try runs two test containers under the node's directory and removes them: one from an image, and one that runs a
-// binary from its sandbox. what describes the result. If err is not nil, tasks will fail too, and do suggests a fix if
-// one is known.
+// binary from its sandbox. The result what describes the outcome. If err is not nil, tasks will fail too, and the
+// result do suggests a fix if one is known.
 func Try(ctx context.Context, cfg config.Config) (what, do string, err error) {
 	program, err := embedded.Shim()
 	if err != nil || program == nil || os.Geteuid() != 0 {
@@ -105,7 +105,8 @@ func tryIn(ctx context.Context, cfg config.Config, home string, program io.Reade
 	return nil
 }
 
-// install writes the shim binary to path. It suits a test container because it is static and has a no-op mode.
+// install writes the shim binary to path. The shim serves as the test container's program, because it is statically
+// linked and has a no-op mode.
 func install(path string, program io.ReaderAt) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o755)
 	if err != nil {

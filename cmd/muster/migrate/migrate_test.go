@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-var update = flag.Bool("update", false, "write deploy/docs/from-mesos.md")
+var update = flag.Bool("update", false, "regenerate deploy/docs/from-mesos.md")
 
 func printed(t *testing.T, all []mesosFlag) (settings map[string]string, text string) {
 	t.Helper()
@@ -138,7 +138,7 @@ func answer(t *testing.T, name string) string {
 		return r.why
 	}
 	if settings()[r.set].Key == "" {
-		t.Errorf("%s: there is no setting %s", name, r.set)
+		t.Errorf("the migration rule for flag %s refers to unknown setting %s", name, r.set)
 	}
 	return strings.TrimSuffix("`"+r.set+"`: "+r.why, ": ")
 }
@@ -148,7 +148,7 @@ func FuzzFiles(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, g := range parseLines("mesos-slave", text) {
 			if g.name == "" && g.value == "" {
-				t.Errorf("%q has a flag without a name and a value", text)
+				t.Errorf("parsing %q produced a flag with neither a name nor a value", text)
 			}
 		}
 	})

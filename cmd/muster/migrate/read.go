@@ -17,7 +17,7 @@ import (
 type mesosFlag struct {
 	name, value string
 	agent       bool   // the flag is for mesos-agent rather than mesos-master
-	from        string // where it was found
+	from        string // where the flag was found
 }
 
 // defaultPaths are the flag directories and environment files that Mesos packages use.

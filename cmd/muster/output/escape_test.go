@@ -31,6 +31,7 @@ func TestJSONEscapesControlCharactersWithoutChangingTheValue(t *testing.T) {
 	var decoded string
 	err := json.Unmarshal([]byte(out.String()), &decoded)
 	if err != nil || decoded != value || out.String() != `"\u001b\u007f\u009b\u202e\né"`+"\n" {
-		t.Errorf("got %q, decoded as %q, %v", out.String(), decoded, err)
+		t.Errorf("escaped JSON %q decodes to %q (error %v), want control characters escaped and the value unchanged",
+			out.String(), decoded, err)
 	}
 }

@@ -34,9 +34,11 @@ func Width(w io.Writer) int {
 // Spare sets the columns that subsequent tables omit if the terminal is too narrow, least important first.
 func (p *Printer) Spare(heads ...string) { p.spare = heads }
 
-// fit narrows a table to the given width. It preserves the first column, which identifies the row, and wraps the last
-// one, which usually gives a reason. It first truncates IDs in the other columns, in the middle because IDs differ at
-// their ends. It then omits the spare columns, and finally truncates the widest columns.
+// fit narrows a table to the given width. The first column identifies the row and is never shortened. The last column
+// usually gives a reason and is wrapped.
+//
+// In the other columns, fit first shortens IDs. It cuts out their middle, because IDs differ at their ends. If that is
+// not enough, it omits the optional columns, and finally truncates the widest ones.
 func fit(rows [][]string, width int, spare []string) (fitting [][]string, leftOut []string) {
 	rows = padRows(rows)
 	if width <= 0 || len(rows) == 0 || len(rows[0]) < 2 {

@@ -87,7 +87,7 @@ func Agent(ctx context.Context, nodes *client.Client, text string) (Target, erro
 }
 
 // findAbsentAgent finds an agent whose node has been unresponsive for so long that only the replicated state still
-// lists it. If there is none, it returns the error unknown.
+// lists it. If there is no such agent, it returns the error passed as unknown.
 func findAbsentAgent(ctx context.Context, nodes *client.Client, text string, unknown error) (Target, error) {
 	var members []peers.MemberInfo
 	if nodes.GetJSON(ctx, "/muster/v1/members", &members) == nil { // the caller may not be authorized to list members

@@ -31,7 +31,7 @@ func TestMachinesResolvesNodesHostsAndIPs(t *testing.T) {
 			t.Errorf("%q: %v", text, err)
 		}
 		if _, err := Machines(list, []string{text}, true); (err != nil) != several {
-			t.Errorf("%q used as a host name: unexpected result %v", text, err)
+			t.Errorf("Machines(%q) returned error %v, want error: %t", text, err, several)
 		}
 	}
 	if _, err := Machines(list, []string{"/"}, true); err == nil || !strings.Contains(err.Error(), "invalid machine") {
@@ -66,7 +66,7 @@ func TestRevocableResourcesDoNotOvercommitAgent(t *testing.T) {
 	agent := &master.Response_GetAgents_Agent{Active: proto.Bool(true), TotalResources: []*mesos.Resource{cpus(2, nil)},
 		AllocatedResources: []*mesos.Resource{cpus(2, nil), cpus(1, revocable)}} // the revocable pool has shrunk since these were allocated
 	if state := AgentState(agent); state != "" {
-		t.Errorf("state = %s, want none", state)
+		t.Errorf("AgentState() = %s, want an empty state", state)
 	}
 	agent.TotalResources, agent.AllocatedResources = append(agent.TotalResources, cpus(1, revocable)), []*mesos.Resource{cpus(3, nil)}
 	if state := AgentState(agent); state != "overcommitted" {

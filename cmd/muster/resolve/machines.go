@@ -69,7 +69,8 @@ func called(list []Target) (out []peers.Called) {
 	return out
 }
 
-// onOneHost reports whether all nodes have the same host name. A name that matches them all then refers to that host.
+// onOneHost reports whether all nodes have the same host name. If so, a name that matches all of them refers to that
+// host.
 func onOneHost(list []peers.Called) bool {
 	return !slices.ContainsFunc(list, func(c peers.Called) bool { return !strings.EqualFold(c.Hostname, list[0].Hostname) })
 }

@@ -158,8 +158,8 @@ func printHistory(out *output.Printer, v node.OversubscriptionView, back time.Du
 	out.Columns(rows)
 }
 
-// columnsOf assigns to each chart column the latest sample in its time range. If the next sample follows at the usual
-// interval, a sample also fills the columns up to it, so that narrow columns leave no gaps.
+// columnsOf returns, for each chart column, the latest sample in the column's time range. Empty columns between two
+// consecutive samples repeat the earlier one, unless samples are missing there.
 func columnsOf(past []oversubscribe.Sample, from time.Time, back time.Duration) []*oversubscribe.Sample {
 	columns := make([]*oversubscribe.Sample, historyWidth)
 	at := func(t time.Time) int { return int(t.Sub(from) * historyWidth / (back + 1)) }

@@ -7,7 +7,7 @@ import (
 	"muster/node/agent/oversubscribe"
 )
 
-// Columns narrower than the sampling interval leave no gaps, but a longer period without samples does.
+// A chart has no gaps when its columns are narrower than the sampling interval. It has a gap where samples are missing.
 func TestHistoryHasGapsOnlyWhereSamplesAreMissing(t *testing.T) {
 	from := time.Unix(1_700_000_000, 0)
 	var past []oversubscribe.Sample

@@ -125,7 +125,7 @@ func reservations(h agentResources, role string, want resource.Set) ([]*mesos.Re
 	return out, nil
 }
 
-// describeShortage describes the first resource in want that has lacks, or returns "" if has contains all of want.
+// describeShortage describes the first resource in want that is missing from has. It returns "" if nothing is missing.
 func describeShortage(want, has resource.Set, how string) string {
 	for _, r := range want.Proto() {
 		one := want.Named(r.GetName())

@@ -64,6 +64,6 @@ func TestPortsAreFoundInReservations(t *testing.T) {
 	}
 	v := h.view()
 	if len(v.Reserved) != 2 || v.Ports != "1-9" || v.Reserved[0].Ports != "10-19" || v.Reserved[0].FreePorts != "11-19" || v.Reserved[1].FreePorts != "20-29" {
-		t.Errorf("unexpected view: %+v", v)
+		t.Errorf("unexpected resource view, want two reservations with free ports 11-19 and 20-29: %+v", v)
 	}
 }

@@ -64,8 +64,8 @@ func rolesCommand() *cobra.Command {
 	})
 }
 
-// amounts formats quantities on one line, or returns "-" if there are none. Set zeros for quotas, where a limit of 0 is
-// meaningful.
+// amounts formats quantities on one line, or returns "-" if there are none. If zeros is set, it includes zero amounts.
+// That is needed for quotas, where a limit of 0 is meaningful.
 func amounts(by map[string]float64, zeros bool) string {
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(by)) {

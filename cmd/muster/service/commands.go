@@ -131,7 +131,7 @@ type deployed struct {
 	DeploymentID string `json:"deploymentId"`
 	Version      string `json:"version"`
 
-	deleted []string // if set, only the deletion of these services is followed
+	deleted []string // if set, wait only until these services are deleted
 }
 
 func (d deployed) printDetached(out *output.Printer) {

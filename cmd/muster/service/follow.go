@@ -26,10 +26,10 @@ const (
 // volatileText matches the parts of a message that vary between containers, so that repeated messages are printed once.
 var volatileText = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}|; the next start is delayed.*`)
 
-// noNode starts the reason for a service that no node can ever run as it is defined.
+// noNode is the prefix of the wait reason for a service whose requirements no node can ever meet.
 const noNode = "no node can ever run it: "
 
-// delayed is the reason why a service waits during its backoff.
+// delayed is the wait reason of a service that is in its restart backoff.
 const delayed = "the next start is delayed after failures"
 
 // follow prints the progress of a deployment until it is done.
@@ -162,8 +162,8 @@ func state(a *marathon.App) string {
 	return text
 }
 
-// failureIsResolved reports whether a service's last failure no longer explains why an instance is not ready: the
-// configuration has changed since, or the instance that failed is ready again.
+// failureIsResolved reports whether a service's last failure is out of date. That is the case if the configuration has
+// changed since, or if the failed instance is ready again.
 func failureIsResolved(a *marathon.App) bool {
 	f := a.LastFailure
 	return f.Version < a.VersionInfo.LastConfigChange || slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool {

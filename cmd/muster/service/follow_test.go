@@ -22,7 +22,7 @@ func TestStateOmitsFailureOfRecoveredInstance(t *testing.T) {
 			LastFailure: &marathon.Failure{TaskID: placement.TaskID(first, 1), Host: "n1", Message: "disk missing"},
 		}
 		if got := state(a); got != c.want {
-			t.Errorf("%s in %s: got %q, want %q", c.instance, c.state, got, c.want)
+			t.Errorf("displayed state of instance %s in state %s = %q, want %q", c.instance, c.state, got, c.want)
 		}
 	}
 }

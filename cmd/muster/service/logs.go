@@ -67,7 +67,8 @@ type logPrinter struct {
 	printed atomic.Uint64
 }
 
-// printOnce prints what the current instances have written so far, or else the last failure.
+// printOnce prints what the current instances have written so far. If that is nothing, it prints the output of the last
+// failed instance.
 func (p *logPrinter) printOnce(a *marathon.App) error {
 	var all errgroup.Group
 	var files []logFile
@@ -253,7 +254,8 @@ func (p *logPrinter) filesOf(a *marathon.App, t marathon.Task) (files []logFile)
 	executor := t.ID
 	switch {
 	case len(t.Containers) > 0:
-		// A pod's executor ID depends on the incarnation, which is the last part of its containers' task IDs.
+		// A pod's executor ID includes the pod's incarnation number, which is the last part of its containers' task
+		// IDs.
 		instance, _ := placement.SplitTaskID(t.ID)
 		first := t.Containers[0]
 		// The incarnation is 0 if the task ID does not end in a number.

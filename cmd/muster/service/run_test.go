@@ -66,7 +66,7 @@ func TestUnknownFieldsAreRejectedWithSuggestions(t *testing.T) {
 	}
 	out, err := execute(t, acceptAll, file, "run", "-d", "--allow-unknown-fields", "-")
 	if err != nil || !strings.Contains(out, `warning: <stdin>:3: unknown field "image"`) {
-		t.Errorf("with --allow-unknown-fields: got %q, %v", out, err)
+		t.Errorf("with --allow-unknown-fields: got %q, %v, want a warning about the unknown field", out, err)
 	}
 }
 

@@ -84,8 +84,8 @@ func deleteServices(c *cobra.Command, nodes *client.Client, ids []string) ([]dep
 	return started, nil
 }
 
-// stillDeletes reports whether a deployment has yet to finish stopping services. Afterwards it may continue with
-// other services of a deployment that it has overridden.
+// stillDeletes reports whether a deployment is still stopping services. A deployment can outlast that, because it
+// inherits the other services of any deployment that it overrides.
 func stillDeletes(d marathon.Deployment) bool {
 	for _, step := range d.Steps[min(max(d.CurrentStep-1, 0), len(d.Steps)):] {
 		if slices.ContainsFunc(step.Actions, func(a marathon.Action) bool { return strings.HasPrefix(a.Action, "Stop") }) {

@@ -39,7 +39,7 @@ func TestStopDeletesAllServicesInOneDeployment(t *testing.T) {
 			}
 		}, "", strings.Fields("stop "+c.args)...)
 		if (err != nil) != (c.want == nil) || !slices.Equal(deletes, c.want) {
-			t.Errorf("stop %s: got %q, %v, want %q", c.args, deletes, err, c.want)
+			t.Errorf("service stop %s sent delete requests %q (error %v), want %q", c.args, deletes, err, c.want)
 		}
 	}
 }

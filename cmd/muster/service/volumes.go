@@ -95,7 +95,8 @@ func findVolume(list []marathon.VolumeSet, service, name string) (marathon.Volum
 	return found[0], nil
 }
 
-// changeVolume sends a request for the volume that args select, and prints a confirmation that ends with done.
+// changeVolume sends a request for the volume that args select, and prints a confirmation that ends with the text in
+// done.
 func changeVolume(c *cobra.Command, nodes *client.Client, args []string, method, suffix, done string) error {
 	if app.Path(args[0], "/") == "/" {
 		return fmt.Errorf("%q is not the ID of a service", args[0])

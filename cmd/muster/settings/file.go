@@ -25,8 +25,8 @@ func readFile(name string) (map[string]string, error) {
 	return parseFile(name, format(name), text, nil)
 }
 
-// salvageFile is readFile for the given keys only. If the file has a syntax error, it also returns the
-// values from the lines that are valid on their own.
+// salvageFile is like readFile, but reads only the given keys. If the file has a syntax error, it still returns the
+// values from lines that parse on their own.
 func salvageFile(name string, keys []string) (map[string]string, error) {
 	text, err := deffile.ReadFile(name)
 	if err != nil {
@@ -62,7 +62,7 @@ func parseFile(name, format string, text []byte, only []string) (map[string]stri
 		if _, twice := out[s.Key]; twice {
 			return nil, fmt.Errorf("%s: %s is set twice, in different letter case", position(typed), s.Key)
 		}
-		// A number is not accepted for a string setting if it was parsed as a float64, which happens only with TOML.
+		// Reject a TOML floating-point number for a string setting, because parsing has lost its original text.
 		if _, lossy := fields[typed].(float64); lossy && s.Type() == "string" {
 			return nil, fmt.Errorf("%s: %s: expecting a string; put the value in quotes", position(typed), s.Key)
 		}
@@ -131,7 +131,7 @@ var stringFields = []string{
 	"network_name", "domain", "search", "options", "driver", "id",
 }
 
-// expectsString reports whether the value at path keeps its text.
+// expectsString reports whether the value at path must be read as a string, even if it looks like a number.
 func expectsString(path []string) bool {
 	if len(path) == 0 {
 		return false

@@ -112,7 +112,7 @@ rate_limits: {limits: [{principal: 007, qps: 1.5}]}
 		}
 	}
 	if _, _, err := read(t, "muster.toml", "zone = 1.10"); err == nil || !strings.Contains(err.Error(), "quotes") {
-		t.Errorf("TOML number for a string: got %v", err)
+		t.Errorf("reading a TOML number as a string setting returned %v, want an error that suggests quotes", err)
 	}
 }
 

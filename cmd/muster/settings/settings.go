@@ -108,8 +108,8 @@ func Read(c *cobra.Command) (config.Config, error) {
 	return merge(c, file, values, nil)
 }
 
-// ReadSubset is Read for a command that must work although the configuration has mistakes. It reads the
-// given settings only; all others have their defaults. A syntax error in the file is a warning.
+// ReadSubset is like Read, for commands that must work even if the configuration has mistakes. It reads only the given
+// settings, and all others keep their defaults. A syntax error in the file is only a warning.
 func ReadSubset(c *cobra.Command, keys ...string) (config.Config, error) {
 	file, values, err := load(c, func(name string) (map[string]string, error) { return salvageFile(name, keys) })
 	if err != nil && values == nil {

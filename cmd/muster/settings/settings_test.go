@@ -10,7 +10,7 @@ import (
 	"muster/node/config"
 )
 
-var update = flag.Bool("update", false, "write deploy/docs/settings.md")
+var update = flag.Bool("update", false, "regenerate deploy/docs/settings.md")
 
 // The manual page is generated from the settings and must be up to date.
 func TestManualListsAllSettings(t *testing.T) {
@@ -19,7 +19,8 @@ func TestManualListsAllSettings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	introduction, _, _ := strings.Cut(string(old), "\n## ") // the only part that is not generated
+	// the introduction is the only hand-written part of the page
+	introduction, _, _ := strings.Cut(string(old), "\n## ")
 	var b strings.Builder
 	b.WriteString(introduction)
 	section := ""

@@ -66,7 +66,8 @@ instead.`,
 func (a attachment) run(c *cobra.Command, agent *client.Client, id *mesos.ContainerID) error {
 	ctx, cancel := context.WithCancelCause(c.Context())
 	defer cancel(nil)
-	// Start waiting now, because the exit status is no longer available once the container has exited.
+	// Start waiting for the exit status before attaching, because it is no longer available once the container has
+	// exited.
 	ended := make(chan error, 1)
 	go func() { ended <- a.waitExit(ctx, agent, id) }()
 	out, err := agent.AttachOutput(ctx, id)

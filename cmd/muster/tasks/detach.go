@@ -83,8 +83,8 @@ func (d *detacher) scan(b []byte) {
 	}
 }
 
-// shortenMatch falls back to the longest proper suffix of the held bytes that is a prefix of keys, and releases the
-// rest.
+// shortenMatch handles a mismatch in the detach sequence. It keeps the longest proper suffix of the held bytes that
+// could still start the sequence, and passes the other bytes through.
 func (d *detacher) shortenMatch() {
 	held := string(d.keys[:d.held])
 	for n := d.held - 1; ; n-- {

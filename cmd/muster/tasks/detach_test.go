@@ -46,7 +46,8 @@ func TestDetacherPassesInputUntilDetachKeys(t *testing.T) {
 			d := &detacher{from: from, keys: []byte(row.keys), detach: func() { called = true }}
 			got, err := io.ReadAll(d)
 			if string(got) != row.read || called != row.detached || errors.Is(err, errDetached) != row.detached {
-				t.Errorf("%s, %q of %q: read %q, detached %v, %v", name, row.typed, row.keys, got, called, err)
+				t.Errorf("%s: input %q with detach keys %q: read %q, detached %v, error %v; want %q, detached %v",
+					name, row.typed, row.keys, got, called, err, row.read, row.detached)
 			}
 		}
 	}

@@ -85,7 +85,7 @@ func pickTask(tasks *master.Response_GetTasks, framework, text string) (*mesos.T
 	return nil, fmt.Errorf("no task %q %w: see muster tasks --all", text, errNoTask)
 }
 
-// dropEarlierRuns keeps the latest of the tasks for which a framework has reused an ID.
+// dropEarlierRuns keeps only the latest task for each task ID that a framework has reused.
 func dropEarlierRuns(list []*mesos.Task) (latest []*mesos.Task) {
 	index := map[[2]string]int{}
 	for _, t := range list {
@@ -102,8 +102,8 @@ func dropEarlierRuns(list []*mesos.Task) (latest []*mesos.Task) {
 // uuidStart matches the start of a UUID, which the web UI shows for instances and job tasks.
 var uuidStart = regexp.MustCompile(`^[0-9a-f]{8}[0-9a-f-]*$`)
 
-// abbreviates reports whether short is the end of id, id with an ellipsis as tables print it, or the
-// start of the UUID in id.
+// abbreviates reports whether short is an abbreviation of id. Valid abbreviations are a suffix of id, the form with an
+// ellipsis that tables print, and a prefix of the UUID in id.
 func abbreviates(short, id string) bool {
 	if start, end, ok := strings.Cut(short, "…"); ok && end != "" {
 		return strings.HasPrefix(id, start) && strings.HasSuffix(id, end)
@@ -114,7 +114,7 @@ func abbreviates(short, id string) bool {
 	return short != "" && strings.HasSuffix(id, short)
 }
 
-// pickByAbbreviation returns the only task whose ID text abbreviates.
+// pickByAbbreviation returns the single task whose ID matches the abbreviation in text.
 func pickByAbbreviation(list []*mesos.Task, framework, text string) (*mesos.Task, error) {
 	var found []*mesos.Task
 	for _, t := range list {

@@ -295,7 +295,7 @@ func (p *offerPlan) acceptOrDecline(ctx context.Context, s *client.Session) erro
 	return s.Accept(ctx, 5, []*mesos.OfferID{p.offer.GetId()}, client.Launch(p.tasks...))
 }
 
-// fill assigns waiting tasks to p while they fit, until p has most tasks.
+// fill assigns waiting tasks to the offer p while they fit, up to a total of most tasks.
 func (r *run) fill(p *offerPlan, most int) {
 	need := r.need.Allocate(p.offer.GetAllocationInfo().GetRole())
 	for len(r.waiting) > 0 && len(p.tasks) < most && p.free.Contains(need) {

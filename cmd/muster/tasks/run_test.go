@@ -14,7 +14,7 @@ func TestOnlyCPUsAreRevocable(t *testing.T) {
 		t.Fatal(err)
 	}
 	if revocable, firm := need.Revocable().String(), need.NonRevocable().String(); revocable != "cpus{REV}:1.5" || firm != "mem:64" {
-		t.Errorf("wrong request: revocable %s, non-revocable %s", revocable, firm)
+		t.Errorf("the task requests revocable %s and non-revocable %s, want cpus{REV}:1.5 and mem:64", revocable, firm)
 	}
 }
 

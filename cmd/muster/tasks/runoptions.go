@@ -20,7 +20,7 @@ type runOptions struct {
 	name      string
 	instances int
 	env       []string
-	user      string // if empty, the owner or the image's user
+	user      string // user to run as; if empty, the owner or the image's user
 	owner     string // the framework's user
 	role      string
 	image     string

@@ -38,7 +38,7 @@ type stopped struct {
 
 	// Frameworks may reuse task IDs. These fields distinguish the stopped task from earlier and later ones.
 	container string  // "" if the task had not started
-	earlier   float64 // timestamp of the latest earlier task's last status
+	earlier   float64 // last status timestamp of the previous task with the same ID
 }
 
 // stopping is the state that is shown with --no-wait.
@@ -207,7 +207,8 @@ func containerID(t *mesos.Task) string {
 	return ""
 }
 
-// mayBe reports whether t has the stopped task's ID and is not known to be another use of that ID.
+// mayBe reports whether t could be the stopped task: it has the same ID and is not known to be an earlier or later task
+// that reuses the ID.
 func (s *stopped) mayBe(t *mesos.Task) bool {
 	container := containerID(t)
 	return t.GetTaskId().GetValue() == s.Task && t.GetFrameworkId().GetValue() == s.Framework &&
@@ -246,7 +247,7 @@ func (s *stopped) findFinalState(c *cobra.Command, nodes *client.Client) (*mesos
 			return t, nil
 		}
 	}
-	// A task that had not started may not have reached its agent yet.
+	// Ask the leader too, because a task that had not started may never have reached its agent.
 	r, err := nodes.Get(c.Context(), master.Call_GET_TASKS)
 	all := r.GetGetTasks()
 	known = slices.Concat(known, all.GetTasks(), all.GetUnreachableTasks(), all.GetCompletedTasks())
@@ -272,8 +273,8 @@ func (s *stopped) isActive(list []*mesos.Task) bool {
 	return slices.ContainsFunc(list, func(t *mesos.Task) bool { return s.mayBe(t) && !t.GetState().Terminal() })
 }
 
-// findTerminated returns the terminated task in list that ran in the stopped task's container, or else the latest
-// that may be the stopped task.
+// findTerminated returns the terminated task in list that ran in the stopped task's container. If there is none, it
+// returns the latest task that could be the stopped one.
 func (s *stopped) findTerminated(list []*mesos.Task) (latest *mesos.Task) {
 	for _, t := range list {
 		if !s.mayBe(t) || !t.GetState().Terminal() {

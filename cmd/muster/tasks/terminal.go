@@ -42,7 +42,7 @@ type inputForwarder struct {
 	id       *mesos.ContainerID
 	from     io.Reader // nil to send no input
 	terminal bool
-	size     bool            // also send the initial size, because the container started with another
+	size     bool            // also send the initial terminal size, which differs from the container's
 	onClose  func(err error) // called with the reason when the agent stops accepting input; may be nil
 }
 
@@ -74,8 +74,8 @@ func (f inputForwarder) start(ctx context.Context) error {
 	return nil
 }
 
-// readAll sends the data read from from to the channel. It closes the channel when reading fails or reaches EOF, but
-// not when ctx is done.
+// readAll copies data from the input reader to the channel. It closes the channel when reading fails or reaches EOF,
+// but not when ctx is done.
 func readAll(ctx context.Context, from io.Reader, to chan<- []byte) {
 	for {
 		b := make([]byte, 32<<10)

@@ -31,7 +31,7 @@ type screen struct {
 	out   *os.File
 	by    order
 	use   *Use
-	err   error // error of the last refresh; use is then stale or nil
+	err   error // error of the last refresh; if set, the use field is stale or nil
 	every time.Duration
 }
 

@@ -9,7 +9,7 @@ import (
 	"muster/cmd/muster/output"
 )
 
-// clipRows returns how many of length rows to show in at most most lines, and a note about the omitted rows.
+// clipRows returns how many rows of a table fit into the given number of lines, and a note about the omitted rows.
 func clipRows(length, most int) (shown int, more string) {
 	if length <= most {
 		return length, ""

@@ -65,7 +65,7 @@ node away is silent`
 	}
 	for by, first := range map[order]string{byMem: "large", byName: "large"} {
 		if u.sort(by); u.Tasks[0].Task != first {
-			t.Errorf("sorted by %s: wrong first task %s", by, u.Tasks[0].Task)
+			t.Errorf("sorted by %s, the first task is %s, want %s", by, u.Tasks[0].Task, first)
 		}
 	}
 }
@@ -77,7 +77,7 @@ func TestDisplayFitsScreen(t *testing.T) {
 	}
 	for height := 8; height < 70; height++ {
 		if n := len(lines(u, height)); n > height || height < 60 && n < height-1 {
-			t.Errorf("rendered %d lines for a screen of height %d", n, height)
+			t.Errorf("rendered %d lines, want them to fill but not exceed the screen height of %d", n, height)
 		}
 	}
 	if got := string(frame([]byte("one line\ntwo\nthree\n"), 5, 3)); got != home+"one l"+lineEnd+"two\x1b[K"+clearEnd {

@@ -15,7 +15,7 @@ import (
 // Config configures a Bridge. Name is required.
 type Config struct {
 	Name   string       // name of the device and the nftables table; at most 15 bytes, unique per node
-	Subnet netip.Prefix // IPv4 subnet for containers [one that no route or address of the machine uses]
+	Subnet netip.Prefix // IPv4 subnet for containers (default: a subnet that the machine does not use)
 }
 
 // Lease is a container's address and host ports on the bridge.
@@ -52,7 +52,7 @@ type Bridge struct {
 	mu           sync.Mutex
 	leases       map[string]Lease // by container ID
 	subnet       netip.Prefix     // valid while there are leases
-	last         netip.Addr       // most recently allocated address; the next search starts after it
+	last         netip.Addr       // most recently allocated address; the next allocation starts after it
 	rulesWritten bool             // this process has written the nftables rules
 	warned       bool             // the firewall warning has been logged
 }

@@ -148,7 +148,7 @@ func attachVeth(bridge netlink.Link, id string, lease Lease, namespace, device s
 		if err := netlink.LinkSetUp(inside); err != nil {
 			return err
 		}
-		// A network that was joined earlier may already provide the default route.
+		// The default route may already exist, from another network that the container joined earlier.
 		err = netlink.RouteAdd(&netlink.Route{LinkIndex: inside.Attrs().Index, Gw: gateway.AsSlice()})
 		if err != nil && !errors.Is(err, unix.EEXIST) {
 			return fmt.Errorf("add a route via %s: %w", gateway, err)

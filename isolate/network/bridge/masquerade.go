@@ -44,11 +44,11 @@ func (b *Bridge) writeTable(c *nftables.Conn, t *nftables.Table) error {
 		{"local", nftables.ChainTypeNAT, nftables.ChainHookOutput, nftables.ChainPriorityNATDest, [][]expr.Any{dnat}},
 		{"leaving", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource, [][]expr.Any{
 			slices.Concat(within(source, expr.CmpOpEq, subnet), device(expr.MetaKeyOIFNAME, expr.CmpOpNeq, name), masquerade),
-			// From a container to a mapped host port: masquerade, so that the reply returns through the host.
+			// Masquerade packets from a container to a mapped host port, so that the reply returns through the host.
 			slices.Concat(within(source, expr.CmpOpEq, subnet), device(expr.MetaKeyOIFNAME, expr.CmpOpEq, name), wasMapped(), masquerade),
 			slices.Concat(within(source, expr.CmpOpEq, loopback), device(expr.MetaKeyOIFNAME, expr.CmpOpEq, name), masquerade),
 		}},
-		// From outside, allow only mapped ports and replies.
+		// Allow packets from outside only if they are for a mapped port or are replies.
 		{"forward", nftables.ChainTypeFilter, nftables.ChainHookForward, nftables.ChainPriorityFilter, [][]expr.Any{
 			slices.Concat(device(expr.MetaKeyOIFNAME, expr.CmpOpEq, name), device(expr.MetaKeyIIFNAME, expr.CmpOpNeq, name),
 				notEstablished(), notMapped(), drop),

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Two adjacent 32-bit registers that hold a protocol and a port, or an address and a port. Both are part of the 128-bit
-// register 1.
+// Two adjacent 32-bit nftables registers hold a protocol and a port, or an address and a port. Both are part of the
+// 128-bit register 1.
 const (
 	first  = unix.NFT_REG32_00
 	second = unix.NFT_REG32_01

@@ -27,7 +27,8 @@ func CheckSubnet(p netip.Prefix) error {
 	return nil
 }
 
-// candidates yields private subnets for 4,092 containers each. Ranges that other software is known to use come late.
+// candidates yields the private subnets to try, each large enough for 4,092 containers. Ranges that other software
+// commonly uses are tried last.
 func candidates(yield func(netip.Prefix) bool) {
 	for _, block := range []netip.Prefix{
 		netip.MustParsePrefix("172.30.0.0/16"), netip.MustParsePrefix("10.213.0.0/16"), netip.MustParsePrefix("192.168.192.0/18"),

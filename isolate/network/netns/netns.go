@@ -80,7 +80,7 @@ func Mounted(path string) bool {
 // Release unmounts the namespace and removes the file. A missing path is not an error. The kernel destroys the
 // namespace when its last process exits.
 func Release(path string) error {
-	for Mounted(path) { // a process that crashed may have left two mounts
+	for Mounted(path) { // loop, because a crashed process may have mounted it twice
 		if err := unix.Unmount(path, unix.MNT_DETACH); err != nil {
 			return fmt.Errorf("release network namespace %s: %w", path, err)
 		}
@@ -91,8 +91,8 @@ func Release(path string) error {
 	return nil
 }
 
-// lockFile is a file that exists separately in each network namespace and that only root can open. A task in this
-// namespace could hold a lock on any other file forever. Nothing is written to it.
+// lockFile is a file that exists separately in each network namespace and that only root can open. It is only locked,
+// never written. A file that tasks can open would not do, because a task could hold the lock forever.
 const lockFile = "/proc/sys/net/ipv4/route/flush"
 
 // Lock takes an exclusive lock for the current network namespace, so that processes that share the namespace do not

@@ -42,7 +42,7 @@ func Owner(client, server netip.AddrPort) (string, error) {
 	var cgroup string
 	var err error
 	done := make(chan struct{})
-	go func() { // the reply needs 64 KB of stack, which the caller's long-lived goroutine would keep
+	go func() { // use a new goroutine, so that the long-lived caller does not keep a 64 KB stack
 		defer close(done)
 		cgroup, err = owner(client, server)
 	}()
@@ -79,7 +79,7 @@ func owner(client, server netip.AddrPort) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if port != client.Port() || messages[0][1] == stateListen { // the kernel returned another socket, because ours is gone
+	if port != client.Port() || messages[0][1] == stateListen { // our socket is gone, and the kernel returned another
 		return "", errNoSocket
 	}
 	return cgroupPath(id)
