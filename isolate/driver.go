@@ -76,7 +76,7 @@ func KeepsCPUs(revocable bool, resources resource.Set) error {
 	case revocable && nonRevocableCPUs > 0:
 		return errors.New("a container that started with revocable cpus cannot be given non-revocable cpus")
 	case !revocable && revocableCPUs > 0:
-		return errors.New("a container that started without revocable cpus cannot be given any")
+		return errors.New("a container that started without revocable cpus cannot be given revocable cpus")
 	}
 	return nil
 }

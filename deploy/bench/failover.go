@@ -161,7 +161,7 @@ func loseVoter(ctx context.Context, c *cluster.Cluster, leader *cluster.Daemon) 
 	}
 	i := slices.IndexFunc(c.Daemons, func(d *cluster.Daemon) bool { return d != leader && slices.Contains(before.Voters(), d.Name) })
 	if i < 0 {
-		return 0, fmt.Errorf("%s is the only voter", leader.Name)
+		return 0, fmt.Errorf("node %s is the only voter, so no other node can take over", leader.Name)
 	}
 	lost := c.Daemons[i]
 	begin := time.Now()

@@ -64,7 +64,8 @@ func heartbeats(agents int) (workloadResult, error) {
 
 func heartbeatsResult(agents int, used time.Duration, resident float64, r sim.HeartbeatReport) (workloadResult, error) {
 	if r.Broken > 0 || len(r.Answered) < agents {
-		return workloadResult{}, fmt.Errorf("%d links broke; %d heartbeats of %d agents got a response within %v", r.Broken, len(r.Answered), agents, heartbeatsFor)
+		return workloadResult{}, fmt.Errorf("%d links broke; got %d heartbeat responses for %d agents within %v",
+			r.Broken, len(r.Answered), agents, heartbeatsFor)
 	}
 	late := make([]float64, len(r.Answered))
 	for i, d := range r.Answered {

@@ -37,8 +37,8 @@ func run(ctx context.Context) error {
 			return fleet.Child(ctx)
 		}
 	}
-	verbose := flag.Bool("v", false, "print the progress of the fleet rows")
-	out := flag.String("o", "bench.json", "file for the results")
+	verbose := flag.Bool("v", false, "print progress while the fleet benchmarks run")
+	out := flag.String("o", "bench.json", "write the results to this JSON file")
 	muster := flag.String("muster", "bin/muster", "path of the muster binary to measure")
 	child := flag.String("workload", "", "run one workload and print its result (internal)")
 	far := flag.Int("attend", 0, "simulate this many agents for a workload's leader (internal)")

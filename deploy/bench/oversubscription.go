@@ -227,7 +227,7 @@ func busy() (sum time.Duration, err error) {
 	_, line, _ := strings.Cut(string(text), "\ncpu0 ")
 	f := strings.Fields(line)
 	if len(f) < 7 {
-		return 0, fmt.Errorf("/proc/stat: no line cpu0")
+		return 0, fmt.Errorf("/proc/stat has no entry for cpu0")
 	}
 	for _, i := range []int{0, 1, 2, 5, 6} { // user, nice, system, irq, softirq; excludes idle and iowait
 		ticks, err := strconv.ParseInt(f[i], 10, 64)

@@ -125,7 +125,7 @@ func helperPIDs(d *cluster.Daemon, first int) ([]int, error) {
 	}
 	shim, err := strconv.Atoi(strings.TrimSpace(string(lock)))
 	if err != nil {
-		return nil, fmt.Errorf("the shim of process %d: %w", first, err)
+		return nil, fmt.Errorf("failed to find the shim of process %d: %w", first, err)
 	}
 	program, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", shim))
 	if err != nil {

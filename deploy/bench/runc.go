@@ -132,7 +132,7 @@ func (b *bundle) configure(ctx context.Context, mounts []specs.Mount) error {
 func (b *bundle) sample(ctx context.Context, bare, runc *[]float64) error {
 	out, err := exec.CommandContext(ctx, filepath.Join(b.dir, "bare"), b.dir).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("run libcontainer by itself: %w: %s", err, out)
+		return fmt.Errorf("failed to run the plain libcontainer benchmark: %w: %s", err, out)
 	}
 	for figure := range strings.FieldsSeq(string(out)) {
 		cost, err := strconv.ParseFloat(figure, 64)

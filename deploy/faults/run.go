@@ -86,7 +86,7 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "seed %d, %d nodes, %v of faults\n", o.seed, o.nodes, o.duration)
+	fmt.Fprintf(out, "running with seed %d on %d nodes, injecting faults for %v\n", o.seed, o.nodes, o.duration)
 	return verdict(out, records)
 }
 

@@ -48,7 +48,7 @@ var errConnect = errors.New("TCP connection failed")
 func (n Network) tcpHealth(port uint32, protocol mesos.NetworkInfo_Protocol) Probe {
 	return func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 		if port > 65535 {
-			return nil, fmt.Errorf("port %d does not exist", port)
+			return nil, fmt.Errorf("invalid port number %d", port)
 		}
 		conn, err := n.dialTask(ctx, netip.AddrPortFrom(loopback(protocol), uint16(port)))
 		switch {
@@ -88,7 +88,7 @@ func (n Network) HTTP(scheme string, port uint32, path string, protocol mesos.Ne
 	}
 	return func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 		if port > 65535 {
-			return nil, fmt.Errorf("port %d does not exist", port)
+			return nil, fmt.Errorf("invalid port number %d", port)
 		}
 		code, err := get(ctx, client, url)
 		if err != nil {

@@ -116,7 +116,8 @@ func (x *unpacker) unpack(it item, file *os.File) error {
 	}
 	err := x.tar(&headerLimitReader{from, x.guard, maxEntries * 4096})
 	if found != "tar" && (errors.Is(err, tar.ErrHeader) || errors.Is(err, io.ErrUnexpectedEOF)) {
-		return fmt.Errorf("it is neither a tar nor a zip archive (extract: false keeps the file as it is): %w", err)
+		return fmt.Errorf("the file is neither a tar nor a zip archive (extract: false keeps the file as it is): %w",
+			err)
 	}
 	return err
 }
@@ -163,7 +164,7 @@ func (x *unpacker) extractTarMember(h *tar.Header, r io.Reader) error {
 		x.skipped++
 		return x.guard.addEntry()
 	}
-	return fmt.Errorf("not unpacked: it is not a file, directory or link")
+	return fmt.Errorf("the archive member was not unpacked: it is not a file, directory or link")
 }
 
 func (x *unpacker) zip(file *os.File) error {
@@ -209,7 +210,8 @@ type limitedReaderAt struct {
 
 func (l *limitedReaderAt) ReadAt(b []byte, at int64) (int, error) {
 	if l.left -= int64(len(b)); l.left < 0 {
-		return 0, fmt.Errorf("%w: the list of its members is longer than %d MB", errNoSpace, maxZipDirectory>>20)
+		return 0, fmt.Errorf("%w: the zip archive's list of members is longer than %d MB",
+			errNoSpace, maxZipDirectory>>20)
 	}
 	return l.ReaderAt.ReadAt(b, at)
 }
@@ -255,7 +257,7 @@ func zipPermissions(f *zip.File, fallback fs.FileMode) fs.FileMode {
 func localName(name string) (string, error) {
 	clean := path.Clean(strings.TrimLeft(name, "/"))
 	if name == "" || strings.ContainsRune(name, 0) || !filepath.IsLocal(clean) {
-		return "", errors.New("its path escapes the sandbox")
+		return "", errors.New("the archive member's path escapes the sandbox")
 	}
 	return clean, nil
 }

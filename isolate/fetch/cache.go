@@ -230,7 +230,7 @@ func transfer(ctx context.Context, to io.Writer, from content, sum checksum) err
 		return err
 	}
 	if from.size >= 0 && n != from.size {
-		return fmt.Errorf("it has %d bytes instead of %d", n, from.size)
+		return fmt.Errorf("the download has %d bytes instead of %d", n, from.size)
 	}
 	if check != nil {
 		if got := hex.EncodeToString(check.Sum(nil)); got != sum.want {

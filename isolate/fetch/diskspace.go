@@ -64,10 +64,10 @@ func (r *diskGuard) addBytes(n int) error {
 	r.written += int64(n)
 	r.bytes += int64(n)
 	if r.limit > 0 && r.written > r.limit {
-		return fmt.Errorf("%w: it exceeds the %d MB of disk allocated to the task", errNoSpace, r.limit>>20)
+		return fmt.Errorf("%w: the data exceeds the %d MB of disk allocated to the task", errNoSpace, r.limit>>20)
 	}
 	if r.written > r.initialFree {
-		return fmt.Errorf("%w: it exceeds the %d MB of free disk space", errNoSpace, r.initialFree>>20)
+		return fmt.Errorf("%w: the data exceeds the %d MB of free disk space", errNoSpace, r.initialFree>>20)
 	}
 	if r.bytes < checkEveryBytes {
 		return nil
@@ -79,7 +79,7 @@ func (r *diskGuard) addBytes(n int) error {
 func (r *diskGuard) addEntry() error {
 	r.entries++
 	if r.entries > maxEntries {
-		return fmt.Errorf("%w: it has more than %d files", errNoSpace, maxEntries)
+		return fmt.Errorf("%w: the archive has more than %d files", errNoSpace, maxEntries)
 	}
 	if r.entries%checkEveryEntries != 0 {
 		return nil
@@ -113,7 +113,7 @@ type headerLimitReader struct {
 
 func (h *headerLimitReader) Read(b []byte) (int, error) {
 	if h.left+h.guard.written < 0 {
-		return 0, fmt.Errorf("%w: it consists almost entirely of headers", errNoSpace)
+		return 0, fmt.Errorf("%w: the archive consists almost entirely of headers", errNoSpace)
 	}
 	n, err := h.Reader.Read(b)
 	h.left -= int64(n)

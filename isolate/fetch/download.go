@@ -110,7 +110,7 @@ func (f *Fetcher) get(ctx context.Context, url string, sign func(*http.Request))
 	return f.withStallTimeout(ctx, func(ctx context.Context) (content, error) {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 		if err != nil {
-			return content{}, errors.New("it is not a valid URL")
+			return content{}, errors.New("the URI is not a valid URL")
 		}
 		request.Header.Set("User-Agent", isolate.UserAgent)
 		if sign != nil {

@@ -40,7 +40,7 @@ func parse(uri *mesos.CommandInfo_URI, home string) (item, error) {
 	text := strings.TrimLeft(uri.GetValue(), " \t\r\n")
 	it := item{uri: uri, redacted: redact(text)}
 	if brokenUserinfo(text) {
-		return it, errors.New("it is not a valid URL: in a user name or password, write / as %2F, ? as %3F, " +
+		return it, errors.New("the URI is not a valid URL: in a user name or password, write / as %2F, ? as %3F, " +
 			"# as %23 and % as %25")
 	}
 	var err error
@@ -129,17 +129,17 @@ func cutLast(s, sep string) (before, after string, found bool) {
 // including any query.
 func basename(text string) (string, error) {
 	if strings.ContainsAny(text, "\\'\x00") {
-		return "", fmt.Errorf("it contains a backslash, quote or null byte")
+		return "", fmt.Errorf("the URI contains a backslash, quote or null byte")
 	}
 	base := path.Base(text)
 	if _, rest, found := strings.Cut(text, "://"); found {
 		_, file, found := strings.Cut(rest, "/")
 		if base = path.Base(text); !found || file == "" || strings.HasSuffix(file, "/") {
-			return "", fmt.Errorf("it has no file name")
+			return "", fmt.Errorf("the URI has no file name")
 		}
 	}
 	if base == "." || base == ".." || base == "/" {
-		return "", fmt.Errorf("it has no file name")
+		return "", fmt.Errorf("the URI has no file name")
 	}
 	return base, nil
 }
@@ -163,7 +163,7 @@ func (it *item) locate(home string) error {
 	case !found && path.IsAbs(it.key):
 		it.local = path.Clean(it.key)
 	case !found && home == "":
-		return fmt.Errorf("it is a relative path, but frameworks_home is not set on this agent")
+		return fmt.Errorf("the URI is a relative path, but frameworks_home is not set on this agent")
 	case !found && !filepath.IsLocal(it.key):
 		return fmt.Errorf("the path escapes the agent's frameworks_home")
 	case !found:
@@ -203,7 +203,7 @@ func (it *item) locateRemote(scheme string) error {
 	}
 	needsHost := builtIn && scheme != "hdfs" // the hadoop client has a default host
 	if err != nil || u.Scheme != scheme || needsHost && u.Host == "" {
-		return errors.New("it is not a valid URL")
+		return errors.New("the URI is not a valid URL")
 	}
 	it.remote = u
 	return nil

@@ -36,7 +36,8 @@ func findCDIGPUs(t tree) *Driver {
 		// The container driver identifies a GPU by a device file that no other GPU has.
 		i := slices.IndexFunc(device.own, func(file string) bool { return users[file] == 1 })
 		if i < 0 {
-			d.Skipped = append(d.Skipped, fmt.Errorf("%s=%s has no device file of its own", device.kind, device.name))
+			d.Skipped = append(d.Skipped, fmt.Errorf("CDI device %s=%s has no device file of its own",
+				device.kind, device.name))
 			continue
 		}
 		g := GPU{File: device.own[i], Edits: device.edits}

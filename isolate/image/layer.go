@@ -57,7 +57,7 @@ func (s *Store) layer(chain string) (layerInfo, error) {
 	var info layerInfo
 	err := readJSON(filepath.Join(s.layerDir(chain), "layer.json"), &info)
 	if err == nil && info.Chain != "" && info.Chain != chain {
-		err = fmt.Errorf("layers %s and %s have the same name", info.Chain, chain)
+		err = fmt.Errorf("image layers %s and %s would be stored under the same name", info.Chain, chain)
 	}
 	return info, err
 }

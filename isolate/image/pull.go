@@ -184,7 +184,7 @@ const dockerZstd = "application/vnd.docker.image.rootfs.diff.tar.zstd"
 // readConfig reads and validates the image's manifest and configuration.
 func (p *pull) readConfig() (*v1.ConfigFile, error) {
 	wrong := func(err error) error {
-		return fmt.Errorf("%w: its manifest or configuration: %w", isolate.ErrStart, err)
+		return fmt.Errorf("%w: the image's manifest or configuration: %w", isolate.ErrStart, err)
 	}
 	manifest, err := p.source.Manifest()
 	if err == nil {
@@ -205,11 +205,12 @@ func (p *pull) readConfig() (*v1.ConfigFile, error) {
 	}
 	p.diffs = config.RootFS.DiffIDs
 	if len(p.layers) != len(p.diffs) || len(p.layers) == 0 {
-		return nil, wrong(fmt.Errorf("it has %d layers, but its configuration lists %d", len(p.layers), len(p.diffs)))
+		return nil, wrong(fmt.Errorf("the image has %d layers, but its configuration lists %d",
+			len(p.layers), len(p.diffs)))
 	}
 	const most = 128 // Docker's limit; overlayfs and its mount options allow little more
 	if len(p.layers) > most {
-		return nil, wrong(fmt.Errorf("it has %d layers, more than %d", len(p.layers), most))
+		return nil, wrong(fmt.Errorf("the image has %d layers, more than %d", len(p.layers), most))
 	}
 	for n, l := range p.layers {
 		kind, err := l.MediaType()

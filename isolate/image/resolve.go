@@ -196,7 +196,7 @@ func selectPlatform(index v1.ImageIndex) (v1.Image, error) {
 		}
 	}
 	if chosen == nil {
-		return nil, fmt.Errorf("it contains no image for %s, only for %s", platform, strings.Join(others, ", "))
+		return nil, fmt.Errorf("the index contains no image for %s, only for %s", platform, strings.Join(others, ", "))
 	}
 	return index.Image(chosen.Digest)
 }

@@ -72,7 +72,7 @@ links:
 			}
 		}
 	}
-	return nil, fmt.Errorf("%w: /%s of the image: too many links", isolate.ErrStart, name)
+	return nil, fmt.Errorf("%w: /%s in the image: too many links", isolate.ErrStart, name)
 }
 
 // readTop reads name from the uppermost layer that contains or hides it. For a symlink, it returns the target in to.

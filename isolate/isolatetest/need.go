@@ -18,7 +18,7 @@ func NeedRoot(t testing.TB) {
 	t.Helper()
 	Need(t, unix.CAP_SYS_ADMIN, unix.CAP_SETUID, unix.CAP_SETGID, unix.CAP_CHOWN)
 	if err := canUseCgroups(); err != nil {
-		t.Fatalf("this machine should have been able to run containers: %v", err)
+		t.Fatalf("containers are required on this machine, but cannot run: %v", err)
 	}
 }
 
@@ -38,7 +38,7 @@ func Need(t testing.TB, capabilities ...int) {
 	}
 	for _, c := range capabilities {
 		if held&(1<<uint(c)) == 0 {
-			t.Skipf("needs capability %d of linux/capability.h", c)
+			t.Skipf("this test requires capability %d (see linux/capability.h)", c)
 		}
 	}
 }

@@ -55,7 +55,7 @@ func InOwnNetwork(t *testing.T) bool {
 		args = append(args, "-test.v")
 	}
 	if code := rerunInNewNetwork(exec.Command("/proc/self/exe", args...)); code != 0 {
-		t.Errorf("in its own network namespace: exit code %d", code)
+		t.Errorf("the test exited with code %d in its own network namespace", code)
 	}
 	return true
 }

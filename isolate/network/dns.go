@@ -186,7 +186,7 @@ func hostDNS() (dns, error) {
 			continue
 		}
 		if err != nil {
-			return dns{}, fmt.Errorf("name servers of this machine: %w", err)
+			return dns{}, fmt.Errorf("read the host's name servers: %w", err)
 		}
 		read := parseResolv(string(body))
 		if i == 0 {

@@ -59,7 +59,7 @@ func (d Dir) read(name string) ([]byte, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() {
-		return nil, errors.New("it is not a file: a key is missing")
+		return nil, errors.New("the secret is not a file: a key is missing")
 	}
 	f, err := root.Open(name)
 	if err != nil {
@@ -68,7 +68,7 @@ func (d Dir) read(name string) ([]byte, error) {
 	defer f.Close()
 	text, err := io.ReadAll(io.LimitReader(f, maxSize+1))
 	if err == nil && len(text) > maxSize {
-		err = fmt.Errorf("it has more than %d bytes", maxSize)
+		err = fmt.Errorf("the secret has more than %d bytes", maxSize)
 	}
 	return text, err
 }

@@ -64,7 +64,7 @@ func (s *clusterStore) warnOfLegacyVariable(ctx context.Context, node *client.Cl
 		return
 	}
 	if v, err := node.Variable(ctx, s.legacySpace, name); err == nil && v.Version != "" && !s.warned.Swap(true) {
-		s.log.Warn("a variable exists only outside the chroot; if it is this framework's, remove the chroot from its servers",
+		s.log.Warn("a variable exists only outside the ZooKeeper chroot; if this framework owns it, remove the chroot from its server list",
 			"name", name, "space", s.space, "found_in", s.legacySpace)
 	}
 }
@@ -98,7 +98,7 @@ func (s *clusterStore) call(ctx context.Context, do func(context.Context, *clien
 			return again, err
 		}
 		again = again || !client.Untaken(err)
-		s.log.Warn("failed to reach the state; if ZooKeeper's hosts are not muster nodes, set "+nodesVariable,
+		s.log.Warn("failed to reach the state store; if ZooKeeper's hosts are not muster nodes, set "+nodesVariable,
 			"node", node.Address(), "err", err)
 		s.rotate(node)
 		select {

@@ -87,7 +87,7 @@ func drainSelf(c *cobra.Command, nodes *client.Client, self peers.NodeView) (dra
 	// Older versions report neither AgentID nor Hostname, so an empty AgentID alone does not mean that there is no
 	// agent.
 	if self.AgentID == "" && self.Hostname != "" {
-		output.Notef(c, "not drained: %s has no agent", self.Name)
+		output.Notef(c, "skipping the drain because node %s has no agent", self.Name)
 		return false, nil
 	}
 	t, err := resolve.Agent(c.Context(), nodes, cmp.Or(self.AgentID, self.Name))

@@ -140,7 +140,8 @@ func printQuorum(out *output.Printer, view quorumReport) {
 	if view.Leader == "" {
 		printLeaderless(out, view)
 	} else {
-		out.Line("Term %d, log %d entries, %d applied here (%s).\n", view.Term, view.LastIndex, view.Applied, view.Role)
+		out.Line("Term %d; the log has %d entries, and this node has applied %d (%s).\n",
+			view.Term, view.LastIndex, view.Applied, view.Role)
 	}
 	var rows [][]string
 	add := func(role string, list []peers.MemberView) {

@@ -300,7 +300,8 @@ func awaitQuorum(ctx context.Context, cluster []*devNode) (string, error) {
 			}
 			select {
 			case <-ctx.Done():
-				return "", fmt.Errorf("%s found no leader with %d voters within %v: see %s", n.cfg.Name, wanted, devStart, n.cfg.LogFile)
+				return "", fmt.Errorf("node %s did not see a leader and %d voters within %v: see %s",
+					n.cfg.Name, wanted, devStart, n.cfg.LogFile)
 			case <-time.After(devPoll):
 			}
 		}

@@ -31,7 +31,7 @@ them if the daemon will not be restarted. The command fails while the daemon is 
 				if cfg, err = settings.ReadSubset(c, "dir"); err != nil {
 					return err
 				}
-				output.Notef(c, "muster: warning: %v; using only the setting dir", first)
+				output.Notef(c, "muster: warning: %v; ignoring all settings except dir", first)
 			}
 			unlock, err := lock.Dir(cfg.Dir)
 			if err != nil {
@@ -40,7 +40,7 @@ them if the daemon will not be restarted. The command fails while the daemon is 
 			defer unlock()
 			n, err := machine.EndTasks(c.Context(), cfg, grace)
 			if err != nil && n == 0 { // EndTasks failed before it found any container
-				output.Notef(c, "muster: warning: %v; retrying with only the setting dir", err)
+				output.Notef(c, "muster: warning: %v; retrying with all settings except dir ignored", err)
 				if cfg, err = settings.ReadSubset(c, "dir"); err == nil {
 					n, err = machine.EndTasks(c.Context(), cfg, grace)
 				}

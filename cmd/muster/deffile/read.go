@@ -64,7 +64,7 @@ func Read(c *cobra.Command, files []string, schema Schema) ([]Definition, error)
 		all = append(all, list...)
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("nothing is defined in %s", strings.Join(files, ", "))
+		return nil, fmt.Errorf("no definitions found in %s", strings.Join(files, ", "))
 	}
 	problems := describeUnknownFields(all, schema)
 	if len(problems) > 0 && !allowUnknown {

@@ -82,7 +82,7 @@ func TestReadErrorsNameTheLine(t *testing.T) {
 	}
 	aliasBomb := "a: &a " + strings.Repeat("x", 10_000) + "\nb: [" + strings.Repeat("*a,", 3000) + "]"
 	for text, want := range map[string]string{
-		"":                                 "nothing is defined",
+		"":                                 "no definitions found",
 		"id: a\nn: 1\nid: b":               `<stdin>:3: key "id" is already defined at line 1`,
 		"{\"id\": \"a\",\n\"id\": \"b\"}":  `<stdin>:2: key "id" is already defined at line 1`,
 		"env:\n  1: a\n  '1': b":           `<stdin>:3: key "1" is already defined`,

@@ -17,7 +17,7 @@ import (
 // Commands returns the "job" command with its subcommands.
 func Commands() []*cobra.Command {
 	c := &cobra.Command{
-		Use: "job", Short: "Run batch jobs on request, on a schedule or after other jobs", GroupID: "use",
+		Use: "job", Short: "Run batch jobs on demand, on a schedule or after other jobs", GroupID: "use",
 		Long: `A job is a command or an image that runs to completion. It is defined in a JSON or YAML file
 that has the fields of a Metronome job.`,
 	}
@@ -95,7 +95,7 @@ func removeCommand() *cobra.Command {
 		})
 	}
 	c := service.Command("remove JOB…", "Delete jobs and their history", cli.AtLeastOne("JOB"), remove)
-	c.Flags().BoolVar(&stop, "stop", false, "also stop their active runs")
+	c.Flags().BoolVar(&stop, "stop", false, "also stop the active runs of the jobs")
 	return c
 }
 
@@ -127,6 +127,6 @@ func logsCommand() *cobra.Command {
 	const short = "Print the output of a run (default: the newest)"
 	c := service.Command("logs JOB [RUN]", short, cobra.RangeArgs(1, 2), printLogs)
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing until the run ends")
-	c.Flags().BoolVar(&stderr, "stderr", false, "print standard error instead")
+	c.Flags().BoolVar(&stderr, "stderr", false, "print standard error instead of standard output")
 	return c
 }

@@ -88,7 +88,7 @@ func openNames(cfg config.Config, log *slog.Logger) *dns.Server {
 // Open creates the components that run and measure tasks on this machine, and a function that closes them.
 func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	if what, do := checkFilesystem(cfg.Dir); what != "" {
-		log.Warn("node directory does not support all tasks", "what", what, "do", do)
+		log.Warn("some tasks will not work on the file system of the node directory", "what", what, "do", do)
 	}
 	networkOff, err := openClusterNetwork(cfg)
 	if err != nil {

@@ -43,7 +43,7 @@ func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 		}
 		at := slices.IndexFunc(list, func(d marathon.Deployment) bool { return d.ID == change.DeploymentID })
 		if at >= 0 && list[at].UndoError != "" {
-			return fmt.Errorf("the change did not finish in time and continues, because it cannot be rolled back: %s",
+			return fmt.Errorf("the deployment timed out, but continues because it cannot be rolled back: %s",
 				list[at].UndoError)
 		}
 		if err == nil && change.deleted != nil {

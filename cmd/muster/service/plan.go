@@ -58,7 +58,7 @@ func (p plan) print(out *output.Printer) {
 		out.Line("")
 	}
 	if len(p.Steps) == 0 {
-		out.Line("no instance has to be started or stopped")
+		out.Line("no instances need to be started or stopped")
 	}
 	for n, step := range p.Steps {
 		for _, a := range step.Actions {

@@ -68,7 +68,7 @@ func parseCounters(text string) (c counters, err error) {
 				return v
 			}
 		}
-		err = fmt.Errorf("a counter of %s is missing", label)
+		err = fmt.Errorf("a required counter is missing in %s", label)
 		return 0
 	}
 	named := func(label, name string) int64 { // a row of names is followed by a row of values

@@ -45,7 +45,7 @@ func (m *muster) join(ctx context.Context, r *Result) error {
 	}
 	var created struct{ Token string }
 	if err := json.Unmarshal(out, &created); err != nil {
-		return fmt.Errorf("output of muster init: %w", err)
+		return fmt.Errorf("failed to parse the output of muster init: %w", err)
 	}
 	if err := first.start(m.command(first)); err != nil {
 		return err

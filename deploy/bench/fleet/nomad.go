@@ -117,7 +117,7 @@ func (m *nomad) status(ctx context.Context) (status, error) {
 	}
 	i := slices.IndexFunc(st.voters, func(n *node) bool { return address == n.ip+":4647" })
 	if i < 0 {
-		return status{}, fmt.Errorf("the leader's address is %q", address)
+		return status{}, fmt.Errorf("unexpected leader address %q", address)
 	}
 	st.leader = st.voters[i]
 	clients, err := m.clients(ctx)

@@ -55,7 +55,7 @@ func runHost(ctx context.Context, in io.Reader) error {
 	}
 	go func() {
 		_, err := io.Copy(io.Discard, in)
-		fmt.Fprintln(os.Stderr, "rig: the driver has exited:", err)
+		fmt.Fprintln(os.Stderr, "rig: stopping because the driver process has exited:", err)
 		os.Exit(1)
 	}()
 	level, err := parseLevel(cfg.LogLevel)

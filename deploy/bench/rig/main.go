@@ -70,7 +70,7 @@ func parseOptions(args []string) (o options, err error) {
 	flags.IntVar(&o.nodes, "nodes", 2000, "number of workers")
 	flags.IntVar(&o.perProcess, "per-process", 500, "maximum number of workers in one process")
 	flags.BoolVar(&o.burst, "burst", false, "overload test: start all workers immediately, and give the voters no priority")
-	flags.StringVar(&o.muster, "muster", "bin/muster", "binary that the voters run")
+	flags.StringVar(&o.muster, "muster", "bin/muster", "path of the muster binary that the voters run")
 	flags.StringVar(&o.phases, "phases", defaultPhases, "phases to run after the workers have joined")
 	flags.DurationVar(&o.idle, "idle", 30*time.Second, "duration of the idle measurement")
 	flags.DurationVar(&o.timeout, "timeout", 5*time.Minute, "timeout for each phase")
@@ -78,7 +78,7 @@ func parseOptions(args []string) (o options, err error) {
 		"directory for CPU and heap profiles of each phase; needs a -muster that was built with -tags profiling")
 	flags.StringVar(&o.logs, "logs", "", "directory in which to keep the logs")
 	flags.StringVar(&o.logLevel, "log-level", "warn", "log level of the workers")
-	flags.StringVar(&o.output, "o", "", "file for the measurements, as JSON")
+	flags.StringVar(&o.output, "o", "", "write the measurements to this JSON file")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}

@@ -158,7 +158,8 @@ func (r *rig) checkHosts() error {
 		select {
 		case <-h.exited:
 			text, err := os.ReadFile(h.log)
-			return errors.Join(fmt.Errorf("a host exited; its log ends with:\n%s", text[max(0, len(text)-1000):]), err)
+			return errors.Join(fmt.Errorf("a worker host process exited; its log ends with:\n%s",
+				text[max(0, len(text)-1000):]), err)
 		default:
 		}
 	}

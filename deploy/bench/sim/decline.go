@@ -168,7 +168,7 @@ func (r *DeclineRun) FreeOne(i int) (time.Duration, error) {
 		next = r.allocator.Allocate(r.now)
 	})
 	if len(next) != 1 || next[0].Agent != o.Agent {
-		return d, fmt.Errorf("got %d offers for one free agent", len(next))
+		return d, fmt.Errorf("got %d offers for one free agent, want 1", len(next))
 	}
 	*o = next[0]
 	return d, nil
@@ -184,7 +184,7 @@ func (r *DeclineRun) AddOne(i int) (time.Duration, error) {
 		next = r.allocator.Allocate(r.now)
 	})
 	if len(next) != 1 || next[0].Agent != id {
-		return d, fmt.Errorf("got %d offers for one new agent", len(next))
+		return d, fmt.Errorf("got %d offers for one new agent, want 1", len(next))
 	}
 	r.allocator.RemoveAgent(r.now, id)
 	return d, nil

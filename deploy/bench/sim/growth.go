@@ -94,7 +94,7 @@ func (w Growth) start() (*growthRun, error) {
 	r.now = r.now.Add(time.Second)
 	r.do(offers.Tick{}) // run the batch allocation now, so that none occurs during measurement
 	if len(r.offers) != w.Agents && r.failed == nil {
-		r.failed = fmt.Errorf("only %d of %d agents are offered", len(r.offers), w.Agents)
+		r.failed = fmt.Errorf("only %d of %d agents were offered to frameworks", len(r.offers), w.Agents)
 	}
 	return r, r.failed
 }

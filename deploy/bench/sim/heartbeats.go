@@ -130,7 +130,8 @@ func (h *heartbeats) await(ctx context.Context, agents int) error {
 		select {
 		case <-h.news:
 		case <-ctx.Done():
-			return fmt.Errorf("%d of %d agents are registered, %d links broke: %w", n, agents, broken, context.Cause(ctx))
+			return fmt.Errorf("only %d of %d agents registered, and %d links broke: %w",
+				n, agents, broken, context.Cause(ctx))
 		}
 	}
 }

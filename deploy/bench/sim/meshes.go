@@ -224,7 +224,8 @@ func everyone(ctx context.Context, all []*p2p.Mesh, holds func(*directory.Direct
 			select {
 			case <-changed:
 			case <-ctx.Done():
-				return errors.Join(context.Cause(ctx), fmt.Errorf("node %d knows %d of %d nodes", i, len(m.Directory().Nodes()), len(all)))
+				return errors.Join(context.Cause(ctx), fmt.Errorf("node %d has discovered only %d of %d nodes",
+					i, len(m.Directory().Nodes()), len(all)))
 			}
 			if err := pause(ctx, 5*time.Millisecond); err != nil { // coalesce bursts of changes
 				return err

@@ -18,7 +18,7 @@ func Inside() bool { return os.Getenv(inside) != "" }
 // Run re-executes this binary with args in new namespaces and waits for it to exit.
 func Run(args []string, out io.Writer) error {
 	if os.Geteuid() != 0 {
-		return errors.New("namespaces and containers need root")
+		return errors.New("must run as root to create namespaces and containers")
 	}
 	runtime.LockOSThread() // Pdeathsig fires when this thread exits
 	defer runtime.UnlockOSThread()

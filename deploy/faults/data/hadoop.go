@@ -70,7 +70,8 @@ func hadoop(ctx context.Context, s *site, duration time.Duration) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("%d jobs had correct results, %d wrong results; killed: %v\n%s\n", right, wrong, s.faults, strings.Join(blocks.FindAllString(found, -1), "\n"))
+	fmt.Printf("%d jobs had correct results and %d had wrong results; injected faults: %v\n%s\n",
+		right, wrong, s.faults, strings.Join(blocks.FindAllString(found, -1), "\n"))
 	if right == 0 || wrong > 0 || !strings.Contains(found, "is HEALTHY") {
 		return errors.Join(errors.New("a job had a wrong result, no job finished, or blocks were lost"), os.WriteFile(filepath.Join(s.dir, "counted"), counted, 0o644))
 	}

@@ -48,7 +48,8 @@ func kafka(ctx context.Context, s *site, duration time.Duration) error {
 			lost++
 		}
 	}
-	fmt.Printf("%d messages acknowledged, %d read back, %d lost; killed: %v\n", acknowledged, len(there), lost, s.faults)
+	fmt.Printf("%d messages acknowledged, %d read back, %d lost; injected faults: %v\n",
+		acknowledged, len(there), lost, s.faults)
 	if lost > 0 || acknowledged == 0 {
 		return errors.New("messages were lost, or none were written")
 	}

@@ -34,7 +34,7 @@ func newBackups(ctx context.Context, cfg Config) (b backups, env []string, err e
 	}
 	var pair struct{ Public string }
 	if err := json.Unmarshal(out, &pair); err != nil {
-		return b, nil, fmt.Errorf("muster snapshot key: %w in %s", err, out)
+		return b, nil, fmt.Errorf("failed to parse the output of muster snapshot key: %w in %s", err, out)
 	}
 	return b, []string{
 		"MUSTER_SNAPSHOT_DIR=" + b.dir, "MUSTER_SNAPSHOT_KEY=" + pair.Public,
@@ -170,7 +170,7 @@ func (w *World) join(ctx context.Context, i int) error {
 	}
 	var token struct{ Token string }
 	if err := json.Unmarshal(out, &token); err != nil {
-		return fmt.Errorf("muster token create: %w in %s", err, out)
+		return fmt.Errorf("failed to parse the output of muster token create: %w in %s", err, out)
 	}
 	d := w.Daemons[i]
 	_, err = d.Run(ctx, "join", token.Token, "--dir", d.Dir, "--name", d.Name, "--no-mdns")

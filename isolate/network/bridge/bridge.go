@@ -206,7 +206,8 @@ func (b *Bridge) Connect(id, namespace, device string) error {
 		return fmt.Errorf("connect to bridge %s: %w", b.cfg.Name, err)
 	}
 	if err := deleteUDPFlows(lease); err != nil {
-		b.log.Warn("UDP clients that are already sending may not reach the container", "container_id", id, "err", err)
+		b.log.Warn("failed to delete conntrack entries; existing UDP clients may not reach the container",
+			"container_id", id, "err", err)
 	}
 	b.warnOfFirewalls()
 	return nil

@@ -102,7 +102,7 @@ func (b *Bridge) unmapPorts(l Lease) error {
 			err = c.Flush()
 		}
 		if err != nil && !errors.Is(err, unix.ENOENT) {
-			failed = errors.Join(failed, fmt.Errorf("unmap port of container: %w", err))
+			failed = errors.Join(failed, fmt.Errorf("remove the container's port mapping: %w", err))
 		}
 	}
 	return errors.Join(failed, deleteUDPFlows(l))

@@ -109,7 +109,7 @@ func read(path string) (config, error) {
 	}
 	items, ok := list.([]any)
 	if !ok || len(items) == 0 {
-		return config{}, errors.New("plugins: not a list of plugins")
+		return config{}, errors.New("plugins: must be a list of plugins")
 	}
 	for i, item := range items {
 		p, ok := item.(map[string]any)

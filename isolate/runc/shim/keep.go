@@ -35,7 +35,7 @@ func (c *container) handOverToKeeper(lock *os.File) error {
 			Sys:   &syscall.SysProcAttr{Setsid: true},
 		})
 	if err != nil {
-		return fmt.Errorf("start the process that keeps the container: %w", err)
+		return fmt.Errorf("start the container's supervisor process: %w", err)
 	}
 	return state.Hold(lock, pid)
 }

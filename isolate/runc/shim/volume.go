@@ -234,7 +234,7 @@ func (p mountBase) makeMountPoint(target string, dir bool) error {
 	}
 	on, err := mountPoint(p.dir, target, dir)
 	if errors.Is(err, unix.EROFS) {
-		return fmt.Errorf("it does not exist and cannot be created in a read-only directory: %w", err)
+		return fmt.Errorf("the mount point does not exist and cannot be created in a read-only directory: %w", err)
 	}
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrHeld means that another shim holds the container's lock.
-var ErrHeld = errors.New("another shim holds the container")
+var ErrHeld = errors.New("another shim holds the container's lock")
 
 // Lock locks the container for the shim that is about to start. The lock belongs to the open file, which is passed to
 // the shim, so either the driver or the shim holds it at all times.

@@ -33,7 +33,7 @@ func CopyMount(source int, m Mount, users *os.File) (tree int, err error) {
 	if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &attr); err != nil {
 		unix.Close(tree)
 		if errors.Is(err, unix.EINVAL) {
-			err = fmt.Errorf("its file system does not support idmapped mounts, which user namespaces require: %w", err)
+			err = fmt.Errorf("the file system does not support idmapped mounts, which user namespaces require: %w", err)
 		}
 		return -1, fmt.Errorf("show %s: %w", m.Source, err)
 	}

@@ -60,7 +60,7 @@ func EnableChildren(cgroup string) error {
 	dir := filepath.Join(cgroupRoot, cgroup)
 	controllers, err := os.ReadFile(filepath.Join(dir, "cgroup.controllers"))
 	if err != nil {
-		return fmt.Errorf("cgroup of the parent: %w", err)
+		return fmt.Errorf("find the cgroup of the parent container: %w", err)
 	}
 	all := strings.Fields(string(controllers))
 	enable := "+" + strings.Join(all, " +")
@@ -161,7 +161,7 @@ func EndAll(cgroup string, deadline time.Time) error {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%d processes did not exit: %v", len(left), left)
+			return fmt.Errorf("%d processes did not exit after being killed: %v", len(left), left)
 		}
 		time.Sleep(wait)
 	}

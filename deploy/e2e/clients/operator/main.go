@@ -26,7 +26,7 @@ import (
 )
 
 func main() {
-	address := flag.String("master", "127.0.0.1:5050", "HOST:PORT of the API")
+	address := flag.String("master", "127.0.0.1:5050", "address of the Mesos API, as HOST:PORT")
 	flag.Parse()
 	o := operator{httpmaster.NewSender(httpcli.New(httpcli.Endpoint("http://" + *address + "/api/v1")).Send)}
 	if err := o.run(context.Background(), flag.Args()); err != nil {

@@ -26,7 +26,7 @@ const (
 )
 
 func main() {
-	master := flag.String("master", "127.0.0.1:5050", "HOST:PORT of the API")
+	master := flag.String("master", "127.0.0.1:5050", "address of the Mesos API, as HOST:PORT")
 	role := flag.String("role", "pipeline", "role to reserve resources for")
 	flag.Parse()
 	if err := run(context.Background(), *master, *role); err != nil {
