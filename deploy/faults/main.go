@@ -52,7 +52,8 @@ func parse(args []string, out io.Writer) (o options, err error) {
 	set.BoolVar(&o.far, "far", false, "put nodes on sites with round-trip times of 50 to 400 ms and 1 % packet loss, without a NAT")
 	set.IntVar(&o.line, "line", 0, "bandwidth between distant sites in KB/s (default: unlimited)")
 	set.IntVar(&o.frameworks, "frameworks", 3, "number of frameworks")
-	set.BoolVar(&o.builtin, "builtin", true, "also run jobs and services with volumes; both muster versions must support them")
+	set.BoolVar(&o.builtin, "builtin", true,
+		"also run jobs and services with volumes; both muster versions must support them")
 	kinds := set.String("kinds", "", "kinds of faults, such as kill,cut (default: all)")
 	set.StringVar(&o.muster, "muster", "bin/muster", "path of the binary under test")
 	set.StringVar(&o.other, "other", "",

@@ -22,7 +22,8 @@ import (
 
 const v4, v6 = mesos.NetworkInfo_IPv4, mesos.NetworkInfo_IPv6
 
-// here returns the test's own network. It avoids NetworkOf, because namespace may have moved the main thread.
+// here returns the test's own network. It does not use NetworkOf, because the namespace helper may have moved the main
+// thread to another network namespace.
 func here() Network { return Network{path: ownNetns} }
 
 func portOf(t *testing.T, s *httptest.Server) uint32 {
@@ -87,7 +88,7 @@ func TestHTTPProbe(t *testing.T) {
 		{"a truncated response", "http", portOf(t, plain), "/cut", 0, "read response"},
 		{"nobody listens", "http", closedPort(t), "/", 0, "connection refused"},
 		{"not HTTPS", "https", portOf(t, plain), "/", 0, "HTTP response"},
-		{"no such port", "http", 70000, "/", 0, "port 70000 does not exist"},
+		{"no such port", "http", 70000, "/", 0, "invalid port number 70000"},
 		{"no URL", "http", portOf(t, plain), "/%zz", 0, "invalid URL escape"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

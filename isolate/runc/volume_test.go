@@ -94,7 +94,8 @@ func TestFIFOAtMountPointDoesNotBlockStart(t *testing.T) {
 	}
 }
 
-// The user may exist only in the image, so only the driver can chown a volume to it.
+// The driver chowns volumes to the container's user. No other component can, because the user may exist only in the
+// image.
 func TestVolumesAreChownedToContainerUser(t *testing.T) {
 	b := newBench(t)
 	data, later, others := b.volume("data"), b.volume("later"), b.volume("others")
@@ -128,7 +129,7 @@ func TestNestedRootDoesNotChownVolumes(t *testing.T) {
 	}
 }
 
-// Frameworks also mount a sandbox volume at the path where a program expects it.
+// A sandbox volume can also be mounted outside the sandbox, at the path where a program expects it.
 func TestSandboxVolumeCanBeMountedElsewhere(t *testing.T) {
 	b := newBench(t)
 	kept := b.volume("kept")
@@ -160,7 +161,7 @@ func TestVolumeNeedsItsMountPoint(t *testing.T) {
 	spec := b.shell("true")
 	spec.Volumes = []isolate.Volume{{Source: b.volume("v"), Target: "/etc/muster-test-volume"}}
 	_, err := b.Start(t.Context(), spec)
-	if err == nil || !strings.Contains(err.Error(), "volume at /etc/muster-test-volume: mount point: it does not exist") {
+	if err == nil || !strings.Contains(err.Error(), "volume at /etc/muster-test-volume: mount point: the path does not exist") {
 		t.Errorf("Start: %v", err)
 	}
 	if _, err := os.Lstat("/etc/muster-test-volume"); err == nil {

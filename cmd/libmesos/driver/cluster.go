@@ -64,7 +64,8 @@ func (s *clusterStore) warnOfLegacyVariable(ctx context.Context, node *client.Cl
 		return
 	}
 	if v, err := node.Variable(ctx, s.legacySpace, name); err == nil && v.Version != "" && !s.warned.Swap(true) {
-		s.log.Warn("a variable exists only outside the ZooKeeper chroot; if this framework owns it, remove the chroot from its server list",
+		s.log.Warn("a variable exists only outside the ZooKeeper chroot; "+
+			"if this framework owns it, remove the chroot from its server list",
 			"name", name, "space", s.space, "found_in", s.legacySpace)
 	}
 }

@@ -50,7 +50,7 @@ func agentsCommand() *cobra.Command {
 // unresponsiveNodes returns the names of the unresponsive nodes whose agents are missing from rows. They are missing
 // because GET_AGENTS omits unreachable agents.
 func unresponsiveNodes(c *cobra.Command, nodes *client.Client, rows [][]string) (names []string) {
-	// ignore the error: listing agents must work without permission to list nodes
+	// Ignore the error: listing agents must work without permission to list nodes.
 	view, _ := resolve.Nodes(c.Context(), nodes)
 	listed := map[string]bool{}
 	for _, row := range rows {

@@ -112,7 +112,8 @@ func showAuthority(c *cobra.Command, v admin.AuthorityView) error {
 			out.Line("Waiting for: %s.", strings.Join(awaited, ", "))
 		}
 		if len(away) > 0 {
-			out.Line("Unresponsive members: %s. If they do not reconnect before the old key expires, they must join again with `muster token create` and `muster join`.", strings.Join(away, ", "))
+			out.Line("Unresponsive members: %s. If they do not reconnect before the old key expires, "+
+				"they must join again with `muster token create` and `muster join`.", strings.Join(away, ", "))
 		}
 	})
 }

@@ -118,7 +118,8 @@ func drainCommand() *cobra.Command {
 	c.Long = `Drains a node. Services start a replacement on another node first, and keep their minimumHealthCapacity.
 Job runs may finish. Tasks of other frameworks are killed immediately. Whatever is left at the deadline is killed.
 An instance with persistent volumes cannot move: it is down until the node is reactivated.`
-	c.Flags().Var((*setting.Span)(&deadline), "deadline", "how long services and jobs may keep running on the node (default: 10m, or --max-grace if shorter)")
+	c.Flags().Var((*setting.Span)(&deadline), "deadline",
+		"how long services and jobs may keep running on the node (default: 10m, or --max-grace if shorter)")
 	c.Flags().BoolVar(&gone, "mark-gone", false, "permanently mark the agent as gone once it is drained")
 	c.Flags().BoolVar(&wait, "wait", false, "wait until the node is drained")
 	return c

@@ -61,7 +61,8 @@ func printVolumes(out *output.Printer, list []marathon.VolumeSet) {
 	out.Table([]string{"VOLUME", "SERVICE", "INDEX", "STATE", "HOST", "PATH"}, rows)
 	if orphans {
 		out.Line("")
-		out.Line("An orphaned volume belongs to no instance. Reuse it with `muster service attach`, or delete it with `muster service wipe`.")
+		out.Line("An orphaned volume belongs to no instance. " +
+			"Reuse it with `muster service attach`, or delete it with `muster service wipe`.")
 	}
 }
 

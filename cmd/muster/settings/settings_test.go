@@ -19,7 +19,7 @@ func TestManualListsAllSettings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// the introduction is the only hand-written part of the page
+	// The introduction is the only hand-written part of the page.
 	introduction, _, _ := strings.Cut(string(old), "\n## ")
 	var b strings.Builder
 	b.WriteString(introduction)

@@ -64,12 +64,14 @@ generated from --seed.`,
 	f.IntVar(&s.cfg.Placement.Machines, "machines", 0, "number of machines (default: enough for all tasks)")
 	f.Float64Var(&s.cfg.Placement.Cores, "cores", 48, "CPUs per machine")
 	f.Float64Var(&s.cfg.Placement.Lasting, "lasting", 0.5, "fraction of tasks that run for the whole trace")
-	f.Var((*setting.Span)(&s.cfg.Placement.Lifetime), "lifetime", "mean lifetime of the tasks that do not run for the whole trace")
+	f.Var((*setting.Span)(&s.cfg.Placement.Lifetime), "lifetime",
+		"mean lifetime of the tasks that do not run for the whole trace")
 	f.BoolVar(&s.cfg.Placement.IgnoreNodes, "anew", false, "generate machines and placement even if the trace names the node of each task")
 	f.Uint64Var(&s.cfg.Placement.Seed, "seed", 1, "random seed for the placement")
 	f.IntVar(&s.cfg.Runs, "runs", 1, "number of placements to replay, with consecutive seeds")
 	f.Var((*setting.Span)(&s.cfg.Estimate.Horizon), "horizon", "length of the period for which peak usage is predicted")
-	f.Float64Var(&s.cfg.Estimate.Target, "target", 0.01, "target fraction of predictions in which the actual peak exceeds the prediction")
+	f.Float64Var(&s.cfg.Estimate.Target, "target", 0.01,
+		"target fraction of predictions in which the actual peak exceeds the prediction")
 	f.Float64Var(&s.cfg.Tuning, "tuning", 1./3, "fraction of each trace that is used for tuning instead of evaluation")
 	f.BoolVar(&s.cfg.Closed, "closed-loop", false, "also run revocable tasks on the capacity that is predicted to be free")
 	f.StringVar(&s.svg, "svg", "", "write a chart of savings against violations to this SVG file")

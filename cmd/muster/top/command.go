@@ -53,7 +53,8 @@ In a terminal, the display refreshes until you press q or Ctrl-C. Press c to sor
 memory, or n by name. Outside a terminal, or with --once or -o json, all rows are printed once.`
 	c.Flags().BoolVar(&once, "once", false, "print all rows once and exit, instead of refreshing")
 	c.Flags().StringVar(&by, "sort", string(byCPU), "sort order: cpu, mem or name")
-	c.Flags().DurationVar(&every, "every", 2*time.Second, "refresh interval; raised to at least 3 ms per node in large clusters")
+	c.Flags().DurationVar(&every, "every", 2*time.Second,
+		"refresh interval; raised to at least 3 ms per node in large clusters")
 	// Registration cannot fail, because the flag exists.
 	_ = c.RegisterFlagCompletionFunc("sort", cobra.FixedCompletions([]string{string(byCPU), string(byMem), string(byName)}, cobra.ShellCompDirectiveNoFileComp))
 	return c

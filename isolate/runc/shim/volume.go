@@ -43,8 +43,9 @@ func (s *stager) mountSandboxVolumes(task *state.Task) {
 	}
 }
 
-// mountOtherVolumes mounts the volumes outside the sandbox. The target of a volume inside another volume is confined to
-// the outer one, because tasks that share the outer volume could redirect it with a symlink.
+// mountOtherVolumes mounts the volumes outside the sandbox. If one volume is mounted inside another, its target is
+// resolved within the outer volume, because tasks that share the outer volume could otherwise redirect it with a
+// symlink.
 func (s *stager) mountOtherVolumes(task *state.Task) {
 	root := mountBase{dir: s.root, root: true, users: s.users}
 	for n, m := range task.Last {
@@ -234,7 +235,7 @@ func (p mountBase) makeMountPoint(target string, dir bool) error {
 	}
 	on, err := mountPoint(p.dir, target, dir)
 	if errors.Is(err, unix.EROFS) {
-		return fmt.Errorf("the mount point does not exist and cannot be created in a read-only directory: %w", err)
+		return fmt.Errorf("the path does not exist and cannot be created in a read-only directory: %w", err)
 	}
 	if err != nil {
 		return err
@@ -243,8 +244,8 @@ func (p mountBase) makeMountPoint(target string, dir bool) error {
 }
 
 // mountPoint opens path as a container with the given root would resolve it, creating a directory or an empty file if
-// it is missing. Symlinks in the image may lead into the sandbox, where other tasks can create more concurrently, but
-// none is followed out of the root.
+// it is missing. It never follows a symlink out of the root, even if the image links into the sandbox and other tasks
+// create symlinks there concurrently.
 func mountPoint(root, path string, dir bool) (*os.File, error) {
 	full, err := securejoin.SecureJoin(root, path) // also resolves dangling symlinks
 	if err != nil {
