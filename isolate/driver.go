@@ -20,7 +20,7 @@ type ID string
 // Spec holds everything that a driver needs to run one container.
 type Spec struct {
 	ID        ID
-	Owner     string               // key for fair queueing: steps share their concurrency limits fairly among owners
+	Owner     string               // key for fair queueing: preparation steps share their capacity among owners
 	Command   *mesos.CommandInfo   // shell or argv, environment, user
 	Container *mesos.ContainerInfo // image, Linux limits and privileges; nil means the host's root read-only, a private /tmp and the sandbox
 	Env       []string             // complete environment as NAME=value; nothing is inherited from the daemon
@@ -38,17 +38,19 @@ type Spec struct {
 	// shares its parent's network, IPC namespace and host name.
 	Parent        ID
 	ParentSandbox string // host path of Parent's sandbox; "" unless a volume's source is inside it
-	// Outermost is the host path of the top-level sandbox that contains Sandbox and ParentSandbox; "" means Sandbox
-	// itself. Tasks can rename or replace anything below it at any time, but not the directory itself.
+	// Outermost is the host path of the top-level sandbox that contains Sandbox and ParentSandbox. If it is empty,
+	// Sandbox is the top-level sandbox. Tasks can rename or replace anything inside this directory at any time, but not
+	// the directory itself.
 	Outermost string
 	Sysctls   map[string]string // kernel parameters to set in the container's own namespaces
-	Pause     bool              // runs no command; only hosts nested containers until it is signalled
+	Pause     bool              // the container runs no command, and only hosts nested containers
 	Debug     bool              // also shares Parent's files, processes and limits; used for shells and command checks
 
 	Terminal bool // stdin, stdout and stderr are a terminal
-	Streams  bool // clients can attach to its input and output while it runs
+	Streams  bool // clients can attach to the container's input and output
 
-	// Workload names the service or job that will need this container's images again; "" if there is none.
+	// Workload names the service or job that the container belongs to, or is "" if there is none. The image store
+	// retains that workload's images for its next start.
 	Workload string
 
 	// BeforeStart, if set, is called by Stepwise after the last step. An error prevents the start.
@@ -57,7 +59,7 @@ type Spec struct {
 	// The remaining fields are derived from Container by the steps that run before the driver; see Step.
 	Root    *Root  // nil means the host's root read-only, or Parent's root if Debug is set
 	WorkDir string // working directory in the container; "" means the sandbox
-	// StopSignal is sent instead of SIGTERM to stop the command. [SIGTERM]
+	// StopSignal is the signal that stops the command. The default is SIGTERM.
 	StopSignal int
 	// First means that the command is an init system and must run as PID 1 of the container. The kernel does not
 	// deliver signals that PID 1 has no handler for.
@@ -68,9 +70,9 @@ type Spec struct {
 	Privileged bool
 }
 
-// KeepsCPUs returns an error if resources would move a running container between revocable and non-revocable CPUs. A
-// revocable container runs all of its processes at the lowest CPU weight, and CPUs cannot be revoked from any other
-// container.
+// KeepsCPUs returns an error if the new resources would switch a running container between revocable and non-revocable
+// CPUs. That is not possible, because all processes of a revocable container run at the lowest CPU weight, and CPUs
+// cannot be revoked from a non-revocable container.
 func KeepsCPUs(revocable bool, resources resource.Set) error {
 	switch nonRevocableCPUs, revocableCPUs := resources.NonRevocable().Scalar("cpus"), resources.Revocable().Scalar("cpus"); {
 	case revocable && nonRevocableCPUs > 0:
@@ -131,8 +133,8 @@ type Volume struct {
 	Target   string  // path in the container; a relative path starts at the sandbox
 	ReadOnly bool
 
-	// Within is a host directory that Source must not escape through symlinks, which someone other than the host's
-	// administrator may have created. If it is "", Source is trusted.
+	// Within is a host directory that Source must stay inside when symlinks are resolved. It protects against symlinks
+	// created by someone other than the host's administrator. If Within is empty, Source is trusted.
 	Within string
 	// Secret means that Source is a file, and that the container gets an in-memory copy that only its user can read.
 	Secret bool
@@ -141,7 +143,7 @@ type Volume struct {
 // Status describes a container that has been started.
 type Status struct {
 	PID     int               // host PID of the container's first process
-	Cgroups map[string]string // absolute directory by v1 controller; "" is the unified hierarchy
+	Cgroups map[string]string // cgroup directory by v1 controller; the key "" is the v2 hierarchy
 	Started time.Time
 	// Networks lists the networks that were created for the container, with its addresses. It is nil if the container
 	// uses the network of the host or of its parent.
@@ -184,8 +186,8 @@ type Driver interface {
 	// Resize changes the resources and limits of a running container. The memory limit is not lowered below current
 	// usage. Resizing a container that has exited has no effect.
 	Resize(id ID, resources resource.Set, limits map[string]float64) error
-	// Remount changes the volumes in a running container's sandbox from old to now. It chowns the host directories in
-	// own to the container's user. It is idempotent.
+	// Remount replaces the volumes in a running container's sandbox: old is the current list and now is the new one. It
+	// chowns the host directories listed in own to the container's user. It is idempotent.
 	Remount(id ID, old, now []Volume, own []string) error
 	// Destroy kills any remaining processes and removes everything except the sandbox.
 	Destroy(ctx context.Context, id ID) error
@@ -255,6 +257,7 @@ func OwnNetwork(c *mesos.ContainerInfo) bool {
 	return false
 }
 
-// Joined reports whether n is a container network to join. As in Mesos, a network without a name means the host's
-// network, unless it has port mappings, which only make sense for a container network.
+// Joined reports whether n requests a container network. As in Mesos, a network without a name means the host's
+// network. The exception is an unnamed network with port mappings, because those only make sense for a container
+// network.
 func Joined(n *mesos.NetworkInfo) bool { return n.Name != nil || len(n.PortMappings) > 0 }

@@ -38,7 +38,7 @@ func (b benchmark) measure(ctx context.Context, m *machine) (outcome, error) {
 	if b.oneCore {
 		cmd.Env = append(cmd.Env, "GOMAXPROCS=1") // also slows the build, which is not measured
 	}
-	// a separate process group shields go test and its child from Ctrl-C
+	// A separate process group shields go test and its child from Ctrl-C.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = 10 * time.Second

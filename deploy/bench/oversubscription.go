@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// few rounds, because repeated interference suspends oversubscription for longer each time
+	// Use few rounds, because repeated interference suspends oversubscription for longer each time.
 	p99Rounds = 3
-	// about 10,000 requests; short, so that both runs of a pair see the same background load
+	// A window has about 10,000 requests. It is short, so that both runs of a pair see the same background load.
 	p99Window = 2 * time.Second
 	p99Tries  = 40 // attempts to find a window without background load
 	quiet     = .1 // maximum share of the server's CPU that background load may use in a baseline window

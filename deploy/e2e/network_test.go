@@ -99,7 +99,7 @@ func TestTasksInContainerNetworks_Long(t *testing.T) {
 		left, err := os.ReadDir(filepath.Join(d.Dir, "networks"))
 		mounts, _ := os.ReadFile("/proc/self/mounts")
 		devices, _ := net.Interfaces()
-		// only lo and the link to the other host remain
+		// Only lo and the link to the other host remain.
 		return err == nil && len(left) == 0 && !strings.Contains(string(mounts), d.Dir) && len(devices) == 2
 	})
 }

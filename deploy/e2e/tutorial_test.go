@@ -50,7 +50,8 @@ func TestTutorial(t *testing.T) {
 		}
 	}
 
-	// Check the tutorial's claim that its ACLs deny changes to the viewer without restricting the administrator.
+	// Check the tutorial's claim that its ACLs stop the viewer from making changes, but do not restrict the
+	// administrator.
 	admin, viewer := all[0], all[1]
 	for _, command := range []string{
 		"muster deactivate host3", "muster reactivate host3", "muster weight set web 2", "muster token create",
@@ -108,8 +109,8 @@ func tutorialSteps(t *testing.T) (steps []tutorialStep) {
 	return steps
 }
 
-// matches reports whether a command printed every line that the page shows, in any order, and failed only if the page
-// shows an error.
+// matches reports whether a command's result agrees with the page. The command must print every line that the page
+// shows, in any order, and may fail only if the page shows an error.
 func (s tutorialStep) matches(out string, err error) bool {
 	normalize := func(line string) string {
 		return variablePattern.ReplaceAllString(strings.Join(strings.Fields(line), " "), "*")

@@ -20,8 +20,8 @@ import (
 
 // These tests cover failures in an unattended cluster with default settings.
 
-// The leader's machine dies, and its successor is killed 55 s later. The third leader does not restart the agent's
-// timeout.
+// An agent's timeout keeps running across leader changes. The leader's machine dies, the next leader is killed 55 s
+// later, and the third leader must not restart the timeout.
 func TestAgentTimeoutSpansFailovers_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// systemd accepts the packaged units without warnings. The units keep restarting a daemon that cannot start yet, and
-// give tasks an open-file limit that suits old programs, which size their tables by it.
+// systemd accepts the packaged units without warnings. The units keep restarting a daemon that cannot start yet. They
+// also give tasks an open-file limit that suits old programs, which size their tables by that limit.
 func TestSystemdAcceptsUnits(t *testing.T) {
 	t.Parallel()
 	program, err := filepath.Abs(binary)

@@ -53,7 +53,8 @@ func TestBinaryIsReplacedWhileTasksRun_Long(t *testing.T) {
 			}
 		}
 	}
-	replace(otherMuster(t), otherVersion, func() { _ = d.Signal(syscall.SIGTERM) }) // Died verifies the exit
+	// The Died call checks that the daemon has exited.
+	replace(otherMuster(t), otherVersion, func() { _ = d.Signal(syscall.SIGTERM) })
 	more, _ := f.ofEveryKind(t, d, "-other")
 	maps.Copy(pids, more)
 	shims = d.shims()
@@ -78,7 +79,8 @@ func TestBinaryIsReplacedWhileTasksRun_Long(t *testing.T) {
 			f.kill(id + suffix)
 			f.in(mesos.TaskState_TASK_KILLED, id+suffix)
 		}
-		f.in(mesos.TaskState_TASK_KILLED, "beside"+suffix) // killed with its group; an explicit KILL might find it already gone
+		// The task is killed with its task group, so do not send a KILL for it.
+		f.in(mesos.TaskState_TASK_KILLED, "beside"+suffix)
 		await(t, "the executor", func() bool {
 			_ = f.send(f.status("custom"+suffix).GetAgentId(), "e"+suffix, "finish custom"+suffix)
 			return f.status("custom"+suffix).GetState() == mesos.TaskState_TASK_FINISHED

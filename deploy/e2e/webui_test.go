@@ -106,7 +106,7 @@ func TestPages_Long(t *testing.T) {
 func (o *visitor) useTaskPage() {
 	o.must(o.Type("/speaker" + browser.Enter))
 	o.must(o.Click("Terminal"))
-	o.must(o.Sees("#")) // the shell's prompt: these tests run as root
+	o.must(o.Sees("#")) // the shell prompt is # because these tests run as root
 	o.must(o.Type("echo $((6*7))2" + browser.Enter))
 	o.must(o.Sees("422"))
 	o.must(o.Click("Close"))

@@ -12,7 +12,8 @@ import (
 	"muster/deploy/faults/schedule"
 )
 
-// lasting is how long after its end a fault can still explain a leader change, because streams must be reopened.
+// lasting is how long after a fault has ended a leader change is still attributed to it. The delay allows for streams
+// being reopened.
 const lasting = 10 * time.Second
 
 // spell is a fault with its start and end times.
@@ -42,14 +43,14 @@ func faultPeriods(records []history.Record) (all []spell) {
 
 // change is a change of leader.
 type change struct {
-	at         time.Duration // when a node first reported it
+	at         time.Duration // when a node first reported the new leader
 	term       uint64
 	from, to   int // node indexes of the old and the new leader
 	understood bool
 }
 
-// changes returns the leader changes in a history. A change is understood if a recent fault affected the leader or all
-// other voters.
+// changes returns the leader changes in a history. A change is marked as understood if a recent fault affected either
+// the leader or all other voters.
 func changes(records []history.Record) (all []change) {
 	faults := faultPeriods(records)
 	leads, term := -1, uint64(0)
@@ -68,7 +69,8 @@ func changes(records []history.Record) (all []change) {
 				others[n] = true
 			}
 		}
-		c.understood = c.understood || len(others) > 1 // with three voters, two nodes are all the other voters
+		// With three voters, two affected nodes are all voters except the leader.
+		c.understood = c.understood || len(others) > 1
 		if leads >= 0 {
 			all = append(all, c)
 		}

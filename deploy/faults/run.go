@@ -27,13 +27,13 @@ const (
 	disk         = 96                     // disk size per node, in MB
 	watch        = 500 * time.Millisecond // interval between checks for exited daemons
 	killInterval = time.Second            // interval at which frameworks kill tasks
-	silence      = 35 * time.Second       // stream timeout: two heartbeats
+	silence      = 35 * time.Second       // event stream timeout, equal to two heartbeat intervals
 	operators    = 2
 	settle       = 3 * time.Minute // time allowed for recovery after the faults
 )
 
-// daemonArgs shortens timeouts so that agents are marked unreachable, and quota enforcement resumes, while a fault is
-// still active.
+// daemonArgs shortens the daemons' timeouts, so that they expire while a fault is still active. Agents are then marked
+// unreachable and quota enforcement resumes during the fault.
 var daemonArgs = []string{
 	"--agent-ping-timeout", "2s", "--max-agent-ping-timeouts", "4", "--agent-reregister-timeout", "1m",
 	"--allocator-recovery-timeout", "10s", "--gc-delay", "1m",
@@ -107,7 +107,7 @@ func (t *trial) play(ctx context.Context) error {
 	}
 	stop()
 	if failed := users.Wait(); failed != nil {
-		return failed // the root cause of any cancellation
+		return failed // this error is the root cause of any cancellation
 	}
 	return err
 }
@@ -315,7 +315,7 @@ func (t *trial) countRuns() error {
 		return err
 	}
 	for _, f := range files {
-		if f.IsDir() { // the journal of services and jobs
+		if f.IsDir() { // skip the directory that holds the journal of services and jobs
 			continue
 		}
 		text, err := os.ReadFile(filepath.Join(t.world.Side, f.Name()))

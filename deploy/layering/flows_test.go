@@ -49,7 +49,7 @@ func functionsOf(t *testing.T, dir string) []string {
 	if err != nil || len(files) == 0 {
 		t.Errorf("no Go files in %s, %v", dir, err)
 	}
-	names := []string{""} // non-nil marks the folder as read
+	names := []string{""} // a non-nil result marks the folder as already read
 	for _, file := range files {
 		if strings.HasSuffix(file, "_test.go") {
 			continue

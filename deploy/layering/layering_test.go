@@ -81,7 +81,7 @@ var mayImport = map[string][]string{
 	"node/agent/operations":     {"node/agent/checkpoint", "node/agent/inventory", "node/agent/leader", "node/agent/loop", "node/agent/state", "node/agent/volume", "offers/mesos", "offers/protocol", "offers/resource"},
 	"node/agent/outputs":        {"node/agent/loop", "isolate"},
 	"node/agent/oversubscribe":  {"node/agent/agenttest", "node/agent/state", "isolate", "telemetry", "offers/mesos", "offers/protocol", "offers/resource"},
-	"node/agent/precheck":       {"node/agent/spec", "isolate", "offers/mesos", "node/frameworks/app", "node/frameworks/placement"}, // the last two are needed only by tests
+	"node/agent/precheck":       {"node/agent/spec", "isolate", "offers/mesos", "node/frameworks/app", "node/frameworks/placement"}, // the last two imports are only for tests
 	"node/agent/sandbox":        {"node/agent/limitation", "node/agent/loop", "node/agent/volume", "isolate", "offers/mesos"},
 	"node/agent/spec":           {"node/agent/outputs", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/state":          {"node/agent/checkpoint", "node/agent/limitation", "node/agent/sandbox", "offers/mesos"},
@@ -152,8 +152,8 @@ var pureFolders = []string{
 	"node/frameworks/services", "node/frameworks/jobs", "node/frameworks/jobs/cron", "node/network/netmap/route",
 }
 
-// pure lists the packages that pureFolders may use: none of them does I/O, reads a
-// clock or starts a goroutine. Generated code may use what it needs.
+// pure lists the packages that pureFolders may import. None of them does I/O, reads a clock or starts a goroutine.
+// Generated code is exempt from this rule.
 var pure = []string{
 	"bytes", "cmp", "container/heap", "container/list", "embed", "encoding", "encoding/base64", "encoding/binary", "encoding/hex", "encoding/json", "errors", "fmt",
 	"hash/crc32", "hash/fnv", "hash/maphash", "iter", "maps", "math", "math/bits", "math/rand/v2", "net/netip", "net/url", "path", "reflect", "regexp", "regexp/syntax", "slices",
@@ -165,7 +165,7 @@ type source struct {
 	imports   []string
 	test      bool
 	generated bool
-	uses      []string // selectors on package time
+	uses      []string // identifiers of package time that the file uses
 }
 
 func sources(t *testing.T) []source {
@@ -233,7 +233,7 @@ func parse(t *testing.T, file, rel string) source {
 	return s
 }
 
-// longest returns the key of rules that names dir or the nearest folder above it.
+// longest returns the key in rules that matches dir or its nearest parent folder.
 func longest(rules map[string][]string, dir string) string {
 	for d := dir; d != "."; d = path.Dir(d) {
 		if _, ok := rules[d]; ok {
@@ -303,7 +303,7 @@ func TestCoreIsPure(t *testing.T) {
 		}
 		for _, i := range s.imports {
 			if i == "sync/atomic" && below(s.dir, "offers/mesos") {
-				continue // its JSON encoding cache is computed once and is deterministic
+				continue // allowed: the JSON encoding cache is computed once and is deterministic
 			}
 			if !below(i, "muster/offers") && !slices.Contains(pureFolders, strings.TrimPrefix(i, "muster/")) && !below(i, "google.golang.org/protobuf") && !slices.Contains(pure, i) {
 				t.Errorf("%s imports %s, but %s must be free of side effects", s.file, i, folder)

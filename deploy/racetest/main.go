@@ -62,8 +62,8 @@ func test(flags, packages []string) (crashed []string, err error) {
 var (
 	// verdict matches the line that ends a package's output, which go test prints in one block.
 	verdict = regexp.MustCompile(`^(ok|FAIL|\?|---) *\t(\S+)`)
-	// detector matches ThreadSanitizer's own errors and signals outside Go code. A nil dereference in a test is a panic
-	// and does not match.
+	// detector matches crashes of the race detector itself: ThreadSanitizer errors and signals outside Go code. It does
+	// not match a nil dereference in a test, which is an ordinary panic.
 	detector  = regexp.MustCompile(`ThreadSanitizer: (CHECK failed|failed to)|^SIGSEGV: segmentation violation`)
 	testFault = regexp.MustCompile(`^\s*--- FAIL|^panic: |WARNING: DATA RACE|\[build failed\]`)
 )

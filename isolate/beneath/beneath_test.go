@@ -53,7 +53,8 @@ func TestOpenAndRemoveFollowNoSymlinks(t *testing.T) {
 	}
 }
 
-// deep creates n nested directories with files in them. The tree is too deep for any path to name its bottom.
+// deep creates n nested directories with files in them. The full path of the innermost one exceeds the maximum path
+// length.
 func deep(t *testing.T, n int) string {
 	t.Helper()
 	top := filepath.Join(t.TempDir(), "tree")
@@ -74,7 +75,8 @@ func deep(t *testing.T, n int) string {
 
 func TestRemoveDeepTreeUsesFewDescriptors(t *testing.T) {
 	top := deep(t, 2000)
-	must(t, os.WriteFile(filepath.Join(top, ".1"), nil, 0o600)) // collides with a name that Remove generates
+	// This name collides with a temporary name that Remove generates.
+	must(t, os.WriteFile(filepath.Join(top, ".1"), nil, 0o600))
 	var old syscall.Rlimit
 	must(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &old))
 	low := syscall.Rlimit{Cur: 100, Max: old.Max}

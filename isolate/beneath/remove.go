@@ -14,8 +14,8 @@ import (
 const maxOpenDepth = 16
 
 // Remove recursively removes path, which must be root or inside root. It uses a bounded number of file descriptors,
-// because it moves deep subtrees to the top first. A missing path is not an error. On failure, Remove removes as much
-// as it can and returns the first error.
+// because it moves deeply nested directories to the top of the tree before removing them. A missing path is not an
+// error. On failure, Remove removes as much as it can and returns the first error.
 func Remove(root, path string) error {
 	if path == root {
 		root = filepath.Dir(root)

@@ -177,7 +177,7 @@ func TestCheckOfUnknownTypeIsUnavailable(t *testing.T) {
 	}
 }
 
-// A command that hangs, before or after it starts, must not keep other probes waiting for a turn.
+// A check command that hangs, before or after it starts, must not use up the concurrency limit for other probes.
 func TestHungCommandDoesNotBlockOtherProbes(t *testing.T) {
 	for name, begins := range map[string]bool{"runs": true, "does not start": false} {
 		synctest.Test(t, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 // Mesos: src/checks/health_checker.cpp.
 type Health struct {
 	maxFailures uint32    // number of consecutive failures after which the task is killed
-	grace       time.Time // end of the grace period, in which failures before the first success are ignored; zero if none
+	grace       time.Time // end of the grace period, in which initial failures are ignored; zero if none
 	reported    *bool     // last reported health; nil if nothing has been reported
 	failures    uint32    // consecutive failures so far
 }
@@ -38,8 +38,8 @@ func NewHealth(h *mesos.HealthCheck, began time.Time, reported *bool) *Health {
 }
 
 // Observe records a probe result, and reports whether the verdict should be sent to the framework. Every counted
-// failure is sent, but a success only if it is the first or follows a failure. A failure during the grace period does
-// not count, and its verdict has only Why set.
+// failure is sent. A success is sent only if it is the first result or follows a failure. A failure during the grace
+// period is not counted, and its verdict has only the Why field set.
 func (h *Health) Observe(now time.Time, status *mesos.CheckStatusInfo, err error) (v Verdict, report bool) {
 	if err == nil {
 		err = failureOf(status)
@@ -90,8 +90,8 @@ func Empty(kind mesos.CheckInfo_Type) *mesos.CheckStatusInfo {
 	return s
 }
 
-// Check detects changes in the result of a general check.
-// Mesos: src/checks/checker.cpp.
+// Check detects changes in the result of a Mesos check (CheckInfo, as opposed to a health check). Mesos:
+// src/checks/checker.cpp.
 type Check struct {
 	kind     mesos.CheckInfo_Type
 	reported *mesos.CheckStatusInfo

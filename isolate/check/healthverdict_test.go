@@ -19,7 +19,7 @@ func TestHealth(t *testing.T) {
 		name    string
 		h       *mesos.HealthCheck
 		told    *bool
-		results string // + is a success and - a failure, one per second
+		results string // probe results, one per second: + is a success and - is a failure
 		want    string
 	}{
 		{"first success and first after a failure", &mesos.HealthCheck{}, nil, "+++-+", "0+ 3-1 4+"},

@@ -30,7 +30,8 @@ func loopback(p mesos.NetworkInfo_Protocol) netip.Addr {
 	return netip.AddrFrom4([4]byte{127, 0, 0, 1})
 }
 
-// TCP returns the probe of a general check. A failed connection is a result; a timeout is an error.
+// TCP returns the probe for a TCP check (CheckInfo). It reports a failed connection as a result, and a timeout as an
+// error.
 func (n Network) TCP(port uint32, protocol mesos.NetworkInfo_Protocol) Probe {
 	connect := n.tcpHealth(port, protocol)
 	return func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
@@ -44,7 +45,8 @@ func (n Network) TCP(port uint32, protocol mesos.NetworkInfo_Protocol) Probe {
 
 var errConnect = errors.New("TCP connection failed")
 
-// tcpHealth returns the probe of a health check. A failed connection is an error that names the addresses.
+// tcpHealth returns the probe for a TCP health check. It reports a failed connection as an error that names the
+// addresses.
 func (n Network) tcpHealth(port uint32, protocol mesos.NetworkInfo_Protocol) Probe {
 	return func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 		if port > 65535 {

@@ -14,14 +14,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownNetns is the network namespace of the calling thread. That is always the process's namespace, because a thread
-// that enters another one stays locked to the goroutine that moved it.
+// ownNetns is the path of the calling thread's network namespace. For ordinary goroutines this is the process's
+// namespace, because a thread that enters another namespace stays locked to the goroutine that moved it.
 const ownNetns = "/proc/thread-self/ns/net"
 
 // Network connects to servers in a network namespace without running a process there.
 type Network struct {
 	path       string              // path of the network namespace
-	advertised func() []netip.Addr // tried when the loopback address refuses; may be nil
+	advertised func() []netip.Addr // addresses to try if loopback refuses the connection; may be nil
 }
 
 // NetworkOf returns the Network for the namespace of process pid.

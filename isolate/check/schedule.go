@@ -14,23 +14,23 @@ import (
 // is not reported.
 var ErrUnavailable = errors.New("probe is not available")
 
-// minInterval is the minimum time between two probes. Without it, a task with an interval of 0 would keep the daemon
-// busy at no cost to itself.
+// minInterval is the minimum time between two probes. Without it, a task with a check interval of 0 could keep the
+// daemon busy without using any of its own CPU time.
 const minInterval = 100 * time.Millisecond
 
-// maxTurnDuration is how long a probe may hold its turn. A task can suspend any process that enters its container, and
-// that must not delay the probes of other tasks.
+// maxTurnDuration is how long a probe may hold one of the slots that limit concurrent probes. A task can suspend any
+// process that enters its container, and that must not delay the probes of other tasks.
 const maxTurnDuration = 5 * time.Second
 
 // Probe checks a container once. The status holds the command's exit code, the HTTP status code, or whether a TCP
-// connection succeeded. An error means that there is no result; ErrUnavailable also means that the container is not at
-// fault.
+// connection succeeded. An error means that the probe has no result. ErrUnavailable additionally means that the
+// container did not cause the failure.
 type Probe func(ctx context.Context) (*mesos.CheckStatusInfo, error)
 
 // Plan is the schedule on which a container is probed.
 type Plan struct {
 	Delay    time.Duration // wait before the first probe
-	Interval time.Duration // from the end of one probe to the next; at least 100 ms
+	Interval time.Duration // time from the end of one probe to the start of the next; at least 100 ms
 	Timeout  time.Duration // time limit for one probe; 0 means none
 }
 
@@ -46,20 +46,21 @@ func PlanOf(c timing) Plan {
 	return Plan{Delay: seconds(c.GetDelaySeconds()), Interval: seconds(c.GetIntervalSeconds()), Timeout: seconds(c.GetTimeoutSeconds())}
 }
 
-// Resumed returns the plan to use after a daemon restart, for a container that has been running for ran. All containers
-// of a node resume at the same time, so each first waits for its own fraction of the interval: part, from 0 to 1.
+// Resumed returns the plan to use after a daemon restart. ran is how long the container has been running. The first
+// probe is delayed by part (0 to 1) of the interval, so that the containers of a node are not all probed at the same
+// time.
 func (p Plan) Resumed(ran time.Duration, part float64) Plan {
 	p.Delay = max(p.Delay-max(ran, 0), time.Duration(part*float64(p.Interval)))
 	return p
 }
 
-// Turn limits the number of concurrent probes: it blocks until a probe may start. leave releases the turn, and is safe
-// to call more than once.
+// Turn acquires one of the slots that limit concurrent probes, and blocks until one is free. The returned leave
+// function releases the slot, and is safe to call more than once.
 type Turn func(context.Context) (leave func(), err error)
 
-// Run probes until ctx is canceled, and reports every result except ErrUnavailable. Time spent waiting for a turn does
-// not count towards the timeout.
-// Mesos: src/checks/checker_process.cpp, CheckerProcess::performCheck.
+// Run probes until ctx is canceled, and reports every result except ErrUnavailable. Time spent waiting for a
+// concurrency slot does not count towards the timeout. Mesos: src/checks/checker_process.cpp,
+// CheckerProcess::performCheck.
 func (p Plan) Run(ctx context.Context, await Turn, probe Probe, report func(*mesos.CheckStatusInfo, error)) {
 	for wait := p.Delay; sleep(ctx, wait); wait = max(p.Interval, minInterval) {
 		status, err := p.probeOnce(ctx, await, probe)
@@ -72,10 +73,11 @@ func (p Plan) Run(ctx context.Context, await Turn, probe Probe, report func(*mes
 	}
 }
 
-// turnKey is the context key for the function that releases a probe's turn.
+// turnKey is the context key for the function that releases a probe's concurrency slot.
 type turnKey struct{}
 
-// releaseTurn releases a probe's turn early. A probe calls it once it only has to wait for its result.
+// releaseTurn releases a probe's concurrency slot early. A probe calls it when all that remains is to wait for the
+// result.
 func releaseTurn(ctx context.Context) {
 	if leave, ok := ctx.Value(turnKey{}).(func()); ok {
 		leave()

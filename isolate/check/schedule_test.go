@@ -20,7 +20,7 @@ func exited(code int32) *mesos.CheckStatusInfo {
 	return &mesos.CheckStatusInfo{Type: mesos.CheckInfo_COMMAND.Enum(), Command: &mesos.CheckStatusInfo_Command{ExitCode: &code}}
 }
 
-// turnOf returns a Turn that allows as many concurrent probes as turns has capacity.
+// turnOf returns a Turn that limits concurrent probes to the capacity of the turns channel.
 func turnOf(turns chan struct{}) Turn {
 	return func(ctx context.Context) (func(), error) {
 		select {

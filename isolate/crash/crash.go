@@ -16,7 +16,7 @@ func At(s Step) {
 	}
 	at, err := os.ReadFile(file)
 	if err != nil || strings.TrimSpace(string(at)) != string(s) || os.Remove(file) != nil {
-		return // another step is selected, or another process claimed the crash
+		return // a different crash point is selected, or another process has already crashed here
 	}
 	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL) // killing our own process cannot fail
 	select {}

@@ -4,8 +4,8 @@ package crash
 // tag. The file contains the name of a step. The first process to reach that step removes the file and kills itself.
 const Variable = "MUSTER_CRASH_AT"
 
-// Step is a crash point in the life cycle of a task or its container. It lies between two externally visible effects:
-// the earlier one has happened and the later one has not.
+// Step is a crash point in the life cycle of a task or its container. Each crash point lies between two actions that
+// have externally visible effects.
 type Step string
 
 // Crash points in the daemon.

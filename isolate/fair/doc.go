@@ -1,3 +1,3 @@
-// Package fair shares a concurrency limit fairly among frameworks. However many requests one framework has queued,
-// another framework's first request gets the next free slot.
+// Package fair shares a concurrency limit fairly among frameworks. A framework's first request gets the next free slot,
+// no matter how many requests other frameworks have queued.
 package fair

@@ -1,7 +1,7 @@
 package fair
 
 // Slots is a fixed number of slots shared among owners. A free slot goes to the waiting owner that holds the fewest,
-// and among those to the one that was served least recently. Without competition, one owner can hold all slots. Slots
+// with ties going to the owner that was served least recently. Without competition, one owner can hold all slots. Slots
 // is not safe for concurrent use.
 type Slots struct {
 	size   int

@@ -86,8 +86,8 @@ type readOnlyDir struct {
 	mode fs.FileMode
 }
 
-// unpack detects an archive's format from its content, as Mesos does with libarchive. The name decides only whether a
-// file is unpacked, and the format of content without a signature.
+// unpack detects an archive's format from its content, as Mesos does with libarchive. The file name only decides
+// whether the file is unpacked at all, and serves as a fallback if the content has no known signature.
 func (x *unpacker) unpack(it item, file *os.File) error {
 	from, kind := bufio.NewReader(contextReader{x.ctx, file}), archiveKind(it)
 	if kind == "gz" { // decompress to a single file, even if that file is an archive
@@ -98,10 +98,10 @@ func (x *unpacker) unpack(it item, file *os.File) error {
 		return x.file(strings.TrimSuffix(path.Base(it.name), ".gz"), plainMode, time.Time{}, z)
 	}
 	found := detectFormat(from)
-	if found == "zip" || found == "" && kind == "zip" { // a zip archive may have any prefix
+	if found == "zip" || found == "" && kind == "zip" { // a zip archive may start with arbitrary data
 		return x.zip(file)
 	}
-	// A web server may have compressed a compressed archive again.
+	// Decompress up to twice, because a web server may have compressed an already compressed archive.
 	for range 2 {
 		z, err := x.decompress(found, from)
 		if err != nil {

@@ -185,7 +185,8 @@ func TestArchivesCannotEscapeSandbox(t *testing.T) {
 			t.Errorf("%s: the file outside the sandbox changed to %q, %v", what, got, err)
 		}
 	}
-	// A member replaces a symlink rather than its target, and an absolute name is relative to the sandbox.
+	// Extracting a member replaces an existing symlink instead of writing through it. An absolute member name is
+	// treated as relative to the sandbox.
 	site := newSite(t, map[string][]byte{"/a.tar": tarball(t, link(tar.TypeSymlink, "l", target), file("l", "mine"), file("/abs", "mine"))})
 	s := spec(t, uri(site.URL+"/a.tar"))
 	prepare(t, newFetcher(t, 0), s)
@@ -211,7 +212,8 @@ func TestArchiveBombStopsAtDiskQuota(t *testing.T) {
 	}
 }
 
-// An archive whose members overwrite each other never fills the disk, so it needs a separate limit.
+// An archive whose members overwrite each other could be extracted forever without filling the disk, so the total bytes
+// written are limited too.
 func TestArchiveIsLimitedToInitialFreeSpace(t *testing.T) {
 	s := spec(t)
 	isolatetest.SmallDisk(t, s.Sandbox, "size=64m")

@@ -41,7 +41,7 @@ type entry struct {
 // canceled when the last caller stops waiting.
 type flight struct {
 	waiting   int
-	abandoned bool // all waiters left at some point, so the download was canceled
+	abandoned bool // the download was canceled because no caller was waiting for it
 	cancel    context.CancelFunc
 	done      chan struct{}
 	err       error // valid once done is closed
@@ -207,8 +207,8 @@ func (c *cache) fill(ctx context.Context, name string, download func(context.Con
 	return nil
 }
 
-// write writes and syncs the file before giving it its final name, because a restarted daemon trusts every file that
-// has one.
+// write writes and syncs the file before renaming it to its final name. A restarted daemon assumes that every file with
+// a final name is complete.
 func (c *cache) write(ctx context.Context, name string, from content, sum checksum) error {
 	return durable.Write(filepath.Join(c.dir, name), from.mode, func(part *os.File) error {
 		room, err := newDiskGuard(part, 0)

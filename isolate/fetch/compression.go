@@ -24,7 +24,7 @@ var signatures = []struct {
 
 // detectFormat returns the format of the content that r is about to read, or "" if it has no known signature.
 func detectFormat(r *bufio.Reader) string {
-	head, _ := r.Peek(512) // decompressors repeat their errors at the next read
+	head, _ := r.Peek(512) // ignore the error: the next read returns it again
 	for _, s := range signatures {
 		if len(head) > s.offset && bytes.HasPrefix(head[s.offset:], []byte(s.magic)) {
 			return s.format
@@ -64,7 +64,7 @@ func (x *unpacker) decompress(format string, r io.Reader) (io.ReadCloser, error)
 	return io.NopCloser(r), nil
 }
 
-// xzReader names the limit when a dictionary exceeds it.
+// xzReader wraps the xz decompressor to report the size limit when a dictionary is too large.
 type xzReader struct{ z *xz.Reader }
 
 func (r xzReader) Read(b []byte) (int, error) {

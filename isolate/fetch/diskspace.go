@@ -27,7 +27,7 @@ const (
 type diskGuard struct {
 	fd          int
 	limit       int64 // maximum number of bytes to write; 0 means no limit
-	initialFree int64 // free bytes at the start; writing more than this is only possible by overwriting files
+	initialFree int64 // free bytes at the start; also limits the total bytes written
 	free        int64 // free bytes at the last check
 	written     int64
 	bytes       int64 // bytes written since the last check

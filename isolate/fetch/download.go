@@ -65,7 +65,8 @@ type statusError struct {
 	code string // code in S3's error document, such as SignatureDoesNotMatch; "" if there is none
 }
 
-// s3ErrorCode finds the code in an error document. The rest is not reported, because it can quote the request.
+// s3ErrorCode matches the error code in an S3 error response. The rest of the response is not reported, because it can
+// quote the request.
 var s3ErrorCode = regexp.MustCompile(`<Code>([\w.]{1,64})</Code>`)
 
 func newStatusError(r *http.Response) statusError {
@@ -87,11 +88,11 @@ func (e statusError) Error() string {
 	return "the server answered " + e.Status
 }
 
-// maxRedirects is the default limit of curl.
+// maxRedirects is the maximum number of redirects to follow. It equals curl's default.
 const maxRedirects = 50
 
-// checkRedirect keeps credentials from the target of a redirect. net/http would send the previous URL, with any
-// signature in its query, as the Referer, and it does not know S3's headers.
+// checkRedirect prevents credentials from leaking to the target of a redirect. By default, net/http sends the previous
+// URL as the Referer, including any signature in its query, and it does not remove S3's authentication headers.
 func checkRedirect(next *http.Request, via []*http.Request) error {
 	if len(via) > maxRedirects {
 		return fmt.Errorf("redirected more than %d times", maxRedirects)

@@ -242,7 +242,7 @@ func TestFetchAsUserThatExistsOnlyInImage(t *testing.T) {
 	if err := unix.Stat(filepath.Join(s.Sandbox, "f"), &st); err != nil || st.Uid != 700 || st.Gid != 701 {
 		t.Errorf("the fetched file belongs to %d:%d, want 700:701 (%v)", st.Uid, st.Gid, err)
 	}
-	// The same ID may belong to a different user on the host.
+	// A user ID from the image may belong to a different user on the host, whose files must stay unreadable.
 	private := filepath.Join(t.TempDir(), "private")
 	if err := errors.Join(os.WriteFile(private, nil, 0o600), os.Chown(private, 700, 701)); err != nil {
 		t.Fatal(err)
@@ -326,7 +326,7 @@ func TestConcurrentFetchesShareOneDownload(t *testing.T) {
 	}
 }
 
-// A caller that arrives while an abandoned download is being canceled starts a new one.
+// A caller that arrives while an abandoned download is being canceled starts a new download.
 func TestCacheRestartsAbandonedDownload(t *testing.T) {
 	c, err := openCache(t.TempDir(), 1000)
 	if err != nil {
@@ -479,7 +479,7 @@ func TestLongDownloadsLogProgress(t *testing.T) {
 	}
 }
 
-// A task that shares an outer sandbox can plant anything at the destination of a download.
+// A task that shares the top-level sandbox can create a symlink or any other file at the destination of a download.
 func TestFIFOAtDestinationDoesNotBlockFetch(t *testing.T) {
 	site := newSite(t, map[string][]byte{"/f": make([]byte, 1<<20)})
 	s := spec(t, uri(site.URL+"/f"))

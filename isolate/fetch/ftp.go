@@ -71,8 +71,8 @@ func (f *Fetcher) dialer(ctx context.Context, host string, encrypt *tls.Config) 
 	}
 }
 
-// tlsConn ignores errors of Close, so that they are not taken for a failed transfer: a server may close the connection
-// without waiting for close_notify.
+// tlsConn ignores errors from Close. A server may close the connection without waiting for TLS close_notify, and that
+// must not be reported as a failed transfer.
 type tlsConn struct{ *tls.Conn }
 
 func (c tlsConn) Close() error {
@@ -86,7 +86,8 @@ type ftpBody struct {
 	server *ftp.ServerConn
 }
 
-// Read returns io.EOF only if the server confirms the transfer. An aborted transfer closes the data connection, too.
+// Read returns io.EOF only if the server confirms the transfer. EOF on the data connection is not enough, because an
+// aborted transfer also closes it.
 func (r ftpBody) Read(b []byte) (int, error) {
 	n, err := r.Response.Read(b)
 	if !errors.Is(err, io.EOF) {
@@ -95,7 +96,7 @@ func (r ftpBody) Read(b []byte) (int, error) {
 	var reply *textproto.Error
 	err = r.Response.Close()
 	if err != nil && (!errors.As(err, &reply) || reply.Code != ftp.StatusRequestedFileActionOK) {
-		// Not wrapped: the cause may be io.EOF on the control connection.
+		// Do not wrap the error, because it may be an io.EOF from the control connection.
 		return n, errors.New("the FTP server did not complete the transfer: " + err.Error())
 	}
 	return n, io.EOF

@@ -53,8 +53,8 @@ func (j *job) webHDFSAddress(u *url.URL) string {
 	return web.String()
 }
 
-// nameInHDFS returns the user who reads the file. In other schemes, the text before @ has other meanings, such as the
-// container in abfs://container@account.
+// nameInHDFS returns the HDFS user name with which the file is read. In schemes other than HDFS, the text before @ is
+// not a user name. In abfs://container@account, for example, it is a storage container.
 func (j *job) nameInHDFS(u *url.URL) string {
 	if name := u.User.Username(); name != "" && (u.Scheme == "hdfs" || isWebHDFS(u.Scheme)) {
 		return name
@@ -70,8 +70,8 @@ func hadoop() (string, error) {
 	return exec.LookPath("hadoop")
 }
 
-// hadoopEnvironment returns the client's environment. Of the daemon's variables it has only those of Hadoop, Java and
-// Kerberos.
+// hadoopEnvironment returns the environment for the hadoop client. Only Hadoop, Java and Kerberos variables are
+// inherited from the daemon.
 func (j *job) hadoopEnvironment(u *url.URL) []string {
 	home := j.spec.Sandbox // another user cannot read the daemon's home directory
 	if j.reader.UID == os.Geteuid() {
@@ -88,7 +88,8 @@ func (j *job) hadoopEnvironment(u *url.URL) []string {
 	if os.Getenv("LANG") == "" {
 		env = append(env, "LANG=C.UTF-8") // in the C locale, Java garbles arguments that are not ASCII
 	}
-	return append(env, "HOME="+home, "HADOOP_USER_NAME="+j.nameInHDFS(u)) // exec.Cmd uses the last duplicate
+	// If a variable appears twice, exec.Cmd uses the last value.
+	return append(env, "HOME="+home, "HADOOP_USER_NAME="+j.nameInHDFS(u))
 }
 
 // runHadoop makes the client write the file to a pipe. The client runs as the task's user.

@@ -7,7 +7,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// Precheck reports why no node could fetch a URI, whatever its settings. It contacts no server.
+// Precheck returns an error if a URI cannot be fetched by any node, regardless of the node's settings. It contacts no
+// server.
 func Precheck(uri *mesos.CommandInfo_URI) error {
 	it, err := parse(uri, "/")
 	if err == nil && it.remote != nil && !plausibleScheme(it.remote.Scheme) {
@@ -25,8 +26,9 @@ var hadoopSchemes = []string{
 	"sftp", "swift", "viewfs", "wasb", "wasbs",
 }
 
-// plausibleScheme reports whether some agent may be able to fetch from a scheme. Other nodes may have a hadoop client
-// although this one has none, but a scheme that no common file system uses is then more likely a typo.
+// plausibleScheme reports whether some agent may be able to fetch a URI with this scheme. It accepts the schemes of
+// common Hadoop file systems, because other nodes may have a hadoop client. Any other unknown scheme is probably a
+// typo.
 func plausibleScheme(scheme string) bool {
 	if slices.Contains(schemes, scheme) || slices.Contains(hadoopSchemes, scheme) {
 		return true

@@ -171,7 +171,8 @@ func TestFTPTransferNeedsConfirmation(t *testing.T) {
 	}
 }
 
-// serveFTP serves one client, and returns its commands. It ends a transfer with final, or hangs up if that is "".
+// serveFTP serves one FTP client and returns the commands that it received. It sends the reply final after a transfer,
+// or closes the connection if final is empty.
 func serveFTP(control net.Listener, final string) (printed []string) {
 	c, err := control.Accept()
 	if err != nil {

@@ -77,8 +77,8 @@ func (j *job) getObject(ctx context.Context, u *url.URL) (content, error) {
 // s3Retries is how often a request is repeated after a server error, such as 503 SlowDown.
 const s3Retries = 5
 
-// getKey reads one object. It retries server errors with backoff, and moves s to the bucket's region if Amazon names
-// another one.
+// getKey reads one object. It retries server errors with backoff, and switches s to the bucket's region if S3 reports a
+// different one.
 func (f *Fetcher) getKey(ctx context.Context, u *url.URL, s *objectStore) (content, error) {
 	for attempt, pause := 0, f.cfg.retryPause; ; attempt++ {
 		from, err := f.get(ctx, s.address(u), s.sign)
@@ -110,7 +110,7 @@ func (s objectStore) address(u *url.URL) string {
 	if strings.HasPrefix(s.region, "cn-") {
 		host += ".cn"
 	}
-	if strings.Contains(u.Host, ".") { // the wildcard certificate covers only one label
+	if strings.Contains(u.Host, ".") { // S3's wildcard certificate does not cover bucket names with dots
 		return "https://" + host + "/" + u.Host + escape(u.Path)
 	}
 	return "https://" + u.Host + "." + host + escape(u.Path)

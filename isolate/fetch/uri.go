@@ -61,15 +61,16 @@ func parse(uri *mesos.CommandInfo_URI, home string) (item, error) {
 	return it, it.locate(home)
 }
 
-// splitAuthority splits "scheme://authority/rest" at the first slash after the authority, which rest keeps.
+// splitAuthority splits "scheme://authority/rest" at the first slash after the authority. The slash becomes part of
+// rest.
 func splitAuthority(text string) (origin, rest string) {
 	scheme, after, _ := strings.Cut(text, "://")
 	authority, _, _ := strings.Cut(after, "/")
 	return scheme + "://" + authority, after[len(authority):]
 }
 
-// brokenUserinfo reports whether a URL appears to have a password with characters that must be escaped. A slash ends
-// the authority early, which leaves the start of the password where the port belongs.
+// brokenUserinfo reports whether a URL appears to have a password with unescaped special characters. An unescaped
+// slash, for example, ends the authority early, so the start of the password is parsed as a port.
 func brokenUserinfo(text string) bool {
 	if _, rest, isURL := strings.Cut(text, "://"); !isURL || !strings.Contains(rest, "@") {
 		return false
@@ -180,10 +181,10 @@ func (it *item) locate(home string) error {
 	return nil
 }
 
-// schemes are those that the fetcher handles without a hadoop client.
+// schemes lists the URI schemes that the fetcher supports without a hadoop client.
 var schemes = []string{"http", "https", "ftp", "ftps", "hdfs", "webhdfs", "swebhdfs", "s3", "s3a", "s3n"}
 
-// unsupportedScheme is the error for a scheme that needs the hadoop client where there is none.
+// unsupportedScheme returns the error for a URI scheme that requires a hadoop client when none is installed.
 func unsupportedScheme(scheme string) error {
 	return fmt.Errorf("this agent cannot fetch from %s: without a hadoop client it supports %s, file and plain paths",
 		scheme, strings.Join(schemes, ", "))

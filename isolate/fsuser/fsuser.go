@@ -27,7 +27,7 @@ func (u User) Do(f func() error) error {
 	}
 	ended := make(chan error, 1)
 	go func() {
-		// Never unlocked, so that the thread and its credentials are discarded with this goroutine.
+		// Never unlock the thread, so that it is discarded with its credentials when this goroutine exits.
 		runtime.LockOSThread()
 		if err := u.become(); err != nil {
 			ended <- err

@@ -55,7 +55,7 @@ func TestDoEnforcesReadPermissions(t *testing.T) {
 	if err := member.Do(func() error { return open(shared) }); err != nil {
 		t.Errorf("a member of the file's group failed to open it: %v", err)
 	}
-	for range 50 { // no thread may have kept the user's credentials
+	for range 50 { // check repeatedly that no thread has kept the user's credentials
 		if err := open(secret); err != nil {
 			t.Fatalf("the daemon's own user failed to open the file: %v", err)
 		}

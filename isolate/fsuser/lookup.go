@@ -20,14 +20,14 @@ import (
 // isolate.Spec.
 func Lookup(spec string) (User, error) { return machine.lookup(spec) }
 
-// Known reports whether the machine has a user with this name. A number is not a name.
+// Known reports whether the host has a user with this name. It does not accept numeric user IDs.
 func Known(name string) bool { return machine.known(name) }
 
 var machine = &accounts{etc: "/etc", getent: "getent"}
 
 const (
 	getentTimeout = 5 * time.Second
-	// getentTTL is how long a result of getent is reused. One task's start needs several lookups.
+	// getentTTL is how long a getent result is cached. Starting one task takes several lookups.
 	getentTTL = 10 * time.Second
 )
 
@@ -71,8 +71,8 @@ func findUser(passwd string, matches func(user.User) bool) (user.User, bool) {
 	return found[0], true
 }
 
-// addGroups adds the groups that other sources give a user. If they are unreachable, the user keeps the local groups,
-// as at a login.
+// addGroups adds the user's groups from NSS sources other than the local files. If those sources are unreachable, the
+// user keeps only the local groups, as on a normal login.
 func (a *accounts) addGroups(groups []int, name string) []int {
 	if !a.hasOtherSources("group") && !a.hasOtherSources("initgroups") {
 		return groups
@@ -86,8 +86,8 @@ func (a *accounts) addGroups(groups []int, name string) []int {
 	return groups
 }
 
-// entries returns the file of a database (passwd or group), plus the entry for key from other sources if the file has
-// none. The text is usable even if the error is not nil.
+// entries returns the content of /etc/passwd or /etc/group. If the file has no entry for key, the entry from other NSS
+// sources is appended. The returned text is usable even if the error is not nil.
 func (a *accounts) entries(database, key string) (string, error) {
 	file, err := os.ReadFile(a.etc + "/" + database)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -111,7 +111,7 @@ func hasEntry(text, key string) bool {
 	return false
 }
 
-// hasOtherSources reports whether nsswitch.conf lists more than the file for a database.
+// hasOtherSources reports whether nsswitch.conf lists any source besides the local file for a database.
 func (a *accounts) hasOtherSources(database string) bool {
 	text, err := os.ReadFile(a.etc + "/nsswitch.conf")
 	if err != nil {

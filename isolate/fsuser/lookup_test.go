@@ -46,7 +46,7 @@ func TestLookupFollowsNsswitch(t *testing.T) {
 			t.Errorf("lookup(%q) = %v, %v, want %v", spec, got, err, want)
 		}
 	}
-	// ACLs allow users by name, so another spelling must not pass for the same user.
+	// ACLs match users by name, so a different spelling of a name must not resolve to the same user.
 	for name, want := range map[string]bool{"ann": true, "bob": true, "ANN": false, "5001": false, "eve": false} {
 		if got := a.known(name); got != want {
 			t.Errorf("known(%q) = %t", name, got)

@@ -51,8 +51,8 @@ func findCDIGPUs(t tree) *Driver {
 	return d
 }
 
-// readCDI returns the devices of all specifications of a kind VENDOR/gpu. A device in /run overrides one with the same
-// name in /etc. A file that cannot be used is skipped, because it may describe something else.
+// readCDI returns the devices of all CDI specifications whose kind is VENDOR/gpu. A device in /run overrides one with
+// the same name in /etc. An invalid file is skipped, because it may describe devices other than GPUs.
 func (d *Driver) readCDI(t tree) []cdiDevice {
 	devices := map[[2]string]cdiDevice{}
 	for _, pattern := range []string{"/etc/cdi/*.yaml", "/etc/cdi/*.json", "/run/cdi/*.yaml", "/run/cdi/*.json"} {
@@ -67,7 +67,7 @@ func (d *Driver) readCDI(t tree) []cdiDevice {
 		}
 	}
 	return slices.SortedFunc(maps.Values(devices), func(a, b cdiDevice) int {
-		// Plain numbers come first, and card2 comes before card10.
+		// Sort numeric names first, and in natural order, so that card2 comes before card10.
 		stem := func(name string) string { return strings.TrimRight(name, "0123456789") }
 		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(stem(a.name), stem(b.name)),
 			cmp.Compare(len(a.name), len(b.name)), cmp.Compare(a.name, b.name))
@@ -105,7 +105,7 @@ func readSpec(file string) ([]cdiDevice, error) {
 	return devices, nil
 }
 
-// distinct drops further names of a device: vendors list each GPU by its index and by its UUID.
+// distinct removes duplicate devices. Vendors list each GPU twice, by its index and by its UUID.
 func distinct(devices []cdiDevice) []cdiDevice {
 	seen := map[string]bool{}
 	return slices.DeleteFunc(devices, func(device cdiDevice) bool {
@@ -116,8 +116,8 @@ func distinct(devices []cdiDevice) []cdiDevice {
 	})
 }
 
-// add adds device files, mounts, variables and groups. Hooks are not run, but the links that they would make are
-// mounted. The lists of a specification may contain null.
+// add adds the device files, mounts, environment variables and groups of a CDI specification. It does not run hooks,
+// but replaces the symlinks that they would create with mounts. The specification's lists may contain null entries.
 func (e *Edits) add(edits cdi.ContainerEdits) {
 	e.Env = append(e.Env, edits.Env...)
 	for _, gid := range edits.AdditionalGIDs {
@@ -147,7 +147,8 @@ func (e *Edits) add(edits cdi.ContainerEdits) {
 	}
 }
 
-// addLinks mounts a file again for each "--link TARGET::LINK" among a hook's arguments whose target is mounted.
+// addLinks emulates the "--link TARGET::LINK" arguments of a CDI hook. If TARGET is mounted, the same file is also
+// mounted at LINK.
 func (e *Edits) addLinks(args []string) {
 	for i, arg := range args {
 		link, joined := strings.CutPrefix(arg, "--link=")

@@ -26,7 +26,7 @@ type Driver struct {
 type GPU struct {
 	File  string   // device file that identifies the GPU
 	More  []string // additional device files of this GPU
-	Edits *Edits   // CDI edits for its container; nil for a GPU found through NVIDIA's driver
+	Edits *Edits   // CDI edits for a container with this GPU; nil if found through NVIDIA's driver
 }
 
 // File is a file or directory of the driver that is mounted into containers.

@@ -23,7 +23,7 @@ type Node struct {
 	HostPath string
 	Path     string // device path in the container, below /dev
 	Access   string // any combination of r, w and m; "" means rw
-	// These override the host file's attributes, unless they are nil.
+	// These fields override the attributes of the host's device file, unless they are nil.
 	Mode     *os.FileMode
 	UID, GID *uint32
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Load runs nvidia-modprobe, through run, to load the kernel modules and create the device files that are still missing
-// since boot. On a desktop, that happens when a user logs in.
+// Load runs nvidia-modprobe to load the kernel modules and create any device files that are missing after a boot. On a
+// desktop machine, this otherwise happens only when a user logs in. The run argument executes the command.
 func Load(ctx context.Context, root string, run func(ctx context.Context, arguments ...string) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("nvidia-modprobe hangs"))
 	defer cancel()

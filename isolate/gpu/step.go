@@ -30,7 +30,7 @@ func (Step) List() ([]isolate.ID, error) { return nil, nil }
 // Prepare adds the driver's files to the volumes of a container that requests them.
 func (s Step) Prepare(_ context.Context, spec *isolate.Spec) error {
 	if spec.Root == nil || spec.Pause || spec.Resources.Scalar("gpus") == 0 && spec.Parent == "" {
-		return nil // a nested container is not skipped, because it may use its parent's GPUs
+		return nil // nested containers are not skipped here, because they may use their parent's GPUs
 	}
 	visible, _ := lookup(spec.Env, "NVIDIA_VISIBLE_DEVICES")
 	if visible == "void" || visible == "" && spec.Resources.Scalar("gpus") == 0 {

@@ -15,13 +15,13 @@ import (
 	"muster/offers/mesos"
 )
 
-// command returns the command that a container of the image runs.
+// command returns the command to run in a container of the image.
 //
-// For type MESOS, a shell command or an explicit value is used as it is. Otherwise the image's entrypoint runs with the
-// task's arguments, or else with the image's.
-// Mesos: src/slave/containerizer/mesos/isolators/docker/runtime.cpp.
+// For containers of type MESOS, a shell command or an explicit command value is used unchanged. Otherwise the image's
+// entrypoint runs, with the task's arguments if it has any and with the image's arguments if not. Mesos:
+// src/slave/containerizer/mesos/isolators/docker/runtime.cpp.
 //
-// For type DOCKER, the task's value and arguments are passed to the entrypoint, as in `docker run`.
+// For containers of type DOCKER, the task's value and arguments are passed to the entrypoint, as in `docker run`.
 // Mesos: src/docker/docker.cpp, Docker::RunOptions::create.
 func (r Run) command(c *mesos.CommandInfo, docker bool) (*mesos.CommandInfo, error) {
 	if c.GetShell() {
@@ -39,7 +39,7 @@ func (r Run) command(c *mesos.CommandInfo, docker bool) (*mesos.CommandInfo, err
 		arguments = append([]string{c.GetValue()}, arguments...)
 	}
 	argv := slices.Clone(r.Entrypoint)
-	if len(argv) == 1 && argv[0] == "" { // some images reset their base image's entrypoint this way
+	if len(argv) == 1 && argv[0] == "" { // some images use [""] to clear the entrypoint of their base image
 		argv = nil
 	}
 	switch {

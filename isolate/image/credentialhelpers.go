@@ -71,7 +71,7 @@ func (s *Store) credentialsFor(ctx context.Context, registry string) credentials
 		s.log.Warn("failed to get credentials from credential helper", "registry", registry, "helper", program, "err", err)
 		return accounts
 	}
-	// As in Docker, the helper wins over an entry in auths, which may be left from before it was set up.
+	// As in Docker, the credential helper takes precedence over an entry in auths, which may be an outdated leftover.
 	with := maps.Clone(accounts)
 	with[registryKey(registry)] = a
 	return with

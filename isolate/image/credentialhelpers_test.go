@@ -43,7 +43,8 @@ func TestCredentialsAreReloadedForEachPull(t *testing.T) {
 		}
 	}
 
-	// A helper wins over auths, and is asked for Docker Hub by the key that docker login uses.
+	// A credential helper takes precedence over auths. For Docker Hub, the helper is queried with the key that `docker
+	// login` uses.
 	write(file, `{"auths":{"a.example":{"username":"ann","password":"old"}},"credsStore":"made-up"}`, 0o600)
 	for registry, want := range map[string]string{
 		"a.example": "of a.example", "index.docker.io": "of https://index.docker.io/v1/",
@@ -91,7 +92,7 @@ func TestParseSignalAcceptsImageFormats(t *testing.T) {
 	}
 }
 
-// These are the parameters that PaaSTA sets.
+// The Docker parameters that PaaSTA sets are accepted.
 func TestPaaSTADockerParametersAreAccepted(t *testing.T) {
 	c := &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{}}
 	for _, p := range [][2]string{
@@ -112,7 +113,7 @@ func TestPaaSTADockerParametersAreAccepted(t *testing.T) {
 	}
 }
 
-// This is how Marathon tasks pass registry credentials.
+// Marathon tasks pass image registry credentials as a Docker config file among their URIs.
 func TestDockerConfigIsReadFromTaskURIs(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "docker.tar.gz")
 	f, err := os.Create(file)

@@ -91,7 +91,7 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	"entrypoint": func(o *options, v string, _ *capabilities) error { o.entrypoint = &v; return nil },
 	"env":        (*options).setEnv,
 	"label":      ignoreParameter, // there is no API for querying labels
-	"init": func(o *options, v string, _ *capabilities) error { // an init runs by default, unless the command is itself an init
+	"init": func(o *options, v string, _ *capabilities) error { // on by default, unless the command is an init
 		with, err := parseBool(v)
 		first := !with
 		o.first = &first
@@ -104,7 +104,7 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	"name": ignoreParameter, // containers cannot be looked up by name
 	"log-driver": func(_ *options, v string, _ *capabilities) error {
 		if v == "json-file" || v == "local" {
-			return nil // equivalent: the output is stored on this node and can be read
+			return nil // nothing to do: the output is always stored on this node and can be read
 		}
 		return fmt.Errorf("%q is not supported: a container's writes are stored in its sandbox", v)
 	},
@@ -155,7 +155,7 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	"expose":   ignoreParameter, // all ports are reachable
 	"runtime": func(_ *options, v string, _ *capabilities) error {
 		if v == "runc" || v == "nvidia" {
-			return nil // containers with GPUs already get what the nvidia runtime adds
+			return nil // nothing to do: containers with GPUs already get the NVIDIA driver
 		}
 		return fmt.Errorf("%q is not supported", v)
 	},
@@ -173,8 +173,8 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 
 func ignoreParameter(*options, string, *capabilities) error { return nil }
 
-// parameterAlternatives has advice for unsupported parameters that have an alternative. Users of frameworks, services
-// and jobs all read it, so it avoids field names.
+// parameterAlternatives suggests alternatives for unsupported Docker parameters. The texts avoid field names, because
+// those differ between frameworks, services and jobs.
 var parameterAlternatives = map[string]string{
 	"cpu-shares": ofResources, "memory": ofResources, "memory-reservation": ofResources,
 	"gpus":         ofResources,

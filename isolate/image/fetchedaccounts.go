@@ -21,9 +21,9 @@ import (
 const maxDockerConfig = 1 << 20
 
 // dockerConfigFromURIs returns the Docker config among the URIs of a task of type DOCKER, or nil if there is none.
-// Marathon tasks pass registry credentials with a URI such as file:///etc/docker.tar.gz, which works in Mesos because
-// it fetches before Docker pulls. Only local files are considered, and they are read as the task's user. The fetcher
-// reports files that cannot be read.
+// Marathon tasks pass image registry credentials with a URI such as file:///etc/docker.tar.gz. That works in Mesos
+// because it fetches URIs before Docker pulls the image. Only local files are considered, and they are read as the
+// task's user. The fetcher reports files that cannot be read.
 func dockerConfigFromURIs(spec *isolate.Spec) (config []byte) {
 	who, err := fsuser.Lookup(spec.User)
 	if err != nil {

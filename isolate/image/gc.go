@@ -101,8 +101,8 @@ func (s *Store) canonicalNames(texts []string) ([]string, error) {
 	return out, nil
 }
 
-// unused returns the images that no container uses, in eviction order: the least recently used first, and retained
-// images last or not at all.
+// unused returns the images that no container uses, in eviction order, with the least recently used first. Images that
+// are retained for services and jobs come last or are omitted.
 func (s *Store) unused(stay []string, alsoRetained bool) []*Image {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,10 +142,11 @@ func (s *Store) imagesInUse() map[string]bool {
 	return busy
 }
 
-// remove deletes those images that are still unused from the catalog, and then deletes unreferenced layers. A crash in
-// between leaves unreferenced layers, which the next removal deletes, or files in part/, which is emptied at startup.
-// If the disk is full, the catalog is written with the next change. That is safe, because startup drops images whose
-// layers are missing.
+// remove deletes the given images from the catalog if they are still unused, and then deletes unreferenced layers.
+//
+// A crash can leave unreferenced layers, which the next removal deletes, or files in part/, which is emptied at
+// startup. If the disk is full, writing the catalog is postponed until the next change. That is safe, because images
+// with missing layers are dropped at startup.
 func (s *Store) remove(ctx context.Context, images []*Image) error {
 	removed := 0
 	forget := func() error {
@@ -216,8 +217,9 @@ func (s *Store) trashLayer(dir string) (string, error) {
 	return aside, os.Rename(s.path("layers", dir), aside)
 }
 
-// Run periodically removes unused images that are too old, or while the disk is too full, until ctx is done. Retained
-// images are evicted for space only if the disk was still too full after the previous round.
+// Run periodically removes unused images until ctx is done. It removes images that are too old, and more images while
+// the disk is too full. Images that are retained for services and jobs are evicted only if the disk was still too full
+// after the previous round.
 func (s *Store) Run(ctx context.Context) error {
 	tick := time.NewTicker(s.cfg.GC.Interval)
 	defer tick.Stop()
@@ -238,11 +240,11 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 }
 
-// Collect removes images that are too old, and then the least recently used ones while the disk is too full. It does
-// not evict the images that services and jobs used last for space.
+// Collect removes images that are too old, and then the least recently used ones while the disk is too full. Images
+// that services and jobs used last are not evicted to free space.
 func (s *Store) Collect(ctx context.Context) error { return s.collect(ctx, false) }
 
-// CollectRetained is like Collect, but evicts the images of services and jobs too, last.
+// CollectRetained is like Collect, but as a last resort also evicts the images that are retained for services and jobs.
 func (s *Store) CollectRetained(ctx context.Context) error { return s.collect(ctx, true) }
 
 func (s *Store) collect(ctx context.Context, alsoRetained bool) error {

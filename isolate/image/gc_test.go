@@ -192,7 +192,7 @@ func TestImagesOfServicesAndJobsAreEvictedLast(t *testing.T) {
 	}
 }
 
-// The disk holds two images. Unused ones are evicted, but only if that frees enough space.
+// The disk has space for two images. A pull evicts unused images, but only if that frees enough space.
 func TestPullEvictsUnusedImagesForSpace(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=8m")
@@ -258,7 +258,8 @@ func TestManySmallFilesDoNotFillDisk(t *testing.T) {
 	s.expectPullError(t, Request{Name: r.Push("small:1", registry.Image(t, v1.Config{}, registry.Layer(t, files...)))}, "not enough disk space for the image")
 }
 
-// A layer whose files overwrite each other never fills the disk, so it needs a separate limit.
+// A layer whose files overwrite each other could be unpacked forever without filling the disk, so the total bytes
+// written are limited too.
 func TestSelfOverwritingLayerIsRejected(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=16m")
@@ -267,7 +268,7 @@ func TestSelfOverwritingLayerIsRejected(t *testing.T) {
 	s.expectPullError(t, Request{Name: r.Push("same:1", registry.Image(t, v1.Config{}, registry.Layer(t, slices.Repeat([]registry.File{same}, 15)...)))}, "too large for this disk")
 }
 
-// Concurrent pulls see the same free space, and a task may use it up in the meantime.
+// Free space is checked again during a pull, because concurrent pulls and tasks may use it up after the first check.
 func TestFreeSpaceIsRecheckedDuringPull(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=256m")

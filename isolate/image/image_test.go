@@ -423,7 +423,7 @@ func TestImagesOnDisk(t *testing.T) {
 	s.mustPull(t, Request{Name: r.Push("x:1", img("r"))})
 }
 
-// A Docker Hub mirror has official images in library/, but a private registry need not.
+// A Docker Hub mirror stores official images under library/, but a private registry may store them without that prefix.
 func TestUnqualifiedNamesUseConfiguredRegistry(t *testing.T) {
 	r := registry.New(t)
 	img := func(user string) v1.Image { return registry.Image(t, v1.Config{User: user}, text(t, "x", user)) }

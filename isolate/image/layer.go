@@ -27,7 +27,7 @@ import (
 
 // layerInfo is the content of layer.json, which is stored next to an unpacked layer.
 type layerInfo struct {
-	Chain string // chain ID; it covers the lower layers, because directories inherit attributes from them
+	Chain string // chain ID, which includes the lower layers because directories inherit attributes from them
 	Size  int64  // total size of the layer's files in bytes
 }
 
@@ -180,7 +180,7 @@ func diskSpaceOf(st *unix.Statfs_t) diskSpace {
 // to any size.
 func (s *Store) spaceFilter(ctx context.Context) archive.Filter {
 	var left diskSpace
-	all := int64(0) // total bytes written, limited because entries can overwrite each other forever
+	all := int64(0) // total bytes written; limited because entries could overwrite each other forever
 	return func(h *tar.Header) (bool, error) {
 		size := int64(2 * 4096) // allow one block for rounding and one for attributes
 		if h.Typeflag == tar.TypeReg {

@@ -26,8 +26,9 @@ const (
 )
 
 // overlayLayer is a layer that is being unpacked. The OCI image specification defines a layer as changes to the merged
-// layers below it, but containerd's unpacker for overlayfs sees only the layer's own directory. overlayLayer supplies
-// the difference: whiteouts that share a name with an entry of the same layer, and links into lower layers.
+// layers below it, but containerd's unpacker for overlayfs sees only the layer's own directory. overlayLayer handles
+// the cases in which this matters: whiteouts that share a name with an entry of the same layer, and links into lower
+// layers.
 type overlayLayer struct {
 	layers    []string        // host directories, uppermost first; the first is this layer
 	whiteouts map[string]bool // host paths to hide; the whiteouts are written after all other entries
@@ -55,8 +56,8 @@ func applyLayer(ctx context.Context, root string, below []string, r io.Reader, a
 	return size, nil
 }
 
-// redirect renames an entry whose directory is reached through a symbolic link in a lower layer. Creating that
-// directory in this layer would hide the link.
+// redirect rewrites the path of an entry whose directory is a symlink in a lower layer. Creating that directory in this
+// layer would hide the symlink.
 func (l *overlayLayer) redirect(h *tar.Header) error {
 	dir, base := path.Split(path.Join("/", h.Name))
 	if info, err := os.Lstat(filepath.Join(l.layers[0], dir)); err == nil && info.IsDir() {
@@ -92,15 +93,16 @@ func (l *overlayLayer) intercept(h *tar.Header, at string) (write bool, err erro
 		h.Linkname = path.Join(".", resolved, targetBase)
 		return true, nil
 	}
-	// The target is in a lower layer, which other images share: link to it, but leave its attributes alone.
+	// The link's target is in a lower layer, which other images share. Link to it without changing its attributes.
 	if err := os.RemoveAll(at); err != nil {
 		return false, err
 	}
 	return false, os.Link(found[0], at)
 }
 
-// resolveDir follows the symbolic links in a directory's path as a container would. It returns the resolved absolute
-// path and the host directories that are merged there, none if it does not exist yet. No link leads out of the image.
+// resolveDir resolves the symlinks in a directory's path as a container would, without ever leaving the image. It
+// returns the resolved absolute path and the host directories that overlayfs merges at that path. The list is empty if
+// the directory does not exist yet.
 func (l *overlayLayer) resolveDir(dir string) (resolved string, merged []string, err error) {
 	resolved, stack := "/", [][]string{l.layers}
 	for rest, links := strings.Split(dir, "/"), 0; len(rest) > 0; {
@@ -147,7 +149,7 @@ func (l *overlayLayer) lookup(dirs []string, name string) (found []string) {
 			if n, err := unix.Lgetxattr(at, opaqueXattr, nil); err == nil && n > 0 {
 				return found
 			}
-		// Stop at an entry that lies below a directory of a higher layer, or that is a whiteout.
+		// Stop at a whiteout, or at an entry that a directory in a higher layer hides.
 		case len(found) > 0 || kind == unix.S_IFCHR && st.Rdev == 0:
 			return found
 		default:
@@ -160,7 +162,7 @@ func (l *overlayLayer) lookup(dirs []string, name string) (found []string) {
 	return found
 }
 
-// writeWhiteout hides what lower layers have at a host path, but nothing that this layer has there.
+// writeWhiteout hides the lower layers' content at a host path. It does not hide this layer's own entries there.
 func (l *overlayLayer) writeWhiteout(hidden string) error {
 	dir, name := filepath.Split(hidden)
 	root, err := os.Open(l.layers[0])

@@ -8,8 +8,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// Precheck reports why this step would reject a container on any node, whatever its settings. It does no I/O. It
-// returns the container with the volumes that its Docker parameters add.
+// Precheck returns an error if every node would reject the container, regardless of the node's settings. Otherwise it
+// returns the container with the volumes that its Docker parameters add. It does no I/O.
 func Precheck(c *mesos.ContainerInfo) (*mesos.ContainerInfo, error) {
 	name := c.GetMesos().GetImage().GetDocker().GetName()
 	if c.GetDocker() != nil && c.GetType() == mesos.ContainerInfo_DOCKER {

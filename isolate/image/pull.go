@@ -225,8 +225,8 @@ func (p *pull) readConfig() (*v1.ConfigFile, error) {
 	return config, nil
 }
 
-// checkSizes rejects a manifest with implausible sizes. The configuration is read into memory, and the declared layer
-// sizes are all that is checked before the download.
+// checkSizes rejects a manifest with implausible sizes. This matters because the configuration is read into memory, and
+// because the free space check before the download relies on the declared layer sizes.
 func checkSizes(m *v1.Manifest) error {
 	const config, layer = 8 << 20, 1 << 50
 	if n := m.Config.Size; n < 0 || n > config {
@@ -308,7 +308,7 @@ func (p *pull) fetchOnce(ctx context.Context, l v1.Layer) (path string, err erro
 }
 
 // countingReader adds the number of bytes read to sum. It also rechecks the free space periodically, because concurrent
-// pulls all counted on the same space.
+// pulls may use it up.
 type countingReader struct {
 	io.Reader
 	sum        *atomic.Int64
@@ -355,7 +355,8 @@ func (p *pull) unpack(ctx context.Context, n int, blob chan string) error {
 		return err
 	}
 	defer tar.Close()
-	unlock, err := p.store.unpacks.lock(ctx, p.chains[n]) // lock only now, because another pull may finish its download first
+	// Lock only after the download, so that a faster pull can unpack the layer first.
+	unlock, err := p.store.unpacks.lock(ctx, p.chains[n])
 	if err != nil {
 		return err
 	}

@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// A layer can take half an hour on a slow link, which may fail in that time. An interrupted response is therefore
-// resumed with a Range request. Retries continue for outageStalls stall timeouts, with triesInStall attempts in each.
+// Downloading a layer can take half an hour on a slow link, and the connection may break in that time. An interrupted
+// download is therefore resumed with a Range request. Retries continue for outageStalls times the stall timeout, with
+// triesInStall attempts per stall timeout.
 const (
 	outageStalls = 10
 	triesInStall = 12
@@ -21,11 +22,11 @@ const (
 // fit together.
 type resumingBody struct {
 	transport *registryTransport
-	request   *http.Request // Close cancels its context
+	request   *http.Request // its context is canceled by Close
 	cancel    context.CancelFunc
 	size      int64
 	read      int64
-	resumed   int64 // value of read when the current part began
+	resumed   int64 // number of bytes that had been read when the download was last resumed
 
 	mu   sync.Mutex
 	part io.ReadCloser

@@ -246,14 +246,15 @@ func (p *Step) applyRootImage(spec *isolate.Spec, w *imageNeeds, img *Image) err
 // resolveUser returns the user that the command runs as, and its name. A nil user means that spec.User is looked up on
 // the host.
 //
-// For type MESOS, it is the user of the task or its framework, or the image's user if that would be root by default. An
-// image can never turn another user into root. A name that exists on the host refers to the host's user. Operators
-// allow users by name, so a numeric ID does not count as one.
+// For containers of type MESOS, the command runs as the user of the task or its framework. If that would default to
+// root, the image's user is used instead. An image can never map another user to root. A name that exists on the host
+// refers to the host's user. A numeric ID does not count as a name, because operators allow users by name.
 //
-// For type DOCKER, the precedence is that of `docker run`: the user parameter, the task's user, the image's user, root.
+// For containers of type DOCKER, the precedence is that of `docker run`: the user parameter, the task's user, the
+// image's user, root.
 func (p *Step) resolveUser(spec *isolate.Spec, w *imageNeeds, image string, layers []string) (u *isolate.User, name string, err error) {
 	task := spec.Command.GetUser()
-	if spec.User == "" { // this node does not switch users
+	if spec.User == "" { // this node is configured not to switch users
 		task = ""
 	}
 	asked := cmp.Or(task, spec.User)

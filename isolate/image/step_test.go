@@ -27,7 +27,7 @@ func TestCommandOfTypeMesos(t *testing.T) {
 	no := proto.Bool(false)
 	for _, c := range []struct {
 		task *mesos.CommandInfo
-		want [4]string // for an image with neither, Cmd, Entrypoint, and both
+		want [4]string // for an image with no command, only Cmd, only Entrypoint, and both
 	}{
 		{&mesos.CommandInfo{Shell: no}, [4]string{"", "cmd 1", "entry 0", "entry 0 cmd 1"}},
 		{&mesos.CommandInfo{Shell: no, Arguments: []string{"x"}}, [4]string{"", "cmd x", "entry 0 x", "entry 0 x"}},
@@ -203,7 +203,7 @@ func TestTaskUserPrecedence(t *testing.T) {
 		{container{plain, "root", "", ""}, host, 0},
 		{container{plain, "ann", "ann", ""}, 700, 700},
 		{container{plain, "root", "", "5:5"}, host, 5},
-		{container{full, "", "nobody", ""}, 700, 700}, // a node that does not switch users
+		{container{full, "", "nobody", ""}, 700, 700}, // on a node that is configured not to switch users
 	} {
 		for _, kind := range []mesos.ContainerInfo_Type{mesos.ContainerInfo_MESOS, mesos.ContainerInfo_DOCKER} {
 			info := mesosImage(c.image)

@@ -48,8 +48,8 @@ type nameEntry struct {
 type catalog struct {
 	Images map[string]*Image
 	Names  map[string]nameEntry
-	// Retained holds the IDs of the images that each service or job used last, by isolate.Spec.Workload. They are
-	// evicted last: the next start needs them, and their registry may be unreachable then.
+	// Retained holds the IDs of the images that each service or job used last, by isolate.Spec.Workload. These images
+	// are evicted last, because the workload's next start needs them and their registry may be unreachable by then.
 	Retained map[string][]string `json:",omitempty"`
 }
 
@@ -74,7 +74,8 @@ type Store struct {
 	log       *slog.Logger
 	observe   func(took time.Duration) // may be nil; see OnPull
 	unpacks   keyedMutex               // serializes unpacking, by chain ID
-	evictLock keyedMutex               // serializes eviction under the key "", because one eviction may free enough for all waiters
+	// evictLock serializes evictions under the key "", because one eviction may free enough space for all waiters.
+	evictLock keyedMutex
 	flights   flights
 	removals  sync.WaitGroup // background removals of containers' directories
 	removing  sync.Mutex     // held by the removal in progress
@@ -192,7 +193,8 @@ func (s *Store) dropImage(id string) {
 	})
 }
 
-// updateCatalog applies how to the catalog and persists it. If the write fails, the change is rolled back.
+// updateCatalog calls how to modify the catalog, and then persists the catalog. If the write fails, the change is
+// rolled back.
 func (s *Store) updateCatalog(how func(*catalog)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -120,7 +120,8 @@ func (w *registryTransport) sendOnce(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-// explainTLS names the setting that allows a registry without TLS or without a trusted certificate.
+// explainTLS adds advice to a TLS error. The advice names the setting that allows a registry without TLS or without a
+// trusted certificate.
 func explainTLS(host string, err error) error {
 	if record, ok := errors.AsType[tls.RecordHeaderError](err); ok && string(record.RecordHeader[:]) == "HTTP/" {
 		return fmt.Errorf("registry %s uses plain HTTP; add it to insecure_registries to allow that: %w", host, err)

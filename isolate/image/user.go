@@ -75,7 +75,8 @@ links:
 	return nil, fmt.Errorf("%w: /%s in the image: too many links", isolate.ErrStart, name)
 }
 
-// readTop reads name from the uppermost layer that contains or hides it. For a symlink, it returns the target in to.
+// readTop reads name from the uppermost layer that contains or hides it. If the entry is a symlink, the result named to
+// holds its target.
 func readTop(layers []string, name string) (body []byte, to string, err error) {
 	for _, layer := range layers {
 		root, err := os.OpenRoot(layer)

@@ -19,8 +19,8 @@ import (
 const inOwnNetwork = "MUSTER_TEST_IN_OWN_NETWORK"
 
 // OwnNetwork reruns the test binary in a new network namespace, where tests can change anything without affecting the
-// machine. Call it from TestMain. It returns the child's exit code. ok is false in the child itself and without root,
-// in which case TestMain should run the tests normally.
+// machine. Call it from TestMain. It returns the child's exit code. ok is false in the child process, and when not
+// running as root. In that case TestMain should run the tests normally.
 func OwnNetwork() (code int, ok bool) {
 	if os.Geteuid() != 0 {
 		return 0, false
@@ -60,8 +60,8 @@ func InOwnNetwork(t *testing.T) bool {
 	return true
 }
 
-// Inside reports whether this process is the child that OwnNetwork or InOwnNetwork started. Checks for leftovers on the
-// machine belong in the outer process, because other tests run concurrently with the child.
+// Inside reports whether this process is the child that OwnNetwork or InOwnNetwork started. Only the parent process
+// should check the machine for leaked resources, because other tests run concurrently with the child.
 func Inside() bool { return os.Getenv(inOwnNetwork) != "" }
 
 func rerunInNewNetwork(cmd *exec.Cmd) int {

@@ -7,14 +7,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// markXattr is the extended attribute that stores a rotated file's mark. It is set before the file gets its name.
+// markXattr is the extended attribute that stores a rotated file's position in the output; see mark. It is set before
+// the file is renamed to its final name.
 const markXattr = "user.muster.output"
 
 // mark records which part of the output a rotated file holds. A position is an offset in the whole output, counting all
 // bytes that were ever written.
 type mark struct {
-	cut int64 // offset in the output file up to which it was copied
-	end int64 // position of the first byte after this part
+	cut int64 // offset in the live output file up to which data was copied
+	end int64 // position of the first byte after this rotated file
 }
 
 // set stores m in f. It fails with unix.ENOTSUP if the file system has no extended attributes.
@@ -35,7 +36,7 @@ func markOf(f *os.File) (m mark, ok bool) {
 	return m, true
 }
 
-// part is a rotated file: a piece that was cut from the start of an output file.
+// part is a rotated file. It holds data that was moved from the start of an output file.
 type part struct {
 	*os.File
 	mark

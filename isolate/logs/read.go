@@ -88,7 +88,8 @@ func findLiveStart(dir, live *os.File, name string) (liveStart, error) {
 	return liveStart{p, offset}, err
 }
 
-// position returns the position of the first byte that has not been rotated. marked is false if no part has a mark.
+// position returns the position of the first byte that has not been rotated. marked is false if no rotated file records
+// its position.
 func position(dir *os.File, name string) (position int64, marked bool) {
 	for _, keep := range []int{1, 0} {
 		p, err := openPart(dir, partName(name, 1, keep))
@@ -103,8 +104,8 @@ func position(dir *os.File, name string) (position int64, marked bool) {
 	return position, marked
 }
 
-// fromParts reads from the rotated file that contains c.At, or else from the next newer one. end is the position at
-// which the rotated files end.
+// fromParts reads from the rotated file that contains position c.At, or from the next newer file if that one is gone.
+// end is the position at which the rotated files end.
 func (c Chunk) fromParts(dir *os.File, name string, end int64, buf []byte) (Chunk, error) {
 	names := []string{(&rotation{name: name}).pendingName()}
 	var found *part
@@ -114,7 +115,7 @@ func (c Chunk) fromParts(dir *os.File, name string, end int64, buf []byte) (Chun
 		}
 	}()
 	missing := 0
-	for n := 1; missing < 2 && n <= maxKeep+2; n++ { // one number is missing while the files are being shifted
+	for n := 1; missing < 2 && n <= maxKeep+2; n++ { // allow one gap, which occurs while files are renumbered
 		p, err := openPart(dir, names[len(names)-1])
 		names = append(names, partName(name, n, 1))
 		if err != nil {

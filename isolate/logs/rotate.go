@@ -21,7 +21,7 @@ type Rotator struct {
 	at        func(moment string) error // test hook: an error aborts the rotation like a crash
 }
 
-// Points between two steps of a rotation, for Rotator.at.
+// These are the points between the steps of a rotation at which the test hook Rotator.at is called.
 const (
 	copied  = "copied"  // the copy is complete and has its pending name
 	cleared = "cleared" // the copied data has been removed from the output file
@@ -55,7 +55,7 @@ type rotation struct {
 	dir   *os.File
 	name  string
 	limit Limit
-	live  *os.File // the file that the task writes to, opened separately so that its offset is ours
+	live  *os.File // the file that the task writes to, opened separately to get our own offset
 	block int64    // block size in bytes, the granularity of holes
 }
 
@@ -108,8 +108,8 @@ func (r *Rotator) Rotate(dir *os.File, name string, limit Limit) error {
 	return nil
 }
 
-// resume completes an interrupted rotation. A pending copy is always complete. While it exists, the output file has not
-// been collapsed, so the copy's offsets are still valid.
+// resume completes an interrupted rotation. A pending copy is always complete. As long as it exists, no range has been
+// removed from the start of the output file, so the offsets recorded in the copy are still valid.
 func (r *rotation) resume() error {
 	waiting, err := openPart(r.dir, r.pendingName())
 	if err != nil {
@@ -151,7 +151,7 @@ func (r *rotation) rotate(st *unix.Stat_t) error {
 	if err := r.makeRoom(); err != nil {
 		return err
 	}
-	if r.punch(1<<40, r.block) != nil { // tests for hole support; punching past the end has no effect
+	if r.punch(1<<40, r.block) != nil { // test for hole support; punching a hole past the end of the file has no effect
 		return r.truncate(st)
 	}
 	// Leave at least one byte, because neither a collapsed range nor a hole may reach the end of the file.
@@ -182,7 +182,8 @@ func length(spans []span) (n int64) {
 	return n
 }
 
-// copy creates the pending part from spans. It copies only as much from their end as the limit retains.
+// copy copies spans of the output file to the pending rotated file. If they exceed the retention limit, it copies only
+// the most recent data.
 func (r *rotation) copy(spans []span, st *unix.Stat_t, m mark) error {
 	f, err := r.create(st)
 	if err != nil {

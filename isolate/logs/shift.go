@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// shift renames the pending copy to NAME.1. Older parts are renumbered only up to the first free number, so that an
-// interrupted shift can be resumed.
+// shift renames the pending copy to NAME.1. Older rotated files are renumbered only up to the first free number, so
+// that an interrupted shift can be resumed.
 func (r *rotation) shift() error {
 	free := 1
 	for free < r.limit.Keep && r.exists(partName(r.name, free, 1)) {
@@ -30,16 +30,17 @@ func (r *rotation) shift() error {
 	return r.prune(r.limit.Keep, r.limit.Size*int64(r.limit.Keep))
 }
 
-// makeRoom deletes the parts that the next one would displace, so that their space is free before the copy.
+// makeRoom deletes the rotated files that this rotation would push out, so that their disk space is free before the
+// copy starts.
 func (r *rotation) makeRoom() error {
 	if r.limit.Keep < 2 {
-		return nil // keep the newest part, because it stores the log position
+		return nil // keep the newest rotated file, because it stores the log position
 	}
 	return r.prune(r.limit.Keep-1, r.limit.Size*int64(r.limit.Keep-1))
 }
 
-// prune deletes the oldest parts until at most keep parts and the given number of bytes remain. The byte limit never
-// deletes the newest part.
+// prune deletes the oldest rotated files until at most keep files and the given number of bytes remain. The newest file
+// is never deleted to meet the byte limit.
 func (r *rotation) prune(keep int, bytes int64) error {
 	for n := 1; ; n++ {
 		name := partName(r.name, n, 1)

@@ -15,9 +15,9 @@ import (
 // require root, Linux 5.14 or later, and XFS or ext4 mounted with prjquota.
 var ErrNone = errors.New("no project quota")
 
-// The range of project IDs that muster uses, chosen to avoid those of administrators and other programs. A file system
-// keeps a record of every project that was ever used, so the range is no larger than the number of sandboxes that a
-// node may have.
+// This is the range of project IDs that muster uses. It is chosen to avoid the IDs used by administrators and other
+// programs. The range is only as large as the number of sandboxes that a node may have, because a file system keeps a
+// record of every project that was ever used.
 const (
 	firstProject = 1 << 24
 	projectCount = 1 << 18
@@ -155,7 +155,7 @@ func open(dir string) (directory, error) {
 // rarely pick the same ID. If they do, one of them sees the other's file and tries the next ID.
 func (d directory) assignProject() (uint32, error) {
 	if inside, _ := d.Readdirnames(1); len(inside) > 0 || !d.enforcesQuotas() {
-		return 0, ErrNone // existing files would not be counted
+		return 0, ErrNone // files that already exist would not count towards the quota
 	}
 	h := fnv.New32a()
 	_, _ = io.WriteString(h, d.Name()) // writing to a hash never fails

@@ -126,7 +126,7 @@ func TestDebugContainerHoldsItsOutputForItsReader(t *testing.T) {
 		spec := b.debug(parent, "echo early; test -t 0 && echo terminal; exit 4")
 		spec.Sandbox, spec.Streams, spec.Terminal = "", !terminal, terminal
 		b.start(spec)
-		time.Sleep(50 * time.Millisecond) // longer than the command takes
+		time.Sleep(50 * time.Millisecond) // wait longer than the command takes to run
 		stdout, _ := b.all(b.attachOutput(spec.ID))
 		if !strings.HasPrefix(stdout, "early") || strings.Contains(stdout, "terminal") != terminal {
 			t.Errorf("terminal %v: unexpected output %q", terminal, stdout)
@@ -146,8 +146,8 @@ func TestContainerWithoutStreamsIsNotAttachable(t *testing.T) {
 	}
 }
 
-// The exit of a debug container is recorded even if no client has read its output, without waiting for its shim to be
-// killed.
+// When a debug container exits and no client has read its output, the exit is recorded without waiting for its shim to
+// be killed.
 func TestUnreadDebugContainerExitsWithParent(t *testing.T) {
 	b := newBench(t)
 	parent := b.shell("exec sleep 1000")

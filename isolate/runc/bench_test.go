@@ -50,7 +50,7 @@ func (w *bench) cycle(b *testing.B, next func() isolate.Spec) {
 			b.Fatal(err)
 		}
 	}
-	if err := d.Close(); err != nil { // stops the starter, so that its CPU time and its containers' are counted
+	if err := d.Close(); err != nil { // stop the starter process, so that its CPU time and its containers' are counted
 		b.Fatal(err)
 	}
 	n := time.Duration(b.N)

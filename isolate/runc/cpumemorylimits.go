@@ -49,8 +49,8 @@ func formatCPUSet(numbers []int) string {
 	return strings.Join(text, ",")
 }
 
-// unlimitedThreshold is more CPUs, or MB of memory, than any machine has. Limits from here up count as unlimited,
-// because the kernel would reject such a quota.
+// unlimitedThreshold is a number of CPUs, or MB of memory, that is larger than any machine has. Limits at or above it
+// are treated as unlimited, because the kernel would reject such a quota.
 const unlimitedThreshold = 1 << 27
 
 func finite(limits map[string]float64, name string) (float64, bool) {

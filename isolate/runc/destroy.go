@@ -48,8 +48,8 @@ func (d *Driver) remove(ctx context.Context, id isolate.ID) error {
 }
 
 // discard removes a directory that Destroy has renamed. A privileged container or a failing disk can leave files that
-// cannot be removed. Errors are only logged, so that such files neither hold the container's resources nor stop the
-// next daemon from starting.
+// cannot be removed. Errors are only logged, so that such files do not prevent the container's resources from being
+// released or the next daemon from starting.
 func (d *Driver) discard(aside string) {
 	if err := beneath.Remove(aside, aside); err != nil {
 		d.log.Warn("failed to clean up container; will retry at the next start", "directory", aside, "err", err)
@@ -74,7 +74,7 @@ func (d *Driver) kill(ctx context.Context, id isolate.ID, task *state.Task) erro
 	if err != nil {
 		return err
 	}
-	if shim != nil && started == nil { // still starting: kill the shim first, or it would create more processes
+	if shim != nil && started == nil { // still starting: kill the shim first, so that it creates no more processes
 		if err := unix.PidfdSendSignal(int(shim.File.Fd()), unix.SIGKILL, nil, 0); ignoreGone(err) != nil {
 			return err
 		}
@@ -143,8 +143,8 @@ func (d *Driver) killOne(ctx context.Context, id isolate.ID) error {
 	return d.kill(ctx, id, task)
 }
 
-// unblockShim attaches briefly to the output of an exited container, because the shim of a debug container waits for a
-// first reader before it exits. The shim of a container without streams does not wait.
+// unblockShim lets the shim of an exited debug container exit, by briefly attaching to its output. Such a shim waits
+// for a first reader before it exits. The shim of a container without streams does not wait.
 func (d *Driver) unblockShim(id isolate.ID) {
 	conn, err := d.dir(id).Dial()
 	if err != nil {

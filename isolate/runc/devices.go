@@ -136,8 +136,8 @@ func gpuDevices(paths []string, must bool) ([]state.Device, error) {
 var errGPUsTaken = errors.New("GPUs are in use")
 
 // awaitGPUs is like assignGPUs, but waits up to Config.GPUWait for GPUs to become free. An executor keeps its GPUs
-// until it exits, which can be seconds after its last task. By then, the GPUs may have been offered to other
-// frameworks.
+// until it exits, which can be seconds after its last task. The GPUs may already have been offered to other frameworks
+// in that time.
 func (d *Driver) awaitGPUs(ctx context.Context, task *state.Task, spec isolate.Spec) (written func(), err error) {
 	for until := time.Now().Add(d.cfg.GPUWait); ; {
 		written, err = d.assignGPUs(task, spec)
@@ -152,9 +152,9 @@ func (d *Driver) awaitGPUs(ctx context.Context, task *state.Task, spec isolate.S
 	}
 }
 
-// assignGPUs assigns the number of GPUs that spec requests to task. The caller must call written once task.json is
-// stored. A nested container chooses from its parent's GPUs, and shares all of them if it has no resources of its own.
-// A pause container gets no GPUs itself.
+// assignGPUs assigns the number of GPUs that spec requests to task. The caller must call the returned function,
+// written, once task.json is stored. A nested container chooses from its parent's GPUs, and shares all of them if it
+// has no resources of its own. A pause container gets no GPUs itself.
 func (d *Driver) assignGPUs(task *state.Task, spec isolate.Spec) (written func(), err error) {
 	g, n := &d.rights.gpus, int(spec.Resources.Scalar("gpus")/resource.Milli)
 	switch {
@@ -213,7 +213,7 @@ func (d *Driver) addGPUDevices(task *state.Task, spec isolate.Spec, chosen []sta
 	}
 	if len(edits) > 0 {
 		gpu.Apply(&spec, edits)
-		// Resolve the spec again, now with the edits. The first result was needed to choose the GPUs.
+		// Resolve the spec again to include the CDI edits. The first result was needed only to choose the GPUs.
 		edited, err := d.resolve(spec)
 		if err != nil {
 			return err
@@ -227,7 +227,7 @@ func (d *Driver) addGPUDevices(task *state.Task, spec isolate.Spec, chosen []sta
 	return nil
 }
 
-// editedDevices returns the host's devices as edits describe them.
+// editedDevices returns the host's devices with the paths and attributes that the CDI edits specify.
 func editedDevices(host []state.Device, edits []*gpu.Edits) []state.Device {
 	var out []state.Device
 	for _, e := range edits {

@@ -11,8 +11,8 @@ import (
 	projects "muster/isolate/quota"
 )
 
-// Writes to /tmp count towards the container's quota. It cannot leave the project, even if the node's seccomp profile
-// allows everything.
+// Writes to /tmp count towards the container's quota. The container cannot move its files out of the quota project,
+// even if the node's seccomp profile allows everything.
 func TestDiskQuotaIsEnforced(t *testing.T) {
 	for _, profile := range []string{"", "all"} {
 		t.Run(profile, func(t *testing.T) {
@@ -53,7 +53,7 @@ func TestDiskQuotaCoversImageWrites(t *testing.T) {
 	}
 }
 
-// A terminal's output is logged again once the disk has free space.
+// A terminal's output is written to the log file again once a full disk has free space.
 func TestOutputOfATerminalIsKeptAfterAFullDisk(t *testing.T) {
 	b := newBench(t)
 	isolatetest.SmallDisk(t, b.sandbox, "size=1m")

@@ -52,7 +52,7 @@ type Driver struct {
 	noSwap  bool
 	log     *slog.Logger
 	locks   locks
-	changes locks // serializes resizing, throttling and freezing; separate, so that they never wait for Destroy
+	changes locks // serializes resizing, throttling and freezing, independently of Destroy
 }
 
 var _ isolate.Driver = (*Driver)(nil)
@@ -110,8 +110,8 @@ func New(cfg Config, log *slog.Logger) (*Driver, error) {
 	return d, nil
 }
 
-// cpus returns the number of CPUs available to all containers together. It uses the affinity of PID 1, because the
-// daemon may be pinned to a subset, and CPUs may have been added since it started.
+// cpus returns the number of CPUs available to all containers together. It uses the CPU affinity of PID 1, because the
+// daemon itself may be pinned to fewer CPUs, and CPUs may have been added since the daemon started.
 func (d *Driver) cpus() int {
 	var all unix.CPUSet
 	_ = unix.SchedGetaffinity(1, &all) // on error, the set stays empty
@@ -125,7 +125,8 @@ func (d *Driver) Close() error {
 }
 
 // warnOfParentCgroup logs a failure to set the CPU weight or process limit of the shared parent cgroup. Containers
-// still run, but together they may get no more CPU time than one sibling cgroup, or use too many processes.
+// still run after such a failure. However, all of them together may get only as much CPU time as one sibling cgroup,
+// and their total number of processes is not limited.
 func (d *Driver) warnOfParentCgroup(err error) {
 	if err != nil {
 		d.log.Warn("failed to set the weight or limit of the parent cgroup of all containers", "cgroup", d.parent(), "err", err)
@@ -150,7 +151,8 @@ func (d *Driver) dir(id isolate.ID) state.Dir {
 	return state.Dir(filepath.Join(d.cfg.Dir, string(id)))
 }
 
-// stage returns an empty directory on which every shim builds its container's root, each in its own mount namespace.
+// stage returns the empty directory on which shims build the root file systems of containers. Shims can share it,
+// because each has its own mount namespace.
 func (d *Driver) stage() string { return filepath.Join(d.cfg.Dir, ".stage") }
 
 // parent returns the cgroup that all containers share.
@@ -206,8 +208,8 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 	return status(task, report.Started)
 }
 
-// awaitStart waits for the result of a start that this or an earlier driver began. It returns nil if the command never
-// ran and no shim is left to run it.
+// awaitStart waits for the result of a container start, which an earlier daemon may have begun. It returns nil if the
+// command never ran and no shim is left to run it.
 func (d *Driver) awaitStart(ctx context.Context, id isolate.ID) (*state.Started, error) {
 	dir := d.dir(id)
 	for {

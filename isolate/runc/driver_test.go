@@ -22,7 +22,7 @@ import (
 	"muster/offers/resource"
 )
 
-// asShim never returns if this process was started as a shim, which requires cgo.
+// asShim runs the shim, and never returns, if this process was started as one. Acting as a shim requires cgo.
 var asShim = func() {}
 
 func TestMain(m *testing.M) {
@@ -43,7 +43,7 @@ type bench struct {
 	n       int
 }
 
-// ownUsers enables user namespaces for each new bench.
+// ownUsers makes the test drivers created by newBench run containers in user namespaces.
 var ownUsers bool
 
 func newBench(t testing.TB) *bench {

@@ -45,7 +45,7 @@ func outcomes(text string) map[string]string {
 
 var users = []string{"root", "nobody"}
 
-// The errors are checked, because an attempt that fails for another reason proves nothing.
+// Forbidden operations must fail with the expected errno, because a failure for another reason would prove nothing.
 func TestForbiddenOperationsAreDenied(t *testing.T) {
 	if !seccomp.Available {
 		t.Skip("seccomp is not available on this platform")
@@ -72,7 +72,7 @@ func TestForbiddenOperationsAreDenied(t *testing.T) {
 	}
 }
 
-// Without seccomp, some attempts succeed, which shows that look really makes them.
+// Without seccomp, some of the forbidden operations succeed. This shows that the test binary really attempts them.
 func TestSeccompOnlyOperationsSucceedWhenUnconfined(t *testing.T) {
 	b := newBench(t)
 	b.cfg.Rights.Unconfined = true
@@ -113,7 +113,8 @@ func TestOtherProcessesAreInaccessible(t *testing.T) {
 			}
 		}
 		_, out := b.run(b.hostile(user, "$look against 1; grep -E '^(Seccomp|NoNewPrivs):' /proc/1/status"))
-		own := []string{"signal", "its limits", "its files"} // the list of open files may be visible, because none belongs to the host
+		// The list of open files may be visible, because it includes no host files.
+		own := []string{"signal", "its limits", "its files"}
 		for name, how := range outcomes(out) {
 			if how == "done" && !slices.Contains(own, name) {
 				t.Errorf("user %s can access the container's init process with %s: %s", user, name, how)
@@ -321,8 +322,8 @@ func TestHiddenFilesAreEmptyAndTheirNeighboursAreNot(t *testing.T) {
 	b.expectRejected(direct, "hidden from containers")
 }
 
-// Any path element that a task can change may be a symlink, at any depth. That holds both when volumes are checked and
-// when the container starts.
+// No volume is mounted through a symlink that a task has created, at any depth of the path. This holds both when
+// volumes are checked and when the container starts.
 func TestNothingIsMountedThroughALinkInAnOuterSandbox(t *testing.T) {
 	b := newBench(t)
 	outer, mid := b.shell("exec sleep 1000"), b.shell("exec sleep 1000")
@@ -372,7 +373,8 @@ func TestNothingIsMountedThroughALinkInAnOuterSandbox(t *testing.T) {
 	}
 }
 
-// NET_RAW could sniff all traffic in the host's network, so it is allowed only in a container's own network.
+// With NET_RAW, a container in the host's network could sniff all traffic. The capability is therefore allowed only for
+// a container with its own network.
 func TestRawSocketsAreOnlyForOwnNetworks(t *testing.T) {
 	b := newBench(t)
 	raw := caps(mesos.CapabilityInfo_NET_RAW)
@@ -398,7 +400,8 @@ func TestRawSocketsAreOnlyForOwnNetworks(t *testing.T) {
 	}
 }
 
-// Enough fork bombs, each within its own limit, could use all of the machine's PIDs.
+// The containers' combined process limit leaves PIDs for the host. Otherwise many fork bombs, each within its own
+// limit, could use up all PIDs.
 func TestSharedCgroupReservesPIDsForHost(t *testing.T) {
 	b := newBench(t)
 	most, err := os.ReadFile("/proc/sys/kernel/pid_max")

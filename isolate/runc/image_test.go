@@ -76,8 +76,8 @@ func TestRootIsBuiltFromImageLayers(t *testing.T) {
 	}
 }
 
-// An image's symlinks may lead mount points into the sandbox, where another task can swap entries concurrently. Nothing
-// may be created on the host as a result.
+// An image's symlinks can redirect a mount point into the sandbox, where another task can swap entries concurrently.
+// Even then, no mount point may be created on the host.
 func TestImageMountPointsAreNeverCreatedOnHost(t *testing.T) {
 	b := newBench(t)
 	outside, links := t.TempDir(), layer(t, map[string]string{"etc": "->/mnt/mesos/sandbox/a", "srv": "->/mnt/mesos/sandbox/a"})
@@ -111,7 +111,7 @@ func TestReadOnlyImageRejectsWrites(t *testing.T) {
 	b.expectOutput(spec, "write: open /x: read-only file system\ny\n")
 }
 
-// Docker creates a volume for each VOLUME directory, with the image's content in it.
+// The VOLUME directories of a read-only image are writable and contain the image's files, as in Docker.
 func TestVolumesOfReadOnlyImageAreWritable(t *testing.T) {
 	b := newBench(t)
 	spec := b.image("cat /data/old -- write /data/old new -- cat /data/old -- write /made/x y -- cat /made/x -- write /x x",
@@ -188,7 +188,7 @@ func TestImageAsAVolume(t *testing.T) {
 	b.expectOutput(spec, "1\n2\n1\nno\nyes\n")
 }
 
-// The full paths of this many layers would not fit into the mount options.
+// An image with many layers can be mounted, although the layers' full paths would not fit into the mount options.
 func TestManyLayers(t *testing.T) {
 	b := newBench(t)
 	dir := t.TempDir()

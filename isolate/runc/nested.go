@@ -43,8 +43,8 @@ func (d *Driver) parentOf(spec isolate.Spec) (*state.Parent, *state.Task, error)
 	return &state.Parent{ID: string(spec.Parent), Started: *started}, task, nil
 }
 
-// nest makes task a child of the running container spec.Parent. It registers the child in the parent's directory first,
-// so that either a concurrent Destroy of the parent finds the child, or nest finds the parent gone.
+// nest makes task a child of the running container spec.Parent. It first registers the child in the parent's directory.
+// If the parent is destroyed concurrently, then either Destroy sees the child or nest sees that the parent is gone.
 func (d *Driver) nest(task *state.Task, spec isolate.Spec) error {
 	if err := d.dir(spec.Parent).Nest(string(spec.ID)); err != nil {
 		if isGone(err) {

@@ -129,7 +129,8 @@ func TestNestedContainerHasLimitsOfItsOwn(t *testing.T) {
 	}
 }
 
-// The lower limit applies, even on cgroup v1, which rejects a child quota above the parent's.
+// A nested container may request a higher CPU limit than its parent, and the lower limit applies. This also works on
+// cgroup v1, which rejects a child quota above the parent's.
 func TestNestedCPULimitMayExceedParents(t *testing.T) {
 	b := newBench(t)
 	limited := func(spec isolate.Spec, cpus float64) isolate.Spec {
@@ -239,8 +240,9 @@ func TestDebugContainerLeavesNoProcess(t *testing.T) {
 	}
 }
 
-// Orphans may be adopted by a process that never reaps them, such as a daemon that is PID 1 of its own container. The
-// parent's PID namespace could then never exit.
+// Killing a debug container must leave no orphaned processes. They could be adopted by a process that never reaps them,
+// such as a daemon that is itself PID 1 of a container. The zombies would then keep the parent container's PID
+// namespace from exiting.
 func TestKilledDebugContainerLeavesNothingToReap(t *testing.T) {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		t.Fatal(err)

@@ -96,7 +96,7 @@ func (b *bench) daemon(spec isolate.Spec, after time.Duration) (pid int) {
 	lines := bufio.NewScanner(out)
 	lines.Scan()
 	if after > 0 {
-		<-time.After(after) // hits some point of the start, depending on the machine's speed
+		<-time.After(after) // the kill lands at an arbitrary point of the start, depending on machine speed
 	} else if lines.Scan() {
 		if pid, err = strconv.Atoi(lines.Text()); err != nil {
 			b.t.Fatal(err)
@@ -349,8 +349,8 @@ func TestDeadStarterLosesNoContainer(t *testing.T) {
 	}
 }
 
-// After a failed start, the caller immediately destroys the container, which kills the holder of its lock. That must
-// not be the starter, which may already be starting other containers.
+// After a failed start, the starter process must not hold the container's lock. The caller destroys the container
+// immediately, which kills the lock's holder, and the starter may already be starting other containers.
 func TestFailedStartReleasesLock(t *testing.T) {
 	b := newBench(t)
 	for range 10 {

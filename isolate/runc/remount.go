@@ -66,7 +66,7 @@ type remount struct {
 type newMount struct {
 	target string
 	source unix.Stat_t
-	trees  [2]int // detached clones of the mount, one for each path at which the container sees its sandbox
+	trees  [2]int // detached clones of the mount, one for each of the two sandbox paths
 }
 
 func (r *remount) close() {
@@ -122,7 +122,8 @@ func (r *remount) run() error {
 }
 
 // onDisposableThread runs do on an OS thread that exits afterwards, so do may change the thread's state. The main
-// thread cannot exit, so a goroutine that lands on it holds it while another goroutine does the work.
+// thread cannot exit. A goroutine that finds itself on the main thread therefore keeps it locked, and starts another
+// goroutine to do the work.
 func onDisposableThread(do func() error) error {
 	done := make(chan error)
 	go func() {
@@ -173,7 +174,7 @@ func (r *remount) applyInNamespace(sandbox *unix.Stat_t) error {
 	return nil
 }
 
-// apply changes the mounts in the sandbox. n is the index of the path at which sandbox was opened.
+// apply changes the mounts in the sandbox. n selects which of the container's two paths to the sandbox was opened.
 func (r *remount) apply(sandbox, n int) error {
 	for _, target := range r.removed {
 		if err := detach(sandbox, target); err != nil && !isGone(err) {

@@ -14,13 +14,13 @@ import (
 // Rights configures the privileges that containers get by default, and the most that they may request in LinuxInfo and
 // RLimitInfo.
 type Rights struct {
-	// Effective is the set of capabilities for a container that requests none [Docker's, without MKNOD, and without
-	// NET_RAW in the host's network]. Bounding is the set that a container may request [the same]. Capabilities that
-	// this process does not hold are never granted.
+	// Effective is the capability set of a container that requests none. Bounding is the set that a container may
+	// request. Both default to Docker's set without MKNOD, and also without NET_RAW in the host's network. Capabilities
+	// that this process does not hold are never granted.
 	Effective, Bounding *mesos.CapabilityInfo
 
 	SeccompDir     string // directory of seccomp profiles in Docker's format; "" if there is none
-	SeccompProfile string // profile for containers that name none [muster's built-in filter]
+	SeccompProfile string // profile for containers that specify none (default: muster's built-in filter)
 	Unconfined     bool   // a container may request to run without a seccomp filter
 
 	ShareIPC bool // a container may share the host's IPC and /dev/shm
@@ -38,7 +38,7 @@ type Rights struct {
 type rights struct {
 	Rights
 	held          capabilities // capabilities of this process
-	projectQuotas bool         // project quotas are enforced, so containers must not change the project ID of their files
+	projectQuotas bool         // project quotas are enforced, so containers must not change files' project IDs
 	effective     capabilities
 	bounding      capabilities
 	devices       []state.Device
@@ -125,7 +125,8 @@ func (r *rights) forSpec(spec *isolate.Spec, root, hostNet bool) (state.Rights, 
 		return out, false, err
 	}
 	out.Effective, out.Bounding = effective.names(), bounding.names()
-	// As in Docker, only root gets the default capabilities. Explicitly requested ones apply to any user.
+	// As in Docker, only root gets the default capabilities. Capabilities that are requested explicitly are granted to
+	// any user.
 	out.Ambient = !root && !spec.Privileged && (linux.GetEffectiveCapabilities() != nil || linux.GetCapabilityInfo() != nil || r.Rights.Effective != nil)
 	if out.Limits, err = rlimits(c.GetRlimitInfo(), r.held, bounding); err != nil {
 		return out, false, err

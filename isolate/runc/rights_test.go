@@ -57,7 +57,7 @@ func TestContainerGetsRequestedCapabilities(t *testing.T) {
 	for name, c := range map[string]struct {
 		linux *mesos.LinuxInfo
 		user  string
-		want  string // effective, permitted, bounding, ambient
+		want  string // expected effective, permitted, bounding and ambient sets
 	}{
 		"nothing requested: defaults within the bounding set": {nil, "", "0000000000000021 0000000000000021 0000000000000021 0000000000000000"},
 		"some":   {&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_NET_ADMIN)}, "", "0000000000001000 0000000000001000 0000000000001000 0000000000000000"},
@@ -72,7 +72,7 @@ func TestContainerGetsRequestedCapabilities(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			spec := b.with(c.linux, showCaps)
 			spec.User = c.user
-			// /proc lists permitted before effective.
+			// /proc lists the permitted capability set before the effective set.
 			f := strings.Fields(c.want)
 			if _, out := b.run(spec); strings.TrimSpace(out) != strings.Join([]string{f[1], f[0], f[2], f[3]}, " ") {
 				t.Errorf("capabilities %s, want %s", out, c.want)
@@ -281,7 +281,7 @@ func TestRequestedSeccompProfileIsApplied(t *testing.T) {
 	}
 }
 
-// node creates a device file that has no driver behind it.
+// node creates a fake device file, for which no kernel driver exists.
 func node(t *testing.T, name string, minor uint32) string {
 	t.Helper()
 	path := fmt.Sprintf("/dev/muster-test-%d-%s", os.Getpid(), name)
@@ -407,7 +407,8 @@ func TestGPUsOfNestedContainers(t *testing.T) {
 		}
 		return spec
 	}
-	there := func(gpu string) string { return gpu + ": No such device or address\n" } // the error for a fake device that the container may open
+	// there returns the error from opening a fake device that the container may access.
+	there := func(gpu string) string { return gpu + ": No such device or address\n" }
 	pod := begin("", "cpus:1;mem:256;gpus:3")
 	if err := b.Resize(pod.ID, pod.Resources, nil); err != nil {
 		t.Error(err)

@@ -270,8 +270,8 @@ func TestFiftyConcurrentContainers(t *testing.T) {
 	}
 }
 
-// A daemon started by nohup or a shell ignores terminal signals, and one started by make ignores two of the C library's
-// signals. Commands must not inherit that.
+// Commands must not inherit ignored signals from the daemon. A daemon started by nohup or a shell ignores terminal
+// signals, and a daemon started by make ignores two of the C library's signals.
 func TestCommandsDoNotInheritIgnoredSignals(t *testing.T) {
 	signal.Ignore(syscall.SIGINT, syscall.SIGHUP)
 	defer signal.Reset(syscall.SIGINT, syscall.SIGHUP)

@@ -27,8 +27,8 @@ type program struct {
 
 	mu        sync.Mutex
 	idle      []*starter
-	idleTimer *time.Timer       // stops idle starters; nil while there are none
-	busy      map[state.Dir]int // PIDs to reap: starters that are starting a container or acting as its shim
+	idleTimer *time.Timer       // stops idle starter processes; nil while there are none
+	busy      map[state.Dir]int // PIDs of starters that are starting a container or acting as its shim
 }
 
 // newProgram creates an empty memfd for source, or for this process's own binary if source is nil. It fails if the
@@ -45,8 +45,8 @@ func newProgram(source io.ReaderAt) (*program, error) {
 	return &program{file: os.NewFile(uintptr(fd), state.Name), source: source, busy: map[state.Dir]int{}}, nil
 }
 
-// load copies the binary into the memfd and seals it, unless that has been done. It is called before the memfd is first
-// executed, so a daemon that starts no container saves the time and the memory. A failed call can be repeated.
+// load copies the binary into the memfd and seals it, unless that has been done. It is called only when the shim is
+// first needed, so that a daemon that starts no containers saves the time and memory. A failed call can be repeated.
 func (p *program) load() error {
 	p.loadMu.Lock()
 	defer p.loadMu.Unlock()
@@ -78,8 +78,8 @@ func (p *program) load() error {
 }
 
 // collapseToHugePages tries to back a memfd with huge pages. Executing it then takes a few page faults instead of a
-// hundred, and unmapping it is faster too. Failure only costs performance.
-// Linux: mm/khugepaged.c, madvise_collapse, which only the setting "deny" disables.
+// hundred, and unmapping it is faster too. Failure only costs performance. It works unless the kernel's huge page
+// setting is "deny". Linux: mm/khugepaged.c, madvise_collapse.
 func collapseToHugePages(f *os.File) {
 	const huge, collapse = 2 << 20, 25 // MADV_COLLAPSE, since Linux 6.1
 	info, err := f.Stat()

@@ -29,8 +29,8 @@ func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 		signal = unix.Signal(task.Stop)
 	}
 	if signal == unix.SIGKILL && (task.Debug || task.Parent != nil && state.FrozenTree(started.Cgroups)) {
-		// Kill the whole cgroup. A debug container's processes outlive its first process, and a container whose parent
-		// is frozen cannot exit otherwise.
+		// Kill the whole cgroup rather than only the first process. A debug container's other processes would survive
+		// that process, and a container whose parent is frozen could not exit.
 		return wrapSignal(id, state.Kill(task.Cgroup))
 	}
 	if (isTerminating(signal) || int(signal) == task.Stop) && state.Frozen(started.Cgroups) { // a frozen container cannot exit
@@ -66,8 +66,8 @@ func wrapSignal(id isolate.ID, err error) error {
 	return fmt.Errorf("signal container %s: %w", id, err)
 }
 
-// signalProcess sends sig to pid if ours confirms that it is the intended process. It opens a pidfd before it calls
-// ours, which guards against PID reuse.
+// signalProcess sends sig to pid if the callback ours confirms that pid is the intended process. It opens a pidfd
+// before calling ours, which guards against PID reuse.
 func signalProcess(pid int, sig unix.Signal, ours func() bool) error {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {

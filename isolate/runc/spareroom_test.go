@@ -11,7 +11,7 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// An operator needs a shell to clean up a full disk, and may need a second one.
+// Debug containers start on a full disk, more than once, because an operator needs a shell to free up space.
 func TestDebugContainersStartOnAFullDisk(t *testing.T) {
 	disk := t.TempDir()
 	isolatetest.SmallDisk(t, disk, "size=2m,mode=755")

@@ -31,11 +31,13 @@ type starter struct {
 	used time.Time
 }
 
-// starterEnv keeps a starter small: only one thread runs Go code, and garbage is collected only at the memory limit.
+// starterEnv minimizes a starter's memory usage. Only one thread runs Go code, and garbage is collected only at the
+// memory limit.
 var starterEnv = append([]string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=16MiB"}, crash.Environment()...)
 
-// start has a starter start the container in dir, and returns its report. The start continues if ctx is canceled. If
-// stays is set, the starter itself becomes the container's shim. Otherwise it spawns a separate shim process.
+// start asks a starter process to start the container in dir, and returns the starter's report. Canceling ctx does not
+// abort the start. If stays is set, the starter itself becomes the container's shim. Otherwise it spawns a separate
+// shim process.
 func (p *program) start(ctx context.Context, dir state.Dir, stays bool) (state.Report, error) {
 	lock, err := dir.Lock()
 	if err != nil {
@@ -58,7 +60,8 @@ func (p *program) start(ctx context.Context, dir state.Dir, stays bool) (state.R
 		}
 		p.reap(dir)
 		unread := errors.Is(err, unix.EPIPE) || errors.Is(err, unix.ECONNRESET)
-		// Retry only if a reused starter did not read the request, which means that it was killed while idle.
+		// Retry only if a reused starter never read the request, which means that the starter was killed while it was
+		// idle.
 		if s.used.IsZero() || !unread {
 			return state.Report{}, fmt.Errorf("the shim exited before its container started: %s", lastLogLine(dir))
 		}
@@ -159,7 +162,8 @@ func (p *program) releaseStarter(dir state.Dir, s *starter) {
 	}
 }
 
-// stopIdleStarters stops the starters that were last used no later than before, and resets the timer for the others.
+// stopIdleStarters stops the starters that have not been used since the given time, and resets the timer for the
+// others.
 func (p *program) stopIdleStarters(before time.Time) {
 	p.mu.Lock()
 	n := 0 // p.idle is sorted by last use, oldest first
@@ -195,14 +199,15 @@ func (p *program) reap(dir state.Dir) {
 	}
 }
 
-// reapInherited reaps the first process and the shim of an exited container. If their parent, a starter, exited before
-// them, they were reparented to PID 1. That is this process when the daemon itself runs in a container.
+// reapInherited reaps the first process and the shim of an exited container. If the starter that created them exited
+// first, they were reparented to PID 1. When the daemon itself runs in a container, PID 1 is this process.
 func reapInherited(dir state.Dir) {
 	if os.Getpid() != 1 {
 		return
 	}
 	for _, pid := range dir.Processes() {
-		_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil) // fails if the process's starter is still alive, in which case the starter reaps it
+		// Wait4 fails if the starter is still alive, in which case the starter reaps the process.
+		_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil)
 	}
 }
 

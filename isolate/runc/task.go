@@ -69,7 +69,7 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 	if err := chownSandbox(spec, who); err != nil {
 		return nil, err
 	}
-	if who.Uid != 0 || spec.Parent == "" { // a nested container that runs as root does not chown the volume, because it can write there anyway
+	if who.Uid != 0 || spec.Parent == "" { // skip the chown for root in a nested container, which can write anyway
 		if err := chownDirs(spec.Own, who.Uid, who.Gid); err != nil {
 			return nil, err
 		}
@@ -135,7 +135,7 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 		return nil, err
 	}
 	task.Masked = append(task.Masked[:len(task.Masked):len(task.Masked)], hidden...)
-	for _, path := range task.Masked { // a hidden path in /tmp that contains the sandbox must exist in the container's /tmp
+	for _, path := range task.Masked { // create hidden paths in the container's /tmp that lead to the sandbox
 		if way, there := strings.CutPrefix(path, "/tmp/"); there && strings.HasPrefix(spec.Sandbox, path+"/") {
 			if err := os.MkdirAll(filepath.Join(tmp, way), 0o755); err != nil {
 				return nil, err

@@ -62,9 +62,9 @@ func (d *Driver) Thaw(id isolate.ID) error {
 	return d.change(id, func(s *state.Started) error { return state.Freeze(s.Cgroups, false) })
 }
 
-// change applies how to a started container. Changes to one container are serialized, but do not wait for Destroy,
-// which can hang on a process that is stuck in the kernel. A change to a container that is being destroyed either
-// applies or finds it gone.
+// change calls how to modify a started container. Changes to one container are serialized. They do not wait for
+// Destroy, which can hang on a process that is stuck in the kernel. If the container is being destroyed, the change
+// either succeeds or finds that the container is gone.
 func (d *Driver) change(id isolate.ID, how func(*state.Started) error) error {
 	defer d.changes.lock(id)()
 	started, err := d.started(id)

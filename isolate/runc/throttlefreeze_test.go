@@ -97,7 +97,8 @@ func TestResizeLiftsAndRestoresMemoryLimit(t *testing.T) {
 	}
 }
 
-// A revocable pod that gets another task also gets a higher CPU limit, but not while it is throttled.
+// When a revocable pod gets another task, its CPU limit is raised, but the new limit applies only after throttling
+// ends.
 func TestResizedContainerKeepsNoOldCPULimit(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("exec sleep 1000")
@@ -158,7 +159,7 @@ func TestFrozenContainerUsesNoCPUUntilThawed(t *testing.T) {
 	}
 }
 
-// The caller that throttles containers manages many of them, and must not block on one that hangs in Destroy.
+// Throttling calls must not block on a container that hangs in Destroy, because their caller manages many containers.
 func TestControlDoesNotWaitForDestroy(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("exec sleep 1000")

@@ -175,7 +175,7 @@ func TestLimitsAreInTheCgroup(t *testing.T) {
 	}, map[string]string{
 		"cpu.max": "150000 100000", "memory.max": "209715200", "memory.low": "104857600", "pids.max": "4096",
 	})
-	huge := b.shell("exec sleep 1000") // a huge value is a common way to mean unlimited
+	huge := b.shell("exec sleep 1000") // a huge limit is commonly used to mean unlimited
 	huge.Limits = map[string]float64{"cpus": 1e15, "mem": 1e15}
 	check(huge, map[string]string{"cpu/cpu.cfs_quota_us": "-1", "memory/memory.limit_in_bytes": "9223372036854771712"},
 		map[string]string{"cpu.max": "max 100000", "memory.max": "max"})
@@ -191,8 +191,8 @@ func TestLimitsAreInTheCgroup(t *testing.T) {
 		map[string]string{"cpu.idle": "1", "memory.max": "67108864"})
 }
 
-// The shared cgroup has the weight of the machine's CPUs at startup, after a restart, and after another daemon has
-// removed it.
+// The parent cgroup of all containers has a CPU weight that matches the machine's CPU count. This holds at startup,
+// after a restart, and after another daemon has removed the cgroup.
 func TestSharedCgroupHasWeightOfAllCPUs(t *testing.T) {
 	b := newBench(t)
 	dir, file, want := "/sys/fs/cgroup/cpu/"+b.cfg.Cgroup, "cpu.shares", 1024*runtime.NumCPU()
@@ -294,7 +294,8 @@ func TestNamespacesAndPrivileges(t *testing.T) {
 	}
 }
 
-// The shim and the container's setup disable huge pages and exact timers. The command must get them back.
+// The shim and the container's setup process disable huge pages and exact timers for themselves. The command must run
+// with both enabled again.
 func TestCommandHasHugePagesAndExactTimers(t *testing.T) {
 	b := newBench(t)
 	const line = "cat /proc/self/timerslack_ns; grep THP_enabled /proc/self/status | tr -d '\t '"

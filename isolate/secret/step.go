@@ -20,7 +20,7 @@ var _ isolate.Step = Step{}
 // Name returns the step's name for use in error messages.
 func (Step) Name() string { return "secrets" }
 
-// Prepare adds the resolved variables to spec.Env. The caller must have left them out.
+// Prepare adds the resolved variables to spec.Env, which must not already contain them.
 func (s Step) Prepare(_ context.Context, spec *isolate.Spec) error {
 	for _, v := range spec.Command.GetEnvironment().GetVariables() {
 		if !Refers(v) {

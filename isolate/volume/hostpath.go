@@ -52,7 +52,7 @@ func (s *Step) hostPath(p string, mode mesos.Volume_Mode) (isolate.Volume, error
 		return isolate.Volume{Source: p, Within: in}, s.makeHostPath(p)
 	case err != nil:
 		return isolate.Volume{}, err
-	case p == in && !info.IsDir(): // the operator allowed exactly this file, so follow its symlinks anywhere
+	case p == in && !info.IsDir(): // the operator allowed this exact file, so its symlinks may point anywhere
 		real, err := filepath.EvalSymlinks(p)
 		return isolate.Volume{Source: real, Within: filepath.Dir(real)}, err
 	}

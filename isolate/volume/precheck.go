@@ -10,8 +10,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// Precheck reports why this step would reject a container's volumes on any node, whatever its settings. It does no
-// I/O.
+// Precheck returns an error if every node would reject a container's volumes, regardless of the node's settings. It
+// does no I/O.
 func Precheck(c *mesos.ContainerInfo) error {
 	mounted, err := dockerTmpfs(c.GetDocker())
 	if err != nil {

@@ -57,7 +57,7 @@ func makeInSandbox(spec *isolate.Spec, sandbox, p string) error {
 	if err != nil {
 		return err
 	}
-	owner := info.Sys().(*syscall.Stat_t) // always true on Linux
+	owner := info.Sys().(*syscall.Stat_t) // this type assertion always succeeds on Linux
 	var missing []string                  // missing directories, innermost first
 	for dir := p; dir != "."; dir = filepath.Dir(dir) {
 		if _, err = root.Stat(dir); err == nil {

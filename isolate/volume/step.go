@@ -26,7 +26,7 @@ type Config struct {
 	Secrets   secret.Dir // secrets that tasks can reference [none]
 	Local     string     // directory for named volumes of Docker's local driver, otherwise hidden from tasks [none]
 	Create    string     // directories below which missing host paths are created, such as "/srv/a:/srv/b" [none]
-	Default   string     // ContainerInfo, as JSON, for tasks that have none; its host paths are implicitly allowed [none]
+	Default   string     // ContainerInfo JSON for tasks that have none; its host paths are implicitly allowed [none]
 }
 
 // Step is the isolate.Step that prepares volumes.

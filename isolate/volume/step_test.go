@@ -102,7 +102,7 @@ func TestHostPathsMustBeAllowed(t *testing.T) {
 	for _, c := range []struct {
 		path string
 		mode mesos.Volume_Mode
-		in   string // the allowed path that matches; "" if the volume is rejected
+		in   string // the matching allowed path; "" if the volume must be rejected
 		why  string
 	}{
 		{data, rw, data, ""}, {data + "/deep", ro, data, ""}, {data + "/./deep/../deep/", rw, data, ""},
@@ -286,7 +286,7 @@ func TestMemory(t *testing.T) {
 	s := step(t, "", "")
 	for _, c := range []struct {
 		volume  *mesos.Volume
-		options string // "" if the volume is rejected
+		options string // expected mount options; "" if the volume must be rejected
 		why     string
 	}{
 		{docker("tmpfs", "/cache"), "mode=1777", ""},

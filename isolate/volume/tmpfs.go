@@ -26,8 +26,8 @@ func (s *Step) dockerVolume(d *mesos.Volume_Source_DockerVolume, mode mesos.Volu
 	return s.namedVolume(d.GetName())
 }
 
-// tmpfsOptions returns the mount options of a volume in memory, nil for a volume on disk, or an error for an
-// unsupported driver.
+// tmpfsOptions returns the mount options for a tmpfs volume, or nil for a volume on disk. It returns an error for an
+// unsupported volume driver.
 func tmpfsOptions(d *mesos.Volume_Source_DockerVolume) (*string, error) {
 	options := make(map[string]string)
 	for _, p := range d.GetDriverOptions().GetParameter() {

@@ -22,7 +22,7 @@ import (
 const (
 	idleAfter = 10                    // consecutive quiet seconds
 	quietCPU  = 50 * time.Millisecond // the daemon counts as idle if it uses at most this much CPU time per second
-	// Bytes; a larger daemon is in a large cluster and must be ready to take over quickly.
+	// A daemon that uses more bytes of memory than this is in a large cluster, and must be ready to take over quickly.
 	maxIdleMemory = 128 << 20
 	minRegrowth   = 2 << 20 // bytes by which memory must grow before it is released again
 )

@@ -6,7 +6,8 @@ import (
 	"muster/deploy/faults/history"
 )
 
-// volumes checks that each instance finds the same data at every start, and that no other instance finds it (I10).
+// volumes checks invariant I10: each instance finds the same data in its volume at every start, and no other instance
+// finds that data.
 func volumes(records []history.Record) (out []Violation) {
 	marks, owners := map[string]string{}, map[string]string{}
 	for _, r := range records {
@@ -27,8 +28,8 @@ func volumes(records []history.Record) (out []Violation) {
 	return out
 }
 
-// jobRuns checks that a run starts once, that a schedule fires once for each time, that a child job starts only after
-// its parent has finished, and that a run counts as successful only if it has finished.
+// jobRuns checks four properties of jobs. A run starts only once. A schedule fires only once for each due time. A child
+// job starts only after its parent has finished. A run counts as successful only if it has finished.
 func jobRuns(records []history.Record) (out []Violation) {
 	add := func(format string, args ...any) { out = append(out, Violation{"jobs", fmt.Sprintf(format, args...)}) }
 	started, finished := map[string]bool{}, map[string]bool{}
@@ -36,7 +37,7 @@ func jobRuns(records []history.Record) (out []Violation) {
 	for _, r := range records {
 		switch n := r.Note; {
 		case n == nil:
-		case n.Event == history.MachinesLost: // the restored snapshot may predate the starts seen so far
+		case n.Event == history.MachinesLost: // the restored snapshot may be older than the job starts seen so far
 			clear(started)
 			restored = true
 		case n.Event == history.Started:

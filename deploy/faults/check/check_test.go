@@ -151,7 +151,7 @@ func TestRestoreMayLoseOnlyWritesAfterSnapshot(t *testing.T) {
 			t.Errorf("reads %d: %v", value, broken)
 		}
 	}
-	// Saving a snapshot does not make any node's replica newer.
+	// Saving a snapshot must not count as updating any node's replica of the state.
 	copied := slices.Insert(slices.Clone(lost), 4, history.Record{At: 7 * second, Op: &history.Op{Key: "k", Value: 1, Node: 1, Call: 6 * second}})
 	copied[len(copied)-1].Fault = &history.Fault{Kind: "restore", Over: true, Restored: &history.Restored{From: 2 * second, To: 5500 * time.Millisecond, Back: 10 * second}}
 	if broken := check.All(append(copied, read(1))); len(broken) > 0 {
@@ -163,7 +163,7 @@ func TestRestoreMayLoseOnlyWritesAfterSnapshot(t *testing.T) {
 	}
 }
 
-// A cluster that rarely responds leaves many writes with an unknown outcome.
+// Violations must still be found when many writes have an unknown outcome, as in a cluster that rarely responds.
 func TestUnreadWritesDoNotHideViolations(t *testing.T) {
 	r := good()
 	for i := range 60 {
@@ -178,7 +178,7 @@ func TestUnreadWritesDoNotHideViolations(t *testing.T) {
 	}
 }
 
-// A node that acknowledges a write late may not have seen a newer write that another node has already acknowledged.
+// A node may acknowledge a write late, without having seen a newer write that another node has already acknowledged.
 func TestReadMayBeAsOldAsNodesLastWrite(t *testing.T) {
 	ms := time.Millisecond
 	write := func(value int64, node int, asked, answered time.Duration) history.Record {

@@ -46,20 +46,22 @@ var register = porcupine.Model{
 	DescribeOperation: func(input, _ any) string { return fmt.Sprintf("%+v", input) },
 }
 
-// Registry checks that the operations on each key of the replicated state are linearizable (I4).
+// Registry checks invariant I4: the operations on each key of the replicated state are linearizable.
 //
 // A node serves reads from its replica, which is at least as new as the last write that the node acknowledged. The
-// check therefore treats a read as starting when that write was requested. A read marked Fresh starts when it was sent.
+// check therefore treats a read as starting when that write was requested. A read that is marked Fresh starts when it
+// was sent.
 //
-// A write with an unknown outcome may take effect at any later time, or never. If its value was never read it is
-// omitted, because it cannot affect the result and would double the search space. A restore may lose writes made after
-// the snapshot, but no earlier ones.
+// A write with an unknown outcome may take effect at any later time, or never. Such a write is omitted if its value was
+// never read, because it cannot affect the result and would double the search space.
+//
+// A restore may lose writes made after the snapshot, but no earlier ones.
 func Registry(records []history.Record) (out []Violation) {
 	type value struct {
 		key   string
 		value int64
 	}
-	seen := map[value]time.Duration{} // when each value was first known to be written
+	seen := map[value]time.Duration{} // time at which each value was first known to have been written
 	for _, r := range records {
 		if op := r.Op; op != nil && op.Err == "" {
 			if v := (value{op.Key, op.Value}); seen[v] == 0 {
@@ -119,7 +121,8 @@ func lastWritten(all []written, by time.Duration) (asked time.Duration) {
 	return asked
 }
 
-// lastBack returns the end of the last restore before the given time. No node has state from before that restore.
+// lastBack returns the completion time of the last snapshot restore before the given time. No node has state that is
+// older than that restore.
 func lastBack(restores []porcupine.Operation, by time.Duration) (at time.Duration) {
 	for _, r := range restores {
 		if _, is := r.Input.(restoring); is && time.Duration(r.Return) <= by {

@@ -30,7 +30,7 @@ type life struct {
 	statuses      []history.Status
 	run           history.Run
 	ended         time.Duration // when the framework received a terminal state; 0 if never
-	lost          bool          // all machines were lost during its lifetime
+	lost          bool          // all machines were destroyed while this task existed
 }
 
 // lives groups the records by task.
@@ -132,9 +132,9 @@ func (l *life) ordered(add adder) {
 	}
 }
 
-// checkTerminalState checks that the framework receives the correct terminal state (I3, I5) for every task that was accepted
-// or ran (I8). The agent's update takes precedence over the leader's, because the leader answers TASK_GONE when a
-// finished or unknown task is reconciled.
+// checkTerminalState checks that the framework receives a terminal state for every task that was accepted or ran
+// (invariant I8), and that the state is correct (I3, I5). The agent's update takes precedence over the leader's,
+// because the leader reports TASK_GONE when a finished or unknown task is reconciled.
 func (l *life) checkTerminalState(add adder) {
 	var end *history.Status
 	ran := false

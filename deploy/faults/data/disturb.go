@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// disturb injects faults while the workload runs. It kills an instance, a daemon, the leader or a whole machine, which
-// then stays down for a while, or it restarts a service. It waits for all services to be healthy before each fault.
+// disturb injects faults while the workload runs. Each fault either restarts a service or kills an instance, a daemon,
+// the leader or a whole machine. A killed machine stays down for a while. Before each fault, disturb waits for all
+// services to be healthy.
 func (s *site) disturb(ctx context.Context, duration time.Duration) error {
 	begin := time.Now()
 	for time.Since(begin) < duration {

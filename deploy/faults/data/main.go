@@ -17,7 +17,7 @@ import (
 	"muster/deploy/faults/apart"
 )
 
-// workloads maps the name of a jar directory and example to its workload.
+// workloads maps a name to its workload. The name is also that of the workload's jar directory and example.
 var workloads = map[string]func(context.Context, *site, time.Duration) error{"kafka": kafka, "hadoop": hadoop}
 
 func main() {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	machines = 4 // the last machine runs the clients; only its daemon is killed
+	machines = 4 // the last machine runs the clients; faults kill only its daemon
 	client   = "node4"
 	timeout  = 10 * time.Minute // long enough for a JVM to restart on a busy machine
 )

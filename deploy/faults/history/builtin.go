@@ -2,11 +2,11 @@ package history
 
 // Request is a user's request to a built-in scheduler.
 type Request struct {
-	Err string `json:"err,omitempty"` // it failed, and may or may not have taken effect
+	Err string `json:"err,omitempty"` // set if the request failed; it may still have taken effect
 }
 
-// Note is an event in the life of a service or job. Notes are collected at the end of a run. They are in order, but
-// their records do not have the time of the event.
+// Note is an event in the life of a service or job. Notes are collected at the end of a fault run. They are in the
+// order in which they happened, but the time in their Record is the time of collection.
 type Note struct {
 	Event string `json:"event"`
 	Owner string `json:"owner,omitempty"` // ID of the service or job
@@ -14,13 +14,13 @@ type Note struct {
 	Mark  string `json:"mark,omitempty"`  // the data in the instance's volume
 }
 
-// The events of notes. All but Succeeded and MachinesLost are reported by the tasks themselves.
+// Values of Note.Event. Tasks report all of them themselves, except Succeeded and MachinesLost.
 const (
-	Mounted      = "mounted"       // an instance has started and has read its volume
-	Started      = "started"       // the task of a run has started
-	Finished     = "finished"      // the task of a run has done its work
-	Succeeded    = "succeeded"     // the scheduler lists a run as successful
-	MachinesLost = "machines-lost" // all disks are lost, and the cluster returns to a snapshot
+	Mounted      = "mounted"       // a service instance has started and read its volume
+	Started      = "started"       // the task of a job run has started
+	Finished     = "finished"      // the task of a job run has finished its work
+	Succeeded    = "succeeded"     // the scheduler lists a job run as successful
+	MachinesLost = "machines-lost" // all disks were destroyed, and the cluster is restored from a snapshot
 )
 
 // The jobs of the workload. None of them is restarted after a failure.

@@ -39,11 +39,11 @@ type Fault struct {
 
 	Restored *Restored `json:"restored,omitempty"` // set at the end of a restore
 
-	Trip time.Duration `json:"trip,omitempty"` // round-trip time between the two closest unaffected nodes, if latency is simulated
+	Trip time.Duration `json:"trip,omitempty"` // round-trip time between the two closest unaffected nodes, if simulated
 }
 
-// Restored describes a restore. The snapshot was saved between From and To, and the restored state was not read before
-// Back.
+// Restored describes a snapshot restore. The snapshot was saved between From and To. The restored state was not read
+// before Back.
 type Restored struct {
 	From time.Duration `json:"from"`
 	To   time.Duration `json:"to"`
@@ -67,7 +67,7 @@ type Op struct {
 type Launch struct {
 	Task     string `json:"task"`
 	Host     string `json:"host"`
-	Want     string `json:"want"`           // expected terminal TaskState unless it is killed; "" if it runs forever
+	Want     string `json:"want"`           // expected terminal state if the task is not killed; "" if it never exits
 	Accepted bool   `json:"accepted"`       // the ACCEPT call returned 202
 	Err      string `json:"err,omitempty"`  // the call failed, but may have taken effect
 	Call     int64  `json:"call,omitempty"` // request time in ns since the start of the run
@@ -106,7 +106,7 @@ type Sight struct {
 	Node   int    `json:"node"`
 	Life   int    `json:"life"` // number of times that the node has been restarted
 	Leader string `json:"leader"`
-	Leads  int    `json:"leads"` // node index of the leader; -1 if the observed node does not know its name
+	Leads  int    `json:"leads"` // index of the leader node; -1 if the queried node does not know the leader's name
 	Term   uint64 `json:"term"`
 }
 
@@ -122,8 +122,8 @@ type Load struct {
 // Died records that a daemon exited on its own.
 type Died struct {
 	Node int    `json:"node"`
-	Full bool   `json:"full,omitempty"` // its disk was full at the time
-	Last string `json:"last,omitempty"` // tail of its log
+	Full bool   `json:"full,omitempty"` // the daemon's disk was full when it exited
+	Last string `json:"last,omitempty"` // last lines of the daemon's log
 }
 
 // Run records how many times a task ran, according to the task's own log. It is collected at the end of a run.

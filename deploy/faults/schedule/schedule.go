@@ -58,12 +58,12 @@ const (
 	stretch           = time.Minute                   // length of a period with faults
 	rest              = 12 * time.Second              // fault-free pause between periods, so that the workload makes progress
 	turn              = 6 * time.Second               // time per node in an upgrade
-	restored          = 5                             // every fifth period contains only a restore
-	lost              = 3 * time.Second               // time without any machine before a restore
+	restored          = 5                             // every fifth period has a snapshot restore as its only fault
+	lost              = 3 * time.Second               // time between destroying all machines and restoring the snapshot
 )
 
-// New generates a schedule. A node has at most one process fault at a time, and at most one network fault is active,
-// because ending one would end the other. All other faults may overlap.
+// New generates a fault schedule. At any time, a node has at most one process fault and the cluster has at most one
+// network fault, because ending one such fault would also end the other. All other faults may overlap.
 func New(seed uint64, cfg Config) []Event {
 	if len(cfg.Kinds) == 0 {
 		cfg.Kinds = All
@@ -138,7 +138,7 @@ func (d *drawer) draw(at time.Duration) Event {
 	return e
 }
 
-// process reports whether a fault affects daemon processes, and path whether it affects the network.
+// process reports whether a fault affects daemon processes. The path method reports whether it affects the network.
 func (k Kind) process() bool { return k == Kill || k == KillAll || k == Freeze || k == Upgrade }
 func (k Kind) path() bool    { return k == Cut || k == Deafen || k == Mute || k == Part }
 
@@ -162,7 +162,7 @@ type Step struct {
 	At    time.Duration
 	Event Event
 	Node  int  // the node to upgrade
-	Over  bool // the event ends; instantaneous events and upgrades have no end step
+	Over  bool // this step ends the event; never set for instantaneous events and upgrades
 }
 
 // Steps returns the steps of the events in time order.

@@ -14,8 +14,9 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// Builtin uses the built-in schedulers. It scales, updates, rolls back and kills a service with persistent volumes and
-// one without, and runs jobs. It never wipes a volume. The tasks record what they do in a Journal.
+// Builtin is a workload for the built-in service and job schedulers. It scales, updates, rolls back and kills two
+// services, one with persistent volumes and one without, and it runs jobs. It never wipes a volume. The tasks record
+// their actions in a Journal.
 type Builtin struct {
 	Journal Journal
 	Log     *history.Log
@@ -27,8 +28,8 @@ type Builtin struct {
 
 const requestInterval = 1500 * time.Millisecond
 
-// The commands of the tasks. The database writes a random mark into an empty volume, and exits if the disk is full.
-// Releases without instance indexes report "-".
+// These are the commands of the tasks. The database writes a random marker into an empty volume, and exits if the disk
+// is full. On releases that do not provide an instance index, it reports the index as "-".
 const (
 	databaseCommand = `sleep $DELAY; test -s data/mark || cat /proc/sys/kernel/random/uuid >data/mark
 		test -s data/mark || exit 1
@@ -85,7 +86,7 @@ func (b *Builtin) journalVolume() object {
 	return object{"containerPath": journalDirInTask, "hostPath": b.Journal.Dir, "mode": "RW"}
 }
 
-// service returns a random definition. A change of DELAY restarts the instances.
+// service returns a random service definition. Changing its DELAY variable restarts the instances.
 func (b *Builtin) service(id string) object {
 	definition := object{
 		"id": id, "cmd": "exec sleep 9999", "cpus": cpus, "mem": 32, "instances": 1 + b.random.IntN(3),

@@ -1,4 +1,4 @@
-// Package workload uses a cluster while it has faults. Frameworks launch, kill and reconcile tasks, a user changes
-// services and runs jobs, operators write and read the registry, and observers poll the nodes. All of them record
-// what they do and see in a history.
+// Package workload generates load on a cluster while faults are injected. Frameworks launch, kill and reconcile tasks.
+// A user changes services and runs jobs, operators write and read the replicated state, and observers poll the nodes.
+// All of them record their actions and observations in a history.
 package workload

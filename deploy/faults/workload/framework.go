@@ -39,18 +39,18 @@ type Framework struct {
 // work is a task that has not terminated.
 type work struct {
 	agent       *mesos.AgentID
-	unconfirmed bool      // the outcome of its ACCEPT is unknown, and no update has arrived
-	longRunning bool      // it runs until it is killed
-	lost        bool      // its machine was lost; it is reconciled until a terminal state arrives
-	until       time.Time // when to kill it
-	lastRequest time.Time // when it was last killed or reconciled
+	unconfirmed bool      // the task's ACCEPT call has an unknown outcome, and no update has arrived
+	longRunning bool      // the task runs until it is killed
+	lost        bool      // the task's machine was destroyed; reconcile until it is terminal
+	until       time.Time // when to kill the task
+	lastRequest time.Time // when the last KILL or RECONCILE was sent for the task
 }
 
 // Longest is the maximum duration of a call.
 const Longest = callTimeout
 
 const (
-	callTimeout   = 15 * time.Second // longer than a gateway waits for a leader
+	callTimeout   = 15 * time.Second // must exceed the time that a node waits for a leader
 	retryInterval = 5 * time.Second  // retry interval for kills and reconciliation
 	wait          = 0.5              // refuse_seconds for declined offers
 )
@@ -125,7 +125,7 @@ func (f *Framework) update(s *mesos.TaskStatus) {
 	f.Log.Add(history.Record{Status: status})
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if w := f.open[id]; w != nil { // an unreachable task may never have run, and the next leader would not know it
+	if w := f.open[id]; w != nil { // an unreachable task may never have run, so the next leader may not know it
 		w.unconfirmed = s.GetState() == mesos.TaskState_TASK_UNREACHABLE
 	}
 	if s.GetState().Terminal() || s.GetState() == mesos.TaskState_TASK_UNKNOWN { // a restored cluster reports TASK_UNKNOWN for tasks newer than its snapshot
@@ -223,8 +223,8 @@ func task(o *mesos.Offer, id, command, side string) *mesos.TaskInfo {
 	}
 }
 
-// Maintain kills long-running tasks when they are due or the framework is finishing, and reconciles tasks whose launch
-// is in doubt. Call it periodically.
+// Maintain kills long-running tasks when their time is up or the framework is finishing. It also reconciles tasks whose
+// launch has an unknown outcome. Call it periodically.
 func (f *Framework) Maintain(ctx context.Context) {
 	s, kill, unsure := f.due(time.Now())
 	if s == nil {

@@ -35,7 +35,7 @@ func (w *World) Do(s schedule.Step) error {
 		return w.each(s, w.fill, w.drain)
 	case schedule.Upgrade:
 		return w.upgrade(s.Node)
-	case schedule.Restore: // the caller ends this fault with World.Restore
+	case schedule.Restore: // the caller ends this fault by calling World.Restore
 		return w.each(s, w.lose, func(int) error { return nil })
 	}
 	return fmt.Errorf("no such fault: %s", s.Event.Kind)
@@ -69,7 +69,7 @@ func (w *World) start(i int) error {
 	return w.Daemons[i].Start()
 }
 
-// signal sends a signal to a daemon. It skips a daemon that has exited; Ended reports those.
+// signal sends a signal to a daemon. It skips a daemon that has exited, which the Ended method reports.
 func (w *World) signal(i int, s syscall.Signal) error {
 	if !w.Daemons[i].Running() {
 		return nil
@@ -159,7 +159,7 @@ func (w *World) drain(i int) error {
 	if err := os.Remove(w.ballast(i)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if w.down[i] { // an active kill fault restarts the daemon later
+	if w.down[i] { // the daemon is down for a kill fault, and is restarted when that ends
 		return nil
 	}
 	return w.start(i)

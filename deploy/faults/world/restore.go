@@ -24,8 +24,8 @@ const (
 // backups locates the encrypted snapshots and their key, which survive the loss of the machines.
 type backups struct{ dir, key string }
 
-// newBackups creates the key and returns environment variables that enable snapshots. Unlike flags, unknown variables
-// are ignored by other versions.
+// newBackups creates the snapshot key and returns environment variables that enable snapshots. It uses variables rather
+// than flags, because other versions ignore unknown variables but reject unknown flags.
 func newBackups(ctx context.Context, cfg Config) (b backups, env []string, err error) {
 	b = backups{dir: filepath.Join(cfg.Dir, "snapshots"), key: filepath.Join(cfg.Dir, "snapshots.key")}
 	out, err := cluster.Run(ctx, cfg.Muster, "snapshot", "key", b.key, "-o", "json")
@@ -45,7 +45,8 @@ func newBackups(ctx context.Context, cfg Config) (b backups, env []string, err e
 // Restored describes a restore. The snapshot was taken between From and To, and the state was available again at Back.
 type Restored struct{ From, To, Back time.Time }
 
-// latest returns the newest snapshot. Its state was read after the same node saved its previous snapshot.
+// latest returns the newest snapshot. The state in it is no older than the time at which the same node saved its
+// previous snapshot.
 func (b backups) latest() (file string, r Restored, err error) {
 	files, err := filepath.Glob(filepath.Join(b.dir, "*.snapshot"))
 	if err != nil || len(files) == 0 {
@@ -77,7 +78,7 @@ func savedBy(file string) (node string, at time.Time, err error) {
 	return name[:max(0, i)], at, err
 }
 
-// lose kills everything on a machine and wipes its disk. The replacement runs the version under test.
+// lose kills all processes on a machine and wipes its disk. The replacement machine runs the version under test.
 func (w *World) lose(i int) error {
 	w.down[i] = true
 	w.Daemons[i].Kill()

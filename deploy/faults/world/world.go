@@ -21,11 +21,11 @@ import (
 // Config configures a World. Defaults are in brackets.
 type Config struct {
 	Muster string   // path of the muster binary
-	Other  string   // binary of another version, for upgrades [none: upgrades are restarts]
+	Other  string   // binary of another version for upgrades; if empty, an upgrade is only a restart
 	Dir    string   // directory for the daemons' data and logs; the caller removes it
 	Nodes  int      // number of nodes; with four or more, the last is behind a NAT
 	Far    bool     // simulates round-trip times of 50 to 400 ms and 1% packet loss, without a NAT
-	Line   int      // bandwidth between sites in KB/s, with Far [unlimited]
+	Line   int      // bandwidth between sites in KB/s if Far is set (default: unlimited)
 	Disk   int      // disk size per node, in MB
 	Args   []string // extra arguments for each daemon
 }
@@ -59,7 +59,7 @@ type World struct {
 	down  []bool     // the daemon was killed and awaits a restart
 	full  []bool     // the node's disk is full
 	lives []int      // restart count per node
-	ended []int      // last incarnation (from 1) whose exit on a full disk was reported
+	ended []int      // per node, the last daemon run (from 1) whose exit on a full disk was reported
 	cut   cuts
 }
 

@@ -26,9 +26,10 @@ var attempts = map[string]func() error{
 	"unshare mounts": func() error { return unix.Unshare(unix.CLONE_NEWNS) },
 	"unshare net":    func() error { return unix.Unshare(unix.CLONE_NEWNET) },
 	"unshare pids":   func() error { return unix.Unshare(unix.CLONE_NEWPID) },
-	"clone user":     func() error { return call(unix.SYS_CLONE, unix.CLONE_NEWUSER|unix.CLONE_FS, 0, 0) }, // fails with EINVAL where it is permitted
-	"clone3":         func() error { return call(unix.SYS_CLONE3, 0, 0, 0) },
-	"setns":          func() error { return call(unix.SYS_SETNS, 1, unix.CLONE_NEWNS, 0) },
+	// This call fails with EINVAL if it is permitted at all.
+	"clone user": func() error { return call(unix.SYS_CLONE, unix.CLONE_NEWUSER|unix.CLONE_FS, 0, 0) },
+	"clone3":     func() error { return call(unix.SYS_CLONE3, 0, 0, 0) },
+	"setns":      func() error { return call(unix.SYS_SETNS, 1, unix.CLONE_NEWNS, 0) },
 	"make block device": func() error {
 		defer os.Remove("/tmp/disk")
 		return unix.Mknod("/tmp/disk", unix.S_IFBLK|0o600, int(unix.Mkdev(8, 0)))

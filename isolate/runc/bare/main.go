@@ -36,7 +36,7 @@ func main() {
 }
 
 func measure(bundle string) error {
-	if !exeseal.IsSelfExeCloned() { // like muster's starter; otherwise libcontainer copies the binary for each container
+	if !exeseal.IsSelfExeCloned() { // do as muster does; otherwise libcontainer copies the binary for each container
 		sealed, err := exeseal.CloneSelfExe(bundle)
 		if err != nil {
 			return err

@@ -10,8 +10,8 @@ import "golang.org/x/sys/unix"
 // Symbolic jump targets, which are resolved once the rule is complete.
 const (
 	onward = iota // the next instruction
-	holds         // the end of the comparison
-	fails         // the end of the rule
+	holds         // jump to the end of the comparison
+	fails         // jump to the end of the rule
 )
 
 type step struct {

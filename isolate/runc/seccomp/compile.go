@@ -15,7 +15,8 @@ type call struct {
 	number uint32
 }
 
-// maxFilter is the kernel's limit on instructions, BPF_MAXINSNS, minus those that Counted adds.
+// maxFilter is the maximum length of a compiled profile: the kernel's limit, BPF_MAXINSNS, minus the instructions that
+// Counted prepends.
 const maxFilter = 4096 - 12
 
 // x32 is the bit that marks system calls of amd64's x32 ABI. They are always denied, even by a profile that allows
@@ -62,7 +63,7 @@ func (p *profile) compile(m machine) ([]unix.SockFilter, error) {
 		code = append(code, jump(unix.BPF_JEQ, architecture32, 1, 0), answer(absent))
 		return append(code, p.program(m, numbers32)...), nil
 	}
-	return append(code, answer(absent)), nil // programs of another architecture
+	return append(code, answer(absent)), nil // return ENOSYS to programs of any other architecture
 }
 
 // program returns the filter code for the system calls of one architecture.
@@ -92,7 +93,7 @@ func (p *profile) compileCall(m machine, name string, usual uint32) []unix.SockF
 			continue
 		}
 		if !r.names(name) {
-			for number, one := range multiplexed[name] { // multiplexed calls keep their real arguments in memory, where a filter cannot check them
+			for number, one := range multiplexed[name] { // their arguments are in memory, which a filter cannot read
 				if one != "" && r.names(one) {
 					code = append(code, compileConditions([]condition{{Op: "SCMP_CMP_MASKED_EQ", Value: 0xffff, ValueTwo: uint64(number)}}, answered)...)
 				}

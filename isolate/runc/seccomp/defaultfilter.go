@@ -56,7 +56,7 @@ func program() []unix.SockFilter {
 	p := []unix.SockFilter{
 		load(archAt),
 		jump(unix.BPF_JEQ, architecture, 1, 0),
-		answer(absent), // programs of another architecture
+		answer(absent), // return ENOSYS to programs of any other architecture
 		load(numberAt),
 		jump(unix.BPF_JGT, lastKnown, 0, 1), // this also catches the x32 calls on amd64
 		answer(absent),
@@ -65,17 +65,18 @@ func program() []unix.SockFilter {
 	p = append(p, jump(unix.BPF_JEQ, unix.SYS_CLONE3, 0, 1), answer(absent))
 	p = append(p, jump(unix.BPF_JEQ, unix.SYS_CLONE, 0, 4),
 		load(firstArg), jump(unix.BPF_JSET, namespaces, 0, 1), answer(deny), answer(allow))
-	// Bugs in the kernel's crypto API (AF_ALG) have let any user write to read-only files, such as the host's files in
-	// a container without an image: CVE-2026-31431.
+	// Deny AF_ALG sockets. Bugs in this kernel crypto API have let any user write to read-only files (CVE-2026-31431),
+	// which in a container without an image include the host's files.
 	p = append(p, jump(unix.BPF_JEQ, unix.SYS_SOCKET, 0, 5),
 		load(firstArg), jump(unix.BPF_JEQ, unix.AF_VSOCK, 1, 0), jump(unix.BPF_JEQ, unix.AF_ALG, 0, 1), answer(deny), answer(allow))
 	p = append(p, personality()...)
 	return append(p, search(ranges())...)
 }
 
-// denyAttributeChanges returns code that denies setting file attributes. That includes the project ID and all flags:
-// one flag makes new files inherit the directory's project, and the filter cannot see which ones are set. Other calls
-// fall through to the following code. It also covers 32-bit programs, which a profile may allow.
+// denyAttributeChanges returns filter code that denies setting file attributes, including the quota project ID. All
+// attribute flags are denied too, because one of them controls project inheritance and the filter cannot see which
+// flags are set. The code also covers 32-bit programs, which a profile may allow. Other system calls fall through to
+// the code that follows.
 func denyAttributeChanges() []unix.SockFilter {
 	const ioctl32, setFlags32 = 54, 0x40046602                 // system call and ioctl numbers on i386 and ARM
 	const setAttributes, fileSetattr = 0x401c5820, uint32(469) // FS_IOC_FSSETXATTR, and the newer equivalent system call

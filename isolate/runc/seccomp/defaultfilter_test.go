@@ -86,7 +86,8 @@ func TestFilterChecksArgumentsAndArchitecture(t *testing.T) {
 	}
 }
 
-// With project quotas, a container can do everything that it otherwise could, except change the project of its files.
+// The filter for project quotas only stops a container from changing the quota project of its files. Everything else is
+// still allowed.
 func TestQuotaFilterDeniesAttributeChanges(t *testing.T) {
 	all := append(denyAttributeChanges(), answer(allow))
 	for _, c := range []struct{ arch, number, arg, want uint32 }{

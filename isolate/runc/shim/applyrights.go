@@ -25,8 +25,8 @@ func seccompFilter(task *state.Task) []byte {
 	return seccomp.Filter()
 }
 
-// raiseLimits raises the hard rlimits of the container's setup process to the requested values, which that process
-// lacks the privilege to do. The command's process then sets the exact limits itself.
+// raiseLimits raises the hard rlimits of the container's setup process to the requested values, because that process is
+// not privileged to raise them itself. The command's process later sets the exact limits.
 func raiseLimits(pid int, limits []state.Rlimit) error {
 	for _, r := range limits {
 		var now unix.Rlimit

@@ -66,7 +66,7 @@ func (s *streams) serveOutput(conn *net.UnixConn) {
 	s.mu.Unlock()
 }
 
-// startOutput unblocks the pumps that wait for a first reader. The caller must hold mu.
+// startOutput unblocks the output-copying goroutines that are waiting for a first reader. The caller must hold mu.
 func (s *streams) startOutput() {
 	if !s.begun {
 		s.begun = true
@@ -162,7 +162,7 @@ func (s *streams) pump(from source) {
 	buf, kept := make([]byte, 16<<10), true
 	for late := 0; late <= pipeSize; {
 		n, err := from.file.Read(buf)
-		if errors.Is(err, os.ErrDeadlineExceeded) { // drain's deadline passed, perhaps because of slow readers: flush the pipe
+		if errors.Is(err, os.ErrDeadlineExceeded) { // drain's deadline has passed, so read what is left in the pipe
 			n, err = from.readBuffered(buf)
 			late += len(buf)
 		}
@@ -195,8 +195,8 @@ func (from source) readBuffered(buf []byte) (n int, err error) {
 	return max(n, 0), err
 }
 
-// publish sends data to all readers, and disconnects those that stall. A debug container waits for slow readers
-// instead, as if it wrote to a pipe, because it runs only for them.
+// publish sends data to all attached readers and disconnects those that stall. For a debug container it waits for slow
+// readers instead, like a pipe, because the readers are the only consumers of its output.
 func (s *streams) publish(kind byte, data []byte) {
 	s.mu.Lock()
 	list := make([]*reader, 0, len(s.readers))
@@ -237,7 +237,8 @@ func (s *streams) drain() {
 	s.startOutput()
 	s.mu.Unlock()
 	for _, from := range s.sources {
-		// The container may have passed the write end to another process, which could keep it open forever.
+		// Set a read deadline, because the container may have passed the pipe's write end to another process that keeps
+		// it open forever.
 		_ = from.file.SetReadDeadline(time.Now().Add(readerTimeout)) // fails only if the source is already finished
 	}
 	s.pumps.Wait()

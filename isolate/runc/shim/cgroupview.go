@@ -19,12 +19,12 @@ const cgroupDir = "/sys/fs/cgroup"
 // share one directory and have a symbolic link each.
 type hierarchy struct {
 	dir   string   // name in cgroupDir
-	links []string // names in cgroupDir that lead to dir
+	links []string // names in cgroupDir that are symlinks to dir
 }
 
-// visibleHierarchies returns the cgroup v1 hierarchies in which a container can read its own cgroup, and none on a
-// host with cgroup v2. Language runtimes size their heaps and thread pools from these; the JVM needs all four
-// controllers. The others are left out because each mount adds to the cost of starting a container.
+// visibleHierarchies returns the cgroup v1 hierarchies in which a container can read its own cgroup. It returns none on
+// a cgroup v2 host. Language runtimes read them to size their heaps and thread pools, and the JVM needs all four
+// controllers. Other hierarchies are omitted, because each mount slows down the container's start.
 var visibleHierarchies = sync.OnceValue(func() []hierarchy {
 	if state.Unified() {
 		return nil

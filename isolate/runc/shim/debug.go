@@ -21,11 +21,11 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// startDebug starts a debug container, which joins its parent's namespaces. It only needs a new process, so init.c does
-// the work of libcontainer, in less than half the time.
+// startDebug starts a debug container, which joins its parent's namespaces. Such a container needs only a new process,
+// so init.c starts it without libcontainer, in less than half the time.
 func startDebug(dir state.Dir, task *state.Task) (*container, error) {
 	c := &container{task: task, dir: dir}
-	// Adopt the command if the first process is killed, so that killRemaining can reap it.
+	// Become a subreaper, so that killRemaining can reap the command if the container's first process is killed.
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return c, fmt.Errorf("become a child subreaper: %w", err)
 	}
@@ -57,7 +57,7 @@ func startDebug(dir state.Dir, task *state.Task) (*container, error) {
 	if err := state.Enter(c.started.PID, own, task.Parent.Cgroups); err != nil {
 		return c, err
 	}
-	// From here on the command may have run, so it must never be started again.
+	// Record the start. After this point the command may have run, so it must never be started again.
 	if err := dir.WriteStarted(c.started); err != nil {
 		return c, err
 	}
@@ -69,7 +69,8 @@ func startDebug(dir state.Dir, task *state.Task) (*container, error) {
 	if err == nil {
 		err = c.conn.send(task.Rights.Limits, seccompFilter(task))
 	}
-	// A first process that failed has reported why and stopped reading, so prefer its error.
+	// If the container's first process has failed, it has reported the reason and stopped reading. Return that error,
+	// which is more informative.
 	if failed := c.awaitExec(); failed != nil {
 		return c, failed
 	}
@@ -113,7 +114,7 @@ func (c *container) fork(parent *os.File) error {
 		return fmt.Errorf("start the init process: %w", err)
 	}
 	c.reap = child.Wait
-	ticks, _ := state.StartTime(child.Pid) // our child, so the PID stays valid until it is reaped
+	ticks, _ := state.StartTime(child.Pid) // the process is our child, so its PID stays valid until we reap it
 	c.started.PID, c.started.StartTime, c.started.At = child.Pid, ticks, time.Now()
 	return nil
 }

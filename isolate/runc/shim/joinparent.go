@@ -89,7 +89,7 @@ func copyMount(pid int, path string) (int, error) {
 	}
 	done := make(chan result)
 	go func() {
-		runtime.LockOSThread() // never unlocked, so the thread exits in the other namespace
+		runtime.LockOSThread() // never unlocked, so the thread is discarded instead of being reused
 		fd, err := copyMountThere(pid, path)
 		done <- result{fd, err}
 	}()

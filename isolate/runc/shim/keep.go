@@ -15,11 +15,11 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// handOverToKeeper starts a process that runs only keep.c, and makes it the container's shim. It needs a twentieth of
-// the memory of a Go process.
+// handOverToKeeper starts a keeper, a small C process (keep.c) that takes over as the container's shim. A keeper needs
+// a twentieth of the memory of a Go process.
 func (c *container) handOverToKeeper(lock *os.File) error {
 	defer c.conn.file.Close()
-	first, err := unix.PidfdOpen(c.started.PID, 0) // our child, so the PID stays valid until it is reaped
+	first, err := unix.PidfdOpen(c.started.PID, 0) // the process is our child, so its PID stays valid until we reap it
 	if err != nil {
 		return fmt.Errorf("open the init process: %w", err)
 	}

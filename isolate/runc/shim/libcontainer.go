@@ -155,7 +155,7 @@ func cgroup(task *state.Task) *cgroups.Cgroup {
 		r.CpuPeriod = 100_000
 	}
 	if task.Parent != nil && !state.Unified() {
-		r.CpuQuota = 0 // start sets the quota afterwards
+		r.CpuQuota = 0 // the start function sets the quota later
 	}
 	if l.NoSwap {
 		r.MemorySwap = l.Memory
@@ -175,8 +175,8 @@ func cgroup(task *state.Task) *cgroups.Cgroup {
 	return &cgroups.Cgroup{Path: task.Cgroup, Resources: r}
 }
 
-// hasIdle reports whether the kernel supports cpu.idle. The root cgroup of v2 has no such file, so it checks the
-// container's parent cgroup there.
+// hasIdle reports whether the kernel supports cpu.idle. On cgroup v2 it checks the container's parent cgroup, because
+// the root cgroup has no such file.
 func hasIdle(cgroup string) bool {
 	dir := "/sys/fs/cgroup/cpu"
 	if state.Unified() {

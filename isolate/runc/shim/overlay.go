@@ -26,7 +26,7 @@ func (s *stager) mountImageRoot(task *state.Task) {
 	}
 	s.links = true
 	for _, dir := range []string{"proc", "sys", "dev"} {
-		// libcontainer would follow a symlink here on the host.
+		// Reject a symlink at this path, because libcontainer would resolve it on the host.
 		if info, err := os.Lstat(filepath.Join(s.root, dir)); err == nil && !info.IsDir() {
 			s.err = fmt.Errorf("the image's /%s is not a directory", dir)
 			return

@@ -21,7 +21,7 @@ import (
 // tmpfs that contains only mount points for the host's directories. The mounts disappear with the last process in the
 // namespace, so nothing is ever left mounted on the host.
 func stage(task *state.Task, users *os.File) (root string, err error) {
-	// Make unmounts propagate from the host to this namespace, but no mounts in the other direction.
+	// Let unmounts on the host propagate to this namespace. Mounts made here must not propagate to the host.
 	if err := unix.Mount("", "/", "", unix.MS_SLAVE|unix.MS_REC, ""); err != nil {
 		return "", fmt.Errorf("stop mount propagation to the host: %w", err)
 	}
@@ -76,7 +76,7 @@ func unstage(task *state.Task) error {
 type stager struct {
 	root  string
 	outer string // top-level sandbox that contains the container's own; "" if there is none
-	links bool   // the root is an image, so it may contain symlinks to anywhere
+	links bool   // the root is an image, so it may contain arbitrary symlinks
 	err   error
 
 	users  *os.File // the container's user namespace; nil if it uses the host's
@@ -91,8 +91,8 @@ func (s *stager) recordError(err error, format string, args ...any) {
 	}
 }
 
-// mkdir creates path inside the root and returns its host path. Symlinks need care only in an image: any other root
-// contains just mounts of the host's own directories.
+// mkdir creates path inside the root and returns its host path. It guards against symlinks only if the root is an
+// image. Any other root contains only mounts of the host's own directories.
 func (s *stager) mkdir(path string) string {
 	full := filepath.Join(s.root, path)
 	switch {
@@ -234,8 +234,8 @@ func (s *stager) isOnRootMount(file *os.File) bool {
 		root.Mnt_id == at.Mnt_id && at.Mode&unix.S_IFMT == unix.S_IFREG
 }
 
-// copyOnto copies source into on. A container with an image gets a copy rather than a mount, because many entrypoint
-// scripts modify these files.
+// copyOnto copies the file source into the open file on. A container with an image gets a copy rather than a mount,
+// because many entrypoint scripts modify these files.
 func copyOnto(on *os.File, source string) error {
 	body, err := os.ReadFile(source)
 	if err != nil {
@@ -285,8 +285,8 @@ func (s *stager) populateDev(task *state.Task) {
 	} {
 		s.link(l)
 	}
-	// All containers share the machine's roughly 3,000 terminals. The limit stops one container from using them all,
-	// which would prevent others with a terminal from starting.
+	// Limit the container's pseudoterminals. All containers share the machine's roughly 3,000, and one container that
+	// used them all would prevent other containers with a terminal from starting.
 	s.mount("devpts", s.mkdir("/dev/pts"), unix.MS_NOSUID|unix.MS_NOEXEC, fmt.Sprintf("newinstance,ptmxmode=0666,mode=0620,gid=%d,max=256", s.rootID+5))
 	s.mountShm(task)
 	for _, d := range task.Rights.Devices {

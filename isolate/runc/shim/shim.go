@@ -174,17 +174,17 @@ func start(dir state.Dir, task *state.Task) (*container, error) {
 		Cgroups:   held.CgroupPaths,
 		At:        time.Now(),
 	}
-	// cgroup v1 rejects a quota above the parent's, which state.LimitCPU handles.
+	// Set a nested container's CPU quota with state.LimitCPU, because cgroup v1 rejects a quota above the parent's.
 	if quota := task.Limits.CPUQuota; quota != 0 && task.Parent != nil && !state.Unified() {
 		if err := state.LimitCPU(held.CgroupPaths, quota); err != nil {
 			return c, err
 		}
 	}
-	// If the parent is still alive now, it will find and kill this container when it exits.
+	// Check that the parent is still alive. If it is, this container is found and killed when the parent exits.
 	if task.Parent != nil && !task.Parent.Alive() {
 		return c, unix.ESRCH
 	}
-	// From here on the command may have run, so it must never be started again.
+	// Record the start. After this point the command may have run, so it must never be started again.
 	if err := dir.WriteStarted(c.started); err != nil {
 		return c, err
 	}
@@ -274,7 +274,7 @@ func (c *container) prepare() (func(), error) {
 // awaitExec waits until the first process has executed the command.
 func (c *container) awaitExec() error {
 	switch kind, value, ok := c.conn.next(); {
-	case !ok && c.task.First: // no report arrives, because the command has replaced the reporting process
+	case !ok && c.task.First: // no report arrives, because the reporting process has executed the command itself
 		return nil
 	case !ok:
 		return errors.New("the container exited before its command started")
@@ -296,7 +296,7 @@ func (c *container) awaitExec() error {
 
 // wait blocks until the container's command exits and returns the result.
 func (c *container) wait() *state.Ended {
-	// If the task keeps running, return the memory that the start used to the OS.
+	// If the task is still running after a second, return the memory used during the start to the OS.
 	settled := time.AfterFunc(time.Second, debug.FreeOSMemory)
 	defer settled.Stop()
 	ended := &state.Ended{Signal: int(unix.SIGKILL)}
@@ -311,7 +311,7 @@ func (c *container) wait() *state.Ended {
 			seen = true
 		}
 	}
-	// EOF on the socket means that the first process has exited, and with it all others.
+	// EOF on the socket means that the container's first process has exited, which terminates all its other processes.
 	left, err := c.reap()
 	if !seen && left != nil {
 		if status, ok := left.Sys().(syscall.WaitStatus); ok {

@@ -25,20 +25,20 @@ const (
 	programFD = 4
 )
 
-// starterVerb is the first argument of a starter. If the starter will stay as a container's shim, the container's
-// directory follows, only so that it shows in the process list.
+// starterVerb is the first command-line argument of a starter process. A starter that will remain as a container's shim
+// gets the container's directory as a second argument, only to identify it in the process list.
 const starterVerb = "start"
 
-// A thread that has left the host's mount namespace must exit, which the main thread cannot do. Lock the main goroutine
-// to it, so that no other goroutine ever runs there.
+// Lock the main goroutine to the main thread, so that no other goroutine ever runs there. Threads that leave the host's
+// mount namespace must exit afterwards, which the main thread cannot do.
 func init() {
 	if os.Args[0] == state.Name && len(os.Args) > 1 && os.Args[1] == starterVerb {
 		runtime.LockOSThread()
 	}
 }
 
-// driver is the connection to the driver. It sends one request at a time, each with a container's directory and its
-// open lock file.
+// driver is the starter's connection to the container driver, which sends one request at a time. Each request has a
+// container's directory and its open lock file.
 type driver struct{ *net.UnixConn }
 
 type request struct {
@@ -127,8 +127,8 @@ func serve() error {
 	}
 }
 
-// reap reaps the children that have exited: keepers and first processes. It must not run during a start, when it would
-// steal libcontainer's children.
+// reap reaps the child processes that have exited, which are shims and the first processes of containers. It must not
+// run during a start, because it could reap a child that libcontainer is waiting for.
 func reap() {
 	for {
 		pid, err := unix.Wait4(-1, nil, unix.WNOHANG, nil)
@@ -138,8 +138,8 @@ func reap() {
 	}
 }
 
-// handleRequest starts a container and hands it to a keeper. If the container needs more than a keeper can do (see
-// Task.NeedsStarter), this process becomes its shim and exits with it.
+// handleRequest starts a container and hands it over to a keeper, the minimal shim in keep.c. If the container needs a
+// full shim (see Task.NeedsStarter), this process becomes its shim and exits when the container does.
 func handleRequest(r request, driver driver) error {
 	defer r.lock.Close()
 	task, err := claimContainer(r)
@@ -149,7 +149,8 @@ func handleRequest(r request, driver driver) error {
 	}
 	if err != nil {
 		left := c.fail(err)
-		// Unlock first: Destroy may kill the lock's holder, and this process has more containers to start.
+		// Release the lock first. Destroy may kill the lock's holder, and this process must survive to start other
+		// containers.
 		r.lock.Close()
 		driver.reply(state.Report{Failed: oneLine(err)})
 		return left

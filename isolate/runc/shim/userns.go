@@ -40,7 +40,7 @@ func openUserNamespace(task *state.Task) (*os.File, error) {
 		return nil, fmt.Errorf("create a user namespace (sysctl user.max_user_namespaces): %w", unix.Errno(-idle))
 	}
 	defer func() {
-		_ = unix.Kill(idle, unix.SIGKILL) // our child, so the PID stays valid until it is reaped
+		_ = unix.Kill(idle, unix.SIGKILL) // the process is our child, so its PID stays valid until we reap it
 		_, _ = unix.Wait4(idle, nil, 0, nil)
 	}()
 	ids := fmt.Appendf(nil, "0 %d %d", task.Users, state.UserRange)
@@ -59,8 +59,8 @@ func configureUserNamespace(config *configs.Config, task *state.Task, users *os.
 	config.UIDMappings, config.GIDMappings = ids, ids
 }
 
-// publicDir is a directory that every user can enter, and that this process no longer needs once the container's root
-// is built.
+// publicDir is a directory that every user can access. This process does not need its contents once the container's
+// root is built.
 const publicDir = "/run"
 
 // reachableRoot returns a path to the container's root that the container's root user can reach. In a user namespace,

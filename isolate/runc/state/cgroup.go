@@ -131,8 +131,8 @@ func Kill(cgroup string) error {
 	return nil
 }
 
-// frozenByAncestor reports whether the container is still frozen on cgroup v1 because of a container that it is nested
-// in, whose cgroup it may share.
+// frozenByAncestor reports whether, on cgroup v1, the container is still frozen because one of its ancestors is. The
+// container may share that ancestor's cgroup.
 func frozenByAncestor(root, cgroup string) bool {
 	for at := cgroup; at != "/"; at = filepath.Dir(at) {
 		body, err := os.ReadFile(filepath.Join(root, at, "freezer.state"))
@@ -194,7 +194,7 @@ func Leave(parent string) error {
 	}
 	c, err := openCgroupLocks(roots, os.O_RDWR)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) {
-		return nil // a process that cannot open the locks cannot have created any cgroups
+		return nil // without access to the locks, this process cannot have created any cgroups
 	}
 	if err != nil {
 		return err

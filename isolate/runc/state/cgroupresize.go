@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Resize changes a container's limits from was to want. weight is the cgroup v2 equivalent of want.CPUShares. A
-// revocable container that is being throttled stays throttled.
+// Resize replaces a container's current limits, was, with the new limits, want. weight is the cgroup v2 equivalent of
+// want.CPUShares. A revocable container that is being throttled stays throttled.
 func Resize(cgroups map[string]string, was, want Limits, weight uint64) error {
 	if !was.CPUIdle {
 		if err := setShares(cgroups, want.CPUShares, weight); err != nil {

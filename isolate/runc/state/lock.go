@@ -80,7 +80,7 @@ func (d Dir) Shim() (*Shim, error) {
 		pid, err := strconv.Atoi(strings.TrimSpace(string(buf[:n])))
 		if err == nil {
 			if fd, err = unix.PidfdOpen(pid, unix.PIDFD_NONBLOCK); err != nil {
-				fd = -1 // the process has exited; the next iteration may find its successor
+				fd = -1 // the process has exited; the next iteration may find a new lock holder
 			}
 		}
 		locked := unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB)

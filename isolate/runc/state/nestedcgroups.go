@@ -116,8 +116,8 @@ func FrozenTree(cgroups map[string]string) bool {
 	return false
 }
 
-// Track creates the single cgroup by which a debug container's processes are found. In all other hierarchies they join
-// the parent's cgroups. It returns the new directory, keyed by the name of its hierarchy.
+// Track creates one cgroup that is used to find a debug container's processes. In all other hierarchies, those
+// processes join the parent's cgroups. Track returns the new directory, keyed by the name of its hierarchy.
 func Track(cgroup string, parent map[string]string) (map[string]string, error) {
 	for _, name := range []string{"", "freezer", "pids", "cpu"} {
 		dir, ok := parent[name]
@@ -180,8 +180,8 @@ func HasBelow(cgroups map[string]string) bool {
 	return false
 }
 
-// Prune removes the empty cgroups from cgroup up to, but excluding, home. They are left over when an ancestor exits
-// while a nested container is starting.
+// Prune removes empty cgroups, starting at cgroup and moving up to, but not including, home. Such cgroups are left over
+// when a parent container exits while a nested container is starting.
 func Prune(cgroup, home string) {
 	roots, err := Hierarchies()
 	if err != nil {

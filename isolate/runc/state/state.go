@@ -26,7 +26,7 @@ const Version = 1
 // Task holds everything that a shim needs to run a container. It is fully resolved: the shim looks up no users, reads
 // no configuration and knows nothing about Mesos.
 type Task struct {
-	Version int `json:",omitempty"` // format version of the writer; 0 means an early version 1
+	Version int `json:",omitempty"` // format version; 0 is version 1 from before this field existed
 
 	ID       string   // container ID
 	Cgroup   string   // path below each hierarchy's root, such as /muster/<id> or /muster/<parent>/<id>
@@ -39,7 +39,7 @@ type Task struct {
 	Dir      string // working directory inside the container
 	UID, GID int
 	Groups   []int
-	Users    uint32 `json:",omitempty"` // first of the UserRange host IDs that the user namespace maps to; 0 means no user namespace
+	Users    uint32 `json:",omitempty"` // first host ID of the user namespace's range; 0 means no user namespace
 	Hostname string // "" means the host's name
 	Stop     int    `json:",omitempty"` // stop signal; 0 means SIGTERM
 	Docker   bool   `json:",omitempty"` // provide what Docker images expect: pipes for output, and /.dockerenv
@@ -72,8 +72,9 @@ type Task struct {
 	Seccomp bool // install a seccomp filter: Rights.Filter, or else the built-in one
 }
 
-// NeedsStarter reports whether the starter must remain as the container's shim instead of handing it to a keeper. That
-// is the case if clients can attach, if the container shares a PID namespace, or if the command is PID 1.
+// NeedsStarter reports whether the starter must remain as the container's shim instead of handing the container to the
+// minimal shim (keep.c). That is the case if clients can attach, if the container shares a PID namespace, or if the
+// command is PID 1.
 func (t *Task) NeedsStarter() bool {
 	return t.First || t.Terminal != nil || t.Streams || t.Debug || t.Rights.ParentPIDs || t.Rights.HostPIDs
 }
@@ -193,7 +194,8 @@ func (d Dir) WriteTask(t *Task) error {
 	if err != nil {
 		return fmt.Errorf("encode task.json: %w", err)
 	}
-	// No atomic write is needed: a driver that finds a partial file also finds no shim, and starts over.
+	// The write need not be atomic. If a driver finds a partial file, no shim exists yet, so the driver repeats the
+	// start.
 	return os.WriteFile(d.path("task.json"), body, 0o600)
 }
 

@@ -134,7 +134,7 @@ func TestStartTimeIdentifiesProcess(t *testing.T) {
 	}
 }
 
-// A node without a hardware clock may learn the time only after its first tasks have started.
+// The wall clock may change after a task has started, for example on a node without a hardware clock.
 func TestBeganIsCorrectAfterClockStep(t *testing.T) {
 	var up unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &up); err != nil {

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// Join creates and configures the shared cgroup parent, as SetParentLimits does, unless it already exists. Other
-// daemons cannot remove that cgroup until done is called, by which time it holds a container.
+// Join creates and configures the parent cgroup of all containers, like SetParentLimits, unless it already exists.
+// Other daemons cannot remove that cgroup until done is called. By then the caller has started a container in it.
 func Join(parent string, cpus int) (done func(), err error) {
 	done = func() {}
 	roots, err := Hierarchies()
