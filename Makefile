@@ -1,5 +1,6 @@
 # Every target is one or two commands that can be typed by hand.
 SHIM    := cmd/muster/embedded/muster-shim
+NET     := cmd/muster/embedded/muster-net
 COMMIT  := $(shell git describe --always --dirty --exclude '*' 2>/dev/null || echo unknown)
 LDFLAGS := -s -w -X main.commit=$(COMMIT)
 # Packages that start no goroutines. The race detector would find nothing in them and take ten times as long.
@@ -13,9 +14,10 @@ LONG_PACKAGES = $(patsubst %/,%,$(sort $(dir $(shell grep -lE '^func Test\w+_Lon
 
 all: build
 
-# Builds bin/muster, which embeds the shim.
+# Builds bin/muster, which embeds the shim and muster-net.
 muster: deps
 	CGO_ENABLED=1 go build -tags "netgo osusergo runc_nocriu" -trimpath -ldflags '-s -w -extldflags "-static"' -o $(SHIM) ./cmd/muster-shim
+	CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags '-s -w' -o $(NET) ./cmd/muster-net
 	CGO_ENABLED=0 go build -trimpath -ldflags '$(LDFLAGS)' -o bin/muster ./cmd/muster
 
 # Builds bin/muster, and bin/libmesos.so for Java frameworks.
@@ -119,4 +121,4 @@ generate:
 	go generate ./...
 
 clean:
-	rm -rf bin $(SHIM) bench.json
+	rm -rf bin $(SHIM) $(NET) bench.json

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Prints the licenses of the third-party software in muster, its shim and libmesos.so.
+# Prints the licenses of the third-party software in muster, its shim, muster-net and libmesos.so.
 # It fails if a Go module has no license file.
 set -eu
 cd "$(dirname "$0")/.."
@@ -13,7 +13,7 @@ echo "Copyright Free Software Foundation, Inc. and others. See /usr/share/common
 heading "Web UI"
 cat node/api/ui/web/THIRD-PARTY-LICENSES
 
-list=$(CGO_ENABLED=0 modules ./cmd/muster &&
+list=$(CGO_ENABLED=0 modules ./cmd/muster ./cmd/muster-net &&
 	CGO_ENABLED=1 modules -tags "netgo osusergo runc_nocriu" ./cmd/muster-shim ./cmd/libmesos)
 echo "$list" | LC_ALL=C sort -u | while read -r path version dir; do
 	files=$(find "$dir" -maxdepth 1 -type f \( -iname 'licen[sc]e*' -o -iname 'copying*' -o -iname 'notice*' \) | LC_ALL=C sort)

@@ -53,6 +53,7 @@ var mayImport = map[string][]string{
 	"p2p":                {"isolate/durable"},
 	"p2p/backoff":        {},
 	"p2p/lag":            {},
+	"p2p/tunnel":         {"isolate/durable", "isolate/isolatetest"},
 	"p2p/identity":       {"isolate/durable"},
 	"p2p/directory":      {"p2p/lag", "p2p/identity", "isolate/durable"},
 	"p2p/host":           {"p2p/backoff", "p2p/lag", "p2p/host/turns", "p2p/hostaddr", "p2p/directory", "p2p/identity"},
@@ -110,7 +111,8 @@ var mayImport = map[string][]string{
 	"node/api/masterapi": {"node/api/encode", "node/api/files", "node/api/ui", "node/gateway", "node/link", "offers", "telemetry/metrics"},
 	"node/api/ui":        {},
 
-	"node/network/netmap": {},
+	"node/network/netmap":    {},
+	"node/network/companion": {"isolate/durable"},
 
 	"node/recordio":  {},
 	"node/hugepages": {},

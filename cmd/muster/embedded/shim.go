@@ -7,9 +7,9 @@ import (
 	"io/fs"
 )
 
-// The placeholder muster-shim.txt always exists, so the embed pattern matches even if the shim has not been built.
+// The placeholder muster-binaries.txt always exists, so the embed pattern matches even if nothing has been built.
 //
-//go:embed muster-shim*
+//go:embed muster-*
 var files embed.FS
 
 // ErrNone means that this binary has no shim and cannot run containers.

@@ -1,0 +1,18 @@
+package embedded
+
+import (
+	"errors"
+	"io"
+)
+
+// ErrNoNet means that this binary has no muster-net, so the cluster network is unavailable.
+var ErrNoNet = errors.New("muster was built without muster-net: build it with make")
+
+// Net returns the embedded muster-net binary.
+func Net() (io.ReaderAt, error) {
+	f, err := files.Open("muster-net")
+	if err != nil {
+		return nil, ErrNoNet
+	}
+	return f.(io.ReaderAt), nil // embedded files implement io.ReaderAt
+}

@@ -1,0 +1,144 @@
+package companion
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"muster/isolate/durable"
+)
+
+const (
+	// ownBinary is the daemon's executable, even after an upgrade has replaced the file.
+	ownBinary = "/proc/self/exe"
+	// buildIDRange is the size of the start of a Go executable, which contains the build ID: a hash of the whole file.
+	buildIDRange = 32 << 10
+	// maxLogSize is the size above which the log is truncated when a process starts.
+	maxLogSize = 1 << 20
+)
+
+func (s *Supervisor) logPath() string { return filepath.Join(s.cfg.Dir, s.cfg.Name+".log") }
+
+// version returns a digest of the binary, the arguments and the environment.
+func (s *Supervisor) version() (string, error) {
+	binary := s.cfg.Binary
+	if binary == nil {
+		f, err := os.Open(ownBinary)
+		if err != nil {
+			return "", err
+		}
+		defer f.Close()
+		binary = f
+	}
+	digest := sha256.New()
+	if _, err := io.Copy(digest, io.NewSectionReader(binary, 0, buildIDRange)); err != nil {
+		return "", fmt.Errorf("read the binary of %s: %w", s.cfg.Name, err)
+	}
+	fmt.Fprintf(digest, "%q %q", s.cfg.Args, s.cfg.Env)
+	return fmt.Sprintf("%x", digest.Sum(nil)), nil
+}
+
+// start starts a process and waits until it is ready. The process replaces any running one by itself.
+func (s *Supervisor) start(ctx context.Context, version string) (*control, error) {
+	cmd, err := s.launch(version)
+	if err != nil {
+		return nil, err
+	}
+	if s.cfg.Detach != nil {
+		if err := s.cfg.Detach(cmd.Process.Pid); err != nil {
+			s.cfg.Log.Warn("failed to move a network process out of the daemon's cgroup", "process", s.cfg.Name, "err", err)
+		}
+	}
+	exited := make(chan error, 1)
+	go func() { exited <- cmd.Wait() }() // lasts as long as the process, which may be longer than Run
+	// Cancellation does not interrupt the wait, because a Stop that follows must find the process.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), responseTimeout)
+	defer cancel()
+	for {
+		if c, err := connect(ctx, s.cfg.Dir, s.cfg.Name); err == nil && c.version == version {
+			return c, nil
+		} else if err == nil {
+			c.conn.Close()
+		}
+		select {
+		case <-time.After(5 * time.Millisecond):
+		case <-exited:
+			return nil, fmt.Errorf("%s: %s", cmd.ProcessState, s.lastLogLine())
+		case <-ctx.Done():
+			return nil, errors.Join(fmt.Errorf("not ready after %v", responseTimeout), cmd.Process.Kill())
+		}
+	}
+}
+
+// launch executes the binary. It prefers a copy on disk, whose pages the kernel can evict. It uses a copy in memory if
+// the disk is full or mounted noexec.
+func (s *Supervisor) launch(version string) (*exec.Cmd, error) {
+	if s.cfg.Binary == nil {
+		return s.execute(ownBinary, version)
+	}
+	write := func(f *os.File) error {
+		_, err := io.Copy(f, io.NewSectionReader(s.cfg.Binary, 0, math.MaxInt64))
+		return err
+	}
+	path, err := filepath.Abs(filepath.Join(s.cfg.Dir, s.cfg.Name))
+	if err == nil {
+		err = durable.Write(path, 0o700, write)
+	}
+	var cmd *exec.Cmd
+	if err == nil {
+		if cmd, err = s.execute(path, version); err == nil {
+			return cmd, nil
+		}
+	}
+	fd, memoryErr := unix.MemfdCreate(s.cfg.Name, unix.MFD_CLOEXEC)
+	if memoryErr == nil {
+		memory := os.NewFile(uintptr(fd), s.cfg.Name)
+		defer memory.Close()
+		if memoryErr = write(memory); memoryErr == nil {
+			cmd, memoryErr = s.execute(fmt.Sprintf("/proc/self/fd/%d", fd), version)
+		}
+	}
+	if memoryErr != nil {
+		return nil, fmt.Errorf("%w; from memory: %w", err, memoryErr)
+	}
+	return cmd, nil
+}
+
+func (s *Supervisor) execute(path, version string) (*exec.Cmd, error) {
+	cmd := &exec.Cmd{
+		Path: path, Args: append([]string{s.cfg.Name}, s.cfg.Args...), Dir: "/",
+		Env:         append([]string{versionVariable + "=" + version}, s.cfg.Env...),
+		SysProcAttr: &syscall.SysProcAttr{Setsid: true},
+	}
+	flags := os.O_CREATE | os.O_WRONLY | os.O_APPEND
+	if info, err := os.Stat(s.logPath()); err == nil && info.Size() > maxLogSize {
+		flags |= os.O_TRUNC
+	}
+	if log, err := os.OpenFile(s.logPath(), flags, 0o600); err == nil {
+		defer log.Close()
+		cmd.Stdout, cmd.Stderr = log, log
+	} else {
+		s.cfg.Log.Warn("failed to open the log of a network process", "process", s.cfg.Name, "err", err)
+	}
+	return cmd, cmd.Start()
+}
+
+func (s *Supervisor) lastLogLine() []byte {
+	log, err := os.ReadFile(s.logPath())
+	if err != nil {
+		return []byte(err.Error())
+	}
+	log = bytes.TrimSpace(log)
+	return log[bytes.LastIndexByte(log, '\n')+1:]
+}

@@ -1,0 +1,127 @@
+package companion
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"sync"
+	"time"
+)
+
+// Limits of the delay before a companion is restarted. The delay doubles after each failure, and is reset by a process
+// that has run for longer than the maximum.
+const (
+	minRestartDelay = 20 * time.Millisecond
+	maxRestartDelay = 10 * time.Second
+)
+
+// Config describes a companion process. Defaults are shown in brackets.
+type Config struct {
+	Dir    string      // holds the control socket, the log (NAME.log) and the binary; must exist
+	Name   string      // names the process and its files, such as muster-net; at most 15 bytes
+	Binary io.ReaderAt // a Go executable [the daemon's own]
+	Args   []string    // the arguments after the program name
+	Env    []string    // the whole environment
+
+	// Detach moves a new process out of the daemon's cgroups, so that a service manager does not kill it together with
+	// the daemon. It is optional.
+	Detach func(pid int) error
+	Log    *slog.Logger // [discard]
+}
+
+// Status describes the state of a companion process.
+type Status struct {
+	Running  bool   `json:"running"`
+	PID      int    `json:"pid,omitempty"`
+	Restarts int    `json:"restarts"`        // how often the process has exited since the daemon started
+	Error    string `json:"error,omitempty"` // why the process is not running, or could not be replaced
+}
+
+// Supervisor keeps one companion process running.
+type Supervisor struct {
+	cfg Config
+
+	mu     sync.Mutex
+	status Status
+}
+
+// New returns a Supervisor. It starts nothing until Run is called.
+func New(cfg Config) *Supervisor {
+	if cfg.Log == nil {
+		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	return &Supervisor{cfg: cfg}
+}
+
+// Status returns the current state of the process.
+func (s *Supervisor) Status() Status {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.status
+}
+
+func (s *Supervisor) updateStatus(update func(*Status)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	update(&s.status)
+}
+
+// Run keeps the process running until ctx is done, and then leaves it running. It logs failures, retries, and always
+// returns nil.
+func (s *Supervisor) Run(ctx context.Context) error {
+	var logged string
+	for delay := minRestartDelay; ; delay = min(2*delay, maxRestartDelay) {
+		started := time.Now()
+		err := s.superviseOnce(ctx)
+		if ctx.Err() != nil {
+			return nil
+		}
+		if time.Since(started) > maxRestartDelay {
+			delay, logged = minRestartDelay, ""
+		}
+		s.updateStatus(func(status *Status) { status.Error = err.Error() })
+		if err.Error() != logged {
+			logged = err.Error()
+			s.cfg.Log.Warn("network process failed; restarting it", "process", s.cfg.Name, "err", err)
+		}
+		select {
+		case <-time.After(delay):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// superviseOnce adopts or starts the process, and waits for it to exit. It always returns an error.
+func (s *Supervisor) superviseOnce(ctx context.Context) error {
+	version, err := s.version()
+	if err != nil {
+		return err
+	}
+	c, err := connect(ctx, s.cfg.Dir, s.cfg.Name)
+	if err != nil && !errors.Is(err, errNotRunning) {
+		return err
+	}
+	s.updateStatus(func(status *Status) {
+		if status.Running, status.PID = c != nil, 0; c != nil {
+			status.PID = c.pid
+		}
+	})
+	if c == nil || c.version != version {
+		if c != nil {
+			c.conn.Close()
+		}
+		if c, err = s.start(ctx, version); err != nil {
+			return fmt.Errorf("start %s: %w", s.cfg.Name, err)
+		}
+	}
+	defer c.conn.Close()
+	s.updateStatus(func(status *Status) { status.Running, status.PID, status.Error = true, c.pid, "" })
+	if err := c.awaitExit(ctx, 0); err != nil {
+		return err
+	}
+	s.updateStatus(func(status *Status) { *status = Status{Restarts: status.Restarts + 1} })
+	return fmt.Errorf("%s exited; see %s", s.cfg.Name, s.logPath())
+}
