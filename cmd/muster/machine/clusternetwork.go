@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 
+	"muster/cmd/muster/embedded"
 	"muster/node/config"
 )
 
@@ -27,6 +28,9 @@ func openClusterNetwork(cfg config.Config) (off, err error) {
 
 // claimClusterNetwork checks that the machine has everything that the cluster network needs.
 func claimClusterNetwork(cfg config.Config) error {
+	if _, err := embedded.Net(); err != nil {
+		return err
+	}
 	tun, err := os.OpenFile("/dev/net/tun", os.O_RDWR, 0)
 	if err != nil {
 		return fmt.Errorf("the tunnel device is unavailable: %w", err)

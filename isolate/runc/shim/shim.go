@@ -97,7 +97,7 @@ func claimContainer(r request) (*state.Task, error) {
 		return nil, err
 	}
 	if !leftDaemonCgroup {
-		err = leaveCgroup(task)
+		err = state.MoveToShimCgroup(task.Home, 0)
 		leftDaemonCgroup = err == nil
 	}
 	return task, err
@@ -342,36 +342,4 @@ func (c *container) fail(cause error) error {
 
 func oneLine(err error) string {
 	return strings.Join(strings.Fields(err.Error()), " ")
-}
-
-// leaveCgroup moves the shim out of the cgroups that it inherited, whose processes are killed when the daemon's service
-// stops. It does not leave a root cgroup.
-func leaveCgroup(task *state.Task) error {
-	body, err := os.ReadFile("/proc/self/cgroup")
-	if err != nil {
-		return err
-	}
-	roots, err := state.Hierarchies()
-	if err != nil {
-		return err
-	}
-	home := state.ShimCgroup(task.Home)
-	for line := range strings.Lines(string(body)) {
-		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if len(fields) != 3 || fields[2] == "/" || fields[2] == home {
-			continue
-		}
-		name, _, _ := strings.Cut(strings.TrimPrefix(fields[1], "name="), ",")
-		root, ok := roots[name]
-		if !ok {
-			continue
-		}
-		if err := os.MkdirAll(filepath.Join(root, home), 0o755); err != nil {
-			return fmt.Errorf("cgroup of shims: %w", err)
-		}
-		if err := os.WriteFile(filepath.Join(root, home, "cgroup.procs"), []byte("0"), 0); err != nil {
-			return fmt.Errorf("leave the daemon's cgroup: %w", err)
-		}
-	}
-	return nil
 }

@@ -186,6 +186,38 @@ func Removed(cgroup string) (bool, error) {
 // ShimCgroup returns the cgroup for the shims of the containers below parent.
 func ShimCgroup(parent string) string { return filepath.Join(parent, ".shims") }
 
+// MoveToShimCgroup moves this process (pid 0) or a child out of the cgroups that it inherited, whose processes are
+// killed when the daemon's service stops. It does not leave a root cgroup.
+func MoveToShimCgroup(parent string, pid int) error {
+	body, err := os.ReadFile("/proc/self/cgroup")
+	if err != nil {
+		return err
+	}
+	roots, err := Hierarchies()
+	if err != nil {
+		return err
+	}
+	home := ShimCgroup(parent)
+	for line := range strings.Lines(string(body)) {
+		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
+		if len(fields) != 3 || fields[2] == "/" || fields[2] == home {
+			continue
+		}
+		name, _, _ := strings.Cut(strings.TrimPrefix(fields[1], "name="), ",")
+		root, ok := roots[name]
+		if !ok {
+			continue
+		}
+		if err := os.MkdirAll(filepath.Join(root, home), 0o755); err != nil {
+			return fmt.Errorf("cgroup of shims: %w", err)
+		}
+		if err := os.WriteFile(filepath.Join(root, home, "cgroup.procs"), []byte(strconv.Itoa(pid)), 0); err != nil {
+			return fmt.Errorf("leave the daemon's cgroup: %w", err)
+		}
+	}
+	return nil
+}
+
 // Leave removes the containers' shared cgroups, unless containers still use them or are about to.
 func Leave(parent string) error {
 	roots, err := Hierarchies()
