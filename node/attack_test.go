@@ -254,7 +254,8 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 		} {
 			status, answer := s.request(c.method, c.path, c.body, c.credentials)
 			if status != c.want {
-				t.Errorf("%s: %s %s %s as %q: %d %s", role, c.method, c.path, c.body, c.credentials, status, answer)
+				t.Errorf("role %s: request %s %s %s with credentials %q returned %d %s, want status %d",
+					role, c.method, c.path, c.body, c.credentials, status, answer, c.want)
 			}
 			if strings.Contains(answer, p.caKey()) {
 				t.Errorf("%s %s reveals the CA's private key", c.method, c.path)
@@ -319,7 +320,8 @@ func TestProxiedAgentAPIRequiresSameCredentials(t *testing.T) {
 			c.of.stolen = s
 		}
 		if status, answer := s.request(c.method, c.path, c.body, c.credentials); status != c.want {
-			t.Errorf("%s %s %s as %q: %d %s", c.method, c.path, c.body, c.credentials, status, answer)
+			t.Errorf("request %s %s %s with credentials %q returned %d %s, want status %d",
+				c.method, c.path, c.body, c.credentials, status, answer, c.want)
 		}
 	}
 }
@@ -343,7 +345,7 @@ func TestLinksRequireMembership(t *testing.T) {
 	} {
 		err := c.may(c.peer)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: opening the link returned error %v, want %q", c.name, err, c.want)
 		}
 	}
 	if r, _ := p.viewForMember("nobody")(); r != nil {

@@ -17,7 +17,7 @@ func TestRequestBodyIsConvertedToUTF8(t *testing.T) {
 	} {
 		r := httptest.NewRequest(http.MethodPost, "/v2/apps", strings.NewReader(sent))
 		if got, err := readBodyUTF8(httptest.NewRecorder(), r); err != nil || string(got) != want {
-			t.Errorf("%.20q: %.20q, %v", sent, got, err)
+			t.Errorf("readBodyUTF8(%.20q) = %.20q, %v; want %.20q", sent, got, err, want)
 		}
 	}
 	r := httptest.NewRequest(http.MethodPost, "/v2/apps", strings.NewReader(strings.Repeat("x", maxServiceCall+1)))

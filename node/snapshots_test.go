@@ -16,7 +16,7 @@ func TestPeriodicSnapshotsRequireKey(t *testing.T) {
 		"malformed recipient": {SnapshotDir: "/mnt", SnapshotKey: "age1", SnapshotInterval: 1e9, SnapshotsKept: 1},
 	} {
 		if _, err := s.SealingKey(); !errors.Is(err, config.ErrConfig) || !strings.Contains(err.Error(), text) {
-			t.Errorf("%s: %v", text, err)
+			t.Errorf("SealingKey() returned %v, want ErrConfig that contains %q", err, text)
 		}
 	}
 	if _, err := (config.Snapshots{SnapshotKey: "/is/not/there"}).SealingKey(); err != nil {

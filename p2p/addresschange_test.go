@@ -142,7 +142,7 @@ func TestMemberReconnectsAfterAllSavedPeersMoved(t *testing.T) {
 			switch way {
 			case "token":
 				if n, err := join.Meet(t.Context(), c.Dir(2), now.String(), join.Config{NoQUIC: true}); n == 0 || err != nil {
-					t.Fatalf("met %d: %v", n, err)
+					t.Fatalf("Meet() found %d members (error %v), want at least one", n, err)
 				}
 			case "bootstrap":
 				cfg.Bootstrap = []string{"localhost:" + port}
@@ -160,7 +160,7 @@ func TestMemberReconnectsAfterAllSavedPeersMoved(t *testing.T) {
 func TestMeetRejectsTokenOfAnotherCluster(t *testing.T) {
 	c, other := p2ptest.New(t, 1, withDebugLog), p2ptest.New(t, 1, withDebugLog)
 	if n, err := join.Meet(t.Context(), c.Dir(0), other.Mesh(0).Token().String(), join.Config{NoQUIC: true}); n != 0 || !errors.Is(err, identity.ErrOtherCluster) {
-		t.Errorf("met %d: %v", n, err)
+		t.Errorf("Meet() = %d, %v; want 0, ErrOtherCluster", n, err)
 	}
 }
 

@@ -29,7 +29,7 @@ func TestAllRemovedMembersAreRejected(t *testing.T) {
 		var err error
 		for until := time.Now().Add(p2ptest.Timeout); !errors.Is(err, host.ErrRemoved); {
 			if time.Now().After(until) {
-				t.Fatalf("node %d: %v", by, err)
+				t.Fatalf("timed out waiting for node %d to reject the removed member; last error: %v", by, err)
 			}
 			_, err = c.Mesh(by).Dial(t.Context(), gone, "echo")
 		}

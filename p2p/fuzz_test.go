@@ -62,7 +62,7 @@ func FuzzExchange(f *testing.F) {
 					len(got), len(raw))
 			}
 			if a, err := directory.Unseal(id, got, time.Now()); err == nil && a.Peer != id.Peer {
-				t.Errorf("forged: %+v", a)
+				t.Errorf("a forged announcement was accepted: %+v", a)
 			}
 		}
 	})

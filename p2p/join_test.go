@@ -200,7 +200,7 @@ func TestFailedJoinsAreRateLimited(t *testing.T) {
 	for i := 1; i < 12; i++ {
 		err := joinWith(wrong(i))
 		if !errors.Is(err, identity.ErrTokenRefused) || strings.Contains(err.Error(), "too many") != (i >= 10) {
-			t.Fatalf("token %d: %v", i, err)
+			t.Fatalf("joining with wrong token %d returned %v, want a rejection, rate limited from token 10", i, err)
 		}
 	}
 	// An address that guesses tokens is blocked, even if it then presents the right token.
@@ -291,7 +291,7 @@ func TestSecretIsNotShownToAnotherCluster(t *testing.T) {
 	token := identity.NewToken(ours.Founding.CACertificate, ours.Founding.Secret, theirs.Mesh(0).Token().Addresses)
 	err := join.Join(t.Context(), t.TempDir(), token.String(), cfg)
 	if !errors.Is(err, identity.ErrOtherCluster) {
-		t.Errorf("joining: %v", err)
+		t.Errorf("joining another cluster returned %v, want ErrOtherCluster", err)
 	}
 	if len(s.asked) > 0 {
 		t.Errorf("another cluster received the join request %+v, want it to receive none", <-s.asked)
@@ -309,7 +309,7 @@ func TestClustersDoNotMix(t *testing.T) {
 	b.eventually(t, "belongs to another cluster")
 	_, err := theirs.Mesh(0).Dial(t.Context(), ours.Mesh(0).ID(), "echo")
 	if !errors.Is(err, identity.ErrOtherCluster) && !errors.Is(err, host.ErrUnreachable) {
-		t.Errorf("dial: %v", err)
+		t.Errorf("dialing a node of another cluster returned %v, want ErrOtherCluster or ErrUnreachable", err)
 	}
 	for _, c := range []*p2ptest.Cluster{ours, theirs} {
 		if n := len(c.Mesh(0).Directory().Nodes()); n != 1 {
@@ -370,12 +370,12 @@ func TestIdentityIsCreatedOnce(t *testing.T) {
 	}
 	c, err := identity.LoadCertificate(dir)
 	if err != nil || c.Name != "one" || c.Cluster != f.ClusterID || c.Peer != f.Peer {
-		t.Errorf("loaded %+v, %v", c, err)
+		t.Errorf("loaded certificate %+v (error %v), want the founding node's certificate", c, err)
 	}
 	m, err := identity.LoadMembership(dir)
 	token := identity.NewToken(m.CACertificate, m.Secret, []string{"10.0.0.1:5055"})
 	if err != nil || token.Cluster() != f.ClusterID || !bytes.Equal(token.Secret, f.Secret) {
-		t.Errorf("token %+v, %v", token, err)
+		t.Errorf("loaded token %+v (error %v), want the cluster's ID and secret", token, err)
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -383,7 +383,7 @@ func TestIdentityIsCreatedOnce(t *testing.T) {
 	}
 	for _, e := range entries {
 		if info, err := e.Info(); err != nil || info.Mode().Perm()&0o077 != 0 {
-			t.Errorf("%s: mode %v, %v", e.Name(), info.Mode(), err)
+			t.Errorf("file %s has mode %v (error %v), want access for its owner only", e.Name(), info.Mode(), err)
 		}
 	}
 }

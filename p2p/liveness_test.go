@@ -149,7 +149,7 @@ func TestBusyConnectionSurvivesMissedHeartbeats_Long(t *testing.T) {
 			_, err = s.Read(make([]byte, 1))
 		}
 		if err != nil {
-			t.Fatalf("after %v: %v", time.Since(began), err)
+			t.Fatalf("the busy stream failed after %v, want it to stay open: %v", time.Since(began), err)
 		}
 	}
 	expectBroken(t, "a connection that no longer carries data", s)

@@ -43,7 +43,7 @@ func TestStreamsReachMembers(t *testing.T) {
 			_ = s.CloseWrite()
 			got, err := io.ReadAll(s)
 			if string(got) != "hello" || err != nil {
-				t.Errorf("got %q, %v", got, err)
+				t.Errorf("read %q, %v from the stream; want \"hello\"", got, err)
 			}
 		})
 	}

@@ -38,9 +38,9 @@ func TestCertificateIsRenewedBeforeExpiry(t *testing.T) {
 		time.Sleep(10 * time.Millisecond) // polling interval; certificates use the real clock
 	}
 	if got := m.Certificate(); time.Until(got.NotAfter) < identity.DefaultValidity/2 || got.Name != "renewed" {
-		t.Errorf("renewed: %+v", got)
+		t.Errorf("certificate after renewal = %+v, want the name \"renewed\" and a full lifetime", got)
 	}
 	if kept, err := identity.LoadCertificate(dir); err != nil || !kept.NotAfter.Equal(m.Certificate().NotAfter) {
-		t.Errorf("kept: %+v %v", kept, err)
+		t.Errorf("certificate on disk = %+v (error %v), want the renewed one", kept, err)
 	}
 }

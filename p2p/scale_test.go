@@ -256,7 +256,7 @@ func TestWorkersThatCannotDialEachOtherGetARelayOnDemand(t *testing.T) {
 		awaitReachability(t, f.Mesh(3), f.Mesh(4).ID(), directory.ReachDirect)
 		checkEcho(t, f.Mesh(3), f.Mesh(4))
 		if via := f.Mesh(3).Via(f.Mesh(4).ID()); via != host.ViaRelay {
-			t.Errorf("connected via %q", via)
+			t.Errorf("the workers are connected via %q, want a relay", via)
 		}
 	})
 }

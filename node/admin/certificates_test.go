@@ -34,7 +34,7 @@ func TestWorkerCannotGetCertificateForOtherMember(t *testing.T) {
 	names := []string{"worker", "Leader", "leader.example", "leader.mesos", "localhost", "127.0.0.1", "10.0.0.1", "10.0.0.2"}
 	got := withoutOthersNames(d, "worker", names)
 	if want := []string{"worker", "localhost", "127.0.0.1", "10.0.0.2"}; !slices.Equal(got, want) {
-		t.Errorf("certified as %q, want %q", got, want)
+		t.Errorf("the certificate was issued for the names %q, want %q", got, want)
 	}
 }
 

@@ -4,6 +4,6 @@ import "testing"
 
 func TestTimeoutMapsTo503(t *testing.T) {
 	if got := httpStatus(errTimeout); got != 503 {
-		t.Errorf("status %d", got)
+		t.Errorf("httpStatus(errTimeout) = %d, want 503", got)
 	}
 }

@@ -40,7 +40,7 @@ func (r *rig) mustLaunch(ids ...*mesos.ContainerID) {
 	r.t.Helper()
 	for _, id := range ids {
 		if known, err := r.launchContainer(id); err != nil || known {
-			r.t.Fatalf("launch %s: known %v, %v", id.Path(), known, err)
+			r.t.Fatalf("launching container %s returned known = %v, error %v; want false, nil", id.Path(), known, err)
 		}
 	}
 }
@@ -76,24 +76,24 @@ func TestContainerNestedInATask(t *testing.T) {
 		wait := func() func() (*agentv1.Response_WaitContainer, error) { r.mustLaunch(id); return r.waitFor(id) }()
 		spec, ok := r.driver.Spec(apicontainer.DriverID(id))
 		if !ok || spec.Parent != r.container("t") || spec.User != "" || spec.Debug {
-			t.Fatalf("spec %+v", spec)
+			t.Fatalf("container spec = %+v, want the task as its parent, no user and no debug flag", spec)
 		}
 		parent, _ := r.driver.Spec(r.container("t"))
 		if want := filepath.Join(parent.Sandbox, "containers", "child"); spec.Sandbox != want || !exists(filepath.Join(want, "stdout")) {
 			t.Fatalf("sandbox %s, want %s", spec.Sandbox, want)
 		}
 		if !slices.Contains(spec.Env, "MESOS_CONTAINER_ID="+id.Path()) || slices.ContainsFunc(spec.Env, func(v string) bool { return strings.HasPrefix(v, "MESOS_TASK_ID=") }) {
-			t.Fatalf("environment %q", spec.Env)
+			t.Fatalf("container environment = %q, want MESOS_CONTAINER_ID and no MESOS_TASK_ID", spec.Env)
 		}
 		if known, err := r.launchContainer(id); !known || err != nil {
-			t.Fatalf("second launch: got %v, %v, want true, nil", known, err)
+			t.Fatalf("launching the same container again returned known = %v, error %v; want true, nil", known, err)
 		}
 		if err := r.driver.Exit(apicontainer.DriverID(id), isolate.Exit{Code: 3}); err != nil {
 			t.Fatal(err)
 		}
 		for range 2 { // a call after the exit gets the same result
 			if end, err := wait(); err != nil || end.GetExitStatus() != 3<<8 {
-				t.Fatalf("got exit %v, %v, want code 3", end, err)
+				t.Fatalf("waiting for the container returned %v, %v; want exit code 3", end, err)
 			}
 			wait = r.waitFor(id)
 		}
@@ -133,7 +133,8 @@ func TestNestedContainersTerminateWithParent(t *testing.T) {
 				c.end(r)
 				end, err := wait()
 				if err != nil || end.GetExitStatus() != int32(syscall.SIGKILL) {
-					t.Fatalf("doubly nested container: got %v, %v, want SIGKILL", end, err)
+					t.Fatalf("waiting for the doubly nested container returned %v, %v; want termination by SIGKILL",
+						end, err)
 				}
 				r.settle()
 				var want []isolate.ID
@@ -141,10 +142,10 @@ func TestNestedContainersTerminateWithParent(t *testing.T) {
 					want = append(want, isolate.ID(root+left))
 				}
 				if running := r.driver.Running(); !slices.Equal(running, want) {
-					t.Fatalf("still running %v, want %v", running, want)
+					t.Fatalf("running containers = %v, want %v", running, want)
 				}
 				if n := len(r.agent.State().Containers); n != max(0, len(want)-1) {
-					t.Fatalf("wrong number of containers in the state: %d", n)
+					t.Fatalf("the agent's state has %d containers, want %d", n, max(0, len(want)-1))
 				}
 			})
 		})
@@ -158,16 +159,16 @@ func TestNestedContainersAreRemovedWithTask(t *testing.T) {
 		r.mustLaunch(id)
 		r.exit("t", isolate.Exit{})
 		if _, err := r.agent.WaitContainer(t.Context(), id); !errors.Is(err, apicontainer.ErrUnknown) {
-			t.Fatalf("wait: %v", err)
+			t.Fatalf("WaitContainer() returned %v, want ErrUnknown", err)
 		}
 		if err := r.agent.RemoveContainer(t.Context(), id); !errors.Is(err, apicontainer.ErrUnknown) {
-			t.Fatalf("remove: %v", err)
+			t.Fatalf("RemoveContainer() returned %v, want ErrUnknown", err)
 		}
 		r.end()
 		r.start(0)
 		defer r.end()
 		if n := len(r.agent.containers.Directories()); n != 0 {
-			t.Fatalf("%d containers remain after a restart", n)
+			t.Fatalf("%d container directories remain after a restart, want 0", n)
 		}
 	})
 }
@@ -216,10 +217,10 @@ func TestContainerThatCannotBeLaunched(t *testing.T) {
 			r.nestedID("t", "missing", "child"),
 		} {
 			if _, err := r.launchContainer(id); !errors.Is(err, apicontainer.ErrLaunch) {
-				t.Errorf("launch %s: %v", id.Path(), err)
+				t.Errorf("launching container %s returned %v, want ErrLaunch", id.Path(), err)
 			}
 			if _, err := r.agent.WaitContainer(t.Context(), id); !errors.Is(err, apicontainer.ErrUnknown) {
-				t.Errorf("wait %s: %v", id.Path(), err)
+				t.Errorf("WaitContainer(%s) returned %v, want ErrUnknown", id.Path(), err)
 			}
 		}
 	})
@@ -240,7 +241,7 @@ func TestNestedContainerCountIsLimited(t *testing.T) {
 			}
 		}
 		if launched != apicontainer.MaxNested {
-			t.Errorf("launched %d nested containers, want MaxNested", launched)
+			t.Errorf("launched %d nested containers, want the limit MaxNested", launched)
 		}
 		r.mustLaunch(&mesos.ContainerID{Value: proto.String("apart")})
 	})
@@ -252,22 +253,22 @@ func TestStandaloneContainer(t *testing.T) {
 		id := idOf([]string{"alone"})
 		r.mustLaunch(id, id.Nested("child"))
 		if spec, _ := r.driver.Spec("alone"); spec.Parent != "" || spec.Sandbox != filepath.Join(r.cfg.Dir, "containers", "alone") {
-			t.Fatalf("spec %+v", spec)
+			t.Fatalf("container spec = %+v, want no parent and a sandbox in containers/alone", spec)
 		}
 		r.mustLaunch(idOf([]string{"latest"})) // "latest" is also the name of the link in an executor's runs directory
 		if n := len(r.agent.State().Containers); n != 3 {
-			t.Fatalf("wrong number of containers in the state: %d", n)
+			t.Fatalf("the agent's state has %d containers, want 3", n)
 		}
 		wait := r.waitFor(id)
 		if err := r.driver.Exit("alone", isolate.Exit{}); err != nil {
 			t.Fatal(err)
 		}
 		if end, err := wait(); err != nil || end.ExitStatus == nil || end.GetExitStatus() != 0 {
-			t.Fatalf("got exit %v, %v, want code 3", end, err)
+			t.Fatalf("waiting for the container returned %v, %v; want exit code 0", end, err)
 		}
 		r.settle()
 		if running := r.driver.Running(); len(running) != 1 {
-			t.Fatalf("still running: %v", running)
+			t.Fatalf("running containers = %v, want exactly one", running)
 		}
 		if err := r.agent.RemoveContainer(t.Context(), id); err != nil {
 			t.Fatal(err)
@@ -307,10 +308,10 @@ func TestContainersSurviveTheDaemon(t *testing.T) {
 			defer r.end()
 			runs := slices.Contains(r.driver.Running(), apicontainer.DriverID(id))
 			if launched && !runs {
-				t.Fatalf("crash %d: the launch succeeded, but the container is not running", crash)
+				t.Fatalf("after crash %d, the container is not running although its launch succeeded", crash)
 			}
 			if n := r.driver.Starts(apicontainer.DriverID(id)); n > 1 {
-				t.Fatalf("crash %d: started %d times", crash, n)
+				t.Fatalf("after crash %d, the container was started %d times, want at most once", crash, n)
 			}
 			if !runs {
 				return
@@ -321,7 +322,7 @@ func TestContainersSurviveTheDaemon(t *testing.T) {
 				t.Fatal(err)
 			}
 			if end, err := wait(); err != nil || end.GetExitStatus() != 1<<8 {
-				t.Fatalf("crash %d: %v, %v", crash, end, err)
+				t.Fatalf("after crash %d, waiting for the container returned %v, %v; want exit code 1", crash, end, err)
 			}
 		})
 		if done {
@@ -345,7 +346,7 @@ func TestNestedContainerExitSurvivesRestart(t *testing.T) {
 		defer r.end()
 		end, err := r.agent.WaitContainer(t.Context(), id)
 		if err != nil || end.GetExitStatus() != 9 || end.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LIMITATION_MEMORY {
-			t.Fatalf("got exit %v, %v, want code 3", end, err)
+			t.Fatalf("waiting for the container returned %v, %v; want status 9 and a memory limitation", end, err)
 		}
 	})
 }
@@ -364,14 +365,15 @@ func TestSessionDoesNotOutliveTheDaemon(t *testing.T) {
 		// an image.
 		spec, _ := r.driver.Spec(apicontainer.DriverID(id))
 		if !spec.Debug || !spec.Streams || spec.Sandbox != "" || spec.User != "" || !slices.Equal(spec.Env, []string{"TERM=vt100"}) {
-			t.Fatalf("spec %+v", spec)
+			t.Fatalf("container spec = %+v, want a debug container with streams, no sandbox, no user and only TERM "+
+				"set", spec)
 		}
 		r.kill()
 		r.start(0)
 		r.connect()
 		defer r.end()
 		if !r.driver.Destroyed(apicontainer.DriverID(id)) || len(r.agent.containers.Directories()) != 0 {
-			t.Fatal("the container was not removed")
+			t.Fatal("expected the session's container to be removed after a restart, but it still exists")
 		}
 	})
 }
@@ -387,10 +389,10 @@ func TestNestedSandboxCannotEscapeParent(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := r.launchContainer(r.nestedID("t", "child")); !errors.Is(err, apicontainer.ErrLaunch) {
-			t.Fatalf("launched: %v", err)
+			t.Fatalf("launching a container whose sandbox escapes its parent returned %v, want ErrLaunch", err)
 		}
 		if left, err := os.ReadDir(outside); err != nil || len(left) != 0 {
-			t.Fatalf("outside: %v %v", left, err)
+			t.Fatalf("the directory outside the sandbox contains %v (error %v), want it empty", left, err)
 		}
 	})
 }
@@ -401,7 +403,7 @@ func TestDriverIDsAreUniqueFileNames(t *testing.T) {
 	for _, chain := range [][]string{{"a"}, {"a", "b"}, {"a b"}, {"a:b"}, {"a", "b:c"}, {"a", long}, {"a", long, "b"}, {long}, {"ä"}, {"a", "b", "c", long}} {
 		id := apicontainer.DriverID(idOf(chain))
 		if names[id] || len(id) > 150 || strings.HasPrefix(string(id), ".") || strings.ContainsAny(string(id), ":/ ") {
-			t.Errorf("%q has the invalid or duplicate name %q", chain, id)
+			t.Errorf("container %q has the driver ID %q, want a unique, valid file name", chain, id)
 		}
 		names[id] = true
 	}
@@ -467,7 +469,8 @@ func TestWaitContainerReturnsExitOfDestroyedTask(t *testing.T) {
 			t.Fatal(err)
 		}
 		if end, err := wait(); err != nil || end.GetExitStatus() != 5<<8 || !r.driver.Destroyed(id) {
-			t.Errorf("%v, %v, destroyed: %v", end, err, r.driver.Destroyed(id))
+			t.Errorf("waiting for the container returned %v, %v with destroyed = %v; want exit code 5 and true",
+				end, err, r.driver.Destroyed(id))
 		}
 	})
 }

@@ -99,7 +99,7 @@ func (p *fakeExecutor) received() []string {
 func (p *fakeExecutor) wantReceived(want ...string) {
 	p.r.t.Helper()
 	if got := p.received(); !slices.Equal(got, want) {
-		p.r.t.Errorf("executor %s heard %q, want %q", p.id, got, want)
+		p.r.t.Errorf("executor %s received events %q, want %q", p.id, got, want)
 	}
 }
 
@@ -170,7 +170,8 @@ func TestTasksOfAnExecutorRunInItsContainer(t *testing.T) {
 		p := r.executor("e")
 		spec, _ := r.driver.Spec(p.container())
 		if spec.Command.GetValue() != "./executor" || spec.Resources.Scalar("cpus") != 600 || spec.Resources.Scalar("mem") != 96000 {
-			t.Errorf("the executor runs %v with unexpected resources %v", spec.Command, spec.Resources)
+			t.Errorf("the executor runs %v with resources %v, want ./executor with 0.6 CPUs and 96 MB",
+				spec.Command, spec.Resources)
 		}
 		r.wantStates("t1")
 		p.subscribe(nil).wantReceived("SUBSCRIBED", "LAUNCH t1")
@@ -179,21 +180,21 @@ func TestTasksOfAnExecutorRunInItsContainer(t *testing.T) {
 		r.runOn(frameworkInfo(), false, of(e, needs(command("t2"), "cpus:1;mem:100")))
 		p.wantReceived("LAUNCH t2")
 		if spec, _ := r.driver.Spec(p.container()); spec.Resources.Scalar("cpus") != 1600 || spec.Resources.Scalar("mem") != 196000 {
-			t.Errorf("wrong executor resources with two tasks: %v", spec.Resources)
+			t.Errorf("with two tasks, the executor has resources %v, want 1.6 CPUs and 196 MB", spec.Resources)
 		}
 		p.sendStatus("t2", finished)
 		p.wantReceived("ACKNOWLEDGED t2")
 		if spec, _ := r.driver.Spec(p.container()); spec.Resources.Scalar("cpus") != 600 {
-			t.Errorf("wrong executor resources after one task finished: %v", spec.Resources)
+			t.Errorf("after one task finished, the executor has resources %v, want 0.6 CPUs", spec.Resources)
 		}
 		r.wantStates("t1", runs)
 		r.wantStates("t2", finished)
 		s := r.last("t2")
 		if s.GetExecutorId().GetValue() != "e" || s.GetContainerStatus().GetContainerId().GetValue() != string(p.container()) || s.GetAgentId().GetValue() != "S0" {
-			t.Errorf("incomplete status %v", s)
+			t.Errorf("task status = %v, want it to include the executor, container and agent IDs", s)
 		}
 		if n := len(r.driver.Running()); n != 1 {
-			t.Errorf("%d containers", n)
+			t.Errorf("%d containers are running, want 1", n)
 		}
 	})
 }
@@ -213,10 +214,10 @@ func TestTasksFailWithTheirExecutor(t *testing.T) {
 		r.wantStates("t2", failed)
 		s := r.last("t1")
 		if s.GetReason() != mesos.TaskStatus_REASON_EXECUTOR_TERMINATED || !strings.Contains(s.GetMessage(), "status 3") {
-			t.Errorf("status %v", s)
+			t.Errorf("task status = %v, want REASON_EXECUTOR_TERMINATED with exit status 3", s)
 		}
 		if ends := r.executorExits(); len(ends) != 1 || ends[0].GetStatus() != 3<<8 || ends[0].GetExecutorId().GetValue() != "e" {
-			t.Errorf("the leader received unexpected executor exits: %v", ends)
+			t.Errorf("the leader received executor exits %v, want one for executor \"e\" with exit code 3", ends)
 		}
 		if !r.driver.Destroyed(id) {
 			t.Error("container was not destroyed")
@@ -240,7 +241,7 @@ func TestExecutorIsKilledAfterRegistrationTimeout(t *testing.T) {
 		r.settle()
 		r.wantStates("t1", failed)
 		if s := r.last("t1"); s.GetReason() != mesos.TaskStatus_REASON_EXECUTOR_REGISTRATION_TIMEOUT || s.GetMessage() != "Executor did not register within 1mins" {
-			t.Errorf("status %v", s)
+			t.Errorf("task status = %v, want an executor registration timeout after 1 minute", s)
 		}
 	})
 }
@@ -259,7 +260,7 @@ func TestExecutorOutlivesItsDaemon(t *testing.T) {
 		r.kill()
 		r.ready()
 		if got := r.leader.Registers(); len(got[len(got)-1].GetExecutors()) != 1 {
-			t.Errorf("the agent registered with %v, want one executor", got[len(got)-1].GetExecutors())
+			t.Errorf("the agent registered with executors %v, want exactly one", got[len(got)-1].GetExecutors())
 		}
 		// t2 reached the executor and finished while the daemon was down. t3 never arrived.
 		lost := statusOf("t2", finished)
@@ -271,10 +272,10 @@ func TestExecutorOutlivesItsDaemon(t *testing.T) {
 		r.wantStates("t2", finished)
 		r.wantStates("t3", drop)
 		if r.last("t3").GetReason() != mesos.TaskStatus_REASON_AGENT_RESTARTED {
-			t.Errorf("status %v", r.last("t3"))
+			t.Errorf("task status = %v, want REASON_AGENT_RESTARTED", r.last("t3"))
 		}
 		if p.container() != container || r.driver.Starts(container) != 1 {
-			t.Error("the executor was started again")
+			t.Error("the executor was started again after the daemon restarted, want it to keep running")
 		}
 		time.Sleep(time.Hour)
 		p.sendStatus("t1", finished)
@@ -339,7 +340,7 @@ func TestExternallyIssuedExecutorTokensAreAccepted(t *testing.T) {
 			framework + " e " + container: true, framework + " other " + container: false, "other e " + container: false, framework + " e elsewhere": false, "": false,
 		} {
 			if c, known := r.agent.TokenOwner(token); known != want || known && c != container {
-				t.Errorf("%q: %q, %t", token, c, known)
+				t.Errorf("TokenOwner(%q) = %q, %t; want known = %t for container %q", token, c, known, want, container)
 			}
 		}
 		call := proto.CloneOf(p.call)
@@ -365,7 +366,7 @@ func TestExecutorIsKilledAfterReregistrationTimeout(t *testing.T) {
 		r.settle()
 		r.wantStates("t1", runs, taskGone)
 		if s := r.last("t1"); s.GetReason() != mesos.TaskStatus_REASON_EXECUTOR_REREGISTRATION_TIMEOUT {
-			t.Errorf("status %v", s)
+			t.Errorf("task status = %v, want REASON_EXECUTOR_REREGISTRATION_TIMEOUT", s)
 		}
 		if len(r.executorExits()) != 1 || len(r.driver.Running()) != 0 {
 			t.Errorf("got executor exits %v and running containers %v, want one and none",
@@ -388,7 +389,8 @@ func TestTasksWithoutCheckpointingAreLostOnRestart(t *testing.T) {
 			p.sendStatus("t1", runs)
 			spec, _ := r.driver.Spec(p.container())
 			if env := strings.Join(spec.Env, " "); strings.Contains(env, "MESOS_CHECKPOINT=1") != checkpoint || strings.Contains(env, "MESOS_CHECKPOINT") != checkpoint {
-				t.Errorf("checkpoint %v: %s", checkpoint, env)
+				t.Errorf("with checkpointing = %v, the environment is %s; want MESOS_CHECKPOINT=1 only with "+
+					"checkpointing", checkpoint, env)
 			}
 			r.kill()
 			r.driver.Exit(p.container(), isolate.Exit{})
@@ -409,7 +411,7 @@ func TestWaitingTaskIsDeliveredAfterRestart(t *testing.T) {
 		p := r.executor("e").subscribe(nil)
 		p.wantReceived("SUBSCRIBED", "LAUNCH t1")
 		if n := len(r.driver.Running()); n != 1 {
-			t.Errorf("%d containers", n)
+			t.Errorf("%d containers are running, want 1", n)
 		}
 	})
 }
@@ -425,7 +427,7 @@ func TestKillReachesTheExecutor(t *testing.T) {
 		r.killTask("t1", &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: proto.Int64(7)}})
 		events := waitingEvents(p.events)
 		if len(events) != 1 || events[0].GetKill().GetKillPolicy().GetGracePeriod().GetNanoseconds() != 7 {
-			t.Fatalf("heard %v", events)
+			t.Fatalf("the executor received %v, want one KILL event with a grace period of 7ns", events)
 		}
 		p.subscribe(&executorv1.Call_Subscribe{UnacknowledgedTasks: []*mesos.TaskInfo{command("t1")}}).wantReceived("SUBSCRIBED", "KILL t1")
 		p.sendStatus("t1", wasKilled)
@@ -447,7 +449,7 @@ func TestEachKillReachesTheExecutor(t *testing.T) {
 			r.killTask("t1", policy(grace))
 			events := waitingEvents(p.events)
 			if len(events) != 1 || events[0].GetKill().GetKillPolicy().GetGracePeriod().GetNanoseconds() != int64(grace) {
-				t.Fatalf("heard %v, want a KILL within %v", events, grace)
+				t.Fatalf("the executor received %v, want one KILL event with a grace period of %v", events, grace)
 			}
 		}
 		r.kill()
@@ -455,7 +457,7 @@ func TestEachKillReachesTheExecutor(t *testing.T) {
 		p.subscribe(nil)
 		events := waitingEvents(p.events)
 		if last := events[len(events)-1]; last.GetKill().GetKillPolicy().GetGracePeriod().GetNanoseconds() != int64(time.Minute) {
-			t.Errorf("unexpected event after the restart: %v", last)
+			t.Errorf("the last event after the restart is %v, want a KILL with a grace period of 1m", last)
 		}
 	})
 }
@@ -485,7 +487,8 @@ func TestExecutorThatCannotReachTheAgentIsRejected(t *testing.T) {
 				e.Container = c.container
 				r.runOn(frameworkInfo(), true, of(e, command("t1")))
 				if refused := len(r.states("t1")) > 0; refused != c.refused {
-					t.Errorf("refused %v: %v", refused, r.states("t1"))
+					t.Errorf("task rejected = %v with states %v, want rejected = %v",
+						refused, r.states("t1"), c.refused)
 				}
 			})
 		})
@@ -500,13 +503,13 @@ func TestTaskKilledBeforeItsExecutorSubscribes(t *testing.T) {
 		r.killTask("t1", nil)
 		r.wantStates("t1", wasKilled)
 		if r.last("t1").GetReason() != mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH {
-			t.Errorf("status %v", r.last("t1"))
+			t.Errorf("task status = %v, want REASON_TASK_KILLED_DURING_LAUNCH", r.last("t1"))
 		}
 		if n := len(r.driver.Running()); n != 0 {
-			t.Error("an executor without tasks is still running")
+			t.Error("an executor without tasks is still running, want it stopped")
 		}
 		if state := r.agent.State(); len(state.Executors) != 0 {
-			t.Errorf("executors %v", state.Executors)
+			t.Errorf("the agent still has executors %v, want none", state.Executors)
 		}
 	})
 }
@@ -541,7 +544,7 @@ func TestShutdownOfAnExecutor(t *testing.T) {
 				r.settle()
 				r.wantStates("t1", runs, failed)
 				if ends := r.executorExits(); len(ends) != 1 || ends[0].GetStatus() != 9 {
-					t.Errorf("ends %v", ends)
+					t.Errorf("executor exits = %v, want one with status 9", ends)
 				}
 			})
 		})
@@ -635,7 +638,8 @@ func TestDrainShutsDownIdleExecutors(t *testing.T) {
 		p.wantReceived("ACKNOWLEDGED t1", "SHUTDOWN")
 		p.exit(isolate.Exit{})
 		if r.last("t1").GetReason() != mesos.TaskStatus_REASON_AGENT_DRAINING || r.agent.State().Drain != nil {
-			t.Errorf("status %v, draining %v", r.last("t1"), r.agent.State().Drain)
+			t.Errorf("task status = %v and drain = %v, want REASON_AGENT_DRAINING and the drain finished",
+				r.last("t1"), r.agent.State().Drain)
 		}
 	})
 }
@@ -647,10 +651,10 @@ func TestExecutorThatCannotBeStarted(t *testing.T) {
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
 		r.wantStates("t1", failed)
 		if s := r.last("t1"); s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED {
-			t.Errorf("status %v", s)
+			t.Errorf("task status = %v, want REASON_CONTAINER_LAUNCH_FAILED", s)
 		}
 		if ends := r.executorExits(); len(ends) != 1 || ends[0].GetStatus() != -1 {
-			t.Errorf("ends %v", ends)
+			t.Errorf("executor exits = %v, want one with status -1", ends)
 		}
 	})
 }
@@ -696,7 +700,7 @@ func TestVolumesOfLaterTasksReachTheExecutor(t *testing.T) {
 				got = append(got, v.Target)
 			}
 			if !slices.Equal(got, want) {
-				t.Errorf("volumes at %q, want %q", got, want)
+				t.Errorf("volumes are mounted at %q, want %q", got, want)
 			}
 		}
 		r.runOn(frameworkInfo(partitionAware), true, with("t1", at("v1", "one")))
@@ -708,7 +712,7 @@ func TestVolumesOfLaterTasksReachTheExecutor(t *testing.T) {
 			r.runOn(frameworkInfo(partitionAware), false, with(id, v))
 			r.wantStates(id, mesos.TaskState_TASK_DROPPED)
 			if s := r.last(id); s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_UPDATE_FAILED || !strings.Contains(s.GetMessage(), v.GetDisk().GetVolume().GetContainerPath()) {
-				t.Errorf("status %v", s)
+				t.Errorf("task status = %v, want REASON_CONTAINER_UPDATE_FAILED and a message that names the volume", s)
 			}
 		}
 		p.sendStatus("t1", finished)
@@ -769,7 +773,8 @@ func TestStatusDataIsLimited(t *testing.T) {
 				proto.Size(last), len(last.GetTasks()))
 		}
 		if got := say(finished, 5<<20); got.GetState() != finished || len(got.GetData()) != 0 || !strings.Contains(got.GetMessage(), "5242") {
-			t.Errorf("unexpected last update: %v, %q with %d bytes",
+			t.Errorf("the last update has state %v, message %q and %d bytes of data; want TASK_FINISHED, a message "+
+				"with the size and no data",
 				got.GetState(), got.GetMessage(), len(got.GetData()))
 		}
 		p.wantReceived("SUBSCRIBED", "LAUNCH t1", "ACKNOWLEDGED t1", "ACKNOWLEDGED t1")
@@ -789,7 +794,7 @@ func TestCanceledSubscribeHasNoEffect(t *testing.T) {
 		call.Type, call.Subscribe = executorv1.Call_SUBSCRIBE.Enum(), &executorv1.Call_Subscribe{}
 		for range 10 { // Ask may see either the response or the canceled context first
 			if _, err := r.agent.Subscribe(gone, "", call); err == nil {
-				t.Error("subscribed")
+				t.Error("Subscribe() with a canceled context succeeded, want an error")
 			}
 		}
 		r.settle()

@@ -91,7 +91,7 @@ func TestKilledAtAnyPointWithAnExecutor(t *testing.T) {
 		})
 		if complete || t.Failed() {
 			if at < 20 {
-				t.Errorf("the scenario has only %d effects", at)
+				t.Errorf("the scenario has only %d crash points, want at least 20", at)
 			}
 			return
 		}
@@ -154,17 +154,18 @@ func checkSurvivor(t *testing.T, r *rig, s *survivingExecutor, launched map[stri
 		states := r.states(id)
 		switch {
 		case s.deliveries[id] > 1:
-			t.Errorf("task %s was delivered %d times", id, s.deliveries[id])
+			t.Errorf("task %s was delivered to its executor %d times, want at most once", id, s.deliveries[id])
 		case !unknown[id]:
-			t.Errorf("task %s is not terminal: %v", id, states)
+			t.Errorf("task %s went through states %v, want it to become terminal or be reported as unknown",
+				id, states)
 		case s.deliveries[id] == 1 && !slices.Equal(states, []mesos.TaskState{runs, finished}):
-			t.Errorf("finished task %s had unexpected states %v", id, states)
+			t.Errorf("task %s went through states %v, want TASK_RUNNING and then TASK_FINISHED", id, states)
 		case len(states) > 0 && !states[len(states)-1].Terminal():
 			t.Errorf("task %s did not reach a terminal state: %v", id, states)
 		}
 	}
 	if ids, err := r.driver.List(); err != nil || len(ids) != 0 {
-		t.Errorf("containers are left: %v, %v", ids, err)
+		t.Errorf("the driver still has containers %v (error %v), want none", ids, err)
 	}
 	if state := r.agent.State(); len(state.Executors)+len(state.Tasks) != 0 {
 		t.Errorf("executors %v and tasks %v were left behind", state.Executors, state.Tasks)
@@ -195,14 +196,15 @@ func TestKilledTaskIsNotDeliveredAfterRestart(t *testing.T) {
 			r.connect()
 			if _, err := r.agent.findCustomExecutor(r.executor("e").call); err == nil {
 				if received := r.executor("e").subscribe(nil).received(); slices.Contains(received, "LAUNCH t1") {
-					t.Errorf("effect %d: the executor received the killed task: %q", at, received)
+					t.Errorf("after a crash at step %d, the executor received %q, want no LAUNCH for the killed task",
+						at, received)
 				}
 			}
 			r.wantStates("t1", wasKilled)
 		})
 	}
 	if !seen {
-		t.Error("no crash occurred between the kill and the terminal update")
+		t.Error("expected at least one simulated crash between the kill and the terminal update, but there was none")
 	}
 }
 
@@ -235,7 +237,7 @@ func TestExecutorOfRemovedFrameworkIsKilledAfterRestart(t *testing.T) {
 			time.Sleep(time.Minute)
 			r.settle()
 			if left := r.driver.Running(); len(left) > 0 {
-				t.Errorf("effect %d: containers %v are still running", at, left)
+				t.Errorf("after a crash at step %d, containers %v are still running, want none", at, left)
 			}
 		})
 	}
@@ -283,7 +285,7 @@ func TestRecoveredExecutorIsKnownBeforeRun(t *testing.T) {
 		r.end()
 		r.make(0)
 		if _, id, known := r.agent.ExecutorIn(in); id != "e" || !known {
-			t.Errorf("container %s has executor %q, want e", in, id)
+			t.Errorf("container %s belongs to executor %q, want \"e\"", in, id)
 		}
 		r.run()
 	})

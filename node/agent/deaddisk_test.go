@@ -71,11 +71,12 @@ func TestUncheckpointedExitIsListedAsEndedInRegistration(t *testing.T) {
 		r.settle()
 		since := r.leader.Registers()[before:]
 		if len(since) < 2 {
-			t.Fatalf("%d registrations", len(since))
+			t.Fatalf("the agent registered %d times, want at least 2", len(since))
 		}
 		for _, m := range since {
 			if len(m.GetTasks()) != 0 || len(m.GetEnded()) != 1 {
-				t.Errorf("registered with running tasks %v and completed tasks %v, want none and one",
+				t.Errorf("the agent registered with running tasks %v and completed tasks %v, want no running and "+
+					"one completed",
 					m.GetTasks(), m.GetEnded())
 			}
 		}
@@ -97,7 +98,7 @@ func TestLaunchIsRejectedAfterHangingWriteFails(t *testing.T) {
 		r.settle()
 		r.wantStates("a", starting, lost)
 		if n := len(r.agent.State().Tasks); n != 0 {
-			t.Errorf("%d tasks are left", n)
+			t.Errorf("the agent still has %d tasks, want 0", n)
 		}
 	})
 }

@@ -65,7 +65,7 @@ func TestTaskOverDiskQuotaIsKilled(t *testing.T) {
 				r.settle()
 				got := r.agent.State().Disks[string(id)]
 				if least := uint64(c.mb) << 20; got.Limit != 3<<20 || got.Used < least || got.Used > least+1<<19 {
-					t.Errorf("%+v", got)
+					t.Errorf("disk usage = %+v, want a limit of 3 MB and about %d MB used", got, c.mb)
 				}
 				if !c.ended {
 					r.wantStates("t", starting, runs)
@@ -74,7 +74,7 @@ func TestTaskOverDiskQuotaIsKilled(t *testing.T) {
 				r.wantStates("t", starting, runs, failed)
 				s := r.last("t")
 				if s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LIMITATION_DISK || len(s.GetLimitation().GetResources()) != 1 {
-					t.Errorf("%v", s)
+					t.Errorf("task status = %v, want a disk limitation with one resource", s)
 				}
 			})
 		})
@@ -115,7 +115,7 @@ func TestTooDeepTreeExceedsQuota(t *testing.T) {
 		time.Sleep(16 * time.Second)
 		r.settle()
 		if s := r.last("t"); !strings.Contains(s.GetMessage(), "cannot be measured: directories are nested more than 256 levels deep") {
-			t.Errorf("%v", s)
+			t.Errorf("task status = %v, want a message that its directories are nested too deeply", s)
 		}
 	})
 }
@@ -156,7 +156,7 @@ func TestDiskReserveKillsLargestExcessFirst(t *testing.T) {
 		time.Sleep(6 * time.Second)
 		expect("worst")
 		if m := r.last("worst").GetMessage(); !strings.Contains(m, "nearly full (9 MB are free), and this container uses 5 MB but was allocated 0 MB") {
-			t.Errorf("told %q", m)
+			t.Errorf("status message = %q, want it to report the nearly full disk and the container's usage", m)
 		}
 		time.Sleep(time.Minute)
 		expect("worst")
@@ -186,10 +186,10 @@ func TestRetainedImagesAreEvictedOnlyInLastingShortage(t *testing.T) {
 			free.Store(0)
 		}
 		if evictions.Load() > 0 {
-			t.Error("a brief disk shortage evicted retained images")
+			t.Error("a brief disk shortage evicted retained images, want them kept")
 		}
 		if r.pass(90 * time.Second); evictions.Load() == 0 {
-			t.Error("a lasting shortage did not evict retained images")
+			t.Error("expected a lasting disk shortage to evict retained images, but none were evicted")
 		}
 	})
 }
@@ -222,7 +222,8 @@ func TestUnusedDataIsDeletedBeforeKilling(t *testing.T) {
 		time.Sleep(6 * time.Second)
 		r.settle()
 		if exists(done.Sandbox) || !spared {
-			t.Errorf("old sandbox exists: %v; other caches were told to free space: %v", exists(done.Sandbox), spared)
+			t.Errorf("old sandbox exists = %v, cache eviction was requested = %v; want false and true",
+				exists(done.Sandbox), spared)
 		}
 		time.Sleep(5 * time.Minute)
 		r.wantStates("runs", starting, runs)
@@ -257,7 +258,8 @@ func TestStartIsRetriedAfterFreeingDiskSpace(t *testing.T) {
 		r.launch(frameworkInfo(), command("large"))
 		r.wantStates("large", starting, runs)
 		if exists(old) || spared != 1 {
-			t.Errorf("old sandbox exists: %v; other caches were told to free space %d times", exists(old), spared)
+			t.Errorf("old sandbox exists = %v, cache eviction was requested %d times; want false and once",
+				exists(old), spared)
 		}
 	})
 }
@@ -283,7 +285,8 @@ func TestAgentWithFullDiskIsNotOffered(t *testing.T) {
 				r.settle()
 				all := r.leader.Registers()
 				if last := all[len(all)-1]; last.GetDiskFull() != c.full || len(last.GetWithheld()) > 0 != c.full {
-					t.Errorf("with %d bytes free: %v, %q", c.free, last.GetDiskFull(), last.GetWithheld())
+					t.Errorf("with %d bytes free, the agent reported DiskFull = %v and withheld resources %q, want "+
+						"DiskFull = %v", c.free, last.GetDiskFull(), last.GetWithheld(), c.full)
 				}
 			}
 		})
@@ -318,7 +321,7 @@ func TestFileSystemQuotaEnforcesDiskLimit(t *testing.T) {
 				}
 				r.wantStates("t", starting, runs)
 				if got := r.agent.State().Disks[string(id)]; got.Limit>>20 != 3 || got.Used < 2<<20 || got.Used > 3<<20+8<<10 {
-					t.Errorf("%+v", got)
+					t.Errorf("disk usage = %+v, want a limit of 3 MB and 2 to 3 MB used", got)
 				}
 			})
 		})

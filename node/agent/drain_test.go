@@ -35,11 +35,11 @@ func TestDrainKillsAllTasks(t *testing.T) {
 		r.wantStates("t1", starting, runs, killing, wasKilled)
 		for _, s := range r.leader.Statuses("t1")[2:] {
 			if s.GetReason() != drainingReason {
-				t.Errorf("%s has reason %s", s.GetState(), s.GetReason())
+				t.Errorf("status %s has reason %s, want %s", s.GetState(), s.GetReason(), drainingReason)
 			}
 		}
 		if s := r.agent.State(); s.Drain != nil || len(s.Tasks) != 0 {
-			t.Errorf("the agent is still draining: %+v", s)
+			t.Errorf("the agent's state is %+v, want the drain finished and no tasks", s)
 		}
 	})
 }
@@ -53,7 +53,7 @@ func TestDrainWithMarkGoneReportsGoneByOperator(t *testing.T) {
 		r.drain(0, true)
 		r.wantStates("t1", starting, runs, killing, goneByOperator)
 		if reason := r.last("t1").GetReason(); reason != drainingReason {
-			t.Errorf("reason %s", reason)
+			t.Errorf("status reason = %s, want %s", reason, drainingReason)
 		}
 		r.launch(frameworkInfo(), command("t2"))
 		r.drain(0, true)
@@ -103,7 +103,8 @@ func TestDrainingAgentRejectsTasks(t *testing.T) {
 		r.launch(aware, command("t2"))
 		r.wantStates("t2", mesos.TaskState_TASK_DROPPED)
 		if s := r.last("t2"); s.GetReason() != drainingReason || s.GetMessage() != "Task was received while agent was already draining" {
-			t.Errorf("the task was rejected with unexpected status %v", s)
+			t.Errorf("the task was rejected with status %v, want a reason and message that say the agent is draining",
+				s)
 		}
 		time.Sleep(time.Minute)
 		r.settle()
@@ -120,13 +121,13 @@ func TestDrainCompletesWithLastAcknowledgement(t *testing.T) {
 		r.leader.Acks = false
 		r.drain(0, false)
 		if s := r.agent.State(); s.Drain == nil || s.DrainStart.IsZero() || len(s.Tasks) != 1 {
-			t.Errorf("the agent is not draining: %+v", s)
+			t.Errorf("the agent's state is %+v, want a drain in progress with one task", s)
 		}
 		r.leader.Acks = true
 		time.Sleep(r.agent.cfg.RetryMin)
 		r.settle()
 		if s := r.agent.State(); s.Drain != nil || len(s.Tasks) != 0 {
-			t.Errorf("the agent is still draining: %+v", s)
+			t.Errorf("the agent's state is %+v, want the drain finished and no tasks", s)
 		}
 	})
 }
@@ -143,7 +144,7 @@ func TestDrainingSurvivesTheDaemon(t *testing.T) {
 		r.kill()
 		r.ready()
 		if s := r.agent.State(); !s.Drain.GetMarkGone() || !s.DrainStart.Equal(began) {
-			t.Errorf("the agent is no longer draining: %+v", s)
+			t.Errorf("the agent's state after a restart is %+v, want the same drain still in progress", s)
 		}
 		r.launch(aware, command("t2"))
 		r.wantStates("t2", mesos.TaskState_TASK_DROPPED)
@@ -163,7 +164,7 @@ func TestDrainOfEmptyAgentHasNoEffect(t *testing.T) {
 		defer r.end()
 		r.drain(0, false)
 		if s := r.agent.State(); s.Drain != nil {
-			t.Errorf("the agent should not be draining: %+v", s)
+			t.Errorf("an agent without tasks has state %+v, want no drain in progress", s)
 		}
 		r.launch(frameworkInfo(), command("t1"))
 		r.wantStates("t1", starting, runs)

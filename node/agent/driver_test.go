@@ -110,7 +110,7 @@ func TestTransientDriverErrorsAreRetried(t *testing.T) {
 		r.settle()
 		r.wantStates("t1", starting, runs, failed)
 		if ids, _ := r.driver.List(); len(ids) != 0 {
-			t.Errorf("containers %v", ids)
+			t.Errorf("the driver still has containers %v, want none", ids)
 		}
 	})
 }
@@ -159,13 +159,13 @@ func TestStuckContainerTimesOutAndKeepsResources(t *testing.T) {
 		r.settle()
 		r.wantStates("stuck", starting, runs, wasKilled)
 		if m := r.last("stuck").GetMessage(); m != "Command was killed, but has not exited: not now" {
-			t.Errorf("told %q", m)
+			t.Errorf("status message = %q, want it to report that the killed command has not exited", m)
 		}
 		r.launch(f, needs(command("early"), "cpus:3;mem:64"))
 		time.Sleep(2 * time.Second)
 		r.settle()
 		if s := r.last("early"); s.GetReason() != mesos.TaskStatus_REASON_INVALID_OFFERS {
-			t.Errorf("the container's resources were given to another task: %v", s)
+			t.Errorf("a task that needs the stuck container's resources has status %v, want REASON_INVALID_OFFERS", s)
 		}
 		time.Sleep(2 * time.Minute) // long enough for Destroy to succeed
 		r.launch(f, needs(command("late"), "cpus:3;mem:64"))
@@ -191,7 +191,7 @@ func (r *rig) wantTotal(text string) {
 		}
 	}
 	if got, err := resource.FromProto(reported); err != nil || !got.Equal(want) {
-		r.t.Errorf("the leader may offer %v, %v, want %v", got, err, want)
+		r.t.Errorf("the agent reported offerable resources %v (error %v), want %v", got, err, want)
 	}
 }
 
@@ -233,7 +233,7 @@ func TestStuckContainerKeepsOnlyPortsAfterExit(t *testing.T) {
 		r.settle()
 		r.wantTotal("cpus:4;mem:4096;disk:1000;ports:[31001-31010]")
 		if why := r.withheld(); len(why) != 1 || !strings.Contains(why[0], "network of container") {
-			t.Errorf("withheld: %q", why)
+			t.Errorf("resources are withheld for reasons %q, want one reason about the container's network", why)
 		}
 		r.launch(frameworkInfo(), needs(command("late"), "cpus:4;mem:64"))
 		time.Sleep(2 * time.Second)
@@ -267,7 +267,8 @@ func TestStuckContainerKeepsResourcesAfterRestart(t *testing.T) {
 				time.Sleep(2 * time.Second)
 				r.settle()
 				if s := r.last(early); s.GetReason() != mesos.TaskStatus_REASON_INVALID_OFFERS {
-					t.Errorf("%v after the kill, the container's resources were given to another task: %v", after, s)
+					t.Errorf("%v after the kill, a task that needs the stuck container's resources has status %v, "+
+						"want REASON_INVALID_OFFERS", after, s)
 				}
 			}
 			time.Sleep(2 * time.Minute) // long enough for Destroy to succeed
@@ -282,7 +283,7 @@ func TestStuckContainerKeepsResourcesAfterRestart(t *testing.T) {
 				t.Fatal(err)
 			}
 			if err := journal.Close(); err != nil || len(state.Lingering) > 0 {
-				t.Errorf("the container is still in the checkpoint: %v, %v", state.Lingering, err)
+				t.Errorf("the checkpoint still lists stuck containers %v (error %v), want none", state.Lingering, err)
 			}
 		})
 	}
@@ -303,14 +304,14 @@ func TestStartsAreLimited(t *testing.T) {
 		time.Sleep(3500 * time.Millisecond)
 		r.settle()
 		if n := len(r.driver.Running()); n != 9 || d.mostStarting != 3 {
-			t.Errorf("%d containers run after three seconds, want 9; %d started concurrently, want 3",
+			t.Errorf("%d containers are running after 3s and at most %d started concurrently, want 9 and 3",
 				n, d.mostStarting)
 		}
 		r.killTask("t11", nil) // kill the task while it is being started
 		time.Sleep(time.Minute)
 		r.settle()
 		if n := len(r.driver.Running()); n != 11 {
-			t.Errorf("%d run", n)
+			t.Errorf("%d containers are running, want 11", n)
 		}
 	})
 }
@@ -359,18 +360,18 @@ func TestContainersAreMeasuredWhileTheyExist(t *testing.T) {
 		r.launch(frameworkInfo(), command("t1"))
 		id := string(r.container("t1"))
 		if !first.on[id] {
-			t.Error("the container is not being measured")
+			t.Error("expected the running container's usage to be measured, but it is not")
 		}
 		r.end()
 		second := &meter{on: make(map[string]bool)}
 		r.readyWith(r.driver, second)
 		defer r.end()
 		if !second.on[id] {
-			t.Error("the container is not being measured after a restart")
+			t.Error("expected the container's usage to be measured after a restart, but it is not")
 		}
 		r.exit("t1", isolate.Exit{})
 		if len(second.on) != 0 {
-			t.Error("the container is still being measured")
+			t.Error("the container's usage is still measured after it exited, want measuring to stop")
 		}
 	})
 }

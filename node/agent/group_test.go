@@ -34,12 +34,14 @@ func TestGroupTerminatesWithItsWaitingTask(t *testing.T) {
 				for _, id := range []string{"with", "without"} {
 					s := r.last(id)
 					if ran := r.driver.Destroyed(isolate.ID(s.GetContainerStatus().GetContainerId().Path())); ran || !s.GetState().Terminal() {
-						t.Errorf("%v, killed %t: task %s started: %t, final status: %v",
+						t.Errorf("executor type %v, killed = %t: task %s has started = %t and status %v, want a "+
+							"terminal status without starting",
 							e.GetType(), killed, id, ran, s)
 					}
 				}
 				if left := r.agent.State().Executors; len(left) > 0 {
-					t.Errorf("%v, killed %t: the executor was not removed", e.GetType(), killed)
+					t.Errorf("executor type %v, killed = %t: the executor still exists, want it removed",
+						e.GetType(), killed)
 				}
 			})
 		}

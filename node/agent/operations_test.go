@@ -123,14 +123,15 @@ func TestOperationsSurviveAKillAtEveryWrite(t *testing.T) {
 			_, err := os.Stat(filepath.Join(dir, "precious"))
 			switch {
 			case gone && (has || err == nil):
-				t.Errorf("killed at write %d: the volume was reported as destroyed but exists: total %s, file %v",
+				t.Errorf("agent killed at write %d: the volume was reported as destroyed but still exists "+
+					"(resources %s, stat error %v)",
 					at, total, err)
 			case made && has && err != nil:
-				t.Errorf("killed at write %d: the volume exists without its file: %v", at, err)
+				t.Errorf("agent killed at write %d: the volume exists, but its data file is missing: %v", at, err)
 			case made && !has && err == nil && r.operationState("d") != mesos.OperationState_OPERATION_FINISHED:
-				t.Errorf("killed at write %d: the volume was destroyed, but its file remains", at)
+				t.Errorf("agent killed at write %d: the volume was destroyed, but its data file remains", at)
 			case made && !has && r.operationState("d") != mesos.OperationState_OPERATION_FINISHED:
-				t.Errorf("killed at write %d: a volume that was reported as created was lost", at)
+				t.Errorf("agent killed at write %d: a volume that was reported as created no longer exists", at)
 			}
 			r.end()
 		})
@@ -178,7 +179,7 @@ func destroyUnderATask(t *testing.T, at int) (complete bool) {
 	// Two of the four operations are finished. They are still listed because the fake leader never acknowledges
 	// operations.
 	if complete && len(waiting) != 2+2 {
-		t.Errorf("operations %v", waiting)
+		t.Errorf("the agent has operations %v, want 4 of them", waiting)
 	}
 	if !exists(filepath.Join(r.cfg.Dir, volumeDir)) {
 		t.Error("the volume was removed while its task was running")
@@ -187,13 +188,16 @@ func destroyUnderATask(t *testing.T, at int) (complete bool) {
 	for _, letter := range []string{"d", "e"} {
 		known := slices.ContainsFunc(waiting, func(o *mesos.Operation) bool { return string(o.GetUuid().GetValue()) == strings.Repeat(letter, 16) })
 		if promised[letter] && !known {
-			t.Errorf("killed at %d: operation %s was acknowledged, but is now unknown", at, letter)
+			t.Errorf("agent killed at write %d: operation %s was acknowledged, but is unknown after the restart",
+				at, letter)
 		}
 		if known && r.operationState(letter) != mesos.OperationState_OPERATION_FINISHED {
-			t.Errorf("killed at %d: operation %s is %v, want OPERATION_FINISHED", at, letter, r.operationState(letter))
+			t.Errorf("agent killed at write %d: operation %s has state %v, want OPERATION_FINISHED",
+				at, letter, r.operationState(letter))
 		}
 		if letter == "d" && known == exists(filepath.Join(r.cfg.Dir, volumeDir)) {
-			t.Errorf("killed at %d: DESTROY is known: %v, but the volume exists: %v", at, known, !known)
+			t.Errorf("agent killed at write %d: DESTROY recorded = %v and volume exists = %v, want the volume "+
+				"removed exactly if DESTROY is recorded", at, known, known)
 		}
 	}
 	return complete
@@ -219,7 +223,7 @@ func TestFailedOperationIsNotAppliedAfterRestart(t *testing.T) {
 		for range 2 {
 			for _, letter := range []string{"c", "d"} {
 				if s := r.operationState(letter); s != mesos.OperationState_OPERATION_FAILED {
-					t.Errorf("operation %s is %v", letter, s)
+					t.Errorf("operation %s has state %v, want OPERATION_FAILED", letter, s)
 				}
 			}
 			if err := os.RemoveAll(dir); err != nil {
@@ -231,7 +235,7 @@ func TestFailedOperationIsNotAppliedAfterRestart(t *testing.T) {
 			r.settle()
 		}
 		if exists(dir) {
-			t.Error("the restarted agent created the volume")
+			t.Error("the restarted agent created the volume of a failed operation, want no volume")
 		}
 		r.end()
 	})
@@ -261,7 +265,8 @@ func TestOperationStatusIsResentWhenFrameworkReconnects(t *testing.T) {
 		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_UpdateFramework{UpdateFramework: &protocol.UpdateFramework{Framework: frameworkInfo()}}})
 		r.settle()
 		if after := reported(); before == 0 || after != before+1 {
-			t.Errorf("the update was sent %d times before and %d times after, want one more", before, after)
+			t.Errorf("the operation update was sent %d times before UpdateFramework and %d times after, want "+
+				"exactly one more", before, after)
 		}
 	})
 }
@@ -286,12 +291,13 @@ func TestTaskGetsItsVolumesAndWaitsForThem(t *testing.T) {
 		r.apply("d", destroyOp(v))
 		r.settle()
 		if s := r.operationState("d"); s != mesos.OperationState_OPERATION_UNKNOWN {
-			t.Errorf("DESTROY of a running task's volume is %s, want OPERATION_UNKNOWN", s)
+			t.Errorf("DESTROY of a running task's volume has state %s, want OPERATION_UNKNOWN", s)
 		}
 		r.exit("t1", isolate.Exit{})
 		r.settle()
 		if s := r.operationState("d"); s != mesos.OperationState_OPERATION_FINISHED || exists(want.Source) {
-			t.Errorf("DESTROY is %s, directory exists: %t", s, exists(want.Source))
+			t.Errorf("DESTROY has state %s and the volume's directory exists = %t, want OPERATION_FINISHED and false",
+				s, exists(want.Source))
 		}
 		// A task that needs a missing volume is rejected.
 		task = needs(command("t2"), "cpus:1")
@@ -299,7 +305,7 @@ func TestTaskGetsItsVolumesAndWaitsForThem(t *testing.T) {
 		r.launch(frameworkInfo(), task)
 		r.settle()
 		if s := r.last("t2"); s.GetState() != mesos.TaskState_TASK_LOST || !strings.Contains(s.GetMessage(), "is not contained in") {
-			t.Errorf("%v", s)
+			t.Errorf("task status = %v, want TASK_LOST because its resources are not available", s)
 		}
 		r.end()
 	})
@@ -353,7 +359,8 @@ func TestSharedVolumeIsUsedByTwoTasks(t *testing.T) {
 				t.Errorf("%s: volumes %v, want %v", id, spec.Volumes, want)
 			}
 			if first := id == "t1"; slices.Contains(spec.Own, filepath.Join(r.cfg.Dir, volumeDir)) != first {
-				t.Errorf("%s: wrong directories to chown: %v", id, spec.Own)
+				t.Errorf("task %s chowns the directories %v, want the shared volume chowned only by the first task",
+					id, spec.Own)
 			}
 		}
 		r.exit("t1", isolate.Exit{})
@@ -364,12 +371,14 @@ func TestSharedVolumeIsUsedByTwoTasks(t *testing.T) {
 		r.apply("d", destroyOp(v))
 		r.settle()
 		if s := r.operationState("d"); s != mesos.OperationState_OPERATION_UNKNOWN || !exists(filepath.Join(r.cfg.Dir, volumeDir)) {
-			t.Errorf("DESTROY is %s while the second task still uses the volume", s)
+			t.Errorf("DESTROY has state %s while a task still uses the volume, want OPERATION_UNKNOWN and the "+
+				"volume kept", s)
 		}
 		r.exit("t2", isolate.Exit{})
 		r.settle()
 		if s := r.operationState("d"); s != mesos.OperationState_OPERATION_FINISHED || exists(filepath.Join(r.cfg.Dir, volumeDir)) {
-			t.Errorf("DESTROY has unexpected state %s, or the volume still exists", s)
+			t.Errorf("DESTROY has state %s after the last task exited, want OPERATION_FINISHED and the volume removed",
+				s)
 		}
 	})
 }
@@ -392,7 +401,7 @@ func TestPodVolumeIsOwnedByTaskUser(t *testing.T) {
 		for id, want := range map[string]bool{"writes": true, "other": false} {
 			spec, _ := r.driver.Spec(r.container(id))
 			if slices.Contains(spec.Own, filepath.Join(r.cfg.Dir, volumeDir)) != want {
-				t.Errorf("%s: wrong directories to chown: %v", id, spec.Own)
+				t.Errorf("task %s chowns the directories %v, want the volume included = %v", id, spec.Own, want)
 			}
 		}
 	})
@@ -425,7 +434,7 @@ func TestCreateFailsOnNonEmptyDirectory(t *testing.T) {
 			}
 		}
 		if !exists(filepath.Join(r.cfg.Dir, volumeDir, "foreign")) || r.total() == before {
-			t.Errorf("total %s", r.total())
+			t.Errorf("the agent's resources are %s, want them changed and the existing file kept", r.total())
 		}
 		r.end()
 	})
@@ -452,7 +461,7 @@ func TestTaskWhoseVolumeCannotBeMadeIsDropped(t *testing.T) {
 			})
 			r.settle()
 			if s := r.last(id); s.GetState() != mesos.TaskState_TASK_LOST || !strings.HasPrefix(s.GetMessage(), "task needs cpus:1") {
-				t.Errorf("%s: %v", id, s)
+				t.Errorf("task %s has status %v, want TASK_LOST with a message about the resources it needs", id, s)
 			}
 		}
 		r.end()
@@ -477,7 +486,7 @@ func TestPodWhoseVolumeWasNotMadeIsDroppedByTheNextAgent(t *testing.T) {
 		r.connect()
 		r.settle()
 		if s := r.last("t1"); s.GetState() != mesos.TaskState_TASK_LOST {
-			t.Errorf("%v", s)
+			t.Errorf("task status = %v, want TASK_LOST", s)
 		}
 		r.end()
 	})
@@ -493,7 +502,7 @@ func TestChangedResourcesMustCoverReservations(t *testing.T) {
 		r.cfg.Resources = "cpus:3;mem:100;disk:500;ports:[1-2]"
 		r.start(0)
 		if got := r.total(); !strings.Contains(got, "cpus(reservations: [(DYNAMIC,db/x)]):3") {
-			t.Errorf("total %s", got)
+			t.Errorf("the agent's resources are %s, want 3 CPUs reserved for db/x", got)
 		}
 		r.end()
 		cfg := r.cfg

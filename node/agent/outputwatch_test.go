@@ -69,18 +69,19 @@ func TestOutputsAreRotatedWhileRunningAndOnExit(t *testing.T) {
 			{"t", "stdout.1", 90 << 10}, {"t", "stderr.1", -1}, {"own", "stdout.1", 12 << 10}, {"free", "stdout.1", -1}, {"free", "stdout", 100 << 10},
 		} {
 			if n := sizeOf(dirs[c.task], c.file); n < c.least || c.least < 0 && n != -1 {
-				t.Errorf("%s of %s has %d bytes", c.file, c.task, n)
+				t.Errorf("file %s of task %s has %d bytes, want at least %d (-1 means no file)",
+					c.file, c.task, n, c.least)
 			}
 		}
 		if n := sizeOf(dirs["own"], "stdout.1"); n > 16<<10 {
-			t.Errorf("retained %d bytes with a limit of 16 KB and one file", n)
+			t.Errorf("the rotated file stdout.1 has %d bytes, want at most 16 KB", n)
 		}
 		appendOutput(t, dirs["t"], "stderr", 100) // the task exits before the next poll
 		r.exit("t", isolate.Exit{})
 		time.Sleep(1500 * time.Millisecond)
 		r.settle()
 		if n := sizeOf(dirs["t"], "stderr.1"); n < 124<<10 {
-			t.Errorf("stderr.1 has only %d bytes after the task exited", n)
+			t.Errorf("stderr.1 has %d bytes after the task exited, want at least 124 KB", n)
 		}
 	})
 }
@@ -105,7 +106,7 @@ func TestInterruptedRotationResumesAfterRestart(t *testing.T) {
 		time.Sleep(1500 * time.Millisecond)
 		r.settle()
 		if n := sizeOf(spec.Sandbox, "stdout.1"); n != int64(len("cut off before")) {
-			t.Errorf("stdout.1 has the wrong size: %d bytes", n)
+			t.Errorf("stdout.1 has %d bytes, want %d", n, len("cut off before"))
 		}
 	})
 }
@@ -117,7 +118,7 @@ func TestInvalidOutputLimitIsRejected(t *testing.T) {
 		r.launch(frameworkInfo(), withVariables(command("t"), "CONTAINER_LOGGER_MAX_STDERR_SIZE", "lots"))
 		s := r.last("t")
 		if s.GetState() != mesos.TaskState_TASK_ERROR || !strings.Contains(s.GetMessage(), "CONTAINER_LOGGER_MAX_STDERR_SIZE") {
-			t.Errorf("%v", s)
+			t.Errorf("task status = %v, want TASK_ERROR that names CONTAINER_LOGGER_MAX_STDERR_SIZE", s)
 		}
 	})
 }

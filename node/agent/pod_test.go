@@ -58,7 +58,7 @@ func TestCommandTasksHaveNoExecutorID(t *testing.T) {
 		r.launch(frameworkInfo(), command("b"))
 		for _, task := range r.agent.State().Tasks {
 			if got, want := task.Task.GetExecutorId().GetValue(), map[string]string{"a": "e"}[task.Task.GetTaskId().GetValue()]; got != want {
-				t.Errorf("task %s has the wrong executor %q", task.Task.GetTaskId().GetValue(), got)
+				t.Errorf("task %s has executor ID %q, want %q", task.Task.GetTaskId().GetValue(), got, want)
 			}
 		}
 	})
@@ -71,30 +71,32 @@ func TestPodTasksAreNestedInOneContainer(t *testing.T) {
 		r.group(frameworkInfo(), defaultExecutor("e"), command("a"), command("b"))
 		root, ok := r.driver.Spec(r.root("a"))
 		if !ok || !root.Pause || root.Command != nil || root.Resources.Scalar("mem") != 96*resource.Milli || root.Resources.Scalar("cpus") != 300 {
-			t.Fatalf("pod %+v", root)
+			t.Fatalf("pod spec = %+v, want a pause container with 0.3 CPUs and 96 MB", root)
 		}
 		for _, id := range []string{"a", "b"} {
 			r.wantStates(id, tSTARTING, tRUNNING)
 			spec, _ := r.driver.Spec(r.container(id))
 			if spec.Parent != root.ID || r.root(id) != root.ID || filepath.Dir(filepath.Dir(spec.Sandbox)) != root.Sandbox || spec.Limits["mem"] != math.Inf(1) {
-				t.Fatalf("task %s: %+v", id, spec)
+				t.Fatalf("task %s has spec %+v, want it nested in the pod with no memory limit of its own", id, spec)
 			}
 			if !slices.Contains(spec.Env, "MESOS_EXECUTOR_ID=e") || !slices.Contains(spec.Env, "MESOS_TASK_ID="+id) {
-				t.Errorf("environment %q", spec.Env)
+				t.Errorf("task environment = %q, want MESOS_EXECUTOR_ID and MESOS_TASK_ID", spec.Env)
 			}
 			s := r.last(id)
 			if ip := workload.FirstAddress(s.GetContainerStatus().GetNetworkInfos()); ip == "" || !slices.Contains(spec.Env, "MESOS_CONTAINER_IP="+ip) {
-				t.Errorf("address %q is missing from the environment %q", ip, spec.Env)
+				t.Errorf("expected MESOS_CONTAINER_IP to be set to the pod's address %q, but the environment is %q",
+					ip, spec.Env)
 			}
 			if c := s.GetContainerStatus().GetContainerId(); c.GetParent().GetValue() != string(root.ID) || c.Path() != string(spec.ID) || s.GetExecutorId().GetValue() != "e" {
-				t.Errorf("status %v", s)
+				t.Errorf("task status = %v, want executor \"e\" and a container nested in the pod", s)
 			}
 			if !exists(filepath.Join(root.Sandbox, "tasks", id, "stdout")) {
-				t.Errorf("sandbox of %s cannot be found by its ID", id)
+				t.Errorf("expected the sandbox of task %s under the pod's tasks directory, but its stdout is not "+
+					"there", id)
 			}
 		}
 		if dir, err := r.agent.Sandbox("f", "e", "latest"); err != nil || dir != root.Sandbox {
-			t.Errorf("sandbox %s, %v", dir, err)
+			t.Errorf("Sandbox() = %s, %v; want the pod's sandbox", dir, err)
 		}
 	})
 }
@@ -109,18 +111,19 @@ func TestPodExitsWithItsLastTask(t *testing.T) {
 		r.wantStates("a", tSTARTING, tRUNNING, tFINISHED)
 		r.wantStates("b", tSTARTING, tRUNNING) // task b keeps running after task a has exited
 		if spec, _ := r.driver.Spec(root); spec.Resources.Scalar("mem") != 64*resource.Milli {
-			t.Fatalf("the pod has unexpected resources %v", spec.Resources)
+			t.Fatalf("the pod has resources %v after one task exited, want 64 MB of memory", spec.Resources)
 		}
 		r.exit("b", isolate.Exit{})
 		r.wantStates("b", tSTARTING, tRUNNING, tFINISHED)
 		if left := r.driver.Running(); len(left) != 0 || !r.driver.Destroyed(root) {
-			t.Fatalf("left: %v", left)
+			t.Fatalf("running containers = %v, want none and the pod destroyed", left)
 		}
 		if s := r.agent.State(); len(s.Executors) != 0 || len(s.Tasks) != 0 || !r.agent.inventory.Used().Empty() {
-			t.Fatalf("%+v, used %v", s, r.agent.inventory.Used())
+			t.Fatalf("agent state = %+v with resources %v in use, want no executors, tasks or resources",
+				s, r.agent.inventory.Used())
 		}
 		if e := r.leader.Exited(); len(e) != 1 || e[0].GetExecutorId().GetValue() != "e" || e[0].GetStatus() != 0 {
-			t.Fatalf("the leader received unexpected executor exits: %v", e)
+			t.Fatalf("the leader received executor exits %v, want one for executor \"e\" with status 0", e)
 		}
 	})
 }
@@ -142,7 +145,8 @@ func TestTaskFailsIfPodExitsDuringLaunch(t *testing.T) {
 		r.wantStates("a", tSTARTING, tRUNNING, tFAILED)
 		r.wantStates("late", tSTARTING, tFAILED)
 		if s := r.agent.State(); len(s.Executors) != 0 || len(s.Tasks) != 0 || !r.agent.inventory.Used().Empty() {
-			t.Errorf("%+v, used %v", s, r.agent.inventory.Used())
+			t.Errorf("agent state = %+v with resources %v in use, want no executors, tasks or resources",
+				s, r.agent.inventory.Used())
 		}
 	})
 }
@@ -174,27 +178,27 @@ func TestGroupIsKilledWhenATaskFails(t *testing.T) {
 				r.group(f, defaultExecutor("e"), command("other"))
 				root := r.root("a")
 				if r.root("other") != root {
-					t.Fatal("the second group runs in a different pod")
+					t.Fatal("the second task group runs in a different pod, want the same pod as the first")
 				}
 				pod, _ := r.driver.Spec(root)
 				if dir, err := r.agent.Sandbox("f", "e", "latest"); err != nil || dir != pod.Sandbox {
-					t.Errorf("sandbox %s, %v", dir, err)
+					t.Errorf("Sandbox() = %s, %v; want the pod's sandbox", dir, err)
 				}
 				r.exit("c", isolate.Exit{})
 				c.end(r)
 				time.Sleep(3 * time.Second)
 				r.settle()
 				if s := r.last("a"); s.GetState() != c.a || s.GetReason() != c.reason || !strings.Contains(s.GetMessage(), c.message) {
-					t.Errorf("a: %v", s)
+					t.Errorf("task a has status %v, want %v with reason %v and message %q", s, c.a, c.reason, c.message)
 				}
 				r.wantStates("b", tSTARTING, tRUNNING, tKILLING, tKILLED)
 				if m := r.last("b").GetMessage(); !strings.HasSuffix(m, "it was killed because task 'a' of its group did not finish") {
-					t.Errorf("b: %s", m)
+					t.Errorf("task b has message %q, want it to say that task a caused the kill", m)
 				}
 				r.wantStates("c", tSTARTING, tRUNNING, tFINISHED)
 				r.wantStates("other", tSTARTING, tRUNNING)
 				if !slices.Contains(r.driver.Running(), root) {
-					t.Fatal("the pod's container has exited")
+					t.Fatal("the pod's container has exited, want it still running")
 				}
 			})
 		})
@@ -214,7 +218,7 @@ func TestGroupKillUsesEachTasksGracePeriod(t *testing.T) {
 		r.wantStates("a", tSTARTING, tRUNNING, tKILLED)
 		r.wantStates("slow", tSTARTING, tRUNNING)
 		if got := r.driver.Signals(r.container("slow")); !slices.Equal(got, []int{int(syscall.SIGTERM)}) {
-			t.Fatalf("signals %v", got)
+			t.Fatalf("the task received signals %v, want only SIGTERM", got)
 		}
 		time.Sleep(time.Minute)
 		r.settle()
@@ -232,7 +236,7 @@ func TestMaxCompletionTimeOfAPodsTask(t *testing.T) {
 		time.Sleep(time.Minute + time.Second)
 		r.settle()
 		if s := r.last("timed"); s.GetState() != tFAILED || s.GetReason() != mesos.TaskStatus_REASON_MAX_COMPLETION_TIME_REACHED {
-			t.Fatalf("%v", s)
+			t.Fatalf("task status = %v, want TASK_FAILED with REASON_MAX_COMPLETION_TIME_REACHED", s)
 		}
 		r.wantStates("b", tSTARTING, tRUNNING, tKILLED)
 	})
@@ -259,11 +263,12 @@ func TestGroupIsRejectedAsAWhole(t *testing.T) {
 			r.group(frameworkInfo(), defaultExecutor("e"), command("good"), c.task)
 			for _, id := range []string{"good", c.task.GetTaskId().GetValue()} {
 				if s := r.last(id); s.GetState() != c.state || !strings.Contains(s.GetMessage(), c.message) {
-					t.Errorf("%s: %v", id, s)
+					t.Errorf("task %s has status %v, want %v with message %q", id, s, c.state, c.message)
 				}
 			}
 			if left := r.driver.Running(); len(left) != 0 || len(r.agent.State().Executors) != 0 || !r.agent.inventory.Used().Empty() {
-				t.Errorf("left: %v, %v", left, r.agent.inventory.Used())
+				t.Errorf("containers %v and resources %v remain, want no containers, executors or resources",
+					left, r.agent.inventory.Used())
 			}
 		})
 	}
@@ -281,13 +286,14 @@ func TestPodThatCannotBeStarted(t *testing.T) {
 			defer r.end()
 			r.group(frameworkInfo(), defaultExecutor("e"), command("a"), command("b"))
 			if s := r.last("a"); s.GetState() != tFAILED || s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED || !strings.Contains(s.GetMessage(), "no such network") {
-				t.Errorf("a: %v", s)
+				t.Errorf("task a has status %v, want a launch failure with \"no such network\"", s)
 			}
 			if s := r.last("b"); !s.GetState().Terminal() || s.GetState() == tFINISHED {
-				t.Errorf("b: %v", s)
+				t.Errorf("task b has status %v, want a terminal state other than TASK_FINISHED", s)
 			}
 			if left := r.driver.Running(); len(left) != 0 || !r.agent.inventory.Used().Empty() || len(r.agent.State().Executors) != 0 {
-				t.Errorf("left: %v, %v", left, r.agent.inventory.Used())
+				t.Errorf("containers %v and resources %v remain, want no containers, executors or resources",
+					left, r.agent.inventory.Used())
 			}
 		})
 	}
@@ -304,11 +310,11 @@ func TestTasksFailWhenPodDies(t *testing.T) {
 		r.settle()
 		for _, id := range []string{"a", "b"} {
 			if s := r.last(id); s.GetState() != tFAILED || s.GetReason() != mesos.TaskStatus_REASON_EXECUTOR_TERMINATED {
-				t.Errorf("%s: %v", id, s)
+				t.Errorf("task %s has status %v, want TASK_FAILED with REASON_EXECUTOR_TERMINATED", id, s)
 			}
 		}
 		if left := r.driver.Running(); len(left) != 0 || !r.agent.inventory.Used().Empty() {
-			t.Errorf("left: %v, %v", left, r.agent.inventory.Used())
+			t.Errorf("containers %v and resources %v remain, want none", left, r.agent.inventory.Used())
 		}
 	})
 }
@@ -333,11 +339,12 @@ func TestShutdownOfAPod(t *testing.T) {
 			r.settle()
 			for _, id := range []string{"a", "b"} {
 				if s := r.last(id); s.GetState() != tKILLED {
-					t.Errorf("%s: %s: %v", how, id, s)
+					t.Errorf("%s: task %s has status %v, want TASK_KILLED", how, id, s)
 				}
 			}
 			if left := r.driver.Running(); len(left) != 0 || !r.agent.inventory.Used().Empty() || len(r.agent.State().Executors) != 0 {
-				t.Errorf("%s: left: %v, %v", how, left, r.agent.inventory.Used())
+				t.Errorf("%s: containers %v and resources %v remain, want no containers, executors or resources",
+					how, left, r.agent.inventory.Used())
 			}
 		})
 	}
@@ -380,11 +387,13 @@ func TestPodSurvivesTheDaemon_Long(t *testing.T) {
 					ok = ok || b == tFAILED && (a == tFAILED || a == tKILLED)
 				}
 				if !ok {
-					t.Errorf("%s, crash %d: a: %v, b: %v", end, crash, r.last("a"), r.last("b"))
+					t.Errorf("scenario %s, crash %d: the tasks ended in the wrong states: task a %v, task b %v",
+						end, crash, r.last("a"), r.last("b"))
 				}
 				made.empty(t)
 				if left := r.driver.Running(); len(left) != 0 || !r.agent.inventory.Used().Empty() || len(r.agent.State().Executors) != 0 || len(r.agent.State().Tasks) != 0 {
-					t.Errorf("%s, crash %d: left behind: %v, %v, %v", end, crash, left, r.agent.inventory.Used(), r.agent.State().Tasks)
+					t.Errorf("scenario %s, crash %d: containers %v, resources %v and tasks %v remain, want none",
+						end, crash, left, r.agent.inventory.Used(), r.agent.State().Tasks)
 				}
 			})
 			if done || t.Failed() {
@@ -447,7 +456,7 @@ func TestPodThatDiedWhileThereWasNoDaemonIsNotStarted(t *testing.T) {
 		close(turn)
 		r.settle()
 		if left := r.driver.Running(); len(left) > 0 {
-			t.Errorf("run: %v", left)
+			t.Errorf("running containers = %v, want none", left)
 		}
 	})
 }
@@ -464,11 +473,11 @@ func TestPodOfARebootedMachine(t *testing.T) {
 		defer r.end()
 		for _, id := range []string{"a", "b"} {
 			if s := r.last(id); s.GetState() != tFAILED || s.GetReason() != mesos.TaskStatus_REASON_AGENT_RESTARTED {
-				t.Errorf("%s: %v", id, s)
+				t.Errorf("task %s has status %v, want TASK_FAILED with REASON_AGENT_RESTARTED", id, s)
 			}
 		}
 		if left := r.driver.Running(); len(left) != 0 || len(r.agent.State().Executors) != 0 {
-			t.Errorf("left: %v", left)
+			t.Errorf("running containers = %v, want no containers or executors", left)
 		}
 	})
 }
@@ -495,11 +504,12 @@ func TestTasksOfAPodShareADirectory(t *testing.T) {
 			spec, _ := r.driver.Spec(r.container(id))
 			want := isolate.Volume{Source: filepath.Join(root.Sandbox, "shared", "x"), Within: root.Sandbox, Target: "/data", ReadOnly: id == "b"}
 			if len(spec.Volumes) != 1 || spec.Volumes[0] != want || len(spec.Container.GetVolumes()) != 0 || !exists(want.Source) {
-				t.Errorf("%s: %+v", id, spec.Volumes)
+				t.Errorf("task %s has volumes %+v, want only %+v with an existing source", id, spec.Volumes, want)
 			}
 		}
 		if info, err := os.Stat(filepath.Join(root.Sandbox, "shared", "x")); err != nil || info.Mode().Perm() != 0o777 {
-			t.Errorf("the shared volume must be writable for the users of all images, got %v, %v", info, err)
+			t.Errorf("stat of the shared volume returned %v, %v; want mode 0777 so that the users of all images can "+
+				"write to it", info, err)
 		}
 		// A task can put symbolic links in a shared directory.
 		if err := os.RemoveAll(filepath.Join(root.Sandbox, "shared", "x")); err != nil {
@@ -510,7 +520,7 @@ func TestTasksOfAPodShareADirectory(t *testing.T) {
 		}
 		r.group(frameworkInfo(), defaultExecutor("e"), c)
 		if s := r.last("c"); s.GetState() != tFAILED || s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED {
-			t.Errorf("c: %v", s)
+			t.Errorf("task c has status %v, want TASK_FAILED with REASON_CONTAINER_LAUNCH_FAILED", s)
 		}
 	})
 }

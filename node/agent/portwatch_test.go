@@ -72,7 +72,7 @@ func TestTaskOnUnallocatedPortIsKilled(t *testing.T) {
 				s := r.last("t")
 				if s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LIMITATION || !strings.Contains(s.GetMessage(), "unallocated port(s): ") ||
 					len(s.GetLimitation().GetResources()) != 1 || s.GetLimitation().GetResources()[0].GetRanges().GetRange()[0].GetBegin() != uint64(c.port) {
-					t.Errorf("%v", s)
+					t.Errorf("task status = %v, want a container limitation that lists the unallocated ports", s)
 				}
 				if !r.driver.Destroyed(id) {
 					t.Error("the task's container was not destroyed")
@@ -119,7 +119,7 @@ func TestStatusesIncludeContainerNetworks(t *testing.T) {
 			return out
 		}
 		if got := strings.Join(addresses(), " "); got != "none 172.30.0.9" {
-			t.Errorf("told %s", got)
+			t.Errorf("the statuses reported addresses %q, want \"none 172.30.0.9\"", got)
 		}
 		r.end()
 		r.ready() // restart the daemon

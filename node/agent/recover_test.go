@@ -41,7 +41,7 @@ func TestTasksOutliveTheirAgent(t *testing.T) {
 				r.wantStates("a", starting, runs)
 				r.wantStates("b", starting, runs, failed)
 				if m := r.last("b").GetMessage(); m != "Command exited with status 4" {
-					t.Errorf("message %q", m)
+					t.Errorf("status message = %q, want it to report exit status 4", m)
 				}
 				if r.driver.Starts(a) != 1 {
 					t.Errorf("task a was started %d times, want 1", r.driver.Starts(a))
@@ -85,7 +85,7 @@ func TestVanishedContainerFailsItsTask(t *testing.T) {
 		r.ready()
 		r.wantStates("a", starting, runs, failed)
 		if s := r.last("a"); s.GetReason() != mesos.TaskStatus_REASON_EXECUTOR_TERMINATED || !strings.Contains(s.GetMessage(), "no longer existed") {
-			t.Errorf("status %v", s)
+			t.Errorf("task status = %v, want REASON_EXECUTOR_TERMINATED because the container no longer existed", s)
 		}
 	})
 }
@@ -101,10 +101,10 @@ func TestReboot(t *testing.T) {
 		r.ready()
 		r.wantStates("a", starting, runs, failed)
 		if s := r.last("a"); s.GetReason() != mesos.TaskStatus_REASON_AGENT_RESTARTED {
-			t.Errorf("status %v", s)
+			t.Errorf("task status = %v, want REASON_AGENT_RESTARTED", s)
 		}
 		if len(r.driver.Running()) != 0 {
-			t.Error("the task was started again")
+			t.Error("the task was started again after the reboot, want no running containers")
 		}
 	})
 }
@@ -174,7 +174,7 @@ func TestKillProceedsWhenWritesFail(t *testing.T) {
 		r.killTask("a", nil)
 		r.killTask("b", nil) // queued behind the first kill's failing write
 		if left := r.driver.Running(); len(left) > 0 {
-			t.Errorf("%v run", left)
+			t.Errorf("running containers = %v, want none", left)
 		}
 		r.world.fillDisk(nil)
 		time.Sleep(2 * time.Second)
@@ -188,7 +188,7 @@ func TestFutureTimestampsAreClampedToNow(t *testing.T) {
 		now := time.Now()
 		for noted, want := range map[time.Duration]time.Duration{-time.Minute: -time.Minute, 2 * time.Hour: 0} {
 			if got := clampToNow(now.Add(noted).UnixNano()).Sub(now); got != want {
-				t.Errorf("noted at %v: %v, want %v", noted, got, want)
+				t.Errorf("clampToNow(now + %v) = now + %v, want now + %v", noted, got, want)
 			}
 		}
 	})
@@ -205,7 +205,7 @@ func TestFrameworkShutdownResumesAfterRestart(t *testing.T) {
 		time.Sleep(4 * time.Second)
 		r.settle()
 		if n := len(r.agent.State().Tasks); n != 0 || len(r.driver.Running()) != 0 {
-			t.Errorf("%d tasks are left, %v run", n, r.driver.Running())
+			t.Errorf("the agent still has %d tasks and running containers %v, want none", n, r.driver.Running())
 		}
 	})
 }
@@ -219,14 +219,14 @@ func TestFullDiskLosesNothing(t *testing.T) {
 		r.launch(frameworkInfo(), command("b"))
 		r.wantStates("b", lost)
 		if m := r.last("b").GetMessage(); !strings.Contains(m, "no space left on device") {
-			t.Errorf("message %q", m)
+			t.Errorf("status message = %q, want it to contain \"no space left on device\"", m)
 		}
 		r.exit("a", isolate.Exit{})
 		time.Sleep(time.Minute)
 		r.settle()
 		r.wantStates("a", starting, runs)
 		if len(r.agent.State().Tasks) != 1 {
-			t.Error("the task was removed from the agent's state")
+			t.Error("the task was removed from the agent's state while the disk was full, want it kept")
 		}
 		r.world.fillDisk(nil)
 		time.Sleep(2 * time.Second)
@@ -247,7 +247,7 @@ func TestKilledAtAnyPoint_Long(t *testing.T) {
 		})
 		if complete || t.Failed() {
 			if at < 30 {
-				t.Errorf("the scenario has only %d effects", at)
+				t.Errorf("the scenario has only %d crash points, want at least 30", at)
 			}
 			return
 		}
@@ -330,7 +330,7 @@ func (r *rig) check(launched map[string]bool, ran map[string]map[isolate.ID]bool
 	for id := range launched {
 		states := r.states(id)
 		if len(ran[id]) > 1 {
-			r.t.Errorf("task %s ran %d times", id, len(ran[id]))
+			r.t.Errorf("task %s ran %d times, want at most once", id, len(ran[id]))
 		}
 		for i := 1; i < len(states); i++ {
 			if from, to := rank[states[i-1]], rank[states[i]]; from == 0 || to != 0 && to <= from {
@@ -338,7 +338,8 @@ func (r *rig) check(launched map[string]bool, ran map[string]map[isolate.ID]bool
 			}
 		}
 		if !unknown[id] {
-			r.t.Errorf("task %s is not terminal: %v", id, states)
+			r.t.Errorf("task %s went through states %v, want it to become terminal or be reported as unknown",
+				id, states)
 		}
 		if len(ran[id]) == 0 && len(states) == 0 {
 			continue // the launch was never checkpointed, so the task is reported as unknown
@@ -348,7 +349,7 @@ func (r *rig) check(launched map[string]bool, ran map[string]map[isolate.ID]bool
 		}
 	}
 	if ids, err := r.driver.List(); err != nil || len(ids) != 0 {
-		r.t.Errorf("containers are left: %v, %v", ids, err)
+		r.t.Errorf("the driver still has containers %v (error %v), want none", ids, err)
 	}
 }
 
@@ -360,7 +361,7 @@ func TestSecondAgentOnSameDirectoryFails(t *testing.T) {
 			t.Errorf("second agent in the same directory: got %v, want an in-use error", err)
 		}
 		if !errors.Is(r.agent.Receive(&protocol.MasterToAgent{}), ErrStaleTerm) {
-			t.Error("a message without a term was accepted")
+			t.Error("the agent accepted a message without a term, want ErrStaleTerm")
 		}
 	})
 }

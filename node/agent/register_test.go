@@ -23,13 +23,14 @@ func TestRegistration(t *testing.T) {
 		m := r.leader.Registers()[0]
 		if m.GetAgent().GetId() != nil || m.GetAgent().GetHostname() != "host" || m.GetHttpAddress() != "10.0.0.7:5051" ||
 			m.GetVersion() != mesos.Version || m.GetIncarnation() == "" || len(m.GetCapabilities()) == 0 {
-			t.Errorf("register %v", m)
+			t.Errorf("first registration = %v, want no agent ID, and the agent's hostname, address, version and "+
+				"incarnation", m)
 		}
 		if len(m.GetAgent().GetResources()) != 4 || m.GetAgent().GetAttributes()[0].GetText().GetValue() != "a" {
-			t.Errorf("agent %v", m.GetAgent())
+			t.Errorf("registered agent = %v, want 4 resources and the attribute value \"a\"", m.GetAgent())
 		}
 		if s := r.agent.State(); !s.Registered || s.Agent.GetId().GetValue() != "S0" || s.Term != 1 {
-			t.Errorf("state %+v", s)
+			t.Errorf("agent state = %+v, want it registered as S0 in term 1", s)
 		}
 		r.leader.Acks = false
 		r.launch(frameworkInfo(), command("t1"))
@@ -37,7 +38,7 @@ func TestRegistration(t *testing.T) {
 		r.ready()
 		again := r.leader.Registers()[1]
 		if again.GetAgent().GetId().GetValue() != "S0" || again.GetIncarnation() == m.GetIncarnation() {
-			t.Errorf("unexpected re-registration: %v", again)
+			t.Errorf("the agent re-registered with %v, want agent ID S0 and a new incarnation", again)
 		}
 		if len(again.GetTasks()) != 1 || len(again.GetFrameworks()) != 1 {
 			t.Fatalf("re-registered with tasks %v and frameworks %v, want one of each",
@@ -46,7 +47,8 @@ func TestRegistration(t *testing.T) {
 		task := again.GetTasks()[0]
 		if task.GetState() != runs || len(task.GetStatuses()) != 2 || task.GetStatusUpdateState() != starting ||
 			string(task.GetStatusUpdateUuid()) != string(task.GetStatuses()[0].GetUuid()) {
-			t.Errorf("task %v", task)
+			t.Errorf("re-registered task = %v, want TASK_RUNNING with two statuses and the TASK_STARTING update "+
+				"pending", task)
 		}
 	})
 }
@@ -61,19 +63,19 @@ func TestCompletedTasksAreSentOnRequest(t *testing.T) {
 		}
 		r.kill()
 		if n := len(r.leader.Histories()); n != 0 {
-			t.Errorf("the history was sent %d times to a leader that did not request it", n)
+			t.Errorf("the task history was sent %d times to a leader that did not request it, want 0", n)
 		}
 		r.leader.History = proto.Uint32(2)
 		r.ready()
 		reported := r.leader.Histories()
 		if len(reported) != 1 || len(reported[0].GetTasks()) != 2 {
-			t.Fatalf("sent history %v, want one message with two tasks", reported)
+			t.Fatalf("the agent sent the task history %v, want one message with two tasks", reported)
 		}
 		for i, id := range []string{"b", "c"} {
 			task := reported[0].GetTasks()[i]
 			end := task.GetStatuses()[len(task.GetStatuses())-1]
 			if task.GetTaskId().GetValue() != id || task.GetState() != mesos.TaskState_TASK_FAILED || end.GetMessage() == "" || end.Timestamp == nil {
-				t.Errorf("sent history %v, want one message with two tasks", task)
+				t.Errorf("the agent sent the task history %v, want one message with two tasks", task)
 			}
 		}
 	})
@@ -107,7 +109,7 @@ func TestHeartbeatsAreSentWhileRegistered(t *testing.T) {
 		time.Sleep(time.Hour)
 		synctest.Wait()
 		if n := beats(); n != 4 {
-			t.Errorf("heartbeats were sent without a link: total %d, want 4", n-4)
+			t.Errorf("the heartbeat count is %d after the link closed, want it to stay at 4", n-4)
 		}
 	})
 }
@@ -136,10 +138,10 @@ func TestDeposedLeadersAreRejected(t *testing.T) {
 		r.agent.Connected(6)
 		r.settle()
 		if len(r.leader.Registers()) != n {
-			t.Error("registered with a leader of a past term")
+			t.Error("the agent registered with a leader of a past term, want no registration")
 		}
 		if len(r.driver.Running()) != 0 {
-			t.Error("a deposed leader launched a task")
+			t.Error("the agent launched a task for a deposed leader, want the launch rejected")
 		}
 	})
 }
@@ -151,13 +153,13 @@ func TestRejectedRegistrationIsPublished(t *testing.T) {
 		r.ready()
 		defer r.end()
 		if s := r.agent.State(); s.Registered || s.Refused != "go away" {
-			t.Errorf("state %+v", s)
+			t.Errorf("agent state = %+v, want it unregistered with the rejection \"go away\"", s)
 		}
 		r.agent.Disconnected()
 		r.leader.Refuses = ""
 		r.connect()
 		if s := r.agent.State(); !s.Registered || s.Refused != "" {
-			t.Errorf("state %+v", s)
+			t.Errorf("agent state = %+v, want it registered with no rejection", s)
 		}
 	})
 }
@@ -174,19 +176,19 @@ func TestGoneAgentKillsTasksAndRegistersWithNewID(t *testing.T) {
 			t.Fatal("the task was killed without a grace period")
 		}
 		if n := len(r.leader.Registers()); n != 2 {
-			t.Errorf("registered %d times while tasks were running, want 2", n)
+			t.Errorf("the agent registered %d times while tasks were running, want 2", n)
 		}
 		time.Sleep(4 * time.Second)
 		r.settle()
 		if ids, _ := r.driver.List(); len(ids) != 0 {
-			t.Errorf("containers %v", ids)
+			t.Errorf("the driver still has containers %v, want none", ids)
 		}
 		all := r.leader.Registers()
 		if last := all[len(all)-1]; last.GetAgent().GetId() != nil || len(last.GetTasks()) != 0 {
-			t.Errorf("the agent re-registered with its old ID or tasks: %v", last)
+			t.Errorf("the agent registered with %v, want no agent ID and no tasks", last)
 		}
 		if id := r.agent.State().Agent.GetId().GetValue(); id != "S1" {
-			t.Errorf("is %s", id)
+			t.Errorf("agent ID = %s, want S1", id)
 		}
 		r.kill()
 		r.leader.Gone = false
@@ -219,7 +221,7 @@ func TestRegistrationSizeIsLimited(t *testing.T) {
 		}
 	}
 	if m.Tasks[7].Labels == nil {
-		t.Error("small labels were omitted")
+		t.Error("a task's labels were omitted from the registration, want small labels included")
 	}
 }
 

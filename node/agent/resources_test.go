@@ -24,7 +24,8 @@ func TestAgentToleratesSmallDropInDetectedResources(t *testing.T) {
 	} {
 		made := reserved(t, c.reserved)
 		if _, err := machine.WithOperations(machine.Steady(own, c.text, made), made); (err == nil) != c.starts {
-			t.Errorf("configured %q with %s reserved: unexpected result %v", c.text, c.reserved, err)
+			t.Errorf("with resources %q and %s reserved, WithOperations() returned error %v; want success = %v",
+				c.text, c.reserved, err, c.starts)
 		}
 	}
 }

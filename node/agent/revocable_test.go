@@ -32,7 +32,7 @@ func TestRevocableTaskMustFitThePool(t *testing.T) {
 		f := frameworkInfo(mesos.FrameworkInfo_Capability_PARTITION_AWARE)
 		r.launch(f, revocableTask("early", "1"))
 		if s := r.last("early"); s.GetState() != mesos.TaskState_TASK_DROPPED || !strings.Contains(s.GetMessage(), "are now only {}") {
-			t.Errorf("launch without revocable resources: unexpected status %v", s)
+			t.Errorf("a task launched without available revocable resources has status %v, want TASK_DROPPED", s)
 		}
 		r.agent.SetRevocable(revocable("cpus{REV}:1.5"))
 		r.settle()
@@ -41,7 +41,7 @@ func TestRevocableTaskMustFitThePool(t *testing.T) {
 		r.wantStates("two", mesos.TaskState_TASK_DROPPED)
 		spec, _ := r.driver.Spec(r.container("one"))
 		if !spec.Revocable {
-			t.Error("the revocable task runs at full CPU weight")
+			t.Error("the revocable task's container spec has Revocable = false, want true")
 		}
 		r.exit("one", isolate.Exit{})
 		r.launch(f, revocableTask("three", "1.5")) // a terminated task releases its revocable resources
@@ -52,7 +52,7 @@ func TestRevocableTaskMustFitThePool(t *testing.T) {
 		r.connect() // on a new link, the registration carries the revocable total
 		regs := r.leader.Registers()
 		if o := regs[len(regs)-1].GetOversubscribed(); len(o) != 1 || o[0].GetRevocable() == nil {
-			t.Errorf("registered with unexpected revocable resources %v", o)
+			t.Errorf("the agent registered with oversubscribed resources %v, want one revocable resource", o)
 		}
 	})
 }
@@ -80,7 +80,7 @@ func TestEvictionIsTaskGone(t *testing.T) {
 			r.wantStates("firm", mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING)
 			s := r.last("batch")
 			if s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_PREEMPTED || s.GetMessage() != "Preempted: the server suffers" || s.GetSource() != mesos.TaskStatus_SOURCE_AGENT {
-				t.Errorf("%v", s)
+				t.Errorf("task status = %v, want a preemption reported by the agent", s)
 			}
 			r.end()
 		})
@@ -99,13 +99,13 @@ func TestRevocablePodIsOneUnit(t *testing.T) {
 		s := r.agent.State()
 		units := s.Units()
 		if len(units) != 1 || !units[0].Revocable || units[0].ContainerID != string(r.root("t1")) {
-			t.Fatalf("units %v", units)
+			t.Fatalf("units = %v, want one revocable unit for the whole pod", units)
 		}
 		if all, err := resource.FromProto(units[0].Task.GetResources()); err != nil || all.Revocable().Scalar("cpus") != 2*resource.Milli {
-			t.Errorf("the agent has unexpected resources %v, %v", all, err)
+			t.Errorf("the task has resources %v (error %v), want 2 revocable CPUs", all, err)
 		}
 		if n := len(s.Parts()); n != 3 {
-			t.Errorf("%d parts", n)
+			t.Errorf("the pod has %d parts, want 3", n)
 		}
 		r.agent.Evict(units[0].ContainerID, "others need it")
 		time.Sleep(time.Minute)
@@ -113,7 +113,7 @@ func TestRevocablePodIsOneUnit(t *testing.T) {
 		for _, task := range []string{"t1", "t2"} {
 			r.wantStates(task, tSTARTING, tRUNNING, taskGone)
 			if why := r.last(task).GetReason(); why != mesos.TaskStatus_REASON_CONTAINER_PREEMPTED {
-				t.Errorf("%s: %v", task, why)
+				t.Errorf("task %s has reason %v, want REASON_CONTAINER_PREEMPTED", task, why)
 			}
 		}
 	})

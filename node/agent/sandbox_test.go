@@ -64,13 +64,13 @@ func TestSandboxesAreRemovedWhenOldEnough(t *testing.T) {
 				time.Sleep(2 * time.Minute)
 				r.settle()
 				if got := r.agent.State().Collected; got != (sandbox.Collected{Pending: 2}) || !exists(done.Sandbox) {
-					t.Fatalf("the sandbox was collected too early: %+v", got)
+					t.Fatalf("garbage collection state = %+v, want 2 pending sandboxes and none removed yet", got)
 				}
 				older.Store(int64(c.keep + time.Hour))
 				time.Sleep(2 * time.Minute)
 				r.settle()
 				if got := r.agent.State().Collected; got != (sandbox.Collected{Removed: 2}) {
-					t.Errorf("%+v", got)
+					t.Errorf("garbage collection state = %+v, want 2 sandboxes removed", got)
 				}
 				if exists(done.Sandbox) || exists(filepath.Join(r.cfg.Dir, "slaves", "older")) {
 					t.Error("an old sandbox was not removed")
@@ -100,7 +100,8 @@ func TestSandboxAgeStartsAtTaskExit(t *testing.T) {
 		r.settle()
 		after, err := os.Stat(spec.Sandbox)
 		if err != nil || !after.ModTime().After(before.ModTime()) {
-			t.Errorf("modification time %v is not after %v: %v", after.ModTime(), before.ModTime(), err)
+			t.Errorf("the sandbox's modification time is %v after the task exited, want it later than %v (error %v)",
+				after.ModTime(), before.ModTime(), err)
 		}
 	})
 }

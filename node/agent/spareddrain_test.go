@@ -36,7 +36,8 @@ func TestRegistrationEndsDrainThatSparesTasks(t *testing.T) {
 
 				r.kill()
 				if r.start(0); r.agent.State().Drain != nil {
-					t.Error("the drain is still in the checkpoint")
+					t.Error("the drain was restored from the checkpoint after a restart, want it cleared by the " +
+						"registration")
 				}
 				r.connect()
 				r.drainSparing(f) // if the drain is still in force, the leader sends the drain again

@@ -97,7 +97,8 @@ func (s *stepState) empty(t *testing.T) {
 	defer s.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(s.held)) {
 		if len(s.held[name]) > 0 {
-			t.Errorf("a %s is still held for %v", name, slices.Sorted(maps.Keys(s.held[name])))
+			t.Errorf("resource %s is still held for containers %v, want it released",
+				name, slices.Sorted(maps.Keys(s.held[name])))
 		}
 	}
 }
@@ -118,7 +119,7 @@ func TestFailedCleanupIsRetried(t *testing.T) {
 		}
 		time.Sleep(15 * time.Second)
 		if s.stuck.Load() == 0 {
-			t.Fatal("the container was not counted as stuck")
+			t.Fatal("expected the container to be counted as stuck, but the count is 0")
 		}
 		r.kill()
 		r.ready()
@@ -147,14 +148,16 @@ func TestPortsAreWithheldUntilCleanupSucceeds(t *testing.T) {
 		const left = "cpus:4;mem:4096;disk:1000;ports:[31002-31010]"
 		r.wantTotal(left)
 		if why := r.withheld(); len(why) != 1 || !strings.Contains(why[0], "31000-31001") || !strings.Contains(why[0], "device or resource busy") {
-			t.Errorf("withheld: %q", why)
+			t.Errorf("resources are withheld for reasons %q, want one that names ports 31000-31001 and the cleanup "+
+				"error", why)
 		}
 		r.kill()
 		r.ready()
 		r.settle()
 		r.wantTotal(left)
 		if why := r.withheld(); len(why) != 1 || !strings.Contains(why[0], "device or resource busy") {
-			t.Errorf("unexpected withheld resources after a restart: %q", why)
+			t.Errorf("after a restart, resources are withheld for reasons %q, want one reason with \"device or "+
+				"resource busy\"", why)
 		}
 		r.launch(f, needs(command("b"), "cpus:4;ports:[31002-31002]"))
 		r.wantStates("b", starting, runs)
@@ -166,7 +169,7 @@ func TestPortsAreWithheldUntilCleanupSucceeds(t *testing.T) {
 		s.empty(t)
 		r.wantTotal("cpus:4;mem:4096;disk:1000;ports:[31000-31010]")
 		if why := r.withheld(); len(why) != 0 {
-			t.Errorf("resources are still withheld: %q", why)
+			t.Errorf("resources are still withheld after cleanup for reasons %q, want none", why)
 		}
 	})
 }
@@ -185,7 +188,7 @@ func TestRebootCleansUpAllTaskKinds(t *testing.T) {
 		r.settle()
 		r.kill()
 		r.driver = isolatetest.NewDriver(func(spec isolate.Spec) isolatetest.Behaviour {
-			t.Errorf("%s was started again", spec.ID)
+			t.Errorf("container %s was started again after the reboot, want no restart", spec.ID)
 			return isolatetest.Behaviour{}
 		})
 		r.cfg.bootID = func() (string, error) { return "boot-2", nil }
@@ -196,12 +199,13 @@ func TestRebootCleansUpAllTaskKinds(t *testing.T) {
 		r.settle()
 		for _, id := range []string{"a", "b", "c", "d"} {
 			if got := r.last(id).GetState(); got != failed {
-				t.Errorf("%s is %v", id, got)
+				t.Errorf("task %s has state %v, want TASK_FAILED", id, got)
 			}
 		}
 		s.empty(t)
 		if state := r.agent.State(); len(state.Tasks)+len(state.Executors) != 0 || !r.agent.inventory.Used().Empty() {
-			t.Errorf("left behind: %v %v; resources in use: %v", state.Tasks, state.Executors, r.agent.inventory.Used())
+			t.Errorf("tasks %v, executors %v and resources %v remain after the reboot, want none",
+				state.Tasks, state.Executors, r.agent.inventory.Used())
 		}
 	})
 }
@@ -222,7 +226,7 @@ func TestTasksOfEveryKindOutliveChangedSettings(t *testing.T) {
 		r.wantStates("a", starting, runs)
 		r.wantStates("b", starting, runs)
 		if a := r.agent.State().Agent.GetAttributes(); len(a) != 1 || a[0].GetText().GetValue() != "b" {
-			t.Errorf("attributes %v", a)
+			t.Errorf("agent attributes = %v, want one with the value \"b\"", a)
 		}
 		r.launch(f, command("late")) // the running tasks already exceed the new resources
 		r.wantStates("late", lost)
@@ -260,7 +264,7 @@ func TestFullDiskLosesNoTerminalUpdate(t *testing.T) {
 		r.settle()
 		for _, id := range []string{"a", "b", "c"} {
 			if got := r.last(id).GetState(); !got.Terminal() {
-				t.Errorf("%s is %v", id, got)
+				t.Errorf("task %s has state %v, want a terminal state", id, got)
 			}
 		}
 		s.empty(t)

@@ -123,12 +123,13 @@ func TestSeveralHealthChecks(t *testing.T) {
 		last := r.last("t1")
 		labels := append(failures(3, true), &mesos.Label{Key: proto.String("failures_by_check"), Value: proto.String("0,3")})
 		if last.GetHealthy() || last.GetState() != mesos.TaskState_TASK_RUNNING || fmt.Sprint(last.GetLabels().GetLabels()) != fmt.Sprint(labels) {
-			t.Errorf("wrong status after one of two checks failed 3 times: %v", last)
+			t.Errorf("after one of two health checks failed 3 times, the status is %v; want running, unhealthy and "+
+				"labels %v", last, labels)
 		}
 		second.Store(0)
 		r.pass(time.Second)
 		if last = r.last("t1"); !last.GetHealthy() || last.Labels != nil {
-			t.Errorf("wrong status after both checks passed: %v", last)
+			t.Errorf("after both health checks passed, the status is %v; want healthy and no labels", last)
 		}
 	})
 }
@@ -160,7 +161,8 @@ func TestUnhealthyTaskIsKilled(t *testing.T) {
 		}
 		s := r.last("t1")
 		if m := s.GetMessage(); s.Reason != nil || m != "Command terminated with signal SIGTERM; it was killed because its COMMAND health check failed 3 times in a row: command exited with status 4" {
-			t.Errorf("unexpected reason %v or message %q", s.Reason, m)
+			t.Errorf("the status has reason %v and message %q, want no reason and a message about the failed health "+
+				"check", s.Reason, m)
 		}
 		if left, _ := r.driver.List(); len(left) != 0 {
 			t.Errorf("containers were left behind: %v", left)
@@ -227,7 +229,7 @@ func TestGracePeriodReportsEachReasonOnce(t *testing.T) {
 		r.pass(2 * time.Second)
 		r.wantSeen("t1", "STARTING", "RUNNING", "RUNNING health", "RUNNING health +")
 		if got := r.last("t1").GetMessage(); got != "" {
-			t.Errorf("message of the healthy task = %q", got)
+			t.Errorf("the healthy task's status message is %q, want it empty", got)
 		}
 	})
 }
@@ -245,7 +247,7 @@ func TestCheckResultsAreReported(t *testing.T) {
 		code.Store(-1) // the check hangs, and is killed after 2 s
 		r.pass(6 * time.Second)
 		if n := len(r.runningChecks()); n > 1 {
-			t.Errorf("%d commands of one check are running concurrently", n)
+			t.Errorf("%d commands of one check are running concurrently, want at most 1", n)
 		}
 		code.Store(0)
 		r.pass(12 * time.Second)
@@ -284,7 +286,8 @@ func TestChecksResumeAfterRestart(t *testing.T) {
 		code.Store(3)
 		r.pass(5 * time.Second)
 		if s := r.last("t1"); s.GetState() != wasKilled || s.Healthy == nil || s.GetHealthy() {
-			t.Errorf("a task that was healthy once has no grace period and should be killed, got %v", s)
+			t.Errorf("the task has status %v, want it killed as unhealthy because its grace period ended when it "+
+				"first became healthy", s)
 		}
 	})
 }
@@ -308,7 +311,7 @@ func TestUnhealthyKillReasonSurvivesRestart(t *testing.T) {
 		r.pass(8 * time.Second)
 		r.wantSeen("t1", "STARTING", "RUNNING", "RUNNING health -", "KILLED -")
 		if m := r.last("t1").GetMessage(); !strings.Contains(m, "COMMAND health check failed 1 times") {
-			t.Errorf("message %q", m)
+			t.Errorf("status message = %q, want it to report the failed health check", m)
 		}
 	})
 }
@@ -334,12 +337,14 @@ func TestFlappingCheckDoesNotAccumulateStatuses(t *testing.T) {
 		r.leader.PauseAcks(true)
 		r.pass(100 * time.Second)
 		if n := len(r.agent.State().Tasks[0].Task.GetStatuses()); n > maxPendingCheckUpdates+4 {
-			t.Errorf("too many statuses (%d) are stored for a task of a disconnected framework", n)
+			t.Errorf("%d statuses are stored for a task of a disconnected framework, want at most %d",
+				n, maxPendingCheckUpdates+4)
 		}
 		r.leader.PauseAcks(false)
 		r.pass(30 * time.Second)
 		if got, want := r.last("t1").GetCheckStatus().GetCommand().GetExitCode(), runs.Load(); got < want-1 {
-			t.Errorf("the reconnected framework received the result of check %d, but %d checks have run", got, want)
+			t.Errorf("the reconnected framework received the result of check run %d, want the latest of %d runs",
+				got, want)
 		}
 	})
 }
@@ -390,7 +395,7 @@ func TestFrozenTaskDoesNotFailHealthChecks(t *testing.T) {
 		r.agent.frozen.Set(id, false)
 		r.pass(30 * time.Second)
 		if s := r.last("t"); s.GetState() == mesos.TaskState_TASK_RUNNING {
-			t.Errorf("check failures are ignored after the task resumes: %v", s)
+			t.Errorf("the task has status %v, want it killed for failing its health checks after it was thawed", s)
 		}
 	})
 }
@@ -411,7 +416,7 @@ func TestSecondCheckIsReportedInALabel(t *testing.T) {
 		r.pass(2 * time.Second)
 		s := r.last("t1")
 		if s.GetCheckStatus().GetCommand().GetExitCode() != 4 || s.SecondCheck().GetCommand().GetExitCode() != 6 {
-			t.Errorf("got %v, want the exit codes 4 and 6", s)
+			t.Errorf("the task has status %v, want check exit codes 4 and 6", s)
 		}
 	})
 }
@@ -426,7 +431,7 @@ func TestAgentRunsChecksForACustomExecutorOnRequest(t *testing.T) {
 		r.runOn(frameworkInfo(), true, of(e, info))
 		p := r.executor("e").subscribe(nil)
 		if given := waitingEvents(p.events)[1].GetLaunch().GetTask(); given == nil || given.HealthCheck != nil {
-			t.Errorf("the executor received %v", given)
+			t.Errorf("the executor received task %v, want a task without a health check", given)
 		}
 		r.runOn(frameworkInfo(), false, of(e, withHealthCheck("t2", nil)))
 		p.sendStatus("t1", runs)

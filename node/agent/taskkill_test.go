@@ -32,7 +32,7 @@ func TestKillReportsKillingAndKilled(t *testing.T) {
 		r.killTask("t2", nil)
 		r.wantStates("t2", starting, runs, killing, wasKilled)
 		if m := r.last("t2").GetMessage(); m != "Command terminated with signal SIGTERM" {
-			t.Errorf("message %q", m)
+			t.Errorf("status message = %q, want it to report termination by SIGTERM", m)
 		}
 	})
 }
@@ -155,10 +155,10 @@ func TestKillWhileStarting(t *testing.T) {
 		r.killTask("t1", nil)
 		r.wantStates("t1", starting, wasKilled)
 		if reason := r.last("t1").GetReason(); reason != mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH {
-			t.Errorf("reason %v", reason)
+			t.Errorf("status reason = %v, want REASON_TASK_KILLED_DURING_LAUNCH", reason)
 		}
 		if ids, _ := r.driver.List(); len(ids) != 0 {
-			t.Errorf("containers %v", ids)
+			t.Errorf("the driver still has containers %v, want none", ids)
 		}
 	})
 }
@@ -171,10 +171,10 @@ func TestKillImmediatelyAfterLaunch(t *testing.T) {
 			Framework: frameworkInfo(), Tasks: []*mesos.TaskInfo{command("t1")}}}})
 		r.killTask("t1", nil)
 		if got := r.states("t1"); got[len(got)-1] != wasKilled {
-			t.Errorf("states %v", got)
+			t.Errorf("the task went through states %v, want TASK_KILLED last", got)
 		}
 		if len(r.driver.Running()) != 0 {
-			t.Error("the task is still running")
+			t.Error("the task is still running after it was killed")
 		}
 	})
 }
@@ -186,7 +186,7 @@ func TestKillOfUnknownTaskReconciles(t *testing.T) {
 		r.killTask("nobody", nil)
 		got := r.leader.Reconciled()
 		if len(got) != 1 || len(got[0].GetUnknown()) != 1 || got[0].GetUnknown()[0].GetTaskId().GetValue() != "nobody" {
-			t.Errorf("reconciled %v", got)
+			t.Errorf("reconciliation replies = %v, want one that reports task \"nobody\" as unknown", got)
 		}
 	})
 }
@@ -206,10 +206,10 @@ func TestReconcileNamesUnknownTasks(t *testing.T) {
 		r.settle()
 		got := r.leader.Reconciled()
 		if len(got) != 1 || len(got[0].GetUnknown()) != 1 || got[0].GetUnknown()[0].GetTaskId().GetValue() != "t2" {
-			t.Errorf("reconciled %v", got)
+			t.Errorf("reconciliation replies = %v, want one that reports task \"t2\" as unknown", got)
 		}
 		if n := len(r.leader.Updates("t1")); n != before+1 {
-			t.Errorf("the unacknowledged update of the known task was sent %d times", n)
+			t.Errorf("the task's unacknowledged update was sent %d times, want %d", n, before+1)
 		}
 	})
 }
@@ -233,7 +233,7 @@ func TestFrameworkShutdownKillsTasks(t *testing.T) {
 		r.settle()
 		r.wantStates("a", starting, runs, wasKilled)
 		if s := r.agent.State(); len(s.Tasks) != 1 {
-			t.Errorf("%d tasks", len(s.Tasks))
+			t.Errorf("the agent has %d tasks, want 1", len(s.Tasks))
 		}
 		time.Sleep(time.Hour) // long enough for the unacknowledged update to be resent
 		r.settle()

@@ -40,17 +40,17 @@ func TestTaskRunsToCompletion(t *testing.T) {
 		r.wantStates("t1", starting, runs)
 		s := r.last("t1")
 		if len(s.GetUuid()) != 16 || s.GetAgentId().GetValue() != "S0" || s.GetExecutorId().GetValue() != "t1" || s.GetTimestamp() == 0 {
-			t.Errorf("incomplete status %v", s)
+			t.Errorf("task status = %v, want it to include a UUID, agent ID, executor ID and timestamp", s)
 		}
 		c := s.GetContainerStatus()
 		if c.GetExecutorPid() == 0 || c.GetContainerId().GetValue() == "" || c.GetNetworkInfos()[0].GetIpAddresses()[0].GetIpAddress() != "10.0.0.7" {
-			t.Errorf("incomplete container status %v", c)
+			t.Errorf("container status = %v, want an executor PID, a container ID and the IP address 10.0.0.7", c)
 		}
 		id := r.container("t1")
 		r.exit("t1", isolate.Exit{})
 		r.wantStates("t1", starting, runs, finished)
 		if m := r.last("t1").GetMessage(); m != "Command exited with status 0" {
-			t.Errorf("message %q", m)
+			t.Errorf("status message = %q, want it to report exit status 0", m)
 		}
 		if !r.driver.Destroyed(id) {
 			t.Error("container was not destroyed")
@@ -61,10 +61,10 @@ func TestTaskRunsToCompletion(t *testing.T) {
 				state.Tasks, state.Completed)
 		}
 		if state.Counts.Updates[finished] != 1 || state.Counts.Launches != 1 {
-			t.Errorf("counts %+v", state.Counts)
+			t.Errorf("agent counters = %+v, want one launch and one TASK_FINISHED update", state.Counts)
 		}
 		if !exists(filepath.Join(state.Completed[0].Directory, "stdout")) {
-			t.Error("the sandbox was removed")
+			t.Error("the finished task's sandbox was removed, want it kept")
 		}
 	})
 }
@@ -86,23 +86,24 @@ func TestSandboxAndEnvironment(t *testing.T) {
 		spec, _ := r.driver.Spec(id)
 		runs := filepath.Join(r.cfg.Dir, "slaves/S0/frameworks/f/executors/t1/runs")
 		if spec.Sandbox != filepath.Join(runs, string(id)) {
-			t.Errorf("sandbox %s", spec.Sandbox)
+			t.Errorf("sandbox = %s, want %s", spec.Sandbox, filepath.Join(runs, string(id)))
 		}
 		if to, err := os.Readlink(filepath.Join(runs, "latest")); err != nil || to != string(id) {
-			t.Errorf("the latest symlink points to %q, %v", to, err)
+			t.Errorf("the \"latest\" symlink points to %q (error %v), want %q", to, err, id)
 		}
 		for _, want := range []string{"PATH=/mine", "X=y", "JAVA_HOME=/jdk", "MESOS_SANDBOX=/mnt/mesos/sandbox", "MESOS_TASK_ID=t1", "MESOS_FRAMEWORK_ID=f",
 			"MESOS_EXECUTOR_ID=t1", "MESOS_AGENT_ID=S0", "MESOS_ALLOCATION_ROLE=*", "MESOS_AGENT_ENDPOINT=10.0.0.7:5051", "MESOS_CONTAINER_NAME=mesos-" + string(id)} {
 			if !slices.Contains(spec.Env, want) {
-				t.Errorf("%s is not in %v", want, spec.Env)
+				t.Errorf("variable %s is missing from the task's environment %v", want, spec.Env)
 			}
 		}
 		if spec.Limits["mem"] != 64 || spec.Resources.Scalar("mem") != 32000 {
-			t.Errorf("unexpected limits %v or resources %v", spec.Limits, spec.Resources)
+			t.Errorf("the container has limits %v and resources %v, want a memory limit of 64 MB and a request of "+
+				"32 MB", spec.Limits, spec.Resources)
 		}
 		for _, run := range []string{"latest", string(id)} {
 			if dir, err := r.agent.Sandbox("f", "t1", run); err != nil || dir != spec.Sandbox {
-				t.Errorf("Sandbox(%s) is %q, %v", run, dir, err)
+				t.Errorf("Sandbox(%s) = %q, %v; want %q", run, dir, err, spec.Sandbox)
 			}
 		}
 		if _, err := r.agent.Sandbox("f", "..", "latest"); !errors.Is(err, ErrNoSandbox) {
@@ -136,10 +137,11 @@ func TestExitsBecomeStates(t *testing.T) {
 				r.wantStates("t1", starting, runs, c.state)
 				s := r.last("t1")
 				if (s.Reason == nil) != (c.reason == nil) || c.reason != nil && *s.Reason != *c.reason || !strings.Contains(s.GetMessage(), c.message) {
-					t.Errorf("unexpected reason %v or message %q", s.Reason, s.GetMessage())
+					t.Errorf("the status has reason %v and message %q, want reason %v and a message that contains %q",
+						s.Reason, s.GetMessage(), c.reason, c.message)
 				}
 				if c.reason == &memory && s.GetLimitation().GetResources()[0].GetName() != "mem" {
-					t.Errorf("limitation %v", s.GetLimitation())
+					t.Errorf("status limitation = %v, want the resource \"mem\"", s.GetLimitation())
 				}
 			})
 		})
@@ -155,7 +157,7 @@ func TestFailedStartFailsTheTask(t *testing.T) {
 		r.launch(frameworkInfo(), command("t1"))
 		r.wantStates("t1", starting, failed)
 		if s := r.last("t1"); s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED || !strings.Contains(s.GetMessage(), "no such command") {
-			t.Errorf("status %v", s)
+			t.Errorf("task status = %v, want a launch failure with \"no such command\"", s)
 		}
 		r.launch(frameworkInfo(), needs(command("t2"), "cpus:4;mem:4096"))
 		r.wantStates("t2", starting, failed)
@@ -180,11 +182,11 @@ func TestUnknownUserFailsTheTask(t *testing.T) {
 		r.launch(frameworkInfo(), command("t1"), mine)
 		r.wantStates("t1", starting, failed)
 		if m := r.last("t1").GetMessage(); !strings.Contains(m, "No such user 'nobody'") {
-			t.Errorf("message %q", m)
+			t.Errorf("status message = %q, want it to name the unknown user", m)
 		}
 		r.wantStates("t2", starting, runs)
 		if spec, _ := r.driver.Spec(r.container("t2")); spec.User != "me" {
-			t.Errorf("the task runs as %q, want me", spec.User)
+			t.Errorf("the task runs as user %q, want \"me\"", spec.User)
 		}
 	})
 }
@@ -232,13 +234,13 @@ func TestInvalidTasksAreRejected(t *testing.T) {
 				id := info.GetTaskId().GetValue()
 				r.wantStates(id, c.state)
 				if m := r.last(id).GetMessage(); !strings.Contains(m, c.message) {
-					t.Errorf("message %q", m)
+					t.Errorf("status message = %q, want it to contain %q", m, c.message)
 				}
 				if ids, _ := r.driver.List(); len(ids) != 0 {
-					t.Errorf("containers %v", ids)
+					t.Errorf("the driver still has containers %v, want none", ids)
 				}
 				if n := len(r.agent.State().Tasks); n != 0 {
-					t.Errorf("%d tasks are left", n)
+					t.Errorf("the agent still has %d tasks, want 0", n)
 				}
 			})
 		})
@@ -254,7 +256,8 @@ func TestKnownTaskIsNotRunAgain(t *testing.T) {
 		r.launch(frameworkInfo(), command("t1"))
 		r.wantStates("t1", starting, runs)
 		if ids, _ := r.driver.List(); len(ids) != 1 || r.driver.Starts(id) != 1 {
-			t.Errorf("containers %v, started %d times", ids, r.driver.Starts(id))
+			t.Errorf("the driver has containers %v and the task was started %d times, want one container started once",
+				ids, r.driver.Starts(id))
 		}
 	})
 }
@@ -329,7 +332,8 @@ func TestTaskIsKilledAtMaxCompletionTime(t *testing.T) {
 		r.settle()
 		r.wantStates("t1", starting, runs, failed)
 		if s := r.last("t1"); s.GetReason() != mesos.TaskStatus_REASON_MAX_COMPLETION_TIME_REACHED || !strings.Contains(s.GetMessage(), "max_completion_time of 1m0s") {
-			t.Errorf("unexpected reason %v or message %q", s.GetReason(), s.GetMessage())
+			t.Errorf("the status has reason %v and message %q, want both to report that max_completion_time was "+
+				"reached", s.GetReason(), s.GetMessage())
 		}
 	})
 }
@@ -346,7 +350,7 @@ func TestThousandTasks_Long(t *testing.T) {
 		}
 		r.launch(frameworkInfo(), tasks...)
 		if n := len(r.driver.Running()); n != 1000 {
-			t.Fatalf("%d run", n)
+			t.Fatalf("%d containers are running, want 1000", n)
 		}
 		for _, id := range r.driver.Running() {
 			if err := r.driver.Exit(id, isolate.Exit{}); err != nil {
@@ -355,10 +359,10 @@ func TestThousandTasks_Long(t *testing.T) {
 		}
 		r.settle()
 		if n := r.agent.State().Counts.Updates[finished]; n != 1000 {
-			t.Errorf("%d finished", n)
+			t.Errorf("%d tasks finished, want 1000", n)
 		}
 		if ids, _ := r.driver.List(); len(ids) != 0 {
-			t.Errorf("%d containers are left", len(ids))
+			t.Errorf("the driver still has %d containers, want 0", len(ids))
 		}
 	})
 }

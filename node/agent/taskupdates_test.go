@@ -33,7 +33,7 @@ func TestOneUpdateAtATimeInOrder(t *testing.T) {
 			r.settle()
 		}
 		if n := len(r.agent.State().Tasks); n != 0 {
-			t.Errorf("%d tasks are left", n)
+			t.Errorf("the agent still has %d tasks, want 0", n)
 		}
 	})
 }
@@ -96,14 +96,14 @@ func TestUnacknowledgedUpdateIsSentAgain(t *testing.T) {
 			want[i] *= time.Second
 		}
 		if !slices.Equal(gaps, want) {
-			t.Errorf("sent again after %v, want %v", gaps, want)
+			t.Errorf("the update was resent at intervals %v, want %v", gaps, want)
 		}
 		n := len(r.leader.Updates("t1"))
 		r.agent.Disconnected()
 		time.Sleep(time.Hour)
 		r.settle()
 		if now := len(r.leader.Updates("t1")); now != n {
-			t.Errorf("%d updates were sent without a link", now-n)
+			t.Errorf("%d updates were sent without a link to the leader, want 0", now-n)
 		}
 		r.connect()
 		if now := len(r.leader.Updates("t1")); now != n+1 {
@@ -112,7 +112,7 @@ func TestUnacknowledgedUpdateIsSentAgain(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		r.settle()
 		if now := len(r.leader.Updates("t1")); now != n+2 {
-			t.Errorf("%d updates were sent in ten seconds of the new link, want 2", now-n)
+			t.Errorf("%d updates were sent in the first 10s of the new link, want 2", now-n)
 		}
 	})
 }
@@ -130,7 +130,7 @@ func TestUpdatesAreResentWhenFrameworkReconnects(t *testing.T) {
 		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_UpdateFramework{UpdateFramework: &protocol.UpdateFramework{Framework: frameworkInfo()}}})
 		r.settle()
 		if now := len(r.leader.Updates("t1")); now != n+1 {
-			t.Errorf("%d updates were sent, want 1", now-n)
+			t.Errorf("%d updates were resent after the framework reconnected, want 1", now-n)
 		}
 		time.Sleep(r.agent.cfg.RetryMin)
 		r.settle()

@@ -72,7 +72,8 @@ func TestReplacedVolumeIsNotGivenToTasks(t *testing.T) {
 				launch(r, "during", volumeResource(t, "v1"))
 				s := r.last("during")
 				if s.GetState() != tFAILED || !strings.Contains(s.GetMessage(), "`muster volume accept host v1`") {
-					t.Errorf("task on the replaced volume: %v", s)
+					t.Errorf("a task on the replaced volume has status %v, want TASK_FAILED with a hint to run "+
+						"`muster volume accept`", s)
 				}
 				if n := r.agent.State().UnavailableVolumes; n != 1 {
 					t.Errorf("%d volumes are unavailable, want 1", n)
@@ -102,10 +103,11 @@ func TestDestroyOfReplacedVolumeDoesNotBlockOthers(t *testing.T) {
 		r.settle()
 		s := r.operationState("d")
 		if s != mesos.OperationState_OPERATION_FAILED || !strings.Contains(r.total(), "v1") {
-			t.Errorf("DESTROY is %v and the agent has %s; want it to fail and keep the volume", s, r.total())
+			t.Errorf("DESTROY has state %v and the agent has resources %s, want the operation to fail and the "+
+				"volume kept", s, r.total())
 		}
 		if s := r.operationState("e"); s != mesos.OperationState_OPERATION_FINISHED {
-			t.Errorf("the next operation is %v, want OPERATION_FINISHED", s)
+			t.Errorf("the next operation has state %v, want OPERATION_FINISHED", s)
 		}
 		if _, err := r.agent.AcceptVolume("v1"); err != nil {
 			t.Fatal(err)
@@ -113,7 +115,7 @@ func TestDestroyOfReplacedVolumeDoesNotBlockOthers(t *testing.T) {
 		r.apply("f", destroyOp(volumeResource(t, "v1")))
 		r.settle()
 		if problems := r.agent.CheckVolumes(); exists(filepath.Join(r.cfg.Dir, volumeDir)) || len(problems) > 0 {
-			t.Errorf("the accepted volume was not destroyed, or left problems %v", problems)
+			t.Errorf("CheckVolumes() = %v, want no problems and the accepted volume destroyed", problems)
 		}
 	})
 }

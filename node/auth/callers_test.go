@@ -84,7 +84,7 @@ func TestAuthenticate(t *testing.T) {
 			}
 			who, ok := b.Authenticate(r)
 			if ok != c.ok || ok && who != c.user || !ok && who != "" {
-				t.Fatalf("%q, %t", who, ok)
+				t.Fatalf("authentication returned user %q, ok = %t; want %q, %t", who, ok, c.user, c.ok)
 			}
 		})
 	}

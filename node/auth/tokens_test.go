@@ -79,7 +79,8 @@ func TestOnlyValidSignedTokensAreAccepted(t *testing.T) {
 		r.Header.Set("Authorization", "Bearer "+c.token)
 		who, err := callers.Authenticate(r)
 		if who != c.who || (err == nil) != (c.wrong == "") || err != nil && (!errors.Is(err, ErrToken) || !strings.Contains(err.Error(), c.wrong)) {
-			t.Errorf("%s: %q, %v", name, who, err)
+			t.Errorf("%s: verifying the token returned user %q and error %v, want %q and %q",
+				name, who, err, c.who, c.wrong)
 		}
 	}
 	callers.Tokens = nil
@@ -97,10 +98,10 @@ func TestExecutorTokensMatchMesos(t *testing.T) {
 		t.Fatal(err)
 	}
 	if f, e, c, ok := own.ExecutorOf(token); f != "f" || e != "e" || c != "c" || !ok {
-		t.Errorf("%q %q %q %t", f, e, c, ok)
+		t.Errorf("ExecutorOf() = %q, %q, %q, %t; want \"f\", \"e\", \"c\", true", f, e, c, ok)
 	}
 	if payload, err := base64.RawURLEncoding.DecodeString(strings.Split(token, ".")[1]); err != nil || string(payload) != `{"fid":"f","eid":"e","cid":"c"}` {
-		t.Errorf("%s, %v", payload, err)
+		t.Errorf("token payload = %s (error %v), want only the claims fid, eid and cid", payload, err)
 	}
 	if _, _, _, ok := tokens(t, strings.ToUpper(key)).ExecutorOf(token); ok {
 		t.Error("a token signed with another key was accepted")

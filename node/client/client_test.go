@@ -76,7 +76,8 @@ func TestOperatorCallReturnsResponse(t *testing.T) {
 			var call master.Call
 			who, secret, _ := r.BasicAuth()
 			if err := read(r, &call); err != nil || call.GetType() != master.Call_GET_HEALTH || who != "p" || secret != "s" || r.URL.Path != "/api/v1" {
-				t.Errorf("%v %v %s:%s %s", err, &call, who, secret, r.URL)
+				t.Errorf("the server received call %v (error %v) with credentials %s:%s at %s, want GET_HEALTH with "+
+					"p:s at /api/v1", &call, err, who, secret, r.URL)
 			}
 			w.Header().Set("Content-Type", string(format))
 			if err := write(w, r, &master.Response{Type: master.Response_GET_HEALTH.Enum(), GetHealth: &master.Response_GetHealth{Healthy: proto.Bool(true)}}); err != nil {
@@ -85,7 +86,7 @@ func TestOperatorCallReturnsResponse(t *testing.T) {
 		}))
 		reply, err := c.Get(t.Context(), master.Call_GET_HEALTH)
 		if err != nil || !reply.GetGetHealth().GetHealthy() {
-			t.Errorf("%v, %v", reply, err)
+			t.Errorf("GET_HEALTH returned %v, %v; want a healthy response", reply, err)
 		}
 	})
 }
@@ -97,10 +98,10 @@ func TestStatusErrorHasCodeAndText(t *testing.T) {
 	_, err := c.Get(t.Context(), master.Call_GET_STATE)
 	var status *client.StatusError
 	if !errors.As(err, &status) || status.Code != 503 || status.Text != "no leader elected" || !client.Temporary(err) {
-		t.Errorf("%v", err)
+		t.Errorf("got error %v, want a temporary error with status 503 and the server's text", err)
 	}
 	if !strings.HasSuffix(err.Error(), ": 503 Service Unavailable: no leader elected") || !strings.HasPrefix(err.Error(), "GET_STATE: POST http://") {
-		t.Errorf("%v", err)
+		t.Errorf("got error %q, want it to name the call, the URL, the status and the server's text", err)
 	}
 }
 
@@ -112,21 +113,24 @@ func TestConnectionErrorsWrapErrDisconnected(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := c.Get(t.Context(), master.Call_GET_STATE); !errors.Is(err, client.ErrDisconnected) || !client.Temporary(err) {
-		t.Errorf("%v", err)
+		t.Errorf("Get() returned %v, want a temporary ErrDisconnected", err)
 	}
 	ctx, cancel := context.WithCancelCause(t.Context())
 	enough := errors.New("enough")
 	cancel(enough)
 	if _, err := c.Get(ctx, master.Call_GET_STATE); !errors.Is(err, enough) {
-		t.Errorf("%v", err)
+		t.Errorf("Get() returned %v, want the context's cause", err)
 	}
 }
 
 func TestACallWithoutRequiredFieldsIsNotSent(t *testing.T) {
-	c := serve(t, client.Config{}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the invalid call was sent") }))
+	c := serve(t, client.Config{}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		t.Error("a call " +
+			"without required fields reached the server, want the client to reject it")
+	}))
 	_, err := c.Master(t.Context(), &master.Call{Type: master.Call_TEARDOWN.Enum(), Teardown: &master.Call_Teardown{}})
 	if !errors.Is(err, mesos.ErrMissingRequired) {
-		t.Errorf("%v", err)
+		t.Errorf("the call returned %v, want ErrMissingRequired", err)
 	}
 }
 
@@ -137,7 +141,8 @@ func TestAddressesAreCheckedAndCompleted(t *testing.T) {
 	} {
 		c, err := client.New(client.Config{Address: address})
 		if (err == nil) != (want != "") || err == nil && c.Address() != want {
-			t.Errorf("%q: %v, %v", address, c, err)
+			t.Errorf("a client for address %q is %v (error %v), want address %q, or an error if that is empty",
+				address, c, err, want)
 		}
 	}
 }
@@ -165,11 +170,11 @@ func TestJSONAndFilesAreRead(t *testing.T) {
 	c := serve(t, client.Config{}, mux)
 	var nodes struct{ Nodes int }
 	if err := c.GetJSON(t.Context(), "/muster/v1/nodes", &nodes); err != nil || nodes.Nodes != 3 {
-		t.Errorf("%v, %v", nodes, err)
+		t.Errorf("GetJSON() decoded %v (error %v), want 3 nodes", nodes, err)
 	}
 	infos, err := c.Browse(t.Context(), "/x y")
 	if err != nil || len(infos) != 1 || infos[0].Path != "/x y/a" || !infos[0].IsDir() {
-		t.Errorf("%v, %v", infos, err)
+		t.Errorf("the file listing is %v (error %v), want only the directory \"/x y/a\"", infos, err)
 	}
 	body, err := c.DownloadFile(t.Context(), "/f")
 	if err != nil {
@@ -177,13 +182,14 @@ func TestJSONAndFilesAreRead(t *testing.T) {
 	}
 	got, err := io.ReadAll(body)
 	if err != nil || string(got) != string(content) || body.Close() != nil {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("read file content %q (error %v), want %q", got, err, content)
 	}
 	var out strings.Builder
 	done := make(chan struct{})
 	close(done)
 	if at, err := c.Follow(t.Context(), "/f", 1, &out, time.Hour, done); err != nil || out.String() != string(content[1:]) || at != uint64(len(content)) {
-		t.Errorf("%q at %d, %v", out.String(), at, err)
+		t.Errorf("Follow() wrote %q and returned offset %d, %v; want the file from offset 1 to its end",
+			out.String(), at, err)
 	}
 }
 
@@ -248,11 +254,12 @@ func TestSessionReceivesEventsAndSendsCalls(t *testing.T) {
 			t.Fatal(err)
 		}
 		if s.FrameworkID() != nil || s.ID() == "" {
-			t.Errorf("before SUBSCRIBED: unexpected framework ID %v or stream ID %q", s.FrameworkID(), s.ID())
+			t.Errorf("before SUBSCRIBED, framework ID = %v and stream ID = %q; want no framework ID and a non-empty "+
+				"stream ID", s.FrameworkID(), s.ID())
 		}
 		for _, want := range []scheduler.Event_Type{scheduler.Event_SUBSCRIBED, scheduler.Event_HEARTBEAT} {
 			if e, err := s.Next(); err != nil || e.GetType() != want {
-				t.Fatalf("%v, %v", e, err)
+				t.Fatalf("Next() = %v, %v; want an event of type %v", e, err, want)
 			}
 		}
 		if err := s.Accept(t.Context(), 60, []*mesos.OfferID{{Value: proto.String("o")}}, client.Launch()); err != nil {
@@ -260,7 +267,7 @@ func TestSessionReceivesEventsAndSendsCalls(t *testing.T) {
 		}
 		call := <-calls
 		if call.GetFrameworkId().GetValue() != "f-0" || call.GetAccept().GetFilters().GetRefuseSeconds() != 60 {
-			t.Errorf("%v", call)
+			t.Errorf("the server received %v, want an ACCEPT from f-0 with refuse_seconds 60", call)
 		}
 		close(end)
 		if _, err := s.Next(); !errors.Is(err, client.ErrDisconnected) {
@@ -325,6 +332,7 @@ func TestFollowSurvivesRotationAndAgentRestart(t *testing.T) {
 	close(done)
 	var out strings.Builder
 	if at, err := c.Follow(t.Context(), "/f", 1, &out, time.Millisecond, done); err != nil || out.String() != all[kept:] || at != uint64(len(all)) {
-		t.Errorf("%q at %d, %v", out.String(), at, err)
+		t.Errorf("Follow() wrote %q and returned offset %d, %v; want %q and offset %d",
+			out.String(), at, err, all[kept:], len(all))
 	}
 }

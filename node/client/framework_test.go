@@ -145,7 +145,7 @@ func TestRunResubscribesAndReconciles(t *testing.T) {
 	next := &cluster{t: t}
 	next.subscribe = func(_ int, call *scheduler.Call, send func(...*scheduler.Event), gone <-chan struct{}) {
 		if id := call.GetFrameworkId().GetValue(); id != "f-0" || call.GetSubscribe().GetFrameworkInfo().GetId().GetValue() != id {
-			t.Errorf("resubscribed with the wrong ID %q", id)
+			t.Errorf("the framework resubscribed with ID %q, want \"f-0\"", id)
 		}
 		send(subscribed(), heartbeat())
 		<-gone
@@ -153,7 +153,7 @@ func TestRunResubscribesAndReconciles(t *testing.T) {
 	next.answer = func(call *scheduler.Call) int {
 		if call.GetType() == scheduler.Call_RECONCILE {
 			if tasks := call.GetReconcile().GetTasks(); len(tasks) != 1 || tasks[0].GetTaskId().GetValue() != "t" || tasks[0].GetAgentId().GetValue() != "a" {
-				t.Errorf("reconciled the wrong tasks: %v", tasks)
+				t.Errorf("the framework reconciled tasks %v, want only task \"t\" on agent \"a\"", tasks)
 			}
 			if len(next.made()) == 1 {
 				next.send(heartbeat()) // no reconciliation response yet
@@ -185,7 +185,7 @@ func TestRunStopsOnErrorEventAndCancel(t *testing.T) {
 	f := client.Framework{Info: info(), Handle: launcher, Teardown: true}
 	err := client.Run(t.Context(), f, serve(t, client.Config{}, c))
 	if !errors.Is(err, client.ErrRefused) || err.Error() != "run framework: framework refused: Framework has been removed" {
-		t.Errorf("refused: %v", err)
+		t.Errorf("Run() returned %v, want ErrRefused because the framework was removed", err)
 	}
 
 	enough := errors.New("enough")
@@ -200,10 +200,10 @@ func TestRunStopsOnErrorEventAndCancel(t *testing.T) {
 		return nil
 	}
 	if err := client.Run(ctx, f, serve(t, client.Config{}, c)); !errors.Is(err, enough) || errors.Is(err, client.ErrLeft) {
-		t.Errorf("context: %v", err)
+		t.Errorf("Run() returned %v, want the context's cause and not ErrLeft", err)
 	}
 	if got := fmt.Sprint(c.made()); got != "[TEARDOWN]" {
-		t.Errorf("calls: %s", got)
+		t.Errorf("the framework made calls %s, want [TEARDOWN]", got)
 	}
 }
 
@@ -214,7 +214,7 @@ func TestRunReportsFailedTeardown(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	f := client.Framework{Info: info(), Handle: launcher, Teardown: true, Lost: func(error) { cancel() }}
 	if err := client.Run(ctx, f, serve(t, client.Config{}, c)); !errors.Is(err, client.ErrLeft) || !errors.Is(err, context.Canceled) {
-		t.Errorf("%v", err)
+		t.Errorf("Run() returned %v, want both ErrLeft and context.Canceled", err)
 	}
 }
 
@@ -225,13 +225,13 @@ func TestRunTimesOutWithoutAvailableNode(t *testing.T) {
 	err := client.Run(t.Context(), client.Framework{Info: info(), Handle: launcher, Patience: 1}, node)
 	var status *client.StatusError
 	if !errors.As(err, &status) || status.Code != http.StatusServiceUnavailable {
-		t.Errorf("%v", err)
+		t.Errorf("Run() returned %v, want status 503", err)
 	}
 	denied := serve(t, client.Config{}, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "who are you", http.StatusUnauthorized)
 	}))
 	if err := client.Run(t.Context(), client.Framework{Info: info(), Handle: launcher}, denied); !errors.As(err, &status) || status.Code != http.StatusUnauthorized {
-		t.Errorf("%v", err)
+		t.Errorf("Run() returned %v, want status 401", err)
 	}
 }
 
@@ -267,7 +267,8 @@ func TestRunSurvivesLeaderFailover(t *testing.T) {
 		t.Fatal(err)
 	}
 	if want := map[scheduler.Call_Type]int{scheduler.Call_ACCEPT: 1, scheduler.Call_RECONCILE: 1, scheduler.Call_ACKNOWLEDGE: 3}; !maps.Equal(seen, want) || c.sessions != 1 {
-		t.Errorf("%d sessions, calls %v, want %v", c.sessions, seen, want)
+		t.Errorf("the framework opened %d sessions and made calls %v, want 1 session and calls %v",
+			c.sessions, seen, want)
 	}
 }
 
@@ -285,7 +286,7 @@ func TestRunSupportsManualAcknowledgement(t *testing.T) {
 			return client.ErrUnacknowledged
 		case scheduler.Event_OFFERS:
 			if made := c.made(); len(made) != 0 {
-				t.Errorf("unexpected early calls: %v", made)
+				t.Errorf("the framework made calls %v before it handled its first offers, want none", made)
 			}
 			return errors.Join(client.ErrDone, s.Acknowledge(ctx, update(mesos.TaskState_TASK_FINISHED).GetUpdate().GetStatus()))
 		}
@@ -295,7 +296,7 @@ func TestRunSupportsManualAcknowledgement(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := fmt.Sprint(c.made()); got != "[ACKNOWLEDGE]" {
-		t.Errorf("calls: %s", got)
+		t.Errorf("the framework made calls %s, want [ACKNOWLEDGE]", got)
 	}
 }
 
@@ -360,6 +361,6 @@ func TestRunDiscoversOtherNodes(t *testing.T) {
 		http.Error(w, "tasks need credentials", http.StatusForbidden)
 	}))
 	if err := client.Run(t.Context(), f, denied); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "tasks need credentials") {
-		t.Errorf("denied: %v", err)
+		t.Errorf("Run() returned %v, want ErrRefused with \"tasks need credentials\"", err)
 	}
 }

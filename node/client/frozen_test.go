@@ -56,7 +56,7 @@ func TestCallWaitsWhileNodeIsHealthy(t *testing.T) {
 				err = body.Close()
 			}
 			if took := time.Since(began); took != c.took || !errors.Is(err, c.err) {
-				t.Errorf("%s: after %v: %v", name, took, err)
+				t.Errorf("%s: the call returned %v after %v, want %v after %v", name, err, took, c.err, c.took)
 			}
 		})
 	}

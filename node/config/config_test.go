@@ -58,7 +58,7 @@ func TestDefaultsRejectInvalidSettings(t *testing.T) {
 		"removal rate limit of zero":            {RemovalRateLimit: "0/10m"},
 	} {
 		if _, err := c.Defaults(); !errors.Is(err, ErrConfig) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Defaults() returned %v, want ErrConfig", name, err)
 		}
 	}
 	if _, err := (Config{API: "0.0.0.0:5050", AgentAPI: "[::]:5051", Secrets: "file"}).Defaults(); err != nil {
@@ -82,7 +82,8 @@ func TestEveryFieldDeclaresUniqueSetting(t *testing.T) {
 	known := map[string]bool{}
 	for _, s := range Settings() {
 		if s.Section == "" || s.Help() == "" || known[s.Key] || strings.Trim(s.Key, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" {
-			t.Errorf("%q (%s): %s", s.Key, s.Section, s.Help())
+			t.Errorf("setting %q has section %q and help %q, want a unique lower-case key, a section and help text",
+				s.Key, s.Section, s.Help())
 		}
 		known[s.Key] = true
 	}
@@ -93,7 +94,7 @@ func TestEveryFieldDeclaresUniqueSetting(t *testing.T) {
 		}
 	}
 	if fields != len(known) {
-		t.Errorf("the config has %d fields but %d settings", fields, len(known))
+		t.Errorf("the config has %d fields but %d settings, want one setting per field", fields, len(known))
 	}
 }
 
@@ -101,10 +102,10 @@ func TestEveryFieldDeclaresUniqueSetting(t *testing.T) {
 func TestZeroShareIsNotDefault(t *testing.T) {
 	none, err := Config{RevocableMem: "0", RevocableMargin: "0"}.OversubscriptionConfig()
 	if err != nil || none.MemShare == nil || *none.MemShare != 0 || none.Margin == nil || *none.Margin != 0 {
-		t.Errorf("%+v, %v", none, err)
+		t.Errorf("oversubscription config = %+v, %v; want an explicit zero memory share and margin", none, err)
 	}
 	if unset, err := (Config{}).OversubscriptionConfig(); err != nil || unset.MemShare != nil {
-		t.Errorf("%+v, %v", unset, err)
+		t.Errorf("default oversubscription config = %+v, %v; want the memory share unset", unset, err)
 	}
 }
 
@@ -112,17 +113,18 @@ func TestHiddenIncludesConfiguredPaths(t *testing.T) {
 	c := Config{Dir: "/data", File: "/root/muster.yaml", Secrets: "/root/secrets", Images: Images{Auth: "file:///root/config.json"}}
 	want := []string{"/data", "/etc/muster", "/root/muster.yaml", "/root/secrets", "/root/config.json"}
 	if got := c.Hidden(); !slices.Equal(got, want) {
-		t.Errorf("hidden: %v", got)
+		t.Errorf("Hidden() = %v, want %v", got, want)
 	}
 	if got := (Config{Dir: "/data", Images: Images{Auth: ` {"auths":{}}`}}).Hidden(); len(got) != 2 {
-		t.Errorf("hidden: %v", got)
+		t.Errorf("Hidden() = %v, want 2 paths", got)
 	}
 }
 
 func TestFetcherFollowsDiskQuotaSetting(t *testing.T) {
 	for _, enforce := range []bool{false, true} {
 		if c, err := set(t, Config{Files: Files{EnforceDisk: enforce}}).Fetcher(); err != nil || c.Quota != enforce {
-			t.Errorf("enforce_container_disk_quota %v: quota %v, %v", enforce, c.Quota, err)
+			t.Errorf("with enforce_container_disk_quota = %v, the fetcher has Quota = %v (error %v); want the same "+
+				"value", enforce, c.Quota, err)
 		}
 	}
 }
@@ -130,18 +132,19 @@ func TestFetcherFollowsDiskQuotaSetting(t *testing.T) {
 func TestWeightsAreRead(t *testing.T) {
 	p, err := (Config{Weights: "web=2, db/x=0.5"}).MasterConfig()
 	if err != nil || len(p.Weights) != 2 || p.Weights["web"] != 2 || p.Weights["db/x"] != 0.5 {
-		t.Errorf("got %v, %v", p.Weights, err)
+		t.Errorf("weights = %v, %v; want web=2 and db/x=0.5", p.Weights, err)
 	}
 }
 
 func TestAdvertisedAddressIsDialable(t *testing.T) {
 	if got := Advertised("127.0.0.2:5050"); got != "127.0.0.2:5050" {
-		t.Errorf("an explicit address was changed to %s", got)
+		t.Errorf("Advertised(\"127.0.0.2:5050\") = %s, want the address unchanged", got)
 	}
 	for _, listen := range []string{"0.0.0.0:5050", "[::]:5050"} {
 		got, err := netip.ParseAddrPort(Advertised(listen))
 		if err != nil || got.Addr().IsUnspecified() || got.Port() != 5050 {
-			t.Errorf("%s became %s (%v)", listen, Advertised(listen), err)
+			t.Errorf("Advertised(%s) = %s (error %v), want a specific IP address with port 5050",
+				listen, Advertised(listen), err)
 		}
 	}
 }
@@ -149,11 +152,12 @@ func TestAdvertisedAddressIsDialable(t *testing.T) {
 func TestAdvertiseAPIOverridesListenAddress(t *testing.T) {
 	c := set(t, Config{AdvertiseAPI: "203.0.113.5:80"})
 	if _, err := c.Defaults(); err != nil || c.AdvertisedAPI() != "203.0.113.5:80" || c.AdvertisedAgentAPI() != "127.0.0.1:5051" {
-		t.Errorf("unexpected advertised addresses %s and %s, %v", c.AdvertisedAPI(), c.AdvertisedAgentAPI(), err)
+		t.Errorf("advertised API addresses are %s and %s (error %v), want 203.0.113.5:80 and 127.0.0.1:5051",
+			c.AdvertisedAPI(), c.AdvertisedAgentAPI(), err)
 	}
 	for _, bad := range []string{"203.0.113.5", "0.0.0.0:5050", "name:5050", "203.0.113.5:0"} {
 		if _, err := (Config{AdvertiseAgentAPI: bad}).Defaults(); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), "advertise_agent_api") {
-			t.Errorf("%s: %v", bad, err)
+			t.Errorf("Defaults() with address %s returned %v, want ErrConfig that names advertise_agent_api", bad, err)
 		}
 	}
 }
@@ -161,11 +165,11 @@ func TestAdvertiseAPIOverridesListenAddress(t *testing.T) {
 func TestContainerEnvironmentIsValidated(t *testing.T) {
 	got, err := (Config{ExecutorEnvironment: `{"JAVA_HOME":"/jdk"}`}).ContainerEnvironment()
 	if err != nil || len(got) != 1 || got["JAVA_HOME"] != "/jdk" {
-		t.Errorf("%v, %v", got, err)
+		t.Errorf("container environment = %v, %v; want only JAVA_HOME=/jdk", got, err)
 	}
 	for _, bad := range []string{"JAVA_HOME=/jdk", `{"A=B":"c"}`, `{"A":1}`} {
 		if _, err := (Config{ExecutorEnvironment: bad}).Defaults(); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), "executor_environment_variables") {
-			t.Errorf("%s: %v", bad, err)
+			t.Errorf("Defaults() with environment %s returned %v, want ErrConfig that names the setting", bad, err)
 		}
 	}
 }
@@ -174,7 +178,8 @@ func TestRemovalRateLimits(t *testing.T) {
 	for text, want := range map[string]time.Duration{"": 0, "1/10m": 10 * time.Minute, "2/10mins": 5 * time.Minute, "1/90secs": 90 * time.Second} {
 		c, err := (Config{RemovalRateLimit: text}).MasterConfig()
 		if err != nil || c.AgentRemovalInterval != want {
-			t.Errorf("%q: %s, %v", text, c.AgentRemovalInterval, err)
+			t.Errorf("rate limit %q gives a removal interval of %s (error %v), want %s",
+				text, c.AgentRemovalInterval, err, want)
 		}
 	}
 }
@@ -182,7 +187,7 @@ func TestRemovalRateLimits(t *testing.T) {
 func TestAgentTimeoutIsMultipleOfPingTimeout(t *testing.T) {
 	c, err := set(t, Config{PingTimeouts: 2}).MasterConfig()
 	if err != nil || c.AgentTimeout != 30*time.Second {
-		t.Errorf("%s, %v", c.AgentTimeout, err)
+		t.Errorf("AgentTimeout = %s (error %v), want 30s", c.AgentTimeout, err)
 	}
 }
 

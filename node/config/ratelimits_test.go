@@ -16,13 +16,13 @@ func TestRateLimitsAreParsed(t *testing.T) {
 	want := map[string]ratelimit.Rate{"p": {QPS: 2.5, Capacity: 7}, "q": {QPS: 0.5, Capacity: 1}, "free": {}}
 	if err != nil || !reflect.DeepEqual(c.PrincipalRates, want) || c.OthersRate != (ratelimit.Rate{QPS: 100, Capacity: 1000}) ||
 		c.FrameworkRate != (ratelimit.Rate{QPS: 50, Capacity: 200}) {
-		t.Errorf("%+v, %v", c, err)
+		t.Errorf("master config = %+v, %v; want the configured rate limits", c, err)
 	}
 	if c, err := set(t, Config{FrameworkCapacity: 9}).MasterConfig(); err != nil || c.FrameworkRate != (ratelimit.Rate{QPS: ratelimit.Default.QPS, Capacity: 9}) {
-		t.Errorf("%+v, %v", c.FrameworkRate, err)
+		t.Errorf("framework rate = %+v, %v; want the default QPS with capacity 9", c.FrameworkRate, err)
 	}
 	if c, err := (Config{FrameworkQPS: -1}).MasterConfig(); err != nil || c.FrameworkRate.QPS != -1 {
-		t.Errorf("%+v, %v", c.FrameworkRate, err)
+		t.Errorf("framework rate = %+v, %v; want QPS -1", c.FrameworkRate, err)
 	}
 }
 
@@ -40,7 +40,7 @@ func TestInvalidRateLimitsAreRejected(t *testing.T) {
 	} {
 		_, err := (Config{RateLimits: text}).MasterConfig()
 		if !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), "rate_limits: ") || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", text, err)
+			t.Errorf("rate limits %s returned error %v, want ErrConfig that contains %q", text, err, want)
 		}
 	}
 	if _, err := (Config{FrameworkCapacity: -1}).Defaults(); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), "framework_capacity") {

@@ -101,7 +101,8 @@ func TestWaitingClientDoesNotDelayOthers(t *testing.T) {
 				defer cancel()
 				began := time.Now()
 				if _, err := b.Records(ctx); err == nil || time.Since(began) != min(timeout, refreshTimeout) {
-					t.Errorf("timeout %v: %v after %v", timeout, err, time.Since(began))
+					t.Errorf("with timeout %v, Records() returned %v after %v; want an error after %v",
+						timeout, err, time.Since(began), min(timeout, refreshTimeout))
 				}
 			})
 			synctest.Wait()
@@ -137,7 +138,8 @@ func TestHTTPAPIMatchesMesosDNS(t *testing.T) {
 	var enumerated struct{ Frameworks []Framework }
 	err := json.Unmarshal([]byte(get("/v1/enumerate")), &enumerated)
 	if err != nil || len(enumerated.Frameworks) != 3 || len(enumerated.Frameworks[0].Tasks) != 13 {
-		t.Errorf("/v1/enumerate: %s, %v", get("/v1/enumerate"), err)
+		t.Errorf("/v1/enumerate returned %s (error %v), want 3 frameworks, the first with 13 tasks",
+			get("/v1/enumerate"), err)
 	}
 	var zone struct {
 		Domain  string
@@ -187,11 +189,12 @@ func TestFrameworkHostnamesAreResolvedOnce(t *testing.T) {
 	for range 2 {
 		got := l.Hostnames(t.Context(), v, map[string]netip.Addr{"node": node})
 		if len(got) != 3 || got["driver"][0] != external || got["Node"][0] != node || got["10.0.0.9"][0] != external {
-			t.Errorf("got %v", got)
+			t.Errorf("Hostnames() = %v, want \"driver\" and \"10.0.0.9\" at %v, and \"Node\" at %v",
+				got, external, node)
 		}
 	}
 	if lookups.Load() != 1 {
-		t.Errorf("%d lookups", lookups.Load())
+		t.Errorf("made %d hostname lookups, want 1", lookups.Load())
 	}
 }
 

@@ -162,7 +162,7 @@ func TestNamesMatchMesosDNS(t *testing.T) {
 	})
 	// The task in Mesos-DNS's documentation has this hash.
 	if got := hash("nginx.48dccce7-90bc-11e6-ae70-70b3d5800001"); got != "jhy6r" {
-		t.Errorf("hash %s", got)
+		t.Errorf("hash() = %s, want jhy6r", got)
 	}
 }
 
@@ -236,7 +236,7 @@ func TestRecordsAreNotDuplicated(t *testing.T) {
 	c := largeService(t, 20)
 	c.Awaited = c.View.Tasks()
 	if got := Build(c).hosts["web-shop.marathon.mesos."]; len(got) != 20 {
-		t.Errorf("got %v", got)
+		t.Errorf("the service has addresses %v, want 20 without duplicates", got)
 	}
 }
 

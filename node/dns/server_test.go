@@ -67,7 +67,7 @@ func TestServerFollowsTheProtocol(t *testing.T) {
 		for _, network := range []string{"udp", "tcp"} {
 			m := send(t, network, at, question("0.web-shop.marathon.mesos.", dns.TypeA))
 			if summary(m) != "10.1.0.0" || m.IsEdns0() != nil {
-				t.Errorf("%s over %s: %v", at, network, m)
+				t.Errorf("a query to %s over %s returned %v, want 10.1.0.0 without EDNS", at, network, m)
 			}
 		}
 	}
@@ -77,7 +77,7 @@ func TestServerFollowsTheProtocol(t *testing.T) {
 	}
 	m = send(t, "udp", localhost, question(srv, dns.TypeSRV).SetEdns0(4096, false))
 	if m.IsEdns0() == nil || len(m.Extra) != 8 {
-		t.Errorf("with EDNS: %v", m)
+		t.Errorf("a query with EDNS returned %v, want an EDNS response with 8 additional records", m)
 	}
 	q := question(srv, dns.TypeSRV).SetEdns0(4096, false)
 	q.IsEdns0().SetVersion(1)
@@ -88,7 +88,7 @@ func TestServerFollowsTheProtocol(t *testing.T) {
 	q = question(srv, dns.TypeSRV)
 	q.Question[0].Qclass = dns.ClassCHAOS
 	if m := send(t, "udp", localhost, q); m.Rcode != dns.RcodeRefused {
-		t.Errorf("class CH: %v", m)
+		t.Errorf("a query of class CHAOS returned %v, want REFUSED", m)
 	}
 	m = send(t, "udp", localhost, question("example.org.", dns.TypeA))
 	if servers, failing := s.Forwarding(); m.Rcode != dns.RcodeServerFailure || servers != 0 || !failing {
@@ -137,7 +137,7 @@ func TestMachineResolverCanStartLater(t *testing.T) {
 			if bind == "127.0.0.1:53" {
 				got := summary(send(t, "tcp", defaultAddress, question("leader.mesos.", dns.TypeA)))
 				if got != "10.0.0.1" {
-					t.Errorf("over TCP: %s", got)
+					t.Errorf("a query over TCP returned %s, want 10.0.0.1", got)
 				}
 			}
 		})

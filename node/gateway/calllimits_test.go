@@ -47,22 +47,22 @@ func TestFloodUsesUpItsOwnPermitsOnly(t *testing.T) {
 		r.Connected(1)
 		noisy, quiet := r.session("noisy"), r.session("quiet")
 		if sent := r.flood(2*maxCalls, noisy.ID, "noisy", ""); sent != maxCalls {
-			t.Errorf("sent %d calls of the noisy framework, want maxCalls", sent)
+			t.Errorf("the gateway forwarded %d calls from the flooding framework, want %d", sent, maxCalls)
 		}
 		// A client that knows a framework's ID, but not its stream ID or principal, cannot take its permits.
 		if sent := r.flood(maxCalls, "made up", "quiet", ""); sent != maxCalls {
-			t.Errorf("sent %d calls for an unknown stream, want maxCalls", sent)
+			t.Errorf("the gateway forwarded %d calls for an unknown stream, want %d", sent, maxCalls)
 		}
 		if sent := r.flood(maxCalls, "another", "quiet", ""); sent != 0 {
-			t.Errorf("sent %d calls for another unknown stream, want 0", sent)
+			t.Errorf("the gateway forwarded %d calls for a second unknown stream, want 0", sent)
 		}
 		if sent := r.flood(2*maxCalls, quiet.ID, "quiet", "mallory"); sent != maxCalls {
-			t.Errorf("sent %d calls of another principal, want maxCalls", sent)
+			t.Errorf("the gateway forwarded %d calls from another principal, want %d", sent, maxCalls)
 		}
 		r.stream = &quiet.ID
 		r.done(callOf("quiet", scheduler.Call_REVIVE), 202)
 		if n := r.Counts().Throttled; n != 3*maxCalls {
-			t.Errorf("wrong number of throttled calls: %d", n)
+			t.Errorf("the gateway throttled %d calls, want %d", n, 3*maxCalls)
 		}
 		r.Disconnected()
 	})
@@ -93,7 +93,7 @@ func TestLargeCallsTakeSeveralPermits(t *testing.T) {
 		}
 		time.Sleep(leaderWait)
 		if synctest.Wait(); r.taken() != 0 {
-			t.Errorf("%d permits were not released", r.taken())
+			t.Errorf("%d call permits are still held, want all released", r.taken())
 		}
 	})
 }
@@ -104,20 +104,21 @@ func TestRemoteStreamIsVerifiedByFirstAcceptedCall(t *testing.T) {
 		r.stream = proto.String("s")
 		r.done(callOf("F", scheduler.Call_REVIVE), 403)
 		if r.known("s", "F", "") {
-			t.Error("a stream counts as verified although none of its calls was accepted")
+			t.Error("the stream is marked as verified before the leader accepted any of its calls, want it unverified")
 		}
 		r.done(callOf("F", scheduler.Call_REVIVE), 202)
 		if !r.known("s", "F", "") {
-			t.Error("a stream does not count as verified although its call was accepted")
+			t.Error("the stream is not marked as verified after the leader accepted its call, want it verified")
 		}
 		if r.known("s", "G", "") || r.known("s", "F", "p") || r.known("t", "F", "") {
-			t.Error("verification applies to another stream, framework or principal")
+			t.Error("a different stream, framework or principal is marked as verified, want only the one whose call " +
+				"was accepted")
 		}
 		for i := range 2 * verifiedStreams {
 			r.verified.Add(verified{fmt.Sprint(i), owner{"F", ""}}, verifiedStreams)
 		}
 		if n := len(slices.Collect(r.verified.All())); n > 2*verifiedStreams || r.known("s", "F", "") {
-			t.Errorf("%d verified streams are cached, which exceeds the limit", n)
+			t.Errorf("%d verified streams are cached, want at most %d and the oldest evicted", n, 2*verifiedStreams)
 		}
 	})
 }
@@ -136,14 +137,14 @@ func TestUrgentCallsHaveHigherLimit(t *testing.T) {
 		}
 		sent := r.up.take()
 		if len(sent) != maxCalls {
-			t.Fatalf("sent %d calls, want maxCalls", len(sent))
+			t.Fatalf("the gateway forwarded %d calls, want %d", len(sent), maxCalls)
 		}
 		r.done(callOf("F", scheduler.Call_ACKNOWLEDGE), 202)
 		r.reply(sent[0].GetCall().GetCallId(), 202, "")
 		r.done(callOf("F", scheduler.Call_KILL), 202)
 		r.Disconnected()
 		if left := r.taken(); left != 0 {
-			t.Fatalf("%d permits were not released", left)
+			t.Fatalf("%d call permits are still held, want all released", left)
 		}
 		r.Close(s, nil)
 	})
@@ -179,7 +180,7 @@ func TestSubscribersAndOperatorsAreBounded(t *testing.T) {
 		synctest.Wait()
 		r.Disconnected()
 		if left := r.taken(); left != 0 {
-			t.Errorf("%d permits were not released", left)
+			t.Errorf("%d call permits are still held, want all released", left)
 		}
 	})
 }
@@ -189,11 +190,12 @@ func TestCallWithoutLeaderReleasesPermit(t *testing.T) {
 		got := r.call(callOf("F", scheduler.Call_REVIVE))
 		synctest.Wait()
 		if r.taken() != 1 {
-			t.Fatal("the waiting call does not hold a permit")
+			t.Fatalf("a call that waits for a leader holds %d permits, want 1", r.taken())
 		}
 		a := <-got
 		if left := r.taken(); a.err == nil || left != 0 {
-			t.Fatalf("got %+v with %d permits still held", a, left)
+			t.Fatalf("the call without a leader returned %+v with %d permits still held, want an error and 0 permits",
+				a, left)
 		}
 	})
 }
@@ -215,10 +217,10 @@ func TestLeaderRetryAfterIsForwarded(t *testing.T) {
 		r.receive(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: &protocol.Reply{
 			CallId: &id, Code: proto.Uint32(429), RetryAfter: proto.Uint32(7), Message: proto.String("slowly")}}})
 		if a := <-got; a.reply.Code != 429 || a.reply.RetryAfter != 7 || a.reply.Message != "slowly" {
-			t.Errorf("%+v", a)
+			t.Errorf("the call returned %+v, want the leader's 429 reply with Retry-After 7", a)
 		}
 		if n := r.Counts().Throttled; n != 1 {
-			t.Errorf("wrong number of throttled calls: %d", n)
+			t.Errorf("the gateway counted %d throttled calls, want 1", n)
 		}
 		r.Close(s, nil)
 		pass(time.Second)

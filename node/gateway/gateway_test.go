@@ -22,17 +22,17 @@ func TestSubscribeReturnsWithTheFirstEvent(t *testing.T) {
 		got := r.subscribe(subscribeCall("", "a"))
 		sub := r.one().GetSubscribe()
 		if sub.Resume != nil || sub.GetSessionId() == "" {
-			t.Fatalf("subscribe %v", sub)
+			t.Fatalf("the gateway sent %v, want a new subscription with a session ID", sub)
 		}
 		select {
 		case <-got:
-			t.Fatal("the gateway responded before the leader did")
+			t.Fatal("Subscribe returned before the leader responded, want it to wait")
 		default:
 		}
 		r.event(sub.GetSessionId(), subscribedEvent("F1"))
 		b := <-got
 		if b.err != nil || b.s.ID != sub.GetSessionId() || b.s.framework() != "F1" {
-			t.Fatalf("%+v", b)
+			t.Fatalf("subscribing returned %+v, want a session for framework F1", b)
 		}
 	})
 }
@@ -50,7 +50,7 @@ func TestSubscribeErrorIsDeliveredBeforeClose(t *testing.T) {
 				t.Fatal(b.err)
 			}
 			if e := r.next(b.s); e.GetError().GetMessage() != "no" {
-				t.Fatalf("event %v", e)
+				t.Fatalf("the client received %v, want an error event with the message \"no\"", e)
 			}
 			if _, err := b.s.Next(t.Context(), nil); !errors.Is(err, errSessionClosed) {
 				t.Fatalf("Next after the error: got %v, want errSessionClosed", err)
@@ -67,7 +67,7 @@ func TestSubscribeClosedWithoutEventReturnsErrLeaderLost(t *testing.T) {
 		got := r.subscribe(subscribeCall("", "a"))
 		r.closed(r.one().GetSubscribe().GetSessionId())
 		if b := <-got; !errors.Is(b.err, ErrLeaderLost) {
-			t.Fatalf("%+v", b)
+			t.Fatalf("subscribing returned %+v, want ErrLeaderLost", b)
 		}
 	})
 }
@@ -81,7 +81,7 @@ func TestSubscribeSurvivesALeaderThatDiesBeforeItAnswers(t *testing.T) {
 		r.Connected(2)
 		again := r.one().GetSubscribe()
 		if again.GetSessionId() != first.GetSessionId() || again.Resume != nil {
-			t.Fatalf("the session was announced incorrectly: %v", again)
+			t.Fatalf("the gateway sent the new leader %v, want the same session ID and no resume flag", again)
 		}
 		r.event(again.GetSessionId(), subscribedEvent("F1"))
 		if b := <-got; b.err != nil {
@@ -98,10 +98,10 @@ func TestSubscribeFailsWhenOnlyTheLinkBroke(t *testing.T) {
 		r.Disconnected()
 		r.Connected(1)
 		if b := <-got; !errors.Is(b.err, ErrLeaderLost) {
-			t.Fatalf("%+v", b)
+			t.Fatalf("subscribing returned %+v, want ErrLeaderLost", b)
 		}
 		if m := r.one(); m.GetClosed().GetSessionId() != id {
-			t.Fatalf("sent %v", m)
+			t.Fatalf("the gateway sent %v, want it to close the session", m)
 		}
 	})
 }
@@ -113,10 +113,10 @@ func TestSubscribeTimesOut(t *testing.T) {
 		id := r.one().GetSubscribe().GetSessionId()
 		pass(subscribeWait + time.Second)
 		if b := <-got; !errors.Is(b.err, ErrNoLeader) {
-			t.Fatalf("%+v", b)
+			t.Fatalf("subscribing returned %+v, want ErrNoLeader", b)
 		}
 		if m := r.one(); m.GetClosed().GetSessionId() != id {
-			t.Fatalf("sent %v", m)
+			t.Fatalf("the gateway sent %v, want it to close the session", m)
 		}
 	})
 }
@@ -128,16 +128,16 @@ func TestClientThatLeavesClosesItsSession(t *testing.T) {
 		r.event(s.ID, offersEvent("O1"))
 		r.Close(s, nil)
 		if m := r.one(); m.GetClosed().GetSessionId() != s.ID || m.GetClosed().GetCutOff() {
-			t.Fatalf("sent %v", m)
+			t.Fatalf("the gateway sent %v, want it to close the session with CutOff unset", m)
 		}
 		r.Close(s, nil)
 		r.none()
 		if used := r.memory.Load(); used != 0 {
-			t.Fatalf("%d bytes are still counted as queued", used)
+			t.Fatalf("%d bytes are still counted as queued, want 0", used)
 		}
 		r.event(s.ID, offersEvent("O2")) // this event was in flight when the client disconnected
 		if m := r.one(); m.GetClosed().GetSessionId() != s.ID {
-			t.Fatalf("sent %v", m)
+			t.Fatalf("the gateway sent %v, want it to close the session", m)
 		}
 	})
 }
@@ -163,17 +163,17 @@ func TestSessionIsResumedAndItsOffersRescinded(t *testing.T) {
 			rescinded = append(rescinded, e.GetRescind().GetOfferId().GetValue()+e.GetRescindInverseOffer().GetInverseOfferId().GetValue())
 		}
 		if !slices.Equal(rescinded, []string{"O3", "O4", "I3"}) {
-			t.Fatalf("rescinded %v", rescinded)
+			t.Fatalf("rescinded offers = %v, want [O3 O4 I3]", rescinded)
 		}
 		r.Connected(2)
 		sub := r.one().GetSubscribe()
 		if !sub.GetResume() || sub.GetSessionId() != s.ID || sub.GetCall().GetFrameworkId().GetValue() != "F1" ||
 			sub.GetCall().GetSubscribe().GetFrameworkInfo().GetId().GetValue() != "F1" {
-			t.Fatalf("the session was resumed with the wrong framework ID: %v", sub)
+			t.Fatalf("the gateway resubscribed with %v, want it to resume the session with framework ID F1", sub)
 		}
 		r.Disconnected()
 		if events := r.events(s); len(events) != 0 {
-			t.Fatalf("an offer was rescinded twice: %v", events)
+			t.Fatalf("the framework received events %v, want no second rescind of the same offer", events)
 		}
 	})
 }
@@ -207,7 +207,7 @@ func TestSessionIsResumedWithCurrentState(t *testing.T) {
 		} {
 			r.done(step.call, step.code)
 			if got := suppressed(); !slices.Equal(got, step.want) {
-				t.Fatalf("after %v: suppressed %v, want %v", step.call, got, step.want)
+				t.Fatalf("after call %v, the suppressed roles are %v, want %v", step.call, got, step.want)
 			}
 		}
 		update := callOf("F1", scheduler.Call_UPDATE_FRAMEWORK)
@@ -229,7 +229,7 @@ func TestCallWaitsForALeader(t *testing.T) {
 		r.Connected(1)
 		r.reply(r.one().GetCall().GetCallId(), 202, "")
 		if a := <-got; a.err != nil || a.reply.Code != 202 {
-			t.Fatalf("%+v", a)
+			t.Fatalf("the call returned %+v, want status 202", a)
 		}
 	})
 }
@@ -238,10 +238,10 @@ func TestCallWithoutALeaderFailsInTime(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		began := time.Now()
 		if a := <-r.call(callOf("F1", scheduler.Call_REVIVE)); !errors.Is(a.err, ErrNoLeader) {
-			t.Fatalf("%+v", a)
+			t.Fatalf("the call returned %+v, want ErrNoLeader", a)
 		}
 		if took := time.Since(began); took != leaderWait {
-			t.Fatalf("after %s", took)
+			t.Fatalf("the call failed after %s, want %s", took, leaderWait)
 		}
 	})
 }
@@ -253,7 +253,7 @@ func TestCallIsNeverSentTwice(t *testing.T) {
 		id := r.one().GetCall().GetCallId()
 		r.Disconnected()
 		if a := <-got; !errors.Is(a.err, ErrLeaderLost) {
-			t.Fatalf("%+v", a)
+			t.Fatalf("the call returned %+v, want ErrLeaderLost", a)
 		}
 		r.Connected(2)
 		r.none()

@@ -33,7 +33,8 @@ func TestKillsAreReplayedUntilTaskTerminates(t *testing.T) {
 			r.Connected(term)
 			got := []string{}
 			if first := r.up.take(); first[0].GetSubscribe() == nil || len(first) > 1+maxReplaysInFlight {
-				t.Errorf("unexpected first batch of messages: %v", first)
+				t.Errorf("the first messages to the leader are %v, want a SUBSCRIBE followed by at most %d calls",
+					first, maxReplaysInFlight)
 			} else {
 				for sent := first[1:]; len(sent) > 0; sent = append(sent[1:], r.up.take()...) {
 					c := sent[0].GetCall()

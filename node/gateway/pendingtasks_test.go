@@ -21,7 +21,7 @@ func (r *rig) pendings() map[string][]string {
 	for _, m := range r.up.take() {
 		switch {
 		case m.GetSubscribe() != nil && seen:
-			r.t.Fatal("a session was announced after the tasks")
+			r.t.Fatal("the gateway sent a subscription after the pending tasks, want subscriptions first")
 		case m.GetPending() != nil:
 			seen = true
 			f := m.GetPending().GetFrameworkId().GetValue()
@@ -46,18 +46,18 @@ func TestTasksWithoutStatusAreReportedToNewLeader(t *testing.T) {
 		synctest.Wait()
 		r.Disconnected()
 		if a := <-unanswered; !errors.Is(a.err, ErrLeaderLost) {
-			t.Fatalf("%+v", a)
+			t.Fatalf("the call returned %+v, want ErrLeaderLost", a)
 		}
 		r.up.take()
 		r.Connected(2)
 		if got := fmt.Sprint(r.pendings()); got != "map[F1:[unanswered unheard]]" {
-			t.Fatalf("announced %s", got)
+			t.Fatalf("reported pending tasks %s, want \"unanswered\" and \"unheard\" of framework F1", got)
 		}
 		r.event(s.ID, updateEvent("unheard"), updateEvent("unanswered"))
 		r.Disconnected()
 		r.Connected(3)
 		if got := r.pendings(); len(got) != 0 {
-			t.Fatalf("pending tasks %v were announced again", got)
+			t.Fatalf("pending tasks %v were reported to the leader again, want none", got)
 		}
 	})
 }
@@ -71,7 +71,7 @@ func TestRejectedCallKeepsOtherCallsTasks(t *testing.T) {
 		r.Disconnected()
 		r.Connected(2)
 		if got := fmt.Sprint(r.pendings()); got != "map[F1:[t]]" {
-			t.Fatalf("announced %s", got)
+			t.Fatalf("reported pending tasks %s, want only task \"t\" of framework F1", got)
 		}
 	})
 }
@@ -86,7 +86,8 @@ func TestTasksOfUnknownOperationAreNotTracked(t *testing.T) {
 		r.Disconnected()
 		r.Connected(2)
 		if got := r.pendings(); len(got) != 0 {
-			t.Fatalf("announced %v, which never gets a status update", got)
+			t.Fatalf("tasks %v of an unknown operation were reported as pending, want none because they never get a "+
+				"status update", got)
 		}
 	})
 }
@@ -108,7 +109,7 @@ func TestReplyIsAppliedAfterClientDisconnects(t *testing.T) {
 		r.Disconnected()
 		r.Connected(2)
 		if got := r.pendings(); len(got) != 0 {
-			t.Fatalf("a rejected task was announced: %v", got)
+			t.Fatalf("rejected tasks %v were reported as pending, want none", got)
 		}
 	})
 }
@@ -123,7 +124,7 @@ func TestTasksOfRemoteStreamExpire(t *testing.T) {
 		pass(time.Hour) // pending tasks do not expire while there is no leader
 		r.Connected(2)
 		if got := fmt.Sprint(r.pendings()); got != "map[F9:[young]]" {
-			t.Fatalf("announced %s", got)
+			t.Fatalf("reported pending tasks %s, want only task \"young\" of framework F9", got)
 		}
 	})
 }
@@ -140,7 +141,8 @@ func TestTasksConfirmedElsewhereAreNotReported(t *testing.T) {
 		r.up.take()
 		r.Connected(2)
 		if got := r.pendings(); len(got) != 0 {
-			t.Fatalf("announced %v, which the next leader would report as lost", got)
+			t.Fatalf("already confirmed tasks %v were reported as pending, want none because the next leader would "+
+				"mark them lost", got)
 		}
 	})
 }
@@ -158,6 +160,7 @@ func TestTasksBeyondLimitDoNotBlockGateway(t *testing.T) {
 		g.trackTasks(uint64(i), &inflight{call: acceptCall("F1", nil, tasks)})
 	}
 	if took := time.Since(began); took > 10*time.Second || len(g.pending) != pendingMax {
-		t.Errorf("took %v with %d pending tasks stored", took, len(g.pending))
+		t.Errorf("tracking the tasks took %v and stored %d of them, want at most 10s and %d tasks",
+			took, len(g.pending), pendingMax)
 	}
 }

@@ -147,7 +147,7 @@ func (r *rig) one() *protocol.GatewayToMaster {
 	synctest.Wait()
 	sent := r.up.take()
 	if len(sent) != 1 {
-		r.t.Fatalf("%d messages sent, want 1: %v", len(sent), sent)
+		r.t.Fatalf("the gateway sent %d messages to the leader, want 1: %v", len(sent), sent)
 	}
 	return sent[0]
 }
@@ -157,7 +157,7 @@ func (r *rig) none() {
 	r.t.Helper()
 	synctest.Wait()
 	if sent := r.up.take(); len(sent) != 0 {
-		r.t.Fatalf("sent %v", sent)
+		r.t.Fatalf("the gateway sent %v to the leader, want no messages", sent)
 	}
 }
 
@@ -197,7 +197,7 @@ func (r *rig) next(s *Session) *scheduler.Event {
 	r.t.Helper()
 	events := r.events(s)
 	if len(events) != 1 {
-		r.t.Fatalf("%d events wait, want 1: %v", len(events), events)
+		r.t.Fatalf("%d events are queued for the client, want 1: %v", len(events), events)
 	}
 	return events[0]
 }
@@ -228,7 +228,7 @@ func (r *rig) done(call *scheduler.Call, code uint32) {
 	got := r.call(call)
 	r.reply(r.one().GetCall().GetCallId(), code, "")
 	if a := <-got; a.err != nil || a.reply.Code != int(code) {
-		r.t.Fatalf("call: %+v", a)
+		r.t.Fatalf("the call returned %+v, want status %d", a, code)
 	}
 }
 

@@ -26,7 +26,7 @@ func TestSlowClientLosesOnlyItsOwnStream(t *testing.T) {
 		r.none()
 		r.event(slow.ID, updateEvent("one too many"))
 		if m := r.one(); m.GetClosed().GetSessionId() != slow.ID {
-			t.Fatalf("sent %v", m)
+			t.Fatalf("the gateway sent %v, want it to close the slow client's session", m)
 		}
 		if _, err := slow.Next(t.Context(), nil); !errors.Is(err, ErrSlowClient) {
 			t.Fatalf("the slow client's stream ended with %v, want ErrSlowClient", err)
@@ -34,10 +34,10 @@ func TestSlowClientLosesOnlyItsOwnStream(t *testing.T) {
 		r.event(quick.ID, updateEvent("t"))
 		r.next(quick)
 		if c := r.Counts(); c.SlowClients != 1 || c.Sessions != 1 {
-			t.Fatalf("counted %+v", c)
+			t.Fatalf("Counts() = %+v, want 1 slow client and 1 session", c)
 		}
 		if used := r.memory.Load(); used != 0 {
-			t.Fatalf("%d bytes are still counted as queued", used)
+			t.Fatalf("%d bytes are still counted as queued, want 0", used)
 		}
 	})
 }
@@ -54,16 +54,16 @@ func TestTotalQueuedBytesAreLimited(t *testing.T) {
 			r.up.take()
 		}
 		if used := r.memory.Load(); used > memoryBytes+(16<<20) {
-			t.Fatalf("%d bytes are queued, which exceeds the limit", used)
+			t.Fatalf("%d bytes are queued, want at most %d", used, memoryBytes+(16<<20))
 		}
 		if r.Counts().SlowClients == 0 {
-			t.Fatal("no slow client was disconnected")
+			t.Fatal("expected at least one slow client to be disconnected, but none was")
 		}
 		for _, s := range sessions {
 			r.Close(s, nil)
 		}
 		if used := r.memory.Load(); used != 0 {
-			t.Fatalf("%d bytes are still counted as queued", used)
+			t.Fatalf("%d bytes are still counted as queued, want 0", used)
 		}
 	})
 }
@@ -75,7 +75,8 @@ func TestOldOutstandingOffersAreEvicted(t *testing.T) {
 	}
 	all := o.all()
 	if len(all) > 2*offersKept || !slices.Contains(all, fmt.Sprint(5*offersKept-1)) {
-		t.Fatalf("wrong number of outstanding offers stored: %d", len(all))
+		t.Fatalf("the session stores %d outstanding offers, want at most %d including the newest",
+			len(all), 2*offersKept)
 	}
 }
 
@@ -95,14 +96,14 @@ func TestReadProgressIsReportedToLeader(t *testing.T) {
 		r.none()
 		read(1)
 		if p := r.one().GetProgress(); p.GetSessionId() != s.ID || p.GetRead() != reportEvery {
-			t.Fatalf("told %v", p)
+			t.Fatalf("progress report = %v, want %d events read in this session", p, reportEvery)
 		}
 		r.Disconnected()
 		r.Connected(2)
 		r.one() // the session is resumed, and its count of read events restarts
 		read(reportEvery)
 		if p := r.one().GetProgress(); p.GetRead() != reportEvery {
-			t.Fatalf("wrong progress report %v on the second link", p)
+			t.Fatalf("the progress report on the second link is %v, want %d events read", p, reportEvery)
 		}
 		r.Close(s, nil)
 		r.one()
@@ -126,7 +127,7 @@ func TestFailoverRescindsAnyNumberOfOffers(t *testing.T) {
 		r.Disconnected()
 		r.Connected(2)
 		if sent := r.one(); !sent.GetSubscribe().GetResume() {
-			t.Fatalf("sent %v", sent)
+			t.Fatalf("the gateway sent %v, want it to resume the session", sent)
 		}
 		r.event(s.ID, updateEvent("t"))
 		gone := map[string]bool{}
@@ -162,7 +163,7 @@ func TestSessionIsResumedWithCallsFromOtherNodes(t *testing.T) {
 		r.Connected(2)
 		got := r.one().GetSubscribe()
 		if roles := got.GetCall().GetSubscribe().GetSuppressedRoles(); !slices.Equal(roles, []string{"b"}) || len(got.GetRequests()) != 1 {
-			t.Fatalf("announced %v", got)
+			t.Fatalf("the gateway resubscribed with %v, want role \"b\" suppressed and one request", got)
 		}
 	})
 }

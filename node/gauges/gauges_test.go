@@ -41,7 +41,7 @@ func TestFrameworkMetricsUseMesosNames(t *testing.T) {
 		}
 	}
 	if _, there := got["master/frameworks/c/f-2/calls/unknown"]; there {
-		t.Error("there is a metric for calls of unknown type")
+		t.Error("found a metric for calls of unknown type, want none")
 	}
 }
 
@@ -49,7 +49,7 @@ func TestSystemMetrics(t *testing.T) {
 	got := map[string]float64{}
 	System(func(name string, v float64) { got[name] = v })
 	if total, free := got["system/mem_total_bytes"], got["system/mem_free_bytes"]; total < 64<<20 || free <= 0 || free > total || got["system/cpus_total"] < 1 {
-		t.Errorf("got %v", got)
+		t.Errorf("system metrics = %v, want at least 1 CPU, 64 MB of memory and some of it free", got)
 	}
 	if _, ok := got["system/load_15min"]; !ok {
 		t.Error("the load metric is missing")
@@ -76,7 +76,7 @@ func TestExecutorsAreCountedByState(t *testing.T) {
 		unit(mesos.TaskState_TASK_KILLING, true), unit(mesos.TaskState_TASK_FINISHED, false),
 	}, func(name string, v float64) { got[name] = v })
 	if want := map[string]float64{"slave/executors_registering": 1, "slave/executors_running": 2, "slave/executors_terminating": 1}; !maps.Equal(got, want) {
-		t.Errorf("got %v", got)
+		t.Errorf("executor metrics = %v, want %v", got, want)
 	}
 }
 

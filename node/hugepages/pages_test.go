@@ -13,7 +13,7 @@ func TestMemoryIsWritable(t *testing.T) {
 		Prefer(heap)
 		for i := range size {
 			if room[i] != 0 || heap[i] != 0 {
-				t.Fatalf("byte %d of %d is not 0", i, size)
+				t.Fatalf("byte %d of a new %d-byte allocation is not 0, want zeroed memory", i, size)
 			}
 			room[i], heap[i] = 1, 1
 		}

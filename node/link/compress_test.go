@@ -84,7 +84,7 @@ func TestBurstsAreCompressedIfPeerSupportsIt(t *testing.T) {
 			for i, want := range c.burst {
 				got := want.ProtoReflect().New().Interface()
 				if _, err := f.read(got); err != nil || !proto.Equal(got, want) {
-					t.Fatalf("message %d differs: %v", i, err)
+					t.Fatalf("received message %d differs from the one that was sent (error %v)", i, err)
 				}
 			}
 			if err := f.next(); !errors.Is(err, io.EOF) {

@@ -24,7 +24,7 @@ func TestQueueEnforcesCapacity(t *testing.T) {
 	}
 	for i := range 3 {
 		if v, err := q.pop(t.Context()); v != i || err != nil {
-			t.Fatalf("pop %d: %d, %v", i, v, err)
+			t.Fatalf("pop() = %d, %v; want %d, nil", v, err, i)
 		}
 	}
 	if _, err := q.pop(t.Context()); !errors.Is(err, ErrSlow) {
@@ -72,7 +72,7 @@ func TestPopEndsWithItsContext(t *testing.T) {
 	why := errors.New("enough")
 	cancel(why)
 	if _, err := newQueue[int](1).pop(ctx); !errors.Is(err, why) {
-		t.Fatalf("pop: %v", err)
+		t.Fatalf("pop() returned %v, want the context's cause", err)
 	}
 }
 

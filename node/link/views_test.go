@@ -139,7 +139,7 @@ func TestWatchEndsWhenViewIsRebuilt(t *testing.T) {
 			}
 			end(r)
 			if _, err := w.Next(t.Context()); !errors.Is(err, ErrWatchEnded) {
-				t.Fatalf("next: %v", err)
+				t.Fatalf("Next() returned %v, want ErrWatchEnded", err)
 			}
 			ctx, cancel := context.WithCancel(t.Context())
 			cancel()

@@ -14,14 +14,16 @@ func TestClockDoesNotJump(t *testing.T) {
 			now := start.Add(time.Duration(i) * time.Second)
 			got := c.advance(now, now.Add(jump))
 			if passed := got.Sub(before); passed < 900*time.Millisecond || passed > 1100*time.Millisecond {
-				t.Fatalf("clock jump of %v: %v passed in one second", jump, passed)
+				t.Fatalf("after a wall clock jump of %v, the master's clock advanced %v in one second, want about 1s",
+					jump, passed)
 			}
 			before = got
 		}
 		off := before.Sub(start.Add(jump + 20*time.Second))
 		want := max(0, jump.Abs()-2*time.Second)
 		if off.Abs() != want {
-			t.Errorf("jump %v: off by %v after 20 s, want %v", jump, off.Abs(), want)
+			t.Errorf("20s after a wall clock jump of %v, the master's clock is off by %v, want %v",
+				jump, off.Abs(), want)
 		}
 	}
 }
@@ -33,6 +35,6 @@ func TestClockDoesNotCountAPauseOfTheProcess(t *testing.T) {
 	c := &clock{at: start, last: start}
 	resumed := start.Add(time.Minute)
 	if passed := c.advance(resumed, resumed).Sub(start); passed > 2*maxClockGap {
-		t.Errorf("%v passed on the core's clock while the process was paused", passed)
+		t.Errorf("the master's clock advanced %v while the process was paused, want at most %v", passed, 2*maxClockGap)
 	}
 }

@@ -30,7 +30,7 @@ func TestCompletedTasksAreInheritedFromPreviousLeader(t *testing.T) {
 		a, fromAgent := r.agent()
 		must(t, fromAgent.Receive(register()))
 		if got := a.take(); len(got) == 0 || got[0].GetRegistered().GetHistory() == 0 {
-			t.Fatalf("the agent was not asked for its history: %v", got)
+			t.Fatalf("the agent received %v, want a registration reply that requests its task history", got)
 		}
 		must(t, fromAgent.Receive(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_History{History: &protocol.History{
 			Tasks: []*mesos.Task{ended("new", 1), ended("known", 3.1)},

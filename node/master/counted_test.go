@@ -41,11 +41,12 @@ func TestCallsAreCountedOnlyForExistingFrameworks(t *testing.T) {
 		calls(id, scheduler.Call_REVIVE, scheduler.Call_SUPPRESS, scheduler.Call_REVIVE)
 		list := r.Counts().Frameworks
 		if len(list) != 1 || list[0].Received() != 4 || list[0].Calls[scheduler.Call_REVIVE] != 2 || list[0].Refused != 1 || list[0].Info.GetName() != "n" {
-			t.Errorf("%+v", list)
+			t.Errorf("framework counts = %+v, want one framework with 4 calls, including 2 REVIVE and 1 rejected", list)
 		}
 		calls(id, scheduler.Call_TEARDOWN)
 		if list, all := r.Counts().Frameworks, r.Counts().Messages; len(list) != 0 || all["revive_offers"] != 3 || all["unregister_framework"] != 1 || all["register_framework"] != 1 {
-			t.Errorf("wrong counts for a removed framework: %+v; totals: %v", list, all)
+			t.Errorf("after the framework was removed, per-framework counts = %+v and totals = %v; want only the "+
+				"totals to count its calls", list, all)
 		}
 	})
 }
@@ -97,7 +98,8 @@ func TestEachActionIsCountedOnce(t *testing.T) {
 		}
 		call(&scheduler.Call{FrameworkId: framework, Type: scheduler.Call_DECLINE.Enum(), Decline: &scheduler.Call_Decline{OfferIds: []*mesos.OfferID{offer.GetId(), {Value: proto.String("gone")}}}})
 		if al, ok := r.Allocation(); !ok || al.Filters["*"] != 1 || len(al.Suppressed) != 0 {
-			t.Errorf("wrong filters after a DECLINE: %+v, %t", al, ok)
+			t.Errorf("Allocation() after a DECLINE = %+v, %t; want one filter for role * and no suppressed roles",
+				al, ok)
 		}
 		offer, _ = next()
 		call(launch("t", offer.GetId()))
@@ -121,12 +123,12 @@ func TestEachActionIsCountedOnce(t *testing.T) {
 		call(message(&mesos.AgentID{Value: proto.String("nobody")}))
 		call(&scheduler.Call{FrameworkId: framework, Type: scheduler.Call_SUPPRESS.Enum(), Suppress: &scheduler.Call_Suppress{}})
 		if al, ok := r.Allocation(); !ok || !slices.Equal(al.Suppressed[framework.GetValue()], []string{"*"}) {
-			t.Errorf("wrong suppressed roles after a SUPPRESS: %+v, %t", al, ok)
+			t.Errorf("Allocation() after a SUPPRESS = %+v, %t; want role * suppressed", al, ok)
 		}
 		c, ended := r.Counts(), r.view().Ends()
 		f := c.Frameworks[0]
 		if f.Offers.Declined != 1 || f.Offers.Accepted != 1 || f.Offers.Sent < 2 || f.Operated() != 1 || f.Events[scheduler.Event_SUBSCRIBED] != 1 || f.Received() != calls+1 {
-			t.Errorf("%+v", f)
+			t.Errorf("framework counts = %+v, want each offer, operation, event and call counted once", f)
 		}
 		for name, want := range map[string]uint64{
 			"valid_status_updates": 2, "invalid_status_updates": 1, "valid_status_update_acknowledgements": 1, "invalid_status_update_acknowledgements": 1,
@@ -139,7 +141,8 @@ func TestEachActionIsCountedOnce(t *testing.T) {
 		dropped := view.End{State: mesos.TaskState_TASK_LOST, Source: mesos.TaskStatus_SOURCE_MASTER, Reason: mesos.TaskStatus_REASON_INVALID_OFFERS}
 		failed := view.End{State: mesos.TaskState_TASK_FAILED, Source: mesos.TaskStatus_SOURCE_AGENT, Reason: mesos.TaskStatus_REASON_EXECUTOR_TERMINATED}
 		if c.Ends[dropped] != 1 || c.Unlaunched[mesos.TaskState_TASK_LOST] != 1 || ended[failed] != 1 {
-			t.Errorf("wrong counts of terminal tasks: from the leader %v, %v; from agents %v",
+			t.Errorf("terminal tasks counted: %v by the leader, %v never launched, %v from agents; want one "+
+				"dropped, one lost and one failed",
 				c.Ends, c.Unlaunched, ended)
 		}
 	})

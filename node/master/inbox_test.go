@@ -101,10 +101,10 @@ func TestInboxPreservesOrderWithinLane(t *testing.T) {
 		"a/2", "operator", "y/1", "a/3", "a/4", "end of a",
 	}
 	if got := f.order(); !slices.Equal(got, want) {
-		t.Errorf("got %q", got)
+		t.Errorf("inputs were delivered in the order %q, want %q", got, want)
 	}
 	if len(f.lanes) > 0 {
-		t.Errorf("%d lanes were not removed", len(f.lanes))
+		t.Errorf("the empty inbox still has %d queues, want 0", len(f.lanes))
 	}
 }
 
@@ -125,14 +125,15 @@ func TestFullInboxBlocksOnlyItsOwnLink(t *testing.T) {
 		must(t, f.fromAgent(t.Context(), offers.FromAgent{Link: 3}))
 		synctest.Wait()
 		if n := len(room); n != gatewayInputs || len(f.lanes) != 2 {
-			t.Fatalf("%d inputs in %d lanes", n, len(f.lanes))
+			t.Fatalf("the inbox holds %d inputs in %d queues, want %d inputs in 2 queues",
+				n, len(f.lanes), gatewayInputs)
 		}
 		f.next() // frees one slot
 		synctest.Wait()
 		cancel()
 		synctest.Wait()
 		if first != nil || !errors.Is(second, errTermEnded) {
-			t.Errorf("%v, %v", first, second)
+			t.Errorf("the two inputs returned %v and %v, want nil and errTermEnded", first, second)
 		}
 	})
 }

@@ -27,10 +27,10 @@ func TestNodeThatDoesNotLeadRefusesLinks(t *testing.T) {
 				t.Fatalf("agent link on a follower: got %v, want ErrNotLeading", err)
 			}
 			if _, _, err := r.Gateways().Open("p", &gatewayPeer{}); !errors.Is(err, link.ErrNotLeading) {
-				t.Fatalf("a gateway: %v", err)
+				t.Fatalf("opening a gateway link on a follower returned %v, want ErrNotLeading", err)
 			}
 			if replica, term := r.Leading(); replica != nil || term != 0 {
-				t.Fatal("a follower has a leader's view")
+				t.Fatal("Leading() on a follower returned a view or a term, want neither")
 			}
 		}
 		refused()
@@ -47,7 +47,7 @@ func TestOfferGoesFromAgentToFramework(t *testing.T) {
 		must(t, fromAgent.Receive(register()))
 		got := a.take()
 		if len(got) == 0 || got[0].GetRegistered().GetAgentId().GetValue() == "" || got[0].GetTerm() != 5 {
-			t.Fatalf("the agent received unexpected messages %v", got)
+			t.Fatalf("the agent received %v, want a registration reply with an agent ID in term 5", got)
 		}
 		must(t, fromGateway.Receive(subscribe("s")))
 		time.Sleep(time.Second)
@@ -60,7 +60,7 @@ func TestOfferGoesFromAgentToFramework(t *testing.T) {
 			t.Fatalf("the view has %d agents, %d frameworks and %d offers, want one of each", len(v.Agents()), len(v.Frameworks()), len(v.Offers()))
 		}
 		if r.Steps() == 0 {
-			t.Fatal("no step was counted")
+			t.Fatal("Steps() = 0, want at least one step counted")
 		}
 	})
 }
@@ -98,11 +98,11 @@ func TestSlowQuorumDoesNotBlockCore(t *testing.T) {
 		g, fromGateway := r.gateway()
 		must(t, fromGateway.Receive(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Heartbeat{Heartbeat: &protocol.Heartbeat{}}}))
 		if got := g.take(); len(got) != 1 || got[0].GetHeartbeat() == nil {
-			t.Fatalf("unexpected response to a heartbeat: %v", got)
+			t.Fatalf("the gateway received %v in response to a heartbeat, want one heartbeat", got)
 		}
 		r.quorum.release()
 		if got := a.take(); len(got) == 0 || got[0].GetRegistered() == nil {
-			t.Fatalf("the agent received unexpected messages %v", got)
+			t.Fatalf("the agent received %v, want a registration reply", got)
 		}
 	})
 }
@@ -133,11 +133,11 @@ func TestDisconnectedAgentIsNotOffered(t *testing.T) {
 		_, fromAgent := r.agent()
 		must(t, fromAgent.Receive(register()))
 		if a := r.waitAgent(); !a {
-			t.Fatal("the agent is not active")
+			t.Fatal("the registered agent is inactive, want it active")
 		}
 		fromAgent.Closed(link.ErrSlow)
 		if a := r.waitAgent(); a {
-			t.Fatal("the agent is still active")
+			t.Fatal("the disconnected agent is still active, want it inactive")
 		}
 	})
 }
@@ -165,7 +165,7 @@ func TestMessageBeforeRegistrationClosesLink(t *testing.T) {
 		a, fromAgent := r.agent()
 		must(t, fromAgent.Receive(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Heartbeat{Heartbeat: &protocol.Heartbeat{}}}))
 		if a.end() == nil {
-			t.Fatal("an agent that did not register keeps its link")
+			t.Fatal("the link of an unregistered agent that sent a message is still open, want it closed")
 		}
 		fromAgent.Closed(nil)
 	})
@@ -237,12 +237,12 @@ func TestPanicOnMessageClosesOnlyItsLink(t *testing.T) {
 		_, fromGateway, err := m.Gateways().Open("g", g)
 		must(t, err, fromAgent.Receive(register()))
 		if a.end() == nil {
-			t.Fatal("the link is still open")
+			t.Fatal("the link whose message caused a panic is still open, want it closed")
 		}
 		fromAgent.Closed(nil)
 		must(t, fromGateway.Receive(subscribe("s")))
 		if len(g.take()) != 1 || g.end() != nil {
-			t.Fatal("another link was affected")
+			t.Fatal("a panic on one link disrupted another link, want it unaffected")
 		}
 		cancel()
 		running.Wait()
@@ -302,7 +302,7 @@ func TestSlowCallsDoNotStarveTicks(t *testing.T) {
 		}
 		r.run()
 		if b.most > 30 { // select chooses randomly between calls and ticks
-			t.Errorf("a Tick waited for %d calls, want at most 30", b.most)
+			t.Errorf("a timer tick was queued behind %d calls, want at most 30", b.most)
 		}
 	})
 }
@@ -314,7 +314,7 @@ func TestEachTermHasNewMasterID(t *testing.T) {
 		for term := uint64(5); term < 8; term++ {
 			r.lead(term)
 			if _, at := r.Leading(); at != term {
-				t.Fatalf("the node leads in the wrong term %d", at)
+				t.Fatalf("the node leads in term %d, want %d", at, term)
 			}
 			ids[r.view().Master().GetInfo().GetId()] = true
 			r.stop()

@@ -163,7 +163,7 @@ func (r *rig) agent() (*agentPeer, link.Receiver[*protocol.AgentToMaster]) {
 	p := &agentPeer{}
 	term, up, err := r.Agents().Open("node-a", p)
 	if err != nil || term != 5 {
-		r.t.Fatalf("term %d, %v", term, err)
+		r.t.Fatalf("opening the agent link returned term %d, %v; want term 5", term, err)
 	}
 	return p, up
 }
@@ -173,7 +173,7 @@ func (r *rig) gateway() (*gatewayPeer, link.Receiver[*protocol.GatewayToMaster])
 	p := &gatewayPeer{}
 	term, up, err := r.Gateways().Open("node-g", p)
 	if err != nil || term != 5 {
-		r.t.Fatalf("term %d, %v", term, err)
+		r.t.Fatalf("opening the gateway link returned term %d, %v; want term 5", term, err)
 	}
 	return p, up
 }

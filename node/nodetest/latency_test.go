@@ -49,7 +49,7 @@ func TestOffersResumeQuicklyAfterDistantLeaderFails(t *testing.T) {
 					h.start(t, dead.node)
 				}
 				if best > sites.most {
-					t.Errorf("offers came after %v, want %v", best, sites.most)
+					t.Errorf("offers resumed %v after the leader failed, want at most %v", best, sites.most)
 				}
 			})
 			if wrongs := c.truth.all(); len(wrongs) > 0 {

@@ -23,7 +23,7 @@ func TestPickMatchesNamesAndIDs(t *testing.T) {
 		"bonn": "BBBB", "S11": "BBBB", "bonn-2": "CCCC", "-S2": "CCCC", "S2": "HHHH", "t2": "GGGG",
 	} {
 		if got, err := Pick(list, self, text); err != nil || !strings.HasSuffix(string(got.Peer), want) {
-			t.Errorf("%q: %v, %v", text, got, err)
+			t.Errorf("Pick(%q) = %v, %v; want the peer whose ID ends in %q", text, got, err, want)
 		}
 	}
 	for text, want := range map[string]string{
@@ -34,7 +34,7 @@ func TestPickMatchesNamesAndIDs(t *testing.T) {
 	} {
 		got, err := Pick(list, self, text)
 		if e := (*NameError)(nil); !errors.As(err, &e) || !strings.Contains(err.Error(), want) || got != (Called{}) {
-			t.Errorf("%q: %v, %v", text, got, err)
+			t.Errorf("Pick(%q) = %v, %v; want a NameError that contains %q", text, got, err, want)
 		}
 	}
 	many := make([]Called, maxChoices+5)

@@ -127,7 +127,8 @@ func TestRecordingReplays(t *testing.T) {
 		log := l.agents(200).end()
 		steps, checked, end, err := play(t, only(t, dir))
 		if err != nil || steps != int(l.rec.number) || checked != steps || end.GetReason() != "the leadership ended" {
-			t.Fatalf("%d steps of %d, %d checked, %v, %v\n%s", steps, l.rec.number, checked, end, err, log)
+			t.Fatalf("replayed %d of %d steps and verified %d, with end record %v and error %v; want all steps "+
+				"replayed and verified\n%s", steps, l.rec.number, checked, end, err, log)
 		}
 	}
 }
@@ -143,7 +144,8 @@ func TestRecordingIsSplitIntoParts(t *testing.T) {
 	}
 	steps, _, end, err := play(t, only(t, dir))
 	if err != nil || steps != int(l.rec.number) || end == nil {
-		t.Fatalf("%d steps of %d, %v, %v", steps, l.rec.number, end, err)
+		t.Fatalf("replayed %d of %d steps with end record %v and error %v; want all steps and an end record",
+			steps, l.rec.number, end, err)
 	}
 	if _, err := Open(files[2]); err == nil || !strings.Contains(err.Error(), "start with the first part: "+only(t, dir)) {
 		t.Fatal(err)
@@ -171,7 +173,8 @@ func TestSizeLimitDeletesOldRecordingsThenEndsCurrent(t *testing.T) {
 	}
 	steps, _, end, err := play(t, only(t, dir))
 	if err != nil || steps == 0 || steps >= int(l.rec.number) || end.GetReason() != errLimit.Error() || !strings.Contains(log, "recording stopped early") {
-		t.Fatalf("%d steps of %d, %v, %v\n%s", steps, l.rec.number, end, err, log)
+		t.Fatalf("replayed %d of %d steps with end record %v and error %v; want an early end at the size limit\n%s",
+			steps, l.rec.number, end, err, log)
 	}
 	files, _ := filepath.Glob(filepath.Join(dir, "*.rec"))
 	var total int64
@@ -183,7 +186,7 @@ func TestSizeLimitDeletesOldRecordingsThenEndsCurrent(t *testing.T) {
 		total += info.Size()
 	}
 	if total > 70_000 {
-		t.Errorf("%d bytes", total)
+		t.Errorf("the recordings take %d bytes, want at most 70000", total)
 	}
 }
 
@@ -196,10 +199,12 @@ func TestRecordingEndsWhenStepsComeTooFast(t *testing.T) {
 	log := l.run().end()
 	steps, checked, end, err := play(t, only(t, dir))
 	if err != nil || steps != 50 || end.GetReason() != errOverflow.Error() || !strings.Contains(log, errOverflow.Error()) {
-		t.Fatalf("%d steps, %v, %v\n%s", steps, end, err, log)
+		t.Fatalf("replayed %d steps with end record %v and error %v; want 50 steps and a queue overflow\n%s",
+			steps, end, err, log)
 	}
 	if checked >= steps || checked == 0 {
-		t.Errorf("%d of %d steps have effects; effects should be skipped while the queue is half full", checked, steps)
+		t.Errorf("%d of %d steps were recorded with their effects, want only some because effects are skipped while "+
+			"the queue is half full", checked, steps)
 	}
 }
 
@@ -230,7 +235,8 @@ func TestTruncatedRecordingYieldsCompleteSteps(t *testing.T) {
 		}
 		steps, _, end, err := play(t, file)
 		if err != nil && !errors.Is(err, record.ErrTruncated) || end != nil || steps == 0 || steps > int(l.rec.number) {
-			t.Fatalf("truncated by %d: got %d steps, %v, %v", cut, steps, end, err)
+			t.Fatalf("replaying a recording truncated by %d bytes returned %d steps, end record %v and error %v; "+
+				"want some steps and no end record", cut, steps, end, err)
 		}
 	}
 	damaged := append([]byte(nil), whole...)

@@ -79,14 +79,14 @@ func TestDeclaredLengthAllocatesNoMemory(t *testing.T) {
 	r := recordio.NewReader(strings.NewReader("200000000\nx"), 0)
 	allocated := testing.AllocsPerRun(1, func() { _, _ = r.Next() })
 	if allocated > 20 {
-		t.Errorf("%v allocations", allocated)
+		t.Errorf("reading made %v allocations, want at most 20", allocated)
 	}
 }
 
 func TestEmptyRecordsAreRefused(t *testing.T) {
 	var stream bytes.Buffer
 	if err := recordio.NewWriter(&stream).Write(nil); !errors.Is(err, recordio.ErrFraming) || stream.Len() > 0 {
-		t.Errorf("%v, %q", err, stream.String())
+		t.Errorf("Write(nil) returned %v and wrote %q, want ErrFraming and no output", err, stream.String())
 	}
 }
 
@@ -97,12 +97,12 @@ func TestRecordUsesSingleWrite(t *testing.T) {
 		return len(p), nil
 	}))
 	if err := w.Write([]byte("abc")); err != nil || writes != 1 {
-		t.Errorf("%d writes, %v", writes, err)
+		t.Errorf("writing one record took %d writes (error %v), want 1", writes, err)
 	}
 	failed := errors.New("closed")
 	w = recordio.NewWriter(writer(func([]byte) (int, error) { return 0, failed }))
 	if err := w.Write([]byte("abc")); !errors.Is(err, failed) {
-		t.Errorf("got %v", err)
+		t.Errorf("Write() returned %v, want the underlying writer's error", err)
 	}
 }
 
@@ -124,12 +124,12 @@ func FuzzReader(f *testing.F) {
 				return
 			}
 			if len(record) == 0 {
-				t.Fatal("got an empty record")
+				t.Fatal("the reader returned an empty record, want only non-empty records")
 			}
 			rest := bytes.TrimLeft(stream[read:], "0")
 			frame := recordio.Append(nil, record)
 			if !bytes.HasPrefix(rest, frame) {
-				t.Fatalf("%q is not at offset %d of %q", frame, read, stream)
+				t.Fatalf("expected the encoded record %q at offset %d of the input %q", frame, read, stream)
 			}
 			read = len(stream) - len(rest) + len(frame)
 		}

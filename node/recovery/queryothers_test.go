@@ -30,7 +30,7 @@ func TestRecoveryIsRefusedIfClusterMayBeAlive(t *testing.T) {
 	} {
 		err := c.others.CheckRecoverable(&StoredState{Node: "a", Voters: c.voters})
 		if !errors.Is(err, c.want) || err != nil && !strings.Contains(err.Error(), c.text) {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: got error %v, want %v with the text %q", c.name, err, c.want, c.text)
 		}
 	}
 }
@@ -42,6 +42,6 @@ func TestRestoreEpochExceedsAllKnownEpochs(t *testing.T) {
 		o.addResult("worker", visited{view: peers.QuorumView{Epoch: epoch}}, released(t), false)
 	}
 	if got := o.nextEpoch(); got <= ahead {
-		t.Errorf("epoch %d is not greater than %d", got, ahead)
+		t.Errorf("nextEpoch() = %d, want more than the highest known epoch %d", got, ahead)
 	}
 }

@@ -39,19 +39,22 @@ func TestRestoreFirstReleaseSnapshotOnNewMachine(t *testing.T) {
 	id, least := saved.Cluster().GetClusterId(), clockEpoch(time.Now())-15 // the first epoch of this hour
 	restored, err := Restore(t.Context(), cfg, saved)
 	if err != nil || restored.New != "new" || restored.Epoch < least {
-		t.Fatalf("%+v, %v", restored, err)
+		t.Fatalf("Restore() = %+v, %v; want a new node named \"new\" and an epoch of at least %d", restored, err, least)
 	}
 	c, err := node.Membership(cfg)
 	if err != nil || c.Cluster != id || c.Name != "new" || !registry.MayVote(c.Role) {
-		t.Errorf("wrong restored membership: %+v, %v", c, err)
+		t.Errorf("the restored membership is %+v (error %v), want a voter-eligible node \"new\" in the same cluster",
+			c, err)
 	}
 	k, err := ReadStoredState(cfg)
 	if err != nil || k.Cluster != "far" || len(k.Voters) != 1 || k.Voters[0] != "new" || len(k.state.Members()) != 2 || len(k.state.Weights()) != 1 {
-		t.Errorf("wrong restored registry: %+v, %v", k, err)
+		t.Errorf("the restored state is %+v (error %v), want cluster \"far\" with two members, one weight and "+
+			"\"new\" as the only voter", k, err)
 	}
 	// A second machine that restores the same snapshot later gets a later epoch.
 	if later := clockEpoch(time.Now().Add(time.Hour)); later <= restored.Epoch {
-		t.Errorf("epoch is %d, but only %d an hour later", restored.Epoch, later)
+		t.Errorf("the restored epoch is %d and a restore an hour later would use %d, want the later one to be higher",
+			restored.Epoch, later)
 	}
 }
 
@@ -77,13 +80,13 @@ func TestRestoreOnSurvivingWorker(t *testing.T) {
 		t.Fatal(err)
 	}
 	if restored, err := Restore(t.Context(), cfg, saved); err != nil || restored.New != "" {
-		t.Fatalf("%+v, %v", restored, err)
+		t.Fatalf("Restore() = %+v, %v; want it to reuse the existing node", restored, err)
 	}
 	if c, err := node.Membership(cfg); err != nil || c.Peer != p || !registry.MayVote(c.Role) {
-		t.Errorf("wrong restored membership: %+v, %v", c, err)
+		t.Errorf("the restored membership is %+v (error %v), want the same peer ID and a voter-eligible role", c, err)
 	}
 	if k, err := ReadStoredState(cfg); err != nil || !registry.MayVote(k.state.Member(string(p)).GetRole()) {
-		t.Errorf("wrong restored registry: %+v, %v", k, err)
+		t.Errorf("the restored state is %+v (error %v), want this node to have a voter-eligible role", k, err)
 	}
 }
 

@@ -88,7 +88,7 @@ func TestValuesAreRead(t *testing.T) {
 			err = known[c.key].Set(&into, text)
 		}
 		if got := known[c.key].Value(&into); err != nil || got != c.want {
-			t.Errorf("%s: %v: %#v, %v; want %#v", c.key, c.value, got, err, c.want)
+			t.Errorf("setting %s = %v was read as %#v (error %v), want %#v", c.key, c.value, got, err, c.want)
 		}
 	}
 	for _, c := range []struct {

@@ -49,7 +49,8 @@ func FuzzValues(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		if d, err := Duration(text); err == nil {
 			if again, err := Duration(d.String()); err != nil || again != d {
-				t.Errorf("%q parses as %v, which round-trips to %v, %v", text, d, again, err)
+				t.Errorf("duration %q parses as %v but round-trips to %v (error %v), want the same value",
+					text, d, again, err)
 			}
 		}
 		if n, err := Size(text); err == nil && n < 0 {

@@ -70,14 +70,15 @@ func TestSnapshotDecryptsOnlyWithItsKey(t *testing.T) {
 			t.Errorf("%s: the snapshot contains plaintext", c.name)
 		}
 		if sealed, phrase := Sealed(raw); !sealed || phrase != c.phrase {
-			t.Errorf("%s: encrypted = %v, uses a passphrase = %v", c.name, sealed, phrase)
+			t.Errorf("%s: Sealed() reports encrypted = %v and passphrase = %v, want true and %v",
+				c.name, sealed, phrase, c.phrase)
 		}
 		if _, err := (Key{}).Open(raw); !errors.Is(err, ErrNoKey) {
 			t.Errorf("%s: Open without a key: got %v, want ErrNoKey", c.name, err)
 		}
 		got, err := key(t, c.opens).Open(raw)
 		if !errors.Is(err, c.err) || c.err == nil && !bytes.Equal(got, body) {
-			t.Errorf("%s: %q, %v", c.name, got, err)
+			t.Errorf("%s: Open() = %q, %v; want the original content or error %v", c.name, got, err, c.err)
 		}
 		if c.err != nil {
 			continue
@@ -88,7 +89,7 @@ func TestSnapshotDecryptsOnlyWithItsKey(t *testing.T) {
 		}
 	}
 	if got, err := (Key{}).Open(body); err != nil || !bytes.Equal(got, body) {
-		t.Errorf("Open of an unencrypted snapshot: got %q, %v", got, err)
+		t.Errorf("Open() of an unencrypted snapshot = %q, %v; want the input unchanged", got, err)
 	}
 	for _, text := range []string{"", "\nno passphrase in the first line", "age1nonsense", "AGE-SECRET-KEY-1NONSENSE"} {
 		if _, err := ReadKey(keyFile(t, text)); err == nil {
@@ -114,14 +115,14 @@ func TestAFolderKeepsTheLatestOfEachNode(t *testing.T) {
 		}
 	}
 	if at, err := f.Latest(begin.Add(24 * time.Hour)); err != nil || !at.Equal(begin.Add(3*time.Hour)) {
-		t.Errorf("Latest returned the wrong time: %v, %v", at, err)
+		t.Errorf("Latest() = %v, %v; want %v", at, err, begin.Add(3*time.Hour))
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*"))
 	if err != nil || len(files) != 4 {
-		t.Errorf("kept: %v, %v", files, err)
+		t.Errorf("the folder contains %v (error %v), want 4 snapshots", files, err)
 	}
 	if body, err := os.ReadFile(filepath.Join(dir, "far%2Foff-a-b5r-20270101T020000Z.snapshot")); err != nil || string(body) != "a" {
-		t.Errorf("%q, %v", body, err)
+		t.Errorf("the snapshot file contains %q (error %v), want \"a\"", body, err)
 	}
 }
 
@@ -138,7 +139,7 @@ func TestFolderIgnoresOtherClustersAndFutureFiles(t *testing.T) {
 	}
 	files := []string{put(clone, now.Add(-time.Hour)), put(f, now.AddDate(1, 0, 0))}
 	if at, err := f.Latest(now); err != nil || !at.IsZero() {
-		t.Errorf("Latest returned the wrong time: %v, %v", at, err)
+		t.Errorf("Latest() = %v, %v; want the zero time", at, err)
 	}
 	for _, file := range append(files, put(f, now)) {
 		if _, err := os.Stat(file); err != nil {
@@ -206,7 +207,7 @@ func FuzzOpen(f *testing.F) {
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		body, err := k.Open(raw)
 		if sealed, _ := Sealed(raw); sealed && err == nil && !bytes.Equal(raw, whole) {
-			t.Errorf("opens: %q", body)
+			t.Errorf("a modified snapshot was decrypted to %q, want an error", body)
 		}
 	})
 }

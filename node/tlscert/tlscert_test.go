@@ -90,7 +90,8 @@ func TestOnePortServesTLSAndPlainHTTP(t *testing.T) {
 		}
 		got, err := io.ReadAll(r.Body)
 		if err != nil || !bytes.Equal(got, sent) {
-			t.Errorf("%s: got %d bytes back, %v", scheme, len(got), err)
+			t.Errorf("the echo over %s returned %d bytes (error %v), want the %d bytes that were sent",
+				scheme, len(got), err, len(sent))
 		}
 		r.Body.Close()
 	}
@@ -124,16 +125,16 @@ func TestCertificateContainsNodeNames(t *testing.T) {
 	pool.AppendCertsFromPEM(again.Roots())
 	for name, right := range map[string]bool{"n1": true, "127.0.0.1": true, "n2": false, "127.0.0.2": false} {
 		if _, err := pair.Leaf.Verify(x509.VerifyOptions{DNSName: name, Roots: pool}); (err == nil) != right {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("verifying the certificate for name %s returned %v, want valid = %v", name, err, right)
 		}
 	}
 	next := x509.NewCertPool()
 	next.AppendCertsFromPEM(authority(t, 1).PEM())
 	if _, err := pair.Leaf.Verify(x509.VerifyOptions{DNSName: "n1", Roots: next}); err == nil {
-		t.Error("the new CA verifies a certificate that it did not sign")
+		t.Error("a certificate from the old CA was verified against the new CA, want an error")
 	}
 	if again.Due(time.Now()) || !again.Due(time.Now().Add(Validity/2)) {
-		t.Error("the certificate should be due for renewal after a third of its lifetime")
+		t.Error("expected the certificate to be due for renewal halfway through its lifetime, and not when it is new")
 	}
 	key, err := again.Key()
 	if err != nil {
@@ -141,7 +142,7 @@ func TestCertificateContainsNodeNames(t *testing.T) {
 	}
 	for _, bad := range [][]string{nil, {"a b"}, {"a/b"}, {""}, make([]string, maxNames+1)} {
 		if _, err := a.Certify(key, bad, time.Now()); err == nil {
-			t.Errorf("certified %q", bad)
+			t.Errorf("Certify() accepted the invalid names %q, want an error", bad)
 		}
 	}
 }
@@ -242,9 +243,9 @@ func TestStoredCertificateRemembersItsRequest(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !i.IssuedFor([]byte("request")) || i.IssuedFor([]byte("other")) {
-		t.Errorf("IssuedFor does not match the stored request %q", i.request)
+		t.Errorf("expected IssuedFor() to be true only for the stored request %q", i.request)
 	}
 	if !i.Covers([]string{"n1", "127.0.0.1"}) || i.Covers([]string{"n1", "n2"}) {
-		t.Error("Covers does not match the certificate's names")
+		t.Error("expected Covers() to be true only for names that are in the certificate")
 	}
 }

@@ -22,7 +22,7 @@ func TestParseAcceptsMesosURLs(t *testing.T) {
 		"zk://[::1]:2181/mesos": "zk://[::1]:2181/mesos", "zk://[::1]/mesos": "zk://[::1]:2181/mesos",
 	} {
 		if p, err := Parse(text); err != nil || p.String() != want {
-			t.Errorf("%q: %v, %v", text, p, err)
+			t.Errorf("Parse(%q) = %v, %v; want %s", text, p, err, want)
 		}
 	}
 	for text, why := range map[string]string{
@@ -30,7 +30,7 @@ func TestParseAcceptsMesosURLs(t *testing.T) {
 		"zk://a,,b/mesos": "an empty one", "zk://ops@a/mesos": "not user:secret", "zk://:2181/mesos": "not host:port",
 	} {
 		if p, err := Parse(text); err == nil || !strings.Contains(err.Error(), why) || !strings.Contains(err.Error(), "zk://host:2181,host:2181/mesos") {
-			t.Errorf("%q: %v, %v", text, p, err)
+			t.Errorf("Parse(%q) = %v, %v; want an error with %q and an example URL", text, p, err, why)
 		}
 	}
 }
@@ -43,7 +43,8 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		if again, err := Parse(p.String()); err != nil || again.Path != p.Path || !slices.Equal(again.Servers, p.Servers) {
-			t.Errorf("%q formats as %q, which parses as %q, %v", text, p, again, err)
+			t.Errorf("%q is formatted as %q, which parses as %q (error %v); want the same servers and path",
+				text, p, again, err)
 		}
 	})
 }
@@ -78,7 +79,7 @@ func TestUnresponsiveServerDoesNotBlockShutdown(t *testing.T) {
 	select {
 	case <-ended:
 	case <-time.After(30 * time.Second): // the ZooKeeper client alone would take a minute
-		t.Error("the call is blocked on the unreachable server")
+		t.Error("shutdown is still blocked by the unresponsive ZooKeeper server after 30s")
 	}
 	_ = l.Close() // the test is over
 }
@@ -92,7 +93,7 @@ func TestServersThatDoNotResolveAreSkipped(t *testing.T) {
 	}
 	got, err := resolve(t.Context(), []string{"gone:1", "good:2"}, lookup)
 	if err != nil || !slices.Equal(got, []string{"10.0.0.1:2", "[fd00::1]:2"}) {
-		t.Errorf("got %v, %v", got, err)
+		t.Errorf("resolved servers = %v, %v; want 10.0.0.1:2 and [fd00::1]:2", got, err)
 	}
 	if _, err := resolve(t.Context(), []string{"gone:1"}, lookup); err == nil || !strings.Contains(err.Error(), "gone") {
 		t.Errorf("no server resolves: got %v, want an error that names one", err)

@@ -106,7 +106,7 @@ func TestLocalPauseDoesNotExpirePeers(t *testing.T) {
 	d.Connected("a", now)
 	now = now.Add(time.Hour) // simulate a pause of this process
 	if silent, _ := d.Expire(now); len(silent) > 0 {
-		t.Errorf("silent: %v", silent)
+		t.Errorf("Expire() reported %v as unresponsive after a local pause, want no peers", silent)
 	}
 	if n, _ := d.Node("a"); !n.Alive {
 		t.Error("a peer was marked dead after this process was paused, want it to stay alive")
@@ -250,7 +250,7 @@ func TestAnnouncementsAreBounded(t *testing.T) {
 		"too many voters":       {Peer: "a", Leadership: &Leadership{Leader: "a", Voters: many}},
 	} {
 		if a.check(nil) == nil {
-			t.Errorf("%s: accepted", name)
+			t.Errorf("%s: the announcement was accepted, want an error", name)
 		}
 	}
 }
@@ -271,7 +271,7 @@ func TestHoldsMatchesOnlyCurrentAnnouncements(t *testing.T) {
 	want := func(raw string, held bool) {
 		t.Helper()
 		if d.Holds([]byte(raw)) != held {
-			t.Errorf("Holds(%s) = %t", raw, !held)
+			t.Errorf("Holds(%s) = %t, want %t", raw, !held, held)
 		}
 	}
 	want("one", false)

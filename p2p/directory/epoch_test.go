@@ -29,7 +29,7 @@ func TestNewerEpochOverridesTerm(t *testing.T) {
 	take(led(2_000_000, "a", 11, "a", "b", "c"), ErrStale)
 	take(inEpoch(1, led(1_000_002, "y", 1, "x", "y")), ErrTakeover) // the usual rules apply within an epoch
 	if l, _ := d.Leadership(); l.Leader != "x" {
-		t.Errorf("%+v leads", l)
+		t.Errorf("Leadership() = %+v, want leader \"x\"", l)
 	}
 	restarted := New("me", time.Second)
 	restarted.epoch = 1

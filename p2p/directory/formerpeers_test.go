@@ -17,7 +17,7 @@ func TestFormerPeersOutliveTheDirectory(t *testing.T) {
 	a.Note(map[identity.PeerID][]string{"here": {"3"}, "gone": {"4"}}, now)
 	a.Forget([]identity.PeerID{"left"})
 	if got := a.Except(known, now); !slices.Equal(got, []identity.PeerID{"gone", "old"}) || a.Addresses("old")[0] != "1" {
-		t.Errorf("got %v", got)
+		t.Errorf("Except() = %v, want [gone old] with their addresses", got)
 	}
 	if got := a.Except(known, now.Add(formerPeerTTL-time.Hour)); !slices.Equal(got, []identity.PeerID{"gone"}) {
 		t.Errorf("former peers a month later = %v, want [gone]", got)

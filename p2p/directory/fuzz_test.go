@@ -53,7 +53,7 @@ func FuzzAnnouncement(f *testing.F) {
 			return
 		}
 		if body, err := identity.Unsealed(raw); err != nil || !bytes.Equal(body, known[0]) && !bytes.Equal(body, known[1]) {
-			t.Errorf("forged: %+v", got)
+			t.Errorf("a forged announcement was accepted: %+v", got)
 		}
 	})
 }
@@ -65,11 +65,11 @@ func FuzzPeers(f *testing.F) {
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		known, err := readPeers(raw)
 		if err == nil && len(known) > MaxRemembered {
-			t.Errorf("%d peers", len(known))
+			t.Errorf("read %d peers, want at most %d", len(known), MaxRemembered)
 		}
 		for _, addrs := range known {
 			if len(addrs) > MaxAddresses {
-				t.Errorf("%d addresses", len(addrs))
+				t.Errorf("a peer has %d addresses, want at most %d", len(addrs), MaxAddresses)
 			}
 		}
 	})

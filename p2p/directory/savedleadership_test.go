@@ -20,7 +20,8 @@ func TestSavedLeadershipFormatIsStable(t *testing.T) {
 	d := New("me", time.Second)
 	removed, err := d.Restore(dir)
 	if err != nil || !slices.Equal(removed, []identity.PeerID{"c"}) || !slices.Equal(d.LastVoters(), []identity.PeerID{"a", "b"}) {
-		t.Errorf("removed %v, voters %v: %v", removed, d.LastVoters(), err)
+		t.Errorf("restored removed members %v and voters %v (error %v), want [c] and [a b]",
+			removed, d.LastVoters(), err)
 	}
 	other := t.TempDir()
 	d.saved = savedLeadership{}
@@ -28,6 +29,6 @@ func TestSavedLeadershipFormatIsStable(t *testing.T) {
 		t.Fatal(err)
 	}
 	if raw, err := os.ReadFile(filepath.Join(other, "heard.json")); string(raw) != kept || err != nil {
-		t.Errorf("written as %s, %v", raw, err)
+		t.Errorf("the saved file contains %s (error %v), want %s", raw, err, kept)
 	}
 }

@@ -136,7 +136,7 @@ func TestHandshakeRejectsInvalidCertificates(t *testing.T) {
 		"the member's own": m.identity.Credential(), "garbage": []byte("{"),
 	} {
 		if code, text := refusal(v.Introduce(hello(f.ClusterID, c))); code != "not-member" {
-			t.Errorf("certificate %s: %s %q", name, code, text)
+			t.Errorf("a handshake with certificate %q returned %s %q, want a not-member rejection", name, code, text)
 		}
 	}
 	if answer := v.Introduce(hello(f.ClusterID, issue(f, v.Peer, 0))); answer.Refusal != nil {

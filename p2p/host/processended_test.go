@@ -26,7 +26,7 @@ func TestConnectionResetDoesNotProveProcessExit(t *testing.T) {
 				}
 			}()
 			if got := connectionRefused(t.Context(), l.Addr().(*net.TCPAddr)); got != ends {
-				t.Errorf("connectionRefused = %t", got)
+				t.Errorf("connectionRefused() = %t, want %t", got, ends)
 			}
 		})
 	}

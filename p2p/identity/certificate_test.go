@@ -47,7 +47,7 @@ func TestCertificateIsBoundToPeerAndValidityPeriod(t *testing.T) {
 			err = got.Check(f.Peer, now)
 		}
 		if (err == nil) != c.ok || err != nil && !errors.Is(err, ErrNotMember) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: checking the certificate returned %v, want valid = %v", name, err, c.ok)
 		}
 	}
 }
@@ -67,6 +67,6 @@ func TestInstallRejectsExpiredCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := Install(dir, Membership{CACertificate: ca, Certificate: c}); !errors.Is(err, ErrNotMember) {
-		t.Errorf("installed: %v", err)
+		t.Errorf("Install() with an expired certificate returned %v, want ErrNotMember", err)
 	}
 }

@@ -44,7 +44,7 @@ func TestEpochRequiresMandateFromCA(t *testing.T) {
 		"a certificate used as a mandate": {3, id.Credential(), false},
 	} {
 		if err := id.CheckMandate(c.mandate, c.epoch); (err == nil) != c.ok {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: CheckMandate() returned %v, want valid = %v", name, err, c.ok)
 		}
 	}
 }

@@ -54,10 +54,10 @@ func FuzzSigned(f *testing.F) {
 			t.Error("parseAuthority() accepted an oversized CA certificate, want an error")
 		}
 		if c, err := id.Verify(raw); err == nil && body(raw) != body(own) {
-			t.Errorf("forged: %+v", c)
+			t.Errorf("a forged certificate was accepted: %+v", c)
 		}
 		if err := id.CheckMandate(raw, 3); err == nil && body(raw) != body(mandate) {
-			t.Errorf("forged: %s", raw)
+			t.Errorf("a forged epoch mandate was accepted: %s", raw)
 		}
 	})
 }

@@ -36,7 +36,7 @@ func TestJoinProofAdmitsOnlyItsPeer(t *testing.T) {
 		"nothing":            {nil, token.Cluster(), joiner, "new"},
 	} {
 		if _, err := CheckProof(c.shown, c.cluster, c.peer, c.name); !errors.Is(err, ErrTokenRefused) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: CheckProof() returned %v, want ErrTokenRefused", what, err)
 		}
 	}
 }

@@ -36,10 +36,11 @@ func TestOnlyFirstSuccessorCAIsTrusted(t *testing.T) {
 		want bool
 	}{"the old": {old, true}, "the next": {next, true}, "the rival": {rival, false}} {
 		if got, err := identity.TrustsCA(dir, c.a); got != c.want || err != nil {
-			t.Errorf("%s authority: %v %v", name, got, err)
+			t.Errorf("TrustsCA(%s CA) = %v, %v; want %v", name, got, err, c.want)
 		}
 	}
 	if next.Number() != 1 || next.Fingerprint() == old.Fingerprint() {
-		t.Errorf("authority %d, %s", next.Number(), next.Fingerprint())
+		t.Errorf("the new CA has number %d and fingerprint %s, want number 1 and a new fingerprint",
+			next.Number(), next.Fingerprint())
 	}
 }

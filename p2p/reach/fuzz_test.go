@@ -17,7 +17,7 @@ func FuzzObserved(f *testing.F) {
 		}
 		addrs := o.quic()
 		if len(addrs) > maxPunches {
-			t.Errorf("%d addresses", len(addrs))
+			t.Errorf("quic() returned %d addresses, want at most %d", len(addrs), maxPunches)
 		}
 		for _, a := range addrs {
 			if !isQUIC(a) || host.IsRelayed(a) {

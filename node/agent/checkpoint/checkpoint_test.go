@@ -106,21 +106,22 @@ func sample() []*Record {
 func checkSample(t *testing.T, s *State) {
 	t.Helper()
 	if s.Agent.GetAgentId().GetValue() != "S0" || s.Agent.GetTerm() != 7 || s.Agent.GetBootId() != "boot" {
-		t.Errorf("agent %v", s.Agent)
+		t.Errorf("replayed agent = %v, want ID S0, term 7 and boot ID \"boot\"", s.Agent)
 	}
 	r := s.Tasks[Key{"f", "running"}]
 	if len(s.Tasks) != 2 || r == nil || r.State() != mesos.TaskState_TASK_RUNNING || r.Acked != 1 || r.Kill.GetGraceNanoseconds() != 3e9 ||
 		!r.Kill.GetCompletionTime() || r.Launch.GetContainerId() != "c-running" || string(r.Launch.GetTask().GetData()) != "data" {
-		t.Errorf("tasks %v, running %+v", s.Tasks, r)
+		t.Errorf("replayed tasks %v with running task %+v, want the two sample tasks with their launch, kill and "+
+			"acknowledgement", s.Tasks, r)
 	}
 	if len(s.Completed) != 2 || s.Completed[0].State() != mesos.TaskState_TASK_FINISHED {
-		t.Errorf("completed %v", s.Completed)
+		t.Errorf("replayed completed tasks = %v, want two, the first in TASK_FINISHED", s.Completed)
 	}
 	if len(s.Frameworks) != 2 || s.Frameworks["f"].Shutdown || !s.Frameworks["g"].Shutdown || s.Frameworks["g"].Info.GetName() != "n" {
-		t.Errorf("frameworks %v", s.Frameworks)
+		t.Errorf("replayed frameworks = %v, want \"f\" active and \"g\" shut down", s.Frameworks)
 	}
 	if sorted := s.Sorted(); len(sorted) != 2 || sorted[0] != r {
-		t.Errorf("wrong task order: %v", sorted)
+		t.Errorf("Sorted() = %v, want two tasks with the running task first", sorted)
 	}
 }
 
@@ -166,7 +167,8 @@ func TestAPIContainersAreReplayed(t *testing.T) {
 	}
 	for _, s := range []*State{s, s.Clone(), again} {
 		if len(s.Containers) != 2 || s.Containers[0].Launch.GetContainerId().Path() != "a.bc" || s.Containers[0].End != nil || s.Containers[1].End.GetExitStatus() != 9 {
-			t.Fatalf("%+v", s.Containers)
+			t.Fatalf("replayed containers = %+v, want \"a.bc\" running and a second one with exit status 9",
+				s.Containers)
 		}
 	}
 }
@@ -186,7 +188,7 @@ func TestLingeringContainersAreReplayed(t *testing.T) {
 	}
 	for _, s := range []*State{s, s.Clone(), again} {
 		if len(s.Lingering) != 1 || len(s.Lingering["stuck"].GetResources()) != 1 {
-			t.Errorf("%v", s.Lingering)
+			t.Errorf("replayed lingering containers = %v, want only \"stuck\" with one resource", s.Lingering)
 		}
 	}
 }
@@ -255,7 +257,7 @@ func TestTornWriteIsTruncated(t *testing.T) {
 		checkSample(t, read(t, dir))
 		torn, err := os.ReadFile(path + ".torn")
 		if err != nil || !bytes.Equal(torn, next[:cut]) {
-			t.Fatalf("the saved torn record is %q, %v", torn, err)
+			t.Fatalf("the saved copy of the torn record is %q (error %v), want %q", torn, err, next[:cut])
 		}
 	}
 	j, _, stop = running(t, Config{Dir: dir})
@@ -279,7 +281,7 @@ func TestOpenRejectsCorruptJournal(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, _, err := Open(Config{Dir: dir}, nil); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Open() returned %v, want ErrCorrupt", name, err)
 		}
 	}
 }
@@ -330,11 +332,11 @@ func TestManyRecordsShareAnFsync(t *testing.T) {
 		t.Fatal(err)
 	}
 	if f.syncs > 500 {
-		t.Errorf("%d fsyncs for 1000 records, want at most 500", f.syncs)
+		t.Errorf("writing 1000 records took %d fsyncs, want at most 500", f.syncs)
 	}
 	for i, n := range order {
 		if i != n {
-			t.Fatalf("record %d was reported at position %d", n, i)
+			t.Fatalf("record %d completed at position %d, want records to complete in order", n, i)
 		}
 	}
 }
@@ -362,10 +364,10 @@ func TestWritesWaitForDirectorySyncAfterCompaction(t *testing.T) {
 	late := entry{records: []*Record{launchRecord("f", "late")}}
 	err = fsuser.Nobody.Do(func() error {
 		if left := j.write(entries); len(left) > 0 {
-			return fmt.Errorf("%d records were not written", len(left))
+			return fmt.Errorf("write() left %d records unwritten, want 0", len(left))
 		}
 		if left := j.write([]entry{late}); len(left) != 1 {
-			return errors.New("the journal accepted records although its directory entry is not durable")
+			return errors.New("the journal accepted a record before its directory was synced, want the write deferred")
 		}
 		return nil
 	})
@@ -373,13 +375,13 @@ func TestWritesWaitForDirectorySyncAfterCompaction(t *testing.T) {
 		t.Error(err)
 	}
 	if left := j.write([]entry{late}); len(left) > 0 {
-		t.Error("the journal rejects records although its directory can be synced again")
+		t.Error("the journal rejected a record after directory syncs recovered, want it written")
 	}
 	if err := j.Close(); err != nil {
 		t.Error(err)
 	}
 	if s := read(t, dir); s.Tasks[Key{"f", "late"}] == nil {
-		t.Error("a later record was lost")
+		t.Error("a record written after compaction is missing from the replayed state")
 	}
 }
 
@@ -400,11 +402,11 @@ func TestJournalIsCompacted(t *testing.T) {
 	}
 	info, err := os.Stat(filepath.Join(dir, "journal"))
 	if err != nil || info.Size() > 6<<20 {
-		t.Errorf("the journal is too large: %d bytes, %v", info.Size(), err)
+		t.Errorf("the journal has %d bytes after compaction (error %v), want at most 6 MiB", info.Size(), err)
 	}
 	s := read(t, dir)
 	if s.Tasks[Key{"f", "running"}].Acked != 1 || s.Tasks[Key{"f", "last"}] == nil || s.Frameworks["f"].Info == nil || !s.Frameworks["g"].Shutdown {
-		t.Errorf("compaction lost data: %+v", s)
+		t.Errorf("the state after compaction is %+v, want it to contain all tasks and frameworks", s)
 	}
 }
 
@@ -462,20 +464,22 @@ func TestFailedWriteIsRetried(t *testing.T) {
 		j.Try(func(err error) { tried = err }, launchRecord("f", "other"))
 		synctest.Wait()
 		if !errors.Is(tried, syscall.ENOSPC) || done {
-			t.Errorf("Try returned %v, want ENOSPC; Append returned early: %t", tried, done)
+			t.Errorf("on a full disk, Try() returned %v and Append() completed = %t; want ENOSPC and false",
+				tried, done)
 		}
 		f.set(nil, nil)
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		if !done || appended != nil {
-			t.Errorf("Append returned: %t, with error %v", done, appended)
+			t.Errorf("after the disk recovered, Append() completed = %t with error %v; want true and nil",
+				done, appended)
 		}
 		if err := stop(); err != nil {
 			t.Fatal(err)
 		}
 		s := read(t, dir)
 		if len(s.Tasks) != 1 || s.Tasks[Key{"f", "t"}].State() != mesos.TaskState_TASK_FINISHED {
-			t.Errorf("tasks %v", s.Tasks)
+			t.Errorf("replayed tasks = %v, want one task in TASK_FINISHED", s.Tasks)
 		}
 	})
 }
@@ -496,10 +500,10 @@ func TestOnlyAppendUsesReservedSpace(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !errors.Is(tried, syscall.ENOSPC) {
-			t.Errorf("Try: %v", tried)
+			t.Errorf("Try() on a full disk returned %v, want ENOSPC", tried)
 		}
 		if s := read(t, dir); len(s.Tasks) != 1 {
-			t.Errorf("tasks %v", s.Tasks)
+			t.Errorf("replayed tasks = %v, want exactly one", s.Tasks)
 		}
 	})
 }
@@ -527,7 +531,8 @@ func TestReservedSpaceSurvivesRestart(t *testing.T) {
 	}
 	defer j.Close()
 	if after := taken(); before < reserve || after < before {
-		t.Errorf("reserved disk space changed from %d to %d bytes", before, after)
+		t.Errorf("reserved disk space is %d bytes before the restart and %d after, want at least %d and no decrease",
+			before, after, reserve)
 	}
 }
 
@@ -539,7 +544,7 @@ func TestOversizedRecordDoesNotFailOthers(t *testing.T) {
 	j.Try(func(err error) { done <- err }, large)
 	put(t, j, launchRecord("f", "small"))
 	if err := <-done; err == nil {
-		t.Error("the record was accepted")
+		t.Error("appending an oversized record succeeded, want an error")
 	}
 	if err := stop(); err != nil {
 		t.Fatal(err)
@@ -554,7 +559,7 @@ func TestAppendAfterCloseFails(t *testing.T) {
 	var got error
 	j.Append(func(err error) { got = err }, frameworkRecord("f"))
 	if !errors.Is(got, ErrClosed) {
-		t.Errorf("Append: %v", got)
+		t.Errorf("Append() after Close() returned %v, want ErrClosed", got)
 	}
 }
 
@@ -577,7 +582,7 @@ func FuzzReplay(f *testing.F) {
 		}
 		again := NewState(3)
 		if n, err := replay(b[:good], again); err != nil || n != good {
-			t.Errorf("replaying the %d valid bytes consumed %d, %v", good, n, err)
+			t.Errorf("replaying the %d valid bytes consumed %d bytes (error %v), want all of them", good, n, err)
 		}
 		for _, r := range s.Records() {
 			again.Apply(r)

@@ -41,13 +41,14 @@ func TestExecutorsAreReplayed(t *testing.T) {
 	for _, s := range []*State{s, s.Clone(), again} {
 		e := s.Executors[ExecutorKey{"f", "e"}]
 		if len(s.Executors) != 1 || e == nil || !e.Change.GetSubscribed() || e.Change.GetShutdownNanoseconds() != 7 || e.Change.Status != nil || e.Launch.GetToken() != "secret" {
-			t.Errorf("executors %v, %+v", s.Executors, e)
+			t.Errorf("replayed executors = %v (%+v), want one subscribed executor with its token and shutdown time",
+				s.Executors, e)
 		}
 		if len(s.Ended) != 1 || s.Ended[0].Launch.GetContainerId() != "c3" {
-			t.Errorf("completed %v", s.Ended)
+			t.Errorf("replayed completed executors = %v, want only container c3", s.Ended)
 		}
 		if len(s.Frameworks) != 2 || s.Frameworks["f"] == nil || s.Frameworks["h"] == nil {
-			t.Errorf("frameworks %v", s.Frameworks)
+			t.Errorf("replayed frameworks = %v, want \"f\" and \"h\"", s.Frameworks)
 		}
 	}
 }

@@ -39,14 +39,15 @@ func TestReleaseFreesClaimedResources(t *testing.T) {
 	c := claim(t, "cpus:1.5;mem:60;cpus{REV}:1")
 	for range 2 {
 		if !i.Fits(c) || !i.HasRevocable(c.Revocable) {
-			t.Fatalf("%v does not fit together with %v", c.All, i.Used())
+			t.Fatalf("claim %v does not fit with %v already in use, want it to fit", c.All, i.Used())
 		}
 		i.Take(c, c)
 		if other := claim(t, "cpus:1"); i.Fits(other) || i.HasRevocable(c.Revocable) {
-			t.Errorf("another claim fits although %v uses all resources", i.Used())
+			t.Errorf("another claim fits although all resources (%v) are in use, want it rejected", i.Used())
 		}
 		if !i.Release(c) || i.Release(c) || !i.Used().Empty() || !i.RevocableUsed().Empty() {
-			t.Errorf("still used: %v and %v", i.Used(), i.RevocableUsed())
+			t.Errorf("after Release(), resources %v and revocable resources %v are in use, want none and only the "+
+				"first Release() to succeed", i.Used(), i.RevocableUsed())
 		}
 	}
 }
@@ -54,7 +55,7 @@ func TestReleaseFreesClaimedResources(t *testing.T) {
 func TestEmptyClaimIsNotStored(t *testing.T) {
 	i, c := of(t, "cpus:2"), new(Claim)
 	if i.Take(c); !c.Taken() || len(i.claims) != 0 {
-		t.Errorf("claim taken: %v; claims stored: %d, want 0", c.Taken(), len(i.claims))
+		t.Errorf("an empty claim has Taken() = %v and %d claims are stored, want true and 0", c.Taken(), len(i.claims))
 	}
 }
 
@@ -65,11 +66,12 @@ func TestLeavingResourcesFitOnlyOneWaitingClaim(t *testing.T) {
 	old, next, late := claim(t, "cpus:2"), claim(t, "cpus:2"), claim(t, "cpus:1")
 	i.Take(old)
 	if i.WillFit(next.Resources, nil) {
-		t.Error("WillFit counts resources that another task still holds")
+		t.Error("WillFit() = true for resources that another task still holds, want false")
 	}
 	old.Leaving = true
 	if i.Fits(next) || !i.WillFit(next.Resources, nil) || i.WillFit(late.Resources, []*Claim{next, next}) {
-		t.Errorf("got Fits = %t, WillFit = %t, WillFit after the pending claims = %t", i.Fits(next), i.WillFit(next.Resources, nil), i.WillFit(late.Resources, []*Claim{next}))
+		t.Errorf("Fits() = %t, WillFit() = %t, WillFit() behind pending claims = %t; want false, true, false",
+			i.Fits(next), i.WillFit(next.Resources, nil), i.WillFit(late.Resources, []*Claim{next}))
 	}
 }
 
@@ -97,7 +99,8 @@ func TestVolumeIsExclusiveUnlessShared(t *testing.T) {
 		}
 		i.Take(claims[0])
 		if i.Fits(claims[1]) != shared || !i.InUse(claims[1].Volumes[0]) || i.InUse(claims[1].Volumes[0], claims[0]) {
-			t.Errorf("shared %t: Fits = %t", shared, i.Fits(claims[1]))
+			t.Errorf("with shared = %t, Fits() = %t for a second claim; want it to fit only if the volume is shared",
+				shared, i.Fits(claims[1]))
 		}
 	}
 }
@@ -112,15 +115,16 @@ func TestLeftoverResourcesAreNotOffered(t *testing.T) {
 	}{{errors.New("the write is not completing"), "cpus:1;mem:90;ports:[1-1,4-9]"}, {fmt.Errorf("rules: %w", isolate.ErrCleanup), "cpus:2;mem:100;ports:[1-1,4-9]"}} {
 		left, known := i.Retain("c", has, c.why)
 		if known {
-			t.Fatalf("%v: Retain reported no change", c.why)
+			t.Fatalf("Retain() with reason %v reported no change, want a change", c.why)
 		}
 		i.SetLeftover("c", left)
 		if _, again := i.Retain("c", has, c.why); !again || !i.Offerable().Equal(parse(t, c.want)) || len(i.Withheld()) != 1 {
-			t.Errorf("%v: offers %v, with reason %q", c.why, i.Offerable(), i.Withheld())
+			t.Errorf("after Retain() with reason %v, offerable resources = %v and withheld = %q; want %s and one "+
+				"reason", c.why, i.Offerable(), i.Withheld(), c.want)
 		}
 	}
 	i.SetLeftover("c", Leftover{})
 	if !i.Used().Empty() || len(i.Leftovers()) != 0 {
-		t.Errorf("left: %v", i.Used())
+		t.Errorf("resources %v are still in use, want none and no leftovers", i.Used())
 	}
 }

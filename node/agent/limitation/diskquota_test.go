@@ -22,7 +22,7 @@ func TestInodeUsageCountsAsDiskUsage(t *testing.T) {
 		}
 	}
 	if room, err := DiskSpaceOf(dir); err != nil || room.Free*10 > room.Size {
-		t.Errorf("too much space is free: %d of %d bytes, %v", room.Free, room.Size, err)
+		t.Errorf("%d of %d bytes are free (error %v), want at most a tenth", room.Free, room.Size, err)
 	}
 	if used, err := usageOf(t.Context(), dir, FileShare(dir)); err != nil || used < 90<<20 {
 		t.Errorf("usage = %d, %v, want at least 90 MiB", used, err)

@@ -77,7 +77,7 @@ func TestSlotsAreSharedByOwners(t *testing.T) {
 			t.Errorf("five jobs started at %v, want 20 to 24", got)
 		}
 		if got := starts["burst"]; len(got) != 100 || got[19] != 9 || got[99] != 53 {
-			t.Errorf("the burst of jobs started at unexpected times %v", got)
+			t.Errorf("the burst of jobs started at times %v, want 100 jobs, with the 20th at 9 and the last at 53", got)
 		}
 	})
 }
@@ -110,13 +110,13 @@ func TestAskFailsAfterLoopStops(t *testing.T) {
 		return Query(t.Context(), l, func(answer func(int, error)) { answer(7, nil) })
 	}
 	if n, err := ask(); n != 7 || err != nil {
-		t.Errorf("%d, %v", n, err)
+		t.Errorf("a request to the running loop returned %d, %v; want 7, nil", n, err)
 	}
 	stop()
 	for len(l.inbox) < cap(l.inbox) { // fill the inbox, which is no longer read
 		l.inbox <- nil
 	}
 	if _, err := ask(); !errors.Is(err, ErrStopped) {
-		t.Errorf("then %v", err)
+		t.Errorf("a request to the stopped loop returned %v, want ErrStopped", err)
 	}
 }

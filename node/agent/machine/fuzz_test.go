@@ -18,7 +18,7 @@ func FuzzAttributes(f *testing.F) {
 		}
 		for _, a := range all {
 			if err := mesos.CheckRequired(a); err != nil {
-				t.Errorf("%q: %v: %v", text, a, err)
+				t.Errorf("input %q produced attribute %v, which lacks a required field: %v", text, a, err)
 			}
 		}
 	})

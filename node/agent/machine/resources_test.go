@@ -14,24 +14,24 @@ func TestResourcesAreDetectedUnlessNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if set.Scalar("cpus") != 7000 || set.Scalar("gpus") != 1000 || set.Scalar("mem") != 100_000 || set.Scalar("disk") <= 0 {
-		t.Errorf("resources %v", set)
+		t.Errorf("resources = %v, want 7 CPUs, 1 GPU, 100 MB of memory and some disk", set)
 	}
 	if ports := set.Ranges("ports"); len(ports) != 1 || ports[0].Begin != 31000 || ports[0].End != 32000 {
-		t.Errorf("ports %v", ports)
+		t.Errorf("ports = %v, want 31000-32000", ports)
 	}
 	all, err := Resources("", dir, 0)
 	if err != nil || all.Scalar("cpus") < 1000 || all.Scalar("mem") <= 0 {
-		t.Errorf("resources %v, %v", all, err)
+		t.Errorf("detected resources = %v, %v; want at least 1 CPU and some memory", all, err)
 	}
 	if bound, err := Resources("", dir, 3); err != nil || bound.Scalar("cpus") != 3000 {
-		t.Errorf("wrong resources with a limit of three CPUs: %v, %v", bound, err)
+		t.Errorf("Resources() with a limit of three CPUs = %v, %v; want cpus:3", bound, err)
 	}
 	none, err := Resources("cpus:1;mem:10;disk:0;ports:[1-2]", dir, 0)
 	if err != nil || none.Scalar("disk") != 0 {
-		t.Errorf("resources %v, %v", none, err)
+		t.Errorf("resources = %v, %v; want no disk", none, err)
 	}
 	if _, err := Resources("cpus:x", dir, 0); err == nil {
-		t.Error("invalid resource text was accepted")
+		t.Error("Resources(\"cpus:x\") succeeded, want an error")
 	}
 }
 
@@ -50,19 +50,19 @@ func TestAttributes(t *testing.T) {
 	}
 	want := []mesos.Value_Type{mesos.Value_TEXT, mesos.Value_SCALAR, mesos.Value_RANGES, mesos.Value_SET, mesos.Value_TEXT}
 	if len(as) != len(want) {
-		t.Fatalf("attributes %v", as)
+		t.Fatalf("parsed attributes %v, want %d of them", as, len(want))
 	}
 	for i, a := range as {
 		if a.GetType() != want[i] {
-			t.Errorf("%s is %v", a.GetName(), a.GetType())
+			t.Errorf("attribute %s has type %v, want %v", a.GetName(), a.GetType(), want[i])
 		}
 	}
 	if as[2].GetRanges().GetRange()[1].GetEnd() != 30 || strings.Join(as[3].GetSet().GetItem(), "+") != "a+b" || as[4].GetText().GetValue() != "http://x:1" {
-		t.Errorf("attributes %v", as)
+		t.Errorf("parsed attributes %v, want a range that ends at 30, the set {a,b} and the text http://x:1", as)
 	}
 	one, err := Attributes(`[{"name":"rack","type":"TEXT","text":{"value":"a"}}]`)
 	if err != nil || len(one) != 1 || one[0].GetText().GetValue() != "a" {
-		t.Errorf("wrong attributes parsed from JSON: %v, %v", one, err)
+		t.Errorf("attributes parsed from JSON = %v, %v; want one text attribute with the value \"a\"", one, err)
 	}
 	for _, bad := range []string{"rack", "rack:", ":a", "r:[1-]", "r:[1-2", "s:{a", `[{"name":"x"}]`, "[1"} {
 		if _, err := Attributes(bad); err == nil {

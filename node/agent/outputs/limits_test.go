@@ -4,6 +4,6 @@ import "testing"
 
 func TestFilesWithoutLimitsAreNotWatched(t *testing.T) {
 	if files := (Rules{}).Files("/", "/", nil); files != nil {
-		t.Errorf("%v", files)
+		t.Errorf("Files() without limits = %v, want nil", files)
 	}
 }

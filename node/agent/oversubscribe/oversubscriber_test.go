@@ -23,7 +23,7 @@ import (
 // Sub uses monotonic readings if both times have one, which would hide a jump of the wall clock.
 func TestDefaultClockHasNoMonotonicReading(t *testing.T) {
 	if now := (Config{}).withDefaults().Now(); now != now.Round(0) {
-		t.Errorf("%v contains a monotonic clock reading", now)
+		t.Errorf("the default clock returned %v, want a time without a monotonic reading", now)
 	}
 }
 
@@ -71,7 +71,8 @@ func TestRevocableTotalDoesNotGrowWhileUsageIsUnreadable(t *testing.T) {
 		b.proc.Store(true)
 		time.Sleep(time.Minute)
 		if now := l.Report().Now; before < .2 || now.Revocable.CPUs > before || math.Abs(now.System-1.5) > .1 {
-			t.Errorf("%v CPUs are revocable, previously %v, while the system uses %v", now.Revocable.CPUs, before, now.System)
+			t.Errorf("%v CPUs are revocable (previously %v) and system usage is %v; want no increase and a system "+
+				"usage of 1.5", now.Revocable.CPUs, before, now.System)
 		}
 		b.proc.Store(false)
 		r.launch(frameworkInfo(partitionAware), revocableTask("batch", "0.2"))
@@ -80,14 +81,14 @@ func TestRevocableTotalDoesNotGrowWhileUsageIsUnreadable(t *testing.T) {
 			fails.Store(true)
 			time.Sleep(20 * time.Second)
 			if revocable := l.Report().Now.Revocable.CPUs; revocable > .2 {
-				t.Errorf("%v CPUs are revocable while usage cannot be measured", revocable)
+				t.Errorf("%v CPUs are revocable while usage cannot be measured, want at most 0.2", revocable)
 			}
 			fails.Store(false)
 		}
 		time.Sleep(time.Minute)
 		if now := l.Report(); now.Now.Revocable.CPUs < before-.1 || len(now.Corrections) != 0 {
-			t.Errorf("after measuring resumed, %v CPUs are revocable; previously %v",
-				now.Now.Revocable.CPUs, now.Corrections)
+			t.Errorf("after measuring resumed, %v CPUs are revocable with corrections %v; want about %v and no "+
+				"corrections", now.Now.Revocable.CPUs, now.Corrections, before)
 		}
 	})
 }
@@ -107,7 +108,8 @@ func TestTaskWithOnlyRevocableMemoryIsEvicted(t *testing.T) {
 		g.set(func() { g.waits[web], g.busy[string(cache)] = .2, 1 })
 		time.Sleep(10 * time.Second)
 		if cpus, frozen := r.driver.Limited(cache); frozen || !math.IsInf(cpus, 1) {
-			t.Errorf("a task with non-revocable CPUs was limited to %v; frozen: %v", cpus, l.Report().Corrections)
+			t.Errorf("a task with non-revocable CPUs has CPU limit %v after corrections %v, want it neither limited "+
+				"nor frozen", cpus, l.Report().Corrections)
 		}
 		g.set(func() { g.mem = .8 })
 		time.Sleep(5 * time.Second)
@@ -132,7 +134,7 @@ func TestMemoryPressureSparesTaskWithOnlyRevocableCPUs(t *testing.T) {
 		r.settle()
 		r.wantRuns("batch")
 		if now := l.Report().Now; now.Revocable.CPUs < 1 || now.Revocable.Mem != 0 {
-			t.Errorf("unexpected revocable resources: %v", now.Revocable)
+			t.Errorf("revocable resources = %v, want at least 1 CPU and no memory", now.Revocable)
 		}
 	})
 }
@@ -168,12 +170,12 @@ func TestMonitoringUsesAtMostATenthOfACPU(t *testing.T) {
 		before := g.spent.Load()
 		time.Sleep(time.Minute)
 		if share := time.Duration(g.spent.Load() - before).Minutes(); share > .1 {
-			t.Errorf("sampling used %.0f %% of a CPU", 100*share)
+			t.Errorf("sampling used %.0f%% of a CPU, want at most 10%%", 100*share)
 		}
 		g.set(func() { g.waits[web] = .2 })
 		time.Sleep(3 * time.Second)
 		if n := l.Report().Violations.Count; n == 0 {
-			t.Error("no violation was detected")
+			t.Error("the report has no QoS violations, want at least one")
 		}
 	})
 }
@@ -194,11 +196,12 @@ func TestSuspendDoesNotShiftHistory(t *testing.T) {
 		slept.Store(int64(8*time.Hour + 7*time.Minute))
 		time.Sleep(20 * time.Minute)
 		if now := l.Report().Now.Revocable.CPUs; before < 1 || now < before-.1 {
-			t.Errorf("%v CPUs are revocable, previously %v", now, before)
+			t.Errorf("%v CPUs are revocable after the suspend, want about the previous %v (at least 1)", now, before)
 		}
 		_, day := l.History().Steps(web)
 		if seen := slices.IndexFunc(day, func(s telemetry.Step) bool { return !s.Seen }); seen < 23 || seen > 25 || len(day)-seen < 8*12 {
-			t.Errorf("the history has %d steps, of which the first %d are consecutive samples", len(day), seen)
+			t.Errorf("the history has %d steps with the first gap at step %d, want about 24 measured steps and then "+
+				"a gap of 8 hours", len(day), seen)
 		}
 	})
 }
@@ -236,7 +239,7 @@ func TestNewTasksOfOldPodAreNotOversubscribed(t *testing.T) {
 		for range 20 {
 			time.Sleep(time.Minute)
 			if now := l.Report().Now; now.Revocable.CPUs > before+.1 || now.Allocated.CPUs < 3 {
-				t.Fatalf("%v CPUs are revocable, but only %v were before the task started: %+v",
+				t.Fatalf("%v CPUs are revocable after the task started, want at most the previous %v: %+v",
 					now.Revocable.CPUs, before, now)
 			}
 		}
@@ -265,7 +268,7 @@ func TestStaleReadingIsIgnored(t *testing.T) {
 		}
 		time.Sleep(time.Hour)
 		if revocable := l.Report().Now.Revocable.CPUs; revocable != 0 {
-			t.Errorf("%v CPUs are still revocable an hour after the last sample", revocable)
+			t.Errorf("%v CPUs are still revocable an hour after the last sample, want 0", revocable)
 		}
 	})
 }
@@ -289,7 +292,7 @@ func TestTasksAreFrozenConcurrently(t *testing.T) {
 		began := time.Now()
 		l.restrainAll(d)
 		if took := time.Since(began); took > time.Second {
-			t.Errorf("the call blocked sampling for %v", took)
+			t.Errorf("freezing the tasks blocked sampling for %v, want at most 1s", took)
 		}
 	})
 }
@@ -328,7 +331,7 @@ func TestFrozenTaskIsThawedWhenOversubscriptionIsOff(t *testing.T) {
 		go func() { done <- l.Run(ctx) }()
 		time.Sleep(5 * time.Second)
 		if _, frozen := r.driver.Limited(id); frozen {
-			t.Error("the task was never thawed")
+			t.Error("the task is still frozen with oversubscription turned off, want it thawed")
 		}
 		stop()
 		if err := <-done; err != nil {
@@ -353,7 +356,7 @@ func TestFrozenStateOfRemovedTasksIsCleared(t *testing.T) {
 		time.Sleep(time.Second)
 		for i := range 100 {
 			if l.agent.Frozen().Since(strconv.Itoa(i), time.Now()) {
-				t.Errorf("task %d is still reported as frozen", i)
+				t.Errorf("removed task %d is still reported as frozen, want its state cleared", i)
 			}
 		}
 	})
@@ -380,7 +383,8 @@ func TestShortTasksCountAsCauseOfContention(t *testing.T) {
 			r.exit(id)
 		}
 		if now := l.Report().Now; now.Violations == 0 || now.Revocable.CPUs > .5 {
-			t.Errorf("a task waits 20 ms of every 100 ms, but got %d violations and %v revocable CPUs", now.Violations, now.Revocable.CPUs)
+			t.Errorf("with a task that waits for a CPU 20%% of the time, got %d violations and %v revocable CPUs; "+
+				"want some violations and at most 0.5 CPUs", now.Violations, now.Revocable.CPUs)
 		}
 	})
 }

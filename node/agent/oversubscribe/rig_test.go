@@ -151,7 +151,7 @@ func (r *rig) wantRuns(task string) {
 	r.t.Helper()
 	r.settle()
 	if s := r.last(task); s.GetState() != mesos.TaskState_TASK_RUNNING {
-		r.t.Errorf("task %s: %v", task, s)
+		r.t.Errorf("task %s has status %v, want TASK_RUNNING", task, s)
 	}
 }
 

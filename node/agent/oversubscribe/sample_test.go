@@ -130,14 +130,15 @@ func TestRevocableTaskIsThrottledReleasedAndEvicted(t *testing.T) {
 		r.settle()
 		// 1.8 revocable CPUs are half of the 4 CPUs, minus a margin of 0.2.
 		if n := l.Report().Now; n.Revocable.CPUs != 1.8 || n.Allocated.CPUs != 4 {
-			t.Fatalf("lent %+v", n)
+			t.Fatalf("report = %+v, want 1.8 revocable and 4 allocated CPUs", n)
 		}
 		r.launch(f, revocableTask("batch", "1"))
 		batch := r.container("batch")
 		g.set(func() { g.busy[string(batch)] = 1 })
 		time.Sleep(3 * time.Second)
 		if cpus, frozen := r.driver.Limited(batch); frozen || !math.IsInf(cpus, 1) {
-			t.Errorf("the task was limited to %v without a violation", cpus)
+			t.Errorf("the revocable task has CPU limit %v without a QoS violation, want it neither limited nor frozen",
+				cpus)
 		}
 		// The web task now waits 20 ms per 100 ms. The cumulative wait counter jumps once when the rate changes.
 		g.set(func() { g.waits[web] = .2 })
@@ -145,7 +146,8 @@ func TestRevocableTaskIsThrottledReleasedAndEvicted(t *testing.T) {
 		cpus, _ := r.driver.Limited(batch)
 		report := l.Report()
 		if cpus > .5 || len(report.Corrections) == 0 || report.Corrections[0].Action != string(qos.Withhold) || report.Corrections[0].Cause != "web" {
-			t.Errorf("the task is limited to %v after %+v", cpus, report.Corrections)
+			t.Errorf("the revocable task has CPU limit %v after corrections %+v, want at most 0.5 because of task "+
+				"\"web\"", cpus, report.Corrections)
 		}
 		if report.Now.Revocable.CPUs != 1 {
 			t.Errorf("%v CPUs are revocable, want 1", report.Now.Revocable.CPUs)
@@ -153,7 +155,8 @@ func TestRevocableTaskIsThrottledReleasedAndEvicted(t *testing.T) {
 		g.set(func() { g.waits[web] = 0 })
 		time.Sleep(2 * time.Minute)
 		if cpus, frozen := r.driver.Limited(batch); frozen || !math.IsInf(cpus, 1) {
-			t.Errorf("the task is still limited to %v after the violation ended: %+v", cpus, l.Report().Corrections)
+			t.Errorf("the task still has CPU limit %v after the violation ended, want no limit; corrections: %+v",
+				cpus, l.Report().Corrections)
 		}
 		g.set(func() { g.mem = .8 })
 		time.Sleep(2 * time.Second)
@@ -210,7 +213,7 @@ func TestSystemUsageReducesRevocableTotal(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 			r.settle()
 			if n := l.Report().Now; math.Abs(n.Revocable.CPUs-c.want) > .02 {
-				t.Errorf("lent %v, want %v: %+v", n.Revocable.CPUs, c.want, n)
+				t.Errorf("%v CPUs are revocable, want %v; full report: %+v", n.Revocable.CPUs, c.want, n)
 			}
 		})
 	}
@@ -230,7 +233,8 @@ func TestPoolShrinksImmediatelyAndGrowsSlowly(t *testing.T) {
 	} {
 		got, reported := p.next(step.at, 15*time.Second, Amounts{CPUs: step.free})
 		if got.CPUs != step.want || reported != step.told {
-			t.Errorf("at %v with %v free: got %v, reported %v", step.at, step.free, got.CPUs, reported)
+			t.Errorf("at %v with %v free CPUs, next() = %v CPUs, %v; want %v, %v",
+				step.at, step.free, got.CPUs, reported, step.want, step.told)
 		}
 	}
 }
@@ -253,10 +257,11 @@ func TestPredictionsUseStepAverages(t *testing.T) {
 			least, most = min(least, m.Predicted.CPUs), max(most, m.Used.CPUs)
 		}
 		if most < 1.9 || least < .98 || least > 2.4 {
-			t.Errorf("for a mean of one CPU and a peak of %v, the prediction is %v", most, least)
+			t.Errorf("with a mean usage of 1 CPU, peak usage = %v and lowest prediction = %v; want at least 1.9, "+
+				"and 0.98 to 2.4", most, least)
 		}
 		if v := report.Violations; v.Missed != 0 || v.Predictions < 40 {
-			t.Errorf("usage exceeded %d of %d predictions", v.Missed, v.Predictions)
+			t.Errorf("usage exceeded %d of %d predictions, want 0 of at least 40", v.Missed, v.Predictions)
 		}
 	})
 }
@@ -274,14 +279,16 @@ func TestNodesLearnFromEachOther(t *testing.T) {
 		time.Sleep(3*time.Hour + time.Minute)
 		reported := r.leader.Heartbeat()
 		if own := reported.GetMarginOffsets(); own.GetNodes() != 1 || !(own.GetCpus() < 0 && own.GetMem() < 0) || reported.GetLessons() != nil {
-			t.Errorf("after hours of accurate predictions, the reported margin offsets are %v", reported)
+			t.Errorf("after hours of accurate predictions, the node reported %v, want negative CPU and memory "+
+				"margin offsets", reported)
 		}
 		before := l.Report().Now.Predicted.CPUs
 		others := &protocol.Lessons{Nodes: proto.Uint32(3), Cpus: proto.Float64(4)}
 		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Heartbeat{Heartbeat: &protocol.Heartbeat{Lessons: others}}})
 		time.Sleep(10 * time.Minute)
 		if after := l.Report().Now.Predicted.CPUs; after > before {
-			t.Errorf("offsets from another formula raised the prediction to %g from %g", after, before)
+			t.Errorf("margin offsets from another formula raised the predicted CPUs to %g from %g, want them ignored",
+				after, before)
 		}
 		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Heartbeat{Heartbeat: &protocol.Heartbeat{MarginOffsets: others}}})
 		time.Sleep(10 * time.Minute)
@@ -304,7 +311,7 @@ func TestPodIsCountedOnce(t *testing.T) {
 		l := r.oversubscribe(&fakeMachine{began: time.Now(), busy: busy, waits: map[string]float64{}}, Config{})
 		time.Sleep(11 * time.Minute)
 		if now := l.Report().Now; math.Abs(now.Used.CPUs-1.5) > .01 || math.Abs(now.Allocated.CPUs-.4) > .01 {
-			t.Errorf("unexpected usage %v or allocation %v", now.Used, now.Allocated)
+			t.Errorf("used = %v and allocated = %v, want 1.5 and 0.4 CPUs", now.Used, now.Allocated)
 		}
 		for id, want := range busy {
 			minute, _ := l.History().Recent(id)
@@ -350,14 +357,15 @@ func TestOversubscriptionSurvivesClockJumps_Long(t *testing.T) {
 	}
 	want := run()
 	if want.early != (Amounts{}) || want.late.CPUs < 1 || want.steps != 25 || !want.dated {
-		t.Errorf("unexpected result with an unset clock: %+v", want)
+		t.Errorf("the baseline run returned %+v, want no early revocable resources, at least 1 CPU later, and 25 "+
+			"dated steps", want)
 	}
 	const day = 24 * time.Hour
 	for name, jumps := range map[string][]time.Duration{
 		"forward": {3 * day}, "back": {-3 * day}, "forward, then back": {40 * 365 * day, -40 * 365 * day}, "by little": {2 * time.Minute, -4 * time.Minute},
 	} {
 		if got := run(jumps...); got != want {
-			t.Errorf("%s: %+v, not %+v", name, got, want)
+			t.Errorf("%s: the run with clock jumps returned %+v, want %+v as without them", name, got, want)
 		}
 	}
 }
@@ -383,13 +391,15 @@ func TestOversubscriptionResumesAfterRestart(t *testing.T) {
 		time.Sleep(time.Minute) // the revocable total grows at most every 15 s
 		now := l.Report().Now
 		if math.Abs(now.Revocable.CPUs-before.Revocable.CPUs) > .1 || before.Revocable.CPUs < 1 {
-			t.Errorf("%v is revocable after the restart, %v before it", now.Revocable, before.Revocable)
+			t.Errorf("revocable resources are %v after the restart and %v before it, want about the same and at "+
+				"least 1 CPU", now.Revocable, before.Revocable)
 		}
 		if past := l.Report().Past; len(past) < pastKept+6 {
-			t.Errorf("only %d samples were restored", len(past))
+			t.Errorf("%d samples were restored after the restart, want at least %d", len(past), pastKept+6)
 		}
 		if last, day := l.History().Steps(web); len(day) < 23 || last.After(time.Now()) {
-			t.Errorf("restored %d steps, the last at %v", len(day), last)
+			t.Errorf("restored %d history steps with the last at %v, want at least 23 and none in the future",
+				len(day), last)
 		}
 	})
 }

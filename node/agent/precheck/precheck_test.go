@@ -62,7 +62,7 @@ func TestDefinitionsThatDependOnTheNodePass(t *testing.T) {
 		volumeAt("/etc/ssl", `"hostPath":"/etc/ssl"`), volumeAt("/etc/app.conf", `"hostPath":"app.conf"`),
 	} {
 		if err := validate(t, fields); err != nil {
-			t.Errorf("%s: %v", fields, err)
+			t.Errorf("the definition %s was rejected, want it accepted: %v", fields, err)
 		}
 	}
 }

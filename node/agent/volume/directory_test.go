@@ -25,7 +25,8 @@ func TestDestroyFollowsNoLink(t *testing.T) {
 			t.Fatal(err)
 		}
 		if left, _ := os.ReadDir(v.Dir); len(left) > 0 || exists(v.Dir) != whole || !exists(filepath.Join(outside, "file")) {
-			t.Errorf("whole disk %t: files were left behind: %v", whole, left)
+			t.Errorf("whole disk = %t: destroying the volume left files %v, want it emptied without following "+
+				"symlinks", whole, left)
 		}
 	}
 }

@@ -139,7 +139,7 @@ func testAbsentDisk(t *testing.T, kind string, source func(string) *mesos.Resour
 		t.Errorf("the bare mount point holds %v, want only the unrelated file", left)
 	}
 	if p := s.Check(); len(p) != 1 || p[0].Volume != "v" || !strings.Contains(p[0].Advice, "volume accept n1 v`") {
-		t.Errorf("problems = %+v", p)
+		t.Errorf("Check() = %+v, want one problem for volume \"v\" that suggests `volume accept`", p)
 	}
 
 	unplug = plug(t, newDisk(t, kind), at)
@@ -151,7 +151,7 @@ func testAbsentDisk(t *testing.T, kind string, source func(string) *mesos.Resour
 	plug(t, disk, at)
 	must(t, verify(s, v))
 	if p := s.Check(); len(p) > 0 || !exists(filepath.Join(v.Dir, "data")) {
-		t.Errorf("with the disk back: problems = %+v, or the data is gone", p)
+		t.Errorf("after the disk returned, Check() = %+v; want no problems and the data intact", p)
 	}
 	must(t, s.Destroy(v))
 }
@@ -188,7 +188,7 @@ func TestUnusedDiskMustStayMounted(t *testing.T) {
 	unplug()
 	must(t, os.Remove(at))
 	if p := m.boot().Problems(); len(p) != 1 || p[0].Dir != at {
-		t.Errorf("problems = %+v", p)
+		t.Errorf("Problems() = %+v, want one problem for the directory %s", p, at)
 	}
 	must(t, os.Mkdir(at, 0o755))
 	s, v := m.boot(), m.volume("v", mountDisk(at))

@@ -23,12 +23,12 @@ func TestMessagesHaveTheNamesOfMesos(t *testing.T) {
 		"":                   offers.FromAgent{Message: &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Heartbeat{}}},
 	} {
 		if got := messageName(in); got != want || want != "" && !slices.Contains(MessageNames, got) {
-			t.Errorf("%q is counted as %q", want, got)
+			t.Errorf("messageName() = %q, want %q, which must be listed in MessageNames", got, want)
 		}
 	}
 	for call, name := range callNames {
 		if !slices.Contains(MessageNames, name) {
-			t.Errorf("%v: %s is not a metric", call, name)
+			t.Errorf("call %v is counted as %s, which is missing from MessageNames", call, name)
 		}
 	}
 }

@@ -122,7 +122,7 @@ func TestWriteFailsWhenConnectionCloses(t *testing.T) {
 		s, _ := open()
 		time.AfterFunc(time.Second, func() { _ = near.Close() })
 		if n, err := s.Write(make([]byte, 1<<20)); err == nil || n > 64<<10 {
-			t.Errorf("%d bytes, %v", n, err)
+			t.Errorf("Write() = %d, %v; want an error after at most 64 KB", n, err)
 		}
 	})
 }
