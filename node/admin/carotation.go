@@ -24,7 +24,7 @@ const (
 	DefaultOverlap = 7 * 24 * time.Hour
 
 	authorityTick = time.Second
-	recentlySeen  = 10 * time.Second // members seen this recently block a step; a new leader also waits this long
+	recentlySeen  = 10 * time.Second // a step waits for members seen this recently; a new leader also waits this long
 )
 
 // AuthorityOf returns the CA that currently issues certificates.
@@ -40,7 +40,7 @@ func nextOf(r *registry.Rotation) identity.Authority {
 
 // AuthorityView is the response of GET /muster/v1/authority.
 type AuthorityView struct {
-	Number      uint64        `json:"number"` // the number of earlier CAs
+	Number      uint64        `json:"number"` // sequence number of the CA; the first is 0
 	Fingerprint string        `json:"fingerprint"`
 	Since       time.Time     `json:"since,omitzero"` // unset for the cluster's first CA
 	Rotation    *RotationView `json:"rotation,omitempty"`
@@ -67,7 +67,7 @@ type RotationView struct {
 type AuthorityLater struct {
 	Name     string    `json:"name"`
 	Peer     string    `json:"peer"`
-	Alive    bool      `json:"alive"` // the rotation waits for live members
+	Alive    bool      `json:"alive"` // the member is alive, so the rotation waits for it
 	LastSeen time.Time `json:"last_seen,omitzero"`
 }
 

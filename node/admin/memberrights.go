@@ -55,7 +55,7 @@ type askerKey struct{}
 func FromMembers(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		rc := http.NewResponseController(w)
-		// If clearing the deadlines fails, later reads and writes fail too.
+		// Errors are ignored: if clearing the deadlines fails, later reads and writes fail too.
 		_, _ = rc.SetReadDeadline(time.Time{}), rc.SetWriteDeadline(time.Time{})
 		h.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), askerKey{}, r.RemoteAddr)))
 	})
@@ -67,12 +67,12 @@ func Forwarder(ctx context.Context) string {
 	return peer
 }
 
-// clearance defines when a member without the right to vote may forward a request. Members that may vote can forward
-// any request, because they can obtain the CA key anyway.
+// clearance defines the conditions under which a worker or gateway may forward a request. Voter-eligible members can
+// forward any request, because they can obtain the CA key anyway.
 type clearance int
 
 const (
-	votersOnly   clearance = iota // never, because the member could read the response
+	votersOnly   clearance = iota // only voter-eligible members may forward it: the response is secret
 	everyMember                   // any member may forward the request
 	operatorOnly                  // the request needs operator credentials that the leader accepts
 )

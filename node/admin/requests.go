@@ -46,7 +46,7 @@ func New(mesh *p2p.Mesh, quorum *consensus.Quorum, c *peers.Peers, m *master.Mas
 
 const (
 	maxRequestBody = 64 << 10        // default limit on a request body, in bytes
-	requestTimeout = 5 * time.Second // for finding the leader, and again for executing a small request
+	requestTimeout = 5 * time.Second // timeout for finding the leader, and separately for executing a small request
 )
 
 var (
@@ -225,7 +225,7 @@ func (l *Leader) AwaitLeader(ctx context.Context) {
 		}
 		select {
 		case <-changed:
-		case <-time.After(50 * time.Millisecond): // the master starts shortly after the announcement
+		case <-time.After(50 * time.Millisecond): // poll, because the master starts shortly after the announcement
 		case <-ctx.Done():
 		}
 	}

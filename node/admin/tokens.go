@@ -39,7 +39,8 @@ func (l *Leader) tokenEndpoints() map[string]endpoint {
 			if err := decodeRequest(r, &o); err != nil {
 				return nil, err
 			}
-			// The forwarding member can read the new token, so it must not be able to escalate its own role with it.
+			// The forwarding member can read the new token. A worker or gateway must therefore not be able to request a
+			// token for a voter-eligible role.
 			if registry.MayVote(o.Role) && !l.isTrustedSource(r) {
 				return nil, fmt.Errorf("%w: a node that may not vote cannot create a join token for a voter: use a node that may vote, or --role %s or %s", errForwardingDenied, registry.RoleWorker, registry.RoleGateway)
 			}

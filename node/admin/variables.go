@@ -39,7 +39,7 @@ func (l *Leader) variableEndpoints() map[string]endpoint {
 
 // owner returns the principal of a request. If authentication is disabled, the claimed principal is accepted, as it is
 // for frameworks. A request without credentials is accepted only from a trusted source, since the forwarding voter may
-// have authentication disabled. Any other member could use that to impersonate principals.
+// have authentication disabled. Accepting such requests from other members would let them impersonate principals.
 func (l *Leader) owner(r *http.Request) (string, error) {
 	if l.auth == nil {
 		principal, _, _ := r.BasicAuth()

@@ -37,7 +37,8 @@ func invalidTask(reason mesos.TaskStatus_Reason, format string, args ...any) *re
 func (a *Agent) runTasks(m *protocol.RunTask) {
 	crash.At(crash.LaunchReceived)
 	for _, t := range a.work.DoneOf(m.GetFramework().GetId().GetValue()) {
-		// The journal records the acknowledgement of the old task's terminal update before it records the new launch.
+		// Remove the old task with this ID first, so that the journal records the acknowledgement of its terminal
+		// update before the new launch.
 		a.removeTask(t)
 	}
 	f := a.work.Framework(m.GetFramework())

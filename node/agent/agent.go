@@ -77,7 +77,7 @@ type Agent struct {
 	work          *workload.Workload
 	savedTerm     uint64
 	link          *leader.Link
-	waiting       []*workload.Task // tasks waiting for their volumes, or for resources of removed frameworks
+	waiting       []*workload.Task // tasks waiting for volumes, or for removed frameworks to free resources
 	inventory     *inventory.Inventory
 	containers    *apicontainer.Containers
 	collector     *sandbox.Collector // garbage-collects sandboxes
@@ -88,9 +88,9 @@ type Agent struct {
 	prober        *checks.Prober
 	diskFull      bool   // the disk is full, so no task can start
 	journalErr    error  // why the journal cannot be written; nil if it can
-	diskDead      bool   // writes keep failing, and not for lack of space; see markDiskDead
+	diskDead      bool   // writes keep failing although the disk is not full; see markDiskDead
 	draining      *drain // nil unless the agent is draining
-	purging       bool   // marked gone: the agent kills all tasks and then discards its ID
+	purging       bool   // the agent was marked gone and is killing its tasks before discarding its ID
 
 	watchingVolumes bool // whether watchVolumes is running
 }

@@ -22,7 +22,7 @@ import (
 // Config configures an Agent. Defaults are in brackets.
 type Config struct {
 	Dir        string            // work directory for checkpoints and sandboxes; required
-	Name       string            // node name, used in commands that messages suggest [Hostname]
+	Name       string            // node name, used in the CLI commands that error messages suggest [Hostname]
 	Hostname   string            // host name in offers [the machine's name]
 	IP         string            // IP address of the agent's HTTP API [127.0.0.1]
 	TaskIP     func() string     // returns the current address of tasks in the host's network; must not block [IP]

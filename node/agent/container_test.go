@@ -91,7 +91,7 @@ func TestContainerNestedInATask(t *testing.T) {
 		if err := r.driver.Exit(apicontainer.DriverID(id), isolate.Exit{Code: 3}); err != nil {
 			t.Fatal(err)
 		}
-		for range 2 { // a call after the exit gets the same result
+		for range 2 { // waiting again after the exit returns the same result
 			if end, err := wait(); err != nil || end.GetExitStatus() != 3<<8 {
 				t.Fatalf("waiting for the container returned %v, %v; want exit code 3", end, err)
 			}
@@ -226,7 +226,8 @@ func TestContainerThatCannotBeLaunched(t *testing.T) {
 	})
 }
 
-// Each nested container uses memory outside its parent's limit, so an executor could exhaust the node's memory.
+// The number of nested containers must be limited. Each one uses memory outside its parent's limit, so an executor
+// could otherwise exhaust the node's memory.
 func TestNestedContainerCountIsLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := ready(t, nil)
@@ -378,7 +379,8 @@ func TestSessionDoesNotOutliveTheDaemon(t *testing.T) {
 	})
 }
 
-// A symbolic link that a task has created must not move a nested sandbox out of its parent's.
+// A symbolic link that a task has created must not redirect a nested container's sandbox to a path outside the parent's
+// sandbox.
 func TestNestedSandboxCannotEscapeParent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := ready(t, nil)

@@ -39,10 +39,10 @@ type session int
 
 const (
 	unsubscribed session = iota // the executor has never subscribed
-	subscribing                 // has subscribed and may make calls; not checkpointed yet
+	subscribing                 // the executor has subscribed and may make calls, but this is not checkpointed yet
 	idle                        // subscription is checkpointed; no task was delivered yet
 	serving                     // at least one task was delivered
-	resumable                   // subscribed to a previous daemon and must resubscribe
+	resumable                   // the executor subscribed before the daemon restarted and must resubscribe
 )
 
 // mayCall reports whether the executor has subscribed to this daemon.
@@ -333,7 +333,7 @@ func (c *customExecutor) RecoverExecutor(rebooted bool) {
 	}
 }
 
-// RecoverTask handles the two cases that RecoverExecutor leaves: a task that was killed before delivery, and a group in
+// RecoverTask handles two cases that RecoverExecutor does not: a task that was killed before delivery, and a group in
 // which one task terminated before delivery.
 func (c *customExecutor) RecoverTask(t *workload.Task, _ bool) {
 	if t.Kill != nil && t.Phase == workload.WaitingForExecutor {

@@ -23,7 +23,7 @@ import (
 
 const taskGone = mesos.TaskState_TASK_GONE
 
-// fakeExecutor plays a custom executor against the agent's executor API.
+// fakeExecutor simulates a custom executor that calls the agent's executor API.
 type fakeExecutor struct {
 	r      *rig
 	id     string
@@ -46,7 +46,7 @@ func (r *rig) executor(id string) *fakeExecutor {
 	}}
 }
 
-// subscribe connects the executor. holds lists its unacknowledged tasks and updates.
+// subscribe connects the executor. The holds argument lists the executor's unacknowledged tasks and updates.
 func (p *fakeExecutor) subscribe(holds *executorv1.Call_Subscribe) *fakeExecutor {
 	p.r.t.Helper()
 	if holds == nil {
@@ -435,8 +435,8 @@ func TestKillReachesTheExecutor(t *testing.T) {
 	})
 }
 
-// Frameworks repeat a kill if nothing happens, possibly with another policy. The executor decides what that means, even
-// if the grace period is longer.
+// Every kill request must be forwarded to the executor, even one with a longer grace period. Frameworks repeat a kill
+// if nothing happens, and the executor decides how to handle the repetition.
 func TestEachKillReachesTheExecutor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
@@ -749,7 +749,8 @@ func TestDroppedGroupReleasesResources(t *testing.T) {
 	})
 }
 
-// The data of a status goes only to the framework, and is dropped if it does not fit in a journal record.
+// The data field of a status update is sent only to the framework. It is dropped if it does not fit in a journal
+// record.
 func TestStatusDataIsLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
@@ -792,7 +793,7 @@ func TestCanceledSubscribeHasNoEffect(t *testing.T) {
 		hangUp()
 		call := proto.CloneOf(p.call)
 		call.Type, call.Subscribe = executorv1.Call_SUBSCRIBE.Enum(), &executorv1.Call_Subscribe{}
-		for range 10 { // Ask may see either the response or the canceled context first
+		for range 10 { // repeat, because the response races with the canceled context
 			if _, err := r.agent.Subscribe(gone, "", call); err == nil {
 				t.Error("Subscribe() with a canceled context succeeded, want an error")
 			}

@@ -10,8 +10,8 @@ import (
 	"muster/node/agent/workload"
 )
 
-// updateDiskHealth records whether the journal can be written. While it cannot, no task can start and the agent is not
-// offered. Otherwise it would be the emptiest agent and would attract new tasks.
+// updateDiskHealth records whether the journal can be written. While writes fail, no task can start and the agent's
+// resources are not offered. Otherwise the agent would have the most free resources and would attract new tasks.
 func (a *Agent) updateDiskHealth() {
 	before, now := a.journalErr, a.journal.Err()
 	a.journalErr = now

@@ -10,7 +10,8 @@ import (
 	"muster/isolate"
 )
 
-// A full disk can recover. With a dead disk, failed tasks would never be reported or replaced.
+// An agent with a dead disk must stop offers but still report task exits. Unlike a full disk, a dead one does not
+// recover, so its failed tasks would otherwise never be replaced.
 func TestDeadDiskStopsOffersButReportsExits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()

@@ -328,7 +328,8 @@ func TestFileSystemQuotaEnforcesDiskLimit(t *testing.T) {
 	}
 }
 
-// Measuring is slow. A task that starts during a measurement may already use its allocation.
+// Measuring disk usage is slow. The allocation of a task that starts during a measurement must be counted, because the
+// task may already be using it.
 func TestDiskAllocatedDuringMeasurementCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)

@@ -139,9 +139,8 @@ func (a *Agent) removeExecutor(e *workload.Executor) {
 	a.finishPurgeIfDone()
 }
 
-// abandonExecutor discards an executor that was never started and has no live task left. The leader has normally
-// stopped counting it, but a registration may have listed it since, so the exit is reported if the executor had been
-// added.
+// abandonExecutor discards an executor that was never started and has no live task left. If the executor had been added
+// to the agent, its exit is reported, because the leader may have learned of it from a registration.
 func (a *Agent) abandonExecutor(e *workload.Executor) {
 	if e.IsCommandTask() || e.State > workload.ExecutorPersisted || e.Live() {
 		return

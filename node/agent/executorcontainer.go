@@ -50,8 +50,8 @@ func (a *Agent) executorAttached(e *workload.Executor, s isolate.Status, measure
 }
 
 // resizeExecutor updates the resources, limits and volumes of e's container and sandbox to match its current tasks. It
-// reports whether a resize is in progress. A resize that it starts calls then on completion. If the resize fails, the
-// tasks waiting for it are dropped.
+// reports whether a resize is in progress. If it starts a resize, it calls the callback on completion. If the resize
+// fails, the tasks waiting for it are dropped.
 func (a *Agent) resizeExecutor(e *workload.Executor, then func()) bool {
 	want, old := e.RequiredSize(), e.Size
 	if e.Resizing || want.Equal(old) {

@@ -55,8 +55,8 @@ func (p *pod) deliver() {
 	}
 }
 
-// groupReady reports whether t may start. It may not while another task in its group is being checkpointed or is
-// waiting for resources, or if one has terminated unsuccessfully.
+// groupReady reports whether t may start. It returns false if another task in t's group is being checkpointed, is
+// waiting for resources, or has terminated unsuccessfully.
 func (p *pod) groupReady(t *workload.Task) bool {
 	for _, o := range p.e.Group(t) {
 		if o.Phase == workload.Writing || o.Phase == workload.WaitingForResources || o.Phase == workload.Ended && o.State() != mesos.TaskState_TASK_FINISHED {
@@ -112,8 +112,8 @@ func (p *pod) stop() {
 	}
 }
 
-// checkParentExit waits briefly for the pod's container to exit, handles the exit if there is one, and calls then.
-// Nested containers die with their parent, and in that case the parent's exit is the reason to report.
+// checkParentExit waits briefly for the pod's container to exit, handles the exit if there is one, and invokes the
+// callback. Nested containers die with their parent, and in that case the parent's exit is the reason to report.
 func (p *pod) checkParentExit(then func()) {
 	const exitTimeout = 2 * time.Second // long enough for a pod and its nested containers to exit on a busy machine
 	a, id := p.a, p.e.ContainerID()

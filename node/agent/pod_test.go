@@ -429,7 +429,8 @@ func (r *rig) finishPod(how string) {
 	r.settle()
 }
 
-// A restarted daemon learns that a pod has died before the start job that would reattach to it has run.
+// A pod that died while the daemon was down must not be started again. In this test, the restarted daemon learns of the
+// exit before it tries to reattach to the pod.
 func TestPodThatDiedWhileThereWasNoDaemonIsNotStarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var turn chan struct{}
@@ -511,7 +512,7 @@ func TestTasksOfAPodShareADirectory(t *testing.T) {
 			t.Errorf("stat of the shared volume returned %v, %v; want mode 0777 so that the users of all images can "+
 				"write to it", info, err)
 		}
-		// A task can put symbolic links in a shared directory.
+		// A task can put symbolic links in a shared directory, so check that the agent does not follow them.
 		if err := os.RemoveAll(filepath.Join(root.Sandbox, "shared", "x")); err != nil {
 			t.Fatal(err)
 		}
@@ -525,7 +526,7 @@ func TestTasksOfAPodShareADirectory(t *testing.T) {
 	})
 }
 
-// A new task must not fail just because its pod is frozen for the benefit of other tasks.
+// A new task must not fail because its pod is frozen to protect other tasks. It must wait until the pod is thawed.
 func TestTaskWaitsForFrozenPod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()

@@ -70,7 +70,7 @@ func TestSlowDownloadsDoNotDelayOtherTasks(t *testing.T) {
 	})
 }
 
-// A framework can request any number of downloads, and they can be arbitrarily slow.
+// One framework's image downloads must not delay other frameworks, however many and slow the downloads are.
 func TestDownloadsDoNotDelayOtherFrameworks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
@@ -206,7 +206,8 @@ func TestKillDoesNotWaitForASlotToStart(t *testing.T) {
 	})
 }
 
-// A task can stop any process that enters its container. That must not delay the start or kill of other tasks.
+// A task can suspend any process that enters its container, which makes a start hang. That must not delay the start or
+// kill of other tasks.
 func TestHangingStartsDoNotBlockOtherTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hold := make(chan struct{})

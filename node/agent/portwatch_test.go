@@ -132,7 +132,8 @@ func TestStatusesIncludeContainerNetworks(t *testing.T) {
 	})
 }
 
-// The task's termination may be acknowledged between the port query and its evaluation.
+// A task may exit and be removed between the query of listening ports and the evaluation of the result. Its ports must
+// still count as allocated.
 func TestPortsOfTaskThatExitsDuringCheckStayAllowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)

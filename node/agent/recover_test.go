@@ -254,7 +254,8 @@ func TestKilledAtAnyPoint_Long(t *testing.T) {
 	}
 }
 
-// crashAndRecover runs the scenario with a crash at the given effect. It reports whether the scenario finished first.
+// crashAndRecover runs the scenario and crashes the agent at the given side effect. It reports whether the scenario
+// finished before reaching that point.
 func crashAndRecover(t *testing.T, at int) (complete bool) {
 	ran := make(map[string]map[isolate.ID]bool)
 	r := newRig(t, func(s isolate.Spec) isolatetest.Behaviour {

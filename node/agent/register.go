@@ -62,8 +62,8 @@ func (a *Agent) register() {
 		}
 	}
 	for _, t := range a.work.Sorted() {
-		// List a task whose terminal update was acknowledged as ended. On a dead disk, the task's state is stale and no
-		// update would follow.
+		// If a task's terminal update has been acknowledged, list the task as ended. With a dead disk its recorded
+		// state is stale, and no further update would correct it.
 		if t.Done() {
 			m.Ended = append(m.Ended, &protocol.Reconcile_Task{FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Info().GetTaskId()})
 			continue
@@ -159,8 +159,8 @@ func (a *Agent) handleRegistered(m *protocol.Registered) {
 		a.saveAgent()
 	}
 	if a.draining != nil && len(a.draining.config.GetSparedFrameworks()) > 0 {
-		// Only the leader ends a drain that spares tasks, and it may have forgotten this one while the agent was
-		// unreachable. If the drain is still in force, the leader's next message repeats it.
+		// Clear the drain. A drain that leaves tasks running ends only when the leader ends it, and the leader may have
+		// dropped it while the agent was unreachable. If the drain still applies, the leader sends it again.
 		a.setDrain(nil)
 		a.saveAgent()
 	}

@@ -199,7 +199,7 @@ func TestGoneAgentKillsTasksAndRegistersWithNewID(t *testing.T) {
 	})
 }
 
-// Links limit the size of a message.
+// A registration must fit within the link's message size limit, however large the tasks are.
 func TestRegistrationSizeIsLimited(t *testing.T) {
 	long := strings.Repeat("x", 1<<20)
 	m := &protocol.Register{}

@@ -135,8 +135,8 @@ func TestRevocableResourcesOfRemovedFrameworkAreFree(t *testing.T) {
 	})
 }
 
-// An executor without CPUs of its own runs on the kind of CPUs that its first tasks have. In a revocable container,
-// tasks with non-revocable CPUs would get the lowest priority.
+// An executor without CPUs of its own is revocable or not depending on its first tasks. It must not mix the two kinds,
+// because tasks with non-revocable CPUs would get the lowest priority in a revocable container.
 func TestExecutorCannotMixRevocableAndRegularCPUs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()

@@ -33,9 +33,9 @@ type rig struct {
 	leader *agenttest.Leader
 	agent  *Agent
 	log    *slog.Logger
-	wrap   func(*world) isolate.Driver // returns the driver for each new agent; nil uses the world
+	wrap   func(*world) isolate.Driver // returns the driver for each new agent; if nil, the world field is used
 
-	world *world // side effects of the current agent
+	world *world // intercepts the current agent's side effects to simulate crashes
 	stop  context.CancelFunc
 	ended chan error
 }

@@ -132,8 +132,8 @@ func TestFailedCleanupIsRetried(t *testing.T) {
 	})
 }
 
-// A terminated container's port forwarding rules may still exist. Its ports are then withheld and the leader is told
-// why, but its other resources are free.
+// If cleanup fails, a terminated container's port forwarding rules may still exist. The agent must then withhold those
+// ports and tell the leader why, but must free the container's other resources.
 func TestPortsAreWithheldUntilCleanupSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)

@@ -39,8 +39,8 @@ func (a *Agent) gracePeriod(t *workload.Task, override *mesos.KillPolicy) time.D
 }
 
 // shutdownDelay returns how long t keeps running between the kill decision and SIGTERM. There is no delay if the task's
-// resources are needed immediately, if it is unhealthy or out of time, or if a custom executor runs it. The kill
-// request can lengthen the task's own delay.
+// resources are needed immediately, if it is unhealthy or has exceeded max_completion_time, or if a custom executor
+// runs it. The kill request can lengthen the task's own delay.
 func (a *Agent) shutdownDelay(t *workload.Task, k *workload.Kill) time.Duration {
 	if k.Grace == 0 || k.Completion || k.Preempted != "" || k.Unhealthy != "" || !t.Executor.AgentManaged() {
 		return 0

@@ -15,7 +15,7 @@ func (a *Agent) checkTerm(term uint64) error {
 	}
 }
 
-// saveTerm checkpoints the highest term seen, so that it precedes that term's launches in the journal.
+// saveTerm checkpoints the highest term seen. In the journal, the term then precedes the tasks launched in that term.
 func (a *Agent) saveTerm() {
 	if a.term.Load() > a.savedTerm {
 		a.saveAgent()

@@ -96,7 +96,7 @@ func (w *world) Destroy(ctx context.Context, id isolate.ID) error {
 
 func (w *world) wrap(f checkpoint.File) checkpoint.File { return disk{f, w} }
 
-// disk is the journal file in a world. A crash during a write tears that write.
+// disk wraps the journal file for crash simulation. A crash during a write leaves a partial write.
 type disk struct {
 	checkpoint.File
 	w *world

@@ -61,8 +61,8 @@ const clockSkew = time.Minute
 // could find a shorter one by brute force.
 const minKey = 32
 
-// TokensFromFile reads the key, which is the whole file. Tokens signed without its final newline are accepted too.
-// A token that has the claim aud must list audience there.
+// TokensFromFile reads the signing key, which is the whole file. Tokens signed with the key minus its final newline are
+// accepted too. If a token has an "aud" claim, the claim must include audience.
 func TokensFromFile(name, audience string) (*Tokens, error) {
 	key, err := os.ReadFile(name)
 	if err != nil {

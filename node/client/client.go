@@ -43,7 +43,7 @@ type Config struct {
 	Secret    string        // the principal's password
 	Token     string        // an executor's bearer token, used instead of a principal
 	Silence   time.Duration // idle timeout of event streams [75s, five Mesos heartbeats]
-	Patience  time.Duration // how long a call waits before the node is probed, and the probe's timeout [never probe]
+	Patience  time.Duration // delay before a pending call probes the node, and the probe's timeout [never probe]
 	MaxRecord int           // maximum size of one event in bytes [recordio.DefaultMax]
 	Transport http.RoundTripper
 
@@ -157,8 +157,8 @@ func parseAddress(address string, requireTLS bool) (*url.URL, error) {
 	return u, nil
 }
 
-// At returns a client for another host:port with the same credentials and scheme, so that a
-// client that uses TLS never continues in plain HTTP at an address that it has discovered.
+// At returns a client for another host:port with the same credentials and scheme. Keeping the scheme ensures that a TLS
+// client never falls back to plain HTTP at a discovered address.
 func (c *Client) At(hostPort string) (*Client, error) {
 	base, err := parseAddress(c.base.Scheme+"://"+hostPort, c.cfg.CA != "")
 	if err != nil {

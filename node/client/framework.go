@@ -24,7 +24,7 @@ type Framework struct {
 
 	Suppressed []string      // roles for which offers are initially suppressed
 	Teardown   bool          // tear down the framework and its tasks when Run returns
-	Handover   bool          // send nothing after ctx is canceled, because another Run takes over
+	Handover   bool          // make no calls after ctx is canceled, because another Run takes over
 	Learn      bool          // discover the cluster's other nodes and fail over to them too
 	Patience   time.Duration // how long to try to subscribe before failing [1m]
 	Lost       func(error)   // called with the cause before each reconnection attempt [none]

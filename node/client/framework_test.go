@@ -26,7 +26,7 @@ type cluster struct {
 	calls    []*scheduler.Call
 
 	subscribe func(session int, call *scheduler.Call, send func(...*scheduler.Event), gone <-chan struct{})
-	answer    func(call *scheduler.Call) int // returns the status code [202]
+	answer    func(call *scheduler.Call) int // returns the HTTP status for a call; the default is 202
 	send      func(...*scheduler.Event)      // sends to the open session
 }
 

@@ -20,8 +20,8 @@ type probingTransport struct {
 }
 
 func (w probingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	// Do not probe during a request with a streaming body: it gets no response until the body ends, and it survives
-	// stalls.
+	// Do not probe during a request with a streaming body. Such a request gets no response until its body ends, and
+	// should stay open while the node is stalled.
 	if r.Body != nil && r.Body != http.NoBody && r.GetBody == nil {
 		return w.next.RoundTrip(r)
 	}

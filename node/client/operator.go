@@ -54,7 +54,7 @@ func (c *Client) Events(ctx context.Context) (*Events, error) {
 	return stream, nil
 }
 
-// GetJSON fetches path and decodes the response into into, using encoding/json.
+// GetJSON fetches path and decodes the JSON response into the given value.
 func (c *Client) GetJSON(ctx context.Context, path string, into any) error {
 	body, err := c.Download(ctx, path)
 	if err != nil {
@@ -70,7 +70,7 @@ func (c *Client) GetJSON(ctx context.Context, path string, into any) error {
 	return nil
 }
 
-// SendJSON sends body as JSON and decodes the response into into. Either may be nil.
+// SendJSON sends body as JSON and decodes the response into the given value. Both the body and the value may be nil.
 func (c *Client) SendJSON(ctx context.Context, method, path string, body, into any) error {
 	var text io.Reader
 	if body != nil {

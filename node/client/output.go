@@ -11,10 +11,11 @@ import (
 	"time"
 )
 
-// ReadOutput reads at most length bytes of a task's output file, following it across log rotations. position counts
-// bytes from the start of the task's output. The result at is the position of the first byte returned, which is later
-// than requested if that output has been deleted. The result end is the position of the next byte that the task will
-// write.
+// ReadOutput reads at most length bytes of a task's output file, following it across log rotations. All positions count
+// bytes from the start of the task's output.
+//
+// It returns two positions. The first is that of the first byte returned, which is later than requested if that output
+// has been deleted. The second is that of the next byte that the task will write.
 func (c *Client) ReadOutput(ctx context.Context, path string, position, length uint64) (data []byte, at, end uint64, err error) {
 	query := url.Values{
 		"path": {path}, "position": {strconv.FormatUint(position, 10)}, "length": {strconv.FormatUint(length, 10)},

@@ -63,7 +63,7 @@ func (s *subscription) applyCall(call *scheduler.Call) {
 	}
 }
 
-// without returns the roles in all that are not in some. An empty some stands for all roles.
+// without returns the roles in the first list that are not in the second. An empty second list stands for all roles.
 func without(all, some []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(r string) bool { return len(some) == 0 || slices.Contains(some, r) })
 }

@@ -30,8 +30,8 @@ func (c *Client) Variable(ctx context.Context, space, name string) (v Variable, 
 	return v, c.GetJSON(ctx, variablesPath+"?"+url.Values{"space": {space}, "name": {name}}.Encode(), &v)
 }
 
-// StoreVariable stores v, which must have a new version, if the current version is replaces. Otherwise it returns
-// ErrStale. It is safe to retry.
+// StoreVariable stores v if the variable's current version equals the replaces argument, and returns ErrStale
+// otherwise. v must have a new version. The call is safe to retry.
 func (c *Client) StoreVariable(ctx context.Context, space string, v Variable, replaces string) error {
 	return stale(c.SendJSON(ctx, http.MethodPost, variablesPath, struct {
 		Variable

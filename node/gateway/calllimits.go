@@ -47,8 +47,8 @@ func (l callLimiter) release(of limitKey, n int) {
 // owner identifies the framework and principal that a stream belongs to.
 type owner struct{ framework, principal string }
 
-// verified identifies a stream on another gateway, with its owner. The leader has verified the owner by accepting a
-// call.
+// verified identifies a stream on another gateway, and the framework and principal that own it. The ownership is proven
+// once the leader has accepted a call on that stream.
 type verified struct {
 	stream string
 	owner  owner

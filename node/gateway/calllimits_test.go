@@ -68,7 +68,8 @@ func TestFloodUsesUpItsOwnPermitsOnly(t *testing.T) {
 	})
 }
 
-// TestLargeCallsTakeSeveralPermits covers calls that occupy the gateway's memory while there is no leader.
+// TestLargeCallsTakeSeveralPermits checks that large calls count more against the concurrency limit, because they
+// occupy the gateway's memory while there is no leader.
 func TestLargeCallsTakeSeveralPermits(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)

@@ -15,7 +15,7 @@ import (
 const (
 	sessionEvents = 16384     // maximum number of queued events per client
 	sessionBytes  = 64 << 20  // maximum queued bytes per client, not counting the newest event
-	memoryBytes   = 256 << 20 // queued bytes of all clients above which fairBytes applies
+	memoryBytes   = 256 << 20 // if all clients together queue more bytes than this, fairBytes applies
 	fairBytes     = 1 << 20   // maximum queued bytes per client while memoryBytes is exceeded
 	batchEvents   = 256       // maximum number of events that Next returns
 )

@@ -109,8 +109,9 @@ const (
 	subscribeWait = 30 * time.Second // how long a client waits for the first event of its stream
 )
 
-// New returns a gateway that is not connected to a leader yet. It calls hear with the leader's position before it
-// passes a message from the leader on to clients. If log is nil, nothing is logged.
+// New returns a gateway that is not connected to a leader yet. Before the gateway passes a message from the leader on
+// to clients, it calls the given callback with the message's position in the leader's event stream. If log is nil,
+// nothing is logged.
 func New(up Uplink, hear func(link.Position), log *slog.Logger) *Gateway {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -222,7 +223,7 @@ func (g *Gateway) Subscribe(ctx context.Context, principal string, call *schedul
 		select {
 		case <-s.answered: // the first event was an ERROR
 			return s, nil
-		default: // closed without an event: the leader could not register the framework
+		default: // the session closed without an event: the leader could not register the framework
 			return nil, errors.Join(ErrLeaderLost, s.Err())
 		}
 	case <-ctx.Done():

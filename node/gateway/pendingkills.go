@@ -32,7 +32,7 @@ type pendingKill struct {
 
 const (
 	pendingKillsKept    = 10_000 // minimum number of pending kills that are tracked
-	terminatedTasksKept = 1000   // same for terminated tasks, which a framework may kill before it reads the update
+	terminatedTasksKept = 1000   // minimum number of terminated tasks tracked, to recognize late kills
 )
 
 func (w *pendingKills) add(call *scheduler.Call, number uint64) {
@@ -45,8 +45,9 @@ func (w *pendingKills) add(call *scheduler.Call, number uint64) {
 	w.calls.Put(end, pendingKill{call, number, time.Now()}, pendingKillsKept)
 }
 
-// launched drops the pending kills for IDs that an accepted call reuses. It keeps kills that were sent after that call,
-// because they target the new tasks: the framework may have received a status before the call's response.
+// launched drops the pending kills for task and executor IDs that an accepted launch reuses. It keeps kills that were
+// sent after the launch, because those target the new tasks. A framework can send such a kill before the launch's
+// response arrives, if it has already received a status.
 func (w *pendingKills) launched(accept *scheduler.Call_Accept, number uint64) {
 	forget := func(end killTarget) {
 		if before, ok := w.calls.Get(end); ok && before.number <= number {

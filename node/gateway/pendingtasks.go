@@ -44,7 +44,7 @@ func (g *Gateway) trackTasks(id uint64, c *inflight) {
 	missed := 0
 	launches(c.call, func(key taskKey, t *mesos.TaskInfo) {
 		if _, twice := g.pending[key]; twice {
-			return // an earlier call launched this ID, and keeps the entry
+			return // an earlier call launched a task with this ID; keep that entry
 		}
 		if len(g.pending) >= pendingMax && now.Sub(g.expired) >= time.Second {
 			g.expire(now)

@@ -129,8 +129,8 @@ func TestTasksOfRemoteStreamExpire(t *testing.T) {
 	})
 }
 
-// TestTasksConfirmedElsewhereAreNotReported covers tasks whose calls went through this gateway, while the framework's
-// stream moved here only after they had terminated.
+// TestTasksConfirmedElsewhereAreNotReported checks that terminated tasks are not reported to a new leader as pending.
+// The tasks were launched through this gateway, but the framework received their statuses through another one.
 func TestTasksConfirmedElsewhereAreNotReported(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)

@@ -28,7 +28,7 @@ func countedGauges(frameworks []tally.Framework, emit metrics.Emit) {
 	received, refused := map[string]uint64{}, map[string]uint64{}
 	for _, f := range frameworks {
 		info, prefix := f.Info, frameworkPrefix(f.Info)
-		// The first prefix is the format used by muster release d70ddfb.
+		// Emit each metric under two prefixes. The first is for compatibility with muster release d70ddfb.
 		for _, prefix := range []string{"master/frameworks/" + url.PathEscape(info.GetName()) + "." + info.GetId().GetValue() + "/", prefix} {
 			emit(prefix+"calls", float64(f.Received()))
 			emit(prefix+"calls_throttled", float64(f.Refused))

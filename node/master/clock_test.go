@@ -28,8 +28,8 @@ func TestClockDoesNotJump(t *testing.T) {
 	}
 }
 
-// Agents time out after 75 s and send heartbeats every 15 s, so a leader that counted a pause of a minute would mark
-// some of them unreachable.
+// The master's clock must not advance while the process is paused. Agents send heartbeats every 15 s and time out after
+// 75 s, so counting a pause of a minute would mark some of them unreachable.
 func TestClockDoesNotCountAPauseOfTheProcess(t *testing.T) {
 	start := time.Unix(1000, 0)
 	c := &clock{at: start, last: start}

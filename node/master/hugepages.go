@@ -9,7 +9,7 @@ import (
 
 const (
 	memoryOfAgent    = 20 << 10 // heap bytes for one agent with ten tasks, including garbage
-	minPreallocation = 64 << 20 // ReserveHeap does nothing below this many bytes, where it has no benefit
+	minPreallocation = 64 << 20 // smallest heap size, in bytes, for which ReserveHeap is worthwhile
 	ballastLifetime  = time.Minute
 )
 

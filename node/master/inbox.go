@@ -26,7 +26,7 @@ type inbox struct {
 	gateways []offers.Input // gateway connects and disconnects, which have priority
 	agents   []waiting      // agents' inputs in order of arrival
 	lanes    map[laneKey]*lane
-	turns    []*lane // non-empty lanes in round-robin order
+	turns    []*lane // non-empty queues, in round-robin order
 	agentDue bool    // the next input should come from an agent
 }
 
@@ -44,7 +44,7 @@ type laneKey struct {
 	operator bool
 }
 
-// lane is one queue of inputs. It exists only while it is non-empty.
+// lane is the queue of one framework stream or other source of inputs. It exists only while it is non-empty.
 type lane struct {
 	key    laneKey
 	inputs []waiting

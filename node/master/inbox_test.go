@@ -80,8 +80,8 @@ func TestQuietFrameworkWaitsForOneCallOfEachOther(t *testing.T) {
 		must(t, f.fromAgent(t.Context(), offers.FromAgent{Link: 3}))
 	}
 	f.enqueue(1, call(1, "quiet", true))
-	// The call is preceded by one call of the noisy framework and one of gateway 2's unverified streams, with an agent
-	// input between any two calls.
+	// At most five inputs may precede the quiet framework's call: one call from the noisy framework, one from gateway
+	// 2's unverified streams, and the agent inputs that alternate with them.
 	if at := slices.Index(f.order(), "quiet/1"); at > 5 {
 		t.Errorf("the quiet framework's input waited for %d steps, want at most 5", at)
 	}

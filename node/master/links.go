@@ -47,7 +47,8 @@ func (p gatewayPort) Open(peer string, down link.Sender[*protocol.MasterToGatewa
 	}
 	l := addLink(r, r.gateways, down)
 	if r.ctx.Err() != nil {
-		// The term may have closed its links before this one was added, so reject it here.
+		// The leadership term ended while this link was being added, so the term's cleanup may have missed it. Reject
+		// the link here.
 		return 0, nil, errTermEnded
 	}
 	r.inbox.gateway(offers.GatewayConnected{Link: l, Peer: peer})

@@ -147,7 +147,7 @@ type leaderTerm struct {
 	cancel   context.CancelCauseFunc
 	m        *Master
 	term     uint64
-	core     core // owned by run, as are clock and the calls to recorder.Step
+	core     core // core, clock and recorder.Step are used only by the run goroutine
 	clock    *clock
 	recorder *recording.Recorder
 	inbox    *inbox
@@ -158,8 +158,8 @@ type leaderTerm struct {
 	before    []*mesos.Task                 // tasks completed under the previous leader; nil once run has published them
 	inherited inherited                     // owned by run
 	position  uint64                        // number of view events published; owned by run
-	committed *mailbox[offers.Input]        // results of proposals; bounded by the quorum
-	published *mailbox[*protocol.ViewEvent] // consumed faster than the core produces them
+	committed *mailbox[offers.Input]        // results of Raft proposals; limited by the number of pending proposals
+	published *mailbox[*protocol.ViewEvent] // view events from the core; drained faster than they are produced
 
 	mu       sync.Mutex
 	agents   map[offers.Link]link.Sender[*protocol.MasterToAgent]
@@ -306,8 +306,8 @@ func (r *leaderTerm) dispatch(e offers.Effect) {
 	}
 }
 
-// placeholderEvent returns a heartbeat to send in place of a dropped event, because the core counts the events that the
-// client has not read yet.
+// placeholderEvent returns a heartbeat to send in place of a dropped event. The replacement keeps the core's count of
+// unread events correct.
 func placeholderEvent(e *protocol.Event) *protocol.MasterToGateway_Event {
 	return &protocol.MasterToGateway_Event{Event: &protocol.Event{
 		SessionId: e.SessionId, Event: &scheduler.Event{Type: scheduler.Event_HEARTBEAT.Enum()},

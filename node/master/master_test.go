@@ -275,7 +275,7 @@ func TestPanicOnTickEndsTerm(t *testing.T) {
 }
 
 // busy is a core that takes half a second per call and always has a tick due.
-type busy struct{ calls, most int } // calls since the last Tick, and the most between two Ticks
+type busy struct{ calls, most int } // calls since the last Tick, and the maximum between two Ticks
 
 func (*busy) Deadline() time.Time { return time.Now() }
 
@@ -301,7 +301,7 @@ func TestSlowCallsDoNotStarveTicks(t *testing.T) {
 			must(t, r.inbox.fromGateway(ctx, offers.FromGateway{Message: subscribe("s")}, make(chan struct{}, 1)))
 		}
 		r.run()
-		if b.most > 30 { // select chooses randomly between calls and ticks
+		if b.most > 30 { // allow some slack, because select chooses randomly between calls and ticks
 			t.Errorf("a timer tick was queued behind %d calls, want at most 30", b.most)
 		}
 	})

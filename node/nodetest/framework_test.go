@@ -47,19 +47,19 @@ type launched struct {
 	agent       *mesos.AgentID
 	accepted    bool             // the call got a 202 response
 	through     *daemon          // the daemon whose gateway forwarded the call
-	leaders     int              // number of leaders up to that time
+	leaders     int              // number of leaders elected before the launch
 	updateUUIDs []string         // distinct UUIDs of the agent's updates
 	last        mesos.TaskState  // state in the agent's latest update
 	latest      *mesos.TaskState // latest state from any source
 	killed      *killed          // nil unless a KILL was accepted
 	lost        bool             // the framework was told that the task was lost with its agent
-	gone        bool             // reconciliation after all agents returned gave a terminal state
+	gone        bool             // a final reconciliation reported the task as terminal
 }
 
 // killed is a KILL call that got a 202 response.
 type killed struct {
 	over    *stream
-	leaders int // number of leaders up to the time of the call
+	leaders int // number of leaders elected before the KILL call
 }
 
 // run keeps the framework subscribed until ctx is canceled.
@@ -240,9 +240,12 @@ func rank(s mesos.TaskState) int {
 	return 1
 }
 
-// isTerminal reports whether the framework has received a task's terminal status, which must come from the agent if the
-// task ran. A framework that is not partition-aware gets no second terminal status for a task that was lost with its
-// agent. It has to reconcile such a task, and if its stream was lost too, that response may be all it gets.
+// isTerminal reports whether the framework has received a task's terminal status. If the task ran, that status must
+// come from the agent.
+//
+// The exception is a task that was lost with its agent. A framework that is not partition-aware gets no second terminal
+// status for it and has to reconcile. If the framework's stream was lost too, the reconciliation response may be the
+// only status that it gets.
 func (f *framework) isTerminal(id string, t *launched) bool {
 	if f.c.truth.hasRun(id) {
 		return !f.aware && t.gone && (t.lost || *t.latest == mesos.TaskState_TASK_LOST) || len(t.updateUUIDs) > 0 && t.last.Terminal()
@@ -321,8 +324,8 @@ func (f *framework) reconcile(ids []string) {
 	f.send(call, nil)
 }
 
-// withoutStatus returns the accepted tasks that have had no status. If both their leader and their gateway have failed,
-// only the framework knows them, and it has to reconcile.
+// withoutStatus returns the accepted tasks that have had no status. If both the leader and the gateway that handled a
+// launch have failed, only the framework knows of the task, and it has to reconcile.
 func (f *framework) withoutStatus() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -25,7 +25,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// historyCount is the default number of histories. HISTORIES=N overrides it, and HISTORY=SEED runs a single one.
+// historyCount is the default number of randomized cluster runs ("histories"). HISTORIES=N overrides it, and
+// HISTORY=SEED runs a single one.
 const historyCount = 12
 
 // TestSimulatedHistories_Long runs random histories of three-node clusters. After each one it checks that no invariant was
@@ -134,7 +135,7 @@ type history struct {
 	operator  *operator
 }
 
-// play creates a cluster with a framework, runs live on it, and waits for it to converge.
+// play creates a cluster with a framework, calls the scenario function live, and waits for the cluster to converge.
 func play(t *testing.T, seed uint64, live func(*history)) (c *cluster) {
 	dir := memoryDir(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -214,7 +214,7 @@ func (c *conn) forget() {
 	delete(n.conns, c)
 }
 
-// leave closes this end. The other end's final read returns last, unless that is nil.
+// leave closes this end of the stream. If last is not nil, the other end's final read returns it as its error.
 func (c *conn) leave(last error) {
 	at := time.Now().Add(c.out.far + time.Millisecond)
 	c.out.change(func() {

@@ -250,8 +250,8 @@ func (n *node) end() {
 	}
 }
 
-// kill kills the process or, if silently is set, cuts its power. Nothing that it does afterwards has any effect. The
-// agent dies in the middle of a later side effect, chosen by effects, if it gets that far.
+// kill kills the process or, if silently is set, simulates a power failure. Nothing that the process does afterwards
+// has any effect. The effects argument selects a later side effect of the agent during which it dies.
 func (n *node) kill(effects int, silently bool) {
 	d := n.running()
 	d.mu.Lock()

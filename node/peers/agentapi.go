@@ -25,7 +25,7 @@ const (
 	MaxOperateConns = 1024 // limit on connections from other members; a session uses three
 )
 
-// AgentAPIs returns the handlers that proxy the API of any agent. here serves this node's own agent.
+// AgentAPIs returns the handlers that proxy the API of any agent. The handler argument serves this node's own agent.
 func (p *Peers) AgentAPIs(here http.Handler) map[string]http.Handler {
 	transport := p.Transport(OperateProtocol)
 	transport.MaxIdleConnsPerHost = 8 // clients that follow task output poll several times a second

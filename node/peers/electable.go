@@ -21,8 +21,8 @@ const (
 	FaultLabel = "fault"
 	// LostLabel marks a node that has lost its Raft log and its record of votes.
 	LostLabel = "lost"
-	// ReachesLabel holds the number of members that a voter or standby, which could be the next leader, reaches
-	// without a relay. It is rounded down to a power of two so that it rarely changes.
+	// ReachesLabel holds the number of members that a node can reach without a relay. Only quorum members, which could
+	// become the leader, set it. It is rounded down to a power of two so that it rarely changes.
 	ReachesLabel = "reaches"
 	// VotersLabel holds the node's voters setting. KindsLabel holds the highest kind of replicated-state operation that
 	// the node's version supports.
@@ -71,8 +71,8 @@ func (p *Peers) Electable() []elect.Node {
 	for _, d := range p.mesh.Directory().Nodes() {
 		reaches, _ := strconv.Atoi(d.Labels[ReachesLabel]) // 0 if the label is missing
 		if d.Peer == p.mesh.ID() {
-			// Count recently lost members too. The other voters notice a lost member later than the leader, and must
-			// not seem better connected in the meantime.
+			// Also count members that were lost recently. The other voters notice a lost member later than the leader
+			// does, and would otherwise appear better connected than the leader.
 			reaches = p.mesh.Directory().CountResponding(followerDelay+p.RecountInterval(), time.Now())
 		}
 		nodes = append(nodes, elect.Node{

@@ -28,11 +28,11 @@ type NodeView struct {
 	Zone      string          `json:"zone,omitempty"`
 	Fault     string          `json:"fault,omitempty"` // why the running node does not participate in the quorum
 	Started   time.Time       `json:"started"`
-	LastSeen  time.Time       `json:"last_seen"`         // zero if the responding node has never seen it
-	Address   string          `json:"address,omitempty"` // IP address of its machine, as DNS gives it
+	LastSeen  time.Time       `json:"last_seen"`         // zero if the responding node has never seen this member
+	Address   string          `json:"address,omitempty"` // IP address of the member's machine, as served by DNS
 	Addresses []string        `json:"addresses"`
-	Via       string          `json:"via,omitempty"`     // how the responding node is connected to it: direct or relay
-	Refuses   string          `json:"refuses,omitempty"` // why it rejects the responding node's connections
+	Via       string          `json:"via,omitempty"`     // how the responding node reaches this member: direct or relay
+	Refuses   string          `json:"refuses,omitempty"` // why this member rejects the responding node's connections
 }
 
 // NodesView is the response of GET /muster/v1/nodes: the members that the responding node knows.

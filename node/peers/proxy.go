@@ -69,8 +69,8 @@ func (p *Peers) Transport(protocol string) *http.Transport {
 	}
 }
 
-// Anywhere wraps here, a handler for this node's data, so that the query parameter "node" can select another node. If
-// here is a Report, the value * selects all nodes. Without the parameter, this node responds.
+// Anywhere wraps a handler for this node's data, so that the query parameter "node" can select another node. If the
+// handler is a Report, the value * selects all nodes. Without the parameter, this node responds.
 func (p *Peers) Anywhere(here http.Handler) http.Handler {
 	own, isReport := here.(Report)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

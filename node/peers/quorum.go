@@ -24,7 +24,7 @@ type QuorumView struct {
 	Fault       string         `json:"fault,omitempty"` // why this running node does not participate
 	Lost        bool           `json:"lost,omitempty"`  // the log was damaged; the node does not vote until it is restored
 	Events      []QuorumEvent  `json:"events"`
-	Time        time.Time      `json:"time,omitzero"` // time of the response, on the same clock as the other times
+	Time        time.Time      `json:"time,omitzero"` // the responding node's clock at the time of the response
 }
 
 // Since returns the time elapsed since t on the responding node's clock.

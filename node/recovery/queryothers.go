@@ -33,11 +33,11 @@ type Others struct {
 	Reached      bool     `json:"reached,omitempty"`    // the leader itself responded
 	Refused      string   `json:"refused,omitempty"`    // set if a member rejects this node as removed
 	Epoch        uint64   `json:"epoch,omitempty"`      // the latest epoch that any member reported
-	Keeping      []string `json:"keeping"`              // responded and have a copy of the replicated state
-	Answering    []string `json:"answering"`            // the daemon is running and can vote
-	Stopped      []string `json:"stopped"`              // the machine is reachable, but no daemon is running
-	Unresponsive []string `json:"silent"`               // down, or unreachable from this node
-	Unplaced     []string `json:"unplaced"`             // members whose addresses this node had not stored before it stopped
+	Keeping      []string `json:"keeping"`              // responding members with a copy of the replicated state
+	Answering    []string `json:"answering"`            // voters whose daemon is running and can vote
+	Stopped      []string `json:"stopped"`              // voters whose machine is reachable but runs no daemon
+	Unresponsive []string `json:"silent"`               // voters that are down, or unreachable from this node
+	Unplaced     []string `json:"unplaced"`             // voters whose addresses this node does not know
 }
 
 const (

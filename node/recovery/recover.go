@@ -103,8 +103,8 @@ func recoverWith(cfg config.Config, state *registry.State, least uint64) (uint64
 	return beginEpoch(cfg, id.Peer, authority, state, least)
 }
 
-// beginEpoch starts a new epoch on peer, the stopped node in cfg.Dir. The epoch is later than any that the node or
-// state knows, and is not less than least.
+// beginEpoch starts a new epoch on peer, the stopped node in cfg.Dir. The new epoch is later than any epoch known to
+// the node or the replicated state. The least parameter is an additional lower bound.
 func beginEpoch(cfg config.Config, peer identity.PeerID, authority identity.Authority, state *registry.State, least uint64) (uint64, error) {
 	known, err := identity.Epoch(cfg.IdentityDir())
 	if err != nil {
@@ -134,7 +134,8 @@ func trustedAuthority(cfg config.Config, state *registry.State) (identity.Author
 		if len(handover) == 0 {
 			continue
 		}
-		if err := identity.ApplyHandover(cfg.IdentityDir(), handover); err != nil { // the handover may be old, and its signer retired
+		// Skip a handover that cannot be applied. It may be old and signed by a retired CA.
+		if err := identity.ApplyHandover(cfg.IdentityDir(), handover); err != nil {
 			continue
 		}
 	}

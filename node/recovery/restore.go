@@ -76,8 +76,10 @@ func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Res
 // nextEpoch returns the minimum epoch for a restored snapshot.
 func (o Others) nextEpoch() uint64 { return max(o.Epoch+1, clockEpoch(time.Now())) }
 
-// clockEpoch returns an epoch that is later than those of all earlier hours. There may have been recoveries since the
-// snapshot, which neither it nor a new machine knows about, and members that know about them ignore earlier epochs.
+// clockEpoch derives an epoch from the time, so that it is later than the epochs of all earlier hours. The cluster may
+// have been recovered since the snapshot was taken. Neither the snapshot nor a new machine knows those epochs, and
+// members that do know them ignore earlier ones.
+//
 // Raft terms grow with the epoch (see consensus.Recover), and a new node accepts terms up to those of the year 2095.
 func clockEpoch(now time.Time) uint64 {
 	const eachHour = 16 // epochs per hour; one is chosen at random, in case two operators restore in the same hour

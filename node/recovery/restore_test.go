@@ -90,7 +90,8 @@ func TestRestoreOnSurvivingWorker(t *testing.T) {
 	}
 }
 
-// TestSurvivingMemberTrustsRestoredNode checks this at each step of a CA rotation, and after it.
+// TestSurvivingMemberTrustsRestoredNode checks that a surviving member accepts a restored node's certificate, at each
+// step of a CA rotation and after the rotation.
 func TestSurvivingMemberTrustsRestoredNode(t *testing.T) {
 	saved := released(t)
 	left := t.TempDir() // a member that has been offline since before the rotation

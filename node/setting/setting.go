@@ -194,7 +194,8 @@ func (s Setting) read(text string) (any, error) {
 	return text, nil
 }
 
-// like returns an example value for the setting, falling back to its default and then to any.
+// like returns an example value for the setting. Without a declared example, it returns the default value, or else the
+// given fallback.
 func (s Setting) like(any string) string { return cmp.Or(s.example, s.Default, any) }
 
 // Text converts a value from a configuration file to the text that Set parses. It joins lists with the

@@ -32,8 +32,8 @@ func (f Folder) prefix() string {
 	return url.PathEscape(f.Cluster) + "-" + url.PathEscape(f.Node) + "-" + url.PathEscape(f.ID) + "-"
 }
 
-// list returns this node's snapshot files, oldest first. Files dated after now indicate that one of the clocks was
-// wrong, and are ignored until that time has passed.
+// list returns this node's snapshot files, oldest first. Files with a future date indicate that a clock was wrong, and
+// are ignored until that date has passed.
 func (f Folder) list(now time.Time) (names []string, err error) {
 	entries, err := os.ReadDir(f.Dir)
 	if errors.Is(err, os.ErrNotExist) {

@@ -30,7 +30,7 @@ type Issued struct {
 
 	mu      sync.Mutex
 	current *tls.Certificate
-	request []byte // the caller's description of the request that current was issued for
+	request []byte // opaque description of the request for the current certificate
 	roots   []byte
 	pending *ecdsa.PrivateKey // the key for which a certificate has been requested
 }

@@ -32,7 +32,7 @@ func authority(t *testing.T, number uint64) *Authority {
 	return a
 }
 
-// issued returns a certificate that a has issued for 127.0.0.1 and n1.
+// issued returns a certificate for 127.0.0.1 and n1, issued by the given CA.
 func issued(t *testing.T, dir string, a *Authority) *Issued {
 	t.Helper()
 	i, err := LoadStored(dir)

@@ -134,7 +134,7 @@ func (a *Announcer) runSession(ctx context.Context, info *mesos.MasterInfo) erro
 	received.Go(func() {
 		silence := time.AfterFunc(sessionTimeout, func() {
 			end(errUnresponsive)
-			hangUp() // a server that is starting may accept a connection and never respond
+			hangUp() // force the close: a starting server may accept a connection and never respond
 		})
 		defer silence.Stop()
 		for e := range events { // closed by conn.Close

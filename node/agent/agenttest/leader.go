@@ -33,7 +33,8 @@ func (l *Leader) Send(m *protocol.AgentToMaster) error {
 	return nil
 }
 
-// PauseAcks(true) stops acknowledgements. PauseAcks(false) resumes them and answers all recorded messages again.
+// PauseAcks stops acknowledgements if its argument is true. If it is false, acknowledgements resume and all recorded
+// messages are answered again.
 func (l *Leader) PauseAcks(on bool) {
 	l.Lock()
 	defer l.Unlock()

@@ -73,8 +73,8 @@ func (s *Containers) wait(ctx context.Context, c *container) (*agentv1.Response_
 	}
 }
 
-// waitFrameworkContainer waits for the container of a task or an executor. The agent also waits for it, and may destroy
-// it before the driver is queried. In that case the exit is taken from seen.
+// waitFrameworkContainer waits for the container of a task or an executor to exit. The agent may destroy the container
+// before the driver is queried. In that case the result is the exit that the agent recorded, which is passed as seen.
 func (s *Containers) waitFrameworkContainer(ctx context.Context, id *mesos.ContainerID, p Place, seen *supervise.Exit) (*agentv1.Response_WaitContainer, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

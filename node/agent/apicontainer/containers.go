@@ -38,8 +38,8 @@ var (
 )
 
 // Containers tracks the containers launched through the agent API. They are standalone, or nested in the container of a
-// task, an executor or another API call. Only the agent's event loop may use it. An ID runs only one command: launching
-// a terminated container again before it is removed gets the same response as launching a running one.
+// task, an executor or another API call. Only the agent's event loop may use it. A container ID cannot be reused until
+// the container is removed: launching it again has no effect, whether it is running or has terminated.
 type Containers struct {
 	Config
 	ctx   context.Context       // context for jobs
@@ -73,7 +73,7 @@ type container struct {
 	launch   *checkpoint.Container
 	path     string
 	phase    phase
-	session  bool // not checkpointed, so it does not survive a daemon restart
+	session  bool // a debug session, which is not checkpointed and ends with the daemon
 	status   isolate.Status
 	measured bool
 	cancel   context.CancelCauseFunc // cancels the start job
@@ -395,7 +395,8 @@ func (s *Containers) evictOldest() {
 	}
 }
 
-// selectContainers applies of to each container for which match is true, in the order of their launch.
+// selectContainers calls the function of for each container that satisfies match, in launch order, and returns the
+// results.
 func selectContainers[T any](s *Containers, match func(*container) bool, of func(*container) T) (all []T) {
 	for _, c := range s.sorted() {
 		if match(c) {

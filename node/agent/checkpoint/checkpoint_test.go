@@ -88,7 +88,7 @@ func ackRecord(f, task, uuid string) *Record {
 	return &Record{Record: &Record_Acknowledged{&Acknowledged{FrameworkId: fid(f), TaskId: tid(task), Uuid: []byte(uuid)}}}
 }
 
-// sample returns records of the agent, framework and task kinds.
+// sample returns example journal records for an agent, its frameworks and their tasks.
 func sample() []*Record {
 	return []*Record{
 		{Record: &Record_Agent{&Agent{AgentId: &mesos.AgentID{Value: proto.String("S0")}, Term: proto.Uint64(7), BootId: proto.String("boot")}}},

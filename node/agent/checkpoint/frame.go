@@ -15,7 +15,8 @@ const (
 	magic     = "MUSTERJ1"
 	headSize  = 8
 	maxRecord = 4 << 20
-	// maxBatch is the approximate maximum of bytes per fsync, which limits how much a crash can tear.
+	// maxBatch is the approximate maximum number of bytes per fsync. It limits how much data a crash can leave
+	// partially written.
 	maxBatch = 4 << 20
 	maxTorn  = maxBatch + 4*(maxRecord+headSize)
 )
@@ -43,7 +44,7 @@ func appendFrame(b []byte, r *Record) ([]byte, error) {
 }
 
 // replay applies the frames of the journal b to s and returns the length of the valid prefix. Any remaining bytes are
-// treated as a write torn by a crash. If there are more than one write can produce, it returns ErrCorrupt.
+// treated as a write that a crash interrupted. If they exceed the size of a single write, replay returns ErrCorrupt.
 func replay(b []byte, s *State) (good int, err error) {
 	if len(b) < len(magic) && magic[:len(b)] == string(b) {
 		return 0, nil

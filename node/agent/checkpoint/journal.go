@@ -26,7 +26,8 @@ type Config struct {
 // terminal updates of running tasks.
 const reserve = 1 << 20
 
-// compactAfter is how many bytes the journal must grow beyond twice its compacted size before it is compacted again.
+// compactAfter sets the compaction threshold. The journal is compacted when it exceeds twice its last compacted size
+// plus this many bytes.
 const compactAfter = 4 << 20
 
 // ErrClosed means that the journal was closed before the records were written.
@@ -40,7 +41,7 @@ type Journal struct {
 	path     string
 	lockFile *os.File
 	file     File
-	state    *State // state that the file currently holds
+	state    *State // the result of replaying the file's current contents
 
 	size      int64 // length of the valid part of the file
 	reserved  int64
@@ -52,8 +53,8 @@ type Journal struct {
 	queue      []entry
 	closed     bool
 	lateWrites int           // number of writes in progress that exceed writeTimeout
-	lastErr    error         // copy of failing for other goroutines
-	wake       chan struct{} // holds a token while queue may be non-empty
+	lastErr    error         // last write error, readable by other goroutines
+	wake       chan struct{} // signaled when entries are added to the queue
 }
 
 // entry holds the records of one Append, AppendOrReport or Try call, which are written together.

@@ -245,7 +245,8 @@ func (s *State) Records() []*Record {
 	}
 	written := make(map[string]bool)
 	add := func(framework string, records []*Record) {
-		// Completing any task drops all frameworks without tasks, so write each framework just before its first task.
+		// Write each framework's record just before its first task. If it came earlier, replaying another task's
+		// completion would drop the framework for having no tasks.
 		if f := s.Frameworks[framework]; f != nil && f.Info != nil && !written[framework] {
 			rs = append(rs, &Record{Record: &Record_Framework{f.Info}})
 		}

@@ -18,7 +18,7 @@ func (j *Journal) write(entries []entry) []entry {
 		if err != nil {
 			if left := j.rejectTryEntries(entries); len(left) < len(entries) {
 				entries = left
-				continue // the remaining entries may fit without the rejected ones
+				continue // retry, because the remaining entries may fit in the free space
 			}
 			return j.notifyUrgent(entries)
 		}
@@ -28,8 +28,8 @@ func (j *Journal) write(entries []entry) []entry {
 	return nil
 }
 
-// reserveSpace preallocates disk space beyond the next batch, and reports whether it succeeded. Records from Try are
-// written only if it did.
+// reserveSpace preallocates disk space beyond the next batch, and reports whether it succeeded. Records queued by Try
+// are written only if the preallocation succeeds.
 func (j *Journal) reserveSpace() bool {
 	if j.hasReserve() {
 		return true

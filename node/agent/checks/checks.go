@@ -17,16 +17,16 @@ import (
 // reported in a new TASK_RUNNING update that carries the latest results of both kinds.
 type Checks struct {
 	Why  string                   // why the task is unhealthy or not yet healthy
-	Owed *mesos.TaskStatus_Reason // reason of a deferred update; nil if there is none
+	Owed *mesos.TaskStatus_Reason // reason for a postponed status update; nil if none is pending
 
 	healthy *bool                     // last reported health; nil if none was reported
-	passed  []bool                    // last counted result of each health check
+	passed  []bool                    // whether each health check passed its last counted run
 	failed  map[int]uint32            // consecutive failures, by the index of the health check
 	verdict check.Verdict             // last reported health verdict
-	status  [2]*mesos.CheckStatusInfo // the last reported result of the check and of the second check, or nil
+	status  [2]*mesos.CheckStatusInfo // last reported results of the task's two checks; nil if none
 	stop    context.CancelCauseFunc   // stops the probes; nil if they have not started
 
-	graceReasons []string // reported during the grace period
+	graceReasons []string // failure reasons already reported during the grace period
 }
 
 // End stops probing the container. Results are meaningless while it is being killed.
@@ -39,7 +39,7 @@ func (c *Checks) End() {
 // Restore loads the results from a status that a previous agent reported.
 func (c *Checks) Restore(s *mesos.TaskStatus) {
 	if s.GetState() == mesos.TaskState_TASK_RUNNING {
-		// The result of the second check is not restored, because that check reports its result again.
+		// The result of the task's second check is not restored. That check reports a new result when it next runs.
 		c.healthy, c.status[0] = s.Healthy, s.CheckStatus
 	}
 }
@@ -93,10 +93,12 @@ func (c *Checks) observe(task *mesos.TaskInfo, n int, v check.Verdict) bool {
 	return true
 }
 
-// maxGraceReasons limits the updates of a task whose failures have a different text each time.
+// maxGraceReasons limits how many distinct failure reasons are reported during the grace period. Without it, a check
+// whose failure text keeps changing would cause an update on every run.
 const maxGraceReasons = 5
 
-// observeGrace records why the n-th health check failed during its grace period, and reports whether that is new.
+// observeGrace records why the n-th health check failed during its grace period. It returns true if the reason has not
+// been reported before.
 func (c *Checks) observeGrace(task *mesos.TaskInfo, n int, why string) bool {
 	why = fmt.Sprintf("%s health check has not passed yet: %s", Health(task)[n].GetType(), why)
 	if c.healthy != nil || len(c.graceReasons) == maxGraceReasons || slices.Contains(c.graceReasons, why) {

@@ -84,7 +84,7 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 					}
 					p.log.Info("task is unhealthy", "framework_id", framework, "task_id", task.GetTaskId().GetValue(),
 						"why", c.Why)
-					c.Why = "" // keep the health check's failure reason out of the updates of a general check
+					c.Why = "" // this update is not about health, so omit the health check's failure reason
 				})
 			}
 		})

@@ -23,7 +23,7 @@ var ErrEnded = errors.New("event stream ended")
 // the agent resends the essential events when it subscribes again. A nil Stream stands for a disconnected executor and
 // discards all events.
 type Stream struct {
-	more  chan struct{} // holds a token while there may be events
+	more  chan struct{} // signaled when events are queued
 	ended chan struct{} // closed when the stream is closed
 
 	mu     sync.Mutex

@@ -12,8 +12,8 @@ import (
 // Inventory tracks an agent's resources and their use. Only the agent's event loop may use it.
 type Inventory struct {
 	Own       resource.Set // configured resources
-	Settled   resource.Set // Own after all checkpointed operations
-	Total     resource.Set // Settled after all pending operations
+	Settled   resource.Set // configured resources with all checkpointed operations applied
+	Total     resource.Set // Settled with all pending operations applied
 	Revocable resource.Set // revocable resources offered in addition to Total
 
 	used          resource.Set // used by claims and leftover containers
@@ -22,8 +22,8 @@ type Inventory struct {
 	leftovers     map[isolate.ID]Leftover
 }
 
-// New returns the inventory of an agent with the configured resources own. settled is own after the checkpointed
-// operations.
+// New returns the inventory of an agent. own holds the configured resources, and settled holds the same resources with
+// the checkpointed operations applied.
 func New(own, settled resource.Set) *Inventory {
 	return &Inventory{Own: own, Settled: settled, Total: settled, claims: make(map[*Claim]bool), leftovers: make(map[isolate.ID]Leftover)}
 }
@@ -100,8 +100,8 @@ func (i *Inventory) Fits(claims ...*Claim) bool {
 	return flatten(i.Total).Sub(i.used).Contains(needed)
 }
 
-// WillFit reports whether needed fits in addition to all taken and waiting claims, once the Leaving claims have been
-// released.
+// WillFit reports whether the needed resources will be free once removed frameworks have released theirs. All other
+// taken claims and the waiting claims count as used.
 func (i *Inventory) WillFit(needed resource.Set, waiting []*Claim) bool {
 	used, seen := i.used, make(map[*Claim]bool)
 	for c := range i.claims {
@@ -117,8 +117,8 @@ func (i *Inventory) WillFit(needed resource.Set, waiting []*Claim) bool {
 	return flatten(i.Total).Sub(used).Contains(needed)
 }
 
-// HasRevocable reports whether enough revocable resources are free for needed. Leaving claims count as free, and new
-// tasks do not wait for their release.
+// HasRevocable reports whether the needed revocable resources are free. The claims of removed frameworks count as free,
+// and new tasks do not wait for their release.
 func (i *Inventory) HasRevocable(needed resource.Set) bool {
 	if needed.Empty() {
 		return true

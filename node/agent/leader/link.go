@@ -26,7 +26,7 @@ type Link struct {
 	retryMin, retryMax time.Duration
 	counts             *state.Counters
 	log                *slog.Logger
-	serial             uint64 // identifies the connection, to disable the timers of earlier ones
+	serial             uint64 // connection number; timers of earlier connections are ignored
 }
 
 // New returns a disconnected link. Unacknowledged messages are resent with exponential backoff from retryMin to

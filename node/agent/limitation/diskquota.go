@@ -27,9 +27,11 @@ type DiskRules struct {
 	Reserve *float64
 	// Scratch returns the directories that a container writes outside its sandbox: /tmp and its image. [none]
 	Scratch func(isolate.ID) []string
-	// Spare evicts cached data: all of it, or only as much as the disk needs. [no-op]
+	// Spare evicts cached data. It evicts everything if all is true, and otherwise only enough to relieve the disk.
+	// [no-op]
 	Spare func(ctx context.Context, all bool) error
-	// SpareRetained evicts the images of services and jobs, which Spare keeps, as far as the disk needs it [nothing]
+	// SpareRetained evicts the images of services and jobs until the disk has enough free space. Spare never evicts
+	// those images. [no-op]
 	SpareRetained func(ctx context.Context) error
 
 	Space func(dir string) (DiskSpace, error) // returns the free space on dir's disk; for tests [DiskSpaceOf]
@@ -84,7 +86,7 @@ type Allotment struct {
 
 	used    int64
 	tooDeep bool // some directories are nested too deeply to measure
-	bounded bool // a file system quota enforces Limit, apart from its own overhead
+	bounded bool // a file system quota enforces Limit, plus the file system's overhead
 }
 
 // Allotments splits a container's disk resources into one Allotment for the sandbox and one per persistent volume. dirs
@@ -115,8 +117,8 @@ func SandboxDisk(resources []*mesos.Resource) (own []*mesos.Resource, bytes int6
 	return own, bytes
 }
 
-// Grow raises the limits in measured to the current ones in now. An allocation may have grown during the measurement,
-// and the new space may already be in use.
+// Grow raises the limits of the measured allotments to their current values. An allocation may have grown during the
+// measurement, and the new space may already be in use.
 func Grow(measured, now []*Allotment) {
 	limits := make(map[string]int64)
 	for _, m := range now {
@@ -154,8 +156,9 @@ func (m *Allotment) excess(why string) Excess {
 // DiskUse holds a container's disk usage and limit, in bytes.
 type DiskUse struct{ Used, Limit uint64 }
 
-// Measure measures the usage of each allotment, counting every file as at least least bytes. It returns the sandbox
-// usage, by container ID, of the containers that have a disk allocation. It stops early if ctx is canceled.
+// Measure measures the usage of each allotment. The least parameter is the minimum number of bytes counted per file.
+// Measure returns the sandbox usage, by container ID, of the containers that have a disk allocation. It stops early if
+// ctx is canceled.
 func Measure(ctx context.Context, all []*Allotment, least int64, log *slog.Logger) (map[string]DiskUse, error) {
 	uses := make(map[string]DiskUse, len(all))
 	for _, m := range all {

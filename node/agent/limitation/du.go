@@ -13,9 +13,10 @@ const maxDepth = 256
 
 var errTooDeep = fmt.Errorf("directories are nested more than %d levels deep", maxDepth)
 
-// usageOf returns the bytes that the files under dir occupy. It does not follow symbolic links or cross file systems.
-// It counts hard-linked files once, and every file as at least least bytes. On error it returns the partial sum. It
-// misses deleted files that are still open, and files that exist only between two measurements.
+// usageOf returns the bytes that the files under dir occupy. It does not follow symbolic links or cross file systems,
+// and counts hard-linked files once. The least parameter is the minimum number of bytes counted per file. On error it
+// returns the partial sum. It misses deleted files that are still open, and files that exist only between two
+// measurements.
 func usageOf(ctx context.Context, dir string, least int64) (int64, error) {
 	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -67,8 +68,9 @@ func (d *usage) entry(dir *os.File, name string, depth int) error {
 	}
 	size := max(st.Blocks*512, d.least)
 	if st.Mode&unix.S_IFMT != unix.S_IFDIR {
-		// Each hard link counts for an equal part. Tracking visited inodes would need unbounded memory, because a task
-		// can create millions. No link can be outside the tree, because a task sees its directories as separate mounts.
+		// Divide a file's size equally among its hard links. Tracking visited inodes would need unbounded memory,
+		// because a task can create millions. No link can be outside the tree, because a task sees its directories as
+		// separate mounts.
 		d.total += size / max(int64(st.Nlink), 1)
 		return nil
 	}

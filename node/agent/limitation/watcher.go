@@ -18,7 +18,7 @@ type Containers interface {
 	InHostNetwork() map[string]string                              // cgroup v2 directories of running containers, by ID
 	Ports(container string) (allocated []resource.Range, has bool) // the second result is false if the container is gone
 	End(x Excess)
-	Sweep(then func())     // deletes unused sandboxes, and then calls then
+	Sweep(then func())     // deletes unused sandboxes and invokes the callback when done
 	SetDiskFull(full bool) // reports whether the disk is too full to start tasks
 }
 
@@ -35,7 +35,7 @@ type Watcher struct {
 
 	uses atomic.Pointer[map[string]DiskUse]
 
-	evictRetainedAt time.Time // see retainedGrace; zero while the disk has its reserve
+	evictRetainedAt time.Time // when retained images may be evicted; zero while the disk has enough space
 }
 
 // Run starts the periodic checks and returns immediately. It must be called on the agent's event loop.
@@ -137,13 +137,14 @@ func (w *Watcher) enforcePorts(found map[string][]uint16, before map[string][]re
 // reserveInterval is the time between checks of the free disk space.
 const reserveInterval = 5 * time.Second
 
-// retainedGrace is how long the disk must stay below its reserve before the images of services and jobs are evicted.
-// A shorter shortage, or one that killing a container resolves, must not cost a job the image for its next run.
+// retainedGrace is how long free disk space must stay below the reserve before the images of services and jobs are
+// evicted. The delay keeps a job's image cached through a brief shortage, or one that is resolved by killing a
+// container.
 const retainedGrace = time.Minute
 
 // watchReserve keeps unallocated usage from filling the work directory's disk, which also holds the journal and the
-// data of other processes. It deletes unused data first: caches (see Spare) and old sandboxes. It kills no container
-// before next.
+// data of other processes. It deletes unused data first: caches (see Spare) and old sandboxes. The next parameter is
+// the earliest time at which it may kill a container.
 func (w *Watcher) watchReserve(next time.Time) {
 	w.Loop.After(reserveInterval, func() {
 		lasting := !w.evictRetainedAt.IsZero() && time.Now().After(w.evictRetainedAt)
@@ -198,7 +199,7 @@ func (w *Watcher) killIfStillFull(next time.Time) {
 // needed because a sandbox is deleted only after the framework has acknowledged the task's termination.
 func (w *Watcher) killLargest(x *Excess) time.Duration {
 	if x == nil {
-		// Tasks are not what fills the disk, so wait longer before the next expensive measurement.
+		// The disk is being filled by something other than tasks, so wait longer before the next expensive measurement.
 		return 12 * reserveInterval
 	}
 	w.Log.Warn("disk is nearly full; killing the container that most exceeds its disk allocation", "container_id", x.Container, "reason", x.Message)

@@ -75,7 +75,8 @@ func detectDisk(dir string) (string, error) {
 	return fmt.Sprintf("disk:%d", leaveToSystem(total, 5*1024)), nil
 }
 
-// leaveToSystem subtracts kept from total, but at most half of total.
+// leaveToSystem returns total minus the amount kept for the operating system. The amount kept is capped at half of
+// total.
 func leaveToSystem(total, kept uint64) uint64 {
 	if total < 2*kept {
 		return total / 2
@@ -118,7 +119,7 @@ func validateConfigured(s resource.Set) error {
 // repaired file system can report slightly less than before. If everything was reserved, the agent would otherwise fail
 // to start.
 func Steady(own resource.Set, text string, made []*mesos.Resource) resource.Set {
-	given, _ := resource.Parse(text) // the arguments text and made were validated earlier
+	given, _ := resource.Parse(text) // cannot fail: the input was validated earlier
 	needed, _ := resource.FromProto(made)
 	for _, name := range []string{"mem", "disk"} {
 		lacking := needed.Original().Named(name).Sub(own)

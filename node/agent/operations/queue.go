@@ -21,7 +21,7 @@ import (
 
 // operation is one offer operation on this agent. It changes the inventory's total immediately, because later messages
 // depend on it. Its result is reported after it has been checkpointed. The status and the converted resources share one
-// record, because a crash could keep only one of two.
+// journal record, so that a crash cannot persist one without the other.
 //
 // CREATE makes the directory before the checkpoint, and fails if the directory already holds data. DESTROY waits until
 // no task uses the volume, and is checkpointed before it deletes anything. A task waits for all pending operations on
@@ -201,8 +201,8 @@ func (q *Queue) onVolumes(o *operation, volumes []*mesos.Resource, do func(volum
 }
 
 // beginDestroy verifies the volumes and checkpoints the operation before it deletes anything, so that the next daemon
-// can resume after a crash. A volume that fails verification fails the operation and stays: waiting for its disk would
-// block all later operations.
+// can resume after a crash. If a volume fails verification, the operation fails and the volume is kept. Waiting for the
+// volume's disk instead would block all later operations.
 func (q *Queue) beginDestroy(o *operation) {
 	volumes := o.msg.GetInfo().GetDestroy().GetVolumes()
 	destroy := func() {
@@ -305,7 +305,8 @@ func (q *Queue) fail(o *operation, err error) {
 	q.Next()
 }
 
-// enqueue appends o to the queue. If o cannot be applied, it fails with why as the prefix of its message.
+// enqueue appends o to the queue. If o cannot be applied, it is marked as failed, with a message that starts with the
+// text in why.
 func (q *Queue) enqueue(o *operation, why string) {
 	total, err := o.resolve(q.Inventory.Total)
 	if err != nil {
@@ -317,7 +318,8 @@ func (q *Queue) enqueue(o *operation, why string) {
 }
 
 // reportFailure reports that o has failed. If o was checkpointed, the failure is checkpointed first, because a
-// restarted agent would otherwise apply o. If it was not, a restarted agent reports o as unknown, which is equivalent.
+// restarted agent would otherwise apply o. Otherwise no record is needed: a restarted agent reports o as unknown, which
+// has the same effect as a failure.
 func (q *Queue) reportFailure(o *operation, message string) {
 	pending := o.msg
 	o.setStatus(mesos.OperationState_OPERATION_FAILED, message)

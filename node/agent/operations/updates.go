@@ -105,7 +105,7 @@ func (q *Queue) Messages() []*mesos.Operation {
 func (q *Queue) publish() { q.Published.SetOperations(q.Messages()) }
 
 // DiscardPending discards all operations except one that has already started. It is called when the agent has been
-// marked gone, which their frameworks already know.
+// marked gone. The frameworks need no update, because they already know that the agent is gone.
 func (q *Queue) DiscardPending() {
 	for _, o := range q.sorted() {
 		if o.ended() {

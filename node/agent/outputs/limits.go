@@ -28,7 +28,7 @@ func (r Rules) For(env map[string]string) (Rules, error) {
 
 // File is the stdout or stderr file of a container.
 type File struct {
-	root  string // ancestor of dir whose path no task can change
+	root  string // a parent directory of dir that tasks cannot move or replace
 	dir   string
 	name  string // file name within dir
 	limit logs.Limit

@@ -17,7 +17,8 @@ import (
 type Gauge interface {
 	Usage(id string) (telemetry.Usage, bool)
 	ReadCounters(ids []string) (map[string]telemetry.Counters, error)
-	// Idle returns nil unless all containers are idle. Otherwise it returns a channel that is closed when that changes.
+	// Idle returns nil if any container is busy. If all are idle, it returns a channel that is closed when one becomes
+	// busy.
 	Idle() <-chan struct{}
 }
 
@@ -45,12 +46,12 @@ type Oversubscriber struct {
 
 	// Owned by Run.
 	began    time.Time     // monotonic reference point
-	anchor   time.Time     // wall-clock time at began, adjusted for later clock jumps
+	anchor   time.Time     // wall-clock time corresponding to began, adjusted for later clock jumps
 	slept    time.Duration // machine's suspend time when anchor was last adjusted
 	sampled  time.Duration // time of the last task sample, relative to began
 	measured time.Duration // time of the last machine sample, relative to began
-	slowed   bool          // samples were skipped since the last one, because all tasks were idle
-	saved    time.Time     // history step of the last save
+	slowed   bool          // samples have been skipped because all tasks were idle
+	saved    time.Time     // start of the history interval that was saved last
 	writing  chan error    // receives the result of the latest save; nil if there is none
 	before   map[string]reading
 	now      Sample
@@ -131,8 +132,7 @@ func (o *Oversubscriber) Run(ctx context.Context) error {
 			timer.Reset(delay)
 		case <-active:
 			active = nil
-			// The gauge already knows a new task, because the agent adds the task to the gauge before publishing the
-			// task.
+			// New tasks can be measured right away, because the agent adds a task to the gauge before publishing it.
 			timer.Reset(o.cfg.Window)
 		}
 	}

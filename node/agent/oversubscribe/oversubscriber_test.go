@@ -362,7 +362,7 @@ func TestFrozenStateOfRemovedTasksIsCleared(t *testing.T) {
 	})
 }
 
-// Tasks that exit before their second reading count as a cause of contention, like long-running ones.
+// Short tasks that exit before they are measured twice must still count as a cause of CPU contention.
 func TestShortTasksCountAsCauseOfContention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()

@@ -42,8 +42,8 @@ func (o *Oversubscriber) predicted(k estimate.Kind, limit, used float64) float64
 	return max(min(o.peak[k]+o.memory.New(k), limit), min(used, limit))
 }
 
-// sampleOf returns the estimator's input for a task: its non-revocable allocation and its usage of it. some is false if
-// the task has no such allocation.
+// sampleOf returns the estimator's input for a task: its non-revocable allocation and how much of it the task uses. The
+// boolean result is false if the task has no non-revocable allocation.
 func sampleOf(id string, use telemetry.Use, measured bool, nonRevocable, revocable Amounts) (s estimate.Sample, some bool) {
 	s = estimate.Sample{Task: id, Used: estimate.Amounts{use.CPUs, use.Mem}, Limit: estimate.Amounts{nonRevocable.CPUs, nonRevocable.Mem}}
 	for k, lent := range [estimate.Kinds]float64{revocable.CPUs, revocable.Mem} {

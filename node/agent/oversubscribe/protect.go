@@ -16,10 +16,10 @@ type protection struct {
 	controller *qos.Controller
 	withhold   bool
 	last       qos.Decision
-	readTime   time.Duration // duration of the last read of the fast usage counters
+	readTime   time.Duration // how long the last read of the usage counters took
 	counters   map[string]telemetry.Counters
 	machine    telemetry.Machine
-	done       map[string]qos.Target // targets that have been applied, by container ID
+	done       map[string]qos.Target // CPU limit and frozen state last applied, by container ID
 	violations Violations
 	violated   bool
 }

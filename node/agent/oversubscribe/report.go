@@ -33,9 +33,9 @@ type Sample struct {
 type Violations struct {
 	Windows     uint64            `json:"windows"`            // QoS windows evaluated
 	Bad         uint64            `json:"violated_windows"`   // windows in which a non-revocable task had sustained CPU contention
-	Count       uint64            `json:"violations"`         // runs of consecutive violated windows
-	Predictions uint64            `json:"predictions"`        // predictions whose horizon has passed or that were missed
-	Missed      uint64            `json:"predictions_missed"` // predictions that a step's average usage exceeded
+	Count       uint64            `json:"violations"`         // violations; consecutive bad windows count as one
+	Predictions uint64            `json:"predictions"`        // predictions whose outcome is known
+	Missed      uint64            `json:"predictions_missed"` // predictions that actual usage exceeded
 	Corrections map[string]uint64 `json:"corrections"`        // number of corrections by action
 }
 

@@ -64,7 +64,7 @@ func (o *Oversubscriber) restrainAll(d qos.Decision) {
 	o.protect.done = done
 }
 
-// restrain changes one task's CPU limit and frozen state from was to to.
+// restrain updates one task's CPU limit and frozen state. It is given the task's current state and the desired state.
 func (o *Oversubscriber) restrain(was, to qos.Target) error {
 	var errs []error
 	if was.CPUs != to.CPUs {

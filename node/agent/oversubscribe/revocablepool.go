@@ -18,10 +18,12 @@ func (o *Oversubscriber) offer(m *Sample) {
 	}
 }
 
-// free returns the resources that could be oversubscribed: the part of the non-revocable tasks' allocation that they are
-// predicted not to use, minus a margin. CPUs are capped at the machine's CPUs minus the predicted peak, the unallocated
-// CPUs and the usage outside tasks. Only a fraction of the predicted unused memory is offered, and never so much that
-// revocable tasks using all of it would reach the eviction threshold.
+// free returns the resources that could be oversubscribed: the part of the non-revocable tasks' allocation that they
+// are predicted not to use, minus a margin.
+//
+// CPUs are capped at the machine's CPUs minus the predicted peak, the unallocated CPUs and the usage outside tasks.
+// Only a fraction of the predicted unused memory is offered. It is also capped so that the node stays below the
+// eviction threshold even if revocable tasks use all of it.
 func (m *Sample) free(c Config) Amounts {
 	if m.Machine.CPUs == 0 {
 		return Amounts{} // the machine has not been measured yet
@@ -36,8 +38,8 @@ func (m *Sample) free(c Config) Amounts {
 	return Amounts{CPUs: max(0, f.CPUs-margin.CPUs), Mem: max(0, f.Mem-margin.Mem)}
 }
 
-// pool is the revocable total that was last announced. It shrinks immediately. It grows only once per Config.Grow, to
-// the minimum that was free during that period.
+// pool holds the total of revocable resources that was last announced. The total shrinks immediately. It grows at most
+// once per Config.Grow, and only to the smallest amount that was free during that period.
 type pool struct {
 	announced Amounts
 	leastFree Amounts // minimum free amounts in the current period

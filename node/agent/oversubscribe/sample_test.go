@@ -128,7 +128,7 @@ func TestRevocableTaskIsThrottledReleasedAndEvicted(t *testing.T) {
 		g.set(func() { g.busy[web] = .5 })
 		time.Sleep(40 * time.Second)
 		r.settle()
-		// 1.8 revocable CPUs are half of the 4 CPUs, minus a margin of 0.2.
+		// Expect 1.8 revocable CPUs: half of the 4 allocated CPUs, minus a margin of 0.2.
 		if n := l.Report().Now; n.Revocable.CPUs != 1.8 || n.Allocated.CPUs != 4 {
 			t.Fatalf("report = %+v, want 1.8 revocable and 4 allocated CPUs", n)
 		}
@@ -187,7 +187,7 @@ func TestTaskIsThawedAfterFreezeTimeout(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, want := range []bool{true, false} { // the first target that the task gets is a freeze
+			for _, want := range []bool{true, false} { // the task is first frozen and then thawed
 				l.restrainAll(qos.Decision{Targets: []qos.Target{{ID: string(id), CPUs: math.Inf(1), Frozen: want}}})
 				if _, frozen := r.driver.Limited(id); frozen != want {
 					t.Errorf("%s: frozen %t, want %t", name, frozen, want)
@@ -203,7 +203,7 @@ func TestSystemUsageReducesRevocableTotal(t *testing.T) {
 	for _, c := range []struct {
 		system *float64
 		want   float64
-	}{{nil, 1.3}, {&none, 1.8}} { // 4 CPUs minus 2 predicted, .5 outside tasks and a margin of .2
+	}{{nil, 1.3}, {&none, 1.8}} { // 1.3 = 4 CPUs - 2 predicted - 0.5 used outside tasks - 0.2 margin
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t).ready()
 			g := &fakeMachine{began: time.Now(), busy: map[string]float64{"cron": .5}, waits: map[string]float64{}}
@@ -239,9 +239,11 @@ func TestPoolShrinksImmediatelyAndGrowsSlowly(t *testing.T) {
 	}
 }
 
-// Fluctuations within a step must not make a task look idle or busier than it is, and must not count as a miss. In its
-// first hours a task may still use most of its allocation, so 2.3 of 4 CPUs are predicted when 1 is used. With
-// per-second usage the prediction would be 2.8.
+// Predictions must use the average usage of each history interval. Short fluctuations must not make a task look idle or
+// busier than it is, and must not count as a missed prediction.
+//
+// The estimator is cautious in a task's first hours, so it predicts 2.3 of 4 CPUs for a task that uses 1. With
+// per-second usage it would predict 2.8.
 func TestPredictionsUseStepAverages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
@@ -324,8 +326,8 @@ func TestPodIsCountedOnce(t *testing.T) {
 	})
 }
 
-// A jump of the wall clock changes only timestamps. A task known for a minute is still not oversubscribed, one known
-// for hours still is, and no history is lost.
+// A jump of the wall clock must change only timestamps, and must lose no history. A task's resources must still not be
+// oversubscribed after one minute, and must still be oversubscribed after several hours.
 func TestOversubscriptionSurvivesClockJumps_Long(t *testing.T) {
 	type state struct {
 		early, late Amounts

@@ -136,8 +136,8 @@ func descend(root *os.Root, dir string, rest []string, visit func(string, fs.Fil
 	return err
 }
 
-// Collect deletes the sandboxes in found that are old enough and not in use. It calls age for each sandbox, because the
-// maximum age can drop during the run if the disk fills up or space is needed.
+// Collect deletes the sandboxes in found that are old enough and not in use. It re-evaluates the maximum age for each
+// sandbox, because that age can drop during the run if the disk fills up or space is needed.
 func (s *Sandboxes) Collect(ctx context.Context, found []Old, inUse func(path string) bool, now time.Time, age func() (time.Duration, error), log *slog.Logger) (c Collected, err error) {
 	root, err := os.OpenRoot(s.work)
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"muster/node/agent/limitation"
 )
 
-// When a start is repeated, the task may already have modified its sandbox.
+// Creating a sandbox a second time must not follow symbolic links, because the task may have modified the sandbox since
+// its first start.
 func TestRecreatingSandboxDoesNotFollowLinks(t *testing.T) {
 	s := New(t.TempDir(), nil, limitation.DiskRules{}, slog.New(slog.DiscardHandler))
 	outside := filepath.Join(t.TempDir(), "outside")

@@ -11,7 +11,7 @@ import (
 
 const (
 	forceAfter  = 10 * time.Second // delay between SIGKILL and destroying the container, and between retries
-	giveUpAfter = time.Minute      // time after SIGKILL at which its processes are assumed stuck in the kernel
+	giveUpAfter = time.Minute      // time after SIGKILL at which a container is assumed to be stuck in the kernel
 )
 
 // Signal sends sig to all processes in a container.
@@ -71,8 +71,8 @@ func (s *Supervisor) Destroy(c Container, measured bool, tried func(error)) {
 	})
 }
 
-// destroy makes one attempt and schedules the next in the retries pool. Retries can continue forever, so an error is
-// logged only if it differs from logged.
+// destroy tries once to destroy a container, and schedules a retry if that fails. Retries can continue forever, so an
+// error is logged only if it differs from the one logged last.
 func (s *Supervisor) destroy(c Container, tried func(error), logged string) {
 	err := s.driver.Destroy(s.loop.Context(), c.ID)
 	if s.loop.Context().Err() != nil {

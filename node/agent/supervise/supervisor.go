@@ -46,7 +46,7 @@ type Supervisor struct {
 
 	exits    map[isolate.ID]*Exit  // pending exits of running containers
 	starts   *loop.Pool            // starts of tasks and executors
-	calls    *loop.Pool            // starts requested through the API, whose number is unbounded
+	calls    *loop.Pool            // pool for starting containers that are launched through the API
 	fetches  map[string]*loop.Pool // starts that may wait for downloads, by owner
 	controls *loop.Pool            // short jobs on running containers: signals, limits, status
 	destroys *loop.Pool            // destroys containers
@@ -102,7 +102,7 @@ func (s *Supervisor) startIn(usual *loop.Pool, spec isolate.Spec, done func(isol
 }
 
 // poolFor returns the pool in which to start spec. A container that may need downloads uses its owner's download pool,
-// so that it delays neither the starts in usual nor the downloads of other owners.
+// so that it delays neither ordinary starts nor the downloads of other owners.
 func (s *Supervisor) poolFor(spec isolate.Spec, usual *loop.Pool) *loop.Pool {
 	if spec.Debug || len(spec.Command.GetUris()) == 0 && !HasImage(spec.Container) && !slices.ContainsFunc(spec.Container.GetVolumes(),
 		func(v *mesos.Volume) bool { return v.GetImage() != nil }) {
@@ -125,7 +125,7 @@ func (s *Supervisor) start(ctx context.Context, spec isolate.Spec, prepare func(
 		return isolate.Status{}, false, context.Cause(ctx)
 	}
 	if volumes := spec.Volumes; len(volumes) > 0 {
-		// Verify before prepare changes a directory's quota, and again after downloads, which can take minutes.
+		// Verify the volumes twice: before their quotas are changed, and again after downloads, which can take minutes.
 		spec.BeforeStart = func() error { return s.VerifyVolumes(volumes) }
 		if err := spec.BeforeStart(); err != nil {
 			status, statusErr := s.driver.Status(spec.ID)

@@ -33,7 +33,8 @@ type fingerprint struct {
 func stamp(dir string) (identity, error) {
 	marker := rand.Text()
 	for _, name := range markerAttributes {
-		// Any failure (unsupported, not permitted, read-only, full) leads to the next alternative.
+		// If setting the attribute fails for any reason (unsupported, not permitted, read-only, full), try the next
+		// alternative.
 		if unix.Setxattr(dir, name, []byte(marker), 0) == nil {
 			return identity{Marker: marker}, durable.SyncDir(dir)
 		}

@@ -41,8 +41,8 @@ func resolve(path string) string {
 	return path
 }
 
-// ownAncestors returns dir and its ancestors, innermost first, without those that also contain work. A file system
-// mounted at one of the latter holds the Store's records too, so it cannot be absent.
+// ownAncestors returns dir and its ancestors, innermost first. It omits the ancestors that also contain the work
+// directory. A file system mounted at such an ancestor also holds the Store's records, so it cannot be missing.
 func ownAncestors(dir, work string) []string {
 	var dirs []string
 	work = resolve(work)
@@ -52,7 +52,8 @@ func ownAncestors(dir, work string) []string {
 	return dirs
 }
 
-// mountPointOf returns the mount point of the file system that holds dir, or "" if work lies below it too.
+// mountPointOf returns the mount point of the file system that holds dir. It returns "" if the work directory is also
+// below that mount point.
 func mountPointOf(dir, work string) (string, error) {
 	for _, ancestor := range ownAncestors(dir, work) {
 		if mounted, err := isMountPoint(ancestor); mounted || err != nil {

@@ -89,8 +89,9 @@ func Open(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// checkNewMountDisks rejects a mistyped MOUNT disk in the settings. A disk that existed before may be missing: that
-// must affect its volume only, not the daemon's start.
+// checkNewMountDisks returns an error if a newly configured MOUNT disk does not exist, which suggests a typo in the
+// settings. A previously used disk may be missing: that makes its volume unavailable, but must not keep the daemon from
+// starting.
 func (s *Store) checkNewMountDisks(saved records) error {
 	for _, r := range s.cfg.Resources.Proto() {
 		source := r.GetDisk().GetSource()
@@ -149,7 +150,8 @@ func (s *Store) save() error {
 	return nil
 }
 
-// saveOrWarn is save for callers that must not fail because of a full disk. The next Check retries.
+// saveOrWarn is like save, but only logs a failure. It is for callers that must not fail because of a full disk. The
+// next Check retries.
 func (s *Store) saveOrWarn() {
 	if err := s.save(); err != nil {
 		s.cfg.Log.Warn("volume records are not saved yet", "err", err)

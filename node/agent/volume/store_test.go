@@ -225,7 +225,8 @@ func TestVolumesOfEarlierReleasesAreAdopted(t *testing.T) {
 	wantError(t, verify(s, lost), "does not exist")
 	wantError(t, verify(s, whole), "empty and not a mount point")
 
-	// Stray files do not make a bare mount point pass for a disk that fstab lists.
+	// If fstab lists a disk, its mount point must not be mistaken for the mounted disk just because it contains stray
+	// files.
 	must(t, os.Remove(filepath.Join(m.cfg.Work, RecordsFile)))
 	must(t, os.WriteFile(filepath.Join(at, "stray"), nil, 0o600))
 	line := "# disks\nLABEL=data " + strings.ReplaceAll(at, " ", `\040`) + "/ ext4 nofail 0 2\n"

@@ -50,8 +50,8 @@ func (s *Store) withAdvice(cause error, name string) error {
 		"If the change is intended, run `muster volume accept %s %s`", shellQuote(s.cfg.Node), shellQuote(name))}
 }
 
-// Verify returns an error if one of a container's mounts is, or lies in, a persistent volume whose directory is not
-// the one that was recorded.
+// Verify returns an error if a container would mount a persistent volume, or a path inside one, whose directory no
+// longer matches its recorded identity.
 func (s *Store) Verify(mounts []isolate.Volume) error {
 	for _, m := range mounts {
 		e := s.containing(m.Source)
@@ -244,7 +244,7 @@ func (s *Store) Problems() []Problem {
 			problems = append(problems, Problem{volume, dir, failure.cause.Error(), failure.advice})
 		}
 	}
-	reported := map[string]bool{} // disks that a volume's problem already covers
+	reported := map[string]bool{} // disks already mentioned in a volume's problem
 	for _, e := range s.volumes {
 		add(e.ID(), e.Dir, e.problem)
 		reported[e.Disk] = reported[e.Disk] || e.problem != nil

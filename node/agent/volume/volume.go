@@ -15,7 +15,7 @@ import (
 type Volume struct {
 	Key       string // role and ID: unique on the agent
 	Dir       string // host path
-	Disk      string // the directory that holds the volumes of its disk; Dir, if WholeDisk
+	Disk      string // directory that holds all volumes on this disk; equals Dir if WholeDisk
 	WholeDisk bool   // Dir is the root of a MOUNT disk and is never deleted
 	Size      int64  // bytes
 	Shared    bool

@@ -79,7 +79,8 @@ func (w *Workload) executorEnvironment(e *Executor, roles []string) []string {
 	}
 	setContainerName(env, e.Info().GetContainer(), e.Launch)
 	env["MESOS_HTTP_COMMAND_EXECUTOR"] = "0"
-	// An image does not contain the machine's library, and the variable would keep Java from finding the image's own.
+	// Do not set the variable for a container with an image. The host's library is not in the image, and the variable
+	// would keep Java from finding the image's own copy.
 	if w.Host.NativeLibrary != "" && !supervise.HasImage(e.Info().GetContainer()) {
 		for _, name := range []string{"MESOS_NATIVE_JAVA_LIBRARY", "MESOS_NATIVE_LIBRARY"} {
 			if _, set := env[name]; !set {

@@ -80,7 +80,7 @@ const (
 	ExecutorRunning                            // the container has started
 	ExecutorExited                             // the executor and its tasks have a terminal status
 	ExecutorExitPersisted                      // the exit is checkpointed
-	ExecutorExitReported                       // the exit was reported to the leader, or need not be
+	ExecutorExitReported                       // the exit was reported to the leader, or needs no report
 )
 
 func (e *Executor) Advance(to ExecutorState) { e.State = max(e.State, to) }

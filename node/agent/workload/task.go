@@ -28,7 +28,7 @@ type Phase int
 
 const (
 	Writing             Phase = iota // the launch is not checkpointed yet
-	WaitingForResources              // a removed framework still uses the resources, or a volume is not created yet
+	WaitingForResources              // waiting for a removed framework to free resources, or for a volume
 	WaitingForExecutor               // the pod's container or the custom executor is not ready yet
 	Starting                         // a job is starting the container
 	Running                          // the container has started, or the task was sent to its executor

@@ -43,7 +43,8 @@ func (t *Tally) classifyAgentMessage(m *protocol.AgentToMaster, effects []offers
 	return "", false
 }
 
-// classifyCall is classify for calls that are forwarded to an agent. A call is counted only once it has a response.
+// classifyCall is like classify, for calls that are forwarded to an agent. A call is counted only once it has a
+// response.
 func classifyCall(call *protocol.Call, effects []offers.Effect) (name string, valid bool) {
 	var hears func(*protocol.MasterToAgent) bool
 	switch call.GetCall().GetType() {
