@@ -58,7 +58,8 @@ func (e voterListener) Accept() (net.Conn, error) {
 		if e.n.mayVote(c.RemoteAddr().String()) {
 			return c, nil
 		}
-		e.n.logStreamClosed(raftProtocol, c.(host.Stream), errors.Join(errors.New("it may not vote"), c.(host.Stream).Reset()))
+		e.n.logStreamClosed(raftProtocol, c.(host.Stream),
+			errors.Join(errors.New("the peer's node role does not allow it to vote"), c.(host.Stream).Reset()))
 	}
 }
 

@@ -231,7 +231,7 @@ func (a *Agent) Disconnected() { a.loop.Post(a.disconnected) }
 // term than its link is also rejected, because accepting that term would lock out every leader of a lower term.
 func (a *Agent) Receive(m *protocol.MasterToAgent) error {
 	if seen := a.term.Load(); m.GetTerm() > seen {
-		return fmt.Errorf("agent: received a message from term %d in term %d", m.GetTerm(), seen)
+		return fmt.Errorf("agent: received a message with term %d, but the current term is %d", m.GetTerm(), seen)
 	}
 	if err := a.checkTerm(m.GetTerm()); err != nil {
 		return err

@@ -207,7 +207,7 @@ func (l *attempt[Out, In]) watch(ctx context.Context) {
 		changed := l.locator.Changed()
 		now, ok := l.locator.Leader()
 		if term := l.term.Load(); ok && now.Term >= term && now != (Leadership{l.leader.Peer, term}) {
-			l.abort(fmt.Errorf("%s is the leader in term %d", now.Peer, now.Term))
+			l.abort(fmt.Errorf("the leadership changed: %s is the leader in term %d", now.Peer, now.Term))
 			return
 		}
 		select {

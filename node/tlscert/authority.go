@@ -124,7 +124,7 @@ func (a *Authority) Certify(public []byte, names []string, now time.Time) ([]byt
 		return nil, fmt.Errorf("public key: %w", err)
 	}
 	if len(names) == 0 || len(names) > maxNames {
-		return nil, fmt.Errorf("got %d names, expected 1 to %d", len(names), maxNames)
+		return nil, fmt.Errorf("a certificate needs 1 to %d names, but %d were given", maxNames, len(names))
 	}
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {

@@ -72,7 +72,7 @@ func (a *Announcement) Seal(id *identity.Identity) error {
 	}
 	a.Raw, err = id.Seal(body)
 	if err == nil && len(a.Raw) > MaxAnnouncement {
-		err = fmt.Errorf("announcement of %d bytes, more than %d", len(a.Raw), MaxAnnouncement)
+		err = fmt.Errorf("announcement of %d bytes exceeds the limit of %d bytes", len(a.Raw), MaxAnnouncement)
 	}
 	return err
 }
@@ -80,7 +80,7 @@ func (a *Announcement) Seal(id *identity.Identity) error {
 // Unseal decodes an announcement and verifies the signer's membership, the signature and the size limits.
 func Unseal(id *identity.Identity, raw []byte, now time.Time) (*Announcement, error) {
 	if len(raw) > MaxAnnouncement {
-		return nil, fmt.Errorf("announcement of %d bytes, more than %d", len(raw), MaxAnnouncement)
+		return nil, fmt.Errorf("announcement of %d bytes exceeds the limit of %d bytes", len(raw), MaxAnnouncement)
 	}
 	body, by, err := id.Unseal(raw, now)
 	if err != nil {
@@ -94,7 +94,7 @@ func Unseal(id *identity.Identity, raw []byte, now time.Time) (*Announcement, er
 	case a.Cluster != id.Cluster:
 		return nil, fmt.Errorf("announcement: peer %.64q %w", a.Peer, identity.ErrOtherCluster)
 	case a.Peer != by.Peer:
-		return nil, fmt.Errorf("announcement of %.64q, signed by %s", a.Peer, by.Peer)
+		return nil, fmt.Errorf("announcement for peer %.64q is signed by a different peer, %s", a.Peer, by.Peer)
 	}
 	return a, a.check(id)
 }
@@ -127,7 +127,7 @@ func CheckRecord(r *Record, addresses []string) error {
 		return fmt.Errorf("node record: a text field exceeds %d bytes", maxLabel)
 	}
 	if len(addresses) > MaxAddresses || len(r.Labels) > maxLabels {
-		return fmt.Errorf("record: more than %d addresses or %d labels", MaxAddresses, maxLabels)
+		return fmt.Errorf("node record exceeds the limit of %d addresses or %d labels", MaxAddresses, maxLabels)
 	}
 	for k, v := range r.Labels {
 		if len(k) > maxLabel || len(v) > maxLabel {

@@ -175,7 +175,7 @@ func (d *Directory) ApplyFromLeader(a *Announcement, now time.Time) (news bool, 
 
 func (d *Directory) applyRecord(a *Announcement, replace bool, now time.Time) (bool, error) {
 	if d.entries[a.Peer] == nil && len(d.entries) >= MaxNodes {
-		return false, fmt.Errorf("record of %s: more than %d nodes", a.Peer.Short(), MaxNodes)
+		return false, fmt.Errorf("cannot add node %s: the directory is full (%d nodes)", a.Peer.Short(), MaxNodes)
 	}
 	e := d.entryOf(a.Peer)
 	if e.record != nil && e.record.Sequence >= a.Sequence && !replace {

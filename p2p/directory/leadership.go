@@ -67,17 +67,18 @@ type leaderState struct {
 func (l *Leadership) Check(signer identity.PeerID) error {
 	switch {
 	case l.Leader != signer:
-		return fmt.Errorf("leadership: signed by %s, not by its leader %.64q", signer, l.Leader)
+		return fmt.Errorf("leadership announcement is signed by %s, not by the leader %.64q", signer, l.Leader)
 	case !slices.Contains(l.Voters, l.Leader):
-		return errors.New("leadership: the leader is not a voter")
+		return errors.New("leadership announcement names a leader that is not a voter")
 	case len(l.Voters) > MaxVoters || len(l.Unresponsive) > maxSilent || len(l.RemovedSum) > sha256.Size:
-		return fmt.Errorf("leadership: more than %d voters or %d unresponsive members", MaxVoters, maxSilent)
+		return fmt.Errorf("leadership announcement lists more than %d voters or %d unresponsive members",
+			MaxVoters, maxSilent)
 	case l.Term > maxTerm:
-		return fmt.Errorf("leadership: term %d is too large", l.Term)
+		return fmt.Errorf("leadership announcement has term %d, which is too large", l.Term)
 	}
 	for _, p := range slices.Concat(l.Voters, l.Unresponsive) {
 		if len(p) > maxLabel {
-			return fmt.Errorf("leadership: invalid peer ID length of %d bytes", len(p))
+			return fmt.Errorf("leadership announcement has an invalid peer ID of %d bytes", len(p))
 		}
 	}
 	return nil
@@ -112,7 +113,7 @@ func (d *Directory) Leadership() (Leadership, bool) {
 func (d *Directory) applyLeadership(a *Announcement, now time.Time) (bool, error) {
 	l, known := a.Leadership, d.leading
 	if l.Epoch < d.epoch {
-		return false, fmt.Errorf("leadership of %s in epoch %d: %w", l.Leader.Short(), l.Epoch, ErrStale)
+		return false, fmt.Errorf("rejected leader %s in epoch %d: %w", l.Leader.Short(), l.Epoch, ErrStale)
 	}
 	if known == nil || l.Epoch > known.Leadership.Epoch {
 		return d.setLeadership(a, now)
@@ -120,12 +121,13 @@ func (d *Directory) applyLeadership(a *Announcement, now time.Time) (bool, error
 	k := known.Leadership
 	switch {
 	case l.Term < k.Term, l.Term == k.Term && (l.Leader != k.Leader || a.Sequence <= known.Sequence):
-		return false, fmt.Errorf("leadership of %s in term %d: %w", l.Leader.Short(), l.Term, ErrStale)
+		return false, fmt.Errorf("rejected leader %s in term %d: %w", l.Leader.Short(), l.Term, ErrStale)
 	case l.Term > k.Term && a.Peer != d.self && !slices.Contains(k.Voters, l.Leader) &&
 		d.aliveNow(k.Leader, now) && now.Before(d.leadsUntil):
-		return false, fmt.Errorf("leadership of %s in term %d: %w", l.Leader.Short(), l.Term, ErrTakeover)
+		return false, fmt.Errorf("rejected leader %s in term %d: %w", l.Leader.Short(), l.Term, ErrTakeover)
 	case l.Term > k.Term && l.Term-k.Term > MaxLeap:
-		return false, fmt.Errorf("leadership of %s in term %d after %d: %w", l.Leader.Short(), l.Term, k.Term, ErrLeap)
+		return false, fmt.Errorf("rejected leader %s in term %d (the current term is %d): %w",
+			l.Leader.Short(), l.Term, k.Term, ErrLeap)
 	}
 	return d.setLeadership(a, now)
 }

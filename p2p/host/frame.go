@@ -21,7 +21,7 @@ func WriteFrame(w io.Writer, limit int, v any) error {
 // WriteRaw writes raw as one frame. It fails if raw is longer than limit.
 func WriteRaw(w io.Writer, limit int, raw []byte) error {
 	if len(raw) > limit {
-		return fmt.Errorf("frame of %d bytes, more than %d", len(raw), limit)
+		return fmt.Errorf("frame of %d bytes exceeds the limit of %d bytes", len(raw), limit)
 	}
 	buf := binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(raw)), uint32(len(raw)))
 	_, err := w.Write(append(buf, raw...))
@@ -48,7 +48,7 @@ func ReadRaw(r io.Reader, limit int) ([]byte, error) {
 	}
 	n := binary.BigEndian.Uint32(head[:])
 	if n > uint32(limit) {
-		return nil, fmt.Errorf("frame of %d bytes, more than %d", n, limit)
+		return nil, fmt.Errorf("frame of %d bytes exceeds the limit of %d bytes", n, limit)
 	}
 	raw := make([]byte, n)
 	if _, err := io.ReadFull(r, raw); err != nil {

@@ -62,7 +62,7 @@ func (s signed) verifyBy(verify Verify, key ed25519.PublicKey, context string) b
 func decodeSigned(raw []byte, limit int, body any) (signed, error) {
 	var s signed
 	if len(raw) > limit {
-		return s, fmt.Errorf("%d bytes, more than %d", len(raw), limit)
+		return s, fmt.Errorf("signed document of %d bytes exceeds the limit of %d bytes", len(raw), limit)
 	}
 	if err := json.Unmarshal(raw, &s); err != nil {
 		return s, err

@@ -56,7 +56,8 @@ func (id *Identity) CheckMandate(raw []byte, epoch uint64) error {
 	case !ours:
 		return fmt.Errorf("leadership: mandate: %w", ErrUnknownSigner)
 	case m.Cluster != id.Cluster || m.Epoch != epoch:
-		return fmt.Errorf("leadership: its mandate is for epoch %d of cluster %.64q", m.Epoch, m.Cluster)
+		return fmt.Errorf("leadership claim does not match its recovery mandate for epoch %d of cluster %.64q",
+			m.Epoch, m.Cluster)
 	}
 	return nil
 }

@@ -186,7 +186,7 @@ func (id *Identity) setCertificate(certificate []byte) error {
 		return err
 	}
 	if c.Peer != id.Peer {
-		return fmt.Errorf("%w: it is for %s, this node is %s", ErrNotMember, c.Peer, id.Peer)
+		return fmt.Errorf("%w: the certificate is for peer %s, but this node is %s", ErrNotMember, c.Peer, id.Peer)
 	}
 	id.credential.Store(&credential{certificate, c})
 	return nil

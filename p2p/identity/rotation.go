@@ -54,18 +54,19 @@ func (t *Trust) withHandover(raw []byte) (*Trust, error) {
 	var h handover
 	s, err := decodeSigned(raw, 2*maxCertificate, &h)
 	if err != nil {
-		return t, fmt.Errorf("handover: %w", err)
+		return t, fmt.Errorf("CA handover: %w", err)
 	}
 	by, ok := t.signer(s, handoverContext)
 	if !ok || h.Cluster != t.cluster {
-		return t, errors.New("handover: not signed by a trusted CA")
+		return t, errors.New("CA handover: not signed by a trusted CA")
 	}
 	next, err := parseAuthority(h.Next)
 	if err != nil {
-		return t, fmt.Errorf("handover: %w", err)
+		return t, fmt.Errorf("CA handover: %w", err)
 	}
 	if next.cluster() != t.cluster || next.Number != by.Number+1 {
-		return t, fmt.Errorf("handover: CA %d of cluster %.64q is not the successor of CA %d of %q", next.Number, next.cluster(), by.Number, t.cluster)
+		return t, fmt.Errorf("CA handover: CA %d of cluster %.64q is not the successor of CA %d of cluster %q",
+			next.Number, next.cluster(), by.Number, t.cluster)
 	}
 	if known := t.byNumber(next.Number); known != nil {
 		if !bytes.Equal(known.raw, next.raw) {
@@ -74,7 +75,7 @@ func (t *Trust) withHandover(raw []byte) (*Trust, error) {
 		return t, nil
 	}
 	if len(t.known) >= maxTrustedCAs {
-		return t, fmt.Errorf("handover: more than %d CAs", maxTrustedCAs)
+		return t, fmt.Errorf("CA handover: cannot trust more than %d CAs at the same time", maxTrustedCAs)
 	}
 	u := *t
 	u.known = append(slices.Clone(t.known), next)
@@ -87,11 +88,11 @@ func (t *Trust) withRetirement(raw []byte) (*Trust, error) {
 	var r retirement
 	s, err := decodeSigned(raw, maxCertificate, &r)
 	if err != nil {
-		return t, fmt.Errorf("retirement: %w", err)
+		return t, fmt.Errorf("CA retirement: %w", err)
 	}
 	by, ok := t.signer(s, retirementContext)
 	if !ok || r.Cluster != t.cluster || by.Number != r.Number {
-		return t, errors.New("retirement: not signed by a trusted CA")
+		return t, errors.New("CA retirement: not signed by a trusted CA")
 	}
 	i := slices.Index(t.known, by)
 	if i == 0 {

@@ -53,7 +53,8 @@ func (id *Identity) CheckWarrant(raw []byte, epoch, term uint64, leader PeerID) 
 		t.verified.warrant.Store(new(bytes.Clone(raw)))
 	}
 	if w != (warrant{Cluster: id.Cluster, Epoch: epoch, Term: term, Peer: leader}) {
-		return fmt.Errorf("leadership: its warrant is for %.64q in term %d of epoch %d", w.Peer, w.Term, w.Epoch)
+		return fmt.Errorf("leadership claim does not match its CA-signed warrant for %.64q in term %d of epoch %d",
+			w.Peer, w.Term, w.Epoch)
 	}
 	return nil
 }

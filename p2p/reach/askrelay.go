@@ -32,7 +32,7 @@ const (
 	askTimeout       = 2 * reserveTimeout
 )
 
-var errNoRelay = errors.New("no connected peer can relay to it")
+var errNoRelay = errors.New("no connected peer can act as a relay to the target node")
 
 // DialThroughPeer connects to a member, using one of this node's peers as a relay. It prefers voters, which are
 // connected to all members, and tries the leader last to keep relayed traffic off the leader.

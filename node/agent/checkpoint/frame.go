@@ -66,7 +66,7 @@ func replay(b []byte, s *State) (good int, err error) {
 		good += headSize + len(body)
 	}
 	if torn := len(b) - good; torn > maxTorn {
-		return good, fmt.Errorf("%d bytes from byte %d on: %w", torn, good, ErrCorrupt)
+		return good, fmt.Errorf("%d unreadable bytes at offset %d: %w", torn, good, ErrCorrupt)
 	}
 	return good, nil
 }

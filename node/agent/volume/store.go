@@ -154,7 +154,7 @@ func (s *Store) save() error {
 // next Check retries.
 func (s *Store) saveOrWarn() {
 	if err := s.save(); err != nil {
-		s.cfg.Log.Warn("volume records are not saved yet", "err", err)
+		s.cfg.Log.Warn("failed to save volume records; will retry", "err", err)
 	}
 }
 

@@ -100,7 +100,7 @@ func All(work string, rs []*mesos.Resource) ([]Volume, error) {
 		v.Target = path.Clean(v.Target)
 		for _, other := range list {
 			if v.Overlaps(other) {
-				return nil, fmt.Errorf("volumes are to be mounted at both %q and %q, one inside the other", other.Target, v.Target)
+				return nil, fmt.Errorf("volume mount paths %q and %q overlap", other.Target, v.Target)
 			}
 		}
 		list = append(list, v)
