@@ -444,7 +444,8 @@ func TestMalformedFramesCloseOnlyTheirStream(t *testing.T) {
 		t.Errorf("the leader's term changed from %d to %d, want it unaffected by malformed frames", term, now)
 	}
 	grown, reported := (after.TotalAlloc-before.TotalAlloc)>>20, p.log.count("\n")-lines
-	t.Logf("%d frames per protocol: %d MB allocated in total, %d log lines", len(frames), grown, reported)
+	t.Logf("sent %d malformed frames per protocol; the leader allocated %d MB and logged %d lines",
+		len(frames), grown, reported)
 	if grown > 256 || reported > 20 {
 		t.Errorf("handling malformed frames allocated %d MB and logged %d lines, want at most 256 MB and 20 lines",
 			grown, reported)

@@ -206,8 +206,8 @@ func TestMalformedFramesCloseTheirStreams(t *testing.T) {
 			_, _ = s.Write(raw) // the stream may already have been reset
 			_ = s.CloseWrite()
 			if got, err := io.ReadAll(io.LimitReader(s, directory.MaxAnnouncement)); len(got) == directory.MaxAnnouncement {
-				t.Errorf("protocol %s answered the malformed frame %q with more than one frame of data (read error: "+
-					"%v)", p, name, err)
+				t.Errorf("protocol %s answered the malformed frame %q with more than one frame (read error: %v)",
+					p, name, err)
 			}
 			_ = s.Reset()
 		}
@@ -307,7 +307,8 @@ func TestInvalidGossipIsLoggedOnce(t *testing.T) {
 	_ = v.Member(exchangeProtocol) // the mesh still accepts streams from the peer
 	junk = nil
 	grown := resident() - before
-	t.Logf("3000 announcements of 4 KB: %d KB more memory, %d log lines", grown>>10, log.count("\n"))
+	t.Logf("3000 invalid announcements of 4 KB increased memory by %d KB and caused %d log lines",
+		grown>>10, log.count("\n"))
 	if n := log.count("announcement refused"); n != 1 {
 		t.Errorf("the invalid gossip was logged %d times, want once", n)
 	}

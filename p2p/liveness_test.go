@@ -117,13 +117,13 @@ func TestFrozenAndKilledPeersAreNoticed_Long(t *testing.T) {
 				t.Errorf("dialing a frozen peer took %s, want at most 4s", took)
 			}
 			awaitAlive(t, m, p, false)
-			t.Logf("freeze detected after %s", time.Since(began))
+			t.Logf("detected the frozen peer after %s", time.Since(began))
 
 			_ = cmd.Process.Signal(syscall.SIGCONT)
-			t.Logf("thaw detected after %s", awaitAlive(t, m, p, true))
+			t.Logf("detected the resumed peer after %s", awaitAlive(t, m, p, true))
 
 			_ = cmd.Process.Kill()
-			t.Logf("kill detected after %s", awaitAlive(t, m, p, false))
+			t.Logf("detected the killed peer after %s", awaitAlive(t, m, p, false))
 		})
 	}
 }

@@ -538,7 +538,7 @@ func TestShutdownOfAnExecutor(t *testing.T) {
 				}
 				time.Sleep(4 * time.Second)
 				if n := len(r.driver.Running()); n != 1 {
-					t.Error("the executor was killed before its grace period ended")
+					t.Error("the executor was killed during its grace period, want it still running")
 				}
 				time.Sleep(2 * time.Second)
 				r.settle()

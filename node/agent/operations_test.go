@@ -139,7 +139,7 @@ func TestOperationsSurviveAKillAtEveryWrite(t *testing.T) {
 			return
 		}
 	}
-	t.Fatal("the agent never completed the scenario")
+	t.Fatal("the agent crashed in every run, want one run that completes before its crash point")
 }
 
 // The next agent applies a DESTROY that was waiting for a task, and the operations queued behind it.
@@ -151,7 +151,7 @@ func TestOperationsThatWaitSurviveTheDaemon(t *testing.T) {
 			return
 		}
 	}
-	t.Fatal("the agent never completed the scenario")
+	t.Fatal("the agent crashed in every run, want one run that completes before its crash point")
 }
 
 func destroyUnderATask(t *testing.T, at int) (complete bool) {

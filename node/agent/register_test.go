@@ -213,7 +213,7 @@ func TestRegistrationSizeIsLimited(t *testing.T) {
 	}
 	trimRegistration(m)
 	if size := proto.Size(m); size > maxRegister {
-		t.Errorf("the registration has %d bytes, more than maxRegister", size)
+		t.Errorf("the registration has %d bytes, want at most %d", size, maxRegister)
 	}
 	for i, task := range m.Tasks {
 		if task.GetTaskId().GetValue() != fmt.Sprint(i) || task.GetState() != runs || m.Executors[i].GetExecutorId().GetValue() != fmt.Sprint(i) {

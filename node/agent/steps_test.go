@@ -74,7 +74,7 @@ func (s *fakeStep) Cleanup(_ context.Context, id isolate.ID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if slices.Contains(s.driver.Running(), id) {
-		s.t.Errorf("the %s of %s was released while the container was running", s.name, id)
+		s.t.Errorf("the %s of container %s was cleaned up while the container was still running", s.name, id)
 	}
 	if s.stuck.Load() > 0 && s.held[s.name][id] {
 		s.stuck.Add(-1)

@@ -148,7 +148,8 @@ func TestHTTPAPIMatchesMesosDNS(t *testing.T) {
 	err = json.Unmarshal([]byte(get("/v1/axfr")), &zone)
 	if err != nil || zone.Domain != "mesos" || strings.Join(zone.Records.As["leader.mesos."], " ") != "10.0.0.1" ||
 		strings.Join(zone.Records.SRVs[srv], " ") != target+":80" {
-		t.Errorf("/v1/axfr: %+v, %v", zone, err)
+		t.Errorf("/v1/axfr returned %+v (error %v), want the zone \"mesos\" with the leader's A record and the "+
+			"task's SRV record", zone, err)
 	}
 }
 

@@ -90,10 +90,10 @@ func TestTimerOfEarlierViewDoesNotDiscardLaterView(t *testing.T) {
 			return hello.ResumePublished != nil
 		}
 		if !resumes() {
-			t.Error("the view was discarded immediately")
+			t.Error("the saved view was discarded immediately, want it kept so that the follower can resume")
 		}
 		if pass(resumeFor); resumes() {
-			t.Errorf("the view is still saved after %v", resumeFor)
+			t.Errorf("the view is still saved after %v, want it discarded", resumeFor)
 		}
 	})
 }

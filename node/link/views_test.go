@@ -456,7 +456,7 @@ func TestViewLinkReleasesInitialSnapshot(t *testing.T) {
 		wantStrings(t, read(t, b), "x", "y")
 		runtime.GC()
 		if kept.Value() != nil {
-			t.Error("the link's initial view is never garbage collected")
+			t.Error("the link's initial snapshot is still in memory, want it garbage collected")
 		}
 	})
 }

@@ -247,7 +247,7 @@ func TestPanicOnMessageClosesOnlyItsLink(t *testing.T) {
 		cancel()
 		running.Wait()
 		if len(f.links) != 0 {
-			t.Fatal("the core was not notified that the link closed")
+			t.Fatal("expected the master to be notified that the link closed, but it still has the link")
 		}
 	})
 }

@@ -73,7 +73,7 @@ func TestUnresponsiveServerDoesNotBlockShutdown(t *testing.T) {
 	}()
 	<-asked
 	if a.State().Kept {
-		t.Error("the record is reported as published without a server")
+		t.Error("State() reports the leader as registered although ZooKeeper has not responded")
 	}
 	cancel()
 	select {

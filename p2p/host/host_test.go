@@ -157,7 +157,7 @@ func TestHandshakeIsDroppedWhenConnectionCloses(t *testing.T) {
 		t.Fatal("CompleteHandshake() = false, want true")
 	}
 	if m.HandshakeOn(v.ID()) != "" || m.directory.Len() > 0 {
-		t.Error("a disconnected peer still counts as connected")
+		t.Error("a disconnected peer still has a handshake or a directory entry, want neither")
 	}
 }
 
@@ -267,7 +267,7 @@ func TestUnauthenticatedStreamsAreLimited(t *testing.T) {
 		t.Errorf("served %d unauthenticated streams from one address, want at most %d", all, host.MaxWaitingEach)
 	}
 	grown := resident() - before
-	t.Logf("%d streams: %d served, %d KB more memory", 3*each, all, grown>>10)
+	t.Logf("opened %d unauthenticated streams; the host served %d and its memory grew by %d KB", 3*each, all, grown>>10)
 	if grown > 32<<20 {
 		t.Errorf("memory grew by %d MB, want at most 32", grown>>20)
 	}
