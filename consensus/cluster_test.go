@@ -26,14 +26,14 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // network connects nodes with in-memory pipes. An isolated node is unreachable: its streams hang or break, and no new
 // ones can be opened.
 type network struct {
-	endedDelay map[string]time.Duration // extra delay of each node's Transport.Ended; guarded by mu
+	endedDelay map[string]time.Duration // extra delay before Transport.Ended responds, by node; guarded by mu
 
 	mu        sync.Mutex
 	listeners map[string]*listener
 	off       map[string]bool
 	killed    map[string]bool // nodes whose process has exited, as opposed to being isolated
 	pipes     map[*pipe]struct{}
-	late      time.Duration            // one-way delay of all traffic
+	late      time.Duration            // if set, 1% of delayed packets are lost and then retransmitted
 	far       map[string]time.Duration // extra one-way delay per pair of nodes, keyed by their sorted names
 	loss      *rand.Rand               // if set, 1% of delayed packets are lost and retransmitted
 	stalled   time.Time                // main connections deliver nothing until this time
@@ -84,7 +84,7 @@ func (p *pipe) Write(b []byte) (int, error) {
 	return p.Conn.Write(b)
 }
 
-// freeze simulates that a node's process gets no CPU time for d.
+// freeze simulates a suspended process: the node gets no CPU time for the duration d.
 func (n *network) freeze(node string, d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -245,7 +245,7 @@ type cluster struct {
 	nodes map[string]*node
 }
 
-// node is one run of a daemon's Quorum.
+// node is one test node's Quorum, from its start until it stops.
 type node struct {
 	*Quorum
 	since   time.Time

@@ -9,7 +9,7 @@ import (
 const (
 	largeLog     = 32 << 20 // bytes of applied entries that trigger a snapshot, regardless of the entry count
 	trailingLogs = 1024     // entries retained after a snapshot, for followers that lag slightly
-	trailingFew  = 64       // replaces trailingLogs when the snapshot was triggered by largeLog
+	trailingFew  = 64       // entries retained after a snapshot that was triggered by largeLog
 )
 
 // compactLoop takes a snapshot and truncates the log after every largeLog bytes. Raft's own threshold only counts

@@ -45,8 +45,8 @@ type Config struct {
 	Pending   int           // maximum number of operations queued for commit [8192]
 	Log       *slog.Logger  // destination of log messages [discard]
 
-	// NeverVotes is set on a node that can never be a Raft member. Run then does not start Raft, which would needlessly
-	// preallocate a log segment and run timers.
+	// NeverVotes is set on a node that can never be a Raft member. On such a node, Run does not start Raft, which saves
+	// a preallocated log segment and Raft's timers.
 	NeverVotes bool
 
 	// Nodes returns the cluster's current nodes from the peer directory. The leader calls it twice per second, and less
@@ -87,9 +87,9 @@ func (c Config) withDefaults() (Config, error) {
 	case c.Dir == "":
 		return c, errors.New("consensus: data directory is required")
 	case c.Voters != 0 && (c.Voters < 0 || c.Voters%2 == 0):
-		return c, fmt.Errorf("consensus: %d voters: want an odd number", c.Voters)
+		return c, fmt.Errorf("consensus: the number of voters must be odd, got %d", c.Voters)
 	case c.Heartbeat != 0 && c.Heartbeat < 20*time.Millisecond:
-		return c, fmt.Errorf("consensus: heartbeat %s: want at least 20ms", c.Heartbeat)
+		return c, fmt.Errorf("consensus: the heartbeat timeout must be at least 20ms, got %s", c.Heartbeat)
 	}
 	c.Heartbeat = cmp.Or(c.Heartbeat, 500*time.Millisecond)
 	c.DeadAfter = cmp.Or(c.DeadAfter, 4*c.Heartbeat)
@@ -128,7 +128,8 @@ func (c Config) delayFactor(delay time.Duration) float64 {
 // heartbeat.
 func (c Config) heartbeatInterval() time.Duration { return c.Heartbeat / 2 }
 
-// standbyInterval returns the time between heartbeats to a standby while the leader does not need a fresh response.
+// standbyInterval returns the normal time between heartbeats to a standby (non-voter). The leader sends them faster
+// when it needs a fresh response.
 func (c Config) standbyInterval() time.Duration { return 8 * c.Heartbeat }
 
 // lease returns how long a leader keeps leading without contact with a majority.

@@ -12,9 +12,9 @@ import (
 type contact struct {
 	at      time.Time     // time of the last response; zero if there has been none in this term
 	match   uint64        // highest index at which the peer's log matches the leader's
-	silence time.Duration // leader's running time since that response, or since it added the member
+	silence time.Duration // time without a response, counted only while the leader's process runs
 	voter   bool
-	standby bool      // voter and standby are both false until addSilence has seen the member
+	standby bool      // false, like voter, until addSilence has seen the member
 	synced  syncPoint // last replication request that the peer accepted
 }
 
@@ -51,8 +51,8 @@ func (c *raftTransport) longestSilence() (longest time.Duration) {
 	return longest
 }
 
-// addSilence adds ran, the time for which the leader's process has been running, to each member's time without a
-// response. It deletes the records of nodes that are no longer members.
+// addSilence adds the elapsed running time, ran, to the time for which each member has not responded. It also deletes
+// the records of nodes that are no longer members.
 func (c *raftTransport) addSilence(members []raft.Server, ran time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -66,7 +66,7 @@ func (c *raftTransport) addSilence(members []raft.Server, ran time.Duration) {
 	}
 }
 
-var errNoMajority = errors.New("not sent to a standby while no majority of the voters responds")
+var errNoMajority = errors.New("request to a non-voter skipped: the leader has lost contact with a majority")
 
 // checkStandbyLease returns an error if the peer is a standby and no majority of the voters has responded within
 // standbyLease. A node that has lost its log relies on this limit (see caughtUpAsStandby), so the limit is measured in

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// lostFile is a marker file that exists while the node has no record of its earlier votes.
+// lostFile is a marker file. It exists while the node must not vote because it has lost its record of earlier votes.
 const lostFile = "lost"
 
 // asideDir is the subdirectory to which MoveLogAside moves a corrupt log and its snapshots.

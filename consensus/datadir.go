@@ -68,7 +68,7 @@ func openStore(dir string, log hclog.Logger) (s *store, err error) {
 		return s, err
 	}
 	files, err := raft.NewFileSnapshotStoreWithLogger(dir, keptSnapshots, log)
-	// The constructor only tests write access, so its failure does not indicate corruption.
+	// An error here only means that the directory is not writable. It does not indicate corruption.
 	if err != nil {
 		return s, fmt.Errorf("%w: snapshots: %w", ErrStorage, err)
 	}

@@ -23,7 +23,7 @@ const (
 )
 
 // delays tracks the recent scheduling delay of this process and the response delay of each other member, and derives
-// the Raft timeouts from them. A timeout grows with the first delay, and shrinks again over some tens of seconds.
+// the Raft timeouts from them. A timeout grows as soon as a delay is observed, and shrinks again over tens of seconds.
 type delays struct {
 	base Config // unscaled timeouts
 
@@ -40,7 +40,7 @@ type linkDelay struct {
 	samples int                       // total number of round-trip times recorded
 }
 
-// roundTrip returns the shortest of the latest round-trip times, or 0 if there are too few. Any time above that is
+// roundTrip returns the shortest of the latest round-trip times, or 0 if there are too few. Longer round trips are
 // caused by load or packet loss, not by distance.
 func (l *linkDelay) roundTrip() time.Duration { return slices.Min(l.trips[:]) }
 
@@ -136,8 +136,8 @@ func (d *delays) timing(peers ...raft.ServerID) Config {
 	return d.base.scaled(min(factor*float64(int(1)<<d.doubled), maxTimeoutScale))
 }
 
-// distant reports whether a member is at another site, which is assumed if its round-trip time is long and exceeds this
-// process's own scheduling delay.
+// distant reports whether a member appears to be at another site. That is assumed if its round-trip time is long and
+// exceeds this process's own scheduling delay.
 func (d *delays) distant(id raft.ServerID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -145,8 +145,8 @@ func (d *delays) distant(id raft.ServerID) bool {
 	return l != nil && l.roundTrip() > 2*nearby && l.roundTrip() > d.local.Recent(time.Now())
 }
 
-// measureLoop periodically pings the other voters if this node is a follower with a vote. The leader gets samples from
-// its heartbeats. The loop sleeps while this node is not a Raft member.
+// measureLoop periodically pings the other voters while this node is a voting follower. The leader needs no pings,
+// because its heartbeats measure the round-trip time. The loop sleeps while this node is not a Raft member.
 func (q *Quorum) measureLoop(ctx context.Context, r *raft.Raft, c *raftTransport) {
 	const staleTerm = 1 // the bootstrap term, which precedes every election
 	var known []raft.ServerID

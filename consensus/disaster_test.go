@@ -88,7 +88,7 @@ func TestVoterWithCorruptLogRecoversFromPeers(t *testing.T) {
 		n := c.run(victim)
 		synctest.Wait()
 		if !n.Status().Lost {
-			t.Error("the node does not report its log as lost")
+			t.Error("Status().Lost = false after the log was corrupted, want true")
 		}
 		c.until(10*time.Second, "the node's log to recover",
 			func() bool { return !n.Status().Lost && n.Status().Term > 0 })
@@ -142,7 +142,7 @@ func TestNodeWithLostLogDoesNotVote(t *testing.T) {
 			time.Sleep(500 * time.Millisecond)
 			for _, n := range c.all() {
 				if s := n.Status(); s.Role == Leader {
-					t.Fatalf("%s became leader without the committed entries", s.Node)
+					t.Fatalf("%s became leader although it lacks committed entries, want it to stay a follower", s.Node)
 				}
 			}
 		}
@@ -191,7 +191,8 @@ func TestFlippedLogByteIsDetectedOrHarmless(t *testing.T) {
 		default:
 			for _, id := range acked {
 				if kept.State.Member(id) == nil {
-					t.Fatalf("corrupt byte %d: member %s was lost without an error", at, id)
+					t.Fatalf("corrupting byte %d removed member %s from the state without causing an error",
+						at, id)
 				}
 			}
 		}
@@ -267,13 +268,13 @@ func testFullDisk(t *testing.T, leads bool) {
 	}
 	for c.nodes[full].Status().Fault == nil {
 		if next > 400 {
-			t.Fatal("the disk did not fill up")
+			t.Fatal("expected the disk to be full after 400 writes, but it still accepts writes")
 		}
 		_ = add() // may fail, because the leader's disk may be the full one
 	}
 	t.Log(c.nodes[full].Status().Fault)
 	if err := c.nodes[full].Status().Fault; !errors.Is(err, ErrStorage) || !strings.Contains(err.Error(), c.dir(full)) && !strings.Contains(err.Error(), "store") {
-		t.Errorf("unexpected storage fault: %v", err)
+		t.Errorf("Status().Fault = %v, want an ErrStorage that names the data directory or the store", err)
 	}
 	now := c.leader(5 * time.Second)
 	if leads && now == before {

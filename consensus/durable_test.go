@@ -64,7 +64,8 @@ func (c *cluster) requireOps(n *node, ids []string) {
 	s := n.State()
 	for _, id := range ids {
 		if s.Member(id) == nil {
-			c.t.Fatalf("%s: the committed operation %s of %d is lost", n.Status().Node, id, len(ids))
+			c.t.Fatalf("node %s has lost the committed operation %s (%d operations were committed)",
+				n.Status().Node, id, len(ids))
 		}
 	}
 }
@@ -92,7 +93,7 @@ func TestCommitsSurviveMinorityFailureAndFullRestart_Long(t *testing.T) {
 		}
 		acked := w.end()
 		if len(acked) < 100 {
-			t.Fatalf("only %d operations were committed", len(acked))
+			t.Fatalf("committed %d operations, want at least 100", len(acked))
 		}
 		c.requireOps(c.leader(time.Second), acked)
 
@@ -174,7 +175,7 @@ func TestSnapshotReplacesLog(t *testing.T) {
 		n = c.leader(5 * time.Second)
 		c.requireOps(n, acked)
 		if got := n.replica.configIndex(); got < index {
-			t.Errorf("membership index went back to %d from %d", got, index)
+			t.Errorf("the log index of the Raft configuration is %d, want at least %d", got, index)
 		}
 		c.run("n5")
 		c.settled(5*time.Second, 3, 2)
@@ -262,7 +263,7 @@ func TestBootstrapRejectsInvalidOperations(t *testing.T) {
 }
 
 // Raft may restart with new timeouts while the daemon forks. Until the child calls exec, it has all of the daemon's
-// files open.
+// files open, but it must not keep the data directory locked.
 func TestForkedChildDoesNotKeepDataDirLocked(t *testing.T) {
 	dir := founded(t)
 	for range 2 {
@@ -296,7 +297,7 @@ func TestRunRejectsLockedDataDir(t *testing.T) {
 		t.Error(err)
 	}
 	if err := q.Run(t.Context()); err == nil {
-		t.Error("a second call to Run succeeded")
+		t.Error("a second call to Run succeeded, want an error")
 	}
 }
 
@@ -406,12 +407,12 @@ func TestFileDescriptorExhaustionIsNotCorruption(t *testing.T) {
 			return
 		}
 		if !errors.Is(err, ErrStorage) {
-			t.Errorf("with %d more file descriptors: got %v, want ErrStorage", more, err)
+			t.Errorf("with %d spare file descriptors: got error %v, want ErrStorage", more, err)
 		}
 	}
 }
 
-// The directory name may be an invalid glob pattern.
+// The data directory must work even if its name is an invalid glob pattern.
 func TestDataDirNameMayContainGlobCharacters(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a[b")
 	s, err := openStore(dir, newRaftLog(slog.New(slog.DiscardHandler)))

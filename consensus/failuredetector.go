@@ -28,16 +28,16 @@ type failureDetector struct {
 	term     uint64         // Raft term at the last check
 	tempo    elect.TimeoutBackoff
 	election time.Duration // Raft's current election timeout; 0 while its timers are disabled
-	timedOut bool          // a leader timeout or the lease has expired, and this node has seen no leader since
-	excluded bool          // a leader's announcement has omitted this node, and it has seen no leader since
+	timedOut bool          // the leader timed out or the lease expired; reset when a leader is seen
+	excluded bool          // a leader announced voters without this node; reset when a leader is seen
 
 	contact leaderContact // this follower's last contact with a leader
-	silence time.Duration // how long this process has been running since that contact
+	silence time.Duration // time since that contact, counted only while this process runs
 }
 
 type leaderContact struct {
 	at     time.Time
-	leader raft.ServerID // empty if the contact was a granted vote or this node stepping down
+	leader raft.ServerID // empty if the last contact was not with a leader (a vote or step-down)
 	term   uint64
 	voter  bool // whether this node was a voter; standbys get fewer heartbeats
 }
@@ -164,7 +164,7 @@ func (d *failureDetector) parkTimers() {
 // is a voter, Raft then starts an election.
 func (d *failureDetector) checkLeader(ran time.Duration) time.Duration {
 	interval := d.q.cfg.heartbeatInterval()
-	// While the leader is healthy, wake up only for every other heartbeat.
+	// While the leader is healthy, wake up only once per two heartbeats.
 	overdue := interval * 5 / 2
 	_, leader := d.raft.LeaderWithID()
 	voters := votersOf(d.raft)

@@ -23,8 +23,8 @@ func virtualCluster(t *testing.T, n int, test func(*testing.T, *cluster)) {
 	})
 }
 
-// starve simulates CPU starvation: each of the nodes runs only for an instant at a time, between pauses of at most the
-// duration longest.
+// starve simulates CPU starvation: it repeatedly suspends each of the nodes for up to the duration longest, and lets it
+// run only briefly in between.
 func (c *cluster) starve(total, longest time.Duration, nodes ...string) {
 	var all sync.WaitGroup
 	end := time.Now().Add(total)
@@ -60,19 +60,19 @@ func TestStarvationCausesNoElectionStorm(t *testing.T) {
 				began, before := time.Now(), c.term()
 				c.starve(time.Minute, longest, c.others(nil)...)
 				if err := propose(c.leader(15*time.Second), memberOp("x")); err != nil {
-					t.Errorf("after the starvation: %v", err)
+					t.Errorf("proposal after the CPU starvation failed: %v", err)
 				}
 				time.Sleep(30 * time.Second)
 				if elections := c.term() - before; elections > 1 {
-					t.Errorf("%d elections, want at most 1", elections)
+					t.Errorf("the cluster held %d elections, want at most 1", elections)
 				}
 				if changes := c.membershipChanges(began); len(changes) > 0 {
-					t.Errorf("the members changed: %+v", changes)
+					t.Errorf("got membership changes %+v, want none", changes)
 				}
 				time.Sleep(time.Minute)
 				id := c.leader(time.Second).cfg.Node
 				c.net.isolate(id, true)
-				c.leader(time.Second, id) // the timeouts are short again
+				c.leader(time.Second, id) // expect a fast failover, because the timeouts have shrunk again
 			})
 		})
 	}
@@ -88,7 +88,8 @@ func TestSuspendedTimeDoesNotCount(t *testing.T) {
 			}
 			time.Sleep(2 * time.Minute)
 			if changes := c.membershipChanges(began); c.term() != before || len(changes) > 0 {
-				t.Fatalf("round %d: %d elections, membership changes %+v", round, c.term()-before, changes)
+				t.Fatalf("round %d: got %d elections and membership changes %+v, want none of either",
+					round, c.term()-before, changes)
 			}
 		}
 	})
@@ -103,7 +104,7 @@ func TestSuspendedLeaderIsReplacedAndStepsDownWhenItResumes(t *testing.T) {
 		c.until(5*time.Second, "the old leader to step down", func() bool { return old.Status().Role != Leader })
 		time.Sleep(10 * time.Second)
 		if c.term() != term {
-			t.Errorf("the old leader's return caused %d elections", c.term()-term)
+			t.Errorf("the old leader caused %d elections when it resumed, want 0", c.term()-term)
 		}
 	})
 }
@@ -114,7 +115,8 @@ func TestSlowVoterIsNotReplaced(t *testing.T) {
 		slow := other(st.Voters, st.Node)
 		c.starve(time.Minute, 8*time.Second, slow)
 		if changes := c.membershipChanges(began); c.term() != st.Term || len(changes) > 0 {
-			t.Errorf("%d elections, membership changes %+v", c.term()-st.Term, changes)
+			t.Errorf("a slow voter caused %d elections and membership changes %+v, want none of either",
+				c.term()-st.Term, changes)
 		}
 
 		time.Sleep(time.Minute)
@@ -138,7 +140,7 @@ func TestNewStandbyGetsTimeToRespond(t *testing.T) {
 		changes := c.membershipChanges(began)
 		unexpected := func(e Event) bool { return e.What != string(elect.AddStandby) }
 		if len(changes) != 2 || slices.ContainsFunc(changes, unexpected) {
-			t.Errorf("membership changes %+v, want two added standbys", changes)
+			t.Errorf("got membership changes %+v, want only the addition of two non-voters", changes)
 		}
 	})
 }
@@ -165,7 +167,8 @@ func TestRepeatedElectionsLengthenTimeouts(t *testing.T) {
 	})
 }
 
-// A node that has lost its log takes prolonged contact as proof that the leader has not been deposed.
+// A leader without a majority must stop contacting non-voters, because a node that has lost its log treats prolonged
+// contact as proof that the leader is still valid.
 func TestLeaderWithoutMajorityStopsContactingStandbys(t *testing.T) {
 	virtualCluster(t, 4, func(t *testing.T, c *cluster) {
 		leader := c.leader(time.Second)
@@ -177,11 +180,11 @@ func TestLeaderWithoutMajorityStopsContactingStandbys(t *testing.T) {
 		began := time.Now()
 		time.Sleep(10 * time.Second)
 		if role := leader.Status().Role; role != Leader {
-			t.Fatalf("the leader is a %s before its lease has expired", role)
+			t.Fatalf("the leader's role changed to %s before its lease expired", role)
 		}
 		last := c.nodes[st.Standbys[0].ID].Status().LastContact.Sub(began)
 		if limit := leader.cfg.standbyLease() * 5 / 4; last >= limit {
-			t.Errorf("the standby was contacted after %v, want less than %v", last, limit)
+			t.Errorf("the leader last contacted the non-voter after %v, want less than %v", last, limit)
 		}
 	})
 }
@@ -190,9 +193,9 @@ func TestSingleOutageBarelyLengthensTimeouts(t *testing.T) {
 	const limit = 500 * time.Millisecond
 	var p peakDelay
 	now := time.Now()
-	for range 3 { // three requests were waiting during the same outage
+	for range 3 { // simulate three requests that were delayed by the same outage
 		if got := p.observe(now.Add(-time.Minute), now, limit); got != limit {
-			t.Errorf("an outage counts as %v, want %v", got, limit)
+			t.Errorf("observe() = %v after a single long outage, want the limit %v", got, limit)
 		}
 	}
 	var got time.Duration
@@ -201,7 +204,7 @@ func TestSingleOutageBarelyLengthensTimeouts(t *testing.T) {
 		now = now.Add(3 * time.Second)
 	}
 	if got != 3*time.Second {
-		t.Errorf("a lasting delay of 3s counts as %v", got)
+		t.Errorf("observe() = %v for a sustained delay of 3s, want 3s", got)
 	}
 }
 
@@ -220,12 +223,13 @@ func TestDetectorSleepsOnNonMember(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		if err := q.Run(ctx); err != nil || wakeups.Load() > 0 {
-			t.Errorf("Run returned %v after %d wakeups", err, wakeups.Load())
+			t.Errorf("Run returned %v and woke up %d times, want no error and no wakeups", err, wakeups.Load())
 		}
 	})
 }
 
-// The voter that goes first in a fast failover takes 200 ms to start its election, as on a busy machine.
+// In this test, the first voter to campaign after the leader exits takes 200 ms to start its election, as on a busy
+// machine.
 func TestSlowFirstCandidateCausesNoSecondElection(t *testing.T) {
 	virtualCluster(t, 3, func(t *testing.T, c *cluster) {
 		leader, before := c.leader(time.Second), c.term()

@@ -22,7 +22,7 @@ type replica struct {
 	state    *registry.State
 	index    uint64          // index of the last entry applied to state
 	snapshot uint64          // index of the most recently opened snapshot
-	former   *registry.State // if not nil, served to readers until the log is replayed up to formerAt
+	former   *registry.State // previous state; if not nil, readers see it until the log reaches formerAt
 	formerAt uint64
 	config   raft.Configuration
 	configs  uint64 // log index of config

@@ -22,7 +22,7 @@ func TestStateStaysReadableWhileRaftRestarts(t *testing.T) {
 			return run != nil && run != before
 		})
 		if follower.State().Member("x") == nil {
-			t.Error("the state is empty")
+			t.Error("the follower's state lacks member x while Raft restarts")
 		}
 	})
 }

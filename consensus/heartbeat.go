@@ -42,9 +42,9 @@ func (c *raftTransport) sendHeartbeat(ctx context.Context, id raft.ServerID, to 
 	return resp, err
 }
 
-// heartbeatDelay returns how long to delay the next heartbeat to a peer. Raft would send 10 to 20 heartbeats per
-// heartbeat timeout, which would be most of an idle leader's work. Heartbeats to all peers are aligned, so that the
-// process wakes up only once for all of them.
+// heartbeatDelay returns how long to delay the next heartbeat to a peer. Without the delay, Raft would send 10 to 20
+// heartbeats per heartbeat timeout, which would be most of an idle leader's work. Heartbeats to all peers are aligned,
+// so that the process wakes up only once for all of them.
 func (c *raftTransport) heartbeatDelay(id raft.ServerID) time.Duration {
 	peer := c.last(id)
 	if peer.standby {
@@ -60,10 +60,9 @@ func (c *raftTransport) untilNextHeartbeat() time.Duration {
 	return c.beat - time.Since(c.since)%c.beat
 }
 
-// sendOnBoth sends a heartbeat on both the main and the side connection and returns the first response. The main
-// connection stalls during a burst of traffic, and either one stalls when a packet is lost twice, but they rarely stall
-// together. After a heartbeat has timed out on the main connection, responses on the side connection are ignored,
-// because a leader that cannot replicate must step down.
+// sendOnBoth sends a heartbeat on both the main and the side connection and returns the first response. A burst of
+// traffic or repeated packet loss can stall one connection, but rarely both. After a heartbeat has timed out on the
+// main connection, responses on the side connection are ignored, because a leader that cannot replicate must step down.
 func (c *raftTransport) sendOnBoth(
 	ctx context.Context, to raft.ServerAddress, req raft.AppendEntriesRequest,
 ) (raft.AppendEntriesResponse, time.Duration, error) {

@@ -13,13 +13,14 @@ import (
 	"time"
 )
 
-// historyCount is the default number of histories. HISTORIES=N overrides it, and HISTORY=SEED replays a single one.
+// historyCount is the default number of random simulations. Set HISTORIES=N to override it, or HISTORY=SEED to replay a
+// single simulation.
 const historyCount = 60
 
 // TestSimulatedHistories_Long injects random faults into a three-node quorum, using real Raft and real logs in virtual
-// time. After each history it checks that no acknowledged operation was lost (I4), that no term had two leaders (I1),
-// and that all nodes converge to the same state within a time limit. A seed determines the faults and their timing, but
-// goroutines still race within one instant.
+// time. After each simulation it checks that no acknowledged operation was lost (invariant I4), that no term had two
+// leaders (invariant I1), and that all nodes converge to the same state within a time limit. A seed determines the
+// faults and their timing, but goroutines still race within one instant.
 func TestSimulatedHistories_Long(t *testing.T) {
 	seeds := uint64(historyCount)
 	if n, err := strconv.ParseUint(os.Getenv("HISTORIES"), 10, 64); err == nil {
@@ -38,7 +39,7 @@ func TestSimulatedHistories_Long(t *testing.T) {
 			})
 		}
 	})
-	t.Logf("ran %d histories, %.0f per minute", seeds, float64(seeds)/time.Since(begin).Minutes())
+	t.Logf("ran %d simulations (%.0f per minute)", seeds, float64(seeds)/time.Since(begin).Minutes())
 }
 
 func playHistory(t *testing.T, seed uint64) {
@@ -138,7 +139,7 @@ func (h *faultRun) recordTerms(id string) {
 		select {
 		case l := <-n.leads:
 			if who := h.terms[l.term]; who != "" && who != id {
-				h.t.Errorf("%s and %s both led in term %d", who, id, l.term)
+				h.t.Errorf("%s and %s were both leader in term %d, want at most one leader per term", who, id, l.term)
 			}
 			h.terms[l.term] = id
 		default:
@@ -201,7 +202,7 @@ func (h *faultRun) check() {
 		}
 		for _, op := range h.acked {
 			if n.State().Member(op) == nil {
-				h.t.Errorf("%s lacks %s, which was acknowledged", id, op)
+				h.t.Errorf("node %s has lost the acknowledged operation %s", id, op)
 				break
 			}
 		}

@@ -23,7 +23,7 @@ type Event struct {
 	Err    string // error message if the change failed
 }
 
-// Values of Event.What other than membership changes.
+// These constants are the values of Event.What for events that are not membership changes.
 const (
 	BecameLeader  = "leads"
 	SteppedDown   = "leads no more"

@@ -9,8 +9,8 @@ import (
 // This file keeps an idle leader from sending redundant requests. Raft has no setting for that, so the transport
 // answers them itself.
 
-// localSuccess returns the response to a request without entries that is not sent. Raft only notes the time of such a
-// response, for its own lease, which is disabled.
+// localSuccess returns a fake success response for an empty request that the transport does not send. This is safe
+// because Raft uses such a response only to renew its built-in leader lease, which is disabled.
 func localSuccess(req *raft.AppendEntriesRequest) raft.AppendEntriesResponse {
 	return raft.AppendEntriesResponse{Term: req.Term, Success: true}
 }
@@ -50,7 +50,7 @@ func (c *raftTransport) skipHeartbeat(id raft.ServerID) bool {
 	return true
 }
 
-// hurry sends heartbeats to the standbys at the voters' rate for at least the duration d.
+// hurry makes the leader send heartbeats to non-voters as often as to voters, for at least the duration d.
 func (c *raftTransport) hurry(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

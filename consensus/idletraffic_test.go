@@ -17,7 +17,7 @@ func TestIdleQuorumSendsLittle(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			for id, n := range c.nodes {
 				if st := n.Status(); st.Role != Outsider && st.Leader == "" {
-					t.Fatalf("%s, a %s, has no leader", id, st.Role)
+					t.Fatalf("node %s (role %s) does not know the leader", id, st.Role)
 				}
 			}
 		}
@@ -27,7 +27,8 @@ func TestIdleQuorumSendsLittle(t *testing.T) {
 		limits := map[Role]int{Leader: 1900, Voter: 1000, Standby: 60, Outsider: 0} // bytes per second
 		for id, n := range c.nodes {
 			if role, rate := n.Status().Role, traffic[id]/seconds; rate > limits[role] {
-				t.Errorf("%s, a %s, sends and receives %d B/s, want at most %d", id, role, rate, limits[role])
+				t.Errorf("idle node %s (role %s) sends and receives %d B/s, want at most %d",
+					id, role, rate, limits[role])
 			}
 		}
 	})

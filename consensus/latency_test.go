@@ -29,7 +29,8 @@ func TestLeaderIsStableAcrossDistantSites_Long(t *testing.T) {
 				first := cl.term()
 				time.Sleep(20 * time.Minute)
 				if last := cl.term(); last > first {
-					t.Errorf("the term rose from %d to %d during 20 minutes without faults", first, last)
+					t.Errorf("the Raft term rose from %d to %d in 20 minutes without faults, want no elections",
+						first, last)
 				}
 				t.Log("time until the leader was replaced:", cl.measureFailover(8*time.Second))
 				cl.net.apart(nil)
@@ -72,7 +73,7 @@ func TestLeaderIsStableOnSingleHighLatencyLink_Long(t *testing.T) {
 					time.Sleep(time.Minute)
 				}
 				if last := cl.term(); last > first {
-					t.Errorf("the term rose from %d to %d within an hour", first, last)
+					t.Errorf("the Raft term rose from %d to %d within an hour, want no elections", first, last)
 				}
 				cl.net.apart(nil) // drain in-flight data before shutdown
 				cl.net.delay(0)
@@ -90,7 +91,7 @@ func TestLeaderStepsDownWithOnlySideConnections(t *testing.T) {
 		cl.net.dropMain()
 		time.Sleep(leader.timing().rpcTimeout() + 3*leader.timing().Heartbeat)
 		if leader.Status().Role == Leader {
-			t.Error("the node is still the leader")
+			t.Error("expected the leader to step down, but it is still the leader")
 		}
 		cl.net.apart(nil) // drain in-flight data before shutdown
 		time.Sleep(time.Second)
@@ -120,13 +121,14 @@ func TestLeaderShortensTimeoutsAfterLatencyDrops_Long(t *testing.T) {
 			cl.net.delay(0)
 			time.Sleep(20 * time.Minute)
 			if l := cl.leader(time.Second); l.timing().Heartbeat > l.cfg.Heartbeat {
-				t.Errorf("long after round trips of %v ended, the leader's heartbeat is still %v",
-					trip, l.timing().Heartbeat)
+				t.Errorf("heartbeat timeout is still %v long after the latency of %v ended, want at most %v",
+					l.timing().Heartbeat, trip, l.cfg.Heartbeat)
 			}
 			calm := cl.term()
 			time.Sleep(5 * time.Minute)
 			if now := cl.term(); now > calm {
-				t.Errorf("long after round trips of %v ended, the term still rose from %d to %d", trip, calm, now)
+				t.Errorf("long after the latency of %v ended, the Raft term rose from %d to %d, want no elections",
+					trip, calm, now)
 			}
 		})
 	}
@@ -147,7 +149,7 @@ func TestLeaderToleratesCongestedLinks_Long(t *testing.T) {
 		cl.net.delay(100 * time.Millisecond)
 		time.Sleep(10 * time.Minute)
 		if now := cl.term(); now != before {
-			t.Errorf("the term changed from %d to %d", before, now)
+			t.Errorf("the Raft term changed from %d to %d on congested links, want no elections", before, now)
 		}
 		cl.net.delay(0)
 		time.Sleep(time.Second)
@@ -172,9 +174,10 @@ func TestVoterDoesNotDeposeLeaderItJustElected_Long(t *testing.T) {
 			cl.leader(time.Minute, dies)
 			won := cl.term()
 			time.Sleep(10 * time.Second)
-			// A term above before+1 means that the vote was split, which this check ignores.
+			// Skip the check if the vote was split, in which case the winning term is above before+1.
 			if now := cl.term(); won == before+1 && now != won {
-				t.Errorf("failure detected %v late: the leader of term %d was succeeded in term %d", late, won, now)
+				t.Errorf("with failure detection delayed by %v, the new leader of term %d was replaced in term %d",
+					late, won, now)
 			}
 		})
 	}

@@ -58,19 +58,19 @@ func checkLatencyJump(c *cluster, slow string, trip time.Duration) {
 		allowed = 0
 	}
 	if elections := c.term() - before; elections > allowed {
-		c.t.Errorf("%d elections after the jump, want at most %d", elections, allowed)
+		c.t.Errorf("got %d elections after the latency increased, want at most %d", elections, allowed)
 	}
 	if err := propose(c.leader(time.Second), memberOp("x")); err != nil {
-		c.t.Errorf("after the jump: %v", err)
+		c.t.Errorf("proposal after the latency increased failed: %v", err)
 	}
 
 	before = c.term()
 	c.net.apart(nil)
 	time.Sleep(45 * time.Second)
 	if elections := c.term() - before; elections > 0 {
-		c.t.Errorf("%d elections after the return to the LAN, want none", elections)
+		c.t.Errorf("got %d elections after the latency returned to LAN level, want none", elections)
 	}
 	id := c.leader(time.Second).cfg.Node
 	c.net.isolate(id, true)
-	c.leader(2*time.Second, id) // the timeouts are short again
+	c.leader(2*time.Second, id) // expect a fast failover, because the timeouts have shrunk again
 }

@@ -156,9 +156,10 @@ func (l *leaderMonitor) run(n *leadership) {
 	}
 }
 
-// catchUp waits until all entries committed before term n have been applied on this node. Those entries are all in the
-// local log, which is often fully applied by the time of the election. A Raft barrier takes two round trips, which is
-// slow between distant voters, so catchUp returns as soon as either the whole log is applied or the barrier completes.
+// catchUp waits until all entries committed before the leadership n have been applied on this node. Those entries are
+// all in the local log, which is often fully applied by the time of the election. A Raft barrier takes two round trips,
+// which is slow between distant voters, so catchUp returns as soon as either the whole log is applied or the barrier
+// completes.
 func (l *leaderMonitor) catchUp(n *leadership) error {
 	passed := make(chan error, 1)
 	l.calls.Go(func() { passed <- n.await(l.raft.Barrier, 0) })

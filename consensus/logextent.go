@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// highWaterInterval is how often the log's high-water mark is recorded. If entries written since the last record are
-// corrupted, their loss cannot be detected.
+// highWaterInterval is how often the log's high-water mark is recorded. If entries written after the last recorded mark
+// are corrupted, their loss cannot be detected.
 const highWaterInterval = time.Second
 
 // highWaterLoop periodically records the log's high-water mark. On a node that has lost its log, it also re-enables

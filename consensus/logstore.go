@@ -75,7 +75,7 @@ const diskHangTimeout = 10 * time.Second
 // write also waits for the CPU once for each of its system calls.
 func (q *Quorum) diskHangTimeout() time.Duration { return diskHangTimeout + 10*q.delays.longest() }
 
-// watchForHang calls do, and counts the call in l.late for as long as it runs past diskHangTimeout.
+// watchForHang calls do. While the call runs longer than diskHangTimeout, it is counted as a hanging write in l.late.
 func (l *logStore) watchForHang(do func() error) error {
 	alarm := time.AfterFunc(l.hangTimeout(), func() { l.addLate(1) })
 	defer func() {

@@ -30,8 +30,9 @@ const (
 	// slowMemberFactor is how many times longer the leader waits for an unresponsive member while the directory still
 	// reports it as alive. Such a member is more likely overloaded than dead.
 	slowMemberFactor = 5
-	// scanDelayPerNode, multiplied by the number of nodes, is the time between directory scans while the Raft members
-	// are unchanged. The leader thus spends the same share of its time on scans at any cluster size.
+	// scanDelayPerNode sets the interval between directory scans while the Raft members are unchanged: the interval is
+	// this value times the number of nodes. Scans therefore take the same share of the leader's time at any cluster
+	// size.
 	scanDelayPerNode = time.Millisecond
 )
 
@@ -66,7 +67,7 @@ func (l *leaderMonitor) manageMembers(n *leadership) {
 		switch {
 		case c.Do == elect.None:
 			if time.Since(calm.since) > l.q.cfg.DeadAfter && l.contacts.longestSilence() < l.q.cfg.Heartbeat {
-				// In the steady state, wake up only for every other heartbeat.
+				// While the membership is stable, wake up only once per two heartbeats.
 				pause(n.ctx, l.contacts.untilNextHeartbeat())
 			}
 		case l.change(n, c, v):
@@ -171,7 +172,8 @@ func (l *leaderMonitor) view() elect.View {
 		if b, ok := l.backoffs[node.ID]; ok {
 			node.Alive = node.Alive && now.After(b.until)
 			if b.until.After(node.Since) {
-				// Count the node's uptime from the end of its backoff. Its process stayed up, but it was unreachable.
+				// Restart the node's uptime at the end of its backoff, because the node was unreachable before, even
+				// though its process kept running.
 				node.Since = b.until
 			}
 		}
@@ -301,7 +303,7 @@ func (q *Quorum) release(node string, until time.Time) {
 	q.releaseCount++
 }
 
-// releases returns a counter that changes whenever Release excludes a node or stops doing so.
+// releases returns a counter that is incremented whenever the set of nodes excluded by Release changes.
 func (q *Quorum) releases() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -330,8 +332,8 @@ func (l *leaderMonitor) change(n *leadership, c elect.Change, v elect.View) bool
 		}
 		return confirmed
 	}
-	// A member that responded recently must not be removed as dead, and a member that does not respond now must not be
-	// relied on.
+	// Confirm the change with fresh responses. Do not remove a member that has responded recently, and do not count on
+	// a member that is not responding now.
 	still := func(answering []elect.Member) bool {
 		return same(answering) && same(l.q.membersOf(l.raft, l.contacts, v.Nodes))
 	}

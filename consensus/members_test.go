@@ -31,7 +31,8 @@ func TestReleaseKeepsQuorumAvailable(t *testing.T) {
 	})
 }
 
-// The list of admitted nodes is in the log, which a restarted cluster applies only after it has elected a leader.
+// A restarted cluster applies its log only after electing a leader. The leader must wait for that before changing
+// members, because the log holds the list of admitted nodes.
 func TestLeaderAppliesLogBeforeChangingMembers(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		var c *cluster
@@ -90,7 +91,7 @@ func TestReleaseRejectsVoterNeededForQuorum(t *testing.T) {
 		others := c.others(l)
 		c.kill(others[0])
 		if err := l.Release(t.Context(), others[1]); !errors.Is(err, ErrNeededForQuorum) {
-			t.Errorf("releasing a needed voter before the third is detected as dead: got %v, want ErrNeeded", err)
+			t.Errorf("Release of a needed voter before a failure is detected = %v, want ErrNeededForQuorum", err)
 		}
 		c.until(5*time.Second, "its death", func() bool {
 			for _, m := range l.Status().Voters {
@@ -101,7 +102,7 @@ func TestReleaseRejectsVoterNeededForQuorum(t *testing.T) {
 			return false
 		})
 		if err := l.Release(t.Context(), others[1]); !errors.Is(err, ErrNeededForQuorum) {
-			t.Errorf("releasing a needed voter: got %v, want ErrNeeded", err)
+			t.Errorf("Release of a needed voter = %v, want ErrNeededForQuorum", err)
 		}
 		if err := l.Release(t.Context(), others[0]); err != nil {
 			t.Errorf("failed to release the dead voter: %v", err)
@@ -188,7 +189,7 @@ func TestVotersSpreadAcrossZonesWhenStable(t *testing.T) {
 			return len(in) == 3
 		}
 		if took := c.until(3*time.Minute, "a voter in each site", spread); took < 30*time.Second {
-			t.Errorf("the voters changed after only %s, without waiting for a stable period", took)
+			t.Errorf("the voters changed after %s, want the leader to wait at least 30s", took)
 		}
 		c.settled(5*time.Second, 3, 2)
 	})
@@ -199,16 +200,17 @@ func TestReaddBackoffGrowsWithEachRemoval(t *testing.T) {
 	var b readdBackoff
 	for i, want := range []time.Duration{10 * time.Second, 20 * time.Second, 40 * time.Second, 80 * time.Second, 160 * time.Second, 320 * time.Second, 10 * time.Minute, 10 * time.Minute} {
 		if b = b.next(now); b.until.Sub(now) != want {
-			t.Errorf("removal %d excludes the node for %s, want %s", i+1, b.until.Sub(now), want)
+			t.Errorf("the backoff after removal %d of the node is %s, want %s", i+1, b.until.Sub(now), want)
 		}
 		now = b.until.Add(time.Minute)
 	}
 	if b = b.next(now.Add(2 * readdResetAfter)); b.times != 1 {
-		t.Errorf("after two hours without a removal, the count is %d, want 1", b.times)
+		t.Errorf("the removal count is %d after a long period without removals, want it reset to 1", b.times)
 	}
 }
 
-// A member that runs an older version would skip an operation of a new kind.
+// The leader must reject a new kind of operation until all members are upgraded, because an older version would skip
+// the operation.
 func TestNewOperationKindRequiresAllMembersUpgraded(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		var older, unmet atomic.Bool
@@ -250,7 +252,7 @@ func TestNewOperationKindRequiresAllMembersUpgraded(t *testing.T) {
 		c.settled(5*time.Second, 3, 1)
 		time.Sleep(5 * time.Second)
 		if st := l.Status(); len(st.Standbys) != 1 || st.Standbys[0].ID != "n5" {
-			t.Errorf("standbys: %+v", st.Standbys)
+			t.Errorf("got non-voters %+v, want only n5", st.Standbys)
 		}
 	})
 }
@@ -274,7 +276,7 @@ func TestLargeClusterIsScannedRarelyButDeadVoterIsReplacedQuickly(t *testing.T) 
 		scans.Store(0)
 		time.Sleep(time.Minute)
 		if n := scans.Load(); n < 5 || n > 6 {
-			t.Errorf("%d scans in a minute, want one every 10 s", n)
+			t.Errorf("the leader scanned the nodes %d times in a minute, want 5 or 6", n)
 		}
 		leader := c.leader(time.Second)
 		dead := other(leader.Status().Voters, leader.cfg.Node)
@@ -286,7 +288,7 @@ func TestLargeClusterIsScannedRarelyButDeadVoterIsReplacedQuickly(t *testing.T) 
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		if err := leader.Release(ctx, leader.Status().Standbys[0].ID); err != nil {
-			t.Errorf("Release must not wait for the next scan: %v", err)
+			t.Errorf("Release returned %v, want it to succeed without waiting for the next scan", err)
 		}
 	})
 }

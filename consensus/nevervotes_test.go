@@ -16,7 +16,7 @@ func TestNodeThatNeverVotesStoresNoLog(t *testing.T) {
 			t.Errorf("role = %s, want %s", role, Outsider)
 		}
 		if files, err := os.ReadDir(c.dir("worker")); len(files) > 0 || err != nil && !os.IsNotExist(err) {
-			t.Errorf("the data directory contains %v (%v)", files, err)
+			t.Errorf("the data directory contains %v (error: %v), want it to be empty", files, err)
 		}
 	})
 }

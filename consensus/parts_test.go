@@ -68,7 +68,7 @@ func FuzzDecodeGroup(f *testing.F) {
 	f.Fuzz(func(t *testing.T, rest []byte) {
 		b := seal(append([]byte{groupVersion, 0, 0, 0, 0}, rest...))
 		if ops, err := decodeGroup(b); err != nil && len(ops) > 0 {
-			t.Error("returned both operations and an error")
+			t.Error("decodeGroup returned both operations and an error, want only one of them")
 		}
 		_, _ = decodeGroup(rest)
 	})

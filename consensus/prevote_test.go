@@ -33,10 +33,10 @@ func TestOnlyTheBetterOfTwoCrossingPreVotesWins(t *testing.T) {
 		toBetter, toThird := worse.begin(raft.ServerID(tc.better.ID), tc.worse), worse.begin("c", tc.worse)
 		betterGrants, worseGrants := better.grants(tc.worse), worse.grants(tc.better)
 		if !better.finish(toWorse, worseGrants) {
-			t.Errorf("%s: the better candidate lost", name)
+			t.Errorf("%s: the better candidate lost the pre-vote, want it to win", name)
 		}
 		if worse.finish(toBetter, betterGrants) || worse.finish(toThird, true) {
-			t.Errorf("%s: the worse candidate counts a pre-vote", name)
+			t.Errorf("%s: the worse candidate counted a granted pre-vote, want it ignored", name)
 		}
 	}
 }
@@ -46,7 +46,7 @@ func TestPreVoteIsIgnoredAfterContactWithLeader(t *testing.T) {
 	c := p.begin("b", preVoteFrom("a", 5))
 	p.review(&raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{Success: true})
 	if p.finish(c, true) {
-		t.Error("the pre-vote counts")
+		t.Error("a pre-vote was counted after contact with the leader, want it ignored")
 	}
 }
 
@@ -66,11 +66,11 @@ func TestPreVoteIsDeniedOnlyWhileAnElectionIsUnderWay(t *testing.T) {
 			p := newTestPreVotes()
 			election(p)
 			if p.grants(preVoteFrom("a", 5)) {
-				t.Errorf("%s: granted during the election", name)
+				t.Errorf("%s: a pre-vote was granted during an election, want it denied", name)
 			}
 			time.Sleep(p.delays.base.Heartbeat)
 			if !p.grants(preVoteFrom("a", 5)) {
-				t.Errorf("%s: denied after the election timeout", name)
+				t.Errorf("%s: a pre-vote was denied after the election timeout, want it granted", name)
 			}
 		})
 	}

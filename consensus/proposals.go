@@ -198,8 +198,8 @@ func (q *Quorum) checkSupported(op *registry.Op) error {
 
 // newestKindOf returns the newest operation kind that a member's version supports. The version is unknown if the member
 // has not been seen since it stopped, for example after a power failure. Such a member is assumed to support every kind
-// in the replicated state, because otherwise either it could not have become a member or the operation could not have
-// been proposed.
+// in the replicated state, because support for a kind is checked both when a member is added and when an operation is
+// proposed.
 func (q *Quorum) newestKindOf(member string) int {
 	kind := q.cfg.SupportedKind(member)
 	if kind == 0 {

@@ -37,7 +37,7 @@ func TestOperationsAreCommittedInGroupsAndInOrder(t *testing.T) {
 		wg.Wait()
 		for i, o := range order {
 			if i != o {
-				t.Fatalf("operation %d completed at position %d", o, i)
+				t.Fatalf("operation %d completed at position %d, want operations to complete in order", o, i)
 			}
 		}
 		if entries := n.Status().LastIndex - before; entries > count/groupOps+20 {
@@ -46,7 +46,7 @@ func TestOperationsAreCommittedInGroupsAndInOrder(t *testing.T) {
 		time.Sleep(time.Second)
 		for _, n := range c.all() {
 			if got := len(n.State().Members()); got != count {
-				t.Errorf("%s has %d members", n.Status().Node, got)
+				t.Errorf("the state of node %s has %d members, want %d", n.Status().Node, got, count)
 			}
 		}
 	})
@@ -71,7 +71,7 @@ func TestRejectedOperationDoesNotAffectItsGroup(t *testing.T) {
 			t.Error(err)
 		}
 		if s := n.State(); s.Member("x") == nil || s.Member("y") == nil {
-			t.Error("the other operations were not applied")
+			t.Error("expected the valid operations to be applied despite the rejected one, but x or y is missing")
 		}
 	})
 }
@@ -102,7 +102,7 @@ func TestProposeReturnsErrBusyWhenQueueIsFull(t *testing.T) {
 		}
 		wg.Wait()
 		if busy.Load() < 29 || uncertain.Load() < 1 || uncertain.Load()+refused.Load() > 21 {
-			t.Errorf("unexpected results: %d busy, %d uncertain, %d refused",
+			t.Errorf("got %d busy, %d uncertain, %d rejected proposals, want >= 29 busy, >= 1 uncertain, <= 21 others",
 				busy.Load(), uncertain.Load(), refused.Load())
 		}
 	})

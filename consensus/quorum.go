@@ -29,7 +29,7 @@ type Quorum struct {
 
 	mu      sync.Mutex
 	open    *proposals    // proposal queue of the current term; nil unless OnLead is running
-	changed chan struct{} // closed at the next change
+	changed chan struct{} // closed at the next change of leader, term or membership
 	fault   error         // why the running node is not participating in Raft; nil if it is
 
 	released     map[string]time.Time // nodes passed to Release, and until when they are excluded
@@ -77,7 +77,7 @@ func (q *Quorum) raftConfig() *raft.Config {
 	c.Logger = q.raftLog
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = never, never, never
 	// New entries are sent immediately. CommitTimeout only determines when an idle follower learns that the last entry
-	// is committed, which takes at most twice this long.
+	// is committed, which takes at most twice CommitTimeout.
 	c.CommitTimeout = q.cfg.Heartbeat * 4 / 5
 	c.ShutdownOnRemove = false // a removed node must be able to rejoin without a restart
 	c.SnapshotInterval = time.Minute

@@ -17,10 +17,10 @@ func TestBootstrappedNodeLeadsImmediately(t *testing.T) {
 		n := c.run("n1", initOp())
 		l := <-n.leads
 		if took := time.Since(begin); took > 10*time.Millisecond {
-			t.Errorf("took %s to become leader", took)
+			t.Errorf("the bootstrapped node took %s to become leader, want at most 10ms", took)
 		}
 		if l.state.Cluster().GetClusterId() != "test" {
-			t.Error("OnLead does not see the first operation")
+			t.Error("the state passed to OnLead lacks the cluster ID that the first operation set")
 		}
 		if err := propose(n, memberOp("x")); err != nil {
 			t.Fatal(err)
@@ -66,7 +66,7 @@ func TestQuorumGrowsToThreeVotersAndTwoStandbys(t *testing.T) {
 			}
 		}
 		if reasons != 6 { // four additions and two promotions
-			t.Errorf("got %d changes with a reason, want 6", reasons)
+			t.Errorf("got %d membership changes with a reason, want 6", reasons)
 		}
 	})
 }
@@ -124,14 +124,15 @@ func TestPartitionedLeaderStepsDownBeforeNextIsElected(t *testing.T) {
 			c.net.isolate(id, true)
 			<-l.ctx.Done()
 			if took := time.Since(begin); took > 2*old.cfg.lease() {
-				t.Errorf("the old leader kept leading for %s", took)
+				t.Errorf("the partitioned leader stepped down after %s, want at most twice its lease", took)
 			}
 			if err := context.Cause(l.ctx); err != ErrDeposed {
 				t.Errorf("cause %v", err)
 			}
 			for _, n := range c.all() {
 				if st := n.Status(); st.Role == Leader {
-					t.Errorf("%s was already leader in term %d when %s ended term %d", st.Node, st.Term, id, l.term)
+					t.Errorf("%s was already leader in term %d before %s stepped down from term %d",
+						st.Node, st.Term, id, l.term)
 				}
 			}
 			c.leader(2*time.Second, id)
@@ -197,7 +198,7 @@ func TestPartitionedLeaderRejoinsAsStandby(t *testing.T) {
 		old.ObserveLeader(st.Term, st.Node, []string{st.Voters[0].ID, st.Voters[1].ID, st.Voters[2].ID})
 		time.Sleep(time.Second)
 		if d := old.running.Load().raft.ReloadableConfig().ElectionTimeout; d != excludedTimeout {
-			t.Errorf("heartbeat timeout = %s, want excludedTimeout", d)
+			t.Errorf("Raft's ElectionTimeout = %s, want excludedTimeout", d)
 		}
 
 		c.net.isolate(id, false)
@@ -205,7 +206,7 @@ func TestPartitionedLeaderRejoinsAsStandby(t *testing.T) {
 			return old.Status().Role == Standby && old.State().Member("x") != nil
 		})
 		if term := c.leader(time.Second).Status().Term; term != st.Term {
-			t.Errorf("the node's return caused an election: term %d, then %d", st.Term, term)
+			t.Errorf("the rejoining node raised the term from %d to %d, want no election", st.Term, term)
 		}
 		c.net.isolate(id, true)
 		c.until(5*time.Second, "a standby's normal timeout", func() bool { return old.Status().Leader == "" })
@@ -245,7 +246,7 @@ func TestLeaderTransfersLeadershipOnShutdown(t *testing.T) {
 			c.stop(id)
 			c.leader(time.Second)
 			if took := time.Since(begin); took > 200*time.Millisecond {
-				t.Errorf("leadership transfer took %s", took)
+				t.Errorf("leadership transfer took %s, want at most 200ms", took)
 			}
 			c.run(id)
 			c.settled(5*time.Second, 3, 0)
@@ -287,7 +288,7 @@ func TestOnLeadCallsDoNotOverlap(t *testing.T) {
 		}
 		c.until(30*time.Second, "the next call", func() bool { return calls.Load() == 2 })
 		if most.Load() != 1 {
-			t.Errorf("%d calls ran concurrently, want 1", most.Load())
+			t.Errorf("%d OnLead calls ran concurrently, want 1", most.Load())
 		}
 	})
 }

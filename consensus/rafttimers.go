@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// never is a timeout that is long enough to disable a Raft timer whose job failureDetector does instead.
+// never is a very long timeout. It disables those Raft timers that failureDetector replaces.
 const never = 24 * time.Hour
 
 // raftTimers changes the configuration of a running Raft instance, and keeps Raft's own leader lease disabled.

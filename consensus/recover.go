@@ -10,10 +10,10 @@ import (
 	"muster/offers/registry"
 )
 
-// termsApart is the step to whose next multiple a recovery advances the Raft term. The step is large because the old
-// voters may have held elections that this node never saw, and agents reject terms lower than the highest they have
-// seen. The term also grows with the recovery epoch, so a newer epoch has higher terms than an older one that this node
-// never saw.
+// termsApart is the step size of the Raft term in a recovery: the term is rounded up to the next multiple of this
+// value. The step is large because the old voters may have held elections that this node never saw, and agents reject
+// terms lower than the highest they have seen. The term also grows with the recovery epoch, so a newer epoch has higher
+// terms than an older one that this node never saw.
 const termsApart = 1_000_000
 
 // ErrNoLog means that the data directory contains no Raft log.

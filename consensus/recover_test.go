@@ -24,7 +24,7 @@ func TestRecoverFromSingleNodeLog(t *testing.T) {
 	}
 	kept, err := Read(dir)
 	if err != nil || kept.Index != 2 || len(kept.Voters) != 1 || kept.State.Member("b") == nil {
-		t.Fatalf("kept %+v, %v", kept, err)
+		t.Fatalf("Read() = %+v, %v; want index 2, one voter and member b", kept, err)
 	}
 	op := &registry.Op{Op: &registry.Op_Recovery{Recovery: &registry.Recovery{Epoch: new(uint64), Mandate: []byte("m")}}}
 	*op.GetRecovery().Epoch = 1
@@ -36,12 +36,12 @@ func TestRecoverFromSingleNodeLog(t *testing.T) {
 	}
 	again, err := Read(dir)
 	if err != nil || again.State.Recovery().GetEpoch() != 1 || again.State.Member("b") == nil {
-		t.Fatalf("kept %+v, %v", again, err)
+		t.Fatalf("Read() after recovery = %+v, %v; want epoch 1 and member b", again, err)
 	}
 	led := make(chan uint64, 1)
 	cfg.OnLead = func(ctx context.Context, term uint64, s *registry.State) {
 		if s.Recovery().GetEpoch() != 1 || s.Member("b") == nil {
-			t.Errorf("the new leader has the wrong state: %v", s.Members())
+			t.Errorf("the new leader has members %v, want member b and recovery epoch 1", s.Members())
 		}
 		led <- term
 		<-ctx.Done()
@@ -54,7 +54,7 @@ func TestRecoverFromSingleNodeLog(t *testing.T) {
 	select {
 	case term := <-led:
 		if term <= termsApart {
-			t.Errorf("leader is in term %d, which the lost voters may have reached", term)
+			t.Errorf("the recovered leader is in term %d, want a term above %d", term, termsApart)
 		}
 	case <-ctx.Done():
 		t.Error("no leader was elected")
@@ -96,7 +96,7 @@ func TestNodesJoinAfterManyRecoveries(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		epoch := uint64(10_000) // each recovery adds up to a thousand epochs
+		epoch := uint64(10_000) // each recovery advances the epoch by up to 1000
 		op := &registry.Op{Op: &registry.Op_Recovery{Recovery: &registry.Recovery{Epoch: &epoch, Mandate: []byte("m")}}}
 		if err := kept.State.Apply(op); err != nil {
 			t.Fatal(err)

@@ -27,7 +27,7 @@ const (
 
 var encoding, decoding = withOldTimes(), &codec.MsgpackHandle{}
 
-// withOldTimes returns a codec handle that encodes like Raft, which writes times in an older format than it can read.
+// withOldTimes returns a codec handle that encodes times in the older MessagePack format, as Raft does.
 func withOldTimes() *codec.MsgpackHandle {
 	h := &codec.MsgpackHandle{}
 	h.TimeNotBuiltin = true

@@ -45,12 +45,12 @@ func TestWireFormatMatchesNetworkTransport(t *testing.T) {
 		switch r := rpc.Command.(type) {
 		case *raft.AppendEntriesRequest:
 			if !reflect.DeepEqual(*r, entries) {
-				t.Errorf("received a different request: %+v", r)
+				t.Errorf("the received AppendEntries request differs from the one sent: %+v", r)
 			}
 			return raft.RPCResponse{Response: &appended}
 		case *raft.InstallSnapshotRequest:
 			if body, err := io.ReadAll(rpc.Reader); err != nil || string(body) != "registry" || !reflect.DeepEqual(*r, snapshot) {
-				t.Errorf("received a different snapshot: %+v with body %q, %v", r, body, err)
+				t.Errorf("the received snapshot differs from the one sent: %+v with body %q (error: %v)", r, body, err)
 			}
 			return raft.RPCResponse{Response: &installed}
 		}
@@ -86,7 +86,7 @@ func TestWireFormatMatchesNetworkTransport(t *testing.T) {
 		check(t, "entries", conn.call(appendEntries, &entries, nil, &a), a, appended)
 		var refused remoteError
 		if err := conn.call(requestVote, &raft.RequestVoteRequest{RPCHeader: as("a")}, nil, new(raft.RequestVoteResponse)); !errors.As(err, &refused) || refused != "no" {
-			t.Errorf("a refusal: %v", err)
+			t.Errorf("rejected RequestVote call returned %v, want the remote error \"no\"", err)
 		}
 		var i raft.InstallSnapshotResponse
 		check(t, "snapshot", conn.call(installSnapshot, &snapshot, strings.NewReader("registry"), &i), i, installed)
@@ -109,7 +109,7 @@ func TestWireFormatMatchesNetworkTransport(t *testing.T) {
 		var a raft.AppendEntriesResponse
 		check(t, "entries", old.AppendEntries("b", "b", &entries, &a), a, appended)
 		if err := old.RequestVote("b", "b", &raft.RequestVoteRequest{RPCHeader: as("a")}, new(raft.RequestVoteResponse)); err == nil || err.Error() != "no" {
-			t.Errorf("a refusal: %v", err)
+			t.Errorf("rejected RequestVote call returned %v, want the remote error \"no\"", err)
 		}
 		var i raft.InstallSnapshotResponse
 		check(t, "snapshot", old.InstallSnapshot("b", "b", &snapshot, &i, strings.NewReader("registry")), i, installed)

@@ -21,9 +21,9 @@ const (
 	maxRequest = 128 << 20
 	// maxSnapshot is the maximum size of a snapshot in bytes.
 	maxSnapshot = 1 << 30
-	// maxTermIncrease is the maximum amount by which one request may raise the term. An election raises the term by
-	// one, a recovery by up to a billion, and a new node starts at 0. Without a limit, a request could raise the term
-	// to its maximum and make further elections impossible.
+	// maxTermIncrease is the maximum amount by which one request may raise the term. It must be large, because each
+	// recovery raises the term by up to a billion and a new node starts at term 0. Without a limit, a request could
+	// raise the term to its maximum and make further elections impossible.
 	maxTermIncrease = 1 << 44
 )
 
@@ -183,7 +183,8 @@ func checkEntries(r *raft.AppendEntriesRequest) error {
 // restore it.
 func (s *limitedStream) checkSnapshot(r *raft.InstallSnapshotRequest, from io.Reader) (io.Reader, error) {
 	if r.SnapshotVersion != raft.SnapshotVersionMax || r.Size < 0 || r.Size > maxSnapshot {
-		return nil, fmt.Errorf("%w: snapshot of version %d with %d bytes", errMalformed, r.SnapshotVersion, r.Size)
+		return nil, fmt.Errorf("%w: snapshot has an unsupported version (%d) or size (%d bytes)",
+			errMalformed, r.SnapshotVersion, r.Size)
 	}
 	if err := verify(&raft.Log{Index: r.ConfigurationIndex, Type: raft.LogConfiguration, Data: r.Configuration}); err != nil {
 		return nil, err

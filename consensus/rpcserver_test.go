@@ -114,7 +114,7 @@ func TestInvalidRequestsAreRejected(t *testing.T) {
 				t.Errorf("the server responded to invalid request %s", name)
 			}
 			if now := leader.Status(); now.Role != Leader || now.Term != before.Term || now.LastIndex != last {
-				t.Fatalf("after %s: %+v", name, now)
+				t.Fatalf("invalid request %s changed the leader's role, term or last index: %+v", name, now)
 			}
 		}
 		if err := propose(leader, memberOp("x")); err != nil {
@@ -189,7 +189,7 @@ func TestShutdownWaitsForInFlightHeartbeat(t *testing.T) {
 		in.setHeartbeatHandler(nil)
 		closed.Store(true)
 	})
-	// Wait until the shutdown blocks on the lock or, wrongly, completes.
+	// Wait until the shutdown blocks on the lock (expected) or completes (a bug).
 	for !closed.Load() && in.heartbeatMu.TryRLock() {
 		in.heartbeatMu.RUnlock()
 		runtime.Gosched()

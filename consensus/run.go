@@ -25,7 +25,7 @@ func (q *Quorum) Run(ctx context.Context) error {
 		q.cfg.Log.Warn("failed to load saved quorum events", "err", err)
 	}
 	var keeper sync.WaitGroup
-	// The history is saved until after ctx is done, so that it includes the loss of leadership during shutdown.
+	// Keep saving the event history after ctx is done, so that it includes the loss of leadership during shutdown.
 	noting, noted := context.WithCancel(context.WithoutCancel(ctx))
 	keeper.Go(func() { q.saveHistoryLoop(noting) })
 	defer keeper.Wait()

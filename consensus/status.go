@@ -31,7 +31,7 @@ type Status struct {
 	Applied     uint64    // index of the last entry applied to the state
 	LastContact time.Time // last contact with the leader; zero on the leader and before the first contact
 	Fault       error     // why the running node is not participating, such as ErrStorage
-	Lost        bool      // the log was corrupt and moved aside; the node does not vote until it has been demoted
+	Lost        bool      // the log was corrupt; the node does not vote until it has been demoted
 	Events      []Event   // recent events on this node, oldest first, including those before a restart
 }
 

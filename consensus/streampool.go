@@ -65,8 +65,8 @@ func (p *pool) callOnce(peer raft.ServerAddress, kind byte, request, response an
 	return took, err
 }
 
-// timeoutBackoff is the factor by which the next request's timeout grows after a request has timed out. Only measured
-// responses lengthen the regular timeouts, so a peer that has become very slow must get enough time to respond once.
+// timeoutBackoff is the factor by which the next request's timeout grows after a request has timed out. The regular
+// timeouts adapt only to measured responses, so without this backoff a very slow peer would never be measured.
 const timeoutBackoff = 3
 
 // minBandwidth is the lowest throughput that timeouts allow for, in bytes per second. One TCP connection carries about
@@ -128,7 +128,7 @@ func (p *pool) release(peer raft.ServerAddress, conn *rpcConn) {
 
 // lane tracks the requests to one peer on one connection.
 type lane struct {
-	turn     chan struct{} // semaphore that allows one heartbeat in flight; more would only queue
+	turn     chan struct{} // semaphore that limits the peer to one heartbeat in flight
 	timedOut atomic.Bool   // whether the last heartbeat timed out
 	backOff  atomic.Bool   // whether the last request of any kind timed out
 	dials    atomic.Uint64 // number of finished attempts to open a stream

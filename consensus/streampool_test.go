@@ -47,7 +47,7 @@ func TestLargeRequestsSucceedOverSlowLink(t *testing.T) {
 		}
 		snapshot := &raft.InstallSnapshotRequest{Size: int64(len(large))}
 		if err := c.InstallSnapshot("far", "far", snapshot, &raft.InstallSnapshotResponse{}, bytes.NewReader(large)); err != nil {
-			t.Errorf("a snapshot: %v", err)
+			t.Errorf("InstallSnapshot failed: %v", err)
 		}
 	})
 }

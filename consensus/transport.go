@@ -22,14 +22,14 @@ type raftTransport struct {
 	damaged     func(error)   // called when an entry in the local log is found to be corrupt
 	firstCommit atomic.Uint64 // first commit index received from a leader; see watchFirstCommit
 	hangs       atomic.Bool   // the local disk is hanging, so this node must stop acting as the leader
-	newestTerm  atomic.Uint64 // term of the latest peer that rejected a heartbeat as stale
+	newestTerm  atomic.Uint64 // term reported by the last peer that rejected a heartbeat as stale
 	incoming    *rpcServer
 	consumed    <-chan raft.RPC // channel returned by Consumer
 
 	mu         sync.Mutex
 	since      time.Time // time of the last reset; only later responses count
 	peers      map[raft.ServerID]contact
-	hurryUntil time.Time // until this time, standbys get heartbeats at the voters' rate
+	hurryUntil time.Time // until this time, non-voters get heartbeats as often as voters
 }
 
 func (q *Quorum) newRaftTransport(s *streams, lost *atomic.Bool) *raftTransport {

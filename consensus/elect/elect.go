@@ -15,7 +15,7 @@ type Node struct {
 	Since    time.Time // start of the node's current uninterrupted uptime
 	Zone     string    // failure domain; all nodes without a zone count as one domain
 	Relayed  bool      // some nodes can reach it only through a relay
-	Lost     bool      // has lost its log and its record of votes, so it must be demoted before it votes again
+	Lost     bool      // has lost its log and votes; must be demoted before it votes again
 	Reaches  int       // lower bound on the number of members it can reach; 0 if not reported
 	Voters   int       // number of voters in the node's settings (odd); 0 if not reported
 
@@ -112,8 +112,8 @@ func newPlanner(v View) *planner {
 	for _, n := range v.Nodes {
 		t.nodes[n.ID] = n
 	}
-	// Dead voters count as usable, so that a three-node cluster with one dead node does not shrink to one voter. If the
-	// dead node comes back, it is more useful as a voter.
+	// Count dead voters as usable nodes, so that a three-node cluster with one dead node does not shrink to one voter.
+	// If the dead node comes back, it is more useful as a voter.
 	usable := map[string]bool{}
 	for _, m := range t.Members {
 		if m.Voter {

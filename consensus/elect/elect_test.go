@@ -84,7 +84,7 @@ func TestNext(t *testing.T) {
 				t.Errorf("got %+v, want %s %s", got, test.want, test.node)
 			}
 			if got.Do != None && got.Reason == "" {
-				t.Error("the change has no reason")
+				t.Error("Next returned a membership change with an empty Reason")
 			}
 		})
 	}
@@ -185,23 +185,23 @@ func TestChangesPreserveQuorumAndTerminate(t *testing.T) {
 			r.Shuffle(len(shuffled.Members), reflect.Swapper(shuffled.Members))
 			r.Shuffle(len(shuffled.Nodes), reflect.Swapper(shuffled.Nodes))
 			if again := Next(shuffled); again != c {
-				t.Fatalf("got %+v, but %+v with the nodes in another order", c, again)
+				t.Fatalf("Next returned %+v, but %+v after the nodes were shuffled; want the same change", c, again)
 			}
 			if c.Do == None {
 				break
 			}
 			if live(v) < quorum(voters(v)) {
-				t.Fatalf("proposed %+v without a quorum", c)
+				t.Fatalf("Next proposed the change %+v although a majority of voters is down", c)
 			}
 			if (c.Do == Remove || c.Do == Demote) && c.Node == v.Self {
 				t.Fatalf("the leader proposed to remove or demote itself: %+v", c)
 			}
 			v = step(v, c)
 			if live(v) < quorum(voters(v)) || voters(v) == 0 {
-				t.Fatalf("%+v leaves only %d of %d voters alive", c, live(v), voters(v))
+				t.Fatalf("after the change %+v, only %d of %d voters are alive, want a majority", c, live(v), voters(v))
 			}
 			if n > 60 {
-				t.Fatalf("changes did not converge; current view: %+v", c)
+				t.Fatalf("the membership did not converge within 60 changes; last change: %+v", c)
 			}
 		}
 	})
@@ -220,7 +220,8 @@ func TestHealthyClusterConvergesToTarget(t *testing.T) {
 		}
 		want := Target(n, v.Voters)
 		if voters(v) != want || len(v.Members)-want != min(v.Standbys, n-want) {
-			t.Fatalf("wrong membership: %d voters and %d standbys for %d nodes", voters(v), len(v.Members)-voters(v), n)
+			t.Fatalf("got %d voters and %d non-voters for %d nodes, want %d voters and %d non-voters",
+				voters(v), len(v.Members)-voters(v), n, want, min(v.Standbys, n-want))
 		}
 	})
 }

@@ -45,7 +45,7 @@ func (t *planner) improvement(n Node) (why string, now bool) {
 	zones := t.zones()
 	for _, v := range t.pick(func(m Member) bool { return m.Voter && m.Alive && m.ID != t.Self }) {
 		switch {
-		case t.betterConnected(v): // keep v, which is about to become the leader
+		case t.betterConnected(v): // keep voter v, which is about to become the leader
 		case v.Draining && !n.Draining:
 			return "a voter is draining", true
 		case v.Draining != n.Draining:

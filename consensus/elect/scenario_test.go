@@ -175,7 +175,7 @@ func (p *tempos) command(t *testing.T, out *strings.Builder, f []string) bool {
 	case "terms":
 		times, _ = strconv.Atoi(f[1])
 		if times == 0 || err != nil {
-			t.Fatalf("%q: not a number and a duration", f)
+			t.Fatalf("invalid arguments %q: want a count and a duration", f)
 		}
 		for range times {
 			p.now = p.now.Add(every)

@@ -14,7 +14,7 @@ type TimeoutBackoff struct {
 }
 
 const (
-	churnTerms   = 5 // number of terms within churnWindow that doubles the timeouts
+	churnTerms   = 5 // this many new terms within churnWindow double the timeouts
 	churnWindow  = time.Minute
 	stablePeriod = 2 * time.Minute
 
