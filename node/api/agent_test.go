@@ -68,7 +68,7 @@ func TestStatisticsOfRunningContainers(t *testing.T) {
 		var s any
 		get(t, h, path, &s)
 		if n := len(s.([]any)); n != 1 {
-			t.Fatalf("%s: got %d entries for one measured container", path, n)
+			t.Fatalf("%s: got %d statistics entries, want 1", path, n)
 		}
 		for key, value := range map[string]any{
 			"framework_id": "F1", "executor_id": "run", "executor_name": "Command Executor (Task: run) (Command: sh -c 'while :; do ...')", "source": "run",
@@ -144,7 +144,7 @@ func TestAgentState(t *testing.T) {
 			{"run", []any{"frameworks", 0, "executors", 0, "id"}},
 			{"c-run", []any{"frameworks", 0, "executors", 0, "container"}},
 			{"/var/lib/x/run", []any{"frameworks", 0, "executors", 0, "directory"}},
-			{"k", []any{"frameworks", 0, "executors", 0, "labels", 0, "key"}}, // dcos-metrics reads a list
+			{"k", []any{"frameworks", 0, "executors", 0, "labels", 0, "key"}}, // dcos-metrics expects labels as a list
 			{"pod", []any{"frameworks", 0, "executors", 4, "labels", 0, "key"}},
 			{"run", []any{"frameworks", 0, "executors", 0, "tasks", 0, "id"}},
 			{"[]", []any{"frameworks", 0, "executors", 0, "queued_tasks"}},

@@ -17,7 +17,7 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// wrote is a fake container output: one word, followed by the error end.
+// wrote is a fake container output that yields one word and then returns the error in its end field.
 type wrote struct {
 	isolate.Attacher
 	end  error
@@ -54,7 +54,8 @@ func TestContainerOutputHasNoDeadlineAndAbortsOnError(t *testing.T) {
 				h.ServeHTTP(w, request("POST /api/v1", `{"type":"`+call+`","`+strings.ToLower(call)+`":{"container_id":{"value":"a","parent":{"value":"root"}}}}`, jsonType))
 			}()
 			if body := w.Body.String(); !strings.Contains(body, "d29yZA==") || !w.until.IsZero() {
-				t.Errorf("%s: got response %s with read deadline %v", call, body, w.until)
+				t.Errorf("%s: got response %s with read deadline %v, want the output and no deadline",
+					call, body, w.until)
 			}
 			if (how == nil) != whole || how != nil && how != http.ErrAbortHandler {
 				t.Errorf("%s: the output ended with %v, but the response ended with %v", call, end, how)

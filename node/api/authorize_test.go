@@ -17,7 +17,7 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// requestAs sends a request to h as a principal, which the authenticator named accepts without a secret.
+// requestAs sends a request to h as the given principal. The test authenticator accepts any principal without a secret.
 func requestAs(t *testing.T, h http.Handler, who, line string) (int, string) {
 	t.Helper()
 	line, call, _ := strings.Cut(line, "v1 ")
@@ -39,8 +39,8 @@ func rulesOf(t *testing.T, text string) *acl.Rules {
 	return rules
 }
 
-// TestReadsAreFilteredByACLs uses frameworks of the users u and v. ann may view those of u, except for tasks that run
-// as root.
+// TestReadsAreFilteredByACLs runs frameworks as the users "u" and "v". The principal "ann" may view only those of "u",
+// except for tasks that run as root.
 func TestReadsAreFilteredByACLs(t *testing.T) {
 	rules := rulesOf(t, `{"permissive": false,
 		"view_frameworks": [{"principals": {"values": ["ops"]}, "users": {"type": "ANY"}}, {"principals": {"values": ["ann"]}, "users": {"values": ["u"]}}],
@@ -60,7 +60,8 @@ func TestReadsAreFilteredByACLs(t *testing.T) {
 			code, body := requestAs(t, w.handler, who, line)
 			for _, task := range []string{"n-t1", "n-t0", "t-root", "t-other"} {
 				if want := strings.Contains(strings.Join(sees, " "), task); code != 200 || strings.Contains(body, `"`+strings.TrimPrefix(task, "n-")+`"`) != want {
-					t.Errorf("%s as %s: status %d; %s is listed: %t", line, who, code, task, !want)
+					t.Errorf("%s as %s: got status %d and task %s listed = %t, want 200 and %t",
+						line, who, code, task, !want, want)
 				}
 			}
 		}
@@ -74,7 +75,8 @@ func TestReadsAreFilteredByACLs(t *testing.T) {
 	}
 }
 
-// TestContainerCallsEnforceACLs uses ACLs that let ann run tasks only as nobody and manage the containers of u.
+// TestContainerCallsEnforceACLs uses ACLs that let the principal "ann" run tasks only as the user "nobody", and manage
+// only the containers of the user "u".
 func TestContainerCallsEnforceACLs(t *testing.T) {
 	rules := rulesOf(t, `{"permissive": false,
 		"run_tasks": [{"principals": {"values": ["ann"]}, "users": {"values": ["nobody"]}}],
@@ -124,7 +126,7 @@ func TestPublicEndpointsNeedNoCredentials(t *testing.T) {
 			w := newWorldWith(t, api.Config{Auth: refuseAll{}, OpenReads: reads}, nil).populate()
 			line, call, _ := strings.Cut(c.line, " {")
 			if rec := do(w.handler, request(line, "{"+call, jsonType)); rec.Code != want {
-				t.Errorf("%s, reads are open: %t: %d, want %d", c.line, reads, rec.Code, want)
+				t.Errorf("%s (public reads = %t): got status %d, want %d", c.line, reads, rec.Code, want)
 			}
 		}
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	bodiesBytes = 256 << 20 // total size of the bodies being read above which fairBody applies
-	fairBody    = 64 << 10  // per-request limit while bodiesBytes is exceeded
+	bodiesBytes = 256 << 20 // memory budget for all request bodies being read, in bytes
+	fairBody    = 64 << 10  // size limit per body once the bodiesBytes budget is exceeded
 )
 
 // LimitBodies limits the total memory of the request bodies that are being read. Otherwise a task could send its agent

@@ -69,7 +69,7 @@ func TestRequestsFromTasksAreRejected(t *testing.T) {
 			if rec := do(h, r); rec.Code != c.code || !strings.Contains(rec.Body.String(), c.text) {
 				t.Errorf("%s from %q: %d %s, want %d %s", c.line, c.container, rec.Code, clip(rec.Body.String()), c.code, c.text)
 			} else if last := rec.Header().Get("Connection") == "close"; last != (c.err != nil) {
-				t.Errorf("%s: %v: connection closed = %t", c.line, c.err, last)
+				t.Errorf("%s with lookup error %v: connection closed = %t, want %t", c.line, c.err, last, !last)
 			}
 		}
 		if asked != 1 {

@@ -9,12 +9,13 @@ import (
 	"time"
 )
 
-// newConnGrace is how long a new connection is safe from eviction. During a burst of connections, it counts as idle
-// although its request has arrived and is only waiting to be read.
+// newConnGrace is how long a new connection is safe from eviction. Without it, a burst of connections could evict a
+// connection whose request has arrived but has not been read yet.
 const newConnGrace = time.Second
 
-// limited is a listener with a limit on open connections. Once a quarter of the slots are in use, a container may hold
-// only as many as remain free for others. When all are in use, the connection that has been idle for longest is closed.
+// limited is a listener that limits the number of open connections. Once a quarter of the slots are in use, a single
+// container may not hold more connections than there are free slots. When all slots are in use, the listener closes the
+// connection that has been idle for longest.
 type limited struct {
 	net.Listener
 	slots  chan struct{}
@@ -25,7 +26,7 @@ type limited struct {
 
 	mu   sync.Mutex
 	held map[string]int         // open connections by container; "" for other or unidentified clients
-	idle map[net.Conn]time.Time // idle connections, and from when they may be evicted
+	idle map[net.Conn]time.Time // idle connections, mapped to the earliest time of eviction
 }
 
 func newLimited(l net.Listener, n int, caller Caller) *limited {

@@ -88,7 +88,7 @@ func TestListenerHoldsABoundedNumberOfConnections(t *testing.T) {
 		one.Close() // a second Close must not free another slot
 		synctest.Wait()
 		if len(accepted) != 2 {
-			t.Fatal("a freed connection slot was not reused")
+			t.Fatal("expected a waiting connection to be accepted after another one closed, but it was not")
 		}
 		l.Close()
 		if err := <-failed; !errors.Is(err, net.ErrClosed) {
@@ -126,7 +126,7 @@ func TestNoTaskTakesAllConnections(t *testing.T) {
 		}
 		synctest.Wait()
 		if n := len(accepted); n < 50 || n > 70 {
-			t.Errorf("a task holds %d of 100 connections, want 50 to 70", n)
+			t.Errorf("one task was allowed %d of the 100 connections, want 50 to 70", n)
 		}
 		from = "" // the next connection comes from another client
 		before := len(accepted)

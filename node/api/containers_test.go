@@ -122,10 +122,10 @@ func TestCallsAboutContainers(t *testing.T) {
 				t.Errorf("%s: %d %s, want %d %s", clip(body), rec.Code, clip(rec.Body.String()), c.code, c.says)
 			}
 			if got := strings.Join(asked.said, "; "); got != c.said {
-				t.Errorf("%s: the agent heard %q, want %q", clip(body), got, c.said)
+				t.Errorf("%s: the agent received %q, want %q", clip(body), got, c.said)
 			}
 			if rec.Header().Get("Content-Length") == "" {
-				t.Errorf("%s: no Content-Length", clip(body))
+				t.Errorf("%s: the response has no Content-Length header", clip(body))
 			}
 		}
 	}
@@ -153,7 +153,7 @@ func TestNestedContainersAreListedOnRequest(t *testing.T) {
 			t.Errorf("%+v: %s", c, rec.Body)
 		}
 		if len(legacy) != n {
-			t.Errorf("%+v: /containers lists the wrong number of containers: %d", c, len(legacy))
+			t.Errorf("%+v: /containers lists %d containers, want %d", c, len(legacy), n)
 		}
 		if c.nested && !c.standalone {
 			want(t, legacy, "child", 0, "container_id")

@@ -45,7 +45,7 @@ func TestAllDocumentedMesosEndpointsExist(t *testing.T) {
 			}
 		}
 		if asked < 15 {
-			t.Errorf("only %d endpoints are documented", asked)
+			t.Errorf("found %d documented endpoints, want at least 15", asked)
 		}
 	}
 }

@@ -121,7 +121,7 @@ func TestExecutorCallsRequireToken(t *testing.T) {
 		}
 	}
 	if len(e.calls) != 2 || e.token != "key" {
-		t.Errorf("got %d calls with token %q, want 2 with the key", len(e.calls), e.token)
+		t.Errorf("got %d executor calls with token %q, want 2 with token \"key\"", len(e.calls), e.token)
 	}
 	e.err = agent.ErrOtherExecutor
 	r := httptest.NewRequest(http.MethodPost, "/api/v1/executor", strings.NewReader(body))
@@ -165,7 +165,7 @@ func TestUnfinishedBodiesCannotExhaustMemory_Long(t *testing.T) {
 		}
 		synctest.Wait()
 		if n := read.Load(); n > api.BodiesBytes+40*api.FairBody {
-			t.Errorf("buffered %d MB of endless request bodies", n>>20)
+			t.Errorf("the server buffered %d MB of unfinished request bodies, which exceeds the limit", n>>20)
 		}
 		wantSingle(t, do(h, request("POST /api/v1/executor", `{"type":"HEARTBEAT",`+ids+`}`, jsonType)), 202, "")
 		close(free)

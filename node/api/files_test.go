@@ -279,7 +279,8 @@ func TestOutputIsReadByItsPosition(t *testing.T) {
 	} {
 		body, at, end, code := readOutput(h, c.path, c.position)
 		if code != 200 || body != c.body || at != c.at || end != c.end {
-			t.Errorf("%s from %s: got status %d and %q at position %s of %s", c.path, c.position, code, body, at, end)
+			t.Errorf("%s from %s: got status %d and %q at position %s of %s, want 200 and %q at %s of %s",
+				c.path, c.position, code, body, at, end, c.body, c.at, c.end)
 		}
 	}
 	for path, want := range map[string]int{

@@ -16,7 +16,7 @@ import (
 	"muster/offers/view"
 )
 
-// large returns the events for a view that has several runs of every kind of object.
+// large returns the events that build a view big enough to need several slices for every kind of object.
 func large() (all []*protocol.ViewEvent) {
 	add := func(e *protocol.ViewEvent) { all = append(all, e) }
 	add(view.MasterEvent(&protocol.ViewEvent_Master{Info: &mesos.MasterInfo{Id: proto.String("M")}}))

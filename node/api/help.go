@@ -72,8 +72,8 @@ var AgentEndpoints = []endpoint{
 // profilers explains why the profiling endpoints of Mesos's C++ binary are not supported.
 const profilers = "it profiles the Mesos binary. Use `perf top -p PID` for muster's CPU usage, and go_memstats_… in /metrics for its memory usage"
 
-// Fallback registers the handler for paths that have no route. Requests for an endpoint of the node's other API get an
-// error with that API's address. All other requests are passed to next.
+// Fallback registers the handler for paths that have no route. Requests for a master endpoint on the agent API, or vice
+// versa, get an error with the right address. All other requests are passed to next.
 func (m *Router) Fallback(next http.Handler, whose, address string, endpoints []endpoint) {
 	m.Absent(profilers, "/profiler/start", "/profiler/stop", "/memory-profiler/{what...}")
 	m.Route("/", func(w http.ResponseWriter, r *http.Request) error {

@@ -278,7 +278,7 @@ func TestJSONP(t *testing.T) {
 	if rec.Header().Get("Content-Type") != "text/javascript" || !strings.HasSuffix(rec.Body.String(), "});") {
 		t.Fatalf("%q %s", rec.Header().Get("Content-Type"), rec.Body)
 	}
-	// Sec-Fetch-Site tells where the page that is open in the operator's browser comes from.
+	// The Sec-Fetch-Site header reports the origin of the web page that made the request.
 	for site, code := range map[string]int{"same-site": 200, "cross-site": 403} {
 		wantSingle(t, do(w.handler, request("GET /version?jsonp=f", "", "Sec-Fetch-Site: "+site)), code, "")
 	}
@@ -292,7 +292,7 @@ func TestGzipFollowsAcceptEncoding(t *testing.T) {
 		rec := do(w.handler, request("GET /state", "", "Accept-Encoding: "+header))
 		wantSingle(t, rec, 200, "")
 		if got := rec.Header().Get("Content-Encoding") == "gzip"; got != packed {
-			t.Fatalf("Accept-Encoding %q: compressed = %t", header, got)
+			t.Fatalf("Accept-Encoding %q: compressed = %t, want %t", header, got, packed)
 		}
 		var text io.Reader = rec.Body
 		if packed {
@@ -303,11 +303,11 @@ func TestGzipFollowsAcceptEncoding(t *testing.T) {
 			text = z
 		}
 		if b, err := io.ReadAll(text); err != nil || !json.Valid(b) {
-			t.Fatalf("Accept-Encoding %q: %v", header, err)
+			t.Fatalf("Accept-Encoding %q: the body is unreadable or not valid JSON (error: %v)", header, err)
 		}
 	}
 	if rec := do(w.handler, request("GET /version", "", "Accept-Encoding: gzip")); rec.Header().Get("Content-Encoding") != "" {
-		t.Fatal("a very small response was compressed")
+		t.Fatal("a very small response was compressed, want it sent uncompressed")
 	}
 }
 
@@ -329,7 +329,8 @@ func TestReservationsMayNameTheirSource(t *testing.T) {
 	}
 }
 
-// TestAnIdleClusterHasEmptyLists matters because clients index these lists without checking that they exist.
+// TestAnIdleClusterHasEmptyLists checks that empty lists are present in responses, because clients index them without
+// checking that they exist.
 func TestAnIdleClusterHasEmptyLists(t *testing.T) {
 	w := newWorld(t)
 	w.views.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{}}})
@@ -346,8 +347,8 @@ func TestAnIdleClusterHasEmptyLists(t *testing.T) {
 	}
 }
 
-// TestOldDriverIsLoggedOnce checks the log message, which is needed because Mesos's C++ library, used from Java and
-// Python, ignores the response.
+// TestOldDriverIsLoggedOnce checks that a request from Mesos's C++ library (used from Java and Python) is logged once.
+// The log is needed because the library ignores the error response.
 func TestOldDriverIsLoggedOnce(t *testing.T) {
 	var log strings.Builder
 	w := newWorldWith(t, api.Config{Log: slog.New(slog.NewTextHandler(&log, nil))}, nil)

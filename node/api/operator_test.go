@@ -98,7 +98,7 @@ func TestOperatorReadsInProtobuf(t *testing.T) {
 	}
 }
 
-// watching is an operator stream in virtual time.
+// watching is a test client of the operator event stream. It runs in virtual time.
 type watching struct {
 	t    *testing.T
 	rec  *httptest.ResponseRecorder
@@ -175,7 +175,7 @@ func TestOperatorStreamReportsChanges(t *testing.T) {
 		} {
 			w.views.Apply(c.e)
 			if got := s.next(); got != c.want {
-				t.Fatalf("%v was sent as %q, want %q", c.e, got, c.want)
+				t.Fatalf("event %v was sent to the operator stream as %q, want %q", c.e, got, c.want)
 			}
 		}
 	})

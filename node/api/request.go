@@ -168,7 +168,8 @@ func ResponseCodec(r *http.Request) (Codec, error) {
 	return Codec{}, Refuse(http.StatusNotAcceptable, "Expecting 'Accept' to allow '%s' or '%s'", MediaProtobuf, MediaJSON)
 }
 
-// accepts reports whether the Accept headers allow a value. The first of values that the headers mention decides.
+// accepts reports whether the Accept headers allow a media type. The result is determined by the first entry of values
+// that appears in the headers.
 func accepts(headers []string, values ...string) bool {
 	named := map[string]bool{}
 	for entry := range strings.SplitSeq(strings.Join(headers, ","), ",") {

@@ -141,7 +141,7 @@ func TestCallWithoutALeaderIs503(t *testing.T) {
 	})
 }
 
-// TestThrottledClientsGetRetryAfter covers both responses that carry Retry-After.
+// TestThrottledClientsGetRetryAfter checks that throttled clients receive a Retry-After header.
 func TestThrottledClientsGetRetryAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t) // without a leader, so that calls wait
@@ -239,8 +239,8 @@ func TestSubscribeIsAStream(t *testing.T) {
 	}
 }
 
-// TestEachRecordIsAChunk supports clients that assume one record per HTTP chunk, such as mesos-framework for
-// JavaScript.
+// TestEachRecordIsAChunk checks that each record is sent as one HTTP chunk. Some clients, such as mesos-framework for
+// JavaScript, rely on that.
 func TestEachRecordIsAChunk(t *testing.T) {
 	w := newWorld(t).lead()
 	srv := httptest.NewServer(w.handler)
@@ -300,7 +300,7 @@ func TestSubscribeErrorIs200WithErrorEvent(t *testing.T) {
 		t.Fatalf("%d %s %v", resp.StatusCode, b, err)
 	}
 	if b, err := records.Next(); err == nil {
-		t.Fatalf("the stream continued with %s", b)
+		t.Fatalf("read the record %s after the error event, want the stream to end", b)
 	}
 }
 
@@ -316,7 +316,7 @@ func TestClientThatDisconnectsEndsItsSession(t *testing.T) {
 			}
 		}
 		if time.Now().After(deadline) {
-			t.Fatal("the leader was not notified")
+			t.Fatal("the leader was not notified that the client disconnected")
 		}
 		time.Sleep(time.Millisecond)
 	}
@@ -337,7 +337,7 @@ func TestStreamHasHeartbeats(t *testing.T) {
 		cancel()
 		<-done
 		if n := strings.Count(rec.Body.String(), `"HEARTBEAT"`); n != 5 {
-			t.Fatalf("got %d heartbeats in a minute, want one immediately and 4 more", n)
+			t.Fatalf("got %d heartbeats in a minute, want 5 including the initial one", n)
 		}
 	})
 }

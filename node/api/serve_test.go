@@ -63,13 +63,13 @@ func TestIncompleteHeaderTimesOut(t *testing.T) {
 			t.Fatal(err)
 		}
 		if took := time.Since(began); took > api.HeaderTimeout+time.Second {
-			t.Fatalf("the connection was closed only after %s", took)
+			t.Fatalf("the server closed the connection after %s, want it closed at the header timeout", took)
 		}
 	})
 }
 
-// TestIdleConnectionStaysOpen matters because Mesos's own library resubscribes when its connection for calls is closed,
-// and may make no call for days.
+// TestIdleConnectionStaysOpen checks that idle connections are not closed. Mesos's C++ library resubscribes when its
+// connection for calls is closed, and may make no call for days.
 func TestIdleConnectionStaysOpen(t *testing.T) {
 	serving(t, func(t *testing.T, w *world, p *api.Pipes) {
 		c := p.Dial()
@@ -79,7 +79,7 @@ func TestIdleConnectionStaysOpen(t *testing.T) {
 			const call = `{"type":"GET_HEALTH"}`
 			resp := rawRequest(t, c, fmt.Sprintf("POST /api/v1 HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n%s", jsonType, len(call), call))
 			if resp == nil || resp.StatusCode != 200 {
-				t.Fatalf("request after a day failed: %+v", resp)
+				t.Fatalf("got response %+v on a connection that was idle for a day, want status 200", resp)
 			}
 			if _, err := io.Copy(io.Discard, resp.Body); err != nil {
 				t.Fatal(err)
@@ -92,7 +92,7 @@ func TestIdleConnectionStaysOpen(t *testing.T) {
 		other := p.Dial()
 		defer other.Close()
 		if resp := rawRequest(t, other, health); resp == nil || resp.StatusCode != 200 {
-			t.Error("idle connections block other clients")
+			t.Error("a new client did not get status 200 while other connections were idle")
 		}
 	})
 }
@@ -125,7 +125,7 @@ func TestRequestsThatAreTooLarge(t *testing.T) {
 				other := p.Dial()
 				defer other.Close()
 				if resp := rawRequest(t, other, health); resp == nil || resp.StatusCode != 200 {
-					t.Fatal("the next client got no response")
+					t.Fatal("the next client did not get status 200 after an oversized request")
 				}
 			})
 		})
@@ -144,7 +144,8 @@ func TestBodyThatIsCutShort(t *testing.T) {
 		began := time.Now()
 		resp := rawRequest(t, c, "POST /api/v1 HTTP/1.1\r\nHost: x\r\n"+jsonType+"\r\nContent-Length: 100\r\n\r\n{\"type\":")
 		if resp == nil || resp.StatusCode != 400 || time.Since(began) > api.BodyTimeout+time.Second {
-			t.Fatalf("%+v after %s", resp, time.Since(began))
+			t.Fatalf("got response %+v after %s for a truncated body, want status 400 within the body timeout",
+				resp, time.Since(began))
 		}
 	})
 }
@@ -184,14 +185,14 @@ func TestReaderThatDoesNotReadLosesItsConnection(t *testing.T) {
 		other := p.Dial()
 		defer other.Close()
 		if resp := rawRequest(t, other, health); resp == nil {
-			t.Fatal("another client got no response")
+			t.Fatal("a second client got no response while the first one was stalled")
 		}
 		pass(api.StreamWrite + time.Second)
 		if _, err := io.ReadAll(c); err == nil && time.Since(began) < api.StreamWrite {
 			t.Fatal("the server kept waiting for a stalled reader")
 		}
 		if _, err := c.Write([]byte("x")); err == nil {
-			t.Fatal("the connection is still open")
+			t.Fatal("the stalled client's connection is still open, want it closed")
 		}
 	})
 }
@@ -207,7 +208,7 @@ func TestSlowEventReaderIsCutOff(t *testing.T) {
 		}
 		pass(api.HeartbeatInterval + api.StreamWrite + time.Second) // the first heartbeat blocks because the client does not read
 		if n := w.gateway.Counts().Sessions; n != 0 {
-			t.Fatalf("%d sessions are open", n)
+			t.Fatalf("%d sessions are still open, want 0", n)
 		}
 	})
 }
@@ -229,7 +230,7 @@ func TestStreamOutlastsRequestTimeouts(t *testing.T) {
 		}
 		c.Close()
 		if n := <-beats; n < 239 {
-			t.Fatalf("got only %d heartbeats in an hour", n)
+			t.Fatalf("got %d heartbeats in an hour, want at least 239", n)
 		}
 	})
 }
@@ -254,14 +255,15 @@ func TestServeEndsWithItsStreams(t *testing.T) {
 			t.Fatalf("%v after %s", err, time.Since(began))
 		}
 		reported := w.up.take()
-		// Unless the stream is reported as cut off, the leader would kill the framework's tasks.
+		// The stream must be reported as cut off by the server. Otherwise the leader would kill the framework's tasks.
 		if last := reported[len(reported)-1].GetClosed(); !last.GetCutOff() {
-			t.Errorf("the leader received %v for a client that did not disconnect", last)
+			t.Errorf("the leader received %v at server shutdown, want a Closed message with CutOff set", last)
 		}
 	})
 }
 
-// TestPendingCallGets503AtShutdown matters because clients try another node after a 503, but exit after a 500.
+// TestPendingCallGets503AtShutdown checks that a pending call gets status 503 at shutdown. Clients try another node
+// after a 503, but exit after a 500.
 func TestPendingCallGets503AtShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, p := newWorld(t), api.NewPipes() // no leader, so the call waits

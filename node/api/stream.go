@@ -28,8 +28,8 @@ type Stream struct {
 // NewStream starts a streaming response.
 func NewStream(w http.ResponseWriter, out Codec) *Stream {
 	rc := http.NewResponseController(w)
-	// The request has been read, and its deadline must not end the response. This fails only if deadlines are not
-	// supported.
+	// Clear the read deadline, so that it does not terminate the streaming response. This fails only if deadlines are
+	// not supported.
 	_ = rc.SetReadDeadline(time.Time{})
 	w.Header().Set("Content-Type", out.Media)
 	w.WriteHeader(http.StatusOK)

@@ -160,10 +160,10 @@ func get(t *testing.T, h http.Handler, target string, into any) {
 	rec := do(h, request("GET "+target, ""))
 	wantSingle(t, rec, 200, "")
 	if ct := rec.Header().Get("Content-Type"); ct != "application/json" {
-		t.Fatalf("GET %s: Content-Type %q", target, ct)
+		t.Fatalf("GET %s: got Content-Type %q, want application/json", target, ct)
 	}
 	if err := json.Unmarshal(rec.Body.Bytes(), into); err != nil {
-		t.Fatalf("GET %s: %v in %s", target, err, clip(rec.Body.String()))
+		t.Fatalf("GET %s: failed to decode the response: %v; body: %s", target, err, clip(rec.Body.String()))
 	}
 }
 
@@ -175,15 +175,15 @@ func at(t *testing.T, v any, path ...any) any {
 		case string:
 			o, ok := v.(map[string]any)
 			if !ok {
-				t.Fatalf("%v: no object at %v", path, path[:i])
+				t.Fatalf("JSON path %v: the value at %v is not an object", path, path[:i])
 			}
 			if v, ok = o[p]; !ok {
-				t.Fatalf("%v: nothing at %v in %v", path, path[:i+1], o)
+				t.Fatalf("JSON path %v: key %v is missing from %v", path, path[:i+1], o)
 			}
 		case int:
 			a, ok := v.([]any)
 			if !ok || len(a) <= p {
-				t.Fatalf("%v: no such element at %v", path, path[:i])
+				t.Fatalf("JSON path %v: the value at %v is not an array or is too short", path, path[:i])
 			}
 			v = a[p]
 		}

@@ -37,7 +37,7 @@ func TestMultiChunkResponseIsComplete(t *testing.T) {
 		}
 		for i, e := range list {
 			if e.Number != i {
-				t.Fatalf("%q: element %d is %d", query, i, e.Number)
+				t.Fatalf("%q: element %d of the response has number %d, want its index", query, i, e.Number)
 			}
 		}
 	}

@@ -153,7 +153,7 @@ var ioHeartbeat = &agentv1.ProcessIO{Type: agentv1.ProcessIO_CONTROL.Enum(), Con
 }}
 
 // wantsRecords reports whether the client requests a RecordIO stream. As in Mesos, only the last Accept header counts,
-// because mesos-go, and therefore the dcos CLI, first sends one for the records' encoding.
+// because mesos-go (used by the dcos CLI) sends an earlier Accept header for the encoding of the records.
 func wantsRecords(r *http.Request) bool {
 	accept := r.Header.Values("Accept")
 	return len(accept) > 0 && accept[len(accept)-1] == api.MediaRecordIO

@@ -66,8 +66,8 @@ func userOf(a *state.Agent, container string) string {
 	return ""
 }
 
-// checkContainerCall validates the container ID of a call and authorizes the call. The ACL action is nested or alone,
-// depending on whether the container has a parent.
+// checkContainerCall validates the container ID of a call and authorizes the call. It checks the ACL action `nested` if
+// the container has a parent, and the action `alone` otherwise.
 func (h *agentAPI) checkContainerCall(r *http.Request, call *agentv1.Call, id *mesos.ContainerID, nested, alone acl.Action) error {
 	if err := validContainer(call, id); err != nil {
 		return err

@@ -59,7 +59,7 @@ func (h *agentAPI) executorCall(w http.ResponseWriter, r *http.Request) error {
 	case executorv1.Call_SUBSCRIBE:
 		return h.subscribe(w, r, token, &call)
 	case executorv1.Call_HEARTBEAT:
-		// Not checked, because some clients send heartbeats with wrong IDs.
+		// Heartbeats are not validated, because some clients send them with wrong IDs.
 	case executorv1.Call_UPDATE, executorv1.Call_MESSAGE:
 		if err := h.agent.Call(r.Context(), token, &call); err != nil {
 			return executorError(err)

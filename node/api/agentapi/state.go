@@ -24,8 +24,8 @@ func (h *agentAPI) state(w *encode.Writer, s *state.Agent, flags map[string]stri
 		w.Built(h.cfg.Version, flags)
 		w.AgentInfo(info)
 		w.Key("pid").Str("slave(1)@" + h.cfg.Flags["agent_api"])
-		// Report this node as the master, because every node acts as one. Datadog's agent check gets the cluster name
-		// from that host.
+		// Report this node as the master, because every node serves the master API. Datadog's agent check queries this
+		// host for the cluster name.
 		w.Key("master_hostname").Str(info.GetHostname())
 		encode.Capabilities(w.Key("capabilities"), agent.Capabilities()) // required by the parsers of Marathon and USI
 		w.Key("start_time").Num(float64(s.Started.UnixNano()) / 1e9)

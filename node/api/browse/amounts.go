@@ -13,7 +13,7 @@ type amounts struct {
 	Mem  float64 `json:"mem"`
 	Disk float64 `json:"disk,omitempty"`
 	GPUs float64 `json:"gpus,omitempty"`
-	// Revocable is the part of CPUs that is oversubscribed.
+	// Revocable is the number of CPUs, out of the total in CPUs, that are oversubscribed.
 	Revocable float64 `json:"revocable_cpus,omitempty"`
 }
 

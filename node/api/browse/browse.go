@@ -43,7 +43,7 @@ type Member struct {
 	Role                          string // leader, voter, standby; or worker, gateway, leaving, member
 	Alive, Self                   bool
 	Zone, Version, Address        string
-	Fault, Refuses                string    // why it is not in the quorum; why it rejects this node
+	Fault, Refuses                string    // why the node is not in the quorum, and why it rejects this node
 	Started, LastSeen             time.Time // LastSeen is zero if the responding node has never seen it
 }
 
@@ -185,7 +185,7 @@ func (b *browser) buildResponse(v *view.View, principal string, fill func(*clust
 		c.awaited = b.cfg.Awaited(v)
 	}
 	kept := &b.entries
-	if seen != v { // a filtered view has its own task slices, so do not cache them
+	if seen != v { // do not cache the tasks of a filtered view, which are per-request copies
 		kept = &entries{}
 		c.awaited = slices.DeleteFunc(slices.Clone(c.awaited), func(t *mesos.Task) bool {
 			return seen.Framework(t.GetFrameworkId().GetValue()) == nil || !c.sees(acl.ViewTasks, t.GetUser())

@@ -88,8 +88,8 @@ func (r *rig) get(path string, into any) int {
 	return rec.Code
 }
 
-// TestOnlyNewRowsAreSent reads a list, changes one task, and reads it again with the hashes of the rows that it already
-// has.
+// TestOnlyNewRowsAreSent reads a list, changes one task, and reads the list again, passing the hashes of the known
+// rows. Only the changed row must be sent.
 func TestOnlyNewRowsAreSent(t *testing.T) {
 	r := newRig(t)
 	for i := range 5 {
@@ -147,7 +147,7 @@ func TestListsAreFilteredAndCounted(t *testing.T) {
 			t.Errorf("%s: %d %q, want %q", query, code, names, want)
 		}
 		if query == "tasks?state=staging" && (got.States["running"] != 2 || got.States["staging"] != 1) {
-			t.Errorf("the state filter changed the counts per state: %v", got.States)
+			t.Errorf("got task counts %v with a state filter, want 2 running and 1 staging", got.States)
 		}
 	}
 	for query, want := range map[string]int{"tasks?sort=colour": 400, "tasks?limit=many": 400, "nothing": 404, "task?framework=F0&id=nobody": 404} {
@@ -214,7 +214,7 @@ func TestLastViewIsServedWithoutLeader(t *testing.T) {
 	}
 	var tasks listing.List
 	if code := r.get("tasks", &tasks); code != http.StatusServiceUnavailable {
-		t.Errorf("tasks without a view: got status %d, want 503", code)
+		t.Errorf("listing tasks without a cached view: got status %d, want 503", code)
 	}
 	now = snapshot
 	r.get("tasks", &tasks)

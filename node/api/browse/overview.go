@@ -15,7 +15,7 @@ const (
 	recentFailureSecs = 3600 // seconds for which a failed task is reported
 	slowStartSecs     = 60   // seconds after which a task that is not running yet is reported
 	idleFrameworkSecs = 10   // seconds after which a framework without tasks is reported
-	minGroupSize      = 4    // this many similar problems are reported as one
+	minGroupSize      = 4    // minimum number of similar problems that are merged into one
 )
 
 // overview is a summary of the cluster.
@@ -24,7 +24,7 @@ type overview struct {
 	Leader     string         `json:"leader"` // the leader's name
 	Self       string         `json:"self"`   // the responding node's name
 	Elected    float64        `json:"elected,omitempty"`
-	Old        float64        `json:"old,omitempty"` // set if there is no leader: when this data was last current, in Unix seconds
+	Old        float64        `json:"old,omitempty"` // Unix time when the data was last current; set only without a leader
 	Trouble    []problem      `json:"trouble"`       // most severe first
 	Nodes      map[string]int `json:"nodes"`         // number of nodes by state
 	Tasks      map[string]int `json:"tasks"`         // non-terminal tasks by state
@@ -133,8 +133,8 @@ func add(by map[string]*group, key string, t problem) {
 	}
 }
 
-// summarize returns the problems in the groups. It replaces each large group with one problem, which the function as
-// builds from the latest problem and the group's size.
+// summarize returns the problems in the groups. Each large group is replaced by a single problem, which the callback
+// `as` builds from the group's latest problem and size.
 func summarize(by map[string]*group, as func(latest problem, all int) problem) (out []problem) {
 	for _, key := range slices.Sorted(maps.Keys(by)) {
 		g := by[key]

@@ -14,7 +14,7 @@ import (
 	"muster/offers/view"
 )
 
-// Task states that Mesos does not have.
+// These task states are used only by the web UI. Mesos does not define them.
 const (
 	unhealthy = "unhealthy" // running, but failing its health check
 	awaited   = "awaited"   // the task's agent has not re-registered with the new leader yet
@@ -92,8 +92,8 @@ func (c *cluster) tasks(do func(*entry)) {
 	}
 }
 
-// entries caches the entries of tasks between responses. It is keyed by the runs (immutable slices) in which a view
-// stores its tasks, most of which are unchanged from one response to the next.
+// entries caches task entries between responses. The view stores tasks in immutable slices ("runs"), most of which do
+// not change between responses, so the cache is keyed by slice.
 type entries struct {
 	runs   map[**mesos.Task]*kept
 	answer int // sequence number of the current response
@@ -119,7 +119,7 @@ func (e *entries) of(run []*mesos.Task) []entry {
 
 // begin starts a new response and evicts the runs that recent responses have not used.
 func (e *entries) begin() {
-	const spared = 8 // number of responses for which an unused entry is kept, because some responses do not read tasks
+	const spared = 8 // an unused entry survives this many responses, because some do not read tasks
 	if e.runs == nil {
 		e.runs = map[**mesos.Task]*kept{}
 	}
@@ -228,7 +228,7 @@ func (c *cluster) listTasks(q listing.Query) (any, error) {
 	return listing.Encode(l, q, out)
 }
 
-// within reports whether role is the role above or one of its subroles.
+// within reports whether role equals the role named by the parameter `above` or is one of its subroles.
 func within(above, role string) bool {
 	return role == above || strings.HasPrefix(role, above+"/")
 }

@@ -9,10 +9,10 @@ import (
 // keepParts is how long the encoded parts of a response are cached for the next response of the same kind.
 const keepParts = 30 * time.Second
 
-// Answers builds the responses that describe the whole cluster. It builds one at a time and uses at most a tenth of a
-// CPU under sustained load, so that many readers slow the master's core no more than one does. Requests that were
-// already waiting when a response of their kind was started share that response. The encoded parts of a response are
-// cached, because most of them are unchanged in the next one.
+// Answers builds the API responses that describe the whole cluster. It builds one response at a time and uses at most a
+// tenth of a CPU under sustained load, so that many readers do not slow down the leader. Concurrent requests of the
+// same kind share one response if they were waiting when its build started. The encoded parts of a response are cached,
+// because most of them are unchanged in the next response.
 type Answers struct {
 	asked atomic.Uint64 // number of requests so far
 
@@ -26,9 +26,9 @@ func NewAnswers() *Answers {
 	return &Answers{turn: make(chan struct{}, 1), kinds: map[string]*Cache{}}
 }
 
-// Make waits for its turn and returns the body that fill builds, or one that was built for another request of the same
-// kind in the meantime. The number of kinds must be small. Kind "" disables caching and sharing. The body is valid
-// until done is called. On error, the caller must not call done.
+// Make returns a response body, waiting until no other response is being built. It calls fill to build the body, unless
+// a body of the same kind was built for another request during the wait. The number of kinds must be small. Kind ""
+// disables caching and sharing. The body is valid until done is called. On error, the caller must not call done.
 func (a *Answers) Make(ctx context.Context, kind string, fill func(*Cache) ([][]byte, error)) (body [][]byte, done func(), err error) {
 	number := a.asked.Add(1)
 	select {

@@ -24,7 +24,7 @@ func TestAnswersAreSerializedAndEvicted(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, _, err := a.Make(ctx, "state", func(*Cache) ([][]byte, error) { return nil, nil }); err != context.DeadlineExceeded {
-			t.Errorf("a second response was built concurrently: %v", err)
+			t.Errorf("Make returned %v while another response was being built, want DeadlineExceeded", err)
 		}
 		close(end)
 		if err := <-first; err != nil {
@@ -37,12 +37,12 @@ func TestAnswersAreSerializedAndEvicted(t *testing.T) {
 		}
 		time.Sleep(keepParts - time.Second)
 		if !kept() {
-			t.Error("the response was evicted too early")
+			t.Error("the response was evicted from the cache too early")
 		}
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		if kept() {
-			t.Error("the response was never evicted")
+			t.Error("the response was never evicted from the cache")
 		}
 	})
 }
@@ -71,7 +71,8 @@ func TestPollingReadersAreThrottledTogether(t *testing.T) {
 						return
 					}
 					if of, err := time.ParseDuration(string(body[0])); err != nil || start.Add(of).Before(asked) {
-						t.Errorf("a request at %v got the stale state of %s", asked.Sub(start), body[0])
+						t.Errorf("a request sent at %v was answered with stale state from %s",
+							asked.Sub(start), body[0])
 					}
 					done()
 					got.Add(1)
@@ -80,13 +81,13 @@ func TestPollingReadersAreThrottledTogether(t *testing.T) {
 		}
 		readers.Wait()
 		if made != want || got.Load() < 9*want {
-			t.Errorf("built %d responses, want %d; served %d", made, want, got.Load())
+			t.Errorf("built %d responses (want %d) and served %d (want at least %d)", made, want, got.Load(), 9*want)
 		}
 	})
 }
 
-// TestBackToBackAnswerPausesBetweenParts reads twice back to back and once more after a delay. The pause that the first
-// response requires is spread between the parts of the second.
+// TestBackToBackAnswerPausesBetweenParts checks throttling. A response that immediately follows another must pause
+// between its parts, and a response after a delay must not.
 func TestBackToBackAnswerPausesBetweenParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const parts, each = 50, time.Millisecond
@@ -115,18 +116,18 @@ func TestBackToBackAnswerPausesBetweenParts(t *testing.T) {
 				time.Sleep(restMost)
 			}
 			if got := read(); slices.Min(got) != want || slices.Max(got) != want {
-				t.Errorf("read %d: pauses of %v, want %v", i, got, want)
+				t.Errorf("read %d: got pauses of %v between response parts, want %v each", i, got, want)
 			}
 		}
 	})
 }
 
-// TestAnswerStaysValidUntilDone reads responses after they have been evicted and after most of their parts have
-// changed. Their memory is released afterwards.
+// TestAnswerStaysValidUntilDone checks that a response body stays readable after it is evicted from the cache or most
+// of its parts are replaced, and that its memory is released afterwards.
 func TestAnswerStaysValidUntilDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := NewAnswers()
-		var facts [200]*[1]int // each fact is encoded as its index
+		var facts [200]*[1]int // each element is encoded as its index
 		for i := range facts {
 			facts[i] = &[1]int{i}
 		}
@@ -161,22 +162,22 @@ func TestAnswerStaysValidUntilDone(t *testing.T) {
 			}
 		}
 		if made != changed {
-			t.Errorf("built %d parts, but only %d changed", made, changed)
+			t.Errorf("encoded %d response parts, want only the %d that changed", made, changed)
 		}
 		time.Sleep(keepParts + time.Second)
 		synctest.Wait()
 		for i, body := range bodies {
 			if got := string(slices.Concat(body...)); got != wants[i] {
-				t.Errorf("response %d has changed", i)
+				t.Errorf("the body of response %d changed while it was still in use", i)
 			}
 			ends[i]()
 		}
 		if len(stores) < 3 || len(stores) > 10 {
-			t.Errorf("used %d stores for seven changes, want 3 to 10", len(stores))
+			t.Errorf("used %d buffer stores for seven changes, want 3 to 10", len(stores))
 		}
 		for i, s := range stores {
 			if s.list != nil || len(s.free.chunks) > 0 {
-				t.Errorf("store %d was not released", i)
+				t.Errorf("buffer store %d still holds memory, want it released", i)
 			}
 		}
 	})

@@ -11,9 +11,9 @@ import (
 type Cache struct {
 	pace    *Pace
 	parts   map[any]*part
-	byEnd   map[any]*part // cached parts, indexed by the first and by the last element of their run
+	byEnd   map[any]*part // cached parts, keyed by their first and last source elements
 	in      *chunks       // the memory to which new parts are written
-	writers []chunkWriter // one per encoder; they write to in
+	writers []chunkWriter // one per encoder goroutine; all write to the chunks in field in
 	free    freeList      // memory released by earlier responses
 	answer  uint64        // sequence number of the response
 	used    int           // number of parts in the response
@@ -21,15 +21,15 @@ type Cache struct {
 	expiry  *time.Timer
 
 	body  [][]byte
-	of    *chunks // the memory of body, and of parts that have not been moved to in yet
-	asked uint64  // the value of Answers.asked when body was started
+	of    *chunks // older memory that holds body and the parts not yet moved
+	asked uint64  // request count (Answers.asked) when building of body started
 }
 
 type part struct {
 	b      []byte
 	in     *chunks
 	answer uint64      // number of the last response that used this part
-	run    *encodedRun // nil unless it encodes a run
+	run    *encodedRun // element offsets; nil unless the part encodes a slice of the view
 }
 
 func newCache(p *Pace) *Cache {
@@ -39,7 +39,7 @@ func newCache(p *Pace) *Cache {
 	return e
 }
 
-// renew makes new parts go to a fresh set of chunks.
+// renew allocates a fresh set of chunks for the parts that are encoded from now on.
 func (e *Cache) renew() {
 	e.in = newChunks(&e.free)
 	e.writers = make([]chunkWriter, min(runtime.GOMAXPROCS(0), encoders))
@@ -48,8 +48,8 @@ func (e *Cache) renew() {
 	}
 }
 
-// Part returns the output of encode, or its cached output from the previous response. The cache key, of, is the address
-// of the source data, which must be an immutable message or run of the view.
+// Part returns the output of encode, or its cached output from the previous response. The parameter `of` is the cache
+// key. It is the address of the source data, which must be an immutable message or slice of the view.
 func (e *Cache) Part(of any, encode func(dst []byte) []byte) []byte {
 	if e == nil {
 		return encode(nil)
@@ -76,7 +76,7 @@ func (e *Cache) use(p *part) []byte {
 	return p.b
 }
 
-// Pause yields the CPU if that is due. Long-running work between two parts should call it.
+// Pause yields the CPU if the response has been running for too long. Call it during long work between two parts.
 func (e *Cache) Pause() {
 	if e != nil {
 		e.pace.Pause()

@@ -76,7 +76,7 @@ func (w *Writer) Key(name string) *Writer {
 	return w
 }
 
-// Object writes {…} around the output of fill. Array does the same with […].
+// Object writes a JSON object whose contents are written by fill. Array does the same for a JSON array.
 func (w *Writer) Object(fill func()) {
 	w.open('{')
 	fill()
@@ -106,7 +106,8 @@ func (w *Writer) Put(b []byte) {
 	w.full = join(w.full, b)
 }
 
-// EachRun calls one for each element of each run (an immutable slice of a view), and caches the output per run.
+// EachRun calls the function `one` for every element. The elements come in runs (immutable slices of a view), and the
+// output is cached per run.
 func EachRun[T comparable](w *Writer, lists iter.Seq[[]T], one func(*Writer, T)) {
 	for part := range partsOf(w.Kept, lists, func() elementFunc[T] {
 		p := &Writer{last: &sums{}}
@@ -116,7 +117,7 @@ func EachRun[T comparable](w *Writer, lists iter.Seq[[]T], one func(*Writer, T))
 	}
 }
 
-// Part writes the output of fill and caches it under of, which must be an immutable message or run.
+// Part writes the output of fill and caches it. The cache key, `of`, must be an immutable message or slice of the view.
 func (w *Writer) Part(of any, fill func(*Writer)) {
 	w.Put(w.Kept.Part(of, func(dst []byte) []byte { return new(Writer).appendTo(dst, fill) }))
 }
@@ -215,7 +216,7 @@ func (w *Writer) Field(name string, m proto.Message) {
 	}
 }
 
-// List writes an array, calling one for each element.
+// List writes a JSON array, calling the function `one` to write each element.
 func List[T any](w *Writer, all []T, one func(*Writer, T)) {
 	w.Array(func() {
 		for _, x := range all {

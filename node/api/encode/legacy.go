@@ -54,7 +54,7 @@ func (w *Writer) TaskFields(t *mesos.Task) {
 	w.Field("health_check", t.GetHealthCheck())
 }
 
-// stateName is a faster s.String().
+// stateName returns the same text as s.String(), but is faster.
 func stateName(s mesos.TaskState) string {
 	if name, ok := mesos.TaskState_name[int32(s)]; ok {
 		return name

@@ -23,7 +23,7 @@ func TestAppendStringEscapesAnyInput(t *testing.T) {
 		}
 		var ref string
 		if err := json.Unmarshal(b, &ref); err != nil || got != ref {
-			t.Fatalf("%q came back as %q, %v", s, got, err)
+			t.Fatalf("string %q was decoded as %q (error: %v) after JSON encoding", s, got, err)
 		}
 	}
 }
@@ -62,7 +62,7 @@ func TestReservationsIncludeLegacyFields(t *testing.T) {
 	made := &mesos.Resource{Name: proto.String("cpus"), Reservations: []*mesos.Resource_ReservationInfo{
 		{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: proto.String("web"), Principal: proto.String("ops")}}}
 	if reported := new(resourcePool).endpointForm([]*mesos.Resource{made})[0]; reported.GetRole() != "web" || reported.GetReservation().GetPrincipal() != "ops" || made.Role != nil {
-		t.Errorf("got %v for %v", reported, made)
+		t.Errorf("got endpoint form %v for %v, want role web, principal ops and an unmodified input", reported, made)
 	}
 }
 

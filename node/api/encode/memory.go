@@ -8,7 +8,8 @@ import (
 	"muster/node/hugepages"
 )
 
-// Each new chunk is as large as all previous ones together, within these bounds.
+// These constants limit the size of a chunk. Within the limits, each new chunk is as large as all previous chunks
+// together.
 const (
 	minChunk = 64 << 10
 	maxChunk = 16 << 20

@@ -126,8 +126,8 @@ type messagePointer interface {
 	proto.Message
 }
 
-// ListRuns writes a list that the view stores in runs. It calls newForm once per goroutine, and applies
-// the resulting function to each element.
+// ListRuns writes a list that the view stores as immutable slices (runs). It calls newForm once per goroutine to get a
+// conversion function, which it applies to each element.
 func ListRuns[M messagePointer](t MessageWriter, f Field, lists iter.Seq[[]M], newForm func() func(M) M) {
 	t.List(f, func() {
 		for part := range partsOf(t.Cache(), lists, func() elementFunc[M] {
@@ -139,7 +139,7 @@ func ListRuns[M messagePointer](t MessageWriter, f Field, lists iter.Seq[[]M], n
 	})
 }
 
-// AsIs is the identity form for ListRuns.
+// AsIs is a conversion for ListRuns that returns each element unchanged.
 func AsIs[M proto.Message]() func(M) M { return func(m M) M { return m } }
 
 // ListEach writes a list of messages, and caches each one separately.

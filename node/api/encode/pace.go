@@ -21,8 +21,8 @@ const yieldInterval = 100 * time.Microsecond
 type Pace struct {
 	next  time.Time     // responses that start after this time are not throttled
 	rests bool          // the current response is throttled
-	left  time.Duration // how much longer it may sleep
-	spent time.Duration // working time accumulated before since
+	left  time.Duration // remaining time that the response may sleep
+	spent time.Duration // working time accumulated up to the last pause
 	since time.Time     // when its last pause ended
 }
 
@@ -35,7 +35,7 @@ func (p *Pace) Begin() {
 	}
 }
 
-// Pause yields the CPU to the master's core if that is due. It is cheap enough to call at any frequency.
+// Pause yields the CPU if the response has been running for too long. It is cheap enough to call at any frequency.
 func (p *Pace) Pause() {
 	if time.Since(p.since) >= yieldInterval {
 		p.rest()

@@ -11,7 +11,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// amount is the sum of all resources of one name, one type and one revocability.
+// amount is the sum of all resources that have the same name and type and are either all revocable or all
+// non-revocable.
 type amount struct {
 	name   string // includes the suffix _revocable, if any
 	milli  int64

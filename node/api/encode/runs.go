@@ -10,7 +10,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// A response that is not throttled is encoded by up to encoders goroutines, each taking blockRuns runs at a time.
+// An unthrottled response is encoded in parallel. encoders is the maximum number of goroutines, and blockRuns is the
+// number of slices that each takes at a time.
 const (
 	encoders  = 4
 	blockRuns = 16
@@ -19,16 +20,17 @@ const (
 // elementFunc appends one encoded element of a list. It is not safe for concurrent use.
 type elementFunc[T any] func(dst []byte, x T) []byte
 
-// encodedRun locates the elements of a run in its part. The view replaces a whole run when one element changes, and the
-// other elements are then copied from here.
+// encodedRun records where each element of a run (an immutable slice of the view) lies in the encoded bytes. When one
+// element changes, the view replaces the whole run, and the unchanged elements are copied instead of being encoded
+// again.
 type encodedRun struct {
 	elements    any      // the []T
 	ends        []uint32 // the offset at which each element ends
 	first, last any      // keys in Cache.byEnd
 }
 
-// partsOf yields the encoded elements of each run of a list in the view. encoder is called once per goroutine. The
-// elements must be immutable, and the list must not share any with a list that has another encoder.
+// partsOf yields the encoded elements of a list in the view, one run (immutable slice) at a time. encoder is called
+// once per goroutine. The elements must be immutable, and lists with different encoders must not share elements.
 func partsOf[T comparable](e *Cache, runs iter.Seq[[]T], encoder func() elementFunc[T]) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		if e != nil && !e.pace.rests {
@@ -59,7 +61,7 @@ func runPart[T comparable](e *Cache, run []T, one elementFunc[T]) (b []byte) {
 	return e.use(p)
 }
 
-// encodeRun returns a new part for a run. It only reads from e.
+// encodeRun encodes a slice of elements into a new part. It does not modify e.
 func encodeRun[T comparable](e *Cache, to *chunkWriter, run []T, one elementFunc[T], pace *Pace) *part {
 	r := &encodedRun{elements: run, ends: make([]uint32, len(run)), first: run[0], last: run[len(run)-1]}
 	previous := e.byEnd[r.first]
@@ -99,7 +101,7 @@ func (e *Cache) addRun(of any, p *part) {
 	e.parts[of], e.byEnd[p.run.first], e.byEnd[p.run.last] = p, p, p
 }
 
-// unindexRun removes a part from byEnd, except where its successor has replaced it.
+// unindexRun removes a part's entries from the byEnd index, except those that already point to a newer part.
 func (e *Cache) unindexRun(p *part) {
 	for _, end := range []any{p.run.first, p.run.last} {
 		if e.byEnd[end] == p {

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestRunsEncodedByManyCoresComeInOrder encodes many uncached runs. It also makes one encoder panic, which must reach
-// the caller.
+// TestRunsEncodedByManyCoresComeInOrder checks that slices encoded in parallel are output in order, and that a panic in
+// one encoder reaches the caller.
 func TestRunsEncodedByManyCoresComeInOrder(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(4))
 	numbers := make([]int, 100*blockRuns)
@@ -76,7 +76,7 @@ func TestOnlyChangedElementsOfARunAreEncoded(t *testing.T) {
 		e.store(body)
 		got, want := "["+string(slices.Concat(body...))[1:]+"]", fmt.Sprint(slices.Concat(step.runs...))
 		if got != want || !slices.Equal(encoded, step.encoded) {
-			t.Errorf("got %s by encoding %v, want %s by encoding %v", got, encoded, want, step.encoded)
+			t.Errorf("got %s after encoding elements %v, want %s after encoding %v", got, encoded, want, step.encoded)
 		}
 	}
 	if len(e.byEnd) != 1 {

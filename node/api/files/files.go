@@ -106,7 +106,7 @@ func parseTarget(name string) (target, bool) {
 	return target{framework: m[1], executor: m[2], run: m[3], inside: cmp.Or(m[4], ".")}, true
 }
 
-// open opens the file or directory at a client's path. The caller must close it.
+// open opens the file or directory at a client-supplied path. The caller must close it.
 func (f *Files) open(name string) (*os.File, fs.FileInfo, error) {
 	if name == "" {
 		return nil, nil, api.Refuse(http.StatusBadRequest, "Expecting 'path=value' in query.")

@@ -16,11 +16,11 @@ func FuzzParseTarget(f *testing.F) {
 		}
 		for _, part := range append(strings.Split(target.inside, "/"), target.framework, target.executor, target.run) {
 			if part == ".." || part == "" || strings.ContainsRune(part, 0) {
-				t.Fatalf("%q became %+v", name, target)
+				t.Fatalf("path %q was parsed as %+v, which has an unsafe component", name, target)
 			}
 		}
 		if strings.HasPrefix(target.inside, "/") || strings.Contains(target.framework+target.executor+target.run, "/") {
-			t.Fatalf("%q became %+v", name, target)
+			t.Fatalf("path %q was parsed as %+v, which has an unexpected slash", name, target)
 		}
 	})
 }

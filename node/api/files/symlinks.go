@@ -15,7 +15,7 @@ import (
 // errOutside means that a symlink points outside its sandbox.
 var errOutside = errors.New("path leads out of the sandbox")
 
-// openWithin opens the file or directory at the relative path inside, below dir. The kernel confines path resolution,
+// openWithin opens a file or directory under dir, given its relative path. The kernel confines path resolution,
 // including symlinks, to dir, so a task cannot escape by changing files concurrently. Other file types are rejected
 // before they are opened, because opening a device can have side effects and opening a FIFO blocks.
 func openWithin(dir, inside, name string) (*os.File, fs.FileInfo, error) {
@@ -48,7 +48,7 @@ func openWithin(dir, inside, name string) (*os.File, fs.FileInfo, error) {
 	return file, info, nil
 }
 
-// resolve returns an O_PATH descriptor for the path inside, below root.
+// resolve returns an O_PATH descriptor for a path relative to root.
 func resolve(root int, inside string) (int, error) {
 	how := unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_MAGICLINKS}
 	for range 16 {

@@ -24,7 +24,7 @@ type Views interface {
 	Watch(ctx context.Context) (w *link.Watch, done func(), err error)
 }
 
-// readWait is how long a read waits for the view if no part of it is arriving.
+// readWait is how long a read waits for the cluster view while no view data is being received.
 const readWait = 5 * time.Second
 
 // call serves POST /api/v1 of the master.
@@ -91,7 +91,7 @@ func responseType(t master.Call_Type) *master.Response_Type {
 	return master.Response_Type(master.Response_Type_value[t.String()]).Enum()
 }
 
-// response returns the response to a read that is small, from either local data or the view.
+// response builds the response to a read call whose result is small, from either local data or the cluster view.
 func (m *masterAPI) response(r *http.Request, call *master.Call) (*master.Response, error) {
 	files := m.files.Of(r)
 	switch call.GetType() {

@@ -76,7 +76,7 @@ func relay(ctx context.Context, s *api.Stream, w *link.Watch, known *subscriberS
 	}
 }
 
-// rewatch waits for the next view and sends heartbeats in the meantime.
+// rewatch waits for the next cluster view and sends heartbeats in the meantime.
 func rewatch(ctx context.Context, s *api.Stream, views Views, beat <-chan time.Time) (*link.Watch, func(), error) {
 	for {
 		turn, cancel := context.WithTimeout(ctx, time.Second)

@@ -11,11 +11,11 @@ func TestOldestOperatorStreamIsEvicted(t *testing.T) {
 		defer leave()
 	}
 	if first.Err() == nil || second.Err() != nil {
-		t.Fatal("the wrong stream was evicted")
+		t.Fatal("expected only the oldest operator stream to be evicted")
 	}
 	leaveFirst()
 	leaveSecond()
 	if len(s.list) != maxSubscribers-1 {
-		t.Fatalf("%d streams are counted", len(s.list))
+		t.Fatalf("got %d operator streams, want %d", len(s.list), maxSubscribers-1)
 	}
 }

@@ -26,7 +26,8 @@ func (m *masterAPI) roles(w *encode.Writer, r *http.Request, v *view.View) error
 	return nil
 }
 
-// visible filters list to the items whose role the caller may perform the action on. It modifies list in place.
+// visible returns the items of list for whose role the caller is authorized to perform the action. It modifies list in
+// place.
 func visible[T any](cfg api.Config, r *http.Request, do acl.Action, list []T, role func(T) string) []T {
 	who := api.Principal(r)
 	return slices.DeleteFunc(list, func(x T) bool { return !cfg.ACLs.Allows(who, do, role(x)) })
@@ -71,7 +72,7 @@ func quantities(w *encode.Writer, q resource.Quantities) {
 	})
 }
 
-// amounts writes amounts, which are given in thousandths, by name.
+// amounts writes resource amounts by name. The input values are in thousandths.
 func amounts(w *encode.Writer, all func(yield func(name string, milli int64) bool)) {
 	w.Object(func() {
 		for name, milli := range all {

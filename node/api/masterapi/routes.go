@@ -133,8 +133,8 @@ func (m *masterAPI) read(kind string, build func(*encode.Writer, *http.Request, 
 	}
 }
 
-// encodeView waits for its turn to encode, and then calls write with the view as it is at that time. It waits for a
-// leader before it queues, so that it does not block other requests while there is none.
+// encodeView waits until no other response is being encoded, and then calls write with the current view. It waits for a
+// leader before it joins the queue, so that it does not block other requests during an election.
 func (m *masterAPI) encodeView(r *http.Request, kind string, write func(*encode.Cache, *view.View) ([][]byte, error)) (body [][]byte, done func(), err error) {
 	ctx := r.Context()
 	if _, err := snapshot(ctx, m.views); err != nil {

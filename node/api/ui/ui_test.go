@@ -18,8 +18,8 @@ func get(path string, headers ...string) *httptest.ResponseRecorder {
 	return rec
 }
 
-// TestPageLoadsNoExternalResources follows the document's references. All must be served locally and be small enough
-// for a slow link.
+// TestPageLoadsNoExternalResources checks that every asset that the page references is served locally and is small
+// enough for a slow link.
 func TestPageLoadsNoExternalResources(t *testing.T) {
 	rec := get("/")
 	page := rec.Body.String()
@@ -55,6 +55,7 @@ func TestUnknownPathsAreNotThePage(t *testing.T) {
 
 func TestMarathonsUIAddressRedirectsToThePage(t *testing.T) {
 	if rec := get("/ui"); rec.Code != http.StatusFound || rec.Header().Get("Location") != "/" {
-		t.Errorf("got %d to %q, want 302 to /", rec.Code, rec.Header().Get("Location"))
+		t.Errorf("GET /ui: got status %d with Location %q, want 302 with Location /",
+			rec.Code, rec.Header().Get("Location"))
 	}
 }
