@@ -82,7 +82,7 @@ type Amounts struct {
 	GPUs float64 `json:"gpus"`
 }
 
-// Limits let a task use more than it requests.
+// Limits are the maximum resources that a task may use, which can exceed its request.
 type Limits struct {
 	CPUs *Limit `json:"cpus,omitempty"`
 	Mem  *Limit `json:"mem,omitempty"`

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Same reports whether instances of a can keep running under b, because the two differ only in fields that do not
-// affect the tasks. Marathon restarts instances for more changes than this.
+// Same reports whether running instances of a can stay up when the definition changes to b. That is the case if a and b
+// differ only in fields that do not affect the tasks. Marathon restarts instances in more cases.
 func (a *App) Same(b *App) bool {
 	return bytes.Equal(encoded(a.taskFields()), encoded(b.taskFields()))
 }
@@ -52,7 +52,7 @@ func (a *App) taskFields() *App {
 	return &t
 }
 
-// encoded is deterministic, because encoding/json sorts map keys.
+// encoded returns the App as JSON. The output is deterministic, because encoding/json sorts map keys.
 func encoded(a *App) []byte {
 	b, err := json.Marshal(a)
 	if err != nil {

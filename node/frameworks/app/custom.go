@@ -8,14 +8,14 @@ type Schema struct{ root *schema }
 // never suggested.
 func SchemaFor[T any](readOnly ...string) Schema { return Schema{schemaFor[T]().ignore(readOnly...)} }
 
-// UnknownFields is like the function of the same name, for this schema.
+// UnknownFields is like the package-level UnknownFields, but uses this schema.
 func (s Schema) UnknownFields(raw map[string]any) []UnknownField {
 	var f unknownFinder
 	f.value(raw, s.root, s.root, nil)
 	return f.found
 }
 
-// ExpectsString is like the function of the same name, for this schema.
+// ExpectsString is like the package-level ExpectsString, but uses this schema.
 func (s Schema) ExpectsString(path []string) bool {
 	field := s.root.lookup(path)
 	return field != nil && field.types&jsonString != 0 && field.types != jsonAny

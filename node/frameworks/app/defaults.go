@@ -33,7 +33,8 @@ func defaultApp(hasData bool) *App {
 }
 
 // complete fills in the defaults that depend on other fields. It is idempotent. Merge also applies it to definitions
-// of earlier releases, where it must not cause a difference that Same notices, or scaling would restart them.
+// stored by earlier releases. It must not change those in a way that Same detects, or scaling a service would restart
+// its instances.
 func (a *App) complete() {
 	a.ID = Path(a.ID, "/")
 	a.completeDependencies()
@@ -61,8 +62,8 @@ func (a *App) complete() {
 	}
 }
 
-// completeRole infers the role from acceptedResourceRoles. Definitions for Marathon before 1.9 have no role, and name
-// one such as slave_public only there.
+// completeRole infers the role from acceptedResourceRoles. Definitions for Marathon before 1.9 have no role field, and
+// name roles such as slave_public only in acceptedResourceRoles.
 func (a *App) completeRole() {
 	if a.Role != "" && a.Role != "*" {
 		return
@@ -113,7 +114,7 @@ func (a *App) completeContainer() {
 	}
 }
 
-// completePorts keeps port definitions in the host network and port mappings in the others.
+// completePorts makes the app use port definitions on the host network, and port mappings on other networks.
 func (a *App) completePorts() {
 	if a.Mode() == HostNetwork {
 		if a.PortDefinitions == nil {
@@ -164,7 +165,7 @@ func (a *App) completeChecks() {
 	}
 }
 
-// completePod also sets the App's resources to the pod's totals.
+// completePod fills in a pod's defaults and sets the App's resources to the pod's totals.
 func (a *App) completePod() {
 	sum := Amounts{}.plus(a.Pod.Executor)
 	for _, c := range a.Pod.Containers {
@@ -193,8 +194,8 @@ func (a *App) completePod() {
 	a.CPUs, a.Mem, a.Disk, a.GPUs = sum.CPUs, sum.Mem, sum.Disk, sum.GPUs
 }
 
-// plus adds in thousandths, as the master counts resources. Each term is rounded, so that the sum can be split into
-// the terms again.
+// plus adds resource amounts with a precision of 0.001, as the master does. Each term is rounded first, so that the sum
+// can be split into the same terms again.
 func (a Amounts) plus(b Amounts) Amounts {
 	add := func(x, y float64) float64 { return (math.Round(x*1000) + math.Round(y*1000)) / 1000 }
 	return Amounts{add(a.CPUs, b.CPUs), add(a.Mem, b.Mem), add(a.Disk, b.Disk), add(a.GPUs, b.GPUs)}

@@ -70,7 +70,7 @@ func (v violations) err() error {
 	return errs
 }
 
-// maxShown is the number of characters of a user's key or value that messages repeat.
+// maxShown is the maximum number of characters of a user's key or value that an error message quotes.
 const maxShown = 80
 
 // quote quotes a user's value for a message, shortened if it is long.

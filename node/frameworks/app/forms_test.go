@@ -52,7 +52,7 @@ func TestForms(t *testing.T) {
 	}
 }
 
-// FuzzParse checks that parsing a response again does not change it.
+// FuzzParse checks that a parsed definition is unchanged when it is encoded and parsed again.
 func FuzzParse(f *testing.F) {
 	text, err := os.ReadFile("testdata/forms.txt")
 	if err != nil {

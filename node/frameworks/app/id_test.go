@@ -41,10 +41,11 @@ func TestGroupIDsLeaveRoomForAService(t *testing.T) {
 	} {
 		group, service := CheckGroupID(id), CheckID(id+"/a")
 		if (group == "") != (service == "") || len(group) > 200 {
-			t.Errorf("%.200s: group %q, service %q", id, group, service)
+			t.Errorf("%.200s: got group ID error %q and service ID error %q, want both or neither, and short",
+				id, group, service)
 		}
 	}
 	if reason := CheckGroupID("/"); reason != "" {
-		t.Errorf("root group: %s", reason)
+		t.Errorf("the ID of the root group was rejected: %s", reason)
 	}
 }

@@ -36,7 +36,8 @@ func decodeExactly(text []byte, into any) error {
 	return d.Decode(into)
 }
 
-// restoreNumbers returns v with the numbers of exact wherever a string is expected. Both are decoded from one text.
+// restoreNumbers replaces the numbers in v with their original text, taken from exact, wherever the schema expects a
+// string. v and exact must be decoded from the same JSON.
 func restoreNumbers(v, exact any, path []string) any {
 	if len(path) > 2*MaxDepth {
 		return v
@@ -126,15 +127,15 @@ func (f Fields) build() (*App, error) {
 	return a, nil
 }
 
-// Merge returns old with these top-level fields replaced. It tolerates the violations that old already has, so that a
-// definition stored under the laxer rules of an earlier release can still be scaled and updated.
+// Merge returns a copy of old with the top-level fields in f replaced. It tolerates the violations that old already
+// has, so that a definition stored under the laxer rules of an earlier release can still be scaled and updated.
 func (f Fields) Merge(old *App) (*App, error) {
 	f, err := appSchema.normalizeObject(f)
 	if err != nil {
 		return nil, err
 	}
 	if n, ok := f["instances"].(float64); ok && (len(f) == 1 || len(f) == 2 && f["id"] == old.ID) {
-		// Scaling changes only the instance count. It does not even apply defaults that later releases have added.
+		// A scaling request changes only the instance count. Skip the defaults that later releases have added.
 		return old.Scaled(n)
 	}
 	var merged Fields
@@ -164,7 +165,7 @@ func (f Fields) supersededFields(old *App) []string {
 	if slices.ContainsFunc(objectsIn(f["networks"]), func(n map[string]any) bool { return n["mode"] != HostNetwork }) {
 		names = append(names, "portDefinitions")
 	}
-	// The first persistent volume changes the defaults of the strategies.
+	// Adding the first persistent volume changes the default upgrade and unreachable strategies.
 	if container, _ := f["container"].(map[string]any); hasVolume(container["volumes"], "persistent") && !old.Resident() {
 		stateless := defaultApp(false)
 		if old.UpgradeStrategy == stateless.UpgradeStrategy {
@@ -216,7 +217,7 @@ func hasVolume(volumes any, kinds ...string) bool {
 	})
 }
 
-// fillIn sets the missing fields of a decoded object, if there is one.
+// fillIn sets the missing fields of a decoded JSON object. It does nothing if the object is absent.
 func fillIn(object any, defaults Fields) {
 	if fields, ok := object.(map[string]any); ok {
 		for name, v := range defaults {

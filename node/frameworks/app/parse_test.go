@@ -62,7 +62,7 @@ func TestPodFieldsAreKept(t *testing.T) {
 		t.Errorf("got %s", text)
 	}
 	if a.Pod.SharesCgroups() {
-		t.Error("the containers of a new pod share their limits")
+		t.Error("SharesCgroups() = true for a new pod, want false")
 	}
 }
 
@@ -105,17 +105,18 @@ func TestChangesThatNeedNewInstances(t *testing.T) {
 	} {
 		for _, change := range changes {
 			if b := mustMerge(t, a, change); a.Same(b) != same || a.Equal(b) != (change == "{}") {
-				t.Errorf("%s: same %v, equal %v", change, a.Same(b), a.Equal(b))
+				t.Errorf("after change %s: Same() = %v and Equal() = %v, want %v and %v",
+					change, a.Same(b), a.Equal(b), same, change == "{}")
 			}
 		}
 	}
 	a = mustMerge(t, a, `{"readinessChecks":[{"portName":"p"}]}`)
 	if !a.Same(mustMerge(t, a, `{"readinessChecks":[{"portName":"p","httpStatusCodesForReady":[204]}]}`)) {
-		t.Error("changing the ready status codes restarts the instances")
+		t.Error("Same() = false after changing only httpStatusCodesForReady, want true")
 	}
 }
 
-// stored returns a definition as an earlier release stored it: a valid one with some fields overwritten.
+// stored simulates a definition from an earlier release by overwriting some fields of a valid definition.
 func stored(t *testing.T, definition, fields string) *App {
 	t.Helper()
 	var a App
@@ -138,13 +139,14 @@ func TestStoredDefinitionsStayScalable(t *testing.T) {
 		stored(t, bridged, `"check":{"extra":1,"tcp":{}},"healthChecks":[{"path":"/","port":70000,"ipProtocol":"4"}]`),
 	} {
 		if a := mustMerge(t, old, `{"instances":3,"backoffSeconds":2}`); a.Instances != 3 || !a.Same(old) {
-			t.Errorf("the update changed the tasks of\n%s to\n%s", encoded(old), encoded(a))
+			t.Errorf("scaling to 3 instances failed or changed the task configuration from\n%s to\n%s",
+				encoded(old), encoded(a))
 		}
 		if back := mustMerge(t, mustMerge(t, old, `{"instances":0}`), `{"instances":1}`); !back.Equal(old) {
-			t.Errorf("scaling changed\n%s to\n%s", encoded(old), encoded(back))
+			t.Errorf("scaling to 0 and back changed the definition from\n%s to\n%s", encoded(old), encoded(back))
 		}
 		if _, err := merge(old, `{"role":"other team"}`); err == nil {
-			t.Errorf("%s: a new violation was accepted", encoded(old))
+			t.Errorf("%s: an update with an invalid role was accepted, want an error", encoded(old))
 		}
 	}
 }
@@ -164,7 +166,7 @@ func TestScaledRejectsInvalidCounts(t *testing.T) {
 	a := mustParse(t, appWith(`"labels":{"MARATHON_SINGLE_INSTANCE_APP":"true"}`))
 	for _, n := range []float64{-1, 0.5, 2, 1e300} {
 		if _, err := a.Scaled(n); err == nil {
-			t.Errorf("%v instances were accepted", n)
+			t.Errorf("Scaled(%v) succeeded, want an error", n)
 		}
 	}
 }

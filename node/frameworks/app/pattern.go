@@ -16,7 +16,7 @@ import (
 // once, and counts its steps.
 type Pattern struct {
 	prog       *syntax.Prog
-	assertions map[int]assertion // by the index of the capture group that stands in for each
+	assertions map[int]assertion // lookarounds, keyed by the index of their placeholder capture group
 }
 
 // assertion is a lookahead or a lookbehind.
@@ -30,14 +30,14 @@ const (
 	maxMatchSteps  = 1_000_000 // some milliseconds
 )
 
-// ErrPatternTooSlow is returned by Match when it gives up.
+// ErrPatternTooSlow is returned by Match when it exceeds its step limit.
 var ErrPatternTooSlow = errors.New("regular expression is too expensive to match")
 
 // lookarounds maps each lookaround operator to the name of the capture group that stands in for it during parsing.
 var lookarounds = map[string]string{"(?=": "_ahead", "(?!": "_notahead", "(?<=": "_behind", "(?<!": "_notbehind"}
 
-// patternToken matches the lookaround operators, and the constructs inside which they are plain text: quotations,
-// escapes and character classes.
+// patternToken matches lookaround operators. It also matches quotations, escapes and character classes, because an
+// operator inside those is plain text.
 var patternToken = regexp.MustCompile(`(?s)\\Q.*?(\\E|$)|\\.|\[\^?\]?(\[:\^?[a-z]+:\]|\\.|[^\]])*\]|\(\?<?[=!]`)
 
 // CompilePattern compiles a regular expression that must match a whole value.
@@ -167,7 +167,7 @@ func (m *matcher) run(prog *syntax.Prog, minStart, maxStart, minEnd, maxEnd int)
 	return false
 }
 
-// holds reports whether an instruction that consumes no text succeeds at pos.
+// holds reports whether a zero-width instruction, such as an anchor or a lookaround, matches at pos.
 func (m *matcher) holds(inst *syntax.Inst, pos int) bool {
 	if inst.Op == syntax.InstEmptyWidth {
 		return inst.MatchEmptyWidth(m.runeAt(pos-1), m.runeAt(pos))
@@ -182,7 +182,7 @@ func (m *matcher) holds(inst *syntax.Inst, pos int) bool {
 	return m.run(a.prog, pos, pos, pos, len(m.text)) != a.negated
 }
 
-// runeAt returns -1 outside the text.
+// runeAt returns the rune at a position, or -1 if the position is outside the text.
 func (m *matcher) runeAt(pos int) rune {
 	if pos < 0 || pos >= len(m.text) {
 		return -1

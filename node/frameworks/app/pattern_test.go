@@ -26,7 +26,7 @@ func TestPatternMatchesWholeValuesWithLookarounds(t *testing.T) {
 		for want, values := range map[bool]string{true: c.matches, false: c.others} {
 			for _, value := range strings.Fields(values) {
 				if got, err := p.Match(value); got != want || err != nil {
-					t.Errorf("%s on %q: got %v, %v", c.expr, value, got, err)
+					t.Errorf("pattern %s: Match(%q) = %v, %v; want %v", c.expr, value, got, err, want)
 				}
 			}
 		}
@@ -49,12 +49,13 @@ func TestPatternCostIsLimited(t *testing.T) {
 	}
 	for _, expr := range []string{`(a)\1`, `a)|(b`, `(?!a`, strings.Repeat(`a{1000}`, 100)} {
 		if _, err := CompilePattern(expr); err == nil {
-			t.Errorf("%.40s was accepted", expr)
+			t.Errorf("CompilePattern(%.40s) succeeded, want an error", expr)
 		}
 	}
 }
 
-// FuzzPattern compares Match with package regexp, directly and through a negative lookahead.
+// FuzzPattern checks that Match agrees with package regexp, and that wrapping the pattern in a negative lookahead
+// inverts the result.
 func FuzzPattern(f *testing.F) {
 	f.Add(`(?i)node-\d+\b.*`, "Node-12.x")
 	f.Add(`(|a)*[^]\n]$`, "aab")
@@ -70,11 +71,12 @@ func FuzzPattern(f *testing.F) {
 			return
 		}
 		if got != reference.MatchString(value) {
-			t.Fatalf("%q on %q: got %v", expr, value, got)
+			t.Fatalf("pattern %q: Match(%q) = %v, which differs from package regexp", expr, value, got)
 		}
 		if negated, err := CompilePattern(`(?!(?:` + expr + `)$)(?s:.*)`); err == nil {
 			if opposite, err := negated.Match(value); err == nil && opposite == got {
-				t.Fatalf("%q on %q: it and its negation are both %v", expr, value, got)
+				t.Fatalf("pattern %q and its negation both match %q with result %v, want opposite results",
+					expr, value, got)
 			}
 		}
 	})

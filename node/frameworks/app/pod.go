@@ -58,7 +58,7 @@ type Endpoint struct {
 	NetworkNames  []string          `json:"networkNames,omitempty"`
 }
 
-// In reports whether the endpoint belongs to a network. The empty name stands for the pod's only network.
+// In reports whether the endpoint belongs to a network. An empty name selects the pod's only network.
 func (e Endpoint) In(network string) bool {
 	return network == "" || len(e.NetworkNames) == 0 || slices.Contains(e.NetworkNames, network)
 }
@@ -69,7 +69,7 @@ type PodImage struct {
 	ID         string            `json:"id"`
 	ForcePull  bool              `json:"forcePull,omitempty"`
 	PullConfig *PullConfig       `json:"pullConfig,omitempty"`
-	Labels     map[string]string `json:"labels,omitempty"` // stored and returned, without effect
+	Labels     map[string]string `json:"labels,omitempty"` // stored and returned by the API, but otherwise unused
 }
 
 // Lifecycle controls how a container is stopped.

@@ -9,8 +9,9 @@ import (
 
 const referencePage = "../../../deploy/docs/service-fields.md"
 
-// documentedFields returns the paths that the reference describes. A line "Fields of `a` and `b`:" or "Fields at the
-// top level" precedes each table, whose first column has paths relative to those objects.
+// documentedFields returns the field paths that the reference page describes. The first column of each table holds
+// paths that are relative to the objects named in the line before the table: "Fields of `a` and `b`:" or "Fields at the
+// top level".
 func documentedFields(t *testing.T) map[string]bool {
 	page, err := os.ReadFile(referencePage)
 	if err != nil {

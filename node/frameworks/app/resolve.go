@@ -15,10 +15,11 @@ type Context struct {
 	DefaultNetwork string
 }
 
-// unresolved records the choices of the parser that Resolve may revise.
+// unresolved records the defaults that the parser chose and that Resolve may replace.
 type unresolved struct {
 	role bool // the definition sets no role
-	// dependencies has, by index in App.Dependencies, the other meaning of each relative dependency, or "".
+	// dependencies holds, for each entry of App.Dependencies, the path as earlier releases resolved it, or "" if there
+	// is no such alternative.
 	dependencies []string
 }
 
@@ -65,9 +66,9 @@ func (a *App) Resolve(c Context) (*App, error) {
 	return &next, v.err()
 }
 
-// resolveDependencies keeps files working that were written for earlier releases. Those resolved a relative
-// dependency against the app instead of its group, so "../db" named a sibling. That meaning applies if it names
-// something that exists, and either Marathon's meaning does not or the previous definition used it.
+// resolveDependencies provides backward compatibility for relative dependencies. Earlier releases resolved them against
+// the app instead of its group, so "../db" named a sibling. The old interpretation is used if its target exists, and
+// either Marathon's target does not exist or the previous definition used the old interpretation.
 func (a *App) resolveDependencies(c Context) []string {
 	if c.Exists == nil {
 		return a.Dependencies
@@ -87,7 +88,8 @@ func (a *App) resolveDependencies(c Context) []string {
 }
 
 // validateNewVolumes rejects persistent volumes with absolute paths, as Marathon does. Earlier releases accepted them
-// and they work with an image. Since a volume's path cannot be changed, a service that has one may keep it.
+// and they work with an image. A service that already has such a path may keep it, because a volume's path cannot be
+// changed.
 func (a *App) validateNewVolumes(previous *App, v *violations) {
 	if a.Container == nil || a.Version != "" { // a rollback restores a definition that was accepted before
 		return

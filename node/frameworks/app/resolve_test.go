@@ -30,7 +30,7 @@ func TestRelativeDependencies(t *testing.T) {
 			Exists:   func(id string) bool { return slices.Contains(strings.Fields(c.existing), id) },
 		})
 		if a.Dependencies[0] != c.want {
-			t.Errorf("%+v: got %s", c, a.Dependencies[0])
+			t.Errorf("%+v: the dependency was resolved to %s, want %s", c, a.Dependencies[0], c.want)
 		}
 	}
 }
@@ -42,10 +42,10 @@ func TestResidentRoleChangesOnlyOnRequest(t *testing.T) {
 		`"role":"finance"`: "finance",
 	} {
 		if a := mustResolve(t, appWith(volumes(dataVolume)+","+fields), Context{Previous: old}); a.Role != want {
-			t.Errorf("replacing with %s: got the wrong role %s", fields, a.Role)
+			t.Errorf("replacing with %s: got role %s, want %s", fields, a.Role, want)
 		}
 		if a := mustMerge(t, old, "{"+fields+"}"); a.Role != want {
-			t.Errorf("merging %s: got the wrong role %s", fields, a.Role)
+			t.Errorf("merging %s: got role %s, want %s", fields, a.Role, want)
 		}
 	}
 }
@@ -56,7 +56,7 @@ func TestDefaultNetwork(t *testing.T) {
 		appWith(`"container":{"docker":{"image":"i","network":"USER"}}`),
 	} {
 		if a := mustResolve(t, text, Context{DefaultNetwork: "n"}); a.Networks[0].Name != "n" {
-			t.Errorf("%s: got %+v", text, a.Networks)
+			t.Errorf("%s: got networks %+v, want the default network n", text, a.Networks)
 		}
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// The methods in this file check one value each. Apps and pods share them.
+// Each method in this file validates a single value. The methods are used for both apps and pods.
 
 func (v *violations) between(path string, n, least, most float64) {
 	format := func(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }
@@ -40,7 +40,7 @@ func (v *violations) noNUL(path, value string) {
 	}
 }
 
-// exactlyOne checks that one of several alternative fields is set, and reports whether that is so.
+// exactlyOne reports whether exactly one of several alternative fields is set, and records a violation otherwise.
 func (v *violations) exactlyOne(path, names string, set ...bool) bool {
 	if count(set...) != 1 {
 		v.add(path, "must have exactly one of %s", names)
@@ -99,7 +99,7 @@ func (v *violations) resources(path string, r, least Amounts) {
 	}
 }
 
-// executorResources applies the master's minimums for executors.
+// executorResources checks an executor's resources against the minimums that the master requires.
 func (v *violations) executorResources(r Amounts, minDisk float64) {
 	v.resources("/executorResources", r, Amounts{CPUs: 0.01, Mem: 32, Disk: minDisk})
 	if r.GPUs > 0 {

@@ -44,7 +44,8 @@ var (
 	// podStatusSchema describes the entries of "pods" in a group that the API returned.
 	podStatusSchema = (&schema{types: jsonObject, fields: map[string]*schema{"spec": podSchema}}).
 			ignore("id", "status", "statusSince", "message", "instances", "terminationHistory", "lastUpdated", "lastChanged")
-	// groupSchema omits the content of apps, pods and groups, whose schema depends on the shape of each entry.
+	// groupSchema describes a group. It does not cover the entries of apps, pods and groups, because their schema
+	// depends on the fields of each entry.
 	groupSchema = schemaFor[struct {
 		ID           string   `json:"id"`
 		Apps         []any    `json:"apps"`

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// synonyms maps the terms of Compose, Kubernetes and Nomad, and the terms of apps and pods for each other, to fields.
-// Keys are in the form that foldKey returns. The first candidate that exists next to the unknown field, or else at
-// the top of the definition, is suggested.
+// synonyms maps field names from Compose, Kubernetes and Nomad to muster's fields, for use in suggestions. It also maps
+// app fields to pod fields and vice versa. Keys are normalized by foldKey. The suggestion is the first candidate that
+// exists in the same object as the unknown field or, failing that, at the top level.
 var synonyms = map[string]string{
 	"name":            "id key",
 	"image":           "docker.image container.docker.image containers.image",
@@ -73,8 +73,8 @@ var synonyms = map[string]string{
 	"services":        "apps",
 }
 
-// suggest returns the field that an unknown key probably stands for, or "". The key is in an object with the schema
-// parent, which lies at parentPath below root.
+// suggest returns the field that an unknown key probably stands for, or "". parent is the schema of the object that
+// contains the key, and parentPath is that object's path from root.
 func suggest(key string, parent, root *schema, parentPath []string) string {
 	key = foldKey(key)
 	sibling := func(name string) string { return strings.Join(append(slices.Clone(parentPath), name), ".") }
@@ -109,8 +109,8 @@ func (s *schema) hasVisible(dottedPath string) bool {
 	return field != nil && !field.hidden
 }
 
-// findField returns the path of the only field named key on the topmost level that has one. This finds fields that
-// were put into the wrong object.
+// findField searches the schema level by level for a field named key, and returns its path if the first match is
+// unique. It is used to detect fields that were put into the wrong object.
 func (s *schema) findField(key string) string {
 	for level := map[string]*schema{"": s}; len(level) > 0; {
 		next := map[string]*schema{}

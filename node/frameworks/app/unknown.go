@@ -55,7 +55,7 @@ func (f *unknownFinder) within(element string, visit func()) {
 	}
 }
 
-// definition examines an app, a pod or a group that is nested in depth groups.
+// definition collects the unknown fields of an app, a pod or a group. depth is the number of enclosing groups.
 func (f *unknownFinder) definition(raw map[string]any, root *schema, depth int) {
 	f.value(raw, root, root, nil)
 	if root != groupSchema || depth > MaxDepth { // deeper groups are rejected
@@ -77,7 +77,7 @@ func (f *unknownFinder) definition(raw map[string]any, root *schema, depth int) 
 	}
 }
 
-// value examines v, which has the schema s and lies at keys below root.
+// value collects the unknown fields of v. s is the schema of v, and keys is its path from root.
 func (f *unknownFinder) value(v any, s, root *schema, keys []string) {
 	if list, ok := v.([]any); ok && s.types == jsonArray {
 		for i, item := range list {

@@ -75,7 +75,8 @@ func TestUnknownFieldsAreLimited(t *testing.T) {
 		raw[fmt.Sprint(i, strings.Repeat("x", 1000))] = true
 	}
 	if found := UnknownFields(raw); len(found) != maxUnknownFields || len(found[0].Path) > 2*maxShown {
-		t.Errorf("got %d fields, the first with a path of %d bytes", len(found), len(found[0].Path))
+		t.Errorf("got %d unknown fields and a first path of %d bytes, want %d and at most %d",
+			len(found), len(found[0].Path), maxUnknownFields, 2*maxShown)
 	}
 }
 
@@ -92,7 +93,7 @@ func TestSynonymsNameRealFields(t *testing.T) {
 	for word, candidates := range synonyms {
 		for _, path := range strings.Fields(candidates) {
 			if !occursIn(appSchema, path) && !occursIn(podSchema, path) && !occursIn(groupSchema, path) {
-				t.Errorf("%s: there is no field %s", word, path)
+				t.Errorf("the synonym %s refers to field %s, which does not exist", word, path)
 			}
 		}
 	}

@@ -9,7 +9,8 @@ import (
 	"muster/offers/resource"
 )
 
-// Limits of a definition. They are far above real use, and keep arithmetic from overflowing and tasks small.
+// These limits apply to every definition. They are far above real use. They prevent arithmetic overflow and keep task
+// messages small.
 const (
 	// MaxInstances is the maximum number of instances of a service.
 	MaxInstances = 1_000_000
@@ -34,7 +35,7 @@ var podPaths = map[string]string{
 	"/acceptedResourceRoles": "/scheduling/placement/acceptedResourceRoles",
 }
 
-// fieldPath returns where the user wrote a field that apps and pods have in common.
+// fieldPath returns the path of a field in the user's definition, for fields that both apps and pods have.
 func (a *App) fieldPath(appPath string) string {
 	if a.Pod != nil {
 		return podPaths[appPath]
@@ -42,7 +43,8 @@ func (a *App) fieldPath(appPath string) string {
 	return appPath
 }
 
-// Validate checks an App against the rules for new definitions. One that an earlier release stored may fail.
+// Validate checks an App against the rules for new definitions. An App that an earlier release stored may fail this
+// check.
 func (a *App) Validate() error { return a.validate().err() }
 
 // validate checks a completed App whose field types and enum values are already checked. Merge also calls it on

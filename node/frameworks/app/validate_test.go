@@ -17,7 +17,7 @@ func define(text string) (*App, error) {
 	return a.Resolve(Context{})
 }
 
-// parse is define without Resolve.
+// parse is like define, but does not call Resolve.
 func parse(text string) (*App, error) {
 	if raw, err := Decode([]byte(text)); err == nil && IsPod(raw) {
 		return PodOf(raw)
@@ -174,7 +174,8 @@ func TestInvalidPodsAreRejected(t *testing.T) {
 	}
 }
 
-// TestEveryNumberOfSecondsIsLimited finds the fields in the schema, so that a new one cannot be forgotten.
+// TestEveryNumberOfSecondsIsLimited checks that every duration field has an upper limit. It takes the fields from the
+// schema, so new fields are covered automatically.
 func TestEveryNumberOfSecondsIsLimited(t *testing.T) {
 	var visit func(s *schema, path, before, after string)
 	checked := 0
@@ -201,9 +202,9 @@ func TestEveryNumberOfSecondsIsLimited(t *testing.T) {
 	visit(appSchema, "", "", "")
 	visit(podSchema, "", "", "")
 	if checked < 25 {
-		t.Errorf("found only %d fields", checked)
+		t.Errorf("checked %d duration fields, want at least 25", checked)
 	}
 	if Duration(1e300) != MaxSeconds*time.Second || Duration(-1e300) != 0 || Duration(0.5) != time.Second/2 {
-		t.Error("Duration does not saturate")
+		t.Error("expected Duration to convert seconds and clamp them to the range 0 to MaxSeconds")
 	}
 }

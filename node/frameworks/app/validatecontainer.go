@@ -46,7 +46,8 @@ func (a *App) validateContainer(v *violations) {
 	a.validateVolumes(v)
 }
 
-// dockerParameter applies the master's rule. The agent's package decides which options it supports.
+// dockerParameter checks a Docker parameter as the master does. Whether the option is supported is decided later, by
+// the agent.
 func (v *violations) dockerParameter(field string, p Parameter) {
 	if v.required(field+"/key", p.Key); p.Key == "name" {
 		v.add(field+"/key", `"name" is not allowed: the agent names containers`)
@@ -54,7 +55,7 @@ func (v *violations) dockerParameter(field string, p Parameter) {
 	v.noNUL(field+"/value", p.Value)
 }
 
-// linuxInfo follows Marathon's state/LinuxInfo.scala.
+// linuxInfo validates a container's LinuxInfo with the rules of Marathon's state/LinuxInfo.scala.
 func (v *violations) linuxInfo(field string, l *LinuxInfo) {
 	if l == nil {
 		return
@@ -88,7 +89,7 @@ func (a *App) validateVolumes(v *violations) {
 			if strings.ContainsFunc(volume.ContainerPath, func(r rune) bool { return r == '\\' || r < ' ' || r == 0x7f }) {
 				v.add(field+"/containerPath", "is part of the volume's ID, which cannot have backslashes or control characters")
 			}
-			// validateNewVolumes checks apps that have an image.
+			// This check covers apps without an image. Apps with an image are checked by validateNewVolumes.
 			if path.IsAbs(volume.ContainerPath) && a.Image() == "" {
 				v.absolutePersistentPath(field, volume)
 			}
@@ -130,8 +131,8 @@ func (v *violations) relativePath(field, value string) {
 	}
 }
 
-// external rejects drivers that the nodes lack. They have Docker's local driver, which keeps a volume on the node that
-// created it, and tmpfs.
+// external validates an external volume and rejects unsupported drivers. Nodes support only tmpfs and Docker's local
+// driver, which keeps a volume on the node that created it.
 func (v *violations) external(field string, volume Volume, names map[string]bool) {
 	x, err := volume.AsExternal()
 	// Check the provider before err, because the options of CSI volumes fail to decode.

@@ -70,7 +70,8 @@ func (a *App) validatePorts(v *violations) {
 	}
 }
 
-// validateNetworkNames checks the networks of a port mapping or an endpoint. A host port can lead to only one.
+// validateNetworkNames checks the networks of a port mapping or an endpoint. A host port can be forwarded to only one
+// network.
 func (a *App) validateNetworkNames(path string, names []string, hasHostPort bool, v *violations) {
 	if len(a.Networks) > maxNetworks {
 		return

@@ -18,7 +18,8 @@ func (v *violations) name(path, name string) {
 	}
 }
 
-// validatePod reports violations with the paths of a PodForm. Marathon: api/v2/validation/PodsValidation.scala.
+// validatePod validates a pod. Errors use the field paths of the API format, PodForm. Marathon:
+// api/v2/validation/PodsValidation.scala.
 func (a *App) validatePod(v *violations) {
 	p := a.Pod
 	// GET /v2/apps returns a pod as an app with the field "pod", and that form can be sent back.

@@ -32,7 +32,7 @@ func (v Variable) MarshalJSON() ([]byte, error) {
 	return json.Marshal(v.Value)
 }
 
-// UnmarshalJSON also accepts numbers and booleans, and keeps their text.
+// UnmarshalJSON decodes a Variable. It also accepts numbers and booleans, and keeps their original text.
 func (v *Variable) UnmarshalJSON(b []byte) error {
 	if len(b) > 0 && b[0] == '{' {
 		var s struct{ Secret string }
@@ -60,7 +60,7 @@ func scalarText(b []byte, into *string) error {
 // Constraint is a field, an operator, and for most operators a value.
 type Constraint []string
 
-// UnmarshalJSON also accepts numbers as values.
+// UnmarshalJSON decodes a Constraint. It accepts numbers as well as strings.
 func (c *Constraint) UnmarshalJSON(b []byte) error {
 	var parts []json.RawMessage
 	if err := json.Unmarshal(b, &parts); err != nil {
@@ -86,7 +86,7 @@ func (c Constraint) Value() string {
 // Limit is the limit of a resource, or Unlimited.
 type Limit float64
 
-// Unlimited is written as "unlimited".
+// Unlimited is the Limit that allows any usage. Its JSON form is the string "unlimited".
 const Unlimited Limit = -1
 
 // MarshalJSON writes a number or "unlimited".
@@ -113,7 +113,7 @@ type Unreachable struct {
 	Disabled      bool    `json:"-"` // wait for the node indefinitely
 }
 
-// MarshalJSON writes both times or "disabled".
+// MarshalJSON encodes the strategy as an object with its two timeouts, or as the string "disabled".
 func (u Unreachable) MarshalJSON() ([]byte, error) {
 	if u.Disabled {
 		return []byte(`"disabled"`), nil
@@ -122,7 +122,7 @@ func (u Unreachable) MarshalJSON() ([]byte, error) {
 	return json.Marshal(plain(u))
 }
 
-// UnmarshalJSON reads both times or "disabled".
+// UnmarshalJSON decodes either an object with the two timeouts or the string "disabled".
 func (u *Unreachable) UnmarshalJSON(b []byte) error {
 	if string(b) == `"disabled"` {
 		*u = Unreachable{Disabled: true}

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// BenchmarkScaling measures whole workloads at sizes a factor of ten apart. Their times should differ by at most a
-// factor of fifteen.
+// BenchmarkScaling runs each workload at sizes that differ by a factor of 10. The running times should differ by at
+// most a factor of 15.
 func BenchmarkScaling(b *testing.B) {
 	for _, workload := range []struct {
 		name string
@@ -22,7 +22,8 @@ func BenchmarkScaling(b *testing.B) {
 					w.agents = nil
 					workload.run(w, n)
 					if len(w.launched) != n || w.s.Stats().ActiveRuns != 0 {
-						b.Fatalf("launched %d tasks, unexpected stats %+v", len(w.launched), w.s.Stats())
+						b.Fatalf("launched %d tasks with stats %+v, want %d tasks and no active runs",
+							len(w.launched), w.s.Stats(), n)
 					}
 				}
 			})
@@ -31,7 +32,7 @@ func BenchmarkScaling(b *testing.B) {
 }
 
 // BenchmarkStatusUpdate reports the time and the stored bytes for each status update of a parallel run. Neither should
-// depend on the run's count.
+// depend on the number of tasks in the run.
 func BenchmarkStatusUpdate(b *testing.B) {
 	for _, count := range []int{100, maxCount} {
 		b.Run(fmt.Sprint(count), func(b *testing.B) {

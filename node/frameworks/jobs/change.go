@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Errors of requests. An invalid definition is reported as app.Errors.
+// These errors are returned for failed requests. An invalid definition is reported as app.Errors instead.
 var (
 	ErrUnknown = errors.New("not found")
 	ErrExists  = errors.New("already exists")
@@ -28,8 +28,8 @@ func (s *Scheduler) Create(now time.Time, def *Job, schedules ...Schedule) error
 	return s.apply(newJob(), def, schedules)
 }
 
-// Replace changes the definition of a job, and its schedules unless they are nil. Existing runs keep the definition
-// that they were created with.
+// Replace updates the definition of a job. It also replaces the schedules, unless the new ones are nil. Existing runs
+// keep the definition that they were created with.
 func (s *Scheduler) Replace(now time.Time, def *Job, schedules []Schedule) error {
 	s.advanceTo(now)
 	defer s.settle()
@@ -43,7 +43,7 @@ func (s *Scheduler) Replace(now time.Time, def *Job, schedules []Schedule) error
 	return s.apply(j, def, schedules)
 }
 
-// apply validates a definition and, if it is valid, gives it to a new or existing job.
+// apply validates a definition and, if it is valid, stores it in a new or existing job.
 func (s *Scheduler) apply(j *job, def *Job, schedules []Schedule) error {
 	t, err := s.newTemplate(def)
 	if err != nil {
@@ -73,7 +73,8 @@ func (s *Scheduler) apply(j *job, def *Job, schedules []Schedule) error {
 	s.define(j, t, slices.Clone(schedules), trigger)
 	s.storeJob(j)
 	if rescheduled {
-		// A due time that was already evaluated stays evaluated, even if the clock has been set back a little.
+		// Only move the evaluation time forward, so that a scheduled run is not repeated if the clock was set back a
+		// little.
 		if j.clock.Due.Before(s.now) {
 			j.clock.Due = s.now
 		}
@@ -93,7 +94,8 @@ func (s *Scheduler) define(j *job, t *template, schedules []Schedule, trigger *t
 	}
 }
 
-// pinDefinition stores a job's current definition with its runs, so that the next leader uses it for them too.
+// pinDefinition stores a copy of a job's current definition in each of its runs, so that the runs keep that definition
+// after a failover.
 func (s *Scheduler) pinDefinition(j *job) {
 	for _, r := range slices.Concat(sortedRuns(j.active), sortedRuns(j.finished)) {
 		if r.Definition == nil {
@@ -103,7 +105,8 @@ func (s *Scheduler) pinDefinition(j *job) {
 	}
 }
 
-// Delete removes a job and its history. If the job has active runs, it stops them if stop is set, and fails otherwise.
+// Delete removes a job and its history. If the job has active runs, Delete stops them if stop is set, and returns an
+// error otherwise.
 func (s *Scheduler) Delete(now time.Time, id string, stop bool) (*Job, error) {
 	s.advanceTo(now)
 	defer s.settle()
@@ -151,7 +154,8 @@ func (s *Scheduler) Start(now time.Time, id string) (Run, error) {
 	return s.viewRun(r), nil
 }
 
-// Stop fails an active run immediately and kills its tasks. Repeating it while they are being killed has no effect.
+// Stop marks an active run as failed and kills its tasks. Calling Stop again while the tasks are being killed has no
+// effect.
 func (s *Scheduler) Stop(now time.Time, id, run string) error {
 	s.advanceTo(now)
 	defer s.settle()

@@ -72,8 +72,8 @@ func (s *Scheduler) triggerDependents(parent *job) {
 	}
 }
 
-// dependenciesMet reports whether each job that j depends on has no active run, and its last run has succeeded since
-// j's last run was created.
+// dependenciesMet reports whether j may start. Every job that j depends on must have no active run, and its last run
+// must have succeeded after j's last run was created.
 func (s *Scheduler) dependenciesMet(j *job) bool {
 	for _, d := range j.Dependencies {
 		parent := s.jobs[d.ID]
@@ -87,13 +87,14 @@ func (s *Scheduler) dependenciesMet(j *job) bool {
 	return true
 }
 
-// awaitsOtherBranch reports whether j joins branches that start at a common job, and a job on a branch other than
-// that of the finished parent is running or starting. That branch's last success then belongs to an earlier round.
+// awaitsOtherBranch reports whether j must wait for another branch of a diamond-shaped dependency graph. That is the
+// case if a job on a branch other than the finished parent's is running or starting. The last success on that branch is
+// then out of date.
 func (s *Scheduler) awaitsOtherBranch(j, finished *job, starting map[string]bool) (busy bool) {
 	if len(j.Dependencies) < 2 {
 		return false
 	}
-	onBranch := map[string]bool{} // the finished job, the jobs upstream of it, and visited jobs downstream of those
+	onBranch := map[string]bool{} // the finished job, its ancestors and their visited descendants
 	s.collectUpstream(finished.ID, onBranch)
 	var visit func(id string) bool
 	visit = func(id string) bool {

@@ -34,7 +34,7 @@ func TestInvalidDependenciesAreRejected(t *testing.T) {
 		expectInvalid(t, w.s.Replace(w.now, j, nil), "/dependencies(0)")
 	}
 	if _, err := w.s.Delete(w.now, "b", true); !errors.Is(err, ErrInUse) {
-		t.Errorf("deleting a job that another depends on: %v", err)
+		t.Errorf("deleting a job that another job depends on returned %v, want ErrInUse", err)
 	}
 	w.replace(definition("c", ""))
 	_, err := w.s.Delete(w.now, "b", true)

@@ -53,8 +53,8 @@ func (s *Scheduler) addToHistory(r *run) {
 	}
 }
 
-// pastRun returns the run at a position of the history. The record there is refreshed only when the run is released,
-// so a run that can still change is copied instead.
+// pastRun returns the run at a position of the history. If the run can still change, it returns a copy of the live run,
+// because the history's record is updated only when the run is released.
 func (j *job) pastRun(i int) *Run {
 	if r := j.finished[j.history.Runs[i].ID]; r != nil {
 		return r.snapshot()

@@ -166,7 +166,7 @@ func invalid(path, format string, args ...any) error {
 	return app.Errors{{Path: path, Errors: []string{fmt.Sprintf(format, args...)}}}
 }
 
-// prefixPaths moves the fields that an app.Errors names below a prefix. It returns other errors unchanged.
+// prefixPaths adds a prefix to the field paths in an app.Errors. It returns other errors unchanged.
 func prefixPaths(prefix string, err error) error {
 	errs, _ := errors.AsType[app.Errors](err)
 	for i := range errs {
@@ -195,7 +195,8 @@ func checkID(id string) error {
 	return nil
 }
 
-// check validates the fields that a service definition does not have in this form.
+// check validates the fields that are specific to jobs. The other fields are validated as part of the service
+// definition.
 func (r Spec) check() error {
 	switch {
 	case r.CPUs < 0.01:
@@ -223,7 +224,8 @@ func (r Spec) check() error {
 	return nil
 }
 
-// checkNew rejects mistakes that earlier releases accepted. Stored jobs that have them continue to run.
+// checkNew applies stricter validation to new definitions than earlier releases did. Stored jobs that would fail it
+// continue to run.
 func (r Spec) checkNew() error {
 	switch {
 	case r.Restart.ActiveDeadline < 0:

@@ -12,7 +12,7 @@ import (
 func expectInvalid(t *testing.T, err error, path string) {
 	t.Helper()
 	if errs, ok := errors.AsType[app.Errors](err); !ok || errs[0].Path != path {
-		t.Errorf("got %v, want an error at %s", err, path)
+		t.Errorf("got error %v, want a validation error for field %s", err, path)
 	}
 }
 
@@ -37,11 +37,11 @@ func TestJobJoinsTheDefaultNetwork(t *testing.T) {
 	job, _ := w.parse(definition("a", `"networks":[{"mode":"container"}]`))
 	s := w.load()
 	if _, err := s.newTemplate(job); err == nil {
-		t.Error("an unnamed network was accepted without a default")
+		t.Error("a job with an unnamed network was accepted although there is no default network")
 	}
 	s.policy.DefaultNetwork = "backend"
 	if got, err := s.newTemplate(job); err != nil || got.app.Networks[0].Name != "backend" {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("newTemplate() = %+v, %v; want the default network backend", got, err)
 	}
 }
 
@@ -133,7 +133,7 @@ func TestCmdAndArgsCombineAsInMetronome(t *testing.T) {
 	}
 }
 
-// FuzzAcceptedJobLaunches checks that an accepted job is never quarantined, neither at launch nor by the next leader.
+// FuzzAcceptedJobLaunches checks that an accepted job is never quarantined, either at launch or after a failover.
 func FuzzAcceptedJobLaunches(f *testing.F) {
 	for _, fields := range []string{
 		`"args":["a"],"user":"nobody","env":{"A":"1","B":{"secret":"s"}},"secrets":{"s":{"source":"db/password"}}`,
@@ -153,7 +153,7 @@ func FuzzAcceptedJobLaunches(f *testing.F) {
 		for range 2 {
 			w.start(j.ID)
 			if v := w.view(j.ID); v.Problem != "" || v.History.Failures > 0 {
-				t.Fatalf("problem %q, last run %+v", v.Problem, v.History.Last())
+				t.Fatalf("an accepted job failed to launch: problem %q, last run %+v", v.Problem, v.History.Last())
 			}
 			w.failOver()
 		}

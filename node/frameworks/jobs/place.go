@@ -17,12 +17,12 @@ import (
 // waitingRuns holds the runs that need offers.
 type waitingRuns struct {
 	queues  map[string]*queue          // queues by key; empty queues are removed
-	tickets int64                      // the most recently issued ticket
+	tickets int64                      // last sequence number assigned to a waiting run
 	nodes   map[string]*placement.Node // all agents that have been offered, by ID
 }
 
-// queue holds waiting runs that fit the same offers, in the order in which they began to wait. If the first one does
-// not fit, the others are not tried, so a long backlog does not make offers expensive.
+// queue holds waiting runs that fit the same offers, in the order in which they began to wait. If the first run does
+// not fit an offer, the others are skipped, so a long backlog does not slow down offer handling.
 type queue struct {
 	key     string
 	runs    list.List // elements are *run
@@ -48,12 +48,12 @@ func (h *queueHeap) Pop() any {
 const (
 	// maxFailedAgents is how many task failures a job remembers.
 	maxFailedAgents = 32
-	// avoidPeriod is how long a run may pass up agents on which its job has failed, at most.
+	// avoidPeriod is the maximum time for which a run declines offers from agents on which its job has failed.
 	avoidPeriod = 10 * time.Second
 )
 
-// recordOutcome remembers where a job's tasks have failed, until one succeeds there. Failures do not expire, because
-// the next run may be a day or a month later. j may be nil.
+// recordOutcome tracks the agents on which a job's tasks have failed. A success on an agent clears its failures.
+// Failures do not expire, because the next run may be a day or a month later. j may be nil.
 func (j *job) recordOutcome(t *Task) {
 	switch {
 	case j == nil:
@@ -83,7 +83,7 @@ func (s *Scheduler) setWaiting(r *run, waiting bool) {
 			r.avoidUntil = s.now.Add(avoidPeriod)
 		}
 	}
-	// A run with its own reasons to reject offers must not block other runs.
+	// Give a run its own queue if it may reject offers for individual reasons, so that it does not block other runs.
 	key := r.template.shape
 	if r.template.spreads {
 		key += " run " + r.ID
@@ -138,7 +138,7 @@ func (s *Scheduler) handleOffers(offers []*mesos.Offer) {
 	}
 	queues := make(queueHeap, 0, len(s.waiting.queues))
 	for _, q := range s.waiting.queues {
-		queues = append(queues, q) // tickets are unique, so the map's order has no effect
+		queues = append(queues, q) // map order is irrelevant: queues sort by unique tickets
 	}
 	for heap.Init(&queues); len(queues) > 0; {
 		q := heap.Pop(&queues).(*queue)
@@ -156,8 +156,8 @@ func (s *Scheduler) handleOffers(offers []*mesos.Offer) {
 	s.driver.Call(batch.Calls()...)
 }
 
-// lostTaskMayReport reports whether the agent of a lost task is back. Its offers can arrive before its status updates,
-// and the task may well have succeeded.
+// lostTaskMayReport reports whether a lost task may still send a status update because its agent has reconnected. The
+// agent's offers can arrive before its status updates, and the task may have succeeded.
 func (r *run) lostTaskMayReport(offered map[string]bool) bool {
 	if !r.awaitUntil.IsZero() {
 		return false
@@ -170,7 +170,7 @@ func (r *run) lostTaskMayReport(offered map[string]bool) bool {
 	return false
 }
 
-// launchMissingTasks reports whether the run needs no more offers.
+// launchMissingTasks launches the tasks that a run still needs, and reports whether all of them are now launched.
 func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch) bool {
 	defer s.trimTasks(r)
 	request := s.newRequest(r)
@@ -229,7 +229,8 @@ func (q *queue) recordRefusal(refusals map[string]placement.Refusal) {
 	}
 }
 
-// quarantine marks the definition of a run whose task cannot be built after all. The run then fails with the reason.
+// quarantine marks a run's definition as unusable because no task can be built from it. The run then fails with that
+// reason.
 func (s *Scheduler) quarantine(r *run, err error) {
 	t := r.template
 	if t.problem == "" {

@@ -26,7 +26,7 @@ type Run struct {
 	Job       string    `json:"job"`
 	Created   time.Time `json:"created"`
 	Completed time.Time `json:"completed,omitzero"`
-	Tasks     []Task    `json:"tasks"` // in launch order; see maxReplacedTasks
+	Tasks     []Task    `json:"tasks"` // in launch order; old attempts are trimmed
 
 	StartUntil   time.Time `json:"startUntil,omitzero"`   // the run fails if it has no task by then
 	RestartUntil time.Time `json:"restartUntil,omitzero"` // failed tasks are not restarted after this
@@ -60,7 +60,8 @@ func (r *Run) Status() string {
 	return status
 }
 
-// run is a Run that can still change: it is active, or it has finished and has tasks that are being killed or lost.
+// run is the live state of a Run. It exists while the run is active, and after that for as long as some of its tasks
+// are lost or being killed.
 type run struct {
 	Run // the run, with Tasks set to nil
 	runStorage
@@ -73,12 +74,12 @@ type run struct {
 	position   *list.Element
 	ticket     int64     // the run's position among all waiting runs
 	since      time.Time // when the run began to wait
-	avoidUntil time.Time // until then it may wait for an agent on which the job has not failed
+	avoidUntil time.Time // until this time, the run avoids agents on which the job has failed
 	awaitUntil time.Time // deadline for the status of lost tasks; zero if it has not been requested yet
 	rejection  string    // why an agent rejected a task since the last launch, or ""
 
 	dirty       bool // the run is listed in Scheduler.dirty
-	tasksKilled bool // since it finished, KILL has been sent for all its active tasks
+	tasksKilled bool // KILL has been sent for all tasks left after the run finished
 }
 
 // snapshot returns a copy of the run with its tasks.
@@ -122,7 +123,8 @@ func (r *run) setRestartDeadline() {
 	}
 }
 
-// classifySlots returns the states in which a slot needs a task now, and those in which it fails the run.
+// classifySlots returns two sets of task slot states: those that require launching a task now, and those that make the
+// run fail.
 func (r *run) classifySlots(now time.Time) (missing, fatal slotState) {
 	failed := slotFailed
 	if !now.Before(r.awaitUntil) {
@@ -137,7 +139,7 @@ func (r *run) classifySlots(now time.Time) (missing, fatal slotState) {
 // reached reports whether a deadline is set and has passed.
 func reached(now, deadline time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
 
-// advanceRun takes the next step of a run after its tasks or the time have changed.
+// advanceRun updates a run's state after its tasks have changed or time has passed.
 func (s *Scheduler) advanceRun(r *run) {
 	s.timers.Stop(r.timer)
 	if r.Result == "" {
@@ -258,7 +260,7 @@ func (s *Scheduler) cleanUpRun(r *run) {
 	s.markUnsaved(r)
 }
 
-// reopenRun makes a run active again that failed only because tasks were lost, if it can still succeed.
+// reopenRun reactivates a run that failed only because its tasks were lost, provided that it can still succeed.
 func (s *Scheduler) reopenRun(r *run) {
 	const beyondRecovery = slotKilling | slotLostKilling | slotFailed
 	if r.Result != Failed || r.Stopped || r.historyIndex() < 0 || r.tasks.count(beyondRecovery) > 0 {

@@ -38,7 +38,7 @@ func TestEndlessRestartsKeepTheRunSmall(t *testing.T) {
 		w.pass(time.Second)
 	}
 	if n := len(w.view("a").Runs[0].Tasks); n != 2+maxReplacedTasks || len(w.launched) != 102 {
-		t.Errorf("the run holds %d tasks after %d launches", n, len(w.launched))
+		t.Errorf("the run stores %d tasks after %d launches, want %d after 102", n, len(w.launched), 2+maxReplacedTasks)
 	}
 	w.end("a", finished)
 	w.expect("a", counts{succeeded: 1})
@@ -78,21 +78,21 @@ func TestStoppedRunFinishesImmediately(t *testing.T) {
 
 	w.loseCalls = 0
 	if w.pass(10 * time.Second); len(w.killed) != 1 {
-		t.Errorf("after a lost KILL, killed %q, want one task", w.killed)
+		t.Errorf("killed tasks %q after a KILL call was lost, want one kill", w.killed)
 	}
 	if w.failOver(); len(w.killed) != 2 {
-		t.Errorf("after a failover, killed %q, want two tasks", w.killed)
+		t.Errorf("killed tasks %q after a leader failover, want two kills", w.killed)
 	}
 	w.end("a", finished)
 	w.failOver()
 	w.expect("a", counts{failed: 1})
 	if past, err := w.s.Run("a", r.ID); err != nil || past.Tasks[0].active() {
-		t.Errorf("the finished run is %+v, %v", past, err)
+		t.Errorf("Run() = %+v, %v; want a finished run whose task is not active", past, err)
 	}
 	_, err := w.s.Delete(w.now, "a", false)
 	w.check(err)
 	if w.settle(); len(w.entries) != 0 {
-		t.Errorf("entries of a deleted job remain: %s", w.entries)
+		t.Errorf("the store still has entries after the job was deleted: %s", w.entries)
 	}
 }
 
@@ -273,17 +273,17 @@ func TestReturningTaskIsKilledIfItsJobWasStartedAgain(t *testing.T) {
 func TestNewLeaderSubscribesForLostTasks(t *testing.T) {
 	w := newWorld(t, nightly)
 	if !w.load().Idle() {
-		t.Error("the scheduler is not idle before the first run")
+		t.Error("Idle() = false before the first run, want true")
 	}
 	w.start("a")
 	w.partition()
 	if w.expect("a", counts{failed: 1}); w.load().Idle() {
-		t.Error("the scheduler is idle although an unreachable task may return")
+		t.Error("Idle() = true while a task is unreachable, want false")
 	}
 	_, err := w.s.Delete(w.now, "a", false)
 	w.check(err)
 	if w.settle(); w.load().Idle() {
-		t.Error("the scheduler is idle although a task of a deleted job may return")
+		t.Error("Idle() = true while a deleted job still has an unreachable task, want false")
 	}
 }
 
@@ -349,7 +349,8 @@ func TestHistoryKeepsTheNewestRuns(t *testing.T) {
 	w.failOver()
 	w.expect("a", counts{succeeded: historyLimit + 5, failed: 1})
 	if h := w.view("a").History; len(h.Runs) != historyLimit+1 || h.Runs[0].Result != Failed || h.Last().ID != last.ID {
-		t.Errorf("wrong history: %d runs, from %+v to %+v", len(h.Runs), h.Runs[0], h.Last())
+		t.Errorf("the history has %d runs, from %+v to %+v; want the failed run and the newest %d",
+			len(h.Runs), h.Runs[0], h.Last(), historyLimit)
 	}
 }
 
@@ -369,7 +370,7 @@ func TestSameInputsGiveSameEffects(t *testing.T) {
 	for range 10 {
 		otherEntries, otherTasks := history()
 		if !reflect.DeepEqual(entries, otherEntries) || !slices.Equal(tasks, otherTasks) {
-			t.Fatalf("one run launched %q, another %q", tasks, otherTasks)
+			t.Fatalf("two simulations with the same inputs differ; they launched %q and %q", tasks, otherTasks)
 		}
 	}
 }

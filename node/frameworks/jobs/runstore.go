@@ -13,8 +13,8 @@ import (
 // runRecord is a run as it is stored.
 type runRecord struct {
 	*Run
-	// Base means that the run's deltas apply to this record. An earlier release drops the field when it stores the run,
-	// which invalidates the deltas that it could not read.
+	// Base is true if the stored deltas (incremental updates) of the run apply to this record. An earlier release
+	// cannot read deltas, and drops this field when it stores the run, which invalidates them.
 	Base bool `json:"base,omitempty"`
 }
 
@@ -34,26 +34,26 @@ func deltaKey(run string, n int) string { return fmt.Sprintf("%s%s/%06d", deltaP
 type runStorage struct {
 	unsaved bool    // in Scheduler.unsaved
 	changes []*task // added, changed or removed since the last Take
-	hasBase bool    // this Scheduler has stored the record, and deltas can express all changes since
+	hasBase bool    // the full record is stored, and later changes can be stored as deltas
 
 	deltaKeys  []string
 	deltaTasks int // number of task changes in the stored deltas
 }
 
-// EnableDeltas lets the Scheduler store only the changed tasks of a run that has at least minTasks tasks. Earlier
-// releases ignore such deltas and would launch finished tasks again, so supported must report whether every node that
-// can become the leader reads them. Take calls it.
+// EnableDeltas turns on incremental storage: for a run with at least minTasks tasks, the Scheduler stores only the
+// changed tasks. Earlier releases ignore such deltas and would launch finished tasks again. The callback supported,
+// which Take calls, must therefore report whether every node that can become the leader reads deltas.
 func (s *Scheduler) EnableDeltas(minTasks int, supported func() bool) {
 	s.useDelta = func(r *run) bool { return r.tasks.len() >= minTasks && supported() }
 }
 
-// markUnsaved has a whole run stored by the next Take.
+// markUnsaved marks a run so that the next call of Take stores it in full.
 func (s *Scheduler) markUnsaved(r *run) {
 	r.hasBase = false
 	s.queueForStorage(r)
 }
 
-// markTaskUnsaved has a task that was added, changed or removed stored by the next Take.
+// markTaskUnsaved marks a task that was added, changed or removed, so that the next call of Take stores the change.
 func (s *Scheduler) markTaskUnsaved(r *run, t *task) {
 	if !t.unsaved {
 		t.unsaved, r.changes = true, append(r.changes, t)
@@ -184,8 +184,8 @@ func (r *Run) apply(deltas []delta) {
 	r.Tasks = slices.DeleteFunc(r.Tasks, func(t Task) bool { return removed[t.ID] })
 }
 
-// adoptDeltas hands the loaded deltas to their runs, which delete them when they are next stored. It deletes the
-// deltas that apply to no run.
+// adoptDeltas assigns the loaded deltas to their runs, and deletes the deltas that belong to no run. A run's deltas are
+// deleted when the run is next stored.
 func (s *Scheduler) adoptDeltas(all storedDeltas) {
 	for id, own := range all { // writes are sorted later, so the map's order has no effect
 		if r := s.runs[id]; r != nil && own.applied {
@@ -217,7 +217,7 @@ func (s *Scheduler) loadPastRun(path string, value []byte, deltas storedDeltas) 
 		return err
 	}
 	if stored.Result == "" || stored.Job != jobID {
-		return errors.New("it is not a finished run of this job")
+		return errors.New("the stored entry is not a finished run of this job")
 	}
 	stored.Order = cmp.Or(stored.Order, stored.Completed.UnixNano()) // earlier releases did not store Order
 	s.order = max(s.order, stored.Order)

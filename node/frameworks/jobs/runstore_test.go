@@ -20,7 +20,7 @@ func startParallelRun(t testing.TB, count int) *world {
 	return w
 }
 
-// endOneByOne ends each running task in a batch of its own, and returns how many bytes were stored.
+// endOneByOne terminates the running tasks one at a time, and returns the total number of bytes stored.
 func (w *world) endOneByOne(state mesos.TaskState) int {
 	before := w.writtenBytes
 	for _, task := range w.running {
@@ -42,10 +42,11 @@ func TestStoredBytesPerUpdateDoNotDependOnCount(t *testing.T) {
 	for _, state := range []mesos.TaskState{finished, failed, unreachable} {
 		small, large := startParallelRun(t, 30), startParallelRun(t, 300)
 		if a, b := small.endOneByOne(state), large.endOneByOne(state); b > 12*a {
-			t.Errorf("%v: stored %d bytes for 30 tasks, and %d for 300", state, a, b)
+			t.Errorf("%v: stored %d bytes for 30 tasks and %d bytes for 300, want at most 12 times as many",
+				state, a, b)
 		}
 		if n := large.storedDeltas(); state != unreachable && n > 0 {
-			t.Errorf("%v: %d deltas remain after the run", state, n)
+			t.Errorf("%v: %d deltas are still stored after the run finished, want 0", state, n)
 		}
 	}
 }
@@ -56,7 +57,8 @@ func TestNoDeltasAreStoredWhileAnEarlierReleaseMayLead(t *testing.T) {
 		w.mixedVersions = mixed
 		w.report(w.running[i], finished)
 		if w.applyEffects(); (w.storedDeltas() == 0) != mixed {
-			t.Errorf("update %d: %d deltas", i, w.storedDeltas())
+			t.Errorf("update %d: %d deltas are stored, want none if and only if node versions are mixed",
+				i, w.storedDeltas())
 		}
 	}
 	w.failOver()
@@ -75,12 +77,12 @@ func TestDeltasAreDiscardedIfAnEarlierReleaseStoredTheRun(t *testing.T) {
 	w.check(err)
 	w.entries[runPrefix+r.ID], w.entries[pastKey("a", r.ID)] = value, value
 	if w.storedDeltas() == 0 {
-		t.Fatal("no delta was stored")
+		t.Fatal("expected the run update to be stored as a delta, but the store has none")
 	}
 	w.s = w.load()
 	w.applyEffects()
 	if got := w.view("a").History.Runs[0].Tasks[1].Message; got != r.Tasks[1].Message || w.storedDeltas() > 0 {
-		t.Errorf("the task's message is %q, and %d deltas remain", got, w.storedDeltas())
+		t.Errorf("got task message %q and %d stored deltas, want %q and 0", got, w.storedDeltas(), r.Tasks[1].Message)
 	}
 }
 
@@ -104,7 +106,7 @@ func TestStoredRunsEqualThoseInMemory(t *testing.T) {
 				w.settle()
 			}
 			if want, got := w.encodeRuns(w.s), w.encodeRuns(w.load()); !bytes.Equal(got, want) {
-				t.Fatalf("seed %d, step %d: a new leader has\n%s\nwant\n%s", seed, step, got, want)
+				t.Fatalf("seed %d, step %d: the runs loaded from the store are\n%s\nwant\n%s", seed, step, got, want)
 			}
 		}
 		_, err := w.s.Delete(w.now, "a", true)

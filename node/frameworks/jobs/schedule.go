@@ -82,7 +82,7 @@ func (t *trigger) next(after time.Time) time.Time { return t.expression.Next(aft
 // maxCountedSkips limits how many missed runs are counted for one gap, which may be years long after a clock step.
 const maxCountedSkips = 100
 
-// count returns how often the trigger is due after one time and before another, up to maxCountedSkips.
+// count returns how many times the schedule is due between two times, up to maxCountedSkips.
 func (t *trigger) count(after, before time.Time) (n int) {
 	for due := t.next(after); n < maxCountedSkips && !due.IsZero() && due.Before(before); due = t.next(due) {
 		n++
@@ -124,8 +124,8 @@ func (s *Scheduler) triggerDueRun(j *job) {
 	t, evaluated := j.trigger, j.clock.Due
 	due := t.expression.Last(evaluated, s.now, t.zone)
 	startUntil := due.Add(app.Duration(t.StartingDeadline))
-	// A leader whose clock was far behind may have moved clock.Due back, which makes runs that did take place look
-	// missed.
+	// Do not repeat a run that already took place. It can look missed if a leader whose clock was far behind moved
+	// clock.Due back.
 	alreadyRan := !j.clock.Last.Before(due) && s.now.Sub(j.clock.Last) > time.Minute
 	if evaluated.Before(j.clock.Last) {
 		evaluated = j.clock.Last

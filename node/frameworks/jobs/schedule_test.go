@@ -12,7 +12,7 @@ func scheduled(cron, run, more string) string {
 }
 
 var (
-	nightly  = scheduled("30 2 * * *", "", "") // the world starts at 12:00
+	nightly  = scheduled("30 2 * * *", "", "") // the simulated clock starts at 12:00
 	minutely = scheduled("* * * * *", "", "")
 )
 
@@ -44,7 +44,7 @@ func TestMissedRunStartsOnlyWithinItsDeadline(t *testing.T) {
 		w.failOver()
 		w.expect("a", counts{runs: c.runs, tasks: c.runs})
 		if got := w.view("a").History.Skipped; got != c.skipped {
-			t.Errorf("after %v: %d runs skipped, want %d", c.outage, got, c.skipped)
+			t.Errorf("after an outage of %v: %d runs were skipped, want %d", c.outage, got, c.skipped)
 		}
 	}
 }
@@ -57,10 +57,11 @@ func TestScheduleFollowsACorrectedClock(t *testing.T) {
 		w.end("a", finished)
 		before := len(w.launched)
 		if next := w.view("a").Next[0]; next.Sub(w.now) != 30*time.Second || before > 1 {
-			t.Errorf("step %v: %d tasks launched, next run at %v, now %v", step, before, next, w.now)
+			t.Errorf("clock step of %v: launched %d tasks, next run at %v; want at most 1 and a run 30s after %v",
+				step, before, next, w.now)
 		}
 		if w.pass(time.Minute); len(w.launched) != before+1 {
-			t.Errorf("step %v: %d tasks launched in the next minute, want 1", step, len(w.launched)-before)
+			t.Errorf("clock step of %v: launched %d tasks in the next minute, want 1", step, len(w.launched)-before)
 		}
 	}
 }
@@ -114,11 +115,11 @@ func TestForbiddenRunsAreCountedAndReported(t *testing.T) {
 	w.expect("a", counts{runs: 1, tasks: 1})
 	v := w.view("a")
 	if h := v.History; h.Skipped != 2 || !h.LastSkip.Equal(w.now) || !strings.Contains(h.SkipReason, v.Runs[0].ID) {
-		t.Errorf("history: %+v", h)
+		t.Errorf("got history %+v, want 2 skipped runs and a reason that names the active run", h)
 	}
 	skip := Event{Kind: RunsSkipped, Job: "a", Count: 1, Reason: v.History.SkipReason}
 	if !slices.Equal(w.events, []Event{skip, skip}) {
-		t.Errorf("events: %+v", w.events)
+		t.Errorf("got events %+v, want two events for skipped runs", w.events)
 	}
 }
 
@@ -154,7 +155,7 @@ func TestRunWithoutASuitableNodeFailsWithTheReason(t *testing.T) {
 	w := newWorld(t, scheduled("30 2 * * *", `"gpus":1`, ""))
 	w.pass(14*time.Hour + 31*time.Minute)
 	if r := w.view("a").Runs[0]; !strings.Contains(r.Message, "gpus") {
-		t.Errorf("the waiting run has the message %q", r.Message)
+		t.Errorf("the waiting run has the message %q, want it to mention gpus", r.Message)
 	}
 	w.pass(15 * time.Minute)
 	w.expect("a", counts{failed: 1})

@@ -17,8 +17,8 @@ import (
 // Store is the name of the registry store that holds the jobs.
 const Store = "jobs"
 
-// Scheduler holds all jobs and their runs. The cost of an input does not depend on their number: due work comes from
-// timers, and changed runs from a dirty list.
+// Scheduler holds all jobs and their runs. The cost of handling an event does not depend on the number of jobs, because
+// the Scheduler uses timers for due work and a dirty list for changed runs.
 type Scheduler struct {
 	driver *driver.Driver
 	policy placement.Policy
@@ -35,7 +35,7 @@ type Scheduler struct {
 	last  time.Time // time of the previous input, with its monotonic reading
 	order int64     // the last result of nextOrder
 
-	dirty         []*run // runs to advance before the current input returns
+	dirty         []*run // changed runs that settle has yet to process
 	unsaved       []*run
 	useDelta      func(*run) bool // nil until EnableDeltas
 	events        []Event
@@ -56,7 +56,7 @@ type job struct {
 
 	active       map[string]*run
 	finished     map[string]*run // finished runs that still have tasks being killed or lost
-	failedAgents []string        // the agent of each recent task failure, oldest first
+	failedAgents []string        // agent ID of each recent task failure, oldest first
 }
 
 func newJob() *job { return &job{active: map[string]*run{}, finished: map[string]*run{}} }
@@ -81,8 +81,8 @@ func sortedRuns(runs map[string]*run) []*run {
 	})
 }
 
-// New returns the Scheduler that the stored entries describe. The seed must be unique, because IDs are generated from
-// it. Unusable entries are reported by Problems and as events, so the error is always nil.
+// New restores a Scheduler from its stored entries. The seed must be unique, because IDs are generated from it.
+// Unusable entries are reported by Problems and as events, so the error is always nil.
 func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Scheduler, error) {
 	s := &Scheduler{
 		driver: driver.New("metronome", Store, seed), policy: policy,
@@ -97,7 +97,7 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 // Framework returns the FrameworkInfo to subscribe with.
 func (s *Scheduler) Framework() *mesos.FrameworkInfo { return s.driver.Framework() }
 
-// Idle reports whether the Scheduler needs no subscription yet.
+// Idle reports whether the Scheduler has no work yet and therefore does not need to subscribe as a framework.
 func (s *Scheduler) Idle() bool {
 	return !s.driver.Subscribed() && len(s.runs) == 0 && !s.mayHaveStrays
 }
@@ -119,7 +119,7 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 	s.settle()
 }
 
-// Lost fails all active tasks, because the framework was removed together with them.
+// Lost marks all active tasks as failed. It is called when the framework has been removed, which also kills its tasks.
 func (s *Scheduler) Lost(now time.Time) {
 	s.advanceTo(now)
 	s.driver.Lost()
@@ -143,7 +143,7 @@ func (s *Scheduler) Tick(now time.Time) {
 	s.settle()
 }
 
-// Deadline returns when Tick is next due, or the zero time if it is not.
+// Deadline returns when Tick must be called next, or the zero time if nothing is scheduled.
 func (s *Scheduler) Deadline() time.Time {
 	return driver.Earliest(s.timers.Next(), s.driver.Deadline())
 }
@@ -160,7 +160,7 @@ func (s *Scheduler) Take() ([]*registry.Entry, []*scheduler.Call, []Event) {
 // minClockStep is the smallest change of the wall clock that counts as a step.
 const minClockStep = 2 * time.Second
 
-// advanceTo begins every input: it sets the time and does the work that is due by then.
+// advanceTo sets the current time and does the work that is due by then. It is called before every input is handled.
 func (s *Scheduler) advanceTo(now time.Time) {
 	// Schedules follow the wall clock. Comparing monotonic readings instead would hide a step.
 	first, wall := s.last.IsZero(), now.Round(0)
@@ -196,7 +196,8 @@ func (s *Scheduler) resetTimers(step time.Duration) {
 	}
 }
 
-// settle ends every input: it advances the runs that have changed, and requests or suppresses offers.
+// settle advances the runs that have changed, and requests or suppresses offers. It is called after every input is
+// handled.
 func (s *Scheduler) settle() {
 	s.advanceDirtyRuns()
 	var roles []string
@@ -215,14 +216,14 @@ func (s *Scheduler) markDirty(r *run) {
 	}
 }
 
-// markTaskChanged must follow every change of a task. It has the task stored, and its run advanced.
+// markTaskChanged marks a task to be stored and its run to be advanced. It must be called after every change to a task.
 func (s *Scheduler) markTaskChanged(r *run, t *task) {
 	r.tasks.recount(t)
 	s.markDirty(r)
 	s.markTaskUnsaved(r, t)
 }
 
-// markChanged has a run advanced and stored whole.
+// markChanged marks a run to be advanced and stored in full.
 func (s *Scheduler) markChanged(r *run) {
 	s.markDirty(r)
 	s.markUnsaved(r)

@@ -12,15 +12,15 @@ import (
 
 // Key prefixes of the stored entries. Fields of entries are only ever added.
 const (
-	jobPrefix   = "job/"   // + job ID: a record
-	clockPrefix = "clock/" // + job ID: its clock
-	countPrefix = "count/" // + job ID: its History without the runs
-	runPrefix   = "run/"   // + run ID: a Run that is active, or has tasks that are being killed
-	pastPrefix  = "past/"  // + job ID, slash, run ID: a finished Run
-	deltaPrefix = "delta/" // + run ID, slash, sequence number: changes since the run was stored
+	jobPrefix   = "job/"   // followed by the job ID; holds the job's record
+	clockPrefix = "clock/" // followed by the job ID; holds the job's schedule clock
+	countPrefix = "count/" // followed by the job ID; holds the History without its runs
+	runPrefix   = "run/"   // followed by the run ID; holds a Run that is active or has tasks to kill
+	pastPrefix  = "past/"  // followed by JOB/RUN; holds a finished Run
+	deltaPrefix = "delta/" // followed by RUN/SEQUENCE; holds changes since the run was stored
 
-	// strayKey exists once a job with lost tasks has been deleted. Every leader must then subscribe, in order to kill
-	// those tasks if they return.
+	// strayKey is the key of a marker entry that is written when a job with lost tasks is deleted. While it exists,
+	// every leader subscribes the framework, so that it can kill those tasks if their node reconnects.
 	strayKey = "stray"
 )
 
@@ -36,8 +36,8 @@ func (s *Scheduler) storeJob(j *job)    { s.driver.Write(jobPrefix+j.ID, record{
 func (s *Scheduler) storeClock(j *job)  { s.driver.Write(clockPrefix+j.ID, j.clock) }
 func (s *Scheduler) storeCounts(j *job) { s.driver.Write(countPrefix+j.ID, j.history) }
 
-// load restores the state that an earlier Scheduler stored. No entry makes it fail: an unusable job is quarantined,
-// and any other unreadable entry is reported and discarded.
+// load restores the state that an earlier Scheduler stored. It never fails: an unusable job is quarantined, and any
+// other unreadable entry is reported and discarded.
 func (s *Scheduler) load(entries map[string][]byte) {
 	keys, deltas := slices.Sorted(maps.Keys(entries)), storedDeltas{}
 	for _, kind := range []struct {
@@ -107,7 +107,7 @@ func (s *Scheduler) loadJob(id string, value []byte) error {
 	return nil
 }
 
-var errNoJob = errors.New("its job does not exist")
+var errNoJob = errors.New("the stored entry belongs to a job that does not exist")
 
 func (s *Scheduler) loadClock(id string, value []byte) error {
 	j := s.jobs[id]

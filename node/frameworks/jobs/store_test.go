@@ -40,11 +40,11 @@ func TestUnusableJobIsQuarantinedAlone(t *testing.T) {
 		problems := w.s.Problems()
 		if len(problems) != 1 || problems[0].ID != c.id || !strings.Contains(problems[0].Reason, c.reason) ||
 			w.view(c.id).Problem != problems[0].Reason {
-			t.Errorf("%s: problems are %+v, want %q", c.stored, problems, c.reason)
+			t.Errorf("%s: got problems %+v, want one with the reason %q", c.stored, problems, c.reason)
 			continue
 		}
 		if r := w.start(c.id); r.Status() != Failed || !strings.Contains(r.Message, c.reason) {
-			t.Errorf("%s: the run is %+v", c.stored, r)
+			t.Errorf("%s: got run %+v, want it to fail with the reason %q", c.stored, r, c.reason)
 		}
 		w.pass(time.Minute)
 		w.expect("a", counts{runs: 1, tasks: 1})
@@ -58,7 +58,7 @@ func TestUnusableJobIsQuarantinedAlone(t *testing.T) {
 			w.expect(c.id, counts{runs: 1, tasks: 1, failed: 1})
 		}
 		if problems := w.s.Problems(); len(problems) > 0 {
-			t.Errorf("%s: problems remain: %+v", c.stored, problems)
+			t.Errorf("%s: Problems() = %+v, want none", c.stored, problems)
 		}
 	}
 }
@@ -82,16 +82,16 @@ func TestUnreadableEntriesAreReportedAndDiscarded(t *testing.T) {
 	}
 	w.entries["run/y"] = []byte(`{"job":"a","tasks":[{"number":-1}]}`)
 	if w.failOver(); len(w.events) != 7 {
-		t.Errorf("events: %+v", w.events)
+		t.Errorf("got events %+v after a failover, want 7 events", w.events)
 	}
 	w.pass(time.Minute)
 	w.expect("a", counts{runs: 1, tasks: 1})
 	if w.failOver(); len(w.events) != 7 {
-		t.Errorf("events after another change of leader: %+v", w.events)
+		t.Errorf("got events %+v after a second failover, want still 7 events", w.events)
 	}
 }
 
-// The entries have the fields that the first release with jobs stored.
+// The test's entries use the storage format of the first release that supported jobs.
 func TestStateOfEarlierReleasesIsLoaded(t *testing.T) {
 	w := newWorld(t)
 	const task = `{"number":0,"agent":"a","host":"a","status":"ACTIVE","staged":"2026-01-01T11:00:00Z","id":`
@@ -115,7 +115,8 @@ func TestStateOfEarlierReleasesIsLoaded(t *testing.T) {
 	w.failOver()
 	if problems := w.s.Problems(); len(problems) > 0 || slices.Contains(w.killed, "a_1.x") ||
 		!slices.Contains(w.killed, "c_3.x") || !slices.Contains(w.killed, "deleted_4.x") {
-		t.Errorf("problems: %+v, killed: %q", problems, w.killed)
+		t.Errorf("got problems %+v and kills %q, want no problems, c_3.x and deleted_4.x killed, a_1.x kept",
+			problems, w.killed)
 	}
 	w.expect("b", counts{succeeded: 7})
 	w.end("a", finished)

@@ -19,7 +19,7 @@ type Task struct {
 	Host      string    `json:"host"`
 	Status    string    `json:"status"`
 	Message   string    `json:"message,omitempty"`
-	Lost      bool      `json:"lost,omitempty"` // counted as Failed, but its node may return with another outcome
+	Lost      bool      `json:"lost,omitempty"` // counted as Failed, but may change if its node reconnects
 	Staged    time.Time `json:"staged"`
 	Started   time.Time `json:"started,omitzero"`
 	Completed time.Time `json:"completed,omitzero"`
@@ -30,7 +30,8 @@ type Task struct {
 }
 
 const (
-	// maxReplacedTasks is how many tasks a run keeps in addition to the newest of each number.
+	// maxReplacedTasks is how many earlier task attempts a run keeps, in addition to the latest attempt of each
+	// parallel task.
 	maxReplacedTasks = 20
 	// maxMessage limits a task's stored message, in bytes.
 	maxMessage = 1024
@@ -68,7 +69,8 @@ func (s *Scheduler) untrackTask(id string) {
 	s.driver.Untrack(id)
 }
 
-// killTask kills a task and polls its state. If the call is lost, the poll's answer leads to another KILL.
+// killTask kills a task and polls its state. If the KILL call is lost, the poll shows that the task is still running,
+// and the kill is retried.
 func (s *Scheduler) killTask(id, agent string) {
 	s.driver.Kill(id, agent)
 	s.driver.Track(id, agent)
@@ -79,9 +81,10 @@ func isLost(state mesos.TaskState) bool {
 	return state == mesos.TaskState_TASK_UNREACHABLE || state == mesos.TaskState_TASK_UNKNOWN
 }
 
-// neverLaunched reports whether a status shows that a task that has not reported running was never started: the offer
-// was gone, the ACCEPT call was lost, or the agent rejected the task. An agent retains a task that it has received
-// until the task's final status is acknowledged, which happens only after that status is stored here.
+// neverLaunched reports whether a status shows that a task was never started, because the offer was gone, the ACCEPT
+// call was lost, or the agent rejected the task. It applies to tasks that have not reported running. The result is
+// reliable because an agent retains a task until its final status is acknowledged, which happens only after the
+// scheduler has stored that status.
 func neverLaunched(status *mesos.TaskStatus) bool {
 	return status.GetState() == mesos.TaskState_TASK_DROPPED ||
 		status.GetState() == mesos.TaskState_TASK_GONE && status.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION
@@ -129,8 +132,8 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 	}
 }
 
-// handleLostTaskStatus applies the status of a task whose node was unreachable. The task counts again unless another
-// one has been launched in its place.
+// handleLostTaskStatus applies the status of a task whose node was unreachable. The task becomes part of its run again,
+// unless a replacement has been launched.
 func (s *Scheduler) handleLostTaskStatus(r *run, t *task, status *mesos.TaskStatus) {
 	state, replaced := status.GetState(), r.tasks.replaced(t)
 	switch {
@@ -168,8 +171,8 @@ func (s *Scheduler) handleLostTaskStatus(r *run, t *task, status *mesos.TaskStat
 	s.markTaskChanged(r, t)
 }
 
-// hasSuccessor reports whether another run has taken the place of a failed one: it was created after the failure, or
-// it is active and the concurrency policy allows only one.
+// hasSuccessor reports whether a failed run has been superseded by another run. A run supersedes it if it was created
+// after the failure, or if it is active and the concurrency policy allows only one run.
 func (r *run) hasSuccessor() bool {
 	j := r.job
 	return j != nil && r.Result != "" &&

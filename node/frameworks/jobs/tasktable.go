@@ -7,7 +7,8 @@ import (
 	"slices"
 )
 
-// slotState is the state of the newest task with a number. Several can be combined into a set with |.
+// slotState is the state of a slot, which is one of a run's parallel tasks. It reflects the slot's latest attempt.
+// States can be combined into a set with |.
 type slotState uint8
 
 const (
@@ -54,10 +55,10 @@ type taskTable struct {
 	byID         map[string]*task
 	slots        []slot // by task number
 	counts       [slotStates]int
-	active, lost int // tasks, including replaced ones
+	active, lost int // numbers of active and lost tasks, including replaced ones
 }
 
-// slot holds the tasks that have the same number.
+// slot holds all attempts of one of a run's parallel tasks.
 type slot struct {
 	attempts []*task // oldest first
 	state    slotState
@@ -136,7 +137,7 @@ func (table *taskTable) all() iter.Seq[*task] {
 	}
 }
 
-// newest returns the newest task of a number that has one.
+// newest returns the latest attempt in the slot with the given number. The slot must not be empty.
 func (table *taskTable) newest(number int) *task {
 	attempts := table.slots[number].attempts
 	return attempts[len(attempts)-1]

@@ -19,8 +19,8 @@ type template struct {
 	def     *Job
 	app     *app.App // nil if it cannot be built
 	problem string   // why no task can be launched, or ""
-	shape   string   // equal for templates that fit the same offers
-	spreads bool     // a constraint depends on where the run's other tasks are
+	shape   string   // templates with the same shape fit the same offers
+	spreads bool     // a constraint depends on the locations of the run's other tasks
 }
 
 // newTemplate prepares a definition. It fails unless the task builder and the leader's validation accept its task.
@@ -43,7 +43,7 @@ func (s *Scheduler) newTemplate(def *Job) (*template, error) {
 	}, nil
 }
 
-// loadTemplate prepares a stored definition. If that fails, the template has a problem.
+// loadTemplate prepares a stored definition. If that fails, it records the reason in the template's problem field.
 func (s *Scheduler) loadTemplate(def *Job) *template {
 	t, err := s.newTemplate(def)
 	if err != nil {
@@ -94,7 +94,7 @@ func (j *Job) app(build func(app.Fields) (*app.App, error)) (*app.App, error) {
 	return a, nil
 }
 
-// jobPaths renames the fields in an error about a service definition to those of a job.
+// jobPaths rewrites the field paths in a service validation error to the corresponding paths of a job.
 func jobPaths(err error, r Spec) error {
 	image := "/run/docker"
 	if r.UCR != nil {

@@ -12,7 +12,7 @@ import (
 type View struct {
 	*Job
 	Schedules []Schedule
-	Next      []time.Time // when each schedule is next due; zero for never
+	Next      []time.Time // next due time of each schedule; zero if it is never due
 	Runs      []Run       // active runs, oldest first
 	History   History
 	Problem   string // why the job is quarantined, or ""

@@ -44,7 +44,7 @@ type world struct {
 
 	launched []*mesos.TaskInfo
 	running  []string
-	states   map[string]mesos.TaskState // the answers to RECONCILE
+	states   map[string]mesos.TaskState // task states with which the fake leader answers RECONCILE
 	killed   []string
 	events   []Event
 }
@@ -62,7 +62,8 @@ func newWorld(t testing.TB, jobs ...string) *world {
 	return w
 }
 
-// definition returns a job with further fields of "run" and, after a slash, further fields of the job.
+// definition returns a job definition for tests. Its argument holds extra fields for "run" and, after a slash, extra
+// top-level fields.
 func definition(id, fields string) string {
 	run, top, _ := strings.Cut(fields, " / ")
 	text := `{"id":"` + id + `","run":{"cmd":"true","cpus":1,"mem":32,"disk":0`
@@ -82,7 +83,7 @@ func (w *world) check(err error) {
 	}
 }
 
-// parse parses a definition and, after a bar, its schedule.
+// parse parses a job definition that is optionally followed by "|" and a schedule.
 func (w *world) parse(text string) (*Job, []Schedule) {
 	w.t.Helper()
 	def, schedule, scheduled := strings.Cut(text, "|")
@@ -135,7 +136,7 @@ func (w *world) failOver() {
 	w.settle()
 }
 
-// settle applies the Scheduler's effects, and sends offers for as long as it uses them.
+// settle applies the Scheduler's effects, and sends offers until the Scheduler stops launching tasks.
 func (w *world) settle() {
 	for w.applyEffects(); !w.suppressed; {
 		before := len(w.launched)
@@ -247,7 +248,7 @@ func (w *world) report(task string, state mesos.TaskState) {
 	})
 }
 
-// end reports a state for the running tasks of a job, or of all jobs for "", and returns their IDs.
+// end reports the given state for a job's running tasks, and returns their IDs. An empty job ID selects all jobs.
 func (w *world) end(job string, state mesos.TaskState) (tasks []string) {
 	w.running = slices.DeleteFunc(w.running, func(task string) bool {
 		match := job == "" || strings.HasPrefix(task, job+"_")
@@ -263,7 +264,7 @@ func (w *world) end(job string, state mesos.TaskState) (tasks []string) {
 	return tasks
 }
 
-// pass lets time pass. Like the runner, it calls Tick at each deadline.
+// pass advances the simulated clock. Like the real runner, it calls Tick at each deadline.
 func (w *world) pass(d time.Duration) {
 	for end := w.now.Add(d); ; {
 		next := w.s.Deadline()
@@ -289,7 +290,7 @@ func (w *world) stepClock(by time.Duration) {
 	}
 	(*layout)(unsafe.Pointer(&w.now)).monotonic -= int64(by)
 	if w.now.Sub(before) != 0 || w.now.Round(0).Sub(before) != by {
-		w.t.Fatal("the layout of time.Time has changed")
+		w.t.Fatal("failed to simulate a clock step: the memory layout of time.Time has changed")
 	}
 	w.s.Tick(w.now)
 	w.settle()
@@ -302,7 +303,7 @@ func (w *world) view(id string) View {
 	return v
 }
 
-// counts are a job's active runs, their active tasks, and its successful and failed runs.
+// counts holds the numbers of a job's active runs, active tasks, successful runs and failed runs.
 type counts struct{ runs, tasks, succeeded, failed int }
 
 func (w *world) expect(id string, want counts) {

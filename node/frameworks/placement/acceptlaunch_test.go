@@ -50,8 +50,9 @@ func acceptDefinition(body []byte, old *app.App) (*app.App, error) {
 	return a.Resolve(app.Context{Previous: old, DefaultNetwork: "default"})
 }
 
-// checkLaunchable fails the test unless an accepted definition, once stored and loaded, becomes operations that the
-// leader accepts. The schedulers would reject a definition that fails here, but without naming the field.
+// checkLaunchable checks that an accepted definition survives being stored and loaded, and then produces operations
+// that the leader accepts. A failure means that the schedulers would reject the definition without naming the invalid
+// field.
 func checkLaunchable(t *testing.T, a *app.App, body []byte) {
 	t.Helper()
 	text, err := json.Marshal(a)
@@ -60,18 +61,18 @@ func checkLaunchable(t *testing.T, a *app.App, body []byte) {
 	}
 	loaded := &app.App{}
 	if err := json.Unmarshal(text, loaded); err != nil || !loaded.Equal(a) {
-		t.Fatalf("%s\nchanges when it is stored: %v", body, err)
+		t.Fatalf("definition %s\nchanged in a JSON round trip (error: %v)", body, err)
 	}
 	if again, err := acceptDefinition([]byte("{}"), loaded); err != nil || !again.Equal(a) {
-		t.Fatalf("%s\nchanges in an empty update: %v", body, err)
+		t.Fatalf("definition %s\nwas changed by an empty update (error: %v)", body, err)
 	}
 	operations, err := tryLaunch(loaded, sampleInstance(loaded))
 	if err != nil {
-		t.Fatalf("%s\nis accepted but cannot be launched: %v", body, err)
+		t.Fatalf("definition %s\npassed validation but cannot be launched: %v", body, err)
 	}
 	for _, op := range operations {
 		if _, err := proto.Marshal(op); err != nil {
-			t.Fatalf("%s\nis accepted but cannot be sent: %v", body, err)
+			t.Fatalf("definition %s\npassed validation but its launch cannot be marshaled: %v", body, err)
 		}
 	}
 }
@@ -127,7 +128,7 @@ func fuzzMutations(f *testing.F, pods bool) {
 			}
 		}
 		if seed < 10 && accepted < 4 {
-			t.Errorf("only %d definitions were accepted, so the mutations test little", accepted)
+			t.Errorf("%d mutated definitions passed validation, want at least 4 for the test to be useful", accepted)
 		}
 	})
 }
@@ -145,7 +146,7 @@ type slot struct {
 	key    string // key of the innermost object
 	value  any
 	set    func(any)
-	parent map[string]any // nil in an array
+	parent map[string]any // enclosing object; nil if the value is an array element
 }
 
 func slotsIn(v any, key string) (out []slot) {
@@ -246,7 +247,8 @@ func (m *mutator) mutate(random *rand.Rand) map[string]any {
 	return raw
 }
 
-// TestSampleDefinitionsSetEveryField keeps the fuzz targets complete when a field is added.
+// TestSampleDefinitionsSetEveryField fails if no sample definition sets a field, so that the fuzz targets cover newly
+// added fields.
 func TestSampleDefinitionsSetEveryField(t *testing.T) {
 	seen := map[reflect.Type]map[string]bool{}
 	var visit func(v any, typ reflect.Type)
@@ -288,7 +290,7 @@ func TestSampleDefinitionsSetEveryField(t *testing.T) {
 	for typ, fields := range seen {
 		for name, set := range fields {
 			if !set && !slices.Contains([]string{"", "-", "pod", "version", "versionInfo"}, name) {
-				t.Errorf("no definition in testdata sets %s of %v", name, typ)
+				t.Errorf("no definition in testdata sets the field %s of %v", name, typ)
 			}
 		}
 	}

@@ -12,7 +12,8 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// declineSeconds is how long unused resources are not offered again.
+// declineSeconds is the filter duration for declined resources: the leader does not offer them again for this many
+// seconds.
 const declineSeconds = 5
 
 // Batch holds the offers of one OFFERS event while instances are placed on them.

@@ -34,7 +34,7 @@ func TestHomeRegionIsPreferredButInstancesStillSpread(t *testing.T) {
 	for range 3 {
 		o := b.Choose(r)
 		if o == nil {
-			t.Fatalf("no offer was chosen after %v", got)
+			t.Fatalf("no offer was chosen for the next instance; placements so far: %v", got)
 		}
 		got = append(got, o.Node.Region)
 		r.Add(o.Node.Agent, nil)

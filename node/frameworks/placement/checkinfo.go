@@ -12,11 +12,13 @@ import (
 	"muster/offers/mesos"
 )
 
-// seconds limits a time to what the agent can convert to a duration. Earlier releases stored any number.
+// seconds caps a number of seconds at the maximum that the agent can convert to a duration. Earlier releases stored
+// values without a limit.
 func seconds(s float64) *float64 { return proto.Float64(min(s, app.MaxSeconds)) }
 
-// healthChecks returns the first health check of an app, which contains the others. The agent runs all of them,
-// including those that Marathon's leader would run, but leaves it to the scheduler to kill an unhealthy task.
+// healthChecks converts an app's health checks to a single message, in which the first check contains the others. The
+// agent runs all of them, including those that Marathon's leader would run, but leaves it to the scheduler to kill an
+// unhealthy task.
 func healthChecks(a *app.App, ports []taskPort) *mesos.HealthCheck {
 	var all []*mesos.HealthCheck
 	for _, h := range a.HealthChecks {
@@ -42,8 +44,8 @@ func healthCheck(h app.HealthCheck, ports []taskPort) *mesos.HealthCheck {
 	case failures == 0: // a limit of 0 means that failures never kill the task
 		failures, c.DelaySeconds = math.MaxUint32, seconds(0)
 	default:
-		// Marathon runs these checks on its leader without an initial delay, and kills the task at the first failure
-		// beyond the maximum.
+		// Match Marathon, which runs these checks without an initial delay and kills the task only when the failures
+		// exceed the maximum.
 		failures, c.DelaySeconds = failures+1, seconds(0)
 	}
 	c.ConsecutiveFailures = &failures
@@ -65,8 +67,8 @@ func healthCheck(h app.HealthCheck, ports []taskPort) *mesos.HealthCheck {
 	return c
 }
 
-// healthCheckPort returns the port to probe in the task's network. Marathon's leader connects from outside, so the
-// port of a check that it would run may be a host port that is mapped to another.
+// healthCheckPort returns the port to probe in the task's network. Marathon runs some checks from outside the
+// container, so such a check may name a host port, which is translated to its container port.
 func healthCheckPort(h app.HealthCheck, ports []taskPort, mesosSide bool) uint32 {
 	if h.Port == nil {
 		return ports[*h.PortIndex].listen
@@ -84,7 +86,8 @@ func httpHealthCheck(scheme string, port uint32, path string) *mesos.HealthCheck
 	}
 }
 
-// checks returns the readiness check of an app with its check as the second one, or whichever of the two it has.
+// checks converts an app's readiness check and its general check to one message. If the app has both, the readiness
+// check comes first.
 func checks(a *app.App, ports []taskPort) *mesos.CheckInfo {
 	plain := taskCheck(a, ports)
 	if len(a.ReadinessChecks) == 0 {

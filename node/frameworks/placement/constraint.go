@@ -61,8 +61,8 @@ func (n *Node) Values(constraints []app.Constraint) map[string]string {
 	return out
 }
 
-// KnownValues is like Values for an agent that has not been offered. It uses the exported fields of n, and the values
-// stored for an earlier set of constraints.
+// KnownValues is like Values, but for an agent that has not been seen in an offer. It uses the exported fields of n,
+// and the values stored for an earlier set of constraints.
 func KnownValues(constraints []app.Constraint, n Node, stored map[string]string) map[string]string {
 	n.attributes = stored
 	return n.Values(constraints)
@@ -135,7 +135,7 @@ func (r *Request) violation(c app.Constraint, value string) string {
 	return ""
 }
 
-// patterns caches compiled regular expressions. The zero value is empty.
+// patterns caches compiled regular expressions. The zero value is ready to use.
 type patterns map[string]*app.Pattern
 
 // mismatch describes how a value violates a LIKE or UNLIKE constraint, or returns "" if it does not.

@@ -14,10 +14,10 @@ func TestRandomPortsAvoidTheFixedRangesWhileOthersAreFree(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		got, problem := pickPorts(free, []int{anyPort, anyPort}, nil, random)
 		if slices.Sort(got); !slices.Equal(got, []uint64{31100, 31101}) {
-			t.Errorf("seed %d: got %v %s, want 31100 and 31101", seed, got, problem)
+			t.Errorf("seed %d: got ports %v (problem %q), want 31100 and 31101", seed, got, problem)
 		}
 		if got, problem = pickPorts(free, []int{anyPort, anyPort, anyPort}, nil, random); len(got) != 3 {
-			t.Errorf("seed %d: three ports: %s", seed, problem)
+			t.Errorf("seed %d: failed to pick three ports: %s", seed, problem)
 		}
 	}
 }

@@ -15,7 +15,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// maxLabelVariable is the length from which a label's name or value is left out of the environment, as in Marathon.
+// maxLabelVariable is the length at which a label's name or value is too long to become an environment variable, as in
+// Marathon.
 const maxLabelVariable = 512
 
 var notInVariableName = regexp.MustCompile(`[^A-Z0-9_]`)
@@ -95,7 +96,7 @@ func decimal(v float64) string {
 	return text
 }
 
-// withUserVariables returns env overridden by each of the user's sets of variables in turn, sorted by name.
+// withUserVariables applies each set of user-defined variables to env in order, and returns the result sorted by name.
 func withUserVariables(a *app.App, env map[string]string, overrides ...map[string]app.Variable) *mesos.Environment {
 	all := make(map[string]app.Variable, len(env))
 	for name, value := range env {

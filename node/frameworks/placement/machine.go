@@ -41,7 +41,8 @@ func MachineOf(a *mesos.AgentInfo, total ...*mesos.Resource) Machine {
 	for _, id := range slices.Sorted(maps.Keys(reserved)) {
 		info := reserved[id][0].LastReservation()
 		if info.GetPrincipal() != acl.Services {
-			// The reservation is not muster's. A real Marathon uses the same label, so check the principal.
+			// Skip reservations that muster did not make. A real Marathon uses the same label, so the principal must
+			// match too.
 			continue
 		}
 		r := Reservation{Instance: id, Role: info.GetRole(), Agent: m.node.Agent, Host: m.node.Host}
@@ -63,7 +64,8 @@ func MachineOf(a *mesos.AgentInfo, total ...*mesos.Resource) Machine {
 // Reservations returns the machine's reservations for instances, sorted by instance ID.
 func (m Machine) Reservations() []Reservation { return m.reservations }
 
-// Never returns why the machine could not run an instance even if it were empty, or the zero Refusal if it could.
+// Never returns the reason why the machine can never run an instance, even when it is empty. It returns the zero
+// Refusal if the instance would fit.
 func (m Machine) Never(a *app.App) Refusal {
 	refuse := func(reason, format string, args ...any) Refusal {
 		return Refusal{Agent: m.node.Agent, Host: m.node.Host, Reason: reason, Text: fmt.Sprintf(format, args...)}
@@ -93,7 +95,7 @@ func (m Machine) Never(a *app.App) Refusal {
 }
 
 // Explain adds the permanent reasons why machines cannot run a definition to the refusals collected from offers. A
-// permanent reason replaces the same agent's refusal. New entries get the time since.
+// permanent reason replaces the same agent's refusal. New entries are timestamped with the parameter `since`.
 func Explain(a *app.App, refusals []Refusal, machines []Machine, since time.Time) []Refusal {
 	var never []Refusal
 	for _, m := range machines {

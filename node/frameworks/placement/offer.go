@@ -59,7 +59,7 @@ func newOffer(o *mesos.Offer) *Offer {
 	}
 }
 
-// check returns why a new instance of the request's definition cannot use the offer.
+// check returns the reason why the offer is unsuitable for a new instance of the requested service, if there is one.
 func (o *Offer) check(now time.Time, r *Request) Refusal {
 	a := r.App
 	if o.Role != a.Role {

@@ -61,8 +61,8 @@ func memberInfo(a *app.App, i *Instance, n int, ports []taskPort) *mesos.TaskInf
 	return t
 }
 
-// execCommand converts the command of a container or a check. With an image, argv goes to the image's entrypoint
-// unless it overrides that.
+// execCommand converts the command of a container or a check. If there is an image, argv is passed to its entrypoint,
+// unless the command overrides the entrypoint.
 func execCommand(e *app.Exec, hasImage bool) *mesos.CommandInfo {
 	if e.Command.Shell != "" {
 		return &mesos.CommandInfo{Shell: proto.Bool(true), Value: &e.Command.Shell}

@@ -116,7 +116,7 @@ func dynamicPorts(free []resource.Range) (pool []resource.Range, size uint64) {
 	return pool, size
 }
 
-// portsAfter returns up to n dynamic ports that follow last, or none if last is 0. The tasks on one offer get
+// portsAfter returns up to n dynamic ports after the port `last`, or none if `last` is 0. The tasks on one offer get
 // consecutive ports. Random ones would fragment the free ranges, and each launch would cost more than the previous one.
 func portsAfter(last uint64, n int) (out []uint64) {
 	if last == 0 || n == 0 {
@@ -140,7 +140,7 @@ func nthPort(free []resource.Range, n uint64) uint64 {
 	return 0
 }
 
-// portsOf returns the given ports as resources, with the reservations that they have in from.
+// portsOf converts the given ports to resources, keeping the reservations that they have in the source set.
 func portsOf(from resource.Set, ports []uint64) (out resource.Set) {
 	if len(ports) == 0 {
 		return out

@@ -25,7 +25,8 @@ const (
 	InsufficientPorts     = "InsufficientPorts"
 )
 
-// Reasons lists all of Marathon's reasons in the order in which its API reports them. muster never uses the last.
+// Reasons lists all of Marathon's reasons in the order in which its API reports them. muster never reports the last
+// reason in the list.
 var Reasons = []string{
 	UnfulfilledRole, UnfulfilledConstraint, NoReservation, AgentMaintenance,
 	InsufficientCPUs, InsufficientMemory, InsufficientDisk, InsufficientGPUs, InsufficientPorts,

@@ -25,11 +25,11 @@ type Request struct {
 	perValue     map[string]map[string]int // instances by constraint field and value
 	smallest     map[string]int            // cached results of smallestGroup
 	patterns     patterns
-	bestPossible rank // no suitable offer ranks better
+	bestPossible rank // lower bound on the rank of any suitable offer
 }
 
-// Add counts an instance on an agent. values are the agent's values for the constraint fields; pass nil for an
-// instance that is being replaced, so that constraints allow its replacement next to it.
+// Add records an existing instance on an agent. values are the agent's values for the constraint fields; pass nil for
+// an instance that is being replaced, so that constraints allow its replacement next to it.
 func (r *Request) Add(agent string, values map[string]string) {
 	if r.perAgent == nil {
 		r.perAgent, r.perValue = map[string]int{}, map[string]map[string]int{}
@@ -44,8 +44,8 @@ func (r *Request) Add(agent string, values map[string]string) {
 	}
 }
 
-// refuse records why an agent was skipped, and reports whether it did. Each agent is offered to each role in turn,
-// so a role mismatch does not overwrite a more useful reason.
+// refuse records why an agent was skipped, and reports whether the reason was recorded. Each agent is offered to each
+// role in turn, so a role mismatch does not overwrite a more useful reason.
 func (r *Request) refuse(now time.Time, n *Node, refusal Refusal) bool {
 	if _, known := r.Refusals[n.Agent]; r.Refusals == nil || known && refusal.Reason == UnfulfilledRole {
 		return false
@@ -73,8 +73,8 @@ func (r *Request) rank(now time.Time, n *Node) rank {
 		failures = 0 // a single crash is no evidence of a bad node
 	}
 	out := rank{failures: failures, instances: r.perAgent[n.Agent]}
-	// Marathon excludes remote agents unless a constraint names a region or zone. Here they only come last, so that a
-	// cluster that spans regions can replace the instances of a lost region.
+	// Rank agents in remote regions last, so that a cluster that spans regions can replace the instances of a lost
+	// region. Marathon instead excludes such agents unless a constraint names a region or zone.
 	if r.HomeRegion != "" && n.Region != "" && n.Region != r.HomeRegion {
 		out.remote = 1
 	}
@@ -99,7 +99,7 @@ func (r *Request) awaitsBetterAgent(now time.Time, failures int) bool {
 	return false
 }
 
-// failureMemory is how long after its last failure an agent is treated like any other again.
+// failureMemory is how long a task failure counts against an agent.
 const failureMemory = 30 * time.Minute
 
 // Failures counts the recent task failures of one definition by agent ID. The zero value is empty.

@@ -89,8 +89,8 @@ func (o *Offer) unreserve(reserved resource.Set) {
 	}
 }
 
-// createVolumes plans to create an instance's volumes on the chosen disks, and returns them. It extends the RESERVE
-// operation that was planned last, so that the instance is reserved completely or not at all.
+// createVolumes plans to create an instance's volumes on the chosen disks, and returns them. It adds the disks to the
+// last planned RESERVE operation, so that the instance's resources are reserved atomically.
 func (o *Offer) createVolumes(a *app.App, i *Instance, disks []*mesos.Resource) (volumes []*mesos.Resource) {
 	reserve := o.operations[len(o.operations)-1].GetReserve()
 	at := strings.LastIndex(i.ID, instanceInfix)
@@ -198,8 +198,8 @@ func (o *Offer) relaunch(a *app.App, i *Instance, random *rand.Rand) (_ Refusal,
 	return Refusal{}, nil
 }
 
-// growVolume plans to grow the first volume that is smaller than the definition requires. It returns a Refusal in
-// that case too, because a resized volume can only be used in the next offer.
+// growVolume plans to grow the first volume that is smaller than the definition requires. If it does, it returns a
+// Refusal, because the resized volume can only be used in the next offer.
 func (o *Offer) growVolume(a *app.App, instance string, volumes []*mesos.Resource) Refusal {
 	for _, want := range persistent(a) {
 		at := slices.IndexFunc(volumes, func(r *mesos.Resource) bool { return volumeOf(r).Path == want.path })

@@ -55,8 +55,8 @@ func usable(free resource.Set, a *app.App) []resource.Set {
 	return out
 }
 
-// take returns the given amount of a resource from the usable parts of an offer. If there is too little, it also
-// describes the shortage.
+// take selects the given amount of a resource from the usable parts of an offer. If the offer has too little, it also
+// returns a description of the shortage.
 func take(free resource.Set, a *app.App, name string, amount int64) (resource.Set, string) {
 	out, missing := takeFrom(usable(free, a), name, amount)
 	if missing > 0 {

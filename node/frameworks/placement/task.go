@@ -100,7 +100,7 @@ func uris(files []app.Fetch) (out []*mesos.CommandInfo_URI) {
 	return out
 }
 
-// optional returns the value of a protobuf field that is unset if s is empty.
+// optional converts s to an optional protobuf field. It returns nil if s is empty.
 func optional(s string) *string {
 	if s == "" {
 		return nil

@@ -73,7 +73,7 @@ func TestPodFieldsReachTheTasks(t *testing.T) {
 	executor, tasks := op.GetLaunchGroup().GetExecutor().GetContainer(), op.GetLaunchGroup().GetTaskGroup().GetTasks()
 	mappings := executor.GetNetworkInfos()[0].GetPortMappings()
 	if len(mappings) != 1 || mappings[0].GetProtocol() != "tcp" {
-		t.Errorf("got the mappings %v", mappings)
+		t.Errorf("got port mappings %v, want one TCP mapping", mappings)
 	}
 	if executor.GetLinuxInfo().GetShmSize() != 8 || !tasks[0].GetContainer().GetLinuxInfo().GetSeccomp().GetUnconfined() {
 		t.Errorf("linuxInfo is missing in %v", op)
@@ -98,7 +98,7 @@ func TestPodContainersHaveTheirOwnLimits(t *testing.T) {
 		}
 		for _, task := range operations[len(operations)-1].GetLaunchGroup().GetTaskGroup().GetTasks() {
 			if l := task.GetContainer().GetLinuxInfo(); (l == nil || l.ShareCgroups == nil || *l.ShareCgroups) != c.shared {
-				t.Errorf("%+v: container %s has %v", c, task.GetName(), l)
+				t.Errorf("%+v: container %s has LinuxInfo %v, want shared cgroups = %t", c, task.GetName(), l, c.shared)
 			}
 		}
 	}
@@ -114,7 +114,8 @@ func TestStoredDurationsSaturate(t *testing.T) {
 	task := operations[0].GetLaunch().GetTaskInfos()[0]
 	if task.GetKillPolicy().GetGracePeriod().GetNanoseconds() != app.MaxSeconds*1e9 ||
 		task.GetHealthCheck().GetIntervalSeconds() != app.MaxSeconds {
-		t.Errorf("got %v and %v", task.GetKillPolicy(), task.GetHealthCheck())
+		t.Errorf("got kill policy %v and health check %v, want their durations capped at MaxSeconds",
+			task.GetKillPolicy(), task.GetHealthCheck())
 	}
 }
 
@@ -124,6 +125,6 @@ func TestLikeConstraintSupportsLookahead(t *testing.T) {
 		t.Errorf("web1: %s", why)
 	}
 	if r.unmetConstraint(&Node{Host: "gpu1"}) == "" {
-		t.Error("gpu1 satisfies the constraint")
+		t.Error("host gpu1 satisfies the LIKE constraint, want it excluded")
 	}
 }

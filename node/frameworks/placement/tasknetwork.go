@@ -14,7 +14,7 @@ import (
 // bridgeName is the name under which the agent knows its bridge network (isolate/network.Name).
 const bridgeName = "muster"
 
-// firstAssignedContainerPort starts the numbers for ports that have neither a container port nor a host port.
+// firstAssignedContainerPort is the first number assigned to ports that have neither a container port nor a host port.
 const firstAssignedContainerPort = 31000
 
 // taskPort is a port definition, port mapping or pod endpoint with the numbers that it has in one instance.
@@ -61,7 +61,8 @@ func taskPorts(a *app.App, i *Instance) []taskPort {
 		}
 		used[p.listen] = true
 	}
-	// A port has no number yet only if the instance has its own network namespace, where every unused number is free.
+	// Assign numbers to the remaining ports. They occur only in an instance with its own network namespace, so the
+	// numbers cannot conflict with other tasks.
 	next := uint32(firstAssignedContainerPort)
 	for n := range ports {
 		for ; ports[n].listen == 0; next++ {
@@ -81,7 +82,7 @@ func (p taskPort) published() uint32 {
 	return p.listen
 }
 
-// in reports whether the port belongs to a network. The empty name stands for the only network.
+// in reports whether the port belongs to a network. An empty name selects the instance's only network.
 func (p taskPort) in(network string) bool {
 	return network == "" || len(p.networks) == 0 || slices.Contains(p.networks, network)
 }

@@ -21,14 +21,14 @@ import (
 
 // Policy holds the cluster settings that restrict which tasks may run. The zero value allows everything.
 type Policy struct {
-	Roles      []string // the setting roles; empty allows all
+	Roles      []string // allowed roles, from the "roles" setting; empty allows all
 	NoRoot     bool     // the setting no_root_submissions
 	NamedUsers bool     // ACLs restrict run_tasks, so a numeric user ID cannot be authorized
 
 	DefaultNetwork string // the setting default_network_name; see app.Context
 	HomeRegion     string // the cluster's home region; see Request
-	// CheckTask reports why every agent would fail to start a task, such as for an unsupported Docker parameter. It
-	// must do no I/O. It may be nil.
+	// CheckTask returns an error if no agent could start the task, for example because of an unsupported Docker
+	// parameter. It must do no I/O. It may be nil.
 	CheckTask func(*mesos.TaskInfo) error
 }
 
@@ -78,7 +78,8 @@ func Users(a *app.App) (users []string) {
 // definition needs, and runs the leader's validation on the resulting operations. The error is an app.Errors.
 func Validate(a *app.App) error { return validateLaunch(a, sampleInstance(a), nil) }
 
-// sampleInstance returns an instance of a service. Its incarnation is high, which makes the longest task IDs.
+// sampleInstance returns a placeholder instance for validation. It has a high incarnation number, so that its task IDs
+// have the maximum length.
 func sampleInstance(a *app.App) *Instance {
 	return NewInstance(a, InstanceID(a.ID, "00000000-0000-4000-8000-000000000000"), 1_000_000)
 }
@@ -139,7 +140,7 @@ func tryLaunch(a *app.App, i *Instance) ([]*mesos.Offer_Operation, error) {
 	}
 	o := &Offer{Node: &Node{Agent: "agent", Host: "host"}, Role: a.Role, free: total.Allocate(a.Role)}
 	if _, short := pickPorts(availablePorts(o.free, a), hostPorts(a), nil, nil); short != "" {
-		return nil, fmt.Errorf("even on an empty node, %s", short)
+		return nil, fmt.Errorf("the task would not fit even on an empty node: %s", short)
 	}
 	if err := o.launch(withoutDiskConstraints(a), i, rand.New(rand.NewPCG(0, 0))); err != nil {
 		return nil, err

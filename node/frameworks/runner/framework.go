@@ -31,7 +31,7 @@ func newFramework[C Core[E], E any](r *Runner[C, E], id string) *framework[C, E]
 
 func (f *framework[C, E]) wait() { f.running.Wait() }
 
-// begin subscribes unless it has already, and keeps the subscription until ctx is cancelled.
+// begin subscribes the framework if it is not subscribed yet, and keeps the subscription open until ctx is canceled.
 func (f *framework[C, E]) begin(ctx context.Context, info *mesos.FrameworkInfo) {
 	if f.begun {
 		return
@@ -77,12 +77,12 @@ func (f *framework[C, E]) handle(ctx context.Context, s *client.Session, e *sche
 		f.r.updateHealth(func(h *Health) { h.SubscribeError = "" })
 		if id := s.FrameworkID().GetValue(); id != f.id {
 			f.id = id
-			// The ID must be stored before any task is launched.
+			// Store the framework ID before any task is launched.
 			if err := f.r.store(ctx, []*registry.Entry{{Store: &f.r.cfg.Store, Key: proto.String(frameworkKey), Value: []byte(id)}}); err != nil {
 				return err
 			}
 			f.r.id.Store(id)
-		} else { // a task that the Core no longer tracks may have returned while there was no subscription
+		} else { // an untracked task may have reappeared while the framework was disconnected
 			f.call(ctx, &scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: &scheduler.Call_Reconcile{}})
 		}
 	case scheduler.Event_UPDATE:

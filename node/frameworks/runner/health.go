@@ -9,7 +9,7 @@ import (
 	"muster/node/frameworks/runner/driver"
 )
 
-// recentFailure is how long a scheduler counts as failing after it had to be restarted.
+// recentFailure is how long a scheduler is reported as failing after a restart caused by a crash.
 const recentFailure = 5 * time.Minute
 
 // Health describes a scheduler on the leader. It is available even while the scheduler cannot serve requests.

@@ -37,7 +37,7 @@ func (c *busy) Problems() []driver.Problem {
 	return []driver.Problem{{ID: "/bad", Reason: "invalid role"}}
 }
 
-// rejecter is a node that rejects every subscription with this message.
+// rejecter is a fake node that rejects every subscription, using its own value as the error message.
 type rejecter string
 
 func (message rejecter) RoundTrip(*http.Request) (*http.Response, error) {
@@ -50,7 +50,7 @@ func (message rejecter) RoundTrip(*http.Request) (*http.Response, error) {
 	}, err
 }
 
-// leadRejected runs test while a Runner leads whose subscriptions are rejected.
+// leadRejected starts a Runner as the leader, rejects all its subscriptions, and calls test.
 func leadRejected(t *testing.T, message string, test func(*testing.T, *Runner[*busy, string])) {
 	synctest.Test(t, func(t *testing.T) {
 		node, err := client.New(client.Config{Address: "127.0.0.1", Format: client.Protobuf, Transport: rejecter(message)})
@@ -69,7 +69,7 @@ func leadRejected(t *testing.T, message string, test func(*testing.T, *Runner[*b
 		stop()
 		running.Wait()
 		if h := r.Health(); h.Failing || len(h.Quarantined) > 0 {
-			t.Errorf("a node that no longer leads reports %+v", h)
+			t.Errorf("Health() = %+v after losing leadership, want no failure and nothing quarantined", h)
 		}
 	})
 }
@@ -95,14 +95,14 @@ func TestOnlyARemovedFrameworkLosesItsTasks(t *testing.T) {
 func TestHealthReportsRejectionsQuarantineAndPanics(t *testing.T) {
 	leadRejected(t, "not allowed", func(t *testing.T, r *Runner[*busy, string]) {
 		if h := r.Health(); !h.Failing || !strings.Contains(h.SubscribeError, "not allowed") || len(h.Quarantined) != 1 {
-			t.Errorf("wrong health after a rejection: %+v", h)
+			t.Errorf("Health() = %+v after a rejected subscription, want its error and one quarantined entry", h)
 		}
 		if err := r.Do(t.Context(), func(*busy, time.Time) error { panic("boom") }); !errors.Is(err, errCrashed) {
 			t.Errorf("Do with a panic returned %v, want errCrashed", err)
 		}
 		synctest.Wait()
 		if h := r.Health(); h.Crashes != 1 || !strings.Contains(h.LastCrash, "boom") {
-			t.Errorf("wrong health after a panic: %+v", h)
+			t.Errorf("Health() = %+v after a panic, want one crash with the panic's message", h)
 		}
 	})
 }

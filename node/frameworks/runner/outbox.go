@@ -36,8 +36,9 @@ func (o *outbox) take() (calls []*scheduler.Call) {
 	return calls
 }
 
-// headStart is how long the next call waits for one whose response depends on an agent. The leader, which is this
-// node, has received that call by then; the agent may be distant, unresponsive, or busy deleting a volume.
+// headStart is how long the outbox waits for a call whose response depends on an agent, before it sends the next call.
+// The leader is this node, so it has received the call by then. The response can take much longer if the agent is
+// distant, unresponsive, or busy deleting a volume.
 const headStart = 100 * time.Millisecond
 
 // deliver sends the calls until ctx is cancelled.
@@ -77,7 +78,8 @@ func (o *outbox) deliver(ctx context.Context, call func(context.Context, *schedu
 	}
 }
 
-// converts reports whether an operation changes its agent's resources. The response to its call waits for the agent.
+// converts reports whether an operation changes its agent's resources. The leader responds to such a call only after
+// the agent has responded.
 func converts(op *mesos.Offer_Operation) bool { return !launches(op) }
 
 func launches(op *mesos.Offer_Operation) bool {

@@ -34,7 +34,7 @@ func TestSlowAgentDoesNotBlockOtherCalls(t *testing.T) {
 		})
 		got := []time.Duration{<-made, <-made, <-made, <-made, <-made}
 		if want := []time.Duration{0, headStart, headStart, 2 * headStart, headStart + takes[resident]}; !slices.Equal(got, want) {
-			t.Errorf("the calls are made after %v, want %v", got, want)
+			t.Errorf("the calls were made after %v, want %v", got, want)
 		}
 		stop()
 		running.Wait()

@@ -53,8 +53,8 @@ const maxSleep = time.Minute
 // ErrNotLeader means that this node is not the leader. The request had no effect.
 var ErrNotLeader = errors.New("the scheduler is not running on this node")
 
-// ErrNotStored means that a request could not be committed. It had no effect, unless the error says that this is
-// unknown.
+// ErrNotStored means that a request could not be committed. The request had no effect, unless the error message says
+// that the outcome is unknown.
 var ErrNotStored = errors.New("not stored")
 
 // errOutcomeUnknown means that the leadership ended before the commit was confirmed.
@@ -65,7 +65,7 @@ type Runner[C Core[E], E any] struct {
 	cfg Config[C, E]
 	id  atomic.Value // the stored framework ID, a string
 
-	storing chan struct{} // held during a commit, because another write would discard the staged parts
+	storing chan struct{} // lock held during a commit; a second write would discard staged parts
 
 	mu     sync.Mutex
 	open   bool // Lead is running
@@ -80,7 +80,7 @@ type job[C any] struct {
 	done func(error)
 }
 
-// New returns a Runner that does nothing until Lead.
+// New returns a Runner, which is inactive until Lead is called.
 func New[C Core[E], E any](cfg Config[C, E]) *Runner[C, E] {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -210,7 +210,8 @@ func (r *Runner[C, E]) run(ctx context.Context) error {
 	}
 }
 
-// restore creates the Core. Queued requests fail if that is impossible, instead of waiting for their timeout.
+// restore creates the Core. If that fails, it fails the queued requests immediately, so that they do not wait for their
+// timeout.
 func (r *Runner[C, E]) restore(stored map[string][]byte) (core C, err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -52,7 +52,7 @@ func TestUnstoredChangeHasNoEffect(t *testing.T) {
 			Newer: func(e *registry.Entry) bool { return e.GetKey() == "n" },
 			Propose: func(op *registry.Op, done func(error)) {
 				if op.GetUpdateNewerEntries() == nil {
-					t.Errorf("the write does not use the operation that earlier versions ignore: %v", op)
+					t.Errorf("got operation %v, want UpdateNewerEntries, which earlier versions ignore", op)
 				}
 				if refuse == nil {
 					done(stored.Apply(op))
@@ -63,7 +63,7 @@ func TestUnstoredChangeHasNoEffect(t *testing.T) {
 		})
 		count := func(c *counter, _ time.Time) error { c.n++; return nil }
 		if err := r.Do(t.Context(), count); !errors.Is(err, ErrNotLeader) {
-			t.Errorf("Do before becoming leader: got %v, want ErrAway", err)
+			t.Errorf("Do before becoming leader: got %v, want ErrNotLeader", err)
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
@@ -93,7 +93,7 @@ func TestUnstoredChangeHasNoEffect(t *testing.T) {
 	})
 }
 
-// wide is a Core whose change takes several operations.
+// wide is a test Core whose writes are too large for a single registry operation.
 type wide struct{ counter }
 
 func (c *wide) Take() (out []*registry.Entry, _ []*scheduler.Call, _ []string) {
@@ -107,9 +107,9 @@ func (c *wide) Take() (out []*registry.Entry, _ []*scheduler.Call, _ []string) {
 	return out, nil, nil
 }
 
-// A large change is stored completely or not at all, whichever operation the leader dies after.
+// A large change must be stored atomically, even if the leader crashes between any two of its operations.
 func TestLargeChangeIsStoredAtomically(t *testing.T) {
-	for _, old := range []bool{false, true} { // old: a member does not support this kind of operation
+	for _, old := range []bool{false, true} { // if old is true, a member does not support staged writes
 		for lives := range 5 {
 			synctest.Test(t, func(t *testing.T) {
 				stored, left := registry.NewState(), lives
@@ -122,7 +122,8 @@ func TestLargeChangeIsStoredAtomically(t *testing.T) {
 						case old && op.GetStageEntries() != nil:
 							done(registry.ErrTooNew)
 						case !old && op.GetStageEntries() == nil:
-							t.Errorf("crash after %d operations: a part was proposed without staging", lives)
+							t.Errorf("crash after %d operations: a partial write was proposed without staging",
+								lives)
 						case left == 0:
 							die()
 						default:
@@ -139,7 +140,8 @@ func TestLargeChangeIsStoredAtomically(t *testing.T) {
 				running.Wait()
 				n := len(stored.Entries("counts"))
 				if (err == nil) != (lives >= 3) || err != nil && !errors.Is(err, ErrNotStored) || (err == nil) != (n == 3) || n%3 != 0 && !old {
-					t.Errorf("crash after %d operations: got %v with %d of 3 entries stored", lives, err, n)
+					t.Errorf("crash after %d operations: got error %v with %d of 3 entries stored, want an atomic write",
+						lives, err, n)
 				}
 			})
 		}

@@ -11,11 +11,11 @@ import (
 	"muster/offers/registry"
 )
 
-// maxStored limits the bytes of one registry operation. For each of its files, the Raft log keeps a buffer as large as
-// the largest entry that it has written.
+// maxStored is the maximum size of one registry operation, in bytes. It limits memory use, because the Raft log keeps a
+// buffer per file that is as large as the largest entry written.
 const maxStored = 1 << 19
 
-// store commits all writes or none. Large ones are staged in parts.
+// store commits all writes atomically. A large set of writes is staged in several parts.
 func (r *Runner[C, E]) store(ctx context.Context, writes []*registry.Entry) error {
 	// Acquire the commit lock. The wait needs no cancellation, because the lock's holder also returns when the
 	// leadership ends.
@@ -77,8 +77,8 @@ func (r *Runner[C, E]) propose(ctx context.Context, op *registry.Op) error {
 	}
 }
 
-// update returns the operation for some writes. If an earlier release would misread one of them, the quorum accepts
-// the operation only after all its members have been upgraded.
+// update returns the registry operation for the given writes. If an earlier release would misread one of the writes, it
+// uses an operation kind that the quorum accepts only after all its members have been upgraded.
 func (r *Runner[C, E]) update(writes []*registry.Entry) *registry.Op {
 	update := &registry.UpdateEntries{Entries: writes}
 	if r.needsNetwork(writes) {

@@ -10,9 +10,9 @@ import (
 	"muster/node/frameworks/app"
 )
 
-// admit returns why a change must be rejected, or nil. Deploy and Plan both call it. c holds the requested services
-// with their versions and service ports; an unchanged one is the current definition itself. The groups are as they
-// will be after the change. admit must not modify the Scheduler.
+// admit validates a change and returns an error if it must be rejected. Both Deploy and Plan call it. c holds the
+// requested services with their versions and service ports; for an unchanged service it holds the current definition.
+// The groups already reflect the change. admit must not modify the Scheduler.
 func (s *Scheduler) admit(c Change, force bool) error {
 	if err := s.checkServiceCycles(c); err != nil {
 		return err
@@ -52,8 +52,8 @@ func invalid(path, format string, args ...any) error {
 	return app.Errors{{Path: path, Errors: []string{fmt.Sprintf(format, args...)}}}
 }
 
-// withGroupRole returns a definition with the role that its top-level group enforces. A service that is older than
-// the enforcement may keep its role. Marathon: util/RoleSettings.scala.
+// withGroupRole returns a definition with the role that its top-level group enforces. A service that existed before the
+// group enforced its role may keep its own role. Marathon: util/RoleSettings.scala.
 func (s *Scheduler) withGroupRole(next *app.App) (*app.App, error) {
 	top, _, nested := strings.Cut(strings.TrimPrefix(next.ID, "/"), "/")
 	if !nested || !s.groups["/"+top].EnforceRole || next.Role == top {

@@ -15,7 +15,7 @@ const (
 	InUse    = "in use"   // the volume's instance has a task
 	Waiting  = "waiting"  // the volume's instance is waiting to start
 	Spare    = "spare"    // the volume's instance was removed by scaling down
-	Wiping   = "wiping"   // the volume is destroyed when its agent offers it
+	Wiping   = "wiping"   // the volume will be destroyed when its agent next offers it
 	Orphaned = "orphaned" // the volume exists on an agent, but no instance owns it
 )
 
@@ -23,7 +23,7 @@ const (
 type VolumeSet struct {
 	placement.Reservation
 	Service string
-	Index   int // -1 if it is being wiped or orphaned
+	Index   int // instance index; -1 if the volumes are orphaned or being wiped
 	State   string
 }
 
@@ -79,8 +79,8 @@ func (s *Scheduler) Volumes(machines []placement.Machine) (out []VolumeSet) {
 	return out
 }
 
-// findVolumes returns the instance that owns a volume set. For an orphaned one, it returns a new dormant instance
-// that belongs to no service yet.
+// findVolumes returns the instance that owns a volume set. For orphaned volumes, it returns a new instance that has no
+// task and belongs to no service yet.
 func (s *Scheduler) findVolumes(id string, machines []placement.Machine) (i *Instance, orphaned bool, err error) {
 	if i := s.instance(id); i != nil && i.resident() {
 		return i, false, nil
@@ -104,8 +104,8 @@ func (s *Scheduler) findVolumes(id string, machines []placement.Machine) (i *Ins
 	return nil, false, fmt.Errorf("volume '%s' %w", id, ErrUnknown)
 }
 
-// Attach gives an index of a service the spare or orphaned volumes of one of its former instances, named by the
-// instance ID. The instance that has the index is stopped, and its volumes become spare.
+// Attach assigns spare or orphaned volumes to the given index of a service. The volumes are identified by the ID of the
+// instance that used to own them. The instance that currently has the index is stopped, and its volumes become spare.
 func (s *Scheduler) Attach(now time.Time, id string, index int, machines []placement.Machine) error {
 	i, orphaned, err := s.findVolumes(id, machines)
 	if err != nil {

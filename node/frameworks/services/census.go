@@ -9,14 +9,14 @@ import (
 	"muster/node/frameworks/runner/driver"
 )
 
-// slot holds the instances that share an index. It usually has one. While an instance without volumes is being
-// replaced, it also has the replacement.
+// slot holds the instances that share an index. A slot usually holds one instance. While an instance without volumes is
+// being replaced, the slot also holds the replacement.
 type slot struct {
 	index   int
 	all     []*Instance
-	current *Instance // the instance that runs the active definition and is not being replaced, or nil
-	dormant *Instance // the dormant instance with volumes, or else a vacant one, or nil
-	alive   int       // instances whose task exists or may exist, apart from inactive ones
+	current *Instance // up-to-date instance that is not being replaced, or nil
+	dormant *Instance // instance without a task, or nil; one with volumes is preferred
+	alive   int       // number of instances that may have a task, except inactive ones
 }
 
 // census groups a service's instances by the action that they need. Spare instances are not assigned to a slot.
@@ -25,9 +25,9 @@ type census struct {
 	byIndex  map[int]*slot
 	spare    []*Instance
 	current  []*Instance
-	outdated []*Instance // run an earlier configuration
-	failing  []*Instance // instances with the active configuration that failed their health checks too often
-	leaving  []*Instance // instances with the active configuration whose agent is being evacuated, or whose slot has a better instance
+	outdated []*Instance // instances that run an earlier configuration
+	failing  []*Instance // up-to-date instances that failed too many health checks
+	leaving  []*Instance // up-to-date instances that are duplicates or whose agent is evacuated
 	stopping []*Instance // instances that are being killed, including spare ones
 }
 
@@ -46,7 +46,7 @@ func (sv *Service) sortedInstances() []*Instance {
 	return out
 }
 
-// takeCensus classifies the instances of a service that has an active definition.
+// takeCensus groups a service's instances by the action that they need. The service must have an active definition.
 func (sv *Service) takeCensus(now time.Time) *census {
 	c := &census{byIndex: make(map[int]*slot, len(sv.Instances))}
 	for _, i := range sv.sortedInstances() {
@@ -102,7 +102,8 @@ func (c *census) classify(now time.Time, sv *Service, sl *slot, i *Instance) {
 	}
 }
 
-// availability ranks an instance by how much it would be missed; higher is more.
+// availability ranks an instance by its contribution to the service's availability. A higher rank means that killing it
+// does more harm.
 func (sv *Service) availability(i *Instance) int {
 	switch {
 	case i.Dormant || !i.Killed.IsZero():
@@ -117,8 +118,8 @@ func (sv *Service) availability(i *Instance) int {
 	return 4
 }
 
-// compareValue orders instances so that the one to kill first is the lowest: by availability, then those on an
-// evacuated agent, then by the service's kill selection, then the highest index.
+// compareValue orders instances by kill priority, first to kill first. It compares availability, then whether the agent
+// is being evacuated, then the service's killSelection setting, and finally the index (highest first).
 func (sv *Service) compareValue(a, b *Instance) int {
 	age := b.Staged.Compare(a.Staged)
 	if sv.Active.KillSelection == app.OldestFirst {
@@ -130,7 +131,7 @@ func (sv *Service) compareValue(a, b *Instance) int {
 	)
 }
 
-// firstToKill returns the n instances that would be missed least. Among equally available ones it prefers those that
+// firstToKill returns the n instances whose loss affects availability least. Among equal ones it prefers those that
 // have a replacement, so that every index keeps an instance for as long as possible.
 func (c *census) firstToKill(sv *Service, from []*Instance, n int) []*Instance {
 	if n <= 0 {

@@ -11,8 +11,9 @@ import (
 	"muster/node/frameworks/runner/driver"
 )
 
-// converge takes a service one step towards its active definition: it kills the instances that can go now, and
-// determines which slots need a new task. It keeps no record of progress, so it continues correctly after any event.
+// converge reconciles a service with its active definition. It kills the instances that can be stopped now, and
+// determines which instance indexes need a new task. It keeps no record of progress, so it continues correctly after
+// any event.
 func (s *Scheduler) converge(now time.Time, sv *Service) {
 	defer s.quarantineOnPanic(sv)
 	sv.open, sv.missing, sv.steady, sv.deferred = nil, 0, false, 0
@@ -32,7 +33,7 @@ func (s *Scheduler) converge(now time.Time, sv *Service) {
 		s.expire(now, sv)
 		c := sv.takeCensus(now)
 		if s.scale(now, sv, c) || s.deleteVacancies(sv, c) {
-			s.changed[sv.id] = true // settle calls converge again
+			s.changed[sv.id] = true // mark the service so that settle calls converge again
 			return
 		}
 		if sv.problem == "" {
@@ -85,12 +86,12 @@ func bounds(a *app.App) (floor, ceiling int) {
 	if a.Resident() { // only one task at a time can use a volume
 		return max(min(floor, a.Instances-1), 0), a.Instances
 	}
-	// Allow at least one instance above the floor, or no instance could ever be replaced.
+	// Allow at least one instance more than the minimum, or no instance could ever be replaced.
 	return floor, max(ceiling, floor+1)
 }
 
-// killReplaced kills the outdated, leaving and failing instances that the floor allows, and reports whether it killed
-// any.
+// killReplaced kills outdated, departing and unhealthy instances, as far as the minimum number of ready instances
+// allows. It reports whether it killed any.
 func (s *Scheduler) killReplaced(now time.Time, sv *Service, c *census) (killed bool) {
 	floor, _ := bounds(sv.Active)
 	keep := max(floor-sv.countReady(c.current, c.leaving), 0)
@@ -124,14 +125,15 @@ func (s *Scheduler) killReplaced(now time.Time, sv *Service, c *census) (killed 
 	return killed
 }
 
-// mayLeave reports whether a leaving instance has no reason to keep running, apart from the floor. It waits for its
-// replacement, unless the replacement cannot run alongside it or a drain finds no capacity for one.
+// mayLeave reports whether an instance that is being moved can be killed, ignoring the minimum number of ready
+// instances. Such an instance normally waits for its replacement. It does not wait if the two cannot run together, or
+// if a drain finds no capacity for the replacement.
 func (c *census) mayLeave(now time.Time, sv *Service, i *Instance) bool {
 	if replacement := c.byIndex[i.Index].current; replacement != nil {
 		return sv.ready(replacement) || !sv.ready(i)
 	}
-	// The replacement may be on a draining node too. One of the two instances must then be killed, or a third could not
-	// be started.
+	// If the replacement is also on a draining node, kill one of the two instances. Otherwise a third instance could
+	// not be started.
 	if slices.ContainsFunc(c.byIndex[i.Index].all, func(other *Instance) bool { return other != i && sv.ready(other) }) {
 		return true
 	}
@@ -139,14 +141,14 @@ func (c *census) mayLeave(now time.Time, sv *Service, i *Instance) bool {
 	return ceiling <= sv.Active.Instances || i.evacuation == driver.Drain && sv.outOfCapacity(now)
 }
 
-// openSlots returns the existing slots in which a task may start now, most urgent first, and how many new slots may
-// be created.
+// openSlots returns the existing instance slots in which a task may start now, most urgent first. It also returns how
+// many new slots may be created.
 func (c *census) openSlots(sv *Service) (open []*slot, missing int) {
 	_, ceiling := bounds(sv.Active)
 	room := ceiling
 	for _, i := range c.stopping {
 		if i.Spare && !i.resident() && i.Config != sv.Active.VersionInfo.LastConfigChange {
-			room-- // an outdated instance that is in no slot still counts against the ceiling
+			room-- // an outdated instance without a slot counts toward the instance limit too
 		}
 	}
 	substitutes := c.substitutesAllowed(sv)
@@ -172,13 +174,13 @@ func (c *census) openSlots(sv *Service) (open []*slot, missing int) {
 	return open[:max(min(len(open), room-missing), 0)], missing
 }
 
-// blocksSlot reports whether an instance's task must end before another may start at its index.
+// blocksSlot reports whether an instance's task must terminate before another task may start with the same index.
 func (i *Instance) blocksSlot() bool { return !i.Dormant && (i.resident() || i.Restart) }
 
 // starts returns how many tasks the service wants to start, now or after its backoff.
 func (sv *Service) starts() int { return len(sv.open) + sv.missing }
 
-// updateWaiting adds a service to the ones that wait for offers, or removes it.
+// updateWaiting adds a service to the set of services that wait for offers, or removes it from that set.
 func (s *Scheduler) updateWaiting(now time.Time, sv *Service) {
 	if sv.starts() == 0 || now.Before(sv.Until) {
 		delete(s.starting, sv.id)
@@ -196,7 +198,7 @@ func (s *Scheduler) updateWaiting(now time.Time, sv *Service) {
 	}
 }
 
-// armTimer schedules the next converge that no event would trigger.
+// armTimer sets a timer for the next time that the service must be reconciled even if no event arrives.
 func (s *Scheduler) armTimer(now time.Time, sv *Service) {
 	s.timers.Stop(sv.timer)
 	if sv.timer = nil; sv.Active == nil {
@@ -216,8 +218,8 @@ func (s *Scheduler) armTimer(now time.Time, sv *Service) {
 	}
 }
 
-// settled reports whether a service has reached its active definition: each slot has a ready instance of it, and
-// nothing else is left. An instance that only waits to leave its agent counts as arrived.
+// settled reports whether a service matches its active definition: every index has a ready, up-to-date instance, and
+// there are no other instances. An instance that is only waiting to move to another agent counts as up to date.
 func (sv *Service) settled(now time.Time) bool {
 	if sv.Active == nil || len(sv.Instances) < sv.Active.Instances {
 		return false

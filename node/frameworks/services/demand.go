@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// demand counts, for each role, the services and releases that wait for its offers.
+// demand counts, for each role, the services and pending volume releases that need offers for that role.
 type demand map[string]int
 
 func (d demand) add(role string) { d[role]++ }
@@ -19,8 +19,8 @@ func (d demand) remove(role string) {
 // wantedRoles returns the roles that need offers.
 func (s *Scheduler) wantedRoles() []string { return slices.Collect(maps.Keys(s.demand)) }
 
-// updateDemand makes a service's part of the demand match its open slots. A dormant instance needs offers for the
-// role that created its volumes, which is not the service's if that has changed.
+// updateDemand records the roles for which a service needs offers. An instance with existing volumes needs offers for
+// the role that created them, even if the service's role has changed since.
 func (s *Scheduler) updateDemand(sv *Service) {
 	var roles []string
 	if s.starting[sv.id] != nil {

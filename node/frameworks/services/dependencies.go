@@ -25,7 +25,7 @@ type vertexKind int
 const (
 	serviceVertex   vertexKind = iota // has edges to the service's own and inherited dependencies
 	inheritedVertex                   // has edges to a group's own and inherited dependencies
-	membersVertex                     // leads to the service with this ID and to all below the ID
+	membersVertex                     // has edges to the service with this ID and to all services below it
 )
 
 func (s *Scheduler) dependencyGraph(c Change) *dependencyGraph {
@@ -61,7 +61,7 @@ func (g *dependencyGraph) successors(v vertex) (out []vertex) {
 // checkCycles returns a validation error if a cycle can be reached from one of the vertices.
 func (g *dependencyGraph) checkCycles(from []vertex) error {
 	var path []vertex
-	onPath := map[vertex]bool{} // false for vertices that were searched completely
+	onPath := map[vertex]bool{} // true on the current search path; false once fully searched
 	var visit func(v vertex) error
 	visit = func(v vertex) error {
 		if open, seen := onPath[v]; open {
@@ -86,7 +86,8 @@ func (g *dependencyGraph) checkCycles(from []vertex) error {
 	return nil
 }
 
-// cycleError names the services on a cycle. There is at least one, because only services lead out of a group.
+// cycleError returns an error that names the services in a dependency cycle. Every cycle contains a service, because a
+// group's members can be reached only through services.
 func cycleError(cycle []vertex) error {
 	const maxNames = 20
 	var names []string
@@ -125,8 +126,8 @@ func (s *Scheduler) checkGroupCycles(c Change, groups GroupChange) error {
 	return s.dependencyGraph(c).checkCycles(from)
 }
 
-// levels returns, for each of the given services, the length of the longest chain of the others that it depends on.
-// Dependencies through services that are not given count too.
+// levels returns the dependency depth of each given service, which is the length of the longest chain of other given
+// services that it depends on. Indirect dependencies through services outside the set count too.
 func (g *dependencyGraph) levels(ids []string) map[string]int {
 	out := make(map[string]int, len(ids))
 	for _, id := range ids {
@@ -142,7 +143,7 @@ func (g *dependencyGraph) levels(ids []string) map[string]int {
 		if seen {
 			return h
 		}
-		heights[v] = 0 // ends the search on a cycle, which earlier releases could store
+		heights[v] = 0 // stops the search at a cycle, which earlier releases could store
 		for _, next := range g.successors(v) {
 			h = max(h, height(next))
 		}

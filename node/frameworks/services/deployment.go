@@ -22,11 +22,11 @@ type Deployment struct {
 	Current        int                 `json:"current"`  // index into Steps
 	Previous       map[string]*app.App `json:"previous"` // the replaced definitions; nil for new services
 	PreviousGroups GroupChange         `json:"previousGroups,omitempty"`
-	Undo           time.Time           `json:"undo,omitzero"`       // when it is rolled back unless finished; zero: never
-	UndoError      string              `json:"undoError,omitempty"` // why that rollback was rejected
+	Undo           time.Time           `json:"undo,omitzero"`       // deadline for an automatic rollback; zero if none
+	UndoError      string              `json:"undoError,omitempty"` // why the automatic rollback was rejected
 
 	timer   *timers.Timer
-	waiting int // index of the action of the current step that was last found unfinished
+	waiting int // index of the first action in the current step that may be unfinished
 }
 
 // Step is a set of actions that run concurrently. The next step waits for all of them.
@@ -34,7 +34,7 @@ type Step struct {
 	Actions []Action `json:"actions"`
 }
 
-// Action brings one service to its definition.
+// Action is the part of a deployment step that changes one service.
 type Action struct {
 	Action string `json:"action"`
 	App    string `json:"app"`
@@ -49,8 +49,8 @@ const (
 	restart = "RestartApplication"
 )
 
-// progressKeys, followed by a deployment's ID, holds the index of its current step. Rewriting the whole deployment
-// at each step would cost the square of its size.
+// progressKeys is the key prefix of the entries that hold each deployment's current step index. The index is stored
+// separately, because rewriting the whole deployment at each step would take quadratic time.
 const progressKeys = "progress/"
 
 var (
@@ -79,7 +79,7 @@ func byVersion(a, b *Deployment) int {
 	return cmp.Or(strings.Compare(a.Version, b.Version), strings.Compare(a.ID, b.ID))
 }
 
-// Apply deploys a change of services only.
+// Apply is like Deploy for an update that changes services but no groups.
 func (s *Scheduler) Apply(now time.Time, c Change, force bool) (*Deployment, error) {
 	return s.Deploy(now, Update{Services: c, Force: force})
 }
@@ -128,7 +128,7 @@ func (s *Scheduler) startDeployment(p proposal, reason string) *Deployment {
 	return d
 }
 
-// redefine gives a service a definition and adds it to the service's versions.
+// redefine sets a service's definition and adds it to the service's version history.
 func (s *Scheduler) redefine(sv *Service, a *app.App) {
 	s.changed[sv.id] = true
 	if sv.App != a {
@@ -166,14 +166,15 @@ func (s *Scheduler) enterStep(d *Deployment) {
 	}
 }
 
-// stir schedules a check of a deployment, because one of its services has changed.
+// stir marks a deployment as needing a progress check, because one of its services has changed.
 func (s *Scheduler) stir(d *Deployment) {
 	if d != nil {
 		s.dirtyDeployments[d] = true
 	}
 }
 
-// advance moves the stirred deployments past their finished steps, and rolls back those that are overdue.
+// advance moves each changed deployment past its finished steps, and rolls back the deployments that have missed their
+// deadline.
 func (s *Scheduler) advance(now time.Time) {
 	stirred := slices.SortedFunc(maps.Keys(s.dirtyDeployments), byVersion)
 	// Allocate a new map, because a cleared map keeps its capacity and stays slow to iterate.
@@ -220,7 +221,8 @@ func (s *Scheduler) stepDone(now time.Time, d *Deployment) bool {
 // deleted reports whether a service was deleted and has no instances left.
 func (sv *Service) deleted() bool { return sv.App == nil && len(sv.Instances) == 0 }
 
-// endDeployment removes a deployment, finished or not, and the services that it has deleted.
+// endDeployment removes a deployment, whether or not it has finished. It also removes the services that the deployment
+// deleted.
 func (s *Scheduler) endDeployment(d *Deployment, event, reason string) {
 	if at, found := slices.BinarySearchFunc(s.deployments, d, byVersion); found {
 		s.deployments = slices.Delete(s.deployments, at, at+1)
@@ -240,7 +242,8 @@ func (s *Scheduler) endDeployment(d *Deployment, event, reason string) {
 	s.emitDeployment(event, d, reason)
 }
 
-// removeEnded removes a deleted service once no deployment waits for it, and reports whether it did.
+// removeEnded removes a deleted service if no deployment is waiting for it, and reports whether the service was
+// removed.
 func (s *Scheduler) removeEnded(sv *Service) bool {
 	if !sv.deleted() || sv.deployment != nil {
 		return false

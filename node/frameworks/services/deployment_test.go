@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// stepsText returns steps as "Start /a /b; Scale /a".
+// stepsText formats deployment steps as text, for example "Start /a /b; Scale /a".
 func stepsText(steps []Step) string {
 	var out []string
 	for _, st := range steps {
@@ -59,7 +59,8 @@ func TestPlanFailsLikeDeployAndNeitherLeavesATrace(t *testing.T) {
 		_, planErr := w.s.Plan(w.now, u)
 		_, deployErr := w.s.Deploy(w.now, u)
 		if !strings.Contains(fmt.Sprint(deployErr), want) || !reflect.DeepEqual(planErr, deployErr) {
-			t.Errorf("want %q, got %v from Plan and %v from Deploy", want, planErr, deployErr)
+			t.Errorf("expected the same error containing %q, got %v from Plan and %v from Deploy",
+				want, planErr, deployErr)
 		}
 		writes, calls, events := w.s.Take()
 		if len(writes)+len(calls)+len(events) > 0 || state() != before || !maps.Equal(requested, u.Services) {
@@ -78,7 +79,8 @@ func TestPlanIncludesTheWorkOfOverriddenDeployments(t *testing.T) {
 	}
 	const want = "Start /web; Restart /db; Scale /web"
 	if deployed := w.mustApply(u.Services); stepsText(steps) != want || stepsText(deployed.Steps) != want {
-		t.Errorf("planned %q, deployed %q", stepsText(steps), stepsText(deployed.Steps))
+		t.Errorf("Plan returned steps %q and the deployment has %q, want %q for both",
+			stepsText(steps), stepsText(deployed.Steps), want)
 	}
 }
 
@@ -133,7 +135,8 @@ func TestCancelLeavesEveryServiceWithTheDefinitionThatItRuns(t *testing.T) {
 			t.Errorf("%s: got %s, want %s; active: %v", id, got, want, sv.Active)
 		}
 		if newest := w.s.Versions(id)[0]; newest.Version != sv.App.Version {
-			t.Errorf("%s has version %s, but its newest is %s", id, sv.App.Version, newest.Version)
+			t.Errorf("service %s runs version %s, want its newest stored version %s",
+				id, sv.App.Version, newest.Version)
 		}
 	}
 	if err := w.s.Cancel(w.now, d.ID); !errors.Is(err, ErrUnknown) {
@@ -226,7 +229,7 @@ func TestDeploymentResumesAtItsStepAndLeavesNoEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := s.Deployments()[0].Current; got != 2 {
-		t.Errorf("resumed at step %d, want 2", got)
+		t.Errorf("the deployment resumed at step %d, want 2", got)
 	}
 	w.mustApply(Change{"/web": nil})
 	for key := range w.entries {

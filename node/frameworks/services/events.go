@@ -15,7 +15,7 @@ type Event struct {
 	Instance   *Instance
 	Deployment *Deployment
 	Service    string   // service ID, set for events about a whole service
-	App        *app.App // the definition that an event about health checks refers to
+	App        *app.App // for health check events, the service definition that they refer to
 }
 
 const deploymentFailed = "deployment_failed"
@@ -54,7 +54,8 @@ func (s *Scheduler) emitHealthChecks(before, next *app.App) {
 // as an instance_changed_event with the condition UnreachableInactive.
 const InstanceInactive = "instance_inactive"
 
-// reportInactive emits InstanceInactive when an instance has become inactive. A new leader emits it again.
+// reportInactive emits InstanceInactive when an instance has been unreachable for long enough to be replaced. The event
+// is repeated after a failover.
 func (s *Scheduler) reportInactive(now time.Time, sv *Service, i *Instance) {
 	was := i.inactive
 	if i.inactive = i.Inactive(now, sv.Active); i.inactive && !was {

@@ -25,7 +25,7 @@ func TestInactiveInstanceIsReportedOnce(t *testing.T) {
 			}
 		}
 		if got != step.want {
-			t.Errorf("after another %v: %d events, want %d", step.wait, got, step.want)
+			t.Errorf("after another %v: got %d events, want %d", step.wait, got, step.want)
 		}
 	}
 }
@@ -34,7 +34,7 @@ func TestEventsOfAPodsContainerNameItsInstance(t *testing.T) {
 	const id = "shop_web.instance-f76712f1-293a-4a9a-9f23-92c798ddf1e0"
 	for _, task := range []string{id, id + "._app.2", id + ".server.1", id + ".instance-a.1"} {
 		if got := (&Instance{Task: task}).ID(); got != id {
-			t.Errorf("task %s has instance %s", task, got)
+			t.Errorf("task %s has instance ID %s, want %s", task, got, id)
 		}
 	}
 }
@@ -46,6 +46,6 @@ func TestDeclaringANodeGoneDoesNotDelayTheReplacement(t *testing.T) {
 > is web#1 RUNNING
 > is web#1 GONE_BY_OPERATOR`)
 	if st, _, _ := w.s.Service(w.now, "/web"); st.Waiting != 1 || !st.Until.IsZero() {
-		t.Errorf("%d instances wait until %v, want 1 without a delay", st.Waiting, st.Until)
+		t.Errorf("got %d waiting instances, delayed until %v; want 1 without a delay", st.Waiting, st.Until)
 	}
 }

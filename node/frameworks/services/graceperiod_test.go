@@ -15,6 +15,6 @@ func TestFailureInGracePeriodRecordsOnlyItsCause(t *testing.T) {
 		Reason: mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED.Enum(), Message: proto.String("refused"),
 	})
 	if i.Cause != "refused" || i.Healthy != nil || i.Failures != 0 {
-		t.Errorf("instance = %+v", i)
+		t.Errorf("got instance %+v, want the cause \"refused\", unknown health and no failures", i)
 	}
 }

@@ -10,7 +10,7 @@ import (
 // Earlier releases stored only groups with properties, so a group also exists whenever it has members.
 type Group struct {
 	Dependencies []string `json:"dependencies,omitempty"` // inherited by all members
-	EnforceRole  bool     `json:"enforceRole,omitempty"`  // members run in the role that has the group's name
+	EnforceRole  bool     `json:"enforceRole,omitempty"`  // members must use the resource role named after the group
 	Version      string   `json:"version,omitempty"`      // version of the last deployment that changed the group or a member
 }
 
@@ -81,8 +81,8 @@ func (s *Scheduler) defined(c Change, id string) bool {
 }
 
 // groupChanges returns how an update changes the stored groups. Besides the groups that the update names, it creates
-// the missing ancestors of everything that it touches, so that a group outlives its last member. As in Marathon, a
-// new service replaces a group of the same name that has no services.
+// the missing parent groups of all affected IDs, so that a group still exists after its last member is deleted. As in
+// Marathon, a new service replaces a group of the same name that has no services.
 func (s *Scheduler) groupChanges(u Update) (GroupChange, error) {
 	c := GroupChange{}
 	maps.Copy(c, u.Groups)
@@ -139,8 +139,8 @@ func nameConflict(id string) error {
 	return invalid("/id", "Groups and Applications may not have the same identifier: %s would be both", id)
 }
 
-// ancestors returns the groups that contain any of the IDs, except for "/". It skips overlong IDs, whose groups are
-// not worth keeping.
+// ancestors returns the groups that contain any of the IDs, except for "/". It skips overlong IDs, for which no groups
+// are stored.
 func ancestors(lists ...[]string) map[string]bool {
 	out := map[string]bool{}
 	for _, id := range slices.Concat(lists...) {
@@ -154,7 +154,8 @@ func ancestors(lists ...[]string) map[string]bool {
 	return out
 }
 
-// storeGroups stores the groups that a deployment changes or whose members it changes, with its version.
+// storeGroups stores every group that a deployment affects, directly or through its members, and sets the group's
+// version to that of the deployment.
 func (s *Scheduler) storeGroups(d *Deployment) {
 	changed := slices.Collect(maps.Keys(d.PreviousGroups))
 	for _, id := range slices.AppendSeq(changed, maps.Keys(ancestors(d.Apps(), changed))) {
@@ -171,7 +172,7 @@ func (s *Scheduler) storeGroups(d *Deployment) {
 // GroupStatus is a group with all its members. It shares no mutable state with the Scheduler.
 type GroupStatus struct {
 	Services []Status         // sorted by ID
-	Groups   map[string]Group // including the group itself; groups that have members may be missing
+	Groups   map[string]Group // groups by ID, including this one; implicit groups may be missing
 }
 
 // GroupStatus returns a group with all its members, and whether it exists.

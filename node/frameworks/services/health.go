@@ -9,22 +9,24 @@ import (
 	"muster/offers/mesos"
 )
 
-// Agents report instances that have failed their health checks too often, and leave them running. The scheduler
-// replaces them a few at a time and keeps the floor of an update, because when all instances fail at once, the cause
-// is usually elsewhere.
+// Agents report instances that have failed too many health checks, but leave them running. The scheduler replaces them
+// a few at a time, and keeps the same minimum of instances as during an update. The reason is that when all instances
+// fail at once, the cause is usually outside the service.
 
 // capacityWait is how long a replacement waits for an offer before an instance is killed to make room for it. The
 // cluster may be full, or both may need the same host port.
 const capacityWait = time.Minute
 
-// A failing instance outlives substitutes that fail too, but only for this many and for this long, whichever is later.
-// It may be the reason why they fail, for example if it hangs while it holds a lock.
+// These constants limit how long an unhealthy instance is kept while its replacements fail too. It is killed once both
+// the number of failed replacements and the time limit are reached. It may be the cause of their failures, for example
+// if it hangs while holding a lock.
 const (
 	maxFailedSubstitutes = 3
 	substituteWait       = time.Minute
 )
 
-// originalOf returns the failing instance that a failing instance was started to replace, or nil.
+// originalOf returns the unhealthy instance that the given unhealthy instance was started to replace, or nil if there
+// is none.
 func (c *census) originalOf(substitute *Instance) *Instance {
 	for _, i := range c.failing {
 		if i.Index == substitute.Index && i.Staged.Before(substitute.Staged) && i.Killed.IsZero() {
@@ -34,21 +36,23 @@ func (c *census) originalOf(substitute *Instance) *Instance {
 	return nil
 }
 
-// outlastedSubstitutes reports whether a failing instance is to be killed in place of its failing substitute.
+// outlastedSubstitutes reports whether the replacements of an unhealthy instance have failed for so long that the
+// original instance should be killed instead.
 func (i *Instance) outlastedSubstitutes(now time.Time) bool {
 	return i.failedSubstitutes >= maxFailedSubstitutes && now.Sub(i.Since).Abs() >= substituteWait
 }
 
-// replaceAtOnce returns how many unhealthy instances are replaced concurrently: a tenth, and at least one.
+// replaceAtOnce returns how many unhealthy instances are replaced concurrently: a tenth of the service's instances, but
+// at least one.
 func replaceAtOnce(instances int) int { return max(1, (instances+9)/10) }
 
-// awaitsSubstitute reports whether an instance runs the active configuration and is to be replaced for its health.
+// awaitsSubstitute reports whether an instance is up to date but must be replaced because it is unhealthy.
 func (sv *Service) awaitsSubstitute(i *Instance) bool {
 	return i.Failing && i.Unreachable.IsZero() && i.Config == sv.Active.VersionInfo.LastConfigChange
 }
 
-// substitutesAllowed returns how many more instances may start alongside failing ones. That is necessary only if the
-// floor forbids killing first.
+// substitutesAllowed returns how many more replacements may start while the unhealthy instances are still running. This
+// is needed only if killing them first would leave too few instances.
 func (c *census) substitutesAllowed(sv *Service) int {
 	n := sv.Active.Instances
 	if floor, _ := bounds(sv.Active); floor < n || len(c.failing) == 0 {
@@ -89,7 +93,8 @@ func (c *census) unhealthyToKill(now time.Time, sv *Service) int {
 	return max(allowed, replaced)
 }
 
-// capacityDeadline returns when a service that waits for offers counts as out of capacity, or the zero time.
+// capacityDeadline returns the time after which the cluster is assumed to have no capacity for a waiting service. It
+// returns the zero time if there is no such deadline.
 func (sv *Service) capacityDeadline() time.Time {
 	switch {
 	case sv.since.IsZero() || sv.steady:

@@ -9,17 +9,17 @@ import (
 	"muster/offers/mesos"
 )
 
-// HealthResult is the history of one health check of an instance. Agents report every failure that counts, but only
-// the first of consecutive successes.
+// HealthResult is the history of one health check of an instance. Agents report every counted failure, but only the
+// first success in a series of successes.
 type HealthResult struct {
 	FirstSuccess time.Time `json:"firstSuccess,omitzero"`
-	LastSuccess  time.Time `json:"lastSuccess,omitzero"` // the last that was reported
+	LastSuccess  time.Time `json:"lastSuccess,omitzero"` // time of the last success that the agent reported
 	LastFailure  time.Time `json:"lastFailure,omitzero"`
 	Failures     int       `json:"failures,omitempty"` // number of consecutive failures
 	Cause        string    `json:"-"`                  // cause of the last failure
 }
 
-// noResult stands for the number of failures of a check that has no result yet.
+// noResult is the failure count of a health check that has no result yet.
 const noResult = -1
 
 // recordHealth updates the results of an instance's health checks from a status that has the field Healthy.
@@ -66,7 +66,7 @@ func failuresByCheck(status *mesos.TaskStatus) (out []int) {
 	return out
 }
 
-// jointFailures returns the consecutive failures that a status reports for the task as a whole.
+// jointFailures returns the number of consecutive health check failures that a status reports for the whole task.
 func jointFailures(status *mesos.TaskStatus) int {
 	if status.GetHealthy() {
 		return 0

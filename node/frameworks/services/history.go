@@ -43,7 +43,7 @@ func (s *Scheduler) GroupVersions(group string) (out []string) {
 			out = append(out, p.Version)
 		}
 	}
-	if g, _ := s.Group(group); len(out) == 0 && g.Version != "" { // the group has not changed for a long time
+	if g, _ := s.Group(group); len(out) == 0 && g.Version != "" { // no deployment in the history has changed the group
 		return []string{g.Version}
 	}
 	return out
@@ -110,8 +110,8 @@ func (s *Scheduler) GroupAt(group, version string) (GroupStatus, bool) {
 	return out, existed
 }
 
-// RollbackUpdate returns the update that rolls a group back to a version. It returns false where GroupAt does, so a
-// version from before the group's creation cannot delete it.
+// RollbackUpdate returns the update that rolls a group back to a version. It returns false in the same cases as
+// GroupAt, so a rollback to a version from before the group was created cannot delete the group.
 func (s *Scheduler) RollbackUpdate(group, version string) (Update, bool) {
 	if _, existed := s.GroupAt(group, version); !existed {
 		return Update{}, false

@@ -8,8 +8,8 @@ import (
 	"muster/node/frameworks/app"
 )
 
-// maxGroupPath limits the length of a group's ID in the tree, and so the tree's depth. Valid IDs are shorter, but
-// earlier releases stored IDs of any length.
+// maxGroupPath is the maximum length of a group ID in the tree, which also limits the tree's depth. Valid IDs are
+// shorter, but earlier releases stored IDs of any length.
 const maxGroupPath = 255
 
 // Parent returns the ID of the group that contains a service or group. The parent of "/" is "/".

@@ -17,7 +17,7 @@ const IndexVariable = "MUSTER_INSTANCE"
 type Instance struct {
 	Service string `json:"service"`
 	Index   int    `json:"index"` // stable across restarts and updates; the first instance has 0
-	Task    string `json:"task"`  // for a pod, this names no real task: see Members
+	Task    string `json:"task"`  // task ID; a placeholder for a pod, whose real tasks are in Members
 	Version string `json:"version"`
 	Config  string `json:"config"` // the LastConfigChange of the definition that the task runs
 
@@ -49,25 +49,25 @@ type Instance struct {
 
 	Health []HealthResult `json:"health,omitempty"` // one result for each health check of an app
 
-	Dormant bool `json:"dormant,omitempty"` // the task has ended; the index and the volumes wait for the next one
-	Spare   bool `json:"spare,omitempty"`   // scaled away; volumes are kept for when the service grows again
-	Restart bool `json:"restart,omitempty"` // killed by a user; the instance's next task starts after this one has terminated
+	Dormant bool `json:"dormant,omitempty"` // has no task, but keeps its index and volumes
+	Spare   bool `json:"spare,omitempty"`   // scaled down; its volumes are kept for reuse
+	Restart bool `json:"restart,omitempty"` // killed by a user; restarts once its task exits
 	Wipe    bool `json:"wipe,omitempty"`    // the instance's volumes are to be destroyed
 
-	KillPending bool `json:"killPending,omitempty"` // dormant, but its task is still to be killed if its agent returns
+	KillPending bool `json:"killPending,omitempty"` // kill its old task if the agent reconnects
 
-	// Provisional is set from the request that creates its volumes until a task may have run on them.
+	// Provisional is true from the time that the instance's volumes are requested until a task may have run on them.
 	Provisional bool `json:"provisional,omitempty"`
 	// Unverified is set if the framework was torn down while the reservation was Provisional. Its volumes may hold data
 	// or may never have been created. Only an offer shows which is the case.
 	Unverified  bool      `json:"unverified,omitempty"`
-	absentSince time.Time // first offer of its agent without its Unverified volumes
+	absentSince time.Time // when its agent was first offered without the unverified volumes
 
 	evacuation   driver.Evacuation // evacuation state of its agent
-	agentMissing bool              // while dormant: its agent is unreachable, or unknown to the leader
-	inactive     bool              // the result of Inactive at the last converge
+	agentMissing bool              // the instance has no task, and its agent is unreachable or unknown
+	inactive     bool              // value of Inactive when the service was last reconciled
 
-	failedSubstitutes int // since it was last healthy; a new leader counts from zero
+	failedSubstitutes int // failed replacements since it was last healthy; reset by a failover
 }
 
 // ID returns the instance ID, which is a prefix of the task ID.
@@ -75,7 +75,7 @@ func (i *Instance) ID() string { return placement.InstanceOfTask(i.Task) }
 
 func (i *Instance) resident() bool { return len(i.Volumes) > 0 }
 
-// vacant reports whether the instance only holds its index: it has neither a task nor volumes.
+// vacant reports whether the instance is only a placeholder that reserves its index. It has neither a task nor volumes.
 func (i *Instance) vacant() bool { return i.Dormant && !i.resident() }
 
 func (i *Instance) running() bool { return i.State == mesos.TaskState_TASK_RUNNING.String() }
@@ -90,7 +90,7 @@ func (i *Instance) expires(a *app.App) bool {
 	return !i.Unreachable.IsZero() && !a.UnreachableStrategy.Disabled && !i.resident()
 }
 
-// deadline returns when the instance next needs attention without any event, or the zero time.
+// deadline returns when the instance's next timeout expires, or the zero time if it has none.
 func (i *Instance) deadline(now time.Time, a *app.App) time.Time {
 	switch {
 	case i.Dormant:
@@ -106,7 +106,8 @@ func (i *Instance) deadline(now time.Time, a *app.App) time.Time {
 	return time.Time{}
 }
 
-// definitionOf returns the definition that an instance runs, or the service's own if that is no longer stored.
+// definitionOf returns the definition that an instance runs. If that version is no longer stored, it returns the
+// service's current definition.
 func (sv *Service) definitionOf(i *Instance) *app.App {
 	if sv.Active != nil && sv.Active.VersionInfo.LastConfigChange == i.Config {
 		return sv.Active
@@ -142,7 +143,7 @@ func (sv *Service) countReady(lists ...[]*Instance) (n int) {
 	return n
 }
 
-// index makes an instance known by its task IDs, and has its tasks reconciled.
+// index adds an instance to the lookup tables by task ID, and starts reconciling its tasks.
 func (s *Scheduler) index(sv *Service, i *Instance) {
 	s.tasks[i.Task], sv.Instances[i.Task] = i, i
 	for _, m := range i.Members {
@@ -179,13 +180,15 @@ func (s *Scheduler) unindex(sv *Service, i *Instance) {
 	s.changed[sv.id] = true
 }
 
-// deleteInstance removes an instance from the service and from the store. If its task turns up later, it is killed.
+// deleteInstance removes an instance from the service and from the store. If the instance's task reappears later, the
+// task is killed.
 func (s *Scheduler) deleteInstance(sv *Service, i *Instance) {
 	s.write(instanceKey(i), nil)
 	s.unindex(sv, i)
 }
 
-// suspend makes an instance dormant, because its task has ended or can no longer be waited for.
+// suspend marks an instance as dormant (without a task), because its task has terminated or has been unreachable for
+// too long.
 func (s *Scheduler) suspend(sv *Service, i *Instance) {
 	s.write(instanceKey(i), nil) // delete the old entry, because a vacant instance is stored under a different key
 	if s.untrack(i); i.resident() {
@@ -193,14 +196,14 @@ func (s *Scheduler) suspend(sv *Service, i *Instance) {
 	}
 	i.agentMissing = i.State == mesos.TaskState_TASK_UNREACHABLE.String() || i.State == mesos.TaskState_TASK_UNKNOWN.String()
 	i.KillPending = i.agentMissing && !i.Killed.IsZero()
-	// A task whose agent is missing may return, and has then still failed its health checks.
+	// Keep the Failing flag if the agent is missing, because the unhealthy task may come back with the agent.
 	i.Dormant, i.Restart, i.Failing = true, false, i.Failing && i.agentMissing
 	i.Killed, i.Unreachable, i.Healthy = time.Time{}, time.Time{}, nil
 	s.storeInstance(i)
 	s.changed[sv.id] = true
 }
 
-// keepIndex adds a vacant instance with a new ID in place of one that was removed, so that the index is reused.
+// keepIndex adds a placeholder instance with a new ID in place of a removed instance, so that the index is reused.
 func (s *Scheduler) keepIndex(sv *Service, removed *Instance) {
 	if removed.Spare {
 		return
@@ -211,7 +214,7 @@ func (s *Scheduler) keepIndex(sv *Service, removed *Instance) {
 	s.storeInstance(i)
 }
 
-// kill asks for an instance's tasks to be killed. converge repeats it until they have ended.
+// kill requests that an instance's tasks be killed. converge repeats the request until they have terminated.
 func (s *Scheduler) kill(now time.Time, i *Instance) {
 	i.Killed = now
 	s.storeInstance(i)

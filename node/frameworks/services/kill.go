@@ -6,10 +6,9 @@ import (
 	"time"
 )
 
-// Kill kills instances by their instance IDs or task IDs, and returns them. Unknown IDs are ignored.
-//
-// Each instance restarts with its index and volumes. With shrink, their services are scaled down by these instances
-// instead, in a deployment. With wipe, their volumes are destroyed and new instances take their indexes immediately.
+// Kill kills instances by their instance IDs or task IDs, and returns them. Unknown IDs are ignored. By default, each
+// instance restarts with the same index and volumes. If shrink is set, a deployment scales the services down instead.
+// If wipe is set, their volumes are destroyed and new instances take their indexes immediately.
 func (s *Scheduler) Kill(now time.Time, ids []string, shrink, wipe, force bool) ([]Instance, *Deployment, error) {
 	byTask := map[string]*Instance{}
 	for _, id := range ids {
@@ -42,7 +41,7 @@ func (s *Scheduler) Kill(now time.Time, ids []string, shrink, wipe, force bool) 
 	return killed, nil, nil
 }
 
-// shrink scales services down by the slots of the given instances.
+// shrink scales services down by removing the given instances.
 func (s *Scheduler) shrink(now time.Time, named []*Instance, force bool) (*Deployment, error) {
 	indexes := map[string]map[int]bool{} // used indexes by service
 	for _, i := range named {

@@ -44,7 +44,8 @@ func (s *Scheduler) loadService(id string, value []byte) {
 	sv := &Service{id: id, Instances: map[string]*Instance{}}
 	s.services[id] = sv
 	if err != nil {
-		// With a placeholder and no active definition, the service is listed and its instances are left alone.
+		// Give the service a placeholder and no active definition, so that it is still listed and its instances keep
+		// running.
 		sv.placeholder = &app.App{ID: id, Role: "*", Labels: map[string]string{}}
 		s.define(sv, sv.placeholder)
 		s.quarantine(sv, fmt.Errorf("failed to read the stored definition: %w", err))

@@ -12,12 +12,12 @@ import (
 // noIndex marks a stored instance from a release that had no indexes, until assignIndexes gives it one.
 const noIndex = -1
 
-// assignIndexes gives an index to each of a service's instances that has none, without restarting it. Running
-// instances come first, the oldest with the lowest index. Dormant ones follow, the most recently used first, so a
-// volume that was scaled away long ago never takes the place of one that was serving.
+// assignIndexes gives an index to each of a service's instances that has none, without restarting it. Running instances
+// come first, the oldest with the lowest index. Instances without a task follow, most recently used first, so that a
+// long-unused volume never replaces one that was in use.
 func (s *Scheduler) assignIndexes(sv *Service) {
 	type key struct {
-		outgoing bool // an outgoing instance without volumes may share its index with its replacement
+		outgoing bool // the instance is being replaced; without volumes, it may share an index
 		index    int
 	}
 	outgoing := func(i *Instance) bool {
@@ -43,7 +43,7 @@ func (s *Scheduler) assignIndexes(sv *Service) {
 		}
 		i.Index, used[key{false, next[false]}] = next[false], true
 	}
-	// Outgoing instances first take the free indexes, because an index is free if its instance has not been replaced
+	// Give the free indexes to outgoing instances first, because an index is free if its instance has not been replaced
 	// yet.
 	wanted, free, shared := 0, []int(nil), []int(nil)
 	if sv.Active != nil {
@@ -77,7 +77,7 @@ func (s *Scheduler) assignIndexes(sv *Service) {
 	}
 }
 
-// compareSeniority orders instances by their claim to a low index.
+// compareSeniority orders instances by priority for index assignment. Earlier instances get lower indexes.
 func compareSeniority(a, b *Instance) int {
 	rank := func(i *Instance) int {
 		switch {

@@ -56,7 +56,7 @@ func TestStoredInstancesGetIndexesWithoutRestart(t *testing.T) {
 			w.downgrade()
 			w.now = w.now.Add(time.Second)
 			if out := w.play("> lead\n"); strings.Contains(out, "kill") {
-				t.Errorf("the migration kills a task:\n%s", out)
+				t.Errorf("the migration killed a task, want no restarts:\n%s", out)
 			}
 			indexes, used := InstanceIndexes(w.entries), map[string]bool{}
 			for name, want := range c.want {
@@ -66,13 +66,14 @@ func TestStoredInstancesGetIndexesWithoutRestart(t *testing.T) {
 					t.Errorf("%s has index %d (stored: %t), want %d", name, got, stored, want)
 				}
 				if key := fmt.Sprint(i.Config, got); used[key] {
-					t.Errorf("two instances of one version have index %d", got)
+					t.Errorf("two instances of the same version have index %d, want unique indexes", got)
 				} else {
 					used[key] = true
 				}
 			}
 			if w.play("> lead\n"); !maps.Equal(InstanceIndexes(w.entries), indexes) {
-				t.Errorf("the next leader changes the indexes from %v to %v", indexes, InstanceIndexes(w.entries))
+				t.Errorf("the instance indexes changed from %v to %v after a failover, want them unchanged",
+					indexes, InstanceIndexes(w.entries))
 			}
 		})
 	}

@@ -81,8 +81,8 @@ func (s *Scheduler) placeService(now time.Time, sv *Service, b *placement.Batch,
 	return nil
 }
 
-// request describes a service for placement. Constraints count only the instances that are to stay, so that a
-// replacement can be placed next to the instance that it replaces.
+// request builds the placement request for a service. Constraints ignore instances that are being replaced, so that a
+// replacement can be placed on the same node as the instance that it replaces.
 func (s *Scheduler) request(now time.Time, sv *Service, maxRefusals int) *placement.Request {
 	r := &placement.Request{
 		App: sv.Active, Nodes: s.agents, Failures: sv.failures, Since: sv.since,
@@ -112,7 +112,8 @@ func (s *Scheduler) constraintValues(sv *Service, i *Instance) map[string]string
 	return placement.KnownValues(sv.Active.Constraints, placement.Node{Host: i.Host, Region: i.Region, Zone: i.Zone}, i.At)
 }
 
-// relaunch starts the next task of a dormant instance if its volumes are offered, and records the reason otherwise.
+// relaunch starts a new task for an instance that has none, if the instance's volumes are in an offer. Otherwise it
+// records why the task cannot start.
 func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placement.Batch) error {
 	o := b.Holding(i.ID(), i.Agent)
 	if o == nil {
@@ -137,8 +138,8 @@ func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placeme
 	return nil
 }
 
-// nextLaunch returns the identity of the next task at an index. previous is the dormant instance there, or nil. As in
-// Marathon, an instance keeps its ID across restarts, and across updates only if it has volumes.
+// nextLaunch returns the IDs for the next task with the given index. previous is the stopped instance with that index,
+// or nil. As in Marathon, an instance keeps its ID across restarts, and across updates only if it has volumes.
 func (s *Scheduler) nextLaunch(sv *Service, index int, previous *Instance) *placement.Instance {
 	var launch *placement.Instance
 	if previous != nil && (previous.resident() || previous.Config == sv.Active.VersionInfo.LastConfigChange) {

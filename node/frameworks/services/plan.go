@@ -19,11 +19,12 @@ type Update struct {
 	Groups   GroupChange
 	Force    bool // override deployments that are changing the same services, instead of failing
 
-	reverts *Deployment // the deployment that a rollback ends
-	reason  string      // why that deployment fails
+	reverts *Deployment // for a rollback, the deployment that is being reverted
+	reason  string      // for a rollback, why the reverted deployment failed
 }
 
-// LockedError names the deployments that are changing a service of an update.
+// LockedError is returned if running deployments are already changing a service in the update. It names those
+// deployments.
 type LockedError struct{ Deployments []string }
 
 func (e *LockedError) Error() string {
@@ -34,7 +35,7 @@ func (e *LockedError) Error() string {
 // proposal is an accepted update, ready to be deployed.
 type proposal struct {
 	version    string
-	services   Change // including those that overridden deployments have not finished
+	services   Change // services to change, including unfinished work of overridden deployments
 	groups     GroupChange
 	steps      []Step
 	overridden []*Deployment
@@ -121,8 +122,8 @@ func (s *Scheduler) complete(requested Change, version string) (Change, error) {
 	return c, nil
 }
 
-// withVersion returns next with its version, or before if nothing has changed. The configuration version stays the
-// same unless the instances need new tasks.
+// withVersion assigns a version to the new definition. If nothing has changed, it returns the previous definition. The
+// configuration version stays the same unless the instances need new tasks.
 func (s *Scheduler) withVersion(before, next *app.App, version string) *app.App {
 	a := *next
 	a.Version, a.VersionInfo = version, app.VersionInfo{LastScaling: version, LastConfigChange: version}
@@ -160,7 +161,7 @@ func (s *Scheduler) runningConfig(next *app.App) string {
 	return ""
 }
 
-// restartNow is the configuration version of a definition that asks for a restart.
+// restartNow is a special configuration version that forces all instances to restart.
 const restartNow = "restart"
 
 // Restarted returns a copy of a definition that restarts all instances when it is deployed.
@@ -170,7 +171,7 @@ func Restarted(a *app.App) *app.App {
 	return &next
 }
 
-// locking returns the deployments that are changing a service of c, oldest first.
+// locking returns the running deployments that affect any service in c, oldest first.
 func (s *Scheduler) locking(c Change) []*Deployment {
 	found := map[*Deployment]bool{}
 	for id := range c {
@@ -181,7 +182,7 @@ func (s *Scheduler) locking(c Change) []*Deployment {
 	return slices.SortedFunc(maps.Keys(found), byVersion)
 }
 
-// mayChange returns a LockedError if a change needs force.
+// mayChange returns a LockedError if a change conflicts with a running deployment and is not forced.
 func (s *Scheduler) mayChange(c Change, force bool) error {
 	if force {
 		return nil
@@ -196,7 +197,7 @@ func (s *Scheduler) mayChange(c Change, force bool) error {
 	return &LockedError{ids}
 }
 
-// unfinished returns the services that the deployments have not yet brought to their definitions.
+// unfinished returns the services that the given deployments have not finished updating.
 func (s *Scheduler) unfinished(now time.Time, list []*Deployment) map[string]bool {
 	out := map[string]bool{}
 	for _, d := range list {

@@ -53,7 +53,8 @@ func (i *Instance) live() (out []string) {
 	return out
 }
 
-// A pod's instance has the first of these states that any of its containers has.
+// These lists give the precedence of container states. A pod instance takes the first listed state that any of its
+// containers has.
 var (
 	liveStates = []mesos.TaskState{
 		mesos.TaskState_TASK_UNREACHABLE, mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_STAGING, mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING,

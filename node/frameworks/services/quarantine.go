@@ -8,9 +8,9 @@ import (
 	"muster/node/frameworks/runner/driver"
 )
 
-// A stored definition can be unusable: an earlier release accepted it, or the cluster's settings have changed. Its
-// service is then quarantined. It starts nothing and replaces nothing, but its running instances stay, and it can be
-// scaled down, corrected or deleted. Other services are not affected.
+// A stored definition can be unusable because only an earlier release accepted it, or because the cluster's settings
+// have changed. Its service is then quarantined. No instances are started or replaced, but running instances stay, and
+// the service can be scaled down, corrected or deleted. Other services are not affected.
 
 // checkDefinition validates a service's active definition if it has changed, and updates its quarantine.
 func (s *Scheduler) checkDefinition(sv *Service) {
@@ -37,8 +37,8 @@ func (s *Scheduler) liftQuarantine(sv *Service) {
 	delete(s.problems, sv.id)
 }
 
-// quarantineOnPanic is deferred by the functions that process one service. It confines a bug that this service's data
-// triggers to this service.
+// quarantineOnPanic recovers from a panic and quarantines the service that was being processed, so that other services
+// are not affected. Functions that process one service defer it.
 func (s *Scheduler) quarantineOnPanic(sv *Service) {
 	if p := recover(); p != nil {
 		s.quarantine(sv, fmt.Errorf("internal error: %v", p))

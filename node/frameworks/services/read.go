@@ -62,7 +62,7 @@ func (s *Scheduler) instance(id string) *Instance {
 type Status struct {
 	App         *app.App
 	Instances   []Instance // oldest first
-	Suspended   []Instance // have volumes but no task, by index
+	Suspended   []Instance // instances that have volumes but no task, sorted by index
 	Deployment  string     // ID of the deployment that is changing it, or ""
 	Ready       int        // instances that run and have passed their checks
 	Problem     string     // why it is quarantined, or ""
@@ -73,7 +73,7 @@ type Status struct {
 	Refusals    []placement.Refusal // one for each agent that was offered, newest first
 }
 
-// Services returns the services whose IDs satisfy keep, sorted by ID.
+// Services returns the services for whose IDs the filter returns true, sorted by ID.
 func (s *Scheduler) Services(now time.Time, keep func(id string) bool) []Status {
 	var out []Status
 	for _, id := range slices.Sorted(maps.Keys(s.services)) {
@@ -145,14 +145,14 @@ func (s *Scheduler) Unconfirmed() (n int) {
 	return n
 }
 
-// Summary holds a service's counts. Refusals is the Scheduler's own map and must not be kept.
+// Summary holds a service's instance counts. Its Refusals map belongs to the Scheduler, and callers must not retain it.
 type Summary struct {
 	App         *app.App
 	Ready       int    // ready instances of any version
 	Fresh, Old  int    // Fresh counts ready instances of the latest version, and Old all instances of earlier versions
 	Ill         int    // instances that fail their health checks
 	Cause       string // why one of the unhealthy instances fails
-	Waiting     bool   // for an offer, or for the end of the backoff
+	Waiting     bool   // the service is waiting for an offer or for its backoff to end
 	Delayed     bool
 	Changing    bool   // a deployment is changing the service
 	Problem     string // why it is quarantined, or ""
@@ -200,7 +200,7 @@ func (sv *Service) summary(now time.Time) Summary {
 	return out
 }
 
-// Explain adds to the service's refusals the reasons why machines can never run it.
+// Explain adds to the service's refusals the permanent reasons why the given machines cannot run the service.
 func (st *Status) Explain(machines []placement.Machine) {
 	st.Refusals = placement.Explain(st.App, st.Refusals, machines, st.Since)
 }

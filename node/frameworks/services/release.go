@@ -11,9 +11,9 @@ import (
 	"muster/offers/mesos"
 )
 
-// absenceProof is how long an agent must be offered without a reservation before it counts as nonexistent. One offer
-// proves nothing: a pod's tasks and its executor free their parts separately, the reservation may be in another offer,
-// and the leader applies DESTROY before the agent has confirmed it.
+// absenceProof is how long a reservation must be missing from its agent's offers before it is assumed not to exist. A
+// single offer is not enough, for three reasons: a pod's tasks and executor free their resources separately, the
+// reservation may be in another offer, and the leader applies DESTROY before the agent has confirmed it.
 const absenceProof = time.Minute
 
 // release is a wiped instance whose volumes have yet to be destroyed. It is stored as a dormant instance with Wipe.
@@ -22,9 +22,9 @@ type release struct {
 	unended     map[string]bool // the instance's tasks that are not known to have terminated
 	wantsOffers bool
 	attempted   time.Time      // when the release of the reservation was last requested
-	destroyed   bool           // a request has included its volumes
+	destroyed   bool           // the destruction of its volumes has been requested
 	offer       *mesos.OfferID // offer used for the last release request, until it is declined
-	absentSince time.Time      // first offer of its agent without the reservation
+	absentSince time.Time      // when its agent was first offered without the reservation
 }
 
 // releases holds the pending releases.
@@ -51,14 +51,15 @@ func (s *Scheduler) releaseIfDeleted(sv *Service) {
 	}
 }
 
-// wipe removes an instance and has its volumes destroyed. Its index is free for a new instance immediately.
+// wipe removes an instance and schedules the destruction of its volumes. Its index can be reused immediately.
 func (s *Scheduler) wipe(sv *Service, i *Instance) {
 	s.deleteInstance(sv, i)
 	s.keepIndex(sv, i)
 	s.startRelease(i)
 }
 
-// startRelease has the volumes of an instance destroyed, and its resources unreserved, when they are next offered.
+// startRelease schedules the release of an instance's resources. When they are next offered, its volumes are destroyed
+// and its resources are unreserved.
 func (s *Scheduler) startRelease(i *Instance) {
 	if i.resident() {
 		i.Dormant, i.Wipe = true, true
@@ -124,8 +125,8 @@ func (s *Scheduler) handleReleasedStatus(status *mesos.TaskStatus) {
 	}
 }
 
-// releaseReservations releases the offered resources of wiped instances, and completes the releases that the offers
-// confirm.
+// releaseReservations releases the offered resources of wiped instances. It also completes earlier releases if the
+// offers show that they succeeded.
 func (s *Scheduler) releaseReservations(now time.Time, b *placement.Batch) {
 	for _, o := range b.Offers() {
 		offered := map[*release]bool{}
@@ -142,7 +143,7 @@ func (s *Scheduler) releaseReservations(now time.Time, b *placement.Batch) {
 				r = s.releases.byID[id]
 				offered[r] = true
 			}
-			// DESTROY fails on a missing disk, so volumes are not retried immediately.
+			// Wait before retrying the destruction of volumes, because DESTROY fails if the disk is missing.
 			if !r.destroyed || now.Sub(r.attempted).Abs() >= driver.RetryInterval {
 				r.attempted, r.offer, r.destroyed = now, o.ID(), o.Release(id) || r.destroyed
 			}
@@ -170,8 +171,8 @@ func (s *Scheduler) releasesOn(agent string) []*release {
 	})
 }
 
-// confirmAbsence records that the agent was offered without the reservation, and reports whether that proves that
-// the reservation is gone.
+// confirmAbsence records that an agent's offer lacked the reservation. It reports whether the reservation has been
+// missing for long enough to be considered gone.
 func (r *release) confirmAbsence(now time.Time) bool {
 	if r.absentSince.IsZero() || r.absentSince.After(now) || len(r.unended) > 0 && !r.destroyed {
 		r.absentSince = now

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// scale gives a service as many slots as it should have instances, as far as existing instances allow. It reports
-// whether it changed anything. Slots that are still missing afterwards are created by place.
+// scale adjusts the number of a service's instance slots to the desired instance count, using existing instances only.
+// It reports whether it changed anything. Any slots that are still missing are created later, by place.
 func (s *Scheduler) scale(now time.Time, sv *Service, c *census) (changed bool) {
 	extra := len(c.slots) - sv.Active.Instances
 	if extra > 0 {
@@ -21,7 +21,7 @@ func (s *Scheduler) scale(now time.Time, sv *Service, c *census) (changed bool) 
 	if len(c.spare) == 0 {
 		return false
 	}
-	limit := 0 // a service grows by its lowest free indexes, whether or not they have spare volumes
+	limit := 0 // scale up into the lowest free indexes, with or without spare volumes
 	for ; extra < 0; limit++ {
 		if c.byIndex[limit] == nil {
 			extra++
@@ -38,8 +38,8 @@ func (s *Scheduler) scale(now time.Time, sv *Service, c *census) (changed bool) 
 	return changed
 }
 
-// leastValuable orders slots for scaling down. A service with volumes loses its highest index. Any other service
-// loses the instance that would be missed least.
+// leastValuable orders slots for scaling down. A service with volumes loses its highest index. Any other service loses
+// the instance whose loss affects availability least.
 func (sv *Service) leastValuable(slots []*slot) []*slot {
 	return slices.SortedFunc(slices.Values(slots), func(a, b *slot) int {
 		if sv.Active.Resident() {
@@ -49,7 +49,7 @@ func (sv *Service) leastValuable(slots []*slot) []*slot {
 	})
 }
 
-// retire takes an instance out of its slot and stops it. Its volumes stay as spares.
+// retire stops an instance during a scale-down. Its volumes are kept as spares.
 func (s *Scheduler) retire(now time.Time, sv *Service, i *Instance) {
 	i.Spare = true
 	if s.storeInstance(i); !i.Dormant && i.Killed.IsZero() {
@@ -58,8 +58,8 @@ func (s *Scheduler) retire(now time.Time, sv *Service, i *Instance) {
 	s.changed[sv.id] = true
 }
 
-// deleteVacancies deletes the vacant instances that no longer hold an index for anything, and reports whether there
-// were any.
+// deleteVacancies deletes the placeholder instances whose index no longer needs to be reserved, and reports whether it
+// deleted any.
 func (s *Scheduler) deleteVacancies(sv *Service, c *census) (changed bool) {
 	for _, i := range c.spare {
 		if i.vacant() {

@@ -31,7 +31,7 @@ var rewrite = flag.Bool("update", false, "rewrite the outcomes in testdata")
 func TestScenarios(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
-		t.Fatalf("no scenarios: %v", err)
+		t.Fatalf("found no scenario files: %v", err)
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
@@ -161,7 +161,7 @@ func (w *world) do(line string) {
 		if _, _, err := w.s.Kill(w.now, ids, words[0] == "shrink", words[0] == "wipe", false); err != nil {
 			w.printf("%v", err)
 		}
-	case "ids": // ids TASK…: their task IDs
+	case "ids": // ids TASK…: prints the full task IDs
 		for _, name := range words[1:] {
 			w.printf("%s", w.ids[name])
 		}
@@ -179,7 +179,7 @@ func (w *world) do(line string) {
 		w.offer(words)
 	case "is": // is TASK… STATE [healthy|unhealthy|failing] [:: MESSAGE]
 		w.status(words[1:], rest)
-	case "report": // report TASK STATE: like is, but the task keeps its resources
+	case "report": // report TASK STATE: like "is", but the task keeps its resources
 		uses := maps.Clone(w.uses)
 		clear(w.uses)
 		w.status(words[1:], rest)
@@ -239,7 +239,7 @@ func (w *world) do(line string) {
 			w.t.Fatalf("%s does not contain %s: %s", words[1], old, w.entries[words[1]])
 		}
 		w.entries[words[1]] = bytes.ReplaceAll(w.entries[words[1]], []byte(old), []byte(edited))
-	case "policy": // policy :: JSON: the settings of the next leader
+	case "policy": // policy :: JSON: sets the cluster settings that apply after a failover
 		w.policy = placement.Policy{}
 		if err := json.Unmarshal([]byte(rest), &w.policy); err != nil {
 			w.t.Fatal(err)
@@ -252,7 +252,7 @@ func (w *world) do(line string) {
 		for _, v := range w.s.Volumes(w.reservations()) {
 			w.printf("%s of %s on %s: index %d, %s", w.volumeName(v.Volumes[0].ID), v.Service, v.Host, v.Index, v.State)
 		}
-	case "attach", "destroy": // attach TASK INDEX, destroy TASK: the volumes that a task had
+	case "attach", "destroy": // attach TASK INDEX, destroy TASK: acts on the task's volumes
 		id, _ := placement.SplitTaskID(w.ids[words[1]])
 		var err error
 		if words[0] == "destroy" {
@@ -265,7 +265,7 @@ func (w *world) do(line string) {
 		if err != nil {
 			w.printf("%v", err)
 		}
-	case "orphan": // orphan TASK: its instance is deleted from the store, as earlier releases did
+	case "orphan": // orphan TASK: deletes the stored instance, as earlier releases did
 		delete(w.entries, instanceKeys+w.ids[words[1]])
 		w.lead()
 	case "lead": // simulates a failover
@@ -431,8 +431,8 @@ func (w *world) take() {
 	}
 }
 
-// launched assigns a short name to a task and records its resources. The names of a pod's containers differ in the
-// suffix end.
+// launched assigns a short name to a task and records its resources. The parameter `end` is a name suffix that
+// distinguishes the containers of a pod.
 func (w *world) launched(t *mesos.TaskInfo, end string) {
 	id := t.GetTaskId().GetValue()
 	w.use(t, t.GetResources())

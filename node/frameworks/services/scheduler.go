@@ -43,16 +43,16 @@ type Scheduler struct {
 	changed  map[string]bool     // services that need to converge, by ID
 	starting map[string]*Service // services that wait for offers, by ID
 	demand   demand
-	agents   map[string]*placement.Node // offered since this Scheduler was created, by agent ID
+	agents   map[string]*placement.Node // agents seen in offers since the Scheduler was created, by ID
 }
 
 // Service is an app or pod with its instances.
 type Service struct {
 	App         *app.App             // the latest definition; nil if the service is being deleted
-	Active      *app.App             // definition that the instances converge to: App once its deployment has reached it; may be nil
+	Active      *app.App             // definition in effect, or nil; becomes App during a deployment
 	Instances   map[string]*Instance // by Instance.Task
 	Delay       time.Duration        // the current backoff
-	Until       time.Time            // no task starts before this
+	Until       time.Time            // end of the launch backoff; no task starts before this time
 	LastFailure *Failure
 
 	id          string
@@ -60,23 +60,23 @@ type Service struct {
 	deployment  *Deployment // the deployment that is changing the service, or nil
 	failures    placement.Failures
 	problem     string   // why it is quarantined, or ""
-	checked     *app.App // the definition that problem refers to
+	checked     *app.App // the definition that was last validated
 	placeholder *app.App // stands in for a stored definition that cannot be read
 	convergence
 }
 
-// convergence is what converge last determined about a service. None of it is stored.
+// convergence caches the result of the last reconciliation (converge) of a service. It is not persisted.
 type convergence struct {
-	open     []*slot // existing slots in which a task may start
-	missing  int     // new slots in which a task may start
+	open     []*slot // existing instance slots in which a task may start
+	missing  int     // number of new instance slots in which a task may start
 	steady   bool    // no instance is being replaced or stopped
-	unready  int     // slots without a ready instance; valid while steady
+	unready  int     // number of slots without a ready instance; valid only if steady is true
 	deferred int     // status updates since the last converge; see convergeSoon
 	timer    *timers.Timer
 
 	since    time.Time                    // when the service began to wait for offers
 	roles    []string                     // roles whose offers the service is waiting for
-	refusals map[string]placement.Refusal // why the offers since then were unsuitable, by agent ID
+	refusals map[string]placement.Refusal // why each agent's offer was unsuitable, by agent ID
 	madeRoom time.Time                    // when an unhealthy instance was last killed
 }
 
@@ -117,7 +117,7 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 // framework, so instances keep their volumes.
 func (s *Scheduler) Lost(now time.Time) {
 	for _, i := range s.tasks {
-		// Status updates were lost, so the task of a provisional instance may have run.
+		// Status updates were lost, so a task may already have written to the instance's new volumes.
 		if i.Provisional, i.Unverified = false, i.Unverified || i.Provisional; !i.Dormant {
 			i.State = mesos.TaskState_TASK_KILLED.String()
 		}
@@ -132,7 +132,7 @@ func (s *Scheduler) Tick(now time.Time) {
 	s.driver.Tick(now, s.wantedRoles())
 }
 
-// Deadline returns when Tick is next due, or the zero time if it is not.
+// Deadline returns when Tick must be called next, or the zero time if nothing is scheduled.
 func (s *Scheduler) Deadline() time.Time {
 	return driver.Earliest(s.timers.Next(), s.driver.Deadline())
 }
@@ -145,7 +145,7 @@ func (s *Scheduler) Take() ([]*registry.Entry, []*scheduler.Call, []Event) {
 	return writes, calls, events
 }
 
-// settle converges the changed services and advances their deployments, until nothing changes any more.
+// settle reconciles the changed services and advances their deployments, repeating until nothing changes.
 func (s *Scheduler) settle(now time.Time) {
 	if now.Before(s.lastSettled) { // the clock was set back, so the timers are too far ahead
 		for id := range s.services {

@@ -19,7 +19,7 @@ func inServicePortRange(port int) bool { return port >= FirstServicePort && port
 type servicePort struct {
 	number *int
 	name   string
-	fixed  bool // with requirePorts the number is also the host port, so it is never assigned
+	fixed  bool // with requirePorts, this is also the host port and is never auto-assigned
 }
 
 func servicePorts(a *app.App) (out []servicePort) {
@@ -67,7 +67,7 @@ func (u *portUsers) remove(id string, port int) {
 	}
 }
 
-// replace moves a service from the ports of one definition to those of another.
+// replace updates the ports that a service uses when its definition changes.
 func (u *portUsers) replace(id string, before, next *app.App) {
 	old := ServicePorts(before)
 	for _, port := range old {
@@ -86,8 +86,8 @@ func (u *portUsers) replace(id string, before, next *app.App) {
 	}
 }
 
-// ServicePortPeer returns another service that uses the port, or "" if there is none. Which of several it returns
-// is not defined.
+// ServicePortPeer returns another service that uses the port, or "" if there is none. If there are several, it returns
+// an arbitrary one.
 func (s *Scheduler) ServicePortPeer(id string, port int) string {
 	for other := range s.servicePorts.byPort[port] {
 		if other != id {
@@ -150,7 +150,7 @@ func portSet(a *app.App) map[int]bool {
 	return set
 }
 
-// withOwnPorts returns a copy of a definition whose ports can be modified.
+// withOwnPorts returns a copy of a definition in which the ports can be modified safely.
 func withOwnPorts(a *app.App) *app.App {
 	out := *a
 	out.PortDefinitions = slices.Clone(a.PortDefinitions)
@@ -185,7 +185,7 @@ func (p *portAssigner) keepPorts(before, next *app.App) {
 	}
 }
 
-// restorePort lets a rollback have a port back, unless another service uses it after the change.
+// restorePort gives a rolled-back service its previous port, unless another service uses that port after the change.
 func (p *portAssigner) restorePort(port servicePort) {
 	number := *port.number
 	taken := p.named[number] || p.assigned[number]

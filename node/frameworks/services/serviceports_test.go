@@ -94,7 +94,7 @@ func TestServicePortExhaustionIsRejected(t *testing.T) {
 	c := changeOf(t, `{"id":"/last","cmd":"x"}`)
 	c["/all"] = &all
 	if err := w.s.assignServicePorts(c); err != nil || ServicePorts(c["/last"])[0] != LastServicePort {
-		t.Fatalf("got port %v, %v, want LastServicePort", ServicePorts(c["/last"]), err)
+		t.Fatalf("got service ports %v and error %v, want LastServicePort", ServicePorts(c["/last"]), err)
 	}
 	c["/more"] = changeOf(t, `{"id":"/more","cmd":"x"}`)["/more"]
 	if _, err := w.s.Apply(w.now, c, false); !strings.Contains(fmt.Sprint(err), "is free for /more") {
@@ -107,7 +107,7 @@ func TestDuplicateServicePortsLoadAndAreRepairedByResubmission(t *testing.T) {
 	w.mustApply(changeOf(t, `{"id":"/a","cmd":"x","ports":[10000]}`, `{"id":"/b","cmd":"x","ports":[10000]}`))
 	w.lead()
 	if peer := w.s.ServicePortPeer("/a", 10000); peer != "/b" {
-		t.Errorf("/a shares its port with %q, want /b", peer)
+		t.Errorf("ServicePortPeer(/a, 10000) = %q, want /b", peer)
 	}
 	w.mustApply(changeOf(t, `{"id":"/a","cmd":"x","ports":[0]}`, `{"id":"/b","cmd":"x","ports":[0]}`))
 	w.wantServicePorts("/a", 10000)

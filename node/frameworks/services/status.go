@@ -7,7 +7,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// Failure describes a task that ended without being asked to, or was killed for failing its health checks.
+// Failure describes a task that terminated unexpectedly, or was killed for failing its health checks.
 type Failure struct {
 	Task    string    `json:"task"`
 	Agent   string    `json:"agent"`
@@ -64,8 +64,8 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 	}
 }
 
-// resume makes a dormant instance active again, because its task turns out to be running. The leader reports a task
-// as unknown or gone when it has lost track of the agent, and the agent can still return.
+// resume reactivates an instance whose task was believed to be gone but is still running. The leader reports a task as
+// unknown or gone when it has lost track of the agent, and the agent can still return.
 func (s *Scheduler) resume(now time.Time, sv *Service, i *Instance) {
 	s.deleteInstance(sv, i) // delete the old entry, because a vacant instance is stored under a different key
 	i.Dormant, i.agentMissing, i.Members = false, false, slices.Clone(i.Members)
@@ -82,8 +82,8 @@ func (s *Scheduler) resume(now time.Time, sv *Service, i *Instance) {
 	}
 }
 
-// handleDormantStatus applies a reconciliation result for the last task of a dormant instance, which shows what has
-// become of the agent that holds its volumes.
+// handleDormantStatus applies a reconciliation result for the last task of a stopped instance. The result shows whether
+// the agent that holds the instance's volumes is still available.
 func (s *Scheduler) handleDormantStatus(sv *Service, i *Instance, status *mesos.TaskStatus) {
 	state := status.GetState()
 	switch {
@@ -125,8 +125,8 @@ func (s *Scheduler) applyStatus(now time.Time, sv *Service, i *Instance, status 
 	}
 }
 
-// noteProgress schedules converge after a status update, unless the update cannot change its result. This keeps the
-// cost of starting a service linear in the number of its instances.
+// noteProgress schedules the reconciliation of a service after a status update, unless the update cannot affect the
+// outcome. This keeps the cost of starting a service linear in the number of its instances.
 func (s *Scheduler) noteProgress(now time.Time, sv *Service, before, i *Instance) {
 	if sv.steady && !i.Failing && i.Unreachable.IsZero() && before.Unreachable.IsZero() {
 		switch was, is := sv.ready(before), sv.ready(i); {
@@ -143,25 +143,26 @@ func (s *Scheduler) noteProgress(now time.Time, sv *Service, before, i *Instance
 }
 
 // converge visits all instances of a service, so running it for each status update would make an update of a large
-// service quadratic. For such a service it runs after a twentieth of its instances have reported, or after a delay
-// that is proportional to its size.
+// service quadratic. These constants batch the updates: converge runs after 5% of the instances have reported, or after
+// a delay that is proportional to the number of instances.
 const (
 	largeService     = 200
 	delayPerInstance = 50 * time.Microsecond
 )
 
-// convergeSoon schedules converge after a change that leaves the service's open slots valid.
+// convergeSoon schedules a deferred reconciliation of the service. Use it for changes that do not affect which
+// instances may start.
 func (s *Scheduler) convergeSoon(now time.Time, sv *Service) {
 	size := len(sv.Instances)
 	if sv.deferred++; size < largeService || sv.deferred >= size/20 {
 		s.changed[sv.id] = true
-	} else if sv.deferred == 1 { // converge arms the timer again
+	} else if sv.deferred == 1 { // first deferred update; converge sets the timer again afterwards
 		s.timers.Stop(sv.timer)
 		sv.timer = s.timers.Set(now.Add(time.Duration(size)*delayPerInstance), func() { s.changed[sv.id] = true })
 	}
 }
 
-// sameAs reports whether nothing has changed that the next leader needs to know.
+// sameAs reports whether two instances are equal in all persisted fields.
 func (i *Instance) sameAs(before *Instance) bool {
 	starts := before.State == mesos.TaskState_TASK_STAGING.String() && i.State == mesos.TaskState_TASK_STARTING.String()
 	return (before.State == i.State || starts) && before.Healthy == i.Healthy && before.Failing == i.Failing &&
@@ -225,11 +226,11 @@ func (s *Scheduler) recordFailure(now time.Time, sv *Service, i *Instance, state
 	sv.failures.Add(now, i.Agent)
 }
 
-// minLaunchInterval is the least time from the launch of a task that ends by itself to the next launch.
+// minLaunchInterval is the minimum time between two launches when tasks keep exiting on their own.
 const minLaunchInterval = time.Second
 
-// limitLaunchRate prevents a busy loop where no backoff applies: the service has none, or its executor reports each
-// task as killed. launched is when the task that has just ended was launched.
+// limitLaunchRate prevents a tight restart loop when no backoff applies. That happens if the service has no backoff, or
+// if its executor reports each task as killed. launched is when the task that has just ended was launched.
 func (sv *Service) limitLaunchRate(now, launched time.Time) {
 	if next := launched.Add(minLaunchInterval); next.After(now) && next.After(sv.Until) {
 		sv.Until = next

@@ -13,13 +13,13 @@ import (
 // Key prefixes of the stored entries. Each service, instance and deployment has its own entry, so that a change
 // writes little. Fields are only ever added.
 const (
-	serviceKeys    = "service"   // then the ID, which begins with a slash
-	instanceKeys   = "instance/" // then the task's ID
-	vacancyKeys    = "vacant/"   // then the last task's ID
+	serviceKeys    = "service"   // followed by the service ID, which begins with a slash
+	instanceKeys   = "instance/" // followed by the task ID
+	vacancyKeys    = "vacant/"   // followed by the ID of the instance's last task
 	deploymentKeys = "deployment/"
-	versionKeys    = "version/" // then the version, and the service's ID
-	groupKeys      = "group"    // then the ID, which begins with a slash
-	pastKeys       = "past/"    // then the version of a deployment
+	versionKeys    = "version/" // followed by the version and the service ID
+	groupKeys      = "group"    // followed by the group ID, which begins with a slash
+	pastKeys       = "past/"    // followed by the version of a deployment
 )
 
 // serviceRecord is a stored Service, without its instances and versions.
@@ -32,8 +32,8 @@ type serviceRecord struct {
 	LastFailure *Failure  `json:"lastFailure,omitempty"`
 }
 
-// Newer reports whether an entry is a service that the first release with services would misread: a pod, or one with
-// a custom executor or an external volume. The entries that depend on it are stored with it or later.
+// Newer reports whether a stored entry uses features that the first release with services would misread: pods, custom
+// executors or external volumes. Entries that depend on such a service are never stored before it.
 func Newer(e *registry.Entry) bool {
 	fields := []string{`"pod":{`, `"executorResources":{`, `"external":{`}
 	return strings.HasPrefix(e.GetKey(), serviceKeys+"/") && slices.ContainsFunc(fields, func(field string) bool {
@@ -41,8 +41,8 @@ func Newer(e *registry.Entry) bool {
 	})
 }
 
-// instanceKey returns where an instance is stored. Vacant instances have their own prefix, because an earlier release
-// that leads during an upgrade would wait for their volumes.
+// instanceKey returns where an instance is stored. Placeholder (vacant) instances have their own prefix, because an
+// earlier release that leads during an upgrade would wait for their volumes.
 func instanceKey(i *Instance) string {
 	if i.vacant() {
 		return vacancyKeys + i.Task
@@ -65,7 +65,7 @@ func (s *Scheduler) storeService(sv *Service) {
 	s.write(serviceKeys+sv.id, r)
 }
 
-// noteVersion makes all future versions later than the given one.
+// noteVersion records an existing version timestamp, so that all future versions are later than it.
 func (s *Scheduler) noteVersion(version string) {
 	if t, err := time.Parse(time.RFC3339Nano, version); err == nil && t.After(s.last) {
 		s.last = t
@@ -77,7 +77,7 @@ const maxVersions = 50
 
 func versionKey(a *app.App) string { return versionKeys + a.Version + a.ID }
 
-// storeVersion adds a service's definition to those that it can be rolled back to.
+// storeVersion adds a service's definition to its version history, for rollbacks.
 func (s *Scheduler) storeVersion(sv *Service) {
 	if sv.App == nil {
 		return

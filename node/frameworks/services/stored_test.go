@@ -44,7 +44,7 @@ func TestNewerDefinitionsAreDetected(t *testing.T) {
 func TestServicesOfEarlierVersionsKeepRunning(t *testing.T) {
 	files, err := filepath.Glob("testdata/stored/*.json")
 	if err != nil || len(files) == 0 {
-		t.Fatalf("found no stored states: %v", err)
+		t.Fatalf("found no state files of earlier versions: %v", err)
 	}
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
@@ -84,7 +84,7 @@ func TestServicesOfEarlierVersionsKeepRunning(t *testing.T) {
 			s.Tick(now)
 			_, calls, _ := s.Take()
 			if len(calls) == 0 {
-				t.Error("no reconciliation was requested")
+				t.Error("the scheduler made no calls, want it to request task reconciliation")
 			}
 			for _, c := range calls {
 				if c.GetKill() != nil {

@@ -42,9 +42,8 @@ func (s *Scheduler) revert(d *Deployment, reason string) Update {
 	return u
 }
 
-// Cancel ends a deployment without reverting it. Services of the current and earlier steps keep their new
-// definitions. Services of later steps return to the definitions that they are running; new ones among them remain,
-// scaled to 0.
+// Cancel ends a deployment without reverting it. Services of the current and earlier steps keep their new definitions.
+// Services of later steps revert to the definitions that they are running, or are scaled to 0 if they are new.
 func (s *Scheduler) Cancel(now time.Time, id string) error {
 	d, err := s.findDeployment(id)
 	if err != nil {

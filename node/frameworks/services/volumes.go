@@ -13,7 +13,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// checkVolumeChange rejects a new definition that the service's existing volumes cannot follow.
+// checkVolumeChange rejects a new definition that is incompatible with the service's existing volumes.
 func (sv *Service) checkVolumeChange(next *app.App, force bool) error {
 	before := cmp.Or(sv.App, sv.Active) // a service that is being deleted still has its volumes
 	if before == nil || !before.Resident() {
@@ -74,7 +74,8 @@ func (s *Scheduler) confirmVolumes(i *Instance, status *mesos.TaskStatus) {
 }
 
 // neverRan reports whether a status proves that the first task on an instance's volumes ended without running. The
-// volumes are then empty or were never created. This is the only case in which they are released without a request.
+// volumes are then empty or were never created. This is the only case in which volumes are destroyed without a user's
+// request.
 func (i *Instance) neverRan(status *mesos.TaskStatus) bool {
 	switch status.GetState() {
 	case mesos.TaskState_TASK_DROPPED, mesos.TaskState_TASK_ERROR:
@@ -87,8 +88,8 @@ func (i *Instance) neverRan(status *mesos.TaskStatus) bool {
 	return false
 }
 
-// neverCreated is called for offers that lack an instance's volumes. It reports whether the volumes are Unverified
-// and their agent has been offered without them for long enough to conclude that they do not exist.
+// neverCreated reports whether an instance's unverified volumes have been missing from their agent's offers for long
+// enough to conclude that they do not exist. It is called for each offer that lacks the volumes.
 func (i *Instance) neverCreated(now time.Time, b *placement.Batch) bool {
 	if !i.Unverified || !slices.ContainsFunc(b.Offers(), func(o *placement.Offer) bool {
 		return o.Node.Agent == i.Agent && o.Role == i.Role
@@ -108,8 +109,8 @@ func (s *Scheduler) abandon(sv *Service, i *Instance) {
 	s.keepIndex(sv, i)
 }
 
-// refuseVolume records why a dormant instance has not started on its agent. A zero refusal means that its volumes
-// have not been offered; that does not replace a more specific reason, unless the agent is missing.
+// refuseVolume records why an instance with volumes has not been restarted on its agent. A zero refusal means that the
+// volumes have not been offered. It replaces a more specific reason only if the agent is missing.
 func (sv *Service) refuseVolume(now time.Time, i *Instance, r placement.Refusal) {
 	if r.Reason == "" {
 		if known := sv.refusals[i.Agent].Reason; known != "" && known != placement.NoReservation && !i.agentMissing {

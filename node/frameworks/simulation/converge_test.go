@@ -15,11 +15,12 @@ import (
 	"muster/offers/mesos"
 )
 
-// convergenceLimit covers several rounds of the longest generated backoff and of periodic reconciliation.
+// convergenceLimit is how long the simulation waits for convergence. It covers several rounds of the longest backoff
+// and of periodic reconciliation.
 const convergenceLimit = 45 * time.Minute
 
-// finish stops all faults. Then everything that can run must converge, whatever other definitions exist. Finally it
-// deletes all definitions, and nothing may be left behind.
+// finish stops injecting faults and checks that every runnable definition converges, even if others cannot run. It then
+// deletes all definitions and checks that nothing is left behind.
 func (w *world) finish() {
 	w.logf("> faults stop")
 	w.healedAt, w.startDelay, w.failNext = w.now, 0, ""
@@ -84,7 +85,7 @@ func (w *world) wipeStranded() {
 	}
 }
 
-// probe adds a service or a job next to definitions that may never run, to check that these block no others.
+// probe adds a service or a job that can run, to check that definitions which cannot run do not block it.
 func (w *world) probe() {
 	if slices.ContainsFunc(w.serviceIDs, w.mayBeStuck) {
 		w.runServices(parseStep(`run {"id":"/probe","cmd":"serve","cpus":0.1,"mem":32,"user":"app"}`))
@@ -104,7 +105,7 @@ func (w *world) mayBeStuck(id string) bool {
 		slices.ContainsFunc(w.scheduler().Problems(), func(p driver.Problem) bool { return p.ID == id }))
 }
 
-// placeable reports whether the cluster certainly has room for all instances, also during an update.
+// placeable reports whether the cluster is certain to have capacity for all instances, even during an update.
 func placeable(a *app.App) bool {
 	if a.CPUs > 2 || a.GPUs > 0 || a.RequirePorts {
 		return false
@@ -213,7 +214,7 @@ func (w *world) status(ids []string) (text string) {
 	return text
 }
 
-// alwaysEnds reports whether a run is certain to be placed and to end.
+// alwaysEnds reports whether a job's run is guaranteed to be launched and to finish.
 func alwaysEnds(r jobs.Spec) bool {
 	does := r.Env["DOES"].Value
 	ends := strings.HasPrefix(does, "succeed:") || strings.HasPrefix(does, "fail:") && r.Restart.Policy == jobs.Never
@@ -263,8 +264,8 @@ func (w *world) pendingJob(faultsStopped uint64) string {
 	return ""
 }
 
-// lateSchedule requires that a schedule of every minute is due soon. After the clock was set back by up to three
-// hours, it waits for the times that it has not run yet.
+// lateSchedule checks that a schedule which fires every minute is due soon. It allows for a clock that was set back by
+// up to three hours, after which the schedule waits instead of repeating runs.
 func (w *world) lateSchedule(v jobs.View) string {
 	for i, s := range v.Schedules {
 		wait := v.Next[i].Sub(w.wallClock())
@@ -276,7 +277,8 @@ func (w *world) lateSchedule(v jobs.View) string {
 	return ""
 }
 
-// deleteEverything deletes the definitions that are left, and describes a remnant or returns "".
+// deleteEverything deletes the remaining definitions. It returns a description of anything that is left over, or "" if
+// nothing is.
 func (w *world) deleteEverything() string {
 	for _, v := range w.jobScheduler().Jobs() {
 		// Deleting a job is rejected until the jobs that depend on it are deleted.

@@ -35,10 +35,11 @@ func (b body) merge(fragment string) {
 	}
 }
 
-// An option lists alternative fragments, of which a definition has at most one.
+// An option lists alternative JSON fragments. A generated definition uses at most one of them.
 type option []string
 
-// addOptions adds each option with a probability of 1/g.rarely, and sometimes one mistake.
+// addOptions adds each option to a definition with a probability of 1/g.rarely. It sometimes also adds an invalid
+// field.
 func (g *generator) addOptions(b body, options []option, mistakes option) {
 	for _, o := range options {
 		if g.oneIn(g.rarely) {

@@ -2,8 +2,9 @@ package simulation
 
 import "strings"
 
-// These tables hold the fragments of generated definitions. Options are valid on their own, although not in every
-// combination. Mistakes are plausible, and a scheduler may accept them only if it can launch the result.
+// These tables hold the JSON fragments from which definitions are generated. Each option is valid on its own, but not
+// in every combination. The mistakes are plausible user errors, which a scheduler may accept only if it can launch the
+// result.
 
 var appVolumes = option{
 	`"container":{"volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":16}}]}`,
@@ -22,7 +23,7 @@ var appHealthChecks = option{
 	`"healthChecks":[{"protocol":"TCP","port":8080,"ipProtocol":"IPv4"},{"protocol":"HTTPS"}]`,
 }
 
-// updateOptions are changes that matter most to a running service.
+// updateOptions are the definition changes that have the largest effect on a running service.
 var updateOptions = []option{
 	{`"cpus":0.2`, `"mem":64`, `"cpus":0.05,"mem":16`, `"disk":10`},
 	{`"env":{"DOES":"unhealthy"}`, `"env":{"DOES":"fail:4s"}`, `"env":{}`},

@@ -16,7 +16,7 @@ import (
 	"muster/offers/registry"
 )
 
-// core is runner.Core without Take, whose type depends on the scheduler.
+// core is the runner.Core interface without the Take method, whose signature differs between schedulers.
 type core interface {
 	Framework() *mesos.FrameworkInfo
 	Idle() bool
@@ -54,26 +54,26 @@ type framework struct {
 	core       core
 	take       takeFunc
 	id         string
-	session    string // "" while there is no stream
+	session    string // stream ID; "" while the framework is not subscribed
 	subscribed bool
-	needed     bool // whether the scheduler subscribes, which it does only once it has work
+	needed     bool // the scheduler has work and therefore needs a subscription
 	inbox      []func(*batch)
 	busy       bool   // a batch is scheduled or is being stored
 	timer      uint64 // identifies the pending timer event
 
 	stall   time.Duration // how long the next write takes
-	electAt string        // "before-store" or "after-store": the leader dies at that point of the next write
-	breakAt int           // counts down to the call that is lost together with its session
-	loseAt  int           // counts down to the call that fails while the session stays open
+	electAt string        // when to kill the leader in the next write: "before-store" or "after-store"
+	breakAt int           // calls left until one is dropped and its session is closed
+	loseAt  int           // calls left until one fails while the session stays open
 }
 
-// A batch is one step of a scheduler.
+// A batch holds the inputs and outputs of one scheduler step.
 type batch struct {
 	now     time.Time
 	updates []*mesos.TaskStatus
 	writes  []*registry.Entry
 	calls   []*scheduler.Call
-	stored  []func() // updates the model once the batch is stored
+	stored  []func() // callbacks that update the model once the batch is stored
 }
 
 // restart loads the scheduler from the registry, as a new leader does.
@@ -180,7 +180,7 @@ func (f *framework) entry(key string, value []byte) *registry.Entry {
 	return &registry.Entry{Store: &f.store, Key: &key, Value: value}
 }
 
-// armTimer wakes the scheduler at its deadline, and after a minute at the latest in case the clock is stepped.
+// armTimer wakes the scheduler at its deadline. It waits at most a minute, in case the clock is changed.
 func (f *framework) armTimer() {
 	timer := f.w.nextSerial()
 	f.timer = timer

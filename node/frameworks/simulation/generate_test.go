@@ -8,24 +8,25 @@ import (
 	"strings"
 )
 
-// A generator writes a random scenario. It does not look at a running world, so a scenario is plain data that can be
-// shrunk and replayed.
+// A generator writes a random scenario. It does not depend on a running simulation, so a scenario is plain data that
+// can be minimized and replayed.
 type generator struct {
 	*rand.Rand
 	steps    []step
 	services []string        // IDs defined so far
 	jobs     []string        // IDs defined so far
-	base     map[string]body // the first definition of each service, which later ones vary
-	rarely   int             // optional fields appear in one of every this many definitions
+	base     map[string]body // first definition of each service; later ones are derived from it
+	rarely   int             // an optional field is set with a probability of 1/rarely
 }
 
-// A move appends a few steps.
+// A move is a generator action that appends a few steps to the scenario.
 type move struct {
 	weight int
 	do     func(*generator)
 }
 
-// template returns a move that appends lines, separated by ";". Each placeholder has one value in all lines.
+// template returns a move that appends the given scenario lines, which are separated by ";". A placeholder gets the
+// same value in every line.
 func template(weight int, lines string) move {
 	return move{weight, func(g *generator) { g.expand(lines) }}
 }
@@ -100,8 +101,8 @@ var faultMoves = []move{
 	template(2, "clock $step"),
 }
 
-// generate returns the scenario of a seed. Each scenario uses a random subset of the moves: bugs that need several
-// steps of the same few kinds are far more likely then than with all moves enabled (swarm testing).
+// generate returns the scenario for a seed. Each scenario uses only a random subset of the step kinds (swarm testing).
+// This makes it far more likely to find bugs that need several steps of the same kind.
 func generate(seed uint64) scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), base: map[string]body{}}
 	g.rarely = pick(g, 4, 12, 40)
@@ -147,7 +148,7 @@ func (g *generator) oneIn(n int) bool { return g.IntN(n) == 0 }
 
 func pick[T any](g *generator, from ...T) T { return from[g.IntN(len(from))] }
 
-// pickID prefers the first ID, so that requests accumulate on one service or job.
+// pickID picks a random ID. It favors the first one, so that many requests affect the same service or job.
 func (g *generator) pickID(ids []string) string {
 	if len(ids) == 0 {
 		return "none"
@@ -202,7 +203,7 @@ func (g *generator) expand(lines string) {
 	}
 }
 
-// add appends a line with a JSON body.
+// add appends a scenario step that has a JSON body.
 func (g *generator) add(line string, value any) {
 	g.expand(line)
 	g.steps[len(g.steps)-1].body = string(must(json.Marshal(value)))
@@ -238,7 +239,7 @@ func (g *generator) defineGroup() {
 	g.add("group /shop", group)
 }
 
-// updateService changes one or two fields.
+// updateService appends a step that changes one or two fields of a service.
 func (g *generator) updateService() {
 	b := body{}
 	if !g.oneIn(3) {
@@ -258,7 +259,8 @@ func (g *generator) defineJob() {
 	}
 }
 
-// startRound starts the first two jobs, which are the usual parents, twice. It sometimes skips one.
+// startRound starts each of the first two jobs twice, because other jobs usually depend on them. It sometimes skips a
+// start.
 func (g *generator) startRound() {
 	for range 2 {
 		for _, id := range g.jobs[:min(len(g.jobs), 2)] {

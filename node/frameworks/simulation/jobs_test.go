@@ -10,7 +10,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// The times in jobModel and runModel are batch numbers, which clock steps cannot reorder.
+// jobModel is the expected state of a job. Times in jobModel and runModel are batch numbers, so clock changes cannot
+// reorder them.
 type jobModel struct {
 	definition       *jobs.Job // the definition after the last stored batch
 	definedAt        uint64    // when the definition last changed
@@ -20,7 +21,7 @@ type jobModel struct {
 	failed           uint64    // when a run last failed
 	successes        int
 	due              map[string]bool // the times for which the schedule has created a run
-	injected         bool            // an earlier release stored the definition, which may be invalid
+	injected         bool            // the definition simulates an earlier release and may be invalid
 	hadParallelTasks bool
 	mayHang          bool // one of the job's definitions has runs that may never finish
 }
@@ -115,7 +116,8 @@ func (w *world) deleteJob(st step) {
 	})
 }
 
-// clockStepped allows schedules to repeat a time after a correction of more than three hours, as the manual says.
+// clockStepped updates the model after a clock change. As the manual documents, a schedule may repeat a run if the
+// clock is set back by more than three hours.
 func (w *world) clockStepped(by time.Duration) {
 	if w.setBack -= min(by, 0); w.setBack > 2*time.Hour {
 		for _, m := range w.jobModels {
@@ -126,7 +128,8 @@ func (w *world) clockStepped(by time.Duration) {
 
 // observeJobs checks a stored batch of the jobs scheduler.
 func (w *world) observeJobs(b *batch) {
-	// finished holds the attempts that finished in this batch, possibly after the scheduler had launched a successor.
+	// finished holds the task attempts that finished in this batch. The scheduler may already have launched a
+	// replacement for them.
 	finished := map[*attempt]bool{}
 	w.recordUpdates(b, func(a *attempt) {
 		finished[a] = finished[a] || !a.finished && a.reports[0].state == mesos.TaskState_TASK_FINISHED
@@ -179,7 +182,8 @@ func (a *attempt) run() string { return a.env["METRONOME_RUN_ID"] }
 
 func (a *attempt) number() string { return a.env["MUSTER_TASK_NUMBER"] }
 
-// checkRetry requires that a task of a run starts again only after the scheduler was told that it failed or is lost.
+// checkRetry checks that a run's task is restarted only after the scheduler was notified that the task failed or was
+// lost.
 func (w *world) checkRetry(next *attempt, justFinished map[*attempt]bool) {
 	for _, a := range w.byOwner[next.owner] {
 		if a.run() != next.run() || a.number() != next.number() {
@@ -195,7 +199,8 @@ func (w *world) checkRetry(next *attempt, justFinished map[*attempt]bool) {
 	}
 }
 
-// recordResult requires that a successful run has really succeeded, and stays successful.
+// recordResult checks that a run which is reported as successful really succeeded, and that its result does not change
+// later.
 func (w *world) recordResult(now uint64, r *jobs.Run, m *runModel) {
 	if m.result == r.Result {
 		return
@@ -217,7 +222,8 @@ func (w *world) recordResult(now uint64, r *jobs.Run, m *runModel) {
 	}
 }
 
-// checkTrigger requires a reason for a new run: a request, a new time of the schedule, or the parents' success.
+// checkTrigger checks that every new run has a cause: a user's request, a due time of the schedule, or the success of
+// its dependencies.
 func (w *world) checkTrigger(now uint64, r jobs.Run, views []jobs.View) {
 	m := w.jobModel(r.Job)
 	previous := m.lastAuto

@@ -8,8 +8,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// The model holds the facts that the invariants use: users' requests, the events that the schedulers received, and the
-// tasks that they launched. It is independent of the schedulers' state and survives leader changes.
+// The model records the data that the invariant checks need: users' requests, the events that the schedulers received,
+// and the tasks that they launched. It is independent of the schedulers' state and survives leader changes.
 type model struct {
 	attempts map[string]*attempt   // by the ID of each task
 	byOwner  map[string][]*attempt // oldest first
@@ -44,7 +44,7 @@ type attempt struct {
 	owner  string // service ID or job ID
 	agent  string
 	env    map[string]string // environment of the first task
-	does   string            // the task's behaviour; see process
+	does   string            // the task's simulated behavior; see process
 	mounts []*mesos.Resource // persistent volumes
 
 	hasHealthCheck    bool
@@ -63,21 +63,21 @@ type attempt struct {
 type report struct {
 	task           string
 	state          mesos.TaskState
-	healthy, ready bool // true also if the task has no such check
+	healthy, ready bool // each is also true if the task has no such check
 }
 
 func (a *attempt) index() string { return a.env["MUSTER_INSTANCE"] }
 
 func (a *attempt) version() string { return a.env["MARATHON_APP_VERSION"] }
 
-// reportedReady reports whether the scheduler has reason to believe that the attempt is ready.
+// reportedReady reports whether the status updates that the scheduler has received show the task as ready.
 func (a *attempt) reportedReady() bool {
 	return !slices.ContainsFunc(a.reports, func(r report) bool {
 		return r.state != mesos.TaskState_TASK_RUNNING || !r.healthy || !r.ready
 	})
 }
 
-// recordUpdates notes the status updates of a stored batch.
+// recordUpdates records the status updates of a stored batch in the model.
 func (w *world) recordUpdates(b *batch, each func(*attempt)) {
 	for _, s := range b.updates {
 		id := s.GetTaskId().GetValue()
@@ -98,7 +98,8 @@ func (w *world) recordUpdates(b *batch, each func(*attempt)) {
 	}
 }
 
-// recordLaunches notes the attempts of a stored batch. ownerVariable is the environment variable that names the owner.
+// recordLaunches records the task launches of a stored batch in the model. ownerVariable is the environment variable
+// that names a task's service or job.
 func (w *world) recordLaunches(b *batch, ownerVariable string, each func(*attempt)) {
 	add := func(executor *mesos.ExecutorInfo, tasks ...*mesos.TaskInfo) {
 		a := newAttempt(executor, tasks)
@@ -125,13 +126,14 @@ func (w *world) recordLaunches(b *batch, ownerVariable string, each func(*attemp
 	}
 }
 
-// Users' requests and lost offers can cause a few launches in quick succession, but not this many.
+// These constants limit how often a task may be relaunched. They allow for the few quick launches that user requests
+// and lost offers can cause.
 const (
 	maxLaunches  = 10
 	launchWindow = 5 * time.Second
 )
 
-// checkBackoff limits how often the same instance of a service, or the same task of a run, is launched.
+// checkBackoff checks that the same service instance or job task is not relaunched too often.
 func (w *world) checkBackoff(next *attempt) {
 	launches := 1
 	for _, a := range slices.Backward(w.byOwner[next.owner]) {
@@ -147,7 +149,8 @@ func (w *world) checkBackoff(next *attempt) {
 	}
 }
 
-// readinessPath is the path of every generated readiness check. It distinguishes them from general checks.
+// readinessPath is the path of every generated readiness check. The simulation uses it to tell readiness checks from
+// other checks.
 const readinessPath = "/ready"
 
 func newAttempt(executor *mesos.ExecutorInfo, tasks []*mesos.TaskInfo) *attempt {
@@ -171,7 +174,7 @@ func newAttempt(executor *mesos.ExecutorInfo, tasks []*mesos.TaskInfo) *attempt 
 	return a
 }
 
-// reloaded checks that a new leader has the definitions that the last one stored.
+// reloaded checks that a new leader has loaded the definitions that the previous leader stored.
 func (w *world) reloaded(f *framework) {
 	if f != w.services {
 		return

@@ -17,8 +17,8 @@ import (
 
 var nodeNames = []string{"n0", "n1", "n2"}
 
-// machines are the nodes' resources. They have room for everything that placeable accepts, and few enough ports that
-// random choices collide.
+// machines lists the resources of the simulated nodes. They have capacity for every definition that placeable accepts.
+// They have few ports, so that randomly chosen ports collide.
 var machines = []resource.Set{
 	must(resource.Parse("cpus:64;mem:65536;disk:65536;ports:[31000-31099];gpus:2")),
 	must(resource.Parse("cpus:64;mem:65536;disk:65536;ports:[31000-31099];cpus(public):2;mem(public):2048")),
@@ -39,7 +39,7 @@ type node struct {
 
 	id          string   // "" until the agent is admitted
 	ids         []string // all agent IDs that this machine was given
-	replaced    []string // agent IDs of the machines that this one replaced, until the registry marks them unreachable or gone
+	replaced    []string // agent IDs of replaced machines that are not yet unreachable or gone
 	machine     int      // counts the replacements
 	incarnation int
 	total       resource.Set
@@ -54,7 +54,7 @@ type node struct {
 	resending   bool
 
 	partitioned bool
-	broken      bool // every task fails while it starts
+	broken      bool // if set, every task fails during startup
 	rejecting   bool // the agent rejects every task
 	unmounted   bool // the disk with the volumes is missing
 	lag         time.Duration
@@ -273,7 +273,7 @@ func (n *node) sendOperation(o *mesos.Operation) {
 	n.scheduleResend()
 }
 
-// startDraining kills the tasks that are not spared, and rejects new tasks until none is left.
+// startDraining kills all tasks except those that the leader exempts, and rejects new tasks until the node is empty.
 func (n *node) startDraining(m *protocol.Drain) {
 	if len(n.processes) == 0 {
 		return
@@ -288,7 +288,7 @@ func (n *node) startDraining(m *protocol.Drain) {
 	}
 }
 
-// discard stops processes without reporting it.
+// discard stops processes without sending status updates.
 func (n *node) discard(match func(*process) bool) {
 	n.processes = slices.DeleteFunc(n.processes, func(p *process) bool {
 		if !match(p) {
@@ -305,7 +305,7 @@ func (n *node) discard(match func(*process) bool) {
 	}
 }
 
-// forgetID makes the agent register as a new one. Its reservations and volumes remain.
+// forgetID clears the agent ID, so that the agent registers as a new agent. Its reservations and volumes remain.
 func (n *node) forgetID() {
 	n.registered = false
 	n.discard(func(*process) bool { return true })

@@ -35,7 +35,7 @@ func (n *node) reactivate() {
 	}
 }
 
-// markGone marks the agents of replaced machines gone if there are any, and otherwise the current agent.
+// markGone marks the agents of replaced machines as gone. If there are none, it marks the current agent as gone.
 func (n *node) markGone() {
 	n.replaced = slices.DeleteFunc(n.replaced, func(id string) bool { return !n.w.master.MayReturn(id) })
 	ids := n.replaced
@@ -73,7 +73,7 @@ func (n *node) startMaintenance() {
 	})
 }
 
-// endMaintenance brings the machines up that are down. If none is, it clears the schedule.
+// endMaintenance ends the maintenance of all machines that are down. If no machine is down, it clears the schedule.
 func (w *world) endMaintenance() {
 	if down := w.registry.MachinesDown(); len(down) > 0 {
 		w.operate(&master.Call{
@@ -84,12 +84,13 @@ func (w *world) endMaintenance() {
 	}
 }
 
-// leaving reports whether an operator has asked for the node to be emptied.
+// leaving reports whether an operator has requested that all tasks leave the node.
 func (n *node) leaving() bool {
 	return n.w.registry.Agent(n.id).GetDrainInfo() != nil || n.w.registry.ScheduledAt(n.name, "") != nil
 }
 
-// restore undoes the operator's requests for a node as far as is possible now, and reports whether it is in service.
+// restore reverts as many of the operator's requests for a node as it currently can, and reports whether the node is
+// back in service.
 func (n *node) restore() bool {
 	n.reactivate()
 	if slices.ContainsFunc(n.replaced, n.w.master.MayReturn) {

@@ -50,7 +50,7 @@ const (
 	lingerTime = 40 * time.Second
 )
 
-// injectFailure reports whether a "fail-next" step is waiting for this phase, and consumes it.
+// injectFailure reports whether a failure was requested for this phase by a "fail-next" step, and clears the request.
 func (w *world) injectFailure(phase string) bool {
 	if w.failNext != phase {
 		return false
@@ -97,7 +97,7 @@ func (n *node) launch(m *protocol.RunTask) {
 	p.then(startTime+n.w.startDelay, p.start)
 }
 
-// then schedules the next phase, unless the state changes first.
+// then schedules the process's next phase. The phase is skipped if the process's state changes first.
 func (p *process) then(d time.Duration, next func()) {
 	state := p.state
 	p.node.w.after(d, func() {
@@ -183,7 +183,7 @@ func (p *process) exitExecutor() {
 	}
 }
 
-// enter changes the state and reports it for each task.
+// enter sets the process's state and sends a status update for each of its tasks.
 func (p *process) enter(state mesos.TaskState) {
 	p.state = state
 	for _, t := range p.tasks {

@@ -19,8 +19,9 @@ func (w *world) request(do func(s *services.Scheduler, now time.Time) error) {
 	})
 }
 
-// checkRejection requires that a request is not rejected because the task builder panics. The schedulers recover from
-// that, but it means that a valid definition cannot run, or that a mistake gets no proper error message.
+// checkRejection fails the test if a request was rejected because the task builder panicked. The schedulers recover
+// from such a panic, but it means that a valid definition cannot run, or that an invalid one gets no proper error
+// message.
 func (w *world) checkRejection(err error) {
 	if err == nil {
 		return
@@ -178,7 +179,7 @@ func (w *world) stopDeployment(service string, undo bool) {
 	})
 }
 
-// revertGroup returns a group to the state of some versions ago.
+// revertGroup rolls a group back by a given number of versions.
 func (w *world) revertGroup(st step) {
 	w.request(func(s *services.Scheduler, now time.Time) error {
 		versions := s.GroupVersions(st.args[0])
@@ -208,7 +209,7 @@ func (w *world) deleteServices(st step) {
 	})
 }
 
-// killInstance kills the instance that was launched Nth last, counting each instance once.
+// killInstance kills the Nth most recently launched instance. Restarts of an instance are not counted separately.
 func (w *world) killInstance(st step) {
 	w.request(func(s *services.Scheduler, now time.Time) error {
 		var instances []string

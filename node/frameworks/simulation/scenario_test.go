@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// A scenario is one history: a cluster and the steps that happen to it.
+// A scenario describes one simulation: a cluster configuration and a sequence of steps.
 type scenario struct {
 	seed     uint64   // seeds the IDs, ports and offer order
 	settings []string // any of "acl", "roles" and "no-root"
@@ -79,7 +79,8 @@ func (s step) number(arg int) int { return must(strconv.Atoi(s.args[arg])) }
 
 func (s step) duration(arg int) time.Duration { return must(time.ParseDuration(s.args[arg])) }
 
-// must panics on errors that only a mistake in the simulation or in a scenario file can cause.
+// must panics if there is an error. Use it for errors that only a bug in the simulation or in a scenario file can
+// cause.
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
@@ -87,8 +88,8 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// An operation is a kind of step. An operation on something that does not exist does nothing, so every subsequence
-// of a scenario is a valid scenario.
+// An operation is a kind of step. An operation whose target does not exist has no effect, so every subsequence of a
+// scenario is a valid scenario.
 type operation struct {
 	args string // names of the arguments
 	do   func(*world, step)
@@ -121,7 +122,7 @@ var operations = map[string]operation{
 	"stop-job":   {"JOB", (*world).stopJob},
 	"delete-job": {"JOB", (*world).deleteJob},
 
-	// Definitions that an earlier release stored.
+	// These operations inject definitions as an earlier release would have stored them.
 	"stored-service": {"", (*world).injectService},
 	"stored-job":     {"", (*world).injectJob},
 
@@ -164,8 +165,8 @@ func onNode(do func(*node, step)) func(*world, step) {
 	return func(w *world, s step) { do(w.node(s.args[0]), s) }
 }
 
-// node returns a node by its name, or by the ID of a service or job. The ID stands for the node that has its oldest
-// process when a scenario first uses it.
+// node looks up a node by name. Given the ID of a service or job, it returns the node that ran its oldest process when
+// the scenario first used the ID.
 func (w *world) node(name string) *node {
 	if at := slices.Index(nodeNames, name); at >= 0 {
 		return w.nodes[at]

@@ -17,11 +17,11 @@ import (
 
 type serviceModel struct {
 	stored     *app.App   // the definition after the last stored batch
-	inForce    []*app.App // the definitions that the scheduler may currently be converging to
+	inForce    []*app.App // definitions that the scheduler may currently be deploying
 	versions   map[string]*app.App
 	askedPorts []int // service ports that a user has named
 	sparse     bool  // the service's indexes may have gaps
-	injected   bool  // an earlier release stored a definition, which may be invalid
+	injected   bool  // a definition simulates an earlier release and may be invalid
 }
 
 func (w *world) scheduler() *services.Scheduler { return w.services.core.(*services.Scheduler) }
@@ -40,7 +40,8 @@ func (w *world) runsConfiguration(a *attempt, definition *app.App) bool {
 	return own != nil && own.VersionInfo.LastConfigChange == definition.VersionInfo.LastConfigChange
 }
 
-// recordDefinitions notes the current definitions. It runs after each request, because a batch may hold several.
+// recordDefinitions records the current service definitions. It is called after each request, because a batch may hold
+// several requests.
 func (w *world) recordDefinitions() {
 	for _, id := range w.serviceIDs {
 		m, a := w.serviceModels[id], w.scheduler().App(id)
@@ -68,7 +69,8 @@ func (w *world) observeServices(b *batch) {
 			victims = append(victims, a)
 		}
 	}
-	// The scheduler may have decided before it handled the updates of this batch, or between them.
+	// Record which instances were ready earlier, because the scheduler may have made its decision before it handled all
+	// updates in this batch.
 	wereReady := map[*attempt]bool{}
 	for _, s := range b.updates {
 		if a := w.attempts[s.GetTaskId().GetValue()]; a != nil && a.reportedReady() {
@@ -117,7 +119,7 @@ func hasAction(steps []services.Step, id string) bool {
 	})
 }
 
-// floor is the number of instances that must stay ready while a service is updated or moved.
+// floor returns the minimum number of instances that must stay ready while a service is updated or moved.
 func floor(a *app.App) int {
 	if a == nil {
 		return 0
@@ -129,7 +131,7 @@ func floor(a *app.App) int {
 	return n
 }
 
-// countReady counts the matching instances of a service that are ready or that the scheduler may believe to be.
+// countReady counts the matching instances of a service that are ready, or that the scheduler may consider ready.
 func (w *world) countReady(service string, wereReady map[*attempt]bool, match func(*attempt) bool) (n int) {
 	for _, a := range w.byOwner[service] {
 		if (a.process.ready() || a.reportedReady() || wereReady[a]) && match(a) {
@@ -139,7 +141,7 @@ func (w *world) countReady(service string, wereReady map[*attempt]bool, match fu
 	return n
 }
 
-// checkFloor runs when a scheduler or a draining agent decides to kill an instance.
+// checkFloor checks that enough instances stay ready when a scheduler or a draining agent kills an instance.
 func (w *world) checkFloor(victim *attempt, wereReady map[*attempt]bool) {
 	m := w.serviceModels[victim.owner]
 	if m == nil || victim.killed || victim.killAllowed || victim.wasLost || !victim.process.ready() ||
@@ -169,8 +171,8 @@ func (w *world) scaledAway(a *attempt) bool {
 // drainDeadline is how long a drain waits for the built-in schedulers.
 const drainDeadline = 10 * time.Minute
 
-// checkDrainKill applies the floor to a draining agent. At the deadline it may break the floor, but only if a fault or
-// the definition has prevented a replacement.
+// checkDrainKill checks that a draining agent leaves enough instances ready. At the drain deadline it may leave fewer,
+// but only if a fault or the service's definition has prevented a replacement.
 func (w *world) checkDrainKill(p *process) {
 	if w.registry.FrameworkRemoved(p.framework.GetId().GetValue()) {
 		return // the operator's teardown kills the task, whichever message reaches the agent first
@@ -187,7 +189,7 @@ func (w *world) checkDrainKill(p *process) {
 	w.checkFloor(p.attempt, nil)
 }
 
-// checkQuarantine requires that the schedulers never quarantine a definition that they have accepted.
+// checkQuarantine checks that the schedulers never quarantine a definition that they have accepted.
 func (w *world) checkQuarantine() {
 	for _, p := range w.scheduler().Problems() {
 		if m := w.serviceModels[p.ID]; m == nil || !m.injected {
@@ -201,14 +203,14 @@ func (w *world) checkQuarantine() {
 	}
 }
 
-// A gate holds back a new version of a service until a dependency in the same deployment is ready.
+// A gate records that a new version of a service must wait until a dependency in the same deployment is ready.
 type gate struct {
 	deployment string
 	service    *app.App
 	dependency *app.App
 }
 
-// recordGates notes the dependencies among the services that a new deployment changes.
+// recordGates records the dependencies among the services that a new deployment changes.
 func (w *world) recordGates(d *services.Deployment) {
 	s := w.scheduler()
 	for _, id := range d.Apps() {
@@ -250,7 +252,7 @@ func (w *world) checkGates(a *attempt) {
 	}
 }
 
-// checkServicePorts requires that every service port is assigned, and is unique unless a user asked for a duplicate.
+// checkServicePorts checks that every service port is assigned, and is unique unless a user asked for a duplicate.
 func (w *world) checkServicePorts() {
 	holders := map[int]string{}
 	for _, id := range w.serviceIDs {
@@ -272,7 +274,8 @@ func (w *world) checkServicePorts() {
 	}
 }
 
-// checkHostPorts requires that a new process holds the host ports that it is told to use, and that no other does.
+// checkHostPorts checks that a new process has been allocated the host ports that it uses, and that no other process
+// has them.
 func (w *world) checkHostPorts(p *process) {
 	for _, other := range p.node.processes {
 		if other != p && other.alive() && !p.ports.Sub(other.ports).Equal(p.ports) {
@@ -292,8 +295,8 @@ func (w *world) checkHostPorts(p *process) {
 	}
 }
 
-// usedHostPorts returns the host ports of a process's port mappings, such as "31000/tcp", or in the host network those
-// of its environment.
+// usedHostPorts returns a process's host ports, such as "31000/tcp". They come from its port mappings or, on the host
+// network, from its environment.
 func usedHostPorts(p *process) (ports []string) {
 	c := cmp.Or(p.executor.GetContainer(), p.tasks[0].info.GetContainer())
 	if len(c.GetNetworkInfos()) == 0 && c.GetDocker().GetNetwork() == mesos.ContainerInfo_DockerInfo_HOST {

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// shrink returns a smaller scenario for which fails is still true. It removes steps, cluster settings and parts of
-// definitions until no single removal keeps the failure.
+// shrink minimizes a failing scenario. It removes steps, cluster settings and parts of definitions for as long as the
+// function `fails` still returns true.
 func shrink(sc scenario, fails func(scenario) bool) scenario {
 	for progress := true; progress; {
 		progress = false
@@ -41,7 +41,7 @@ func simplerSteps(s step) (out []step) {
 	if s.op == "try" || s.op == "run-undo" {
 		out = append(out, step{op: "run", body: s.body})
 	}
-	if s.body == "" || strings.HasPrefix(s.op, "stored-") { // a part of a stored definition may never have been valid
+	if s.body == "" || strings.HasPrefix(s.op, "stored-") { // a partial stored definition may never have been valid
 		return out
 	}
 	var value any
@@ -52,7 +52,8 @@ func simplerSteps(s step) (out []step) {
 	return out
 }
 
-// simplerValues returns the copies of a JSON value that lack one field or element, or have one instance fewer.
+// simplerValues returns simplified copies of a JSON value. Each copy lacks one field or element, or has its instance
+// count reduced by one.
 func simplerValues(value any) (out []any) {
 	switch value := value.(type) {
 	case object:

@@ -29,7 +29,8 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	// A history allocates a few megabytes and keeps none, so the default pacing would collect almost continuously.
+	// Collect garbage less often. Each simulation allocates a few megabytes and retains nothing, so the default setting
+	// would run the collector almost continuously.
 	debug.SetGCPercent(1600)
 	os.Exit(m.Run())
 }
@@ -49,7 +50,7 @@ func TestRandomHistories(t *testing.T) {
 			return
 		}
 	}
-	t.Logf("%d histories from seed %d", *histories, *firstSeed)
+	t.Logf("ran %d simulations, starting at seed %d", *histories, *firstSeed)
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%5d histories: %s", counts[kind], kind)
 	}
@@ -82,7 +83,7 @@ func reportFailure(t *testing.T, sc scenario, found *violation) {
 	}
 }
 
-// TestScenarios replays the histories that once failed.
+// TestScenarios replays saved scenarios that failed in the past, as regression tests.
 func TestScenarios(t *testing.T) {
 	for _, name := range must(filepath.Glob("testdata/*.txt")) {
 		t.Run(strings.TrimSuffix(filepath.Base(name), ".txt"), func(t *testing.T) {
@@ -101,7 +102,8 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
-// TestSameSeedGivesSameHistory also checks the schedulers: no map order may reach their calls or entries.
+// TestSameSeedGivesSameHistory checks that the simulation and the schedulers are deterministic. In particular, map
+// iteration order must not affect their calls or stored entries.
 func TestSameSeedGivesSameHistory(t *testing.T) {
 	for i := range uint64(*histories / 20) {
 		seed := *firstSeed + i
@@ -171,7 +173,7 @@ func TestEveryFieldIsGenerated(t *testing.T) {
 					continue
 				}
 				if !generated[name] {
-					t.Errorf("no history sets %s.%s: add it to fields_test.go", path, name)
+					t.Errorf("no simulation sets the field %s.%s: add it to fields_test.go", path, name)
 				}
 				visit(path+"."+name, field.Type)
 			}

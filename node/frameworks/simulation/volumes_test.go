@@ -12,27 +12,27 @@ import (
 	"muster/offers/mesos"
 )
 
-// A slot is a place where a service expects its data.
+// A slot identifies the data of one volume by service, instance index and mount path.
 type slot struct{ service, index, path string }
 
 func (s slot) String() string {
 	return fmt.Sprintf("%s of instance %s of %s", s.path, s.index, s.service)
 }
 
-// A volume is a directory on a node. The first process that runs in it writes a mark.
+// A volume is a directory on a node. The first process that runs in it marks it as holding that process's data.
 type volume struct {
 	id       string
 	mark     slot   // zero while the directory is empty
 	markedBy uint64 // serial of the attempt that wrote the mark
 }
 
-// A claim is a volume that a scheduler has launched a task on, whether or not the agent has created it.
+// A claim records that a scheduler has launched a task on a volume. The agent may not have created the volume yet.
 type claim struct {
 	service   string
 	instance  string   // instance ID from the reservation's label
 	agent     string   // agent of the latest launch
-	latest    *attempt // nil after the volume was attached to an index
-	directory *volume  // nil until a process has marked it
+	latest    *attempt // latest launch; nil after a user attached the volume to an index
+	directory *volume  // the volume's directory; nil until a process has written to it
 	movedAt   uint64   // when a user last attached it to an index
 
 	wiped     bool
@@ -85,7 +85,7 @@ func (w *world) recordClaims(a *attempt) {
 	}
 }
 
-// checkReservedPorts requires that an instance with volumes keeps its host ports while it declares the same ports.
+// checkReservedPorts checks that an instance with volumes keeps its host ports while it declares the same ports.
 func (w *world) checkReservedPorts(previous, next *attempt) {
 	if previous == nil || previous.process == nil || !previous.process.started {
 		return
@@ -110,7 +110,7 @@ func (w *world) serviceDeleted(id string) {
 	}
 }
 
-// agentGone notes that an operator has declared an agent gone, and with it the volumes of its machine.
+// agentGone records that an operator has marked an agent as gone, which also abandons the volumes on its machine.
 func (w *world) agentGone(id string) {
 	w.goneAgents[id] = true
 	ids := []string{id}
@@ -145,7 +145,7 @@ func (w *world) mountVolumes(p *process) {
 		case have == v:
 		case have == nil || w.claims[have.id].mayBeLost():
 			w.data[s] = v
-		case c.mayBeLost() && p.serial < have.markedBy: // a launch from before the release arrived late
+		case c.mayBeLost() && p.serial < have.markedBy: // a delayed launch from before the volume was released
 		default:
 			w.fail("volume-lost", "%v starts on volume %s on %s, but its data is in %s", s, v.id, p.node.name, have.id)
 		}
@@ -158,9 +158,10 @@ func (w *world) checkDestroy(v *volume) {
 	}
 }
 
-// strandedInstances returns the instances whose volumes exist nowhere, and whose agent left the registry before an
-// operator could declare it gone: the machine was replaced, or it got a new agent ID before it had received the launch.
-// A scheduler cannot tell either case from a machine that is away with the data, so only a wipe can free them.
+// strandedInstances returns the instances that only a wipe can recover. Their volumes do not exist, and their agent
+// left the registry before an operator could mark it as gone. This happens if the machine was replaced, or if it got a
+// new agent ID before it received the launch. A scheduler cannot distinguish these cases from an unreachable machine
+// that still has the data.
 func (w *world) strandedInstances() (out []string) {
 	for id, c := range w.claims {
 		neverCreated := slices.ContainsFunc(w.nodes, func(n *node) bool {
@@ -184,7 +185,7 @@ func (w *world) machines() (out []placement.Machine) {
 	return out
 }
 
-// attachVolumes gives an index the Nth of a service's spare or orphaned volume sets.
+// attachVolumes attaches the Nth spare or orphaned volume set of a service to an instance index.
 func (w *world) attachVolumes(st step) {
 	w.services.enqueue(func(b *batch) {
 		s, service := w.scheduler(), st.args[0]
@@ -215,7 +216,7 @@ func (w *world) attachVolumes(st step) {
 	})
 }
 
-// moveData notes that a user has given volumes to other indexes.
+// moveData updates the model after a user has attached volumes to other instance indexes.
 func (w *world) moveData(sets []services.VolumeSet) {
 	var moved []*volume
 	for _, set := range sets {
@@ -254,7 +255,7 @@ func (w *world) wipeOrphans() {
 	}
 }
 
-// leakedReservation describes a reservation that is left on a node, or returns "".
+// leakedReservation returns a description of a reservation that was left behind on a node, or "" if there is none.
 func (w *world) leakedReservation() string {
 	for _, n := range w.nodes {
 		for _, r := range n.total.Reserved().Proto() {

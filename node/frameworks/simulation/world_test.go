@@ -23,14 +23,15 @@ import (
 
 var epoch = time.Date(2026, time.March, 28, 23, 58, 0, 0, time.UTC) // an hour before Europe changes to summer time
 
-// The master's timeouts are shorter than the defaults, so that short histories reach them.
+// These master timeouts are shorter than the defaults, so that they expire during short simulations.
 const (
-	unreachableAfter = 20 * time.Second // a disconnected agent is marked unreachable
-	prunedAfter      = time.Minute      // an unreachable or gone agent is removed from the registry
+	unreachableAfter = 20 * time.Second // time until a disconnected agent is marked unreachable
+	prunedAfter      = time.Minute      // time until an unreachable or gone agent is deleted
 	never            = 1000 * time.Hour // disables heartbeats: the simulation reports broken links itself
 )
 
-// maxEvents is far more than any history needs. Reaching it means that something is in a busy loop.
+// maxEvents limits the number of events in one simulation. It is far above normal use, so reaching it indicates a busy
+// loop.
 const maxEvents = 200_000
 
 // A world is a simulated cluster: the leader, the nodes, and the event loop that drives them.
@@ -41,7 +42,7 @@ type world struct {
 	model
 
 	now    time.Time     // the master's and the agents' time; never runs backwards
-	skew   time.Duration // added to now for the schedulers
+	skew   time.Duration // offset of the schedulers' clock from now
 	events eventQueue
 	serial uint64 // source of event sequence numbers, link IDs, call IDs and status UUIDs
 
@@ -58,7 +59,7 @@ type world struct {
 
 	healedAt   time.Time     // when the faults stopped
 	startDelay time.Duration // how long new tasks stay in TASK_STARTING
-	failNext   string        // the next task or operation that reaches this phase fails
+	failNext   string        // phase in which the next task or operation will fail
 }
 
 // A violation is a broken invariant.
@@ -71,14 +72,14 @@ func (v *violation) Error() string { return v.invariant + ": " + v.detail }
 
 var variableWord = regexp.MustCompile(`\S*[0-9/]\S*`)
 
-// kind groups similar violations: it is the start of the message without IDs and numbers.
+// kind returns the start of the violation's message without IDs and numbers. It is used to group similar violations.
 func (v *violation) kind() string {
 	line, _, _ := strings.Cut(v.Error(), "\n")
 	words := strings.Fields(variableWord.ReplaceAllString(line, ""))
 	return strings.Join(words[:min(len(words), 14)], " ")
 }
 
-// fail stops the history.
+// fail aborts the simulation with an invariant violation.
 func (w *world) fail(invariant, format string, args ...any) {
 	panic(&violation{invariant, fmt.Sprintf("at %v: ", w.now.Sub(epoch)) + fmt.Sprintf(format, args...)})
 }
@@ -187,7 +188,8 @@ func (w *world) elect() {
 	w.checkQuarantine()
 }
 
-// input steps the master and dispatches its effects. Their consequences are later events, so input is never reentered.
+// input passes an input to the master and dispatches the resulting effects. Follow-up work is scheduled as later
+// events, so input is never called recursively.
 func (w *world) input(in offers.Input) {
 	if w.trace != nil {
 		w.traceInput(in)
@@ -253,7 +255,7 @@ func (w *world) fromGateway(m *protocol.GatewayToMaster) {
 	w.input(offers.FromGateway{Link: w.gateway, Message: m})
 }
 
-// expectReply returns a new call ID. done may be nil.
+// expectReply returns a new call ID and registers done, which may be nil, to handle the reply.
 func (w *world) expectReply(done func(*protocol.Reply)) *uint64 {
 	id := w.nextSerial()
 	if done != nil {
@@ -299,7 +301,7 @@ func (w *world) inTerm(d time.Duration, do func()) {
 	})
 }
 
-// advance runs all events and master ticks of the next d.
+// advance moves the simulated clock forward by d, running all events and master ticks that are due.
 func (w *world) advance(d time.Duration) {
 	end := w.now.Add(d)
 	for range maxEvents {
@@ -307,7 +309,7 @@ func (w *world) advance(d time.Duration) {
 		if len(w.events) > 0 {
 			next = epoch.Add(w.events[0].at)
 		}
-		if next.After(w.now) { // the master ticks after the other events of an instant
+		if next.After(w.now) { // the master ticks after all other events with the same time
 			if due := w.master.Deadline(); !due.IsZero() && due.Before(next) {
 				next, tick = due, true
 			}

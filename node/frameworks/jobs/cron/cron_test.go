@@ -128,7 +128,7 @@ func TestLastFindsTheLatestDueTime(t *testing.T) {
 func TestLoadZoneRejectsMachineDependentNames(t *testing.T) {
 	for _, name := range []string{"", "Local", "localtime", "Mars", "../../etc/localtime"} {
 		if _, err := LoadZone(name); err == nil {
-			t.Errorf("%q was accepted", name)
+			t.Errorf("LoadZone(%q) succeeded, want an error", name)
 		}
 	}
 }
@@ -148,7 +148,7 @@ func FuzzSchedules(f *testing.F) {
 		}
 		after := time.Unix(unix%(1<<32), 0)
 		if next := s.Next(after, berlin); !next.IsZero() && !next.After(after) {
-			t.Errorf("%q: the next time after %v is %v, which is not later", text, after, next)
+			t.Errorf("schedule %q: Next(%v) = %v, want a later time", text, after, next)
 		}
 		until := after.Add(50 * time.Hour)
 		var want time.Time
@@ -156,7 +156,7 @@ func FuzzSchedules(f *testing.F) {
 			want = at
 		}
 		if got := s.Last(after, until, berlin); !got.Equal(want) {
-			t.Errorf("%q in (%v, %v] is last due at %v, want %v", text, after, until, got, want)
+			t.Errorf("schedule %q: Last(%v, %v) = %v, want %v", text, after, until, got, want)
 		}
 	})
 }

@@ -69,7 +69,8 @@ func (s *Schedule) nextInMonth(d date, after time.Time) time.Time {
 	end := time.Date(d.year, d.month+1, 0, 0, 0, 0, 0, time.UTC)
 	for length := end.Day(); d.day <= length; d.day++ {
 		weekday := (end.Weekday() + time.Weekday(35+d.day-length)) % 7
-		// Both fields must match, as in Metronome. Unix cron is satisfied with either.
+		// Both the day of the month and the day of the week must match, as in Metronome. Unix cron requires only one of
+		// them.
 		if !s.matchesDay(d.day, length, weekday) || !s.matchesWeekday(d.day, length, weekday) {
 			continue
 		}
@@ -138,7 +139,8 @@ func (s *Schedule) nextOnDay(d date, after time.Time) time.Time {
 	return time.Time{}
 }
 
-// at returns the moment at which the clocks of a zone first show a time of day, or jump over it.
+// at returns the first moment at which the clocks of a time zone show the given time of day. If a clock change skips
+// that time, it returns the moment of the change.
 func (d date) at(hour, minute int, zone *time.Location) time.Time {
 	t := time.Date(d.year, d.month, d.day, hour, minute, 0, 0, zone)
 	start, end := t.ZoneBounds()

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// maxLength limits an expression, in bytes. One that lists every value of every field is shorter.
+// maxLength is the maximum length of a cron expression, in bytes. It is enough to list every value of every field.
 const maxLength = 2048
 
 // Schedule is a parsed expression. The cost of evaluating it does not depend on the expression's length.
@@ -17,7 +17,7 @@ type Schedule struct {
 	years                  []int // sorted; nil means every year
 
 	days            set // days of the month
-	daysBeforeLast  set // L is 0, L-3 is 3
+	daysBeforeLast  set // offsets from the month's last day: 0 for "L", 3 for "L-3"
 	nearestWeekdays set // 15W is 15, LW is 31
 
 	weekdays     set    // Sunday is 0

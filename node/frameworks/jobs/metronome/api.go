@@ -36,7 +36,7 @@ const (
 	maxWarnings  = 8
 )
 
-// request is an API request while it has access to the scheduler.
+// request holds an API request together with the scheduler that it may access.
 type request struct {
 	*http.Request
 	cfg       *Config

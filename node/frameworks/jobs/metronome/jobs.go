@@ -86,10 +86,11 @@ func createJob(r *request) (int, any, error) {
 	return r.respondWithJob(http.StatusCreated, job.ID)
 }
 
-// updateJob keeps the job's schedules if the body has none.
+// updateJob replaces a job's definition. If the request body has no schedules, the existing ones are kept.
 func updateJob(r *request) (int, any, error) { return r.replaceJob(nil) }
 
-// updateScheduledJob removes the job's schedules if the body has none.
+// updateScheduledJob replaces a job and its schedules. If the request body has no schedules, the existing ones are
+// removed.
 func updateScheduledJob(r *request) (int, any, error) { return r.replaceJob([]jobs.Schedule{}) }
 
 func (r *request) replaceJob(defaultSchedules []jobs.Schedule) (int, any, error) {

@@ -29,7 +29,7 @@ func (r *request) parseSchedule(text []byte) (jobs.Schedule, error) {
 	return schedule, nil
 }
 
-// findSchedule returns the job that the path names, and the index of the schedule that it names.
+// findSchedule returns the job and the index of the schedule that the request's path refers to.
 func (r *request) findSchedule() (jobs.View, int, error) {
 	v, err := r.scheduler.Job(r.jobID())
 	if err != nil {
@@ -43,7 +43,7 @@ func (r *request) findSchedule() (jobs.View, int, error) {
 	return v, i, nil
 }
 
-// setSchedule makes the schedule in the request's body the only one of a job, and returns it.
+// setSchedule replaces a job's schedules with the one in the request body, and returns that schedule.
 func (r *request) setSchedule(job *jobs.Job) (any, error) {
 	schedule, err := r.parseSchedule(r.body)
 	if err != nil {

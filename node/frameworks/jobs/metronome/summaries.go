@@ -11,7 +11,7 @@ import (
 // summary is a job in the list of the web UI. Times are Unix seconds.
 type summary struct {
 	ID        string  `json:"id"`
-	State     string  `json:"state"` // runs, succeeded, failed, has not run
+	State     string  `json:"state"` // one of "runs", "succeeded", "failed", "has not run"
 	Problem   string  `json:"problem,omitempty"`
 	Skipped   int     `json:"skipped"`
 	Ended     float64 `json:"ended,omitempty"`

@@ -32,7 +32,7 @@ type Driver struct {
 	roles      roleSet
 	tasks      taskSet
 	evacuation evacuations
-	writes     map[string]*registry.Entry // the last write to each key
+	writes     map[string]*registry.Entry // pending writes; only the last one per key is kept
 	calls      []*scheduler.Call
 }
 
@@ -116,7 +116,7 @@ func (d *Driver) Tick(now time.Time, wantedRoles []string) {
 	}
 }
 
-// Deadline returns when Tick is next due, or the zero time if it is not.
+// Deadline returns when Tick must be called next, or the zero time if nothing is scheduled.
 func (d *Driver) Deadline() time.Time {
 	if !d.subscribed {
 		return time.Time{}
@@ -134,8 +134,8 @@ func Earliest(times ...time.Time) (first time.Time) {
 	return first
 }
 
-// due reports whether a deadline has passed that was set at most interval ahead. A deadline further away than that
-// means that the clock was set back, and counts as due too.
+// due reports whether a deadline has passed. Deadlines are set at most interval ahead, so one that is further away
+// means that the clock was set back, and it is treated as passed too.
 func due(now, deadline time.Time, interval time.Duration) bool {
 	return !now.Before(deadline) || deadline.Sub(now) > interval
 }

@@ -78,7 +78,7 @@ func TestTooManyRolesTakeTurns(t *testing.T) {
 		}
 	}
 	if at := slices.IndexFunc(roles, func(role string) bool { return !served[role] }); at >= 0 {
-		t.Errorf("%s never receives offers", roles[at])
+		t.Errorf("role %s never received offers", roles[at])
 	}
 }
 
@@ -103,10 +103,10 @@ func TestMaintenanceWindowIncludesLeadTime(t *testing.T) {
 		-maintenanceLead - time.Second: false, -maintenanceLead: true, 0: true, time.Hour: false,
 	} {
 		if w.Contains(start.Add(offset)) != want {
-			t.Errorf("at %v: got %t", offset, !want)
+			t.Errorf("Contains(start + %v) = %t, want %t", offset, !want, want)
 		}
 	}
 	if MaintenanceWindow(nil).Contains(start) {
-		t.Error("an agent without maintenance is inside a window")
+		t.Error("Contains() = true for an agent without a maintenance window, want false")
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// The leader sends inverse offers for agents that are being drained or have maintenance scheduled, and repeats them
-// for as long as the framework has tasks there. Each one starts or renews an evacuation. An evacuation that is not
-// renewed expires, which is how a cancelled maintenance window is noticed.
+// The leader sends inverse offers for agents that are being drained or have maintenance scheduled, and repeats them for
+// as long as the framework has tasks there. Each inverse offer starts or renews the evacuation of its agent. An
+// evacuation expires unless it is renewed, so it stops when a maintenance window is canceled.
 const (
 	renewInterval     = 5 * time.Second
 	evacuationTimeout = 30 * time.Second
@@ -35,7 +35,7 @@ type evacuation struct {
 
 type evacuations struct {
 	byAgent    map[string]evacuation
-	nextExpiry time.Time       // no evacuation expires before this
+	nextExpiry time.Time       // earliest time at which an evacuation can expire
 	changed    map[string]bool // IDs of the agents that have changed
 }
 
@@ -66,7 +66,8 @@ func (e *evacuations) expire(now time.Time) {
 	}
 }
 
-// handleInverseOffer accepts an inverse offer. One that lists resources is a drain: the resources must be returned.
+// handleInverseOffer accepts an inverse offer. An inverse offer that lists resources means that the agent is being
+// drained, so the resources must be returned.
 func (d *Driver) handleInverseOffer(now time.Time, o *mesos.InverseOffer) {
 	agent, repeatAfter := o.GetAgentId().GetValue(), renewInterval
 	switch window := MaintenanceWindow(o.GetUnavailability()); {

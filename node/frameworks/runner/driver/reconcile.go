@@ -18,21 +18,22 @@ const (
 type taskSet struct {
 	agents      map[string]string // agent ID by task ID
 	unconfirmed map[string]bool   // tasks without a status update since Track
-	nextFull    time.Time         // zero from a new subscription until the next Tick
-	nextPoll    time.Time         // zero if not scheduled
+	nextFull    time.Time         // time of the next full reconciliation; zero right after subscribing
+	nextPoll    time.Time         // time of the next poll; zero if none is scheduled
 
-	// mayHaveStrays makes the next full reconciliation also list the tasks that are not tracked, so that the scheduler
-	// can kill them. They exist if a KILL was lost, here or with the previous leader.
+	// mayHaveStrays is set if untracked tasks may be running, because this leader or the previous one lost a KILL call.
+	// The next full reconciliation then requests all tasks, so that the scheduler can kill the untracked ones.
 	mayHaveStrays bool
 }
 
-// Track has a task reconciled: frequently until its next status update arrives, and occasionally after that. This
-// detects a lost launch, and a task that ended unnoticed. To keep polling a task, call Track after each update.
+// Track starts reconciling a task. The task is polled frequently until its next status update arrives, and occasionally
+// after that. This detects a lost launch, and a task that ended unnoticed. To keep polling a task, call Track after
+// each update.
 func (d *Driver) Track(task, agent string) {
 	d.tasks.agents[task], d.tasks.unconfirmed[task] = agent, true
 }
 
-// Poll is like Track, but has the next Tick request the task's state.
+// Poll is like Track, but also makes the next Tick request the task's state.
 func (d *Driver) Poll(now time.Time, task, agent string) {
 	d.Track(task, agent)
 	d.tasks.nextPoll = now
@@ -47,8 +48,8 @@ func (d *Driver) Untrack(task string) {
 // Unconfirmed reports whether a tracked task has had no status update since Track.
 func (d *Driver) Unconfirmed(task string) bool { return d.tasks.unconfirmed[task] }
 
-// handleAgentFailure reconciles an agent's tasks immediately. The leader sends updates only for the tasks that it
-// knows. That excludes ended tasks, and those of an agent that never registered with this leader.
+// handleAgentFailure reconciles an agent's tasks immediately. This is needed because the leader sends no updates for
+// tasks that have terminated, or whose agent never registered with this leader.
 func (t *taskSet) handleAgentFailure(now time.Time, agent string) {
 	for task, on := range t.agents {
 		if on == agent {

@@ -17,11 +17,11 @@ const maxRoles = 200
 // roleSet tracks the roles that the framework has, and those that receive offers.
 type roleSet struct {
 	member    map[string]bool // the framework's roles
-	active    map[string]bool // members whose offers are not suppressed
-	starved   map[string]bool // active roles without an offer since the last check
+	active    map[string]bool // roles whose offers are not suppressed
+	starved   map[string]bool // active roles that got no offer since the last check
 	nextCheck time.Time       // zero while no role is active
 	newDemand bool            // offers that were declined earlier may be useful now
-	turn      int             // index of the first wanted role that is served, if there are more than maxRoles
+	turn      int             // round-robin position among the wanted roles, if they exceed maxRoles
 }
 
 // reset returns to the state of a new subscription, in which the default role receives offers.
@@ -34,10 +34,10 @@ func (r *roleSet) reset() {
 
 func (r *roleSet) recordOffer(role string) { delete(r.starved, role) }
 
-// Revive makes the next Tick clear the filters on declined offers. Call it when something new needs an offer.
+// Revive makes the next Tick clear the filters on declined offers. Call it when there are new tasks to launch.
 func (d *Driver) Revive() { d.roles.newDemand = true }
 
-// updateRoles makes the wanted roles, and no others, receive offers.
+// updateRoles enables offers for the wanted roles and suppresses offers for all other roles.
 func (d *Driver) updateRoles(now time.Time, roles []string) {
 	r := &d.roles
 	check := !r.nextCheck.IsZero() && due(now, r.nextCheck, RetryInterval)
@@ -83,7 +83,7 @@ func (d *Driver) updateRoles(now time.Time, roles []string) {
 	}
 }
 
-// updateFramework adds the active roles to the framework. Inactive roles are kept while there is room, because each
+// updateFramework adds the active roles to the framework. Inactive roles are kept up to the role limit, because each
 // change is a write to the replicated state.
 func (d *Driver) updateFramework() {
 	r := &d.roles

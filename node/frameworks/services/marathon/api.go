@@ -24,9 +24,10 @@ type Info struct {
 	Leader  string // host:port of the node's API
 	Port    int
 	TLSOnly bool // other machines must use HTTPS
-	// May returns why the caller may not run tasks as a user. Reads do not call it.
+	// May returns an error if the caller is not allowed to run tasks as the given user. It is not called for read
+	// requests.
 	May func(r *http.Request, user string) error
-	// MayManage returns why the caller may not manage the cluster.
+	// MayManage returns an error if the caller is not allowed to manage the cluster.
 	MayManage func(r *http.Request) error
 	// TransferLeadership makes another node the leader.
 	TransferLeadership func(ctx context.Context) error
@@ -34,7 +35,7 @@ type Info struct {
 	Machines func(ctx context.Context) []placement.Machine
 }
 
-// API serves /v2 and /ping where the scheduler runs.
+// API serves the Marathon endpoints /v2 and /ping on the node that runs the scheduler.
 type API struct {
 	run    *Runner
 	info   Info
@@ -43,7 +44,7 @@ type API struct {
 	nodes  machines
 }
 
-// New returns the API of the scheduler that run runs.
+// New returns the Marathon API for the scheduler of the given runner.
 func New(run *Runner, info Info) *API {
 	a := &API{run: run, info: info, mux: http.NewServeMux(), events: newStream()}
 	a.handle("GET /ping", func(w http.ResponseWriter, _ *http.Request) error {
@@ -124,7 +125,7 @@ func (a *API) handle(pattern string, h func(http.ResponseWriter, *http.Request) 
 	})
 }
 
-// refusalOf returns the response for an error, with the messages that Marathon's clients match.
+// refusalOf converts an error to an HTTP response. It uses the messages that Marathon's clients match on.
 func refusalOf(err error) *refusal {
 	if no, ok := errors.AsType[*refusal](err); ok {
 		return no

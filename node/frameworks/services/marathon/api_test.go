@@ -19,13 +19,13 @@ import (
 	"muster/offers/registry"
 )
 
-// newAPI returns the API of a scheduler that leads and receives no offers.
+// newAPI starts a scheduler as the leader, without any offers, and returns its API.
 func newAPI(t testing.TB) *API {
 	api, _ := startAPI(t, nil)
 	return api
 }
 
-// newAPIWithStoredApp is newAPI with an app that an earlier release accepted.
+// newAPIWithStoredApp is like newAPI, but starts with an app stored by an earlier release.
 func newAPIWithStoredApp(t testing.TB, id string) *API {
 	f, err := app.Parse([]byte(idle("/model")))
 	if err != nil {
@@ -129,7 +129,7 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// Clients rely on the status codes and on a few words and fields.
+// Marathon clients depend on the status codes, and on certain words and fields in the responses.
 func TestResponses(t *testing.T) {
 	expect(t, newAPI(t), []exchange{
 		{"GET /ping", "", 200, "pong"},
@@ -217,6 +217,6 @@ func TestEventsAreReplayed(t *testing.T) {
 	}
 	<-more
 	if _, _, ok := s.after(all[0].id); ok {
-		t.Error("the loss of events is not reported")
+		t.Error("after() succeeded for an evicted event, want it to report that events were lost")
 	}
 }

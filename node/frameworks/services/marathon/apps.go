@@ -99,8 +99,8 @@ func (a *API) listApps(w http.ResponseWriter, r *http.Request) error {
 	return write(w, http.StatusOK, map[string]any{"apps": viewsOf(list, embedsOf(r))})
 }
 
-// visibleAsApp returns a test for whether a definition appears under /v2/apps. Pods do with pods=true, which Marathon
-// does not have.
+// visibleAsApp returns a predicate that reports whether a definition is listed under /v2/apps. Pods are listed only
+// with pods=true, a muster extension.
 func visibleAsApp(r *http.Request) func(*app.App) bool {
 	pods := flag(r, "pods", false)
 	return func(d *app.App) bool { return d != nil && (d.Pod == nil || pods) }
@@ -198,8 +198,8 @@ func merges(r *http.Request) bool {
 	return r.Method == http.MethodPatch || flag(r, "partialUpdate", true)
 }
 
-// definition returns the service that raw defines: an earlier version, a complete definition, or with merge the
-// current definition with some fields replaced.
+// definition returns the service definition that the request body raw describes. The body can name an earlier version
+// or hold a complete definition. If merge is set, its fields are merged into the current definition.
 func definition(s *services.Scheduler, id string, raw map[string]any, merge bool) (*app.App, error) {
 	old := s.App(id)
 	version, rollsBack := raw["version"].(string)
@@ -224,12 +224,13 @@ func definition(s *services.Scheduler, id string, raw map[string]any, merge bool
 	return f.New()
 }
 
-// refersTo reports whether the ID in a body names the ID in the URL, relative to the root or to the latter's group.
+// refersTo reports whether the ID in a request body refers to the same service as the ID in the URL. The body's ID may
+// be relative to the root or to the service's group.
 func refersTo(name, id string) bool {
 	return app.Path(name, "/") == id || app.Path(name, services.Parent(id)+"/") == id
 }
 
-// earlier returns a definition that a service had.
+// earlier returns an earlier version of a service's definition.
 func earlier(s *services.Scheduler, id, version string) (*app.App, error) {
 	for _, old := range s.Versions(id) {
 		if old.Version == canonicalVersion(version) {
@@ -242,7 +243,7 @@ func earlier(s *services.Scheduler, id, version string) (*app.App, error) {
 	return nil, refuse(http.StatusNotFound, "App '%s' does not exist in version %s", id, version)
 }
 
-// canonicalVersion returns a timestamp as versions are written. Clients may use another zone or precision.
+// canonicalVersion returns a timestamp in the format of stored versions. Clients may use another zone or precision.
 func canonicalVersion(version string) string {
 	if t, err := time.Parse(time.RFC3339Nano, version); err == nil {
 		return app.Timestamp(t)
@@ -250,8 +251,8 @@ func canonicalVersion(version string) string {
 	return version
 }
 
-// updateApps serves PUT and PATCH /v2/apps: an array that one deployment changes. Unlike Marathon's, it may hold pods
-// and groups.
+// updateApps serves PUT and PATCH /v2/apps, which update an array of definitions in one deployment. Unlike in Marathon,
+// the array may hold pods and groups.
 func (a *API) updateApps(w http.ResponseWriter, r *http.Request) error {
 	list, err := readDefinitions(w, r)
 	if err != nil {
@@ -298,7 +299,7 @@ func rejectImplicitWipe(s *services.Scheduler, u services.Update) error {
 	return nil
 }
 
-// deleteApps deletes services in one deployment. As in Marathon, it is forced unless the request says otherwise.
+// deleteApps deletes services in one deployment. As in Marathon, force defaults to true.
 func (a *API) deleteApps(w http.ResponseWriter, r *http.Request, ids []string) error {
 	if len(ids) == 0 {
 		return refuse(http.StatusBadRequest, "name the apps to delete, as in ?id=/a&id=/b")

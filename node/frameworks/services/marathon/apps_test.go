@@ -146,7 +146,7 @@ func TestTaskViews(t *testing.T) {
 	expect(t, api, exchange{"GET /v2/queue", "", 200, `"count":1,"role":"*"`})
 	python := send(api, "GET /v2/queue", "", "User-Agent", "python-requests/2", "Content-Type", "application/json")
 	if strings.Contains(python.Body.String(), `"count":1,"role"`) {
-		t.Errorf("marathon-python fails on %s", python.Body)
+		t.Errorf("the response has a field that marathon-python cannot parse: %s", python.Body)
 	}
 	task := launch(t, api, "/a")
 	reportRunning(t, api, task, time.Minute, nil)
@@ -162,7 +162,7 @@ func TestTaskViews(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	if got := text.Header().Get("X-Marathon-Leader"); got != "http://127.0.0.1:5050" {
-		t.Errorf("X-Marathon-Leader: %s", got)
+		t.Errorf("got X-Marathon-Leader %q, want http://127.0.0.1:5050", got)
 	}
 }
 
@@ -191,7 +191,7 @@ func TestHealthResultsArePerCheck(t *testing.T) {
 		t.Errorf("wrong result for the failing check: %+v", failing)
 	}
 	if view.Ready(list[0].App) {
-		t.Error("the task should not count as ready")
+		t.Error("Ready() = true for the task, want false")
 	}
 }
 

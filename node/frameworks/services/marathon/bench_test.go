@@ -28,19 +28,19 @@ func cpuTime(b *testing.B) time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// BenchmarkScaling measures requests that involve n services, groups or dependencies. Ten times n must cost at most
-// fifteen times the CPU, which is reported as cpu-ns/op.
+// BenchmarkScaling measures requests that involve n services, groups or dependencies. Increasing n by a factor of 10
+// must increase the CPU time (cpu-ns/op) by at most a factor of 15.
 func BenchmarkScaling(b *testing.B) {
 	const small = `"cmd":"x","cpus":0.001,"mem":1,"labels":{"next":"%[2]d"}`
 	put := func(body string) exchange { return exchange{"PUT /v2/groups/g?force=true", body, 200, ""} }
 	flat := func(n int) exchange { return put(`{"apps":[` + joined(n, `{"id":"a%[1]d",`+small+`}`) + `]}`) }
-	// nested has two halves of n/2 groups, each with one app. One half depends on the other.
+	// nested builds a request with two sets of n/2 groups, each with one app. One set depends on the other.
 	nested := func(n int) exchange {
 		half := joined(n/2, `{"id":"s%[1]d","apps":[{"id":"a",`+small+`}]}`)
 		return put(`{"groups":[{"id":"x","groups":[` + half + `]},
 			{"id":"y","dependencies":["/g/x"],"groups":[` + half + `]}]}`)
 	}
-	// chain has n steps, which all finish immediately.
+	// chain builds a request whose deployment has n steps, which all finish immediately.
 	chain := func(n int) exchange {
 		return put(`{"apps":[` + joined(n, `{"id":"a%[1]d","instances":0,"dependencies":["a%[2]d"],`+small+`}`) + `]}`)
 	}

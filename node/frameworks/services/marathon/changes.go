@@ -30,7 +30,7 @@ func changesOf(s *services.Scheduler, now time.Time, u services.Update) ([]Defin
 	return changes, err
 }
 
-// unversioned returns a definition in the form that users write.
+// unversioned returns a definition as a user would write it, without version fields.
 func unversioned(a *app.App) any {
 	if a == nil {
 		return nil

@@ -116,7 +116,7 @@ func (a *API) deleteDeployment(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
-		// A cancellation reverts a part of what Undo would revert, so authorize the Undo update.
+		// Authorize a cancellation like a rollback, because it reverts a subset of the changes that a rollback reverts.
 		u, err := s.Undo(id)
 		if err != nil {
 			return err

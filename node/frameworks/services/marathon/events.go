@@ -22,8 +22,8 @@ const (
 	writeTimeout      = 30 * time.Second // timeout for writing one event
 )
 
-// stream holds the latest events for all clients. An event's ID is its time in nanoseconds, made unique, so a client
-// can also resume at a new leader.
+// stream holds the latest events for all clients. Event IDs are unique nanosecond timestamps, so a client can resume
+// its stream after a failover.
 type stream struct {
 	mu      sync.Mutex
 	events  []event
@@ -175,8 +175,8 @@ func (a *API) publishDeployment(e services.Event) {
 		a.events.add(e.Type, map[string]any{"groupId": commonGroup(d.Previous, d.PreviousGroups), "version": d.Version})
 		return
 	}
-	// The events of every step hold the whole plan, which is costly for a deployment of many steps, so build them
-	// lazily.
+	// Build the event lazily. The event for each step contains the whole plan, which is expensive for a deployment with
+	// many steps.
 	id, version, steps, current, reason := d.ID, d.Version, d.Steps, d.Current, e.Message
 	a.events.addLazily(e.Type, func() map[string]any {
 		root := map[string]any{"id": "/"}
@@ -265,8 +265,8 @@ func (a *API) serveEvents(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// streamEvents sends the events after last. It returns when the client has gone or fallen too far behind, or when
-// this node is no longer the leader. The client then reconnects.
+// streamEvents sends the events that follow the ID `last`. It returns when the client has gone or fallen too far
+// behind, or when this node is no longer the leader. The client then reconnects.
 func (a *API) streamEvents(w http.ResponseWriter, r *http.Request, last int64) {
 	rc, kinds := http.NewResponseController(w), r.URL.Query()["event_type"]
 	send := func(format string, args ...any) bool {

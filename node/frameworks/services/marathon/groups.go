@@ -13,7 +13,7 @@ import (
 // groups serves /v2/groups and everything below it.
 func (a *API) groups(w http.ResponseWriter, r *http.Request) error {
 	id := "/" + strings.Trim(r.PathValue("rest"), "/")
-	owner, resource, name := subResource("/"+id, "versions", "apps") // the extra slash stands for the root group
+	owner, resource, name := subResource("/"+id, "versions", "apps") // the added slash lets the root group match
 	owner = app.Path(owner, "/")
 	_, err := time.Parse(time.RFC3339Nano, name)
 	atVersion := resource == "versions" && err == nil

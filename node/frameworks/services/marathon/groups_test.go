@@ -172,8 +172,8 @@ func TestGroupVersions(t *testing.T) {
 	}...)
 }
 
-// FuzzGroups sends two group definitions in turn. Whatever is accepted must be readable, launchable and deletable, and
-// a dry run must have the outcome of the real request.
+// FuzzGroups sends two group definitions in turn. Every accepted definition must be readable, launchable and deletable,
+// and a dry run must have the outcome of the real request.
 func FuzzGroups(f *testing.F) {
 	seeds := []string{
 		`{"id":"g","dependencies":["/h"],"apps":[{"id":"a","cmd":"x","dependencies":["s"]}],
@@ -198,7 +198,7 @@ func FuzzGroups(f *testing.F) {
 			inScheduler(t, api, func(s *services.Scheduler, now time.Time) error {
 				for _, st := range s.Services(now, func(string) bool { return true }) {
 					if err := placement.Validate(st.App); err != nil {
-						return fmt.Errorf("%s was accepted: %w", st.App.ID, err)
+						return fmt.Errorf("invalid service %s was accepted: %w", st.App.ID, err)
 					}
 				}
 				return nil

@@ -14,16 +14,17 @@ import (
 // maxFieldErrors limits how many invalid fields one response reports.
 const maxFieldErrors = 100
 
-// updateBuilder turns definitions of groups and services into one update. What a group's definition omits stays as it
-// is. Its lists of apps and of groups are complete, so members that they omit are deleted. Its list of pods is not,
-// because Marathon ignores that list. Marathon: raml/GroupConversion.scala.
+// updateBuilder turns definitions of groups and services into one update. Fields that a group's definition omits stay
+// unchanged. If the definition has a list of apps or groups, members missing from that list are deleted. Pods missing
+// from the list of pods are kept, because Marathon ignores that list. Marathon: raml/GroupConversion.scala.
 type updateBuilder struct {
 	s        *services.Scheduler
 	services services.Change
 	groups   services.GroupChange
 	errs     app.Errors
 
-	// Candidates for deletion. They remain if the request defines them, or for a group anything below it.
+	// These apps and groups will be deleted unless the request defines them. A group is also kept if the request
+	// defines one of its members.
 	obsoleteApps, obsoleteGroups []string
 }
 
@@ -36,7 +37,7 @@ func isGroup(raw map[string]any) bool {
 	return raw["apps"] != nil || raw["groups"] != nil || raw["pods"] != nil
 }
 
-// update returns the result, or the errors of all definitions.
+// update returns the combined update, or the validation errors of all definitions.
 func (b *updateBuilder) update() (services.Update, error) {
 	if len(b.errs) > 0 {
 		return services.Update{}, b.errs
@@ -123,7 +124,7 @@ func (b *updateBuilder) addGroup(path, id string, raw map[string]any) {
 	}
 }
 
-// properties returns the current properties of a group with those that raw sets.
+// properties returns a group's current properties, overridden by those in raw.
 func (b *updateBuilder) properties(path, id string, raw map[string]any) *services.Group {
 	g, exists := b.s.Group(id)
 	if raw["dependencies"] != nil {

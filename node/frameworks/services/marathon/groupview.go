@@ -70,7 +70,7 @@ func groupViewOf(r *http.Request, root string, st services.GroupStatus) *Group {
 	return views[root]
 }
 
-// groupEmbeds returns which kinds of members a request selects. If it names none, it gets all.
+// groupEmbeds returns which kinds of members a request selects. If the request names none, all kinds are selected.
 func groupEmbeds(r *http.Request) (apps, pods, groups bool) {
 	names := r.URL.Query()["embed"]
 	apps, pods = slices.Contains(names, "group.apps"), slices.Contains(names, "group.pods")

@@ -12,7 +12,7 @@ import (
 // Health is the result of one health check of an instance.
 type Health struct {
 	Alive            bool   `json:"alive"`
-	Failures         int    `json:"consecutiveFailures"` // 0 if not alive: there was no success yet in the grace period
+	Failures         int    `json:"consecutiveFailures"` // 0 while an unhealthy instance is in its grace period
 	FirstSuccess     string `json:"firstSuccess,omitempty"`
 	LastSuccess      string `json:"lastSuccess,omitempty"`
 	LastFailure      string `json:"lastFailure,omitempty"`
@@ -25,7 +25,8 @@ func (t Task) Healthy() bool {
 	return len(t.Health) > 0 && !slices.ContainsFunc(t.Health, func(h Health) bool { return !h.Alive })
 }
 
-// FailingCheck returns the first health check whose failures count, or nil if there is none.
+// FailingCheck returns the first health check that has counted failures (failures in the grace period do not count), or
+// nil if there is none.
 func (t Task) FailingCheck() *Health {
 	if at := slices.IndexFunc(t.Health, func(h Health) bool { return h.Failures > 0 }); at >= 0 {
 		return &t.Health[at]
@@ -72,8 +73,8 @@ func healthOf(a *app.App, i *services.Instance, now time.Time) (out []Health) {
 	return out
 }
 
-// lastSuccess estimates when a check last passed. Agents report every failure but no repeated success, so the check
-// has passed once per interval until its run of failures began or its agent became unreachable.
+// lastSuccess estimates when a check last passed. Agents report every failure but no repeated success, so the check is
+// assumed to have passed once per interval until it started failing or its agent became unreachable.
 func lastSuccess(r services.HealthResult, interval time.Duration, unreachable, now time.Time) time.Time {
 	until := now
 	if !unreachable.IsZero() {
@@ -88,9 +89,9 @@ func lastSuccess(r services.HealthResult, interval time.Duration, unreachable, n
 	return r.LastSuccess.Add(until.Sub(r.LastSuccess).Truncate(max(interval, time.Millisecond)))
 }
 
-// failsInGracePeriod reports whether an instance has not passed an HTTP, HTTPS or TCP check that must have run by now.
-// Marathon shows such an instance as unhealthy even while its failures do not count, unlike one whose checks are
-// MESOS_* or COMMAND. It runs the first check within 5 seconds. Marathon: core/health/impl/HealthCheckActor.scala.
+// failsInGracePeriod reports whether an instance has not yet passed an HTTP, HTTPS or TCP check that should have run by
+// now. Marathon runs the first such check within 5 seconds, and shows the instance as unhealthy even during the grace
+// period. It does not do so for MESOS_* and COMMAND checks. Marathon: core/health/impl/HealthCheckActor.scala.
 func failsInGracePeriod(a *app.App, i *services.Instance, now time.Time) bool {
 	if a == nil || i.Healthy != nil || i.State != "TASK_RUNNING" || i.Config != a.VersionInfo.LastConfigChange {
 		return false

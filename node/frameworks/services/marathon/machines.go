@@ -11,7 +11,7 @@ import (
 // machinesFor is how long the list of nodes is cached. The web UI polls every few seconds.
 const machinesFor = 10 * time.Second
 
-// machines holds the nodes that run tasks.
+// machines caches the list of nodes that run tasks.
 type machines struct {
 	mu   sync.Mutex
 	at   time.Time

@@ -38,7 +38,7 @@ func (a *API) pods(w http.ResponseWriter, r *http.Request) error {
 	return only(w, http.MethodHead, http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete)
 }
 
-// podsOf reads one pod, or all for "/".
+// podsOf returns the pod with the given ID, or all pods if the ID is "/".
 func (a *API) podsOf(r *http.Request, id string) (list []services.Status, err error) {
 	err = a.do(r, func(s *services.Scheduler, now time.Time) error {
 		if id == "/" {

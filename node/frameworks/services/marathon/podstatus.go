@@ -74,7 +74,7 @@ type EndpointStatus struct {
 	Healthy  *bool  `json:"healthy,omitempty"`
 }
 
-// Condition is a named state of a container. The only one is "healthy".
+// Condition is a named state of a container. The only condition is "healthy".
 type Condition struct {
 	Name        string `json:"name"`
 	Value       string `json:"value"`

@@ -43,7 +43,8 @@ type OffersSummary struct {
 	RejectAttempt []RejectReason `json:"rejectSummaryLaunchAttempt"`
 }
 
-// RejectReason counts the offers declined for one reason, among those that passed the earlier reasons.
+// RejectReason counts the offers that were declined for one reason. Offers declined for an earlier reason in the list
+// are not counted again.
 type RejectReason struct {
 	Reason    string `json:"reason"`
 	Declined  int    `json:"declined"`
@@ -61,7 +62,7 @@ type UnusedOffer struct {
 	} `json:"offer"`
 	Reason    []string `json:"reason"`
 	Message   string   `json:"message"`         // which resources the node lacks; a muster extension
-	Never     bool     `json:"never,omitempty"` // the instance would not fit on any node, even an empty one; a muster extension
+	Never     bool     `json:"never,omitempty"` // the instance fits on no node, even if empty; not in Marathon
 	Timestamp string   `json:"timestamp"`
 }
 

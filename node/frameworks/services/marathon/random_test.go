@@ -10,7 +10,7 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// requestGenerator makes random requests about few IDs, so that they often conflict.
+// requestGenerator makes random requests. It uses only a few service IDs, so that the requests often conflict.
 type requestGenerator struct {
 	*rand.Rand
 	versions, deployments []string
@@ -54,11 +54,11 @@ func checkDefinitions(s *services.Scheduler, now time.Time) error {
 	used := map[int]bool{0: true}
 	for _, st := range s.Services(now, func(string) bool { return true }) {
 		if _, isGroup := s.Group(st.App.ID); isGroup {
-			return fmt.Errorf("%s is a service and a group", st.App.ID)
+			return fmt.Errorf("the ID %s belongs to both a service and a group", st.App.ID)
 		}
 		for _, port := range services.ServicePorts(st.App) {
 			if used[port] {
-				return fmt.Errorf("%s has the service port %d", st.App.ID, port)
+				return fmt.Errorf("service %s uses service port %d, which is already in use", st.App.ID, port)
 			}
 			used[port] = true
 		}
@@ -91,7 +91,7 @@ func FuzzRequestSequences(f *testing.F) {
 			before := state()
 			plan := send(api, call+"&dryRun=true", body)
 			if state() != before {
-				t.Fatal("the dry run changed something")
+				t.Fatal("the dry run changed the scheduler's state")
 			}
 			switch real := send(api, call, body); {
 			case real.Code == 202: // a cancellation, which has no dry run

@@ -75,7 +75,7 @@ func readDefinitions(w http.ResponseWriter, r *http.Request) ([]map[string]any, 
 	return list, nil
 }
 
-// hasOnly reports whether all fields of an object that are not null are among the given ones.
+// hasOnly reports whether an object has no non-null fields other than the given ones.
 func hasOnly(raw map[string]any, fields ...string) bool {
 	for key, value := range raw {
 		if value != nil && !slices.Contains(fields, key) {

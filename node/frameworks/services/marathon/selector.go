@@ -12,8 +12,8 @@ var (
 	compare = regexp.MustCompile(`^(.+?)\s*(==|!=)\s*(.*)$`)
 )
 
-// parseSelector reads a label selector: terms with commas between them, all of which must hold. The
-// label must exist for all of them.
+// parseSelector parses a label selector, which is a comma-separated list of terms that must all match. Every term
+// requires its label to exist.
 func parseSelector(text string) (func(map[string]string) bool, error) {
 	var terms []func(map[string]string) bool
 	for _, term := range splitTerms(text) {

@@ -22,8 +22,8 @@ type accepted struct {
 	before, after services.Change      // the requested services
 }
 
-// submit is the path of every request that changes definitions. It authorizes and deploys the update, then calls
-// respond. With dryRun it takes the same path, but only plans the update and responds with the steps.
+// submit handles every request that changes definitions. It authorizes and deploys the update, then calls respond. With
+// dryRun it performs the same checks, but only plans the update and responds with the steps.
 func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, respond func(accepted) error) error {
 	undoAfter, err := undoLimit(r)
 	if err != nil {
@@ -88,12 +88,12 @@ func writeDeployment(w http.ResponseWriter, code int, d *services.Deployment) er
 	return write(w, code, map[string]string{"version": d.Version, "deploymentId": d.ID})
 }
 
-// updateOf returns the update of one service.
+// updateOf returns an update that changes a single service.
 func updateOf(id string, next *app.App) services.Update {
 	return services.Update{Services: services.Change{id: next}}
 }
 
-// undoLimit reads undoAfterSeconds, which Marathon does not have. Zero means no limit.
+// undoLimit parses the undoAfterSeconds parameter, a muster extension. Zero means no limit.
 func undoLimit(r *http.Request) (time.Duration, error) {
 	text := r.URL.Query().Get("undoAfterSeconds")
 	seconds, err := strconv.ParseFloat(cmp.Or(text, "0"), 64)
@@ -103,7 +103,8 @@ func undoLimit(r *http.Request) (time.Duration, error) {
 	return app.Duration(seconds), nil
 }
 
-// rejectDryRun is for requests that cannot be planned. They must not be carried out in spite of dryRun.
+// rejectDryRun returns an error if dryRun is set on a request that does not support it, so that the request is not
+// executed by mistake.
 func rejectDryRun(r *http.Request) error {
 	if flag(r, "dryRun", false) {
 		return refuse(http.StatusBadRequest, "this request does not support dryRun")

@@ -18,7 +18,7 @@ import (
 // summary is a service's entry in the web UI's lists. It is small because there may be thousands of services.
 type summary struct {
 	ID        string  `json:"id"`
-	State     string  `json:"state"` // quarantined, waits, is changed, scaled to 0, not all ready, runs
+	State     string  `json:"state"` // display label for the service; see standing
 	Why       string  `json:"why,omitempty"`
 	Ready     int     `json:"ready"`
 	Instances int     `json:"instances"`
@@ -177,7 +177,8 @@ func progress(s services.Summary) string {
 	return text
 }
 
-// whyWaiting explains why a service's instances are not launched, naming the nodes that were last rejected.
+// whyWaiting explains why a service's instances are not launched. It names the nodes whose offers were declined most
+// recently.
 func whyWaiting(s services.Summary, machines []placement.Machine) string {
 	const named = 5
 	if f := s.LastFailure; s.Delayed && f != nil {

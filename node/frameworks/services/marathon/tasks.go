@@ -108,9 +108,9 @@ func (a *API) appTasks(w http.ResponseWriter, r *http.Request, id, task string) 
 	})
 }
 
-// goMarathonAppID corrects the app ID in go-marathon's requests for one task. That client derives the ID from the
-// task's by cutting at the last dot and replacing underscores, which was right for the task IDs before Marathon 1.8.
-// For shop_web.instance-UUID._app.1 it sends /shop/web.instance-UUID./app. Other IDs are returned unchanged.
+// goMarathonAppID corrects the app ID in go-marathon's requests for one task. That client derives the ID from the task
+// ID by cutting at the last dot and replacing underscores, which was right for the task IDs before Marathon 1.8. For
+// shop_web.instance-UUID._app.1 it sends /shop/web.instance-UUID./app. Other IDs are returned unchanged.
 func goMarathonAppID(id, task string) string {
 	at := strings.LastIndex(task, ".")
 	if at > 0 && id == app.Path(strings.ReplaceAll(task[:at], "_", "/"), "/") {

@@ -47,8 +47,8 @@ type LifeTime struct {
 	Median  float64 `json:"medianSeconds"`
 }
 
-// taskStatsOf returns statistics for each of Marathon's classes of instances that is not empty.
-// Marathon: core/appinfo/TaskStatsByVersion.scala.
+// taskStatsOf returns statistics for each non-empty category of instances that Marathon defines. Marathon:
+// core/appinfo/TaskStatsByVersion.scala.
 func taskStatsOf(st services.Status, now time.Time) map[string]TaskStats {
 	versions, out := st.App.VersionInfo, map[string]TaskStats{}
 	for name, includes := range map[string]func(*services.Instance) bool{

@@ -195,7 +195,8 @@ func tasksOf(st services.Status) []Task {
 		for _, m := range i.Members {
 			t.Containers = append(t.Containers, Container{m.Name, m.Task, m.State})
 		}
-		// Load balancers must not route to a dormant instance. Marathon: raml/TaskConversion.scala.
+		// Hide the ports of an instance that has no task, so that load balancers do not route to it. Marathon:
+		// raml/TaskConversion.scala.
 		if i.Dormant {
 			t.Ports = []uint64{}
 		} else if !i.Started.IsZero() {

@@ -12,7 +12,7 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// The routes below /v2/volumes are not Marathon's.
+// The routes below /v2/volumes are a muster extension. Marathon does not have them.
 
 // VolumeSet is the persistent volumes of one instance.
 type VolumeSet struct {
@@ -46,8 +46,8 @@ func localVolumes(service string, volumes []placement.Volume) []LocalVolume {
 	return out
 }
 
-// currentMachines returns the agents without the cache that the lists use, because a reservation that was released a
-// moment ago would look orphaned.
+// currentMachines returns the current agents, bypassing the cache. With cached data, a reservation that was just
+// released would look orphaned.
 func (a *API) currentMachines(r *http.Request) []placement.Machine {
 	if a.info.Machines == nil {
 		return nil
@@ -100,7 +100,8 @@ func (a *API) wipeVolumes(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
-// changeVolumes authorizes and applies a change. The volumes of a deleted service need the right to run as root.
+// changeVolumes authorizes and applies a change to volumes. Changing the volumes of a deleted service requires
+// permission to run tasks as root.
 func (a *API) changeVolumes(
 	w http.ResponseWriter, r *http.Request, change func(*services.Scheduler, time.Time, []placement.Machine) error,
 ) error {
