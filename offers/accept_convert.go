@@ -8,8 +8,8 @@ import (
 	"muster/offers/validate"
 )
 
-// maxConverted limits the work in one ACCEPT. Each converted resource costs the number of distinct reservations and
-// volumes on the agent.
+// maxConverted limits the processing cost of one ACCEPT call. The cost of converting a resource is the number of
+// distinct reservations and volumes on the agent.
 const maxConverted = 20_000
 
 // convert applies a resource-converting operation of an ACCEPT to the remaining offered resources.

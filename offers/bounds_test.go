@@ -59,7 +59,7 @@ func TestStatusMessageSizeIsLimited(t *testing.T) {
 		size += len(line)
 	}
 	if len(s.w.log) != 102 || size > 102*(cluster.MaxText+200) {
-		t.Errorf("got %d responses with %d bytes in total", len(s.w.log), size)
+		t.Errorf("got %d responses with %d bytes in total, want 102 with truncated messages", len(s.w.log), size)
 	}
 }
 
@@ -86,8 +86,8 @@ func TestReservationsPerAgentAreLimited(t *testing.T) {
 	if n := s.w.core.Agents["m1-S0"].Total.Parts(); n != validate.MaxParts {
 		t.Errorf("the agent has %d resource parts, want MaxParts", n)
 	}
-	// The cost of unreserving one part equals the agent's number of parts, so unreserving all parts exceeds
-	// maxConverted.
+	// Unreserving one reservation costs as much as the agent has reservations, so unreserving all of them in one call
+	// exceeds the limit maxConverted.
 	s.w.advance(10 * time.Second)
 	s.heartbeats()
 	s.w.log = nil
@@ -114,7 +114,7 @@ func TestQueuedCallsAreLimited(t *testing.T) {
 	s.w.log = nil
 	s.run("call 1 s2 m1-0000 :: type: REVIVE")
 	if got := s.w.takeLog(); !strings.Contains(got, "reply 503") {
-		t.Errorf("the call over the limit got %q, want 503", got)
+		t.Errorf("the call that exceeds the queue limit got %q, want status 503", got)
 	}
 	s.w.hold = false
 	s.w.settle()
@@ -170,7 +170,7 @@ func TestLargeInvalidCallsAreRejectedQuickly(t *testing.T) {
 		took += time.Since(began)
 	}
 	if took > 10*time.Second {
-		t.Errorf("the calls took %v", took)
+		t.Errorf("rejecting the invalid calls took %v, want at most 10s", took)
 	}
 }
 
@@ -194,9 +194,9 @@ func TestFrameworkInfoToAgentsIsRateLimited(t *testing.T) {
 		}}}})
 	}
 	if sent != 1 {
-		t.Errorf("sent %d times immediately, want 1", sent)
+		t.Errorf("FrameworkInfo was sent to the agent %d times immediately, want 1", sent)
 	}
 	if s.run("pass 1s"); sent != 2 {
-		t.Errorf("sent %d times in total, want 2", sent)
+		t.Errorf("FrameworkInfo was sent to the agent %d times after a second, want 2", sent)
 	}
 }

@@ -94,7 +94,7 @@ func TestRedactedRecordingReplays(t *testing.T) {
 	}
 }
 
-// recorder records every leader term of a world in memory, in the format that a daemon writes to a file.
+// recorder records every leader term of a test cluster in memory, in the format that a daemon writes to a file.
 type recorder struct {
 	t       testing.TB
 	redact  *record.Redactor // nil disables redaction
@@ -174,7 +174,7 @@ func replayed(b []byte) (effects []byte, err error) {
 			return effects, err
 		}
 		if !p.Checked {
-			return effects, errors.New("a step was not checked")
+			return effects, errors.New("a replayed step was not checked against the recording")
 		}
 		effects = append(effects, r.EffectBytes()...)
 	}
@@ -186,7 +186,7 @@ func recorded(t *testing.T, seed uint64, rounds int, p *recorder) *recorder {
 	t.Helper()
 	offers.Simulate(t, seed, rounds, p)
 	if len(p.effects) < 10_000 {
-		t.Fatalf("got only %d bytes of effects", len(p.effects))
+		t.Fatalf("recorded %d bytes of effects, want at least 10000", len(p.effects))
 	}
 	return p
 }
@@ -198,6 +198,7 @@ func replays(t *testing.T, p *recorder) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, p.effects) {
-		t.Fatalf("the effects differ: %d bytes, then %d bytes", len(p.effects), len(got))
+		t.Fatalf("the recorded effects (%d bytes) differ from the replayed effects (%d bytes)",
+			len(p.effects), len(got))
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"muster/offers/registry"
 )
 
-// Witness observes every leader term and every step of a world. The recording implementation is in package offers_test,
-// because package replay imports this package.
+// Witness observes every leader term and every step of a test cluster. The recording implementation is in package
+// offers_test, because package replay imports this package.
 type Witness interface {
 	Lead(cluster.Config, *registry.State)
 	Step(time.Time, Input, []cluster.Effect)
@@ -20,7 +20,7 @@ func Simulate(t *testing.T, seed uint64, rounds int, w Witness) {
 	newSimulation(t, seed, w).runRounds(rounds)
 }
 
-// Disturb sends a Master random messages and launches, which are derived from choices.
+// Disturb sends a Master random messages and launches. The bytes in choices determine the random decisions.
 func Disturb(t *testing.T, choices []byte, witness Witness) {
 	w := newWitnessedWorld(t, cluster.Config{}, witness)
 	w.lenient = true

@@ -15,7 +15,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// chooser makes random choices from the fuzzer's bytes. When those run out, it uses a generator that they seed.
+// chooser derives random choices from the fuzzer's input. When the input runs out, it continues with a generator that
+// is seeded from the input.
 type chooser struct {
 	data []byte
 	rand *rand.Rand
@@ -53,7 +54,7 @@ func (c *chooser) fill(m protoreflect.Message, pool []string, depth int) {
 	}
 }
 
-// set gives one field a random value.
+// set sets one field of a message to a random value.
 func (c *chooser) set(m protoreflect.Message, f protoreflect.FieldDescriptor, pool []string, depth int) {
 	switch {
 	case f.IsMap():
@@ -119,7 +120,7 @@ func names(w *world) []string {
 	return pool
 }
 
-// chaos returns a random input.
+// chaos returns a random input for the Master.
 func chaos(w *world, c *chooser) Input {
 	agent, gateway := cluster.Link(1+c.n(4)), cluster.Link(10+c.n(3))
 	switch c.n(12) {

@@ -36,7 +36,7 @@ type world struct {
 	held           []*registry.Op // proposals that are waiting for a result
 	hold           bool           // hold proposals until commit is called
 	log            []string       // effects since the last takeLog
-	lenient        bool           // call IDs may repeat
+	lenient        bool           // if set, the harness allows repeated call IDs
 	onInput        func(Input)
 	onEffect       func(cluster.Effect)
 	onLog          func(string)
@@ -47,7 +47,7 @@ type world struct {
 	witness        Witness // may be nil
 	replies        map[uint64]int
 	requests       map[uint64]int
-	every          int // number of steps between full verifications [1]
+	every          int // number of steps between full verifications; defaults to 1
 	steps          int
 	verified       int // number of full verifications so far
 }
@@ -62,7 +62,7 @@ var ParseACLs = acl.Parse
 
 func newWorld(t testing.TB, cfg cluster.Config) *world { return newWitnessedWorld(t, cfg, nil) }
 
-// newWitnessedWorld returns a world that reports its terms and steps to witness, which may be nil.
+// newWitnessedWorld returns a test cluster that reports its leader terms and steps to witness, which may be nil.
 func newWitnessedWorld(t testing.TB, cfg cluster.Config, witness Witness) *world {
 	if cfg.MasterID == "" {
 		cfg.MasterID = "m1"
@@ -253,17 +253,19 @@ func (w *world) verify() error {
 	return errors.Join(append(errs, w.verifyView())...)
 }
 
-// verifyI2 checks that no offered resources are in use or missing from their agent.
+// verifyI2 checks invariant I2: offered resources must exist on their agent and must not be in use.
 func (m *Master) verifyI2() error {
 	for _, a := range cluster.Sorted(m.Agents) {
 		free := a.Total.NonRevocable().Sub(a.Allocated.Unallocate().NonRevocable())
 		offered := a.Offered.Unallocate()
 		if !free.Contains(offered.NonRevocable().NonShared()) {
-			return fmt.Errorf("agent %s: I2: offered %s of %s, %s allocated", a.ID, a.Offered, a.Total, a.Allocated)
+			return fmt.Errorf("agent %s violates invariant I2: offered %s is not free (total %s, allocated %s)",
+				a.ID, a.Offered, a.Total, a.Allocated)
 		}
 		for _, v := range offered.Shared().Proto() {
 			if !a.Total.Contains(resource.Of(v)) {
-				return fmt.Errorf("agent %s: I2: volume %s is offered but does not exist", a.ID, resource.Of(v))
+				return fmt.Errorf("agent %s violates invariant I2: volume %s is offered but does not exist",
+					a.ID, resource.Of(v))
 			}
 		}
 	}
@@ -414,7 +416,7 @@ func (w *world) verifyView() error {
 	var errs []error
 	same := func(what string, core, view int) {
 		if core != view {
-			errs = append(errs, fmt.Errorf("the core has %d %s, the view %d", core, what, view))
+			errs = append(errs, fmt.Errorf("the core has %d %s, but the published view has %d", core, what, view))
 		}
 	}
 	admitted, tasks := 0, 0
@@ -425,11 +427,13 @@ func (w *world) verifyView() error {
 		tasks += f.Tasks.Len()
 		got := w.view.Framework(f.ID)
 		if f.Admitted() && (got.GetConnected() != f.Subscribed() || got.GetActive() != f.Active() || !proto.Equal(got.GetFrameworkInfo(), f.Info)) {
-			errs = append(errs, fmt.Errorf("framework %s: the view shows %v", f.ID, got))
+			errs = append(errs, fmt.Errorf("framework %s: the published view differs from the core's state: %v",
+				f.ID, got))
 		}
 		for t := range f.Tasks.All {
 			if v := w.view.Task(f.ID, t.ID); v.GetState() != t.Msg.GetState() {
-				errs = append(errs, fmt.Errorf("task %s: the view shows %s, not %s", t.ID, v.GetState(), t.Msg.GetState()))
+				errs = append(errs, fmt.Errorf("task %s: the published view has state %s, want %s",
+					t.ID, v.GetState(), t.Msg.GetState()))
 			}
 		}
 	}
@@ -439,7 +443,8 @@ func (w *world) verifyView() error {
 	same("offers", len(m.Offers), len(w.view.Offers()))
 	same("inverse offers", len(m.Inverse.Open), len(w.view.InverseOffers()))
 	if !proto.Equal(w.view.GetMaintenanceSchedule().GetSchedule(), m.Registry.MaintenanceSchedule()) {
-		errs = append(errs, fmt.Errorf("the view shows another maintenance schedule: %v", w.view.GetMaintenanceSchedule()))
+		errs = append(errs, fmt.Errorf("the published maintenance schedule differs from the stored one: %v",
+			w.view.GetMaintenanceSchedule()))
 	}
 	same("tasks", tasks, len(w.view.Tasks()))
 	operations := 0
@@ -453,7 +458,7 @@ func (w *world) verifyView() error {
 		used, err2 := resource.FromProto(got.GetAllocatedResources())
 		total, err3 := resource.FromProto(got.GetTotalResources())
 		if err != nil || err2 != nil || err3 != nil || !total.Equal(a.Capacity()) || !offered.Equal(a.Offered) || !used.Equal(a.Allocated) || got.GetActive() != m.Offerable(a) {
-			errs = append(errs, fmt.Errorf("agent %s: the view shows %v", a.ID, got))
+			errs = append(errs, fmt.Errorf("agent %s: the published view differs from the core's state: %v", a.ID, got))
 		}
 	}
 	return errors.Join(errs...)

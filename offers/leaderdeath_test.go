@@ -94,7 +94,7 @@ func TestSuccessfulCallsSurviveFailures(t *testing.T) {
 			_, none, _ := runWithFailure(t, make, -1, failure{})
 			steps, done, s := runWithFailure(t, make, 1000, failure{})
 			if none == done || s.answer/100 != 2 {
-				t.Fatalf("got status %d, and the state is\n%s", s.answer, done)
+				t.Fatalf("got status %d, want 2xx and a changed state; the state is\n%s", s.answer, done)
 			}
 			unanswered := []string{none, done}
 			for _, part := range partialResults[name] {
@@ -134,8 +134,8 @@ type pendingStep struct {
 	agent  *simAgent
 }
 
-// runWithFailure makes the calls, and lets the last one proceed for at most the given number of steps, or skips it if
-// that is -1. It then injects the failure and lets the cluster settle.
+// runWithFailure makes the calls, and runs the last call for at most the given number of steps. If that number is -1,
+// the last call is skipped. It then injects the failure and waits for the cluster to settle.
 func runWithFailure(t *testing.T, calls func(*steppedCluster) []Input, most int, how failure) (steps int, found string, s *steppedCluster) {
 	s = &steppedCluster{simulation: newSimulation(t, 1, nil)}
 	s.reliable, s.scenario = true, &scenario{t: t, w: s.w}
@@ -172,7 +172,7 @@ func runWithFailure(t *testing.T, calls func(*steppedCluster) []Input, most int,
 	return steps, s.finalState(), s
 }
 
-// injectFailure delivers or drops the effects in flight, as how specifies.
+// injectFailure simulates the given failure by delivering or dropping the effects that are in flight.
 func (s *steppedCluster) injectFailure(how failure) {
 	flight := s.flight
 	s.flight, s.w.onEffect = nil, s.receive
@@ -288,7 +288,7 @@ func (s *steppedCluster) convert(operations ...string) []Input {
 			return []Input{s.callOf(f, &scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: call})}
 		}
 	}
-	s.t.Fatal("the first agent is not offered")
+	s.t.Fatal("found no offer for the first agent")
 	return nil
 }
 
@@ -377,7 +377,7 @@ func (s *steppedCluster) finalState() string {
 			}
 		}
 		if known != nil && !known.Total.Equal(a.total) {
-			s.t.Errorf("%s has %s, but the leader records %s", a.peer, a.total, known.Total)
+			s.t.Errorf("agent %s has total resources %s, but the leader records %s", a.peer, a.total, known.Total)
 		}
 		add("%s is registered: %t, has %s and runs %d", a.peer, known != nil, a.total, has)
 	}

@@ -25,7 +25,7 @@ type Master struct {
 	roles    *roles
 	rates    *ratelimit.Limiter // rate limits for scheduler calls
 	explains explain.Limit
-	hoarding *timers.Timer // runs while offers are outstanding; see expireHoarded
+	hoarding *timers.Timer // offer expiry timer; runs while offers are outstanding
 }
 
 // New returns a Master that starts from the given replicated state. It takes ownership of state, so the caller must not

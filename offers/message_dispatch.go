@@ -15,7 +15,7 @@ func (m *Master) fromAgent(id cluster.Link, msg *protocol.AgentToMaster) {
 		return
 	}
 	if l.Registration != nil {
-		return // a registration is pending, so the message belongs to the agent's previous registration
+		return // ignore stale messages while a new registration is pending
 	}
 	a := l.Agent
 	if a == nil {

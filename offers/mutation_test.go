@@ -21,7 +21,7 @@ type scenarioTrace struct {
 
 type event struct {
 	at time.Time
-	in Input // never Committed or Tick, which the world generates itself
+	in Input // never Committed or Tick, which the test harness generates
 }
 
 // loadTraces returns the traces of all scenarios. Together they contain every kind of message from agents, frameworks
@@ -137,7 +137,7 @@ func replayMutated(t *testing.T, lives []*scenarioTrace, data []byte) {
 		switch c.n(16) {
 		case 0, 1:
 			w.do(c.mutated(w, e.in))
-		case 2: // the mutated message, followed by the original
+		case 2: // send the mutated message and then the original
 			w.do(c.mutated(w, e.in))
 			w.do(e.in)
 		case 3:

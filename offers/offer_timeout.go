@@ -44,7 +44,7 @@ func (m *Master) watchHoarding() {
 
 // expireHoarded expires all offers of non-responding frameworks early if another framework is waiting. A framework that
 // is already limited to one agent loses that offer too, because that agent may be the only suitable one. The exception
-// is an offer made after the waiting framework asked, because that framework has passed over the agent.
+// is an offer made after the waiting framework asked, because that framework did not want the agent.
 func (m *Master) expireHoarded() {
 	asked := m.lastUnmetDemand()
 	if asked.IsZero() {

@@ -50,7 +50,7 @@ func (m *Master) addOffer(f *cluster.Framework, a *cluster.Agent, role string, r
 	o := &cluster.Offer{Framework: f, Agent: a, Role: role, Resources: res, Created: m.Now}
 	o.ID, o.Number = m.IDs.Offer()
 	m.Offers[o.ID] = o
-	// Offers that were ignored long ago do not count.
+	// Start a new period of ignored offers, unless the framework has been ignoring offers recently.
 	if f.Ignoring.IsZero() || len(f.Offers) == 0 && m.Now.Sub(f.LastHeld) > minOfferHold {
 		f.Ignoring = m.Now
 	}

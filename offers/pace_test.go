@@ -68,7 +68,7 @@ func TestBurstIsPacedByClientReads(t *testing.T) {
 	r.call(reconcileCall(burst))
 	for len(r.received) < burst {
 		if ahead := len(r.received) - r.read; ahead != outbox.Window {
-			t.Fatalf("%d events were sent ahead of the reader, want %d", ahead, outbox.Window)
+			t.Fatalf("%d events were sent but not yet read, want %d", ahead, outbox.Window)
 		}
 		r.reads(1000)
 	}
@@ -87,7 +87,7 @@ func TestBurstContinuesOnNewLink(t *testing.T) {
 	r.s.run("gateway 1")
 	r.announce(1)
 	if len(r.received) != 500 {
-		t.Fatalf("%d events after the link was back, want 500", len(r.received))
+		t.Fatalf("received %d events after the link reconnected, want 500", len(r.received))
 	}
 }
 
@@ -98,7 +98,7 @@ func TestStreamIsClosedIfClientNeverReads(t *testing.T) {
 	}
 	r.s.run("pass 1s")
 	if f := r.s.w.core.Frameworks["m1-0000"]; f.Session != nil {
-		t.Fatalf("the session is still open with %d events queued", f.Session.Outbox.Len())
+		t.Fatalf("the session is still open with %d events queued, want it closed", f.Session.Outbox.Len())
 	}
 }
 
@@ -108,7 +108,7 @@ func TestReadProgressIsCappedAtSentEvents(t *testing.T) {
 	r.received = nil
 	r.call(reconcileCall(3 * outbox.Window))
 	if len(r.received) != outbox.Window {
-		t.Fatalf("%d events at once, want %d", len(r.received), outbox.Window)
+		t.Fatalf("received %d events in one burst, want %d", len(r.received), outbox.Window)
 	}
 }
 
@@ -127,9 +127,9 @@ func TestReconciliationUsesStateAtSendTime(t *testing.T) {
 	r.s.run("ack 1 s1 m1-0000 m1-S0 t2 3")
 	r.reads(3 * outbox.Window)
 	r.reads(3 * outbox.Window)
-	// t1 is reconciled; t2 has only its terminal update.
+	// Expect a reconciliation update for t1, and only the terminal update for t2.
 	if reported := fmt.Sprint(r.received[2*outbox.Window:]); reported != "[t1 t2]" {
-		t.Fatalf("unexpected events after the burst: %v", reported)
+		t.Fatalf("got events %v after the burst, want [t1 t2]", reported)
 	}
 }
 
@@ -158,6 +158,6 @@ func TestQueuedExecutorMessagesAreLimited(t *testing.T) {
 			FrameworkId: cluster.FrameworkID("m1-0000"), ExecutorId: cluster.ExecutorID("e"), Data: make([]byte, 1<<20)}}}})
 	}
 	if s := r.s.w.core.Frameworks["m1-0000"].Session; s == nil || s.Outbox.Len() != 1 {
-		t.Errorf("session is open: %t; %d MB are queued", s != nil, s.Outbox.Len())
+		t.Errorf("got session open = %t with %d queued messages, want an open session with 1", s != nil, s.Outbox.Len())
 	}
 }

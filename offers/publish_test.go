@@ -33,13 +33,15 @@ func TestFrameworkTotalsArePublishedInBatches(t *testing.T) {
 			m.Dirty.Idle = c.idle
 			now := began.Add(c.after)
 			if got := countFrameworkEvents(m.Step(now, Tick{})); (got == c.frameworks) != c.told || got != 0 && !c.told {
-				t.Fatalf("published %d of %d frameworks", got, c.frameworks)
+				t.Fatalf("published %d of %d frameworks on a busy tick, want publishing = %t",
+					got, c.frameworks, c.told)
 			}
 			if m.Dirty.Resources() == c.told {
 				t.Fatalf("unexpected pending changes: %v", m.Dirty.Waiting)
 			}
 			if got := countFrameworkEvents(m.Step(now, Tick{})); (got == c.frameworks) == c.told {
-				t.Fatalf("published %d frameworks on an idle tick", got)
+				t.Fatalf("published %d frameworks on an idle tick, want all if and only if they were still pending",
+					got)
 			}
 		})
 	}

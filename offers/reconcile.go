@@ -64,7 +64,7 @@ func (m *Master) latestStatus(t *task.Task) *mesos.TaskStatus {
 
 // unknownTaskStatus returns the status to report for an unknown task, based on the agent that the framework specified.
 // It returns nil while that agent may still re-register with the task. If no agent is specified, it returns nil while
-// any agent may.
+// any agent may still re-register.
 func (m *Master) unknownTaskStatus(task, agent string) *mesos.TaskStatus {
 	say := func(s mesos.TaskState, text string) *mesos.TaskStatus {
 		return m.Status(task, agent, "", s, mesos.TaskStatus_REASON_RECONCILIATION, "Reconciliation: "+text)

@@ -16,14 +16,15 @@ import (
 func TestConfiguredWeightsApplyOnlyInitially(t *testing.T) {
 	w := newWorld(t, cluster.Config{Weights: map[string]float64{"a": 2, "b": 3}})
 	if got := w.registry.Weight("a"); got != 2 || w.registry.Weight("b") != 3 || len(w.view.Weights()) != 2 {
-		t.Errorf("wrong weights: a has %g in the registry, and the view shows %v", got, w.view.Weights())
+		t.Errorf("role a has weight %g in the registry and the view has %v, want a = 2 and b = 3",
+			got, w.view.Weights())
 	}
 	if err := w.registry.Apply(updateWeights([]*mesos.WeightInfo{{Role: proto.String("a"), Weight: proto.Float64(5)}})); err != nil {
 		t.Fatal(err)
 	}
 	w.failover()
 	if got := w.registry.Weight("a"); got != 5 {
-		t.Errorf("after a failover the weight of a is %g", got)
+		t.Errorf("the weight of role a is %g after a failover, want 5", got)
 	}
 }
 
@@ -33,7 +34,8 @@ func (w *world) verifyRoles() error {
 	consumed := w.core.roles.consumed()
 	for _, r := range w.view.Roles() {
 		if got := consumed(r.Name); !got.Equal(r.Consumed) {
-			errs = append(errs, fmt.Errorf("role %s consumes %s, the view shows %s", r.Name, got, r.Consumed))
+			errs = append(errs, fmt.Errorf("role %s consumes %s, but the published view shows %s",
+				r.Name, got, r.Consumed))
 		}
 	}
 	return errors.Join(errs...)

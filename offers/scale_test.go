@@ -81,8 +81,9 @@ func TestClusterWideOperatorCallsScale(t *testing.T) {
 	}
 	do(GatewayDisconnected{Link: 0})
 	took := time.Since(began) - enter
-	t.Logf("setup took %v, the rest %v", enter, took)
+	t.Logf("setup took %v, and the operator calls took %v", enter, took)
 	if took > 10*enter {
-		t.Errorf("setup took %v, the rest %v", enter, took)
+		t.Errorf("setup took %v and the operator calls %v, want the calls to take at most 10 times as long",
+			enter, took)
 	}
 }

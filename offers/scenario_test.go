@@ -214,7 +214,7 @@ func (s *scenario) run(line string) string {
 			w.commit(nil)
 		}
 		w.settle()
-	case "free": // commit proposals immediately again
+	case "free": // free: stop holding proposals and commit them immediately
 		w.hold = false
 		w.settle()
 	case "failover": // failover [after=DURATION] [region=REGION/ZONE] [missed=PEER silent=DURATION]: a new leader starts from the committed state; it last had contact with PEER that long ago
@@ -247,7 +247,7 @@ func (s *scenario) run(line string) string {
 	return ""
 }
 
-// begin creates a world whose agents immediately confirm that they have written each operation.
+// begin creates a test cluster whose agents immediately confirm that they have written each operation.
 func (s *scenario) begin(cfg cluster.Config) {
 	s.w = newWorld(s.t, cfg)
 	s.w.onLog = func(string) {} // log effects even though onEffect is set

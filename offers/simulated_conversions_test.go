@@ -38,7 +38,7 @@ func (s *simulation) apply(a *simAgent, m *protocol.ApplyOperation) {
 	}
 	if total, no := a.total.Apply(conversions...); no != nil {
 		if !a.failed {
-			s.t.Fatalf("agent %s on %s received an operation that it cannot apply: %v", a.id, a.total, no)
+			s.t.Fatalf("agent %s with resources %s received an operation that it cannot apply: %v", a.id, a.total, no)
 		}
 	} else if s.reliable || s.r.IntN(12) > 0 {
 		a.total, state = total, mesos.OperationState_OPERATION_FINISHED
@@ -211,7 +211,8 @@ func (s *simulation) checkRevived(f *simFramework) {
 		why, _ := s.w.core.Allocator.Explain(s.w.now, f.id, role, "", func(string) string { return "" })
 		for _, finding := range why.Findings {
 			if finding.Reason == allocator.Refused {
-				s.t.Fatalf("framework %s is not offered %v under %s, although it revived after declining", f.id, finding.Examples, role)
+				s.t.Fatalf("framework %s revived offers, but is still not offered agents %v in role %s",
+					f.id, finding.Examples, role)
 			}
 		}
 	}
@@ -228,14 +229,15 @@ func (s *simulation) checkQuota(o *cluster.Offer) {
 		for kind, limit := range s.w.core.Registry.Quota(role).GetLimits() {
 			most := int64(limit.GetValue() * resource.Milli)
 			if now := s.charged(role, kind); mine.Scalar(kind) > 0 && now > most {
-				s.t.Fatalf("role %s was offered %s: it has %d thousandths of %s, the limit is %d", role, mine, now, kind, most)
+				s.t.Fatalf("role %s was offered %s and now has %d thousandths of %s, above its quota limit of %d",
+					role, mine, now, kind, most)
 			}
 		}
 	}
 }
 
-// charged returns a role's quota consumption: the reservations of its subtree, and the unreserved resources that the
-// subtree uses or is offered.
+// charged returns a role's quota consumption: the reservations of the role's subtree, and the unreserved resources that
+// the subtree uses or is offered.
 func (s *simulation) charged(role, kind string) (sum int64) {
 	for _, a := range s.w.core.Agents {
 		for _, name := range simRoles {
@@ -252,7 +254,8 @@ func (s *simulation) charged(role, kind string) (sum int64) {
 func (s *simulation) checkTotalsConserved() {
 	for _, a := range cluster.Sorted(s.w.core.Agents) {
 		if got, want := a.Total.Original(), s.set(s.machine(a).resources); !got.Equal(want) {
-			s.t.Fatalf("agent %s has %s, which reduces to %s, want %s", a.ID, a.Total, got, want)
+			s.t.Fatalf("agent %s has %s, which is %s without reservations and volumes; want %s",
+				a.ID, a.Total, got, want)
 		}
 	}
 }

@@ -50,7 +50,8 @@ func (s *simulation) makeInvalid(t *mesos.TaskInfo) {
 	}
 }
 
-// pickResources returns a random part of left for a task. It may include reserved and revocable resources and volumes.
+// pickResources returns a random subset of the remaining offered resources for a task. It may include reserved and
+// revocable resources and volumes.
 func (s *simulation) pickResources(left resource.Set) resource.Set {
 	revocable, seen := map[string]bool{}, map[string]bool{}
 	used := resource.Set{}

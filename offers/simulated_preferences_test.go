@@ -15,7 +15,7 @@ import (
 // simMachine describes the resources and attributes of a simulated agent.
 type simMachine struct{ resources, rack, domain string }
 
-// The leader's region is "near".
+// simMachines lists the kinds of simulated machines. The leader is in the region "near".
 var simMachines = []simMachine{
 	{"cpus:4;mem:1024;disk:20;ports:[31000-31009]", "r1", "near/a"},
 	{"cpus:4;mem:1024;disk:20;ports:[31000-31009];gpus:1", "r1", "near/b"},
@@ -128,13 +128,16 @@ func (s *simulation) checkOffers() {
 		set := o.Resources
 		switch {
 		case !slices.Contains(f.Info.GetRoles(), o.Role) || slices.Contains(f.Suppressed, o.Role):
-			s.t.Fatalf("framework %s was offered %s under role %s, of its roles %v, suppressed %v", f.ID, o.ID, o.Role, f.Info.GetRoles(), f.Suppressed)
+			s.t.Fatalf("framework %s got offer %s for inactive role %s (roles %v, suppressed %v)",
+				f.ID, o.ID, o.Role, f.Info.GetRoles(), f.Suppressed)
 		case !s.suits(f, peer, machine, constraints):
-			s.t.Fatalf("framework %s (%v, %v) was offered agent %s (%v)", f.ID, f.Info.GetCapabilities(), constraints, peer, machine)
+			s.t.Fatalf("framework %s (capabilities %v, constraints %v) was offered unsuitable agent %s (%v)",
+				f.ID, f.Info.GetCapabilities(), constraints, peer, machine)
 		case !f.Caps.Revocable && !set.Revocable().Empty(), !f.Caps.Shared && !set.Shared().Empty():
-			s.t.Fatalf("framework %s (%v) was offered %s", f.ID, f.Info.GetCapabilities(), set)
+			s.t.Fatalf("framework %s with capabilities %v was offered resources it does not support: %s",
+				f.ID, f.Info.GetCapabilities(), set)
 		case len(f.Requests) > 0 && !meets(f.Requests, o.Agent.ID, set) && s.requestsSatisfiable(f, o.Role):
-			s.t.Fatalf("framework %s requested %v but was offered %s on %s", f.ID, f.Requests, set, peer)
+			s.t.Fatalf("framework %s requested %v, but was offered %s on agent %s instead", f.ID, f.Requests, set, peer)
 		}
 		s.checkQuota(o)
 	}
@@ -163,7 +166,7 @@ func (s *simulation) suits(f *cluster.Framework, peer string, m simMachine, cons
 	return false
 }
 
-// meets reports whether set, on the given agent, satisfies one of the requests.
+// meets reports whether the resources on the given agent satisfy one of the requests.
 func meets(requests []*mesos.Request, agent string, set resource.Set) bool {
 	return slices.ContainsFunc(requests, func(r *mesos.Request) bool {
 		return (r.GetAgentId().GetValue() == "" || r.GetAgentId().GetValue() == agent) &&

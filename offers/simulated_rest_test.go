@@ -56,14 +56,14 @@ func (s *simulation) checkSharing() {
 	weights := s.reoffer()
 	for _, a := range s.w.core.Agents {
 		if !a.Offered.Unallocate().Equal(a.Total) {
-			s.t.Errorf("agent %s has %s, but only %s is offered", a.ID, a.Total, a.Offered)
+			s.t.Errorf("agent %s has %s, but only %s is offered; want everything offered", a.ID, a.Total, a.Offered)
 		}
 	}
 	s.checkFair(weights)
 }
 
-// undo finishes an agent's tasks and removes its revocable resources, volumes and dynamic reservations, where that is
-// already possible.
+// undo terminates an agent's tasks, and removes as many of its revocable resources, volumes and dynamic reservations as
+// it currently can.
 func (s *simulation) undo(a *simAgent) {
 	for _, key := range cluster.SortedKeys(a.tasks) {
 		s.setTaskState(a, a.tasks[key], mesos.TaskState_TASK_FINISHED)
@@ -124,7 +124,7 @@ func (s *simulation) checkFair(weights map[string]float64) {
 	s.fair(of(s.frameworks[1]), of(s.frameworks[2]), 1, 1)
 }
 
-// fair checks the DRF bound between two competitors in both directions.
+// fair checks that neither of two competing roles or frameworks exceeds the other's share by more than DRF allows.
 func (s *simulation) fair(x, y func(*cluster.Offer) bool, xWeight, yWeight float64) {
 	xAll, xBefore := s.shares(x)
 	yAll, yBefore := s.shares(y)
@@ -133,14 +133,14 @@ func (s *simulation) fair(x, y func(*cluster.Offer) bool, xWeight, yWeight float
 	}
 }
 
-// shares returns the dominant share of a competitor's offers, and a lower bound on that share before its last contested
-// offer.
+// shares returns the dominant share of the resources offered to a role or framework. It also returns a lower bound on
+// that share before the last offer that others competed for.
 func (s *simulation) shares(matches func(*cluster.Offer) bool) (all, before float64) {
 	total, sum, last := resource.Quantities{}, resource.Quantities{}, 0.0
 	for _, a := range s.w.core.Agents {
 		total = total.Add(a.Total.Quantities())
 	}
-	reserved := resource.Quantities{} // reserved resources are not contested
+	reserved := resource.Quantities{} // reserved resources are excluded from the competition
 	for _, o := range s.w.core.Offers {
 		if matches(o) {
 			q := o.Resources.Quantities()

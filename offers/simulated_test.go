@@ -69,7 +69,8 @@ func (s *simulation) toAgent(a *simAgent, m *protocol.MasterToAgent) {
 			a.tasks[key] = t
 			if used := resource.Of(info.GetResources()...).Unallocate().NonRevocable(); !a.total.Contains(used) {
 				if !a.failed {
-					s.t.Fatalf("agent %s on %s received a task with resources that it lacks: %s", a.id, a.total, used)
+					s.t.Fatalf("agent %s with resources %s received a task that needs resources it lacks: %s",
+						a.id, a.total, used)
 				}
 				s.setTaskState(a, t, mesos.TaskState_TASK_DROPPED)
 			}

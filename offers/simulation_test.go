@@ -40,8 +40,8 @@ type simulation struct {
 	tasks      int
 	operations int
 	volumes    int
-	resting    bool // frameworks launch tasks, but make no conversions or other changes
-	sharing    bool // frameworks hold their offers and launch nothing
+	resting    bool // if set, frameworks only launch tasks and change nothing else
+	sharing    bool // if set, frameworks hold their offers and launch nothing
 	reliable   bool // operations never fail
 	calls      uint64
 	leader     *Master // the Master that checkOffers last saw
@@ -304,7 +304,7 @@ func TestSimulatedCluster(t *testing.T) {
 			s.runRounds(120)
 			s.healAndCheck()
 			if n := s.tally(); n[mesos.TaskState_TASK_FINISHED.String()] < s.tasks/2 {
-				t.Errorf("most of the %d tasks did not finish: %v", s.tasks, n)
+				t.Errorf("fewer than half of the %d tasks finished; task counts by state: %v", s.tasks, n)
 			}
 			s.checkSharing()
 		})
@@ -322,7 +322,7 @@ func (s *simulation) healAndCheck() {
 		s.w.advance(5 * time.Second)
 	}
 	for i, f := range s.frameworks {
-		// Every accepted task must have a status (I8), unless it has only just been launched.
+		// Every accepted task must have a status (invariant I8), unless it has only just been launched.
 		for _, id := range cluster.SortedKeys(f.accepted) {
 			if !slices.ContainsFunc(s.agents, func(a *simAgent) bool { return a.tasks[f.id+"/"+id] != nil }) {
 				s.t.Errorf("framework %d: task %s was accepted but never got a status update", i, id)
@@ -336,7 +336,7 @@ func (s *simulation) healAndCheck() {
 	for _, a := range s.agents {
 		known := s.w.core.Agents[a.id]
 		if known == nil {
-			s.t.Fatalf("agent %s is not registered at the end", a.id)
+			s.t.Fatalf("agent %s is not registered at the end of the simulation", a.id)
 		}
 		for key := range a.tasks {
 			found := false
@@ -344,17 +344,18 @@ func (s *simulation) healAndCheck() {
 				found = found || t.Framework+"/"+t.ID == key
 			}
 			if !found {
-				s.t.Errorf("agent %s runs %s, which is unknown to the core", a.id, key)
+				s.t.Errorf("agent %s runs task %s, which the leader does not know", a.id, key)
 			}
 		}
 		if len(known.Operations)+len(a.operations) > 0 {
-			s.t.Errorf("agent %s has %d unacknowledged operations, and the core has %d", a.id, len(a.operations), len(known.Operations))
+			s.t.Errorf("agent %s has %d unacknowledged operations and the leader has %d, want none",
+				a.id, len(a.operations), len(known.Operations))
 		}
 		if !known.Total.Equal(a.total) || !known.Revocable.Equal(a.revocable) {
 			s.t.Errorf("agent %s has %s and revocable %s, but the core records %s and %s", a.id, a.total, a.revocable, known.Total, known.Revocable)
 		}
 		if used := known.Allocated.Unallocate().NonShared().NonRevocable(); !known.Capacity().Contains(used) {
-			s.t.Errorf("agent %s has %s, but %s is used", a.id, known.Capacity(), used)
+			s.t.Errorf("agent %s is overcommitted: its capacity is %s, but %s is in use", a.id, known.Capacity(), used)
 		}
 		if len(known.Tasks) != len(a.tasks) {
 			s.t.Errorf("agent %s: the core records %d tasks, but the agent has %d",

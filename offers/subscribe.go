@@ -118,8 +118,8 @@ func (m *Master) admit(l *cluster.Connection, msg *protocol.Subscribe, info *mes
 	m.proposeAdmission(f, s.ID, true)
 }
 
-// proposeAdmission commits a framework to the replicated state and then establishes its session. greet is false if an
-// earlier leader has already sent SUBSCRIBED on the stream.
+// proposeAdmission commits a framework to the replicated state and then establishes its session. The parameter `greet`
+// is false if an earlier leader has already sent SUBSCRIBED on the stream.
 func (m *Master) proposeAdmission(f *cluster.Framework, session string, greet bool) {
 	m.Propose(cluster.AdmitFramework(f.Info, session), func(err error) {
 		// Keep the framework and retry if agents have since reported its tasks or executors.

@@ -7,7 +7,8 @@ import (
 	"muster/offers/resource"
 )
 
-// revive handles a REVIVE call. Like suppress, it ignores the whole call if the framework lacks one of the roles.
+// revive handles a REVIVE call. Like SUPPRESS, the whole call is ignored if it names a role that the framework does not
+// have.
 func (m *Master) revive(f *cluster.Framework, roles []string) {
 	if !f.HasRoles(roles) {
 		return

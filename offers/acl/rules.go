@@ -16,7 +16,7 @@ import (
 // Mesos: src/authorizer/local/authorizer.cpp.
 type Rules struct {
 	Permissive bool // allow requests that match no rule
-	Whole      bool // at least one rule is for an action added after the first release
+	Whole      bool // a rule uses an action that muster's first release did not support
 	Of         map[Action][]Rule
 }
 

@@ -47,7 +47,7 @@ func TestFirstMatchingACLDecides(t *testing.T) {
 	}
 }
 
-// The test parses Mesos's own ACL template, which uses the deprecated name get_weights, and then a rule for every
+// The test parses Mesos's own ACL template, which uses the deprecated name get_weights. It then parses a rule for every
 // action.
 func TestParseAcceptsAllMesosACLs(t *testing.T) {
 	const template = `{"permissive": false,
@@ -78,7 +78,7 @@ func TestParseAcceptsAllMesosACLs(t *testing.T) {
 	}
 }
 
-// Rules written for the first release must keep their meaning.
+// ACLs written for muster's first release must keep their meaning.
 func TestFirstReleaseRulesStillAllowReads(t *testing.T) {
 	const old = `"permissive": false, "manage_cluster": [{"principals": {"values": ["ops"]}, "nodes": {"type": "ANY"}}]`
 	for text, reads := range map[string]bool{`{` + old + `}`: true, `{` + old + `, "view_tasks": [{"principals": {"values": ["ops"]}, "users": {"type": "ANY"}}]}`: false} {
@@ -87,10 +87,10 @@ func TestFirstReleaseRulesStillAllowReads(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r.Allows("bob", ViewTasks, "root") != reads || r.Unlimited("bob", ViewFrameworks) != reads || r.Allows("bob", ViewRoles, "x") || r.Allows("bob", drainAgents, "") {
-			t.Errorf("%s: bob may read: %t", text, !reads)
+			t.Errorf("%s: bob has unexpected permissions, want read access = %t and nothing else", text, reads)
 		}
 		if r.AuthorizeLaunch("bob", LaunchStandalone, "root") == nil {
-			t.Errorf("%s: a principal that may not run tasks can launch containers", text)
+			t.Errorf("%s: a principal that may not run tasks was allowed to launch a container", text)
 		}
 	}
 }
@@ -106,10 +106,10 @@ func TestContainerLaunchFallsBackToRunTasksACL(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := r.AuthorizeLaunch("ann", LaunchStandalone, ""); (err == nil) != want {
-			t.Errorf("%s: launch as root: unexpected result %v", text, err)
+			t.Errorf("%s: AuthorizeLaunch as root returned %v, want allowed = %t", text, err, want)
 		}
 		if err := r.AuthorizeLaunch("ann", LaunchStandalone, "1000"); err == nil {
-			t.Errorf("%s: launch as a numeric user ID was allowed", text)
+			t.Errorf("%s: launching as a numeric user ID was allowed, want it denied", text)
 		}
 	}
 }

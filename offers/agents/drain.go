@@ -106,8 +106,8 @@ func (m *Lifecycle) MayReturn(agent string) bool {
 	return was != nil && was.GetStatus() != registry.Agent_GONE
 }
 
-// commitAgentChange proposes an operator's change to the agent target and replies to the call. After the commit it
-// calls then, if the agent is registered.
+// commitAgentChange commits an operator's change to an agent and replies to the call. After the commit it runs the
+// callback `then`, if the agent is registered.
 func (m *Lifecycle) commitAgentChange(l cluster.Link, id uint64, target string, op *registry.Op, then func(*cluster.Agent)) {
 	switch {
 	case !m.MayReturn(target):
@@ -124,7 +124,8 @@ func (m *Lifecycle) commitAgentChange(l cluster.Link, id uint64, target string, 
 	})
 }
 
-// commitAndReply proposes an operator's change, calls then if the change is committed, and replies to the call.
+// commitAndReply proposes an operator's change and replies to the call. If the change is committed, it first runs the
+// callback `then`.
 func (m *Lifecycle) commitAndReply(l cluster.Link, id uint64, op *registry.Op, then func()) {
 	m.Propose(op, func(err error) {
 		switch {

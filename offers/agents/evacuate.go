@@ -52,7 +52,8 @@ func (m *Lifecycle) drainDeadline(a *cluster.Agent) time.Time {
 	return time.Unix(0, stored.GetDrainStart()).Add(limit)
 }
 
-// sparedFrameworks returns the built-in frameworks that have tasks on a draining agent, or none after the deadline.
+// sparedFrameworks returns the built-in frameworks whose tasks on a draining agent are not killed yet. It returns none
+// after the drain deadline.
 func (m *Lifecycle) sparedFrameworks(a *cluster.Agent) (spared []*cluster.Framework) {
 	if !m.Now.Before(m.drainDeadline(a)) {
 		return nil
@@ -65,7 +66,7 @@ func (m *Lifecycle) sparedFrameworks(a *cluster.Agent) (spared []*cluster.Framew
 	return spared
 }
 
-// requestEvacuation asks frameworks to leave a draining agent, and repeats that until they have or the deadline
+// requestEvacuation asks frameworks to leave a draining agent, and repeats that until they have left or the deadline
 // passes. The inverse offers list the agent's resources, which distinguishes them from those for maintenance.
 func (m *Lifecycle) requestEvacuation(a *cluster.Agent, spared []*cluster.Framework) {
 	deadline := m.drainDeadline(a)

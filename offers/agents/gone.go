@@ -83,7 +83,7 @@ func (m *Lifecycle) agentGone(agent string) {
 	})
 	m.publishRemoved(agent, false)
 	for _, f := range cluster.Sorted(m.Frameworks) {
-		if f.BuiltIn() { // the scheduler may be waiting for a volume on the agent, without a task that would trigger an update
+		if f.BuiltIn() { // notify the scheduler, which may have a volume but no task on the agent
 			m.Event(f, agentFailure(agent))
 		}
 	}

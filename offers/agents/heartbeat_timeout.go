@@ -22,7 +22,7 @@ func (m *Lifecycle) startHeartbeatTimer(a *cluster.Agent) {
 	})
 }
 
-// runIfUnresponsive calls do at the given time, unless by then the agent has sent a message or is being removed.
+// runIfUnresponsive runs a callback at the given time, unless by then the agent has sent a message or is being removed.
 func (m *Lifecycle) runIfUnresponsive(a *cluster.Agent, at time.Time, do func()) {
 	a.Silence = m.Timers.Set(at, func() {
 		a.Silence = nil

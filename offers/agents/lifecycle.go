@@ -19,7 +19,7 @@ type Lifecycle struct {
 	removedPeers  map[string]bool                // nodes removed from the cluster during this leader's term
 	Windows       registry.Windows               // the windows of the maintenance schedule
 	removals      removalLimiter
-	MarginOffsets cluster.MarginOffsets // sum over all agents
+	MarginOffsets cluster.MarginOffsets // learned prediction corrections, summed over all agents
 	uses          []allocator.Use       // reusable buffer for Agent.UsedBy
 }
 

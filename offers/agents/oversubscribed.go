@@ -35,7 +35,7 @@ func (m *Lifecycle) setRevocable(a *cluster.Agent, total resource.Set) {
 	for _, o := range slices.Backward(a.SortedOffers()) {
 		rest := excess.Sub(o.Resources.Unallocate().Revocable())
 		if rest.Equal(excess) {
-			continue // this offer holds none of the excess
+			continue // rescinding this offer would not reduce the excess
 		}
 		m.Rescind(o, nil)
 		excess = rest

@@ -29,8 +29,8 @@ func (m *Lifecycle) markLeaving(id string) {
 	}
 }
 
-// commitRemoval proposes op, which removes an agent, and retries until it is decided. It then calls end and resumes any
-// registration that was waiting for the removal.
+// commitRemoval proposes op, which removes an agent, and retries until it is committed or permanently rejected. It then
+// runs the callback `end` and resumes any registration that was waiting for the removal.
 func (m *Lifecycle) commitRemoval(id string, op *registry.Op, end func()) {
 	m.markLeaving(id)
 	m.ProposeSurely(op, func() {

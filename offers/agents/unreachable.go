@@ -94,8 +94,8 @@ func (m *Lifecycle) reportReturnedTasks(a *cluster.Agent, found []*task.Task) {
 		})
 }
 
-// removeUnreachableTasks completes the unreachable tasks of an agent that has returned without them or is gone. end
-// builds each task's final status, which is sent only to frameworks for which cares returns true.
+// removeUnreachableTasks completes the unreachable tasks of an agent that has returned without them or is gone. The
+// callback `end` builds each task's final status, and the callback `cares` selects the frameworks that receive it.
 func (m *Lifecycle) removeUnreachableTasks(agent string, cares func(*cluster.Framework) bool, end func(*task.Task) *mesos.TaskStatus) {
 	affected := map[string]*cluster.Framework{}
 	for t := range m.Lost.On[agent] {

@@ -8,10 +8,9 @@ import (
 )
 
 // Recover takes back resources that a framework was offered or used. All of r must be allocated to roles. Resources
-// that the framework does not hold are ignored.
-//
-// If refuse is not nil, the framework is not offered r or any subset of it for that long. Zero means until the next
-// batch, and a negative value selects the default.
+// that the framework does not hold are ignored. If refuse is not nil, it is the duration for which the framework is not
+// offered r or any subset of it. Zero means until the next periodic allocation, and a negative value selects the
+// default.
 func (a *Allocator) Recover(now time.Time, frameworkID, agentID string, r resource.Set, refuse *time.Duration) {
 	a.advanceClock(now)
 	f, ag := a.frameworks[frameworkID], a.agents[agentID]
@@ -91,7 +90,7 @@ func (a *Allocator) freeResources(f *framework, ag *agent, r resource.Set) {
 	a.touch(ag)
 }
 
-// grant adds r to the client's holding on the agent.
+// grant adds the resources r to those that the client (a framework in one role) holds on the agent.
 func (a *Allocator) grant(c *client, ag *agent, r resource.Set) {
 	i := ag.holdingIndex(c)
 	if i < 0 {
@@ -138,8 +137,9 @@ func (a *Allocator) reclaim(c *client, ag *agent, r resource.Set) resource.Set {
 	return r
 }
 
-// updateHolding sets a holding to next, and updates shares and quota charges by the added (came) and removed (went)
-// resources. A shared volume counts once per item, even if several clients below that item hold it.
+// updateHolding replaces the resources of a holding, and updates the fair shares and quota charges. came and went are
+// the added and removed resources. A shared volume counts only once toward a role, even if several of the role's
+// frameworks hold it.
 func (a *Allocator) updateHolding(ag *agent, h *holding, next, came, went resource.Set) {
 	c := h.client
 	if came.Plain() && went.Plain() || came.Shared().Empty() && went.Shared().Empty() {
@@ -174,7 +174,7 @@ func (a *Allocator) updateHolding(ag *agent, h *holding, next, came, went resour
 	}
 }
 
-// adjust updates the item's allocated quantities.
+// adjust updates the quantities that are allocated to a framework or role.
 func (it *item) adjust(plus, minus resource.Quantities) {
 	if !plus.Empty() {
 		it.allocated = it.allocated.Add(plus)
@@ -185,7 +185,8 @@ func (it *item) adjust(plus, minus resource.Quantities) {
 	it.touch()
 }
 
-// sharedBelow returns the total size of the agent's shared volumes that are held by the clients below the given item.
+// sharedBelow returns the total size of the agent's shared volumes that are allocated to the given framework, or to any
+// framework in the given role's subtree.
 func (ag *agent) sharedBelow(it *item) resource.Quantities {
 	sum := resource.Set{}
 	for _, h := range ag.holdings {
@@ -196,7 +197,8 @@ func (ag *agent) sharedBelow(it *item) resource.Quantities {
 	return sum.Quantities()
 }
 
-// contributesTo reports whether the given item is the client's own, or that of its role or an ancestor role.
+// contributesTo reports whether this framework's allocation counts toward the given item of the role tree, which is
+// true for the framework itself, its role and the role's ancestors.
 func (c *client) contributesTo(it *item) bool {
 	if it == &c.item || it == &c.role.self {
 		return true

@@ -10,19 +10,19 @@ import (
 	"muster/offers/resource"
 )
 
-// agent holds an agent's total, allocated and available resources. The fields that a run reads come first, because a
-// run over all agents is limited by memory access.
+// agent holds an agent's total, allocated and available resources. The fields that allocation reads come first, for
+// cache locality.
 type agent struct {
 	available       resource.Set // neither offered nor used; always includes shared volumes
 	holdings        []holding
 	refusals        []*refusal
 	open            int  // index in Allocator.open plus 1, or 0 if the agent is not in that list
 	active          bool // the agent's resources may be offered
-	quiet           bool // all entitled clients have been checked, and none takes the available resources
-	postponed       bool // the last run stopped before it reached this agent
-	withheld        bool // resources were withheld for quota guarantees at the last visit
+	quiet           bool // no framework wanted the available resources at the last check
+	postponed       bool // the last allocation run stopped before it reached this agent
+	withheld        bool // the last allocation withheld resources for quota guarantees
 	restricted      bool // some frameworks cannot use this agent; see incompatibility
-	overcommitted   bool // the holdings exceed the total
+	overcommitted   bool // more resources are allocated than the agent has
 	touched         bool // the agent is in Allocator.touched
 	id              string
 	headroom        resource.Quantities // this agent's contribution to Allocator.headroom
@@ -34,7 +34,7 @@ type agent struct {
 	options AgentOptions
 }
 
-// holding is the resources that one client is offered or uses on an agent. They are allocated to the client's role.
+// holding is the set of resources that one framework is offered or uses on an agent, in one role.
 type holding struct {
 	client *client
 	set    resource.Set
@@ -199,7 +199,7 @@ func (ag *agent) incompatibility(c *client, cfg *Config) string {
 	return ""
 }
 
-// touch makes the next run consider the agent.
+// touch marks the agent to be considered in the next allocation run.
 func (a *Allocator) touch(ag *agent) {
 	ag.quiet = false
 	a.setOpen(ag)

@@ -61,38 +61,38 @@ type Allocator struct {
 	agents         map[string]*agent
 	list           []*agent // all agents, in arbitrary order
 	open           []*agent // active agents that have available resources
-	touched        []*agent // agents to consider in the next run
+	touched        []*agent // agents to consider in the next allocation run
 	fresh          []*client
-	all            bool // the next run considers all open agents that are not quiet
-	includeQuiet   bool // the next run also considers quiet agents, because there are fresh clients
+	all            bool // the next allocation run is a full pass over the open, non-quiet agents
+	includeQuiet   bool // the next run also rechecks agents that no framework wanted
 	resuming       bool // the last run stopped early and postponed some agents
 	runs           uint64
 	maxChecks      int // maxChecksPerRun, or less in tests
 	root           *role
 	roles          map[string]*role
 	slots          slots
-	mutedCount     int // number of muted frameworks
+	mutedCount     int // number of frameworks that are served last; see Mute
 	constraintSets constraintSets
 
 	demanding       []*client      // clients that have resource requests
 	requestedAgents map[string]int // number of requests that name each agent, by agent ID
-	revision        uint64         // incremented by every change that affects which demands can be satisfied
+	revision        uint64         // incremented when the set of satisfiable requests may have changed
 	searchBudget    int            // request comparisons left until the next batch; see maxSearchBudget
-	nextDemand      int            // index in demanding of the next demand to check
-	viewCount       uint64         // number of views computed so far; used to identify them
+	nextDemand      int            // index of the next entry of demanding to check
+	viewCount       uint64         // counter that assigns an ID to each computed agent view
 
 	total     resource.Quantities // sum of the resources of all agents
 	shareBase resource.Quantities // value of total when the shares were last recomputed
-	shares    resource.Quantities // shareBase without ExcludeFromFairness; the denominator of all shares
-	version   uint64              // incremented when shares changes
+	shares    resource.Quantities // denominator of DRF shares: shareBase without ExcludeFromFairness
+	version   uint64              // incremented whenever the shares field changes
 
 	quotas       int                 // number of roles that have a quota
 	headroom     resource.Quantities // available unreserved non-revocable scalars on active agents
-	minSurplus   resource.Limits     // the smallest surplus at any visit that withheld resources for guarantees
-	eased        []*role             // roles that were constrained by their quota and now have more capacity
+	minSurplus   resource.Limits     // lowest headroom surplus seen when resources were withheld for quotas
+	eased        []*role             // roles that had reached their quota and can now get more
 	quotaChanged bool                // a quota has changed since the last run
 
-	origin        time.Time // time of the first event; moments are relative to it
+	origin        time.Time // time of the first event; the zero point of type moment
 	now           moment
 	lastBatch     moment
 	awaited       int    // number of agents passed to Await; 0 if offers are not delayed
@@ -194,9 +194,9 @@ func (a *Allocator) Next() time.Time {
 	return a.origin.Add(time.Duration(max(next, a.now)))
 }
 
-// setTotal updates the sum of all agents' resources. Shares continue to use the old sum until the next batch, unless it
-// has changed by more than an eighth. Otherwise each of 10,000 re-registering agents would cause all shares to be
-// recomputed and sorted.
+// setTotal updates the sum of all agents' resources. Shares continue to use the old sum until the next periodic
+// allocation, unless it has changed by more than an eighth. Otherwise each of 10,000 re-registering agents would cause
+// all shares to be recomputed and sorted.
 func (a *Allocator) setTotal(total resource.Quantities) {
 	a.total = total
 	if !withinEighth(a.shareBase, total) {

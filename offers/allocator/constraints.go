@@ -9,11 +9,11 @@ import (
 	"muster/offers/mesos"
 )
 
-// constraintSet is an offer constraint expression that is in use. Clients with equal expressions share one. Each agent
-// caches the result in two bits until the agent changes.
+// constraintSet is an offer constraint expression that is in use. Frameworks with equal expressions share one
+// constraintSet. Each agent caches the result of the expression in two bits, until the agent changes.
 type constraintSet struct {
 	*constraints.Expression
-	number int // index of its two bits in agent.constraintCache
+	number int // position of this expression's result in agent.constraintCache
 	users  int
 }
 
@@ -21,7 +21,7 @@ type constraintSet struct {
 type constraintSets struct {
 	by   map[string]*constraintSet // by Expression.Key
 	next int
-	free []int // numbers below next that are not in use
+	free []int // released constraintSet numbers that can be reused
 }
 
 // Values of an entry in agent.constraintCache. Zero means that the expression has not been evaluated.

@@ -129,7 +129,7 @@ func TestConstraintCacheMatchesEvaluation(t *testing.T) {
 						users[c.constraintSet.Key]++
 						for _, ag := range a.list {
 							if excludes, _ := c.constraintSet.excludes(ag); excludes != c.constraintSet.Excludes(ag.options.traits()) {
-								rt.Fatalf("%s has a stale cached result for %s", ag.id, f.id)
+								rt.Fatalf("agent %s has a stale cached constraint result for framework %s", ag.id, f.id)
 							}
 						}
 					}
@@ -163,7 +163,7 @@ func TestExpensivePatternsAreSpreadOverRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	now, a := time.Unix(0, 0), New(Config{})
-	a.SetQuota(now, "*", total.Quantities(), resource.Limits{}) // an unmet guarantee adds a stage to each run
+	a.SetQuota(now, "*", total.Quantities(), resource.Limits{}) // an unmet guarantee adds an allocation stage
 	for i := range 100 {
 		a.AddAgent(now, fmt.Sprint("agent", i), AgentOptions{Total: total, Hostname: "host"}, nil)
 	}
@@ -176,18 +176,19 @@ func TestExpensivePatternsAreSpreadOverRuns(t *testing.T) {
 			got = append(got, f.Agents)
 		}
 		if !slices.Equal(got, want) {
-			t.Errorf("wrong explanation for %v agents: %+v", got, why.Findings)
+			t.Errorf("got agent counts %v in the explanation, want %v; findings: %+v", got, want, why.Findings)
 		}
 	}
 	explained(68, 32) // 68 agents are not evaluated yet, and 32 are excluded
 	runs := 0
 	for ; runs == 0 || !a.Next().After(now); runs++ {
 		if offers := a.Allocate(now); len(offers) > 0 || len(a.touched) > 100 {
-			t.Fatalf("got %d offers for excluded agents; %d agents are still pending", len(offers), len(a.touched))
+			t.Fatalf("got %d offers and %d pending agents, want no offers and at most 100 pending",
+				len(offers), len(a.touched))
 		}
 	}
 	if runs != 3 {
-		t.Errorf("visiting all agents took %d runs, want 3", runs)
+		t.Errorf("visiting all agents took %d allocation runs, want 3", runs)
 	}
 	explained(100)
 }

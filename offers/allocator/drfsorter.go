@@ -17,9 +17,9 @@ type item struct {
 
 	in      *order // the order that contains the item; nil while it does not compete for offers
 	key     key    // the item's sort key in that order
-	pending bool   // the key is out of date
+	pending bool   // the sort key is out of date and must be recomputed
 
-	client *client // set if the item is a client
+	client *client // set if the item represents a framework in a role
 	role   *role   // set if the item is a role
 	self   bool    // the item represents the role's own frameworks, not its whole subtree
 }
@@ -42,7 +42,7 @@ const (
 	ranks        = 3
 )
 
-// compareFairness compares two keys, ignoring their ranks. The items' names break ties.
+// compareFairness compares two DRF sort keys, ignoring their quota ranks. The items' names break ties.
 func (k *key) compareFairness(o *key, name, other string) int {
 	switch {
 	case k.share != o.share:
@@ -135,8 +135,8 @@ func (o *order) unlink(it *item) {
 	o.items = slices.Delete(o.items, i, i+1)
 }
 
-// walkRanks calls yield for the items with a rank between first and last, in DRF order. The order must have been
-// refreshed, and yield must not insert or remove items.
+// walkRanks calls yield for each item whose quota rank is between first and last, in DRF order. The order must have
+// been refreshed, and yield must not insert or remove items.
 func (o *order) walkRanks(first, last rank, yield func(*item) bool) {
 	if n := len(o.items); n > 0 && o.items[0].key.rank == o.items[n-1].key.rank { // common case: all items have the same rank
 		if r := o.items[0].key.rank; r >= first && r <= last {
@@ -167,7 +167,7 @@ func (o *order) walkRanks(first, last rank, yield func(*item) bool) {
 	}
 }
 
-// all calls yield with the items in order.
+// all calls yield for each item, in DRF order.
 func (o *order) all(yield func(*item) bool) {
 	for _, it := range o.items {
 		if !yield(it) {

@@ -84,7 +84,7 @@ func TestClearedFiltersAreCompacted(t *testing.T) {
 		a.Revive(now, "f", nil)
 	}
 	if n := len(a.expiries); n > 2000 {
-		t.Errorf("%d filter expiries are stored although no filter is active", n)
+		t.Errorf("%d filter expiry times are stored with no active filter, want at most 2000", n)
 	}
 	offers := slices.Clone(a.Allocate(now))
 	for i, o := range offers {

@@ -118,7 +118,7 @@ func (e *explainer) findCause(ag *agent, idle func(string) string) (cause, momen
 		return cause{reason: FullyAllocated}, 0
 	case e.client.framework.rationUsed:
 		return cause{reason: RationUsed}, 0
-	case e.checks > e.maxChecks: // out of budget for uncached constraints; later runs evaluate the remaining agents
+	case e.checks > e.maxChecks: // the budget for evaluating constraints is used up
 		return cause{reason: Due}, 0
 	}
 	e.beginAgent(ag)
@@ -179,7 +179,7 @@ func missingCapabilities(class int, all resource.Set, minimum []resource.Quantit
 	return strings.Join(names, ", ")
 }
 
-// refusedUntil returns when the last of the client's filters that match the view expires.
+// refusedUntil returns when the last of the framework's offer filters that block these resources expires.
 func (e *explainer) refusedUntil(v *view) moment {
 	until := moment(0)
 	for _, r := range v.refusals {

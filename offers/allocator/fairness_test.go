@@ -53,7 +53,7 @@ func TestSharesDifferByAtMostOneAgent(t *testing.T) {
 				news[o.Role] = true
 			}
 			if held = append(held, offers...); len(held) != agents {
-				t.Fatalf("only %d of %d agents are offered", len(held), agents)
+				t.Fatalf("only %d of %d agents were offered, want all", len(held), agents)
 			}
 			for r := range news {
 				for s := range weights {

@@ -17,13 +17,13 @@ const (
 	maxRefused = 100
 )
 
-// refusal is a set of resources on one agent, with the clients that have declined it. Those clients are not offered the
-// set or any subset of it. Frameworks tend to decline the same offer in turn, so one refusal represents many Mesos
-// offer filters, and checking a client takes one bit test.
+// refusal is a set of resources on one agent, together with the frameworks that have declined it. Those frameworks are
+// not offered the set or any subset of it. Frameworks often decline the same offer, so one refusal represents many
+// Mesos offer filters, and checking a framework takes a single bit test.
 type refusal struct {
 	agent   *agent
 	refused resource.Set // without allocation info
-	bits    []uint64     // bitset of the members, indexed by slot
+	bits    []uint64     // bitset of the declining frameworks, indexed by client slot
 	members []member     // sorted by slot
 }
 
@@ -42,7 +42,8 @@ func (r *refusal) find(slot uint32) (int, bool) {
 }
 
 // lifetime returns how long a new filter lasts. As in Mesos, it lasts at least one allocation interval. A duration of
-// zero lasts until the next batch, because the resources would otherwise be offered and declined in a busy loop.
+// zero lasts until the next periodic allocation, because the resources would otherwise be offered and declined in a
+// busy loop.
 func (a *Allocator) lifetime(refuse time.Duration) moment {
 	interval := a.cfg.AllocationInterval
 	switch {
@@ -87,8 +88,8 @@ func (a *Allocator) refuse(c *client, ag *agent, refused resource.Set, refuse ti
 	}
 }
 
-// dropFirst enforces maxRefused after the client has added the filter latest. If the client has too many other filters
-// on that agent, it removes the one that expires first.
+// dropFirst enforces the limit maxRefused after a filter has been added. If the framework has too many other filters on
+// the agent, it removes the one that expires first.
 func (a *Allocator) dropFirst(c *client, latest *refusal) {
 	n, first, ends := 0, (*refusal)(nil), moment(0)
 	for _, r := range latest.agent.refusals {
@@ -114,7 +115,7 @@ func (ag *agent) refusal(refused resource.Set) *refusal {
 	return r
 }
 
-// drop removes a slot's filter from r, if it has one.
+// drop removes the filter of the framework with the given slot number from r, if there is one.
 func (a *Allocator) drop(r *refusal, slot uint32) {
 	i, found := r.find(slot)
 	if !found {
@@ -133,9 +134,9 @@ func (a *Allocator) drop(r *refusal, slot uint32) {
 	}
 }
 
-// clearFilters cancels all of a client's filters. They may be spread over every agent, so it moves the client to a new
-// slot instead of removing them. The stale filters of the old slot are removed when they expire, or all together once
-// they outnumber the active ones.
+// clearFilters cancels all offer filters of a framework in one role. The filters may be spread over all agents, so
+// instead of removing them it assigns a new slot number to the framework. The stale filters of the old slot are removed
+// when they expire, or all together once they outnumber the active ones.
 func (a *Allocator) clearFilters(c *client) {
 	n := a.slots.filters[c.slot]
 	if n == 0 {
@@ -150,8 +151,8 @@ func (a *Allocator) clearFilters(c *client) {
 	}
 }
 
-// dropStaleFilters removes all filters of retired slots. It finds them through the expiry heap, which has an entry for
-// each filter.
+// dropStaleFilters removes all offer filters that have been canceled but are still stored. It finds them through the
+// expiry heap, which has an entry for each filter.
 func (a *Allocator) dropStaleFilters() {
 	for _, e := range a.expiries {
 		if a.slots.clients[e.slot] == nil {
@@ -170,7 +171,7 @@ func (a *Allocator) clearAgentFilters(ag *agent) {
 	}
 }
 
-// expireFilters removes expired filters, and makes the next run consider their agents.
+// expireFilters removes expired offer filters, and marks their agents for the next allocation run.
 func (a *Allocator) expireFilters() {
 	for len(a.expiries) > 0 && a.expiries[0].until <= a.now {
 		e := a.expiries.pop()
@@ -228,7 +229,7 @@ func (h *expiries) pop() expiry {
 	return top
 }
 
-// sink stores e at position i, or further down if the heap order requires it.
+// sink stores e at heap position i and sifts it down to restore the heap order.
 func (h expiries) sink(i int, e expiry) {
 	for {
 		child := 2*i + 1

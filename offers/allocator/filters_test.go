@@ -33,10 +33,10 @@ func TestFiltersPerAgentAreLimited(t *testing.T) {
 		now = now.Add(time.Second)
 	}
 	if n := len(a.agents["a"].refusals); n > maxRefused+1 {
-		t.Errorf("%d declined sets are stored, which exceeds the limit", n)
+		t.Errorf("the agent stores %d declined resource sets, want at most %d", n, maxRefused+1)
 	}
 	a.Recover(now, "f", "a", a.Allocate(now)[0].Resources, &short)
 	if again := a.Allocate(now); len(again) > 0 {
-		t.Errorf("%v was offered again immediately", again)
+		t.Errorf("declined resources were offered again immediately: %v", again)
 	}
 }

@@ -17,7 +17,7 @@ type framework struct {
 	active     bool
 	mute       bool // the framework is offered only resources that no other framework takes
 	rationed   bool // the framework is offered only one agent at a time
-	rationUsed bool // the framework is rationed and has received its offer
+	rationUsed bool // the framework is limited to one offer and has received it
 	caps       capability.Set
 	clients    []*client // sorted by role
 	offers     int       // temporary counter for run.byFramework
@@ -32,15 +32,15 @@ type client struct {
 	slot          uint32 // the client's bit index in refusals; clearFilters assigns a new one
 	subscribed    bool
 	suppressed    bool
-	fresh         bool                  // may have become eligible for more resources since the last run
+	fresh         bool                  // may be eligible for more resources than in the last allocation run
 	minimum       []resource.Quantities // minimum offer size; nil selects Config.MinAllocatable
 	constraintSet *constraintSet        // offer constraints; nil if there are none
 	demand        *demand               // resource requests; nil if the client accepts any offer
 	holds         int                   // number of agents on which the client holds resources
 }
 
-// slots assigns dense numbers to clients. When a client is removed or moves to a new slot, its old slot is reused only
-// after all of that slot's filters have been removed.
+// slots assigns small consecutive numbers to clients (frameworks in a role), for use as bit indexes. A released number
+// is reused only after all of its offer filters have been removed.
 type slots struct {
 	clients []*client // by slot; nil if the slot is free or retired
 	filters []int     // number of filters, by slot
@@ -48,7 +48,7 @@ type slots struct {
 	retired int // number of slots that have no client but still have filters
 }
 
-// taken returns the number of slots that belong to a client.
+// taken returns the number of slots that are in use.
 func (s *slots) taken() int { return len(s.clients) - len(s.free) - s.retired }
 
 func (s *slots) add(c *client) {
@@ -70,7 +70,8 @@ func (s *slots) remove(c *client) {
 	}
 }
 
-// drop records the removal of one of a slot's filters, and frees a retired slot after its last one.
+// drop records that one of a slot's offer filters was removed. If the slot is unused and has no filters left, it
+// becomes free.
 func (s *slots) drop(slot uint32) {
 	if s.filters[slot]--; s.filters[slot] == 0 && s.clients[slot] == nil {
 		s.free = append(s.free, slot)
@@ -115,7 +116,7 @@ func (a *Allocator) RemoveFramework(id string) {
 		c.subscribed = false
 		a.updateClient(c)
 	}
-	delete(a.frameworks, id) // needed for a framework without roles, which has no client for the loop above
+	delete(a.frameworks, id) // the loop above does not delete a framework that has no roles
 }
 
 // holds reports whether the framework holds resources on any agent.
@@ -178,7 +179,7 @@ func (a *Allocator) Ration(id string, rations bool) {
 	}
 	f.rationUsed = false
 	for _, c := range f.clients {
-		a.markFresh(c) // runs have skipped this client since its last offer
+		a.markFresh(c) // recheck all agents, because allocation skipped it since its last offer
 	}
 }
 
@@ -298,7 +299,8 @@ func (a *Allocator) removeIfUnused(f *framework) {
 	}
 }
 
-// markFresh makes the next run consider every open agent for the client.
+// markFresh marks a framework's role as newly eligible, so that the next allocation run checks it against every agent
+// with available resources.
 func (a *Allocator) markFresh(c *client) {
 	if c.in == nil {
 		return

@@ -2,8 +2,9 @@ package allocator
 
 import "slices"
 
-// freshTree is the part of the role tree that contains fresh clients. A quiet agent is checked only against these
-// clients, because the result for all others cannot have changed.
+// freshTree is the part of the role tree that contains fresh clients, which are frameworks that may have become
+// eligible for more resources. An unchanged agent that no framework wanted is checked only against these clients,
+// because the result for all others is still valid.
 type freshTree struct {
 	root  freshNode
 	of    map[*item]*freshNode
@@ -67,7 +68,7 @@ func (b *freshNode) move(to key) {
 	b.parent.below = slices.Insert(others, i, b)
 }
 
-// visitFresh considers the fresh clients for the current agent, in DRF order.
+// visitFresh tries to offer the current agent to the newly eligible frameworks, in DRF order.
 func (r *run) visitFresh() {
 	if r.freshTree == nil {
 		r.freshTree = r.buildFreshTree(r.fresh)
@@ -76,7 +77,8 @@ func (r *run) visitFresh() {
 	r.visitFreshNode(&r.freshTree.root)
 }
 
-// visitFreshNode considers the clients below b. It returns false if the agent has no resources left.
+// visitFreshNode tries to offer the current agent to the frameworks in the subtree b. It returns false if the agent has
+// no resources left.
 func (r *run) visitFreshNode(b *freshNode) bool {
 	last := r.lastRank()
 	for _, x := range b.below {
@@ -85,7 +87,7 @@ func (r *run) visitFreshNode(b *freshNode) bool {
 		}
 		c := x.item.client
 		switch {
-		case x.rank > last || r.guarantees && b == &r.freshTree.root && x.rank != rankOwed: // skip the same ranks as walk and walkOwed
+		case x.rank > last || r.guarantees && b == &r.freshTree.root && x.rank != rankOwed: // as in walk and walkOwed
 		case c == nil:
 			if !r.visitFreshNode(x) {
 				return false

@@ -15,7 +15,7 @@ import (
 )
 
 // TestFreshTreeMatchesFullWalk revives some frameworks after all of them have declined every agent. The offers must be
-// the same whether the allocator considers only the fresh clients or all clients.
+// the same whether the allocator considers only the revived frameworks or all of them.
 func TestFreshTreeMatchesFullWalk(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := time.Unix(0, 0)
@@ -50,7 +50,7 @@ func TestFreshTreeMatchesFullWalk(t *testing.T) {
 		}
 		for _, ag := range asked.list {
 			if !ag.quiet {
-				t.Fatalf("%s was declined by all frameworks, but is not marked quiet", ag.id)
+				t.Fatalf("agent %s is not marked quiet although all frameworks declined it", ag.id)
 			}
 			ag.quiet = false
 		}
@@ -105,14 +105,15 @@ func TestRunStopsAtCheckLimitAndResumes(t *testing.T) {
 	a.Revive(now, "f", nil)
 	made := len(a.Allocate(now))
 	if made < agents/2 || made == agents || a.Next().After(now) {
-		t.Fatalf("got %d offers, with the next run at %v", made, a.Next())
+		t.Fatalf("got %d offers and a next run at %v, want a partial run that resumes immediately", made, a.Next())
 	}
 	a.AddAgent(now, "new", AgentOptions{Total: total, Hostname: "two"}, nil)
 	offers := a.Allocate(now)
 	if len(offers) != agents-made+1 || offers[0].Agent != "new" {
-		t.Fatalf("unexpected offer counts: %d, then %d", made, len(offers))
+		t.Fatalf("got %d offers and then %d, want the second run to offer the new agent first, then the rest",
+			made, len(offers))
 	}
 	if next := a.Next(); !next.IsZero() {
-		t.Fatalf("a run is due at %v although there is nothing to offer", next)
+		t.Fatalf("the next allocation run is due at %v although there is nothing to offer", next)
 	}
 }

@@ -6,22 +6,26 @@ import (
 	"muster/offers/resource"
 )
 
-// checkExplained calls Explain for every client and agent after a run, and checks that no offer is still due. It
-// normally does not call the twin, so a side effect of Explain would make the two allocators diverge.
+// checkExplained calls Explain for every framework and agent after an allocation run, and checks that no offer is still
+// due. It normally skips the second (twin) allocator, so any side effect of Explain shows up as a difference between
+// the two.
 func (s *simulation) checkExplained(t *rapid.T) {
 	for _, f := range s.a.frameworks {
 		for _, c := range f.clients {
 			for _, ag := range s.a.list {
 				if s.twin.maxChecks < maxChecksPerRun {
-					// Explain fills the constraint cache, which changes where a run reaches its limit of checks.
+					// Call Explain on the twin allocator too. Explain fills the constraint cache, which affects when an
+					// allocation run reaches its work limit.
 					s.twin.Explain(s.now, f.id, c.role.name, ag.id, func(string) string { return "away" })
 				}
 				why, known := s.a.Explain(s.now, f.id, c.role.name, ag.id, func(string) string { return "away" })
 				if known != (f.known && c.subscribed) || known && (len(why.Findings) != 1 || why.Findings[0].Agents != 1) {
-					t.Fatalf("%s under %s on %s: %v, %t", f.id, c.role.name, ag.id, why, known)
+					t.Fatalf("framework %s, role %s, agent %s: unexpected explanation %v (known = %t)",
+						f.id, c.role.name, ag.id, why, known)
 				}
 				if known && c.in != nil && why.Findings[0].Reason == Due && ag.quiet && s.a.quotas == 0 {
-					t.Fatalf("%s is still due to be offered to %s under %s after a run", ag.id, f.id, c.role.name)
+					t.Fatalf("agent %s is still due to be offered to framework %s in role %s after an allocation run",
+						ag.id, f.id, c.role.name)
 				}
 			}
 		}
@@ -38,7 +42,7 @@ func (s *simulation) check(t *rapid.T) {
 // checkHoldings checks that the agents' totals and the frameworks' holdings match the simulation's own records.
 func (s *simulation) checkHoldings(t *rapid.T) {
 	if len(s.total) != len(s.a.agents) {
-		t.Fatalf("the model has %d agents, the allocator %d", len(s.a.agents), len(s.total))
+		t.Fatalf("the allocator has %d agents, but the test's model has %d", len(s.a.agents), len(s.total))
 	}
 	for id, total := range s.total {
 		ag := s.a.agents[id]
@@ -57,11 +61,12 @@ func (s *simulation) checkHoldings(t *rapid.T) {
 		for _, h := range ag.holdings {
 			all = all.Sub(h.set)
 			if h.set.Empty() || !h.set.AllocatedTo(h.client.role.name).Equal(h.set) {
-				t.Fatalf("%s holds %s under %s", h.client.framework.id, h.set, h.client.role.name)
+				t.Fatalf("framework %s holds %s in role %s, want a non-empty set allocated to that role",
+					h.client.framework.id, h.set, h.client.role.name)
 			}
 		}
 		if !all.Empty() {
-			t.Fatalf("%s on %s is allocated, but has no holder", all, id)
+			t.Fatalf("resources %s on agent %s are allocated, but no framework holds them", all, id)
 		}
 	}
 }

@@ -5,24 +5,24 @@ import (
 	"muster/offers/resource"
 )
 
-// agentVisit holds a run's state for the agent and role that it is currently considering.
+// agentVisit holds the state of an allocation run for the agent and role that it is currently considering.
 type agentVisit struct {
 	agent          *agent
 	under          *role
 	unreserved     resource.Quantities // the agent's available unreserved non-revocable scalars
 	spare          resource.Limits     // the cluster's headroom in excess of what guarantees require
-	quotaRemaining resource.Limits     // the most that quotas allow the role to take from unreserved
-	cut            bool                // room is smaller than unreserved, so offers must be trimmed
-	views          [8]view             // cached views, by capability class; see classOf
-	plain          bool                // unless cut is set, the view is the same for all roles and capabilities
-	general        bool                // unless cut is set, the views are the same for all roles
+	quotaRemaining resource.Limits     // unreserved resources that quotas still allow the role to take
+	cut            bool                // quotaRemaining is less than unreserved, so offers must be trimmed
+	views          [8]view             // offerable resources, cached by capability class; see classOf
+	plain          bool                // all roles and capabilities see the same resources, unless cut is set
+	general        bool                // all roles see the same resources, unless cut is set
 }
 
-// view is the part of an agent that can be offered to clients with a given role and capability class, together with the
-// refusals that cover it.
+// view is the part of an agent's resources that can be offered to frameworks with a given role and capabilities,
+// together with the offer filters that apply to it.
 type view struct {
 	ready    bool
-	enough   bool // set reaches Config.MinAllocatable
+	enough   bool // the resources meet the minimum offer size, Config.MinAllocatable
 	number   uint64
 	set      resource.Set
 	refusals []*refusal
@@ -34,7 +34,7 @@ func (r *run) beginAgent(ag *agent) {
 	r.availableChanged()
 }
 
-// selectRole makes role the current role, and invalidates the views if they depend on it.
+// selectRole sets the current role, and invalidates the cached offerable resources if they depend on the role.
 func (r *run) selectRole(role *role) {
 	if r.under == role {
 		return
@@ -60,8 +60,8 @@ func (r *run) availableChanged() {
 	}
 }
 
-// lastRank returns the last rank that can be offered any of the agent's resources. Roles at their quota limit can only
-// get reserved or revocable resources.
+// lastRank returns the last quota rank that can be offered any of the agent's resources. Roles at their quota limit can
+// only get reserved or revocable resources.
 func (r *run) lastRank() rank {
 	if r.plain {
 		return rankOrdinary
@@ -155,7 +155,7 @@ func (a *Allocator) minimum(c *client) []resource.Quantities {
 	return a.cfg.MinAllocatable
 }
 
-// reaches reports whether q contains at least one of the minimums.
+// reaches reports whether q meets at least one of the minimum offer sizes.
 func reaches(q resource.Quantities, minimum []resource.Quantities) bool {
 	for i := range minimum {
 		if q.Contains(minimum[i]) {

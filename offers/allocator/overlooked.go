@@ -8,8 +8,8 @@ import (
 	"muster/offers/resource"
 )
 
-// Overlooked returns an error if a client should have been offered resources but was not. It returns nil while a run or
-// batch still has work to do. It is for tests: it checks every agent, client and refusal directly, without the
+// Overlooked returns an error if a framework should have been offered resources but was not. It returns nil while
+// allocation work is pending. It is meant for tests: it checks every agent, framework and filter directly, without the
 // allocator's optimizations.
 func (a *Allocator) Overlooked() error {
 	if a.unsettled() {
@@ -21,12 +21,13 @@ func (a *Allocator) Overlooked() error {
 func (a *Allocator) overlooked() error {
 	for _, ag := range a.list {
 		if !ag.active || !ag.available.Shared().Empty() || ag.open > 0 && !ag.quiet && !a.cfg.Split.Empty() {
-			continue // agents with shared volumes, and split agents, may have more to offer in the next batch
+			continue // a split agent, or one with shared volumes, may be offered again later
 		}
 		for _, f := range a.frameworks {
 			for _, c := range f.clients {
 				if set := a.entitlement(c, ag); !set.Empty() {
-					return fmt.Errorf("%s of %s was not offered to %s under %s", set, ag.id, f.id, c.role.name)
+					return fmt.Errorf("resources %s on agent %s were not offered to framework %s in role %s",
+						set, ag.id, f.id, c.role.name)
 				}
 			}
 		}
@@ -34,7 +35,8 @@ func (a *Allocator) overlooked() error {
 	return nil
 }
 
-// unsettled reports whether work is pending: a run is due, or quotas now allow more than they did at the last batch.
+// unsettled reports whether allocation work is pending: either a run is due, or quotas allow more than they did at the
+// last periodic allocation.
 func (a *Allocator) unsettled() bool {
 	next := a.Next()
 	return a.awaiting() || !next.IsZero() && !next.After(a.origin.Add(time.Duration(a.now))) ||
@@ -58,8 +60,9 @@ func (a *Allocator) entitlement(c *client, ag *agent) resource.Set {
 	return set
 }
 
-// covers reports whether refused contains set, comparing ports only by their number. When quota limits divide an agent,
-// the specific ports depend on the order of allocation, and a client is not reconsidered just because they differ.
+// covers reports whether the declined resources contain set. It compares only the number of ports, not their values.
+// When quota limits divide an agent, the specific ports depend on the order of allocation, and different ports alone do
+// not cause a new offer.
 func covers(refused, set resource.Set) bool {
 	ports := func(s resource.Set) (n uint64) {
 		for _, r := range s.Ranges("ports") {

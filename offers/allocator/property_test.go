@@ -52,7 +52,7 @@ func parse(t *rapid.T, text string) resource.Set {
 	return s
 }
 
-// both calls do on the allocator and on its twin.
+// both applies a function to the allocator under test and to its twin.
 func (s *simulation) both(do func(a *Allocator)) {
 	do(s.a)
 	do(s.twin)
@@ -217,7 +217,7 @@ func (s *simulation) giveBack(t *rapid.T) {
 	}
 }
 
-// drawHolding draws a framework ID and the ID of an agent on which it holds resources, if there is such a pair.
+// drawHolding picks a random framework and an agent on which it holds resources, if there is such a pair.
 func (s *simulation) drawHolding(t *rapid.T) [2]string {
 	var keys [][2]string
 	for _, f := range frameworkIDs {
@@ -294,7 +294,7 @@ func (s *simulation) allocate(t *rapid.T) {
 		s.run(t)
 	}
 	if due() {
-		t.Fatalf("a run is due at %v immediately after the run at %v", s.a.Next(), s.now)
+		t.Fatalf("another allocation run is due at %v, immediately after the run at %v", s.a.Next(), s.now)
 	}
 	if err := s.a.Overlooked(); err != nil {
 		t.Fatal(err)

@@ -18,10 +18,10 @@ type quota struct {
 	limits     resource.Limits
 
 	charged resource.Quantities
-	need    resource.Quantities // headroom that the subtree requires: max(guarantees - charged, owed)
-	owed    resource.Quantities // sum of the children's needs
+	need    resource.Quantities // headroom to withhold for the subtree: max(guarantees - charged, owed)
+	owed    resource.Quantities // sum of the need fields of the child roles
 
-	bound bool // this quota has reduced an offer to a client in the subtree
+	bound bool // this quota has reduced an offer to a framework in the subtree
 	eased bool // the role is in Allocator.eased
 }
 
@@ -50,8 +50,8 @@ func (a *Allocator) SetQuota(now time.Time, name string, guarantees resource.Qua
 // set reports whether the role has its own quota.
 func (q *quota) set() bool { return !q.guarantees.Empty() || !q.limits.Empty() }
 
-// claims reports whether the role's own guarantee, ignoring those of its ancestors, lets it use the headroom that is
-// withheld for guarantees.
+// claims reports whether the role may use the resources that are withheld for quota guarantees, based only on its own
+// guarantee and not on those of its ancestors.
 func (q *quota) claims() bool { return !q.need.Sub(q.owed).Empty() }
 
 // Charged returns the resources that count against a role's quota: its subtree's reservations, and the unreserved
@@ -85,7 +85,8 @@ func (a *Allocator) Excess(name string, offered resource.Set) resource.Quantitie
 // intersection returns the element-wise minimum of a and b.
 func intersection(a, b resource.Quantities) resource.Quantities { return a.Sub(a.Sub(b)) }
 
-// needAfter returns the subtree's need if it released freed and its children's needs grew by more.
+// needAfter returns the headroom that the subtree would need if it released the resources `freed` and its children
+// needed the additional amount `more`.
 func (q *quota) needAfter(freed, more resource.Quantities) resource.Quantities {
 	return q.guarantees.Sub(q.charged.Sub(freed)).Max(q.owed.Add(more))
 }
@@ -99,7 +100,8 @@ func chargeable(s *resource.Set) resource.Quantities {
 	return s.Unreserved().NonRevocable().Quantities()
 }
 
-// charge adds plus to and subtracts minus from the charges of a role and its ancestors, and updates their needs.
+// charge updates the quota usage of a role and its ancestors by adding `plus` and subtracting `minus`. It also
+// recomputes the headroom that they need.
 func (a *Allocator) charge(r *role, plus, minus resource.Quantities) {
 	for ; r.parent != nil; r = r.parent {
 		q := &r.quota
@@ -117,7 +119,8 @@ func (a *Allocator) charge(r *role, plus, minus resource.Quantities) {
 	}
 }
 
-// renewNeed recomputes the subtree's need and updates the parent's sum. It reports whether any quantity increased.
+// renewNeed recomputes the headroom that the subtree needs and updates the parent's total. It reports whether any
+// quantity increased.
 func (q *quota) renewNeed(parent *role) bool {
 	if q.guarantees.Empty() && q.owed.Empty() && q.need.Empty() {
 		return false // fast path for subtrees without guarantees
@@ -128,9 +131,9 @@ func (q *quota) renewNeed(parent *role) bool {
 	return !was.Contains(need)
 }
 
-// reconsiderQuotas makes the run reconsider clients whose quota now allows or guarantees more, and agents whose
-// withheld resources may no longer be needed. It runs once per batch. Otherwise every release by a role at its limit
-// would cause all open agents to be checked again.
+// reconsiderQuotas makes the allocation run recheck frameworks whose quota now allows or guarantees more, and agents
+// whose withheld resources may no longer be needed. It is called only once per allocation interval. Otherwise every
+// release by a role at its limit would cause all agents to be checked again.
 func (a *Allocator) reconsiderQuotas() {
 	for _, r := range a.eased {
 		r.quota.eased, r.quota.bound = false, false
@@ -179,7 +182,7 @@ func (a *Allocator) rank(r *role) rank {
 	return rankOrdinary
 }
 
-// worthwhile reports whether the limits in room allow an offer of at least one of the minimum sizes.
+// worthwhile reports whether the remaining quota allows an offer of at least one of the minimum sizes.
 func worthwhile(room resource.Limits, minimum []resource.Quantities) bool {
 	return len(minimum) == 0 || slices.ContainsFunc(minimum, room.Contains)
 }
@@ -217,8 +220,8 @@ func (a *Allocator) countHeadroom(ag *agent) {
 	}
 }
 
-// chargeReservations updates quota charges when an agent's resources change from old to now. Reservations count whether
-// or not they are used.
+// chargeReservations updates quota charges when an agent's resources change from the set `old` to the set `now`.
+// Reservations count whether or not they are used.
 func (a *Allocator) chargeReservations(old, now resource.Set) {
 	for _, name := range now.ReservedRoles() {
 		r := a.role(name)

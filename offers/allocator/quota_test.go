@@ -6,7 +6,7 @@ import (
 	"muster/offers/resource"
 )
 
-// quotaState records the quota violations before a run. The run must not increase them.
+// quotaState records the quota violations that exist before an allocation run. The run must not increase them.
 type quotaState struct {
 	charged map[string]resource.Quantities
 	missing resource.Quantities // headroom that is missing for guarantees
@@ -20,16 +20,18 @@ func (a *Allocator) quotaBefore() quotaState {
 	return s
 }
 
-// checkQuotas checks that a run did not push a role beyond its limits or use headroom that guarantees require.
+// checkQuotas checks that an allocation run did not push a role beyond its limits or use headroom that guarantees
+// require.
 func (s *simulation) checkQuotas(t *rapid.T, before quotaState) {
 	for name, r := range s.a.roles {
 		for kind, most := range r.quota.limits.All {
 			if now := r.quota.charged.Get(kind); now > max(most, before.charged[name].Get(kind)) {
-				t.Fatalf("%s is charged %s, which exceeds its limits %s", name, r.quota.charged, r.quota.limits)
+				t.Fatalf("role %s is charged %s, which exceeds its quota limits %s",
+					name, r.quota.charged, r.quota.limits)
 			}
 		}
 	}
 	if missing := s.a.root.quota.owed.Sub(s.a.headroom); !before.missing.Contains(missing) {
-		t.Fatalf("the headroom for guarantees is short by %s, previously %s", missing, before.missing)
+		t.Fatalf("the shortfall in headroom for quota guarantees grew to %s from %s", missing, before.missing)
 	}
 }

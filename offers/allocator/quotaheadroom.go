@@ -31,8 +31,8 @@ func (r *run) advancesGuarantee() bool {
 	return !intersection(r.quotaRemaining.Cap(r.unreserved), r.under.claim()).Empty()
 }
 
-// allWithheld reports whether so many of the agent's scalars are withheld for guarantees that the rest is too small to
-// offer. The roles with those guarantees have already passed over the agent in the first stage.
+// allWithheld reports whether so much of the agent is withheld for quota guarantees that the rest is too small to
+// offer. The roles with those guarantees were already considered for the agent in the first allocation stage.
 func (r *run) allWithheld() bool {
 	if r.spare.Empty() || !r.plain || r.root.overrides > 0 || len(r.cfg.MinAllocatable) == 0 ||
 		reaches(r.spare.Cap(r.unreserved), r.cfg.MinAllocatable) {

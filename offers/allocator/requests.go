@@ -13,29 +13,30 @@ type Request struct {
 	Resources resource.Set // reservations are ignored
 }
 
-// requestList holds a framework's requests. It is shared by the demands of all the framework's roles.
+// requestList holds a framework's requests. All of the framework's roles share the list.
 type requestList struct {
 	requests []request
-	users    int    // number of demands that share the list
-	met      *agent // the agent that most recently satisfied one of the demands
-	seen     uint64 // number of the view that was last compared with the requests
-	fits     bool   // result of that comparison
+	users    int    // number of roles that share the list
+	met      *agent // the agent that most recently matched one of the requests
+	seen     uint64 // ID of the agent view that was last compared with the requests
+	fits     bool   // whether that agent view matched one of the requests
 }
 
-// demand is a client's requests. The client gets only matching offers, provided that some agent could satisfy a request
-// if it were empty and the client had used none of its quota.
+// demand holds the resource requests of a framework in one role. While some agent could satisfy a request, the
+// framework gets only offers that match one. That test assumes that the agent is empty and that the framework has used
+// none of its quota.
 type demand struct {
 	*requestList
 	place    int    // index in Allocator.demanding
-	met      *agent // an agent that could satisfy a request; if nil, the demand does not restrict offers
+	met      *agent // an agent that could satisfy a request; if nil, offers are unrestricted
 	revision uint64 // the Allocator.revision for which met is valid
 	next     int    // index in Allocator.list at which an interrupted search continues
-	began    uint64 // the Allocator.revision at which that search began
+	began    uint64 // the Allocator.revision at which the interrupted search began
 }
 
-// maxSearchBudget limits the comparisons of requests with agents per batch. It is about the number of agents in the
-// largest clusters. Remaining work waits for the next batch. A result that is a second out of date does little harm,
-// and the limit prevents thousands of demands from delaying other frameworks' offers.
+// maxSearchBudget limits how many times requests are compared with agents in one allocation interval. It is about the
+// number of agents in the largest clusters. Remaining work waits for the next interval. A result that is a second out
+// of date does little harm, and the limit prevents thousands of demands from delaying other frameworks' offers.
 const maxSearchBudget = 1 << 16
 
 type request struct {
@@ -90,7 +91,7 @@ func (a *Allocator) clearDemand(c *client) {
 	a.markFresh(c)
 }
 
-// countNamed adds by to the request count of each agent that w names.
+// countNamed adjusts the request count of each agent that w names, by the amount `by`.
 func (a *Allocator) countNamed(w *requestList, by int) {
 	for i := range w.requests {
 		name := w.requests[i].agent
@@ -103,8 +104,9 @@ func (a *Allocator) countNamed(w *requestList, by int) {
 	}
 }
 
-// recheckDemands updates which demands can be satisfied after a change. It checks them round-robin until the search
-// budget is used up. A client whose demand can no longer be satisfied gets all offers again.
+// recheckDemands determines which frameworks' resource requests can be satisfied after a change. It checks them
+// round-robin until the search budget is used up. A framework whose requests can no longer be satisfied gets all offers
+// again.
 func (a *Allocator) recheckDemands(batch bool) {
 	if batch {
 		a.searchBudget = maxSearchBudget
@@ -182,7 +184,8 @@ func (d *demand) excludes(agent string, set *resource.Set) bool {
 	return d.met != nil && !d.fit(agent, set)
 }
 
-// excludesView is like excludes, but caches the result, because the clients of one framework often share a view.
+// excludesView is like excludes, but caches the result, because the roles of one framework often see the same resources
+// on an agent.
 func (d *demand) excludesView(agent string, v *view) bool {
 	if d.met == nil {
 		return false
@@ -206,8 +209,8 @@ func (w *requestList) fit(agent string, set *resource.Set) bool {
 	return false
 }
 
-// namedFirst moves the agents that requests name to the front, so that a framework spends its entitlement on the agent
-// that it asked for.
+// namedFirst moves the agents that requests name to the front, so that a framework uses its fair share for the agent
+// that it requested.
 func (a *Allocator) namedFirst(agents []*agent) {
 	if len(a.requestedAgents) == 0 || len(agents) < 2 {
 		return

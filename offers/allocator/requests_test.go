@@ -51,10 +51,11 @@ func TestRequestsDoNotAffectOtherFrameworks(t *testing.T) {
 			taker, unasked := firstOf(a, a.agents[o.Agent])
 			made := a.Allocate(now)
 			if taker == nil && len(made) > 0 || taker != nil && (len(made) == 0 || made[0].Framework != taker.framework.id) {
-				t.Fatalf("%s was offered as %v, but it was due to %v", o.Agent, made, taker)
+				t.Fatalf("agent %s: got offers %v, want the agent to be offered to %v", o.Agent, made, taker)
 			}
 			if unasked != taker && unasked.demand == nil {
-				t.Fatalf("%s lost %s to other frameworks' requests", unasked.framework.id, o.Agent)
+				t.Fatalf("framework %s was not offered agent %s because of other frameworks' resource requests",
+					unasked.framework.id, o.Agent)
 			}
 			offers = append(offers, made...)
 		}
@@ -111,13 +112,13 @@ func TestDemandSearchIsSpreadOverBatches(t *testing.T) {
 	for range 1 + 2*roles*agents/maxSearchBudget {
 		a.Allocate(now)
 		if a.searchBudget < -1 {
-			t.Fatalf("the search budget was exceeded: %d", -a.searchBudget)
+			t.Fatalf("the allocator exceeded its search budget by %d", -a.searchBudget)
 		}
 		now = now.Add(time.Second)
 	}
 	for _, c := range a.demanding {
 		if found := c.demand.met != nil; found != (c.framework.id == "modest") || c.demand.revision != a.revision {
-			t.Fatalf("the demand of %s under %s is wrongly marked as satisfiable = %t",
+			t.Fatalf("the demand of framework %s in role %s is stale or wrongly marked as satisfiable = %t",
 				c.framework.id, c.role.name, found)
 		}
 	}

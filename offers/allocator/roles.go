@@ -10,10 +10,10 @@ import (
 type role struct {
 	name     string // full path of the role
 	parent   *role  // nil for the root
-	below    item   // represents the subtree in the parent's children
-	self     item   // represents the role's own frameworks in children
-	children order  // contains self and the below items of the child roles
-	clients  order  // contains the role's own frameworks
+	below    item   // represents the role's subtree in the parent's DRF order
+	self     item   // represents the role's own frameworks in the children order
+	children order  // DRF order of the child roles and the role's own frameworks
+	clients  order  // DRF order of the role's own frameworks
 	quota    quota
 
 	overrides int // number of clients in the subtree that have their own minimum offer size
@@ -75,8 +75,8 @@ func (r *role) removeCompetitor(c *client) {
 	}
 }
 
-// walk calls visit for each role that has competing clients, in DRF order, and skips ranks after last. If visit returns
-// false, walk stops and returns false.
+// walk calls visit for each role whose frameworks want offers, in DRF order. It skips the quota ranks after `last`. If
+// visit returns false, walk stops and returns false.
 func (r *role) walk(a *Allocator, last rank, visit func(*role) bool) bool {
 	r.children.refresh(a)
 	on := true
@@ -105,7 +105,7 @@ func (r *role) walkOwed(a *Allocator, visit func(*role) bool) bool {
 	return on
 }
 
-// each calls do for every competing client in the subtree.
+// each calls a function for every framework in the subtree that competes for offers.
 func (r *role) each(do func(*client)) {
 	for it := range r.children.all {
 		if !it.self {
@@ -118,7 +118,7 @@ func (r *role) each(do func(*client)) {
 	}
 }
 
-// path returns the items from the top-level role down to the client.
+// path returns the role tree items from the top-level role down to this framework.
 func (c *client) path() []*item {
 	depth := 2
 	for r := c.role; r.parent != nil; r = r.parent {

@@ -47,8 +47,8 @@ func (a *Allocator) Allocate(now time.Time) []Offer {
 	return r.out
 }
 
-// scratch holds buffers that are reused between runs. A run can make an offer for every agent, and allocating the
-// memory for that costs more than deciding on the offers.
+// scratch holds buffers that are reused between allocation runs. A run can make an offer for every agent, and
+// allocating the memory for that costs more than deciding on the offers.
 type scratch struct {
 	offers     []Offer
 	candidates []*agent
@@ -57,8 +57,8 @@ type scratch struct {
 // maxScratch is the largest capacity of the offer buffer that is reused.
 const maxScratch = 1 << 16
 
-// candidates returns the agents to consider in this run: the touched ones or, in a full run, all open agents that some
-// client has not been checked against.
+// candidates returns the agents to consider in this allocation run. These are the agents that have changed or, in a
+// full run, all agents with available resources that some framework has not been checked against.
 func (a *Allocator) candidates() []*agent {
 	from, out := a.touched, a.scratch.candidates
 	if a.all {
@@ -77,7 +77,7 @@ func (a *Allocator) candidates() []*agent {
 	return out
 }
 
-// takeFresh clears the list of fresh clients, and returns those that still compete for offers.
+// takeFresh clears the list of newly eligible frameworks, and returns those that still compete for offers.
 func (a *Allocator) takeFresh() []*client {
 	out := a.fresh[:0]
 	for _, c := range a.fresh {
@@ -96,21 +96,21 @@ func (a *Allocator) takeFresh() []*client {
 type run struct {
 	*Allocator
 	fresh         []*client
-	freshTree     *freshTree // built from fresh on first use
+	freshTree     *freshTree // role tree of the newly eligible frameworks; built on first use
 	out           []Offer    // offers, in the order in which they were made
 	to            []*framework
-	guarantees    bool                    // the run is in its first stage
+	guarantees    bool                    // the run is in its first stage, which serves quota guarantees
 	offeredShared map[*agent]resource.Set // shared volumes offered in this run
 	prefetchSink  int
-	forMute       bool // the current pass is for muted frameworks; all others have been considered for this agent
-	checks        int  // work so far, in checks of a client against an agent
+	forMute       bool // this pass serves the muted frameworks, which come last
+	checks        int  // number of framework-agent checks so far
 	agentVisit
 	split
 }
 
-// maxChecksPerRun stops a run after about 40 ms. A typical run needs a few checks per agent. The limit applies when
-// thousands of clients can take none of the agents, or when a framework revives a thousand roles. The remaining agents
-// wait for the next run.
+// maxChecksPerRun stops an allocation run after about 40 ms. A typical run needs a few checks per agent. The limit
+// applies when thousands of clients can take none of the agents, or when a framework revives a thousand roles. The
+// remaining agents wait for the next run.
 const maxChecksPerRun = 1 << 20
 
 // visitAll visits the agents in random order.
@@ -136,8 +136,8 @@ func (r *run) visitAll(agents []*agent) {
 	}
 }
 
-// postpone leaves agents to the next run, which is due immediately. That run first visits the agents that new events
-// have touched.
+// postpone defers agents to the next allocation run, which is due immediately. That run first visits the agents that
+// new events have affected.
 func (r *run) postpone(agents []*agent) {
 	for _, ag := range agents {
 		if ag.open > 0 {
@@ -154,7 +154,7 @@ func (r *run) postpone(agents []*agent) {
 	r.Allocator.fresh, r.resuming = r.fresh, true
 }
 
-// moveToFront moves the agents for which are returns true to the front, and otherwise preserves the order.
+// moveToFront moves the agents that match a predicate to the front, and otherwise preserves the order.
 func moveToFront(agents []*agent, are func(*agent) bool) {
 	var others []*agent
 	n := 0
@@ -199,7 +199,7 @@ func prefetch(agents []*agent) (n int) {
 // visit offers an agent's available resources to the clients that accept them, in DRF order.
 func (r *run) visit(ag *agent) {
 	r.beginAgent(ag)
-	wasQuiet := ag.quiet // on a quiet agent, only fresh clients need to be checked
+	wasQuiet := ag.quiet // if so, only newly eligible frameworks need to be checked
 	if !wasQuiet {
 		ag.withheld = false
 	}
@@ -218,16 +218,17 @@ func (r *run) visit(ag *agent) {
 		return
 	}
 	ag.postponed = false
-	// Clients that did not take the agent will not take a subset of it either, until something changes. There are two
-	// exceptions. A shared volume can be offered again to another client, and a client that got a part of a split agent
-	// was not considered for the rest.
+	// Mark the agent as quiet: frameworks that did not take it will not take a subset of it either, until something
+	// changes. There are two exceptions. A shared volume can be offered again to another framework, and a framework
+	// that got a part of a split agent was not considered for the rest.
 	ag.quiet = ag.available.Shared().Empty() && !divided
 	if ag.withheld {
 		r.minSurplus = r.minSurplus.Min(r.spare)
 	}
 }
 
-// offerInOrder considers the fresh clients, or all clients, for the current agent in DRF order.
+// offerInOrder tries to offer the current agent to frameworks in DRF order. It considers either all frameworks or only
+// the newly eligible ones.
 func (r *run) offerInOrder(fresh bool) {
 	switch {
 	case fresh:
@@ -239,7 +240,8 @@ func (r *run) offerInOrder(fresh bool) {
 	}
 }
 
-// visitRole considers the clients of a role. It returns false if the agent has no resources left.
+// visitRole tries to offer the current agent to the frameworks of a role. It returns false if the agent has no
+// resources left.
 func (r *run) visitRole(role *role) bool {
 	if r.agent.available.Empty() {
 		return false
@@ -286,7 +288,8 @@ func (r *run) consider(c *client) bool {
 	return true
 }
 
-// evaluate returns the client's view of the current agent. The reason is Due if that view can be offered.
+// evaluate returns the resources of the current agent that the framework may have. The returned reason is Due if they
+// can be offered.
 func (r *run) evaluate(c *client) (*view, Reason) {
 	if r.agent.restricted && r.agent.incompatibility(c, &r.cfg) != "" {
 		return nil, Incompatible

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// split holds a run's state for dividing agents among starving frameworks. Agents are divided only if there are more
-// starving frameworks than agents to visit.
+// split holds an allocation run's state for dividing agents among frameworks that have no resources (starving
+// frameworks). Agents are divided only if there are more starving frameworks than agents to visit.
 type split struct {
 	starving   int          // number of frameworks that compete for offers and hold no resources
 	left       int          // number of agents left to visit, including the current one

@@ -44,7 +44,8 @@ func (a *Allocator) verifyAgents() error {
 				ag.id, total, held, ag.available)
 		}
 		if open := ag.active && !available.Empty(); open != (ag.open > 0) || open && a.open[ag.open-1] != ag {
-			return fmt.Errorf("agent %s should have open = %v", ag.id, open)
+			return fmt.Errorf("agent %s has the wrong membership in the list of open agents, want open = %v",
+				ag.id, open)
 		}
 		if ag.index != i || a.agents[ag.id] != ag {
 			return fmt.Errorf("agent %s is at the wrong position in the list", ag.id)
@@ -78,11 +79,13 @@ func (a *Allocator) verifyTree() error {
 		for _, c := range f.clients {
 			for _, it := range c.path() {
 				if !it.allocated.Equal(want[it]) {
-					return fmt.Errorf("%s %s should have %s, but has %s", c.role.name, it.name, want[it], it.allocated)
+					return fmt.Errorf("role %s: %s should have %s allocated, but has %s",
+						c.role.name, it.name, want[it], it.allocated)
 				}
 			}
 			if entitled := f.active && c.subscribed && !c.suppressed; entitled != (c.in == &c.role.clients) {
-				return fmt.Errorf("%s under %s has the wrong entitlement: %v", f.id, c.role.name, entitled)
+				return fmt.Errorf("framework %s in role %s has the wrong membership in the DRF order, want %v",
+					f.id, c.role.name, entitled)
 			} else if entitled {
 				clients[c.role]++
 			}
@@ -108,7 +111,7 @@ func (o *order) verify(a *Allocator) error {
 			return fmt.Errorf("%s has share %v, want %v", it.name, it.key, it.fairness(a))
 		}
 		if last != nil && compareItems(last, it) >= 0 {
-			return fmt.Errorf("%s is wrongly sorted before %s", last.name, it.name)
+			return fmt.Errorf("DRF order is wrong: %s is sorted before %s", last.name, it.name)
 		}
 		last = it
 	}
@@ -118,7 +121,8 @@ func (o *order) verify(a *Allocator) error {
 	return nil
 }
 
-// verifyCharges checks that quota charges match the reservations and holdings, and that the needs match the charges.
+// verifyCharges checks that quota charges match the reservations and holdings, and that the required headroom matches
+// the charges.
 func (a *Allocator) verifyCharges() error {
 	charged, headroom := map[*role]resource.Quantities{}, resource.Quantities{}
 	charge := func(r *role, q resource.Quantities) {
@@ -147,7 +151,7 @@ func (a *Allocator) verifyCharges() error {
 			quotas++
 		}
 		if !r.quota.charged.Equal(charged[r]) {
-			return fmt.Errorf("%s should be charged %s, but is charged %s", r.name, charged[r], r.quota.charged)
+			return fmt.Errorf("role %s should have quota usage %s, but has %s", r.name, charged[r], r.quota.charged)
 		}
 	}
 	for _, r := range a.roles {
@@ -184,7 +188,7 @@ func (a *Allocator) verifyFilters() error {
 				if !r.has(m.slot) || !slices.ContainsFunc(a.expiries, func(e expiry) bool {
 					return e.refusal == r && e.slot == m.slot && e.until == m.until
 				}) {
-					return fmt.Errorf("agent %s: a filter of slot %d never expires", ag.id, m.slot)
+					return fmt.Errorf("agent %s: an offer filter of client slot %d has no expiry entry", ag.id, m.slot)
 				}
 			}
 		}
@@ -194,7 +198,8 @@ func (a *Allocator) verifyFilters() error {
 		n := a.slots.filters[slot]
 		free := slices.Contains(a.slots.free, uint32(slot))
 		if n != bySlot[uint32(slot)] || c != nil && !c.framework.active && n > 0 || free != (c == nil && n == 0) {
-			return fmt.Errorf("slot %d, free %t: found %d filters, but counted %d", slot, free, bySlot[uint32(slot)], n)
+			return fmt.Errorf("client slot %d (free = %t) has %d offer filters, but its counter is %d",
+				slot, free, bySlot[uint32(slot)], n)
 		}
 		if c == nil && n > 0 {
 			retired++

@@ -39,12 +39,12 @@ type Agent struct {
 
 	Total         resource.Set  // non-revocable resources, after the conversions by operations
 	Revocable     resource.Set  // oversubscribed resources
-	MarginOffsets MarginOffsets // the agent's corrections to its usage predictions
+	MarginOffsets MarginOffsets // the agent's learned corrections to its usage predictions
 	Allocated     resource.Set  // resources used by tasks and executors
 	Offered       resource.Set
 
 	Tasks               task.List
-	completedTaskHashes []uint64                             // tasks that were complete at registration; see RecordCompletedTasks
+	completedTaskHashes []uint64                             // hashes of the tasks that had finished when it registered
 	Executors           map[string]map[string]*task.Executor // by framework ID and executor ID; all three maps are created on first use
 	Offers              map[string]*Offer
 	Operations          map[string]*operation.Operation // operations by UUID

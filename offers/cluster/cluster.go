@@ -28,7 +28,7 @@ type Cluster struct {
 	seed                maphash.Seed           // random; only for hashes that do not affect any ordering
 	Agents              map[string]*Agent      // agents registered with this leader, whether connected or not
 	Recovered           map[string]*Recovered  // agents in the replicated state that have not yet re-registered
-	RecoveredAgentsLost bool                   // a recovered agent was removed before it re-registered; see closeInheritedStreams
+	RecoveredAgentsLost bool                   // an agent from the previous term was removed before it re-registered
 	Changing            map[string]agentChange // uncommitted changes, by agent ID
 	Frameworks          map[string]*Framework
 	Sessions            *sessions

@@ -32,7 +32,7 @@ type Framework struct {
 	ResumableSession  string         // ID of the session in the replicated state; if empty, any session may resume
 	BrokenSession     string         // ID of a session that missed events and must not resume
 	FromEarlierLeader bool           // an earlier leader may have served this framework
-	closedByClient    bool           // the client closed the last stream, as opposed to a node or leader failure
+	closedByClient    bool           // the last stream was closed by the client, not by a failure
 	Deadline          *timers.Timer  // grace period or failover timeout; runs while the framework is not connected
 	DisconnectedAt    time.Time      // zero if the framework disconnected under an earlier leader
 	Weight            int            // estimated memory use in bytes; see WeightOf
@@ -49,7 +49,7 @@ type Framework struct {
 	Lost                   []string              // keys of Unreachable, oldest first
 	Offers                 map[string]*Offer
 	Silence                unresponsiveness
-	Ignoring               time.Time                         // start of the period in which the framework has accepted or declined no offer; other calls and new streams do not reset it
+	Ignoring               time.Time                         // when it stopped accepting or declining offers; other calls and new streams do not reset this
 	LastHeld               time.Time                         // when one of the framework's offers was last removed
 	RequestedOffersAt      time.Time                         // when the framework last asked for offers (SUBSCRIBE, REVIVE, UPDATE_FRAMEWORK); zero once it uses one
 	Operations             map[string][]*operation.Operation // by framework-assigned ID, which may not be unique; see operations.add
@@ -58,7 +58,7 @@ type Framework struct {
 	acknowledgedOperations recent.Set[string]                 // IDs of operations whose terminal status the framework has acknowledged
 	Calls                  ratelimit.Bucket                   // rate limiter for this framework's calls
 	QueuedCalls            []queuedCall                       // calls that wait for the framework's session to resume
-	Unanswered             map[string]map[string]*PendingTask // by agent ID and task ID
+	Unanswered             map[string]map[string]*PendingTask // tasks that have no status yet, by agent ID and task ID
 	Used                   resource.Set                       // scalar resources used by tasks and executors
 	Offered                resource.Set                       // scalar resources in outstanding offers
 	Stale                  staleness
@@ -73,8 +73,8 @@ type OfferPreferences struct {
 	Compiled    constraints.ByRole
 }
 
-// EndsKept is the minimum number of acknowledged terminal tasks, and of such operations, whose IDs are stored for each
-// framework. The same limit applies to pending kills.
+// EndsKept is the minimum number of finished task IDs that are stored for each framework after their terminal status is
+// acknowledged. The same number applies to finished operations and to pending kills.
 const EndsKept = 2000
 
 // AddFramework adds a framework to the cluster. The caller adds it to the allocator once it is admitted.
@@ -102,7 +102,7 @@ func (f *Framework) Set(info *mesos.FrameworkInfo) {
 // then served, even while the stream's gateway is disconnected.
 func (f *Framework) Subscribed() bool { return f.Session != nil && f.Session.Established }
 
-// Fact returns the framework's representation in the view. ended is the time of its removal, or zero.
+// Fact returns the framework's representation in the view. The parameter `ended` is the time of its removal, or zero.
 func (f *Framework) Fact(ended time.Time) *master.Response_GetFrameworks_Framework {
 	return &master.Response_GetFrameworks_Framework{
 		FrameworkInfo:      f.Info,
@@ -120,8 +120,8 @@ func (f *Framework) Fact(ended time.Time) *master.Response_GetFrameworks_Framewo
 
 // Estimates, in bytes, of the memory that a framework needs in addition to its FrameworkInfo.
 const (
-	minFrameworkWeight = 4 << 10 // lower limit for a framework's weight
-	roleLevelWeight    = 512     // added for each level of each role, however short its name is
+	minFrameworkWeight = 4 << 10 // minimum memory estimate for a framework, in bytes
+	roleLevelWeight    = 512     // bytes added for each path level of each role
 )
 
 func WeightOf(info *mesos.FrameworkInfo) int {

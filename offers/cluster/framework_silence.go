@@ -10,8 +10,8 @@ import (
 )
 
 // A framework that lets an offer expire is ranked behind all others for a penalty period. The first period is
-// initialPenaltyFactor times the offer timeout, because that many frameworks may be unresponsive together. Each further
-// period is twice as long, up to maxPenalty.
+// initialPenaltyFactor times the offer timeout, which allows for that many frameworks being unresponsive at the same
+// time. Each further period is twice as long, up to maxPenalty.
 const (
 	initialPenaltyFactor = 16
 	maxPenalty           = 24 * time.Hour
@@ -45,7 +45,8 @@ func (c *Cluster) BeginSilence(f *Framework) {
 func (c *Cluster) InheritSilence(f *Framework) {
 	if c.storedAsUnresponsive(f) && c.Config.OfferTimeout > 0 {
 		c.BeginSilence(f)
-		// Backdate Ignoring, because the framework has already had a full offer timeout under the earlier leader.
+		// Backdate the timestamps, because the framework has already ignored offers for a full offer timeout under the
+		// earlier leader.
 		f.Ignoring, f.LastHeld = c.Now.Add(-c.Config.OfferTimeout), c.Now
 	}
 }

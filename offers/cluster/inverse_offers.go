@@ -56,7 +56,7 @@ func (i *inverseOffers) Of(f *Framework, a *Agent) *FrameworkMaintenance {
 	return n
 }
 
-// When returns the planned unavailability; u may be nil.
+// When returns the planned period of unavailability. It may be called on a nil receiver.
 func (u *AgentMaintenance) When() *mesos.Unavailability {
 	if u == nil {
 		return nil

@@ -9,8 +9,8 @@ import (
 )
 
 // MarginOffsets is the sum of the corrections that one or more agents have learned for their usage predictions. Each
-// agent receives the sum over all other agents, because a cluster collects in an hour the samples that take one node
-// days.
+// agent receives the sum over all other agents, because a whole cluster collects as many samples in an hour as one node
+// does in days.
 type MarginOffsets struct {
 	nodes     int
 	cpus, mem float64

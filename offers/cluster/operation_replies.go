@@ -9,9 +9,9 @@ import (
 )
 
 // The leader replies to a call that converts resources only after the agent has written its operations to disk, just as
-// it replies to other changes only after they are committed. A 202 response therefore survives a leader change. Without
-// that response, the agent has applied an operation either completely or not at all, and reports which when it
-// registers with the next leader.
+// it replies to other changes only after they are committed. A 202 response therefore survives a leader change. If the
+// client gets no response, the operation was applied either completely or not at all, and the agent reports the outcome
+// when it registers with the next leader.
 
 // operationWriteTimeout is how long a reply waits for the agent to write the operations. Without it, an unresponsive
 // agent would block a client that makes its calls sequentially.
@@ -21,7 +21,7 @@ const operationWriteTimeout = 5 * time.Second
 type OperationReply struct {
 	Link       Link
 	Call       uint64
-	Operator   bool     // the caller is an operator, who learns of a failed operation only from this reply
+	Operator   bool     // the caller is an operator, for whom the reply is the only result
 	Operations []string // operation UUIDs
 	undecided  int      // number of operations whose outcome is not yet known
 	code       uint32

@@ -29,7 +29,7 @@ type Session struct {
 type sessions struct {
 	*Cluster
 	Open    map[string]*Session
-	backlog outbox.Sum                                      // total queued weight of all sessions
+	backlog outbox.Sum                                      // total estimated size of the events queued for all sessions
 	Status  func(*Framework, outbox.Item) *mesos.TaskStatus // computes the status for a queued reconciliation item; a nil result sends nothing
 }
 
@@ -63,7 +63,7 @@ func (x *sessions) Enqueue(s *Session, i outbox.Item) {
 	}
 }
 
-// largestBacklog returns the session with the largest queued weight.
+// largestBacklog returns the session whose queued events have the largest estimated size.
 func (x *sessions) largestBacklog() *Session {
 	return slices.MaxFunc(Sorted(x.Open), func(a, b *Session) int { return cmp.Compare(a.Outbox.Weight(), b.Outbox.Weight()) })
 }
@@ -89,12 +89,11 @@ func (x *sessions) Progress(l *Connection, msg *protocol.Progress) {
 	}
 }
 
-// overflow closes a session that cannot receive all of its events (I6). The framework then subscribes again
-// and reconciles, instead of waiting for events that will never arrive.
-//
-// The session closes at the next Tick, because the caller may be iterating over the framework's tasks. No ERROR event
-// is sent, because that would terminate the framework. The replicated state records, together with the failover
-// deadline, that the session must not resume, so that a later leader does not continue it.
+// overflow closes a session that cannot receive all of its events (invariant I6). The framework then subscribes again
+// and reconciles, instead of waiting for events that will never arrive. The session closes at the next Tick, because
+// the caller may be iterating over the framework's tasks. No ERROR event is sent, because that would terminate the
+// framework. The replicated state records, together with the failover deadline, that the session must not resume, so
+// that a later leader does not continue it.
 func (x *sessions) overflow(s *Session) {
 	s.Outbox.Break()
 	x.Timers.Set(x.Now, func() {

@@ -68,7 +68,7 @@ func (c *Cluster) SetState(t *task.Task, s *mesos.TaskStatus, latest mesos.TaskS
 	}
 }
 
-// Matches reports whether a call's optional agent ID, named, is unset or equal to agent.
+// Matches reports whether a call's optional agent ID is either unset or equal to the given agent's ID.
 func Matches(agent string, named *mesos.AgentID) bool {
 	return named == nil || named.GetValue() == agent
 }

@@ -22,8 +22,8 @@ type dirty struct {
 	Summed           time.Time // when the frameworks' resource totals were last published
 
 	Maintenance       bool      // the maintenance schedule has changed
-	MaintenanceStatus bool      // the affected agents or inverse offer responses have changed; the status is published as a whole
-	Planned           time.Time // when a MaintenanceStatus change was last published
+	MaintenanceStatus bool      // the maintenance status has changed and must be republished
+	Planned           time.Time // when the maintenance status was last published
 }
 
 func (d *dirty) Framework(f *Framework) {

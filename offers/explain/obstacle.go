@@ -19,7 +19,8 @@ const (
 	Disconnected Standing = "disconnected"
 )
 
-// inactiveDetails explains, for each inactive standing, why the framework receives no offers.
+// inactiveDetails holds, for each inactive connection state, the text that explains why the framework receives no
+// offers.
 var inactiveDetails = map[Standing]string{
 	Away:         "the node that serves its event stream has lost contact with the leader; offers resume when it reconnects",
 	Awaited:      "the leader has changed, and the node that serves its event stream has not re-announced it yet",

@@ -13,7 +13,7 @@ func TestParseDurationAcceptsMesosFormat(t *testing.T) {
 		"90mins": 90 * time.Minute, "1500ms": 1500 * time.Millisecond, "1ns": 1, "0ns": 0, "-2hrs": -2 * time.Hour,
 	} {
 		if got, ok := mesos.ParseDuration(text); !ok || got != d {
-			t.Errorf("%s was parsed as %s, %t", text, got, ok)
+			t.Errorf("ParseDuration(%q) = %s, %t; want %s, true", text, got, ok, d)
 		}
 	}
 	if got, ok := mesos.ParseDuration("2.5m"); !ok || got != 150*time.Second {

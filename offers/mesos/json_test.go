@@ -239,10 +239,10 @@ func TestUnmarshalLimitsDepthAndChecksRequiredFields(t *testing.T) {
 
 func TestNilMessagesAreHandled(t *testing.T) {
 	if _, err := mesos.MarshalJSON(nil); err == nil {
-		t.Error("encoding nil succeeded")
+		t.Error("MarshalJSON(nil) succeeded, want an error")
 	}
 	if err := mesos.UnmarshalJSON([]byte(`{}`), (*scheduler.Call)(nil)); err == nil {
-		t.Error("decoding into nil succeeded")
+		t.Error("UnmarshalJSON into a nil message succeeded, want an error")
 	}
 	if b, err := mesos.MarshalJSON((*agent.Call)(nil)); err != nil || string(b) != "{}" {
 		t.Errorf("nil message: got %s, %v, want {}", b, err)
@@ -254,7 +254,7 @@ func TestUnmarshalFieldOffsetsAreRelativeToInput(t *testing.T) {
 		var syntax *mesos.SyntaxError
 		err := mesos.UnmarshalField([]byte(text), "machines", &master.Call_StartMaintenance{})
 		if !errors.As(err, &syntax) || syntax.Offset != at {
-			t.Errorf("%s: %v, want an error at byte %d", text, err, at)
+			t.Errorf("%s: got error %v, want a syntax error at byte %d", text, err, at)
 		}
 	}
 }

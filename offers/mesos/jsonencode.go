@@ -204,7 +204,7 @@ func (f *field) appendMap(dst []byte, v reflect.Value) []byte {
 	return append(dst, '}')
 }
 
-// holds reports whether the oneof v is set to the member f.
+// holds reports whether the oneof value v is set to the field f.
 func (f *field) holds(v reflect.Value) bool {
 	return !v.IsNil() && v.Elem().Type().Elem() == f.wrapper
 }

@@ -95,14 +95,14 @@ func (tw twin) roundTrip(r *rand.Rand) error {
 
 	text, err := json.Marshal(original)
 	if err != nil {
-		return fmt.Errorf("mesos-go writes JSON: %w", err)
+		return fmt.Errorf("mesos-go failed to encode JSON: %w", err)
 	}
 	got := tw.ours()
 	if err := mesos.UnmarshalJSON(text, got); err != nil {
-		return fmt.Errorf("we read JSON: %w\n%s", err, text)
+		return fmt.Errorf("failed to decode the JSON from mesos-go: %w\n%s", err, text)
 	}
 	if err := equal(want, got); err != nil {
-		return fmt.Errorf("their JSON, read by us: %w\n%s", err, text)
+		return fmt.Errorf("the JSON from mesos-go decoded to a different message: %w\n%s", err, text)
 	}
 
 	back := tw.theirs()
@@ -110,10 +110,10 @@ func (tw twin) roundTrip(r *rand.Rand) error {
 		return err
 	}
 	if err := json.Unmarshal(text, back); err != nil {
-		return fmt.Errorf("mesos-go reads our JSON: %w\n%s", err, text)
+		return fmt.Errorf("mesos-go failed to decode our JSON: %w\n%s", err, text)
 	}
 	if err := tw.same(back, want); err != nil {
-		return fmt.Errorf("our JSON, read by mesos-go: %w\n%s", err, text)
+		return fmt.Errorf("mesos-go decoded our JSON to a different message: %w\n%s", err, text)
 	}
 
 	back = tw.theirs()
@@ -122,26 +122,26 @@ func (tw twin) roundTrip(r *rand.Rand) error {
 		return err
 	}
 	if err := back.Unmarshal(wire); err != nil {
-		return fmt.Errorf("mesos-go reads our protobuf: %w", err)
+		return fmt.Errorf("mesos-go failed to decode our protobuf: %w", err)
 	}
 	if err := tw.same(back, want); err != nil {
-		return fmt.Errorf("our protobuf, read by mesos-go: %w", err)
+		return fmt.Errorf("mesos-go decoded our protobuf to a different message: %w", err)
 	}
 	return nil
 }
 
-// both returns a random mesos-go message and muster's decoding of its protobuf form.
+// both returns a random mesos-go message, and the same message decoded into muster's type through protobuf.
 func (tw twin) both(r *rand.Rand) (theirs, proto.Message, error) {
 	original := tw.random(r)
 	wire, err := original.Marshal()
 	if err != nil {
-		return nil, nil, fmt.Errorf("mesos-go writes protobuf: %w", err)
+		return nil, nil, fmt.Errorf("mesos-go failed to encode protobuf: %w", err)
 	}
 	want, err := tw.decode(wire)
 	if err != nil {
-		return nil, nil, fmt.Errorf("we read protobuf: %w", err)
+		return nil, nil, fmt.Errorf("failed to decode the protobuf from mesos-go: %w", err)
 	}
-	// mesos-go's JSON loses bytes that are required and empty.
+	// Fill in empty byte fields, because mesos-go's JSON encoding drops them even if they are required.
 	fillEmptyBytes(want.ProtoReflect())
 	if wire, err = proto.Marshal(want); err != nil {
 		return nil, nil, err
@@ -207,7 +207,7 @@ func unknown(m protoreflect.Message) (err error) {
 	return err
 }
 
-// messages calls do for every message directly in m.
+// messages calls a function for every message that is a direct child of m.
 func messages(m protoreflect.Message, do func(protoreflect.Message)) {
 	m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {

@@ -35,7 +35,7 @@ type plan struct {
 	duration bool              // the type is google.protobuf.Duration, which also has a text form
 }
 
-// field is one field of a plan.
+// field describes how to encode and decode one field of a message.
 type field struct {
 	name     string
 	key      string // the encoded JSON key, such as `"name":`
@@ -49,7 +49,7 @@ type field struct {
 	inner    reflect.Type // struct type, if the field (or its elements or map values) is a message
 	wrapper  reflect.Type // wrapper struct type, if the field is a member of a oneof
 
-	plan atomic.Pointer[plan] // plan of inner, built on first use
+	plan atomic.Pointer[plan] // encoding plan for the inner type, built on first use
 }
 
 // enum maps the names of an enum to its numbers and back.
@@ -180,7 +180,7 @@ func shapeOf(fd protoreflect.FieldDescriptor, t reflect.Type) (shape, error) {
 	switch {
 	case fd.IsMap():
 		if fd.MapKey().Kind() != protoreflect.StringKind {
-			return 0, fmt.Errorf("field %s: only maps by string are supported", fd.Name())
+			return 0, fmt.Errorf("field %s: only maps with string keys are supported", fd.Name())
 		}
 		return shapeMap, nil
 	case fd.IsList():

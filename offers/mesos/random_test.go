@@ -128,7 +128,7 @@ func TestEveryMessageSurvivesJSONRoundTrip(t *testing.T) {
 		return !t.Failed()
 	})
 	if types < 200 {
-		t.Errorf("only %d message types were found", types)
+		t.Errorf("found %d message types, want at least 200", types)
 	}
 }
 
@@ -150,7 +150,7 @@ func checkJSON(t *testing.T, m proto.Message) {
 	}
 	again, err := mesos.MarshalJSON(got)
 	if err != nil || !bytes.Equal(text, again) && proto.Equal(m, got) {
-		t.Fatalf("the second encoding differs: %v\n%s\n%s", err, text, again)
+		t.Fatalf("encoding the decoded message gave different JSON (error: %v):\n%s\n%s", err, text, again)
 	}
 	// protojson is an independent decoder and must read the same message.
 	if bytes.Contains(text, []byte(`"max_grace_period"`)) || bytes.Contains(text, []byte(`"deadline"`)) {
@@ -190,9 +190,9 @@ func TestEncoderWithSharedListsMatchesMarshalJSON(t *testing.T) {
 		last = task
 	}
 	if common < 50 {
-		t.Errorf("only %d tasks had resources in common", common)
+		t.Errorf("%d tasks shared a resource list, want at least 50", common)
 	}
 	if _, err := encoder.AppendJSON(nil, nil); err == nil {
-		t.Error("encoding nil succeeded")
+		t.Error("AppendJSON of a nil message succeeded, want an error")
 	}
 }

@@ -25,7 +25,7 @@ func Unmarshal(b []byte, m proto.Message) error {
 	return check(p, v, true)
 }
 
-// dropUnnamed clears an enum whose number has no name.
+// dropUnnamed clears an enum field whose numeric value is not defined in the enum.
 func (f *field) dropUnnamed(v reflect.Value) {
 	switch f.shape {
 	case shapePointer:

@@ -32,10 +32,10 @@ func volume(mb float64) *mesos.Resource {
 func TestLeftExcludesUsedResources(t *testing.T) {
 	o := Offer(parse(t, "cpus:4;mem:100"))
 	if more := o.Use(parse(t, "cpus:1;mem:100")); !more.Empty() {
-		t.Errorf("%s was used in addition to the offer, want nothing", more)
+		t.Errorf("Use() needed %s beyond the offered resources, want nothing", more)
 	}
 	if made, declined := o.Left(); !made.Empty() || !declined.Equal(parse(t, "cpus:3")) {
-		t.Errorf("got converted %s and declined %s, want nothing and 3 CPUs", made, declined)
+		t.Errorf("Left() returned converted %s and declined %s, want nothing and 3 CPUs", made, declined)
 	}
 }
 
@@ -67,12 +67,12 @@ func TestResizedVolumeIsUnavailableInSameCall(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !o.Available().Empty() {
-		t.Errorf("%s is still available", o.Available())
+		t.Errorf("Available() = %s after the volume was resized, want nothing", o.Available())
 	}
 	if made, declined := o.Left(); !made.Contains(resource.Of(volume(6))) || !declined.Empty() {
-		t.Errorf("got converted %s and declined %s, want nothing and 3 CPUs", made, declined)
+		t.Errorf("Left() returned converted %s and declined %s, want the resized volume and nothing", made, declined)
 	}
 	if err := o.Convert(op, conversions); err == nil {
-		t.Error("the volume was shrunk twice")
+		t.Error("shrinking the volume twice in one call succeeded, want an error")
 	}
 }

@@ -20,7 +20,7 @@ type Operation struct {
 	Agent     string
 	Framework string // empty for an operator's operation
 	Msg       *mesos.Operation
-	Counted   bool // the conversion is included in the agent's total
+	Counted   bool // the agent's total resources already reflect the operation
 }
 
 // New returns a pending operation that is about to be sent to an agent. f is nil for an operator's operation.

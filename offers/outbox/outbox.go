@@ -6,15 +6,15 @@ const (
 	// Window is the maximum number of events that have been sent but not yet read by the client.
 	Window = 4096
 
-	// MaxWeight limits the queued weight of one stream whose client is reading, and MaxSum limits that of all streams
-	// together. If MaxSum is reached and an item arrives for a stream that has at least FairWeight queued, the stream
-	// with the largest backlog is closed.
+	// MaxWeight limits the estimated size of the events queued for one stream whose client is reading. MaxSum limits
+	// the total over all streams. Once MaxSum is reached, a new item for a stream that has at least FairWeight queued
+	// causes the stream with the largest backlog to be closed.
 	MaxWeight  = 1 << 19
 	MaxSum     = 1 << 19
 	FairWeight = 1 << 14
 )
 
-// Sum is the total queued weight of all outboxes that share it.
+// Sum is the total estimated size of the items queued in all outboxes that share it.
 type Sum struct{ weight int }
 
 // Outbox is the queue of one stream. Its methods take a ready argument, which is true if the stream's gateway is
@@ -123,7 +123,7 @@ func (o *Outbox) Break() {
 // OverFairShare reports whether all outboxes together have reached MaxSum and this one holds at least FairWeight.
 func (o *Outbox) OverFairShare() bool { return o.sum.weight >= MaxSum && o.weight >= FairWeight }
 
-// Weight returns the total weight of the queued items.
+// Weight returns the total estimated size of the queued items.
 func (o *Outbox) Weight() int { return o.weight }
 
 // Len returns the number of queued items.

@@ -59,7 +59,7 @@ func TestWindowLimitsUnreadEvents(t *testing.T) {
 		}
 	}
 	if sent != Window || o.Len() != 2*Window {
-		t.Fatalf("wrong counts: %d sent, %d queued", sent, o.Len())
+		t.Fatalf("the outbox sent %d events and queued %d, want %d and %d", sent, o.Len(), Window, 2*Window)
 	}
 	if !o.Read(10) || o.Read(10) {
 		t.Error("a repeated progress report should have no effect")
@@ -69,11 +69,11 @@ func TestWindowLimitsUnreadEvents(t *testing.T) {
 		sent++
 	}
 	if sent != Window+10 {
-		t.Errorf("wrong count: %d sent after 10 were read", sent)
+		t.Errorf("the outbox sent %d events after 10 were read, want %d", sent, Window+10)
 	}
 }
 
-// Under random operations, items leave in order, and Sum equals the total weight of all outboxes.
+// Under random operations, items must be dequeued in order, and Sum must equal the total weight of all outboxes.
 func TestOutboxPreservesOrderAndTotalWeight(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	sum := &Sum{}
@@ -110,7 +110,7 @@ func TestOutboxPreservesOrderAndTotalWeight(t *testing.T) {
 			}
 		}
 		if sum.weight != want {
-			t.Fatalf("the sum is %d, want %d", sum.weight, want)
+			t.Fatalf("the total weight of queued events is %d, want %d", sum.weight, want)
 		}
 	}
 }

@@ -17,8 +17,8 @@ type Limiter struct {
 	ofOthers    Bucket
 }
 
-// New returns a Limiter. principals sets the combined rate of all frameworks of each listed principal. For frameworks
-// of any other principal, framework is the rate of each one and others is their combined rate.
+// New returns a Limiter. The parameter `principals` sets the combined rate of all frameworks of each listed principal.
+// For all other frameworks, `framework` is the rate of each one and `others` is their combined rate.
 func New(framework Rate, principals map[string]Rate, others Rate) *Limiter {
 	return &Limiter{framework: framework, principals: principals, others: others, ofPrincipal: map[string]*Bucket{}}
 }

@@ -7,7 +7,7 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// calls makes one call every step for the given length of time and returns how many were allowed.
+// calls makes calls at a fixed interval for the given duration, and returns how many were allowed.
 func calls(l *Limiter, own *Bucket, from time.Time, length, step time.Duration) int {
 	n := 0
 	for now := from; now.Before(from.Add(length)); now = now.Add(step) {
@@ -21,7 +21,7 @@ func calls(l *Limiter, own *Bucket, from time.Time, length, step time.Duration) 
 func TestSustainedRateAndBurst(t *testing.T) {
 	l, own, start := New(Rate{QPS: 10, Capacity: 5}, nil, Rate{}), &Bucket{}, time.Unix(1000, 0)
 	if n := calls(l, own, start, 10*time.Second, time.Millisecond); n < 100 || n > 105 {
-		t.Errorf("allowed %d calls in 10 s at a rate of 10 with a burst of 5", n)
+		t.Errorf("allowed %d calls in 10s at 10 per second with a burst of 5, want 100 to 105", n)
 	}
 	if n := calls(l, own, start.Add(time.Hour), 10*time.Millisecond, time.Millisecond); n != 5 {
 		t.Errorf("allowed a burst of %d calls after a pause, want 5", n)
@@ -57,7 +57,8 @@ func TestRateIsSelectedByPrincipal(t *testing.T) {
 		{"p", scheduler.Call_ACKNOWLEDGE, true}, {"r", scheduler.Call_TEARDOWN, true},
 	} {
 		if why, wait := l.Take(now, c.call, "f", c.principal, &Bucket{}); (wait == 0) != c.served {
-			t.Errorf("%s of %s: wait %v, %s", c.call, c.principal, wait, why)
+			t.Errorf("call %s by principal %s: got wait %v (%s), want served = %t",
+				c.call, c.principal, wait, why, c.served)
 		}
 	}
 }

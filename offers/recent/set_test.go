@@ -12,7 +12,7 @@ func TestSetRetainsMostRecentKeys(t *testing.T) {
 		s.Add(i, keep)
 		for last := max(0, i-keep+1); last <= i; last++ {
 			if !s.Has(last) {
-				t.Fatalf("after adding %d, %d was evicted", i, last)
+				t.Fatalf("after adding key %d, the recent key %d was evicted, want it retained", i, last)
 			}
 		}
 		all := slices.Sorted(s.All())
@@ -32,6 +32,6 @@ func TestRemoveDeletesKeyFromBothGenerations(t *testing.T) {
 	}
 	s.Remove("a")
 	if s.Has("a") || len(slices.Collect(s.All())) != 0 {
-		t.Error("a was not removed")
+		t.Error("the set is not empty after its only key was removed")
 	}
 }

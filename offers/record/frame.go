@@ -18,7 +18,7 @@ const Format = 1
 
 const (
 	frameHead = 8       // length and checksum, 4 bytes each
-	maxFrame  = 1 << 30 // ten times the size of the largest cluster's registry
+	maxFrame  = 1 << 30 // bytes; ten times the registry size of the largest cluster
 )
 
 var (
@@ -27,7 +27,7 @@ var (
 	// ErrDamaged is returned when the data is corrupt.
 	ErrDamaged = errors.New("damaged")
 	// ErrFormat is returned for a recording in a format that this version cannot read.
-	ErrFormat = errors.New("format is not known")
+	ErrFormat = errors.New("unsupported recording format")
 )
 
 var (
@@ -61,7 +61,7 @@ func Next(b []byte) (e *Entry, n int, err error) {
 	}
 	size := int(binary.LittleEndian.Uint32(b))
 	if size > maxFrame {
-		return nil, 0, fmt.Errorf("%w: an entry of %d bytes", ErrDamaged, size)
+		return nil, 0, fmt.Errorf("%w: entry size of %d bytes exceeds the limit", ErrDamaged, size)
 	}
 	n = frameHead + size
 	if len(b) < n {

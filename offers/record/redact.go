@@ -112,7 +112,7 @@ func (r *Redactor) digest(f protoreflect.FieldDescriptor, v protoreflect.Value) 
 	return protoreflect.ValueOfBytes(out)
 }
 
-// forEachChild calls do for each message in the field f of m.
+// forEachChild calls a function for each message in the field f of m.
 func forEachChild(m protoreflect.Message, f protoreflect.FieldDescriptor, do func(protoreflect.Message)) {
 	switch {
 	case f.Message() == nil:

@@ -26,7 +26,7 @@ var notSecret = map[protoreflect.FullName]bool{
 	"muster.registry.v1.RetireAuthority.retirement": true,
 	"muster.registry.v1.Recovery.mandate":           true,
 	"muster.registry.v1.IssueAnew.mandate":          true,
-	"muster.registry.v1.Entry.key":                  true, // IDs of services and tasks
+	"muster.registry.v1.Entry.key":                  true, // keys hold only the IDs of services and tasks
 	"muster.registry.v1.Variable.version":           true,
 	"muster.registry.v1.StoreVariable.replaces":     true,
 	"mesos.v1.Label.key":                            true,
@@ -61,7 +61,7 @@ func TestEveryPossibleSecretFieldIsClassified(t *testing.T) {
 	}
 }
 
-// walk calls do for every field that a message of type d can contain, at any depth.
+// walk calls a function for every field that a message of type d can contain, at any depth.
 func walk(d protoreflect.MessageDescriptor, seen map[protoreflect.FullName]bool, do func(protoreflect.FieldDescriptor)) {
 	if seen[d.FullName()] {
 		return

@@ -143,7 +143,7 @@ func (s *State) markAgentUnreachable(o *MarkAgentUnreachable) error {
 		return err
 	}
 	if a.GetStatus() == Agent_UNREACHABLE {
-		return fmt.Errorf("mark agent unreachable %s: the mark %w", id, ErrExists)
+		return fmt.Errorf("mark agent unreachable %s: the unreachable status %w", id, ErrExists)
 	}
 	next := copyAgent(a)
 	next.Status, next.Since = Agent_UNREACHABLE.Enum(), proto.Int64(o.GetTime())
@@ -236,7 +236,7 @@ func (s *State) frameworkConnected(o *FrameworkConnected) error {
 	})
 }
 
-// changeFramework replaces a framework with a copy that change has modified.
+// changeFramework copies a framework, applies the function `change` to the copy, and stores the copy.
 func (s *State) changeFramework(op, id string, change func(*Framework)) error {
 	f := s.frameworks[id]
 	if f == nil {

@@ -27,10 +27,10 @@ func (s *State) beginRotation(o *BeginRotation) error {
 	case s.cluster == nil:
 		return fmt.Errorf("begin rotation: cluster: %w", ErrUnknown)
 	case s.rotation != nil:
-		return fmt.Errorf("begin rotation: a rotation to CA %d is in progress: it %w",
+		return fmt.Errorf("begin rotation: a rotation to CA %d %w and is still in progress",
 			s.rotation.GetNumber(), ErrExists)
 	case r.GetNumber() != want:
-		return fmt.Errorf("begin rotation: %w: rotation.number %d is not %d", ErrInvalid, r.GetNumber(), want)
+		return fmt.Errorf("begin rotation: %w: rotation.number is %d, want %d", ErrInvalid, r.GetNumber(), want)
 	case len(r.GetCaCertificate()) == 0:
 		return missing("begin rotation", "rotation.ca_certificate")
 	case len(r.GetCaKey()) == 0:
@@ -61,7 +61,7 @@ func (s *State) issueAnew(o *IssueAnew) error {
 	case err != nil:
 		return err
 	case r.Issued != nil:
-		return fmt.Errorf("start issuing with CA %d: it %w", o.GetNumber(), ErrExists)
+		return fmt.Errorf("start issuing with CA %d: this rotation step %w", o.GetNumber(), ErrExists)
 	case s.recovery != nil && len(o.GetMandate()) == 0:
 		return missing("issue anew", "mandate")
 	}

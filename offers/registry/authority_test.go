@@ -89,10 +89,12 @@ func TestIssuingCAAtEachRotationStep(t *testing.T) {
 			t.Fatal(err)
 		}
 		if c, k := s.Issuing(); c[0] != step.issuing || k[0] != step.issuing || string(s.Recovery().GetMandate()) != step.mandate {
-			t.Errorf("step %d: %v %v, mandate %q", i, c, k, s.Recovery().GetMandate())
+			t.Errorf("rotation step %d: unexpected issuing certificate %v, key %v or mandate %q",
+				i, c, k, s.Recovery().GetMandate())
 		}
 	}
 	if got := s.Cluster(); got.GetClusterId() == "" || got.GetCaKey()[0] != 1 || string(s.Succession().GetRetirement()) != "r" || s.Rotation() != nil {
-		t.Errorf("wrong final state: %v %v %v", got, s.Succession(), s.Rotation())
+		t.Errorf("unexpected state after the CA rotation: cluster %v, succession %v, rotation %v",
+			got, s.Succession(), s.Rotation())
 	}
 }

@@ -16,7 +16,8 @@ func copyAgent(a *Agent) *Agent {
 	}
 }
 
-// changeAgent replaces an agent with a copy that change has modified. It fails if the agent is unknown or gone.
+// changeAgent copies an agent, applies the function `change` to the copy, and stores the copy. It fails if the agent is
+// unknown or gone.
 func (s *State) changeAgent(op, id string, change func(*Agent) error) error {
 	a, err := s.changeableAgent(op, id)
 	if err != nil {
@@ -48,7 +49,7 @@ func (s *State) drainAgent(o *DrainAgent) error {
 func (s *State) markAgentDrained(o *MarkAgentDrained) error {
 	return s.changeAgent("mark agent drained", o.GetAgentId().GetValue(), func(a *Agent) error {
 		if a.GetDrainInfo().GetState() != mesos.DrainState_DRAINING {
-			return fmt.Errorf("%w: it is not DRAINING", ErrInvalid)
+			return fmt.Errorf("%w: the agent is not DRAINING", ErrInvalid)
 		}
 		a.DrainInfo = &mesos.DrainInfo{State: mesos.DrainState_DRAINED.Enum(), Config: a.DrainInfo.Config}
 		return nil
@@ -67,9 +68,9 @@ func (s *State) reactivateAgent(o *ReactivateAgent) error {
 	return s.changeAgent("reactivate agent", o.GetAgentId().GetValue(), func(a *Agent) error {
 		switch {
 		case !a.GetDeactivated():
-			return fmt.Errorf("%w: it is not deactivated", ErrInvalid)
+			return fmt.Errorf("%w: the agent is not deactivated", ErrInvalid)
 		case a.GetDrainInfo().GetState() == mesos.DrainState_DRAINING:
-			return fmt.Errorf("%w: it is still DRAINING", ErrInvalid)
+			return fmt.Errorf("%w: the agent is still DRAINING", ErrInvalid)
 		}
 		a.Deactivated, a.DrainInfo, a.DrainStart = nil, nil, nil
 		return nil

@@ -12,7 +12,7 @@ import (
 // ErrTooNew is returned when an operation is rejected because a member's version would skip it.
 var ErrTooNew = errors.New("some quorum members do not support this operation yet: upgrade them first")
 
-// CommonKind is the newest kind that every version supports.
+// CommonKind is the newest operation kind that every muster version supports.
 const CommonKind = 30
 
 func kinds() protoreflect.OneofDescriptor {
@@ -27,10 +27,10 @@ func (x *Op) Kind() int {
 	return 0
 }
 
-// Newest returns the newest kind that has been applied. Every node that stores the registry must support it.
+// Newest returns the newest operation kind that has been applied. Every node that stores the registry must support it.
 func (s *State) Newest() int { return s.newest }
 
-// NewestKind returns the newest kind that this version supports.
+// NewestKind returns the newest operation kind that this version supports.
 func NewestKind() (newest int) {
 	fields := kinds().Fields()
 	for i := range fields.Len() {

@@ -96,8 +96,8 @@ func (s *State) CheckSchedule(schedule *maintenance.Schedule) error {
 	return nil
 }
 
-// CheckDown and CheckUp return an error if the machines cannot be brought down or up, respectively.
-// Mesos: src/master/http.cpp, _startMaintenance and _stopMaintenance.
+// CheckDown returns an error if the machines cannot be brought down for maintenance. CheckUp does the same for bringing
+// them up. Mesos: src/master/http.cpp, _startMaintenance and _stopMaintenance.
 func (s *State) CheckDown(ids []*mesos.MachineID) error {
 	return s.checkMode(ids, func(id *mesos.MachineID) error {
 		if s.MachineDown(id) {

@@ -77,15 +77,16 @@ func TestMaintenanceOperationsAreValidated(t *testing.T) {
 func TestAMachineThatComesUpLeavesTheSchedule(t *testing.T) {
 	s := state(t, schedule("a b", "c/10.0.0.1"), down("a c/10.0.0.1"), up("c/10.0.0.1"))
 	if w := s.MaintenanceSchedule().GetWindows(); len(w) != 1 || len(w[0].GetMachineIds()) != 2 {
-		t.Errorf("unexpected schedule %v", w)
+		t.Errorf("got maintenance windows %v, want one window with 2 machines", w)
 	}
 	if d := s.MachinesDown(); len(d) != 1 || d[0].GetHostname() != "a" {
-		t.Errorf("down machines = %v, want only a", d)
+		t.Errorf("MachinesDown() = %v, want only host a", d)
 	}
 	c := s.Clone()
 	apply(t, s, up("a"))
 	if len(c.MachinesDown()) != 1 || len(s.MachinesDown()) != 0 {
-		t.Errorf("down machines = %v, and %v in the clone", s.MachinesDown(), c.MachinesDown())
+		t.Errorf("MachinesDown() = %v, and %v in the clone; want none, and one in the clone",
+			s.MachinesDown(), c.MachinesDown())
 	}
 }
 
@@ -106,7 +107,8 @@ func TestMachinesMatchOnSpecifiedFields(t *testing.T) {
 	} {
 		s := state(t, schedule(test.machine), down(test.machine))
 		if got := s.DownAt(test.hostname, test.ip); got != test.want {
-			t.Errorf("machine %s, host %s %s: %t", test.machine, test.hostname, test.ip, got)
+			t.Errorf("with machine %s down, DownAt(%q, %q) = %t, want %t",
+				test.machine, test.hostname, test.ip, got, test.want)
 		}
 	}
 }

@@ -74,7 +74,8 @@ func (s *State) Recovery() *Recovery { return s.recovery }
 func (s *State) recover(o *Recovery) error {
 	switch {
 	case o.GetEpoch() <= s.recovery.GetEpoch():
-		return fmt.Errorf("recovery: %w: epoch %d is not after %d", ErrInvalid, o.GetEpoch(), s.recovery.GetEpoch())
+		return fmt.Errorf("recovery: %w: epoch %d must be greater than the current epoch %d",
+			ErrInvalid, o.GetEpoch(), s.recovery.GetEpoch())
 	case len(o.GetMandate()) == 0:
 		return missing("recovery", "mandate")
 	}

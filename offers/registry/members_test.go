@@ -90,7 +90,7 @@ func TestTokensAreFoundByTheirSecretUntilTheyExpire(t *testing.T) {
 	}
 	again, err := Decode(b)
 	if err != nil || len(again.Tokens()) != 3 {
-		t.Errorf("wrong tokens after a restart: %v %v", again.Tokens(), err)
+		t.Errorf("got tokens %v and error %v after a restart, want 3 tokens", again.Tokens(), err)
 	}
 	if err := again.Apply(revoke(founding)); err != nil {
 		t.Fatal(err)
@@ -100,7 +100,7 @@ func TestTokensAreFoundByTheirSecretUntilTheyExpire(t *testing.T) {
 		t.Fatal(err)
 	}
 	if again, err = Decode(b); err != nil || len(again.Tokens()) != 2 {
-		t.Errorf("a revoked token reappeared: %v %v", again.Tokens(), err)
+		t.Errorf("got tokens %v and error %v after revoking a token, want 2 tokens", again.Tokens(), err)
 	}
 }
 
@@ -123,7 +123,7 @@ func TestRestoreKeepsMembersRemovedAndTokensUsed(t *testing.T) {
 		}
 	}
 	if back := saved.Exclude(s.RemovedMembers(10)); len(back) != 1 || back[0] != "stolen" {
-		t.Errorf("excluded members = %v, want only stolen", back)
+		t.Errorf("Exclude() = %v, want only the member \"stolen\"", back)
 	}
 	saved.EndTokens(s)
 	if saved.Member("a") == nil || saved.Member("b") != nil || !saved.MemberRemoved("b") || !saved.MemberRemoved("c") {

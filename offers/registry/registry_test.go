@@ -104,7 +104,8 @@ func stage(part uint32, last bool, list ...*Entry) *Op {
 	return &Op{Op: &Op_StageEntries{&StageEntries{Store: proto.String("s"), Entries: list, Part: &part, Last: &last}}}
 }
 
-// A multi-part update takes effect with its last part. An update that a leader abandoned is discarded.
+// A multi-part update must take effect only when its last part is applied. An update that a leader abandoned must be
+// discarded.
 func TestStagedUpdateIsAtomic(t *testing.T) {
 	abandoned := []*Op{stage(0, false, entry("s", "a", "never")), stage(1, false, entry("s", "b", "never"))}
 	for name, test := range map[string]struct {
@@ -134,7 +135,7 @@ func TestStagedUpdateIsAtomic(t *testing.T) {
 		}
 	}
 	if err := NewState().Apply(stage(1, true, entry("s", "a", "1"))); !errors.Is(err, ErrInvalid) {
-		t.Errorf("staged part without its predecessors: got %v, want ErrInvalid", err)
+		t.Errorf("applying a staged part without the earlier parts returned %v, want ErrInvalid", err)
 	}
 }
 
@@ -223,7 +224,7 @@ func testApply(t *testing.T, tests []applyTest) {
 				t.Fatalf("got %v, want %v", err, test.want)
 			}
 			if same := bytes.Equal(before, encode(t, s)); same != (test.want != nil) {
-				t.Errorf("state unchanged: %t, error: %v", same, err)
+				t.Errorf("state unchanged = %t with error %v, want the state to change only on success", same, err)
 			}
 		})
 	}
@@ -293,11 +294,11 @@ func TestClonesAreIndependent(t *testing.T) {
 		apply(t, s, op)
 	}
 	if !bytes.Equal(before, encode(t, c)) {
-		t.Error("the clone changed with the original")
+		t.Error("modifying the original state also modified its clone")
 	}
 	apply(t, c, removeAgent("a"))
 	if s.Agent("a") == nil {
-		t.Error("the original changed with the clone")
+		t.Error("modifying the clone also modified the original state")
 	}
 }
 
@@ -309,7 +310,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 	for i := range 5 {
 		if h.has(fmt.Sprint(i)) != (i >= 2) {
-			t.Errorf("history contains %d: %t", i, h.has(fmt.Sprint(i)))
+			t.Errorf("history.has(%d) = %t, want only the two oldest entries evicted", i, h.has(fmt.Sprint(i)))
 		}
 	}
 }
@@ -324,7 +325,7 @@ func TestOldestDepartedAgentsArePruned(t *testing.T) {
 	apply(t, s, unreachable("a", 11))
 	for name, want := range map[string]bool{"0": false, "1": false, "2": true, "a": false} {
 		if got := s.Agent(name) != nil; got != want {
-			t.Errorf("agent %s is known: %t", name, got)
+			t.Errorf("agent %s is known = %t, want %t", name, got, want)
 		}
 	}
 	if s.departed != MaxDepartedAgents || len(s.agents) != MaxDepartedAgents {
@@ -466,7 +467,7 @@ func FuzzApply(f *testing.F) {
 		s := state(t, everyGoldenOp()...)
 		before := encode(t, s)
 		if err := s.Apply(op); err != nil && !bytes.Equal(before, encode(t, s)) {
-			t.Errorf("%v changed the state although it was refused: %v", op, err)
+			t.Errorf("operation %v changed the state although it was rejected: %v", op, err)
 		}
 		after := encode(t, s)
 		again, err := Decode(after)

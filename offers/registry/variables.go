@@ -12,7 +12,7 @@ import (
 // These constants limit the variables that frameworks store. Every voter holds all variables in memory and in each
 // snapshot.
 const (
-	MaxVariable       = 1 << 20  // bytes per variable, including its names; as in ZooKeeper
+	MaxVariable       = 1 << 20  // bytes per variable, including its names; same limit as ZooKeeper
 	MaxVariables      = 10_000   // variables per principal
 	MaxPrincipalBytes = 16 << 20 // bytes per principal
 	MaxTotalBytes     = 64 << 20 // bytes for all principals combined
@@ -111,8 +111,8 @@ func (s *State) storeVariable(o *StoreVariable) error {
 	return nil
 }
 
-// checkVariableLimits returns an error if storing v would exceed a limit. more is the size of v minus the size of the
-// variable that it replaces.
+// checkVariableLimits returns an error if storing v would exceed a limit. The parameter `more` is the size of v minus
+// the size of the variable that it replaces.
 func (s *State) checkVariableLimits(key VariableKey, more int, v *Variable) error {
 	now := s.usageByPrincipal[key.Principal]
 	switch {

@@ -49,7 +49,7 @@ func TestVariablesAreBounded(t *testing.T) {
 	large := strings.Repeat("x", MaxVariable/2)
 	most := fill("large", large)
 	if most != MaxPrincipalBytes/(MaxVariable/2)-1 {
-		t.Errorf("a principal could store the wrong number of large variables: %d", most)
+		t.Errorf("a principal could store %d large variables, want %d", most, MaxPrincipalBytes/(MaxVariable/2)-1)
 	}
 	if err := s.Apply(store(variable("large", "0", "less", "w"), "v")); err != nil {
 		t.Errorf("a principal over its quota cannot shrink a variable: %v", err)

@@ -107,7 +107,7 @@ func TestEveryInputIsRecorded(t *testing.T) {
 		}
 		now, got, err := fromStep(e.GetStep())
 		if err != nil || !now.Equal(someTime) || !proto.Equal(RecordStep(now, got), RecordStep(someTime, in)) || reflect.TypeOf(got) != reflect.TypeOf(in) {
-			t.Errorf("%#v: %#v, %v", in, got, err)
+			t.Errorf("input %#v was read back from the recording as %#v (error: %v)", in, got, err)
 		}
 		was, ok := in.(offers.Committed)
 		if !ok || was.Err == nil {
@@ -119,11 +119,12 @@ func TestEveryInputIsRecorded(t *testing.T) {
 		}
 		for _, cause := range causes {
 			if errors.Is(read, cause.is) != errors.Is(was.Err, cause.is) {
-				t.Errorf("errors.Is(%v, %v) = %t", was.Err, cause.is, errors.Is(was.Err, cause.is))
+				t.Errorf("errors.Is(%v, %v) = %t, but the result differs for the replayed error",
+					was.Err, cause.is, errors.Is(was.Err, cause.is))
 			}
 		}
 	}
 	if _, _, err := fromStep(&record.Step{}); !errors.Is(err, record.ErrFormat) {
-		t.Errorf("input from a later version: got %v, want ErrFormat", err)
+		t.Errorf("reading a step from a later version returned %v, want ErrFormat", err)
 	}
 }

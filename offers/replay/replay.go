@@ -17,7 +17,7 @@ type Player struct {
 	bytes []byte // encoded effects of the last step
 }
 
-// New returns a Player whose core is in the state that the recorded core had before its first input.
+// New returns a Player whose state machine is in the initial state of the recording.
 func New(h *record.Header) (*Player, error) {
 	cfg, facts, err := fromHeader(h)
 	if err != nil {

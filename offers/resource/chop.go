@@ -66,7 +66,7 @@ func chopVolumes(volumes []volume, room int64) []volume {
 	return out
 }
 
-// proportion reduces ranges and set items by the ratio of the set's scalars to whole.
+// proportion scales down the set's ranges and set items by the ratio between its scalars and the scalars in `whole`.
 func (s Set) proportion(whole Quantities) Set {
 	kept := s.Quantities()
 	share := func(n uint64) uint64 {

@@ -14,7 +14,7 @@ func TestChop(t *testing.T) {
 		{"cpus:4;mem:100", "cpus:0;mem:0", ""},
 		{"cpus:4;cpus{REV}:4;cpus(a):4;ports(a):[1-9]", "cpus:1", "cpus:1;cpus{REV}:4;cpus(a):4;ports(a):[1-9]"},
 		{"x:4;y:3", "x:1;y:0", "x:1"},
-		// Ports and items follow the scalar that keeps the largest fraction, rounded up.
+		// Ports and set items are scaled by the largest fraction that any scalar keeps, rounded up.
 		{"cpus:4;mem:100;ports:[1-8]", "cpus:1;mem:50", "cpus:1;mem:50;ports:[1-4]"},
 		{"cpus:4;ports:[1-3];zones:{a,b,c,d,e}", "cpus:1", "cpus:1;ports:[1-1];zones:{a,b}"},
 		{"cpus:4;mem:100;ports:[1-8]", "cpus:0", "mem:100;ports:[1-8]"},
@@ -24,7 +24,7 @@ func TestChop(t *testing.T) {
 		{"cpus:4;ports:[1-8,11-12,21-26]", "cpus:2.5", "cpus:2.5;ports:[1-8,11-12]"},
 	} {
 		if got := parse(t, c.set).Chop(limits(t, c.most)); !got.Equal(parse(t, c.want)) {
-			t.Errorf("%s chopped to %s: %s", c.set, c.most, got)
+			t.Errorf("(%s).Chop(%s) = %s, want %s", c.set, c.most, got, c.want)
 		}
 	}
 }
@@ -38,7 +38,7 @@ func TestChopOfManyRanges(t *testing.T) {
 	}
 	s := Set{head: part{base: [numBase]int64{cpus: 4 * Milli}, ports: ports}}
 	if got := countRanges(s.Chop(limits(t, "cpus:2")).Ranges("ports")); got != 100_000 {
-		t.Errorf("%d ports are left, want 100000", got)
+		t.Errorf("%d ports are left after Chop, want 100000", got)
 	}
 }
 
@@ -50,7 +50,7 @@ func TestChopLaws(t *testing.T) {
 		loose, left := s.Unreserved().NonRevocable(), chopped.Unreserved().NonRevocable()
 		hold := func(law string, holds bool) {
 			if !holds {
-				t.Fatalf("%s: %s chopped to %s is %s", law, s, l, chopped)
+				t.Fatalf("property %q does not hold: (%s).Chop(%s) = %s", law, s, l, chopped)
 			}
 		}
 		hold("the result is a subset", s.Contains(chopped))

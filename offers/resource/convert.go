@@ -11,7 +11,7 @@ import (
 // Conversion is the effect of an operation on resources: Consumed is replaced by Converted.
 type Conversion struct {
 	Consumed, Converted Set
-	exclusive           bool // no other copy of the consumed resources may remain
+	exclusive           bool // if set, no other copy of the consumed resources may remain
 }
 
 // Convert returns the conversions of a RESERVE, UNRESERVE, CREATE, DESTROY, GROW_VOLUME or SHRINK_VOLUME operation, in

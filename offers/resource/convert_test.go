@@ -68,7 +68,8 @@ func TestOperationsPreserveQuantities(t *testing.T) {
 			continue
 		}
 		if !next.Quantities().Equal(s.Quantities()) || !next.Original().Equal(start) {
-			t.Fatalf("%s produced %s from %s, which was derived from %s", op, next, s, start)
+			t.Fatalf("%s changed the quantities or the original resources: got %s from %s (originally %s)",
+				op, next, s, start)
 		}
 		if !next.Converted().Add(next.Sub(next.Converted())).Equal(next) {
 			t.Fatalf("%s is not the sum of its converted and unconverted parts", next)
@@ -76,7 +77,7 @@ func TestOperationsPreserveQuantities(t *testing.T) {
 		s, done = next, done+1
 	}
 	if done < 300 {
-		t.Fatalf("only %d operations could be applied", done)
+		t.Fatalf("applied %d operations, want at least 300", done)
 	}
 }
 
@@ -127,7 +128,7 @@ func TestVolumeOfMountIsTheWholeDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := s.Apply(part...); err == nil {
-		t.Error("a volume was created from part of a MOUNT disk")
+		t.Error("creating a volume from part of a MOUNT disk succeeded, want an error")
 	}
 	made := apply(t, s, &mesos.Offer_Operation{Type: mesos.Offer_Operation_CREATE.Enum(),
 		Create: &mesos.Offer_Operation_Create{Volumes: []*mesos.Resource{volumeOf("v", 200_000, mount, static)}}})
@@ -141,7 +142,7 @@ func TestUpgradeConvertsToReservationsFormat(t *testing.T) {
 		Role: proto.String("a"), Reservation: &mesos.Resource_ReservationInfo{Principal: proto.String("p")}}
 	up := Upgrade(old, "a/b")
 	if up.Role != nil || up.Reservation != nil || len(up.Reservations) != 1 || up.Reservations[0].GetPrincipal() != "p" || up.GetAllocationInfo().GetRole() != "a/b" {
-		t.Errorf("upgraded to %v", up)
+		t.Errorf("the upgraded resource is %v, want one entry in reservations and no legacy fields", up)
 	}
 	before, err := FromProto([]*mesos.Resource{old})
 	if err != nil {

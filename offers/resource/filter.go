@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// filter returns the parts whose kind satisfies keep.
+// filter returns the parts of the set whose resource kind matches a predicate.
 func (s Set) filter(keep func(*kind) bool) Set {
 	if s.tail == nil {
 		if s.Empty() || keep(s.head.kind) {

@@ -50,7 +50,7 @@ func LimitsOf(scalars map[string]*mesos.Value_Scalar) Limits {
 	return l
 }
 
-// Bound returns a limit for each scalar in q, set to that scalar's amount in most.
+// Bound returns Limits for the scalars that are present in q. Each limit is that scalar's amount in `most`.
 func (q Quantities) Bound(most Quantities) Limits {
 	var l Limits
 	for i, v := range q.base {
@@ -112,7 +112,7 @@ func (l Limits) Add(q Quantities) Limits {
 	return l.mapCustom(func(v quantity) int64 { return saturatingAdd(v.milli, q.Get(v.name)) })
 }
 
-// mapCustom returns l with the limit of each custom scalar replaced by the result of bound.
+// mapCustom returns l with the limit of each custom scalar replaced by the result of the function `bound`.
 func (l Limits) mapCustom(bound func(quantity) int64) Limits {
 	if len(l.more) > 0 {
 		l.more = slices.Clone(l.more)

@@ -50,7 +50,7 @@ func TestLimitsAlgebra(t *testing.T) {
 		l := bounds.Bound(bounds)
 		hold := func(law string, holds bool) {
 			if !holds {
-				t.Fatalf("%s: q %s, limits %s, more %s", law, q, l, more)
+				t.Fatalf("property %q does not hold for quantities %s and limits %s and %s", law, q, l, more)
 			}
 		}
 		capped := l.Cap(q)

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// newMore returns a *more for the values and volumes, or nil if both are empty.
+// newMore returns a container for the given custom resources and volumes, or nil if both are empty.
 func newMore(values []value, volumes []volume) *more {
 	if len(values) == 0 && len(volumes) == 0 {
 		return nil

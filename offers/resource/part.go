@@ -44,7 +44,7 @@ type part struct {
 	more  *more // nil if there are no custom resources or volumes
 }
 
-// more holds the less common contents of a part: custom resources and indivisible disks.
+// more holds the less common contents of a resource set: custom resources and indivisible disks.
 type more struct {
 	values  []value  // custom resources, sorted by name and type
 	volumes []volume // indivisible disks, sorted by size

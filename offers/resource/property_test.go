@@ -9,7 +9,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// resources draws valid messages from a vocabulary small enough that labels often coincide and amounts overlap.
+// resources generates random valid resource messages. It uses few distinct values, so that labels often coincide and
+// amounts overlap.
 func resources(t *rapid.T, label string) []*mesos.Resource {
 	return rapid.SliceOfN(rapid.Custom(drawResource), 0, 8).Draw(t, label)
 }
@@ -106,7 +107,7 @@ func TestSetLaws(t *testing.T) {
 		}
 		hold := func(name string, ok bool) {
 			if !ok {
-				t.Fatalf("%s: a %s, b %s, c %s", name, a, b, c)
+				t.Fatalf("property %q does not hold for a = %s, b = %s, c = %s", name, a, b, c)
 			}
 		}
 		hold("a+b = b+a", a.Add(b).Equal(b.Add(a)))
@@ -137,7 +138,7 @@ func TestSetLaws(t *testing.T) {
 	})
 }
 
-// checkForm checks the invariants that make the representation canonical.
+// checkForm checks that a set is in canonical form.
 func checkForm(t *rapid.T, s Set) {
 	for i, n := 0, s.len(); i < n; i++ {
 		p := s.at(i)
@@ -170,7 +171,7 @@ func TestProtoRoundTrip(t *testing.T) {
 		s := drawSet(t, "s")
 		back, err := FromProto(s.Proto())
 		if err != nil || !back.Equal(s) || back.String() != s.String() {
-			t.Fatalf("%s came back as %s, %v", s, back, err)
+			t.Fatalf("set %s changed to %s in a protobuf round trip (error: %v)", s, back, err)
 		}
 		old, err := s.PreRefinement()
 		if s.Unrefined().Equal(s) != (err == nil) {
@@ -180,7 +181,7 @@ func TestProtoRoundTrip(t *testing.T) {
 			return
 		}
 		if back, err := FromProto(old); err != nil || !back.Equal(s) {
-			t.Fatalf("%s came back as %s, %v", s, back, err)
+			t.Fatalf("set %s changed to %s in a round trip through the legacy format (error: %v)", s, back, err)
 		}
 	})
 }
@@ -200,7 +201,7 @@ func FuzzFromProto(f *testing.F) {
 		}
 		back, err := FromProto(s.Proto())
 		if err != nil || !back.Equal(s) || !s.Contains(back) || !s.Sub(back).Empty() {
-			t.Fatalf("%s came back as %s, %v", s, back, err)
+			t.Fatalf("set %s changed to %s in a protobuf round trip (error: %v)", s, back, err)
 		}
 	})
 }
@@ -225,7 +226,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		if back, err := FromProto(s.Proto()); err != nil || !back.Equal(s) {
-			t.Fatalf("%s came back as %s, %v", s, back, err)
+			t.Fatalf("set %s changed to %s in a protobuf round trip (error: %v)", s, back, err)
 		}
 	})
 }

@@ -158,8 +158,8 @@ func (p *part) equalsProto(rs []*mesos.Resource) bool {
 		})
 }
 
-// matchesMetadata reports whether r has the given name and type, has the part's allocation role, and has no other
-// fields set apart from its value.
+// matchesMetadata reports whether r has the given name and type, has p's allocation role, and has no other fields set
+// apart from its value.
 func (p *part) matchesMetadata(r *mesos.Resource, name string, typ mesos.Value_Type) bool {
 	a := r.AllocationInfo
 	return r.GetName() == name && r.GetType() == typ && r.Set == nil && r.ProviderId == nil && r.Role == nil &&
@@ -224,7 +224,7 @@ func (p *part) appendProto(out []*mesos.Resource) []*mesos.Resource {
 
 var scalarType, rangesType, setType = mesos.Value_SCALAR.Enum(), mesos.Value_RANGES.Enum(), mesos.Value_SET.Enum()
 
-// label holds the fields that all messages of a part have in common.
+// label holds the fields that all resource messages of one part of a set have in common.
 type label struct {
 	kind       *kind
 	allocation *mesos.Resource_AllocationInfo

@@ -21,7 +21,7 @@ func TestWrittenAsMatchesOnlyProtoOutput(t *testing.T) {
 			t.Skip()
 		}
 		if s.WrittenAs(rs) && !sameResources(s.Proto(), rs) {
-			t.Fatalf("WrittenAs accepted %v for %v", rs, s)
+			t.Fatalf("WrittenAs(%v) = true for set %v, but Proto() returns a different list", rs, s)
 		}
 		if !sameResources(s.ProtoLike(rs), s.Proto()) {
 			t.Fatalf("ProtoLike returned %v, which differs from %v", s, s.Proto())
@@ -47,13 +47,13 @@ func TestProtoLikeReusesEqualList(t *testing.T) {
 	} {
 		rs := s.Proto()
 		if change(rs[0]); s.WrittenAs(rs) {
-			t.Errorf("a change of %s was not detected", name)
+			t.Errorf("WrittenAs() = true after changing %s, want false", name)
 		}
 	}
 	if allocated := s.Allocate("a"); !allocated.WrittenAs(allocated.Proto()) || allocated.WrittenAs(s.Allocate("b").Proto()) {
-		t.Error("the allocation role is not compared")
+		t.Error("expected WrittenAs to return true only if the allocation role matches")
 	}
 	if s.WrittenAs(rs[1:]) || s.WrittenAs(rs[:3]) || s.WrittenAs(nil) || s.Allocate("a").WrittenAs(rs) {
-		t.Error("missing or allocated resources were not detected")
+		t.Error("WrittenAs() = true for a list with missing resources or allocation info, want false")
 	}
 }

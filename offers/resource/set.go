@@ -38,7 +38,7 @@ func (s *Set) at(i int) *part {
 	return &s.tail[i-1]
 }
 
-// push appends p unless it is empty. Its label must sort after those of the existing parts.
+// push appends the part p to the set unless p is empty. Its label must sort after those of the existing parts.
 func (s *Set) push(p part) {
 	switch {
 	case p.empty():

@@ -88,10 +88,10 @@ func TestVolumesAreIndivisible(t *testing.T) {
 			t.Fatal(err)
 		}
 		if whole.Contains(part) || !whole.Sub(part).Equal(whole) {
-			t.Errorf("a part was subtracted from indivisible %s", whole)
+			t.Errorf("expected %s to be indivisible, but a part of it is contained or can be subtracted", whole)
 		}
 		if !whole.Sub(whole).Empty() {
-			t.Errorf("%s was not subtracted completely", whole)
+			t.Errorf("subtracting %s from itself left a non-empty set", whole)
 		}
 	}
 	path := fromText(t, path1)
@@ -102,7 +102,7 @@ func TestVolumesAreIndivisible(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !path.Contains(part) || path.Sub(part).Scalar("disk") != 32*Milli {
-		t.Errorf("%s cannot be divided", path)
+		t.Errorf("expected %s to be divisible, but a part of it cannot be subtracted", path)
 	}
 }
 
@@ -110,14 +110,14 @@ func TestSharedVolumeCountsUsesNotSizes(t *testing.T) {
 	once := fromText(t, shared1)
 	twice := once.Add(once)
 	if twice.Scalar("disk") != 64*Milli || twice.Quantities().Get("disk") != 64*Milli {
-		t.Errorf("two uses of a shared volume have the wrong size %d", twice.Scalar("disk"))
+		t.Errorf("two uses of a shared volume have size %d, want %d", twice.Scalar("disk"), 64*Milli)
 	}
 	if once.Contains(twice) || !twice.Contains(once) || !twice.Sub(once).Equal(once) {
-		t.Error("uses of a shared volume are not counted")
+		t.Error("expected Contains and Sub to count the uses of a shared volume")
 	}
 	two := fromText(t, volume1, volume1)
 	if two.Scalar("disk") != 128*Milli {
-		t.Errorf("two exclusive volumes have the wrong size %d", two.Scalar("disk"))
+		t.Errorf("two exclusive volumes have size %d, want %d", two.Scalar("disk"), 128*Milli)
 	}
 }
 
@@ -131,7 +131,7 @@ func TestEqualIgnoresVolumeAndPrincipal(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !a.Equal(other) || !a.Sub(other).Empty() {
-		t.Error("the volume or the persistence principal affected the comparison")
+		t.Error("expected Equal and Sub to ignore the volume and the persistence principal")
 	}
 }
 
@@ -156,10 +156,11 @@ func TestFilters(t *testing.T) {
 		}
 	}
 	if !all.Shared().Equal(all.PersistentVolumes()) || all.Shared().Empty() {
-		t.Errorf("shared %s, persistent %s", all.Shared(), all.PersistentVolumes())
+		t.Errorf("Shared() = %s and PersistentVolumes() = %s, want them equal and non-empty",
+			all.Shared(), all.PersistentVolumes())
 	}
 	if got := all.ReservedRoles(); len(got) != 3 || got[0] != "a" || got[1] != "a/b" || got[2] != "ab" {
-		t.Errorf("reserved roles %v", got)
+		t.Errorf("ReservedRoles() = %v, want [a a/b ab]", got)
 	}
 }
 
@@ -215,7 +216,7 @@ func TestBothWireFormatsAreEquivalent(t *testing.T) {
 	} {
 		before, after := fromText(t, c.before), fromText(t, c.after)
 		if !before.Equal(after) {
-			t.Errorf("%s differs from %s", before, after)
+			t.Errorf("the legacy format was parsed as %s and the current format as %s, want equal sets", before, after)
 		}
 		old, err := after.PreRefinement()
 		if err != nil || len(old) != 1 || !proto.Equal(old[0], messages(t, c.before)[0]) {

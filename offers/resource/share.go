@@ -1,6 +1,6 @@
 package resource
 
-// Share returns one nth of q. It rounds cpus down to tenths and all other scalars down to whole units.
+// Share returns q divided by n. It rounds cpus down to tenths and all other scalars down to whole units.
 func (q Quantities) Share(n int) Quantities {
 	out := Quantities{}
 	for i, v := range q.base {

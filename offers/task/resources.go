@@ -15,10 +15,11 @@ type Interner struct {
 	written []*mesos.Resource
 }
 
-// Intern returns values equal to r and its protobuf form written, which may be shared with other tasks.
+// Intern returns shared copies of the resource set r and of its protobuf form. Other tasks may use the same copies.
 func (x *Interner) Intern(r resource.Set, written []*mesos.Resource) (*resource.Set, []*mesos.Resource) {
 	last := x.written
-	// Equal sets that are not plain may have different principals.
+	// Share only plain sets (no reservations or volumes), because other sets can compare equal and still have different
+	// principals.
 	if x.set == nil || !x.set.Plain() || !r.Plain() || !x.set.Equal(r) {
 		own := r
 		x.set, x.written = &own, nil
@@ -32,9 +33,9 @@ func (x *Interner) Intern(r resource.Set, written []*mesos.Resource) (*resource.
 	return x.set, written
 }
 
-// shareScalars returns rs with each scalar replaced by the equal scalar at the same position in others, if there is
-// one. Both lists must be the protobuf form of plain sets, so their entries have only a name, a value and an allocation
-// role.
+// shareScalars deduplicates scalar resource messages. It replaces each scalar in rs with the message at the same
+// position in `others`, if the two are equal. Both lists must be the protobuf form of plain sets, so their entries have
+// only a name, a value and an allocation role.
 func shareScalars(rs, others []*mesos.Resource) []*mesos.Resource {
 	out := rs
 	for i := range min(len(rs), len(others)) {

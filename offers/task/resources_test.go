@@ -9,7 +9,8 @@ import (
 	"muster/offers/resource"
 )
 
-// Tasks that differ in some resources share the others, and each keeps its own values.
+// Tasks whose resources differ only partly must share the equal resource messages and keep their own values for the
+// rest.
 func TestInternSharesEqualResources(t *testing.T) {
 	var x Interner
 	var last []*mesos.Resource
@@ -35,11 +36,12 @@ func TestInternSharesEqualResources(t *testing.T) {
 		}
 		set, written := x.Intern(r, r.Proto())
 		if !set.Equal(r) || !proto.Equal(&mesos.Offer{Resources: written}, &mesos.Offer{Resources: r.Proto()}) {
-			t.Errorf("%s is stored as %v, %v", c.text, set, written)
+			t.Errorf("resources %s were interned as %v and %v, want them unchanged", c.text, set, written)
 		}
 		for i, shared := range c.shared {
 			if (i < len(last) && written[i] == last[i]) != shared {
-				t.Errorf("%s: %v is shared: %v", c.text, written[i], !shared)
+				t.Errorf("%s: resource %v is shared with the previous list = %v, want %v",
+					c.text, written[i], !shared, shared)
 			}
 		}
 		last = written

@@ -42,11 +42,11 @@ func checkTable(t *rapid.T, table *Table, want map[string]*Task) {
 	}
 	list := table.Sorted()
 	if len(list) != len(want) {
-		t.Fatalf("%d tasks in order, want %d", len(list), len(want))
+		t.Fatalf("the table lists %d tasks, want %d", len(list), len(want))
 	}
 	for i, x := range list {
 		if want[x.ID] != x || i > 0 && list[i-1].ID >= x.ID {
-			t.Fatalf("%s is at the wrong position %d", x.ID, i)
+			t.Fatalf("task %s at position %d is unexpected or out of order", x.ID, i)
 		}
 	}
 }

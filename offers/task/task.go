@@ -94,8 +94,8 @@ func (t *Task) RecordSent(s *mesos.TaskStatus) {
 	t.Msg = msg
 }
 
-// Update adds s to the status history and sets the task's state to latest, which may be newer than s. A terminal state
-// never changes. Update returns the stored status, which omits the data field.
+// Update adds s to the status history and sets the task's state to the value of `latest`, which may be newer than s. A
+// terminal state never changes. Update returns the stored status, which omits the data field.
 func (t *Task) Update(s *mesos.TaskStatus, latest mesos.TaskState) *mesos.TaskStatus {
 	msg := copyMessage(t.Msg)
 	if !msg.GetState().Terminal() {

@@ -21,7 +21,7 @@ func TestTimersFireInOrder(t *testing.T) {
 	q.Stop(stopped)
 	q.Stop(nil)
 	if q.Due(start); fired != "" || !q.Next().Equal(start.Add(time.Second)) {
-		t.Errorf("fired %q, next %v", fired, q.Next())
+		t.Errorf("timers %q fired and the next is due at %v, want none fired and the next due in 1s", fired, q.Next())
 	}
 	q.Due(start.Add(time.Second)) // also fires d, which a callback sets
 	fired += "|"

@@ -11,7 +11,7 @@ import (
 // These constants limit the size of one ACCEPT call.
 const (
 	maxConversions   = 200      // maximum number of operations other than launches
-	maxPieces        = 50_000   // total number of resources, ranges and set items
+	maxPieces        = 50_000   // maximum total number of resources, ranges and set items
 	maxLaunched      = 10_000   // maximum number of tasks; each gets a status, and their messages must fit in the agent link's queue
 	maxExecutorBytes = 16 << 20 // bytes of group executors, counted once per task because each task carries a copy
 )
@@ -44,7 +44,8 @@ func validateAccept(call *scheduler.Call_Accept) error {
 	}
 	switch {
 	case conversions > maxConversions:
-		return mesos.Errorf("'accept.operations' has %d elements that launch nothing; the limit is %d", conversions, maxConversions)
+		return mesos.Errorf("'accept.operations' has %d operations other than launches; the limit is %d",
+			conversions, maxConversions)
 	case pieces > maxPieces:
 		return mesos.Errorf("'accept.operations' names %d resources, ranges and items of sets; the limit is %d", pieces, maxPieces)
 	case tasks > maxLaunched:

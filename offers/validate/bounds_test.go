@@ -64,7 +64,7 @@ func TestOversizedCallsAreRejected(t *testing.T) {
 			f.OfferFilters = map[string]*mesos.OfferFilters{"a": {MinAllocatableResources: &mesos.OfferFilters_MinAllocatableResources{Quantities: repeat(maxMinimums+1, one)}}}
 		}), "'min_allocatable_resources.quantities' has 101 elements; the limit is 100"},
 		{accept(repeat(maxConversions+1, &mesos.Offer_Operation{Type: mesos.Offer_Operation_RESERVE.Enum()})...),
-			"'accept.operations' has 201 elements that launch nothing; the limit is 200"},
+			"'accept.operations' has 201 operations other than launches; the limit is 200"},
 		{&scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: &scheduler.Call_Accept{OfferIds: repeat(maxAccepted+1, offer)}},
 			"'accept.offer_ids' has 1001 elements; the limit is 1000"},
 		{&scheduler.Call{Type: scheduler.Call_DECLINE.Enum(), Decline: &scheduler.Call_Decline{OfferIds: repeat(maxDeclined+1, offer)}},

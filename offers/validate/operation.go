@@ -28,7 +28,7 @@ type Agent struct {
 // with that number.
 const MaxParts = 1000
 
-// checkParts checks that adding more parts would not take the agent over MaxParts.
+// checkParts returns an error if new reservations or volumes would take the agent over the limit MaxParts.
 func checkParts(a *Agent, more int) error {
 	if n := a.Total.Parts(); n+more > MaxParts {
 		return mesos.Errorf("Agent %s has %d different reservations and volumes; with %d more it would have more than %d", a.ID, n, more, MaxParts)

@@ -15,7 +15,8 @@ import (
 	"muster/offers/resource"
 )
 
-// These are the largest amounts in a quota: exabyte (in MB) for mem and disk, and trillion for other resources.
+// These are the largest amounts allowed in a quota: one exabyte (in MB) for mem and disk, and one trillion for other
+// resources.
 const (
 	exabyte  = 1 << 40
 	trillion = 1e12
@@ -28,7 +29,7 @@ const ErrOvercommitted = mesos.Error("Quota guarantees overcommit the cluster (u
 type QuotaCheck struct {
 	Known    []*quota.QuotaConfig                         // current quotas, sorted by role
 	Capacity func() resource.Quantities                   // total of all registered agents, whether connected or not
-	Consumed func() func(role string) resource.Quantities // usage against a role's quota; excludes offers, which can be rescinded
+	Consumed func() func(role string) resource.Quantities // returns a role's quota usage, excluding offers
 }
 
 // Change validates a quota call and returns the resulting quotas. If any quota is invalid, the whole call fails.

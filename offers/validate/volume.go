@@ -42,8 +42,8 @@ func validateCreate(op *mesos.Offer_Operation_Create, a *Agent, by Client) error
 	return prefixed("Invalid volume resources: ", oneRole(resource.Of(op.GetVolumes()...)))
 }
 
-// validateNewVolumeIDs checks that the persistence IDs of new volumes differ from each other and from those in total.
-// Each pair of role and ID names a directory.
+// validateNewVolumeIDs checks that the persistence IDs of new volumes differ from each other and from those that exist
+// on the agent. Each pair of role and ID names a directory.
 func validateNewVolumeIDs(total resource.Set, volumes []*mesos.Resource) error {
 	seen := map[[2]string]bool{}
 	for _, r := range total.PersistentVolumes().Proto() {

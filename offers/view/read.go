@@ -80,7 +80,7 @@ func (v *View) TaskRuns(frameworks ...string) iter.Seq[[]*mesos.Task] {
 	return v.runs(frameworks, func(f *framework) iter.Seq[[]*mesos.Task] { return f.tasks.lists })
 }
 
-// runs iterates over the runs of one task table in each of the selected frameworks.
+// runs iterates over the chunks of one task table in each of the selected frameworks.
 func (v *View) runs(frameworks []string, of func(*framework) iter.Seq[[]*mesos.Task]) iter.Seq[[]*mesos.Task] {
 	return func(yield func([]*mesos.Task) bool) {
 		for _, f := range v.selectFrameworks(frameworks) {
@@ -135,7 +135,8 @@ func EndOf(t *mesos.Task) (end End, reported bool) {
 	return End{t.GetState(), t.GetStatuses()[n-1].GetSource(), t.GetStatuses()[n-1].GetReason()}, true
 }
 
-// Ends returns the number of completed tasks for each End. Tasks without a reason are not counted.
+// Ends returns the number of completed tasks for each combination of state, source and reason. Tasks without a reason
+// are not counted.
 func (v *View) Ends() map[End]uint64 { return maps.Clone(v.ends) }
 
 // EndedOf is like Ended, but counts only the tasks of one framework. It returns 0 for an unknown or completed one.
@@ -149,7 +150,7 @@ func (v *View) EndedOf(framework string, s mesos.TaskState) uint64 {
 // AgentMoves counts agent registrations and removals.
 type AgentMoves struct {
 	Registered, Reregistered uint64 // a recovered or unreachable agent counts only as Reregistered
-	Lost, Left               uint64 // Lost agents became unreachable; Left agents were removed for another reason
+	Lost, Left               uint64 // agents that became unreachable, and agents removed for other reasons
 	NeverBack                uint64 // agents that became unreachable without re-registering after a leader change
 }
 

@@ -54,7 +54,7 @@ func (f *framework) seenBy(r Reader, o *owner) *framework {
 	return out
 }
 
-// filterTable sets to to the entries of from for which wanted returns true.
+// filterTable copies the entries that match a predicate from one table to another.
 func filterTable[K string | uint64, V any](to *table[K, V], from table[K, V], o *owner, wanted func(V) bool) {
 	*to = table[K, V]{}
 	for _, r := range from.runs {

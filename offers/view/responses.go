@@ -33,7 +33,7 @@ func (v *View) GetMaster() *master.Response_GetMaster {
 	if v.master == nil {
 		return &master.Response_GetMaster{}
 	}
-	// A core exists for exactly one leadership term, so its start time is the election time.
+	// Report the election time as the start time, because a master exists for exactly one leadership term.
 	return &master.Response_GetMaster{
 		MasterInfo: v.master.Info, StartTime: v.master.ElectedTime, ElectedTime: v.master.ElectedTime,
 	}

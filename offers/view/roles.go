@@ -66,7 +66,7 @@ func (t tree) role(name string) *Role {
 	return r
 }
 
-// each calls do for the named role and each of its ancestors.
+// each calls a function for the named role and each of its ancestors.
 func (t tree) each(name string, do func(*Role)) {
 	for ; name != ""; name = resource.ParentRole(name) {
 		do(t.role(name))

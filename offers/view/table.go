@@ -9,7 +9,8 @@ import (
 // both the original and the clone a new owner, so neither modifies the data that they share.
 type owner struct{ _ byte } // nonzero size, so that each owner has a distinct address
 
-// runLength is the maximum number of entries in a run. The first change to an entry after a clone copies its whole run.
+// runLength is the maximum number of entries in one chunk (run) of a table. After a clone, the first change to an entry
+// copies its whole chunk.
 const runLength = 64
 
 // table is an ordered, copy-on-write map, stored as runs (chunks) of adjacent keys. Copying the struct clones the
@@ -65,7 +66,7 @@ func (t *table[K, V]) set(o *owner, k K, v V) {
 	if len(r.keys) == runLength {
 		at := runLength / 2
 		if j == runLength && i == len(t.runs)-1 {
-			at = runLength // when appending, keep the run full so that ascending keys pack densely
+			at = runLength // when appending, keep the chunk full so that ascending keys pack densely
 		}
 		next := &run[K, V]{slices.Clone(r.keys[at:]), slices.Clone(r.values[at:]), o}
 		r.cut(at, runLength)
@@ -143,7 +144,7 @@ func (t *table[K, V]) keys() []K {
 	return out
 }
 
-// lists iterates over the values of each run.
+// lists iterates over the table's values, one chunk at a time.
 func (t *table[K, V]) lists(yield func([]V) bool) {
 	for _, r := range t.runs {
 		if !yield(slices.Clip(r.values)) {
@@ -161,7 +162,7 @@ func (t *table[K, V]) values() []V {
 	return out
 }
 
-// last returns the last entry whose value satisfies fits.
+// last returns the last entry whose value matches a predicate.
 func (t *table[K, V]) last(fits func(V) bool) (k K, v V, ok bool) {
 	for _, r := range slices.Backward(t.runs) {
 		for i, v := range slices.Backward(r.values) {

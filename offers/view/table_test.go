@@ -49,7 +49,7 @@ func TestTableBehavesAsOrderedMap(t *testing.T) {
 		short := 0
 		for list := range c.table.lists {
 			if len(list) == 0 || len(list) > runLength {
-				t.Fatalf("table %d has a run of %d", i, len(list))
+				t.Fatalf("table %d has a run of %d elements, want 1 to %d", i, len(list), runLength)
 			}
 			if len(list) <= runLength/4 {
 				short++
@@ -61,7 +61,7 @@ func TestTableBehavesAsOrderedMap(t *testing.T) {
 	}
 }
 
-// The test counts the runs that a clone still shares with the original after two changes.
+// After two changes to a table, a clone must still share all chunks with it except the two that changed.
 func TestChangeAfterCloneCopiesOneRun(t *testing.T) {
 	var tab table[string, int]
 	o := new(owner)
@@ -79,6 +79,6 @@ func TestChangeAfterCloneCopiesOneRun(t *testing.T) {
 		}
 	}
 	if n := len(clone.runs); n != 10_000/runLength+1 || shared != n-2 {
-		t.Errorf("the clone shares %d of %d runs, want all but two", shared, n)
+		t.Errorf("the clone shares %d of its %d runs with the original, want all but two", shared, n)
 	}
 }

@@ -274,7 +274,7 @@ func endKey(t *mesos.Task) string {
 		ended = max(0, t.GetStatuses()[n-1].GetTimestamp())
 	}
 	id := t.GetTaskId().GetValue()
-	// The bits of non-negative floats sort numerically.
+	// Use the float's bits as the key, because for non-negative floats they sort in numeric order.
 	key := binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(id)), math.Float64bits(ended))
 	return string(append(key, id...))
 }

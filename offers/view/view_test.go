@@ -244,7 +244,7 @@ func TestHistoryIsBounded(t *testing.T) {
 		t.Error("tasks of completed frameworks should be retained as long as their frameworks")
 	}
 	if done, killed := v.Ended(mesos.TaskState_TASK_FINISHED), v.Ended(mesos.TaskState_TASK_KILLED); done != tasks+10 || killed != frameworks+5 {
-		t.Errorf("%d tasks finished, %d were killed", done, killed)
+		t.Errorf("counted %d finished and %d killed tasks, want %d and %d", done, killed, tasks+10, frameworks+5)
 	}
 }
 
@@ -284,7 +284,7 @@ func TestAgentMovesCountsRegistrationsAndRemovals(t *testing.T) {
 		v.Apply(e)
 	}
 	if got, want := v.AgentMoves(), (AgentMoves{Registered: 1, Reregistered: 2, Lost: 1, Left: 1}); got != want {
-		t.Errorf("counted %+v, want %+v", got, want)
+		t.Errorf("AgentMoves() = %+v, want %+v", got, want)
 	}
 }
 
@@ -298,12 +298,12 @@ func TestTaskFindsActiveUnreachableAndCompleted(t *testing.T) {
 	v.Apply(TaskRemovedEvent("f", "d", false))
 	for id, want := range map[string]bool{"a": true, "b": true, "c": true, "d": false, "e": false} {
 		if got := v.Task("f", id) != nil; got != want {
-			t.Errorf("task %s is found: %t", id, got)
+			t.Errorf("task %s: found = %t, want %t", id, got, want)
 		}
 	}
 	v.Apply(TaskEvent(task("f", "b", mesos.TaskState_TASK_RUNNING), nil, false))
 	if len(v.Tasks()) != 2 || len(v.UnreachableTasks()) != 0 || len(v.Tasks("nobody")) != 0 {
-		t.Errorf("tasks: %v, unreachable: %v", v.Tasks(), v.UnreachableTasks())
+		t.Errorf("got active tasks %v and unreachable tasks %v, want 2 and none", v.Tasks(), v.UnreachableTasks())
 	}
 }
 
