@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// observeConstant records the usage u once per second for d, with limits of 2 CPUs and 4 GB.
+// observeConstant records the usage u once per second for the duration d, with limits of 2 CPUs and 4 GB.
 func observeConstant(h *History, id string, from time.Time, d time.Duration, u Use) {
 	u.Task, u.CPUsLimit, u.MemLimit = "task-"+id, 2, 4e9
 	for s := range int(d / time.Second) {
@@ -91,7 +91,7 @@ func TestEndedTasksAreBounded(t *testing.T) {
 		h.Keep(nil)
 	}
 	if len(h.ended) != maxEndedTasks || h.ended[0].id != fmt.Sprint(2*maxEndedTasks) || h.endedStepCount != maxEndedTasks {
-		t.Errorf("retained %d short tasks, starting with %s, with %d steps",
+		t.Errorf("retained %d short tasks (first: %s) with %d steps, want only the newest maxEndedTasks",
 			len(h.ended), h.ended[0].id, h.endedStepCount)
 	}
 	for i := range 1000 {
@@ -101,7 +101,8 @@ func TestEndedTasksAreBounded(t *testing.T) {
 		h.Keep(nil)
 	}
 	if h.endedStepCount > maxEndedSteps || h.endedStepCount < maxEndedSteps-steps || h.ended[len(h.ended)-1].id != "long999" {
-		t.Errorf("retained %d steps of %d long tasks", h.endedStepCount, len(h.ended))
+		t.Errorf("retained %d steps of %d long tasks, want close to maxEndedSteps, from the newest tasks",
+			h.endedStepCount, len(h.ended))
 	}
 }
 
@@ -127,9 +128,10 @@ func TestHistoryUsesUnder7KBPerTask(t *testing.T) {
 		}
 	}
 	each := (heap() - before) / tasks
-	t.Logf("%d bytes per task: %d samples of 2 s, %d of 5 min", each, len(h.tasks["0"].recent.values), len(h.tasks["0"].day.values))
+	t.Logf("history uses %d bytes per task for %d 2-second samples and %d 5-minute samples",
+		each, len(h.tasks["0"].recent.values), len(h.tasks["0"].day.values))
 	if each > most {
-		t.Errorf("a task uses %d bytes, want at most %d", each, most)
+		t.Errorf("the history of one task uses %d bytes, want at most %d", each, most)
 	}
 	runtime.KeepAlive(h)
 }
@@ -156,7 +158,7 @@ func FuzzLoadHistory(f *testing.F) {
 				t.Fatalf("%d steps", len(day))
 			}
 			if cpus, mem := h.Day(id); !(cpus.Mean >= 0 && mem.Mean >= 0) {
-				t.Fatalf("%+v %+v", cpus, mem)
+				t.Fatalf("Day() = %+v, %+v; want non-negative means", cpus, mem)
 			}
 		}
 		h.Keep(nil)

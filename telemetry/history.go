@@ -86,7 +86,7 @@ type taskHistory struct {
 	day    ring[Step]
 }
 
-// sums accumulates the readings of one grain or step.
+// sums accumulates the readings of one two-second or five-minute interval.
 type sums struct {
 	number int64
 	n      int
@@ -118,7 +118,7 @@ func (s *sums) mean() (cpu, mem float64) {
 	return s.cpu / float64(s.n), s.mem / float64(s.n)
 }
 
-// NewHistory returns a History that tracks at most the given number of tasks [16384]. log may be nil.
+// NewHistory returns a History that tracks at most the given number of tasks (16384 by default). log may be nil.
 func NewHistory(tasks int, log *slog.Logger) *History {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)

@@ -15,7 +15,8 @@ import (
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
-// observeSeries records one reading per second for d. use returns the CPU usage for each second.
+// observeSeries records one reading per second for the duration d. The function `use` returns the CPU usage for each
+// second.
 func observeSeries(h *History, id string, from time.Time, d time.Duration, use func(s int) float64) {
 	for s := range int(d / time.Second) {
 		h.Observe(from.Add(time.Duration(s)*time.Second), id, Use{CPUs: use(s), Mem: 100 * use(s), CPUsLimit: 2})
@@ -34,15 +35,15 @@ func TestHistoryReportsLatestMinuteAndDay(t *testing.T) {
 		return 1
 	})
 	if u, ok := h.Latest("a"); !ok || u.CPUs != 2 || u.Mem != 200 {
-		t.Errorf("latest %+v", u)
+		t.Errorf("Latest() = %+v, want 2 CPUs and memory 200", u)
 	}
 	cpus, mem := h.Recent("a")
 	if cpus.Mean != 2 || cpus.P50 != 2 || cpus.Max != 2 || mem.Max != 200 {
-		t.Errorf("minute: %+v, %+v", cpus, mem)
+		t.Errorf("got CPU %+v and memory %+v for the last minute, want 2 CPUs and memory 200", cpus, mem)
 	}
 	cpus, _ = h.Day("a")
 	if cpus.P50 != 1 || cpus.Max != 5 || cpus.P99 < 1.19 || cpus.P99 > 1.21 {
-		t.Errorf("day: %+v", cpus)
+		t.Errorf("got CPU statistics %+v for the day, want P50 = 1, P99 = 1.2 and Max = 5", cpus)
 	}
 	if last, day := h.Steps("a"); len(day) != 11 || !last.Equal(noon.Add(50*time.Minute)) || day[3].CPUsMax != 5 {
 		t.Errorf("unexpected history of %d steps, the last at %v: %+v", len(day), last, day)
@@ -58,13 +59,13 @@ func TestHistoryIsBounded(t *testing.T) {
 		}
 	}
 	if got := fmt.Sprint(h.IDs()); got != "[a b]" || strings.Count(log.String(), "WARN") != 1 {
-		t.Errorf("retained %s and logged %q", got, log.String())
+		t.Errorf("the history retained tasks %s and logged %q, want [a b] and one warning", got, log.String())
 	}
 	if _, day := h.Steps("a"); len(day) != steps {
 		t.Errorf("%d steps", len(day))
 	}
 	if size := reflect.TypeFor[Step]().Size()*uintptr(steps) + reflect.TypeFor[[2]float32]().Size()*uintptr(grains) + reflect.TypeFor[taskHistory]().Size(); size > 6500 {
-		t.Errorf("a task uses %d bytes, want at most 6500", size)
+		t.Errorf("the history of one task uses %d bytes, want at most 6500", size)
 	}
 	h.Keep(map[string]bool{"b": true})
 	h.Observe(noon, "c", Use{CPUs: 1})
@@ -95,7 +96,7 @@ func TestHistorySurvivesClockStep(t *testing.T) {
 	}
 	observeSeries(h, "a", noon.AddDate(30, 0, 0), 6*time.Minute, func(int) float64 { return 1 })
 	if _, day := h.Steps("a"); len(day) != steps {
-		t.Errorf("clock set forward 30 years: got %d steps", len(day))
+		t.Errorf("clock set forward 30 years: got %d steps, want %d", len(day), steps)
 	}
 	if cpus, _ := h.Recent("a"); cpus.Max != 1 {
 		t.Errorf("the last minute includes older samples: %+v", cpus)
@@ -137,7 +138,8 @@ func TestHistorySurvivesRestart(t *testing.T) {
 	}
 }
 
-// Invariant I9: newer versions can read the files of this version, and this version does not misread theirs.
+// History files must stay compatible (invariant I9): newer versions must read this version's files, and this version
+// must not misread theirs.
 func TestHistoryFileOfVersion1(t *testing.T) {
 	h := NewHistory(0, nil)
 	if _, err := h.Load("testdata/history-1.jsonl"); err != nil {

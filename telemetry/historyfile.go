@@ -37,8 +37,8 @@ type savedTask struct {
 // ErrHistoryVersion is returned when the history file was written by a newer version.
 var ErrHistoryVersion = errors.New("usage history was written by a newer version")
 
-// Save atomically writes the daily history of all tasks to a file. It also stores learned, the state that other
-// components derived from the same samples. Readings after the last complete step are not saved.
+// Save atomically writes the daily history of all tasks to a file. It also stores the argument `learned`, which is the
+// state that other components derived from the same samples. Readings after the last complete step are not saved.
 func (h *History) Save(path string, learned map[string][]byte) error {
 	err := durable.Write(path, 0o600, func(f *os.File) error {
 		out := bufio.NewWriter(f)

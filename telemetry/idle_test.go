@@ -48,7 +48,7 @@ func TestIdleContainersArePolledRarely(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !isClosed(idle) || m.Idle() != nil {
-			t.Error("a new container did not end the idle state")
+			t.Error("the monitor stayed idle after a container was added")
 		}
 		if n := src.pollsDuring(10 * time.Second); n != 10 {
 			t.Errorf("a new container was polled %d times in 10 s, want 10", n)
@@ -57,14 +57,14 @@ func TestIdleContainersArePolledRarely(t *testing.T) {
 			t.Errorf("an idle container was polled %d times in 64 s, want 6", n)
 		}
 		if u, _ := m.Usage("a"); !u.At.Equal(time.Now()) {
-			t.Errorf("a reader got a sample that is %v old", time.Since(u.At))
+			t.Errorf("Usage() returned a sample that is %v old, want a fresh one", time.Since(u.At))
 		}
 
 		idle = m.Idle()
 		src.cpu.Add(int64(time.Second))
 		src.pollsDuring(10 * time.Second)
 		if !isClosed(idle) {
-			t.Error("CPU usage did not end the idle state")
+			t.Error("the monitor stayed idle after the container used CPU time")
 		}
 		if n := src.pollsDuring(5 * time.Second); n != 5 {
 			t.Errorf("a busy container was polled %d times in 5 s, want 5", n)

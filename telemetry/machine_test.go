@@ -31,12 +31,12 @@ func TestMachineIsReadFromProc(t *testing.T) {
 		t.Errorf("%+v, want %v busy", m, want)
 	}
 	if m, err := readMachine(dir, []int{1, 2, 63}); err != nil || m.CPUs != 2 || m.Busy != 350*time.Millisecond {
-		t.Errorf("subset of CPUs: unexpected result %+v, %v", m, err)
+		t.Errorf("readMachine() for a subset of CPUs = %+v, %v; want 2 CPUs and 350ms busy", m, err)
 	}
 	for _, text := range []string{"", "cpu 1 2\n", "cpu a b c d e f g h\n"} {
 		write("stat", text)
 		if _, err := readMachine(dir, nil); err == nil {
-			t.Errorf("%q was accepted as CPU times", text)
+			t.Errorf("readMachine accepted the invalid CPU times %q", text)
 		}
 	}
 	if m, err := ReadMachine(nil); err != nil || m.Busy == 0 {
@@ -57,9 +57,9 @@ func TestCPUsIgnoresDaemonAffinity(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := CPUs(); err != nil || !slices.Equal(got, all) {
-		t.Errorf("bound to one CPU: %v, %v, want %v", got, err, all)
+		t.Errorf("CPUs() on a thread pinned to one CPU = %v, %v; want %v", got, err, all)
 	}
 	if err := unix.SchedGetaffinity(0, &after); err != nil || after != one {
-		t.Errorf("the thread's affinity changed to %v, %v", after, err)
+		t.Errorf("CPUs() changed the thread's CPU affinity to %v (error: %v)", after, err)
 	}
 }

@@ -36,7 +36,8 @@ func TestTightestMemoryLimitReplacesMachineMemory(t *testing.T) {
 		}
 		m := Machine{MemTotal: 1000, MemAvailable: 600}.withinCgroup(root, "a/b")
 		if m.MemTotal != c.total || m.MemAvailable != c.available {
-			t.Errorf("%s: %d of %d available, want %d of %d", name, m.MemAvailable, m.MemTotal, c.available, c.total)
+			t.Errorf("%s: got %d of %d bytes of memory available, want %d of %d",
+				name, m.MemAvailable, m.MemTotal, c.available, c.total)
 		}
 	}
 }

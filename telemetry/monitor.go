@@ -80,7 +80,8 @@ func (m *Monitor) Run(ctx context.Context) error {
 	return nil
 }
 
-// runIdle polls once per window, unless a reader has done so, until active is closed or ctx is canceled.
+// runIdle polls once per window until the channel `active` is closed or ctx is canceled. It skips a poll if a reader
+// has already triggered one.
 func (m *Monitor) runIdle(ctx context.Context, active <-chan struct{}) {
 	var due <-chan time.Time
 	if !m.empty() {
@@ -101,8 +102,8 @@ func (m *Monitor) runIdle(ctx context.Context, active <-chan struct{}) {
 // idleCPUs is the share of a core below which a container is idle.
 const idleCPUs = 0.01
 
-// Idle returns nil unless all containers, if there are any, have been idle for a whole window. Otherwise it returns a
-// channel that is closed when a container is added or removed, or when a poll finds one that is not idle.
+// Idle returns nil if any container was active during the last window. Otherwise it returns a channel that is closed
+// when a container is added or removed, or when a poll finds one that is not idle.
 func (m *Monitor) Idle() <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -118,7 +119,7 @@ func (m *Monitor) markActive() {
 	}
 }
 
-// refresh polls for a reader while Run polls rarely, so that readers always get recent samples.
+// refresh polls on behalf of a reader while Run is in its slow idle mode, so that readers always get recent samples.
 func (m *Monitor) refresh() {
 	if m.Idle() != nil {
 		m.poll(m.cfg.Interval)
@@ -283,8 +284,8 @@ type window struct {
 	samples []Sample
 }
 
-// push appends s and drops samples older than keep. It retains the newest sample that is at least that old, so that the
-// window always spans the full period.
+// push appends s and drops samples older than the duration `keep`. It retains the newest sample that is at least that
+// old, so that the window always spans the full period.
 func (w *window) push(s Sample, keep time.Duration) {
 	if n := len(w.samples); n > 0 && !s.At.After(w.samples[n-1].At) {
 		return

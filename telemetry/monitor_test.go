@@ -93,17 +93,17 @@ func TestUsageHasRatesOverTheWindow(t *testing.T) {
 		}
 		u, ok := m.Usage("a")
 		if !ok || u.Rate.Window != 0 {
-			t.Errorf("unexpected first usage: %+v %v", u, ok)
+			t.Errorf("first Usage() = %+v, %v; want a sample without rates", u, ok)
 		}
 		time.Sleep(30 * time.Second)
 		synctest.Wait()
 		u, ok = m.Usage("a")
 		if !ok || u.Source != "steady" || u.Final || u.MemWorkingSet != 42 || u.CPU != 15*time.Second {
-			t.Errorf("usage %+v %v", u, ok)
+			t.Errorf("Usage() = %+v, %v; want 15s of CPU time and a working set of 42 from source steady", u, ok)
 		}
 		r := u.Rate
 		if r.Window != 10*time.Second || r.CPUs != .5 || r.RunQueue != .1 || r.TxBytes != 1000 {
-			t.Errorf("rates %+v", r)
+			t.Errorf("got rates %+v, want 0.5 CPUs, run queue 0.1 and 1000 B/s sent over 10s", r)
 		}
 		if r.WaitP50 != 128*time.Microsecond || r.WaitP99 != 8192*time.Microsecond {
 			t.Errorf("unexpected wait percentiles %v and %v", r.WaitP50, r.WaitP99)
@@ -122,7 +122,7 @@ func TestShortLivedContainerHasFinalUsage(t *testing.T) {
 		m.Remove("short")
 		u, ok := m.Usage("short")
 		if !ok || !u.Final || u.CPU != 100*time.Millisecond || u.Rate.CPUs != .5 {
-			t.Errorf("final usage %+v %v", u, ok)
+			t.Errorf("Usage() = %+v, %v; want a final sample with 100ms of CPU time at 0.5 CPUs", u, ok)
 		}
 		if all := m.All(); len(all) != 0 {
 			t.Errorf("containers are still measured: %v", all)
@@ -142,7 +142,7 @@ func TestFinalUsageIsEvictedOldestFirst(t *testing.T) {
 		}
 		for id, want := range map[string]bool{"0": false, "1": true, "2": true, "never": false} {
 			if _, ok := m.Usage(id); ok != want {
-				t.Errorf("usage of %s is retained: %v", id, ok)
+				t.Errorf("usage of container %s is retained = %v, want %v", id, ok, want)
 			}
 		}
 	})
@@ -159,7 +159,7 @@ func TestAddAgainStartsANewWindow(t *testing.T) {
 			time.Sleep(5*time.Second + time.Millisecond)
 		}
 		if u, _ := m.Usage("a"); u.Rate.Window != 5*time.Second-time.Millisecond || u.Rate.CPUs != .5 {
-			t.Errorf("rates %+v", u.Rate)
+			t.Errorf("got rates %+v, want 0.5 CPUs over a window of 4.999s", u.Rate)
 		}
 		if len(m.All()) != 1 {
 			t.Error("want exactly one container")
@@ -193,7 +193,7 @@ func TestFailingSourceIsReportedOnce(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
 		if n := strings.Count(text.String(), "no counters"); n != 1 || src.reads < 9 {
-			t.Errorf("logged %d times in %d readings, want once", n, src.reads)
+			t.Errorf("the error was logged %d times in %d reads, want once", n, src.reads)
 		}
 	})
 }
@@ -204,7 +204,7 @@ func TestDelayBuckets(t *testing.T) {
 		4 * time.Microsecond: 3, time.Millisecond: 10, time.Second: 20, time.Hour: 23,
 	} {
 		if got := DelayBucket(wait); got != want {
-			t.Errorf("%v is in bucket %d, want %d", wait, got, want)
+			t.Errorf("DelayBucket(%v) = %d, want %d", wait, got, want)
 		}
 	}
 }
@@ -214,6 +214,6 @@ func TestResetCountersGiveNoRates(t *testing.T) {
 	first := Sample{At: at, CPU: time.Hour, TxBytes: 1 << 40, Delays: [24]uint64{3: 7}}
 	r := ratesOf(first, Sample{At: at.Add(time.Second)})
 	if r != (Rates{Window: time.Second}) {
-		t.Errorf("rates %+v", r)
+		t.Errorf("got rates %+v after the counters were reset, want zero rates", r)
 	}
 }

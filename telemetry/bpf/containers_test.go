@@ -60,10 +60,10 @@ func TestAddAgainResetsCounters(t *testing.T) {
 	}
 	add(t, s, b.Container)
 	if n := mustReadOne(t, s, "again").TxBytes; n != 0 {
-		t.Errorf("%d bytes of old traffic are still counted", n)
+		t.Errorf("TxBytes = %d after the container was added again, want 0", n)
 	}
 	if err := s.Add(telemetry.Container{ID: "thief", Cgroups: b.Cgroups}); err == nil {
-		t.Error("a second container was added with the same cgroup")
+		t.Error("adding a second container with the same cgroup succeeded, want an error")
 	}
 }
 
@@ -84,11 +84,12 @@ func TestNestedContainerIsPartOfItsOutermost(t *testing.T) {
 	p.done()
 	outer, within := mustReadOne(t, s, "outer"), mustReadOne(t, s, "inner")
 	if outer.CPU-before.CPU < 300*time.Millisecond || outer.Switches == before.Switches {
-		t.Errorf("the outer container used only %v in %d context switches",
+		t.Errorf("the outer container used %v of CPU in %d context switches, want at least 300ms and 1",
 			outer.CPU-before.CPU, outer.Switches-before.Switches)
 	}
 	if within.CPU < 300*time.Millisecond || within.CPU > outer.CPU+50*time.Millisecond {
-		t.Errorf("the outer container used %v, of which the inner one used %v", outer.CPU, within.CPU)
+		t.Errorf("got CPU time %v (outer) and %v (nested), want the nested time >= 300ms and within the outer",
+			outer.CPU, within.CPU)
 	}
 	all, err := s.Read()
 	if err != nil || all["inner"].CPU == 0 || len(all) != 2 {
@@ -131,7 +132,8 @@ func TestAttachFailureDisablesOnlyItsMetric(t *testing.T) {
 		t.Fatal(err)
 	}
 	if p.network || len(p.links) == 0 {
-		t.Errorf("network measurement = %v with %d programs attached", p.network, len(p.links))
+		t.Errorf("got network metrics = %v with %d eBPF programs attached, want false and at least 1",
+			p.network, len(p.links))
 	}
 	if n := strings.Count(text.String(), "network traffic is not measured"); n != 1 {
 		t.Errorf("logged %d times, want 1: %s", n, &text)

@@ -36,8 +36,8 @@ func checkCopies(cgroup string, limit int, attachErr error) error {
 	if err != nil {
 		return fmt.Errorf("list the eBPF programs of %s: %w", cgroup, err)
 	}
-	// Other software attaches few programs to the root cgroup, so they are counted too. Telling them apart would need
-	// CAP_SYS_ADMIN.
+	// Count all programs on the root cgroup, including the few that other software attaches. Identifying their owners
+	// would need CAP_SYS_ADMIN.
 	if len(attached.Programs) > limit {
 		return fmt.Errorf("%w: the limit is %d", ErrCrowded, limit)
 	}

@@ -14,8 +14,8 @@ import (
 	"muster/telemetry"
 )
 
-// Each program fails to load in turn. The others must keep working, except that Open fails if a required program is
-// missing.
+// The test makes each eBPF program fail to load in turn. The other programs must keep working, except that Open must
+// fail if a required program is missing.
 func TestLoadFailureDisablesOnlyItsMetric(t *testing.T) {
 	openOrSkip(t)
 	for _, c := range []struct{ program, warns string }{
@@ -38,7 +38,7 @@ func TestLoadFailureDisablesOnlyItsMetric(t *testing.T) {
 			got := mustReadOne(t, s, b.ID)
 			p.done()
 			if got.CPU < 50*time.Millisecond || got.Switches == 0 {
-				t.Errorf("cpu time %v, %d switches", got.CPU, got.Switches)
+				t.Errorf("got CPU time %v and %d context switches, want at least 50ms and 1", got.CPU, got.Switches)
 			}
 			if n := strings.Count(log.String(), "level=WARN"); c.warns == "" && n != 0 || c.warns != "" && (n != 1 || !strings.Contains(log.String(), c.warns)) {
 				t.Errorf("want one warning %q, got:\n%s", c.warns, log.String())
@@ -82,10 +82,11 @@ func TestFullMapMeasuresFromFiles(t *testing.T) {
 	for i, b := range boxes {
 		got := mustReadOne(t, s, b.ID)
 		if all[b.ID].CPU < 50*time.Millisecond || got.CPU < 50*time.Millisecond || pulses[b.ID].CPU < 50*time.Millisecond {
-			t.Errorf("container %d: cpu time %v, %v, %v", i, all[b.ID].CPU, got.CPU, pulses[b.ID].CPU)
+			t.Errorf("container %d: got CPU times %v, %v and %v, want at least 50ms each",
+				i, all[b.ID].CPU, got.CPU, pulses[b.ID].CPU)
 		}
 		if counted := got.Switches > 0; counted != (i == 0) {
-			t.Errorf("container %d: counted by eBPF = %v", i, counted)
+			t.Errorf("container %d: measured by eBPF = %v, want true only for container 0", i, counted)
 		}
 	}
 	if n := strings.Count(log.String(), "level=WARN"); n != 1 {
@@ -94,9 +95,9 @@ func TestFullMapMeasuresFromFiles(t *testing.T) {
 	for _, b := range boxes {
 		s.Remove(b.ID)
 	}
-	add(t, s, boxes[2].Container) // a slot is free again
+	add(t, s, boxes[2].Container) // the eBPF map has a free slot again
 	if s.all["full-2"].place == 0 {
-		t.Error("a freed slot was not reused")
+		t.Error("the eBPF map slot of a removed container was not reused")
 	}
 }
 
@@ -144,7 +145,8 @@ func TestDescriptorExhaustionIsNotZeroUsage(t *testing.T) {
 		t.Fatal(err)
 	}
 	if added != nil || err != nil || len(all) != 0 || ok {
-		t.Errorf("without free file descriptors: Add returned %v, reads returned %v %v %v", added, all, err, ok)
+		t.Errorf("without file descriptors: Add() = %v and reads = %v, %v, %v; want no errors and no samples",
+			added, all, err, ok)
 	}
 	if all, err := s.Read(); err != nil || len(all) != 2 {
 		t.Errorf("then: %v, %v", all, err)

@@ -38,7 +38,7 @@ func openOrSkip(t testing.TB) *Source {
 	}
 	s, err := Open(nil)
 	if err != nil {
-		t.Fatalf("this machine should have been able to run eBPF programs: %v", err)
+		t.Fatalf("failed to load the eBPF programs on a machine that supports them: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := s.Close(); err != nil {

@@ -23,7 +23,7 @@ var ErrLevels = errors.New("containers are at too many different depths of the c
 type hierarchy struct {
 	mount string // mount point
 	root  string // root of the mounted subtree, as a path in this cgroup namespace
-	above int    // number of levels above the root of the cgroup namespace
+	above int    // number of cgroup levels above the root of the cgroup namespace
 }
 
 // findHierarchy finds the cgroup2 mount in the mount table. It leaves the above field unset, because computing that
@@ -67,7 +67,7 @@ func (h *hierarchy) detectNamespaceDepth(level *ebpf.Program) error {
 	}
 	real, err := level.Run(&ebpf.RunOptions{})
 	if err != nil {
-		return fmt.Errorf("find own cgroup level: %w", err)
+		return fmt.Errorf("find the depth of the daemon's cgroup: %w", err)
 	}
 	for line := range strings.Lines(string(text)) {
 		if path, ok := strings.CutPrefix(strings.TrimSpace(line), "0::"); ok {
@@ -75,7 +75,7 @@ func (h *hierarchy) detectNamespaceDepth(level *ebpf.Program) error {
 			return nil
 		}
 	}
-	return errors.New("own cgroup2 path is unknown")
+	return errors.New("cannot determine the daemon's cgroup2 path")
 }
 
 // level returns the depth in the host's cgroup tree of a directory under the mount point.
@@ -86,7 +86,7 @@ func (h *hierarchy) level(dir string) (int, error) {
 	}
 	l := h.above + depth(h.root) + depth(rel)
 	if l <= 0 {
-		return 0, fmt.Errorf("%s is the root of all cgroups", dir)
+		return 0, fmt.Errorf("%s is the root cgroup, which cannot be measured as a container", dir)
 	}
 	return l, nil
 }

@@ -22,7 +22,7 @@ func TestParseMountsPrefersWidestMount(t *testing.T) {
 	}
 	for _, text := range []string{"", "cgroup2", "1 2 3 - cgroup2 x", "30 1 0:26 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu\n"} {
 		if h, err := parseMounts(text); err == nil {
-			t.Errorf("%q gave %+v", text, h)
+			t.Errorf("parseMounts(%q) = %+v, want an error", text, h)
 		}
 	}
 }
@@ -51,12 +51,12 @@ func TestLevelOfADirectory(t *testing.T) {
 		{outside, "/cg/a", 2},
 	} {
 		if got, err := c.h.level(c.dir); err != nil || got != c.want {
-			t.Errorf("%s is at level %d, want %d: %v", c.dir, got, c.want, err)
+			t.Errorf("level(%s) = %d, want %d (error: %v)", c.dir, got, c.want, err)
 		}
 	}
 	for _, dir := range []string{"/sys/fs/cgroup/unified", "/sys/fs/cgroup/cpu/a", "relative"} {
 		if got, err := host.level(dir); err == nil {
-			t.Errorf("%s is at level %d, want an error", dir, got)
+			t.Errorf("level(%s) = %d, want an error", dir, got)
 		}
 	}
 }

@@ -10,13 +10,13 @@ import (
 
 // OnDemand is a source that loads the eBPF programs when they are first needed, and uses cgroup files if that fails.
 // Loading takes tens of milliseconds of CPU time, and the programs slow down every context switch and packet on the
-// machine, so a node that runs no tasks does without them. It is safe for concurrent use.
+// machine, so a node that runs no tasks does not load them. It is safe for concurrent use.
 type OnDemand struct {
 	log  *slog.Logger
 	open func(*slog.Logger) (*Source, error)
 
 	mu     sync.Mutex
-	source fullSource // cgroup files until loaded is set
+	source fullSource // reads cgroup files until the eBPF programs are loaded
 	loaded bool       // loading has been tried, or the source is closed
 }
 
@@ -31,7 +31,8 @@ func NewOnDemand(log *slog.Logger) *OnDemand {
 	return &OnDemand{log: log, open: Open, source: cgroup.New()}
 }
 
-// Load loads the programs on its first call. Call it before a container starts, so that they count from the start.
+// Load loads the eBPF programs on its first call. Call it before a container starts, so that all of the container's
+// usage is counted.
 func (o *OnDemand) Load() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -53,7 +54,8 @@ func (o *OnDemand) current() fullSource {
 	return o.source
 }
 
-// Name loads the programs, because that is the only way to know whether they work, and returns "ebpf" or "cgroup".
+// Name returns "ebpf" or "cgroup". It loads the eBPF programs first, because that is the only way to know whether they
+// work.
 func (o *OnDemand) Name() string {
 	o.Load()
 	return o.current().Name()

@@ -18,14 +18,15 @@ func TestOnDemandLoadsOnceAndFallsBack(t *testing.T) {
 		return nil, ErrCrowded
 	}
 	if samples, err := o.Read(); err != nil || len(samples) != 0 || loads != 0 {
-		t.Errorf("Read without containers = %v, %v after %d loads", samples, err, loads)
+		t.Errorf("Read() without containers = %v, %v after %d eBPF loads; want no samples, error or loads",
+			samples, err, loads)
 	}
 	gone := telemetry.Container{ID: "gone", Cgroups: map[string]string{"": t.TempDir() + "/gone"}}
 	if err := o.Add(gone); !errors.Is(err, telemetry.ErrVanished) || loads != 1 {
-		t.Errorf("Add = %v after %d loads", err, loads)
+		t.Errorf("Add() = %v after %d eBPF loads, want ErrVanished after 1", err, loads)
 	}
 	if name := o.Name(); name != "cgroup" || loads != 1 || strings.Count(log.String(), ErrCrowded.Error()) != 1 {
-		t.Errorf("source %q after %d loads, log: %s", name, loads, &log)
+		t.Errorf("got source %q after %d eBPF loads, want cgroup after 1 and one warning; log: %s", name, loads, &log)
 	}
 }
 
@@ -33,19 +34,19 @@ func TestOnDemandUsesTheProgramsUnlessClosed(t *testing.T) {
 	openOrSkip(t)
 	used, unused := NewOnDemand(slog.New(slog.DiscardHandler)), NewOnDemand(slog.New(slog.DiscardHandler))
 	if name := used.Name(); name != "ebpf" {
-		t.Errorf("source is %q", name)
+		t.Errorf("Name() = %q, want ebpf", name)
 	}
 	if err := errors.Join(used.Close(), unused.Close()); err != nil {
 		t.Error(err)
 	}
 	if name := unused.Name(); name != "cgroup" {
-		t.Errorf("a closed source has loaded %q", name)
+		t.Errorf("Name() = %q for a closed source, want cgroup", name)
 	}
 }
 
 func TestOpenFailsOnCrowdedMachine(t *testing.T) {
 	openOrSkip(t) // load the first copy of the programs
 	if s, err := open(nil, options{copies: 1}); !errors.Is(err, ErrCrowded) {
-		t.Errorf("open with a limit of one copy = %v, %v", s, err)
+		t.Errorf("open() with a limit of one copy = %v, %v; want ErrCrowded", s, err)
 	}
 }

@@ -73,14 +73,16 @@ func (b *testCgroup) lowerWeight() {
 // preemption.
 func checkPreemptedShares(t *testing.T, own, had, foreign float64) {
 	t.Helper()
-	t.Logf("share of waiting caused by other containers: %.2f when alone (using %.2f of the CPU), %.2f next to another container", own, had, foreign)
+	t.Logf("preempted share of wait time: %.2f when alone (at %.2f CPU), %.2f with a competing container",
+		own, had, foreign)
 	if foreign < .75 || own >= foreign || had > .8 && own > .4 {
-		t.Errorf("share of waiting caused by other containers: %.2f when alone (using %.2f of the CPU), %.2f next to another container", own, had, foreign)
+		t.Errorf("preempted share of wait time: got %.2f alone (at %.2f CPU), %.2f with a competitor; want low, high",
+			own, had, foreign)
 	}
 }
 
-// Apart from unrelated load on the machine, threads that share a container mostly wait for each other, while two
-// containers on one CPU preempt each other.
+// Threads that share a container mostly wait for each other, which must not count as preemption. Two containers on one
+// CPU do preempt each other.
 func TestPreemptedExcludesOwnThreads(t *testing.T) {
 	s := openOrSkip(t)
 	a, b := newTestCgroup(t, "a"), newTestCgroup(t, "b")
@@ -138,10 +140,11 @@ func TestPreemptedExcludesThrottling(t *testing.T) {
 	p.done()
 	t.Logf("throttled %v, waited %v, preempted by other containers %v", got.Throttled, got.RunQueue, got.Preempted)
 	if got.Throttled < 500*time.Millisecond {
-		t.Fatalf("throttled for only %v, want at least 500ms", got.Throttled)
+		t.Fatalf("the container was throttled for %v, want at least 500ms", got.Throttled)
 	}
 	if most := got.RunQueue - got.Throttled*8/10; got.Preempted > most {
-		t.Errorf("throttled for %v, but reported as preempted for %v of %v total waiting time", got.Throttled, got.Preempted, got.RunQueue)
+		t.Errorf("throttling (%v) was counted as preemption (%v of %v total wait time)",
+			got.Throttled, got.Preempted, got.RunQueue)
 	}
 }
 
@@ -172,6 +175,6 @@ func TestPreemptedIsReportedWithoutCounters(t *testing.T) {
 		p.done()
 	}
 	if waited := after["late"].Preempted - before["late"].Preempted; err != nil || waited < 50*time.Millisecond {
-		t.Errorf("preempted by the other container for only %v, %v", waited, err)
+		t.Errorf("got preemption time %v (error: %v), want at least 50ms", waited, err)
 	}
 }

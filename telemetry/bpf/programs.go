@@ -56,7 +56,7 @@ func load(cgroupRoot string, o options, log *slog.Logger) (_ *programs, err erro
 	if err := p.makeMaps(); err != nil {
 		return nil, err
 	}
-	// The egress program comes first, because it is cheap to load: it does not need the kernel's BTF.
+	// Attach the egress program first. It is cheap to load, because it does not need the kernel's BTF.
 	egressErr := p.attach(usageProgEgress, egressOf(cgroupRoot))
 	if err := checkCopies(cgroupRoot, cmp.Or(o.copies, maxCopies), egressErr); err != nil {
 		return nil, err
@@ -72,7 +72,7 @@ func load(cgroupRoot string, o options, log *slog.Logger) (_ *programs, err erro
 		log.Warn("usage of running tasks will be reported with a delay", "err", err)
 	}
 	if err := p.attach(usageProgMarkVictim, tracing); err != nil {
-		log.Debug("oom kills are read from cgroup files", "err", err)
+		log.Debug("eBPF cannot count OOM kills, reading them from cgroup files", "err", err)
 	} else {
 		p.oom = true
 	}

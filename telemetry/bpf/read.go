@@ -37,7 +37,7 @@ func (u *usageUsage) add(o *usage) {
 // counters gives access to the shared memory in which the programs count. The memory is indexed by CPU and place. A
 // place is the array index assigned to a container.
 type counters struct {
-	cpus, places int // places is the number per CPU; place 0 is never assigned to a container
+	cpus, places int // places is the number of counter slots per CPU; slot 0 is unused
 	mem          *ebpf.Memory
 	flusher      *ebpf.Program // nil if the flush program could not be loaded
 }
@@ -79,7 +79,7 @@ func (c *counters) offset(cpu, place int) int64 {
 	return int64(cpu*c.places+place) * int64(unsafe.Sizeof(usage{}))
 }
 
-// sum returns the counters of a place, summed over all CPUs.
+// sum returns the counters of one container slot, summed over all CPUs.
 func (c *counters) sum(place int) (total usage, err error) {
 	var u usage
 	for cpu := range c.cpus {
@@ -91,7 +91,7 @@ func (c *counters) sum(place int) (total usage, err error) {
 	return total, nil
 }
 
-// reset sets the counters of a place to from on every CPU.
+// reset sets the counters of one container slot to the given value on every CPU.
 func (c *counters) reset(place int, from usage) error {
 	for cpu := range c.cpus {
 		if _, err := c.mem.WriteAt(rawBytes(&from), c.offset(cpu, place)); err != nil {
@@ -101,7 +101,7 @@ func (c *counters) reset(place int, from usage) error {
 	return nil
 }
 
-// flush makes every busy CPU charge its current task for the usage up to now.
+// flush makes every busy CPU add its current task's usage so far to the counters.
 func (c *counters) flush() error {
 	if c.flusher == nil {
 		return nil
@@ -116,7 +116,7 @@ func (c *counters) flush() error {
 		}
 		_, err := c.flusher.Run(&ebpf.RunOptions{CPU: uint32(cpu), Flags: unix.BPF_F_TEST_RUN_ON_CPU})
 		if err != nil && !errors.Is(err, unix.ENXIO) { // ENXIO: the CPU went offline
-			return fmt.Errorf("charge the task on CPU %d: %w", cpu, err)
+			return fmt.Errorf("flush the usage counters of CPU %d: %w", cpu, err)
 		}
 	}
 	return nil

@@ -24,7 +24,7 @@ import (
 // of measuring at about 1 % of a CPU. The least recently read containers are read first.
 const filesBudget = 8 * time.Millisecond
 
-// These errors are reasons why the programs cannot measure a container.
+// These errors describe why the eBPF programs cannot measure a container.
 var (
 	errFull    = errors.New("too many containers for the eBPF maps")
 	errOutside = errors.New("not in the cgroup2 hierarchy")
@@ -39,9 +39,9 @@ type Source struct {
 	p               *programs
 	counters        *counters
 	all             map[string]*container
-	places          []*container // containers that have counters, indexed by place; index 0 is unused
+	places          []*container // containers with eBPF counters, by slot index; index 0 is unused
 	levels          levels
-	version         uint32         // version of places and levels that was last published to the programs
+	version         uint32         // version of the container list last published to the programs
 	warnedFallback  bool           // the warning about falling back to cgroup files has been logged
 	warnedAddedCPUs bool           // the warning about added CPUs has been logged
 	fallback        *cgroup.Source // measures the waits of containers that have no counters
@@ -189,7 +189,7 @@ func (s *Source) insert(n *container) error {
 	return nil
 }
 
-// allocatePlace assigns the first free place to n and zeroes its counters.
+// allocatePlace assigns the first free counter slot to the container n and zeroes its counters.
 func (s *Source) allocatePlace(n *container) error {
 	place := 1
 	for place < len(s.places) && s.places[place] != nil {
@@ -203,10 +203,10 @@ func (s *Source) allocatePlace(n *container) error {
 	}
 	err := s.p.places.Update(n.key, uint32(place), ebpf.UpdateNoExist)
 	if errors.Is(err, ebpf.ErrKeyExist) {
-		return errors.New("its cgroup belongs to another container")
+		return errors.New("the cgroup already belongs to another container")
 	}
 	if err != nil {
-		return fmt.Errorf("add its cgroup to the eBPF map: %w", err)
+		return fmt.Errorf("add the container's cgroup to the eBPF map: %w", err)
 	}
 	n.place, s.places[place] = place, n
 	return nil
@@ -281,7 +281,7 @@ func (s *Source) remove(id string) {
 	}
 }
 
-// releasePlace removes n from the programs' maps and frees its counters.
+// releasePlace removes the container n from the eBPF maps and frees its counter slot.
 func (s *Source) releasePlace(n *container) {
 	s.levels.remove(n.level)
 	if err := errors.Join(s.p.places.Delete(n.key), s.counters.reset(n.place, usage{}), s.publish()); err != nil {

@@ -28,7 +28,7 @@ func mustReadOne(t testing.TB, s telemetry.Final, id string) telemetry.Sample {
 	t.Helper()
 	sample, ok := s.ReadOne(id)
 	if !ok {
-		t.Fatalf("%s is not measured", id)
+		t.Fatalf("ReadOne(%s) returned no sample", id)
 	}
 	return sample
 }
@@ -67,8 +67,8 @@ func near(t testing.TB, what string, got, want, tolerance float64) {
 	}
 }
 
-// sameCPU checks the measured CPU time against account. It calls account before and after the measurement, because a
-// sleeping worker may still wake up briefly.
+// sameCPU checks that the measured CPU time matches the reference value that the function `account` returns. It reads
+// the reference before and after the measurement, because a sleeping worker may still wake up briefly.
 func sameCPU(t testing.TB, s *Source, id string, account func() time.Duration) {
 	t.Helper()
 	before := account()
@@ -116,7 +116,7 @@ func TestCPUTimeOfRunningTaskIsCurrent(t *testing.T) {
 	defer p.cmd.Process.Kill()
 	for b.kernelCPU() < 200*time.Millisecond {
 	}
-	// Both values are current as of the last clock tick.
+	// Both the kernel's CPU time and the measured CPU time are current as of the last clock tick.
 	before := b.kernelCPU()
 	got := mustReadOne(t, s, "running").CPU
 	after := b.kernelCPU()
@@ -168,7 +168,7 @@ func TestRunQueueShowsContention(t *testing.T) {
 		long += n
 	}
 	if long == 0 {
-		t.Error("no wait of a millisecond or more was recorded")
+		t.Error("expected a run queue wait of at least 1ms under contention, but none was recorded")
 	}
 }
 
@@ -194,7 +194,7 @@ func TestFaultsAndMemoryAreReported(t *testing.T) {
 	got := mustReadOne(t, s, "faults")
 	pages := uint64(64<<20) / uint64(os.Getpagesize())
 	if got.MinorFlt < pages || got.MinorFlt > pages+pages/4 {
-		t.Errorf("%d faults, touched %d pages", got.MinorFlt, pages)
+		t.Errorf("got %d minor page faults after touching %d pages, want about one per page", got.MinorFlt, pages)
 	}
 	if got.MemTotal < 64<<20 || got.MemRSS < 64<<20 || got.MemWorkingSet < 64<<20 || got.MemTotal > 128<<20 {
 		t.Errorf("implausible memory usage: %d total, %d RSS, %d working set",
@@ -272,7 +272,8 @@ func TestNetworkTrafficIsCounted(t *testing.T) {
 	p.begin().line()
 	p.done()
 	got := mustReadOne(t, s, "net")
-	t.Logf("sent %d in %d packets, received %d in %d", got.TxBytes, got.TxPackets, got.RxBytes, got.RxPackets)
+	t.Logf("sent %d bytes in %d packets, received %d bytes in %d packets",
+		got.TxBytes, got.TxPackets, got.RxBytes, got.RxPackets)
 	near(t, "sent", float64(got.TxBytes), 16<<20, .05)
 	near(t, "received", float64(got.RxBytes), 16<<20, .05)
 	if got.RxPackets == 0 || got.TxPackets == 0 {

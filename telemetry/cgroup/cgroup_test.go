@@ -127,7 +127,7 @@ func TestMalformedFilesReadAsZero(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got.CPU != 0 || got.MemTotal != 0 {
-		t.Errorf("got %+v", got)
+		t.Errorf("got sample %+v from malformed files, want zero CPU and memory usage", got)
 	}
 }
 
@@ -150,7 +150,7 @@ func TestSourceOmitsRemovedAndVanishedContainers(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, ok := s.ReadOne("a"); ok {
-		t.Error("a removed container was read")
+		t.Error("ReadOne returned a sample for a removed container")
 	}
 	if got, err := s.Read(); err != nil || len(got) != 1 {
 		t.Errorf("read %v %v", got, err)
@@ -165,7 +165,7 @@ func TestSourceOmitsRemovedAndVanishedContainers(t *testing.T) {
 	}
 }
 
-// A shell spins until it is killed, and the cgroup files must report its usage.
+// The test runs a busy shell in a real cgroup and checks that the cgroup files report its usage.
 func TestRealCgroupReportsCPUTimeAndRunQueue(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	root := "/sys/fs/cgroup/unified"
@@ -211,7 +211,7 @@ func TestRealCgroupReportsCPUTimeAndRunQueue(t *testing.T) {
 	for deadline := time.Now().Add(10 * time.Second); ; {
 		got, ok := s.ReadOne("c")
 		if !ok || time.Now().After(deadline) {
-			t.Fatalf("read %+v %v", got, ok)
+			t.Fatalf("timed out waiting for CPU and run queue time; last ReadOne() = %+v, %v", got, ok)
 		}
 		if got.CPU > 100*time.Millisecond && got.Switches > 0 && got.CPUUser > 0 && got.Processes == 1 {
 			break
@@ -221,8 +221,8 @@ func TestRealCgroupReportsCPUTimeAndRunQueue(t *testing.T) {
 	cmd.Wait()
 }
 
-// The waits of exited threads are lost, but the container's throttled time from that period is not. That old throttled
-// time must not cancel out current waits.
+// When threads exit, their wait time is lost, but the container's throttled time is kept. That old throttled time must
+// not be subtracted from the wait time of current threads.
 func TestOldThrottlingHidesNoWaits(t *testing.T) {
 	c := &threads{}
 	const old = 10 * time.Hour
@@ -255,7 +255,7 @@ func TestDescriptorExhaustionIsNotZeroUsage(t *testing.T) {
 	}
 	before, ok := s.ReadOne("c")
 	if !ok || before.CPU == 0 || before.Switches == 0 {
-		t.Fatalf("read %+v", before)
+		t.Fatalf("got sample %+v, want non-zero CPU time and context switches", before)
 	}
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
@@ -274,6 +274,7 @@ func TestDescriptorExhaustionIsNotZeroUsage(t *testing.T) {
 		t.Errorf("without free file descriptors: read %+v, %v and %v, want failures", one, all, pulses)
 	}
 	if after, ok := s.ReadOne("c"); !ok || after.Switches >= 2*before.Switches {
-		t.Errorf("%d switches before, %d after", before.Switches, after.Switches)
+		t.Errorf("context switches went from %d to %d after the failed reads, want less than double",
+			before.Switches, after.Switches)
 	}
 }

@@ -19,7 +19,7 @@ type threads struct {
 	switches uint64
 
 	// The following fields are the state of estimatePreempted.
-	counted, throttled time.Duration // totals processed so far
+	counted, throttled time.Duration // total wait time and throttled time processed so far
 	pendingThrottled   time.Duration // recent throttled time that has not yet appeared as wait time
 	preempted          time.Duration
 }

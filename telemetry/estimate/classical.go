@@ -31,7 +31,7 @@ func (s Share) Predict(n *Node) Amounts {
 // counted at their limits.
 type Sigma struct {
 	N    float64
-	Over time.Duration // period of history to consider [10h]
+	Over time.Duration // period of history to consider; defaults to 10h
 }
 
 func (s Sigma) Predict(n *Node) Amounts {

@@ -23,8 +23,8 @@ const (
 	marginScale, marginExponent = 0.18, 0.25
 	// combinedPeakWeight is the weight of the tasks' combined daily peak, relative to their individual peaks.
 	combinedPeakWeight = 0.5
-	// halfLifeHorizons is the age of a task, in horizons, at which its assumed peak is halfway between its observed
-	// peak and its limit.
+	// halfLifeHorizons is the task age at which the assumed peak is halfway between the task's observed peak and its
+	// limit. It is measured in prediction horizons.
 	halfLifeHorizons = 8
 	// targetFraction is the fraction of the configured miss rate that the estimator aims for. The configured rate is an
 	// upper limit, but aiming far below it would reduce the resources available for oversubscription.
@@ -56,14 +56,14 @@ func (l *Learned) Predict(n *Node) Amounts {
 	return predicted
 }
 
-// margin returns the fraction of the potential rise that is included in the prediction.
+// margin returns the fraction of the potential usage increase that is included in the prediction.
 func (l *Learned) margin(k Kind) float64 {
 	return marginScale * math.Pow(l.target, -marginExponent) * math.Exp(l.offset(k))
 }
 
-// potentialRise returns the current usage of the warm tasks and an estimate of how far it could rise, based on their
-// past peaks. Tasks rarely peak simultaneously, so their individual rises are combined as independent variables (root
-// sum of squares). A second term accounts for their combined peak during the last day.
+// potentialRise returns the current usage of the tasks that have enough history, and an estimate of how far it could
+// rise, based on their past peaks. Tasks rarely peak simultaneously, so their individual rises are combined as
+// independent variables (root sum of squares). A second term accounts for their combined peak during the last day.
 func (n *Node) potentialRise(k Kind) (now, rise float64) {
 	known := halfLifeHorizons * float64(n.cfg.steps(n.cfg.Horizon))
 	squares := 0.0
@@ -80,8 +80,8 @@ func (n *Node) potentialRise(k Kind) (now, rise float64) {
 }
 
 // assumedPeak returns the highest usage that a task is expected to reach. A peak that has not occurred in n horizons
-// occurs in the next one with probability 1/(n+1), so the assumed peak of a young task is close to its limit. At an age
-// of known steps, it is halfway between the observed peak and the limit.
+// occurs in the next one with probability 1/(n+1), so the assumed peak of a young task is close to its limit. When the
+// task is `known` steps old, the assumed peak is halfway between the observed peak and the limit.
 func (u *usage) assumedPeak(known float64) float64 {
 	seen := u.week.highest()
 	return seen + max(0, u.limit-seen)*known/(known+float64(u.age))

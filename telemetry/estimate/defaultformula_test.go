@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// steady returns a node whose tasks have a limit of 10 and use the given amounts for the given number of steps,
-// followed by one step at half of that. CPU and memory have the same values.
+// steady returns a node whose tasks each have a limit of 10. The tasks use the given amounts for the given number of
+// steps, and then half of that for one step. CPU and memory have the same values.
 func steady(cfg Config, steps int, used ...float64) *Node {
 	n := NewNode(cfg)
 	for i := range steps + 1 {
@@ -48,7 +48,7 @@ func TestLearnedPredictsByItsFormula(t *testing.T) {
 	}
 }
 
-// The allowance for unobserved peaks shrinks as a task gets older, while an observed peak counts for a week.
+// The safety margin for unobserved peaks must shrink as a task gets older. An observed peak must count for a week.
 func TestPredictionFallsAsTaskAges(t *testing.T) {
 	const burst = 100
 	n := NewNode(Config{})
@@ -62,16 +62,17 @@ func TestPredictionFallsAsTaskAges(t *testing.T) {
 		n.Close(start.Add(time.Duration(i+1) * 5 * time.Minute))
 		got := NewLearned(Config{}).Predict(n)[CPU]
 		if got > before && i != burst {
-			t.Fatalf("step %d: the prediction rose to %g from %g", i, got, before)
+			t.Fatalf("step %d: the prediction rose to %g from %g, want it to fall as the task ages", i, got, before)
 		}
 		before = got
 	}
 	if before < 1+.58*5 || before > 5 {
-		t.Errorf("predicted %g for a task that usually uses 1 of 10 CPUs and peaked at 6 this week", before)
+		t.Errorf("predicted %g CPUs for a task that usually uses 1 and peaked at 6, want 3.9 to 5", before)
 	}
 }
 
-// For any workload, more tasks or more misses never lower the prediction, and the prediction scales with the unit.
+// For any workload, adding tasks or underpredictions must never lower the prediction, and scaling all usage must scale
+// the prediction equally.
 func TestPredictionIsMonotonicAndScaleInvariant(t *testing.T) {
 	r := rand.New(rand.NewPCG(11, 12))
 	cfg := Config{Warm: 10 * time.Minute}
@@ -98,7 +99,8 @@ func TestPredictionIsMonotonicAndScaleInvariant(t *testing.T) {
 		more, double := surprised.Predict(all), NewLearned(cfg).Predict(doubled)
 		for k := range Kinds {
 			if less[k] > got[k]*ulps || got[k] > more[k]*ulps || double[k] != 2*got[k] {
-				t.Fatalf("step %d: predicted %g; with fewer tasks %g, after misses %g, with twice the usage %g", i, got[k], less[k], more[k], double[k])
+				t.Fatalf("step %d: predicted %g, want >= %g (fewer tasks), <= %g (after misses), half of %g",
+					i, got[k], less[k], more[k], double[k])
 			}
 		}
 	}
@@ -121,7 +123,8 @@ func TestPredictionsFallWhileTheTargetRises(t *testing.T) {
 	}
 }
 
-// The task's usage jumps at random, much further and more often than the formula assumes.
+// The miss rate must meet its target even if a task's usage jumps at random, much further and more often than the
+// formula assumes.
 func TestMissRateMeetsTargetForRandomUsage(t *testing.T) {
 	for _, target := range []float64{.01, .05} {
 		r := rand.New(rand.NewPCG(7, 8))
@@ -146,10 +149,11 @@ func TestMissRateMeetsTargetForRandomUsage(t *testing.T) {
 			}
 		}
 		if rate := float64(short) / steps; rate < .7*target || rate > 1.3*target {
-			t.Errorf("target %g: the underprediction rate is %g", target, rate)
+			t.Errorf("the underprediction rate for target %g is %g, want it within 30%% of the target", target, rate)
 		}
 		if off := int(score.Short) - short; off < -horizon || off > 0 {
-			t.Errorf("target %g: %d underpredictions, but %d were counted", target, short, score.Short)
+			t.Errorf("target %g: observed %d underpredictions, but the estimator counted %d",
+				target, short, score.Short)
 		}
 	}
 }
@@ -170,7 +174,8 @@ func TestLaterTasksDoNotCauseMisses(t *testing.T) {
 	}
 }
 
-// Tasks without a quota can exceed their allocation. That is not a miss if the prediction freed no resources.
+// Tasks without a quota can exceed their allocation. That must not count as an underprediction if the full allocation
+// was predicted, because no resources were oversubscribed.
 func TestFullAllocationPredictionNeverMisses(t *testing.T) {
 	n, l := NewNode(Config{}), NewLearned(Config{})
 	var score Score
@@ -179,7 +184,8 @@ func TestFullAllocationPredictionNeverMisses(t *testing.T) {
 		score.Note(n, l.Predict(n))
 	}
 	if score.Short > 0 || l.kinds[CPU].offset >= 0 {
-		t.Errorf("got %d underpredictions, and the margin changed by %g", score.Short, l.kinds[CPU].offset)
+		t.Errorf("got %d underpredictions and a margin offset of %g, want none and a negative offset",
+			score.Short, l.kinds[CPU].offset)
 	}
 }
 
@@ -200,7 +206,8 @@ func TestNodesLearnFromEachOther(t *testing.T) {
 		return all[0].offset(CPU)
 	}
 	if one, many := shift(1), shift(25); !(one < -.05 && many < 2.5*one && many > 3.5*one) {
-		t.Errorf("the margin changes by %g with one node and by %g with 25", one, many)
+		t.Errorf("the margin changed by %g with one node and by %g with 25, want a drop about 3 times as large",
+			one, many)
 	}
 }
 
@@ -237,7 +244,7 @@ func TestSecondPredictionInStepDoesNotLearn(t *testing.T) {
 		once.Predict(n)
 		twice.Predict(n)
 		if once.Predict(n) != twice.Predict(n) {
-			t.Fatal("the predictions differ")
+			t.Fatal("an extra Predict call within one step changed the prediction")
 		}
 	}
 	if a, b := once.kinds[CPU].offset, twice.kinds[CPU].offset; a != b || a == 0 {
@@ -260,7 +267,7 @@ func TestStateSurvivesRestart(t *testing.T) {
 		restore(t, n, m)
 		restore(t, l, k)
 		if got := k.Predict(m); got != p {
-			t.Fatalf("step %d: predicted %v after the restart, %v before it", i, got, p)
+			t.Fatalf("step %d: predicted %v after the restart, want %v as before", i, got, p)
 		}
 		n, l = m, k
 	}
@@ -282,7 +289,7 @@ func restore(t *testing.T, from, to storable) {
 	}
 	again, err := to.MarshalBinary()
 	if err != nil || !bytes.Equal(text, again) {
-		t.Fatalf("the state differs when encoded again (%v)", err)
+		t.Fatalf("the restored state encodes to different bytes (error: %v)", err)
 	}
 	for _, cut := range []int{0, 1, 2, len(text) / 2, len(text) - 1} {
 		if err := to.UnmarshalBinary(text[:cut]); !errors.Is(err, ErrState) {
@@ -303,7 +310,8 @@ func TestVersion1StateKeepsHistoryButNotOffsets(t *testing.T) {
 		t.Fatal(err)
 	}
 	if past := n.combinedHistory(CPU); len(past) != 39 || past[0] != 3 || n.Cold(CPU) != 2 || n.Used(CPU) != 1.5 || n.tasks[0].kinds[CPU].assumedPeak(0) != 3 {
-		t.Errorf("unexpected history %v, cold %g, used %g", past, n.Cold(CPU), n.Used(CPU))
+		t.Errorf("version 1 state was loaded incorrectly: history %v, Cold() = %g, Used() = %g",
+			past, n.Cold(CPU), n.Used(CPU))
 	}
 	if text, err = os.ReadFile("testdata/learned.v1"); err != nil {
 		t.Fatal(err)
@@ -311,10 +319,10 @@ func TestVersion1StateKeepsHistoryButNotOffsets(t *testing.T) {
 	l.SetPeers(Offsets{Nodes: 1, Sum: Amounts{1, 1}})
 	before := l.Predict(n)
 	if err := l.UnmarshalBinary(text); !errors.Is(err, ErrState) || !strings.Contains(err.Error(), "version 1 is incompatible") {
-		t.Errorf("version 1 offsets: got %v, want an incompatibility error", err)
+		t.Errorf("loading version 1 offsets returned %v, want an incompatibility error", err)
 	}
 	if l.Predict(n) != before || l.peers.Nodes != 1 {
-		t.Error("the rejected state changed the predictions")
+		t.Error("the predictions changed although UnmarshalBinary rejected the state")
 	}
 }
 

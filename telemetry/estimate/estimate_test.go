@@ -30,7 +30,8 @@ func replay(cfg Config, limits []float64, rows ...[]float64) *Node {
 	return n
 }
 
-// warmNode returns a node with two tasks, limited to 4 and 6 CPUs, that have become warm after four steps.
+// warmNode returns a node with two tasks, limited to 4 and 6 CPUs, that have been measured for four steps, which
+// completes their warm-up.
 func warmNode() *Node {
 	return replay(Config{Warm: 20 * time.Minute}, []float64{4, 6},
 		[]float64{1, 2}, []float64{2, 2}, []float64{1, 4}, []float64{2, 0}, []float64{1, 1})
@@ -69,7 +70,7 @@ func TestSamplesWithinAStepAreAveraged(t *testing.T) {
 	for i, used := range []float64{1, missing, 3, 8} {
 		at := start.Add(time.Duration(i) * 100 * time.Second)
 		if ended := n.Close(at); ended != (i == 3) {
-			t.Errorf("at sample %d: step closed = %v", i, ended)
+			t.Errorf("sample %d: Close() = %v, want true only for sample 3", i, ended)
 		} else if ended && (n.Used(CPU) != 3 || n.tasks[0].kinds[CPU].level() != 2) {
 			t.Errorf("got usage %g and mean %g, want 3 and 2", n.Used(CPU), n.tasks[0].kinds[CPU].level())
 		}
@@ -85,11 +86,11 @@ func TestAColdTaskCountsWithItsLimit(t *testing.T) {
 	cfg := Config{Warm: 15 * time.Minute}
 	n := replay(cfg, []float64{4, 6}, rows...)
 	if got := (Percentiles{Of: 1}).Predict(n)[CPU]; got != 1+6 || n.Cold(CPU) != 6 {
-		t.Errorf("predicted %g with cold %g, want 7 and 6", got, n.Cold(CPU))
+		t.Errorf("Predict() = %g and Cold() = %g, want 7 and 6", got, n.Cold(CPU))
 	}
 	n = replay(cfg, []float64{4, 6}, append(rows, []float64{1, 3})...)
 	if got := (Percentiles{Of: 1}).Predict(n)[CPU]; got != 1+3 || n.Cold(CPU) != 0 {
-		t.Errorf("after warm-up: predicted %g with cold %g, want 4 and 0", got, n.Cold(CPU))
+		t.Errorf("after warm-up: Predict() = %g and Cold() = %g, want 4 and 0", got, n.Cold(CPU))
 	}
 }
 
@@ -97,13 +98,13 @@ func TestATaskThatIsNotMeasuredBecomesCold(t *testing.T) {
 	rows := [][]float64{{1}, {1}, {1}, {missing}, {missing}}
 	cfg := Config{Warm: 10 * time.Minute}
 	if n := replay(cfg, []float64{4}, rows...); n.Cold(CPU) != 0 || n.Used(CPU) != 1 {
-		t.Errorf("after one step: cold = %g, used = %g, want 0 and 1", n.Cold(CPU), n.Used(CPU))
+		t.Errorf("after one step without samples: Cold() = %g and Used() = %g, want 0 and 1", n.Cold(CPU), n.Used(CPU))
 	}
 	if n := replay(cfg, []float64{4}, append(rows, []float64{missing}, []float64{missing})...); n.Cold(CPU) != 4 {
-		t.Errorf("after three steps: cold = %g, want 4", n.Cold(CPU))
+		t.Errorf("after three steps without samples: Cold() = %g, want 4", n.Cold(CPU))
 	}
 	if n := replay(cfg, []float64{4}, []float64{missing}, []float64{missing}); n.Used(CPU) != 4 {
-		t.Errorf("never measured: used %g", n.Used(CPU))
+		t.Errorf("Used() = %g for a task that was never measured, want its limit of 4", n.Used(CPU))
 	}
 }
 
@@ -124,10 +125,11 @@ func TestALongGapMakesTasksCold(t *testing.T) {
 		n.Observe(back, row)
 		n.Close(back.Add(n.cfg.Step))
 		if cold := n.Cold(CPU) > 0; cold != c.cold {
-			t.Errorf("known for %d steps, unseen for %d: cold %v", c.known, c.gap, cold)
+			t.Errorf("after %d measured and %d unmeasured steps: cold = %v, want %v", c.known, c.gap, cold, c.cold)
 		}
 		if got := n.tasks[0].kinds[CPU].past.len(); got != c.known+min(c.gap, 3)+1 {
-			t.Errorf("known for %d steps, unseen for %d: the history has the wrong length %d", c.known, c.gap, got)
+			t.Errorf("after %d measured and %d unmeasured steps: the history has the wrong length %d",
+				c.known, c.gap, got)
 		}
 	}
 }
@@ -139,14 +141,14 @@ func TestMoveShiftsHistoryWithClock(t *testing.T) {
 		at = at.Add(by)
 		moved.Move(by)
 		if moved.Close(at.Add(-time.Second)) {
-			t.Errorf("clock moved by %v: a step closed early", by)
+			t.Errorf("after the clock moved by %v, Close() ended a step too early", by)
 		}
 		if got, want := (Sigma{N: 2}).Predict(moved), (Sigma{N: 2}).Predict(n); got != want {
 			t.Errorf("clock moved by %v: predicted %v, want %v", by, got, want)
 		}
 	}
 	if !moved.Close(at) {
-		t.Error("the step was not closed")
+		t.Error("Close() = false at the end of the step, want true")
 	}
 }
 
@@ -154,7 +156,7 @@ func TestTerminatedTaskIsDeleted(t *testing.T) {
 	n := warmNode()
 	n.Observe(start.Add(25*time.Minute), []Sample{{Task: "task1", Used: Amounts{1, 1e9}, Limit: Amounts{6, 6e9}}})
 	if got := (Percentiles{Of: 1}).Predict(n); got != (Amounts{4, 4e9}) || len(n.tasks) != 1 {
-		t.Errorf("predicted %v for %d tasks", got, len(n.tasks))
+		t.Errorf("predicted %v for %d tasks, want [4 4e9] for 1 task", got, len(n.tasks))
 	}
 }
 
@@ -176,7 +178,8 @@ func TestHistoryIsBounded(t *testing.T) {
 		t.Errorf("the window has %d values and %d sorted values, want 288", len(w.ring), len(w.sorted))
 	}
 	if w.last() != 398%7 || w.at(287) != 111%7 || !slices.IsSorted(w.sorted) {
-		t.Errorf("last %g, first %g", w.last(), w.at(287))
+		t.Errorf("the window's newest value is %g and its oldest %g, want 6 and 6 and a sorted copy",
+			w.last(), w.at(287))
 	}
 }
 
@@ -239,7 +242,8 @@ func TestPredictionsStayWithinUseAndLimit(t *testing.T) {
 				for k, p := range e.Predict(n) {
 					limit := n.Limit(Kind(k))
 					if !(p >= min(n.Used(Kind(k)), limit) && p <= limit) || math.IsNaN(p) {
-						t.Fatalf("%T predicts %g, used %g, limit %g", e, p, n.Used(Kind(k)), limit)
+						t.Fatalf("%T predicted %g, want a value between the usage %g and the limit %g",
+							e, p, n.Used(Kind(k)), limit)
 					}
 				}
 			}
@@ -258,7 +262,7 @@ func TestTheOrderOfSamplesDoesNotMatter(t *testing.T) {
 		other.Observe(at, row)
 		for e := range these {
 			if a, b := these[e].Predict(one), those[e].Predict(other); a != b {
-				t.Fatalf("%T predicted different values: %v and %v", these[e], a, b)
+				t.Fatalf("%T predicted %v and %v for the same samples in different orders", these[e], a, b)
 			}
 		}
 	}

@@ -50,7 +50,8 @@ func (n *Node) UnmarshalBinary(text []byte) error {
 	r := reader{rest: text}
 	r.header('N', nodeVersion)
 	if step := r.uint(); r.err == nil && step != uint64(n.cfg.Step) {
-		return fmt.Errorf("%w: it is in steps of %d ns, not %v", ErrState, step, n.cfg.Step)
+		return fmt.Errorf("%w: the stored step length is %d ns, but the configured one is %v",
+			ErrState, step, n.cfg.Step)
 	}
 	next := &Node{cfg: n.cfg, step: int64(r.uint()), epoch: int64(r.uint()), started: r.bool()}
 	for range r.count(maxTasks) {

@@ -30,7 +30,7 @@ func (n *Node) Close(at time.Time) bool {
 	}
 	n.step += steps
 	warm := n.cfg.steps(n.cfg.Warm)
-	for range min(steps, int64(warm)+2) { // further empty steps would not change the state
+	for range min(steps, int64(warm)+2) { // cap the loop, because more empty steps would not change the state
 		for _, t := range n.tasks {
 			for k := range t.kinds {
 				t.kinds[k].closeStep(warm)
@@ -157,7 +157,7 @@ func (n *Node) usages(k Kind) func(yield func(*usage) bool) {
 	}
 }
 
-// warm iterates over the histories for resource k of the tasks that are not cold.
+// warm iterates over the histories for resource k of the tasks that have completed their warm-up period.
 func (n *Node) warm(k Kind) func(yield func(*usage) bool) {
 	steps := n.cfg.steps(n.cfg.Warm)
 	return func(yield func(*usage) bool) {

@@ -41,7 +41,7 @@ func (f *forecasts) add(n *Node, k Kind, predicted float64) {
 }
 
 // resolve compares the pending predictions with actual usage and calls report once for each outcome. It reports a
-// prediction as short as soon as usage exceeds it, and as not short when its horizon has passed.
+// prediction as too low as soon as usage exceeds it, and as sufficient once its horizon has passed.
 func (f *forecasts) resolve(n *Node, k Kind, report func(short bool)) {
 	latest, horizon := n.step-1, int64(n.cfg.steps(n.cfg.Horizon))
 	kept := (*f)[:0]

@@ -13,7 +13,7 @@ type usage struct {
 	limit      float64
 	past       window // mean usage of each step
 	week       peaks  // peak usage of each group of stepsPerPeak steps
-	age        int    // steps with measurements since the task last became cold
+	age        int    // number of measured steps since the task's warm-up last restarted
 	unmeasured int    // steps since the latest measurement
 
 	// The following fields describe the current step.
@@ -40,8 +40,8 @@ func (u *usage) observe(used, limit float64) (grown bool) {
 	return grown
 }
 
-// closeStep completes the current step. A step without measurements repeats the previous value, for at most warm steps.
-// After that, the task becomes cold again but keeps its history.
+// closeStep completes the current step. A step without measurements repeats the previous value, for at most the length
+// of the warm-up period. After that, the task's warm-up restarts, but it keeps its history.
 func (u *usage) closeStep(warm int) {
 	switch {
 	case u.count > 0:

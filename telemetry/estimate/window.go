@@ -29,7 +29,7 @@ func (w *window) push(v float64) {
 	w.sorted = slices.Insert(w.sorted, at, x)
 }
 
-// at returns the value lag steps before the latest.
+// at returns the value from the given number of steps before the latest value.
 func (w *window) at(lag int) float64 {
 	i := w.next - 1 - lag
 	if i < 0 {

@@ -55,7 +55,7 @@ func TestSnapshotHasMesosNames(t *testing.T) {
 		}
 	}
 	if len(got) != len(want) {
-		t.Errorf("%d metrics, expected %d: %v", len(got), len(want), got)
+		t.Errorf("got %d metrics, want %d: %v", len(got), len(want), got)
 	}
 }
 
@@ -78,7 +78,7 @@ func TestPrometheusExportsDeclaredMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.Register(tasks); err == nil {
-		t.Error("a duplicate collector was registered")
+		t.Error("registering a collector twice succeeded, want an error")
 	}
 	text := exposition(t, s)
 	for _, line := range []string{

@@ -8,13 +8,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// rule gives the gauges whose path matches a pattern the name, type and labels that Prometheus's
-// conventions call for. Mesos's paths have no types, and embed the names of frameworks and roles.
+// rule maps the gauges whose path matches a pattern to a conventional Prometheus name, type and labels. This is needed
+// because Mesos's paths have no types, and embed the names of frameworks and roles.
 type rule struct {
 	pattern *regexp.Regexp // named groups become labels
-	name    string         // template for Regexp.Expand; "" if a query over another metric replaces this one
+	name    string         // name template for Regexp.Expand; "" if another metric replaces this one
 	kind    prometheus.ValueType
-	help    string // "" uses the path, which only a rule without labels may do
+	help    string // help text; defaults to the path, but is required with labels
 }
 
 func newRule(pattern, name string, kind prometheus.ValueType, help string) rule {

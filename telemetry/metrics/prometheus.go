@@ -17,7 +17,7 @@ func (s *Set) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		legacy, err := strconv.ParseBool(cmp.Or(r.URL.Query().Get("legacy"), "true"))
 		if err != nil {
-			http.Error(w, "legacy: expecting true or false", http.StatusBadRequest)
+			http.Error(w, "query parameter legacy must be true or false", http.StatusBadRequest)
 			return
 		}
 		own := prometheus.NewRegistry()

@@ -46,8 +46,8 @@ func Serve() error {
 	return nil
 }
 
-// serve reads the name of a profile, waits until the client has closed its half of the connection, and sends the
-// profile. A CPU profile covers the time in between.
+// serve handles one profile request. It reads the profile's name, waits until the client has closed its half of the
+// connection, and sends the profile. A CPU profile covers the time spent waiting.
 func serve(conn net.Conn) error {
 	in := bufio.NewReader(conn)
 	line, err := in.ReadString('\n')

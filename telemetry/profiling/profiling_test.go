@@ -23,7 +23,7 @@ func TestProfilesAreSavedAndUnknownOnesFail(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if data, err := os.ReadFile(file); known && !bytes.HasPrefix(data, []byte{0x1f, 0x8b}) {
-			t.Errorf("%s is not gzipped, as profiles are: %.10q, %v", name, data, err)
+			t.Errorf("profile %s is not gzip-compressed: starts with %.10q (error: %v)", name, data, err)
 		}
 	}
 }

@@ -28,19 +28,19 @@ type Controller struct {
 	frozen   map[string]bool
 	evicted  map[string]bool // tasks that were evicted but are still present
 
-	violationStart   time.Duration // start of the current violation; not reset while tasks are frozen
-	lastAction       time.Duration // time of the last action against a violation
+	violationStart   time.Duration // start of the current QoS violation; not reset while tasks are frozen
+	lastAction       time.Duration // time of the last action against a QoS violation
 	lastAdjustment   time.Duration // last time the quota was lowered because non-revocable usage rose
-	lastViolation    time.Duration // time of the last violation
-	lastBadWindow    time.Duration // time of the last bad window, even if it did not amount to a violation
-	lastNonRevocable time.Duration // time of the last window that had a non-revocable task
+	lastViolation    time.Duration // time of the last QoS violation
+	lastBadWindow    time.Duration // last time that a task waited too long, even if only briefly
+	lastNonRevocable time.Duration // last time that a non-revocable task was running
 	lastRecovery     time.Duration // time of the last recovery action
 	lastEviction     time.Duration
-	cause            string        // ID of the non-revocable task that most recently had a violation
+	cause            string        // ID of the non-revocable task that was most recently starved of CPU
 	raised           bool          // the last recovery action raised the quota
-	initialUse       float64       // revocable CPU usage at the first violation since the level was Calm
-	ceiling          float64       // revocable CPU usage that caused a violation; recovery pauses just below it
-	recoveryDelay    time.Duration // time without a violation that is required before a recovery action
+	initialUse       float64       // revocable CPU usage when the controller began restricting tasks
+	ceiling          float64       // revocable CPU usage that last starved a non-revocable task
+	recoveryDelay    time.Duration // how long QoS must be met before a restriction is relaxed
 	use              float64       // smoothed CPU usage of the revocable tasks
 	nonRevocableUse  float64       // smoothed CPU usage of everything else
 	last             time.Duration
@@ -132,7 +132,7 @@ func (c *Controller) prune(l *Sample) {
 	}
 }
 
-// escalate takes the next action against a violation, once the previous action has had time to take effect.
+// escalate takes the next action against a QoS violation, once the previous action has had time to take effect.
 func (c *Controller) escalate(l *Sample, why *violation, d *Decision) {
 	since := l.At - c.violationStart
 	c.cause = why.task
@@ -154,9 +154,10 @@ func (c *Controller) escalate(l *Sample, why *violation, d *Decision) {
 	}
 }
 
-// beginViolation records the start of a violation. If it follows soon after a recovery action, the recovery delay
-// doubles. The ceiling is updated only by the first violation and by one that follows a quota increase, because the
-// usage of tasks that are still restricted does not show which quota is too high.
+// beginViolation records the start of a QoS violation. If it occurs soon after a restriction was relaxed, the recovery
+// delay doubles. The usage that is known to cause violations (c.ceiling) is updated only by the first violation and by
+// one that follows a quota increase. At other times the tasks are still restricted, so their usage does not show which
+// quota is too high.
 func (c *Controller) beginViolation(l *Sample) {
 	if c.lastRecovery > 0 && l.At-c.lastRecovery < 3*c.recoveryDelay {
 		c.recoveryDelay = min(2*c.recoveryDelay, c.cfg.RecoverMax)

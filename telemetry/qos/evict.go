@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// evictFrozen evicts the youngest frozen tasks while the tasks' requests exceed the available CPUs, because they could
-// run on another machine. It evicts nothing if all tasks would fit again, or if the non-revocable task kept waiting
-// while they were frozen.
+// evictFrozen evicts the youngest frozen tasks for as long as the tasks' CPU requests exceed the available CPUs, so
+// that they can run on another machine. It evicts nothing if all tasks would fit again, or if freezing them did not
+// help the non-revocable task.
 func (c *Controller) evictFrozen(l *Sample, d *Decision) {
 	if c.level != Freezing || len(l.NonRevocable) == 0 || l.At-c.violationStart < c.cfg.EvictAfter || l.At-c.lastEviction < c.cfg.Cooldown || c.detector.waitsWhileIdle(c.cause) {
 		return

@@ -6,14 +6,16 @@ import (
 	"time"
 )
 
-// Each recovery step multiplies the quota by growthFactor. It adds at least the fraction minGrowth of the usage before
-// the violation, so that even a very low quota recovers in a few steps.
+// Each recovery step multiplies the CPU quota by growthFactor. The step adds at least minGrowth times the CPU usage
+// before throttling began, so that even a very low quota recovers in a few steps.
 const growthFactor, minGrowth = 1.25, 1. / 8
 
-// minCeiling is the lowest ceiling, as a fraction of the usage before the violation.
+// minCeiling is the lower bound of Controller.ceiling, as a fraction of the revocable tasks' CPU usage before
+// throttling began.
 const minCeiling = 1. / 4
 
-// ceilingPause is how long recovery pauses below the ceiling, as a multiple of the recovery delay.
+// ceilingPause is how long recovery waits before it raises the quota to the level that caused the last QoS violation.
+// It is a multiple of the recovery delay.
 const ceilingPause = 4
 
 // recover gradually undoes the controller's actions, one at a time and in reverse order.
@@ -94,8 +96,8 @@ func (c *Controller) thaw(l *Sample, d *Decision, why string) {
 	c.level = Tightened
 }
 
-// relax raises the quota. It pauses just below the ceiling, the usage that caused the violation, for ceilingPause times
-// the recovery delay before it tries a higher quota.
+// relax raises the CPU quota of the revocable tasks. Just below the usage that caused the last QoS violation, it pauses
+// for ceilingPause times the recovery delay before it tries a higher quota.
 func (c *Controller) relax(l *Sample, d *Decision, why string) {
 	to, rest := max(c.quota*growthFactor, c.quota+max(minGrowth*c.initialUse, .05)), .9*c.ceiling
 	switch {

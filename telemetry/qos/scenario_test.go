@@ -150,7 +150,7 @@ func (m *machine) remove(name string) {
 	m.sample.NonRevocable = slices.DeleteFunc(m.sample.NonRevocable, func(r NonRevocable) bool { return r.ID == name })
 }
 
-// window simulates one window, in which the revocable tasks follow the previous decision.
+// window simulates one measurement window, during which the revocable tasks obey the controller's previous decision.
 func (m *machine) window() {
 	m.sample.At += m.sample.Window
 	for i := range m.sample.Revocable {

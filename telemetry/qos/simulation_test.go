@@ -103,15 +103,16 @@ func TestNoisyPlantSettles(t *testing.T) {
 				}
 				used /= float64(windows)
 				if share := float64(bad) / float64(windows); share > .04 {
-					t.Errorf("the server had violations in %.1f %% of all windows, of which 2 %% are noise", 100*share)
+					t.Errorf("the server had QoS violations in %.1f%% of all windows, want at most 4%% (2%% are noise)",
+						100*share)
 				}
-				// Each probe above the ceiling reverses the quota's direction twice. Probes should become less
-				// frequent.
+				// Each attempt to raise the quota too far reverses its direction twice. Such attempts should become
+				// less frequent over time.
 				if turns > 12 {
-					t.Errorf("the quota changed direction %d times in 25 minutes", turns)
+					t.Errorf("the CPU quota changed direction %d times in 25 minutes, want at most 12", turns)
 				}
 				if used < .9 { // revocable tasks could use 4 × .75 − 1.2 − .1 = 1.7 CPUs without any harm
-					t.Errorf("revocable tasks used only %.2f of 1.7 available CPUs", used)
+					t.Errorf("revocable tasks used %.2f of 1.7 available CPUs, want at least 0.9", used)
 				}
 				if evicted > 0 {
 					t.Errorf("%d tasks were evicted although there was free capacity", evicted)
@@ -140,7 +141,7 @@ func TestSwingingLoadIsFollowed(t *testing.T) {
 		}
 	}
 	if share := float64(bad) / float64(windows); share > .08 {
-		t.Errorf("the server had violations in %.1f %% of all windows", 100*share)
+		t.Errorf("the server had QoS violations in %.1f%% of all windows, want at most 8%%", 100*share)
 	}
 }
 
@@ -158,7 +159,7 @@ func TestControllerIsDeterministic(t *testing.T) {
 		return out
 	}
 	if first, again := record(), record(); first != again {
-		t.Error("two runs differ")
+		t.Error("two simulations with the same input gave different results")
 	}
 }
 
@@ -172,8 +173,8 @@ func newPlant(seed uint64, capacity float64, tasks int, harm float64, load func(
 	return p
 }
 
-// TestRecoveryIsBounded checks that, after any history of violations, all restrictions are lifted within a time that
-// depends on the recovery delay.
+// TestRecoveryIsBounded checks that, after any history of QoS violations, all restrictions are lifted within a time
+// that depends on the recovery delay.
 func TestRecoveryIsBounded(t *testing.T) {
 	for seed := range uint64(50) {
 		p := newPlant(seed, 4, 6, 0, func(time.Duration) float64 { return .5 })
@@ -189,7 +190,7 @@ func TestRecoveryIsBounded(t *testing.T) {
 				step(wait)
 			}
 		}
-		for range 5 { // earlier bad windows still count toward a violation
+		for range 5 { // wait until the earlier bad samples no longer count
 			step(0)
 		}
 		gone := p.at
@@ -223,6 +224,6 @@ func TestManyFrozenTasksAreThawedQuickly(t *testing.T) {
 		step(0)
 	}
 	if took := p.at - gone; took > 30*time.Second {
-		t.Errorf("the last of %d tasks stayed frozen for %s", len(p.tasks), took)
+		t.Errorf("the last of %d frozen tasks was thawed after %s, want at most 30s", len(p.tasks), took)
 	}
 }

@@ -38,12 +38,12 @@ type Revocable struct {
 // Level is the controller's escalation level.
 type Level int
 
-// Each level includes the measures of the levels before it. At every level, revocable tasks run with the idle CPU
-// weight, which is the first and cheapest measure.
+// Each level includes the restrictions of the levels before it. At every level, revocable tasks run with the idle CPU
+// weight, which is the first and cheapest restriction.
 const (
 	Calm      Level = iota
 	Limited         // revocable offers are stopped and revocable CPU usage is halved
-	Tightened       // revocable tasks get at most the part of Config.Share that other usage leaves
+	Tightened       // revocable tasks are limited to the unused part of Config.Share
 	Freezing        // the youngest revocable tasks are frozen
 )
 

@@ -7,10 +7,12 @@ import (
 	"time"
 )
 
-// idleUse is the fraction of all CPUs below which revocable tasks count as idle and cannot cause a violation.
+// idleUse is the fraction of all CPUs below which revocable tasks count as idle. Idle tasks are not blamed for the CPU
+// waits of other tasks.
 const idleUse = .02
 
-// maxWindowGap is the longest gap between windows after which earlier windows still count toward a violation.
+// maxWindowGap is the longest allowed gap between two measurements. After a longer gap, earlier measurements no longer
+// count toward a QoS violation.
 const maxWindowGap = time.Second
 
 // longWait caps the acceptable wait per 100 ms that is derived from Config.Factor. With the default factor, the cap
@@ -27,9 +29,9 @@ type violationDetector struct {
 // taskWaits holds the recent CPU waits of one non-revocable task. All waits are per 100 ms.
 type taskWaits struct {
 	baseline time.Duration // usual wait while revocable tasks are idle
-	windows  []bool        // whether each recent window was bad, oldest first
-	waited   time.Duration // wait in the last bad window
-	idleWait time.Duration // smoothed wait since the last bad window, measured while revocable tasks were idle
+	windows  []bool        // whether the task waited too long in each recent window, oldest first
+	waited   time.Duration // CPU wait in the last window in which it was too long
+	idleWait time.Duration // smoothed CPU wait since then, measured while revocable tasks were idle
 	seen     time.Duration
 }
 
@@ -45,7 +47,8 @@ func (c *violation) String() string {
 		cmp.Or(c.name, c.task), ms(c.waited), ms(c.allowed), ms(c.baseline))
 }
 
-// observe processes one window. It returns the worst violation, if any, and whether the window was bad for any task.
+// observe processes one measurement window. It returns the worst QoS violation, if any, and whether any task waited too
+// long in this window.
 func (s *violationDetector) observe(l *Sample) (worst *violation, bad bool) {
 	if l.At-s.last > maxWindowGap {
 		for _, f := range s.tasks {
@@ -84,7 +87,7 @@ func (s *violationDetector) observe(l *Sample) (worst *violation, bad bool) {
 }
 
 // updateBaseline moves the baseline toward the observed wait. It rises faster than it falls, so that revocable tasks
-// are not blamed for long for waits that they did not cause. It rises only while revocable tasks are idle. It can fall
+// soon stop being blamed for waits that they did not cause. It rises only while revocable tasks are idle. It can fall
 // at any time, because revocable tasks never shorten a wait.
 func (f *taskWaits) updateBaseline(waited time.Duration, idle bool) {
 	switch {
@@ -102,8 +105,8 @@ func (f *taskWaits) allowed(c Config) time.Duration {
 	return max(min(time.Duration(c.Factor*float64(f.baseline)), longWait), f.baseline*3/2, c.Floor)
 }
 
-// waitsWhileIdle reports whether a task still waited more than half as long as in its last bad window while all
-// revocable tasks were idle or frozen. If so, they are not the cause.
+// waitsWhileIdle reports whether a task's CPU wait stayed high while all revocable tasks were idle or frozen, which
+// shows that they are not the cause. High means more than half of the last excessive wait.
 func (s *violationDetector) waitsWhileIdle(task string) bool {
 	f := s.tasks[task]
 	return f != nil && f.idleWait > f.waited/2

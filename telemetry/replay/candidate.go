@@ -72,7 +72,7 @@ func (f *fixed) Predict(n *estimate.Node) estimate.Amounts {
 
 var percentiles = []float64{0.9, 0.95, 0.97, 0.98, 0.985, 0.99, 0.993, 0.996, 1}
 
-// step returns the distance from n to the next value of N to try.
+// step returns the increment from n to the next value of Sigma.N to try.
 func step(n float64) float64 {
 	switch {
 	case n < 6:

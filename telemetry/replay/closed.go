@@ -48,7 +48,7 @@ type shop struct {
 	tasks []work
 	had   estimate.Amounts // non-revocable allocation when revocable tasks were last placed
 
-	overloads, good, lost block // overloads uses short and steps; good and lost use saved and allocated
+	overloads, good, lost block // totals of overloaded steps, completed work and evicted work
 	evicted, done         int
 	excess                []float64
 }
@@ -58,7 +58,8 @@ func newShop(w *world, m int, cfg estimate.Config, seed uint64) *shop {
 }
 
 // step advances the machine to step t. It evicts the youngest revocable tasks until usage fits the allocation, then
-// starts new ones in the capacity that e predicts to be free. Statistics are recorded only if judged is set.
+// starts new ones in the capacity that e predicts to be free. Statistics are recorded only if the parameter `judged` is
+// true.
 func (s *shop) step(t int, e estimate.Estimator, judged bool) {
 	s.machine.step(t)
 	worst := s.correct(t, judged)
@@ -111,7 +112,7 @@ func (s *shop) correct(t int, judged bool) (worst float64) {
 }
 
 // over returns the excess of total demand over the allocation, as a fraction of the allocation. It uses the larger of
-// the current allocation and was, and returns the value for the worst resource.
+// the current allocation and the previous one (`was`), and returns the value for the worst resource.
 func (s *shop) over(was estimate.Amounts) float64 {
 	over := 0.0
 	for _, k := range s.w.trace.Kinds {

@@ -27,7 +27,8 @@ func TestFinishedTaskIsNotAnOverload(t *testing.T) {
 		evicted := s.evicted
 		s.step(step, estimate.Share{Of: .1}, true)
 		if step == ends && (s.evicted == evicted || s.overloads.short > 0) {
-			t.Errorf("when a task exited, %d were evicted and %v steps counted as overloaded", s.evicted-evicted, s.overloads.short)
+			t.Errorf("a task's exit caused %d evictions and %v overloaded steps, want evictions but no overload",
+				s.evicted-evicted, s.overloads.short)
 		}
 	}
 	if s.overloads.short != 1 {

@@ -18,15 +18,16 @@ import (
 const (
 	csvStep  = 5 * time.Minute
 	maxSteps = 366 * 24 * 12 // a year
-	held     = 12            // maximum number of steps that one sample covers
+	held     = 12            // maximum number of steps that one sample is carried forward
 )
 
 // usedColumns and limitColumns are the CSV column names for each resource.
 var usedColumns = [estimate.Kinds]string{"cpu_used", "mem_used"}
 var limitColumns = [estimate.Kinds]string{"cpu_limit", "mem_limit"}
 
-// most is the largest amount accepted for one task: the kernel's maximum number of CPUs, and bytes of memory. A larger
-// value must be in the wrong unit, and the closed loop would try to fill it with one-CPU revocable tasks.
+// most holds the largest amounts accepted for one task, in CPUs and in bytes of memory. The CPU value is the kernel's
+// maximum. A larger value must be in the wrong unit, and the closed loop would try to fill it with one-CPU revocable
+// tasks.
 var most = estimate.Amounts{estimate.CPU: 8192, estimate.Mem: 1e18}
 
 // csvReader parses a user-supplied CSV file: a header, then one sample per line, with tasks in any order. Samples in
@@ -44,7 +45,7 @@ type csvReader struct {
 	first   int64 // earliest slot of any sample
 	last    int64
 	marks   decimalMarks
-	rare    int // number of gaps between samples that exceed held, minus the number that do not
+	rare    int // number of long gaps between samples minus the number of short gaps
 }
 
 // csvTask is a task being parsed. sum and count accumulate the samples of its latest slot.
@@ -70,7 +71,8 @@ func (l *lines) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// readCSV parses a CSV file starting at its header. above is the number of lines that precede the header.
+// readCSV parses a CSV file starting at its header. The parameter `above` is the number of lines that precede the
+// header.
 func readCSV(r io.Reader, comma rune, above int) (*Trace, error) {
 	file := &lines{r, maxLine}
 	c := &csvReader{file: file, rows: csv.NewReader(file), columns: map[string]int{}, tasks: map[string]*csvTask{}, first: math.MaxInt64}
@@ -244,7 +246,7 @@ func (c *csvReader) slot(text string) (int64, error) {
 	}
 	v, err := strconv.ParseFloat(text, 64)
 	if err != nil || !(v >= 0 && v < 1e12) {
-		return 0, fmt.Errorf("time: %q is not a number of seconds of 0 or more", text)
+		return 0, fmt.Errorf("time: %q must be a non-negative number of seconds", text)
 	}
 	return int64(v / csvStep.Seconds()), nil
 }

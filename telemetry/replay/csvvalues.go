@@ -27,11 +27,11 @@ func parseTime(text string) (at time.Time, err error) {
 
 // decimalMarks records how a file writes numbers, to tell decimal commas from thousands separators.
 type decimalMarks struct {
-	point, comma string // an example of a number with each mark
-	unambiguous  bool   // some comma cannot be a thousands separator
+	point, comma string // sample numbers with a decimal point and with a decimal comma
+	unambiguous  bool   // the file has a comma that cannot be a thousands separator
 }
 
-// thousands matches a number such as 1,024, whose comma may be either mark.
+// thousands matches a number such as 1,024, whose comma could be a decimal mark or a thousands separator.
 var thousands = regexp.MustCompile(`^[1-9]\d{0,2},\d{3}$`)
 
 // normalize returns a number with a decimal point in place of a decimal comma.

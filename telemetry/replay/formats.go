@@ -314,7 +314,7 @@ func series(text string, scale float64) ([]float32, error) {
 		}
 		v, err := strconv.ParseFloat(s, 64)
 		if err != nil || !(v >= 0 && v < 1e9) {
-			return nil, fmt.Errorf("value %d: %q is not a usage of 0 or more", i+1, s)
+			return nil, fmt.Errorf("value %d: %q is not a usage value: it must be a non-negative number", i+1, s)
 		}
 		out[i] = float32(v * scale)
 	}

@@ -42,7 +42,7 @@ type judged struct {
 type Shape struct {
 	Tasks    int `json:"tasks"`
 	Machines int `json:"machines"`
-	Unplaced int `json:"unplaced"` // runs that fit on no machine, summed over all placements
+	Unplaced int `json:"unplaced"` // number of tasks that fit on no machine, over all placements
 	Steps    int `json:"steps"`
 	// Recorded is true if machines, placement and lifetimes come from the trace.
 	Recorded bool `json:"recorded"`
@@ -118,7 +118,7 @@ func (j *judged) replay(ctx context.Context, w *world, cfg Config, list []candid
 	return nil
 }
 
-// meet shares offsets among the learned estimators in machines, and ignores the others.
+// meet exchanges the learned margin offsets among the machines' estimators. It ignores estimators that do not learn.
 func meet(machines []estimate.Estimator) {
 	var nodes []*estimate.Learned
 	for _, e := range machines {

@@ -54,7 +54,8 @@ func TestPublishedFormats(t *testing.T) {
 		}
 		same := slices.EqualFunc(task.Used[c.kind], c.used, func(a, b float32) bool { return a == b || a != a && b != b })
 		if !(c.limit > 0) || task.Limit[c.kind] != c.limit || !same {
-			t.Errorf("%s: limit %v, used %v", name, task.Limit, task.Used[c.kind])
+			t.Errorf("%s: parsed limit %v and usage %v, which differ from the expected values",
+				name, task.Limit, task.Used[c.kind])
 		}
 	}
 }
@@ -115,13 +116,13 @@ func TestReadParsesOriginalDataSets(t *testing.T) {
 	}
 	bits, lab, azure := traces[0], traces[1], traces[2]
 	if a, b := bits.Tasks[0], bits.Tasks[1]; a.Name != "1" || b.Name != "2" || b.Start != a.Start+1 || a.Used[estimate.CPU][0] != 2 || b.Used[estimate.CPU][0] != 2 || a.Used[estimate.Mem][0] != 1<<20 {
-		t.Errorf("bitbrains: %+v", bits)
+		t.Errorf("the Bitbrains data set was parsed incorrectly: %+v", bits)
 	}
 	if len(lab.Tasks) != 2 || !slices.Equal(lab.Tasks[0].Used[estimate.CPU], []float32{.25, 1}) {
-		t.Errorf("planetlab: %+v", lab)
+		t.Errorf("the PlanetLab data set was parsed incorrectly: %+v", lab)
 	}
 	if u := azure.Tasks[0].Used[estimate.CPU]; len(u) != 2 || u[1] != 2*u[0] || float64(u[1]) != azure.Tasks[0].Limit[estimate.CPU] {
-		t.Errorf("azure: %+v", azure)
+		t.Errorf("the Azure data set was parsed incorrectly: %+v", azure)
 	}
 }
 
@@ -134,11 +135,11 @@ func TestCSVAveragesSamplesAndFillsGaps(t *testing.T) {
 	}
 	a, b := trace.Tasks[0], trace.Tasks[1]
 	if a.Start != 0 || b.Start != 1 || a.Len() != 3 || trace.Steps() != 3 {
-		t.Errorf("wrong layout: a starts at %d, b at %d, and a has %d of %d steps",
+		t.Errorf("task a starts at step %d, b at %d, and a spans %d of %d steps; want 0, 1, 3 and 3",
 			a.Start, b.Start, a.Len(), trace.Steps())
 	}
 	if cpu := a.Used[estimate.CPU]; !slices.Equal(cpu, []float32{2, 2, .5}) || a.Limit != (estimate.Amounts{4, 3e9}) {
-		t.Errorf("used %v, limit %v", cpu, a.Limit)
+		t.Errorf("got CPU usage %v and limit %v, want [2 2 0.5] and [4 3e9]", cpu, a.Limit)
 	}
 }
 
@@ -180,11 +181,11 @@ func TestCSVDialects(t *testing.T) {
 	const head = "task,node,time,cpu_used,cpu_limit\n"
 	gap, err := readOne(t, head+"a,n,0,1,4\na,n,300,1,4\na,n,9000,1,4\n")
 	if err != nil || len(gap.Tasks) != 2 || gap.Tasks[1].Start != 30 || gap.Steps() != 31 {
-		t.Errorf("two-hour gap in the trace: unexpected result %+v %v", gap, err)
+		t.Errorf("parsing a trace with a two-hour gap returned %+v, %v; want 2 tasks and 31 steps", gap, err)
 	}
 	moved, err := readOne(t, head+"a,n,0,1,4\na,m,300,1,4\n")
 	if err != nil || len(moved.Tasks) != 2 || moved.Tasks[1].Node != "m" {
-		t.Errorf("task that moved to another node: unexpected result %+v %v", moved, err)
+		t.Errorf("parsing a task that changed nodes returned %+v, %v; want one task per node", moved, err)
 	}
 }
 
@@ -230,7 +231,8 @@ func TestReadLimitsLineLength(t *testing.T) {
 		endless := &io.LimitedReader{R: letters{}, N: 1 << 30}
 		_, err := read(io.MultiReader(strings.NewReader(text), endless))
 		if !errors.Is(err, errLong) || endless.N < 1<<30-2*maxLine {
-			t.Errorf("%q: %v after %d bytes", text, err, 1<<30-endless.N)
+			t.Errorf("%q: got error %v after reading %d bytes, want errLong within two line limits",
+				text, err, 1<<30-endless.N)
 		}
 	}
 }
@@ -312,7 +314,7 @@ func TestCandidatesIncludeDaemonEstimators(t *testing.T) {
 		if !slices.ContainsFunc(candidates(estimate.Config{}), func(c candidate) bool {
 			return strings.HasPrefix(c.family, name) && c.make().Predict(n) == want
 		}) {
-			t.Errorf("no other estimator matches the prediction of %s, %v", name, want)
+			t.Errorf("no candidate estimator predicts the same as the daemon's estimator %s (%v)", name, want)
 		}
 	}
 }
@@ -367,7 +369,8 @@ func TestRunRejectsOversizedTasks(t *testing.T) {
 	}
 	trace.Tasks[0].Limit[estimate.CPU] = 1e15
 	if w := place(trace, Placement{}); len(w.machines) != 1 || w.unplaced == 0 {
-		t.Errorf("got %d machines and %d unplaced tasks", len(w.machines), w.unplaced)
+		t.Errorf("got %d machines and %d unplaced tasks, want 1 machine and some unplaced tasks",
+			len(w.machines), w.unplaced)
 	}
 }
 
@@ -385,7 +388,7 @@ func TestLearnedEstimatorMeetsTargetOnSampleTrace(t *testing.T) {
 	g := report.Groups[0]
 	row, best := g.Learned(), g.Rows[len(g.Rows)-1]
 	if row.Savings.Value < .74 || row.Savings.Value > best.Savings.Value || best.Estimator != oracle || best.Violations.Value != 0 {
-		t.Errorf("unexpected savings %+v; oracle: %+v", row.Savings, best)
+		t.Errorf("got savings %+v, want between 0.74 and those of the oracle %+v", row.Savings, best)
 	}
 	if v := row.Violations.Value; v < .005 || v > .015 {
 		t.Errorf("violation rate = %g, want 0.005 to 0.015", v)
@@ -408,7 +411,7 @@ func TestReportIsDeterministic(t *testing.T) {
 			t.Fatal(err)
 		}
 		if first != "" && first != string(text) {
-			t.Error("two reports differ")
+			t.Error("two replays of the same trace produced different reports")
 		}
 		first = string(text)
 	}
@@ -422,7 +425,7 @@ func TestReportIsDeterministic(t *testing.T) {
 	}
 }
 
-// bursts returns a trace whose tasks are idle until step at, and then all use their full allocation.
+// bursts returns a trace whose tasks are idle until the given step, and then all use their full allocation.
 func bursts(tasks, steps, at int) *Trace {
 	t := &Trace{Name: "bursts", Step: 5 * time.Minute, Kinds: []estimate.Kind{estimate.CPU}}
 	for i := range tasks {
@@ -459,10 +462,11 @@ func TestSimultaneousBurstOverloadsOneStep(t *testing.T) {
 			}
 		}
 		if freed < limit/2 {
-			t.Errorf("only %g of %g CPUs were free while idle", freed, limit)
+			t.Errorf("%g of %g CPUs were freed while the tasks were idle, want at least half", freed, limit)
 		}
 		if s.overloads.short != 1 || s.excess[0] > freed/limit+1e-9 {
-			t.Errorf("machine %d: got %g overloaded steps with an excess of %v; freed %g of %g", i, s.overloads.short, s.excess, freed, limit)
+			t.Errorf("machine %d: got %g overloaded steps with excess %v, want 1 within the freed %g of %g CPUs",
+				i, s.overloads.short, s.excess, freed, limit)
 		}
 	}
 }

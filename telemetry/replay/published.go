@@ -127,7 +127,7 @@ func (s *source) read(r io.Reader) (*Trace, error) {
 	return t, nil
 }
 
-// called names the task of a per-VM trace after its file.
+// called sets the task name of a single-VM trace to the name of its file.
 func (t *Trace) called(file string) {
 	for i := range t.Tasks {
 		if t.perVM {

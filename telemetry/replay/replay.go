@@ -12,7 +12,7 @@ var epoch = time.Unix(0, 0)
 // machine replays one machine step by step.
 type machine struct {
 	w       *world
-	runs    []run // runs that have not started yet
+	runs    []run // task runs that have not started yet
 	live    []run
 	node    *estimate.Node
 	samples []estimate.Sample
@@ -50,7 +50,7 @@ func (m *machine) step(t int) {
 	m.node.Close(at.Add(m.w.trace.Step))
 }
 
-// peak returns the highest combined usage of the currently running tasks in the horizon steps that follow t.
+// peak returns the highest combined usage of the currently running tasks within the prediction horizon after step t.
 func (m *machine) peak(k estimate.Kind, t, horizon int) float64 {
 	most := 0.0
 	for s := t + 1; s <= t+horizon; s++ {

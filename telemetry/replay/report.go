@@ -25,8 +25,8 @@ type Group struct {
 	Synthetic []string `json:"synthetic,omitempty"`
 	Files     []File   `json:"files,omitempty"`
 	Rows      []Row    `json:"rows"`
-	// OverTuned is the learned estimator's savings minus those of the classical estimator and parameter that performed
-	// best in the tuning period. OverHindsight compares with the best one in the evaluation period.
+	// OverTuned is the learned estimator's gain in savings over the classical estimator that performed best in the
+	// tuning period. OverHindsight is the gain over the one that performed best in the evaluation period.
 	OverTuned     Estimate `json:"over_tuned"`
 	OverHindsight Estimate `json:"over_hindsight"`
 	Curves        []Curve  `json:"curves,omitempty"`
@@ -110,7 +110,7 @@ func Run(ctx context.Context, traces []*Trace, cfg Config) (*Report, error) {
 
 func resourceName(k estimate.Kind) string { return [...]string{"cpu", "mem"}[k] }
 
-// of returns one resource's tallies by candidate.
+// of returns the results for one resource, indexed by candidate estimator.
 func (j *judged) of(k estimate.Kind) []*tally {
 	out := make([]*tally, len(j.tallies))
 	for c := range j.tallies {
@@ -143,7 +143,7 @@ func (v view) judged(c int) (savings, violations float64) {
 	return v.mean(c, func(t *tally) float64 { return t.total().savings() }), v.mean(c, func(t *tally) float64 { return t.total().violations() })
 }
 
-// chosen returns, for each family, the candidate that performed best in the tuning period.
+// chosen returns the best-performing parameter choice of each estimator family in the tuning period.
 func (v view) chosen() []int {
 	out := make([]int, len(families))
 	for i, family := range families {
@@ -230,7 +230,7 @@ func (v view) row(c int) Row {
 	return r
 }
 
-// over returns the difference in savings between two candidates on the same machines.
+// over returns the difference in savings between two estimators on the same machines.
 func (v view) over(one, other int) Estimate {
 	return v.bootstrap([]int{one, other}, func(b []block) float64 { return b[0].savings() - b[1].savings() })
 }

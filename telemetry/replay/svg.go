@@ -127,8 +127,8 @@ func curve(b *strings.Builder, c Curve, colour string) {
 	}
 }
 
-// mark draws a row: the learned estimator and the best classical one with their confidence intervals, and the oracle as
-// a line.
+// mark draws one estimator's result. The learned estimator and the best classical one are drawn with their confidence
+// intervals, and the oracle is drawn as a line.
 func mark(b *strings.Builder, row Row) {
 	x, y := right(row.Violations.Value), up(row.Savings.Value)
 	printed := fmt.Sprintf("<title>%s: savings %.3f, violations %.2f%%</title>", html.EscapeString(strings.TrimSpace(row.Estimator+" "+row.Parameter)), row.Savings.Value, 100*row.Violations.Value)

@@ -33,11 +33,11 @@ func ratio(a, b float64) float64 {
 type tally struct {
 	tuning   block
 	blocks   []block // totals for the evaluation period, one per machine and seed
-	before   int     // number of blocks that belong to earlier seeds
+	before   int     // number of entries in blocks that belong to earlier seeds
 	severity []float64
 }
 
-// more appends a block for each machine of the next seed.
+// more appends empty totals for each machine of the next random seed.
 func (t *tally) more(machines int) {
 	t.before = len(t.blocks)
 	t.blocks = append(t.blocks, make([]block, machines)...)

@@ -56,7 +56,7 @@ func (r *run) used(k estimate.Kind, step int) float64 {
 	return float64(series[step-r.task.Start])
 }
 
-// world is the assignment of runs to machines over time.
+// world records which task runs on which machine over time.
 type world struct {
 	trace    *Trace
 	machines [][]run // runs of each machine, ordered by start time
@@ -105,7 +105,7 @@ func place(t *Trace, p Placement) *world {
 	return w
 }
 
-// idle reports whether no run was placed on any machine.
+// idle reports whether no task was placed on any machine.
 func (w *world) idle() bool {
 	return !slices.ContainsFunc(w.machines, func(runs []run) bool { return len(runs) > 0 })
 }
@@ -130,7 +130,7 @@ func recorded(t *Trace) *world {
 	return w
 }
 
-// pick returns a random index below n that satisfies fits, or -1 if there is none.
+// pick returns a random index below n that matches a predicate, or -1 if there is none.
 func pick(r *rand.Rand, n int, fits func(int) bool) int {
 	for _, m := range r.Perm(n) {
 		if fits(m) {
@@ -140,7 +140,7 @@ func pick(r *rand.Rand, n int, fits func(int) bool) int {
 	return -1
 }
 
-// cut splits all series into runs. The result is ordered by start time, with ties in random order.
+// cut splits all usage series into task runs. The result is ordered by start time, with ties in random order.
 func cut(t *Trace, p Placement, r *rand.Rand) []run {
 	mean := float64(p.Lifetime) / float64(t.Step)
 	var runs []run
