@@ -17,6 +17,7 @@ func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { n.services.lead(ctx) })
+	wg.Go(func() { n.network.lead(ctx) })
 	// Register in ZooKeeper in the background, so that a slow ZooKeeper cannot delay the next leadership term.
 	n.announcing.Go(func() { n.announceLeader(ctx) })
 	// Drop the variables from the master's copy of the state. The master does not use them, and the copy would keep
@@ -55,6 +56,7 @@ func (n *Node) announceLoop(ctx context.Context) error {
 		}
 		if _, term := n.master.Leading(); term != 0 {
 			n.leader.Announce(ctx)
+			n.network.leader.Invalidate() // a member may have been removed
 		}
 		n.updateViewRetention()
 		if l, ok := n.mesh.Directory().Leadership(); ok && l.Leader != n.mesh.ID() {

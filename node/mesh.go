@@ -12,6 +12,7 @@ import (
 	"muster/consensus"
 	"muster/node/agent"
 	"muster/node/link"
+	"muster/node/network"
 	"muster/node/peers"
 	"muster/offers/protocol"
 	"muster/offers/registry"
@@ -53,6 +54,7 @@ func (n *Node) registerProtocols() error {
 		port := authorizedPort[*protocol.GatewayToMaster, *protocol.MasterToGateway]{n.master.Gateways(), n.master.Leading, n.leader.IsMember}
 		n.logStreamClosed(gatewayProtocol, s, link.Serve(ctx, s, string(s.RemotePeer()), port))
 	})
+	n.mesh.Handle(network.Protocol, n.serveNetworkMap)
 	n.mesh.Handle(link.ViewProtocol, func(ctx context.Context, s host.Stream) {
 		n.logStreamClosed(link.ViewProtocol, s, link.ServeView(ctx, s, n.viewForMember(string(s.RemotePeer()))))
 	})

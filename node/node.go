@@ -78,6 +78,7 @@ type Node struct {
 	pendingMasterInfo chan *mesos.MasterInfo // the MasterInfo to register in ZooKeeper; capacity 1
 	announcing        sync.WaitGroup
 	names             *dns.Resolver
+	network           *clusterNetwork
 	services          *schedulers
 	acls              *acl.Rules
 	taskPolicy        placement.Policy
@@ -134,7 +135,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		Roles: policy.Roles, NoRoot: policy.NoRootSubmissions, NamedUsers: policy.ACLs.Restricts(acl.RunTasks),
 		DefaultNetwork: cfg.DefaultNetworkName, HomeRegion: policy.HomeRegion, CheckTask: precheck.Task,
 	}
-	n.registrar = &registrar{Registry: n.quorum, took: n.metrics.Timer("registrar/state_store"), slow: n.metrics.Counter("registrar/state_store_slow"), written: n.logCommitted}
+	n.registrar = &registrar{Registry: n.quorum, took: n.metrics.Timer("registrar/state_store"), slow: n.metrics.Counter("registrar/state_store_slow"), written: n.onCommit}
 	if cfg.Announce != "" {
 		place, err := zookeeper.Parse(cfg.Announce)
 		if err != nil {
@@ -174,6 +175,9 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	n.agentID.Store("")
 	if n.registers {
 		n.agentID.Store(n.agent.State().Agent.GetId().GetValue())
+	}
+	if n.network, err = n.newClusterNetwork(); err != nil {
+		return nil, err
 	}
 	n.names = n.newResolver()
 	if m.Names != nil {
@@ -276,6 +280,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.gateways.Run(ctx, n.gateway) })
 	g.Go(func() error { return n.views.Run(ctx) })
 	g.Go(func() error { return n.names.Run(ctx) })
+	g.Go(func() error { return n.runClusterNetwork(ctx) })
 	g.Go(func() error { return n.serveMembers(ctx) })
 	g.Go(func() error { return n.serveAgent(ctx) })
 	g.Go(func() error { return n.serveServices(ctx) })

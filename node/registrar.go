@@ -73,6 +73,12 @@ func (n *Node) registrarGauges(emit metrics.Emit) {
 	emit("registrar/stalled_secs", n.registrar.stalled().Seconds())
 }
 
+// onCommit is called after this node, as the leader, has committed an operation.
+func (n *Node) onCommit(op *registry.Op) {
+	n.logCommitted(op)
+	n.network.leader.ObserveCommit(op)
+}
+
 // logCommitted logs the committed operations that are of interest to operators. It is called on the leader.
 func (n *Node) logCommitted(op *registry.Op) {
 	if lost := op.GetMarkAgentUnreachable(); lost != nil {

@@ -7,6 +7,7 @@ import (
 	"hash/maphash"
 	"log/slog"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -309,6 +310,9 @@ func (m *Mesh) Disconnect(p identity.PeerID) { m.host.Disconnect(p) }
 
 // Via returns how this node is connected to a peer, or "" if it is not connected.
 func (m *Mesh) Via(p identity.PeerID) string { return m.host.Via(p) }
+
+// RemoteIP returns the source address of a direct connection to a peer, or an invalid address if there is none.
+func (m *Mesh) RemoteIP(p identity.PeerID) netip.Addr { return m.host.RemoteIP(p) }
 
 // RefusedBy returns the reason why a member rejects this node, or nil if it does not.
 func (m *Mesh) RefusedBy(p identity.PeerID) error { return m.host.RefusedBy(p) }

@@ -2,6 +2,7 @@ package peers
 
 import (
 	"cmp"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -38,6 +39,19 @@ func machineAddress(d directory.Node) string {
 		return ip.String()
 	}
 	return ""
+}
+
+// UDPAddresses returns the addresses of the UDP port in multiaddrs such as /ip4/10.0.0.1/udp/5055/quic-v1, except those
+// of relays.
+func UDPAddresses(multiaddrs []string) (out []netip.AddrPort) {
+	for _, a := range multiaddrs {
+		if parts := strings.Split(a, "/"); len(parts) >= 5 && parts[3] == "udp" && !strings.Contains(a, "/p2p-circuit") {
+			if at, err := netip.ParseAddrPort(net.JoinHostPort(parts[2], parts[4])); err == nil {
+				out = append(out, at)
+			}
+		}
+	}
+	return out
 }
 
 // directIPs returns the IP addresses in multiaddrs such as /ip4/10.0.0.1/tcp/5055, except those of relays.

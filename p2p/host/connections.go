@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -12,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	circuit "github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 
 	"muster/p2p/identity"
 )
@@ -201,6 +203,21 @@ func (h *Host) Via(p identity.PeerID) string {
 		via = ViaRelay
 	}
 	return via
+}
+
+// RemoteIP returns the source address of a direct connection to a peer, or an invalid address if there is none.
+func (h *Host) RemoteIP(p identity.PeerID) netip.Addr {
+	id, err := p.Decode()
+	if err != nil || !h.Up() {
+		return netip.Addr{}
+	}
+	for _, c := range h.libp2p.Network().ConnsToPeer(id) {
+		if ip, err := manet.ToIP(c.RemoteMultiaddr()); err == nil && !IsRelayed(c.RemoteMultiaddr()) {
+			addr, _ := netip.AddrFromSlice(ip)
+			return addr.Unmap()
+		}
+	}
+	return netip.Addr{}
 }
 
 // Disconnect closes all connections to a peer. The mesh reconnects if it is allowed to.

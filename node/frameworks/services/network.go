@@ -20,10 +20,27 @@ type NetworkDefinition struct {
 	ID        string
 	AllowFrom []string
 	Routes    []route.Route
+	Ports     []DeclaredPort
 }
 
-// NetworkDefinitions returns the definition of every service in the scheduler's stored entries, sorted by ID. It
-// decodes only the entries that have expose or allowFrom.
+// DeclaredPort is one of a service's portDefinitions.
+type DeclaredPort struct {
+	Name string `json:"name"`
+	Port uint16 `json:"port"`
+}
+
+// HostNetworkPort returns the port that the definition declares for a task's port in the host's network, or 0. It
+// selects the port by its name, or by its position if it has none.
+func (d NetworkDefinition) HostNetworkPort(name string, position int) uint16 {
+	for i, p := range d.Ports {
+		if p.Name == name && (name != "" || i == position) {
+			return p.Port
+		}
+	}
+	return 0
+}
+
+// NetworkDefinitions returns the definition of every service in the scheduler's stored entries, sorted by ID.
 func NetworkDefinitions(entries map[string][]byte) (out []NetworkDefinition) {
 	for key, value := range entries {
 		if d, ok := NetworkDefinitionOf(key, value); ok {
@@ -39,7 +56,7 @@ func NetworkDefinitionOf(key string, value []byte) (NetworkDefinition, bool) {
 	if !strings.HasPrefix(key, serviceKeys+"/") {
 		return NetworkDefinition{}, false
 	}
-	d := NetworkDefinition{ID: key[len(serviceKeys):]}
+	d := NetworkDefinition{ID: key[len(serviceKeys):], Ports: declaredPorts(value)}
 	var r serviceRecord
 	switch {
 	case !hasNetworkFields(value):
@@ -51,6 +68,18 @@ func NetworkDefinitionOf(key string, value []byte) (NetworkDefinition, bool) {
 		d.AllowFrom = r.Active.AllowFrom
 	}
 	return d, true
+}
+
+// declaredPorts decodes only the portDefinitions of a service's entry.
+func declaredPorts(record []byte) []DeclaredPort {
+	type definition struct {
+		Ports []DeclaredPort `json:"portDefinitions"`
+	}
+	var r struct{ App, Active *definition }
+	if json.Unmarshal(record, &r) != nil { // the scheduler reports the entry
+		return nil
+	}
+	return cmp.Or(r.App, r.Active, &definition{}).Ports
 }
 
 func routes(a *app.App) (out []route.Route) {

@@ -50,8 +50,8 @@ func TestNetworkDefinitions(t *testing.T) {
 		{ID: "/host", Routes: []route.Route{
 			{Host: "a.org", Path: "/api", PortName: "http", H2C: true, Certificate: "auto"},
 			{Listen: 22, PortIndex: 1, Certificate: "auto"},
-		}},
-		{ID: "/plain"},
+		}, Ports: []DeclaredPort{{Port: 1}, {Name: "http", Port: 2}, {Port: 3}}},
+		{ID: "/plain", Ports: []DeclaredPort{{Name: "default", Port: 10000}}},
 		{ID: "/pod", AllowFrom: []string{"/host"}, Routes: []route.Route{
 			{Host: "b.org", PortName: "web", Port: 80, RedirectHTTP: true, Certificate: "acme"},
 		}},

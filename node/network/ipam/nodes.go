@@ -2,6 +2,7 @@ package ipam
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -35,7 +36,7 @@ func (s *State) Register(id netmap.NodeID, r Report, observed netip.Addr) error 
 		return err
 	}
 	holds := r.Holds
-	r.Holds = nil
+	r.Holds, r.LAN = nil, cmp.Or(r.LAN, old.LAN, "only "+string(id))
 	n := &node{Report: r, Blocks: slices.Clone(old.Blocks), NAT: natAddress(old, r, observed)}
 	s.nodes[id] = n
 	err := s.allocateBlocks(n, holds)

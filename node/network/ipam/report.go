@@ -26,7 +26,8 @@ type Report struct {
 	Routes    []netip.Prefix   `json:"routes,omitempty"` // ranges that the machine uses for something else
 	Needs     int              `json:"needs"`            // the number of blocks that the node needs
 
-	// Site is the node's site setting. If that is empty, LAN identifies the machine's subnet and default gateway.
+	// Site is the node's site setting. If that is empty, LAN identifies the machine's subnet and default gateway. LAN
+	// is empty while the gateway does not respond.
 	Site string `json:"site,omitempty"`
 	LAN  string `json:"lan,omitempty"`
 

@@ -100,5 +100,8 @@ func (s *State) entry(key string) (value any, exists bool) {
 	return s.ranges, true
 }
 
+// InUse reports whether any node has ever registered and is still a member.
+func (s *State) InUse() bool { return len(s.nodes) > 0 }
+
 // Ranges returns the ranges in use. The caller must not modify them.
 func (s *State) Ranges() netmap.Ranges { return s.ranges.Ranges }

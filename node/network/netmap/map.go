@@ -104,6 +104,7 @@ type Port struct {
 	Protocol string `json:"protocol"` // tcp or udp
 	Virtual  uint16 `json:"virtual"`
 	Target   uint16 `json:"target"`
+	Host     uint16 `json:"host,omitempty"` // the host port that is mapped to a backend with its own address
 }
 
 // Route publishes a port of a service on the ingress nodes.

@@ -1,0 +1,110 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"sync"
+
+	"muster/consensus"
+	"muster/node/network"
+	"muster/node/network/ipam"
+	"muster/node/network/netmap"
+	"muster/node/peers"
+	"muster/p2p/host"
+	"muster/p2p/hostaddr"
+	"muster/p2p/identity"
+)
+
+// clusterNetwork holds the components of the cluster network. See network/DESIGN.md.
+type clusterNetwork struct {
+	local    *network.Local
+	leader   *network.Leader
+	follower *network.Follower
+}
+
+func (n *Node) newClusterNetwork() (*clusterNetwork, error) {
+	pool, err := n.cfg.AddressPool()
+	if err != nil {
+		return nil, err
+	}
+	c := &clusterNetwork{local: network.LoadLocal(n.cfg.ClusterNetworkDir(), netmap.NodeID(n.mesh.ID()), n.log)}
+	c.leader = network.NewLeader(network.Cluster{
+		Read: n.quorum.Read, Propose: n.registrar.Propose, Views: n.views,
+		MachineAddress: func(id netmap.NodeID) netip.Addr {
+			d, _ := n.mesh.Directory().Node(identity.PeerID(id))
+			return peers.MachineAddress(d)
+		},
+	}, pool, n.log)
+	follow := network.FollowerConfig{
+		Local: c.local, Locator: leaderLocator{n.mesh.Directory()}, Dial: n.dialNetworkMap, Log: n.log,
+		InQuorum: func() (bool, <-chan struct{}) {
+			changed := n.quorum.Changed()
+			return n.quorum.Status().Role != consensus.Outsider, changed
+		},
+	}
+	if n.machine.ClusterNetwork {
+		follow.Report = n.networkReport
+	}
+	c.follower, err = network.NewFollower(follow)
+	return c, err
+}
+
+// runClusterNetwork runs the components of the cluster network until ctx is done. None of them stops the node.
+func (n *Node) runClusterNetwork(ctx context.Context) error {
+	var components sync.WaitGroup
+	defer components.Wait()
+	components.Go(func() { n.network.local.Save(ctx, n.cfg.ClusterNetworkDir(), n.log) })
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-n.mesh.Ready():
+	}
+	return n.network.follower.Run(ctx)
+}
+
+// lead builds the network map until ctx is done.
+func (c *clusterNetwork) lead(ctx context.Context) {
+	previous, _ := c.local.Map()
+	c.leader.Lead(ctx, previous)
+}
+
+// dialNetworkMap opens a stream for the network map. The leader follows its own map through a pipe.
+func (n *Node) dialNetworkMap(ctx context.Context, leader string) (net.Conn, error) {
+	if leader != string(n.mesh.ID()) {
+		return n.mesh.DialEarly(ctx, identity.PeerID(leader), network.Protocol)
+	}
+	return n.network.leader.Pipe(ctx, netmap.NodeID(leader)), nil
+}
+
+// serveNetworkMap sends the network map to another member.
+func (n *Node) serveNetworkMap(ctx context.Context, s host.Stream) {
+	err := n.leader.IsMember(string(s.RemotePeer()))
+	if err == nil {
+		err = n.network.leader.Serve(ctx, s, netmap.NodeID(s.RemotePeer()), n.mesh.RemoteIP(s.RemotePeer()))
+	} else {
+		err = errors.Join(err, s.Reset())
+	}
+	n.logStreamClosed(network.Protocol, s, err)
+}
+
+// networkReport returns what the leader needs to know to put this node in the map.
+func (n *Node) networkReport(ctx context.Context) (*ipam.Report, <-chan struct{}, error) {
+	self, _ := n.mesh.Directory().Node(n.mesh.ID())
+	r := &ipam.Report{
+		Name: n.cfg.Name, Hostname: n.cfg.Hostname, Site: n.cfg.Site, Needs: 1,
+		Machine: peers.MachineAddress(self), Endpoints: peers.UDPAddresses(self.Addresses),
+	}
+	if m, _ := n.network.local.Map(); m.Local() != nil {
+		r.Holds = m.Local().Blocks
+	}
+	lan, certain, err := hostaddr.LAN(ctx, r.Machine)
+	if err != nil {
+		return nil, nil, err
+	}
+	if certain {
+		r.LAN = lan
+	}
+	return r, nil, nil
+}

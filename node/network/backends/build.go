@@ -1,0 +1,168 @@
+package backends
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/network/netmap"
+	"muster/offers/acl"
+	"muster/offers/mesos"
+	"muster/offers/view"
+)
+
+// Input is everything that the services depend on.
+type Input struct {
+	View        *view.View
+	Definitions []services.NetworkDefinition
+	Hosts       map[string]Host // by agent ID
+
+	// Previous holds the services of the last map. After a change of leader, the view has no tasks of an agent until
+	// that agent has re-registered. Its backends are taken from Previous in the meantime.
+	Previous map[string]*netmap.Service
+}
+
+type builder struct {
+	services    map[string]*netmap.Service
+	definitions map[string]services.NetworkDefinition // by service ID
+	problems    []error
+}
+
+// Build returns the services by name, and an error for each label that it had to ignore. Only the services with a
+// literal address have a VIP yet.
+func Build(in Input) (map[string]*netmap.Service, []error) {
+	b := builder{services: map[string]*netmap.Service{}, definitions: map[string]services.NetworkDefinition{}}
+	for _, d := range in.Definitions {
+		s := b.service(netmap.ServiceName(d.ID))
+		s.ID, s.AllowFrom, s.Routes, b.definitions[d.ID] = d.ID, d.AllowFrom, d.Routes, d
+	}
+	for _, f := range in.View.Frameworks() {
+		for tasks := range in.View.TaskRuns(f.GetFrameworkInfo().GetId().GetValue()) {
+			for _, t := range tasks {
+				if host, known := in.Hosts[t.GetAgentId().GetValue()]; known && t.Discovery != nil {
+					b.addTask(t, f.GetFrameworkInfo(), host)
+				}
+			}
+		}
+	}
+	b.addAwaited(in)
+	for _, s := range b.services {
+		s.Backends = merge(s.Backends)
+	}
+	return b.services, b.problems
+}
+
+// service returns the service with the given name, and creates it if necessary.
+func (b *builder) service(name string) *netmap.Service {
+	if b.services[name] == nil {
+		literal, _ := netip.ParseAddr(name) // invalid for a DNS name
+		b.services[name] = &netmap.Service{Name: name, VIP: literal}
+	}
+	return b.services[name]
+}
+
+func (b *builder) addTask(t *mesos.Task, framework *mesos.FrameworkInfo, host Host) {
+	e, reachable := endpointOf(t, host)
+	if !reachable {
+		return
+	}
+	b.addToLabeledVIPs(t, framework.GetName(), e)
+	// Only the built-in scheduler can have this principal, so another framework cannot add backends to a service.
+	if framework.GetPrincipal() != acl.Services {
+		return
+	}
+	if d, defined := b.definitions[placement.ServiceOf(e.backend.Task)]; defined {
+		b.addToService(t, d, e)
+	}
+}
+
+func (b *builder) addToService(t *mesos.Task, d services.NetworkDefinition, e endpoint) {
+	backend := e.backend
+	if t.ExecutorId != nil { // the containers of a pod form one backend
+		backend.Task = placement.InstanceOfTask(backend.Task)
+	}
+	position, last := -1, uint32(0)
+	for _, p := range t.GetDiscovery().GetPorts().GetPorts() {
+		if p.GetNumber() != last { // a port that has two protocols is listed twice
+			position, last = position+1, p.GetNumber()
+		}
+		if port, ok := e.port(p); ok {
+			if len(e.mappings) == 0 && e.shared {
+				port.Virtual = cmp.Or(d.HostNetworkPort(port.Name, position), port.Virtual)
+			}
+			backend.Ports = append(backend.Ports, port)
+		}
+	}
+	s := b.services[netmap.ServiceName(d.ID)]
+	s.Backends = append(s.Backends, backend)
+}
+
+func (b *builder) addToLabeledVIPs(t *mesos.Task, framework string, e endpoint) {
+	for _, p := range t.GetDiscovery().GetPorts().GetPorts() {
+		for _, l := range p.GetLabels().GetLabels() {
+			if !netmap.IsVIPLabel(l.GetKey()) {
+				continue
+			}
+			name, virtual, err := netmap.ParseVIPLabel(l.GetValue(), framework)
+			if err != nil {
+				b.problems = append(b.problems, fmt.Errorf("label %q of task %q: %w", l.GetKey(), e.backend.Task, err))
+				continue
+			}
+			s := b.service(name)
+			if port, ok := e.port(p); ok {
+				backend := e.backend
+				port.Virtual = virtual
+				backend.Ports = []netmap.Port{port}
+				s.Backends = append(s.Backends, backend)
+			}
+		}
+	}
+}
+
+// addAwaited adds the previous backends on the nodes whose agents have not re-registered yet.
+func (b *builder) addAwaited(in Input) {
+	awaited := map[netmap.NodeID]bool{}
+	for _, a := range in.View.RecoveredAgents() {
+		if host, known := in.Hosts[a.GetId().GetValue()]; known {
+			awaited[host.Node] = true
+		}
+	}
+	if len(awaited) == 0 {
+		return
+	}
+	for name, old := range in.Previous {
+		for _, backend := range old.Backends {
+			if awaited[backend.Node] && (old.ID == "" || b.services[name] != nil) {
+				s := b.service(name)
+				s.Backends = append(s.Backends, backend)
+			}
+		}
+	}
+}
+
+// statesByPrecedence orders the states for a pod, which is ready only if all its containers are.
+var statesByPrecedence = []netmap.State{netmap.Ready, netmap.Unready, netmap.Draining}
+
+// merge sorts backends by task, and combines those of the same task.
+func merge(backends []netmap.Backend) (out []netmap.Backend) {
+	slices.SortStableFunc(backends, func(a, b netmap.Backend) int { return cmp.Compare(a.Task, b.Task) })
+	for _, b := range backends {
+		if len(out) == 0 || out[len(out)-1].Task != b.Task {
+			out = append(out, b)
+			continue
+		}
+		first := &out[len(out)-1]
+		for _, p := range b.Ports {
+			if !slices.Contains(first.Ports, p) {
+				first.Ports = append(slices.Clip(first.Ports), p)
+			}
+		}
+		if slices.Index(statesByPrecedence, b.State) > slices.Index(statesByPrecedence, first.State) {
+			first.State = b.State
+		}
+	}
+	return out
+}

@@ -1,0 +1,127 @@
+package backends
+
+import (
+	"net/netip"
+	"slices"
+	"strconv"
+
+	"muster/node/network/netmap"
+	"muster/offers/mesos"
+)
+
+const (
+	instanceLabel = "MUSTER_INSTANCE" // the task label that holds an instance's index
+	scopeLabel    = "network-scope"   // the port label that is "container" if the port is not published on the host
+	bridgeNetwork = "muster"
+)
+
+// Host is the node that an agent runs on.
+type Host struct {
+	Node    netmap.NodeID
+	Address netip.Addr     // the node's cluster address, or its machine address if it is outside the network
+	Blocks  []netip.Prefix // empty if the node is outside the network
+}
+
+// endpoint describes how a task is reached.
+type endpoint struct {
+	backend  netmap.Backend // without ports
+	mappings []*mesos.NetworkInfo_PortMapping
+	shared   bool // the address is the node's, so only ports that are published on the host are reachable
+}
+
+// endpointOf returns the endpoint of a task. It returns false if the task has no IPv4 address yet or any more.
+func endpointOf(t *mesos.Task, host Host) (endpoint, bool) {
+	networks := lastStatus(t, hasNetworks).GetContainerStatus().GetNetworkInfos()
+	if t.GetState().Terminal() || len(networks) == 0 && !usesHostNetwork(t) {
+		return endpoint{}, false
+	}
+	e := endpoint{shared: true, backend: netmap.Backend{
+		Task: t.GetTaskId().GetValue(), Node: host.Node, Index: indexOf(t), State: stateOf(t), Address: host.Address,
+	}}
+	for _, n := range networks {
+		e.mappings = append(e.mappings, n.GetPortMappings()...)
+		// A CNI network without port mappings is assumed to be routed between the nodes.
+		routed := n.GetName() != "" && n.GetName() != bridgeNetwork && len(n.GetPortMappings()) == 0
+		for _, a := range n.GetIpAddresses() {
+			ip, err := netip.ParseAddr(a.GetIpAddress())
+			own := slices.ContainsFunc(host.Blocks, func(b netip.Prefix) bool { return b.Contains(ip) })
+			if err == nil && ip.Is4() && (own || routed && e.shared) {
+				e.backend.Address, e.backend.Own, e.shared = ip, own, false
+			}
+		}
+	}
+	return e, e.backend.Address.Is4()
+}
+
+// usesHostNetwork reports whether a task that has no status yet is certain to get its node's address.
+func usesHostNetwork(t *mesos.Task) bool {
+	return t.ExecutorId == nil && len(t.GetContainer().GetNetworkInfos()) == 0 &&
+		t.GetContainer().GetDocker().GetNetwork() == mesos.ContainerInfo_DockerInfo_HOST
+}
+
+// port translates a port of the task's DiscoveryInfo. Virtual is the port that the task listens on. port returns false
+// if clients cannot reach the port.
+func (e endpoint) port(p *mesos.Port) (netmap.Port, bool) {
+	out := netmap.Port{Name: p.GetName(), Protocol: "tcp", Virtual: uint16(p.GetNumber()), Target: uint16(p.GetNumber())}
+	if p.GetProtocol() == "udp" {
+		out.Protocol = "udp"
+	}
+	if p.GetNumber() == 0 || p.GetNumber() != uint32(out.Target) {
+		return out, false
+	}
+	if labelOf(p.GetLabels(), scopeLabel) == "container" {
+		return out, !e.shared
+	}
+	for _, m := range e.mappings {
+		if m.GetHostPort() == p.GetNumber() && (m.GetProtocol() == "udp") == (out.Protocol == "udp") {
+			if out.Virtual = uint16(m.GetContainerPort()); !e.shared {
+				out.Target, out.Host = out.Virtual, uint16(m.GetHostPort())
+			}
+		}
+	}
+	return out, true
+}
+
+func stateOf(t *mesos.Task) netmap.State {
+	switch t.GetState() {
+	case mesos.TaskState_TASK_KILLING:
+		return netmap.Draining
+	case mesos.TaskState_TASK_RUNNING:
+		if t.HealthCheck == nil || lastStatus(t, isRunning).GetHealthy() {
+			return netmap.Ready
+		}
+	}
+	return netmap.Unready
+}
+
+func isRunning(s *mesos.TaskStatus) bool { return s.GetState() == mesos.TaskState_TASK_RUNNING }
+
+func hasNetworks(s *mesos.TaskStatus) bool { return len(s.GetContainerStatus().GetNetworkInfos()) > 0 }
+
+// lastStatus returns the newest matching status of a task, or nil.
+func lastStatus(t *mesos.Task, matches func(*mesos.TaskStatus) bool) (last *mesos.TaskStatus) {
+	for _, s := range t.GetStatuses() {
+		if matches(s) && (last == nil || s.GetTimestamp() >= last.GetTimestamp()) {
+			last = s
+		}
+	}
+	return last
+}
+
+func indexOf(t *mesos.Task) *int {
+	index, err := strconv.Atoi(labelOf(t.GetLabels(), instanceLabel))
+	if err != nil || index < 0 {
+		return nil
+	}
+	return &index
+}
+
+// labelOf returns the value of the last label with the given key.
+func labelOf(labels *mesos.Labels, key string) string {
+	for _, l := range slices.Backward(labels.GetLabels()) {
+		if l.GetKey() == key {
+			return l.GetValue()
+		}
+	}
+	return ""
+}

@@ -1,0 +1,119 @@
+package network
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/services"
+	"muster/node/network/backends"
+	"muster/node/network/ipam"
+	"muster/node/network/netmap"
+	"muster/offers/registry"
+	"muster/offers/view"
+)
+
+// idleVIPLifetime is how long the VIP of a port label stays in the map after its last task has stopped. During that time
+// clients get a rejected connection instead of a failed lookup, which they would cache.
+const idleVIPLifetime = time.Hour
+
+// builder builds the versions of the map for one leadership term.
+type builder struct {
+	cluster     Cluster
+	addresses   *ipam.State
+	definitions map[string]cachedDefinition // by the key of the scheduler's entry
+}
+
+type cachedDefinition struct {
+	services.NetworkDefinition
+	entry []byte
+}
+
+// nodes returns a map without services, and the host of each agent.
+func (b *builder) nodes() (*netmap.Map, map[string]backends.Host) {
+	var agents []*registry.Agent
+	b.cluster.Read(func(s *registry.State) {
+		b.addresses.RemoveFormerMembers(func(id netmap.NodeID) bool { return s.Member(string(id)) != nil })
+		agents = s.Agents()
+	})
+	m := &netmap.Map{Nodes: b.addresses.Nodes(), Ranges: b.addresses.Ranges()}
+	hosts := make(map[string]backends.Host, len(agents))
+	for _, a := range agents {
+		id, agent := netmap.NodeID(a.GetPeerId()), a.GetInfo().GetId().GetValue()
+		switch n := m.Nodes[id]; {
+		case a.GetStatus() == registry.Agent_GONE:
+		case n == nil:
+			hosts[agent] = backends.Host{Node: id, Address: b.cluster.MachineAddress(id)}
+		default:
+			hosts[agent] = backends.Host{Node: id, Address: n.Address(), Blocks: n.Blocks}
+			if n.Agent == "" || a.GetStatus() == registry.Agent_ADMITTED {
+				n.Agent = agent
+			}
+		}
+	}
+	return m, hosts
+}
+
+// addServices adds the services to m, and returns an error for each label or service that it had to leave out.
+func (b *builder) addServices(m, previous *netmap.Map, v *view.View, hosts map[string]backends.Host) []error {
+	var problems []error
+	m.Services, problems = backends.Build(backends.Input{
+		View: v, Definitions: b.readDefinitions(), Hosts: hosts, Previous: previous.Services,
+	})
+	for name, s := range m.Services {
+		var err error
+		if s.VIP.IsValid() {
+			err = checkLiteralVIP(m, s.VIP)
+		} else {
+			s.VIP, err = b.addresses.VIP(name)
+		}
+		if err != nil {
+			delete(m.Services, name)
+			problems = append(problems, fmt.Errorf("virtual IP %s: %w", name, err))
+		}
+	}
+	now := time.Now()
+	for _, idle := range b.addresses.MarkIdle(func(name string) bool { return m.Services[name] != nil }, now) {
+		if strings.HasSuffix(idle.Name, netmap.VIPDomain) && now.Sub(idle.Since) < idleVIPLifetime {
+			m.Services[idle.Name] = &netmap.Service{Name: idle.Name, VIP: idle.Address}
+		}
+	}
+	m.Ranges = b.addresses.Ranges()
+	return problems
+}
+
+// checkLiteralVIP rejects an address with which a framework could capture the traffic of other tasks or of the nodes.
+func checkLiteralVIP(m *netmap.Map, ip netip.Addr) error {
+	if m.Ranges.Contains(ip) {
+		return fmt.Errorf("%s belongs to the cluster network's own ranges", ip)
+	}
+	for _, n := range m.Nodes {
+		if n.Machine == ip || slices.ContainsFunc(n.Endpoints, func(e netip.AddrPort) bool { return e.Addr() == ip }) {
+			return fmt.Errorf("%s is the address of a node", ip)
+		}
+	}
+	return nil
+}
+
+// readDefinitions returns the definitions of the services, sorted by ID. It decodes only those that have changed.
+func (b *builder) readDefinitions() (out []services.NetworkDefinition) {
+	var entries map[string][]byte
+	b.cluster.Read(func(s *registry.State) { entries = s.Entries(services.Store) })
+	current := make(map[string]cachedDefinition, len(b.definitions))
+	for key, value := range entries {
+		d, isService := b.definitions[key]
+		if !isService || !bytes.Equal(d.entry, value) {
+			d.NetworkDefinition, isService = services.NetworkDefinitionOf(key, value)
+		}
+		if d.entry = value; isService {
+			current[key], out = d, append(out, d.NetworkDefinition)
+		}
+	}
+	b.definitions = current
+	slices.SortFunc(out, func(a, b services.NetworkDefinition) int { return cmp.Compare(a.ID, b.ID) })
+	return out
+}

@@ -1,0 +1,230 @@
+package network
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"reflect"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"muster/node/link"
+	"muster/node/network/ipam"
+	"muster/node/network/netmap"
+	"muster/node/network/replica"
+	"muster/p2p/backoff"
+	"muster/p2p/directory"
+	"muster/p2p/host"
+)
+
+const (
+	// reportInterval is how often a node checks whether its report has changed without a notification, as it does when
+	// its router is replaced.
+	reportInterval = time.Minute
+	// staggerPerNode, multiplied by the size of a large cluster, limits the random delay before a node connects to a new
+	// leader. The agents can then re-register first.
+	staggerPerNode = 5 * time.Millisecond
+)
+
+var (
+	errNoLeader      = errors.New("the cluster has no leader")
+	errLeaderChanged = errors.New("the leader has changed")
+)
+
+// FollowerConfig connects a Follower to the rest of the node.
+type FollowerConfig struct {
+	Local   *Local
+	Locator link.LeaderLocator
+	Dial    func(ctx context.Context, leader string) (net.Conn, error)
+	Log     *slog.Logger
+	Ingress bool // whether the node runs the ingress proxy
+
+	// Report returns the node's report, and a channel that is closed when it may have changed. Report is nil if the node
+	// does not take part in the network.
+	Report func(context.Context) (*ipam.Report, <-chan struct{}, error)
+	// InQuorum reports whether the node may become the leader, and returns a channel that is closed when that may have
+	// changed. Such a node follows the map even if it does not take part, because a new leader starts from its own copy.
+	InQuorum func() (bool, <-chan struct{})
+}
+
+// Follower keeps this node's copy of the map up to date.
+type Follower struct {
+	FollowerConfig
+	table *replica.Table // the entries of the local map; owned by Run
+
+	mu     sync.Mutex
+	status FollowerStatus
+}
+
+// FollowerStatus describes how current the local map is.
+type FollowerStatus struct {
+	Current bool  // the node is connected to the leader and has its map
+	Err     error // why the map is not current, or why the leader rejected the node's report
+}
+
+// NewFollower returns a Follower that starts from the map in cfg.Local.
+func NewFollower(cfg FollowerConfig) (*Follower, error) {
+	m, _ := cfg.Local.Map()
+	entries, err := replica.Diff(&netmap.Map{}, m)
+	if err != nil {
+		return nil, err
+	}
+	f := &Follower{FollowerConfig: cfg, table: new(replica.Table).With(entries)}
+	f.status.Err = errNoLeader
+	return f, nil
+}
+
+// Status returns the follower's status.
+func (f *Follower) Status() FollowerStatus {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.status
+}
+
+func (f *Follower) setStatus(s FollowerStatus) {
+	f.mu.Lock()
+	old := f.status
+	f.status = s
+	f.mu.Unlock()
+	if s.Current && s.Err != nil && (old.Err == nil || old.Err.Error() != s.Err.Error()) {
+		f.Log.Warn("the leader rejected this node's network report", "err", s.Err)
+	}
+}
+
+// Run follows the leader's map until ctx is done.
+func (f *Follower) Run(ctx context.Context) error {
+	retry := backoff.Backoff{Min: 50 * time.Millisecond, Max: 30 * time.Second}
+	var last link.Leadership
+	for ctx.Err() == nil {
+		changed := f.Locator.Changed()
+		leader, known := f.Locator.Leader()
+		needed, reconsider := f.needsMap()
+		var again <-chan time.Time
+		if !known {
+			f.setStatus(FollowerStatus{Err: errNoLeader})
+		} else if needed {
+			if leader != last {
+				last = leader
+				retry.Reset()
+				f.stagger(ctx)
+			}
+			err := f.follow(ctx, leader)
+			if f.Status().Current {
+				retry.Reset()
+			}
+			f.setStatus(FollowerStatus{Err: err})
+			f.Log.Debug("stopped following the network map", "peer", leader.Peer, "err", err)
+			again = time.After(retry.Next())
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-reconsider:
+		case <-again:
+		}
+	}
+	return nil
+}
+
+// needsMap reports whether the node has to follow the map. A node that has turned the network off follows it until the
+// leader has taken the node out of the map.
+func (f *Follower) needsMap() (needed bool, changed <-chan struct{}) {
+	if m, _ := f.Local.Map(); f.Report != nil || f.Ingress || m.Local() != nil {
+		return true, nil
+	}
+	return f.InQuorum()
+}
+
+func (f *Follower) stagger(ctx context.Context) {
+	if size := f.Locator.Followers(); size > directory.SmallCluster {
+		sleep(ctx, rand.N(time.Duration(size)*staggerPerNode))
+	}
+}
+
+// follow holds one connection to the leader, and returns the reason why it ended.
+func (f *Follower) follow(ctx context.Context, leader link.Leadership) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return f.awaitNewLeader(ctx, leader) })
+	g.Go(func() error {
+		conn, err := f.Dial(ctx, leader.Peer)
+		if err != nil {
+			return err
+		}
+		context.AfterFunc(ctx, func() { abort(conn) })
+		digests := f.table.Digests()
+		g.Go(func() error { return f.sendRequests(ctx, conn, digests) })
+		return f.receiveUpdates(conn)
+	})
+	err := g.Wait()
+	if errors.Is(err, host.ErrNoProtocol) {
+		return errors.New("the leader runs a release without the cluster network; upgrade the voters")
+	}
+	return err
+}
+
+func (f *Follower) awaitNewLeader(ctx context.Context, leader link.Leadership) error {
+	for {
+		changed := f.Locator.Changed()
+		if current, known := f.Locator.Leader(); known && current != leader {
+			return errLeaderChanged
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-changed:
+		}
+	}
+}
+
+// sendRequests sends the node's report, and sends it again whenever it changes.
+func (f *Follower) sendRequests(ctx context.Context, conn net.Conn, digests []byte) error {
+	if f.Report == nil {
+		return host.WriteFrame(conn, maxRequest, request{Ingress: f.Ingress, Digests: digests})
+	}
+	for sent := (*ipam.Report)(nil); ; digests = nil {
+		report, changed, err := f.Report(ctx)
+		if err != nil {
+			return fmt.Errorf("inspect this machine's network: %w", err)
+		}
+		if !reflect.DeepEqual(report, sent) {
+			if err := host.WriteFrame(conn, maxRequest, request{report, f.Ingress, digests}); err != nil {
+				return err
+			}
+		}
+		sent = report
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-changed:
+		case <-time.After(reportInterval):
+		}
+	}
+}
+
+func (f *Follower) receiveUpdates(conn net.Conn) error {
+	for {
+		var u update
+		if err := host.ReadFrame(conn, maxUpdate, &u); err != nil {
+			return fmt.Errorf("receive the network map: %w", err)
+		}
+		if changes := f.table.Changes(u.Update); len(changes) > 0 {
+			old, _ := f.Local.Map()
+			m, err := replica.Apply(old, changes)
+			if err != nil {
+				return err
+			}
+			f.table = f.table.With(changes)
+			f.Local.Set(m)
+		}
+		s := FollowerStatus{Current: true}
+		if u.Problem != "" {
+			s.Err = errors.New(u.Problem)
+		}
+		f.setStatus(s)
+	}
+}

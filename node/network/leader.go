@@ -1,0 +1,231 @@
+package network
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/node/link"
+	"muster/node/network/ipam"
+	"muster/node/network/netmap"
+	"muster/node/network/replica"
+	"muster/offers/registry"
+	"muster/offers/view"
+	"muster/p2p/backoff"
+)
+
+// After each build the leader pauses for the longest of three times, and the changes in between are sent together.
+const (
+	minBuildPause    = 20 * time.Millisecond
+	buildPauseFactor = 4                      // times the duration of the build
+	pausePerFollower = 250 * time.Microsecond // limits the leader to 4,000 updates per second
+)
+
+const (
+	entriesPerProposal = 200
+	maxProblems        = 20
+)
+
+// Cluster gives the leader access to the rest of the node.
+type Cluster struct {
+	Read           func(func(*registry.State))
+	Propose        func(op *registry.Op, done func(error))
+	Views          Views
+	MachineAddress func(netmap.NodeID) netip.Addr
+}
+
+// Views provides the leader's view of the tasks.
+type Views interface {
+	Snapshot(context.Context) (*view.View, error)
+	Watch(context.Context) (w *link.Watch, done func(), err error)
+}
+
+// Leader builds the map and sends it to the followers while this node leads the cluster.
+type Leader struct {
+	cluster Cluster
+	pool    netip.Prefix
+	log     *slog.Logger
+	dirty   chan struct{} // signals that an input of the map has changed; capacity 1
+
+	mu        sync.Mutex
+	term      context.Context // done unless this node leads
+	followers map[netmap.NodeID]*follower
+	table     *replica.Table // the entries of the newest map; nil until one has been built in this term
+	problems  []string
+}
+
+// NewLeader returns a Leader that takes addresses from pool, or from the default pools if pool is invalid.
+func NewLeader(cluster Cluster, pool netip.Prefix, log *slog.Logger) *Leader {
+	notLeading, cancel := context.WithCancel(context.Background())
+	cancel()
+	return &Leader{
+		cluster: cluster, pool: pool, log: log, dirty: make(chan struct{}, 1), term: notLeading,
+		followers: map[netmap.NodeID]*follower{},
+	}
+}
+
+// Invalidate schedules a build of the map. Call it when the members or the definitions of the services have changed.
+func (l *Leader) Invalidate() { notify(l.dirty) }
+
+// Problems describes the virtual IPs that are missing from the map, or why the map cannot be built.
+func (l *Leader) Problems() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.problems
+}
+
+// Lead builds the map until ctx is done. previous is this node's copy of the previous leader's map.
+func (l *Leader) Lead(ctx context.Context, previous *netmap.Map) {
+	l.mu.Lock()
+	l.term, l.table, l.problems = ctx, nil, nil
+	l.mu.Unlock()
+	t := &term{Leader: l, current: previous}
+	retry := backoff.Backoff{Min: 100 * time.Millisecond, Max: 10 * time.Second}
+	for {
+		err := t.run(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		l.setProblems([]error{fmt.Errorf("failed to update the network map: %w", err)})
+		sleep(ctx, retry.Next())
+	}
+}
+
+// term is the state of one call of Lead.
+type term struct {
+	*Leader
+	current *netmap.Map
+	entries *replica.Table // the entries of current; nil before the first build
+}
+
+// run loads the allocations and builds the map after each change. After an error the allocations in memory may differ
+// from the stored ones, so the caller starts again.
+func (t *term) run(ctx context.Context) error {
+	var stored map[string][]byte
+	t.cluster.Read(func(s *registry.State) { stored = s.Entries(ipam.Store) })
+	addresses, err := ipam.Load(stored, t.pool)
+	if err != nil {
+		return err
+	}
+	b := &builder{cluster: t.cluster, addresses: addresses}
+	ctx, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel()
+	watchTasks := sync.OnceFunc(func() { watcher.Go(func() { t.watchTasks(ctx) }) })
+	for first := true; ctx.Err() == nil; first = false {
+		requests, followers, ingress := t.takeRequests(first)
+		for _, r := range requests {
+			r.apply(addresses)
+		}
+		// A cluster that does not use the network pays nothing for it.
+		if ingress || addresses.InUse() || len(t.current.Nodes) > 0 {
+			watchTasks()
+			took, err := t.build(ctx, b)
+			if err != nil {
+				return err
+			}
+			t.publish(t.entries, requests)
+			sleep(ctx, max(minBuildPause, buildPauseFactor*took, time.Duration(followers)*pausePerFollower))
+		} else {
+			t.publish(nil, requests)
+		}
+		select {
+		case <-ctx.Done():
+		case <-t.dirty:
+		}
+	}
+	return ctx.Err()
+}
+
+// build replaces the current map, after the addresses in it have been stored. It returns the time that it spent
+// computing.
+func (t *term) build(ctx context.Context, b *builder) (time.Duration, error) {
+	v, err := t.cluster.Views.Snapshot(ctx)
+	if err != nil {
+		return 0, err
+	}
+	began := time.Now()
+	next, hosts := b.nodes()
+	problems := b.addServices(next, t.current, v, hosts)
+	base, entries := t.current, t.entries
+	if entries == nil {
+		base, entries = &netmap.Map{}, &replica.Table{}
+	}
+	changes, err := replica.Diff(base, next)
+	if err != nil {
+		return 0, err
+	}
+	entries = entries.With(changes)
+	took := time.Since(began)
+	if err := t.store(ctx, b.addresses); err != nil {
+		return 0, fmt.Errorf("store addresses: %w", err)
+	}
+	t.current, t.entries = next, entries
+	t.setProblems(problems)
+	return took, nil
+}
+
+// store writes the changed allocations to the replicated state.
+func (l *Leader) store(ctx context.Context, addresses *ipam.State) error {
+	changes, err := addresses.Changes()
+	if err != nil {
+		return err
+	}
+	for keys := range slices.Chunk(slices.Sorted(maps.Keys(changes)), entriesPerProposal) {
+		update := &registry.UpdateEntries{}
+		for _, key := range keys {
+			update.Entries = append(update.Entries, &registry.Entry{Store: new(ipam.Store), Key: &key, Value: changes[key]})
+		}
+		done := make(chan error, 1)
+		l.cluster.Propose(&registry.Op{Op: &registry.Op_UpdateEntries{UpdateEntries: update}}, func(err error) { done <- err })
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case err := <-done:
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// setProblems records the current problems, and logs those that are new.
+func (l *Leader) setProblems(problems []error) {
+	texts := make([]string, len(problems))
+	for i, err := range problems {
+		texts[i] = err.Error()
+	}
+	slices.Sort(texts)
+	texts = texts[:min(len(texts), maxProblems)]
+	l.mu.Lock()
+	old := l.problems
+	l.problems = texts
+	l.mu.Unlock()
+	for _, text := range texts {
+		if !slices.Contains(old, text) {
+			l.log.Warn("network map is incomplete", "err", text)
+		}
+	}
+}
+
+func notify(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// sleep returns after d, or when ctx is done.
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}

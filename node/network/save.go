@@ -1,0 +1,67 @@
+package network
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"muster/isolate/durable"
+	"muster/node/network/netmap"
+)
+
+const saveRetryInterval = 5 * time.Second
+
+// LoadLocal returns a Local with the map that the node self has saved in dir. It starts with an empty map if the file
+// is damaged or was saved by another member, because the leader sends the map again.
+func LoadLocal(dir string, self netmap.NodeID, log *slog.Logger) *Local {
+	m, err := netmap.Load(dir)
+	if err != nil {
+		log.Warn("ignoring the saved network map", "err", err)
+	}
+	if err != nil || m.Self != self {
+		m = &netmap.Map{Self: self}
+	}
+	return NewLocal(m)
+}
+
+// Save writes the map to its file in dir whenever it changes, until ctx is done.
+func (l *Local) Save(ctx context.Context, dir string, log *slog.Logger) {
+	var saved *netmap.Map
+	for failing := false; ; {
+		m, changed := l.Map()
+		var retry <-chan time.Time
+		if m != saved {
+			err := save(dir, m)
+			if err == nil {
+				saved = m
+			} else if retry = time.After(saveRetryInterval); !failing {
+				log.Warn("failed to save the network map; the tunnel, DNS and ingress use the previous one", "err", err)
+			}
+			failing = err != nil
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		case <-retry:
+		}
+	}
+}
+
+func save(dir string, m *netmap.Map) error {
+	path := filepath.Join(dir, netmap.File)
+	if _, err := os.Stat(path); err != nil && len(m.Nodes) == 0 && len(m.Services) == 0 {
+		return nil // a node that does not use the network gets no file
+	}
+	data, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return durable.WriteFile(path, data, 0o600)
+}

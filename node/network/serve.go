@@ -1,0 +1,179 @@
+package network
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+
+	"golang.org/x/sync/errgroup"
+
+	"muster/node/network/ipam"
+	"muster/node/network/netmap"
+	"muster/node/network/replica"
+	"muster/p2p/host"
+)
+
+var errNotLeading = errors.New("this node is not the leader")
+
+// follower is the leader's state for one connected node. Leader.mu guards the fields that change.
+type follower struct {
+	id       netmap.NodeID
+	observed netip.Addr    // the source address of the node's connection; invalid if unknown
+	wake     chan struct{} // signals that there may be something to send; capacity 1
+
+	request  request
+	pending  bool // request has not been applied yet
+	answered bool // a request has been applied, so the node may be sent the map
+	problem  string
+}
+
+// pendingRequest is a request on its way through a build.
+type pendingRequest struct {
+	from    *follower
+	report  *ipam.Report
+	problem string
+}
+
+func (r *pendingRequest) apply(addresses *ipam.State) {
+	if r.report == nil {
+		addresses.Withdraw(r.from.id)
+	} else if err := addresses.Register(r.from.id, *r.report, r.from.observed); err != nil {
+		r.problem = err.Error()
+	}
+}
+
+// takeRequests returns the requests that have not been applied yet, or all of them. It also returns the number of
+// followers, and whether any of them is an ingress node.
+func (l *Leader) takeRequests(all bool) (requests []*pendingRequest, followers int, ingress bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, f := range l.followers {
+		if f.pending || all {
+			requests, f.pending = append(requests, &pendingRequest{from: f, report: f.request.Report}), false
+		}
+		ingress = ingress || f.request.Ingress
+	}
+	return requests, len(l.followers), ingress
+}
+
+// publish sends a table, which results from the given requests, to all followers.
+func (l *Leader) publish(table *replica.Table, requests []*pendingRequest) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, r := range requests {
+		r.from.answered, r.from.problem = true, r.problem
+		notify(r.from.wake)
+	}
+	if table != l.table {
+		l.table = table
+		for _, f := range l.followers {
+			notify(f.wake)
+		}
+	}
+}
+
+// Serve sends the map to a member until the connection fails, ctx is done or the term is over, and then closes conn.
+// observed is the source address of the member's connection, if it is known.
+func (l *Leader) Serve(ctx context.Context, conn net.Conn, id netmap.NodeID, observed netip.Addr) error {
+	defer conn.Close()
+	l.mu.Lock()
+	term := l.term
+	l.mu.Unlock()
+	if term.Err() != nil {
+		return errNotLeading
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	defer context.AfterFunc(term, func() { abort(conn) })()
+	defer context.AfterFunc(ctx, func() { abort(conn) })()
+	var first request
+	if err := host.ReadFrame(conn, maxRequest, &first); err != nil {
+		return err
+	}
+	f := &follower{id: id, observed: observed, wake: make(chan struct{}, 1)}
+	defer l.addFollower(f)()
+	l.submit(f, first)
+	g.Go(func() error { return l.sendUpdates(ctx, conn, f, first.Digests) })
+	g.Go(func() error {
+		for {
+			var next request
+			if err := host.ReadFrame(conn, maxRequest, &next); err != nil {
+				return err
+			}
+			l.submit(f, next)
+		}
+	})
+	return g.Wait()
+}
+
+// Pipe returns a connection on which the leader's own node follows the map. It is served until it is closed or ctx is
+// done.
+func (l *Leader) Pipe(ctx context.Context, self netmap.NodeID) net.Conn {
+	here, there := net.Pipe()
+	go func() {
+		l.log.Debug("stopped serving the network map locally", "err", l.Serve(ctx, there, self, netip.Addr{}))
+	}()
+	return here
+}
+
+// addFollower adds f in place of the node's previous connection, if it has one.
+func (l *Leader) addFollower(f *follower) (remove func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.followers[f.id] = f
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.followers[f.id] == f {
+			delete(l.followers, f.id)
+		}
+	}
+}
+
+func (l *Leader) submit(f *follower, r request) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f.request, f.pending = r, true
+	l.Invalidate()
+}
+
+// sendUpdates sends the difference between the follower's copy and the newest map whenever there is one. A follower on
+// a slow link therefore skips versions, and nothing is queued for it.
+func (l *Leader) sendUpdates(ctx context.Context, conn net.Conn, f *follower, digests []byte) error {
+	var sent *replica.Table
+	var sentProblem string
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-f.wake:
+		}
+		l.mu.Lock()
+		table, answered, u := l.table, f.answered, update{Problem: f.problem}
+		l.mu.Unlock()
+		switch {
+		case table == nil || !answered:
+			continue
+		case sent == nil:
+			u.Update = table.SinceDigests(digests)
+		default:
+			if u.Update = table.Since(sent); u.Empty() && u.Problem == sentProblem {
+				sent = table
+				continue
+			}
+		}
+		if err := host.WriteFrame(conn, maxUpdate, u); err != nil {
+			return err
+		}
+		sent, sentProblem = table, u.Problem
+	}
+}
+
+// abort interrupts the reads and writes on conn. Closing a mesh stream would first wait for buffered data.
+func abort(conn net.Conn) {
+	if s, ok := conn.(host.Stream); ok {
+		_ = s.Reset() // fails only if the stream is already closed
+		return
+	}
+	conn.Close()
+}
