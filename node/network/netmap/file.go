@@ -38,7 +38,7 @@ func Load(dir string) (*Map, error) {
 // Check returns an error if the map lacks a value that its readers depend on.
 func (m *Map) Check() error {
 	for id, n := range m.Nodes {
-		if n == nil || len(n.Blocks) == 0 {
+		if n == nil || len(n.Blocks) == 0 || !n.Address().Is4() {
 			return fmt.Errorf("node %s has no address block", id)
 		}
 	}

@@ -1,0 +1,134 @@
+package backends
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/prototext"
+
+	"muster/node/frameworks/services"
+	"muster/node/network/netmap"
+	"muster/offers/acl"
+	"muster/offers/mesos"
+	"muster/offers/mesos/master"
+	"muster/offers/view"
+)
+
+const instance = "shop_db.instance-00000000-0000-0000-0000-000000000000"
+
+// input returns a cluster with the service /shop/db and the given tasks, which are in protobuf's text format.
+func input(t *testing.T, principal string, tasks ...string) Input {
+	t.Helper()
+	v, framework := view.New(), &mesos.FrameworkID{Value: new("f")}
+	v.Apply(view.FrameworkEvent(&master.Response_GetFrameworks_Framework{
+		FrameworkInfo: &mesos.FrameworkInfo{Id: framework, Name: new("marathon"), Principal: &principal},
+	}))
+	for i, text := range tasks {
+		task := &mesos.Task{}
+		if err := (prototext.UnmarshalOptions{AllowPartial: true}).Unmarshal([]byte(text), task); err != nil {
+			t.Fatal(err)
+		}
+		task.FrameworkId, task.TaskId = framework, &mesos.TaskID{Value: new(fmt.Sprint(instance, "._app.", i))}
+		v.Apply(view.TaskEvent(task, nil, false))
+	}
+	return Input{
+		View:        v,
+		Definitions: []services.NetworkDefinition{{ID: "/shop/db", Ports: []services.DeclaredPort{{Port: 5432}}}},
+		Hosts: map[string]Host{
+			"inside":  {"a", netip.MustParseAddr("10.213.0.1"), []netip.Prefix{netip.MustParsePrefix("10.213.0.0/24")}},
+			"outside": {Node: "b", Address: netip.MustParseAddr("192.168.1.11")},
+		},
+	}
+}
+
+func describe(s *netmap.Service) string {
+	var out []string
+	for _, b := range s.Backends {
+		text := fmt.Sprint(b.State, " ", b.Address, map[bool]string{true: " own"}[b.Own])
+		for _, p := range b.Ports {
+			text += fmt.Sprintf(" %s/%d>%d", p.Protocol, p.Virtual, p.Target)
+		}
+		out = append(out, text)
+	}
+	return strings.Join(out, "; ")
+}
+
+func running(agent, network, ports string) string {
+	return fmt.Sprintf(`agent_id{value:%q} state:TASK_RUNNING discovery{ports{%s}}
+		statuses{state:TASK_RUNNING container_status{network_infos{%s}}}`, agent, ports, network)
+}
+
+const (
+	onHost        = `ip_addresses{ip_address:"192.168.1.10"}`
+	mapping       = ` port_mappings{host_port:31000 container_port:80}`
+	hostPort      = `ports{number:31000}`
+	containerPort = `ports{number:80 labels{labels{key:"network-scope" value:"container"}}}`
+)
+
+func TestBackendsOfAService(t *testing.T) {
+	host := running("inside", onHost, hostPort)
+	for name, c := range map[string]struct{ task, want string }{
+		"host network":             {host, "ready 10.213.0.1 tcp/5432>31000"},
+		"node outside the network": {running("outside", onHost, hostPort), "ready 192.168.1.11 tcp/5432>31000"},
+		"both protocols": {
+			running("inside", onHost, hostPort+`ports{number:31000 protocol:"udp"}`),
+			"ready 10.213.0.1 tcp/5432>31000 udp/5432>31000",
+		},
+		"own address": {
+			running("inside", `name:"muster" ip_addresses{ip_address:"10.213.0.7"}`, containerPort),
+			"ready 10.213.0.7 own tcp/80>80",
+		},
+		"own address and mapped port": {
+			running("inside", `ip_addresses{ip_address:"10.213.0.7"}`+mapping, hostPort), "ready 10.213.0.7 own tcp/80>80",
+		},
+		"local bridge and mapped port": {
+			running("inside", `ip_addresses{ip_address:"172.30.0.2"}`+mapping, hostPort), "ready 10.213.0.1 tcp/80>31000",
+		},
+		"local bridge and unpublished port": {
+			running("inside", `name:"muster" ip_addresses{ip_address:"172.30.0.2"}`, containerPort), "ready 10.213.0.1",
+		},
+		"CNI network": {
+			running("inside", `name:"calico" ip_addresses{ip_address:"172.20.0.2"}`, containerPort),
+			"ready 172.20.0.2 tcp/80>80",
+		},
+		"health check not passed": {host + " health_check{}", "unready 10.213.0.1 tcp/5432>31000"},
+		"being killed":            {strings.Replace(host, "RUNNING", "KILLING", 1), "draining 10.213.0.1 tcp/5432>31000"},
+		"failed":                  {strings.Replace(host, "RUNNING", "FAILED", 1), ""},
+		"staging container": {
+			`agent_id{value:"inside"} state:TASK_STAGING discovery{} container{network_infos{name:"muster"}}`, "",
+		},
+	} {
+		built, problems := Build(input(t, acl.Services, c.task))
+		if got := describe(built["db.shop.muster"]); got != c.want || len(problems) > 0 {
+			t.Errorf("%s: backends = %q with problems %v, want %q", name, got, problems, c.want)
+		}
+	}
+}
+
+func TestPodIsReadyOnlyIfAllItsContainersAre(t *testing.T) {
+	member := running("inside", `ip_addresses{ip_address:"10.213.0.7"}`, containerPort) + `executor_id{value:"e"}`
+	built, _ := Build(input(t, acl.Services, member, strings.Replace(member, "80", "81", 1)+" health_check{}"))
+	if got, want := describe(built["db.shop.muster"]), "unready 10.213.0.7 own tcp/80>80 tcp/81>81"; got != want {
+		t.Errorf("backends = %q, want %q", got, want)
+	}
+}
+
+func TestOtherFrameworksGetOnlyLabeledVIPs(t *testing.T) {
+	ports := `ports{number:31000 labels{labels{key:"VIP_0" value:"/web:80"} labels{key:"vip1" value:"11.0.0.1:81"}
+		labels{key:"VIP_2" value:"web"}}}`
+	built, problems := Build(input(t, "other", running("inside", onHost, ports)))
+	for name, want := range map[string]string{
+		"db.shop.muster":                       "",
+		"web.marathon.l4lb.thisdcos.directory": "ready 10.213.0.1 tcp/80>31000",
+		"11.0.0.1":                             "ready 10.213.0.1 tcp/81>31000",
+	} {
+		if got := describe(built[name]); got != want {
+			t.Errorf("backends of %s = %q, want %q", name, got, want)
+		}
+	}
+	if len(problems) != 1 || !strings.Contains(problems[0].Error(), `"VIP_2"`) {
+		t.Errorf("problems = %v, want one that names the label VIP_2", problems)
+	}
+}
