@@ -91,6 +91,9 @@ func (n *Node) record() directory.Record {
 	}
 	r.Labels[peers.RankedLabel] = "yes"
 	r.Labels[jobDeltasLabel] = "yes"
+	if n.cfg.IngressNode {
+		r.Labels[peers.IngressLabel] = "yes"
+	}
 	for label, text := range map[string]string{peers.HostLabel: n.cfg.Hostname, peers.AgentLabel: n.agentID.Load().(string)} {
 		if text != "" && len(text) <= peers.LongestLabel {
 			r.Labels[label] = text

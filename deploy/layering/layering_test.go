@@ -94,7 +94,7 @@ var mayImport = map[string][]string{
 	"node/snapshot":  {"isolate/durable", "offers/mesos"},
 	"node/config":    {"node/setting", "node/snapshot", "node/tlscert", "node/agent", "p2p/hostaddr", "isolate", "telemetry", "offers"},
 	"node/peers":     {"node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
-	"node/admin":     {"node/peers", "node/api", "node/auth", "node/master", "node/tlscert", "node/variables", "consensus", "p2p", "offers/acl", "offers/registry"},
+	"node/admin":     {"node/peers", "node/api", "node/auth", "node/frameworks/services", "node/ingress/certs", "node/master", "node/network/netmap", "node/tlscert", "node/variables", "consensus", "p2p", "offers/acl", "offers/registry"},
 	"node/master":    {"offers", "node/link", "node/hugepages", "node/recording"},
 	"node/recording": {"offers"},
 	"node/tlscert":   {"isolate/durable"},
@@ -113,6 +113,10 @@ var mayImport = map[string][]string{
 
 	"node/network/netmap":    {},
 	"node/network/companion": {"isolate/durable"},
+
+	"node/ingress":       {"node/network/companion"},
+	"node/ingress/certs": {"node/network/netmap", "node/tlscert", "isolate/durable", "offers/registry"},
+	"node/ingress/proxy": {"node/ingress/certs", "node/network/companion", "node/network/netmap", "isolate/durable"},
 
 	"node/recordio":  {},
 	"node/hugepages": {},

@@ -16,6 +16,7 @@ import (
 
 	"muster/consensus"
 	"muster/node/auth"
+	"muster/node/ingress/certs"
 	"muster/node/master"
 	"muster/node/peers"
 	"muster/node/tlscert"
@@ -37,11 +38,14 @@ type Leader struct {
 	log    *slog.Logger
 
 	tlsAuthorities tlscert.Authorities
+	ingressStore   *certs.Store
 }
 
 // New returns a Leader. callers is nil if authentication is disabled.
 func New(mesh *p2p.Mesh, quorum *consensus.Quorum, c *peers.Peers, m *master.Master, callers *auth.Callers, acls *acl.Rules, log *slog.Logger) *Leader {
-	return &Leader{mesh: mesh, quorum: quorum, peers: c, master: m, auth: callers, acls: acls, log: log}
+	l := &Leader{mesh: mesh, quorum: quorum, peers: c, master: m, auth: callers, acls: acls, log: log}
+	l.ingressStore = certs.NewStore(l.readIngressState, l.Propose)
+	return l
 }
 
 const (
@@ -120,7 +124,10 @@ func (l *Leader) ForFrameworks() map[string]http.Handler { return l.handlers(l.v
 
 // ForMembers returns the handlers for requests from other members, both forwarded ones and their own.
 func (l *Leader) ForMembers() map[string]http.Handler {
-	out := l.handlers(map[string]endpoint{"POST " + certifyPath: {may: everyMember, do: l.certify}})
+	out := l.handlers(map[string]endpoint{
+		"POST " + certifyPath: {may: everyMember, do: l.certify},
+		"POST " + ingressPath: {may: everyMember, do: l.syncIngressCertificates, limit: maxIngressBody},
+	})
 	maps.Copy(out, l.ForOperators())
 	maps.Copy(out, l.ForFrameworks())
 	return out

@@ -41,6 +41,9 @@ func (l *Leader) saveRegistry(*http.Request) (any, error) {
 			return nil, errors.Join(errors.New("restore the addresses of members"), err)
 		}
 	}
+	if err := deleteIngressCertificates(state); err != nil {
+		return nil, err
+	}
 	var b bytes.Buffer
 	err := consensus.Save(&b, state)
 	return savedRegistry{b.Bytes()}, err

@@ -82,7 +82,7 @@ func (c Config) Defaults() (Config, error) {
 		return c, err
 	}
 	return c, cmp.Or(
-		c.checkResources(), c.checkAddresses(), c.checkTLS(),
+		c.checkResources(), c.checkAddresses(), c.checkTLS(), c.checkIngress(),
 		errorOf(c.NameServer()), errorOf(c.ContainerEnvironment()), errorOf(c.Fetcher()), errorOf(c.LogRules()), errorOf(c.DiskRules()), errorOf(c.PortRules()), errorOf(c.Collection()),
 		errorOf(c.OversubscriptionConfig()), errorOf(c.MasterConfig()),
 	)

@@ -120,6 +120,7 @@ type Config struct {
 	Isolation
 	Networks
 	ClusterNetwork
+	Ingress
 	Images
 	SecretDir        string `key:"secret_dir" kind:"dir" unset:"none" help:"directory of secrets that tasks can reference, stored as files NAME or NAME/KEY; the directory itself is hidden from tasks"`
 	HostPathVolumes  string `key:"host_path_volumes" list:"," unset:"none" example:"/srv,/etc/ssl:ro" help:"host paths, including their subdirectories, that tasks may mount as volumes, such as {}"`
@@ -144,7 +145,7 @@ var declared = sync.OnceValue(setting.Of[Config])
 // and directories with secrets that the settings name.
 func (c Config) Hidden() []string {
 	hidden := []string{c.Dir, "/etc/muster"}
-	for _, path := range []string{c.File, c.Secrets, c.JWTKey, c.SecretDir, strings.TrimPrefix(c.Images.Auth, "file://"), c.Record, c.SnapshotDir} {
+	for _, path := range []string{c.File, c.Secrets, c.JWTKey, c.SecretDir, strings.TrimPrefix(c.Images.Auth, "file://"), c.Record, c.SnapshotDir, c.IngressCertDir} {
 		if path == "" || strings.HasPrefix(strings.TrimSpace(path), "{") { // docker_config may be inline JSON
 			continue
 		}

@@ -17,6 +17,8 @@ const (
 	RoleLabel = "role" // the effective role, limited by both membership and settings
 	// LeavingLabel marks a node that is about to leave. It is not elected, and is removed from the quorum.
 	LeavingLabel = "leaving"
+	// IngressLabel marks a node that runs the ingress proxy.
+	IngressLabel = "ingress"
 	// FaultLabel holds the disk error that keeps a running node from participating in the quorum.
 	FaultLabel = "fault"
 	// LostLabel marks a node that has lost its Raft log and its record of votes.

@@ -1,6 +1,8 @@
 package tlscert
 
 import (
+	"bytes"
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/hkdf"
@@ -126,15 +128,7 @@ func (a *Authority) Certify(public []byte, names []string, now time.Time) ([]byt
 	if len(names) == 0 || len(names) > maxNames {
 		return nil, fmt.Errorf("a certificate needs 1 to %d names, but %d were given", maxNames, len(names))
 	}
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return nil, err
-	}
-	leaf := &x509.Certificate{
-		SerialNumber: serial, Subject: pkix.Name{CommonName: names[0]},
-		NotBefore: now.Add(-24 * time.Hour), NotAfter: now.Add(Validity), // backdated to allow for clock skew
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-	}
+	leaf := newLeaf(names[0], now)
 	for _, name := range names {
 		if ip, err := netip.ParseAddr(name); err == nil {
 			leaf.IPAddresses = append(leaf.IPAddresses, ip.WithZone("").AsSlice())
@@ -145,4 +139,25 @@ func (a *Authority) Certify(public []byte, names []string, now time.Time) ([]byt
 		}
 	}
 	return x509.CreateCertificate(rand.Reader, leaf, a.certificate, key, a.key)
+}
+
+// CertifyHost issues a certificate for a host of the ingress, which may be a wildcard. The caller validates the host.
+func (a *Authority) CertifyHost(public crypto.PublicKey, host string, now time.Time) ([]byte, error) {
+	leaf := newLeaf(host, now)
+	leaf.DNSNames = []string{host}
+	return x509.CreateCertificate(rand.Reader, leaf, a.certificate, public, a.key)
+}
+
+// Issued reports whether a certificate names this CA as its issuer. It does not verify the signature.
+func (a *Authority) Issued(leaf *x509.Certificate) bool {
+	return bytes.Equal(leaf.AuthorityKeyId, a.certificate.SubjectKeyId)
+}
+
+// newLeaf returns the template of a server certificate. CreateCertificate gives it a random serial number.
+func newLeaf(name string, now time.Time) *x509.Certificate {
+	return &x509.Certificate{
+		Subject:   pkix.Name{CommonName: name},
+		NotBefore: now.Add(-24 * time.Hour), NotAfter: now.Add(Validity), // backdated to allow for clock skew
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+	}
 }

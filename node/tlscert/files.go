@@ -58,7 +58,7 @@ func (f *Files) read(now time.Time) error {
 	if f.current != nil && age == f.modTimes {
 		return nil
 	}
-	pair, err := loadKeyPair(f.certificate, f.key)
+	pair, err := LoadKeyPair(f.certificate, f.key)
 	if err != nil {
 		return fmt.Errorf("%s with %s: %w", f.certificate, f.key, err)
 	}
@@ -69,8 +69,8 @@ func (f *Files) read(now time.Time) error {
 	return nil
 }
 
-// loadKeyPair is tls.LoadX509KeyPair with errors that name the common mistakes.
-func loadKeyPair(certificateFile, keyFile string) (tls.Certificate, error) {
+// LoadKeyPair is tls.LoadX509KeyPair with errors that name the common mistakes.
+func LoadKeyPair(certificateFile, keyFile string) (tls.Certificate, error) {
 	chain, err := os.ReadFile(certificateFile)
 	key, keyErr := os.ReadFile(keyFile)
 	if err := errors.Join(err, keyErr); err != nil {

@@ -26,3 +26,8 @@ const (
 	ClusterCertificate CertificateSource = "cluster" // the cluster's CA
 	NoCertificate      CertificateSource = "none"    // the host is not served over HTTPS
 )
+
+// AllowsACME reports whether a host with this source may use a certificate from an ACME CA.
+func (s CertificateSource) AllowsACME() bool {
+	return s == ACMECertificate || s == AutoCertificate || s == ""
+}

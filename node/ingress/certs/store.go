@@ -1,0 +1,280 @@
+package certs
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/node/network/netmap/route"
+	"muster/node/tlscert"
+	"muster/offers/registry"
+)
+
+// StoreName is the registry store that holds the certificates.
+const StoreName = "ingress"
+
+// Keys of the stored entries. All values except the account key are chains with their private keys, in PEM form.
+const (
+	accountKey  = "account"  // the ACME account key, in SEC 1 form
+	fileKeys    = "file/"    // then the uploading node, a slash and the file's name
+	acmeKeys    = "acme/"    // then a digest of the directory URL, a slash and the host
+	clusterKeys = "cluster/" // then the host
+)
+
+const (
+	maxIssuedPerSync = 100 // limits the size of one write; the next request continues
+	maxOrderInterval = time.Hour
+)
+
+// Request is what an ingress node sends to the leader.
+type Request struct {
+	Have      string            `json:"have,omitempty"`      // Response.Digest of the node's current bundle
+	Files     map[string]string `json:"files,omitempty"`     // all of the operator's certificates on the node, by name
+	Directory string            `json:"directory,omitempty"` // the node's ACME CA
+	CanOrder  bool              `json:"can_order,omitempty"` // whether the node asks for a host to order a certificate for
+	Ordered   map[string]string `json:"ordered,omitempty"`   // new certificates from Directory, by host
+}
+
+// Response is the leader's response to a Request.
+type Response struct {
+	Digest     string  `json:"digest"`
+	Bundle     *Bundle `json:"bundle,omitempty"`     // nil if Digest equals Request.Have
+	Restricted bool    `json:"restricted,omitempty"` // the node's role allows only certificates of the cluster's CA
+	Order      string  `json:"order,omitempty"`      // a host for which the node should order a certificate now
+	AccountKey []byte  `json:"account_key,omitempty"`
+}
+
+// Member is the ingress node that has sent a Request.
+type Member struct {
+	Peer    string
+	Trusted bool                   // whether it may upload and receive file and ACME certificates
+	MayUse  func(host string) bool // whether it may have the cluster CA's certificate for a host
+}
+
+// Cluster is the leader's current state.
+type Cluster struct {
+	Entries   map[string][]byte                  // the content of the store; Sync modifies it
+	Hosts     map[string]route.CertificateSource // all exposed hosts
+	Authority *tlscert.Authority
+	IsIngress func(peer string) bool
+}
+
+// Store runs on the leader and is the only writer of the stored certificates.
+type Store struct {
+	read    func() (Cluster, error)
+	propose func(context.Context, *registry.Op) error
+	turn    chan struct{}        // held by the request that is being handled
+	orders  map[string]orderPace // by entry key; not stored, so a new leader retries immediately
+}
+
+// orderPace spaces out the orders for one certificate, whether they are still running or have failed.
+type orderPace struct {
+	next     time.Time
+	interval time.Duration
+}
+
+// NewStore returns a Store that reads and writes the replicated state through the given functions.
+func NewStore(read func() (Cluster, error), propose func(context.Context, *registry.Op) error) *Store {
+	return &Store{read: read, propose: propose, turn: make(chan struct{}, 1), orders: map[string]orderPace{}}
+}
+
+// Sync stores a node's new certificates, issues those of the cluster's CA that are due, and returns the node's bundle.
+func (s *Store) Sync(ctx context.Context, from Member, r Request) (Response, error) {
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return Response{}, context.Cause(ctx)
+	}
+	c, err := s.read()
+	if err != nil {
+		return Response{}, err
+	}
+	if !from.Trusted {
+		r = Request{Have: r.Have}
+	}
+	u := update{Cluster: c, now: time.Now()}
+	if err := u.apply(from.Peer, r); err != nil {
+		return Response{}, err
+	}
+	if len(u.writes) > 0 {
+		op := &registry.Op{Op: &registry.Op_UpdateEntries{UpdateEntries: &registry.UpdateEntries{Entries: u.writes}}}
+		if err := s.propose(ctx, op); err != nil {
+			return Response{}, fmt.Errorf("store ingress certificates: %w", err)
+		}
+	}
+	bundle, err := bundleFor(from, c.Entries)
+	if err != nil {
+		return Response{}, err
+	}
+	encoded, err := json.Marshal(bundle)
+	if err != nil {
+		return Response{}, err
+	}
+	out := Response{Digest: fmt.Sprintf("%x", sha256.Sum256(encoded)), Restricted: !from.Trusted}
+	if out.Digest != r.Have {
+		out.Bundle = &bundle
+	}
+	if r.CanOrder && r.Directory != "" {
+		if out.Order = s.assignOrder(c, r.Directory, u.now); out.Order != "" {
+			out.AccountKey = c.Entries[accountKey]
+		}
+	}
+	return out, nil
+}
+
+func bundleFor(m Member, entries map[string][]byte) (b Bundle, err error) {
+	b.PEM = map[string]string{}
+	for key, value := range entries {
+		host, fromCluster := strings.CutPrefix(key, clusterKeys)
+		if fromCluster && m.MayUse(host) || !fromCluster && m.Trusted && key != accountKey {
+			b.PEM[key] = string(value)
+		}
+	}
+	b.Thumbprint, err = thumbprint(entries[accountKey])
+	return b, err
+}
+
+// assignOrder returns a host that needs a certificate from an ACME CA and that no node has tried recently, or "". The
+// intervals stay below the limit of Let's Encrypt, which is five failed validations per host and hour.
+func (s *Store) assignOrder(c Cluster, directory string, now time.Time) string {
+	var files []*x509.Certificate
+	for key, value := range c.Entries {
+		if strings.HasPrefix(key, fileKeys) {
+			if leaf := leafOf(value); leaf != nil && now.Before(leaf.NotAfter) {
+				files = append(files, leaf)
+			}
+		}
+	}
+	maps.DeleteFunc(s.orders, func(_ string, p orderPace) bool { return now.Sub(p.next) > maxOrderInterval })
+	for _, host := range slices.Sorted(maps.Keys(c.Hosts)) {
+		key, source := acmeKey(directory, host), c.Hosts[host]
+		covers := func(leaf *x509.Certificate) bool { return leaf.VerifyHostname(host) == nil }
+		if !source.AllowsACME() || strings.HasPrefix(host, "*.") || now.Before(s.orders[key].next) ||
+			source != route.ACMECertificate && slices.ContainsFunc(files, covers) {
+			continue
+		}
+		if leaf := leafOf(c.Entries[key]); leaf == nil || renewalDue(leaf, now) {
+			interval := min(max(2*s.orders[key].interval, orderTimeout+time.Minute), maxOrderInterval)
+			s.orders[key] = orderPace{now.Add(interval), interval}
+			return host
+		}
+	}
+	return ""
+}
+
+// acmeKey includes the directory, so that a change from a staging CA to a production CA causes new orders.
+func acmeKey(directory, host string) string {
+	digest := sha256.Sum256([]byte(directory))
+	return fmt.Sprintf("%s%x/%s", acmeKeys, digest[:4], host)
+}
+
+// leafOf returns the first certificate of a stored entry, or nil if there is none.
+func leafOf(entry []byte) *x509.Certificate {
+	if block, _ := pem.Decode(entry); block != nil {
+		if leaf, err := x509.ParseCertificate(block.Bytes); err == nil {
+			return leaf
+		}
+	}
+	return nil
+}
+
+// update collects the writes that one request causes, and applies them to Entries.
+type update struct {
+	Cluster
+	now    time.Time
+	writes []*registry.Entry
+}
+
+// set writes an entry if it differs. A nil value deletes it.
+func (u *update) set(key string, value []byte) {
+	if slices.Equal(u.Entries[key], value) {
+		return
+	}
+	u.writes = append(u.writes, &registry.Entry{Store: new(StoreName), Key: &key, Value: value})
+	if u.Entries[key] = value; value == nil {
+		delete(u.Entries, key)
+	}
+}
+
+func (u *update) apply(peer string, r Request) error {
+	if u.Entries[accountKey] == nil { // also without ACME, so that all proxies have the thumbprint before any order
+		key, err := newKey()
+		if err != nil {
+			return err
+		}
+		der, err := x509.MarshalECPrivateKey(key)
+		if err != nil {
+			return err
+		}
+		u.set(accountKey, der)
+	}
+	for name, text := range r.Files {
+		u.set(fileKeys+peer+"/"+name, []byte(text))
+	}
+	for host, text := range r.Ordered {
+		u.set(acmeKey(r.Directory, host), []byte(text))
+	}
+	for key := range u.Entries {
+		if u.obsolete(key, peer, r.Files) {
+			u.set(key, nil)
+		}
+	}
+	return u.issue()
+}
+
+// obsolete reports whether an entry should be deleted. An ACME certificate stays until it expires, because CAs limit
+// how often they issue one for a host.
+func (u *update) obsolete(key, peer string, files map[string]string) bool {
+	if rest, ok := strings.CutPrefix(key, fileKeys); ok {
+		owner, name, _ := strings.Cut(rest, "/")
+		return owner == peer && files[name] == "" || !u.IsIngress(owner)
+	}
+	if host, ok := strings.CutPrefix(key, clusterKeys); ok {
+		return !usesClusterCA(u.Hosts[host])
+	}
+	if strings.HasPrefix(key, acmeKeys) {
+		leaf := leafOf(u.Entries[key])
+		return leaf == nil || u.now.After(leaf.NotAfter)
+	}
+	return false
+}
+
+func usesClusterCA(s route.CertificateSource) bool {
+	return s == route.AutoCertificate || s == route.ClusterCertificate
+}
+
+// issue creates the cluster CA's certificates that are missing, due for renewal, or signed by an earlier CA.
+func (u *update) issue() error {
+	issued := 0
+	for _, host := range slices.Sorted(maps.Keys(u.Hosts)) {
+		leaf := leafOf(u.Entries[clusterKeys+host])
+		if !usesClusterCA(u.Hosts[host]) || leaf != nil && u.Authority.Issued(leaf) && !renewalDue(leaf, u.now) {
+			continue
+		}
+		key, err := newKey()
+		if err != nil {
+			return err
+		}
+		der, err := u.Authority.CertifyHost(key.Public(), host, u.now)
+		if err != nil {
+			return fmt.Errorf("issue a certificate for %s: %w", host, err)
+		}
+		text, err := encodePair([][]byte{der}, key)
+		if err != nil {
+			return err
+		}
+		u.set(clusterKeys+host, []byte(text))
+		if issued++; issued == maxIssuedPerSync {
+			break
+		}
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+package ingress
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"muster/node/ingress/certs"
+	"muster/node/ingress/proxy"
+	"muster/node/network/companion"
+)
+
+const (
+	// ProcessName is the name of the proxy process, and of its socket and log in the network directory.
+	ProcessName = "muster-ingress"
+	// Command is the hidden subcommand of muster that calls Main.
+	Command = "ingress-proxy"
+)
+
+// Config configures an Ingress. New sets the Dir fields of Proxy and Certificates, and Certificates.Listening.
+type Config struct {
+	Proxy        proxy.Config
+	Certificates certs.Config
+	Detach       func(pid int) error // see companion.Config
+}
+
+// Status describes the ingress of one node.
+type Status struct {
+	Process      companion.Status   `json:"process"`
+	Ports        []uint16           `json:"ports"` // the ports that the proxy listens on
+	Certificates []certs.HostStatus `json:"certificates"`
+	Problems     []string           `json:"problems,omitempty"`
+}
+
+// Ingress runs the ingress of one node.
+type Ingress struct {
+	cfg     proxy.Config
+	process *companion.Supervisor
+	syncer  *certs.Syncer
+}
+
+// filesDir returns the directory of the certificates and the proxy's status.
+func filesDir(networkDir string) string { return filepath.Join(networkDir, "ingress") }
+
+// New returns an Ingress, and creates its directory.
+func New(cfg Config, log *slog.Logger) (*Ingress, error) {
+	cfg.Proxy.Dir = filesDir(cfg.Proxy.MapDir)
+	if err := os.MkdirAll(cfg.Proxy.Dir, 0o700); err != nil {
+		return nil, fmt.Errorf("ingress: %w", err)
+	}
+	argument, err := json.Marshal(cfg.Proxy)
+	if err != nil {
+		return nil, err
+	}
+	i := &Ingress{cfg: cfg.Proxy, process: companion.New(companion.Config{
+		Dir: cfg.Proxy.MapDir, Name: ProcessName, Args: []string{Command, string(argument)}, Detach: cfg.Detach, Log: log,
+	})}
+	cfg.Certificates.Dir = cfg.Proxy.Dir
+	cfg.Certificates.Listening = func() bool { return slices.Contains(i.proxyStatus().Ports, i.cfg.HTTPPort) }
+	i.syncer = certs.NewSyncer(cfg.Certificates, log)
+	return i, nil
+}
+
+// Run works until ctx is done. It leaves the proxy running.
+func (i *Ingress) Run(ctx context.Context) error {
+	var syncing sync.WaitGroup
+	defer syncing.Wait()
+	syncing.Go(func() { i.syncer.Run(ctx) })
+	return i.process.Run(ctx)
+}
+
+// Status returns the current state of the proxy and the certificates.
+func (i *Ingress) Status() Status {
+	p := i.proxyStatus()
+	hosts, problems := i.syncer.Status()
+	s := Status{Process: i.process.Status(), Ports: p.Ports, Certificates: hosts, Problems: append(p.Problems, problems...)}
+	if s.Process.Error != "" {
+		s.Problems = append(s.Problems, s.Process.Error)
+	}
+	return s
+}
+
+// proxyStatus returns what the proxy has reported, or nothing if it is not running.
+func (i *Ingress) proxyStatus() (s proxy.Status) {
+	if !i.process.Status().Running {
+		return s
+	}
+	data, err := os.ReadFile(filepath.Join(i.cfg.Dir, proxy.StatusFile))
+	if err == nil {
+		err = json.Unmarshal(data, &s)
+	}
+	if err != nil {
+		s.Problems = []string{"failed to read the status of the proxy: " + err.Error()}
+	}
+	return s
+}
+
+// Remove stops the proxy of a node that is no longer an ingress node, and deletes its certificates.
+func Remove(ctx context.Context, networkDir string) error {
+	if _, err := os.Stat(filesDir(networkDir)); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err := companion.Stop(ctx, networkDir, ProcessName); err != nil {
+		return err
+	}
+	return os.RemoveAll(filesDir(networkDir))
+}
+
+// Main runs the proxy process. argument is the one that follows Command.
+func Main(ctx context.Context, argument string) error {
+	var cfg proxy.Config
+	if err := json.Unmarshal([]byte(argument), &cfg); err != nil {
+		return fmt.Errorf("configuration of the ingress proxy: %w", err)
+	}
+	ctx, process, err := companion.Attach(ctx, cfg.MapDir, ProcessName)
+	if err != nil {
+		return err
+	}
+	return proxy.New(cfg, process, slog.New(slog.NewTextHandler(os.Stderr, nil))).Run(ctx)
+}

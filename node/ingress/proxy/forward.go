@@ -1,0 +1,213 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	responseHeaderTimeout = 5 * time.Minute // long enough for long polling; h2c streams have no limit
+	backendIdleTimeout    = 30 * time.Second
+	maxIdlePerBackend     = 256
+	// unacknowledgedTimeout closes a connection to a backend whose machine has stopped acknowledging data. The kernel's
+	// default is about 15 minutes.
+	unacknowledgedTimeout = time.Minute
+)
+
+// newTransport returns the connection pool for backends that speak HTTP/1.1, or HTTP/2 without TLS.
+func newTransport(h2c bool) *http.Transport {
+	dialer := &net.Dialer{Timeout: dialTimeout, Control: func(_, _ string, c syscall.RawConn) (err error) {
+		return errors.Join(c.Control(func(fd uintptr) {
+			err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT,
+				int(unacknowledgedTimeout.Milliseconds()))
+		}), err)
+	}}
+	t := &http.Transport{
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			return dial(ctx, dialer, address)
+		},
+		Protocols: &http.Protocols{}, DisableCompression: true, ExpectContinueTimeout: time.Second,
+		MaxIdleConnsPerHost: maxIdlePerBackend, IdleConnTimeout: backendIdleTimeout,
+	}
+	if t.Protocols.SetUnencryptedHTTP2(h2c); !h2c {
+		t.Protocols.SetHTTP1(true)
+		t.ResponseHeaderTimeout = responseHeaderTimeout
+	}
+	return t
+}
+
+// forward sends a request to a backend of its route and copies the response.
+func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, route *pool) {
+	if r.ProtoMajor == 1 && r.ContentLength != 0 {
+		// Otherwise the server discards the rest of the request body when the response begins.
+		_ = http.NewResponseController(w).EnableFullDuplex() // always supported for HTTP/1
+	}
+	(&httputil.ReverseProxy{
+		Transport: routeTransport{p, route}, Rewrite: rewrite, ModifyResponse: closeIfBodyUnread,
+		BufferPool: &p.buffers, ErrorLog: p.debugLog,
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) { p.forwardingFailed(w, r, route, err) },
+	}).ServeHTTP(w, r)
+}
+
+// rewrite replaces the forwarding headers, because a client can send any value in them.
+func rewrite(r *httputil.ProxyRequest) {
+	h := r.Out.Header
+	for name := range h {
+		if strings.HasPrefix(name, "X-Forwarded-") {
+			delete(h, name)
+		}
+	}
+	r.SetXForwarded()
+	h["X-Real-Ip"] = h["X-Forwarded-For"]
+	if _, port, err := net.SplitHostPort(r.In.Host); err == nil {
+		h["X-Forwarded-Port"] = []string{port}
+	} else if r.In.TLS != nil {
+		h["X-Forwarded-Port"] = []string{"443"}
+	} else {
+		h["X-Forwarded-Port"] = []string{"80"}
+	}
+	// After an upgrade to HTTP/2, the client could request any path without being routed.
+	if strings.Contains(strings.ToLower(h.Get("Upgrade")), "h2c") {
+		h.Del("Upgrade")
+		h.Del("Connection")
+		h.Del("Http2-Settings")
+	}
+	r.Out.URL.Scheme, r.Out.URL.RawQuery = "http", r.In.URL.RawQuery // ReverseProxy drops parameters with semicolons
+}
+
+// closeIfBodyUnread closes an HTTP/1 connection after a response that began before the request body ended. In full
+// duplex mode, the server cannot reuse a connection with an unread body.
+func closeIfBodyUnread(r *http.Response) error {
+	if body, ok := r.Request.Body.(*requestBody); ok && r.Request.ProtoMajor == 1 && !body.finished.Load() {
+		r.Header.Set("Connection", "close")
+	}
+	return nil
+}
+
+func (p *Proxy) forwardingFailed(w http.ResponseWriter, r *http.Request, route *pool, err error) {
+	if r.ProtoMajor == 1 && r.ContentLength != 0 {
+		w.Header().Set("Connection", "close") // see closeIfBodyUnread
+	}
+	switch {
+	case errors.Is(err, errNoBackend):
+		w.Header().Set("Retry-After", "5")
+		errorPage(w, http.StatusServiceUnavailable, "The service has no instance that is ready.")
+	case isResponseTimeout(err):
+		errorPage(w, http.StatusGatewayTimeout, "The service did not respond in time.")
+	default:
+		errorPage(w, http.StatusBadGateway, "The connection to the service failed.")
+	}
+	if r.Context().Err() == nil {
+		p.logFailure(route.key(), err)
+	}
+}
+
+// logFailure logs at most one failed request per second.
+func (p *Proxy) logFailure(key poolKey, err error) {
+	p.failureLog.Do(func() { p.log.Warn("failed to forward to a service", "route", key.String(), "err", err) })
+}
+
+func isResponseTimeout(err error) bool {
+	_, notConnected := errors.AsType[dialError](err)
+	e, ok := errors.AsType[net.Error](err)
+	return ok && e.Timeout() && !notConnected
+}
+
+// routeTransport sends a request to one of a route's backends.
+type routeTransport struct {
+	proxy *Proxy
+	route *pool
+}
+
+// RoundTrip retries any request after a failure to connect. After other failures, the backend may have processed the
+// request, so only one with a safe method and no body is sent again.
+func (t routeTransport) RoundTrip(r *http.Request) (response *http.Response, err error) {
+	transport := t.proxy.http1
+	if t.route.H2C && r.Header.Get("Upgrade") == "" {
+		transport = t.proxy.h2c
+	}
+	safe := r.Body == nil && (r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions)
+	err = t.proxy.tryBackends(r.Context(), t.route.key(), func(b *backend) (retry bool, err error) {
+		out, url := *r, *r.URL
+		out.URL, url.Host = &url, b.address
+		var body *requestBody
+		if r.Body != nil {
+			body = &requestBody{from: r.Body}
+			out.Body = body
+		}
+		if response, err = transport.RoundTrip(&out); err == nil {
+			return false, nil
+		}
+		_, notConnected := errors.AsType[dialError](err)
+		return notConnected && (body == nil || body.abandon()) || safe && !isResponseTimeout(err), err
+	})
+	return response, err
+}
+
+// requestBody lends a client's request body to one attempt. The transport closes the body when an attempt fails, but
+// the next attempt can use it if nothing was read.
+type requestBody struct {
+	from     io.ReadCloser
+	state    atomic.Int32
+	finished atomic.Bool
+}
+
+// The states of a requestBody.
+const (
+	bodyUnread = iota
+	bodyInUse
+	bodyAbandoned
+)
+
+func (b *requestBody) Read(p []byte) (int, error) {
+	if b.state.CompareAndSwap(bodyUnread, bodyInUse); b.state.Load() == bodyAbandoned {
+		return 0, http.ErrBodyReadAfterClose
+	}
+	if b.finished.Load() {
+		return 0, io.EOF // the server may have closed the body already
+	}
+	n, err := b.from.Read(p)
+	if err == io.EOF {
+		b.finished.Store(true)
+	}
+	return n, err
+}
+
+// Close closes the client's body only if this attempt has used it. That interrupts a pending Read.
+func (b *requestBody) Close() error {
+	if b.abandon() {
+		return nil
+	}
+	return b.from.Close()
+}
+
+// abandon prevents this attempt from reading the body, and reports whether the body is still unread.
+func (b *requestBody) abandon() bool {
+	b.state.CompareAndSwap(bodyUnread, bodyAbandoned)
+	return b.state.Load() == bodyAbandoned
+}
+
+// bufferPool reuses the buffers that responses are copied through.
+type bufferPool struct{ pool sync.Pool }
+
+type buffer [32 << 10]byte
+
+func (p *bufferPool) Get() []byte {
+	if b, ok := p.pool.Get().(*buffer); ok {
+		return b[:]
+	}
+	return new(buffer)[:]
+}
+
+func (p *bufferPool) Put(b []byte) { p.pool.Put((*buffer)(b)) }

@@ -1,0 +1,93 @@
+package proxy
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"slices"
+
+	"muster/isolate/durable"
+)
+
+// StatusFile is the name of the file in Config.Dir that holds the proxy's Status.
+const StatusFile = "status.json"
+
+// Status is what the proxy reports to the daemon.
+type Status struct {
+	Ports    []uint16 `json:"ports"`              // the ports that the proxy listens on
+	Problems []string `json:"problems,omitempty"` // such as a port that is in use
+}
+
+// updateListeners opens and closes listeners to match the routes, and returns the problems. Established connections
+// are not affected.
+func (p *Proxy) updateListeners(ctx context.Context) (problems []string) {
+	wanted := map[uint16]bool{p.cfg.HTTPPort: true, p.cfg.HTTPSPort: true}
+	for key := range p.table.Load().pools {
+		switch {
+		case key.listen == 0:
+		case wanted[key.listen] || slices.Contains(p.cfg.Reserved, key.listen):
+			problems = append(problems, fmt.Sprintf("cannot expose TCP port %d: the node itself uses it", key.listen))
+		default:
+			wanted[key.listen] = true
+		}
+	}
+	for port, l := range p.listeners {
+		if !wanted[port] {
+			l.Close()
+			delete(p.listeners, port)
+		}
+	}
+	for port := range wanted {
+		if p.listeners[port] != nil {
+			continue
+		}
+		l, err := p.sockets.Listen("tcp", netip.AddrPortFrom(p.cfg.Address, port).String())
+		if err != nil {
+			problems = append(problems, err.Error())
+			continue
+		}
+		p.listeners[port] = l
+		p.running.Go(func() { p.serve(ctx, l, port) })
+	}
+	return problems
+}
+
+// serve accepts connections until l is closed.
+func (p *Proxy) serve(ctx context.Context, l net.Listener, port uint16) {
+	// Serve retries temporary errors, so it returns only when the listener is closed.
+	switch port {
+	case p.cfg.HTTPPort:
+		_ = p.server.Serve(l)
+	case p.cfg.HTTPSPort:
+		_ = p.server.Serve(tls.NewListener(l, p.tls))
+	default:
+		p.serveTCP(ctx, l, port)
+	}
+}
+
+// report logs new problems and writes the status file if the status has changed.
+func (p *Proxy) report(problems []string) {
+	slices.Sort(problems)
+	s := Status{Ports: slices.Sorted(maps.Keys(p.listeners)), Problems: problems}
+	if slices.Equal(s.Ports, p.status.Ports) && slices.Equal(s.Problems, p.status.Problems) {
+		return
+	}
+	for _, problem := range problems {
+		if !slices.Contains(p.status.Problems, problem) {
+			p.log.Warn("ingress is degraded", "err", problem)
+		}
+	}
+	p.status = s
+	data, err := json.Marshal(s)
+	if err == nil {
+		err = durable.Swap(filepath.Join(p.cfg.Dir, StatusFile), data, 0o600)
+	}
+	if err != nil {
+		p.log.Warn("failed to write the ingress status", "err", err)
+	}
+}
