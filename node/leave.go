@@ -117,5 +117,6 @@ func (n *Node) watchRemoval(ctx context.Context) error {
 		}
 	}
 	n.agent.Abandon("this node was removed from the cluster")
+	close(n.network.removed)
 	return nil
 }

@@ -30,6 +30,9 @@ type Machine struct {
 	ClusterNetwork bool
 	NetworkOff     error
 
+	// Detach moves a companion process out of the daemon's cgroups. It may be nil.
+	Detach func(pid int) error
+
 	// Spare evicts data that is cached for future tasks. If all is true it evicts everything that is unused, otherwise
 	// only enough to relieve the disk. It is nil if nothing is cached.
 	Spare func(ctx context.Context, all bool) error

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"muster/consensus"
+	"muster/node/ingress"
 	"muster/node/network"
 	"muster/node/network/ipam"
 	"muster/node/network/netmap"
@@ -22,6 +23,8 @@ type clusterNetwork struct {
 	local    *network.Local
 	leader   *network.Leader
 	follower *network.Follower
+	ingress  *ingress.Ingress // nil unless this is an ingress node
+	removed  chan struct{}    // closed when the node has been removed from the cluster
 }
 
 func (n *Node) newClusterNetwork() (*clusterNetwork, error) {
@@ -30,6 +33,10 @@ func (n *Node) newClusterNetwork() (*clusterNetwork, error) {
 		return nil, err
 	}
 	c := &clusterNetwork{local: network.LoadLocal(n.cfg.ClusterNetworkDir(), netmap.NodeID(n.mesh.ID()), n.log)}
+	c.removed = make(chan struct{})
+	if c.ingress, err = n.newIngress(c.local); err != nil {
+		return nil, err
+	}
 	c.leader = network.NewLeader(network.Cluster{
 		Read: n.quorum.Read, Propose: n.registrar.Propose, Views: n.views,
 		MachineAddress: func(id netmap.NodeID) netip.Addr {
@@ -39,6 +46,7 @@ func (n *Node) newClusterNetwork() (*clusterNetwork, error) {
 	}, pool, n.log)
 	follow := network.FollowerConfig{
 		Local: c.local, Locator: leaderLocator{n.mesh.Directory()}, Dial: n.dialNetworkMap, Log: n.log,
+		Ingress: n.cfg.IngressNode,
 		InQuorum: func() (bool, <-chan struct{}) {
 			changed := n.quorum.Changed()
 			return n.quorum.Status().Role != consensus.Outsider, changed
@@ -61,6 +69,7 @@ func (n *Node) runClusterNetwork(ctx context.Context) error {
 		return nil
 	case <-n.mesh.Ready():
 	}
+	components.Go(func() { n.runIngress(ctx) })
 	return n.network.follower.Run(ctx)
 }
 
@@ -93,7 +102,7 @@ func (n *Node) serveNetworkMap(ctx context.Context, s host.Stream) {
 func (n *Node) networkReport(ctx context.Context) (*ipam.Report, <-chan struct{}, error) {
 	self, _ := n.mesh.Directory().Node(n.mesh.ID())
 	r := &ipam.Report{
-		Name: n.cfg.Name, Hostname: n.cfg.Hostname, Site: n.cfg.Site, Needs: 1,
+		Name: n.cfg.Name, Hostname: n.cfg.Hostname, Site: n.cfg.Site, Ingress: n.cfg.IngressNode, Needs: 1,
 		Machine: peers.MachineAddress(self), Endpoints: peers.UDPAddresses(self.Addresses),
 	}
 	if m, _ := n.network.local.Map(); m.Local() != nil {

@@ -30,6 +30,7 @@ import (
 	"muster/node/dns"
 	"muster/node/frameworks/placement"
 	"muster/node/gateway"
+	"muster/node/ingress"
 	"muster/node/link"
 	"muster/node/master"
 	"muster/node/peers"
@@ -296,7 +297,7 @@ func (n *Node) Run(ctx context.Context) error {
 	stopMesh()
 	err = errors.Join(err, <-meshEnded)
 	if errors.Is(err, ErrLeft) {
-		err = errors.Join(err, DeleteIdentity(n.cfg))
+		err = errors.Join(err, DeleteIdentity(n.cfg), ingress.Remove(context.WithoutCancel(ctx), n.cfg.ClusterNetworkDir()))
 	}
 	if errors.Is(err, ErrEpoch) {
 		err = errors.Join(err, n.adoptEpoch())

@@ -69,11 +69,11 @@ func New(cfg Config, log *slog.Logger) (*Ingress, error) {
 }
 
 // Run works until ctx is done. It leaves the proxy running.
-func (i *Ingress) Run(ctx context.Context) error {
+func (i *Ingress) Run(ctx context.Context) {
 	var syncing sync.WaitGroup
 	defer syncing.Wait()
 	syncing.Go(func() { i.syncer.Run(ctx) })
-	return i.process.Run(ctx)
+	_ = i.process.Run(ctx) // logs its failures and always returns nil
 }
 
 // Status returns the current state of the proxy and the certificates.
@@ -102,12 +102,17 @@ func (i *Ingress) proxyStatus() (s proxy.Status) {
 	return s
 }
 
-// Remove stops the proxy of a node that is no longer an ingress node, and deletes its certificates.
-func Remove(ctx context.Context, networkDir string) error {
+// Stop stops the proxy of a node whose daemon is not running. The certificates stay.
+func Stop(ctx context.Context, networkDir string) error {
 	if _, err := os.Stat(filesDir(networkDir)); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err := companion.Stop(ctx, networkDir, ProcessName); err != nil {
+	return companion.Stop(ctx, networkDir, ProcessName)
+}
+
+// Remove stops the proxy of a node that is no longer an ingress node, and deletes its certificates.
+func Remove(ctx context.Context, networkDir string) error {
+	if err := Stop(ctx, networkDir); err != nil {
 		return err
 	}
 	return os.RemoveAll(filesDir(networkDir))

@@ -14,6 +14,7 @@ import (
 	"muster/isolate/gpu"
 	"muster/isolate/network"
 	"muster/isolate/runc"
+	"muster/isolate/runc/state"
 	"muster/isolate/secret"
 	"muster/isolate/volume"
 	"muster/node"
@@ -137,6 +138,7 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 		Driver:  measuredDriver{isolate.WithSteps(driver, steps...), source},
 		Control: driver, Attacher: driver, Source: source, Fetched: fetcher.Stats, Images: images, Names: server, Spare: spare,
 		SpareRetained: images.CollectRetained, ClusterNetwork: networkOff == nil, NetworkOff: networkOff,
+		Detach: func(pid int) error { return state.MoveToShimCgroup("/"+cfg.CgroupRoot, pid) },
 	}, done, nil
 }
 

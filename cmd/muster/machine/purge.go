@@ -15,10 +15,11 @@ import (
 	"muster/isolate"
 	"muster/isolate/gpu"
 	"muster/node/config"
+	"muster/node/ingress"
 )
 
 // EndTasks destroys the containers of a node whose daemon has stopped, and returns their number. If grace is positive,
-// it first sends SIGTERM and waits up to that long.
+// it first sends SIGTERM and waits up to that long. It also stops the ingress proxy.
 func EndTasks(ctx context.Context, cfg config.Config, grace time.Duration) (int, error) {
 	log := slog.New(slog.DiscardHandler)
 	runner, err := openDriver(cfg, &gpu.Driver{}, log)
@@ -43,7 +44,7 @@ func EndTasks(ctx context.Context, cfg config.Config, grace time.Duration) (int,
 	ctx = context.WithoutCancel(ctx)
 	gently, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
-	var errs []error
+	errs := []error{ingress.Stop(ctx, cfg.ClusterNetworkDir())}
 	for _, level := range byDepth(ids) {
 		if grace > 0 {
 			terminate(gently, driver, level)
