@@ -10,7 +10,7 @@ import (
 	"muster/node/agent"
 	"muster/node/api"
 	"muster/node/config"
-	"muster/node/dns"
+	"muster/node/dns/nameserver"
 	"muster/node/peers"
 	"muster/offers/registry"
 	"muster/telemetry"
@@ -24,7 +24,7 @@ type Machine struct {
 	Source   telemetry.Source
 	Fetched  func() fetch.Stats // returns the fetcher's statistics; nil if there is no fetcher
 	Images   ImageStore         // nil if containers with images are not supported
-	Names    *dns.Server        // nil if this node does not serve DNS
+	Names    *nameserver.Server // nil if this node does not serve DNS
 
 	// ClusterNetwork is true if the node takes part in the cluster network. Otherwise NetworkOff may hold the reason.
 	ClusterNetwork bool

@@ -12,6 +12,7 @@ import (
 
 	"muster/node/dns"
 	"muster/node/frameworks/services"
+	"muster/node/network/netmap"
 	"muster/node/peers"
 	"muster/offers/registry"
 	"muster/telemetry/metrics"
@@ -48,11 +49,11 @@ func (s *nameSource) Cluster(ctx context.Context) (dns.Cluster, error) {
 	if _, complete := n.mesh.Directory().Feed(time.Now()); !complete || !n.mesh.Directory().IsVoter(n.mesh.ID()) {
 		n.mesh.AwaitDirectory(ctx)
 	}
-	c := dns.Cluster{View: v, Awaited: n.views.Awaited(v), NameServer: n.machine.Names.For(netip.Addr{})}
+	c := dns.Cluster{View: v, Awaited: n.views.Awaited(v), NameServer: n.machine.Names.Address()}
 	leader, byHostname := n.peers.Leadership().Leader, map[string]netip.Addr{}
 	for _, d := range n.mesh.Directory().Nodes() {
 		m := dns.Machine{
-			Agent: d.Labels[peers.AgentLabel], Address: peers.MachineAddress(d),
+			Node: netmap.NodeID(d.Peer), Agent: d.Labels[peers.AgentLabel], Address: peers.MachineAddress(d),
 			Leads: d.Peer == leader, Local: d.Peer == n.mesh.ID(), NoVote: !registry.MayVote(d.Labels[peers.RoleLabel]),
 		}
 		if api, err := netip.ParseAddrPort(d.API); err == nil {
@@ -65,6 +66,12 @@ func (s *nameSource) Cluster(ctx context.Context) (dns.Cluster, error) {
 	}
 	c.Hostnames, c.Indexes = s.lookups.Hostnames(ctx, v, byHostname), s.lookups.InstanceIndexes(ctx, v)
 	return c, nil
+}
+
+// networkMap returns the node's current network map.
+func (n *Node) networkMap() *netmap.Map {
+	m, _ := n.network.local.Map()
+	return m
 }
 
 // storedInstanceIndexes returns the index of each service task by its ID, from this node's replicated state.
@@ -105,8 +112,9 @@ func (n *Node) dnsGauges(emit metrics.Emit) {
 		emit("dns/listening", 0)
 		return
 	}
-	servers, failing := n.machine.Names.Forwarding()
+	status := n.machine.Names.Status()
 	emit("dns/listening", 1)
-	emit("dns/upstream_servers", float64(servers))
-	emit("dns/upstream_failing", map[bool]float64{true: 1}[failing])
+	emit("dns/upstream_servers", float64(status.Upstreams))
+	emit("dns/upstream_failing", map[bool]float64{true: 1}[status.UpstreamFailing])
+	emit("dns/delegated", map[bool]float64{true: 1}[status.Delegated])
 }

@@ -8,7 +8,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -17,12 +16,13 @@ import (
 
 	"muster/consensus"
 	"muster/node/dns"
+	"muster/node/dns/record"
 	"muster/node/peers"
 	"muster/p2p/directory"
 )
 
 const (
-	dnsEntryPath    = "/muster/v1/dns-entry" // where voters serve a dns.Entry to other members
+	dnsEntryPath    = "/muster/v1/dns-entry" // where voters serve a record.Entry to other members
 	dnsEntryTimeout = 3 * time.Second        // timeout for a request to one voter
 	maxDNSEntrySize = 16 << 20               // maximum size of a response in bytes
 )
@@ -57,20 +57,20 @@ func (v *nameVoters) BuildsRecords() bool {
 
 func (v *nameVoters) Self() dns.Client {
 	agent, _ := v.node.agentID.Load().(string)
-	return dns.Client{Agent: agent, NameServer: v.node.machine.Names.For(netip.Addr{})}
+	return dns.Client{Agent: agent, NameServer: v.node.machine.Names.Address()}
 }
 
 // Lookup queries the voters in turn until one has current records. If none has, it returns the newest of their entries.
-func (v *nameVoters) Lookup(ctx context.Context, name string, c dns.Client) (dns.Entry, error) {
+func (v *nameVoters) Lookup(ctx context.Context, name string, c dns.Client) (record.Entry, error) {
 	// If no voters are known, the daemon has just started, so wait for a leader.
 	if len(v.node.peers.Leadership().Voters) == 0 {
 		v.node.leader.AwaitLeader(ctx)
 	}
-	var newest *dns.Entry
+	var newest *record.Entry
 	err := errNoVoter
 	for _, voter := range v.candidates() {
-		var e dns.Entry
-		if e, err = v.request(ctx, voter, name, c); err == nil && !e.Leaderless {
+		var e record.Entry
+		if e, err = v.request(ctx, voter, name, c); err == nil && !e.Leaderless && v.canLocalize(e) {
 			return e, nil
 		}
 		v.preferred.Store(rand.Uint32())
@@ -81,7 +81,13 @@ func (v *nameVoters) Lookup(ctx context.Context, name string, c dns.Client) (dns
 	if newest != nil {
 		return *newest, nil
 	}
-	return dns.Entry{}, err
+	return record.Entry{}, err
+}
+
+// canLocalize reports whether an entry has all the data that this node needs. In the cluster network, that excludes the
+// entries of a voter that has not been upgraded yet.
+func (v *nameVoters) canLocalize(e record.Entry) bool {
+	return e.Locations != nil || v.node.networkMap().Local() == nil
 }
 
 // candidates returns the responsive voters in the order in which to query them. The leader comes last, to keep load off
@@ -102,7 +108,7 @@ func (v *nameVoters) candidates() (out []directory.Node) {
 	return slices.Concat(out[first:], out[:first], leader)
 }
 
-func (v *nameVoters) request(ctx context.Context, to directory.Node, name string, c dns.Client) (dns.Entry, error) {
+func (v *nameVoters) request(ctx context.Context, to directory.Node, name string, c dns.Client) (record.Entry, error) {
 	ctx, cancel := context.WithTimeout(ctx, dnsEntryTimeout)
 	defer cancel()
 	query := url.Values{"name": {name}, "agent": {c.Agent}}
@@ -112,10 +118,10 @@ func (v *nameVoters) request(ctx context.Context, to directory.Node, name string
 	what := &url.URL{Scheme: "http", Host: "member", Path: dnsEntryPath, RawQuery: query.Encode()}
 	response, err := v.node.peers.Request(ctx, http.MethodGet, what, to)
 	if err != nil {
-		return dns.Entry{}, err
+		return record.Entry{}, err
 	}
 	defer response.Body.Close()
-	var e dns.Entry
+	var e record.Entry
 	switch body, err := io.ReadAll(io.LimitReader(response.Body, maxDNSEntrySize)); {
 	case err != nil:
 		return e, fmt.Errorf("node %s: %w", to.Name, err)

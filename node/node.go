@@ -182,7 +182,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	}
 	n.names = n.newResolver()
 	if m.Names != nil {
-		m.Names.Answer(n.names)
+		m.Names.Answer(n.names, n.networkMap)
 	}
 	n.registerMetrics()
 	return n, nil
@@ -282,6 +282,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.views.Run(ctx) })
 	g.Go(func() error { return n.names.Run(ctx) })
 	g.Go(func() error { return n.runClusterNetwork(ctx) })
+	g.Go(func() error { return n.machine.Names.Run(ctx) })
 	g.Go(func() error { return n.serveMembers(ctx) })
 	g.Go(func() error { return n.serveAgent(ctx) })
 	g.Go(func() error { return n.serveServices(ctx) })

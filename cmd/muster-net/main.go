@@ -30,7 +30,7 @@ type environment struct {
 }
 
 // constructors lists the functions that create the services.
-var constructors = []func(environment) (service, error){}
+var constructors = []func(environment) (service, error){newDNSService}
 
 func main() {
 	dir := flag.String("dir", "", "the node's network directory")

@@ -98,7 +98,7 @@ var mayImport = map[string][]string{
 	"node/master":    {"offers", "node/link", "node/hugepages", "node/recording"},
 	"node/recording": {"offers"},
 	"node/tlscert":   {"isolate/durable"},
-	"node/dns":       {"isolate/isolatetest", "offers/mesos", "offers/protocol", "offers/resource", "offers/view"},
+	"node/dns":       {"node/network/netmap", "offers/mesos", "offers/protocol", "offers/resource", "offers/view"},
 	"node/link":      {"p2p", "offers/protocol", "offers/view", "offers/mesos"},
 	"node/gateway":   {"node/link", "offers", "telemetry/metrics"},
 
@@ -112,6 +112,8 @@ var mayImport = map[string][]string{
 	"node/api/ui":        {},
 
 	"node/network/netmap":    {},
+	"node/dns/record":        {"node/network/netmap"},
+	"node/dns/nameserver":    {"node/dns/record", "node/network/companion", "node/network/netmap", "isolate/durable", "isolate/isolatetest"},
 	"node/network/companion": {"isolate/durable"},
 
 	"node/ingress":       {"node/network/companion"},

@@ -26,6 +26,12 @@ type Config struct {
 	// Resolver returns the address of the cluster's DNS server for containers behind gateway. An invalid gateway stands
 	// for the host's network. If Resolver is nil or returns an invalid address, there is no cluster DNS server.
 	Resolver func(gateway netip.Addr) netip.Addr
+	// ClusterDomain is the domain in which that server has the services' short names. If it is set, containers that use
+	// the server get search domains for their group.
+	ClusterDomain string
+	// LocalHost returns the host name under which other nodes reach this node's tasks, and the machine's address. The
+	// address is invalid if the node is not in the cluster network. LocalHost may be nil.
+	LocalHost func() (name string, address netip.Addr)
 
 	PortWait time.Duration // how long to wait for host ports that another container may soon release [30s]
 }
@@ -41,7 +47,9 @@ type parsedConfig struct {
 	dns    defaultDNS
 	wait   time.Duration
 
-	resolver func(netip.Addr) netip.Addr
+	resolver      func(netip.Addr) netip.Addr
+	clusterDomain string
+	localHost     func() (string, netip.Addr)
 }
 
 func (c Config) parse() (p parsedConfig, err error) {
@@ -52,6 +60,10 @@ func (c Config) parse() (p parsedConfig, err error) {
 	p.resolver = c.Resolver
 	if p.resolver == nil {
 		p.resolver = func(netip.Addr) netip.Addr { return netip.Addr{} }
+	}
+	p.clusterDomain, p.localHost = c.ClusterDomain, c.LocalHost
+	if p.localHost == nil {
+		p.localHost = func() (string, netip.Addr) { return "", netip.Addr{} }
 	}
 	if c.Subnet != "" {
 		p.subnet, err = netip.ParsePrefix(c.Subnet)

@@ -83,10 +83,13 @@ func (s *Step) resolv(spec *isolate.Spec, r *record) ([]byte, error) {
 			cluster = s.cfg.resolver(bridge.Gateway(*r.Joined[i].Lease))
 		}
 		if cluster.IsValid() && len(asked.Nameservers) == 0 {
-			host = host.only(cluster)
+			host = s.withClusterDNS(host, cluster, spec)
 		}
 		if len(host.Nameservers) == 0 && len(asked.Nameservers) == 0 && len(r.Joined) > 0 {
-			s.log.Warn("container has no name server because this machine's name servers are on loopback addresses; set default_container_dns", "container_id", spec.ID)
+			s.warnNoNameServer.Do(func() {
+				s.log.Warn("containers with their own network have no name server, because /etc/resolv.conf lists "+
+					"none that they can reach; set default_container_dns", "container_id", spec.ID)
+			})
 		}
 		out = host
 	}

@@ -1,7 +1,6 @@
 package network
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -11,9 +10,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"muster/isolate"
-	"muster/isolate/durable"
 	"muster/isolate/network/bridge"
 	"muster/isolate/network/netns"
 )
@@ -24,6 +23,8 @@ type Step struct {
 	log    *slog.Logger
 	boot   string
 	bridge *bridge.Bridge
+
+	warnNoNameServer sync.Once
 }
 
 var _ isolate.Step = (*Step)(nil)
@@ -127,26 +128,6 @@ func (s *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	return s.applyToSpec(spec, r, h)
 }
 
-// useClusterDNS gives a container in the host's network a resolv.conf that names the cluster's DNS server.
-func (s *Step) useClusterDNS(spec *isolate.Spec) error {
-	server := s.cfg.resolver(netip.Addr{})
-	if !server.IsValid() {
-		return nil
-	}
-	host, err := hostDNS()
-	if err != nil {
-		return err
-	}
-	body, file := host.only(server).text(), s.cfg.dir+".host.resolv.conf"
-	if now, err := os.ReadFile(file); err != nil || !bytes.Equal(now, body) {
-		if err := durable.Swap(file, body, 0o644); err != nil {
-			return err
-		}
-	}
-	spec.Network = &isolate.Network{Files: map[string]string{"resolv.conf": file}}
-	return nil
-}
-
 // LegacyResolvConf returns the path, below a Config.Dir, of the resolv.conf that earlier releases gave to containers in
 // the host's network. The file names the DNS server that those containers still use.
 func LegacyResolvConf(dir string) string { return dir + ".resolv.conf" }
@@ -163,7 +144,7 @@ func (s *Step) writeHostNetworkFiles(spec *isolate.Spec) error {
 	}
 	files := map[string][]byte{}
 	if len(extra) > 0 {
-		hosts, err := os.ReadFile("/etc/hosts")
+		hosts, _, err := s.machineHosts()
 		if err != nil {
 			return err
 		}
@@ -177,17 +158,12 @@ func (s *Step) writeHostNetworkFiles(spec *isolate.Spec) error {
 	if len(files) == 0 {
 		return nil
 	}
-	h, n := s.dirOf(spec.ID), cmp.Or(spec.Network, &isolate.Network{Files: map[string]string{}})
-	if err := os.MkdirAll(string(h), 0o711); err != nil {
-		return err
-	}
+	spec.Network = cmp.Or(spec.Network, &isolate.Network{Files: map[string]string{}})
 	for name, body := range files {
-		n.Files[name] = h.file(name)
-		if err := writeWorldReadable(h.file(name), body); err != nil {
+		if err := s.addOwnFile(spec, name, body); err != nil {
 			return err
 		}
 	}
-	spec.Network = n
 	return nil
 }
 
@@ -212,9 +188,11 @@ func (s *Step) shareParentNetwork(spec *isolate.Spec) error {
 	if err := s.dirOf(spec.ID).write(&record{Boot: s.boot, Shares: owner, Done: true}); err != nil {
 		return err
 	}
-	err = s.applyToSpec(spec, r, s.dirOf(owner))
+	if err := s.applyToSpec(spec, r, s.dirOf(owner)); err != nil {
+		return err
+	}
 	spec.Hostname = "" // the container also shares its parent's UTS namespace
-	return err
+	return s.addGroupSearch(spec)
 }
 
 // applyToSpec adds the network in r to spec.

@@ -5,21 +5,14 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"muster/node/dns/record"
 )
 
 const (
-	freshFor       = time.Second
-	missFreshFor   = 50 * time.Millisecond // cache lifetime for an unknown name, whose task may have just started
-	buildShare     = 4                     // records are cached for at least buildShare × the time taken to build them
-	refreshTimeout = 10 * time.Second      // timeout for one attempt to get the cluster's state
-
-	// warmWait and coldWait limit how long queries wait for a refresh, counted from the start of the refresh. warmWait
-	// applies on a node that was queried within warmFor, which still has the leader's view and refreshes within
-	// milliseconds. coldWait applies on other nodes, which must fetch the view first and whose records may be hours
-	// old.
-	warmWait = 100 * time.Millisecond
-	coldWait = time.Second
-	warmFor  = 30 * time.Second
+	freshFor     = time.Second
+	missFreshFor = 50 * time.Millisecond // cache lifetime for an unknown name, whose task may have just started
+	buildShare   = 4                     // records are cached for at least buildShare × the time taken to build them
 
 	// validPerMachine, multiplied by the number of machines, is the minimum time for which an entry is valid. A name
 	// that every machine keeps resolving then causes at most 2,000 requests per second in total.
@@ -48,7 +41,7 @@ type Book struct {
 
 	mu      sync.Mutex
 	zone    snapshot
-	pending *refresh // nil unless a refresh is requested or running
+	pending *record.Refresh // nil unless a refresh is requested or running
 }
 
 // snapshot holds an index, which is nil before the first refresh, and the time when the index was last known to be
@@ -56,36 +49,6 @@ type Book struct {
 type snapshot struct {
 	*index
 	at time.Time
-}
-
-type refresh struct {
-	began time.Time
-	done  chan struct{}
-}
-
-// wait blocks until the refresh is done, ctx is done or the deadline passes. A zero deadline means no deadline. If r is
-// nil, wait returns immediately.
-func (r *refresh) wait(ctx context.Context, deadline time.Time) {
-	if r == nil {
-		return
-	}
-	if !deadline.IsZero() {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, deadline)
-		defer cancel()
-	}
-	select {
-	case <-r.done:
-	case <-ctx.Done():
-	}
-}
-
-// deadline returns the time until which a query waits for the refresh, if it can fall back on data of the given age.
-func (r *refresh) deadline(age time.Duration) time.Time {
-	if age < warmFor {
-		return r.began.Add(warmWait)
-	}
-	return r.began.Add(coldWait)
 }
 
 // NewBook returns an empty book, which Run fills on demand.
@@ -104,7 +67,7 @@ func (b *Book) Run(ctx context.Context) error {
 }
 
 func (b *Book) refresh(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	ctx, cancel := context.WithTimeout(ctx, record.RefreshTimeout)
 	defer cancel()
 	// No lock is needed to read b.zone, because only Run writes it. After an error the old zone is kept, and the next
 	// query requests another refresh.
@@ -121,7 +84,7 @@ func (b *Book) refresh(ctx context.Context) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.zone = zone
-	close(b.pending.done)
+	b.pending.Finish()
 	b.pending = nil
 }
 
@@ -137,49 +100,55 @@ func (b *Book) Records(ctx context.Context) (*Records, error) {
 }
 
 // Lookup returns the entry of a name for a client. It waits and fails as Records does.
-func (b *Book) Lookup(ctx context.Context, name string, c Client) (Entry, error) {
-	name, maxAge := canonical(name), freshFor
+func (b *Book) Lookup(ctx context.Context, name string, c Client) (record.Entry, error) {
+	name, maxAge := record.Canonical(name), freshFor
 	zone, err := b.newerThan(ctx, maxAge)
 	if err != nil {
-		return Entry{}, err
+		return record.Entry{}, err
 	}
 	e := zone.entry(name, c)
 	if !e.Exists {
 		maxAge = missFreshFor
 		if zone, err = b.newerThan(ctx, maxAge); err != nil {
-			return Entry{}, err
+			return record.Entry{}, err
 		}
 		e = zone.entry(name, c)
 	}
 	e.Age, e.Leaderless = time.Since(zone.at), !b.source.HasLeader()
-	forSize := min(time.Duration(len(zone.cluster.Machines))*validPerMachine, ttl*time.Second)
+	forSize := min(time.Duration(len(zone.cluster.Machines))*validPerMachine, record.TTL*time.Second)
 	switch {
 	case e.Leaderless:
 		e.ValidFor = max(freshFor, forSize)
-	case e.Age > warmFor:
+	case e.Age > record.WarmFor:
 		// The refresh is still fetching the leader's view, so the client should ask again soon.
-		e.ValidFor = warmWait
+		e.ValidFor = record.WarmWait
 	default:
 		e.ValidFor = max(maxAge-e.Age, missFreshFor, forSize)
 	}
 	return e, nil
 }
 
+// current returns the zone without refreshing it.
+func (b *Book) current() snapshot {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.zone
+}
+
 // newerThan returns the zone, after refreshing it if it is at least maxAge old.
 func (b *Book) newerThan(ctx context.Context, maxAge time.Duration) (snapshot, error) {
 	pending, deadline := b.requestRefresh(b.source.HasLeader(), maxAge)
-	pending.wait(ctx, deadline)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.zone.index == nil {
+	pending.Wait(ctx, deadline)
+	zone := b.current()
+	if zone.index == nil {
 		return snapshot{}, errNoRecords
 	}
-	return b.zone, nil
+	return zone, nil
 }
 
 // requestRefresh requests a refresh if the records are stale. It returns the refresh that the query should wait for, or
 // nil, and the deadline for that wait. The deadline is zero if there are no records to fall back on.
-func (b *Book) requestRefresh(hasLeader bool, maxAge time.Duration) (*refresh, time.Time) {
+func (b *Book) requestRefresh(hasLeader bool, maxAge time.Duration) (*record.Refresh, time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.zone.index != nil {
@@ -189,12 +158,12 @@ func (b *Book) requestRefresh(hasLeader bool, maxAge time.Duration) (*refresh, t
 		}
 	}
 	if b.pending == nil {
-		b.pending = &refresh{began: time.Now(), done: make(chan struct{})}
+		b.pending = record.NewRefresh()
 		// This send never blocks, because Run has already received the previous request.
 		b.wanted <- struct{}{}
 	}
 	if b.zone.index == nil {
 		return b.pending, time.Time{}
 	}
-	return b.pending, b.pending.deadline(time.Since(b.zone.at))
+	return b.pending, b.pending.Deadline(time.Since(b.zone.at))
 }

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"muster/node/dns/record"
 )
 
 type fakeSource struct {
@@ -72,7 +74,7 @@ func TestBookKeepsItsLastRecords(t *testing.T) {
 
 		source.stalls.Store(true)
 		time.Sleep(freshFor)
-		query("the leader stalls", warmWait)
+		query("the leader stalls", record.WarmWait)
 		query("the refresh is still pending", 0)
 
 		source.noLeader.Store(true)
@@ -100,9 +102,9 @@ func TestWaitingClientDoesNotDelayOthers(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), timeout)
 				defer cancel()
 				began := time.Now()
-				if _, err := b.Records(ctx); err == nil || time.Since(began) != min(timeout, refreshTimeout) {
+				if _, err := b.Records(ctx); err == nil || time.Since(began) != min(timeout, record.RefreshTimeout) {
 					t.Errorf("with timeout %v, Records() returned %v after %v; want an error after %v",
-						timeout, err, time.Since(began), min(timeout, refreshTimeout))
+						timeout, err, time.Since(began), min(timeout, record.RefreshTimeout))
 				}
 			})
 			synctest.Wait()
@@ -122,7 +124,7 @@ func TestHTTPAPIMatchesMesosDNS(t *testing.T) {
 		return strings.TrimSpace(w.Body.String())
 	}
 	const srv = "_http._api-shop._tcp.marathon.mesos."
-	target := "api-shop-" + hash("api.1") + "-s2.marathon.mesos."
+	target := "api-shop-" + record.Hash("api.1") + "-s2.marathon.mesos."
 	found := `[{"service":"` + srv + `","host":"` + target + `","ip":"192.168.7.7","port":"80"}]`
 	for path, want := range map[string]string{
 		"/v1/hosts/web.marathon.mesos":     `[{"host":"web.marathon.mesos.","ip":"10.0.0.1"}]`,
@@ -217,8 +219,8 @@ func TestEntriesAreValidUntilTheNextRefreshIsDue(t *testing.T) {
 		expect("no leader", time.Hour, freshFor)
 		source.noLeader.Store(false)
 		source.cluster.Machines = append(make([]Machine, 20_000), source.cluster.Machines...)
-		expect("large cluster", 0, ttl*time.Second)
+		expect("large cluster", 0, record.TTL*time.Second)
 		source.stalls.Store(true)
-		expect("slow refresh of old records", time.Hour, warmWait)
+		expect("slow refresh of old records", time.Hour, record.WarmWait)
 	})
 }

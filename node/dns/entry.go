@@ -3,7 +3,9 @@ package dns
 import (
 	"net/netip"
 	"slices"
-	"time"
+
+	"muster/node/dns/record"
+	"muster/node/network/netmap"
 )
 
 // Client identifies the node for which a name is resolved. Some names resolve to different addresses on different
@@ -13,18 +15,6 @@ type Client struct {
 	NameServer netip.Addr // address at which the node serves DNS
 }
 
-// Entry is everything needed to answer queries for one name. Voters send it to other nodes as JSON.
-type Entry struct {
-	Exists    bool                    `json:"exists"` // the name, or a name below it, has records
-	Addresses []netip.Addr            `json:"addresses,omitempty"`
-	Services  []Service               `json:"services,omitempty"`
-	Targets   map[string][]netip.Addr `json:"targets,omitempty"` // addresses of the hosts in SRV and NS records
-
-	Age        time.Duration `json:"age_ns"`               // age of the voter's DNS records when it created this entry
-	ValidFor   time.Duration `json:"valid_for_ns"`         // how long the client may cache the entry
-	Leaderless bool          `json:"leaderless,omitempty"` // there is no leader, so the records may be stale
-}
-
 // address is the data of an A or AAAA record. A container behind a bridge has one address on its own machine and
 // another everywhere else.
 type address struct {
@@ -32,6 +22,8 @@ type address struct {
 	// scope is 0 if the address is valid on all machines, n if it is valid only on machine number n, and -n if it is
 	// valid on all machines except n.
 	scope int32
+	api   uint16        // port of the cluster's API, if the name is that of the API
+	node  netmap.NodeID // the node that the address belongs to; "" if all clients get the same address
 }
 
 func (a address) validOn(machine int32) bool {
@@ -42,30 +34,32 @@ func (a address) validOn(machine int32) bool {
 type recordSets []*Records
 
 // entry returns the records of a canonical name.
-func (sets recordSets) entry(name string, c Client) Entry {
-	e := Entry{Addresses: sets.addresses(name, c)}
+func (sets recordSets) entry(name string, c Client) record.Entry {
+	e := record.Entry{Addresses: sets.addresses(name, c), Locations: map[string][]record.Location{}}
+	sets.locate(e.Locations, name)
 	for _, r := range sets {
 		e.Services = union(e.Services, r.services[name])
 		e.Exists = e.Exists || r.ancestors[name]
 	}
 	e.Exists = e.Exists || len(e.Addresses) > 0 || len(e.Services) > 0
-	if len(e.Services) > 0 || name == Zone {
+	if len(e.Services) > 0 || name == record.Zone {
 		e.Targets = map[string][]netip.Addr{}
 	}
 	for _, at := range e.Services {
 		if _, done := e.Targets[at.Host]; !done {
 			e.Targets[at.Host] = sets.addresses(at.Host, c)
+			sets.locate(e.Locations, at.Host)
 		}
 	}
-	if name == Zone {
-		e.Targets[nameServer] = sets.addresses(nameServer, c)
+	if name == record.Zone {
+		e.Targets[record.NameServer] = sets.addresses(record.NameServer, c)
 	}
 	return e
 }
 
 // addresses returns the addresses of a host that are valid on the client's machine.
 func (sets recordSets) addresses(name string, c Client) (out []netip.Addr) {
-	if name == nameServer {
+	if name == record.NameServer {
 		if c.NameServer.IsValid() {
 			out = append(out, c.NameServer)
 		}
@@ -73,19 +67,43 @@ func (sets recordSets) addresses(name string, c Client) (out []netip.Addr) {
 	}
 	for _, r := range sets {
 		var valid []netip.Addr
-		machine, scoped := r.scopes[c.Agent], false
+		machine := r.scopes[c.Agent]
 		for _, a := range r.hosts[name] {
 			if a.validOn(machine) {
-				valid, scoped = append(valid, a.Addr), scoped || a.scope != 0
+				valid = append(valid, a.Addr)
 			}
 		}
-		// Remove duplicates, because the same address can be listed once for each scope.
-		if scoped {
-			valid = distinct(valid)
-		}
-		out = union(out, valid)
+		// The same address can be listed once for each scope and node.
+		out = union(out, record.Distinct(valid))
 	}
 	return out
+}
+
+// locate adds the locations of a host to all, unless every client gets the same addresses for it.
+func (sets recordSets) locate(all map[string][]record.Location, name string) {
+	var list []address
+	for _, r := range sets {
+		list = append(list, r.hosts[name]...)
+	}
+	if !slices.ContainsFunc(list, func(a address) bool { return a.node != "" }) {
+		return
+	}
+	machines := map[netmap.NodeID]netip.Addr{} // of the containers behind a bridge
+	for _, a := range list {
+		if a.scope < 0 {
+			machines[a.node] = a.Addr
+		}
+	}
+	var out []record.Location
+	for _, a := range list {
+		switch {
+		case a.scope == 0:
+			out = append(out, record.Location{Address: a.Addr, Node: a.node, API: a.api})
+		case a.scope > 0:
+			out = append(out, record.Location{Address: machines[a.node], Node: a.node, Container: a.Addr})
+		}
+	}
+	all[name] = record.Distinct(out)
 }
 
 // union returns the union of two lists that each have no duplicates. It modifies neither list, but may return one of
@@ -97,15 +115,5 @@ func union[V comparable](a, b []V) []V {
 	case len(b) == 0:
 		return a
 	}
-	return distinct(slices.Concat(a, b))
-}
-
-// distinct removes repeated values in place.
-func distinct[V comparable](list []V) []V {
-	seen := make(map[V]bool, len(list))
-	return slices.DeleteFunc(list, func(v V) bool {
-		repeated := seen[v]
-		seen[v] = true
-		return repeated
-	})
+	return record.Distinct(slices.Concat(a, b))
 }

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+
+	"muster/node/dns/record"
 )
 
 // Handlers returns the HTTP endpoints of Mesos-DNS, keyed by route pattern. On a node that is not a voter, only the
@@ -18,7 +20,7 @@ func (r *Resolver) Handlers(version string) map[string]http.Handler {
 		}),
 		"GET /v1/config": jsonHandler(func(*http.Request) (any, error) {
 			return map[string]any{
-				"Domain": strings.TrimSuffix(Zone, "."), "TTL": ttl, "Port": port, "DnsOn": true, "HttpOn": true,
+				"Domain": strings.TrimSuffix(record.Zone, "."), "TTL": record.TTL, "Port": 53, "DnsOn": true, "HttpOn": true,
 				"EnumerationOn": true, "IPSources": []string{"netinfo", "host"},
 			}, nil
 		}),
@@ -58,7 +60,7 @@ type hostView struct {
 // hosts serves /v1/hosts. For an unknown name it returns one empty element, as Mesos-DNS does. The services method does
 // the same.
 func (r *Resolver) hosts(request *http.Request) (any, error) {
-	name := canonical(request.PathValue("host"))
+	name := record.Canonical(request.PathValue("host"))
 	e, err := r.Lookup(request.Context(), name)
 	out := []hostView{}
 	for _, a := range e.Addresses {
@@ -111,7 +113,7 @@ func (r *Resolver) zoneTransfer(request *http.Request) (any, error) {
 		}
 	}
 	return map[string]any{
-		"TTL": ttl, "Serial": serial(), "RefreshSeconds": refreshSeconds, "Mname": nameServer, "Rname": hostmaster,
-		"Domain": strings.TrimSuffix(Zone, "."), "Records": all,
+		"TTL": record.TTL, "Serial": record.Serial(), "RefreshSeconds": record.RefreshSeconds, "Mname": record.NameServer, "Rname": record.Hostmaster,
+		"Domain": strings.TrimSuffix(record.Zone, "."), "Records": all,
 	}, nil
 }

@@ -3,13 +3,13 @@ package dns
 import (
 	"cmp"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"muster/node/dns/record"
 	"muster/offers/mesos"
 )
 
@@ -36,23 +36,23 @@ type bucket struct {
 type placedTask struct {
 	*mesos.Task
 	domain  string
-	machine netip.Addr
+	machine address
 }
 
 // bucketKey returns the prefix of a label that is the same for a task's name and all labels derived from that name. For
 // example, it returns "web" for web-shop, _web-shop and web-shop-jhy6r-s12.
 func bucketKey(label string) string {
 	key, _, _ := strings.Cut(strings.TrimPrefix(label, "_"), "-")
-	return key[:min(len(key), minUniquePrefix)]
+	return key[:min(len(key), record.MinUniquePrefix)]
 }
 
 // bucketKeys returns the keys of the buckets for tasks with the given name. A name has a form with hyphens and a form
 // with dots. Every record of such a task, and every parent domain below the framework's domain, contains the last label
 // of one of the two forms.
 func bucketKeys(name string) []string {
-	withDots := dotted(name)
+	withDots := record.Dotted(name)
 	last := withDots[strings.LastIndexByte(withDots, '.')+1:]
-	return slices.Compact([]string{bucketKey(label(name)), bucketKey(last)})
+	return slices.Compact([]string{bucketKey(record.Label(name)), bucketKey(last)})
 }
 
 // newIndex returns the index of a cluster. previous may be nil.
@@ -77,7 +77,8 @@ func newIndex(c Cluster, previous *index) *index {
 				byName[name] = buckets
 			}
 			for _, b := range buckets {
-				b.tasks = append(b.tasks, placedTask{t, domain, x.base.agents[t.GetAgentId().GetValue()].Address})
+				machine := x.base.agents[t.GetAgentId().GetValue()]
+				b.tasks = append(b.tasks, placedTask{t, domain, machine.taskAddress()})
 			}
 		}
 	})
@@ -94,8 +95,8 @@ func newIndex(c Cluster, previous *index) *index {
 func (x *index) addCost(since time.Time) { x.cost.Add(int64(time.Since(since))) }
 
 func (x *index) addDomain(domain string) {
-	for _, name := range []string{domain + "." + Zone, domain + ".slave." + Zone} {
-		if isValidName(name) {
+	for _, name := range []string{domain + "." + record.Zone, domain + ".slave." + record.Zone} {
+		if record.IsValidName(name) {
 			x.domains[name] = true
 			x.base.addAncestors("task." + name)
 		}
@@ -114,7 +115,7 @@ func (x *index) bucketsFor(name string) (out []*bucket) {
 }
 
 // entry returns the records of a canonical name.
-func (x *index) entry(name string, c Client) Entry {
+func (x *index) entry(name string, c Client) record.Entry {
 	parts := recordSets{x.base.Records}
 	for label := range strings.SplitSeq(strings.TrimSuffix(name, "."), ".") {
 		if b := x.buckets[bucketKey(label)]; b != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/miekg/dns"
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/dns/record"
 	"muster/offers/view"
 )
 
@@ -36,8 +37,8 @@ func FuzzIndexAgreesWithBuild(f *testing.F) {
 			slices.Collect(maps.Keys(whole.services)), slices.Collect(maps.Keys(whole.ancestors))) {
 			for _, client := range []Client{{Agent: "x-S1"}, {Agent: "x-S2"}} {
 				q := question(name, dns.TypeANY)
-				got, want := zone.entry(name, client).answer(q), recordSets{whole}.entry(name, client).answer(q)
-				if name != Zone && (summary(got) != summary(want) || len(got.Extra) != len(want.Extra)) {
+				got, want := zone.entry(name, client).Answer(q, record.Zone), recordSets{whole}.entry(name, client).Answer(q, record.Zone)
+				if name != record.Zone && (summary(got) != summary(want) || len(got.Extra) != len(want.Extra)) {
 					t.Errorf("query for %s from agent %s: the index returned %v, want %v as returned by Build",
 						name, client.Agent, got, want)
 				}
@@ -53,7 +54,7 @@ func TestIndexRebuildsOnlyChangedBuckets(t *testing.T) {
 		previous := zone
 		zone = newIndex(c, previous)
 		for _, name := range []string{"far", "near", "web"} {
-			zone.entry(name+".marathon."+Zone, Client{})
+			zone.entry(name+".marathon."+record.Zone, Client{})
 			if previous == nil || previous.buckets[name].records.Load() != zone.buckets[name].records.Load() {
 				names = append(names, name)
 			}
@@ -93,7 +94,7 @@ func BenchmarkRefresh(b *testing.B) {
 	for b.Loop() {
 		c.View.Apply(view.TaskEvent(proto.CloneOf(c.View.Task("f", "0")), nil, false))
 		zone = newIndex(c, zone)
-		if e := zone.entry("web0-shop0.marathon."+Zone, Client{}); len(e.Addresses) != 100 {
+		if e := zone.entry("web0-shop0.marathon."+record.Zone, Client{}); len(e.Addresses) != 100 {
 			b.Fatalf("got %d addresses", len(e.Addresses))
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/node/dns/record"
+	"muster/node/network/netmap"
 	"muster/offers/mesos"
 	"muster/offers/view"
 )
@@ -25,6 +27,7 @@ type Cluster struct {
 
 // Machine is a node of the cluster.
 type Machine struct {
+	Node    netmap.NodeID
 	Agent   string     // the node's agent ID; "" if it has no agent
 	Address netip.Addr // address at which other machines reach the node
 	API     uint16     // port of the cluster's API
@@ -33,18 +36,16 @@ type Machine struct {
 	Local   bool // this is the local node
 }
 
-// Service is the target of an SRV record.
-type Service struct {
-	Host string `json:"host"` // host name, including the zone and the final dot
-	Port uint16 `json:"port"`
-}
+// taskAddress returns the address of the tasks that share the machine's address.
+func (m Machine) taskAddress() address { return address{Addr: m.Address, node: m.Node} }
 
-func (s Service) String() string { return s.Host + ":" + strconv.Itoa(int(s.Port)) }
+// apiAddress returns the address of the machine's API.
+func (m Machine) apiAddress() address { return address{Addr: m.Address, node: m.Node, api: m.API} }
 
 // Records holds the zone, or a part of it. Names are in lower case and have a final dot.
 type Records struct {
 	hosts      map[string][]address
-	services   map[string][]Service
+	services   map[string][]record.Service
 	ancestors  map[string]bool // parent domains of the names that have records
 	frameworks []Framework
 	scopes     map[string]int32 // maps agent IDs to the machine numbers used in address.scope
@@ -69,8 +70,6 @@ type (
 	}
 )
 
-const nameServer = "ns1." + Zone
-
 // reserved matches the names of the cluster itself, to which no framework may add an address.
 var reserved = regexp.MustCompile(`^(leader|master\d*|slave|ns1)$`)
 
@@ -81,18 +80,18 @@ type builder struct {
 
 	// Overflow sets for detecting duplicates in names that have many values. See insert.
 	manyHosts    map[member[address]]bool
-	manyServices map[member[Service]]bool
+	manyServices map[member[record.Service]]bool
 }
 
 func newBuilder(c Cluster) *builder {
 	return &builder{
 		Records: &Records{
-			hosts: map[string][]address{}, services: map[string][]Service{},
-			ancestors: map[string]bool{Zone: true}, frameworks: []Framework{},
+			hosts: map[string][]address{}, services: map[string][]record.Service{},
+			ancestors: map[string]bool{record.Zone: true}, frameworks: []Framework{},
 			scopes: map[string]int32{}, local: Client{NameServer: c.NameServer},
 		},
 		cluster: c, agents: map[string]Machine{},
-		manyHosts: map[member[address]]bool{}, manyServices: map[member[Service]]bool{},
+		manyHosts: map[member[address]]bool{}, manyServices: map[member[record.Service]]bool{},
 	}
 }
 
@@ -125,7 +124,7 @@ func (b *builder) addCluster(addTasks func(info *mesos.FrameworkInfo, domain str
 	}
 	for _, f := range b.cluster.View.Frameworks() {
 		info := f.GetFrameworkInfo()
-		id, domain := info.GetId().GetValue(), dotted(info.GetName())
+		id, domain := info.GetId().GetValue(), record.Dotted(info.GetName())
 		b.addScheduler(info, domain)
 		addTasks(info, domain, append(b.cluster.View.Tasks(id), awaited[id]...))
 	}
@@ -134,19 +133,19 @@ func (b *builder) addCluster(addTasks func(info *mesos.FrameworkInfo, domain str
 }
 
 func (b *builder) addMachines() {
-	b.addHost(nil, nameServer, b.cluster.NameServer)
+	b.addHost(record.NameServer, b.cluster.NameServer)
 	masters := 0
 	for _, m := range b.cluster.Machines {
 		if !m.NoVote {
-			b.addHost(nil, "master."+Zone, m.Address)
-			b.addHost(nil, fmt.Sprintf("master%d.%s", masters, Zone), m.Address)
-			b.addService(nil, "_master._tcp."+Zone, Service{"master." + Zone, m.API})
+			b.addAddress(nil, "master."+record.Zone, m.apiAddress())
+			b.addAddress(nil, fmt.Sprintf("master%d.%s", masters, record.Zone), m.apiAddress())
+			b.addService(nil, "_master._tcp."+record.Zone, record.Service{Host: "master." + record.Zone, Port: m.API})
 			masters++
 		}
 		if m.Leads {
-			b.addHost(nil, "leader."+Zone, m.Address)
-			b.addService(nil, "_leader._tcp."+Zone, Service{"leader." + Zone, m.API})
-			b.addService(nil, "_leader._udp."+Zone, Service{"leader." + Zone, m.API})
+			b.addAddress(nil, "leader."+record.Zone, m.apiAddress())
+			b.addService(nil, "_leader._tcp."+record.Zone, record.Service{Host: "leader." + record.Zone, Port: m.API})
+			b.addService(nil, "_leader._udp."+record.Zone, record.Service{Host: "leader." + record.Zone, Port: m.API})
 		}
 		if m.Agent != "" {
 			b.agents[m.Agent] = m
@@ -156,8 +155,8 @@ func (b *builder) addMachines() {
 		}
 	}
 	for _, a := range b.cluster.View.Agents() {
-		b.addHost(nil, "slave."+Zone, b.agents[a.GetAgentInfo().GetId().GetValue()].Address)
-		b.addService(nil, "_slave._tcp."+Zone, Service{"slave." + Zone, uint16(a.GetAgentInfo().GetPort())})
+		b.addHost("slave."+record.Zone, b.agents[a.GetAgentInfo().GetId().GetValue()].Address)
+		b.addService(nil, "_slave._tcp."+record.Zone, record.Service{Host: "slave." + record.Zone, Port: uint16(a.GetAgentInfo().GetPort())})
 	}
 }
 
@@ -167,13 +166,13 @@ func (b *builder) addScheduler(info *mesos.FrameworkInfo, domain string) {
 	if reserved.MatchString(domain) {
 		return
 	}
-	name := domain + "." + Zone
+	name := domain + "." + record.Zone
 	for _, a := range b.cluster.Hostnames[info.GetHostname()] {
-		b.addHost(nil, name, a)
+		b.addHost(name, a)
 	}
 	if u, err := url.Parse(info.GetWebuiUrl()); err == nil && b.hosts[name] != nil {
 		if port, err := strconv.ParseUint(u.Port(), 10, 16); err == nil {
-			b.addService(nil, "_framework._tcp."+name, Service{name, uint16(port)})
+			b.addService(nil, "_framework._tcp."+name, record.Service{Host: name, Port: uint16(port)})
 		}
 	}
 }
@@ -181,27 +180,28 @@ func (b *builder) addScheduler(info *mesos.FrameworkInfo, domain string) {
 // addBuiltInScheduler makes a built-in framework's name resolve to all nodes, because every node serves the framework's
 // API. It does nothing if an external framework with that name has an address.
 func (b *builder) addBuiltInScheduler(domain string) {
-	name := domain + "." + Zone
+	name := domain + "." + record.Zone
 	if b.hosts[name] != nil {
 		return
 	}
 	// Add the leader first, because clients of Mesos-DNS assume that the first address from /v1/hosts is the
 	// scheduler's leader.
 	if at := slices.IndexFunc(b.cluster.Machines, func(m Machine) bool { return m.Leads }); at >= 0 {
-		b.addHost(nil, name, b.cluster.Machines[at].Address)
+		b.addAddress(nil, name, b.cluster.Machines[at].apiAddress())
 	}
 	for _, m := range b.cluster.Machines {
-		b.addHost(nil, name, m.Address)
-		b.addService(nil, "_framework._tcp."+name, Service{name, m.API})
+		b.addAddress(nil, name, m.apiAddress())
+		b.addService(nil, "_framework._tcp."+name, record.Service{Host: name, Port: m.API})
 	}
 }
 
-func (b *builder) addHost(owner *Task, name string, at netip.Addr) {
-	b.addAddress(owner, name, address{Addr: at})
+// addHost adds an address that is the same for all clients.
+func (b *builder) addHost(name string, at netip.Addr) {
+	b.addAddress(nil, name, address{Addr: at})
 }
 
 func (b *builder) addAddress(owner *Task, name string, at address) {
-	if at.IsValid() && isValidName(name) && insert(b.hosts, b.manyHosts, name, at) {
+	if at.IsValid() && record.IsValidName(name) && insert(b.hosts, b.manyHosts, name, at) {
 		b.addAncestors(name)
 		// List only the addresses that are valid on this node.
 		if owner != nil && at.validOn(b.scopes[b.local.Agent]) {
@@ -210,8 +210,8 @@ func (b *builder) addAddress(owner *Task, name string, at address) {
 	}
 }
 
-func (b *builder) addService(owner *Task, name string, at Service) {
-	if isValidName(name) && isValidName(at.Host) && insert(b.services, b.manyServices, name, at) {
+func (b *builder) addService(owner *Task, name string, at record.Service) {
+	if record.IsValidName(name) && record.IsValidName(at.Host) && insert(b.services, b.manyServices, name, at) {
 		b.addAncestors(name)
 		if owner != nil {
 			owner.Records = append(owner.Records, Record{name, at.String(), "SRV"})

@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 	"google.golang.org/protobuf/encoding/prototext"
 
+	"muster/node/dns/record"
 	"muster/offers/protocol"
 	"muster/offers/view"
 )
@@ -63,10 +64,10 @@ func viewOf(t testing.TB, events ...string) *view.View {
 func clusterOf(t testing.TB, events ...string) Cluster {
 	t.Helper()
 	return Cluster{
-		View: viewOf(t, events...), NameServer: defaultAddress,
+		View: viewOf(t, events...), NameServer: netip.MustParseAddr("127.0.0.153"),
 		Machines: []Machine{
-			{Agent: "x-S1", Address: netip.MustParseAddr("10.0.0.1"), API: 5050, Leads: true, Local: true},
-			{Agent: "x-S2", Address: netip.MustParseAddr("10.0.0.2"), API: 5050},
+			{Node: "n1", Agent: "x-S1", Address: netip.MustParseAddr("10.0.0.1"), API: 5050, Leads: true, Local: true},
+			{Node: "n2", Agent: "x-S2", Address: netip.MustParseAddr("10.0.0.2"), API: 5050},
 		},
 	}
 }
@@ -104,6 +105,8 @@ func example(t testing.TB) Cluster {
 	return c
 }
 
+func question(name string, kind uint16) *dns.Msg { return new(dns.Msg).SetQuestion(name, kind) }
+
 // summary returns a reply's code if it is an error, and otherwise the data of its answers, sorted.
 func summary(m *dns.Msg) string {
 	if m.Rcode != dns.RcodeSuccess {
@@ -122,7 +125,7 @@ func expectAnswers(t *testing.T, c Cluster, want map[string]string) {
 	zone := newIndex(c, nil)
 	for query, answer := range want {
 		kind, name, _ := strings.Cut(query, " ")
-		m := zone.entry(canonical(name), zone.base.local).answer(question(name+".", dns.StringToType[kind]))
+		m := zone.entry(record.Canonical(name), zone.base.local).Answer(question(name+".", dns.StringToType[kind]), record.Zone)
 		if _, err := m.Pack(); err != nil || summary(m) != answer {
 			t.Errorf("%s: got %q, %v; want %q", query, summary(m), err, answer)
 		}
@@ -130,7 +133,7 @@ func expectAnswers(t *testing.T, c Cluster, want map[string]string) {
 }
 
 func TestNamesMatchMesosDNS(t *testing.T) {
-	web := "web-" + hash("web.1") + "-s1.marathon.slave.mesos."
+	web := "web-" + record.Hash("web.1") + "-s1.marathon.slave.mesos."
 	expectAnswers(t, example(t), map[string]string{
 		"A WEB.marathon.Mesos":                    "10.0.0.1", // the second "web" task is not running
 		"AAAA web.marathon.mesos":                 "",
@@ -145,8 +148,8 @@ func TestNamesMatchMesosDNS(t *testing.T) {
 		"A sick.marathon.mesos":                   "10.0.0.2", // no instance is healthy, so all are returned
 		"A awaited.marathon.mesos":                "10.0.0.2",
 		"SRV _web._tcp.marathon.mesos":            "0 1 7 " + web + ", 0 1 8 " + web,
-		"SRV _http._api-shop._tcp.marathon.mesos": "0 1 80 api-shop-" + hash("api.1") + "-s2.marathon.mesos.",
-		"SRV _api.shop._tcp.marathon.mesos":       "0 1 80 api.shop-" + hash("api.1") + "-s2.marathon.mesos.",
+		"SRV _http._api-shop._tcp.marathon.mesos": "0 1 80 api-shop-" + record.Hash("api.1") + "-s2.marathon.mesos.",
+		"SRV _api.shop._tcp.marathon.mesos":       "0 1 80 api.shop-" + record.Hash("api.1") + "-s2.marathon.mesos.",
 		"A leader.mesos":                          "10.0.0.1", // resolves to the leader, not to a framework named leader
 		"A master.mesos":                          "10.0.0.1, 10.0.0.2",
 		"A marathon.mesos":                        "10.0.0.1, 10.0.0.2",
@@ -161,7 +164,7 @@ func TestNamesMatchMesosDNS(t *testing.T) {
 		"A nobody.marathon.mesos":                 "NXDOMAIN",
 	})
 	// The task in Mesos-DNS's documentation has this hash.
-	if got := hash("nginx.48dccce7-90bc-11e6-ae70-70b3d5800001"); got != "jhy6r" {
+	if got := record.Hash("nginx.48dccce7-90bc-11e6-ae70-70b3d5800001"); got != "jhy6r" {
 		t.Errorf("hash() = %s, want jhy6r", got)
 	}
 }
@@ -180,9 +183,9 @@ func TestInstancesHaveTheirOwnNames(t *testing.T) {
 }
 
 func TestLongTaskNamesAreShortened(t *testing.T) {
-	target := label(longName)[:54] + "-" + hash("long") + "-s1.marathon.mesos"
+	target := record.Label(longName)[:54] + "-" + record.Hash("long") + "-s1.marathon.mesos"
 	expectAnswers(t, example(t), map[string]string{
-		"SRV _" + label(longName) + "._tcp.marathon.mesos": "0 1 80 " + target + ".",
+		"SRV _" + record.Label(longName) + "._tcp.marathon.mesos": "0 1 80 " + target + ".",
 		"A " + target: "10.0.0.1",
 	})
 }
@@ -209,7 +212,7 @@ func FuzzRecordsCanBeEncoded(f *testing.F) {
 		r := Build(clusterOf(t, framework("f", domain, ""),
 			task("t", name, 1, "RUNNING", discovered(name)+indexed("0"))))
 		for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(r.hosts)), maps.Keys(r.services)) {
-			packed, err := recordSets{r}.entry(name, r.local).answer(question(name, dns.TypeANY)).Pack()
+			packed, err := recordSets{r}.entry(name, r.local).Answer(question(name, dns.TypeANY), record.Zone).Pack()
 			if err == nil {
 				err = new(dns.Msg).Unpack(packed)
 			}
@@ -266,7 +269,7 @@ func cpuTime(b *testing.B) time.Duration {
 func TestBuiltInSchedulersListTheLeaderFirst(t *testing.T) {
 	c := clusterOf(t)
 	c.Machines[0].Leads, c.Machines[1].Leads = false, true
-	if got := fmt.Sprint((recordSets{Build(c)}).addresses("marathon."+Zone, Client{})); got != "[10.0.0.2 10.0.0.1]" {
+	if got := fmt.Sprint((recordSets{Build(c)}).addresses("marathon."+record.Zone, Client{})); got != "[10.0.0.2 10.0.0.1]" {
 		t.Errorf("the scheduler's name resolves to %s, want the leader 10.0.0.2 first and then 10.0.0.1", got)
 	}
 }

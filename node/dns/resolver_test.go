@@ -15,6 +15,9 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"muster/node/dns/record"
+	"muster/node/network/netmap"
 )
 
 // fakeVoters serves entries from a voter's book, through their wire format.
@@ -28,18 +31,18 @@ type fakeVoters struct {
 func (v *fakeVoters) BuildsRecords() bool { return v.book.Load() == nil }
 func (v *fakeVoters) Self() Client        { return v.self }
 
-func (v *fakeVoters) Lookup(ctx context.Context, name string, c Client) (received Entry, err error) {
+func (v *fakeVoters) Lookup(ctx context.Context, name string, c Client) (received record.Entry, err error) {
 	v.requests.Add(1)
 	if v.old.Load() {
-		return Entry{}, errors.ErrUnsupported
+		return record.Entry{}, errors.ErrUnsupported
 	}
 	if v.down.Load() {
 		<-ctx.Done()
-		return Entry{}, ctx.Err()
+		return record.Entry{}, ctx.Err()
 	}
 	e, err := v.book.Load().Lookup(ctx, name, c)
 	if err != nil {
-		return Entry{}, err
+		return record.Entry{}, err
 	}
 	text, err := json.Marshal(e)
 	return received, errors.Join(err, json.Unmarshal(text, &received))
@@ -86,7 +89,7 @@ func (w worker) expect(name, want string, wait time.Duration) {
 	e, err := w.Lookup(w.t.Context(), name)
 	got := "error"
 	if err == nil {
-		got = summary(e.answer(question(name+".", dns.TypeA)))
+		got = summary(e.Answer(question(name+".", dns.TypeA), record.Zone))
 	}
 	if got != want || time.Since(began) != wait {
 		w.t.Errorf("lookup of %s returned %s (error %v) after %v, want %s after %v",
@@ -99,11 +102,11 @@ func TestWorkerResolvesEveryNameWithoutBuildingRecords(t *testing.T) {
 		w := runWorker(t)
 		own := Build(w.own.cluster)
 		names := slices.Concat(slices.Collect(maps.Keys(own.hosts)), slices.Collect(maps.Keys(own.services)),
-			slices.Collect(maps.Keys(own.ancestors)), []string{"missing." + Zone})
+			slices.Collect(maps.Keys(own.ancestors)), []string{"missing." + record.Zone})
 		for _, name := range names {
 			q := question(name, dns.TypeANY)
 			e, err := w.Lookup(t.Context(), name)
-			got, want := e.answer(q), recordSets{own}.entry(name, own.local).answer(q)
+			got, want := e.Answer(q, record.Zone), recordSets{own}.entry(name, own.local).Answer(q, record.Zone)
 			if err != nil || summary(got) != summary(want) || fmt.Sprint(got.Extra) != fmt.Sprint(want.Extra) {
 				t.Errorf("%s: got %v, %v; want %v", name, got, err, want)
 			}
@@ -124,10 +127,10 @@ func TestWorkerKeepsEntriesWithoutVoters(t *testing.T) {
 		w.expect("web.marathon.mesos", "10.0.0.1", 0)
 		w.voters.down.Store(true)
 		time.Sleep(freshFor)
-		w.expect("web.marathon.mesos", "10.0.0.1", warmWait)
+		w.expect("web.marathon.mesos", "10.0.0.1", record.WarmWait)
 		time.Sleep(24 * time.Hour)
 		w.expect("web.marathon.mesos", "10.0.0.1", 0)
-		w.expect("sick.marathon.mesos", "error", refreshTimeout)
+		w.expect("sick.marathon.mesos", "error", record.RefreshTimeout)
 		w.voters.down.Store(false)
 		w.expect("sick.marathon.mesos", "10.0.0.2", 0)
 	})
@@ -173,12 +176,80 @@ func TestMissingNamesDoNotEvictExistingOnes(t *testing.T) {
 		w := runWorker(t)
 		w.expect("web.marathon.mesos", "10.0.0.1", 0)
 		time.Sleep(time.Minute)
-		for i := range maxCachedNames + 1 {
+		for i := range record.MaxCachedNames + 1 {
 			w.expect(fmt.Sprint(i, ".mesos"), "NXDOMAIN", 0)
 		}
-		if len(w.names) > maxCachedNames || w.names["web.marathon.mesos."] == nil {
-			t.Errorf("the cache has %d names and the entry %v for web.marathon.mesos, want at most %d names and a "+
-				"non-nil entry", len(w.names), w.names["web.marathon.mesos."], maxCachedNames)
+		w.voters.down.Store(true)
+		w.expect("web.marathon.mesos", "10.0.0.1", record.ColdWait)
+		w.expect("0.mesos", "error", record.RefreshTimeout) // evicted
+	})
+}
+
+// twoShops returns the example cluster with both machines at the same address, and the map of a network in which they
+// are at different sites.
+func twoShops(t *testing.T) (Cluster, *netmap.Map) {
+	c, machine := example(t), netip.MustParseAddr("192.168.1.10")
+	c.Machines[0].Address, c.Machines[1].Address = machine, machine
+	c.Awaited = viewOf(t, framework("f", "marathon", ""),
+		task("own", "own", 1, "RUNNING", attached("muster", "10.213.1.7", "")),
+		task("both.1", "both", 1, "RUNNING", discovered("both")), task("both.2", "both", 2, "RUNNING", discovered("both")),
+	).Tasks()
+	return c, &netmap.Map{Self: "n2", Nodes: map[netmap.NodeID]*netmap.Node{
+		"n1": {Site: "one", Machine: machine, Blocks: []netip.Prefix{netip.MustParsePrefix("10.213.1.0/24")}},
+		"n2": {Site: "two", Machine: machine, Blocks: []netip.Prefix{netip.MustParsePrefix("10.213.2.0/24")}},
+	}}
+}
+
+func TestWorkerLocalizesTheEntriesOfAVoter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := runWorker(t)
+		var m *netmap.Map
+		w.voterSource.cluster, m = twoShops(t)
+		lookup := func(name string) (outside, inside record.Entry) {
+			e, err := w.Lookup(t.Context(), name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return e, e.Localize(name, m, netip.MustParseAddrPort("192.168.1.11:5050"))
+		}
+		for name, want := range map[string]string{ // for clients outside the network, and inside it
+			"web.marathon":       "[192.168.1.10] [10.213.1.1]",
+			"mapped.marathon":    "[192.168.1.10] [10.213.1.1]",
+			"own.marathon":       "[192.168.1.10] [10.213.1.7]",
+			"own.marathon.slave": "[192.168.1.10] [10.213.1.1]",
+			"near.marathon":      "[192.168.1.10] [10.213.1.1]", // started before its node had a block
+			"far.marathon":       "[172.30.0.3] [172.30.0.3]",   // likewise, but on this node
+			"both.marathon":      "[192.168.1.10] [10.213.1.1 192.168.1.10]",
+			"0.db-shop.marathon": "[192.168.1.10] [10.213.1.1]",
+			"api-shop.marathon":  "[192.168.7.7] [192.168.7.7]",
+			"leader":             "[192.168.1.10] [192.168.1.11]",
+			"spark":              "[10.0.0.9] [10.0.0.9]",
+		} {
+			outside, inside := lookup(name + ".mesos.")
+			if got := fmt.Sprint(outside.Addresses, inside.Addresses); got != want {
+				t.Errorf("%s.mesos resolves to %s, want %s", name, got, want)
+			}
+		}
+		outside, inside := lookup("_web._tcp.marathon.mesos.")
+		target := inside.Services[0].Host
+		if got := fmt.Sprint(outside.Targets[target], inside.Targets[target]); got != "[192.168.1.10] [10.213.1.1]" {
+			t.Errorf("the SRV target resolves to %s, want [192.168.1.10] [10.213.1.1]", got)
 		}
 	})
+}
+
+func TestSnapshotCoversOnlySmallClusters(t *testing.T) {
+	for tasks, wantAll := range map[int]bool{3: true, maxTasksInSnapshot + 1: false} {
+		r := runVoter(t, largeService(t, tasks))
+		if r.Snapshot() != nil {
+			t.Error("Snapshot() returned entries before the first query, want nil")
+		}
+		if _, err := r.Lookup(t.Context(), "leader.mesos"); err != nil {
+			t.Fatal(err)
+		}
+		all := r.Snapshot()
+		if got := len(all["_http._web-shop._tcp.marathon.mesos."].Services) == tasks; got != wantAll {
+			t.Errorf("with %d tasks, Snapshot() has the SRV records: %v, want %v", tasks, got, wantAll)
+		}
+	}
 }

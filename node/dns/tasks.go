@@ -6,13 +6,14 @@ import (
 	"slices"
 	"strconv"
 
+	"muster/node/dns/record"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
 
 const (
 	instanceLabel = "MUSTER_INSTANCE" // the task label that holds an instance's stable index
-	bridgeNetwork = "muster"          // addresses in this network are valid only on the task's own machine
+	bridgeNetwork = "muster"          // without the cluster network, its addresses are valid only on their machine
 	maxPorts      = 100               // maximum number of ports per task that get SRV records
 )
 
@@ -128,7 +129,7 @@ func (b *builder) addTasks(tasks []*mesos.Task, domain string, listing *Framewor
 			}
 			if instance.index != wholeService && fit == best[instance] {
 				for _, a := range b.taskAddresses(t) {
-					b.addAddress(out, strconv.Itoa(instance.index)+"."+name+"."+domain+"."+Zone, a)
+					b.addAddress(out, strconv.Itoa(instance.index)+"."+name+"."+domain+"."+record.Zone, a)
 				}
 			}
 		}
@@ -141,31 +142,31 @@ func (b *builder) addTasks(tasks []*mesos.Task, domain string, listing *Framewor
 // taskNames returns a task's names relative to its framework's domain. A discovery name yields two names: one in which
 // dots are replaced by hyphens, and one that keeps them.
 func taskNames(t *mesos.Task) []string {
-	all := []string{label(t.GetName())}
+	all := []string{record.Label(t.GetName())}
 	if name := t.GetDiscovery().GetName(); name != "" {
-		all = slices.Compact([]string{label(name), dotted(name)})
+		all = slices.Compact([]string{record.Label(name), record.Dotted(name)})
 	}
 	return slices.DeleteFunc(all, func(name string) bool { return name == "" })
 }
 
 // addTask adds a task's address and SRV records under one of its names.
 func (b *builder) addTask(out *Task, t *mesos.Task, name, domain string) {
-	own, onAgent := "."+domain+"."+Zone, "."+domain+".slave."+Zone
-	unique := uniqueName(name, t.GetTaskId().GetValue(), t.GetAgentId().GetValue())
+	own, onAgent := "."+domain+"."+record.Zone, "."+domain+".slave."+record.Zone
+	unique := record.UniqueName(name, t.GetTaskId().GetValue(), t.GetAgentId().GetValue())
 	for _, a := range b.taskAddresses(t) {
 		b.addAddress(out, name+own, a)
 		b.addAddress(out, unique+own, a)
 	}
-	machine := b.agents[t.GetAgentId().GetValue()].Address
-	b.addHost(out, name+onAgent, machine)
-	b.addHost(out, unique+onAgent, machine)
+	machine := b.agents[t.GetAgentId().GetValue()].taskAddress()
+	b.addAddress(out, name+onAgent, machine)
+	b.addAddress(out, unique+onAgent, machine)
 
 	discoverable, both := t.GetDiscovery().GetName() != "", []string{"._tcp", "._udp"}
 	for _, port := range allocatedPorts(t) {
 		for _, protocol := range both {
-			b.addService(out, "_"+name+protocol+onAgent, Service{unique + onAgent, port})
+			b.addService(out, "_"+name+protocol+onAgent, record.Service{Host: unique + onAgent, Port: port})
 			if !discoverable {
-				b.addService(out, "_"+name+protocol+own, Service{unique + onAgent, port})
+				b.addService(out, "_"+name+protocol+own, record.Service{Host: unique + onAgent, Port: port})
 			}
 		}
 	}
@@ -173,13 +174,13 @@ func (b *builder) addTask(out *Task, t *mesos.Task, name, domain string) {
 		return
 	}
 	for _, p := range t.GetDiscovery().GetPorts().GetPorts() {
-		protocols, at := both, Service{unique + own, uint16(p.GetNumber())}
-		if one := label(p.GetProtocol()); one != "" {
+		protocols, at := both, record.Service{Host: unique + own, Port: uint16(p.GetNumber())}
+		if one := record.Label(p.GetProtocol()); one != "" {
 			protocols = []string{"._" + one}
 		}
 		for _, protocol := range protocols {
 			b.addService(out, "_"+name+protocol+own, at)
-			if port := label(p.GetName()); port != "" {
+			if port := record.Label(p.GetName()); port != "" {
 				b.addService(out, "_"+port+"._"+name+protocol+own, at)
 			}
 		}
@@ -191,18 +192,20 @@ func (b *builder) addTask(out *Task, t *mesos.Task, name, domain string) {
 // its own machine, and other machines get the machine's address.
 func (b *builder) taskAddresses(t *mesos.Task) (out []address) {
 	agent, routable := t.GetAgentId().GetValue(), false
+	machine := b.agents[agent].taskAddress()
 	for _, n := range lastRunning(t).GetContainerStatus().GetNetworkInfos() {
 		if n.GetName() == "" || len(n.GetPortMappings()) > 0 {
 			continue
 		}
-		var scope int32
+		var at address
 		if n.GetName() == bridgeNetwork {
-			scope = cmp.Or(b.scopes[agent], int32(len(b.scopes)+1))
-			b.scopes[agent] = scope
+			at = address{scope: cmp.Or(b.scopes[agent], int32(len(b.scopes)+1)), node: machine.node}
+			b.scopes[agent] = at.scope
 		}
 		for _, a := range n.GetIpAddresses() {
 			if ip, err := netip.ParseAddr(a.GetIpAddress()); err == nil {
-				out, routable = append(out, address{ip.Unmap(), scope}), routable || scope == 0
+				at.Addr = ip.Unmap()
+				out, routable = append(out, at), routable || at.scope == 0
 			}
 		}
 	}
@@ -210,9 +213,9 @@ func (b *builder) taskAddresses(t *mesos.Task) (out []address) {
 	case routable:
 		return out
 	case len(out) > 0:
-		return append(out, address{b.agents[agent].Address, -b.scopes[agent]})
+		machine.scope = -b.scopes[agent]
 	}
-	return []address{{Addr: b.agents[agent].Address}}
+	return append(out, machine)
 }
 
 func allocatedPorts(t *mesos.Task) (out []uint16) {

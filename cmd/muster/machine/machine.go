@@ -19,7 +19,7 @@ import (
 	"muster/isolate/volume"
 	"muster/node"
 	"muster/node/config"
-	"muster/node/dns"
+	"muster/node/dns/nameserver"
 	"muster/telemetry/bpf"
 )
 
@@ -55,9 +55,10 @@ func driverConfig(cfg config.Config, shim io.ReaderAt) (runc.Config, error) {
 }
 
 // openSteps creates the network and volume steps that run before a container starts.
-func openSteps(cfg config.Config, server *dns.Server, log *slog.Logger) ([]isolate.Step, error) {
+func openSteps(cfg config.Config, server *nameserver.Server, log *slog.Logger) ([]isolate.Step, error) {
 	networks, err := network.New(network.Config{
-		Dir: cfg.NetworkDir(), Subnet: cfg.Subnet, Configs: cfg.CNIConfigs, Plugins: cfg.CNIPlugins, DNS: cfg.ContainerDNS, Resolver: server.For,
+		Dir: cfg.NetworkDir(), Subnet: cfg.Subnet, Configs: cfg.CNIConfigs, Plugins: cfg.CNIPlugins, DNS: cfg.ContainerDNS,
+		Resolver: server.For, ClusterDomain: server.ClusterDomain(), LocalHost: server.LocalHost,
 	}, log)
 	if err != nil {
 		return nil, err
@@ -67,23 +68,6 @@ func openSteps(cfg config.Config, server *dns.Server, log *slog.Logger) ([]isola
 		return nil, fmt.Errorf("%w: %w", config.ErrConfig, err)
 	}
 	return []isolate.Step{networks, volumes}, nil
-}
-
-// openNames starts the DNS server. If its address is taken, the node runs without one and openNames returns nil.
-func openNames(cfg config.Config, log *slog.Logger) *dns.Server {
-	at, err := cfg.NameServer()
-	if err != nil || !at.IsValid() {
-		return nil // DNS is off, or cfg.Defaults has already reported the error
-	}
-	server, err := dns.NewServer(dns.Config{
-		Address: at, Explicit: cfg.DNS != "", ResolvConf: "/etc/resolv.conf",
-		LegacyResolvConf: network.LegacyResolvConf(cfg.NetworkDir()),
-	}, log)
-	if err != nil {
-		log.Warn("tasks cannot resolve .mesos names: set dns to a free address in 127.0.0.0/8, or to off", "err", err)
-		return nil
-	}
-	return server
 }
 
 // Open creates the components that run and measure tasks on this machine, and a function that closes them.
@@ -107,7 +91,7 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	if err != nil {
 		return node.Machine{}, nil, errors.Join(err, driver.Close())
 	}
-	server := openNames(cfg, log)
+	server := openNames(cfg, networkOff == nil, log)
 	steps, err := openSteps(cfg, server, log)
 	if err != nil {
 		return node.Machine{}, nil, errors.Join(err, driver.Close())

@@ -1,20 +1,29 @@
-package dns
+package nameserver
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/miekg/dns"
+	"golang.org/x/sys/unix"
 
 	"muster/isolate/isolatetest"
+	"muster/node/dns/record"
+	"muster/node/network/netmap"
 )
 
 // resolvConf writes a file that lists the space-separated servers.
@@ -31,20 +40,116 @@ func resolvConf(t *testing.T, servers string) string {
 	return file
 }
 
-func startServer(t *testing.T, servers string, c Cluster) *Server {
+var discard = slog.New(slog.DiscardHandler)
+
+// fakeRecords stands in for the daemon's resolver.
+type fakeRecords struct {
+	entries    map[string]record.Entry
+	whole      bool        // Snapshot returns the entries
+	leaderless atomic.Bool // there is no leader, and the daemon has no records
+	stalls     atomic.Bool // there is a leader, but it does not respond
+}
+
+func (f *fakeRecords) IsLive() bool { return !f.leaderless.Load() }
+
+func (f *fakeRecords) Lookup(ctx context.Context, name string) (record.Entry, error) {
+	if f.leaderless.Load() || f.stalls.Load() {
+		<-ctx.Done()
+		return record.Entry{}, ctx.Err()
+	}
+	e := f.entries[name]
+	if e.ValidFor = time.Second; e.Locations == nil {
+		e.Locations = map[string][]record.Location{}
+	}
+	return e, nil
+}
+
+func (f *fakeRecords) Snapshot() map[string]record.Entry {
+	if f.whole {
+		return f.entries
+	}
+	return nil
+}
+
+var ip = netip.MustParseAddr
+
+func hostEntry(address string) record.Entry {
+	return record.Entry{Exists: true, Addresses: []netip.Addr{ip(address)}}
+}
+
+// exampleRecords returns the records of a cluster with a service that has the given number of instances.
+func exampleRecords(instances int) *fakeRecords {
+	srv := record.Entry{Exists: true, Targets: map[string][]netip.Addr{}}
+	for i := range instances {
+		host := record.UniqueName("web-shop", fmt.Sprint(i), "S1") + ".marathon.mesos."
+		srv.Services = append(srv.Services, record.Service{Host: host, Port: 80})
+		srv.Targets[host] = []netip.Addr{ip(fmt.Sprint("10.1.0.", i))}
+	}
+	return &fakeRecords{entries: map[string]record.Entry{
+		"leader.mesos.": hostEntry("10.0.0.1"), "0.web-shop.marathon.mesos.": hostEntry("10.1.0.0"),
+		"_web-shop._tcp.marathon.mesos.": srv,
+		"driver.spark.mesos.": {
+			Exists: true, Addresses: []netip.Addr{ip("192.168.1.10")},
+			Locations: map[string][]record.Location{"driver.spark.mesos.": {{Node: "far", Address: ip("192.168.1.10")}}},
+		},
+	}}
+}
+
+// runServer runs a server as the daemon does, with exampleMap, until stop is called or the test ends.
+func runServer(t *testing.T, cfg Config, records Records) (s *Server, stop func()) {
 	t.Helper()
-	s, err := NewServer(Config{Address: localhost, ResolvConf: resolvConf(t, servers)}, slog.New(slog.DiscardHandler))
+	s, err := NewServer(cfg, discard)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		if err := s.Close(); err != nil {
+	m := exampleMap()
+	s.Answer(records, func() *netmap.Map { return m })
+	return s, background(t, func(ctx context.Context) error {
+		err := s.Run(ctx)
+		<-ctx.Done()
+		return errors.Join(err, s.Close())
+	})
+}
+
+// background calls run concurrently, until stop is called or the test ends.
+func background(t *testing.T, run func(context.Context) error) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- run(ctx) }()
+	stop = sync.OnceFunc(func() {
+		cancel()
+		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	})
-	s.Answer(runVoter(t, c))
+	t.Cleanup(stop)
+	return stop
+}
+
+func startServer(t *testing.T, servers string, records Records) *Server {
+	t.Helper()
+	s, _ := runServer(t, Config{Address: localhost, ResolvConf: resolvConf(t, servers), Dir: t.TempDir()}, records)
 	return s
 }
+
+// summary returns a reply's code if it is an error, and otherwise the data of its answers, sorted.
+func summary(m *dns.Msg) string {
+	if m.Rcode != dns.RcodeSuccess {
+		return dns.RcodeToString[m.Rcode]
+	}
+	var answers []string
+	for _, rr := range m.Answer {
+		answers = append(answers, strings.TrimPrefix(rr.String(), rr.Header().String()))
+	}
+	slices.Sort(answers)
+	return strings.Join(answers, ", ")
+}
+
+// reuseAddress binds as dnsmasq does.
+var reuseAddress = net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) (err error) {
+	controlErr := c.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEADDR, 1) })
+	return errors.Join(controlErr, err)
+}}
 
 func question(name string, kind uint16) *dns.Msg { return new(dns.Msg).SetQuestion(name, kind) }
 
@@ -61,7 +166,7 @@ func TestServerFollowsTheProtocol(t *testing.T) {
 	if isolatetest.InOwnNetwork(t) {
 		return
 	}
-	s := startServer(t, "127.0.0.153", largeService(t, 7))
+	s := startServer(t, "127.0.0.153", exampleRecords(7))
 	const srv = "_web-shop._tcp.marathon.mesos."
 	for _, at := range []netip.Addr{defaultAddress, localhost} {
 		for _, network := range []string{"udp", "tcp"} {
@@ -91,11 +196,14 @@ func TestServerFollowsTheProtocol(t *testing.T) {
 		t.Errorf("a query of class CHAOS returned %v, want REFUSED", m)
 	}
 	m = send(t, "udp", localhost, question("example.org.", dns.TypeA))
-	if servers, failing := s.Forwarding(); m.Rcode != dns.RcodeServerFailure || servers != 0 || !failing {
-		t.Errorf("server with itself as its only upstream: Forwarding() = %d, %v and the response is %v, want 0, "+
-			"true and SERVFAIL", servers, failing, m)
+	if got := s.Status(); m.Rcode != dns.RcodeServerFailure || got != (Status{UpstreamFailing: true}) {
+		t.Errorf("server with itself as its only upstream: Status() = %+v and the response is %v, want no upstream "+
+			"servers, a failure and SERVFAIL", got, m)
 	}
-	s.Answer(runResolver(t, &fakeSource{cluster: largeService(t, 50)}, &fakeVoters{}))
+	s.Answer(exampleRecords(50), nil)
+	if m := send(t, "tcp", localhost, question(srv, dns.TypeSRV)); m.Truncated || len(m.Answer) != 50 {
+		t.Errorf("a query over TCP returned %v, want all 50 answers", m)
+	}
 	if m := send(t, "udp", localhost, question(srv, dns.TypeSRV)); !m.Truncated {
 		t.Errorf("expected the truncation flag on a UDP response that omits answers, but got %v", m)
 	}
@@ -107,13 +215,13 @@ func TestMachineResolverCanStartLater(t *testing.T) {
 	}
 	for _, bind := range []string{"127.0.0.1:53", "0.0.0.0:53"} {
 		t.Run(bind, func(t *testing.T) {
-			s := startServer(t, "127.0.0.1", example(t))
-			packets, err := listenConfig(true).ListenPacket(t.Context(), "udp4", bind)
+			s := startServer(t, "127.0.0.1", exampleRecords(1))
+			packets, err := reuseAddress.ListenPacket(t.Context(), "udp4", bind)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer packets.Close()
-			streams, err := listenConfig(true).Listen(t.Context(), "tcp4", bind)
+			streams, err := reuseAddress.Listen(t.Context(), "tcp4", bind)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -158,7 +266,10 @@ func TestAddressesYieldToTheMachineResolver(t *testing.T) {
 		"API on a resolver":  {"127.0.1.1", "127.0.1.1", "", false, "127.0.0.153 invalid IP"},
 		"explicit":           {"127.0.0.1", "127.0.0.1", "", true, "127.0.0.1 invalid IP"},
 	} {
-		cfg := Config{netip.MustParseAddr(c.address), c.explicit, resolvConf(t, c.machine), resolvConf(t, c.legacy)}
+		cfg := Config{
+			Address: ip(c.address), Explicit: c.explicit,
+			ResolvConf: resolvConf(t, c.machine), LegacyResolvConf: resolvConf(t, c.legacy),
+		}
 		if got := fmt.Sprint(cfg.addresses()); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}

@@ -1,4 +1,4 @@
-package dns
+package nameserver
 
 import (
 	"log/slog"
@@ -18,12 +18,13 @@ const (
 	preferFor = time.Minute
 )
 
-// forwarder sends queries for names outside the zone to the machine's name servers.
+// forwarder sends queries for names outside the cluster to the machine's name servers.
 type forwarder struct {
 	servers  func() []netip.Addr // returns the machine's name servers, in order
 	exchange func(network string, q *dns.Msg, server netip.Addr) (*dns.Msg, error)
 	log      *slog.Logger
 	slots    chan struct{}
+	changed  chan struct{} // signaled when failing changes; capacity 1
 
 	mu          sync.Mutex
 	preferred   netip.Addr
@@ -33,7 +34,10 @@ type forwarder struct {
 }
 
 func newForwarder(servers func() []netip.Addr, log *slog.Logger) *forwarder {
-	return &forwarder{servers: servers, exchange: exchange, log: log, slots: make(chan struct{}, maxForwards)}
+	return &forwarder{
+		servers: servers, exchange: exchange, log: log,
+		slots: make(chan struct{}, maxForwards), changed: make(chan struct{}, 1),
+	}
 }
 
 func exchange(network string, q *dns.Msg, server netip.Addr) (*dns.Msg, error) {
@@ -91,10 +95,14 @@ func (f *forwarder) prefer(server netip.Addr) {
 }
 
 // setFailing records whether forwarding is failing, and logs a warning when it starts to fail. It warns at most once a
-// minute, because one unresolvable name among resolvable ones makes the state flip repeatedly.
+// minute, because one unresolvable name among resolvable ones makes the state flip repeatedly. NewServer reports
+// the lack of any server.
 func (f *forwarder) setFailing(failing bool, servers []netip.Addr) {
 	f.mu.Lock()
-	warn := failing && !f.failing && time.Since(f.warned) > time.Minute
+	if failing != f.failing {
+		signal(f.changed)
+	}
+	warn := failing && !f.failing && len(servers) > 0 && time.Since(f.warned) > time.Minute
 	if f.failing = failing; warn {
 		f.warned = time.Now()
 	}
@@ -123,4 +131,12 @@ func nameServers(file string) (servers []netip.Addr) {
 		}
 	}
 	return servers
+}
+
+// signal wakes the receiver of a channel with capacity 1, without blocking.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }

@@ -1,0 +1,23 @@
+package main
+
+import (
+	"context"
+	"sync/atomic"
+
+	"muster/node/dns/nameserver"
+	"muster/node/network/netmap"
+)
+
+// dnsService answers the DNS queries of the node's tasks. It gets its sockets from the daemon.
+type dnsService struct {
+	env     environment
+	current atomic.Pointer[netmap.Map]
+}
+
+func newDNSService(env environment) (service, error) { return &dnsService{env: env}, nil }
+
+func (s *dnsService) SetMap(m *netmap.Map) { s.current.Store(m) }
+
+func (s *dnsService) Run(ctx context.Context) error {
+	return nameserver.RunCompanion(ctx, s.env.dir, s.current.Load, s.env.log)
+}

@@ -1,0 +1,40 @@
+package machine
+
+import (
+	"log/slog"
+	"net/netip"
+	"strings"
+
+	"muster/isolate/network"
+	"muster/node/config"
+	"muster/node/dns/nameserver"
+)
+
+// openNames starts the DNS server. If DNS is off or its address is taken, the node runs without one and openNames
+// returns nil.
+func openNames(cfg config.Config, clusterNetwork bool, log *slog.Logger) *nameserver.Server {
+	if at, err := cfg.NameServer(); err == nil && at.IsValid() { // cfg.Defaults has already reported an error
+		server, err := nameserver.NewServer(nameserver.Config{
+			Address: at, Explicit: cfg.DNS != "", ResolvConf: "/etc/resolv.conf",
+			LegacyResolvConf: network.LegacyResolvConf(cfg.NetworkDir()),
+			Dir:              cfg.ClusterNetworkDir(), ClusterNetwork: clusterNetwork, API: listenAddress(cfg.API),
+		}, log)
+		if err == nil {
+			return server
+		}
+		log.Warn("tasks cannot resolve .mesos names: set dns to a free address in 127.0.0.0/8, or to off", "err", err)
+	}
+	if err := nameserver.Release(cfg.ClusterNetworkDir()); err != nil {
+		log.Warn("failed to stop the DNS server of muster-net", "err", err)
+	}
+	return nil
+}
+
+// listenAddress parses an address such as 10.0.0.1:5050 or :5050. It returns the zero value for a host name.
+func listenAddress(text string) netip.AddrPort {
+	if strings.HasPrefix(text, ":") {
+		text = "0.0.0.0" + text
+	}
+	at, _ := netip.ParseAddrPort(text)
+	return at
+}

@@ -1,0 +1,47 @@
+package nameserver
+
+import (
+	"net/netip"
+	"slices"
+)
+
+const port = 53
+
+var (
+	// defaultAddress is a loopback address that no common resolver uses.
+	defaultAddress = netip.AddrFrom4([4]byte{127, 0, 0, 153})
+	localhost      = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+)
+
+// Config configures a Server.
+type Config struct {
+	Address    netip.Addr // listen address on this machine
+	Explicit   bool       // the operator set Address; if false, a local resolver takes priority
+	ResolvConf string     // the machine's resolv.conf
+	// LegacyResolvConf is the resolv.conf that earlier releases gave to tasks. It lists muster's own address, followed
+	// by a copy of ResolvConf.
+	LegacyResolvConf string
+
+	Dir            string         // the directory of the cluster network; it need not exist if ClusterNetwork is false
+	ClusterNetwork bool           // the node takes part in the cluster network
+	API            netip.AddrPort // address on which the node serves the cluster's API
+}
+
+// addresses returns the address that tasks are given, and optionally a second one for the machine's own programs and
+// for tasks that an earlier release started.
+func (c Config) addresses() (primary, secondary netip.Addr) {
+	legacy := nameServers(c.LegacyResolvConf)
+	// If the machine's resolv.conf already listed the address while muster was listening on it, the operator has
+	// pointed the machine at muster. The address then does not belong to another resolver.
+	pointsAtUs := len(legacy) > 0 && legacy[0] == c.Address && slices.Contains(legacy[1:], c.Address)
+	switch {
+	case c.Explicit:
+		return c.Address, netip.Addr{}
+	case slices.Contains(nameServers(c.ResolvConf), c.Address) && !pointsAtUs:
+		return defaultAddress, netip.Addr{}
+	case c.Address == localhost:
+		// Give tasks another address, because a resolver may bind localhost later, while the tasks are still running.
+		return defaultAddress, localhost
+	}
+	return c.Address, netip.Addr{}
+}

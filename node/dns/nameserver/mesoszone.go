@@ -1,0 +1,80 @@
+package nameserver
+
+import (
+	"context"
+	"time"
+
+	"muster/node/dns/record"
+)
+
+const (
+	firstRecordsWait = 2 * time.Second // how long a query waits for records if there are none to fall back on
+	fallbackValidFor = 200 * time.Millisecond
+)
+
+// Records provides the daemon's records of .mesos names.
+type Records interface {
+	liveRecords
+	// Snapshot returns the entries of all names, or nil if the node does not have them all.
+	Snapshot() map[string]record.Entry
+}
+
+type liveRecords interface {
+	// Lookup returns the entry of a name. When ctx is done, it returns the last known entry if there is one, and the
+	// refresh that it has started continues.
+	Lookup(ctx context.Context, name string) (record.Entry, error)
+	// IsLive reports whether Lookup can be expected to return current entries. It does not block.
+	IsLive() bool
+}
+
+// mesosZone resolves .mesos names from the best source that is available.
+type mesosZone struct {
+	live  liveRecords
+	saved *savedRecords // nil if the cluster network is off
+}
+
+// lookup returns the entry of a canonical name. It prefers current live records, then the map, then the newer of the
+// live and the saved records. x may be nil.
+func (z *mesosZone) lookup(ctx context.Context, name string, x *mapIndex) (record.Entry, error) {
+	ctx, cancel := context.WithTimeout(ctx, firstRecordsWait)
+	defer cancel()
+	if z.saved == nil {
+		return z.live.Lookup(ctx, name)
+	}
+	e, err := z.lookupLive(ctx, name, record.WarmWait)
+	current := err == nil && e.IsCurrent() && z.live.IsLive()
+	if current && e.Locations != nil {
+		return e, nil
+	}
+	// The map also takes precedence over a voter of an earlier release, whose addresses cannot be localized.
+	if fromMap, known := x.mesosEntry(name); known && (fromMap.Exists || !current) {
+		fromMap.ValidFor = fallbackValidFor
+		return fromMap, nil
+	}
+	if current {
+		return e, nil
+	}
+	saved, known := z.saved.get(name)
+	if !known {
+		e, err = z.live.Lookup(ctx, name)
+		z.saved.put(name, e)
+		return e, err
+	}
+	if e, err = z.lookupLive(ctx, name, record.ColdWait); err == nil && (e.IsCurrent() || e.Age <= saved.Age) {
+		return e, nil
+	}
+	saved.Leaderless, saved.ValidFor = true, fallbackValidFor
+	return saved, nil
+}
+
+// lookupLive waits for a current entry only if one can be expected.
+func (z *mesosZone) lookupLive(ctx context.Context, name string, wait time.Duration) (record.Entry, error) {
+	if !z.live.IsLive() {
+		wait = 0
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	e, err := z.live.Lookup(ctx, name)
+	z.saved.put(name, e)
+	return e, err
+}

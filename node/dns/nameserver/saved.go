@@ -1,0 +1,175 @@
+package nameserver
+
+import (
+	"context"
+	"encoding/json"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/isolate/durable"
+	"muster/node/dns/record"
+)
+
+const (
+	savedFile = "dns-records.json" // in the directory of the cluster network
+
+	// The time between two saves is saveShare times the duration of the last one, within these limits.
+	minSaveInterval = time.Second
+	maxSaveInterval = time.Minute
+	saveShare       = 500
+
+	keepLoadedFor = time.Minute // how long the file's contents stay in memory after they were read
+)
+
+// savedRecords is the copy of the .mesos records on disk. The daemon writes it, and both processes read it if they have
+// nothing newer. Entries never expire.
+type savedRecords struct {
+	path     string
+	snapshot func() map[string]record.Entry // nil in muster-net, which only reads
+	log      *slog.Logger
+	changed  chan struct{} // signaled by put; capacity 1
+
+	mu     sync.Mutex
+	recent map[string]savedEntry // looked up since the last save
+
+	loading sync.Mutex
+	loaded  map[string]savedEntry // the file's contents; nil unless they were needed recently
+	version fs.FileInfo           // of the file that loaded was read from
+}
+
+type savedEntry struct {
+	Entry record.Entry `json:"entry"`
+	At    time.Time    `json:"at"` // when the entry was last known to be current
+}
+
+func newSavedEntry(e record.Entry) savedEntry {
+	at := time.Now().Add(-e.Age)
+	e.Age, e.ValidFor, e.Leaderless = 0, 0, false
+	return savedEntry{e, at}
+}
+
+func newSavedRecords(dir string, snapshot func() map[string]record.Entry, log *slog.Logger) *savedRecords {
+	return &savedRecords{
+		path: filepath.Join(dir, savedFile), snapshot: snapshot, log: log,
+		changed: make(chan struct{}, 1), recent: map[string]savedEntry{},
+	}
+}
+
+// get returns the saved entry of a name.
+func (s *savedRecords) get(name string) (record.Entry, bool) {
+	saved, known := s.load()[name]
+	saved.Entry.Age = max(time.Since(saved.At), 0)
+	return saved.Entry, known
+}
+
+// put schedules an entry to be saved if it is current.
+func (s *savedRecords) put(name string, e record.Entry) {
+	if s.snapshot == nil || !e.IsCurrent() {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, known := s.recent[name]; known || len(s.recent) < record.MaxCachedNames {
+		s.recent[name] = newSavedEntry(e)
+	}
+	signal(s.changed)
+}
+
+// load returns the file's contents, which must not be modified. A damaged file counts as empty.
+func (s *savedRecords) load() map[string]savedEntry {
+	s.loading.Lock()
+	defer s.loading.Unlock()
+	version, err := os.Stat(s.path)
+	if err != nil {
+		return nil // nothing has been saved yet
+	}
+	if s.loaded != nil && os.SameFile(version, s.version) && version.ModTime().Equal(s.version.ModTime()) {
+		return s.loaded
+	}
+	if s.loaded == nil {
+		time.AfterFunc(keepLoadedFor, func() {
+			s.loading.Lock()
+			defer s.loading.Unlock()
+			s.loaded = nil
+		})
+	}
+	s.loaded, s.version = map[string]savedEntry{}, version
+	data, err := os.ReadFile(s.path)
+	if err == nil {
+		err = json.Unmarshal(data, &s.loaded)
+	}
+	if err != nil {
+		s.log.Warn("failed to read the saved DNS records", "file", s.path, "err", err)
+		clear(s.loaded)
+	}
+	return s.loaded
+}
+
+// run saves the records after lookups, and a last time when ctx is done.
+func (s *savedRecords) run(ctx context.Context) {
+	failing := false
+	for stopping := false; !stopping; {
+		select {
+		case <-ctx.Done():
+			stopping = true
+		case <-s.changed:
+		}
+		began := time.Now()
+		err := s.save()
+		if err != nil && !failing {
+			s.log.Warn("failed to save the DNS records", "err", err)
+		}
+		failing = err != nil
+		sleep(ctx, min(max(saveShare*time.Since(began), minSaveInterval), maxSaveInterval))
+	}
+}
+
+// save writes all names if the node has them all, and otherwise adds the recent lookups to the file. It does not write
+// the file if nothing has changed.
+func (s *savedRecords) save() error {
+	s.mu.Lock()
+	recent := s.recent
+	s.recent = map[string]savedEntry{}
+	s.mu.Unlock()
+	if len(recent) == 0 {
+		return nil
+	}
+	previous, next := s.load(), map[string]savedEntry{}
+	if all := s.snapshot(); all != nil {
+		for name, e := range all {
+			next[name] = newSavedEntry(e)
+		}
+	} else {
+		maps.Copy(next, previous)
+		maps.Copy(next, recent)
+		maps.DeleteFunc(next, func(_ string, saved savedEntry) bool { return !saved.Entry.Exists })
+		evictOldest(next)
+	}
+	if maps.EqualFunc(previous, next, sameRecords) {
+		return nil
+	}
+	data, err := json.Marshal(next)
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(s.path, data, 0o600)
+}
+
+func evictOldest(entries map[string]savedEntry) {
+	names := slices.SortedFunc(maps.Keys(entries), func(a, b string) int { return entries[b].At.Compare(entries[a].At) })
+	for _, name := range names[min(len(names), record.MaxCachedNames):] {
+		delete(entries, name)
+	}
+}
+
+func sameRecords(x, y savedEntry) bool {
+	a, b := x.Entry, y.Entry
+	return slices.Equal(a.Addresses, b.Addresses) && slices.Equal(a.Services, b.Services) &&
+		maps.EqualFunc(a.Targets, b.Targets, slices.Equal) && maps.EqualFunc(a.Locations, b.Locations, slices.Equal)
+}

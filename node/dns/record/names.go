@@ -1,0 +1,90 @@
+package record
+
+import (
+	"crypto/sha1" //nolint:gosec // Mesos-DNS derives names from it
+	"encoding/base32"
+	"slices"
+	"strings"
+)
+
+const (
+	// Zone is the DNS zone that contains the names of Mesos-DNS.
+	Zone = "mesos."
+	// NameServer is the name in the NS record of the cluster's zones. It resolves to the node that is queried.
+	NameServer = "ns1." + Zone
+	// ServicesFramework is the framework name of the built-in scheduler for services.
+	ServicesFramework = "marathon"
+)
+
+// Maximum lengths in characters (RFC 1035, section 2.3.4). The length of a name includes its final dot.
+const (
+	MaxLabel = 63
+	maxName  = 254
+)
+
+// Label converts any text to one label of a host name: at most 63 lower-case letters, digits and hyphens. The result
+// may be empty.
+func Label(text string) string {
+	text = strings.Map(func(c rune) rune {
+		switch {
+		case c >= 'A' && c <= 'Z':
+			return c - 'A' + 'a'
+		case c >= 'a' && c <= 'z' || c >= '0' && c <= '9':
+			return c
+		case c == '-' || c == '.' || c == '_':
+			return '-'
+		}
+		return -1
+	}, text)
+	text = strings.TrimLeft(text, "-")
+	return strings.TrimRight(text[:min(len(text), MaxLabel)], "-")
+}
+
+// Dotted applies Label to each dot-separated part of a text and omits the parts that become empty.
+func Dotted(text string) string {
+	parts := strings.Split(text, ".")
+	for i, p := range parts {
+		parts[i] = Label(p)
+	}
+	return strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), ".")
+}
+
+// IsValidName reports whether a name with its final dot fits into a DNS message.
+func IsValidName(name string) bool {
+	for part := range strings.SplitSeq(strings.TrimSuffix(name, "."), ".") {
+		if part == "" || len(part) > MaxLabel {
+			return false
+		}
+	}
+	return len(name) <= maxName
+}
+
+// MinUniquePrefix is the minimum number of characters of a name's last label that UniqueName keeps.
+const MinUniquePrefix = MaxLabel - len("-jhy6r-") - MaxLabel/2
+
+// UniqueName returns a name that identifies one task among those with the same name: web-jhy6r-s12 for a task named web
+// on the agent whose ID ends in S12. If necessary, it shortens the name's last label so that the suffix fits.
+func UniqueName(name, taskID, agentID string) string {
+	agent := Label(agentID[strings.LastIndexByte(agentID, '-')+1:])
+	suffix := "-" + Hash(taskID) + "-" + agent[:min(len(agent), MaxLabel/2)]
+	last := strings.LastIndexByte(name, '.') + 1
+	return name[:min(len(name), last+MaxLabel-len(suffix))] + suffix
+}
+
+var zbase32 = base32.NewEncoding("ybndrfg8ejkmcpqxot1uwisza345h769").WithPadding(base32.NoPadding)
+
+// Hash returns the five characters that identify a task in its unique name.
+func Hash(taskID string) string {
+	sum := sha1.Sum([]byte(taskID)) //nolint:gosec // as above
+	return zbase32.EncodeToString(sum[:])[:5]
+}
+
+// Canonical returns the form of a queried name under which it is stored. As in Mesos-DNS, "*" labels are ignored unless
+// they come first.
+func Canonical(name string) string {
+	name = strings.ToLower(strings.TrimSuffix(name, ".")) + "."
+	for strings.Contains(name, ".*.") {
+		name = strings.ReplaceAll(name, ".*.", ".")
+	}
+	return name
+}
