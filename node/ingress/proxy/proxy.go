@@ -150,13 +150,13 @@ func (p *Proxy) closeListeners() {
 func (p *Proxy) drain() {
 	p.draining.Store(true)
 	p.closeListeners()
-	for began := time.Now(); time.Since(began) < drainTimeout; {
-		time.Sleep(retryInterval) // first, because a connection that was just accepted is not counted yet
+	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
+	defer cancel()
+	// Shutdown closes the idle connections. It fails only at the time limit, after which Run closes the others.
+	defer time.AfterFunc(idleGrace, func() { _ = p.server.Shutdown(ctx) }).Stop()
+	for sleep(ctx, retryInterval) { // wait first, because a connection that was just accepted is not counted yet
 		if p.open.Load() == 0 {
 			return
-		}
-		if time.Since(began) > idleGrace {
-			p.server.SetKeepAlivesEnabled(false) // closes the idle connections
 		}
 	}
 }
