@@ -37,7 +37,7 @@ func TestVerdictDescribesLargestFinding(t *testing.T) {
 	}
 }
 
-func TestLimitCapsPollsPerSecond(t *testing.T) {
+func TestLimitCapsScansPerSecond(t *testing.T) {
 	l, now := Limit{}, time.Unix(1000, 0)
 	if !l.Allow(now, MaxScans) || l.Allow(now, 1) || !l.Allow(now.Add(time.Second), 1) {
 		t.Error("expected the rate limiter to allow exactly MaxScans scans per second")
