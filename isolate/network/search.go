@@ -48,7 +48,7 @@ func (d dns) withGroup(group []string, clusterDomain string) dns {
 		others = []string{d.Domain} // a search line overrides the domain line
 	}
 	// systemd-resolved writes "." for an empty list.
-	others = slices.DeleteFunc(others, func(domain string) bool { return domain == "." || slices.Contains(own, domain) })
+	others = slices.DeleteFunc(others, func(name string) bool { return name == "." || slices.Contains(own, name) })
 	// If the line is too long, omit the parent groups, then the task's own group, but never the machine's domains.
 	for len(own) > 0 && len("search "+strings.Join(slices.Concat(own, others), " ")) > maxSearchLine {
 		omit := max(len(own)-2, 0)

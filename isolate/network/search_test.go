@@ -27,7 +27,8 @@ func TestSearchListStartsWithTheGroup(t *testing.T) {
 		{"MARATHON_APP_ID=/a/b\nnameserver 1.1.1.1/web", "", "search a.muster muster"},
 		{"MARATHON_APP_ID=/" + long + "/" + long + "/a/web", "search lan",
 			"search a." + long + "." + long + ".muster muster lan"},
-		{"MARATHON_APP_ID=/shop/web", "search " + strings.Repeat("y", 240), "search muster " + strings.Repeat("y", 240)},
+		{"MARATHON_APP_ID=/shop/web", "search " + strings.Repeat("y", 240),
+			"search muster " + strings.Repeat("y", 240)},
 	} {
 		group := groupOf(&isolate.Spec{Env: []string{c.env}})
 		if got := string(parseResolv(c.machine).withGroup(group, "muster").text()); got != c.want+"\n" {
@@ -79,7 +80,8 @@ func TestContainersGetTheSearchDomainsOfTheirGroup(t *testing.T) {
 		{"other.member", "other", "/shop/pod", "", "shop.muster muster lan"},
 	} {
 		spec := &isolate.Spec{
-			ID: c.id, Parent: c.parent, Container: &mesos.ContainerInfo{}, Env: []string{"MARATHON_APP_ID=" + c.service},
+			ID: c.id, Parent: c.parent, Container: &mesos.ContainerInfo{},
+			Env: []string{"MARATHON_APP_ID=" + c.service},
 		}
 		t.Cleanup(func() {
 			if err := s.Cleanup(context.Background(), c.id); err != nil {

@@ -1,3 +1,3 @@
-// Package dns is the cluster's DNS server. It serves the names and the HTTP API of Mesos-DNS: web.marathon.mesos
-// resolves to the tasks named web of the framework marathon. It forwards other queries to the machine's name servers.
+// Package dns builds the records of Mesos-DNS and serves its HTTP API: web.marathon.mesos resolves to the tasks named
+// web of the framework marathon. Package nameserver answers DNS queries with these records.
 package dns

@@ -20,8 +20,8 @@ func (r *Resolver) Handlers(version string) map[string]http.Handler {
 		}),
 		"GET /v1/config": jsonHandler(func(*http.Request) (any, error) {
 			return map[string]any{
-				"Domain": strings.TrimSuffix(record.Zone, "."), "TTL": record.TTL, "Port": 53, "DnsOn": true, "HttpOn": true,
-				"EnumerationOn": true, "IPSources": []string{"netinfo", "host"},
+				"Domain": strings.TrimSuffix(record.Zone, "."), "TTL": record.TTL, "Port": 53,
+				"DnsOn": true, "HttpOn": true, "EnumerationOn": true, "IPSources": []string{"netinfo", "host"},
 			}, nil
 		}),
 		"GET /v1/enumerate":          jsonHandler(r.enumerate),
@@ -113,7 +113,8 @@ func (r *Resolver) zoneTransfer(request *http.Request) (any, error) {
 		}
 	}
 	return map[string]any{
-		"TTL": record.TTL, "Serial": record.Serial(), "RefreshSeconds": record.RefreshSeconds, "Mname": record.NameServer, "Rname": record.Hostmaster,
+		"TTL": record.TTL, "Serial": record.Serial(), "RefreshSeconds": record.RefreshSeconds,
+		"Mname": record.NameServer, "Rname": record.Hostmaster,
 		"Domain": strings.TrimSuffix(record.Zone, "."), "Records": all,
 	}, nil
 }

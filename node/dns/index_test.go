@@ -37,7 +37,8 @@ func FuzzIndexAgreesWithBuild(f *testing.F) {
 			slices.Collect(maps.Keys(whole.services)), slices.Collect(maps.Keys(whole.ancestors))) {
 			for _, client := range []Client{{Agent: "x-S1"}, {Agent: "x-S2"}} {
 				q := question(name, dns.TypeANY)
-				got, want := zone.entry(name, client).Answer(q, record.Zone), recordSets{whole}.entry(name, client).Answer(q, record.Zone)
+				got := zone.entry(name, client).Answer(q, record.Zone)
+				want := recordSets{whole}.entry(name, client).Answer(q, record.Zone)
 				if name != record.Zone && (summary(got) != summary(want) || len(got.Extra) != len(want.Extra)) {
 					t.Errorf("query for %s from agent %s: the index returned %v, want %v as returned by Build",
 						name, client.Agent, got, want)

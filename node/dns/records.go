@@ -156,7 +156,8 @@ func (b *builder) addMachines() {
 	}
 	for _, a := range b.cluster.View.Agents() {
 		b.addHost("slave."+record.Zone, b.agents[a.GetAgentInfo().GetId().GetValue()].Address)
-		b.addService(nil, "_slave._tcp."+record.Zone, record.Service{Host: "slave." + record.Zone, Port: uint16(a.GetAgentInfo().GetPort())})
+		at := record.Service{Host: "slave." + record.Zone, Port: uint16(a.GetAgentInfo().GetPort())}
+		b.addService(nil, "_slave._tcp."+record.Zone, at)
 	}
 }
 

@@ -125,7 +125,8 @@ func expectAnswers(t *testing.T, c Cluster, want map[string]string) {
 	zone := newIndex(c, nil)
 	for query, answer := range want {
 		kind, name, _ := strings.Cut(query, " ")
-		m := zone.entry(record.Canonical(name), zone.base.local).Answer(question(name+".", dns.StringToType[kind]), record.Zone)
+		e := zone.entry(record.Canonical(name), zone.base.local)
+		m := e.Answer(question(name+".", dns.StringToType[kind]), record.Zone)
 		if _, err := m.Pack(); err != nil || summary(m) != answer {
 			t.Errorf("%s: got %q, %v; want %q", query, summary(m), err, answer)
 		}
@@ -150,7 +151,7 @@ func TestNamesMatchMesosDNS(t *testing.T) {
 		"SRV _web._tcp.marathon.mesos":            "0 1 7 " + web + ", 0 1 8 " + web,
 		"SRV _http._api-shop._tcp.marathon.mesos": "0 1 80 api-shop-" + record.Hash("api.1") + "-s2.marathon.mesos.",
 		"SRV _api.shop._tcp.marathon.mesos":       "0 1 80 api.shop-" + record.Hash("api.1") + "-s2.marathon.mesos.",
-		"A leader.mesos":                          "10.0.0.1", // resolves to the leader, not to a framework named leader
+		"A leader.mesos":                          "10.0.0.1", // the leader, not the framework named leader
 		"A master.mesos":                          "10.0.0.1, 10.0.0.2",
 		"A marathon.mesos":                        "10.0.0.1, 10.0.0.2",
 		"A metronome.mesos":                       "10.0.0.1, 10.0.0.2",
@@ -269,7 +270,8 @@ func cpuTime(b *testing.B) time.Duration {
 func TestBuiltInSchedulersListTheLeaderFirst(t *testing.T) {
 	c := clusterOf(t)
 	c.Machines[0].Leads, c.Machines[1].Leads = false, true
-	if got := fmt.Sprint((recordSets{Build(c)}).addresses("marathon."+record.Zone, Client{})); got != "[10.0.0.2 10.0.0.1]" {
+	got := fmt.Sprint(recordSets{Build(c)}.addresses("marathon."+record.Zone, Client{}))
+	if got != "[10.0.0.2 10.0.0.1]" {
 		t.Errorf("the scheduler's name resolves to %s, want the leader 10.0.0.2 first and then 10.0.0.1", got)
 	}
 }

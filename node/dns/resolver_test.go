@@ -192,7 +192,8 @@ func twoShops(t *testing.T) (Cluster, *netmap.Map) {
 	c.Machines[0].Address, c.Machines[1].Address = machine, machine
 	c.Awaited = viewOf(t, framework("f", "marathon", ""),
 		task("own", "own", 1, "RUNNING", attached("muster", "10.213.1.7", "")),
-		task("both.1", "both", 1, "RUNNING", discovered("both")), task("both.2", "both", 2, "RUNNING", discovered("both")),
+		task("both.1", "both", 1, "RUNNING", discovered("both")),
+		task("both.2", "both", 2, "RUNNING", discovered("both")),
 	).Tasks()
 	return c, &netmap.Map{Self: "n2", Nodes: map[netmap.NodeID]*netmap.Node{
 		"n1": {Site: "one", Machine: machine, Blocks: []netip.Prefix{netip.MustParsePrefix("10.213.1.0/24")}},

@@ -44,9 +44,12 @@ func exampleMap() *netmap.Map {
 	mapped.Ports = []netmap.Port{{Name: "http", Protocol: "tcp", Virtual: 80, Target: 80, Host: 31000}}
 	for i, s := range []*netmap.Service{
 		{Name: "db.shop.muster", ID: "/shop/db", Backends: []netmap.Backend{
-			backend(0, "far", netmap.Ready, "10.213.2.7", true), backend(0, "near", netmap.Draining, "10.213.1.7", true),
-			backend(1, "near", netmap.Ready, "10.213.1.1", false), backend(2, "far", netmap.Unready, "10.213.2.1", false),
-			backend(3, "old", netmap.Ready, "10.0.0.99", false), backend(4, "far", netmap.Ready, "172.20.0.4", false),
+			backend(0, "far", netmap.Ready, "10.213.2.7", true),
+			backend(0, "near", netmap.Draining, "10.213.1.7", true),
+			backend(1, "near", netmap.Ready, "10.213.1.1", false),
+			backend(2, "far", netmap.Unready, "10.213.2.1", false),
+			backend(3, "old", netmap.Ready, "10.0.0.99", false),
+			backend(4, "far", netmap.Ready, "172.20.0.4", false),
 		}},
 		{Name: "web.shop.muster", ID: "/shop/web", Backends: []netmap.Backend{mapped}},
 		{Name: "idle.muster", ID: "/idle"},
@@ -147,7 +150,9 @@ func TestNamesFromTheMap(t *testing.T) {
 	}
 	for _, c := range []client{{from: "10.213.0.7", to: "10.213.0.1"}, {from: "172.30.0.2", to: "172.30.0.1"},
 		{from: "192.168.1.10", to: "192.168.1.10"}} {
-		expectAnswers(t, h, c, map[string]string{"A db.shop.muster": "10.214.0.1", "A driver.spark.mesos": "10.213.2.1"})
+		expectAnswers(t, h, c, map[string]string{
+			"A db.shop.muster": "10.214.0.1", "A driver.spark.mesos": "10.213.2.1",
+		})
 	}
 	expectAnswers(t, h, lanClient, map[string]string{
 		"A db.shop.muster": "NXDOMAIN", "A till3": "NXDOMAIN", "A driver.spark.mesos": "192.168.1.10",

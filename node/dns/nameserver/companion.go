@@ -33,7 +33,8 @@ func RunCompanion(ctx context.Context, dir string, currentMap func() *netmap.Map
 		return requestLookup(ctx, dir, name)
 	})
 	c.listeners = listeners{handler: c.handler, log: log}
-	c.handler.sources = sources{currentMap: currentMap, mesos: &mesosZone{live: c, saved: newSavedRecords(dir, nil, log)}}
+	zone := &mesosZone{live: c, saved: newSavedRecords(dir, nil, log)}
+	c.handler.sources = sources{currentMap: currentMap, mesos: zone}
 
 	// The cache outlives ctx, because pending queries need it.
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))

@@ -21,8 +21,8 @@ const (
 )
 
 const (
-	controlTimeout = 2 * time.Second // timeout for sending a message, and for the response to one
-	maxSockets     = 253             // the kernel's limit on the descriptors in one message
+	controlTimeout = 10 * time.Second // timeout for sending a message, and for the response to one
+	maxSockets     = 253              // the kernel's limit on the descriptors in one message
 	maxMessageSize = 32 << 10
 )
 

@@ -90,7 +90,9 @@ func TestHandOverLosesNoQuery(t *testing.T) {
 	}
 	cfg := Config{Address: localhost, ResolvConf: resolvConf(t, runUpstream(t)), Dir: dir, ClusterNetwork: true}
 	daemon, stopDaemon := runServer(t, cfg, exampleRecords(1))
-	awaitRound, stopQueries := queryContinuously(t, map[string]string{"leader.mesos.": "10.0.0.1", "dev.": "10.213.10.1"})
+	awaitRound, stopQueries := queryContinuously(t, map[string]string{
+		"leader.mesos.": "10.0.0.1", "till3.": "10.213.2.1",
+	})
 	awaitDelegation := func() {
 		t.Helper()
 		waitFor(t, "muster-net serves the sockets", func() bool { return daemon.Status().Delegated })

@@ -162,7 +162,8 @@ func (s *savedRecords) save() error {
 }
 
 func evictOldest(entries map[string]savedEntry) {
-	names := slices.SortedFunc(maps.Keys(entries), func(a, b string) int { return entries[b].At.Compare(entries[a].At) })
+	newestFirst := func(a, b string) int { return entries[b].At.Compare(entries[a].At) }
+	names := slices.SortedFunc(maps.Keys(entries), newestFirst)
 	for _, name := range names[min(len(names), record.MaxCachedNames):] {
 		delete(entries, name)
 	}

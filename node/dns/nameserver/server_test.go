@@ -90,7 +90,9 @@ func exampleRecords(instances int) *fakeRecords {
 		"_web-shop._tcp.marathon.mesos.": srv,
 		"driver.spark.mesos.": {
 			Exists: true, Addresses: []netip.Addr{ip("192.168.1.10")},
-			Locations: map[string][]record.Location{"driver.spark.mesos.": {{Node: "far", Address: ip("192.168.1.10")}}},
+			Locations: map[string][]record.Location{
+				"driver.spark.mesos.": {{Node: "far", Address: ip("192.168.1.10")}},
+			},
 		},
 	}}
 }
@@ -147,7 +149,9 @@ func summary(m *dns.Msg) string {
 
 // reuseAddress binds as dnsmasq does.
 var reuseAddress = net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) (err error) {
-	controlErr := c.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEADDR, 1) })
+	controlErr := c.Control(func(fd uintptr) {
+		err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
+	})
 	return errors.Join(controlErr, err)
 }}
 
