@@ -178,6 +178,7 @@ func TestMissingNamesDoNotEvictExistingOnes(t *testing.T) {
 		time.Sleep(time.Minute)
 		for i := range record.MaxCachedNames + 1 {
 			w.expect(fmt.Sprint(i, ".mesos"), "NXDOMAIN", 0)
+			time.Sleep(time.Microsecond) // gives the names a definite order of use
 		}
 		w.voters.down.Store(true)
 		w.expect("web.marathon.mesos", "10.0.0.1", record.ColdWait)
