@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/deploy/e2e/cluster"
+	"muster/isolate/isolatetest"
 	"muster/node/client"
 	"muster/offers/mesos"
 )
@@ -28,9 +29,7 @@ var revocableCgroup = fmt.Sprintf("muster/test-lending-%d", os.Getpid())
 // the machine does not affect the results.
 func lender(t *testing.T, unit uint64, settings ...string) *daemon {
 	t.Helper()
-	if runtime.NumCPU() < 2 {
-		t.Skip("needs two CPUs: one for non-revocable tasks and one for revocable tasks")
-	}
+	isolatetest.SkipUnless(t, runtime.NumCPU() >= 2, "two CPUs: one for non-revocable tasks and one for revocable tasks")
 	t.Setenv("MUSTER_CGROUPS_ROOT", revocableCgroup) // also inherited by `muster purge`
 	resources := fmt.Sprintf("cpus(web):1.8;cpus:0.2;mem(web):%d;mem:%d;disk:4096", 6*unit, unit)
 	c := clusterOf(t, cluster.Config{Resources: resources, Args: append([]string{

@@ -26,9 +26,8 @@ func earlierMuster(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if exec.Command("git", "-C", top, "rev-parse", "--verify", "--quiet", "HEAD~1").Run() != nil {
-		t.Skip("no earlier commit is available; this test needs a clone with history")
-	}
+	hasParent := exec.Command("git", "-C", top, "rev-parse", "--verify", "--quiet", "HEAD~1").Run() == nil
+	isolatetest.SkipUnless(t, hasParent, "a clone with history")
 	dir := t.TempDir()
 	script := `git -C "$1" archive HEAD~1 | tar -x -C "$2" && make -s -C "$2" build VERSION=` + earlierVersion
 	if out, err := exec.Command("sh", "-ec", script, "sh", top, dir).CombinedOutput(); err != nil {

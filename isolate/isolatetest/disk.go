@@ -28,9 +28,8 @@ func SmallDisk(t testing.TB, dir, options string) {
 func QuotaDisk(t testing.TB, kind string) {
 	t.Helper()
 	NeedRoot(t)
-	if _, err := exec.LookPath("mkfs." + kind); err != nil {
-		t.Skip(err)
-	}
+	_, missing := exec.LookPath("mkfs." + kind)
+	SkipUnless(t, missing == nil, "mkfs."+kind)
 	dir, err := os.MkdirTemp("", "muster-disk-")
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +69,7 @@ func QuotaDisk(t testing.TB, kind string) {
 		if more, err := mount("loop,ro"); err != nil {
 			t.Fatalf("mount: %v\n%s%s", err, out, more)
 		}
-		t.Skipf("this kernel does not enforce quotas on %s", kind)
+		SkipUnless(t, false, "a kernel that enforces quotas on "+kind)
 	}
 	t.Setenv("TMPDIR", mounted)
 }

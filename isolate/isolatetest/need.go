@@ -2,6 +2,7 @@ package isolatetest
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -26,20 +27,24 @@ func NeedRoot(t testing.TB) {
 // which are numbers such as unix.CAP_BPF.
 func Need(t testing.TB, capabilities ...int) {
 	t.Helper()
-	if runtime.GOOS != "linux" {
-		t.Skip("needs Linux")
-	}
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	SkipUnless(t, runtime.GOOS == "linux", "Linux")
+	SkipUnless(t, os.Geteuid() == 0, "root")
 	held, err := effective()
 	if err != nil {
 		t.Fatalf("read own capabilities: %v", err)
 	}
 	for _, c := range capabilities {
-		if held&(1<<uint(c)) == 0 {
-			t.Skipf("this test requires capability %d (see linux/capability.h)", c)
-		}
+		SkipUnless(t, held&(1<<uint(c)) != 0, fmt.Sprintf("capability %d (see linux/capability.h)", c))
+	}
+}
+
+// SkipUnless skips the test unless the machine meets a requirement, such as "a kernel with BTF". Use it only for
+// properties of the machine, never to hide a failure. It is the only place that skips tests, so every skip is reported
+// as "needs ..."; deploy/layering checks that.
+func SkipUnless(t testing.TB, met bool, requirement string) {
+	t.Helper()
+	if !met {
+		t.Skip("needs " + requirement)
 	}
 }
 

@@ -47,9 +47,7 @@ var users = []string{"root", "nobody"}
 
 // Forbidden operations must fail with the expected errno, because a failure for another reason would prove nothing.
 func TestForbiddenOperationsAreDenied(t *testing.T) {
-	if !seccomp.Available {
-		t.Skip("seccomp is not available on this platform")
-	}
+	isolatetest.SkipUnless(t, seccomp.Available, "an architecture with seccomp filters")
 	b := newBench(t)
 	refused := []string{"EPERM", "EACCES", "EROFS", "ENOSYS"}
 	absent := []string{ // these operations may also fail because the file does not exist

@@ -96,9 +96,7 @@ func TestCapabilitiesThatDaemonLacksAreRejected(t *testing.T) {
 	if err := unix.Capget(&head, &data[0]); err != nil {
 		t.Fatal(err)
 	}
-	if data[0].Permitted&(1<<unix.CAP_SYS_RESOURCE) != 0 {
-		t.Skip("this process already has CAP_SYS_RESOURCE")
-	}
+	isolatetest.SkipUnless(t, data[0].Permitted&(1<<unix.CAP_SYS_RESOURCE) == 0, "a process without CAP_SYS_RESOURCE")
 	b := newBench(t)
 	b.cfg.Rights.Bounding = caps(mesos.CapabilityInfo_SYS_RESOURCE)
 	b.Driver = b.open()
@@ -236,9 +234,7 @@ func TestHostPIDNamespaceRequiresPermission(t *testing.T) {
 }
 
 func TestRequestedSeccompProfileIsApplied(t *testing.T) {
-	if !seccomp.Available {
-		t.Skip("seccomp filters are not available for this architecture")
-	}
+	isolatetest.SkipUnless(t, seccomp.Available, "an architecture with seccomp filters")
 	b := newBench(t)
 	dir := t.TempDir()
 	for name, body := range map[string]string{

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"muster/isolate"
+	"muster/isolate/isolatetest"
 	"muster/isolate/runc/seccomp"
 	"muster/isolate/runc/state"
 	"muster/offers/resource"
@@ -36,9 +37,7 @@ func TestHostIsReadOnly(t *testing.T) {
 	}
 	out := b.lines("cat /etc/hostname; ls /proc/1/exe > /dev/null && echo own processes; ls -d /bin/sh")
 	host, err := os.ReadFile("/etc/hostname")
-	if err != nil {
-		t.Skip(err)
-	}
+	isolatetest.SkipUnless(t, err == nil, "a readable /etc/hostname")
 	if out[0] != strings.TrimSpace(string(host)) || len(out) < 2 {
 		t.Fatalf("the host's files are not visible: %q", out)
 	}

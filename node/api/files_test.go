@@ -140,9 +140,7 @@ func TestDeviceIsNotOpened(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	h, dir := sandbox(t)
 	err := syscall.Mknod(filepath.Join(dir, "null"), syscall.S_IFCHR|0o666, 1<<8|3)
-	if errors.Is(err, syscall.EPERM) {
-		t.Skip("device files cannot be created here")
-	}
+	isolatetest.SkipUnless(t, !errors.Is(err, syscall.EPERM), "permission to create device files")
 	must(t, err)
 	wantSingle(t, readFile(h, "offset=0&path="+virtual+"/null"), 400, "neither a file nor a directory")
 }

@@ -18,7 +18,7 @@ func TestWrittenAsMatchesOnlyProtoOutput(t *testing.T) {
 		rs := resources(t, "resources")
 		s, err := FromProto(rs)
 		if err != nil {
-			t.Skip()
+			t.Skip() // rapid discards this input and generates another
 		}
 		if s.WrittenAs(rs) && !sameResources(s.Proto(), rs) {
 			t.Fatalf("WrittenAs(%v) = true for set %v, but Proto() returns a different list", rs, s)

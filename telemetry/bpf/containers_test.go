@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/isolate/isolatetest"
 	"muster/telemetry"
 )
 
@@ -109,9 +110,7 @@ func TestNestedContainerIsPartOfItsOutermost(t *testing.T) {
 func TestContainerOutsideCgroup2IsMeasuredFromItsFiles(t *testing.T) {
 	s := openOrSkip(t)
 	b := newTestCgroup(t, "old")
-	if b.v2() {
-		t.Skip("needs cgroup v1 controllers")
-	}
+	isolatetest.SkipUnless(t, !b.v2(), "cgroup v1 controllers")
 	p := b.start("spin 50")
 	delete(b.Cgroups, "")
 	add(t, s, b.Container)

@@ -33,9 +33,8 @@ func TestMain(m *testing.M) {
 func openOrSkip(t testing.TB) *Source {
 	t.Helper()
 	isolatetest.Need(t, unix.CAP_SYS_ADMIN, unix.CAP_BPF, unix.CAP_PERFMON, unix.CAP_NET_ADMIN)
-	if _, err := os.Stat("/sys/kernel/btf/vmlinux"); errors.Is(err, fs.ErrNotExist) {
-		t.Skip("needs a kernel with BTF")
-	}
+	_, noBTF := os.Stat("/sys/kernel/btf/vmlinux")
+	isolatetest.SkipUnless(t, !errors.Is(noBTF, fs.ErrNotExist), "a kernel with BTF")
 	s, err := Open(nil)
 	if err != nil {
 		t.Fatalf("failed to load the eBPF programs on a machine that supports them: %v", err)

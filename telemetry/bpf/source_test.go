@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"muster/isolate/isolatetest"
 	"muster/telemetry"
 	"muster/telemetry/cgroup"
 )
@@ -259,9 +260,7 @@ func needDisk(t *testing.T, dir string) {
 	if err := unix.Statfs(dir, &fs); err != nil {
 		t.Fatal(err)
 	}
-	if fs.Type == unix.TMPFS_MAGIC || fs.Type == unix.RAMFS_MAGIC {
-		t.Skip("needs a disk")
-	}
+	isolatetest.SkipUnless(t, fs.Type != unix.TMPFS_MAGIC && fs.Type != unix.RAMFS_MAGIC, "a temporary directory on a disk")
 }
 
 func TestNetworkTrafficIsCounted(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"muster/isolate/isolatetest"
 )
 
 // interpret emulates the kernel's BPF interpreter for the instructions of compiled profiles.
@@ -151,9 +153,7 @@ func TestRulesHonorIncludesAndExcludes(t *testing.T) {
 }
 
 func Test32BitProgramsUseTheirOwnSyscallNumbers(t *testing.T) {
-	if len(numbers32) == 0 {
-		t.Skip("this architecture runs no 32-bit programs")
-	}
+	isolatetest.SkipUnless(t, len(numbers32) > 0, "an architecture that runs 32-bit binaries")
 	code := compiled(t, `{"defaultAction":"SCMP_ACT_ERRNO","archMap":[{"architecture":"`+nativeName+`","subArchitectures":["`+otherName+`"]}],
 		"syscalls":[{"names":["mkdir","mkdirat"],"action":"SCMP_ACT_ALLOW"}]}`, machine{})
 	for _, c := range numbers32 {

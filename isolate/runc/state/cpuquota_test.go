@@ -96,9 +96,8 @@ func TestCPUQuotaOnCgroupV2(t *testing.T) {
 	for _, above := range []string{filepath.Dir(parent), parent} {
 		_ = os.WriteFile(filepath.Join(above, "cgroup.subtree_control"), []byte("+cpu"), 0) // fails if the controller is on v1
 	}
-	if _, err := os.Stat(filepath.Join(dir, "cpu.max")); errors.Is(err, fs.ErrNotExist) && !Unified() {
-		t.Skip("the CPU controller uses cgroup v1 on this machine")
-	}
+	_, noLimit := os.Stat(filepath.Join(dir, "cpu.max"))
+	isolatetest.SkipUnless(t, !errors.Is(noLimit, fs.ErrNotExist) || Unified(), "the CPU controller on cgroup v2")
 	if err := LimitCPU(map[string]string{"": dir}, 50_000); err != nil {
 		t.Fatal(err)
 	}
