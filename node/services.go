@@ -63,9 +63,8 @@ func (n *Node) newServices() (*schedulers, error) {
 	}
 	s.run = newRunner(n, nodes, services.Store, services.New, services.Newer, func(list []services.Event) { s.api.Publish(list) })
 	s.jobs = newRunner(n, nodes, jobs.Store, n.newJobScheduler, nil, n.jobEventReporter())
-	may := func(r *http.Request, user string) error {
-		name, _ := acl.UserName(user)
-		return n.acls.Authorize(r.Header.Get(principalHeader), acl.RunTasks, name)
+	may := func(r *http.Request, change, user string) error {
+		return n.acls.AuthorizeChange(r.Header.Get(principalHeader), change, user)
 	}
 	address := n.cfg.AdvertisedAPI()
 	s.cron = metronome.New(s.jobs, metronome.Config{Leader: address, Authorize: may})

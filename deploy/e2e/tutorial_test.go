@@ -58,8 +58,9 @@ func TestTutorial(t *testing.T) {
 		"muster images prune", "muster exec $task -- echo hello", "muster stop $task",
 	} {
 		command = `task=$(muster tasks | awk '$2 == "RUNNING" {print $1; exit}'); ` + command
-		if out, err := viewer.shell(command); err == nil || !strings.Contains(out, "not authorized") {
-			t.Errorf("viewer: %s: got %v, want an authorization error\n%s", command, err, out)
+		out, err := viewer.shell(command)
+		if err == nil || !strings.Contains(out, "not authorized") || strings.Contains(out, "stopping ") {
+			t.Errorf("viewer: %s: got %v, want only an authorization error\n%s", command, err, out)
 		}
 		if out, err := admin.shell(command); err != nil {
 			t.Errorf("admin: %s: %v\n%s", command, err, out)

@@ -44,6 +44,16 @@ func (r *Rules) AuthorizeLaunch(principal string, do Action, user string) error 
 	return r.Authorize(principal, do, name)
 }
 
+// AuthorizeChange checks that a principal may change a service or job whose tasks run as user. The run_tasks ACL
+// controls all such changes, so the error describes the attempted one, such as "scale service /web".
+func (r *Rules) AuthorizeChange(principal, change, user string) error {
+	name, _ := UserName(user)
+	if r.Allows(principal, RunTasks, name) {
+		return nil
+	}
+	return mesos.Errorf("Principal '%s' is not authorized to %s (ACL %s, user '%s')", principal, change, RunTasks, name)
+}
+
 // UserName normalizes a user name for ACL matching. Agents also accept a numeric UID and a ":group" suffix. The suffix
 // is removed, and an empty name or UID 0 becomes "root". For any other UID, known is false, because the UID could
 // belong to any user.

@@ -105,15 +105,15 @@ func (e Entity) matches(value string) bool {
 	})
 }
 
-// Authorize returns an error that names the first object on which the principal may not perform the action. If no
-// objects are given, the principal must be allowed the action on any object.
+// Authorize returns an error that names the ACL and the first object on which the principal may not perform the
+// action. If no objects are given, the principal must be allowed the action on any object.
 func (r *Rules) Authorize(principal string, do Action, objects ...string) error {
 	if len(objects) == 0 && !r.Allows(principal, do, "") {
-		return mesos.Errorf("Principal '%s' is not authorized to %s", principal, actions[do].text)
+		return mesos.Errorf("Principal '%s' is not authorized to %s (ACL %s)", principal, actions[do].text, do)
 	}
 	for _, o := range objects {
 		if !r.Allows(principal, do, o) {
-			return mesos.Errorf("Principal '%s' is not authorized to %s '%s'", principal, actions[do].text, o)
+			return mesos.Errorf("Principal '%s' is not authorized to %s '%s' (ACL %s)", principal, actions[do].text, o, do)
 		}
 	}
 	return nil

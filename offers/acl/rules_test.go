@@ -113,3 +113,22 @@ func TestContainerLaunchFallsBackToRunTasksACL(t *testing.T) {
 		}
 	}
 }
+
+func TestDenialNamesPrincipalActionAndACL(t *testing.T) {
+	r, err := Parse([]byte(`{"permissive":false,"run_tasks":[{"principals":{"type":"ANY"},"users":{"values":["web"]}}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := r.AuthorizeChange("ann", "scale service /a", "web:staff"); err != nil {
+		t.Errorf("an allowed change was denied: %v", err)
+	}
+	for want, err := range map[string]error{
+		"scale service /a (ACL run_tasks, user 'root')": r.AuthorizeChange("ann", "scale service /a", "0"),
+		"drain agents (ACL drain_agents)":               r.Authorize("ann", drainAgents),
+		"use role 'db' (ACL register_frameworks)":       r.Authorize("ann", RegisterFrameworks, "db"),
+	} {
+		if want = "Principal 'ann' is not authorized to " + want; err == nil || err.Error() != want {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}

@@ -33,7 +33,7 @@ func newServer(t *testing.T, entries map[string][]byte) *server {
 		t.Fatal(err)
 	}
 	s := &server{t: t, scheduler: scheduler, now: time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)}
-	allow := func(*http.Request, string) error { return nil }
+	allow := func(*http.Request, string, string) error { return nil }
 	h := httptest.NewServer(metronome.New(s, metronome.Config{Authorize: allow}))
 	t.Cleanup(h.Close)
 	s.url = h.URL

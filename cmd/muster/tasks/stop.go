@@ -53,10 +53,10 @@ func stopCommand() *cobra.Command {
 			return err
 		}
 		for _, s := range list {
-			output.Notef(c, "stopping %s", s)
 			if err := s.requestKill(c.Context(), nodes); err != nil {
 				return fmt.Errorf("task %s: %w", s.Task, err)
 			}
+			output.Notef(c, "stopping %s", s)
 		}
 		if !noWait {
 			for _, s := range list {
@@ -77,8 +77,8 @@ func stopCommand() *cobra.Command {
 	c.Long = `Stops tasks of any framework, on any node, and prints their final states. TASK is a task ID, a
 unique ID suffix, or a unique task name. If any TASK is not found, no task is stopped.
 
-The task's framework is notified and may start a replacement. To stop a service for good, remove it
-from its framework. To stop all tasks of a framework, use "muster frameworks teardown".
+The task's framework is notified and may start a replacement. To stop a service permanently, use
+"muster service stop". To stop all tasks of a framework, use "muster frameworks teardown".
 
 Stopping one task of a pod stops the whole pod. A task on an unreachable agent is stopped when the
 agent reconnects.`

@@ -150,7 +150,7 @@ func (r *ServicesRun) Lead() error {
 	var events *marathon.API
 	l.run = newRunner(r, node, services.Store, services.New, func(list []services.Event) { events.Publish(list) })
 	l.jobs = newRunner(r, node, jobs.Store, jobs.New, nil)
-	l.jobAPI = metronome.New(l.jobs, metronome.Config{Authorize: func(*http.Request, string) error { return nil }})
+	l.jobAPI = metronome.New(l.jobs, metronome.Config{Authorize: func(*http.Request, string, string) error { return nil }})
 	events = marathon.New(l.run, marathon.Info{Leader: "n:5050", Port: 5050})
 	l.api = events
 	l.running.Go(func() { m.Lead(ctx, r.term, r.quorum.State()) })

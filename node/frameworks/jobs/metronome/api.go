@@ -5,10 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"muster/node/frameworks/app"
@@ -26,8 +26,10 @@ type Scheduler interface {
 
 // Config of the API. All fields are required.
 type Config struct {
-	Leader    string                                   // this node's API address; only the leader serves requests
-	Authorize func(r *http.Request, user string) error // fails unless the caller may run tasks as the user
+	Leader string // this node's API address; only the leader serves requests
+	// Authorize returns an error unless the caller may run tasks as the user. change describes the request for that
+	// error, as in "delete job backup".
+	Authorize func(r *http.Request, change, user string) error
 }
 
 const (
@@ -124,14 +126,32 @@ func serve(scheduler Scheduler, handle handler, w http.ResponseWriter, r *reques
 
 func (r *request) jobID() string { return r.PathValue("id") }
 
-var errForbidden = errors.New("not allowed")
+// forbiddenError wraps an error from Config.Authorize.
+type forbiddenError struct{ error }
 
 // authorize checks that the caller may run tasks as a job's user.
 func (r *request) authorize(job *jobs.Job) error {
-	if err := r.cfg.Authorize(r.Request, cmp.Or(job.Run.User, "root")); err != nil {
-		return fmt.Errorf("%w: %w", errForbidden, err)
+	if err := r.cfg.Authorize(r.Request, r.verb()+" job "+job.ID, cmp.Or(job.Run.User, "root")); err != nil {
+		return forbiddenError{err}
 	}
 	return nil
+}
+
+// verb names the change that a request makes to a job.
+func (r *request) verb() string {
+	switch {
+	case strings.Contains(r.Pattern, "/schedules"):
+		return "change the schedules of"
+	case strings.HasSuffix(r.Pattern, "/stop"):
+		return "stop a run of"
+	case strings.HasSuffix(r.Pattern, "/runs"):
+		return "start"
+	case r.Method == http.MethodDelete:
+		return "delete"
+	case r.Method == http.MethodPost:
+		return "create"
+	}
+	return "update"
 }
 
 func invalid(path, text string) error { return app.Errors{{Path: path, Errors: []string{text}}} }
@@ -143,7 +163,7 @@ func errorResponse(err error) (code int, response any) {
 	case isInvalid:
 		body["message"], body["details"] = "Object is not valid", fields
 		return http.StatusUnprocessableEntity, body
-	case errors.Is(err, errForbidden):
+	case errors.As(err, new(forbiddenError)):
 		return http.StatusForbidden, body
 	case errors.Is(err, jobs.ErrUnknown):
 		return http.StatusNotFound, body

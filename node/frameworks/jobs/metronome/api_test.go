@@ -28,9 +28,9 @@ func newFixture(t *testing.T, entries map[string][]byte) *fixture {
 		t.Fatal(err)
 	}
 	f := &fixture{t: t, scheduler: s}
-	f.api = New(f, Config{Leader: "leader:5050", Authorize: func(_ *http.Request, user string) error {
+	f.api = New(f, Config{Leader: "leader:5050", Authorize: func(_ *http.Request, change, user string) error {
 		if f.onlyUser != "" && user != f.onlyUser {
-			return errors.New("as " + user)
+			return errors.New(change + " as " + user)
 		}
 		return nil
 	}})
@@ -64,11 +64,12 @@ func TestChangesRequireTheRightToRunAsTheJobsUser(t *testing.T) {
 	f.expect("POST /v1/jobs", `{"id":"a",`+run+`}`, 201, "")
 	f.onlyUser = "nobody"
 	f.expect("GET /v1/jobs/a", "", 200, "")
-	f.expect("POST /v1/jobs/a/runs", "", 403, "as root")
-	f.expect("POST /v1/jobs/a/schedules", daily, 403, "as root")
-	f.expect("DELETE /v1/jobs/a", "", 403, "as root")
-	f.expect("PUT /v1/jobs/a", `{`+asNobody+`}`, 403, "as root")
-	f.expect("POST /v1/jobs", `{"id":"b",`+run+`}`, 403, "as root")
+	f.expect("POST /v1/jobs/a/runs", "", 403, "start job a as root")
+	f.expect("POST /v1/jobs/a/runs/1/actions/stop", "", 403, "stop a run of job a as root")
+	f.expect("POST /v1/jobs/a/schedules", daily, 403, "change the schedules of job a as root")
+	f.expect("DELETE /v1/jobs/a", "", 403, `"message":"delete job a as root"`)
+	f.expect("PUT /v1/jobs/a", `{`+asNobody+`}`, 403, "update job a as root")
+	f.expect("POST /v1/jobs", `{"id":"b",`+run+`}`, 403, "create job b as root")
 	// The last of the duplicate JSON keys wins.
 	f.expect("POST /v1/jobs", `{"id":"b",`+asNobody+`,`+run+`}`, 403, "as root")
 	f.expect("POST /v1/jobs", `{"id":"b",`+asNobody+`}`, 201, "")

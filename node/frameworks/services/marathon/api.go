@@ -24,9 +24,9 @@ type Info struct {
 	Leader  string // host:port of the node's API
 	Port    int
 	TLSOnly bool // other machines must use HTTPS
-	// May returns an error if the caller is not allowed to run tasks as the given user. It is not called for read
-	// requests.
-	May func(r *http.Request, user string) error
+	// May returns an error unless the caller may run tasks as a user. change describes the request for that error, as
+	// in "scale service /web". Reads do not call May.
+	May func(r *http.Request, change, user string) error
 	// MayManage returns an error if the caller is not allowed to manage the cluster.
 	MayManage func(r *http.Request) error
 	// TransferLeadership makes another node the leader.

@@ -235,9 +235,9 @@ func TestWarningHeaderIsBoundedAndQuoted(t *testing.T) {
 func TestEveryChangeIsAuthorized(t *testing.T) {
 	api := newAPI(t)
 	id := field(t, expect(t, api, exchange{"PUT /v2/apps/g/a", `{"cmd":"x"}`, 201, ""}), "deploymentId")
-	api.info.May = func(_ *http.Request, user string) error {
+	api.info.May = func(_ *http.Request, change, user string) error {
 		if user != "alice" {
-			return errors.New("denied")
+			return errors.New("denied: " + change)
 		}
 		return nil
 	}
@@ -245,12 +245,16 @@ func TestEveryChangeIsAuthorized(t *testing.T) {
 	asRoot := strings.Replace(idlePod("/p"), `"containers":[{`, `"user":"alice","containers":[{"user":"root",`, 1)
 	expect(t, api, []exchange{
 		{"POST /v2/apps", `{"id":"b","cmd":"x","user":"alice"}`, 201, ""},
-		{"POST /v2/pods", asRoot, 403, "denied"},
+		{"POST /v2/pods", asRoot, 403, "denied: create service /p"},
+		{"PUT /v2/apps/g/a", `{"instances":3}`, 403, "denied: scale service /g/a"},
+		{"PUT /v2/apps/g/a", `{"user":"alice"}`, 403, "denied: update or restart service /g/a"},
+		{"POST /v2/apps/g/a/restart", "", 403, "denied: update or restart service /g/a"},
+		{"DELETE /v2/apps/g/a", "", 403, "denied: delete service /g/a"},
 		{"PUT /v2/apps?dryRun=true", `[` + idle("c") + `]`, 403, "denied"},
 		{"DELETE /v2/deployments/" + id + "?force=true", "", 403, "denied"},
-		{"PUT /v2/groups/g", `{"dependencies":["/b"]}`, 403, "denied"},
-		{"POST /v2/groups", `{"id":"/empty"}`, 403, "denied"},
-		{"DELETE /v2/queue/g/a/delay", "", 403, "denied"},
+		{"PUT /v2/groups/g", `{"dependencies":["/b"]}`, 403, "denied: change group /g"},
+		{"POST /v2/groups", `{"id":"/empty"}`, 403, "denied: change group /empty"},
+		{"DELETE /v2/queue/g/a/delay", "", 403, "denied: reset the launch delay of service /g/a"},
 		{"DELETE /v2/leader", "", 403, "denied"},
 	}...)
 }

@@ -174,7 +174,7 @@ func (a *API) killPods(w http.ResponseWriter, r *http.Request, id, instance stri
 		if !isPod(pod) {
 			return unknownPod(id)
 		}
-		if err := a.may(r, pod); err != nil {
+		if err := a.may(r, "kill instances of service "+id, pod); err != nil {
 			return err
 		}
 		for _, one := range ids {

@@ -141,7 +141,7 @@ func (a *API) undelay(w http.ResponseWriter, r *http.Request) error {
 		return refuse(http.StatusNotFound, "there is no such endpoint")
 	}
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
-		if err := a.may(r, s.App(id)); err != nil {
+		if err := a.may(r, "reset the launch delay of service "+id, s.App(id)); err != nil {
 			return err
 		}
 		if !s.ResetBackoff(now, id) {

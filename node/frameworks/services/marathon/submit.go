@@ -118,34 +118,55 @@ func (a *API) authorizeUpdate(r *http.Request, s *services.Scheduler, u services
 	if a.info.May == nil {
 		return nil
 	}
-	var affected []*app.App
+	affectsServices := len(u.Services) > 0
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
-		affected = append(affected, s.App(id), u.Services[id])
+		old, next := s.App(id), u.Services[id]
+		if err := a.may(r, changeVerb(old, next)+" service "+id, old, next); err != nil {
+			return err
+		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(u.Groups)) {
+	groups := slices.Sorted(maps.Keys(u.Groups))
+	for _, id := range groups {
 		if old, _ := s.Group(id); !old.Equal(*cmp.Or(u.Groups[id], &services.Group{})) {
 			members, _ := s.Members(id)
 			for _, member := range members {
-				affected = append(affected, s.App(member))
+				affectsServices = true
+				if err := a.may(r, "change group "+id, s.App(member)); err != nil {
+					return err
+				}
 			}
 		}
 	}
 	// An update that affects only groups has no service whose user could be checked, so check a placeholder app.
-	if len(affected) == 0 && len(u.Groups) > 0 {
-		affected = append(affected, &app.App{ID: slices.Min(slices.Collect(maps.Keys(u.Groups)))})
+	if !affectsServices && len(groups) > 0 {
+		return a.may(r, "change group "+groups[0], &app.App{})
 	}
-	return a.may(r, affected...)
+	return nil
 }
 
-// may checks that the caller may run tasks as the users of the definitions. It skips nil definitions.
-func (a *API) may(r *http.Request, definitions ...*app.App) error {
+// changeVerb names the change from old to next. A nil definition means that the service does not exist.
+func changeVerb(old, next *app.App) string {
+	switch {
+	case next == nil:
+		return "delete"
+	case old == nil:
+		return "create"
+	case old.Instances != next.Instances && old.Same(next):
+		return "scale"
+	}
+	return "update or restart"
+}
+
+// may checks that the caller may run tasks as the users of the definitions. It skips nil definitions. change describes
+// the request in the error.
+func (a *API) may(r *http.Request, change string, definitions ...*app.App) error {
 	for _, d := range definitions {
 		if d == nil || a.info.May == nil {
 			continue
 		}
 		for _, user := range placement.Users(d) {
-			if err := a.info.May(r, user); err != nil {
-				return refuse(http.StatusForbidden, "%s: %v", d.ID, err)
+			if err := a.info.May(r, change, user); err != nil {
+				return refuse(http.StatusForbidden, "%v", err)
 			}
 		}
 	}

@@ -156,7 +156,8 @@ func (a *API) kill(w http.ResponseWriter, r *http.Request, ids []string, answer 
 	var d *services.Deployment
 	err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		for _, id := range ids {
-			if err := a.may(r, s.App(s.ServiceOf(id))); err != nil {
+			service := s.ServiceOf(id)
+			if err := a.may(r, "kill tasks of service "+service, s.App(service)); err != nil {
 				return err
 			}
 		}

@@ -111,7 +111,8 @@ func (a *API) changeVolumes(
 	machines, id := a.currentMachines(r), r.PathValue("instance")
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		service := placement.ServiceOf(id)
-		if err := a.may(r, cmp.Or(s.App(service), &app.App{ID: service})); err != nil {
+		owner := cmp.Or(s.App(service), &app.App{ID: service})
+		if err := a.may(r, "change the volumes of service "+service, owner); err != nil {
 			return err
 		}
 		return change(s, now, machines)
