@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/isolate/crash"
@@ -53,7 +54,7 @@ func (s *Stepwise) Start(ctx context.Context, spec Spec) (Status, error) {
 			return Status{}, context.Cause(ctx)
 		}
 		if err := step.Prepare(ctx, &spec); err != nil {
-			return Status{}, fmt.Errorf("%s of container %s: %w", step.Name(), spec.ID, err)
+			return Status{}, &stepError{step.Name(), spec.ID, err}
 		}
 		crash.At(crash.Prepared(step.Name()))
 	}
@@ -67,6 +68,31 @@ func (s *Stepwise) Start(ctx context.Context, spec Spec) (Status, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("%w within %v", ErrStart, startTimeout))
 	defer cancel()
 	return s.Driver.Start(ctx, spec)
+}
+
+// stepError is the failure of a step to prepare a container.
+type stepError struct {
+	step string
+	id   ID
+	err  error
+}
+
+func (e *stepError) Error() string { return fmt.Sprintf("%s of container %s: %v", e.step, e.id, e.err) }
+func (e *stepError) Unwrap() error { return e.err }
+
+// StartReason returns the text of an error from Start, for a message that already says that the container did not
+// start. It leaves out the container's ID and the text of ErrStart, and names the failed step only once.
+func StartReason(err error) string {
+	trim := func(text string) string { return strings.ReplaceAll(text, ErrStart.Error()+": ", "") }
+	e, ok := errors.AsType[*stepError](err)
+	if !ok {
+		return trim(err.Error())
+	}
+	reason := trim(e.err.Error())
+	if !strings.HasPrefix(reason, e.step) {
+		reason = e.step + ": " + reason
+	}
+	return strings.Replace(err.Error(), e.Error(), reason, 1)
 }
 
 // Destroy destroys the container and runs every step's Cleanup, even if some of them fail; see ErrCleanup.

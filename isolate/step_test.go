@@ -118,3 +118,16 @@ func TestListIncludesPreparedContainers(t *testing.T) {
 		t.Errorf("list: %v %v", ids, err)
 	}
 }
+
+func TestStartReasonDoesNotRepeatItself(t *testing.T) {
+	for want, cause := range map[string]error{
+		"image nginx: not found": fmt.Errorf("%w: image nginx: not found", isolate.ErrStart),
+		"image: disk full":       errors.New("disk full"),
+	} {
+		failing := &step{name: "image", did: new([]string), broken: map[string]error{"prepare": cause}}
+		_, err := isolate.WithSteps(isolatetest.NewDriver(nil), failing).Start(t.Context(), isolate.Spec{ID: "c"})
+		if got := isolate.StartReason(err); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

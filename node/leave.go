@@ -28,7 +28,8 @@ func (n *Node) Leave() error {
 		return nil
 	}
 	if running := n.runningTasks(); running > 0 {
-		return fmt.Errorf("%w: %d tasks are running on this node: stop them first, or use `muster leave --drain`", admin.ErrRefused, running)
+		return fmt.Errorf("%w: tasks are running on this node (%d): stop them first, or use `muster leave --drain`",
+			admin.ErrRefused, running)
 	}
 	if !n.hasOtherEligibleVoter() {
 		return fmt.Errorf("%w: no other member that may vote is responding, and the cluster needs one: start or add one first; "+

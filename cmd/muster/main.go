@@ -1,13 +1,10 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
 	"runtime/debug"
-	"syscall"
 	"time"
 
 	"muster/cmd/muster/embedded"
@@ -19,7 +16,7 @@ func main() {
 	// Most commands exit before garbage collection pays off, so collect less often during the first second.
 	usual := debug.SetGCPercent(400)
 	time.AfterFunc(time.Second, func() { debug.SetGCPercent(usual) })
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	ctx, stop := cancelOnSignal()
 	c := root()
 	err := checkSubcommand(c, os.Args[1:])
 	if err == nil {

@@ -15,7 +15,7 @@ func (t *planner) dropVoter() Change {
 			case dead && !t.eligible(m.ID):
 				return Change{Remove, m.ID, "dead, and no longer eligible to vote"}
 			case dead && t.voters > t.target:
-				return Change{Remove, m.ID, fmt.Sprintf("dead, and %d voters are enough", t.target)}
+				return Change{Remove, m.ID, "dead, and " + enoughVoters(t.target)}
 			case dead && replaceable:
 				return Change{Remove, m.ID, "dead, and a standby can replace it"}
 			case !dead && !t.eligible(m.ID):
@@ -41,5 +41,12 @@ func (t *planner) shrink() Change {
 	if len(surplus) == 0 {
 		return Change{}
 	}
-	return Change{Demote, t.worst(surplus).ID, fmt.Sprintf("%d voters are enough", t.target)}
+	return Change{Demote, t.worst(surplus).ID, enoughVoters(t.target)}
+}
+
+func enoughVoters(n int) string {
+	if n == 1 {
+		return "1 voter is enough"
+	}
+	return fmt.Sprintf("%d voters are enough", n)
 }

@@ -20,7 +20,7 @@ func (t *planner) transferLeadership() Change {
 	case self.Draining:
 	case t.Stable:
 		fits = t.betterConnected
-		reason = fmt.Sprintf("the leader reaches only %d members, and this node reaches at least twice as many", self.Reaches)
+		reason = fmt.Sprintf("the leader reaches only %d of the members, and this node reaches at least twice as many", self.Reaches)
 	default:
 		return Change{}
 	}

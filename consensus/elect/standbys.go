@@ -30,7 +30,7 @@ func (t *planner) trimStandbys() Change {
 	if len(standbys) <= most {
 		return Change{}
 	}
-	reason := fmt.Sprintf("%d standbys are enough", t.wantedStandbys())
+	reason := "there were more standbys than needed"
 	if dead := t.pick(func(m Member) bool { return !m.Voter && !m.Alive }); len(dead) > 0 {
 		standbys, reason = dead, "dead, and "+reason
 	}
@@ -43,5 +43,9 @@ func (t *planner) addStandby() Change {
 	if len(have) >= t.wantedStandbys() || len(candidates) == 0 {
 		return Change{}
 	}
-	return Change{AddStandby, t.best(candidates)[0].ID, fmt.Sprintf("there were %d of %d standbys", len(have), t.wantedStandbys())}
+	reason := fmt.Sprintf("there were %d of %d standbys", len(have), t.Standbys)
+	if t.voters < t.target {
+		reason = fmt.Sprintf("there were %d of %d voters, and new voters start as standbys", t.voters, t.target)
+	}
+	return Change{AddStandby, t.best(candidates)[0].ID, reason}
 }

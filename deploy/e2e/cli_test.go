@@ -182,7 +182,7 @@ func logsFollow(t *testing.T, d *daemon) {
 func eventsReportTasks(t *testing.T, d *daemon) {
 	text, lines := begin(t, "events", "--api", d.API()), begin(t, "events", "-o", "json", "--api", d.API())
 	await(t, "both streams", func() bool {
-		return strings.Contains(text.out.String(), "1 agents") && strings.Contains(lines.out.String(), "SUBSCRIBED")
+		return strings.Contains(text.out.String(), "1 agent,") && strings.Contains(lines.out.String(), "SUBSCRIBED")
 	})
 	f := subscribe(t, d, client.Protobuf, nil)
 	f.launchOne("told", "exit 0") // the task exits too quickly to be seen running

@@ -120,7 +120,7 @@ func TestNodeLeaveAndForcedRemoval(t *testing.T) {
 	f.launchAt(leader.IP, "led", "sleep 1000")
 	f.in(mesos.TaskState_TASK_RUNNING, "led")
 	_, err := command("leave", "--api", leader.API())
-	if err == nil || !strings.Contains(err.Error(), "1 tasks are running on this node") {
+	if err == nil || !strings.Contains(err.Error(), "tasks are running on this node (1)") {
 		t.Fatalf("leave while a task is running: got %v, want an error", err)
 	}
 	leader.muster("leave", "--drain", "--api", leader.API())

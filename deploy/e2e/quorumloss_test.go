@@ -107,7 +107,7 @@ func TestMajorityLost_Long(t *testing.T) {
 		t.Errorf("a quota: %d %s", code, body)
 	}
 	reported := string(last.muster("quorum", "--api", last.API()))
-	for _, want := range []string{"No leader is known", "cannot make changes", "2 of 3 voters are required", "muster recover"} {
+	for _, want := range []string{"No leader is known", "cannot make changes", " of 3; required: 2", "muster recover"} {
 		if !strings.Contains(reported, want) {
 			t.Errorf("muster quorum does not print %q: %s", want, reported)
 		}

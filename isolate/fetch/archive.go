@@ -62,7 +62,7 @@ func (j *job) unpack(ctx context.Context, it item, file *os.File) error {
 		return fmt.Errorf("unpack: %w", err)
 	}
 	if x.skipped > 0 {
-		j.logf("Skipped %d devices, FIFOs or sockets in '%s'", x.skipped, it.redacted)
+		j.logf("Skipped %d of the entries in '%s': devices, FIFOs and sockets are not extracted", x.skipped, it.redacted)
 	}
 	j.logf("Unpacked '%s' into the sandbox directory", it.redacted)
 	return nil

@@ -415,8 +415,8 @@ func TestImagesOnDisk(t *testing.T) {
 			t.Errorf("%s: %q", text, got.Run.User)
 		}
 	}
-	s.expectPullError(t, Request{Name: "none"}, "neither the archive none:latest.tar nor an OCI layout")
-	s.expectPullError(t, Request{Name: "unnamed:4"}, "neither the archive")
+	s.expectPullError(t, Request{Name: "none"}, "(expected none:latest.tar or an OCI layout)")
+	s.expectPullError(t, Request{Name: "unnamed:4"}, "not found in docker_registry")
 	s.expectPullError(t, Request{Name: "../../etc/x"}, "image name")
 	// An image name that includes a registry is pulled from that registry, not from the directory.
 	r := registry.New(t)

@@ -19,10 +19,11 @@ func (p *pull) reportProgress(layers int) (stop func()) {
 			case <-time.After(wait):
 				took := time.Since(began).Round(time.Second)
 				if !p.source.remote {
-					p.progress(fmt.Sprintf("unpacking image %q: %d layers, for %v so far", p.name, layers, took))
+					p.progress(fmt.Sprintf("unpacking image %q for %v so far (layers: %d)", p.name, took, layers))
 					continue
 				}
-				p.progress(fmt.Sprintf("pulling image %q: %d of %d MB of %d layers after %v", p.name, p.done.Load()>>20, p.total>>20, layers, took))
+				p.progress(fmt.Sprintf("pulling image %q: %d of %d MB after %v (layers: %d)",
+					p.name, p.done.Load()>>20, p.total>>20, took, layers))
 			}
 		}
 	}()

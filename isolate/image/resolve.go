@@ -110,7 +110,8 @@ func (o origin) open(text string, ref name.Reference) (*sourceImage, error) {
 			return f, err
 		}
 	}
-	return nil, fmt.Errorf("%w: image %s: neither the archive %s nor an OCI layout with it is in %s (docker_registry)", isolate.ErrStart, text, archive, o.dir)
+	return nil, fmt.Errorf("%w: image %s not found in docker_registry %s (expected %s or an OCI layout)",
+		isolate.ErrStart, text, o.dir, archive)
 }
 
 func (o origin) archive(file string, ref name.Reference) (*sourceImage, error) {

@@ -114,7 +114,7 @@ func (d *Driver) killCgroup(ctx context.Context, cgroup string, deadline time.Ti
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%d processes did not exit after being killed: %v", len(left), left)
+			return fmt.Errorf("processes did not exit after being killed: %v", left)
 		}
 		if err := sleep(ctx, wait); err != nil {
 			return err

@@ -29,7 +29,7 @@ func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started
 			if e.Stop == nil {
 				a.counts.LaunchFailures.Add(1)
 			}
-			a.executorExited(e, isolate.Exit{Message: err.Error(), Lost: true})
+			a.executorExited(e, isolate.Exit{Message: isolate.StartReason(err), Lost: true})
 		default:
 			started(s, measured)
 		}

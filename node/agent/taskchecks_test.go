@@ -310,7 +310,7 @@ func TestUnhealthyKillReasonSurvivesRestart(t *testing.T) {
 		defer r.end()
 		r.pass(8 * time.Second)
 		r.wantSeen("t1", "STARTING", "RUNNING", "RUNNING health -", "KILLED -")
-		if m := r.last("t1").GetMessage(); !strings.Contains(m, "COMMAND health check failed 1 times") {
+		if m := r.last("t1").GetMessage(); !strings.Contains(m, "COMMAND health check failed once") {
 			t.Errorf("status message = %q, want it to report the failed health check", m)
 		}
 	})

@@ -215,7 +215,7 @@ func (a *Agent) startDone(t *workload.Task, s isolate.Status, measured bool, err
 		}
 		a.counts.LaunchFailures.Add(1)
 		a.finishTask(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED,
-			fmt.Sprintf("Failed to launch container: %v", err)))
+			"Failed to launch container: "+isolate.StartReason(err)))
 		return
 	}
 	a.attached(t, s, measured)

@@ -277,7 +277,7 @@ func TestPendingCallGets503AtShutdown(t *testing.T) {
 			answer <- rawRequest(t, c, fmt.Sprintf("POST /api/v1/scheduler HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n%s", jsonType, len(subscribeJSON), subscribeJSON))
 		}()
 		synctest.Wait()
-		cancel(errors.New("terminated signal received"))
+		cancel(errors.New("stopped by SIGTERM"))
 		if resp := <-answer; resp == nil || resp.StatusCode != http.StatusServiceUnavailable {
 			t.Errorf("answered %+v, want 503", resp)
 		}

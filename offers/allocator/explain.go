@@ -220,7 +220,9 @@ func (e *explainer) addFinding(ag *agent, why cause, until moment) {
 
 func (w cause) detail() string {
 	switch {
-	case w.condition != nil && w.others > 0:
+	case w.condition != nil && w.others == 1:
+		return fmt.Sprintf("unmet: %s, and 1 alternative", w.condition)
+	case w.condition != nil && w.others > 1:
 		return fmt.Sprintf("unmet: %s, and %d alternatives", w.condition, w.others)
 	case w.condition != nil:
 		return "unmet: " + w.condition.String()

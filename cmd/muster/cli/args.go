@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/output"
 )
 
 func AtLeastOne(what string) cobra.PositionalArgs {
@@ -20,7 +22,8 @@ func AtLeastOne(what string) cobra.PositionalArgs {
 func Exactly(names ...string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) != len(names) {
-			return fmt.Errorf("expecting %s, got %d arguments: see `%s --help`", strings.Join(names, " "), len(args), c.CommandPath())
+			return fmt.Errorf("expecting %s, got %s: see `%s --help`",
+				strings.Join(names, " "), output.Count(len(args), "argument"), c.CommandPath())
 		}
 		return nil
 	}

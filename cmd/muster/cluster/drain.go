@@ -139,7 +139,7 @@ func waitDrained(c *cobra.Command, nodes *client.Client, t resolve.Target, gone 
 		if s.State == "drained" || s.State == "gone" {
 			return s, nil
 		}
-		if text := fmt.Sprintf("%s, %d tasks left", s.State, s.Tasks); text != last {
+		if text := fmt.Sprintf("%s, %s left", s.State, output.Count(s.Tasks, "task")); text != last {
 			output.Notef(c, "%s %s%s", t.ID, text, withPrefix(": ", t.Machine()))
 			last = text
 		}

@@ -124,7 +124,9 @@ func describeEvent(e *master.Event) string {
 	switch e.GetType() {
 	case master.Event_SUBSCRIBED:
 		s := e.GetSubscribed().GetGetState()
-		return fmt.Sprintf("%d agents, %d frameworks, %d tasks", len(s.GetGetAgents().GetAgents()), len(s.GetGetFrameworks().GetFrameworks()), len(s.GetGetTasks().GetTasks()))
+		return fmt.Sprintf("%s, %s, %s", output.Count(len(s.GetGetAgents().GetAgents()), "agent"),
+			output.Count(len(s.GetGetFrameworks().GetFrameworks()), "framework"),
+			output.Count(len(s.GetGetTasks().GetTasks()), "task"))
 	case master.Event_AGENT_ADDED:
 		a := e.GetAgentAdded().GetAgent().GetAgentInfo()
 		return fmt.Sprintf("agent %s on %s added", a.GetId().GetValue(), a.GetHostname())

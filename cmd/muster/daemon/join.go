@@ -145,6 +145,7 @@ func refreshAddresses(c *cobra.Command, cfg config.Config, token string) error {
 		return err
 	}
 	return output.Show(c, map[string]any{"dir": cfg.Dir, "name": cfg.Name, "met": found}, func(out *output.Printer) {
-		out.Line("%s is already a member, and reached %d other members at the token's addresses. Start it:  %s", cfg.Name, found, settings.DaemonLine(c))
+		out.Line("%s is already a member, and reached %s at the token's addresses. Start it:  %s",
+			cfg.Name, output.Count(found, "other member"), settings.DaemonLine(c))
 	})
 }

@@ -48,7 +48,9 @@ them if the daemon will not be restarted. The command fails while the daemon is 
 			if err != nil {
 				return err
 			}
-			return output.Show(c, map[string]int{"containers": n}, func(out *output.Printer) { out.Line("Removed %d containers.", n) })
+			return output.Show(c, map[string]int{"containers": n}, func(out *output.Printer) {
+				out.Line("Removed %s.", output.Count(n, "container"))
+			})
 		},
 	}
 	settings.AddFlags(c, "dir")

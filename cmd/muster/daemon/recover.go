@@ -115,7 +115,8 @@ type keptView struct {
 
 func showKept(c *cobra.Command, k *recovery.StoredState, others recovery.Others, verdict error) error {
 	return output.Show(c, keptView{k, others}, func(out *output.Printer) {
-		out.Line("%s has the replicated state of cluster %q: term %d, index %d, epoch %d, %d agents.", k.Node, k.Cluster, k.Term, k.Index, k.Epoch, k.Agents)
+		out.Line("%s has the replicated state of cluster %q: term %d, index %d, epoch %d, %s.",
+			k.Node, k.Cluster, k.Term, k.Index, k.Epoch, output.Count(k.Agents, "agent"))
 		out.Line("Last known voters: %s. Standbys: %s.", orNone(k.Voters), orNone(k.Standbys))
 		out.Line("Other voters that respond: %s. Daemon stopped: %s. Unresponsive: %s.", orNone(others.Answering), orNone(others.Stopped), orNone(others.Unresponsive))
 		if len(others.Unplaced) > 0 {

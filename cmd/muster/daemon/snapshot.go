@@ -205,7 +205,9 @@ stay removed.`,
 				return err
 			}
 			if name := saved.Cluster().GetName(); confirm != name {
-				return fmt.Errorf("%s is a snapshot of cluster %q with %d agents; to restore it and discard all later changes, add --confirm %s", args[0], name, len(saved.Agents()), name)
+				return fmt.Errorf("%s is a snapshot of cluster %q with %s; "+
+					"to restore it and discard all later changes, add --confirm %s",
+					args[0], name, output.Count(len(saved.Agents()), "agent"), name)
 			}
 			restored, err := recovery.Restore(c.Context(), cfg, saved)
 			if err != nil {

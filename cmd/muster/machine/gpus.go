@@ -56,7 +56,7 @@ func selectGPUs(d *gpu.Driver, numbers string, offered int64) error {
 		}
 	}
 	if offered > int64(len(d.GPUs)) {
-		return fmt.Errorf("%w: resources: gpus:%d exceeds the %d GPUs available on this machine (see the setting nvidia_gpu_devices)", config.ErrConfig, offered, len(d.GPUs))
+		return fmt.Errorf("%w: resources: gpus:%d exceeds the number of GPUs available on this machine, %d (see the setting nvidia_gpu_devices)", config.ErrConfig, offered, len(d.GPUs))
 	}
 	return nil
 }

@@ -34,3 +34,11 @@ func Abridge(items []string, sep string) string {
 	}
 	return fmt.Sprintf("%s%sand %d more", strings.Join(items[:maxListed], sep), sep, len(items)-maxListed)
 }
+
+// Count formats a number with a noun that has a regular plural: "1 node", "2 nodes".
+func Count[N ~int | ~int64 | ~uint64](n N, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}

@@ -15,3 +15,11 @@ func TestAbridgeCountsTheRestOfALongList(t *testing.T) {
 		}
 	}
 }
+
+func TestCountUsesTheSingularOnlyForOne(t *testing.T) {
+	for n, want := range []string{"0 nodes", "1 node", "2 nodes"} {
+		if got := Count(n, "node"); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -86,11 +86,10 @@ func showCommand() *cobra.Command {
 			Volumes []marathon.VolumeSet `json:"persistentVolumes,omitempty"`
 		}{a, volumes}
 		return output.Show(c, shown, func(out *output.Printer) {
-			out.Columns(append([][]string{
-				{"service", a.ID}, {"command", cmp.Or(a.Cmd, strings.Join(a.Args, " "), a.Image(), containers(a))},
+			out.Columns(slices.Concat([][]string{{"service", a.ID}}, commandRows(a), [][]string{
 				{"state", state(a) + why}, {"dns", dnsNames(a)}, {"resources", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},
 				{"versions", strings.Join(known.Versions[:min(5, len(known.Versions))], " ")},
-			}, networkRows(a)...))
+			}, networkRows(a)))
 			out.Line("")
 			printTasks(out, *a.Tasks)
 			if len(volumes) > 0 {
@@ -144,14 +143,23 @@ func printTasks(out *output.Printer, tasks []marathon.Task) {
 	out.Table([]string{"TASK", "STATE", "HEALTH", "AGE", "AT", "INDEX"}, rows)
 }
 
-// containers describes a pod by the names of its containers. It returns "" for an app.
-func containers(a *marathon.App) string {
-	if a.Pod == nil {
-		return ""
+// commandRows describes what a service runs: an app's image and command, or the containers of a pod.
+func commandRows(a *marathon.App) (rows [][]string) {
+	if a.Pod != nil {
+		for _, c := range a.Pod.Containers {
+			text := c.Name
+			if c.Image != nil {
+				text += " (image " + c.Image.ID + ")"
+			}
+			rows = append(rows, []string{"container", text})
+		}
+		return rows
 	}
-	var names []string
-	for _, c := range a.Pod.Containers {
-		names = append(names, c.Name)
+	if image := a.Image(); image != "" {
+		rows = append(rows, []string{"image", image})
 	}
-	return "a pod of " + strings.Join(names, ", ")
+	if command := cmp.Or(a.Cmd, strings.Join(a.Args, " ")); command != "" {
+		rows = append(rows, []string{"command", command})
+	}
+	return rows
 }

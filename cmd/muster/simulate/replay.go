@@ -202,7 +202,8 @@ func (t *trace) summary(s *replaySummary) error {
 	case s.Checked == 0:
 		verdict = "none could be checked"
 	}
-	_, err := output.Fprintf(t.out, "%d steps with %d effects replayed, %d of them checked: %s. End: %s\n", s.Steps, s.Effects, s.Checked, verdict, s.End)
+	_, err := output.Fprintf(t.out, "%s with %s replayed, %d of them checked: %s. End: %s\n",
+		output.Count(s.Steps, "step"), output.Count(s.Effects, "effect"), s.Checked, verdict, s.End)
 	return err
 }
 

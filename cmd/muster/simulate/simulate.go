@@ -153,12 +153,13 @@ func printSimulation(out *output.Printer, r *replay.Report) {
 	head := []string{"ESTIMATOR", "PARAMETER", "SAVINGS", "95 %", "VIOLATIONS", "95 %", "SEVERITY P50", "P99", ""}
 	for _, g := range append(r.Groups, r.Pooled) {
 		if g.Shape != nil {
-			out.Line("%s: %d tasks on %d machines, %d steps", g.Title(), g.Shape.Tasks, g.Shape.Machines, g.Shape.Steps)
+			out.Line("%s: %s on %s, %s", g.Title(), output.Count(g.Shape.Tasks, "task"),
+				output.Count(g.Shape.Machines, "machine"), output.Count(g.Shape.Steps, "step"))
 			if g.Shape.Steps < day {
 				out.Line("Less than a day of data: too short to compare estimators")
 			}
 			if n := g.Shape.Unplaced; n > 0 {
-				out.Line("Not placed for lack of capacity: %d task runs", n)
+				out.Line("Not placed for lack of capacity: %s", output.Count(n, "task run"))
 			}
 			if g.Shape.Recorded {
 				out.Line("As recorded: machines, placement, lifetimes")

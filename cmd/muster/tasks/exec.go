@@ -64,11 +64,14 @@ TASK is a task ID, a unique ID suffix, or a unique task name.`,
 // containerOf returns a client for the agent of a running task, and the task's container ID.
 func containerOf(c *cobra.Command, nodes *client.Client, framework, id string) (*client.Client, *mesos.ContainerID, error) {
 	t, err := findNamed(c.Context(), nodes, framework, id)
-	if err != nil {
-		return nil, nil, err
+	if err == nil && t.GetState() != mesos.TaskState_TASK_RUNNING {
+		err = fmt.Errorf("task %s is in state %s: %s requires a running task", id, t.GetState(), c.Name())
 	}
-	if t.GetState() != mesos.TaskState_TASK_RUNNING {
-		return nil, nil, fmt.Errorf("task %s is in state %s: exec requires a running task", id, t.GetState())
+	if err != nil {
+		if framework == "" {
+			err = explainServiceName(c.Context(), nodes, id, err)
+		}
+		return nil, nil, err
 	}
 	var container *mesos.ContainerID
 	for _, s := range t.GetStatuses() {

@@ -126,7 +126,8 @@ func (e *export) copy(c *cobra.Command, nodes *client.Client, from []source, to 
 	if p.samples == 0 {
 		return errors.New("no node has usage history: no task has run recently on a reachable node")
 	}
-	output.Fprintf(p.to, "%d samples of %d tasks on %d nodes\n", p.samples, p.tasks, p.nodes)
+	output.Fprintf(p.to, "%s of %s on %s\n",
+		output.Count(p.samples, "sample"), output.Count(p.tasks, "task"), output.Count(p.nodes, "node"))
 	return nil
 }
 
@@ -176,7 +177,7 @@ func (p *progress) copyNode(ctx context.Context, nodes *client.Client, s source,
 		}
 		if time.Since(p.lastReport) >= progressEvery {
 			p.lastReport = time.Now()
-			output.Fprintf(p.to, "%d samples of %d tasks so far\n", p.samples, p.tasks)
+			output.Fprintf(p.to, "%s of %s so far\n", output.Count(p.samples, "sample"), output.Count(p.tasks, "task"))
 		}
 	}
 	if err := lines.Err(); err != nil {

@@ -211,7 +211,7 @@ func (r *run) run(ctx context.Context) error {
 	case err != nil:
 		return err
 	case r.failed > 0:
-		return fmt.Errorf("%d of %d tasks did not finish successfully", r.failed, r.o.instances)
+		return fmt.Errorf("%d of %s did not finish successfully", r.failed, output.Count(r.o.instances, "task"))
 	}
 	return nil
 }

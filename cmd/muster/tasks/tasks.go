@@ -64,7 +64,7 @@ func tasksCommand() *cobra.Command {
 				out.Line("\n%d completed: muster tasks --all", n)
 			}
 			if n := len(awaited); n > 0 {
-				out.Line("\n%d agents have not reported their tasks to the new leader yet: see muster agents", n)
+				out.Line("\nThe new leader is still waiting for the tasks of %s: see muster agents", output.Count(n, "agent"))
 			}
 		})
 	})

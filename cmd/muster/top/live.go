@@ -141,7 +141,8 @@ func (s *screen) draw() error {
 	var text bytes.Buffer
 	p := &output.Printer{W: &text, Width: width}
 	if s.use != nil {
-		p.Line("%s: %d nodes, %d tasks, by %s   (c: CPU, m: memory, n: name, q: quit)", s.use.Cluster, len(s.use.Nodes), len(s.use.Tasks), s.by)
+		p.Line("%s: %s, %s, by %s   (c: CPU, m: memory, n: name, q: quit)",
+			s.use.Cluster, output.Count(len(s.use.Nodes), "node"), output.Count(len(s.use.Tasks), "task"), s.by)
 	}
 	if s.err != nil {
 		p.Line("failed to refresh: %v", s.err)

@@ -161,7 +161,7 @@ func EndAll(cgroup string, deadline time.Time) error {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%d processes did not exit after being killed: %v", len(left), left)
+			return fmt.Errorf("processes did not exit after being killed: %v", left)
 		}
 		time.Sleep(wait)
 	}

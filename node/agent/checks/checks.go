@@ -88,7 +88,11 @@ func (c *Checks) observe(task *mesos.TaskInfo, n int, v check.Verdict) bool {
 	}
 	c.healthy, c.verdict, c.Why = proto.Bool(v.Healthy), v, ""
 	if !v.Healthy {
-		c.Why = fmt.Sprintf("%s health check failed %d times in a row: %s", Health(task)[n].GetType(), v.Failures, v.Why)
+		times := fmt.Sprintf("%d times in a row", v.Failures)
+		if v.Failures == 1 {
+			times = "once"
+		}
+		c.Why = fmt.Sprintf("%s health check failed %s: %s", Health(task)[n].GetType(), times, v.Why)
 	}
 	return true
 }

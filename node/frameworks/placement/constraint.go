@@ -119,6 +119,9 @@ func (r *Request) violation(c app.Constraint, value string) string {
 		}
 	case "MAX_PER":
 		if limit, _ := strconv.Atoi(want); counts[value] >= limit {
+			if counts[value] == 1 {
+				return "1 instance already runs there"
+			}
 			return fmt.Sprintf("%d instances already run there", counts[value])
 		}
 	case "GROUP_BY":
