@@ -106,7 +106,7 @@ func TestManualListsAllFlags(t *testing.T) {
 		t.Fatalf("%s has no %q", page, mark)
 	}
 	var b strings.Builder
-	b.WriteString(before + mark + "\nIf a flag of mesos-master or mesos-agent is not listed here, muster has a setting with the same name.\n\n| flag | muster |\n|---|---|\n")
+	b.WriteString(before + mark + "\nIf a flag of mesos-master or mesos-agent is not listed here, muster has a setting with the same name.\n\n| Mesos flag | in muster |\n|---|---|\n")
 	var answers []string
 	flags := map[string][]string{} // flag names, grouped by the description of their conversion
 	for _, name := range slices.Sorted(maps.Keys(rules)) {
@@ -128,19 +128,16 @@ func TestManualListsAllFlags(t *testing.T) {
 	}
 }
 
-// answer returns the manual's text for a flag. A flag whose rule refers to another with "see" gets the other's text.
+// answer returns the manual's text for a flag.
 func answer(t *testing.T, name string) string {
 	r := rules[name]
-	if other := strings.Trim(strings.TrimPrefix(r.why, "see "), "`"); r.set == "" && rules[other].why != "" {
-		return answer(t, other)
-	}
 	if r.set == "" {
 		return r.why
 	}
 	if settings()[r.set].Key == "" {
 		t.Errorf("the migration rule for flag %s refers to unknown setting %s", name, r.set)
 	}
-	return strings.TrimSuffix("`"+r.set+"`: "+r.why, ": ")
+	return strings.TrimSpace("Converted to the `" + r.set + "` setting. " + r.why)
 }
 
 func FuzzFiles(f *testing.F) {
