@@ -87,7 +87,7 @@ func goneCommand() *cobra.Command {
 func drainCommand() *cobra.Command {
 	var grace, deadline time.Duration
 	var gone, wait bool
-	c := cli.OperateCommand("drain NODE", "Move services off a node, stop its other tasks, and place nothing new on it", cli.ExactlyOne("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := cli.OperateCommand("drain NODE", "Move services off a node, stop its other tasks, and stop scheduling on it", cli.ExactlyOne("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		t, err := resolve.Agent(c.Context(), nodes, args[0])
 		if err != nil {
 			return err
@@ -115,8 +115,8 @@ func drainCommand() *cobra.Command {
 	c.Flags().Var((*setting.Span)(&grace), "max-grace", "maximum kill grace period (default: each task's own grace period)")
 	c.Example = `  muster drain node2 --wait
   muster drain node2 --deadline 30m`
-	c.Long = `Drains a node. Services start a replacement on another node first, and keep their minimumHealthCapacity.
-Job runs may finish. Tasks of other frameworks are killed immediately. Whatever is left at the deadline is killed.
+	c.Long = `Drains a node. Services first start replacements on other nodes, and maintain their minimumHealthCapacity.
+Job runs are allowed to finish. Tasks of other frameworks are killed immediately. Any remaining tasks are killed at the deadline.
 An instance with persistent volumes cannot move: it is down until the node is reactivated.`
 	c.Flags().Var((*setting.Span)(&deadline), "deadline",
 		"how long services and jobs may keep running on the node (default: 10m, or --max-grace if shorter)")

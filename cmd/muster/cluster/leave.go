@@ -53,8 +53,8 @@ func leaveCommand() *cobra.Command {
 		})
 	})
 	c.GroupID = "node"
-	c.Long = `Makes this node, or the node that --api selects, leave the cluster. The node hands over its role in
-the quorum and gives up its membership, and its daemon exits.
+	c.Long = `Makes this node, or the node that --api selects, leave the cluster. If the node is a voter, it first
+hands over that role. Its membership is then removed, and its daemon exits.
 
 The node must have no running tasks. Use --drain to stop them first.`
 	c.Flags().BoolVar(&drain, "drain", false, "drain the node first")

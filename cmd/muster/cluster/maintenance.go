@@ -135,7 +135,7 @@ func showSchedule(c *cobra.Command, s *maintenance.Schedule) error {
 }
 
 func maintenanceStatusCommand() *cobra.Command {
-	return cli.OperateCommand("status", "Show draining and down machines, and the responses of frameworks", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	return cli.OperateCommand("status", "Show machines that are draining or down, and how frameworks have responded", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_MAINTENANCE_STATUS)
 		if err != nil {
 			return err

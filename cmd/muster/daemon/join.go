@@ -66,8 +66,8 @@ func joinCommand() *cobra.Command {
 the members listed in the token and those found on the local network. At least one member must be
 running.
 
-If the node is already a member, the command updates its addresses of the other members from the
-token. Use this when they all changed addresses while the node was offline. A node that was removed
+If the node is already a member, the command reads the current addresses of the other members from the
+token. Use this if they all changed addresses while the node was offline. A node that was removed
 joins as a new member.
 
 Settings given to this command are not saved. Pass them to the daemon too, or put them in the

@@ -20,8 +20,8 @@ func purgeCommand() *cobra.Command {
 	var grace time.Duration
 	c := &cobra.Command{
 		Use: "purge", Short: "Kill the tasks that a stopped daemon left running", GroupID: "node", Args: cobra.NoArgs,
-		Long: `Tasks keep running when their daemon stops, so that the daemon can be upgraded. Use purge to kill
-them if the daemon will not be restarted. The command fails while the daemon is running.`,
+		Long: `Kills the tasks that a stopped daemon left running. Tasks outlive their daemon so that it can be
+upgraded; use purge if you will not restart it. The command fails while the daemon is running.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			// Read only the required settings. This command runs during package removal and shutdown, where a mistake
 			// in an unrelated setting must not stop it.

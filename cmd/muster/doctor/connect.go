@@ -37,10 +37,10 @@ func checkAPIError(c *cobra.Command, nodes *client.Client, err error) finding {
 	case ok && status.Code == http.StatusUnauthorized && flagErr == nil && principal == "":
 		return finding{
 			Check: "api", Verdict: warning, Do: setCredentials,
-			What: "the daemon responds and requires credentials, so the cluster was not checked",
+			What: "the daemon requires credentials, so the cluster checks were skipped",
 		}
 	case ok && status.Code == http.StatusUnauthorized:
-		return finding{Check: "api", Verdict: trouble, What: "the daemon rejects the credentials of " + principal, Do: setCredentials}
+		return finding{Check: "api", Verdict: trouble, What: "the daemon rejected the credentials of " + principal, Do: setCredentials}
 	}
 	return finding{Check: "api", Verdict: trouble, What: cli.Explain(err, nodes).Error(), Do: "specify the daemon's address with --api"}
 }

@@ -32,10 +32,10 @@ func Command() *cobra.Command {
 	var write string
 	c := &cobra.Command{
 		Use: "doctor", Short: "Diagnose problems with this node and suggest fixes", GroupID: "ask", Args: cobra.NoArgs,
-		Long: `Checks this node's membership, machine and daemon, and the daemon's view of the cluster. It starts
-two test containers and removes them afterwards.
+		Long: `Checks this node's cluster membership, operating system and daemon, and the health of the cluster as
+this node sees it. The command starts two test containers and removes them afterwards.
 
-The exit code is 1 if a check fails, and 0 if there are only warnings.`,
+The exit code is 1 if a check fails. Warnings do not affect the exit code.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if write != "" {
 				writeTo(write)
@@ -125,15 +125,22 @@ func examineContainers(ctx context.Context, cfg config.Config) finding {
 	return f
 }
 
+// labels holds the text that the table shows for check names and verdicts whose JSON values do not read well.
+var labels = map[string]string{
+	"rights": "privileges", "secrecy": "encryption", "announce": "zookeeper", string(trouble): "failed",
+}
+
+func label(value string) string { return cmp.Or(labels[value], value) }
+
 func printFindings(out *output.Printer, found []finding) {
 	var rows [][]string
 	for _, f := range found {
-		rows = append(rows, []string{f.Check, string(f.Verdict), f.What})
+		rows = append(rows, []string{label(f.Check), label(string(f.Verdict)), f.What})
 		if f.Do != "" {
 			rows = append(rows, []string{"", "→", f.Do})
 		}
 	}
-	out.Table([]string{"CHECK", "VERDICT", "FINDING"}, rows)
+	out.Table([]string{"CHECK", "STATUS", "FINDING"}, rows)
 }
 
 // A healthy daemon responds within daemonTimeout. All checks together, including those that query other nodes, may take
@@ -149,7 +156,8 @@ func examineDaemon(c *cobra.Command, cfg config.Config) []finding {
 	var busy lock.BusyError
 	switch {
 	case err == nil:
-		return []finding{{Check: "daemon", Verdict: trouble, What: "not running", Do: "start it with `muster daemon` or `systemctl start muster`; check its log for why it stopped"}}
+		return []finding{{Check: "daemon", Verdict: trouble, What: "not running",
+			Do: "start it with `systemctl start muster` or `muster daemon`; if it stopped unexpectedly, check its log"}}
 	case !errors.As(err, &busy):
 		return []finding{{Check: "daemon", Verdict: trouble, What: err.Error()}}
 	}
@@ -171,12 +179,13 @@ func queryDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	err = nodes.GetJSON(atOnce, "/muster/v1/nodes", &view)
 	cancel()
 	if errors.Is(err, context.DeadlineExceeded) && pid == 0 {
-		return []finding{{Check: "daemon", Verdict: trouble, What: fmt.Sprintf("no response within %v", daemonTimeout), Do: "restart the daemon once the disk responds; tasks keep running"}}
+		return []finding{{Check: "daemon", Verdict: trouble, What: fmt.Sprintf("no response within %v", daemonTimeout), Do: "when the disk responds again, restart the daemon; a restart does not stop tasks"}}
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return []finding{{
 			Check: "daemon", Verdict: trouble, What: fmt.Sprintf("running as process %d, but no response within %v", pid, daemonTimeout),
-			Do: fmt.Sprintf("check `ps -o stat,wchan,cmd %[1]d` (state T means stopped: kill -CONT %[1]d), the machine's load and its disk; otherwise restart the daemon, and tasks keep running", pid),
+			Do: fmt.Sprintf("if `ps -o stat,wchan,cmd %[1]d` shows state T, resume the daemon with `kill -CONT %[1]d`; "+
+				"otherwise check the machine's load and disk, or restart the daemon, which does not stop tasks", pid),
 		}}
 	}
 	if err != nil {
@@ -205,10 +214,10 @@ func queryDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 // evaluateAnnounced checks that the leader is announced in ZooKeeper. A failure is only a warning, because the cluster
 // itself does not use ZooKeeper.
 func evaluateAnnounced(a node.AnnouncedView) finding {
-	f := finding{Check: "announce", Verdict: fine, What: fmt.Sprintf("%s is the leader at %s", a.Node, a.Place)}
+	f := finding{Check: "announce", Verdict: fine, What: fmt.Sprintf("the leader, %s, is announced at %s", a.Node, a.Place)}
 	if !a.Kept {
 		f.Verdict, f.What = warning, strings.TrimSuffix(fmt.Sprintf("%s is the leader but is not announced at %s: %s", a.Node, a.Place, a.Error), ": ")
-		f.Do = "start ZooKeeper or restore the network to it; only clients that find the leader through zk:// are affected"
+		f.Do = "start ZooKeeper or restore the connection to it; only clients that find the leader through zk:// are affected"
 	}
 	return f
 }
@@ -217,7 +226,7 @@ func evaluateAnnounced(a node.AnnouncedView) finding {
 func examineClocks(c *cobra.Command, nodes *client.Client, view peers.NodesView) finding {
 	var all peers.Everyone[node.ClockView]
 	if err := nodes.GetJSON(c.Context(), cli.NodePath("/muster/v1/clock", "*", nil), &all); err != nil {
-		return finding{Check: "clocks", Verdict: warning, What: "not compared: " + err.Error()}
+		return finding{Check: "clocks", Verdict: warning, What: "failed to compare the clocks: " + err.Error()}
 	}
 	for _, n := range view.Nodes {
 		if n.Self {
@@ -284,25 +293,31 @@ func examineMembers(view peers.NodesView) finding {
 		}
 		met = met || !n.Self && !n.LastSeen.IsZero()
 	}
+	rejected := fmt.Sprintf("%s (of %s) rejected this node, %s",
+		output.Abridge(refusing, ", "), output.Count(len(view.Nodes)-1, "other member"), reason)
 	if len(refusing) > 0 && view.Leader != "" { // some members reject this node, but it still has a leader
 		return finding{
-			Check: "members", Verdict: warning, What: fmt.Sprintf("%s (of %d other members) rejected this node, %s", output.Abridge(refusing, ", "), len(view.Nodes)-1, reason),
-			Do: "the other members accept it: run `muster doctor` on the rejecting nodes, and check their clocks first",
+			Check: "members", Verdict: warning, What: rejected,
+			Do: "the remaining members accept this node: check the clocks of those that reject it, and run `muster doctor` there",
 		}
 	}
 	if len(refusing) > 0 {
 		return finding{
-			Check: "members", Verdict: trouble, What: fmt.Sprintf("%s (of %d other members) rejected this node, %s", output.Abridge(refusing, ", "), len(view.Nodes)-1, reason),
-			Do: "stop the daemon and join again with a new token; if this node is a copy of another, use an empty directory",
+			Check: "members", Verdict: trouble, What: rejected,
+			Do: "stop the daemon and join again with a new token; if this node was cloned, use an empty data directory",
 		}
 	}
 	if !met && view.Leader == "" { // a single-node cluster would have elected itself
 		return finding{
 			Check: "members", Verdict: trouble, What: "no other member responds at its last known address" + inBrackets(silent),
-			Do: "start their daemons, or check that TCP and UDP port 5055 is reachable; if all their addresses changed, set bootstrap to one of the new addresses",
+			Do: "start their daemons, or check that TCP and UDP port 5055 is reachable; " +
+				"if all their addresses have changed, put one of the new addresses in the `bootstrap` setting",
 		}
 	}
-	f := finding{Check: "members", Verdict: fine, What: fmt.Sprintf("all %d members respond", len(view.Nodes))}
+	f := finding{Check: "members", Verdict: fine, What: fmt.Sprintf("all %d members are responding", len(view.Nodes))}
+	if len(view.Nodes) == 1 {
+		f.What = "this node is the only member"
+	}
 	if len(silent) > 0 {
 		f.Verdict = warning
 		f.What = fmt.Sprintf("%d of %d members are unresponsive: %s", len(silent), len(view.Nodes), output.Abridge(silent, ", "))
@@ -326,14 +341,14 @@ func evaluateVersions(nodes []peers.NodeView) []finding {
 	var others []string
 	for _, version := range slices.Sorted(maps.Keys(by)) {
 		if version != usual {
-			others = append(others, fmt.Sprintf("%s runs %s", output.Abridge(by[version], ", "), version))
+			others = append(others, fmt.Sprintf("version %s on %s", version, output.Abridge(by[version], ", ")))
 		}
 	}
 	if len(others) == 0 {
 		return nil
 	}
 	return []finding{{
-		Check: "versions", Verdict: warning, What: strings.Join(others, "; ") + "; most run " + usual,
+		Check: "versions", Verdict: warning, What: strings.Join(others, "; ") + "; most nodes run " + usual,
 		Do: "finish the upgrade: new features are rejected until all nodes run the new version",
 	}}
 }
@@ -355,10 +370,12 @@ func leaderless(view peers.NodesView) finding {
 		f.What = "no leader is known: the other members may have one, but they reject this node"
 	case others || len(view.Nodes) < 2:
 		f.What = "no leader is known: the responding nodes cannot make changes, but tasks keep running"
-		f.Do = "start the unresponsive voters or restore the network to them: they may have a leader. Use `muster recover` only after confirming that a majority is permanently lost"
+		f.Do = "start the unresponsive voters, or restore the connection to them: they may still have a leader. " +
+			"Use `muster recover` only after confirming that a majority is permanently lost"
 	default:
 		f.What = "no other member responds: this node is cut off, or all others are down; its tasks keep running"
-		f.Do = "run `muster quorum` on another member. If it has a leader, restore the network to it, and nothing is lost; otherwise start the other members"
+		f.Do = "run `muster quorum` on another member. If it shows a leader, restore this node's connection; " +
+			"no data is lost. Otherwise, start the other members"
 	}
 	return f
 }
@@ -382,21 +399,23 @@ func examineQuorum(c *cobra.Command, nodes *client.Client, view peers.NodesView)
 	}
 	spare := answering - (len(q.Voters)/2 + 1)
 	if spare < 0 {
-		f.What = fmt.Sprintf("%d of %d voters respond: the cluster cannot make changes, but tasks keep running", answering, len(q.Voters))
-		f.Do = "start the unresponsive voters or restore the network to them"
+		f.What = fmt.Sprintf("responding voters: %d of %d; the cluster cannot make changes, but tasks keep running",
+			answering, len(q.Voters))
+		f.Do = "start the unresponsive voters, or restore the connection to them"
 		return f
 	}
 	f.Verdict = fine
-	f.What = fmt.Sprintf("%s is the leader in term %d; %d of %d voters respond, and %d more may fail", leader, q.Term, answering, len(q.Voters), spare)
+	f.What = fmt.Sprintf("%s is the leader in term %d; responding voters: %d of %d; the cluster can tolerate %s",
+		leader, q.Term, answering, len(q.Voters), output.Count(spare, "voter failure"))
 	switch {
 	case spare == 0 && len(q.Voters) > 1:
-		f.Verdict, f.Do = warning, "bring the unresponsive voters back, or add nodes: one more failure stops the cluster"
+		f.Verdict, f.Do = warning, "bring the unresponsive voters back, or add nodes: if another voter fails, the cluster cannot make changes"
 	case len(q.Voters) == 1 && len(view.Nodes) > 2 && alive(view) <= 2:
-		f.Verdict, f.Do = warning, "bring the unresponsive nodes back, or add nodes: a cluster of three running nodes survives the loss of one"
+		f.Verdict, f.Do = warning, "bring the unresponsive nodes back, or add nodes: three running nodes are needed to tolerate a failure"
 	case len(q.Voters) == 1 && len(view.Nodes) > 2:
 		f.Verdict, f.Do = warning, "wait a few seconds for two more nodes to become voters; if they do not, see `muster quorum`"
 	case len(q.Voters) == 1:
-		f.Verdict, f.Do = warning, "add nodes: a cluster of three nodes survives the loss of one"
+		f.Verdict, f.Do = warning, "add nodes: three nodes are needed to tolerate a failure"
 	}
 	return f
 }
@@ -420,11 +439,11 @@ func examineAgent(c *cobra.Command, nodes *client.Client, view peers.NodesView, 
 		}
 	}
 	if self.Role == "gateway" {
-		f.What = "none: this node is a gateway"
+		f.What = "not needed: this node is a gateway"
 		return f
 	}
 	if self.NoTasks {
-		f.What = "none: this node only votes and runs no tasks"
+		f.What = "not needed: this node only votes and runs no tasks"
 		return f
 	}
 	if !led {

@@ -1,10 +1,12 @@
 package doctor
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 	"time"
 
+	"muster/cmd/muster/output"
 	"muster/node"
 	"muster/node/peers"
 	"muster/p2p/identity"
@@ -95,10 +97,22 @@ func TestDoctorReportsOverdueSnapshots(t *testing.T) {
 
 func TestDoctorReportsMixedVersions(t *testing.T) {
 	nodes := []peers.NodeView{{Name: "a", Alive: true, Version: "2"}, {Name: "b", Alive: true, Version: "1"}, {Name: "c", Alive: true, Version: "2"}, {Name: "d", Version: "0"}}
-	if f := evaluateVersions(nodes); len(f) != 1 || f[0].What != "b runs 1; most run 2" {
+	if f := evaluateVersions(nodes); len(f) != 1 || f[0].What != "version 1 on b; most nodes run 2" {
 		t.Errorf("%+v", f)
 	}
 	if f := evaluateVersions(nodes[2:]); f != nil {
 		t.Errorf("unexpected finding when all nodes run the same version: %+v", f)
+	}
+}
+
+func TestTableUsesLabelsAndJSONKeepsItsValues(t *testing.T) {
+	found := []finding{{Check: "rights", Verdict: trouble, What: "x"}, {Check: "secrecy", Verdict: fine, What: "y"}}
+	var table strings.Builder
+	printFindings(&output.Printer{W: &table}, found)
+	if got := strings.Join(strings.Fields(table.String()), " "); got != "CHECK STATUS FINDING privileges failed x encryption ok y" {
+		t.Errorf("unexpected table: %s", got)
+	}
+	if got, err := json.Marshal(found[0]); err != nil || string(got) != `{"check":"rights","verdict":"trouble","what":"x"}` {
+		t.Errorf("unexpected JSON: %s, %v", got, err)
 	}
 }

@@ -47,12 +47,12 @@ const diskFullAdvice = "free up disk space: until then, tasks cannot start, task
 // examineMachine runs the checks that do not need the daemon.
 func examineMachine(cfg config.Config) []finding {
 	return []finding{
-		examineIdentity(cfg), examineDisk(cfg), examineRights(), examineCgroups(), examineBTF(), examineOverlay(), examineClock(), examineSecrecy(cfg),
+		examineIdentity(cfg), examineDisk(cfg), examinePrivileges(), examineCgroups(), examineBTF(), examineOverlay(), examineClock(), examineEncryption(cfg),
 	}
 }
 
-// examineSecrecy warns if credentials can cross the network unencrypted.
-func examineSecrecy(cfg config.Config) finding {
+// examineEncryption warns if credentials can cross the network unencrypted.
+func examineEncryption(cfg config.Config) finding {
 	f := finding{Check: "secrecy", Verdict: fine, What: "the APIs accept only local connections"}
 	for _, listen := range []string{cfg.API, cfg.AgentAPI} {
 		ap, err := netip.ParseAddrPort(listen)
@@ -62,7 +62,7 @@ func examineSecrecy(cfg config.Config) finding {
 			f.What = "the APIs require TLS from other machines"
 		default:
 			f.Verdict, f.What = warning, "other machines can send credentials to "+listen+" without TLS"
-			f.Do = "switch clients to https:// (`muster ca export` prints the CA certificate), then set tls_only: true"
+			f.Do = "switch clients to https:// (`muster ca export` prints the CA certificate), then set `tls_only: true`"
 			return f
 		}
 	}
@@ -77,17 +77,18 @@ func examineIdentity(cfg config.Config) finding {
 		f.Verdict, f.What = trouble, cfg.Dir+" does not belong to a cluster"
 		f.Do = "create one with `muster init`, or join one with `muster join TOKEN`"
 	case err != nil:
-		f.Verdict, f.What, f.Do = trouble, err.Error(), "restore the identity directory, or remove it and join again"
+		f.Verdict, f.What, f.Do = trouble, err.Error(), "restore the identity directory from a backup, or delete it and join again"
 	case time.Now().Before(c.NotBefore):
-		f.Verdict, f.What = warning, "this machine's clock is behind: the certificate of "+c.Name+" was signed "+c.NotBefore.Add(identity.Skew).Format(time.DateOnly)
+		f.Verdict, f.What = warning, "this machine's clock is behind: the certificate of "+c.Name+" was issued on "+c.NotBefore.Add(identity.Skew).Format(time.DateOnly)
 		f.Do = "run an NTP client"
 	case time.Now().After(c.NotAfter):
-		f.Verdict, f.What, f.Do = trouble, "the certificate of "+c.Name+" expired "+c.NotAfter.Format(time.DateOnly), "check this machine's clock; if it is correct, join again with a new token"
+		f.Verdict, f.What, f.Do = trouble, "the certificate of "+c.Name+" expired on "+c.NotAfter.Format(time.DateOnly), "check this machine's clock; if it is correct, join again with a new token"
 	case time.Until(c.NotAfter) < certExpiryWarning:
-		f.Verdict, f.What = warning, "the certificate of "+c.Name+" expires "+c.NotAfter.Format(time.DateOnly)
-		f.Do = "the daemon renews it through the leader: check that the daemon is running and has a leader"
+		f.Verdict, f.What = warning, "the certificate of "+c.Name+" expires on "+c.NotAfter.Format(time.DateOnly)
+		f.Do = "renewal is automatic, but needs the leader: check that the daemon is running and has a leader"
 	default:
-		f.Verdict, f.What = fine, fmt.Sprintf("%s is a member of cluster %s until %s", c.Name, c.Cluster, c.NotAfter.Format(time.DateOnly))
+		f.Verdict, f.What = fine, fmt.Sprintf("%s is a member of cluster %s; its certificate is valid until %s",
+			c.Name, c.Cluster, c.NotAfter.Format(time.DateOnly))
 	}
 	return f
 }
@@ -122,11 +123,11 @@ func examineDisk(cfg config.Config) finding {
 	return f
 }
 
-func examineRights() finding {
+func examinePrivileges() finding {
 	if os.Geteuid() != 0 {
 		return finding{"rights", trouble, "not running as root", "run the daemon as root so that it can start containers"}
 	}
-	return finding{Check: "rights", Verdict: fine, What: "root"}
+	return finding{Check: "rights", Verdict: fine, What: "running as root"}
 }
 
 func examineCgroups() finding {
@@ -140,7 +141,7 @@ func examineCgroups() finding {
 		have, err := os.ReadFile("/sys/fs/cgroup/cgroup.controllers")
 		for _, want := range []string{"cpu", "memory", "pids"} {
 			if err == nil && !strings.Contains(" "+string(have), " "+want) && !strings.HasPrefix(string(have), want) {
-				f.Verdict, f.What, f.Do = trouble, "version 2 without the controller "+want, "enable it on the kernel command line, or delegate it to the systemd service (Delegate=yes)"
+				f.Verdict, f.What, f.Do = trouble, "version 2, but the "+want+" controller is missing", "enable it on the kernel command line, or delegate it to the systemd service (Delegate=yes)"
 			}
 		}
 	default:

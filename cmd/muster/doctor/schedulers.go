@@ -41,7 +41,7 @@ func evaluateScheduler(h runner.Health) (found []finding) {
 	}
 	if h.Crashes > 0 {
 		f := finding{Check: h.Name, Verdict: warning, Do: "this is a bug: report it with the stack trace in the leader's log"}
-		f.What = fmt.Sprintf("%s (crashes under this leader: %d, the last at %s)",
+		f.What = fmt.Sprintf("%s (crashes since this leader was elected: %d, most recently at %s)",
 			h.LastCrash, h.Crashes, h.LastCrashAt.Local().Format(time.DateTime))
 		if h.Failing {
 			f.Verdict = trouble
@@ -51,7 +51,7 @@ func evaluateScheduler(h runner.Health) (found []finding) {
 	for n, p := range h.Quarantined {
 		if n == maxQuarantined {
 			return append(found, finding{
-				Check: h.Name, Verdict: trouble, What: fmt.Sprintf("%d more are quarantined", len(h.Quarantined)-n),
+				Check: h.Name, Verdict: trouble, What: fmt.Sprintf("further quarantined definitions: %d", len(h.Quarantined)-n),
 			})
 		}
 		found = append(found, finding{
@@ -60,7 +60,7 @@ func evaluateScheduler(h runner.Health) (found []finding) {
 		})
 	}
 	if len(found) == 0 {
-		return []finding{{Check: h.Name, Verdict: fine, What: "the scheduler works, and nothing is quarantined"}}
+		return []finding{{Check: h.Name, Verdict: fine, What: "the scheduler is running, and no definition is quarantined"}}
 	}
 	return found
 }

@@ -14,7 +14,7 @@ func TestSchedulerProblemsAreReported(t *testing.T) {
 		verdict verdict
 		text    string
 	}{
-		{runner.Health{}, fine, "nothing is quarantined"},
+		{runner.Health{}, fine, "no definition is quarantined"},
 		{runner.Health{SubscribeError: "denied", Failing: true}, trouble, "cannot subscribe, so nothing starts: denied"},
 		{runner.Health{Crashes: 2, LastCrash: "boom", Failing: true}, trouble, "boom"},
 		{runner.Health{Crashes: 1, LastCrash: "long ago"}, warning, "long ago"},

@@ -33,7 +33,7 @@ func evaluateSnapshots(overdue time.Duration, oneDisk bool) finding {
 		f.Do = "see the daemon's log: snapshot_dir may be full, not writable, or on an unresponsive server"
 	case oneDisk:
 		f.Verdict, f.What = warning, "snapshots are on the same disk as the node's data and would be lost with it"
-		f.Do = "check that the intended file system is mounted at snapshot_dir, or set it to a directory on another machine's disk"
+		f.Do = "check that the intended file system is mounted at snapshot_dir, or set snapshot_dir to network storage"
 	}
 	return f
 }

@@ -20,10 +20,10 @@ func runCommand() *cobra.Command {
 	c := service.Command("run FILE…", "Create or update jobs from files", cli.AtLeastOne("FILE"), applyFiles)
 	deffile.AddFlags(c)
 	c.Long = `Creates the jobs that the files define, or updates them to match the files. A schedule that is no
-longer in a job's file is removed. This command starts no run: a job runs when its schedule is due,
+longer in a job's file is removed. This command does not start a job. A job runs when its schedule is due,
 after its dependencies, or with "muster job start".
 
-A file contains one job or a list of jobs, in JSON or YAML; - is standard input.
+A file contains one job or a list of jobs, in JSON or YAML. Use - to read standard input.
 Unknown fields are rejected unless --allow-unknown-fields is given.`
 	c.Example = `  muster job run - <<< '{"id": "backup",
     "run": {"cmd": "sh backup.sh", "cpus": 1, "mem": 128, "disk": 0},

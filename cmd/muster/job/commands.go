@@ -124,7 +124,7 @@ func logsCommand() *cobra.Command {
 		}
 		return nil
 	}
-	const short = "Print the output of a run (default: the newest)"
+	const short = "Print the output of a job run (default: the latest)"
 	c := service.Command("logs JOB [RUN]", short, cobra.RangeArgs(1, 2), printLogs)
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing until the run ends")
 	c.Flags().BoolVar(&stderr, "stderr", false, "print standard error instead of standard output")

@@ -44,7 +44,7 @@ func checkFilesystem(dir string) (what, do string) {
 func Try(ctx context.Context, cfg config.Config) (what, do string, err error) {
 	program, err := embedded.Shim()
 	if err != nil || program == nil || os.Geteuid() != 0 {
-		return "not checked: requires root and a muster binary built with make", "", nil
+		return "skipped: this check requires root and a muster binary built with `make`", "", nil
 	}
 	home := cfg.Dir
 	for home != "/" {
@@ -59,7 +59,7 @@ func Try(ctx context.Context, cfg config.Config) (what, do string, err error) {
 		}
 		return "tasks will fail: " + err.Error(), "", err
 	}
-	return "ran a test container from an image and one from a sandbox", "", nil
+	return "ran two test containers, with and without an image", "", nil
 }
 
 func tryIn(ctx context.Context, cfg config.Config, home string, program io.ReaderAt) (err error) {

@@ -107,7 +107,7 @@ func reservedDisk(h agentResources, role string, size float64) (*mesos.Resource,
 }
 
 func volumeDestroyCommand() *cobra.Command {
-	return oneVolumeCommand("destroy NODE ID", "Destroy a volume and all data in it; its disk stays reserved", cli.Exactly("NODE", "ID"),
+	return oneVolumeCommand("destroy NODE ID", "Destroy a volume and its data; the disk space stays reserved", cli.Exactly("NODE", "ID"),
 		func(c *cobra.Command, nodes *client.Client, h agentResources, volume *mesos.Resource, _ []string) error {
 			if h.uses(volume) {
 				return fmt.Errorf("volume %s of %s is in use: stop the tasks that use it first; see `muster tasks`", volume.GetDisk().GetPersistence().GetId(), h.label())

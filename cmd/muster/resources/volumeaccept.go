@@ -26,8 +26,8 @@ func volumeAcceptCommand() *cobra.Command {
 			})
 		})
 	c.Long = `A node does not start a task on a volume whose directory is missing or has been replaced, for example
-because its disk is not mounted. This command declares that the directory that is there now is the right one.
-Tasks then get whatever it contains, even if it is empty.
+because its disk is not mounted. This command accepts the current directory at that path as the volume.
+Tasks then use its contents, even if it is empty.
 
 VOLUME is a volume's ID, or the directory of a volume or disk, as "muster doctor" prints it.`
 	return c

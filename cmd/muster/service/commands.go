@@ -97,7 +97,7 @@ func scaleCommand() *cobra.Command {
 }
 
 func restartCommand() *cobra.Command {
-	return withDetachFlag(command("restart SERVICE", "Restart all instances of a service with a rolling restart", cli.ExactlyOne("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return withDetachFlag(command("restart SERVICE", "Perform a rolling restart of a service", cli.ExactlyOne("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		return change(c, nodes, http.MethodPost, appPath(args[0])+"/restart", nil)
 	}))
 }

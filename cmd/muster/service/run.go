@@ -41,7 +41,7 @@ func runCommand() *cobra.Command {
 	c.Flags().Duration("undo-after", 0, "roll back if the deployment has not finished within this time, such as 5m (default: never)")
 	c.Long = `Creates or updates the services that the files define. Only services whose definition has changed are deployed.
 
-A file contains one service, pod or group, or a list of them, in JSON or YAML; - is standard input.
+A file contains one service, pod or group, or a list of them, in JSON or YAML. Use - to read standard input.
 Unknown fields are rejected unless --allow-unknown-fields is given.`
 	c.Example = `  muster service run web.yaml
   muster service run --in-turn brokers.yaml

@@ -18,7 +18,7 @@ import (
 
 func stopCommand() *cobra.Command {
 	c := withDetachFlag(command("stop SERVICE…", "Stop and delete services", cli.AtLeastOne("SERVICE"), stop))
-	c.Long = `Stops and deletes services in one deployment. If one of them cannot be deleted, none is.`
+	c.Long = `Stops and deletes services in one deployment. If any of them cannot be deleted, nothing changes.`
 	c.Flags().Bool("wipe", false, "also delete the data in persistent volumes")
 	return c
 }

@@ -125,7 +125,7 @@ func attachCommand() *cobra.Command {
 			return changeVolume(c, nodes, args, http.MethodPost, "/attach?index="+url.QueryEscape(args[2]),
 				"now belongs to instance "+args[2])
 		})
-	c.Long = `Gives the instance with this INDEX a spare or orphaned volume of the same service, as listed by ` + "`muster service volumes`" + `.
+	c.Long = `Attaches a spare or orphaned volume of a service to its instance INDEX. To list the volumes, run ` + "`muster service volumes`" + `.
 The instance restarts on the node that has the volume. The volume that it used before is kept as a spare.`
 	c.Example = "  muster service attach db 4f1c09ab 0"
 	return c
