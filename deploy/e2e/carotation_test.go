@@ -51,7 +51,7 @@ func TestCARotationWhileTasksRun_Long(t *testing.T) {
 		}
 	}
 	away.Kill()
-	await(t, "its silence", func() bool {
+	await(t, "the stopped node to be reported as unresponsive", func() bool {
 		m, err := leader.Members(t.Context())
 		for _, n := range m.Nodes {
 			if n.Name == away.Name {
@@ -77,7 +77,7 @@ func TestCARotationWhileTasksRun_Long(t *testing.T) {
 		t.Errorf("joining with a token of the old CA during the overlap failed: %v", err)
 	}
 	start(t, away)
-	await(t, "its certificate", func() bool {
+	await(t, "the restarted node to get a certificate from the new CA", func() bool {
 		for _, b := range next.authority().Rotation.Behind {
 			if b.Name == away.Name {
 				return false

@@ -142,7 +142,7 @@ func runInterrupted(t *testing.T, d *daemon) {
 	p := d.run("--instances", "2", "--name", "long", "--shell", "--", "echo up; sleep 1000")
 	await(t, "two running tasks", func() bool { return strings.Count(p.err.String(), "RUNNING") == 2 })
 	var view struct{ Tasks []used }
-	await(t, "their usage", func() bool {
+	await(t, "the usage of both tasks", func() bool {
 		return d.JSON(t.Context(), "/muster/v1/usage", &view) == nil && len(view.Tasks) == 2
 	})
 	if err := p.cmd.Process.Signal(unix.SIGINT); err != nil {
@@ -160,12 +160,12 @@ func logsFollow(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.Protobuf, nil)
 	f.begin("talker", "echo first; echo aside >&2; until test -e /mnt/mesos/sandbox/go; do sleep 0.1; done; echo last")
 	p := begin(t, "logs", "-f", "talker", "--api", d.API())
-	await(t, "the first line", func() bool { return p.out.String() == "first\n" })
+	await(t, "the first line of the log", func() bool { return p.out.String() == "first\n" })
 	if out := d.muster("logs", "talker", "--stderr", "--api", d.API()); string(out) != "aside\n" {
 		t.Errorf("muster logs --stderr printed %q, want \"aside\"", out)
 	}
 	leaves := begin(t, "logs", "-f", "talker", "--api", d.API())
-	await(t, "the first line again", func() bool { return leaves.out.String() == "first\n" })
+	await(t, "the first line in the second log stream", func() bool { return leaves.out.String() == "first\n" })
 	_ = leaves.cmd.Process.Signal(os.Interrupt)
 	if code := leaves.exit(); code != 0 || leaves.err.String() != "" {
 		t.Errorf("interrupted: %d, %s", code, leaves.err.String())
@@ -181,12 +181,12 @@ func logsFollow(t *testing.T, d *daemon) {
 
 func eventsReportTasks(t *testing.T, d *daemon) {
 	text, lines := begin(t, "events", "--api", d.API()), begin(t, "events", "-o", "json", "--api", d.API())
-	await(t, "both streams", func() bool {
+	await(t, "both event streams to subscribe", func() bool {
 		return strings.Contains(text.out.String(), "1 agent,") && strings.Contains(lines.out.String(), "SUBSCRIBED")
 	})
 	f := subscribe(t, d, client.Protobuf, nil)
 	f.launchOne("told", "exit 0") // the task exits too quickly to be seen running
-	await(t, "its end", func() bool {
+	await(t, "both event streams to report that the task finished", func() bool {
 		return strings.Contains(text.out.String(), "task told of "+f.id()+": TASK_FINISHED (Command exited with status 0)") &&
 			strings.Contains(lines.out.String(), `"TASK_FINISHED"`)
 	})

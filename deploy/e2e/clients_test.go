@@ -78,7 +78,7 @@ func TestThirdPartyPipeline(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the second task", func() bool { return strings.Contains(out.String(), "the second task runs") })
+	await(t, "the second task to run", func() bool { return strings.Contains(out.String(), "the second task runs") })
 	if code, text := get(t, "http://"+d.API()+"/slaves"); code != http.StatusOK || !strings.Contains(text, `"persistence":{"id":"pipeline"`) {
 		t.Errorf("/slaves: %d %s", code, text)
 	}
@@ -99,7 +99,7 @@ func TestThirdPartyDrain(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "its task", func() bool {
+	await(t, "the client's task to be listed", func() bool {
 		_, text := get(t, "http://"+d.API()+"/tasks")
 		return strings.Contains(text, `"state":"TASK_RUNNING"`)
 	})

@@ -187,7 +187,7 @@ func (k *crashTest) checkCrash(t *testing.T, d death, pod bool) {
 		k.arm(d.step)
 		id = k.launch("args", pod)
 	}
-	await(t, "a death", k.died)
+	await(t, "the injected crash", k.died)
 	if d.shim == mesos.TaskState(0) {
 		if err := k.victim.Died(t.Context()); err != nil {
 			t.Fatal(err)

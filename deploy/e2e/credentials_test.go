@@ -127,7 +127,7 @@ func TestPublicAPIRequiresCredentials(t *testing.T) {
 // healthy waits until the daemon's unauthenticated health endpoint responds.
 func (d *daemon) healthy() {
 	d.t.Helper()
-	await(d.t, "the daemon", func() bool {
+	await(d.t, "the daemon to respond", func() bool {
 		r, err := http.Get("http://" + d.API() + "/health")
 		if err != nil {
 			return false

@@ -85,14 +85,14 @@ func (f *framework) lost(pids map[string]int, ids ...string) {
 		if n := f.count(func() int { return len(f.terminalUpdates[id]) }); n != 1 {
 			f.t.Errorf("got %d terminal updates for %s, want 1", n, id)
 		}
-		await(f.t, "the process of "+id+" to end", func() bool { return arguments(fmt.Sprint("/proc/", pids[id])) == "" })
+		await(f.t, "the process of "+id+" to exit", func() bool { return arguments(fmt.Sprint("/proc/", pids[id])) == "" })
 	}
 }
 
 // hasNoContainer waits until all of the daemon's containers are removed.
 func (d *daemon) hasNoContainer() {
 	d.t.Helper()
-	await(d.t, "no container", func() bool {
+	await(d.t, "all containers to be removed", func() bool {
 		left, err := os.ReadDir(filepath.Join(d.Dir, "containers"))
 		for _, e := range left {
 			if !strings.HasPrefix(e.Name(), ".s") { // skip the driver's own .stage and .shims.log

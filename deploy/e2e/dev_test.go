@@ -22,7 +22,7 @@ func TestDevelopmentCluster(t *testing.T) {
 	var seen string
 	for range 2 { // the second run resumes the existing cluster
 		dev := begin(t, "dev", "--nodes", "2", "--dir", dir)
-		await(t, "two nodes", func() bool {
+		await(t, "both nodes to start", func() bool {
 			select {
 			case <-dev.done:
 				t.Fatalf("muster dev exited early: %s%s", dev.out.String(), dev.err.String())

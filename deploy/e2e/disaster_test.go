@@ -67,7 +67,7 @@ func TestVoterRecoversFromCorruptLogAndFullDisk_Long(t *testing.T) {
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "its vote", func() bool {
+	await(t, "the node to become a voter again", func() bool {
 		q := leader.quorum()
 		taken := false
 		for _, e := range q.Events {
@@ -158,7 +158,7 @@ func TestFrozenLeaderIsReplacedSafely(t *testing.T) {
 		}
 	}
 	t.Cleanup(thaw)
-	await(t, "an offer of another leader", func() bool {
+	await(t, "an offer from the new leader", func() bool {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		for _, o := range f.offers {

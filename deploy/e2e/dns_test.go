@@ -157,7 +157,7 @@ func TestWorkerOfLargeClusterResolvesNamesWithoutTheView_Long(t *testing.T) {
 		t.Error("expected the worker to start replicating the cluster state after a /state request")
 	}
 	voter.kill()
-	await(t, "the worker to miss its leader", func() bool { return worker.members().LeaderName() == "" })
+	await(t, "the worker to lose its leader", func() bool { return worker.members().LeaderName() == "" })
 	if got := worker.httpGet("/v1/hosts/web.shop.mesos"); !strings.Contains(got, voter.address) {
 		t.Errorf("with a voter down, web.shop.mesos resolves to %s, want %s", got, voter.address)
 	}

@@ -123,7 +123,7 @@ func checkValueFormats(t *testing.T, d *daemon, f *framework) {
 func agentEndpoints(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.JSON, nil)
 	f.begin("shown", "sleep 1000")
-	await(t, "its usage", func() bool {
+	await(t, "the task's usage to be reported", func() bool {
 		code, text := get(t, "http://"+d.AgentAPI()+"/monitor/statistics")
 		return code == http.StatusOK && strings.Contains(text, "shown")
 	})

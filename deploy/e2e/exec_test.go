@@ -77,7 +77,7 @@ func TestCommandsRunInTasks_Long(t *testing.T) {
 	if err := gone.Start(); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the command of a client", func() bool { return running("4321") })
+	await(t, "the exec command to start", func() bool { return running("4321") })
 	_ = gone.Process.Kill()
 	_ = gone.Wait() // the error only reports the kill
 	await(t, "a command to exit after its client disconnected", func() bool { return !running("4321") })

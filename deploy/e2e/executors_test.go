@@ -88,7 +88,7 @@ func TestCustomExecutor(t *testing.T) {
 			first.GetContainerId(), second.GetContainerId())
 	}
 	f.messageExecutor(agent, "e", "hello")
-	await(t, "the message sent back", func() bool { return f.receivedMessage("hello") })
+	await(t, "the executor's reply", func() bool { return f.receivedMessage("hello") })
 	code, text := get(t, "http://"+home.AgentAPI()+"/state")
 	if code != http.StatusOK || !strings.Contains(text, `"id":"e","name":"of the tests"`) || !strings.Contains(text, `"type":"CUSTOM"`) {
 		t.Errorf("/state: %d %s", code, text)

@@ -31,7 +31,7 @@ func TestSandboxesAreDeletedUnderDiskPressure(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(kept, "stdout")); err != nil {
 		t.Error(err)
 	}
-	await(t, "the metric", func() bool {
+	await(t, "the metrics to count the removed sandbox", func() bool {
 		n, err := d.Metric(t.Context(), "gc/path_removals_succeeded")
 		return err == nil && n == 1
 	})

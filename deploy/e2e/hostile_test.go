@@ -42,7 +42,7 @@ func hostile(t *testing.T, d *daemon) {
 		d.awaitOutput(f.id(), flood, "stderr", "flooded")
 		d.awaitOutput(f.id(), storm, "stdout", "stormed")
 		d.awaitOutput(f.id(), thief, "stdout", "looked")
-		await(t, "the neighbour's progress", func() bool { return steps(t, d, f.id()) >= before+20 })
+		await(t, "the neighboring task to make progress", func() bool { return steps(t, d, f.id()) >= before+20 })
 		if out := d.awaitOutput(f.id(), storm, "stdout"); strings.Contains(out, "hit") {
 			t.Errorf("a task running as %s was able to signal host processes", user)
 		}

@@ -50,7 +50,7 @@ schedules: [{id: nightly, cron: "30 2 * * *", timezone: Europe/Berlin}]
 	})
 	leader.start()
 	for _, task := range run.ActiveRuns[0].Tasks {
-		await(t, "the daemons to be back", func() bool {
+		await(t, "the daemons to restart", func() bool {
 			_, err := command("exec", "--api", other.API(), task.ID, "--", "touch", "go")
 			return err == nil
 		})

@@ -89,7 +89,7 @@ func TestOperationsSucceedWithHighLatency_Long(t *testing.T) {
 	})
 
 	var token struct{ Token string }
-	await(t, "a token", func() bool {
+	await(t, "a token to be created", func() bool {
 		out, err := leader.tryLocal("token", "create", "-o", "json")
 		return err == nil && json.Unmarshal(out, &token) == nil
 	})

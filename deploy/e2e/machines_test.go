@@ -403,7 +403,7 @@ func TestMachineFailureIsReported_Long(t *testing.T) {
 		}
 	}
 	session := rest[0].startCommand("exec", "of-"+dies.name, "--", "sh", "-c", "echo begun; exec sleep 1000")
-	await(t, "the command", func() bool { return session.out.String() == "begun\n" })
+	await(t, "the exec command to start", func() bool { return session.out.String() == "begun\n" })
 	dies.kill()
 	if code := session.exit(); code == 0 || !strings.Contains(session.err.String(), "node "+dies.name) {
 		t.Errorf("muster exec on a crashed machine exited with %d, want an error that names the node: %s",
@@ -438,7 +438,7 @@ func TestMachineFailureIsReported_Long(t *testing.T) {
 	ended("after its return")
 	// Unlike a crash, a partition does not close the machine's connections, so the session has to time out.
 	session = rest[0].startCommand("exec", "of-"+dies.name, "--", "sh", "-c", "echo begun; exec sleep 1000")
-	await(t, "the command", func() bool { return session.out.String() == "begun\n" })
+	await(t, "the exec command to start", func() bool { return session.out.String() == "begun\n" })
 	dies.cut(netip.MustParseAddr(rest[0].address), netip.MustParseAddr(rest[1].address))
 	if code := session.exit(); code == 0 || !strings.Contains(session.err.String(), "node "+dies.name+" has been unresponsive since") {
 		t.Errorf("muster exec on an unresponsive machine exited with %d, want an error that says so: %s",
@@ -460,7 +460,7 @@ func TestForwardedAgentRequestsNeedCredentials(t *testing.T) {
 	all := machines(t, []string{"--secrets", secrets, "--acls", `{
 		"launch_nested_container_sessions_under_parent_with_user": [{"principals": {"values": ["ann", "bob"]}, "users": {"values": ["root"]}}, {"principals": {"type": "NONE"}, "users": {"type": "ANY"}}],
 		"set_log_level": [{"principals": {"values": ["ann"]}, "level": {"type": "ANY"}}, {"principals": {"type": "ANY"}, "level": {"type": "NONE"}}]}`}, "koeln", "bonn")
-	await(t, "both agents", func() bool { return strings.Count(all[0].runWithInput("", "agents"), "active") == 2 })
+	await(t, "both agents to be active", func() bool { return strings.Count(all[0].runWithInput("", "agents"), "active") == 2 })
 	f := subscribe(t, all[0].daemon, client.Protobuf, nil)
 	occupy(t, f, all)
 	louder := func(m *machine, of string) string {

@@ -93,7 +93,7 @@ func TestEventsReportTokenAndCAChanges(t *testing.T) {
 		t.Helper()
 		await(t, what, func() bool { return strings.Contains(reported.out.String(), what) })
 	}
-	await(t, "events of tokens", func() bool {
+	await(t, "token events to be streamed", func() bool {
 		d.newToken() // generate events until the watcher has subscribed
 		return strings.Contains(reported.out.String(), "TOKEN_ADDED")
 	})
@@ -140,14 +140,14 @@ func TestNodeLeaveAndForcedRemoval(t *testing.T) {
 	}
 	victim := c.other(next)
 	victim.Kill()
-	await(t, "its silence", func() bool {
+	await(t, "the killed node to become removable", func() bool {
 		_, err := command("node", "remove", victim.Name, "--api", next.API())
 		return err == nil
 	})
 	if err := victim.Start(); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "its refusal", func() bool { return strings.Contains(victim.logged(), "was removed from the cluster") })
+	await(t, "the node to log that it was removed", func() bool { return strings.Contains(victim.logged(), "was removed from the cluster") })
 	if names := next.members(); len(names) != 2 {
 		t.Errorf("members: %v", names)
 	}
@@ -178,7 +178,7 @@ func TestLeaderCanBeForciblyRemoved_Long(t *testing.T) {
 	if names := other.members(); len(names) != 2 || slices.Contains(names, leader.Name) {
 		t.Errorf("members: %v", names)
 	}
-	await(t, "its refusal", func() bool { return strings.Contains(leader.logged(), "was removed from the cluster") })
+	await(t, "the node to log that it was removed", func() bool { return strings.Contains(leader.logged(), "was removed from the cluster") })
 	f.in(mesos.TaskState_TASK_GONE_BY_OPERATOR, "lost")
 	leader.hasNoContainer()
 	if _, err := command("join", other.newToken().Token, "--dir", leader.Dir, "--no-mdns"); err == nil || !strings.Contains(err.Error(), "already running") {

@@ -322,7 +322,7 @@ func TestPoorlyConnectedLeaderTransfersLeadership_Long(t *testing.T) {
 		}
 	}
 	all[from].cut(lost...)
-	await(t, "a leader that all nodes know", func() bool {
+	await(t, "all nodes to agree on a leader", func() bool {
 		return !slices.ContainsFunc(all, func(h *host) bool { return leader(h.members()) != hub })
 	})
 	runAcrossSites(t, all[hub])
@@ -369,7 +369,7 @@ func TestMembersDiscoverEachOtherByMDNS_Long(t *testing.T) {
 		t.Fatal(err)
 	}
 	moved := time.Now()
-	await(t, "most of that minute", func() bool { return time.Since(moved) > 50*time.Second })
+	await(t, "50 seconds to pass after the move", func() bool { return time.Since(moved) > 50*time.Second })
 	for _, h := range []*host{a, b} {
 		await(t, h.name+" to notice", func() bool { return strings.Contains(h.tail(), "node addresses changed") })
 	}

@@ -215,14 +215,14 @@ func stuckNetwork(t *testing.T, d *daemon, f *framework, dir string) {
 	}
 	f.end(id)
 	agents := func() string { return string(d.muster("agents", "--api", d.API())) }
-	await(t, "the reason", func() bool { return strings.Contains(agents(), "is withholding resources: container ") })
+	await(t, "the agent to report withheld resources", func() bool { return strings.Contains(agents(), "is withholding resources: container ") })
 	if reported := agents(); !strings.Contains(reported, "31030-31031") || !strings.Contains(reported, "plugged") {
 		t.Errorf("unexpected message: %s", reported)
 	}
 	if err := os.Remove(stuck); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "its end", func() bool { return !strings.Contains(agents(), "is withholding resources") })
+	await(t, "the agent to release the withheld resources", func() bool { return !strings.Contains(agents(), "is withholding resources") })
 }
 
 func strayListener(t *testing.T, d *daemon, f *framework) {

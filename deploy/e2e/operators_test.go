@@ -86,5 +86,5 @@ func TestMachinesGoDownAndComeUp(t *testing.T) {
 		t.Errorf("nodes: %s", text)
 	}
 	leader.muster(append([]string{"maintenance", "stop", other.IP}, api...)...)
-	await(t, "its agent to be back", func() bool { return agents() == 3 })
+	await(t, "the node's agent to register again", func() bool { return agents() == 3 })
 }

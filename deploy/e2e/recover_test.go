@@ -40,11 +40,11 @@ func TestStateIsRecoveredAfterQuorumLoss_Long(t *testing.T) {
 	}
 	last.muster("recover", "--dir", last.Dir, "--confirm", "muster")
 	start(t, last)
-	await(t, "the lead", func() bool { m, err := last.Members(t.Context()); return err == nil && m.LeaderName() == last.Name })
+	await(t, "the recovered node to become the leader", func() bool { m, err := last.Members(t.Context()); return err == nil && m.LeaderName() == last.Name })
 	if text := string(last.muster("roles", "--api", last.API())); !strings.Contains(text, "web") {
 		t.Errorf("roles: %s", text)
 	}
-	await(t, "the task, still running", func() bool {
+	await(t, "the task to be listed as running", func() bool {
 		return strings.Contains(string(last.muster("tasks", "--api", last.API())), "RUNNING")
 	})
 	// An old voter comes back with the log of the lost quorum.
@@ -95,7 +95,7 @@ func TestNodeNewerThanSnapshotRejoins_Long(t *testing.T) {
 	first.Kill()
 	first.muster("snapshot", "restore", saved, "--dir", first.Dir, "--confirm", "muster")
 	start(t, first)
-	await(t, "its membership", func() bool {
+	await(t, "the node to be listed as a member", func() bool {
 		list, err := command("node", "list", "--api", first.API())
 		return err == nil && strings.Contains(string(list), late.Name)
 	})

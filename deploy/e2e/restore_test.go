@@ -38,7 +38,7 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 	f.in(mesos.TaskState_TASK_RUNNING, "survivor")
 	koeln.must("weight", "set", "web", "3")
 	before := snapshots(t, folder, "koeln")
-	await(t, "later snapshots", func() bool {
+	await(t, "newer snapshots to be saved", func() bool {
 		now := snapshots(t, folder, "koeln")
 		return len(now) == 2 && !slices.Contains(before, now[0]) && !slices.Contains(before, now[1])
 	})

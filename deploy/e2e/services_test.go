@@ -67,7 +67,7 @@ healthChecks: [{protocol: COMMAND, command: {value: test -e up}, delaySeconds: 0
 	}
 	leader.start()
 	healed := before
-	await(t, "the service to be healed", func() bool {
+	await(t, "the service to recover", func() bool {
 		healed = other.service("shop/web")
 		return healed.Healthy == 3 && len(healed.Tasks) == 3 && !slices.ContainsFunc(healed.Tasks, func(i instance) bool { return i.ID == killed })
 	})

@@ -56,7 +56,7 @@ func TestExampleSiteSurvivesUpdateAndFailure_Long(t *testing.T) {
 	})
 	_ = dies.cmd.Wait() // the error only reports the kill
 	dies.begin("--agent-ping-timeout", "1s")
-	await(t, "the database", func() bool { return rest[0].daemon.JSON(t.Context(), "/v2/apps/db", &db) == nil && db.App.Healthy == 1 })
+	await(t, "the database to be healthy", func() bool { return rest[0].daemon.JSON(t.Context(), "/v2/apps/db", &db) == nil && db.App.Healthy == 1 })
 	if next := visitor(rest[1]); next <= count {
 		t.Errorf("the counter was %d before the database's machine failed and %d afterwards, want an increase",
 			count, next)
@@ -92,7 +92,7 @@ func updateUnderLoad(t *testing.T, all []*machine) {
 	asked := make([]visits, 2*len(all))
 	for i := range asked {
 		asked[i].m, asked[i].proxied = all[i/2], i%2 == 1
-		await(t, "an answer", func() bool { _, err := asked[i].get(); return err == nil }) // the proxy must discover the instances first
+		await(t, "a successful response", func() bool { _, err := asked[i].get(); return err == nil }) // the proxy must discover the instances first
 		clients.Go(func() { asked[i].load(ctx) })
 	}
 	var before, now struct{ App service }
@@ -156,7 +156,7 @@ var number = regexp.MustCompile(`visitor (\d+)`)
 func (v *visits) visitor(t *testing.T) int {
 	t.Helper()
 	var n int
-	await(t, "an answer", func() bool { // DNS records may be a few seconds stale
+	await(t, "a successful response", func() bool { // DNS records may be a few seconds stale
 		text, err := v.get()
 		if found := number.FindStringSubmatch(text); err == nil && found != nil {
 			n, err = strconv.Atoi(found[1])

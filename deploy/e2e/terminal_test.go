@@ -138,7 +138,7 @@ func TestTerminals(t *testing.T) {
 		// Key presses may arrive before the resize signal.
 		p.sendKeys("until stty size | grep -q '41 77'; do sleep .05; done; echo re''sized\n", "resized")
 		p.sendKeys("sleep 4322; echo after\n", "sleep 4322")
-		await(t, "the command that is interrupted", func() bool { return running("4322") })
+		await(t, "the command to start before Ctrl-C is sent", func() bool { return running("4322") })
 		p.sendKeys("\x03", "^C")
 		await(t, "the interrupted command to exit", func() bool { return !running("4322") })
 		p.sendKeys("exit 7\n", "exit 7")

@@ -59,7 +59,7 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 				}
 			})
 		}
-		await(t, "a refusal", func() bool { return refused.Load() > 0 })
+		await(t, "a call to be rejected", func() bool { return refused.Load() > 0 })
 		before := taken.Load() + refused.Load()
 		h := &http.Client{Timeout: testTimeout, Transport: &http.Transport{}}
 		for range quietCalls {

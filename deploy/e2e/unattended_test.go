@@ -66,8 +66,8 @@ func TestAgentTimeoutSpansFailovers_Long(t *testing.T) {
 		t.Errorf("unexpected timing: the node was marked unreachable %v after it died, %v after the second leader died",
 			time.Since(died), time.Since(changed))
 	}
-	await(t, "the log message about it", func() bool { return strings.Contains(rest[0].tail()+rest[1].tail(), `msg="agent marked unreachable`) })
-	await(t, "the job to have failed", says("FAILED", "job", "show", "there"))
+	await(t, "the log to report the unreachable agent", func() bool { return strings.Contains(rest[0].tail()+rest[1].tail(), `msg="agent marked unreachable`) })
+	await(t, "the job to fail", says("FAILED", "job", "show", "there"))
 	await(t, "the agent to be listed", says("unreachable or gone: "+dies.name, "agents"))
 	if n, err := third.daemon.Metric(t.Context(), "registrar/log/voters_silent"); err != nil || n != 1 {
 		t.Errorf("%v voters are unresponsive, want 1 (%v)", n, err)

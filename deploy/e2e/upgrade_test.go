@@ -81,7 +81,7 @@ func TestBinaryIsReplacedWhileTasksRun_Long(t *testing.T) {
 		}
 		// The task is killed with its task group, so do not send a KILL for it.
 		f.in(mesos.TaskState_TASK_KILLED, "beside"+suffix)
-		await(t, "the executor", func() bool {
+		await(t, "the executor to finish its task", func() bool {
 			_ = f.send(f.status("custom"+suffix).GetAgentId(), "e"+suffix, "finish custom"+suffix)
 			return f.status("custom"+suffix).GetState() == mesos.TaskState_TASK_FINISHED
 		})

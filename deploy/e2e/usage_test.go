@@ -90,7 +90,7 @@ func TestUsageIsExportedAndReplayed(t *testing.T) {
 	}
 
 	other.Kill()
-	await(t, "its silence", func() bool {
+	await(t, "the export from the stopped node to fail", func() bool {
 		_, err := export("--node", other.Name)
 		return err != nil && strings.Contains(err.Error(), "node "+other.Name+" has been unresponsive since")
 	})

@@ -132,7 +132,7 @@ func TestOperatorReservesAndMakesVolumes(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	d := c.settled()
-	await(t, "the agent", func() bool {
+	await(t, "the agent to be listed", func() bool {
 		_, err := command("resources", d.Name, "--api", d.API())
 		return err == nil
 	})

@@ -91,7 +91,7 @@ func TestPages_Long(t *testing.T) {
 	o.findAnswer("why did it fail", []string{"Task failure"}, "exited with status 3", "no such table")
 	o.findAnswer("who stopped it", []string{"Tasks", "Ended", "victim"}, "killed by operator")
 	o.findAnswer("what uses the memory", []string{"Tasks", "glutton"}, "Memory", "allocated 200 MiB")
-	o.findAnswer("who leads", []string{"Quorum"}, " is the leader in term", "3 of 3 voters are responding")
+	o.findAnswer("who leads", []string{"Quorum"}, " is the leader in term", "3 of 3 voters responding")
 	o.findAnswer("which role uses how much", []string{"Roles"}, "Share", "MiB")
 	o.findAnswer("what is the role's quota", []string{"Frameworks", "speaker"}, "Why it is not receiving more offers")
 	o.findAnswer("what happened", []string{"Events"}, "victim", "killed", "registered")

@@ -31,8 +31,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} voters of {{ $labels.job }} are unresponsive"
-          description: "Other nodes replace them if any are available. Run `muster doctor` to see how many more failures the cluster can tolerate."
+          summary: "unresponsive voters in {{ $labels.job }}: {{ $value }}"
+          description: "They are replaced automatically if other nodes are available. Run `muster doctor` to see how many more failures the cluster can tolerate."
 
       - alert: MusterLeaderChangesOften
         expr: changes(muster_registrar_log_term[15m]) > 3 and on (job, instance) muster_master_elected == 1
@@ -46,14 +46,14 @@ groups:
         for: 30s
         labels: {severity: info}
         annotations:
-          summary: "{{ $value }} agents of {{ $labels.job }} have not re-registered"
+          summary: "agents waiting to re-register in {{ $labels.job }}: {{ $value }}"
           description: "The agents have not re-registered with the new leader and will be marked unreachable after 75 seconds. Run `muster agents` to list them."
 
       - alert: MusterAgentsUnreachable
         expr: muster_master_slaves_unreachable > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} agents of {{ $labels.job }} are unreachable"
+          summary: "unreachable agents in {{ $labels.job }}: {{ $value }}"
           description: "Tasks on these agents are also unreachable. Run `muster agents` to list the agents. If one will not come back, run `muster gone NODE`."
 
       - alert: MusterDiskUnusable
@@ -69,8 +69,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} persistent volumes or disks of {{ $labels.instance }} are unavailable"
-          description: "A disk is not mounted, or a directory was deleted or replaced. `muster doctor` names it."
+          summary: "unavailable persistent volumes or disks on {{ $labels.instance }}: {{ $value }}"
+          description: "A disk is not mounted, or a directory was deleted or replaced. Run `muster doctor` to see which one."
 
       - alert: MusterSchedulerFailing
         expr: muster_services_scheduler_failing + muster_jobs_scheduler_failing > 0
@@ -85,15 +85,15 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} stored services or jobs cannot be launched"
-          description: "`muster doctor` names each with the reason. Submit a corrected definition, or delete it."
+          summary: "services or jobs that are quarantined and cannot be launched: {{ $value }}"
+          description: "Run `muster doctor` to list them with the reasons. Submit a corrected definition for each, or delete it."
 
       - alert: MusterJobRunsSkipped
         expr: increase(muster_jobs_runs_skipped_total[15m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "scheduled job runs were skipped in {{ $labels.job }}"
-          description: "An earlier run is still in progress, or the cluster had no leader. `muster job list` names the jobs. Set maxRunTimeSeconds to stop runs that hang."
+          description: "An earlier run is still in progress, or the cluster had no leader. Run `muster job list` to see which jobs are affected. Set maxRunTimeSeconds to stop runs that hang."
 
       - alert: MusterRegistrySlow
         expr: increase(muster_registrar_state_store_slow_total[10m]) > 0
@@ -124,7 +124,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the membership certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "The node should have renewed its certificate with the leader by now, but has failed to. Run `muster doctor` on the node for details."
+          description: "The node has failed to renew its certificate with the leader. Run `muster doctor` on the node for details."
 
       - alert: MusterSnapshotOverdue
         expr: muster_snapshots_overdue_secs > 600

@@ -82,7 +82,7 @@ func (m *muster) join(ctx context.Context, r *Result) error {
 	return err
 }
 
-// nothing to do: a new leader starts with no active agents
+// beforeRestart does nothing, because a new leader starts with no active agents.
 func (m *muster) beforeRestart(context.Context) error { return nil }
 
 func (m *muster) status(ctx context.Context) (st status, err error) {

@@ -1,7 +1,7 @@
 // Framework views, including the explanation of why a framework receives no offers.
 import { useEffect, useState } from "preact/hooks";
 import { ask, Failure, failureOf, useRows } from "./api";
-import { megabytes, number, span } from "./format";
+import { megabytes, number, plural, span } from "./format";
 import { List, type Column } from "./list";
 import { OfferList } from "./offers";
 import { Ago, Fact, Facts, FrameworkLink, Loading, NodeLink, Problem, RoleLink, Section, State } from "./parts";
@@ -140,8 +140,8 @@ function Why({ framework }: { framework: string }) {
             {r.findings?.map(f => (
               <li key={f.reason + f.detail}>
                 <b>{f.reason}</b> {f.detail}
-                {!!f.agents && <span class="dim"> · {number(f.agents)} nodes</span>}
-                {!!f.ends_seconds && <span class="dim"> · ends in {span(f.ends_seconds)}</span>}
+                {!!f.agents && <span class="dim"> · {plural(f.agents, "node")}</span>}
+                {!!f.ends_seconds && <span class="dim"> · expires in {span(f.ends_seconds)}</span>}
                 {f.examples?.slice(0, 3).map(e => (
                   <span class="example">
                     {" "}
@@ -153,7 +153,7 @@ function Why({ framework }: { framework: string }) {
             {r.holders?.map(h => (
               <li key={h.framework_id + h.role}>
                 <FrameworkLink id={h.framework_id} name={h.name} /> has {texts(h.resources)}
-                {!!h.agents && <span class="dim"> on {number(h.agents)} nodes</span>}
+                {!!h.agents && <span class="dim"> on {plural(h.agents, "node")}</span>}
               </li>
             ))}
           </ul>

@@ -110,7 +110,7 @@ export function Lending() {
               ))}
               {on && (
                 <>
-                  <th scope="col">Protection</th>
+                  <th scope="col">QoS state</th>
                   <th scope="col" class="figures">
                     Violations
                   </th>
@@ -162,7 +162,7 @@ export function Lending() {
       </div>
       {chosen && <Lent key={chosen.peer} node={chosen.peer} title={chosen.node} />}
       {corrections.length > 0 && (
-        <Section title="Reclaimed">
+        <Section title="QoS corrections">
           <div class="scroll">
             <table>
               <caption>Corrections</caption>

@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks";
 import { Failure, failureOf, send, usePoll, useRows } from "./api";
 import { Lent } from "./lending";
-import { bytes, megabytes, number } from "./format";
+import { bytes, megabytes, number, plural } from "./format";
 import { Ago, Fact, Facts, Loading, Problem, Section, State, Taken, TaskLink } from "./parts";
 import { TaskList } from "./tasks";
 import type { NodeRow, TaskUsage, Usage } from "./things";
@@ -103,7 +103,7 @@ function Users({ tasks }: { tasks: TaskUsage[] }) {
       </div>
       {top.length > 10 && (
         <p class="rest">
-          10 of {number(top.length)}, {bytes(top.reduce((sum, t) => sum + t.mem_working_set_bytes, 0))} in all
+          Top 10 of {number(top.length)}, {bytes(top.reduce((sum, t) => sum + t.mem_working_set_bytes, 0))} in total
         </p>
       )}
     </Section>
@@ -127,7 +127,7 @@ function Orders({ node }: { node: NodeRow }) {
       {off ? (
         <button onClick={() => call("REACTIVATE_AGENT")}>Reactivate</button>
       ) : (
-        <button title={`Stop all tasks on ${node.name} and prevent new ones from starting`} onClick={() => confirm(`Drain ${node.name}? Its ${node.tasks} tasks will be stopped, and no new tasks will start on it until it is reactivated.`) && call("DRAIN_AGENT")}>
+        <button title={`Stop all tasks on ${node.name} and prevent new ones from starting`} onClick={() => confirm(`Drain ${node.name}? Its ${plural(node.tasks, "task")} will be stopped, and no new tasks will start on it until it is reactivated.`) && call("DRAIN_AGENT")}>
           Drain
         </button>
       )}

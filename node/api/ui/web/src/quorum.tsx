@@ -1,5 +1,6 @@
 // Quorum view: which nodes are voters, and why.
 import { usePoll } from "./api";
+import { plural } from "./format";
 import { Ago, Clock, Fact, Facts, Loading, Problem, Section, State, stateLabel } from "./parts";
 import { to } from "./route";
 
@@ -46,8 +47,8 @@ export function Quorum() {
       <h1>Quorum</h1>
       <p class={leader ? "intro" : "reason bad"}>
         {leader
-          ? `${name(leader)} is the leader in term ${q.term}. ${answering} of ${q.voters.length} voters are responding (${Math.floor(q.voters.length / 2) + 1} required).`
-          : `No leader: ${answering} of ${q.voters.length} voters are responding (${Math.floor(q.voters.length / 2) + 1} required). Running tasks continue, but no new tasks start.`}
+          ? `${name(leader)} is the leader in term ${q.term}. ${answering} of ${plural(q.voters.length, "voter")} responding (${Math.floor(q.voters.length / 2) + 1} required).`
+          : `No leader: ${answering} of ${plural(q.voters.length, "voter")} responding (${Math.floor(q.voters.length / 2) + 1} required). Running tasks continue, but no new tasks start.`}
       </p>
       <Problem failure={failure} />
       {q.fault && <p class="reason bad">{q.fault}</p>}
@@ -73,7 +74,7 @@ export function Quorum() {
                     <State of={m.alive ? "up" : "silent"} />
                   </td>
                   <td>{m.zone}</td>
-                  <td class="figures">{m.lag > 0 && `${m.lag} entries`}</td>
+                  <td class="figures">{m.lag > 0 && plural(m.lag, "entry", "entries")}</td>
                   <td>{m.started && <Ago at={Date.parse(m.started) / 1000} />}</td>
                   <td class="why">{m.why}</td>
                 </tr>

@@ -2,7 +2,7 @@
 import { useMemo } from "preact/hooks";
 import { Act } from "./act";
 import { send, usePoll } from "./api";
-import { megabytes, number, secondsOf } from "./format";
+import { megabytes, number, plural, secondsOf } from "./format";
 import { List, type Column } from "./list";
 import { Ago, Clock, Fact, Facts, FrameworkLink, Loading, NodeLink, Problem, RoleLink, Section, ServiceLink, State, TaskLink } from "./parts";
 import type { App, Deployment, Instance, ServiceRow } from "./things";
@@ -56,7 +56,7 @@ export function OneService({ id }: { id: string }) {
                 <small>
                   {" "}
                   <Ago at={secondsOf(last.timestamp)} /> ago on <NodeLink id={last.slaveId} name={last.host} />
-                  {!a.pod && [", ", <TaskLink framework={framework} id={last.taskId}>its task</TaskLink>]}
+                  {!a.pod && [", ", <TaskLink framework={framework} id={last.taskId}>view task</TaskLink>]}
                 </small>
               </p>
             </Section>
@@ -163,7 +163,7 @@ function Versions({ of: a }: { of: App }) {
           </li>
         ))}
       </ul>
-      {list.length > shown && <p class="rest">{list.length - shown} older versions are available with: muster service rollback</p>}
+      {list.length > shown && <p class="rest">{plural(list.length - shown, "older version")} not shown. To restore one, run: muster service rollback</p>}
     </Section>
   );
 }

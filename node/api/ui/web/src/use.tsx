@@ -2,7 +2,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { ask, repeat, usePoll } from "./api";
 import { Chart, type Line } from "./chart";
-import { bytes, number, span } from "./format";
+import { bytes, number, plural, span } from "./format";
 import { Fact, Facts } from "./parts";
 import type { TaskUsage, Usage } from "./things";
 
@@ -77,7 +77,7 @@ export function Use({ agent, container, now, began }: { agent: string; container
         </Fact>
         <Fact name="Network in, out">{!now.pod && `${bytes(now.rx_bytes)}, ${bytes(now.tx_bytes)}`}</Fact>
         <Fact name="Processes">{now.processes > 0 && now.processes}</Fact>
-        <Fact name="Out of memory">{now.oom_kills > 0 && <b class="bad">{now.oom_kills} times</b>}</Fact>
+        <Fact name="Out of memory">{now.oom_kills > 0 && <b class="bad">{plural(now.oom_kills, "time")}</b>}</Fact>
       </Facts>
     </section>
   );
