@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"io"
 	"time"
 
 	"muster/isolate"
@@ -29,6 +30,7 @@ type Machine struct {
 	// ClusterNetwork is true if the node takes part in the cluster network. Otherwise NetworkOff may hold the reason.
 	ClusterNetwork bool
 	NetworkOff     error
+	NetBinary      io.ReaderAt // muster-net; required if ClusterNetwork is set
 
 	// Detach moves a companion process out of the daemon's cgroups. It may be nil.
 	Detach func(pid int) error

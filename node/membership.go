@@ -12,9 +12,11 @@ import (
 	"muster/consensus"
 	"muster/node/admin"
 	"muster/node/config"
+	"muster/node/network/paths"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 	"muster/p2p/join"
+	"muster/p2p/tunnel"
 )
 
 // Init creates a cluster whose first member is the node in cfg.Dir, and returns the join token for other nodes.
@@ -82,8 +84,9 @@ func Membership(cfg config.Config) (identity.Certificate, error) {
 	return identity.LoadCertificate(cfg.IdentityDir())
 }
 
-// DeleteIdentity deletes the identity and the Raft log of the stopped node in cfg.Dir. That identity can never be a
-// member again.
+// DeleteIdentity deletes the identity, the Raft log and the tunnel key of the stopped node in cfg.Dir, and stops its
+// tunnel. That identity can never be a member again.
 func DeleteIdentity(cfg config.Config) error {
-	return errors.Join(os.RemoveAll(cfg.IdentityDir()), os.RemoveAll(cfg.QuorumDir()))
+	return errors.Join(os.RemoveAll(cfg.IdentityDir()), os.RemoveAll(cfg.QuorumDir()),
+		paths.StopProcess(context.Background(), cfg.ClusterNetworkDir()), tunnel.DeleteKey(cfg.ClusterNetworkDir()))
 }

@@ -149,6 +149,7 @@ func (n *Node) meshConfig() p2p.Config {
 	return p2p.Config{
 		Dir: n.cfg.IdentityDir(), Listen: n.cfg.MeshListen(), Advertise: n.cfg.MeshAdvertised(), Name: n.cfg.Name, NoMDNS: n.cfg.NoMDNS,
 		Reachability: n.cfg.Reachability, Bootstrap: n.cfg.BootstrapAddresses(), MayLead: registry.MayVote, Log: n.log,
+		ListenUDP: n.meshListenUDP(),
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"muster/node/network"
 	"muster/node/network/ipam"
 	"muster/node/network/netmap"
+	"muster/node/network/paths"
 	"muster/node/peers"
 	"muster/p2p/host"
 	"muster/p2p/hostaddr"
@@ -24,6 +25,8 @@ type clusterNetwork struct {
 	leader   *network.Leader
 	follower *network.Follower
 	ingress  *ingress.Ingress // nil unless this is an ingress node
+	paths    *paths.Paths     // nil if the cluster network is off
+	key      []byte           // the tunnel's public key
 	removed  chan struct{}    // closed when the node has been removed from the cluster
 }
 
@@ -34,6 +37,9 @@ func (n *Node) newClusterNetwork() (*clusterNetwork, error) {
 	}
 	c := &clusterNetwork{local: network.LoadLocal(n.cfg.ClusterNetworkDir(), netmap.NodeID(n.mesh.ID()), n.log)}
 	c.removed = make(chan struct{})
+	if err := n.newTunnel(c); err != nil {
+		return nil, err
+	}
 	if c.ingress, err = n.newIngress(c.local); err != nil {
 		return nil, err
 	}
@@ -69,6 +75,7 @@ func (n *Node) runClusterNetwork(ctx context.Context) error {
 		return nil
 	case <-n.mesh.Ready():
 	}
+	components.Go(func() { n.runTunnel(ctx) })
 	components.Go(func() { n.runIngress(ctx) })
 	return n.network.follower.Run(ctx)
 }
@@ -103,7 +110,7 @@ func (n *Node) networkReport(ctx context.Context) (*ipam.Report, <-chan struct{}
 	self, _ := n.mesh.Directory().Node(n.mesh.ID())
 	r := &ipam.Report{
 		Name: n.cfg.Name, Hostname: n.cfg.Hostname, Site: n.cfg.Site, Ingress: n.cfg.IngressNode, Needs: 1,
-		Machine: peers.MachineAddress(self), Endpoints: peers.UDPAddresses(self.Addresses),
+		Machine: peers.MachineAddress(self), Endpoints: peers.UDPAddresses(self.Addresses), Key: n.network.key,
 	}
 	if m, _ := n.network.local.Map(); m.Local() != nil {
 		r.Holds = m.Local().Blocks

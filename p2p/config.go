@@ -25,6 +25,8 @@ type Config struct {
 	AliveTimeout       time.Duration // approximate time after which an unresponsive peer counts as dead [2s]
 	NegotiationTimeout time.Duration // time that a connected peer has to respond to a Dial [2s]
 
+	ListenUDP host.ListenUDP // opens the sockets for QUIC [net.ListenUDP]
+
 	MayLead func(role string) bool // reports whether a member with this node role may be the leader [any role]
 
 	Allow       func(identity.PeerID) bool // for tests: filters every connection [allow all]

@@ -144,7 +144,7 @@ func (m *Mesh) newHost() (*host.Host, error) {
 	return host.New(host.Config{
 		Identity: m.id, Directory: m.directory, Listen: listen, Advertise: advertise, Transports: m.cfg.transports(), Transport: m.cfg.Transport,
 		Negotiation: m.cfg.NegotiationTimeout, Began: m.cfg.Clock(), Allow: m.cfg.Allow, AllowDirect: m.cfg.AllowDirect,
-		Legacy: m.cfg.Legacy, Notify: m.handleHostEvent, Log: m.log,
+		Legacy: m.cfg.Legacy, ListenUDP: m.cfg.ListenUDP, Notify: m.handleHostEvent, Log: m.log,
 	}), nil
 }
 

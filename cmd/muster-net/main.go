@@ -30,10 +30,11 @@ type environment struct {
 }
 
 // constructors lists the functions that create the services.
-var constructors = []func(environment) (service, error){newDNSService}
+var constructors = []func(environment) (service, error){newTunnel, newDNSService}
 
 func main() {
 	dir := flag.String("dir", "", "the node's network directory")
+	flag.Func("listen", "a UDP address of the mesh, as IP:PORT; may be repeated", addListenAddress)
 	flag.Parse()
 	if err := run(*dir); err != nil {
 		fmt.Fprintln(os.Stderr, "muster-net:", err)

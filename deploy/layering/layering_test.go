@@ -53,6 +53,7 @@ var mayImport = map[string][]string{
 	"p2p":                {"isolate/durable"},
 	"p2p/backoff":        {},
 	"p2p/lag":            {},
+	"p2p/tunnel/engine":  {"p2p/tunnel", "isolate/durable", "isolate/isolatetest", "deploy/e2e/hosts"}, // the last two are needed only by tests
 	"p2p/tunnel":         {"isolate/durable", "isolate/isolatetest"},
 	"p2p/identity":       {"isolate/durable"},
 	"p2p/directory":      {"p2p/lag", "p2p/identity", "isolate/durable"},
@@ -147,11 +148,12 @@ var mayImport = map[string][]string{
 
 // onlyIn maps a library to the only folder that may import it.
 var onlyIn = map[string]string{
-	"github.com/opencontainers/runc": "isolate/runc",
-	"github.com/cilium/ebpf":         "telemetry/bpf",
-	"github.com/hashicorp/raft":      "consensus",
-	"github.com/libp2p":              "p2p",
-	"github.com/mesos/mesos-go":      "offers/mesos", // only for comparison tests
+	"github.com/opencontainers/runc":    "isolate/runc",
+	"github.com/cilium/ebpf":            "telemetry/bpf",
+	"github.com/hashicorp/raft":         "consensus",
+	"github.com/tailscale/wireguard-go": "p2p/tunnel/engine",
+	"github.com/libp2p":                 "p2p",
+	"github.com/mesos/mesos-go":         "offers/mesos", // only for comparison tests
 }
 
 // pureFolders lists the folders that must be free of side effects. "offers" includes its subfolders.

@@ -124,6 +124,14 @@ func (d *Driver) Close() error {
 	return errors.Join(d.program.close(), state.Leave(d.parent()))
 }
 
+// Detach moves a child of the daemon into the shims' cgroup, where it survives the daemon's service.
+func (d *Driver) Detach(pid int) error {
+	joined, err := state.Join(d.parent(), d.cpus())
+	defer joined()
+	d.warnOfParentCgroup(err)
+	return state.MoveToShimCgroup(d.parent(), pid)
+}
+
 // warnOfParentCgroup logs a failure to set the CPU weight or process limit of the shared parent cgroup. Containers
 // still run after such a failure. However, all of them together may get only as much CPU time as one sibling cgroup,
 // and their total number of processes is not limited.

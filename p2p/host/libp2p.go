@@ -41,6 +41,7 @@ type Libp2pConfig struct {
 	Relayed    bool                        // enables incoming and outgoing connections through relays
 	traffic    *traffic                    // counts the bytes on streams [not counted]
 	Transport  Transport                   // optional replacement for TCP
+	listenUDP  ListenUDP                   // opens the sockets for QUIC [net.ListenUDP]
 	upgrades   *upgrades                   // paces and tracks the security handshakes [a new instance]
 	side       func(transport.CapableConn) // receives incoming side connections [none are accepted]
 }

@@ -5,6 +5,8 @@ import (
 	"crypto/hkdf"
 	"crypto/sha256"
 	"fmt"
+	"net"
+	"net/netip"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -26,6 +28,17 @@ import (
 
 // Transport is a constructor for a libp2p transport.
 type Transport = func(transport.Upgrader, network.ResourceManager) transport.Transport
+
+// ListenUDP opens a UDP socket for one address family.
+type ListenUDP func(netip.AddrPort) (*net.UDPConn, error)
+
+// listen adapts the function to libp2p. A nil function opens an ordinary socket.
+func (l ListenUDP) listen(network string, address *net.UDPAddr) (net.PacketConn, error) {
+	if l == nil {
+		return net.ListenUDP(network, address)
+	}
+	return l(address.AddrPort())
+}
 
 // addTransports adds the configured transports to the host: TCP with Noise and yamux, QUIC, and relays.
 func (h *libp2pHost) addTransports(key crypto.PrivKey, cfg Libp2pConfig) error {
@@ -57,7 +70,7 @@ func (h *libp2pHost) addTransports(key crypto.PrivKey, cfg Libp2pConfig) error {
 		transports = append(transports, &sideFilterTCP{t, cfg.side})
 	}
 	if cfg.Transports.QUIC {
-		if h.quic, err = quicConnections(key, limits); err != nil {
+		if h.quic, err = quicConnections(key, limits, cfg.listenUDP); err != nil {
 			return fmt.Errorf("QUIC: %w", err)
 		}
 		t, err := libp2pquic.NewTransport(key, h.quic, nil, cfg.Gate, limits)
@@ -140,7 +153,7 @@ func (l *sideFilterListener) Accept() (transport.CapableConn, error) {
 // quicConnections returns the manager for the sockets and keys that QUIC connections share. The keys are derived from
 // the node key, so that after a restart, stateless resets immediately tell peers that their old connections are gone.
 // The code follows libp2p's own constructor.
-func quicConnections(key crypto.PrivKey, limits network.ResourceManager) (*quicreuse.ConnManager, error) {
+func quicConnections(key crypto.PrivKey, limits network.ResourceManager, listen ListenUDP) (*quicreuse.ConnManager, error) {
 	secret, err := key.Raw()
 	if err != nil {
 		return nil, err
@@ -155,6 +168,7 @@ func quicConnections(key crypto.PrivKey, limits network.ResourceManager) (*quicr
 		copy(to, k)
 	}
 	return quicreuse.NewConnManager(reset, token,
+		quicreuse.OverrideListenUDP(listen.listen),
 		quicreuse.VerifySourceAddress(limits.VerifySourceAddress),
 		quicreuse.ConnContext(func(ctx context.Context, peer *quic.ClientInfo) (context.Context, error) {
 			address, err := quicreuse.ToQuicMultiaddr(peer.RemoteAddr, quic.Version1)

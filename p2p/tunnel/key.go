@@ -16,16 +16,18 @@ import (
 // keyFile holds the 32 bytes of the node's WireGuard private key.
 const keyFile = "key"
 
+var errDamagedKey = errors.New("the file does not have 32 bytes")
+
 // creatingKey prevents concurrent callers of PublicKey from creating different keys.
 var creatingKey sync.Mutex
 
 // PublicKey returns the node's WireGuard public key. It creates the network directory dir and the private key if they
-// do not exist.
+// do not exist. It replaces a damaged key, which is safe because peers learn the key from the network map.
 func PublicKey(dir string) ([]byte, error) {
 	creatingKey.Lock()
 	defer creatingKey.Unlock()
 	key, err := PrivateKey(dir)
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errDamagedKey) {
 		key, err = createKey(dir)
 	}
 	if err != nil {
@@ -43,9 +45,17 @@ func PrivateKey(dir string) (*ecdh.PrivateKey, error) {
 	}
 	key, err := ecdh.X25519().NewPrivateKey(data)
 	if err != nil {
-		return nil, fmt.Errorf("read tunnel key %s: %w; delete the file to create a new key", path, err)
+		return nil, fmt.Errorf("read tunnel key %s: %w", path, errDamagedKey)
 	}
 	return key, nil
+}
+
+// DeleteKey deletes the private key in dir, if there is one.
+func DeleteKey(dir string) error {
+	if err := os.Remove(filepath.Join(dir, keyFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("delete tunnel key: %w", err)
+	}
+	return nil
 }
 
 func createKey(dir string) (*ecdh.PrivateKey, error) {

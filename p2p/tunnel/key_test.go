@@ -22,12 +22,15 @@ func TestPublicKeyIsCreatedOnceAndKeptPrivate(t *testing.T) {
 	}
 }
 
-func TestDamagedKeyIsReported(t *testing.T) {
+func TestDamagedKeyIsReplaced(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, keyFile), []byte("short"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := PublicKey(dir); err == nil || !strings.Contains(err.Error(), dir) {
+	if _, err := PrivateKey(dir); err == nil || !strings.Contains(err.Error(), dir) {
 		t.Errorf("got %v, want an error that names the file", err)
+	}
+	if key, err := PublicKey(dir); err != nil || len(key) != 32 {
+		t.Errorf("got key %x, %v", key, err)
 	}
 }

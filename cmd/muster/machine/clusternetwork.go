@@ -1,13 +1,17 @@
 package machine
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"os"
 
 	"muster/cmd/muster/embedded"
 	"muster/node/config"
+	"muster/node/network/paths"
+	"muster/p2p/tunnel"
 )
 
 // openClusterNetwork prepares the machine for the cluster network. If the node cannot or should not take part, off
@@ -31,9 +35,19 @@ func claimClusterNetwork(cfg config.Config) error {
 	if _, err := embedded.Net(); err != nil {
 		return err
 	}
+	if _, err := tunnel.PublicKey(cfg.ClusterNetworkDir()); err != nil {
+		return err
+	}
 	tun, err := os.OpenFile("/dev/net/tun", os.O_RDWR, 0)
 	if err != nil {
 		return fmt.Errorf("the tunnel device is unavailable: %w", err)
 	}
 	return errors.Join(tun.Close(), os.MkdirAll(cfg.ClusterNetworkDir(), 0o700))
+}
+
+// stopNetProcess stops the node's muster-net process, if it has one.
+func stopNetProcess(cfg config.Config, log *slog.Logger) {
+	if err := paths.StopProcess(context.Background(), cfg.ClusterNetworkDir()); err != nil {
+		log.Warn("failed to stop the tunnel", "err", err)
+	}
 }

@@ -14,7 +14,6 @@ import (
 	"muster/isolate/gpu"
 	"muster/isolate/network"
 	"muster/isolate/runc"
-	"muster/isolate/runc/state"
 	"muster/isolate/secret"
 	"muster/isolate/volume"
 	"muster/node"
@@ -101,8 +100,15 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	if err != nil {
 		return node.Machine{}, nil, errors.Join(err, source.Close(), driver.Close())
 	}
+	netBinary, _ := embedded.Net() // openClusterNetwork has turned the network off if it is missing
+	if networkOff != nil {
+		stopNetProcess(cfg, log) // left by an earlier daemon; the DNS server has already taken over its sockets
+	}
 	done := func() {
 		images.Close()
+		if ids, err := driver.List(); err == nil && len(ids) == 0 && !cfg.IngressNode {
+			stopNetProcess(cfg, log)
+		}
 		if err := errors.Join(server.Close(), source.Close(), driver.Close()); err != nil {
 			log.Warn("failed to shut down cleanly", "err", err)
 		}
@@ -122,7 +128,7 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 		Driver:  measuredDriver{isolate.WithSteps(driver, steps...), source},
 		Control: driver, Attacher: driver, Source: source, Fetched: fetcher.Stats, Images: images, Names: server, Spare: spare,
 		SpareRetained: images.CollectRetained, ClusterNetwork: networkOff == nil, NetworkOff: networkOff,
-		Detach: func(pid int) error { return state.MoveToShimCgroup("/"+cfg.CgroupRoot, pid) },
+		Detach: driver.Detach, NetBinary: netBinary,
 	}, done, nil
 }
 

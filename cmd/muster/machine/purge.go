@@ -16,6 +16,7 @@ import (
 	"muster/isolate/gpu"
 	"muster/node/config"
 	"muster/node/ingress"
+	"muster/node/network/paths"
 )
 
 // EndTasks destroys the containers of a node whose daemon has stopped, and returns their number. If grace is positive,
@@ -51,6 +52,7 @@ func EndTasks(ctx context.Context, cfg config.Config, grace time.Duration) (int,
 		}
 		errs = append(errs, destroyAll(ctx, driver, level))
 	}
+	errs = append(errs, paths.StopProcess(ctx, cfg.ClusterNetworkDir())) // last, because tasks use it while they stop
 	return len(ids), errors.Join(errs...)
 }
 

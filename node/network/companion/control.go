@@ -125,9 +125,25 @@ func (c *control) receive(ctx context.Context, timeout time.Duration) (string, e
 func (c *control) awaitExit(ctx context.Context, timeout time.Duration) error {
 	for {
 		if _, err := c.receive(ctx, timeout); hasExited(err) {
+			awaitReleased(c.pid)
 			return nil
 		} else if err != nil {
 			return err
+		}
+	}
+}
+
+// awaitReleased waits up to 2 s for an exiting process to close its remaining sockets and devices, which its successor
+// needs. It returns immediately if the process is gone or the kernel is older than Linux 5.3.
+func awaitReleased(pid int) {
+	fd, err := unix.PidfdOpen(pid, 0)
+	if err != nil {
+		return
+	}
+	defer unix.Close(fd)
+	for {
+		if _, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 2000); !errors.Is(err, unix.EINTR) {
+			return
 		}
 	}
 }

@@ -1,0 +1,188 @@
+package paths
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"runtime"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"muster/node/network/companion"
+	"muster/node/network/netmap"
+	"muster/p2p/backoff"
+	"muster/p2p/directory"
+	"muster/p2p/host"
+	"muster/p2p/identity"
+	"muster/p2p/tunnel"
+)
+
+const (
+	processName = "muster-net"
+	// processQueue is the number of bytes that may wait to be sent to the tunnel process.
+	processQueue = 1 << 20
+	// maxProcessCPUs limits the threads of the tunnel process, each of which uses memory even when it is idle.
+	maxProcessCPUs = 8
+)
+
+// Mesh is the part of p2p.Mesh that carries packets.
+type Mesh interface {
+	Handle(protocol string, f func(context.Context, host.Stream))
+	DialEarly(ctx context.Context, to identity.PeerID, protocol string) (host.Stream, error)
+	Via(identity.PeerID) string
+	Directory() *directory.Directory
+}
+
+// MapSource provides the current network map. network.Local implements it.
+type MapSource interface {
+	Map() (*netmap.Map, <-chan struct{})
+}
+
+// Config configures Paths.
+type Config struct {
+	Dir    string   // the node's network directory, which must contain the key
+	Key    []byte   // the result of tunnel.PublicKey
+	Listen []string // the mesh's listen addresses
+	Mesh   Mesh
+	Local  MapSource
+	Binary io.ReaderAt         // muster-net
+	Detach func(pid int) error // see companion.Config
+	Log    *slog.Logger
+}
+
+// Paths connects the tunnel process to the mesh. It is safe for concurrent use.
+type Paths struct {
+	cfg       Config
+	process   *companion.Supervisor
+	toProcess atomic.Pointer[tunnel.Queue] // nil while the tunnel process is not connected
+	streams   streams
+
+	mu          sync.Mutex
+	unreachable map[netmap.NodeID]bool // immutable
+	changed     chan struct{}
+}
+
+// New returns a Paths and registers its protocol with the mesh, which must not be running yet.
+func New(cfg Config) *Paths {
+	args := []string{"--dir", cfg.Dir, "--public-key", hex.EncodeToString(cfg.Key)}
+	for _, address := range cfg.Listen {
+		args = append(args, "--listen", address)
+	}
+	p := &Paths{cfg: cfg, changed: make(chan struct{}), streams: streams{cfg: cfg, routes: map[string]*route{}}}
+	p.process = companion.New(companion.Config{
+		Dir: cfg.Dir, Name: processName, Binary: cfg.Binary, Args: args, Detach: cfg.Detach, Log: cfg.Log,
+		// Most of the heap consists of packet buffers that are hardly touched. Huge pages would make them resident, and
+		// the default GOGC would allow as much garbage as their full size.
+		Env: []string{"GODEBUG=disablethp=1", "GOGC=25", "GOMAXPROCS=" + strconv.Itoa(min(runtime.NumCPU(), maxProcessCPUs))},
+	})
+	cfg.Mesh.Handle(protocol, p.serveStream)
+	return p
+}
+
+// StopProcess stops the muster-net process of the network directory dir, if there is one. Run must not be running.
+func StopProcess(ctx context.Context, dir string) error { return companion.Stop(ctx, dir, processName) }
+
+// Run works until ctx is done, and leaves the tunnel process running. The mesh must already be listening,
+// because the two processes must not bind their shared port concurrently.
+func (p *Paths) Run(ctx context.Context) {
+	var supervising sync.WaitGroup
+	defer supervising.Wait()
+	supervising.Go(func() { _ = p.process.Run(ctx) }) // it returns only nil
+	p.streams.start(ctx)
+	defer p.streams.stop()
+	retry := backoff.Backoff{Min: 10 * time.Millisecond, Max: 250 * time.Millisecond}
+	for {
+		// The supervisor reports a process that is not running.
+		if conn, err := p.dialProcess(ctx); err == nil {
+			retry.Reset()
+			p.cfg.Log.Debug("connection to the tunnel process closed", "err", p.serveProcess(ctx, conn))
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(retry.Next()):
+		}
+	}
+}
+
+func (p *Paths) dialProcess(ctx context.Context) (conn net.Conn, err error) {
+	err = companion.WithSocketPath(p.cfg.Dir, tunnel.Socket, func(path string) error {
+		conn, err = new(net.Dialer).DialContext(ctx, "unix", path)
+		return err
+	})
+	return conn, err
+}
+
+// serveProcess exchanges packets with the tunnel process until the connection fails or ctx is done.
+func (p *Paths) serveProcess(ctx context.Context, conn net.Conn) error {
+	var writers sync.WaitGroup
+	defer writers.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	context.AfterFunc(ctx, func() { conn.Close() })
+	queue := tunnel.NewQueue(processQueue)
+	queue.Push(tunnel.Frame{Kind: tunnel.KindAttach})
+	p.toProcess.Store(queue)
+	defer p.toProcess.Store(nil)
+	writers.Go(func() { p.reportVoters(ctx, queue) })
+	writers.Go(func() {
+		defer cancel()
+		_ = queue.Drain(ctx, conn) // the reader returns the error
+	})
+	for reader := tunnel.NewReader(conn, tunnel.MaxMessage); ; {
+		frame, err := reader.Next()
+		if err != nil {
+			return err
+		}
+		switch frame.Kind {
+		case tunnel.KindPacket:
+			p.streams.send(frame.Node, frame.Payload)
+		case tunnel.KindUnreachable:
+			var ids []netmap.NodeID
+			if err := json.Unmarshal(frame.Payload, &ids); err != nil {
+				return fmt.Errorf("list of unreachable peers: %w", err)
+			}
+			p.setUnreachable(ids)
+		}
+	}
+}
+
+// reportVoters sends the voters' IDs to the tunnel process whenever they may have changed.
+func (p *Paths) reportVoters(ctx context.Context, queue *tunnel.Queue) {
+	for d := p.cfg.Mesh.Directory(); ; {
+		changed := d.CoreChanged()
+		voters, _ := json.Marshal(d.LastVoters()) // strings always encode
+		queue.Push(tunnel.Frame{Kind: tunnel.KindVoters, Payload: voters})
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		}
+	}
+}
+
+// serveStream receives packets from another daemon. They need no check here, because the tunnel authenticates them.
+func (p *Paths) serveStream(ctx context.Context, s host.Stream) {
+	defer s.Reset()
+	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
+	for reader := tunnel.NewReader(s, tunnel.MaxPacket); ; {
+		frame, err := reader.Next()
+		if err != nil {
+			p.cfg.Log.Debug("tunnel stream closed", "peer", s.RemotePeer(), "err", err)
+			return
+		}
+		switch queue := p.toProcess.Load(); {
+		case frame.Kind != tunnel.KindPacket:
+		case frame.Node != "":
+			p.streams.forward(frame.Node, frame.Payload)
+		case queue != nil:
+			queue.Push(frame)
+		}
+	}
+}

@@ -1,0 +1,205 @@
+package paths
+
+import (
+	"context"
+	"io"
+	"maps"
+	"sync"
+	"time"
+
+	"muster/node/network/netmap"
+	"muster/p2p/backoff"
+	"muster/p2p/host"
+	"muster/p2p/identity"
+	"muster/p2p/tunnel"
+)
+
+const (
+	// protocol carries tunnel.KindPacket frames from the dialer to the other daemon.
+	protocol = "tunnel/1"
+	// streamQueue is the number of bytes that may wait for one stream. More would add delay on a slow link.
+	streamQueue = 256 << 10
+	// dialAfter is how long packets are forwarded through a voter before a connection to their destination is opened.
+	// The tunnel usually finds a direct path sooner, which saves that connection.
+	dialAfter   = 1500 * time.Millisecond
+	dialTimeout = 30 * time.Second
+	// idleTimeout is longer than the tunnel's keepalive interval, so a stream stays open until its peer is evicted.
+	idleTimeout = 40 * time.Second
+	// reopenDelay limits how often a stream is opened on an existing connection.
+	reopenDelay = 200 * time.Millisecond
+)
+
+// route is the state of the outgoing stream to one node.
+type route struct {
+	queue *tunnel.Queue // nil unless the stream is open or being opened
+	ready bool          // the stream is open, or needs no new connection
+
+	firstUsed, lastUsed time.Time
+	closed              time.Time // when the last stream failed or was closed
+	redial              time.Time // no new connection is attempted before this time
+	retry               backoff.Backoff
+}
+
+// streams sends packets to other daemons. Opening a connection can take ten round trips, so packets travel through a
+// voter until it is open: every node is already connected to the voters.
+type streams struct {
+	cfg     Config
+	running sync.WaitGroup
+
+	mu     sync.Mutex
+	launch func(func(context.Context)) // starts a goroutine; nil unless Paths.Run is running
+	routes map[string]*route           // by node ID
+}
+
+func (s *streams) start(ctx context.Context) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.launch = func(f func(context.Context)) { s.running.Go(func() { f(ctx) }) }
+}
+
+// stop waits for the streams to close, which they do when the context of start is done.
+func (s *streams) stop() {
+	s.mu.Lock()
+	s.launch = nil
+	s.mu.Unlock()
+	s.running.Wait()
+}
+
+// send sends a packet of this node's tunnel to another node, or drops it.
+func (s *streams) send(node string, packet []byte) {
+	frame := tunnel.Frame{Kind: tunnel.KindPacket, Payload: packet}
+	if s.pushIfConnected(node, frame) {
+		return
+	}
+	voter := s.nearestVoter()
+	forwarded := voter != "" && s.pushIfConnected(voter, tunnel.Frame{Kind: tunnel.KindPacket, Node: node, Payload: packet})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	r := s.useRoute(node, now)
+	if r.queue == nil && now.After(r.redial) && (!forwarded || now.Sub(r.firstUsed) >= dialAfter) {
+		s.open(node, r)
+	}
+	if r.queue != nil && !forwarded {
+		r.queue.Push(frame)
+	}
+}
+
+// forward passes on another node's packet if its destination is connected to this node.
+func (s *streams) forward(node string, packet []byte) {
+	if s.inNetwork(node) {
+		s.pushIfConnected(node, tunnel.Frame{Kind: tunnel.KindPacket, Payload: packet})
+	}
+}
+
+func (s *streams) inNetwork(node string) bool {
+	m, _ := s.cfg.Local.Map()
+	return m.Nodes[netmap.NodeID(node)] != nil
+}
+
+// pushIfConnected queues a frame for a node, and returns true, unless that would require a new connection.
+func (s *streams) pushIfConnected(node string, frame tunnel.Frame) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r, now := s.routes[node], time.Now()
+	if r == nil || !r.ready {
+		if s.cfg.Mesh.Via(identity.PeerID(node)) == "" {
+			return false
+		}
+		if r = s.useRoute(node, now); r.queue == nil && now.Sub(r.closed) >= reopenDelay {
+			s.open(node, r)
+		}
+		if r.ready = r.queue != nil; !r.ready {
+			return false
+		}
+	}
+	r.lastUsed = now
+	r.queue.Push(frame)
+	return true
+}
+
+// nearestVoter returns the connected voter with the shortest round trip that takes part in the cluster network, or "".
+func (s *streams) nearestVoter() (nearest string) {
+	var shortest time.Duration
+	d := s.cfg.Mesh.Directory()
+	for _, voter := range d.LastVoters() {
+		n, _ := d.Node(voter)
+		if !s.inNetwork(string(voter)) || s.cfg.Mesh.Via(voter) == "" || !d.Alive(voter, time.Now()) {
+			continue
+		}
+		if nearest == "" || n.RoundTrip < shortest {
+			nearest, shortest = string(voter), n.RoundTrip
+		}
+	}
+	return nearest
+}
+
+// useRoute returns the route to a node, and creates it if necessary. The caller must hold mu.
+func (s *streams) useRoute(node string, now time.Time) *route {
+	expired := func(_ string, r *route) bool { return r.queue == nil && now.Sub(r.lastUsed) > idleTimeout }
+	r := s.routes[node]
+	if r == nil || expired(node, r) {
+		maps.DeleteFunc(s.routes, expired)
+		r = &route{firstUsed: now, retry: backoff.Backoff{Min: time.Second, Max: 30 * time.Second}}
+		s.routes[node] = r
+	}
+	r.lastUsed = now
+	return r
+}
+
+// open starts opening the stream of a route. The caller must hold mu.
+func (s *streams) open(node string, r *route) {
+	if s.launch == nil {
+		return
+	}
+	queue := tunnel.NewQueue(streamQueue)
+	r.queue = queue
+	s.launch(func(ctx context.Context) {
+		s.cfg.Log.Debug("tunnel stream closed", "peer", node, "err", s.dialAndWrite(ctx, node, r, queue))
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		r.queue, r.ready, r.closed = nil, false, time.Now()
+		r.redial = r.closed.Add(r.retry.Next())
+	})
+}
+
+func (s *streams) dialAndWrite(ctx context.Context, node string, r *route, queue *tunnel.Queue) error {
+	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	stream, err := s.cfg.Mesh.DialEarly(dialCtx, identity.PeerID(node), protocol)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	r.ready = true
+	r.retry.Reset()
+	s.mu.Unlock()
+	return s.write(ctx, stream, r, queue)
+}
+
+// write writes a queue to a stream until the stream fails or is idle.
+func (s *streams) write(ctx context.Context, stream host.Stream, r *route, queue *tunnel.Queue) error {
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
+	defer stream.Reset()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	helpers.Go(func() { cancel(queue.Drain(ctx, stream)) })
+	helpers.Go(func() {
+		_, err := io.ReadFull(stream, make([]byte, 1)) // the other side sends nothing, so this detects that it has closed
+		cancel(err)
+	})
+	for {
+		s.mu.Lock()
+		left := idleTimeout - time.Since(r.lastUsed)
+		s.mu.Unlock()
+		if left <= 0 {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(left):
+		}
+	}
+}

@@ -1,0 +1,129 @@
+package engine
+
+import (
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// observedInterval is the minimum time between two rounds of asking the voters for this node's address.
+	observedInterval = 20 * time.Second
+	maxObservers     = 3
+)
+
+// observed holds the addresses from which other nodes have received this node's probes. They differ from the addresses
+// in the network map if a NAT changes the port.
+type observed struct {
+	mu        sync.Mutex
+	addresses []netip.AddrPort // newest first
+	voters    []string
+	refreshed time.Time
+}
+
+func (o *observed) list() []netip.AddrPort {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Clone(o.addresses)
+}
+
+func (o *observed) add(address netip.AddrPort) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.addresses = moveToFront(o.addresses, address)
+}
+
+func (o *observed) setVoters(voters []string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.voters = voters
+}
+
+// refreshObserved probes the voters, which every node can usually reach, to learn this node's address behind a NAT.
+func (t *Tunnel) refreshObserved(now time.Time) {
+	var voters []string
+	t.observed.mu.Lock()
+	if now.Sub(t.observed.refreshed) >= observedInterval && len(t.observed.voters) > 0 {
+		voters, t.observed.refreshed = t.observed.voters, now
+	}
+	t.observed.mu.Unlock()
+	members := t.members.Load()
+	for _, id := range voters[:min(len(voters), maxObservers)] {
+		if m := members.withNodeID(id); m != nil {
+			unusable := func(endpoint netip.AddrPort) bool { return !members.usable(endpoint) }
+			t.sendRequests(m, 0, slices.DeleteFunc(slices.Clone(m.Endpoints), unusable))
+		}
+	}
+}
+
+func (t *Tunnel) sendRequests(m *member, flags byte, to []netip.AddrPort) {
+	for _, endpoint := range to {
+		request := probe{flags: flags, sent: t.now(), to: endpoint}
+		if endpoint == viaDaemon {
+			request.addresses = t.observed.list()
+		}
+		t.sendProbe(m, request, endpoint)
+	}
+}
+
+func (t *Tunnel) sendProbe(m *member, p probe, to netip.AddrPort) {
+	aead, err := m.cipher()
+	if err != nil {
+		return // the key is invalid, so the peer is reported as unreachable
+	}
+	t.send([][]byte{p.seal(aead, t.keyID)}, m.ID, to)
+}
+
+// handleProbe processes a probe datagram. It ignores everything that a member has not authenticated.
+func (t *Tunnel) handleProbe(packet []byte, from netip.AddrPort) {
+	members := t.members.Load()
+	sender, ok := probeSender(packet)
+	m := members.byID[sender]
+	if !ok || m == nil || from != viaDaemon && !members.usable(from) {
+		return
+	}
+	aead, err := m.cipher()
+	if err != nil {
+		return
+	}
+	received, err := openProbe(aead, packet)
+	if err != nil {
+		return
+	}
+	if received.flags&flagResponse == 0 {
+		t.handleRequest(m, received, from)
+		return
+	}
+	roundTrip := t.now().Sub(received.sent)
+	if roundTrip < 0 || roundTrip > maxResponseAge || received.to != viaDaemon && !members.usable(received.to) {
+		return
+	}
+	for _, address := range received.addresses {
+		if !slices.Contains(members.self.Endpoints, address) {
+			t.observed.add(address)
+		}
+	}
+	if p := t.activePeer(m.Key); p != nil {
+		p.handleResponse(received, max(roundTrip, 1))
+	}
+}
+
+func (t *Tunnel) handleRequest(m *member, request probe, from netip.AddrPort) {
+	p := t.activePeer(m.Key)
+	response := probe{flags: flagResponse, sent: request.sent, to: request.to}
+	if from != viaDaemon {
+		response.addresses = []netip.AddrPort{from}
+	}
+	if p != nil && p.sessionSince.Load() != 0 {
+		response.flags |= flagSession
+	}
+	t.sendProbe(m, response, from)
+	// Keepalives create no peer. Otherwise two idle nodes would keep recreating each other's state.
+	if p == nil && request.flags&flagWanted != 0 {
+		p = t.ensurePeer(m.Key, false)
+	}
+	if p != nil {
+		p.handleRequest(request, from, t.now())
+	}
+}

@@ -1,0 +1,178 @@
+package engine
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"muster/p2p/tunnel"
+)
+
+const (
+	activeFor  = 15 * time.Second // a peer is active for this long after a packet
+	evictAfter = 5 * time.Minute  // an idle peer is deleted after this time, unless it is unreachable
+
+	activeInterval      = time.Second      // between probes to an active peer
+	keepaliveInterval   = 25 * time.Second // between probes to an idle peer; some NATs drop a mapping after 30 s
+	unreachableInterval = 2 * time.Second  // between probes to an unreachable peer, until evictAfter has passed
+	searchInterval      = 10 * time.Second // between searches for a direct path, after the first eagerSearches
+	eagerSearches       = 5
+
+	// Failures are counted in probes instead of seconds, so that a stall of this process is not blamed on the peer.
+	missesToLeaveDirect = 3
+	missesToUnreachable = 6
+
+	// maxResponseAge limits the use of a replayed response.
+	maxResponseAge = 10 * time.Second
+	// maxLearned is the number of addresses that are stored for a peer in addition to those in the network map.
+	maxLearned = 6
+	// maxTriggered is the number of times that a peer's probes can trigger probes between two rounds.
+	maxTriggered = 4
+)
+
+// path decides how one peer is reached and when it is probed. It does no I/O and reads no clock.
+type path struct {
+	direct    netip.AddrPort   // the endpoint that answers probes; invalid if there is none
+	likely    netip.AddrPort   // the endpoint that most recently worked or sent a probe
+	relayed   bool             // the peer has responded through the daemons since the direct path was lost
+	learned   []netip.AddrPort // endpoints that the peer has reported or used, newest first
+	roundTrip time.Duration    // of the current path; zero until the first response
+
+	lastTraffic time.Time
+	lastNeeded  time.Time // when either side last had traffic for the other
+	lastRound   time.Time
+	lastSearch  time.Time
+
+	directMisses int // rounds since the last response from direct
+	misses       int // rounds since the last sign of life on any path
+	searches     int // searches since the direct path last responded
+	triggered    int // triggered probes since the last round
+}
+
+func (p *path) active(now time.Time) bool { return now.Sub(p.lastTraffic) < activeFor }
+
+func (p *path) unreachable() bool { return p.misses > missesToUnreachable }
+
+func (p *path) evictable(now time.Time) bool {
+	return now.Sub(p.lastNeeded) >= evictAfter && !p.unreachable()
+}
+
+func (p *path) kind() tunnel.Path {
+	switch {
+	case p.unreachable():
+		return tunnel.Unreachable
+	case p.direct.IsValid():
+		return tunnel.Direct
+	case p.relayed:
+		return tunnel.Relayed
+	}
+	return tunnel.Connecting
+}
+
+// destinations says where data packets are sent.
+type destinations struct {
+	endpoint netip.AddrPort // invalid if they are not sent over UDP
+	daemon   bool
+}
+
+// destinations returns the confirmed path. While there is none, it returns both the daemon and the likely endpoint, and
+// the receiver discards duplicates.
+func (p *path) destinations() destinations {
+	switch {
+	case p.direct.IsValid():
+		return destinations{endpoint: p.direct}
+	case p.relayed && p.misses <= 1:
+		return destinations{daemon: true}
+	}
+	return destinations{endpoint: p.likely, daemon: true}
+}
+
+func (p *path) noteTraffic(now time.Time) { p.lastTraffic, p.lastNeeded = now, now }
+
+// nextRound returns when the next round of probes is due.
+func (p *path) nextRound(now time.Time) time.Time {
+	interval := keepaliveInterval
+	switch {
+	case p.unreachable() && now.Sub(p.lastNeeded) >= evictAfter:
+		interval = searchInterval
+	case p.unreachable():
+		interval = unreachableInterval
+	case p.active(now), p.misses > 0, p.directMisses > 0, !p.direct.IsValid() && p.searches < eagerSearches:
+		interval = activeInterval
+	}
+	return p.lastRound.Add(interval)
+}
+
+// round lists the probes that are due.
+type round struct {
+	direct bool // the current endpoint
+	search bool // all known endpoints
+	daemon bool
+}
+
+// startRound counts the previous round as missed unless it was answered, and returns the probes to send.
+func (p *path) startRound(now time.Time) round {
+	if p.directMisses >= missesToLeaveDirect {
+		p.direct, p.directMisses = netip.AddrPort{}, 0
+	}
+	p.lastRound, p.triggered = now, 0
+	p.misses++
+	if p.direct.IsValid() {
+		if p.directMisses++; p.directMisses == 1 {
+			return round{direct: true}
+		}
+	}
+	search := p.searches < eagerSearches || p.misses > 1 || now.Sub(p.lastSearch) >= searchInterval
+	if search {
+		p.lastSearch = now
+		p.searches++
+	}
+	return round{direct: !search && p.direct.IsValid(), search: search, daemon: true}
+}
+
+// handleResponse records the response to a probe that was sent to an endpoint or viaDaemon. The first endpoint that
+// responds is the fastest, and is used until it stops responding.
+func (p *path) handleResponse(to netip.AddrPort, roundTrip time.Duration) {
+	p.misses = 0
+	switch {
+	case to == viaDaemon:
+		if p.relayed = !p.direct.IsValid() || p.directMisses > 1; !p.direct.IsValid() {
+			p.roundTrip = roundTrip
+		}
+	case to == p.direct, !p.direct.IsValid(), p.directMisses > 1:
+		p.direct, p.likely, p.relayed, p.roundTrip = to, to, false, roundTrip
+		p.directMisses, p.searches = 0, 0
+		p.learn(to)
+	}
+}
+
+// handleRequest records a probe from the peer, and returns the probes to send immediately. A request does not prove that
+// its path works: it may have been replayed, and large packets may pass in only one direction.
+func (p *path) handleRequest(request probe, from netip.AddrPort, now time.Time) (probeSource, search bool) {
+	if request.flags&flagWanted != 0 {
+		p.lastNeeded = now
+	}
+	for _, a := range request.addresses {
+		p.learn(a)
+	}
+	if from != viaDaemon {
+		if p.learn(from); !p.direct.IsValid() {
+			p.likely = from
+		}
+	}
+	probeSource = p.misses > 1 || from != viaDaemon && !p.direct.IsValid()
+	search = from == viaDaemon && request.flags&flagSearch != 0
+	if !probeSource && !search || p.triggered >= maxTriggered {
+		return false, false
+	}
+	p.triggered++
+	return probeSource, search
+}
+
+func (p *path) learn(endpoint netip.AddrPort) { p.learned = moveToFront(p.learned, endpoint) }
+
+// moveToFront makes endpoint the first element of list, and limits the list to maxLearned elements.
+func moveToFront(list []netip.AddrPort, endpoint netip.AddrPort) []netip.AddrPort {
+	list = slices.Insert(slices.DeleteFunc(list, func(a netip.AddrPort) bool { return a == endpoint }), 0, endpoint)
+	return list[:min(len(list), maxLearned)]
+}

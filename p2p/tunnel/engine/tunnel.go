@@ -1,0 +1,319 @@
+package engine
+
+import (
+	"context"
+	"crypto/ecdh"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tailscale/wireguard-go/device"
+)
+
+// Config configures a Tunnel.
+type Config struct {
+	Dir     string // the network directory, in which the peers' endpoints are saved
+	Key     *ecdh.PrivateKey
+	Sockets []*net.UDPConn // at most one for each address family is used for sending
+	Control net.Listener   // accepts the daemon's connections
+	// OpenDevice returns the result of AttachDevice. It is called repeatedly until it succeeds.
+	OpenDevice func() (*os.File, error)
+	Log        *slog.Logger
+}
+
+// Tunnel carries IP packets between a TUN device and the other nodes. It is safe for concurrent use.
+type Tunnel struct {
+	cfg       Config
+	publicKey Key
+	keyID     keyID
+	started   time.Time
+	sockets   []*socket
+	members   atomic.Pointer[members]
+	device    atomic.Pointer[device.Device] // nil until the TUN device is attached
+	failure   atomic.Pointer[error]         // why the TUN device is not attached
+	observed  observed
+	daemon    daemonLink
+	memory    memoryControl
+	totals    totals
+
+	peersChanged chan struct{} // wakes publishLoop
+	stopped      chan struct{} // closed when Run is about to return
+	running      sync.WaitGroup
+
+	mu    sync.RWMutex           // never held while calling the device or locking a peer
+	peers map[Key]*peer          // the peers with recent traffic, and the unreachable ones
+	saved map[Key]netip.AddrPort // the last working endpoints of evicted peers
+}
+
+// New returns a Tunnel without peers. Run closes the sockets and the listener in cfg.
+func New(cfg Config) (*Tunnel, error) {
+	t := &Tunnel{
+		cfg: cfg, publicKey: Key(cfg.Key.PublicKey().Bytes()), started: time.Now(), peersChanged: make(chan struct{}, 1),
+		stopped: make(chan struct{}), peers: map[Key]*peer{}, saved: map[Key]netip.AddrPort{},
+	}
+	t.keyID = idOf(t.publicKey)
+	t.members.Store(&members{})
+	t.daemon.incoming = make(chan *relayedPacket, receiveBatch*4)
+	t.memory.init()
+	for _, conn := range cfg.Sockets {
+		s, err := newSocket(conn)
+		if err != nil {
+			return nil, fmt.Errorf("tunnel socket: %w", err)
+		}
+		t.sockets = append(t.sockets, s)
+	}
+	return t, nil
+}
+
+// now returns a time that follows the monotonic clock even when it is converted to Unix nanoseconds.
+func (t *Tunnel) now() time.Time { return t.started.Round(0).Add(time.Since(t.started)) }
+
+// SetNodes replaces the list of nodes, which includes this one and is sorted by ID. When it returns, the nodes that are
+// no longer listed have lost access. Calls must not be concurrent.
+func (t *Tunnel) SetNodes(nodes []Node) {
+	t.memory.scheduleRelease() // the caller has parsed a new network map
+	previous := t.members.Load()
+	if slices.EqualFunc(nodes, previous.nodes, Node.equal) {
+		return
+	}
+	current := t.indexMembers(nodes, previous)
+	t.mu.Lock()
+	t.members.Store(current)
+	for key, p := range t.peers {
+		if current.byKey[key] == nil {
+			delete(t.peers, key)
+			p.poke()
+		}
+	}
+	t.mu.Unlock()
+	t.notePeersChanged()
+	d := t.device.Load()
+	if d == nil {
+		return
+	}
+	d.RemoveMatchingPeers(func(key device.NoisePublicKey) bool { return current.byKey[key] == nil })
+	for key, m := range current.byKey {
+		if p, ok := d.LookupActivePeer(key); ok {
+			p.SetAllowedIPs(m.Blocks)
+		}
+	}
+}
+
+// Run carries packets until ctx is done. It returns an error if the TUN device fails.
+func (t *Tunnel) Run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer t.stop()
+	defer cancel()
+	recent := t.loadPeers()
+	t.running.Go(func() { t.serveControl(ctx) })
+	file := t.awaitDevice(ctx)
+	if file == nil {
+		return nil
+	}
+	d, err := t.startDevice(file)
+	if err != nil {
+		return fmt.Errorf("start the tunnel: %w", err)
+	}
+	defer d.Close()
+	// These peers still use the sessions of the previous process, which this one cannot decrypt.
+	for _, key := range recent {
+		if t.ensurePeer(key, true) != nil {
+			t.startSession(key)
+		}
+	}
+	t.running.Go(func() { t.publishLoop(ctx) })
+	t.running.Go(func() { t.memory.releaseLoop(ctx) })
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-d.Wait():
+		return errors.New("the tunnel device was removed")
+	}
+}
+
+func (t *Tunnel) stop() {
+	t.mu.Lock()
+	close(t.stopped)
+	t.mu.Unlock()
+	for _, s := range t.sockets {
+		s.conn.Close()
+	}
+	t.running.Wait()
+}
+
+// awaitDevice waits until the TUN device can be opened. It returns nil if ctx is done first.
+func (t *Tunnel) awaitDevice(ctx context.Context) *os.File {
+	for delay := 5 * time.Millisecond; ; delay = min(2*delay, 500*time.Millisecond) {
+		file, err := t.cfg.OpenDevice()
+		if err == nil {
+			t.failure.Store(nil)
+			return file
+		}
+		if t.failure.Swap(&err) == nil {
+			t.cfg.Log.Info("waiting for the tunnel device", "err", err)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(delay):
+		}
+	}
+}
+
+func (t *Tunnel) startDevice(file *os.File) (*device.Device, error) {
+	tun, err := newTUN(file, &t.memory)
+	if err != nil {
+		return nil, err
+	}
+	logger := &device.Logger{Verbosef: device.DiscardLogf, Errorf: limitedLogf(t.cfg.Log)}
+	d := device.NewDevice(tun, &bind{tunnel: t, closed: make(chan struct{})}, logger)
+	d.SetPeerLookupFunc(t.configurePeer)
+	d.SetPeerByIPPacketFunc(t.routePacket)
+	t.device.Store(d)
+	if err = d.SetPrivateKey(device.NoisePrivateKey(t.cfg.Key.Bytes())); err == nil {
+		err = d.Up()
+	}
+	if err != nil {
+		d.Close()
+		return nil, err
+	}
+	tun.start()
+	return d, nil
+}
+
+// limitedLogf returns a function that logs at most one error a minute, because WireGuard can report one per packet.
+func limitedLogf(log *slog.Logger) func(string, ...any) {
+	var last atomic.Int64
+	return func(format string, args ...any) {
+		if minute := time.Now().Unix() / 60; last.Swap(minute) != minute {
+			log.Warn("WireGuard error", "err", fmt.Sprintf(format, args...))
+		}
+	}
+}
+
+// configurePeer is called by the device when it needs a peer that it does not have.
+func (t *Tunnel) configurePeer(key device.NoisePublicKey) (*device.NewPeerConfig, bool) {
+	m := t.members.Load().byKey[key]
+	if m == nil {
+		return nil, false
+	}
+	return &device.NewPeerConfig{AllowedIPs: m.Blocks, Endpoint: &peerEndpoint{key: key}}, true
+}
+
+// routePacket is called by the device for each packet from the TUN device.
+func (t *Tunnel) routePacket(_, destination netip.Addr, _ []byte) (device.NoisePublicKey, bool) {
+	key, ok := t.members.Load().owner(destination)
+	if !ok {
+		return key, false
+	}
+	p := t.ensurePeer(key, true)
+	if p != nil && p.sessionSince.Load() != 0 {
+		t.memory.outbound.add(1)
+	}
+	return key, p != nil
+}
+
+// activePeer returns the state of a peer, or nil if it has none.
+func (t *Tunnel) activePeer(key Key) *peer {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.peers[key]
+}
+
+// ensurePeer returns the state of a peer, and creates it if necessary. It returns nil if the key is not a member's.
+// traffic is set if this node has a packet for the peer.
+func (t *Tunnel) ensurePeer(key Key, traffic bool) *peer {
+	p := t.activePeer(key)
+	created := false
+	if p == nil {
+		if p, created = t.createPeer(key); p == nil {
+			return nil
+		}
+	}
+	if traffic {
+		p.noteTraffic()
+	}
+	if created {
+		// The probes must precede the handshake, so that the peer knows where to send its response.
+		p.probeIfDue(t.now())
+		go func() {
+			defer t.running.Done()
+			p.run()
+		}()
+		t.notePeersChanged()
+	}
+	return p
+}
+
+func (t *Tunnel) createPeer(key Key) (p *peer, created bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	select {
+	case <-t.stopped:
+		return nil, false
+	default:
+	}
+	members := t.members.Load()
+	if p = t.peers[key]; p != nil || members.byKey[key] == nil {
+		return p, false
+	}
+	p = &peer{tunnel: t, key: key, wake: make(chan struct{}, 1), path: path{lastNeeded: t.now()}}
+	if endpoint := t.saved[key]; members.usable(endpoint) {
+		p.path.likely = endpoint
+		p.path.learn(endpoint)
+	}
+	to := p.path.destinations()
+	p.destinations.Store(&to)
+	t.peers[key] = p
+	t.running.Add(1)
+	return p, true
+}
+
+// evict deletes an idle peer and its session.
+func (t *Tunnel) evict(p *peer) {
+	t.device.Load().RemovePeer(p.key)
+	p.mu.Lock()
+	endpoint := p.path.likely
+	p.mu.Unlock()
+	t.mu.Lock()
+	if t.peers[p.key] == p {
+		delete(t.peers, p.key)
+		t.saved[p.key] = endpoint
+	}
+	t.mu.Unlock()
+	t.notePeersChanged()
+	t.memory.scheduleRelease()
+}
+
+// startSession starts a handshake with a peer unless there is a session.
+func (t *Tunnel) startSession(key Key) {
+	if p := t.device.Load().LookupPeer(key); p != nil {
+		p.SendKeepalive()
+	}
+}
+
+// resetSession discards the session and any pending handshake with a peer, and optionally starts a new handshake.
+func (t *Tunnel) resetSession(key Key, handshake bool) {
+	p, ok := t.device.Load().LookupActivePeer(key)
+	if !ok {
+		return
+	}
+	p.ExpireCurrentKeypairs()
+	if handshake {
+		_ = p.SendHandshakeInitiation(false) // the device logs a failure
+	}
+}
+
+func (t *Tunnel) notePeersChanged() {
+	select {
+	case t.peersChanged <- struct{}{}:
+	default:
+	}
+}
