@@ -33,7 +33,11 @@ type Config struct {
 	// address is invalid if the node is not in the cluster network. LocalHost may be nil.
 	LocalHost func() (name string, address netip.Addr)
 
-	PortWait time.Duration // how long to wait for host ports that another container may soon release [30s]
+	Cluster bool   // the cluster network is on, so containers get addresses from the node's blocks unless Subnet is set
+	Cgroup  string // parent of the containers' cgroups, whose sockets the cluster network exposes [muster]
+
+	BlockWait time.Duration // how long to wait for an address block before using the bridge's own subnet [5s]
+	PortWait  time.Duration // how long to wait for host ports that another container may soon release [30s]
 }
 
 // ErrConfig is wrapped by errors about an invalid setting. The error text names the setting.
@@ -50,6 +54,8 @@ type parsedConfig struct {
 	resolver      func(netip.Addr) netip.Addr
 	clusterDomain string
 	localHost     func() (string, netip.Addr)
+	routed        bool // containers get addresses in the cluster network
+	blockWait     time.Duration
 }
 
 func (c Config) parse() (p parsedConfig, err error) {
@@ -57,6 +63,7 @@ func (c Config) parse() (p parsedConfig, err error) {
 		return p, fmt.Errorf("%w: no directory: %w", ErrConfig, err)
 	}
 	p.wait = cmp.Or(c.PortWait, 30*time.Second)
+	p.routed, p.blockWait = c.Cluster && c.Subnet == "", cmp.Or(c.BlockWait, 5*time.Second)
 	p.resolver = c.Resolver
 	if p.resolver == nil {
 		p.resolver = func(netip.Addr) netip.Addr { return netip.Addr{} }

@@ -58,8 +58,8 @@ func (s *Step) plan(ctx context.Context, spec *isolate.Spec) (*record, error) {
 // exited container's ports are offered again before its network is removed.
 func (s *Step) lease(ctx context.Context, id isolate.ID, ports []bridge.Port) (bridge.Lease, error) {
 	for until := time.Now().Add(s.cfg.wait); ; {
-		l, err := s.bridge.Lease(string(id), deviceName("", 9, s.cfg.dir, string(id)), ports)
-		if !errors.Is(err, bridge.ErrLeased) || time.Now().After(until) {
+		l, err := s.tryLease(id, ports)
+		if !errors.Is(err, errAwaitingBlock) && (!errors.Is(err, bridge.ErrLeased) || time.Now().After(until)) {
 			return l, err
 		}
 		select {
@@ -68,6 +68,33 @@ func (s *Step) lease(ctx context.Context, id isolate.ID, ports []bridge.Port) (b
 			return bridge.Lease{}, context.Cause(ctx)
 		}
 	}
+}
+
+var errAwaitingBlock = errors.New("waiting for an address block")
+
+// tryLease leases an address in the cluster network if that is on. Blocks come from the leader, which may be absent or
+// run an earlier release, so after a while it uses the bridge's subnet instead. All containers share that deadline.
+func (s *Step) tryLease(id isolate.ID, ports []bridge.Port) (bridge.Lease, error) {
+	link := deviceName("", 9, s.cfg.dir, string(id))
+	if !s.cfg.routed {
+		return s.bridge.Lease(string(id), link, ports)
+	}
+	l, err := s.bridge.LeaseRouted(string(id), link, ports)
+	if err == nil {
+		s.blockDeadline.Store(nil)
+	}
+	if !errors.Is(err, bridge.ErrFull) {
+		return l, err
+	}
+	s.blockDeadline.CompareAndSwap(nil, new(time.Now().Add(s.cfg.blockWait)))
+	if deadline := s.blockDeadline.Load(); deadline == nil || time.Now().Before(*deadline) {
+		return l, errAwaitingBlock
+	}
+	if l, err = s.bridge.Lease(string(id), link, ports); err == nil {
+		s.log.Warn("no address in the cluster network is available; other nodes reach the container only at its host ports",
+			"container_id", id)
+	}
+	return l, err
 }
 
 func (s *Step) planPlugins(j *joined, w request) (err error) {

@@ -11,9 +11,12 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"muster/isolate"
 	"muster/isolate/network/bridge"
+	"muster/isolate/network/cluster"
 	"muster/isolate/network/netns"
 )
 
@@ -25,6 +28,9 @@ type Step struct {
 	bridge *bridge.Bridge
 
 	warnNoNameServer sync.Once
+	cluster          *cluster.Network
+	// blockDeadline is when containers stop waiting for an address block. It is nil unless the node is short of one.
+	blockDeadline atomic.Pointer[time.Time]
 }
 
 var _ isolate.Step = (*Step)(nil)
@@ -55,9 +61,13 @@ func New(cfg Config, log *slog.Logger) (*Step, error) {
 		return nil, err
 	}
 	s.bridge = bridge.New(bridge.Config{Name: deviceName("-", 8, p.dir), Subnet: p.subnet}, leases, log)
+	s.cluster = cluster.New(s.bridge, p.dir, cmp.Or(cfg.Cgroup, "muster"))
+	gateways := map[netip.Addr]bool{}
 	for _, l := range leases {
-		s.cfg.resolver(bridge.Gateway(l)) // start serving DNS to the containers of an earlier daemon
-		break
+		gateways[bridge.Gateway(l)] = true
+	}
+	for gateway := range gateways {
+		s.cfg.resolver(gateway) // start serving DNS to the containers of an earlier daemon
 	}
 	// A failure is not fatal: a machine that forbids bridge changes can still run containers in the host's network.
 	if err := s.bridge.Sweep(); err != nil {
@@ -65,6 +75,9 @@ func New(cfg Config, log *slog.Logger) (*Step, error) {
 	}
 	return s, nil
 }
+
+// Cluster returns the node's part of the cluster network, which provides the containers' address blocks.
+func (s *Step) Cluster() *cluster.Network { return s.cluster }
 
 // leases returns the bridge leases that earlier daemons recorded.
 func (s *Step) leases() (map[string]bridge.Lease, error) {

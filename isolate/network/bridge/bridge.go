@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 
 	"github.com/vishvananda/netlink"
@@ -20,26 +22,21 @@ type Config struct {
 
 // Lease is a container's address and host ports on the bridge.
 type Lease struct {
-	Address netip.Prefix // includes the subnet's prefix length
+	Address netip.Prefix // includes the subnet's prefix length, which is 32 for a routed container
+	Gateway netip.Addr   `json:",omitzero"` // the node's address in the cluster network; set for a routed container
 	Link    string       // name of the host's end of the veth pair
 	Ports   []Port       // host ports that are mapped to the container
 }
 
-// Port maps a host port to a container port.
-type Port struct {
-	Protocol  string // tcp or udp
-	Host      uint16
-	Container uint16
-}
-
-func (p Port) String() string { return fmt.Sprintf("%d/%s", p.Host, p.Protocol) }
+// Routed reports whether the address belongs to the cluster network and not to the bridge's subnet.
+func (l Lease) Routed() bool { return l.Gateway.IsValid() }
 
 var (
 	// ErrPort means that a host port cannot be mapped. The wrapping error gives the port and the reason.
 	ErrPort = errors.New("host port is not free")
 	// ErrLeased is an ErrPort for a port that is leased to another container, which may be about to exit.
 	ErrLeased = fmt.Errorf("%w", ErrPort)
-	// ErrFull means that the subnet has no free address.
+	// ErrFull means that no address is free.
 	ErrFull = errors.New("no address is free")
 )
 
@@ -51,10 +48,12 @@ type Bridge struct {
 
 	mu           sync.Mutex
 	leases       map[string]Lease // by container ID
-	subnet       netip.Prefix     // valid while there are leases
-	last         netip.Addr       // most recently allocated address; the next allocation starts after it
-	rulesWritten bool             // this process has written the nftables rules
-	warned       bool             // the firewall warning has been logged
+	subnet       netip.Prefix     // valid from the first lease in the subnet until the bridge is removed
+	last         netip.Addr       // most recently allocated address in the subnet
+	cluster      Cluster
+	lastRouted   netip.Addr // most recently allocated address in the cluster network
+	rulesWritten bool       // this process has written the nftables rules
+	warned       bool       // the firewall warning has been logged
 }
 
 // New returns a Bridge that starts with the given leases, keyed by container ID. It changes nothing on the machine.
@@ -62,12 +61,25 @@ func New(cfg Config, leases map[string]Lease, log *slog.Logger) *Bridge {
 	b := &Bridge{cfg: cfg, log: log, leases: make(map[string]Lease, len(leases))}
 	for id, l := range leases {
 		b.leases[id] = l
-		b.subnet = l.Address.Masked()
-		if b.last.Less(l.Address.Addr()) {
-			b.last = l.Address.Addr()
+		last := &b.lastRouted
+		if !l.Routed() {
+			b.subnet, last = l.Address.Masked(), &b.last
+		}
+		if last.Less(l.Address.Addr()) {
+			*last = l.Address.Addr()
 		}
 	}
 	return b
+}
+
+// Name returns the name of the bridge device.
+func (b *Bridge) Name() string { return b.cfg.Name }
+
+// Leases returns the current leases, in no particular order.
+func (b *Bridge) Leases() []Lease {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Collect(maps.Values(b.leases))
 }
 
 // Sweep removes the devices and rules that a crashed process left without a lease.
@@ -106,8 +118,8 @@ func (b *Bridge) sweepPorts() error {
 	return err
 }
 
-// Lease allocates an address and host ports to a container, or returns its existing lease. The caller must persist the
-// lease before calling Connect, so that it can be released after a crash.
+// Lease allocates host ports and an address in the bridge's subnet to a container, or returns its existing lease. The
+// caller must persist the lease before calling Connect, so that it can be released after a crash.
 func (b *Bridge) Lease(id, link string, ports []Port) (Lease, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -117,14 +129,14 @@ func (b *Bridge) Lease(id, link string, ports []Port) (Lease, error) {
 	if err := b.checkPortsFree(ports); err != nil {
 		return Lease{}, err
 	}
-	if len(b.leases) == 0 {
+	if !b.subnet.IsValid() {
 		if err := b.claimSubnet(); err != nil {
 			return Lease{}, err
 		}
 	}
-	addr, err := b.nextAddress()
-	if err != nil {
-		return Lease{}, err
+	addr, ok := b.nextAddress([]netip.Prefix{b.subnet}, b.last)
+	if !ok {
+		return Lease{}, fmt.Errorf("network %s: %w: %d containers hold addresses", b.subnet, ErrFull, len(b.leases))
 	}
 	l := Lease{Address: netip.PrefixFrom(addr, b.subnet.Bits()), Link: link, Ports: ports}
 	b.leases[id], b.last = l, addr
@@ -138,45 +150,48 @@ func (b *Bridge) claimSubnet() error {
 		return err
 	}
 	defer unlock()
-	if err := b.remove(); err != nil { // an existing bridge may have a different subnet
+	if err := b.deleteSubnetAddress(); err != nil { // an existing bridge may have a different subnet
 		return err
 	}
 	if b.subnet, err = chooseSubnet(b.cfg.Subnet); err != nil {
 		return err
 	}
-	_, err = b.ensureDevice()
+	b.rulesWritten = false
+	if _, err = b.ensureDevice(); err != nil {
+		b.subnet = netip.Prefix{}
+	}
 	return err
 }
 
-// nextAddress returns the next free address. Addresses are reused as late as possible, because peers may still
-// associate one with its previous container.
-func (b *Bridge) nextAddress() (netip.Addr, error) {
-	used := map[netip.Addr]bool{b.gateway(): true}
+// nextAddress returns the first free address in the networks that follows last, wrapping around. Addresses are reused as
+// late as possible, because peers may still associate one with its previous container. Each network's own address, its
+// first host address and its broadcast address are reserved.
+func (b *Bridge) nextAddress(networks []netip.Prefix, last netip.Addr) (next netip.Addr, ok bool) {
+	used := make(map[netip.Addr]bool, len(b.leases))
 	for _, l := range b.leases {
 		used[l.Address.Addr()] = true
 	}
-	first := b.gateway()
-	next := b.last
-	if !b.subnet.Contains(next) {
-		next = first
-	}
-	for range 1 << (32 - b.subnet.Bits()) {
-		next = next.Next()
-		if !b.subnet.Contains(next) || !b.subnet.Contains(next.Next()) { // the last address is the broadcast address
-			next = first
-		}
-		if !used[next] {
-			return next, nil
+	for _, p := range slices.SortedFunc(slices.Values(networks), netip.Prefix.Compare) {
+		for a := p.Addr().Next().Next(); p.Contains(a.Next()); a = a.Next() {
+			switch {
+			case used[a]:
+			case last.Less(a):
+				return a, true
+			case !next.IsValid():
+				next = a
+			}
 		}
 	}
-	return netip.Addr{}, fmt.Errorf("network %s: %w: %d containers hold addresses", b.subnet, ErrFull, len(b.leases))
+	return next, next.IsValid()
 }
 
-// Gateway returns the host's address in the subnet of a lease.
-func Gateway(l Lease) netip.Addr { return l.Address.Masked().Addr().Next() }
-
-// gateway returns the host's address in the subnet.
-func (b *Bridge) gateway() netip.Addr { return b.subnet.Addr().Next() }
+// Gateway returns the address at which the container of a lease reaches the host.
+func Gateway(l Lease) netip.Addr {
+	if l.Routed() {
+		return l.Gateway
+	}
+	return l.Address.Masked().Addr().Next()
+}
 
 // Connect attaches a container's network namespace to the bridge, naming the interface in it device. The container must
 // have a lease. A repeated call recreates the interface.
@@ -199,10 +214,10 @@ func (b *Bridge) Connect(id, namespace, device string) error {
 	if err != nil {
 		return err
 	}
-	if err := b.ensureRules(lease.Ports, lease.Address.Addr()); err != nil {
+	if err := b.addRules(lease); err != nil {
 		return err
 	}
-	if err := attachVeth(bridge, id, lease, namespace, device, b.gateway()); err != nil {
+	if err := b.attachVeth(bridge, id, namespace, device); err != nil {
 		return fmt.Errorf("connect to bridge %s: %w", b.cfg.Name, err)
 	}
 	if err := deleteUDPFlows(lease); err != nil {
@@ -222,7 +237,10 @@ func (b *Bridge) Release(id string) error {
 	if !ok {
 		return nil
 	}
-	if err := errors.Join(b.unmapPorts(lease), deleteLink(lease.Link)); err != nil {
+	if err := errors.Join(deleteLink(lease.Link), deleteHostRoute(lease)); err != nil {
+		return err
+	}
+	if err := b.deleteRules(lease); err != nil {
 		return err
 	}
 	if len(b.leases) == 1 {
@@ -234,8 +252,11 @@ func (b *Bridge) Release(id string) error {
 	return nil
 }
 
-// remove deletes the bridge device and the nftables table.
+// remove deletes the bridge device and the nftables tables.
 func (b *Bridge) remove() error {
-	b.rulesWritten = false
-	return errors.Join(deleteLink(b.cfg.Name), b.deleteTable())
+	if err := deleteLink(b.cfg.Name); err != nil {
+		return err
+	}
+	b.rulesWritten, b.subnet = false, netip.Prefix{}
+	return errors.Join(b.table().Delete(), b.linkTable().Delete())
 }

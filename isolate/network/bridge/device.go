@@ -23,11 +23,15 @@ func isLinkNotFound(err error) bool {
 	return errors.As(err, &none)
 }
 
-// ensureDevice returns the bridge device, creating it if necessary.
+// ensureDevice returns the bridge device. It creates the device and adds the subnet's gateway address if necessary.
 func (b *Bridge) ensureDevice() (netlink.Link, error) {
 	link, err := netlink.LinkByName(b.cfg.Name)
 	if isLinkNotFound(err) {
 		link, err = b.createDevice()
+	}
+	if err == nil && b.subnet.IsValid() {
+		gateway := netip.PrefixFrom(b.subnet.Addr().Next(), b.subnet.Bits())
+		err = netlink.AddrReplace(link, &netlink.Addr{IPNet: ipNet(gateway)})
 	}
 	if err != nil {
 		return nil, fmt.Errorf("bridge %s: %w", b.cfg.Name, err)
@@ -35,12 +39,41 @@ func (b *Bridge) ensureDevice() (netlink.Link, error) {
 	return link, nil
 }
 
+// deleteSubnetAddress removes the gateway address of a subnet that is no longer in use from the bridge device.
+func (b *Bridge) deleteSubnetAddress() error {
+	link, err := netlink.LinkByName(b.cfg.Name)
+	if isLinkNotFound(err) {
+		return nil
+	}
+	var addresses []netlink.Addr
+	if err == nil {
+		addresses, err = netlink.AddrList(link, netlink.FAMILY_V4)
+	}
+	for _, a := range addresses {
+		if ones, bits := a.Mask.Size(); ones < bits {
+			err = errors.Join(err, netlink.AddrDel(link, &a))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("remove the previous subnet from bridge %s: %w", b.cfg.Name, err)
+	}
+	return nil
+}
+
+// mac returns the bridge's MAC address. It is fixed, because the bridge would otherwise adopt a container's.
+func (b *Bridge) mac() net.HardwareAddr {
+	sum := sha256.Sum256([]byte(b.cfg.Name))
+	return append(net.HardwareAddr{0x02, 0x6d}, sum[:4]...)
+}
+
+// mac returns the container's MAC address. It follows from the IP address, so that ARP caches are never stale.
+func (l Lease) mac() net.HardwareAddr {
+	return append(net.HardwareAddr{0x02, 0x6d}, l.Address.Addr().AsSlice()...)
+}
+
 // createDevice creates the bridge device, and removes it again if it cannot be configured.
 func (b *Bridge) createDevice() (netlink.Link, error) {
-	mac := sha256.Sum256([]byte(b.cfg.Name)) // set a fixed MAC address, or the bridge would adopt a container's
-	link := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{
-		Name: b.cfg.Name, MTU: uplinkMTU(), HardwareAddr: net.HardwareAddr{0x02, 0x6d, mac[0], mac[1], mac[2], mac[3]},
-	}}
+	link := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: b.cfg.Name, MTU: uplinkMTU(), HardwareAddr: b.mac()}}
 	if err := netlink.LinkAdd(link); err != nil {
 		return nil, err
 	}
@@ -59,10 +92,6 @@ func (b *Bridge) configureDevice(link netlink.Link) error {
 	// that containers send to 127.0.0.0/8.
 	if err := sysctl("net/ipv4/conf/"+b.cfg.Name+"/route_localnet", "1"); err != nil {
 		return err
-	}
-	address := netlink.Addr{IPNet: ipNet(netip.PrefixFrom(b.gateway(), b.subnet.Bits()))}
-	if err := netlink.AddrAdd(link, &address); err != nil {
-		return fmt.Errorf("address %s: %w", address.IPNet, err)
 	}
 	if err := netlink.LinkSetUp(link); err != nil {
 		return err
@@ -108,8 +137,9 @@ func uplinkMTU() int {
 	return usual
 }
 
-// attachVeth connects the namespace to the bridge with a veth pair, and sets its address and default route.
-func attachVeth(bridge netlink.Link, id string, lease Lease, namespace, device string, gateway netip.Addr) error {
+// attachVeth connects a container's namespace to the bridge with a veth pair, and sets its address and routes.
+func (b *Bridge) attachVeth(bridge netlink.Link, id, namespace, device string) error {
+	lease := b.leases[id]
 	if err := deleteLink(lease.Link); err != nil { // left over from an earlier attempt
 		return err
 	}
@@ -118,12 +148,10 @@ func attachVeth(bridge netlink.Link, id string, lease Lease, namespace, device s
 		return err
 	}
 	defer ns.Close()
-	ip := lease.Address.Addr().As4()
 	mtu := bridge.Attrs().MTU
 	pair := netlink.NewVeth(netlink.LinkAttrs{Name: lease.Link, MTU: mtu, MasterIndex: bridge.Attrs().Index})
 	pair.PeerName, pair.PeerNamespace, pair.PeerMTU = device, netlink.NsFd(int(ns)), uint32(mtu)
-	// Derive the MAC address from the IP address, so that ARP caches never hold a stale entry.
-	pair.PeerHardwareAddr = net.HardwareAddr{0x02, 0x6d, ip[0], ip[1], ip[2], ip[3]}
+	pair.PeerHardwareAddr = lease.mac()
 	if err := netlink.LinkAdd(pair); err != nil {
 		return fmt.Errorf("create device %s: %w", lease.Link, err)
 	}
@@ -137,28 +165,41 @@ func attachVeth(bridge netlink.Link, id string, lease Lease, namespace, device s
 	if err := netlink.LinkSetUp(pair); err != nil {
 		return err
 	}
-	err = netns.Do(namespace, func() error {
-		inside, err := netlink.LinkByName(device)
-		if err != nil {
-			return fmt.Errorf("device %s: %w", device, err)
-		}
-		if err := netlink.AddrAdd(inside, &netlink.Addr{IPNet: ipNet(lease.Address)}); err != nil {
-			return fmt.Errorf("address %s: %w", lease.Address, err)
-		}
-		if err := netlink.LinkSetUp(inside); err != nil {
+	if lease.Routed() {
+		if err := addHostRoute(bridge, lease); err != nil {
 			return err
 		}
-		// The default route may already exist, from another network that the container joined earlier.
-		err = netlink.RouteAdd(&netlink.Route{LinkIndex: inside.Attrs().Index, Gw: gateway.AsSlice()})
-		if err != nil && !errors.Is(err, unix.EEXIST) {
-			return fmt.Errorf("add a route via %s: %w", gateway, err)
-		}
-		return waitUntilUp(device)
-	})
-	if err != nil {
+	}
+	if err := netns.Do(namespace, func() error { return b.configureContainerDevice(lease, device) }); err != nil {
 		return err
 	}
 	return waitUntilUp(bridge.Attrs().Name)
+}
+
+// configureContainerDevice sets the address and routes of a container's device. It runs in the container's namespace.
+func (b *Bridge) configureContainerDevice(lease Lease, device string) error {
+	inside, err := netlink.LinkByName(device)
+	if err != nil {
+		return fmt.Errorf("device %s: %w", device, err)
+	}
+	if err := netlink.AddrAdd(inside, &netlink.Addr{IPNet: ipNet(lease.Address)}); err != nil {
+		return fmt.Errorf("address %s: %w", lease.Address, err)
+	}
+	if err := netlink.LinkSetUp(inside); err != nil {
+		return err
+	}
+	gateway := Gateway(lease)
+	if lease.Routed() {
+		if err := addClusterRoutes(inside, gateway, b.cluster.Ranges); err != nil {
+			return err
+		}
+	}
+	// A network that was joined earlier may already provide the default route.
+	err = netlink.RouteAdd(&netlink.Route{LinkIndex: inside.Attrs().Index, Gw: gateway.AsSlice()})
+	if err != nil && !errors.Is(err, unix.EEXIST) {
+		return fmt.Errorf("add a route via %s: %w", gateway, err)
+	}
+	return waitUntilUp(device)
 }
 
 // waitUntilUp waits until a device is operational, which takes milliseconds after it is set up. Packets sent before

@@ -1,4 +1,4 @@
-// Package bridge implements muster's built-in container network: a Linux bridge with a private IPv4 subnet, a veth pair
-// for each container, masquerading and port mapping. It uses only netlink and nftables. The bridge exists only while
-// containers use it.
+// Package bridge implements muster's built-in container network: a Linux bridge, a veth pair for each container,
+// masquerading and port mapping. A container's address comes from the node's blocks in the cluster network, or from a
+// private subnet. The package uses only netlink and nftables. The bridge exists only while containers use it.
 package bridge

@@ -65,7 +65,7 @@ func (b *Bridge) checkOtherNodes(wanted []Port) error {
 		if t.Name == b.cfg.Name || !strings.HasPrefix(t.Name, prefix) {
 			continue
 		}
-		elements, err := c.GetSetElements(portMap(t))
+		elements, err := c.GetSetElements(&nftables.Set{Table: t, Name: portMap})
 		if err != nil {
 			continue // the table was just removed, or does not belong to a node
 		}

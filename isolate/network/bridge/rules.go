@@ -1,0 +1,167 @@
+package bridge
+
+import (
+	"errors"
+	"net/netip"
+
+	"github.com/google/nftables"
+	"golang.org/x/sys/unix"
+
+	"muster/isolate/network/nft"
+)
+
+// The sets of the bridge's IPv4 table.
+const (
+	portMap = "ports" // maps a protocol and host port to a container's address and port
+	// routedSet holds the address of each routed container twice, so that it can also match packets whose source and
+	// destination are the same container. nftables cannot compare two fields.
+	routedSet = "routed"
+)
+
+// guardChain is the name of the first chain in both of the bridge's tables.
+const guardChain = "guard"
+
+func (b *Bridge) table() nft.Table {
+	return nft.Table{Family: nftables.TableFamilyIPv4, Name: b.cfg.Name}
+}
+
+// Restore rewrites the nftables rules if other software has removed them.
+func (b *Bridge) Restore() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.leases) == 0 {
+		return nil
+	}
+	return b.restoreRules()
+}
+
+// restoreRules writes each table once per process, and again if something else has removed it.
+func (b *Bridge) restoreRules() error {
+	if !b.rulesWritten || !b.table().HasRules(guardChain) {
+		if err := b.writeTable(); err != nil {
+			return err
+		}
+	}
+	if b.countRouted() > 0 && (!b.rulesWritten || !b.linkTable().HasRules(guardChain)) {
+		if err := b.writeLinkTable(); err != nil {
+			return err
+		}
+	}
+	b.rulesWritten = true
+	return nil
+}
+
+// addRules makes sure that the tables exist and contain the elements of a lease.
+func (b *Bridge) addRules(l Lease) error {
+	if err := b.restoreRules(); err != nil {
+		return err
+	}
+	add := func(t nft.Table, elements []element) error {
+		tx := t.Begin()
+		addElements(tx, elements)
+		return tx.Commit()
+	}
+	return errors.Join(add(b.table(), l.elements()), add(b.linkTable(), l.linkElements()))
+}
+
+// deleteRules removes the elements of a lease from the tables.
+func (b *Bridge) deleteRules(l Lease) error {
+	return errors.Join(
+		deleteElements(b.table(), l.elements()), deleteElements(b.linkTable(), l.linkElements()), deleteUDPFlows(l))
+}
+
+// element is an element of a named set.
+type element struct {
+	set        string
+	key, value []byte
+}
+
+// elements returns the lease's elements in the IPv4 table.
+func (l Lease) elements() (out []element) {
+	address := l.Address.Addr().AsSlice()
+	for _, p := range l.Ports {
+		out = append(out, element{portMap, portKey(p), nft.Key(address, nft.Port(p.Container))})
+	}
+	if l.Routed() {
+		out = append(out, element{set: routedSet, key: nft.Key(address, address)})
+	}
+	return out
+}
+
+func addElements(tx *nft.Transaction, elements []element) {
+	for _, e := range elements {
+		tx.AddElements(e.set, nftables.SetElement{Key: e.key, Val: e.value})
+	}
+}
+
+// deleteElements deletes those of the elements that exist.
+func deleteElements(t nft.Table, elements []element) error {
+	tx := t.Begin()
+	for _, e := range elements {
+		tx.DeleteElements(e.set, nftables.SetElement{Key: e.key})
+	}
+	err := tx.Commit()
+	if !errors.Is(err, unix.ENOENT) {
+		return err
+	}
+	if len(elements) == 1 {
+		return nil
+	}
+	// A missing element has prevented deleting the others.
+	return errors.Join(deleteElements(t, elements[:1]), deleteElements(t, elements[1:]))
+}
+
+// writeTable atomically replaces the IPv4 table.
+func (b *Bridge) writeTable() error {
+	tx := b.table().Replace()
+	tx.AddSet(nft.Set{
+		Name:  portMap,
+		Key:   []nftables.SetDatatype{nftables.TypeInetProto, nftables.TypeInetService},
+		Value: []nftables.SetDatatype{nftables.TypeIPAddr, nftables.TypeInetService},
+	})
+	tx.AddSet(nft.Set{Name: routedSet, Key: []nftables.SetDatatype{nftables.TypeIPAddr, nftables.TypeIPAddr}})
+	for _, l := range b.leases {
+		addElements(tx, l.elements())
+	}
+	for _, c := range b.chains() {
+		tx.AddChain(c)
+	}
+	return tx.Commit()
+}
+
+func (b *Bridge) chains() []nft.Chain {
+	name, loopback := b.cfg.Name, netip.MustParsePrefix("127.0.0.0/8")
+	toBridge, fromRouted := nft.OutputDevice.Named(name), nft.In(routedSet, nft.Source, nft.Source)
+	// Containers may not reach the host's loopback addresses, or send from an address that is not the bridge's.
+	guard := []nft.Rule{
+		nft.All(nft.InputDevice.NotNamed(name), nft.Accept),
+		nft.All(nft.Destination.Within(loopback), nft.Drop),
+		nft.All(fromRouted, nft.Accept),
+	}
+	leaving := []nft.Rule{
+		nft.All(nft.Source.Within(loopback), toBridge, nft.Masquerade),
+		nft.All(fromRouted, nft.OutputDevice.NotNamed(name, TunnelDevice), nft.Masquerade),
+		// A container that reaches itself through a host port or virtual IP must not see its own address as the source.
+		nft.All(nft.In(routedSet, nft.Source, nft.Destination), nft.Masquerade),
+	}
+	if b.subnet.IsValid() {
+		fromSubnet := nft.Source.Within(b.subnet)
+		guard = append(guard, nft.All(fromSubnet, nft.Accept))
+		leaving = append(leaving,
+			nft.All(fromSubnet, nft.OutputDevice.NotNamed(name), nft.Masquerade),
+			// From a container to a mapped host port: masquerade, so that the reply returns through the host.
+			nft.All(fromSubnet, nft.Translated, nft.Masquerade))
+	}
+	mapPorts := nft.All(nft.ToThisHost, nft.DNATFrom(portMap, nft.Protocol, nft.DestinationPort))
+	return []nft.Chain{
+		nft.Filter(guardChain, nftables.ChainHookPrerouting, nft.PriorityRaw, append(guard, nft.Drop)...),
+		nft.NAT("arriving", nftables.ChainHookPrerouting, nft.PriorityDNAT, mapPorts),
+		nft.NAT("local", nftables.ChainHookOutput, nft.PriorityDNAT, mapPorts),
+		nft.NAT("leaving", nftables.ChainHookPostrouting, nft.PrioritySNAT, leaving...),
+		// From outside the cluster network, allow only replies and mapped ports.
+		nft.Filter("forward", nftables.ChainHookForward, nft.PriorityFilter,
+			nft.All(nft.Established, nft.Accept),
+			nft.All(nft.Translated, nft.Accept),
+			nft.All(toBridge, nft.InputDevice.NotNamed(name, TunnelDevice), nft.Drop)),
+	}
+}

@@ -1,0 +1,213 @@
+package cluster
+
+import (
+	"fmt"
+	"net/netip"
+
+	"github.com/google/nftables"
+	"golang.org/x/sys/unix"
+
+	"muster/isolate/network/nft"
+)
+
+// layout holds everything that the table's chains depend on. All other state is in sets.
+type layout struct {
+	address netip.Addr // the node's address
+	machine netip.Addr // where tasks in the host's network listen; the node's address if the machine's is unusable
+	bridge  string
+	// cgroupLevel is the depth of the containers' parent cgroup, or 0 if the kernel cannot match sockets.
+	cgroupLevel uint32
+}
+
+// The names of chains that other chains refer to.
+const (
+	guardChain          = "guard"
+	refuseChain         = "refuse"
+	unservedChain       = "refuse_unserved"
+	balanceChain        = "balance"
+	taskSocketChain     = "accept_task_socket"
+	hostClientChain     = "drop_task_socket"
+	restrictSocketChain = "restrict_task_socket"
+	fromTunnelChain     = "from_tunnel"
+)
+
+const (
+	loopback = "lo"
+	dnsPort  = 53
+	icmpEcho = 8
+	// before and after order a NAT chain relative to those with a standard priority, such as the bridge's.
+	before, after = -10, 10
+	// hiddenCgroupLevels is how far the visible cgroup hierarchy may be below the real root, which it is if the daemon
+	// runs in a container. Linux before 6.12 counts levels from the real root.
+	hiddenCgroupLevels = 7
+)
+
+var (
+	fromTunnel = nft.InputDevice.Named(Device)
+	toTunnel   = nft.OutputDevice.Named(Device)
+	vipPort    = []nft.Field{nft.Destination, nft.Protocol, nft.DestinationPort}
+)
+
+// chains returns the table's fixed chains. Each follows the chains that it refers to.
+func (l layout) chains() []nft.Chain { return append(l.natChains(), l.filterChains()...) }
+
+func (l layout) natChains() []nft.Chain {
+	toNode := nft.Destination.Is(l.address.AsSlice()...)
+	// The DNS server listens on the node's address. Every other port is translated, because a task in the host's
+	// network may listen only on the machine's address.
+	toMachine := []nft.Rule{
+		nft.All(toNode, nft.Protocol.Is(unix.IPPROTO_UDP), nft.DestinationPort.Is(0, dnsPort), nft.Accept),
+		nft.All(toNode, nft.Protocol.Is(unix.IPPROTO_TCP), nft.DestinationPort.Is(0, dnsPort), nft.Accept),
+		nft.All(toNode, nft.DNAT(l.machine)),
+	}
+	// A UDP server that is bound to all addresses replies from the address that the route to its client selects. After
+	// a translation to the machine's address that must be the machine's address, so the client gets it too.
+	udpToMachine := nft.All(
+		nft.Protocol.Is(unix.IPPROTO_UDP), nft.Translated, nft.Destination.Is(l.machine.AsSlice()...))
+	var arriving, delivered []nft.Rule
+	if l.cgroupLevel > 0 { // avoid both translations where the socket does not need them
+		arriving = []nft.Rule{
+			nft.All(toNode, nft.SocketWildcard.Is(0), nft.Accept),
+			nft.All(toNode, nft.In(rangeSet, nft.Source), nft.SocketWildcard.Is(1), nft.Accept),
+		}
+		delivered = []nft.Rule{nft.All(udpToMachine, nft.SocketWildcard.Is(0), nft.Accept)}
+	}
+	delivered = append(delivered,
+		nft.All(udpToMachine, fromTunnel, nft.SNAT(l.machine)),
+		nft.All(udpToMachine, nft.InputDevice.Named(l.bridge), nft.SNAT(l.machine)))
+	arriving = append(arriving, nft.All(toNode, fromTunnel, nft.DNAT(l.machine)))
+	return []nft.Chain{
+		{Name: balanceChain, Rules: []nft.Rule{
+			nft.VerdictFrom(vipPortMap, vipPort...),
+			nft.All(nft.NotIn(unservedSet, vipPort...), nft.VerdictFrom(vipMap, nft.Destination)),
+		}},
+		nft.NAT("container_to_vip", nftables.ChainHookPrerouting, nft.PriorityDNAT+before,
+			nft.All(nft.InputDevice.Named(l.bridge), nft.Jump(balanceChain))),
+		nft.NAT("host_to_vip", nftables.ChainHookOutput, nft.PriorityDNAT+before, nft.Jump(balanceChain)),
+		// These two follow the bridge's chains, which translate the host ports of containers.
+		nft.NAT("arriving_at_node", nftables.ChainHookPrerouting, nft.PriorityDNAT+after, append(arriving, toMachine...)...),
+		nft.NAT("host_to_node", nftables.ChainHookOutput, nft.PriorityDNAT+after, toMachine...),
+		nft.NAT("delivered", nftables.ChainHookInput, nft.PrioritySNAT+before, delivered...),
+		nft.NAT("leaving", nftables.ChainHookPostrouting, nft.PrioritySNAT+before,
+			nft.All(udpToMachine, nft.Source.Is(l.address.AsSlice()...), nft.SNAT(l.machine)),
+			// The host and containers without a cluster address use the node's address in the cluster network.
+			nft.All(toTunnel, nft.NotIn(blockSet, nft.Source), nft.SNAT(l.address)),
+			nft.All(nft.OutputDevice.Named(l.bridge), nft.NotIn(rangeSet, nft.Source),
+				nft.In(rangeSet, nft.OriginalDestination), nft.SNAT(l.address)),
+			// From the host through a virtual IP to a backend outside the cluster network.
+			nft.All(nft.Source.Is(l.address.AsSlice()...), l.toSite(), nft.Masquerade)),
+	}
+}
+
+// toSite matches packets that leave the node unencrypted.
+func (l layout) toSite() nft.Rule { return nft.OutputDevice.NotNamed(Device, l.bridge, loopback) }
+
+func (l layout) filterChains() []nft.Chain {
+	established := nft.All(nft.Established, nft.Accept)
+	notSite := nft.NotIn(clashSet, nft.Destination)
+	port := []nft.Field{nft.Protocol, nft.DestinationPort}
+	return []nft.Chain{
+		{Name: refuseChain, Rules: []nft.Rule{nft.All(nft.Invalid, nft.Drop), nft.ResetTCP, nft.Reject}},
+		// A packet that still has a virtual IP as its destination has found no backend.
+		{Name: unservedChain, Rules: []nft.Rule{
+			nft.All(nft.In(vipRangeSet, nft.Destination), notSite, nft.Goto(refuseChain)),
+			nft.All(nft.In(unservedSet, vipPort...), nft.Goto(refuseChain)),
+		}},
+		{Name: taskSocketChain, Rules: l.matchTaskSocket(nft.Accept)},
+		{Name: hostClientChain, Rules: l.matchTaskSocket(nft.Drop)},
+		{Name: restrictSocketChain, Rules: l.restrictTaskSockets()},
+		{Name: fromTunnelChain, Rules: []nft.Rule{
+			nft.All(nft.Protocol.Is(unix.IPPROTO_ICMP), nft.ICMPType.Is(icmpEcho), nft.Accept),
+			nft.Jump(taskSocketChain),
+			nft.All(nft.In(taskPortSet, port...), nft.Accept),
+			nft.Goto(refuseChain),
+		}},
+		nft.Filter(guardChain, nftables.ChainHookPrerouting, nft.PriorityRaw,
+			nft.All(fromTunnel, nft.NotIn(blockSet, nft.Destination), nft.Drop),
+			// Source addresses identify clients, so the site's network must not be able to forge them.
+			nft.All(nft.InputDevice.NotNamed(loopback), nft.In(rangeSet, nft.Source), nft.NotIn(clashSet, nft.Source),
+				nft.FromWrongDevice, nft.Drop)),
+		nft.Filter("input", nftables.ChainHookInput, nft.PriorityFilter,
+			established,
+			nft.All(nft.InputDevice.Named(loopback), nft.Accept),
+			nft.Jump(restrictSocketChain),
+			nft.All(nft.In(restrictedPortSet, port...),
+				nft.NotIn(portClientSet, nft.Protocol, nft.DestinationPort, nft.Source), nft.Drop),
+			nft.All(fromTunnel, nft.Goto(fromTunnelChain))),
+		nft.Filter("forward", nftables.ChainHookForward, nft.PriorityFilter,
+			established,
+			nft.Jump(unservedChain),
+			// An invalid packet is not translated, and its receiver would respond by resetting the connection.
+			nft.All(fromTunnel, nft.Invalid, nft.Drop),
+			nft.All(toTunnel, nft.Invalid, nft.Drop),
+			nft.All(fromTunnel, nft.OutputDevice.NotNamed(l.bridge), nft.Drop),
+			nft.All(toTunnel, nft.InputDevice.NotNamed(l.bridge), nft.Drop),
+			nft.All(nft.In(restrictedSet, nft.Destination), nft.NotIn(clientSet, nft.Destination, nft.Source), nft.Drop)),
+		nft.Filter("output", nftables.ChainHookOutput, nft.PriorityFilter,
+			established,
+			nft.Jump(unservedChain),
+			// Only tasks are restricted, because the daemon's health checks must reach every container.
+			nft.All(nft.In(closedToHostSet, nft.Destination), nft.Jump(hostClientChain))),
+		// Policy routing, such as a VPN client's, can override the routes.
+		nft.Filter("no_plaintext", nftables.ChainHookPostrouting, nft.PriorityFilter,
+			nft.All(nft.In(rangeSet, nft.Destination), notSite, l.toSite(), nft.Drop)),
+	}
+}
+
+// cgroupLevels returns the levels at which the kernel may see the containers' parent cgroup.
+func (l layout) cgroupLevels() (levels []uint32) {
+	for level := l.cgroupLevel; level > 0 && level <= l.cgroupLevel+hiddenCgroupLevels; level++ {
+		levels = append(levels, level)
+	}
+	return levels
+}
+
+// matchTaskSocket returns the rules of a chain that applies verdict to packets whose local socket belongs to a task.
+func (l layout) matchTaskSocket(verdict nft.Rule) (rules []nft.Rule) {
+	for _, level := range l.cgroupLevels() {
+		rules = append(rules,
+			nft.All(nft.In(shimCgroupSet, nft.SocketCgroup(level+1)), nft.Return),
+			nft.All(nft.In(taskCgroupSet, nft.SocketCgroup(level)), verdict))
+	}
+	return rules
+}
+
+// restrictTaskSockets returns the rules that protect all sockets of restricted containers in the host's network.
+func (l layout) restrictTaskSockets() (rules []nft.Rule) {
+	for _, level := range l.cgroupLevels() {
+		container := nft.SocketCgroup(level + 1)
+		rules = append(rules,
+			nft.All(nft.In(restrictedCgroupSet, container), nft.NotIn(cgroupClientSet, container, nft.Source), nft.Drop))
+	}
+	return rules
+}
+
+// canMatchSockets reports whether rules can find the cgroup of a socket, which requires Linux 5.13 and nft_socket.
+func canMatchSockets() bool {
+	probe := nft.Table{Family: nftables.TableFamilyIPv4, Name: Device + "-probe"}
+	chain := nft.Filter("input", nftables.ChainHookInput, nft.PriorityFilter, nft.SocketCgroup(1).Is(0))
+	return unifiedHierarchy() != "" && probe.Supports(chain) == nil
+}
+
+// picker identifies a chain that picks one of a number of backends. All virtual IPs with that number share the chain,
+// so that a change of backends usually changes only set elements.
+type picker struct {
+	backends uint32
+	anyPort  bool // it serves VIP.OtherPorts
+}
+
+func (p picker) name() string {
+	if p.anyPort {
+		return fmt.Sprintf("pick_address_of_%d", p.backends)
+	}
+	return fmt.Sprintf("pick_backend_of_%d", p.backends)
+}
+
+func (p picker) chain() nft.Chain {
+	index := nft.Random(p.backends)
+	rule := nft.DNATFrom(backendMap, nft.Destination, nft.Protocol, nft.DestinationPort, index)
+	if p.anyPort {
+		rule = nft.DNATAddressFrom(addressMap, nft.Destination, index)
+	}
+	return nft.Chain{Name: p.name(), Rules: []nft.Rule{rule}}
+}

@@ -1,0 +1,125 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"muster/isolate/network/bridge"
+	"muster/isolate/runc/state"
+)
+
+// minPrefixBits is the length of the shortest prefix that stands for a network. VPN clients use shorter ones, such as
+// 0.0.0.0/1 and 128.0.0.0/1, to override the default route.
+const minPrefixBits = 8
+
+// machine is a snapshot of the machine's IPv4 addresses and routes.
+type machine struct {
+	routed    []netip.Prefix  // the networks that it reaches without the cluster network, sorted
+	addresses []netlink.Addr  // all of its addresses
+	routes    []netlink.Route // the routes that this package has added
+}
+
+// Routed returns the IPv4 networks in which the machine has an address or a route, sorted. It omits default routes and
+// the cluster network itself.
+func Routed() ([]netip.Prefix, error) {
+	m, err := inspectMachine()
+	return m.routed, err
+}
+
+func inspectMachine() (machine, error) {
+	m, err := listAddressesAndRoutes()
+	// The kernel interrupts a listing when a device changes, as one does whenever a container starts.
+	for retries := 5; retries > 0 && errors.Is(err, netlink.ErrDumpInterrupted); retries-- {
+		m, err = listAddressesAndRoutes()
+	}
+	return m, err
+}
+
+func listAddressesAndRoutes() (m machine, err error) {
+	if m.addresses, err = netlink.AddrList(nil, netlink.FAMILY_V4); err != nil {
+		return m, fmt.Errorf("list addresses: %w", err)
+	}
+	for _, a := range m.addresses {
+		p := toPrefix(a.IPNet)
+		// The node's address is on the tunnel device and on the bridge.
+		if own := p.IsSingleIP() && strings.HasPrefix(a.Label, "muster"); !own && !p.Addr().IsLoopback() {
+			m.routed = append(m.routed, p.Masked())
+		}
+	}
+	allTables := &netlink.Route{Table: unix.RT_TABLE_UNSPEC}
+	err = netlink.RouteListFilteredIter(netlink.FAMILY_V4, allTables, netlink.RT_FILTER_TABLE, func(r netlink.Route) bool {
+		switch {
+		case r.Protocol == bridge.RouteProtocol:
+			if r.Priority >= tunnelMetric { // the others are the bridge's routes to containers
+				m.routes = append(m.routes, r)
+			}
+		case r.Type == unix.RTN_UNICAST && r.Dst != nil:
+			m.routed = append(m.routed, toPrefix(r.Dst))
+		}
+		return true
+	})
+	if err != nil {
+		return m, fmt.Errorf("list routes: %w", err)
+	}
+	m.routed = outermost(slices.DeleteFunc(m.routed, func(p netip.Prefix) bool { return p.Bits() < minPrefixBits }))
+	return m, nil
+}
+
+func (m machine) hasAddress(a netip.Addr) bool {
+	return slices.ContainsFunc(m.addresses, func(b netlink.Addr) bool { return toPrefix(b.IPNet).Addr() == a })
+}
+
+// Clashes returns the networks in routed that overlap one of the cluster network's ranges.
+func Clashes(routed, ranges []netip.Prefix) (out []netip.Prefix) {
+	for _, p := range routed {
+		if slices.ContainsFunc(ranges, p.Overlaps) {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+func toPrefix(n *net.IPNet) netip.Prefix {
+	addr, _ := netip.AddrFromSlice(n.IP) // netlink returns 4 or 16 bytes
+	ones, _ := n.Mask.Size()
+	return netip.PrefixFrom(addr.Unmap(), ones)
+}
+
+func toIPNet(p netip.Prefix) *net.IPNet {
+	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), 32)}
+}
+
+// cgroupIDs identifies the sockets of tasks. An ID is 0 if the cgroup does not exist.
+type cgroupIDs struct {
+	tasks uint64 // the parent of all containers
+	shims uint64 // its child for muster's own processes
+}
+
+// readCgroupIDs returns the IDs for the given parent of the containers' cgroups.
+func readCgroupIDs(parent string) cgroupIDs {
+	return cgroupIDs{tasks: cgroupID(parent), shims: cgroupID(state.ShimCgroup(parent))}
+}
+
+// cgroupID returns the ID of a cgroup in the unified hierarchy, or 0 if it does not exist. Containers join that
+// hierarchy even if their controllers are in cgroup v1.
+func cgroupID(path string) uint64 {
+	var s unix.Stat_t
+	if root := unifiedHierarchy(); root == "" || unix.Stat(filepath.Join(root, path), &s) != nil {
+		return 0
+	}
+	return s.Ino
+}
+
+// unifiedHierarchy returns the mount point of cgroup v2, or "" if there is none.
+func unifiedHierarchy() string {
+	roots, _ := state.Hierarchies() // without cgroups, Status reports that sockets are not matched
+	return roots[""]
+}

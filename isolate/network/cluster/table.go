@@ -1,0 +1,85 @@
+package cluster
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+
+	"muster/isolate/network/nft"
+)
+
+var table = nft.Table{Family: nftables.TableFamilyIPv4, Name: Device}
+
+// ruleset is the content of the nftables table.
+type ruleset struct {
+	layout   layout
+	networks map[string][]netip.Prefix // the interval sets, by name
+	contents contents
+	pickers  map[picker]bool // the picker chains in the kernel; unused ones remain until the table is replaced
+}
+
+// write makes the kernel's table match r. old is the ruleset that was written last, or nil if that is unknown. If only
+// the contents differ, it sends just the differences.
+func (r *ruleset) write(old *ruleset) error {
+	if old != nil && old.layout == r.layout && maps.EqualFunc(old.networks, r.networks, slices.Equal) &&
+		table.HasRules(guardChain) {
+		r.pickers = old.pickers
+		tx := table.Begin()
+		r.changeContents(tx, old.contents)
+		if tx.Commit() == nil {
+			return nil
+		}
+		// Other software has changed the table, so replace it.
+	}
+	r.pickers = map[picker]bool{}
+	tx := table.Replace()
+	declareSets(tx)
+	for name, networks := range r.networks {
+		tx.AddElements(name, intervals(networks)...)
+	}
+	for _, c := range r.layout.chains() {
+		tx.AddChain(c)
+	}
+	r.changeContents(tx, nil)
+	return tx.Commit()
+}
+
+// changeContents adds the changes from old to r.contents to tx.
+func (r *ruleset) changeContents(tx *nft.Transaction, old contents) {
+	for set, elements := range old {
+		var removed []nftables.SetElement
+		for key := range missingFrom(r.contents[set], elements) {
+			removed = append(removed, nftables.SetElement{Key: []byte(key)})
+		}
+		tx.DeleteElements(set, removed...)
+	}
+	for set, elements := range r.contents {
+		var added []nftables.SetElement
+		for key, v := range missingFrom(old[set], elements) {
+			e := nftables.SetElement{Key: []byte(key), Val: []byte(v.data)}
+			if v.picker.backends > 0 {
+				e.VerdictData = &expr.Verdict{Kind: expr.VerdictGoto, Chain: v.picker.name()}
+				if !r.pickers[v.picker] {
+					tx.AddChain(v.picker.chain())
+					r.pickers[v.picker] = true
+				}
+			}
+			added = append(added, e)
+		}
+		tx.AddElements(set, added...)
+	}
+}
+
+// missingFrom returns the elements that other lacks or has with a different value.
+func missingFrom(other, elements map[string]value) map[string]value {
+	out := map[string]value{}
+	for key, v := range elements {
+		if o, ok := other[key]; !ok || o != v {
+			out[key] = v
+		}
+	}
+	return out
+}

@@ -1,0 +1,346 @@
+package cluster_test
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"testing"
+
+	"github.com/vishvananda/netlink"
+
+	"muster/isolate/network/cluster"
+)
+
+func TestContainersKeepTheirAddressesAcrossNodes(t *testing.T) {
+	withAndWithoutBridgeNetfilter(t, func(t *testing.T, a, b *node) {
+		old := a.subnetContainer("old", 31001)
+		web, peer, db := a.container("web", 31000), a.container("peer"), b.container("db")
+		a.router.serve(":80")
+
+		web.expect("10.213.2.2:80", "db to 10.213.1.2")
+		db.expect("10.213.1.3:80", "peer to 10.213.2.2")
+		peer.expect("10.213.1.2:80", "web to 10.213.1.3")
+		web.expect("192.168.1.1:80", "router to 192.168.1.10")
+		a.expect("10.213.1.2:80", "web to 10.213.1.1")
+		a.expect("10.213.2.2:80", "db to 10.213.1.1")
+		a.expect("10.213.1.99:80", refused)
+
+		// Host ports work from everywhere.
+		a.router.expect("192.168.1.10:31000", "web to 192.168.1.1")
+		db.expect("10.213.1.1:31000", "web to 10.213.2.2")
+		peer.expect("192.168.1.10:31000", "web to 10.213.1.3")
+		web.expect("192.168.1.10:31000", "web to 172.30.0.1")
+		a.expect("127.0.0.1:31000", "web to 172.30.0.1")
+
+		// A container with an address from the subnet counts as its node.
+		old.expect("10.213.2.2:80", "db to 10.213.1.1")
+		old.expect("10.213.1.2:80", "web to 10.213.1.1")
+		db.expect("10.213.1.1:31001", "old to 10.213.2.2")
+		web.expect("172.30.0.2:80", "old to 10.213.1.2")
+
+		web.do(func() error {
+			routes, err := netlink.RouteGet(ip("10.213.2.2").AsSlice())
+			if err == nil && routes[0].MTU != 1280 {
+				t.Errorf("the route to the cluster has MTU %d, want 1280", routes[0].MTU)
+			}
+			return err
+		})
+	})
+}
+
+func TestTunnelExposesOnlyTasks(t *testing.T) {
+	a, b := newPair(t)
+	client, local := a.container("client"), b.container("local")
+	b.serve(":22")
+	b.serve("10.213.2.1:53")
+	b.router.serve(":80")
+	client.expect("10.213.2.1:22", refused) // before any task has created the parent cgroup
+
+	task, shim := b.hostTask("task"), b.hostTask(".shims")
+	task.serve(machineAddress + ":40001")
+	task.serve(":40002")
+	task.serve("10.213.2.1:40003")
+	shim.serve(":40004")
+	for _, port := range []string{"40001", "40003"} {
+		client.expect("10.213.2.1:"+port, "task to 10.213.1.2")
+		local.expect("10.213.2.1:"+port, "task to 10.213.2.2")
+	}
+	client.expect("10.213.2.1:40002", "task to 10.213.1.2")
+	b.expectOver("tcp", "10.213.2.1:40001", "task to 10.213.2.1")
+	for _, port := range []string{"22", "53", "40004", "40005"} {
+		client.expect("10.213.2.1:"+port, refused)
+	}
+	local.expect("10.213.2.1:53", "host2 to 10.213.2.2")
+	b.expect("10.213.2.1:53", "host2 to 10.213.2.1")
+
+	// A task's own connections have the node's address, even if it binds the machine's.
+	task.bind = machineAddress
+	task.expect("10.213.1.2:80", "client to 10.213.2.1")
+	task.expect("10.213.2.2:80", "local to 10.213.2.1")
+
+	// The other site's network stays unreachable even with a route to it.
+	a.do(func() error {
+		link, err := netlink.LinkByName(cluster.Device)
+		if err != nil {
+			return err
+		}
+		return netlink.RouteAdd(&netlink.Route{Dst: ipNet("192.168.1.1/32"), LinkIndex: link.Attrs().Index})
+	})
+	a.expect("192.168.1.1:80", dropped)
+
+	// Nor can a machine at the site use the node as a router.
+	b.router.route("10.213.0.0/16", machineAddress)
+	b.router.expect("10.213.1.2:80", dropped)
+	b.router.expect("10.213.2.2:80", dropped)
+}
+
+func TestTunnelExposesListedPortsIfSocketsCannotBeMatched(t *testing.T) {
+	a, b := newPair(t)
+	b.DisableSocketMatching()
+	b.spec.TaskPorts = ports(31000)
+	b.apply()
+	b.serve(":31000")
+	b.serve(":22")
+	a.expectOver("tcp", "10.213.2.1:31000", "host2 to 10.213.1.1")
+	a.expectOver("udp", "10.213.2.1:31000", "host2 to "+machineAddress)
+	a.expect("10.213.2.1:22", refused)
+	if !b.Status().PortsOnly {
+		t.Errorf("status %+v does not report the limitation", b.Status())
+	}
+}
+
+func TestNodeAddressWorksIfTheMachineAddressIsNotLocal(t *testing.T) {
+	a, b := newPair(t)
+	b.spec.Machine = ip("203.0.113.7") // the public address of a cloud machine
+	b.apply()
+	b.hostTask("task").serve(":31000")
+	a.expect("10.213.2.1:31000", "task to 10.213.1.1")
+}
+
+func TestContainerCannotUseAnotherAddress(t *testing.T) {
+	a, b := newPair(t)
+	b.container("db")
+	victim := a.container("victim")
+	for _, c := range []place{a.container("routed"), a.subnetContainer("old")} {
+		c.do(func() error { return configure("eth0", "10.213.1.2/32") })
+		honest := c
+		c.bind = "10.213.1.2"
+		c.expect("10.213.2.2:80", dropped)
+		honest.bind = a.leases[c.name].Address.Addr().String()
+		honest.expectOver("tcp", "10.213.2.2:81", refused) // a round trip after the forged packets
+	}
+	b.do(func() error {
+		flows, err := netlink.ConntrackTableList(netlink.ConntrackTable, netlink.FAMILY_V4)
+		for _, f := range flows {
+			if f.Forward.SrcIP.String() == "10.213.1.2" {
+				t.Errorf("a packet with a forged address arrived: %v", f)
+			}
+		}
+		return err
+	})
+	victim.expect("10.213.2.2:80", "db to 10.213.1.2")
+}
+
+func TestContainersCannotBypassTheHost(t *testing.T) {
+	a, _ := newPair(t)
+	client, _ := a.container("client"), a.container("server")
+	client.do(func() error {
+		link, err := netlink.LinkByName("eth0")
+		if err != nil {
+			return err
+		}
+		return netlink.RouteAdd(&netlink.Route{Dst: ipNet("10.213.1.3/32"), LinkIndex: link.Attrs().Index})
+	})
+	client.expect("10.213.1.3:80", dropped)
+}
+
+func TestVIPsLeadToEveryKindOfBackend(t *testing.T) {
+	withAndWithoutBridgeNetfilter(t, func(t *testing.T, a, b *node) {
+		old, client := a.subnetContainer("old", 31001), a.container("client")
+		a.container("near")
+		b.container("far")
+		b.hostTask("task2").serve(machineAddress + ":31000")
+		a.router.serve(":31000") // a task on a node outside the cluster network
+		const own, node = "10.213.1.2", "10.213.1.1"
+		cases := []struct{ vip, backend, name, clientSeen, oldSeen, hostSeen string }{
+			{"10.214.0.1", "10.213.2.2:80", "far", own, node, node},
+			{"10.214.0.2", "10.213.1.3:80", "near", own, node, node},
+			{"10.214.0.3", "10.213.1.2:80", "client", "172.30.0.1", node, node},
+			{"10.214.0.4", "10.213.2.1:31000", "task2", own, node, node},
+			{"10.214.0.6", "10.213.1.1:31001", "old", own, node, node},
+			{"10.214.0.7", "192.168.1.1:31000", "router", machineAddress, machineAddress, machineAddress},
+			{"198.51.100.1", "10.213.2.2:80", "far", own, node, node},
+		}
+		for _, c := range cases {
+			a.spec.VIPs = append(a.spec.VIPs, vip(c.vip, c.backend))
+		}
+		a.apply()
+		for _, c := range cases {
+			client.expect(c.vip+":8000", c.name+" to "+c.clientSeen)
+			old.expect(c.vip+":8000", c.name+" to "+c.oldSeen)
+			a.expect(c.vip+":8000", c.name+" to "+c.hostSeen)
+		}
+	})
+}
+
+func TestLocalClientsReachHostTasksHoweverTheyBind(t *testing.T) {
+	a, _ := newPair(t)
+	old, client, task := a.subnetContainer("old"), a.container("client"), a.hostTask("task")
+	task.serve(machineAddress + ":31000")
+	task.serve(":31001")
+	a.spec.VIPs = []cluster.VIP{vip("10.214.0.1", "10.213.1.1:31000"), vip("10.214.0.2", "10.213.1.1:31001")}
+	a.apply()
+	for from, own := range map[place]string{old: "172.30.0.2", client: "10.213.1.2", a.place: "10.213.1.1"} {
+		for _, at := range []string{"10.214.0.1:8000", "10.214.0.2:8000", "10.213.1.1:31000", "10.213.1.1:31001"} {
+			from.expectOver("tcp", at, "task to "+own)
+			if got := from.connect("udp", at).exchange(""); got != "task to "+own && got != "task to "+machineAddress {
+				t.Fatalf("udp from %s to %s: got %q", from.name, at, got)
+			}
+		}
+	}
+}
+
+func TestVIPPortsWithoutBackendsAreRefused(t *testing.T) {
+	a, b := newPair(t)
+	client := a.container("client")
+	b.container("db").serve(":8000")
+	a.hostTask("task").serve(machineAddress + ":5432")
+	a.router.serve(":80")
+	a.router.serve(":8000")
+	db, local := vip("10.214.0.2"), vip("10.214.0.3")
+	db.OtherPorts, local.OtherPorts = []netip.Addr{ip("10.213.2.2")}, []netip.Addr{ip("10.213.1.1")}
+	a.spec.VIPs = []cluster.VIP{vip("10.214.0.1", "10.213.2.2:80"), db, local, vip("192.168.1.1")}
+	a.apply()
+	for from, seen := range map[place]string{client: "10.213.1.2", a.place: "10.213.1.1"} {
+		from.expect("10.214.0.1:80", refused)
+		from.expect("10.214.0.2:8000", refused)
+		from.expect("10.214.0.2:80", "db to "+seen)
+		from.expectOver("tcp", "10.214.0.3:5432", "task to "+seen)
+		from.expect("10.214.9.9:80", refused)
+		from.expect("192.168.1.1:8000", refused)
+		from.expect("192.168.1.1:80", "router to "+machineAddress) // other ports of a literal address are not virtual
+	}
+}
+
+func TestBackendChangesAffectOnlyNewConnections(t *testing.T) {
+	a, b := newPair(t)
+	b.container("one")
+	b.container("two")
+	const one, two, at = "10.213.2.2:80", "10.213.2.3:80", "10.214.0.1:8000"
+	set := func(v cluster.VIP) {
+		a.spec.VIPs = []cluster.VIP{v}
+		a.apply()
+	}
+	expect := func(s socket, name string) {
+		t.Helper()
+		if got := s.exchange(""); got != name+" to 10.213.1.1" {
+			t.Fatalf("got %q, want a reply from %s", got, name)
+		}
+	}
+	set(vip("10.214.0.1", one))
+	tcp, udp := a.connect("tcp", at), a.connect("udp", at)
+	expect(tcp, "one")
+	expect(udp, "one")
+
+	set(vip("10.214.0.1", one, two))
+	seen := map[string]bool{}
+	for i := 0; len(seen) < 2; i++ {
+		if seen[a.connect("tcp", at).exchange("")] = true; i == 100 {
+			t.Fatalf("100 connections reached only %v", seen)
+		}
+	}
+
+	draining := vip("10.214.0.1", two)
+	draining.UDPBackends = []netip.AddrPort{endpoint(one), endpoint(two)}
+	set(draining)
+	a.expect(at, "two to 10.213.1.1")
+	expect(udp, "one")
+
+	set(vip("10.214.0.1", two))
+	expect(tcp, "one")
+	expect(udp, "two")
+
+	// A backend may also leave while the daemon is down.
+	a.restart()
+	set(vip("10.214.0.1", one))
+	expect(tcp, "one")
+	expect(udp, "one")
+}
+
+func TestRestrictionsApplyToEveryAddressOfATask(t *testing.T) {
+	withAndWithoutBridgeNetfilter(t, func(t *testing.T, a, b *node) {
+		farFriend, farOther := a.container("friend"), a.container("other")
+		nearFriend, nearOther := b.container("friend"), b.container("other")
+		b.container("db", 31000)
+		b.subnetContainer("old", 31001)
+		task := b.hostTask("task")
+		task.serve(machineAddress + ":31002")
+		task.serve(machineAddress + ":5432")
+		friends := []netip.Addr{ip("10.213.1.2"), ip("10.213.2.2")}
+		b.spec.Restrictions = []cluster.Restriction{
+			{Address: ip("10.213.2.4"), Sources: friends},
+			{Address: b.spec.Address, Ports: ports(31001), Sources: friends},
+			{Address: b.spec.Address, Ports: ports(31002), Sources: friends, Container: "task"},
+		}
+		a.spec.VIPs = []cluster.VIP{vip("10.214.0.1", "10.213.2.4:80")}
+		b.spec.VIPs = a.spec.VIPs
+		a.apply()
+		b.apply()
+		for at, name := range map[string]string{
+			"10.214.0.1:8000": "db", "10.213.2.4:80": "db", "10.213.2.1:31000": "db",
+			"10.213.2.1:31001": "old", "10.213.2.1:31002": "task", "10.213.2.1:5432": "task",
+		} {
+			farFriend.expect(at, name+" to 10.213.1.2")
+			nearFriend.expect(at, name+" to 10.213.2.2")
+			farOther.expectOver("udp", at, dropped)
+			nearOther.expectOver("tcp", at, dropped)
+		}
+		for _, port := range []string{":31000", ":31002"} {
+			nearOther.expectOver("tcp", machineAddress+port, dropped)
+			b.router.expectOver("tcp", machineAddress+port, dropped)
+		}
+		task.expectOver("tcp", "10.214.0.1:8000", dropped)
+		b.expect("10.213.2.4:80", "db to 10.213.2.1") // the daemon's health checks
+	})
+}
+
+func TestClientThatIsAllowedLaterConnectsByRetransmission(t *testing.T) {
+	a, b := newPair(t)
+	client := a.container("client")
+	b.container("db")
+	old, task := b.subnetContainer("old"), b.hostTask("task")
+	b.spec.Restrictions = []cluster.Restriction{{Address: ip("10.213.2.2")}}
+	b.apply()
+	s := client.connect("tcp", "10.213.2.2:80")
+	if got := s.exchange(dropped); got != dropped {
+		t.Fatalf("before the client is allowed: got %q", got)
+	}
+	b.spec.Restrictions = []cluster.Restriction{
+		{Address: ip("10.213.2.2"), Sources: []netip.Addr{ip("10.213.1.2"), b.spec.Address}},
+	}
+	b.apply()
+	if got := s.exchange(""); got != "db to 10.213.1.2" {
+		t.Errorf("after the client is allowed: got %q", got)
+	}
+	old.expect("10.213.2.2:80", "db to 10.213.2.1")
+	task.expect("10.213.2.2:80", "db to 10.213.2.1")
+}
+
+func TestSiteCannotForgeClusterAddresses(t *testing.T) {
+	a, _ := newPair(t)
+	a.container("db", 31000)
+	a.router.do(func() error { return configure("lan", "10.213.2.2/32") })
+	forger := a.router
+	forger.bind = "10.213.2.2"
+	forger.expect(machineAddress+":31000", dropped)
+	a.router.expect(machineAddress+":31000", "db to 192.168.1.1")
+	a.do(func() error {
+		flows, err := netlink.ConntrackTableList(netlink.ConntrackTable, netlink.FAMILY_V4)
+		for _, f := range flows {
+			if f.Forward.SrcIP.String() == forger.bind {
+				err = errors.Join(err, fmt.Errorf("a packet with a forged address was accepted: %v", f))
+			}
+		}
+		return err
+	})
+}

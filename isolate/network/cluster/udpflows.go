@@ -1,0 +1,90 @@
+package cluster
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// udpBackends holds the backends to which UDP flows may lead, by the address and port that the client uses. Port 0
+// matches every port, on both sides.
+type udpBackends map[netip.AddrPort][]netip.AddrPort
+
+func newUDPBackends(spec Spec, local localTasks) udpBackends {
+	out := udpBackends{}
+	for _, v := range spec.VIPs {
+		var backends []netip.AddrPort
+		for _, b := range v.UDPBackends {
+			backends = append(backends, local.resolve("udp", b))
+		}
+		if containsAddress(spec.VIPRanges, v.Address) {
+			if len(backends) > 0 {
+				out[netip.AddrPortFrom(v.Address, 0)] = backends
+			}
+			continue
+		}
+		for _, p := range v.Ports { // the other ports of a literal address are not virtual
+			if p.Protocol == "udp" {
+				out[netip.AddrPortFrom(v.Address, p.Number)] = backends
+			}
+		}
+	}
+	return out
+}
+
+// invalidates reports whether flows that were valid with old may now lead to the wrong place. That is so if a backend
+// has left, or if a literal virtual IP has appeared, whose existing flows are not translated.
+func (u udpBackends) invalidates(old udpBackends) bool {
+	for vip, backends := range old {
+		if slices.ContainsFunc(backends, func(b netip.AddrPort) bool { return !slices.Contains(u[vip], b) }) {
+			return true
+		}
+	}
+	for vip := range u {
+		if _, known := old[vip]; !known && vip.Port() != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// staleFlows matches the UDP flows to virtual IPs that do not lead to a current backend.
+type staleFlows struct {
+	old, current udpBackends
+	vipRanges    []netip.Prefix
+}
+
+func (s staleFlows) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
+	if flow.Forward.Protocol != unix.IPPROTO_UDP {
+		return false
+	}
+	to, _ := netip.AddrFromSlice(flow.Forward.DstIP.To4()) // an invalid address matches nothing
+	from, _ := netip.AddrFromSlice(flow.Reverse.SrcIP.To4())
+	vip := netip.AddrPortFrom(to, flow.Forward.DstPort)
+	if containsAddress(s.vipRanges, to) {
+		if to == from {
+			return false // the address belongs to the site's own network
+		}
+		vip = netip.AddrPortFrom(to, 0)
+	} else {
+		_, was := s.old[vip]
+		if _, is := s.current[vip]; !was && !is {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(s.current[vip], func(b netip.AddrPort) bool {
+		return b.Addr() == from && (b.Port() == 0 || b.Port() == flow.Reverse.SrcPort)
+	})
+}
+
+// delete deletes the flows. NAT rules apply only to a flow's first packet, so a client that keeps sending would
+// otherwise never leave a departed backend.
+func (s staleFlows) delete() error {
+	if _, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, s); err != nil {
+		return fmt.Errorf("delete the UDP flows of departed backends: %w", err)
+	}
+	return nil
+}

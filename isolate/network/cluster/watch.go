@@ -1,0 +1,68 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
+)
+
+// Watch sends to changed, without blocking, whenever the machine's devices, addresses, routes or nftables rules have
+// changed, and once when it has started watching. Calling Apply again then repairs any damage. Watch returns when ctx
+// is done.
+func (*Network) Watch(ctx context.Context, changed chan<- struct{}) error {
+	routes, err := subscribe(unix.NETLINK_ROUTE, unix.RTMGRP_LINK|unix.RTMGRP_IPV4_IFADDR|unix.RTMGRP_IPV4_ROUTE)
+	if err != nil {
+		return fmt.Errorf("watch routes: %w", err)
+	}
+	defer routes.Close()
+	rules, err := subscribe(unix.NETLINK_NETFILTER, 1<<(unix.NFNLGRP_NFTABLES-1))
+	if err != nil {
+		return fmt.Errorf("watch nftables: %w", err)
+	}
+	defer rules.Close()
+	notify := func() {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	}
+	notify()
+	g, ctx := errgroup.WithContext(ctx)
+	for _, socket := range []*os.File{routes, rules} {
+		context.AfterFunc(ctx, func() { socket.Close() })
+		g.Go(func() error {
+			// The content does not matter, and the kernel discards the part of a message that does not fit.
+			for buffer := make([]byte, 1); ; notify() {
+				_, err := socket.Read(buffer)
+				if ctx.Err() != nil {
+					return nil
+				}
+				if err != nil {
+					return fmt.Errorf("watch the machine's network: %w", err)
+				}
+			}
+		})
+	}
+	return g.Wait()
+}
+
+// subscribe returns a netlink socket that receives the messages of the given multicast groups.
+func subscribe(protocol int, groups uint32) (*os.File, error) {
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, protocol)
+	if err != nil {
+		return nil, err
+	}
+	// Dropped messages are not an error, because those that filled the buffer are notification enough.
+	err = unix.SetsockoptInt(fd, unix.SOL_NETLINK, unix.NETLINK_NO_ENOBUFS, 1)
+	if err == nil {
+		err = unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: groups})
+	}
+	if err != nil {
+		return nil, errors.Join(err, unix.Close(fd))
+	}
+	return os.NewFile(uintptr(fd), "netlink"), nil
+}

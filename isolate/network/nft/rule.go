@@ -1,0 +1,231 @@
+package nft
+
+import (
+	"encoding/binary"
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+)
+
+// Rule is a complete rule, or a part of one.
+type Rule []expr.Any
+
+// All joins conditions and actions into one rule.
+func All(parts ...Rule) Rule { return slices.Concat(parts...) }
+
+// register is the first of the consecutive 32-bit registers that hold a key or the result of a lookup.
+const register = unix.NFT_REG32_00
+
+// Field is a value that a rule can read from a packet.
+type Field struct {
+	size uint32 // in bytes
+	load func(register uint32) expr.Any
+}
+
+func header(base expr.PayloadBase, offset, size uint32) Field {
+	return Field{size, func(r uint32) expr.Any {
+		return &expr.Payload{DestRegister: r, Base: base, Offset: offset, Len: size}
+	}}
+}
+
+func meta(key expr.MetaKey, size uint32) Field {
+	return Field{size, func(r uint32) expr.Any { return &expr.Meta{Key: key, Register: r} }}
+}
+
+func conntrack(key expr.CtKey) Field {
+	return Field{4, func(r uint32) expr.Any { return &expr.Ct{Key: key, Register: r} }}
+}
+
+// The fields of packets.
+var (
+	InputDevice         = meta(expr.MetaKeyIIFNAME, unix.IFNAMSIZ)
+	OutputDevice        = meta(expr.MetaKeyOIFNAME, unix.IFNAMSIZ)
+	DestinationMAC      = header(expr.PayloadBaseLLHeader, 0, 6)
+	SourceMAC           = header(expr.PayloadBaseLLHeader, 6, 6)
+	EtherType           = header(expr.PayloadBaseLLHeader, 12, 2)
+	ARPSender           = header(expr.PayloadBaseNetworkHeader, 14, 4)
+	Source              = header(expr.PayloadBaseNetworkHeader, 12, 4)
+	Destination         = header(expr.PayloadBaseNetworkHeader, 16, 4)
+	OriginalDestination = conntrack(expr.CtKeyDST) // the destination address before NAT
+	Protocol            = meta(expr.MetaKeyL4PROTO, 1)
+	DestinationPort     = header(expr.PayloadBaseTransportHeader, 2, 2)
+	ICMPType            = header(expr.PayloadBaseTransportHeader, 0, 1)
+
+	// SocketWildcard is 1 if the packet's socket is bound to all addresses, and 0 if it is bound to one.
+	SocketWildcard = Field{1, func(r uint32) expr.Any { return &expr.Socket{Key: expr.SocketKeyWildcard, Register: r} }}
+)
+
+// Random is a random number below n, in the machine's byte order.
+func Random(n uint32) Field {
+	return Field{4, func(r uint32) expr.Any { return &expr.Numgen{Register: r, Modulus: n, Type: unix.NFT_NG_RANDOM} }}
+}
+
+// SocketCgroup is the ID of the ancestor at the given level of the cgroup that created the packet's socket. The rule
+// does not match if there is no such socket or ancestor.
+func SocketCgroup(level uint32) Field {
+	return Field{8, func(r uint32) expr.Any {
+		return &expr.Socket{Key: expr.SocketKeyCgroupv2, Level: level, Register: r}
+	}}
+}
+
+// load reads fields into consecutive registers.
+func load(fields ...Field) (rule Rule) {
+	next := uint32(register)
+	for _, f := range fields {
+		rule = append(rule, f.load(next))
+		next += (f.size + 3) / 4
+	}
+	return rule
+}
+
+// compare pads value with zeros, as device names require.
+func (f Field) compare(op expr.CmpOp, value []byte) Rule {
+	padded := make([]byte, f.size)
+	copy(padded, value)
+	return append(load(f), &expr.Cmp{Op: op, Register: register, Data: padded})
+}
+
+// Is matches packets in which the field has the given value.
+func (f Field) Is(value ...byte) Rule { return f.compare(expr.CmpOpEq, value) }
+
+// Named matches packets whose device has the given name.
+func (f Field) Named(name string) Rule { return f.compare(expr.CmpOpEq, []byte(name)) }
+
+// NotNamed matches packets whose device has none of the given names.
+func (f Field) NotNamed(names ...string) (rule Rule) {
+	for _, name := range names {
+		rule = append(rule, f.compare(expr.CmpOpNeq, []byte(name))...)
+	}
+	return rule
+}
+
+func (f Field) masked(mask []byte, op expr.CmpOp, value []byte) Rule {
+	return append(load(f),
+		&expr.Bitwise{SourceRegister: register, DestRegister: register, Len: 4, Mask: mask, Xor: make([]byte, 4)},
+		&expr.Cmp{Op: op, Register: register, Data: value})
+}
+
+// Within matches packets in which the address field is inside p.
+func (f Field) Within(p netip.Prefix) Rule {
+	return f.masked(net.CIDRMask(p.Bits(), 32), expr.CmpOpEq, p.Addr().AsSlice())
+}
+
+// In matches packets for which the concatenation of fields is in the named set.
+func In(set string, fields ...Field) Rule {
+	return append(load(fields...), &expr.Lookup{SourceRegister: register, SetName: set})
+}
+
+// NotIn is the opposite of In.
+func NotIn(set string, fields ...Field) Rule {
+	return append(load(fields...), &expr.Lookup{SourceRegister: register, SetName: set, Invert: true})
+}
+
+func lookUp(name string, result uint32, fields []Field) Rule {
+	lookup := &expr.Lookup{SourceRegister: register, DestRegister: result, IsDestRegSet: true, SetName: name}
+	return append(load(fields...), lookup)
+}
+
+// VerdictFrom applies the verdict that the named map has for the concatenation of fields.
+func VerdictFrom(name string, fields ...Field) Rule {
+	return lookUp(name, unix.NFT_REG_VERDICT, fields)
+}
+
+// DNATFrom rewrites the destination to the address and port that the named map has for the concatenation of fields.
+func DNATFrom(name string, fields ...Field) Rule {
+	return append(lookUp(name, register, fields), &expr.NAT{
+		Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: register, RegProtoMin: register + 1,
+	})
+}
+
+// DNATAddressFrom is like DNATFrom for a map of addresses, and keeps the port.
+func DNATAddressFrom(name string, fields ...Field) Rule {
+	return append(lookUp(name, register, fields), translate(expr.NATTypeDestNAT))
+}
+
+// DNAT rewrites the destination address.
+func DNAT(to netip.Addr) Rule {
+	return Rule{&expr.Immediate{Register: register, Data: to.AsSlice()}, translate(expr.NATTypeDestNAT)}
+}
+
+// SNAT rewrites the source address.
+func SNAT(to netip.Addr) Rule {
+	return Rule{&expr.Immediate{Register: register, Data: to.AsSlice()}, translate(expr.NATTypeSourceNAT)}
+}
+
+func translate(kind expr.NATType) expr.Any {
+	return &expr.NAT{Type: kind, Family: unix.NFPROTO_IPV4, RegAddrMin: register}
+}
+
+// Jump evaluates another chain, and continues with the next rule if that chain has no verdict.
+func Jump(chain string) Rule { return Rule{&expr.Verdict{Kind: expr.VerdictJump, Chain: chain}} }
+
+// Goto continues in another chain without returning.
+func Goto(chain string) Rule { return Rule{&expr.Verdict{Kind: expr.VerdictGoto, Chain: chain}} }
+
+func hasFlag(key expr.CtKey, mask uint32) Rule {
+	return conntrack(key).masked(binary.NativeEndian.AppendUint32(nil, mask), expr.CmpOpNeq, make([]byte, 4))
+}
+
+const (
+	statusDNAT          = 1 << 5 // IPS_DST_NAT in linux/netfilter/nf_conntrack_common.h
+	icmpPortUnreachable = 3
+)
+
+// Conditions.
+var (
+	// Established matches packets that belong or relate to an established connection.
+	Established = hasFlag(expr.CtKeySTATE, expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED)
+	// Invalid matches packets that connection tracking cannot assign to a connection. NAT does not apply to them.
+	Invalid = hasFlag(expr.CtKeySTATE, expr.CtStateBitINVALID)
+	// Translated matches connections whose destination was rewritten.
+	Translated = hasFlag(expr.CtKeySTATUS, statusDNAT)
+	// ToThisHost matches packets addressed to any address of the host.
+	ToThisHost = Field{4, func(r uint32) expr.Any {
+		return &expr.Fib{Register: r, FlagDADDR: true, ResultADDRTYPE: true}
+	}}.Is(binary.NativeEndian.AppendUint32(nil, unix.RTN_LOCAL)...)
+	// FromWrongDevice matches packets that did not arrive on the device that has the route to their source.
+	FromWrongDevice = Field{4, func(r uint32) expr.Any {
+		return &expr.Fib{Register: r, FlagSADDR: true, FlagIIF: true, ResultOIF: true}
+	}}.Is(0)
+)
+
+// Actions.
+var (
+	Accept     = Rule{&expr.Verdict{Kind: expr.VerdictAccept}}
+	Drop       = Rule{&expr.Verdict{Kind: expr.VerdictDrop}}
+	Return     = Rule{&expr.Verdict{Kind: expr.VerdictReturn}}
+	Masquerade = Rule{&expr.Masq{}}
+	ResetTCP   = All(Protocol.Is(unix.IPPROTO_TCP), Rule{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}})
+	Reject     = Rule{&expr.Reject{Type: unix.NFT_REJECT_ICMP_UNREACH, Code: icmpPortUnreachable}}
+)
+
+// Chain is a named list of rules. A chain without a Hook is evaluated only from other chains.
+type Chain struct {
+	Name     string
+	Type     nftables.ChainType
+	Hook     *nftables.ChainHook
+	Priority nftables.ChainPriority
+	Rules    []Rule
+}
+
+// Filter returns a chain that filters the packets at a hook.
+func Filter(name string, hook *nftables.ChainHook, priority nftables.ChainPriority, rules ...Rule) Chain {
+	return Chain{name, nftables.ChainTypeFilter, hook, priority, rules}
+}
+
+// NAT returns a chain that translates the connections at a hook. The first NAT chain that translates one wins.
+func NAT(name string, hook *nftables.ChainHook, priority nftables.ChainPriority, rules ...Rule) Chain {
+	return Chain{name, nftables.ChainTypeNAT, hook, priority, rules}
+}
+
+// The standard priorities of chains. Lower values are evaluated first.
+const (
+	PriorityRaw    nftables.ChainPriority = -300
+	PriorityDNAT   nftables.ChainPriority = -100
+	PriorityFilter nftables.ChainPriority = 0
+	PrioritySNAT   nftables.ChainPriority = 100
+)

@@ -1,0 +1,185 @@
+package nft
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// Table identifies an nftables table.
+type Table struct {
+	Family nftables.TableFamily
+	Name   string
+}
+
+func (t Table) native() *nftables.Table { return &nftables.Table{Family: t.Family, Name: t.Name} }
+
+// HasRules reports whether a chain of the table exists and has rules. It detects both `nft flush ruleset` and
+// `nft flush table`.
+func (t Table) HasRules(chain string) bool {
+	rules, err := (&nftables.Conn{}).GetRules(t.native(), &nftables.Chain{Name: chain})
+	return err == nil && len(rules) > 0
+}
+
+// Delete removes the table. A missing table is not an error.
+func (t Table) Delete() error {
+	// Look first, because a transaction that deletes a table waits for an RCU grace period.
+	if _, err := (&nftables.Conn{}).ListTableOfFamily(t.Name, t.Family); errors.Is(err, unix.ENOENT) {
+		return nil
+	}
+	tx := t.Begin()
+	tx.deleteTable()
+	return tx.Commit()
+}
+
+// Supports returns an error if the kernel does not accept the chain in a table of this family. The table is created
+// and deleted in one transaction, so it must not be one that is in use.
+func (t Table) Supports(c Chain) error {
+	tx := t.Replace()
+	tx.AddChain(c)
+	tx.deleteTable()
+	return tx.Commit()
+}
+
+// Set describes a set or a map.
+type Set struct {
+	Name     string
+	Key      []nftables.SetDatatype // the parts of a key; if there are several, each is padded to 4 bytes
+	Value    []nftables.SetDatatype // empty for a set
+	Interval bool                   // the elements are ranges
+}
+
+// Transaction collects changes to one table, which take effect together or not at all.
+type Transaction struct {
+	conn     *nftables.Conn
+	table    *nftables.Table
+	sets     uint32 // number of sets added
+	messages int    // upper bound of the number of netlink messages
+	elements int
+	err      error
+}
+
+// Begin starts a transaction that changes the existing table.
+func (t Table) Begin() *Transaction {
+	tx := &Transaction{table: t.native()}
+	tx.conn, tx.err = nftables.New(nftables.WithSockOptions(tx.growBuffers))
+	return tx
+}
+
+// Replace starts a transaction that replaces the table with an empty one.
+func (t Table) Replace() *Transaction {
+	tx := t.Begin()
+	tx.deleteTable()
+	tx.conn.AddTable(tx.table)
+	return tx
+}
+
+func (tx *Transaction) deleteTable() {
+	tx.conn.AddTable(tx.table) // deleting a missing table would fail
+	tx.conn.DelTable(tx.table)
+}
+
+// growBuffers makes room for the whole transaction, which must be sent in one call, and for its acknowledgements.
+func (tx *Transaction) growBuffers(c *netlink.Conn) error {
+	size := 256<<10 + tx.messages*4096 + tx.elements*128
+	return errors.Join(c.SetWriteBuffer(size), c.SetReadBuffer(size))
+}
+
+// AddSet adds an empty set. It must precede the rules that use it.
+func (tx *Transaction) AddSet(s Set) {
+	// Choose the ID here, because the library's own counter is not safe for concurrent use.
+	tx.sets++
+	tx.messages++
+	tx.fail(tx.conn.AddSet(&nftables.Set{
+		Table: tx.table, ID: tx.sets, Name: s.Name, Interval: s.Interval,
+		KeyType: concatenate(s.Key), Concatenation: len(s.Key) > 1,
+		DataType: concatenate(s.Value), IsMap: len(s.Value) > 0,
+	}, nil))
+}
+
+func concatenate(parts []nftables.SetDatatype) nftables.SetDatatype {
+	if len(parts) == 1 {
+		return parts[0]
+	}
+	return nftables.MustConcatSetType(parts...) // panics only for more than five parts
+}
+
+// AddChain adds a chain. It must follow the chains that it refers to.
+func (tx *Transaction) AddChain(c Chain) {
+	chain := &nftables.Chain{Table: tx.table, Name: c.Name}
+	if c.Hook != nil {
+		chain.Type, chain.Hooknum, chain.Priority = c.Type, c.Hook, &c.Priority
+	}
+	tx.conn.AddChain(chain)
+	for _, r := range c.Rules {
+		tx.conn.AddRule(&nftables.Rule{Table: tx.table, Chain: chain, Exprs: r})
+	}
+	tx.messages += 1 + len(c.Rules)
+}
+
+// AddElements adds elements to the named set.
+func (tx *Transaction) AddElements(set string, elements ...nftables.SetElement) {
+	tx.changeElements(tx.conn.SetAddElements, set, elements)
+}
+
+// DeleteElements deletes elements from the named set. The transaction fails with ENOENT if one is missing.
+func (tx *Transaction) DeleteElements(set string, elements ...nftables.SetElement) {
+	tx.changeElements(tx.conn.SetDeleteElements, set, elements)
+}
+
+// elementsPerMessage keeps a list of elements below 64 KiB, which is the size limit of a netlink attribute.
+const elementsPerMessage = 512
+
+func (tx *Transaction) changeElements(
+	change func(*nftables.Set, []nftables.SetElement) error, set string, elements []nftables.SetElement,
+) {
+	for chunk := range slices.Chunk(elements, elementsPerMessage) {
+		tx.fail(change(&nftables.Set{Table: tx.table, Name: set}, chunk))
+		tx.messages++
+	}
+	tx.elements += len(elements)
+}
+
+func (tx *Transaction) fail(err error) {
+	if tx.err == nil {
+		tx.err = err
+	}
+}
+
+// Commit applies the changes. A transaction without changes does nothing.
+func (tx *Transaction) Commit() error {
+	if tx.err == nil {
+		tx.err = tx.conn.Flush()
+	}
+	if tx.err == nil {
+		return nil
+	}
+	// The library joins the errors of all messages, which mostly follow from the first.
+	if first, ok := errors.AsType[*netlink.OpError](tx.err); ok {
+		tx.err = first
+	}
+	return fmt.Errorf("nftables table %s: %w", tx.table.Name, tx.err)
+}
+
+// Key concatenates the parts of a key or value, padding each to a multiple of 4 bytes.
+func Key(parts ...[]byte) (key []byte) {
+	for _, p := range parts {
+		key = append(key, p...)
+		key = append(key, make([]byte, -len(p)&3)...)
+	}
+	return key
+}
+
+// Port encodes a port number as a part of a key.
+func Port(port uint16) []byte { return []byte{byte(port >> 8), byte(port)} }
+
+// Device encodes a device name as a key or as a part of one.
+func Device(name string) []byte {
+	padded := make([]byte, unix.IFNAMSIZ)
+	copy(padded, name)
+	return padded
+}
