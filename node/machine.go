@@ -8,6 +8,7 @@ import (
 	"muster/isolate"
 	"muster/isolate/fetch"
 	"muster/isolate/image"
+	"muster/isolate/network/cluster"
 	"muster/node/agent"
 	"muster/node/api"
 	"muster/node/config"
@@ -30,7 +31,8 @@ type Machine struct {
 	// ClusterNetwork is true if the node takes part in the cluster network. Otherwise NetworkOff may hold the reason.
 	ClusterNetwork bool
 	NetworkOff     error
-	NetBinary      io.ReaderAt // muster-net; required if ClusterNetwork is set
+	NetBinary      io.ReaderAt      // muster-net; required if ClusterNetwork is set
+	Kernel         *cluster.Network // the node's addresses, routes and rules; nil unless ClusterNetwork is true
 
 	// Detach moves a companion process out of the daemon's cgroups. It may be nil.
 	Detach func(pid int) error

@@ -13,6 +13,7 @@ import (
 	"muster/node/network/ipam"
 	"muster/node/network/netmap"
 	"muster/node/network/paths"
+	"muster/node/network/rules"
 	"muster/node/peers"
 	"muster/p2p/host"
 	"muster/p2p/hostaddr"
@@ -24,6 +25,7 @@ type clusterNetwork struct {
 	local    *network.Local
 	leader   *network.Leader
 	follower *network.Follower
+	rules    *rules.Updater   // nil if the cluster network is off
 	ingress  *ingress.Ingress // nil unless this is an ingress node
 	paths    *paths.Paths     // nil if the cluster network is off
 	key      []byte           // the tunnel's public key
@@ -40,6 +42,7 @@ func (n *Node) newClusterNetwork() (*clusterNetwork, error) {
 	if err := n.newTunnel(c); err != nil {
 		return nil, err
 	}
+	c.rules = n.newRules(c)
 	if c.ingress, err = n.newIngress(c.local); err != nil {
 		return nil, err
 	}
@@ -70,6 +73,9 @@ func (n *Node) runClusterNetwork(ctx context.Context) error {
 	var components sync.WaitGroup
 	defer components.Wait()
 	components.Go(func() { n.network.local.Save(ctx, n.cfg.ClusterNetworkDir(), n.log) })
+	if n.network.rules != nil {
+		components.Go(func() { n.network.rules.Run(ctx) })
+	}
 	select {
 	case <-ctx.Done():
 		return nil
@@ -109,12 +115,13 @@ func (n *Node) serveNetworkMap(ctx context.Context, s host.Stream) {
 func (n *Node) networkReport(ctx context.Context) (*ipam.Report, <-chan struct{}, error) {
 	self, _ := n.mesh.Directory().Node(n.mesh.ID())
 	r := &ipam.Report{
-		Name: n.cfg.Name, Hostname: n.cfg.Hostname, Site: n.cfg.Site, Ingress: n.cfg.IngressNode, Needs: 1,
+		Name: n.cfg.Name, Hostname: n.cfg.Hostname, Site: n.cfg.Site, Ingress: n.cfg.IngressNode,
 		Machine: peers.MachineAddress(self), Endpoints: peers.UDPAddresses(self.Addresses), Key: n.network.key,
 	}
 	if m, _ := n.network.local.Map(); m.Local() != nil {
 		r.Holds = m.Local().Blocks
 	}
+	changed := n.reportNeeds(r)
 	lan, certain, err := hostaddr.LAN(ctx, r.Machine)
 	if err != nil {
 		return nil, nil, err
@@ -122,5 +129,5 @@ func (n *Node) networkReport(ctx context.Context) (*ipam.Report, <-chan struct{}
 	if certain {
 		r.LAN = lan
 	}
-	return r, nil, nil
+	return r, changed, nil
 }

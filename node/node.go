@@ -299,6 +299,7 @@ func (n *Node) Run(ctx context.Context) error {
 	err = errors.Join(err, <-meshEnded)
 	if errors.Is(err, ErrLeft) {
 		err = errors.Join(err, DeleteIdentity(n.cfg), ingress.Remove(context.WithoutCancel(ctx), n.cfg.ClusterNetworkDir()))
+		err = errors.Join(err, n.removeRules())
 	}
 	if errors.Is(err, ErrEpoch) {
 		err = errors.Join(err, n.adoptEpoch())

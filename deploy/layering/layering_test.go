@@ -115,6 +115,7 @@ var mayImport = map[string][]string{
 	"node/network/netmap":    {},
 	"node/dns/record":        {"node/network/netmap"},
 	"node/dns/nameserver":    {"node/dns/record", "node/network/companion", "node/network/netmap", "isolate/durable", "isolate/isolatetest"},
+	"node/network/rules":     {"node/network/netmap", "isolate/network/cluster", "p2p/backoff"},
 	"node/network/companion": {"isolate/durable"},
 
 	"node/ingress":       {"node/network/companion"},

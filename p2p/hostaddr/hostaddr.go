@@ -15,8 +15,8 @@ import (
 
 // guestDevice matches the names that muster, Docker, Podman, CNI plugins, Kubernetes, libvirt, LXC, LXD and Incus give
 // to the devices behind which their containers and virtual machines run.
-var guestDevice = regexp.MustCompile(`^(muster-[a-z2-7]{8}|docker\d+|docker_gwbridge|br-[0-9a-f]{12}|podman\d+|` +
-	`(mesos-)?cni.*|cbr\d+|flannel.*|kube-(bridge|ipvs\d+)|nodelocaldns|(vir|lxc|lxd|incus)br\d+)$`)
+var guestDevice = regexp.MustCompile(`^(muster0|muster-[a-z2-7]{8}|docker\d+|docker_gwbridge|br-[0-9a-f]{12}|` +
+	`podman\d+|(mesos-)?cni.*|cbr\d+|flannel.*|kube-(bridge|ipvs\d+)|nodelocaldns|(vir|lxc|lxd|incus)br\d+)$`)
 
 // class orders addresses by how likely other machines are to reach them.
 type class int

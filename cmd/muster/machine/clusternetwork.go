@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"muster/cmd/muster/embedded"
+	"muster/isolate/network/cluster"
 	"muster/node/config"
 	"muster/node/network/paths"
 	"muster/p2p/tunnel"
@@ -30,7 +31,8 @@ func openClusterNetwork(cfg config.Config) (off, err error) {
 	return off, nil
 }
 
-// claimClusterNetwork checks that the machine has everything that the cluster network needs.
+// claimClusterNetwork checks that the machine has everything that the cluster network needs, and reserves the
+// tunnel device for this node.
 func claimClusterNetwork(cfg config.Config) error {
 	if _, err := embedded.Net(); err != nil {
 		return err
@@ -38,11 +40,10 @@ func claimClusterNetwork(cfg config.Config) error {
 	if _, err := tunnel.PublicKey(cfg.ClusterNetworkDir()); err != nil {
 		return err
 	}
-	tun, err := os.OpenFile("/dev/net/tun", os.O_RDWR, 0)
-	if err != nil {
-		return fmt.Errorf("the tunnel device is unavailable: %w", err)
+	if err := errors.Join(os.MkdirAll(cfg.NetworkDir(), 0o711), os.MkdirAll(cfg.ClusterNetworkDir(), 0o700)); err != nil {
+		return err
 	}
-	return errors.Join(tun.Close(), os.MkdirAll(cfg.ClusterNetworkDir(), 0o700))
+	return cluster.Claim(cfg.NetworkDir())
 }
 
 // stopNetProcess stops the node's muster-net process, if it has one.

@@ -13,6 +13,7 @@ import (
 	"muster/isolate/fetch"
 	"muster/isolate/gpu"
 	"muster/isolate/network"
+	"muster/isolate/network/cluster"
 	"muster/isolate/runc"
 	"muster/isolate/secret"
 	"muster/isolate/volume"
@@ -54,19 +55,26 @@ func driverConfig(cfg config.Config, shim io.ReaderAt) (runc.Config, error) {
 }
 
 // openSteps creates the network and volume steps that run before a container starts.
-func openSteps(cfg config.Config, server *nameserver.Server, log *slog.Logger) ([]isolate.Step, error) {
+// If clusterNetwork is true, it also returns the kernel's part of the cluster network.
+func openSteps(
+	cfg config.Config, server *nameserver.Server, clusterNetwork bool, log *slog.Logger,
+) (steps []isolate.Step, kernel *cluster.Network, err error) {
 	networks, err := network.New(network.Config{
+		Cluster: clusterNetwork, Cgroup: cfg.CgroupRoot,
 		Dir: cfg.NetworkDir(), Subnet: cfg.Subnet, Configs: cfg.CNIConfigs, Plugins: cfg.CNIPlugins, DNS: cfg.ContainerDNS,
 		Resolver: server.For, ClusterDomain: server.ClusterDomain(), LocalHost: server.LocalHost,
 	}, log)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
+	}
+	if clusterNetwork {
+		kernel = networks.Cluster()
 	}
 	volumes, err := volume.New(cfg.Volumes())
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", config.ErrConfig, err)
+		return nil, nil, fmt.Errorf("%w: %w", config.ErrConfig, err)
 	}
-	return []isolate.Step{networks, volumes}, nil
+	return []isolate.Step{networks, volumes}, kernel, nil
 }
 
 // Open creates the components that run and measure tasks on this machine, and a function that closes them.
@@ -77,6 +85,11 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	networkOff, err := openClusterNetwork(cfg)
 	if err != nil {
 		return node.Machine{}, nil, err
+	}
+	if networkOff != nil {
+		if err := cluster.Remove(cfg.NetworkDir()); err != nil {
+			log.Warn("failed to remove the cluster network from this machine", "err", err)
+		}
 	}
 	gpus, err := findGPUs(cfg, log)
 	if err != nil {
@@ -91,7 +104,7 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 		return node.Machine{}, nil, errors.Join(err, driver.Close())
 	}
 	server := openNames(cfg, networkOff == nil, log)
-	steps, err := openSteps(cfg, server, log)
+	steps, kernel, err := openSteps(cfg, server, networkOff == nil, log)
 	if err != nil {
 		return node.Machine{}, nil, errors.Join(err, driver.Close())
 	}
@@ -125,22 +138,37 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 		return images.Collect(ctx)
 	}
 	return node.Machine{
-		Driver:  measuredDriver{isolate.WithSteps(driver, steps...), source},
+		Driver: hookedDriver{isolate.WithSteps(driver, steps...), source, kernel}, Kernel: kernel,
 		Control: driver, Attacher: driver, Source: source, Fetched: fetcher.Stats, Images: images, Names: server, Spare: spare,
 		SpareRetained: images.CollectRetained, ClusterNetwork: networkOff == nil, NetworkOff: networkOff,
-		Detach: driver.Detach, NetBinary: netBinary,
+		NetBinary: netBinary,
+		Detach: func(pid int) error {
+			defer refreshCgroups(kernel)
+			return driver.Detach(pid)
+		},
 	}, done, nil
 }
 
-// measuredDriver loads the eBPF programs before the first container starts.
-type measuredDriver struct {
+// hookedDriver loads the eBPF programs before the first container starts, and notifies the cluster network of each
+// container that has started.
+type hookedDriver struct {
 	*isolate.Stepwise
 	source *bpf.OnDemand
+	kernel *cluster.Network // nil if the cluster network is off
 }
 
-func (d measuredDriver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, error) {
+func (d hookedDriver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, error) {
 	d.source.Load()
+	defer refreshCgroups(d.kernel)
 	return d.Stepwise.Start(ctx, spec)
+}
+
+// refreshCgroups lets the cluster network, if it is on, find cgroups that have just been created. A failure does not
+// affect the new process. It shows in the network's status, and the next update retries.
+func refreshCgroups(kernel *cluster.Network) {
+	if kernel != nil {
+		_ = kernel.RefreshCgroups()
+	}
 }
 
 // openFetcher creates the fetcher that downloads the URIs of tasks.

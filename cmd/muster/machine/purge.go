@@ -14,6 +14,7 @@ import (
 
 	"muster/isolate"
 	"muster/isolate/gpu"
+	"muster/isolate/network/cluster"
 	"muster/node/config"
 	"muster/node/ingress"
 	"muster/node/network/paths"
@@ -28,7 +29,7 @@ func EndTasks(ctx context.Context, cfg config.Config, grace time.Duration) (int,
 		return 0, err
 	}
 	defer runner.Close()
-	steps, err := openSteps(cfg, nil, log)
+	steps, _, err := openSteps(cfg, nil, false, log)
 	if err != nil {
 		return 0, err
 	}
@@ -53,6 +54,7 @@ func EndTasks(ctx context.Context, cfg config.Config, grace time.Duration) (int,
 		errs = append(errs, destroyAll(ctx, driver, level))
 	}
 	errs = append(errs, paths.StopProcess(ctx, cfg.ClusterNetworkDir())) // last, because tasks use it while they stop
+	errs = append(errs, cluster.Remove(cfg.NetworkDir()))
 	return len(ids), errors.Join(errs...)
 }
 

@@ -1,0 +1,151 @@
+package rules
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"muster/isolate/network/cluster"
+	"muster/node/network/netmap"
+)
+
+// Conditions holds what only the local node knows.
+type Conditions struct {
+	Unreachable map[netmap.NodeID]bool // the nodes that the tunnel cannot reach
+	Routed      []netip.Prefix         // the networks that the machine reaches without the cluster network
+	Containers  map[string]string      // the ID of each local task's outermost container, by task ID
+}
+
+// converter builds a cluster.Spec from a map that contains the local node.
+type converter struct {
+	*netmap.Map
+	Conditions
+	clashes  []netip.Prefix
+	services []*netmap.Service // sorted by name
+}
+
+// Convert returns the kernel state for a map. It is the zero Spec if the local node is not in the map.
+func Convert(m *netmap.Map, conditions Conditions) cluster.Spec {
+	local := m.Local()
+	if local == nil {
+		return cluster.Spec{}
+	}
+	c := converter{
+		Map: m, Conditions: conditions,
+		clashes: cluster.Clashes(conditions.Routed, slices.Concat(m.Ranges.Tasks, m.Ranges.VIPs)),
+		services: slices.SortedFunc(maps.Values(m.Services), func(a, b *netmap.Service) int {
+			return cmp.Compare(a.Name, b.Name)
+		}),
+	}
+	spec := cluster.Spec{
+		Address: local.Address(), Blocks: local.Blocks, Machine: local.Machine,
+		TaskRanges: m.Ranges.Tasks, VIPRanges: m.Ranges.VIPs,
+	}
+	taken := make(map[netip.Addr]bool, len(c.services))
+	// Named services come first, so that a literal address cannot take over their virtual IPs.
+	for _, literal := range []bool{false, true} {
+		for _, s := range c.services {
+			if isLiteral(s) == literal && !taken[s.VIP] && c.usableVIP(s.VIP) {
+				taken[s.VIP] = true
+				spec.VIPs = append(spec.VIPs, c.vip(s))
+			}
+		}
+	}
+	for _, s := range c.services {
+		spec.Restrictions = append(spec.Restrictions, c.restrictions(s)...)
+		for _, b := range s.Backends {
+			if b.Address == spec.Address {
+				spec.TaskPorts = append(spec.TaskPorts, targetPorts(b)...)
+			}
+		}
+	}
+	return spec
+}
+
+func isLiteral(s *netmap.Service) bool { return s.Name == s.VIP.String() }
+
+func contains(networks []netip.Prefix, a netip.Addr) bool {
+	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a) })
+}
+
+// hidden reports whether a cluster address is also in one of the site's own networks, which takes precedence.
+func (c converter) hidden(a netip.Addr) bool { return contains(c.clashes, a) && c.Ranges.Contains(a) }
+
+// usableVIP reports whether connections to a may be redirected. A literal address must not capture the traffic of
+// tasks, of the loopback device or of link-local services.
+func (c converter) usableVIP(a netip.Addr) bool {
+	return a.Is4() && a.IsGlobalUnicast() && !contains(c.Ranges.Tasks, a) && !c.hidden(a)
+}
+
+// reachable reports whether packets from this node can get to a backend.
+func (c converter) reachable(b netmap.Backend) bool {
+	return b.Address.Is4() && b.Address.IsGlobalUnicast() && !c.Unreachable[b.Node] && !c.hidden(b.Address)
+}
+
+// candidates collects backends, and prefers those at the local node's site.
+type candidates[T any] struct{ near, far []T }
+
+func (c *candidates[T]) add(backend T, near bool) {
+	if near {
+		c.near = append(c.near, backend)
+	} else {
+		c.far = append(c.far, backend)
+	}
+}
+
+func (c *candidates[T]) best() []T {
+	if len(c.near) > 0 {
+		return c.near
+	}
+	return c.far
+}
+
+func (c converter) vip(s *netmap.Service) cluster.VIP {
+	v := cluster.VIP{Address: s.VIP}
+	var order []cluster.Port
+	var others candidates[netip.Addr]
+	ports := map[cluster.Port]*candidates[netip.AddrPort]{}
+	for _, b := range s.Backends {
+		reachable, near := c.reachable(b), c.SameSite(b.Node)
+		ready := reachable && b.State == netmap.Ready
+		for _, p := range b.Ports {
+			port, target := cluster.Port{Protocol: p.Protocol, Number: p.Virtual}, netip.AddrPortFrom(b.Address, p.Target)
+			if p.Virtual == 0 || p.Target == 0 {
+				continue
+			}
+			if ports[port] == nil {
+				ports[port], order = &candidates[netip.AddrPort]{}, append(order, port)
+			}
+			if ready {
+				ports[port].add(target, near)
+			}
+			if reachable && p.Protocol == "udp" {
+				v.UDPBackends = append(v.UDPBackends, target)
+			}
+		}
+		// A node outside the cluster network does not filter connections, so only its tasks' listed ports are used.
+		if s.ID != "" && reachable && c.Nodes[b.Node] != nil {
+			v.UDPBackends = append(v.UDPBackends, netip.AddrPortFrom(b.Address, 0))
+			if ready {
+				others.add(b.Address, near)
+			}
+		}
+	}
+	v.OtherPorts = others.best()
+	for _, port := range order {
+		// During an update, only a new instance that is not ready may list a port that the old ones serve unlisted.
+		if backends := ports[port].best(); len(backends) > 0 || len(v.OtherPorts) == 0 {
+			v.Ports = append(v.Ports, cluster.VIPPort{Port: port, Backends: backends})
+		}
+	}
+	return v
+}
+
+// targetPorts returns the ports at which a backend listens.
+func targetPorts(b netmap.Backend) (ports []cluster.Port) {
+	for _, p := range b.Ports {
+		ports = append(ports, cluster.Port{Protocol: p.Protocol, Number: p.Target})
+	}
+	return ports
+}

@@ -1,0 +1,140 @@
+package rules
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/isolate/network/cluster"
+	"muster/node/network/netmap"
+	"muster/p2p/backoff"
+)
+
+// Maps provides the current network map, and a channel that is closed when it is replaced.
+type Maps interface {
+	Map() (*netmap.Map, <-chan struct{})
+}
+
+// Kernel is the part of *cluster.Network that an Updater uses.
+type Kernel interface {
+	Apply(cluster.Spec) error
+	Needs() (cluster.Needs, <-chan struct{})
+	Status() cluster.Status
+	Watch(ctx context.Context, changed chan<- struct{}) error
+}
+
+// Config configures an Updater.
+type Config struct {
+	Kernel Kernel
+	Maps   Maps
+	Log    *slog.Logger
+	// Containers returns the ID of each local task's outermost container, by task ID.
+	Containers func() map[string]string
+	// Unreachable returns the nodes that the tunnel cannot reach, and a channel that is closed when they change.
+	Unreachable func() (map[netmap.NodeID]bool, <-chan struct{})
+}
+
+// minRepairInterval limits how often changes to the machine's network are checked for damage. Each container that
+// starts makes several such changes.
+const minRepairInterval = 200 * time.Millisecond
+
+// Updater keeps the kernel's state in line with the network map.
+type Updater struct {
+	cfg Config
+
+	// The goroutine that calls Run owns these fields, which keep it from logging a problem twice.
+	loggedError   string
+	loggedClashes []netip.Prefix
+}
+
+// New returns an Updater. It changes nothing on the machine.
+func New(cfg Config) *Updater { return &Updater{cfg: cfg} }
+
+// Status returns the state of the node's address, routes and rules.
+func (u *Updater) Status() cluster.Status { return u.cfg.Kernel.Status() }
+
+// Run applies each version of the map until ctx is done, and retries after failures. The kernel's state remains when it
+// returns.
+func (u *Updater) Run(ctx context.Context) {
+	machineChanged := make(chan struct{}, 1)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { u.watch(ctx, machineChanged) })
+	retry := backoff.Backoff{Min: time.Second, Max: time.Minute}
+	for ctx.Err() == nil {
+		m, mapChanged := u.cfg.Maps.Map()
+		unreachable, pathsChanged := u.cfg.Unreachable()
+		needs, needsChanged := u.cfg.Kernel.Needs()
+		start := time.Now()
+		spec := Convert(m, Conditions{Unreachable: unreachable, Routed: needs.Routed, Containers: u.cfg.Containers()})
+		err := u.cfg.Kernel.Apply(spec)
+		// Spend at most a twentieth of the time on repairs, however large the map or the routing table is.
+		pause := max(minRepairInterval, 20*time.Since(start))
+		u.logProblems(err)
+		var due <-chan time.Time
+		if err != nil || lacksContainers(spec) {
+			due = time.After(retry.Next())
+		} else {
+			retry.Reset()
+		}
+		for waiting, damage := true, machineChanged; waiting; {
+			waiting = false
+			select {
+			case <-damage:
+				waiting, damage, due = true, nil, time.After(pause-time.Since(start))
+			case <-due:
+			case <-mapChanged:
+			case <-pathsChanged:
+			case <-needsChanged:
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+// lacksContainers reports whether the container of a restricted task is unknown, as it is until the agent has recovered
+// its tasks.
+func lacksContainers(spec cluster.Spec) bool {
+	return slices.ContainsFunc(spec.Restrictions, func(r cluster.Restriction) bool {
+		return r.Address == spec.Address && r.Container == ""
+	})
+}
+
+// watch reports changes to the machine's network. While that is impossible, it reports one at every retry.
+func (u *Updater) watch(ctx context.Context, changed chan<- struct{}) {
+	retry := backoff.Backoff{Min: time.Second, Max: time.Minute}
+	for logged := false; ; logged = true {
+		if err := u.cfg.Kernel.Watch(ctx, changed); err != nil && !logged {
+			u.cfg.Log.Warn("failed to watch the machine's network; the cluster network will be repaired late", "err", err)
+		}
+		select {
+		case <-time.After(retry.Next()):
+		case <-ctx.Done():
+			return
+		}
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func (u *Updater) logProblems(err error) {
+	switch {
+	case err != nil && err.Error() != u.loggedError:
+		u.cfg.Log.Warn("failed to configure the cluster network; retrying", "err", err)
+		u.loggedError = err.Error()
+	case err == nil && u.loggedError != "":
+		u.cfg.Log.Info("configured the cluster network")
+		u.loggedError = ""
+	}
+	clashes := u.Status().Clashes
+	if len(clashes) > 0 && !slices.Equal(clashes, u.loggedClashes) {
+		u.cfg.Log.Warn("this machine's own networks overlap the cluster network; tasks in them are unreachable from here",
+			"networks", clashes)
+	}
+	u.loggedClashes = clashes
+}

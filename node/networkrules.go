@@ -1,0 +1,44 @@
+package node
+
+import (
+	"strings"
+
+	"muster/isolate/network/cluster"
+	"muster/node/network/ipam"
+	"muster/node/network/rules"
+)
+
+// newRules returns the component that applies the network map to the kernel, or nil if the cluster network is off.
+func (n *Node) newRules(c *clusterNetwork) *rules.Updater {
+	if n.machine.Kernel == nil {
+		return nil
+	}
+	return rules.New(rules.Config{
+		Kernel: n.machine.Kernel, Maps: c.local, Unreachable: c.paths.Unreachable, Containers: n.outermostContainers,
+		Log: n.log,
+	})
+}
+
+// removeRules removes the tunnel device, its routes and its rules from the machine.
+func (n *Node) removeRules() error {
+	if n.machine.Kernel == nil {
+		return nil
+	}
+	return cluster.Remove(n.cfg.NetworkDir())
+}
+
+// outermostContainers returns the ID of each running task's outermost container, by task ID.
+func (n *Node) outermostContainers() map[string]string {
+	containers := map[string]string{}
+	for _, t := range n.agent.State().Tasks {
+		containers[t.Task.GetTaskId().GetValue()], _, _ = strings.Cut(t.ContainerID, ".")
+	}
+	return containers
+}
+
+// reportNeeds adds the node's address needs to r. It returns a channel that is closed when they change.
+func (n *Node) reportNeeds(r *ipam.Report) <-chan struct{} {
+	needs, changed := n.machine.Kernel.Needs()
+	r.Needs, r.Routes = min(needs.Blocks, ipam.MaxBlocks), rules.Summarize(needs.Routed, ipam.MaxRoutes)
+	return changed
+}
