@@ -130,7 +130,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/runner":            {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":     {"offers/acl", "offers/mesos", "offers/registry"},
 	"node/frameworks/services":          {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/network/netmap", "offers/acl", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
-	"node/frameworks/services/marathon": {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "offers/registry", "offers/resource", "offers/mesos"},
+	"node/frameworks/services/marathon": {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/network/netmap", "offers/registry", "offers/resource", "offers/mesos"},
 	"node/frameworks/jobs":              {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
 	"node/frameworks/simulation":        {"node/frameworks", "offers"},
 	"node/frameworks/jobs/cron":         {},

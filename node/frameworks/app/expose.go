@@ -114,24 +114,34 @@ const DefaultShutdownDelay = 5
 
 // EffectiveShutdownDelay returns the seconds between the decision to stop an instance and SIGTERM.
 func (a *App) EffectiveShutdownDelay() float64 {
-	if a.ShutdownDelay <= 0 && !a.Custom() && (len(a.Expose) > 0 || a.hasVIPLabel()) {
+	if a.ShutdownDelay <= 0 && !a.Custom() && (len(a.Expose) > 0 || len(a.VIPLabels()) > 0) {
 		return DefaultShutdownDelay
 	}
 	return a.ShutdownDelay
 }
 
-func (a *App) hasVIPLabel() bool {
-	isVIP := func(labels map[string]string) bool {
-		for key := range labels {
+// VIPLabels returns the values of the port labels that request a virtual IP, sorted.
+func (a *App) VIPLabels() (values []string) {
+	add := func(labels map[string]string) {
+		for key, value := range labels {
 			if strings.HasPrefix(key, "VIP") || strings.HasPrefix(key, "vip") {
-				return true
+				values = append(values, value)
 			}
 		}
-		return false
+	}
+	for _, p := range a.PortDefinitions {
+		add(p.Labels)
+	}
+	if a.Container != nil {
+		for _, m := range a.Container.PortMappings {
+			add(m.Labels)
+		}
 	}
 	if a.Pod != nil {
-		return slices.ContainsFunc(a.Pod.Endpoints(), func(e Endpoint) bool { return isVIP(e.Labels) })
+		for _, e := range a.Pod.Endpoints() {
+			add(e.Labels)
+		}
 	}
-	return slices.ContainsFunc(a.PortDefinitions, func(p Port) bool { return isVIP(p.Labels) }) || a.Container != nil &&
-		slices.ContainsFunc(a.Container.PortMappings, func(m PortMapping) bool { return isVIP(m.Labels) })
+	slices.Sort(values)
+	return values
 }

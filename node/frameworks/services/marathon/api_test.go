@@ -220,3 +220,11 @@ func TestEventsAreReplayed(t *testing.T) {
 		t.Error("after() succeeded for an evicted event, want it to report that events were lost")
 	}
 }
+
+func TestWarningHeaderNamesInvalidVIPLabel(t *testing.T) {
+	body := `{"id":"a","cmd":"x","portDefinitions":[{"labels":{"VIP_0":"/a:80","VIP_1":"/a"}}]}`
+	got := send(newAPI(t), "POST /v2/apps", body).Header().Values("Warning")
+	if len(got) != 1 || !strings.Contains(got[0], `ignored a VIP label of /a: \"/a\" is not NAME:PORT`) {
+		t.Errorf("got %q", got)
+	}
+}

@@ -61,7 +61,7 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 		for id := range u.Services {
 			done.after[id] = s.App(id)
 		}
-		warnings = sharedServicePorts(s, done.after)
+		warnings = append(sharedServicePorts(s, done.after), invalidVIPLabels(done.after)...)
 		return nil
 	})
 	if err != nil {

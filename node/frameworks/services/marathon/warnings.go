@@ -9,6 +9,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
+	"muster/node/network/netmap"
 )
 
 // These limits keep the headers of a response below the 4 KiB that proxies such as nginx accept by default.
@@ -70,6 +71,22 @@ func sharedServicePorts(s *services.Scheduler, c services.Change) (texts []strin
 			if peer := s.ServicePortPeer(id, port); port != 0 && peer != "" {
 				texts = append(texts, fmt.Sprintf("service port %d of %s is also used by %s", port, id, peer))
 				break
+			}
+		}
+	}
+	return texts
+}
+
+// invalidVIPLabels returns a warning for each port label of c that cannot give a virtual IP. Such a label is not an
+// error, because Marathon and earlier releases accept it.
+func invalidVIPLabels(c services.Change) (texts []string) {
+	for _, id := range slices.Sorted(maps.Keys(c)) {
+		if c[id] == nil {
+			continue
+		}
+		for _, value := range c[id].VIPLabels() {
+			if _, _, err := netmap.ParseVIPLabel(value, "marathon"); err != nil {
+				texts = append(texts, fmt.Sprintf("ignored a VIP label of %s: %v", id, err))
 			}
 		}
 	}
