@@ -69,6 +69,7 @@ if [ "${1:-}" = amd64 ]; then
 fi
 if [ "${1:-}" = bench ]; then
 	need nginx-light sh -c 'command -v nginx'
+	need caddy sh -c 'command -v caddy'
 	need wrk sh -c 'command -v wrk'
 	need util-linux sh -c 'command -v taskset && command -v chrt'
 fi

@@ -1,0 +1,143 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"muster/deploy/e2e/cluster"
+	"muster/node/client"
+)
+
+const (
+	ingressPort, caddyPort, ingressBackendPort = 18080, 18081, 31080
+	ingressRounds                              = 5
+	ingressHost                                = "bench.test"
+)
+
+// ingressBackend runs nginx, which responds to every request with 1 KB from memory.
+var ingressBackend = fmt.Sprintf(`cat >nginx.conf <<E
+daemon off; master_process off; pid nginx.pid; events { worker_connections 1024; }
+http { access_log off; keepalive_requests 100000000;
+  client_body_temp_path t; proxy_temp_path t; fastcgi_temp_path t; uwsgi_temp_path t; scgi_temp_path t;
+  server { listen %d; return 200 %s; } }
+E
+exec nginx -e stderr -p . -c nginx.conf`, ingressBackendPort, strings.Repeat("x", 1024))
+
+// caddyfile gives Caddy a connection pool as large as the ingress's.
+const caddyfile = `{
+	admin off
+	auto_https off
+}
+http://%s:%d {
+	bind 127.0.0.1
+	reverse_proxy %s:%d {
+		transport http {
+			keepalive_idle_conns_per_host 256
+		}
+	}
+}
+`
+
+// ingressThroughput measures the ingress's requests per second relative to Caddy's, in alternating runs against the
+// same backend. wrk, the proxy and the backend share the machine's CPUs.
+func ingressThroughput(ctx context.Context, m *machine) (o outcome, err error) {
+	for _, tool := range []string{"nginx", "wrk", "caddy"} {
+		if _, err := exec.LookPath(tool); err != nil {
+			return o, cannot("%s is missing: run deploy/deps.sh bench", tool)
+		}
+	}
+	cfg := cluster.Config{Resources: plenty, Args: []string{
+		"--ingress", "--ingress-listen", "127.0.0.1",
+		"--ingress-http-port", strconv.Itoa(ingressPort), "--ingress-https-port", "18443",
+	}}
+	var ours, caddy []float64
+	err = withClusterOf(ctx, m, cfg, func(c *cluster.Cluster) error {
+		if err := runIngressBackend(ctx, c.Daemons[0]); err != nil {
+			return err
+		}
+		stop, err := startCaddy(ctx, c.Daemons[0])
+		if err != nil {
+			return err
+		}
+		defer stop()
+		for range ingressRounds {
+			a, errA := requestsPerSecond(ctx, ingressPort)
+			b, errB := requestsPerSecond(ctx, caddyPort)
+			if err := errors.Join(errA, errB); err != nil {
+				return err
+			}
+			ours, caddy, o.samples = append(ours, a), append(caddy, b), append(o.samples, a/b)
+		}
+		return nil
+	})
+	if err != nil {
+		return o, err
+	}
+	o.notes = []string{
+		fmt.Sprintf("%.0f requests/s through the ingress, %.0f through Caddy", median(ours), median(caddy)),
+	}
+	return o, nil
+}
+
+func runIngressBackend(ctx context.Context, d *cluster.Daemon) error {
+	c, err := d.Client(client.Config{})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return c.SendJSON(ctx, http.MethodPost, "/v2/apps", map[string]any{
+		"id": "/backend", "cmd": ingressBackend, "cpus": 2, "mem": 128, "requirePorts": true,
+		"portDefinitions": []any{map[string]any{"port": ingressBackendPort}},
+		"expose":          []any{map[string]any{"host": ingressHost}},
+	}, &struct{}{})
+}
+
+func startCaddy(ctx context.Context, d *cluster.Daemon) (stop func(), err error) {
+	config := filepath.Join(d.Dir, "Caddyfile")
+	text := fmt.Appendf(nil, caddyfile, ingressHost, caddyPort, d.IP, ingressBackendPort)
+	if err := os.WriteFile(config, text, 0o600); err != nil {
+		return nil, err
+	}
+	caddy := exec.CommandContext(ctx, "caddy", "run", "--config", config)
+	caddy.Env = []string{"HOME=" + d.Dir}
+	// The kernel shares CPU time between sessions, and the ingress proxy has its own.
+	caddy.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	return func() { _, _ = caddy.Process.Kill(), caddy.Wait() }, caddy.Start() // the error only reports the kill
+}
+
+var wrkRate = regexp.MustCompile(`Requests/sec:\s+([\d.]+)`)
+
+// requestsPerSecond waits until a proxy works, and then loads it over 64 connections.
+func requestsPerSecond(ctx context.Context, port int) (float64, error) {
+	url := fmt.Sprintf("http://127.0.0.1:%d/", port)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return 0, err
+	}
+	request.Host, request.Close = ingressHost, true
+	if err := cluster.Await(ctx, "a response from "+url, func() bool {
+		response, err := (&http.Client{Timeout: 10 * time.Second}).Do(request)
+		return err == nil && response.Body.Close() == nil && response.ContentLength == 1024
+	}); err != nil {
+		return 0, err
+	}
+	out, err := exec.CommandContext(ctx, "wrk", "-t1", "-c64", "-d4", "-H", "Host: "+ingressHost, url).CombinedOutput()
+	if err != nil {
+		return 0, fmt.Errorf("wrk: %w:\n%s", err, out)
+	}
+	rate := wrkRate.FindSubmatch(out)
+	if rate == nil || strings.Contains(string(out), "Non-2xx") || strings.Contains(string(out), "Socket errors") {
+		return 0, fmt.Errorf("some of wrk's requests failed:\n%s", out)
+	}
+	return strconv.ParseFloat(string(rate[1]), 64)
+}
