@@ -48,7 +48,8 @@ func echoService(t *testing.T, version, fields string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "echo.yaml")
 	text := fmt.Sprintf(`{id: /shop/web, instances: 2, cpus: 0.1, mem: 64, args: [python3, -c, %q], env: {VERSION: %s},
-  portDefinitions: [{name: http}], healthChecks: [{protocol: HTTP, intervalSeconds: 0.5, maxConsecutiveFailures: 0}], %s}`,
+  portDefinitions: [{name: http}],
+  healthChecks: [{protocol: HTTP, intervalSeconds: 0.5, maxConsecutiveFailures: 0}], %s}`,
 		echoServer, version, fields)
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
@@ -112,7 +113,8 @@ func echoText(response *http.Response, err error) string {
 func awaitEcho(t *testing.T, c *http.Client, url, want string) {
 	t.Helper()
 	got := ""
-	if err := cluster.Await(t.Context(), url, func() bool { got = echoText(c.Get(url)); return got == want }); err != nil {
+	responds := func() bool { got = echoText(c.Get(url)); return got == want }
+	if err := cluster.Await(t.Context(), url, responds); err != nil {
 		t.Fatalf("%v: got %q, want %q", err, got, want)
 	}
 }
@@ -184,7 +186,7 @@ func TestIngressFailsNoRequest_Long(t *testing.T) {
 		_, _ = m.cmd.Process.Kill(), m.cmd.Wait() // the error only reports the kill
 	}
 	awaitEcho(t, ingressClient(t, all[0], roots), "https://shop.test", "v2") // leaves an idle HTTP/2 connection
-	all[0].begin("--ingress", "--agent-api", "127.0.0.1:5052") // another argument for the proxy, which is then replaced
+	all[0].begin("--ingress", "--agent-api", "127.0.0.1:5052")               // another argument for the proxy, which is then replaced
 	all[1].begin()
 	await(t, "a new proxy", func() bool { return !slices.Contains([]string{"", first}, ingressPID(all[0])) })
 	c.CloseIdleConnections()
@@ -241,7 +243,8 @@ func TestIngressSharesCertificates_Long(t *testing.T) {
 	}
 	var saved struct{ Registry []byte }
 	parse(t, []byte(all[0].httpGet("/muster/v1/registry")), &saved)
-	if !bytes.Contains(saved.Registry, []byte("own.test")) || bytes.Contains(saved.Registry, []byte("cluster/own.test")) {
+	if !bytes.Contains(saved.Registry, []byte("own.test")) ||
+		bytes.Contains(saved.Registry, []byte("cluster/own.test")) {
 		t.Error("a snapshot must contain the service, but not its certificates")
 	}
 }
@@ -260,8 +263,9 @@ func writeSelfSigned(t *testing.T, base, host string) []byte {
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	keyDER, keyErr := x509.MarshalPKCS8PrivateKey(key)
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	private := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})
 	if err := errors.Join(err, keyErr, os.WriteFile(base+".crt", certificate, 0o600),
-		os.WriteFile(base+".key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), 0o600)); err != nil {
+		os.WriteFile(base+".key", private, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	return certificate
@@ -286,13 +290,15 @@ func startPebble(t *testing.T, dir string, serverRoot []byte, resolveTo string) 
 	}))
 	config := filepath.Join(dir, "pebble.json")
 	if err := os.WriteFile(config, fmt.Appendf(nil, `{"pebble": {"listenAddress": "%s:14000",
-		"managementListenAddress": "%[1]s:15000", "httpPort": 80, "tlsPort": 443, "retryAfter": {"authz": 1, "order": 1},
+		"managementListenAddress": "%[1]s:15000", "httpPort": 80, "tlsPort": 443,
+		"retryAfter": {"authz": 1, "order": 1},
 		"certificate": "%s/pebble.crt", "privateKey": "%[2]s/pebble.key", "keyAlgorithm": "ecdsa"}}`,
 		testAddress, dir), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var log bytes.Buffer
-	pebble := exec.Command(filepath.Join(clients, "pebble"), "-strict", "-config", config, "-dnsserver", l.Addr().String())
+	pebble := exec.Command(filepath.Join(clients, "pebble"), "-strict", "-config", config,
+		"-dnsserver", l.Addr().String())
 	pebble.Env, pebble.Stdout, pebble.Stderr = []string{"PEBBLE_VA_NOSLEEP=1", "PEBBLE_WFE_NONCEREJECT=0"}, &log, &log
 	if err := pebble.Start(); err != nil {
 		t.Fatalf("%v (make clients builds pebble)", err)
@@ -305,7 +311,8 @@ func startPebble(t *testing.T, dir string, serverRoot []byte, resolveTo string) 
 	c, root := ingressClient(t, &machine{address: testAddress}, serverRoot), ""
 	await(t, "pebble", func() bool {
 		root = echoText(c.Get("https://pebble.test:15000/roots/0"))
-		return strings.HasPrefix(root, "-----BEGIN") && strings.Contains(echoText(c.Get("https://pebble.test:14000/dir")), "newOrder")
+		return strings.HasPrefix(root, "-----BEGIN") &&
+			strings.Contains(echoText(c.Get("https://pebble.test:14000/dir")), "newOrder")
 	})
 	return []byte(root)
 }

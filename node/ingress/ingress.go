@@ -60,7 +60,8 @@ func New(cfg Config, log *slog.Logger) (*Ingress, error) {
 		return nil, err
 	}
 	i := &Ingress{cfg: cfg.Proxy, process: companion.New(companion.Config{
-		Dir: cfg.Proxy.MapDir, Name: ProcessName, Args: []string{Command, string(argument)}, Detach: cfg.Detach, Log: log,
+		Dir: cfg.Proxy.MapDir, Name: ProcessName, Args: []string{Command, string(argument)},
+		Detach: cfg.Detach, Log: log,
 	})}
 	cfg.Certificates.Dir = cfg.Proxy.Dir
 	cfg.Certificates.Listening = func() bool { return slices.Contains(i.proxyStatus().Ports, i.cfg.HTTPPort) }
@@ -80,14 +81,15 @@ func (i *Ingress) Run(ctx context.Context) {
 func (i *Ingress) Status() Status {
 	p := i.proxyStatus()
 	hosts, problems := i.syncer.Status()
-	s := Status{Process: i.process.Status(), Ports: p.Ports, Certificates: hosts, Problems: append(p.Problems, problems...)}
+	problems = append(p.Problems, problems...)
+	s := Status{Process: i.process.Status(), Ports: p.Ports, Certificates: hosts, Problems: problems}
 	if s.Process.Error != "" {
 		s.Problems = append(s.Problems, s.Process.Error)
 	}
 	return s
 }
 
-// proxyStatus returns what the proxy has reported, or nothing if it is not running.
+// proxyStatus returns the proxy's own status, which is empty if it is not running.
 func (i *Ingress) proxyStatus() (s proxy.Status) {
 	if !i.process.Status().Running {
 		return s

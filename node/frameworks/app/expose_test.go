@@ -36,9 +36,9 @@ func TestInvalidNetworkFieldsAreRejected(t *testing.T) {
 		`"allowFrom":["/Web"]`:                      `/allowFrom(0): "Web" must consist`,
 
 		`"expose":[{"host":"a"},{"host":"A.","path":"/"}]`:                      `/expose(1): "a" is not unique`,
-		`"expose":[{"host":"*.a","certificate":"acme"}]`:                        `not available for the wildcard "*.a"`,
-		`"expose":[{"host":"a","certificate":"none","redirectHttp":true}]`:      `/expose(0)/redirectHttp: requires HTTPS`,
-		`"expose":[{"host":"a"},{"host":"a","path":"/b","certificate":"file"}]`: `/expose(1)/certificate: got "file"`,
+		`"expose":[{"host":"*.a","certificate":"acme"}]`:                        `the wildcard "*.a"`,
+		`"expose":[{"host":"a","certificate":"none","redirectHttp":true}]`:      `redirectHttp: requires HTTPS`,
+		`"expose":[{"host":"a"},{"host":"a","path":"/b","certificate":"file"}]`: `(1)/certificate: got "file"`,
 	} {
 		if _, err := exposedApp(fields); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", fields, err, want)

@@ -83,7 +83,8 @@ func (v *violations) httpRoute(at string, e Expose) {
 		v.add(at+"/host", "got %s, expected a DNS name such as shop.example.org or *.example.org", quote(e.Host))
 	}
 	reserved := func(r rune) bool { return strings.ContainsRune("?#%* ", r) || !unicode.IsPrint(r) }
-	if e.Path != "" && (path.Clean("/"+e.Path) != e.Path || len(e.Path) > maxPath || strings.ContainsFunc(e.Path, reserved)) {
+	clean := path.Clean("/"+e.Path) == e.Path
+	if e.Path != "" && (!clean || len(e.Path) > maxPath || strings.ContainsFunc(e.Path, reserved)) {
 		v.add(at+"/path", "got %s, expected a path prefix such as /api, without wildcards, escapes or a query",
 			quote(e.Path))
 	}

@@ -59,13 +59,15 @@ type leader struct {
 func newLeader(t *testing.T, hosts map[string]route.CertificateSource) *leader {
 	l, state := &leader{t: t, hosts: hosts, authority: newAuthority(t, "first")}, registry.NewState()
 	l.Store = NewStore(func() (Cluster, error) {
-		return Cluster{state.Entries(StoreName), l.hosts, l.authority, func(peer string) bool { return peer != l.removed }}, nil
+		isIngress := func(peer string) bool { return peer != l.removed }
+		return Cluster{state.Entries(StoreName), l.hosts, l.authority, isIngress}, nil
 	}, func(_ context.Context, op *registry.Op) error { l.writes++; return state.Apply(op) })
 	return l
 }
 
 func member(peer string) Member {
-	return Member{Peer: peer, Trusted: peer != "worker", MayUse: func(host string) bool { return host != "leader.mesos" }}
+	mayUse := func(host string) bool { return host != "leader.mesos" }
+	return Member{Peer: peer, Trusted: peer != "worker", MayUse: mayUse}
 }
 
 func (l *leader) sync(peer string, r Request) Response {
@@ -99,7 +101,7 @@ func TestClusterCertificatesAreSharedAndRenewed(t *testing.T) {
 		if !l.served("b", "x.a.test").Leaf.Equal(first) || l.served("b", "b.test") != nil {
 			t.Error("the second node must get the same certificate, and none for b.test")
 		}
-		if r := l.sync("b", Request{Have: l.sync("b", Request{}).Digest}); r.Bundle != nil || l.writes != 1 {
+		if r := l.sync("b", Request{Have: l.sync("b", Request{}).Digest}); r.Bundle != nil || l.writes != 2 { // one for each node
 			t.Errorf("without changes: %d writes, bundle sent: %t", l.writes, r.Bundle != nil)
 		}
 		time.Sleep(61 * day)
@@ -135,6 +137,27 @@ func TestWorkerGetsAndUploadsNoPublicCertificate(t *testing.T) {
 	}
 }
 
+func TestAccountKeyIsReplacedAfterRemovalAndRotation(t *testing.T) {
+	for name, change := range map[string]func(*leader){
+		"removal":  func(l *leader) { l.removed = "stolen" },
+		"rotation": func(l *leader) { l.authority = newAuthority(t, "rotated") },
+	} {
+		l := newLeader(t, map[string]route.CertificateSource{"a.test": "auto"})
+		order := Request{Directory: "ca", CanOrder: true}
+		before := l.sync("stolen", Request{Directory: "ca", Ordered: map[string]string{"a.test": newPair(t, "a.test")}})
+		if r := l.sync("a", order); r.Order != "" || r.Bundle.Thumbprint != before.Bundle.Thumbprint {
+			t.Errorf("before the %s: the account key changed, or %q was ordered", name, r.Order)
+		}
+		change(l)
+		if r := l.sync("a", order); r.Order != "a.test" || r.Bundle.Thumbprint == before.Bundle.Thumbprint {
+			t.Errorf("after the %s: want a new account key and a new order", name)
+		}
+		if got := l.served("a", "a.test").Source; got != route.ACMECertificate {
+			t.Errorf("after the %s: the %s certificate is served while the order runs", name, got)
+		}
+	}
+}
+
 func TestOrdersAreAssignedOnceAndPaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLeader(t, map[string]route.CertificateSource{
@@ -147,7 +170,8 @@ func TestOrdersAreAssignedOnceAndPaced(t *testing.T) {
 			assigned = append(assigned, l.sync("a", order).Order, l.sync("b", order).Order)
 			time.Sleep(time.Minute)
 		}
-		if got := strings.Fields(strings.Join(assigned, " ")); !slices.Equal(got, slices.Repeat([]string{"a.test"}, 5)) {
+		got := strings.Fields(strings.Join(assigned, " "))
+		if !slices.Equal(got, slices.Repeat([]string{"a.test"}, 5)) {
 			t.Errorf("orders in the first hour: %v, want five for a.test", got)
 		}
 		l.sync("a", Request{Directory: "staging", Ordered: map[string]string{"a.test": newPair(t, "a.test")}})
@@ -166,7 +190,8 @@ func TestOrdersAreAssignedOnceAndPaced(t *testing.T) {
 func TestSyncerSharesFilesAndKeepsThemWithoutLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLeader(t, map[string]route.CertificateSource{"a.test": "file"})
-		m := &netmap.Map{Services: map[string]*netmap.Service{"a": {Routes: []route.Route{{Host: "a.test", Certificate: "file"}}}}}
+		routes := []route.Route{{Host: "a.test", Certificate: "file"}}
+		m := &netmap.Map{Services: map[string]*netmap.Service{"a": {Routes: routes}}}
 		start := func(peer, dir, files string, leaderErr error) (s *Syncer, stop func()) {
 			s = NewSyncer(Config{
 				Dir: dir, FileDir: files, Listening: func() bool { return true },

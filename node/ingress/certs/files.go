@@ -33,7 +33,8 @@ func readFiles(dir string, previous map[string]string) (files map[string]string,
 			text, problems = previous[name], append(problems, fmt.Errorf("%s: %w", filepath.Join(dir, e.Name()), err))
 		}
 		if size += len(text); size > MaxFileBytes {
-			return files, append(problems, fmt.Errorf("%s and later files are ignored: %s has more than %d KiB of certificates",
+			return files, append(problems, fmt.Errorf(
+				"%s and later files are ignored: %s has more than %d KiB of certificates",
 				e.Name(), dir, MaxFileBytes>>10))
 		}
 		if text != "" {

@@ -20,12 +20,14 @@ import (
 // StoreName is the registry store that holds the certificates.
 const StoreName = "ingress"
 
-// Keys of the stored entries. All values except the account key are chains with their private keys, in PEM form.
+// Keys of the stored entries. Certificates are stored as chains with their private keys, in PEM form.
 const (
-	accountKey  = "account"  // the ACME account key, in SEC 1 form
-	fileKeys    = "file/"    // then the uploading node, a slash and the file's name
-	acmeKeys    = "acme/"    // then a digest of the directory URL, a slash and the host
-	clusterKeys = "cluster/" // then the host
+	accountKey   = "account"   // the ACME account key, in SEC 1 form
+	holderKeys   = "holder/"   // then a node that has had access to the keys
+	authorityKey = "authority" // the certificate of the cluster's CA when the account key was created
+	fileKeys     = "file/"     // then the uploading node, a slash and the file's name
+	acmeKeys     = "acme/"     // then a digest of the directory URL and the account key, a slash and the host
+	clusterKeys  = "cluster/"  // then the host
 )
 
 const (
@@ -33,12 +35,12 @@ const (
 	maxOrderInterval = time.Hour
 )
 
-// Request is what an ingress node sends to the leader.
+// Request is an ingress node's request to the leader.
 type Request struct {
 	Have      string            `json:"have,omitempty"`      // Response.Digest of the node's current bundle
 	Files     map[string]string `json:"files,omitempty"`     // all of the operator's certificates on the node, by name
 	Directory string            `json:"directory,omitempty"` // the node's ACME CA
-	CanOrder  bool              `json:"can_order,omitempty"` // whether the node asks for a host to order a certificate for
+	CanOrder  bool              `json:"can_order,omitempty"` // the node is ready to order a certificate
 	Ordered   map[string]string `json:"ordered,omitempty"`   // new certificates from Directory, by host
 }
 
@@ -101,7 +103,7 @@ func (s *Store) Sync(ctx context.Context, from Member, r Request) (Response, err
 		r = Request{Have: r.Have}
 	}
 	u := update{Cluster: c, now: time.Now()}
-	if err := u.apply(from.Peer, r); err != nil {
+	if err := u.apply(from, r); err != nil {
 		return Response{}, err
 	}
 	if len(u.writes) > 0 {
@@ -134,7 +136,8 @@ func bundleFor(m Member, entries map[string][]byte) (b Bundle, err error) {
 	b.PEM = map[string]string{}
 	for key, value := range entries {
 		host, fromCluster := strings.CutPrefix(key, clusterKeys)
-		if fromCluster && m.MayUse(host) || !fromCluster && m.Trusted && key != accountKey {
+		public := strings.HasPrefix(key, fileKeys) || strings.HasPrefix(key, acmeKeys)
+		if fromCluster && m.MayUse(host) || public && m.Trusted {
 			b.PEM[key] = string(value)
 		}
 	}
@@ -155,7 +158,7 @@ func (s *Store) assignOrder(c Cluster, directory string, now time.Time) string {
 	}
 	maps.DeleteFunc(s.orders, func(_ string, p orderPace) bool { return now.Sub(p.next) > maxOrderInterval })
 	for _, host := range slices.Sorted(maps.Keys(c.Hosts)) {
-		key, source := acmeKey(directory, host), c.Hosts[host]
+		key, source := c.acmeKey(directory, host), c.Hosts[host]
 		covers := func(leaf *x509.Certificate) bool { return leaf.VerifyHostname(host) == nil }
 		if !source.AllowsACME() || strings.HasPrefix(host, "*.") || now.Before(s.orders[key].next) ||
 			source != route.ACMECertificate && slices.ContainsFunc(files, covers) {
@@ -170,9 +173,10 @@ func (s *Store) assignOrder(c Cluster, directory string, now time.Time) string {
 	return ""
 }
 
-// acmeKey includes the directory, so that a change from a staging CA to a production CA causes new orders.
-func acmeKey(directory, host string) string {
-	digest := sha256.Sum256([]byte(directory))
+// acmeKey changes with the directory and the account key, so that a change of either causes new orders. The earlier
+// certificates stay in use until those orders have succeeded.
+func (c Cluster) acmeKey(directory, host string) string {
+	digest := sha256.Sum256(append([]byte(directory), c.Entries[accountKey]...))
 	return fmt.Sprintf("%s%x/%s", acmeKeys, digest[:4], host)
 }
 
@@ -204,23 +208,19 @@ func (u *update) set(key string, value []byte) {
 	}
 }
 
-func (u *update) apply(peer string, r Request) error {
-	if u.Entries[accountKey] == nil { // also without ACME, so that all proxies have the thumbprint before any order
-		key, err := newKey()
-		if err != nil {
-			return err
-		}
-		der, err := x509.MarshalECPrivateKey(key)
-		if err != nil {
-			return err
-		}
-		u.set(accountKey, der)
+func (u *update) apply(from Member, r Request) error {
+	peer := from.Peer
+	if from.Trusted {
+		u.set(holderKeys+peer, []byte{1})
+	}
+	if err := u.updateAccountKey(); err != nil {
+		return err
 	}
 	for name, text := range r.Files {
 		u.set(fileKeys+peer+"/"+name, []byte(text))
 	}
 	for host, text := range r.Ordered {
-		u.set(acmeKey(r.Directory, host), []byte(text))
+		u.set(u.acmeKey(r.Directory, host), []byte(text))
 	}
 	for key := range u.Entries {
 		if u.obsolete(key, peer, r.Files) {
@@ -228,6 +228,33 @@ func (u *update) apply(peer string, r Request) error {
 		}
 	}
 	return u.issue()
+}
+
+// updateAccountKey creates the ACME account key, also without ACME, so that all proxies have its thumbprint before the
+// first order. The proxies respond to every challenge for that key. It is therefore replaced when a node that may have
+// it stops being an ingress node, and when the cluster's CA is rotated.
+func (u *update) updateAccountKey() error {
+	replace := !slices.Equal(u.Entries[authorityKey], u.Authority.PEM())
+	for key := range u.Entries {
+		if holder, ok := strings.CutPrefix(key, holderKeys); ok && !u.IsIngress(holder) {
+			u.set(key, nil)
+			replace = true
+		}
+	}
+	if !replace && u.Entries[accountKey] != nil {
+		return nil
+	}
+	key, err := newKey()
+	if err != nil {
+		return err
+	}
+	der, err := x509.MarshalECPrivateKey(key)
+	if err != nil {
+		return err
+	}
+	u.set(accountKey, der)
+	u.set(authorityKey, u.Authority.PEM())
+	return nil
 }
 
 // obsolete reports whether an entry should be deleted. An ACME certificate stays until it expires, because CAs limit

@@ -32,7 +32,7 @@ type Config struct {
 	FileDir string // holds the operator's certificates [none]
 	ACME    ACME
 
-	Map       func() (*netmap.Map, <-chan struct{})            // returns the map, and a channel that is closed on change
+	Map       func() (*netmap.Map, <-chan struct{})            // see network.Local
 	Sync      func(context.Context, Request) (Response, error) // calls the leader's Store
 	Listening func() bool                                      // reports whether the proxy can respond to challenges
 }
@@ -71,7 +71,7 @@ func NewSyncer(cfg Config, log *slog.Logger) *Syncer {
 	}}
 }
 
-// Status returns the certificates of the exposed hosts, and what currently goes wrong.
+// Status returns the certificates of the exposed hosts, and the current problems.
 func (s *Syncer) Status() (hosts []HostStatus, problems []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -211,7 +211,7 @@ func (s *Syncer) write() error {
 
 func (s *Syncer) updateStatus(errs []error) {
 	if s.restricted && s.cfg.ACME.Directory != "" {
-		errs = append(errs, errors.New("a node with the role worker cannot use ACME: use the role any, voter or gateway"))
+		errs = append(errs, errors.New("a worker cannot use ACME: use the node role any, voter or gateway"))
 	}
 	var status []HostStatus
 	for _, host := range slices.Sorted(maps.Keys(s.hosts)) {
@@ -236,7 +236,7 @@ func (s *Syncer) updateStatus(errs []error) {
 	s.status, s.problems = status, problems
 }
 
-// hostProblem returns what is wrong with a host's certificate c, or nil.
+// hostProblem returns the problem with a host's certificate c, or nil.
 func (s *Syncer) hostProblem(host string, c *Certificate) error {
 	source, now := s.hosts[host], time.Now()
 	settled := c != nil && c.Source != route.ClusterCertificate && !renewalDue(c.Leaf, now)
@@ -256,7 +256,8 @@ func (s *Syncer) hostProblem(host string, c *Certificate) error {
 		c = file
 	}
 	if now.After(c.Leaf.NotAfter) {
-		return fmt.Errorf("the %s certificate for %s expired on %s", c.Source, host, c.Leaf.NotAfter.Format(time.DateOnly))
+		return fmt.Errorf("the %s certificate for %s expired on %s", c.Source, host,
+			c.Leaf.NotAfter.Format(time.DateOnly))
 	}
 	return nil
 }

@@ -137,7 +137,8 @@ func (t routeTransport) RoundTrip(r *http.Request) (response *http.Response, err
 	if t.route.H2C && r.Header.Get("Upgrade") == "" {
 		transport = t.proxy.h2c
 	}
-	safe := r.Body == nil && (r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions)
+	safe := r.Body == nil &&
+		(r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions)
 	err = t.proxy.tryBackends(r.Context(), t.route.key(), func(b *backend) (retry bool, err error) {
 		out, url := *r, *r.URL
 		out.URL, url.Host = &url, b.address
@@ -155,7 +156,7 @@ func (t routeTransport) RoundTrip(r *http.Request) (response *http.Response, err
 	return response, err
 }
 
-// requestBody lends a client's request body to one attempt. The transport closes the body when an attempt fails, but
+// requestBody wraps a client's request body for one attempt. The transport closes the body when an attempt fails, but
 // the next attempt can use it if nothing was read.
 type requestBody struct {
 	from     io.ReadCloser

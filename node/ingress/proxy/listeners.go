@@ -17,7 +17,7 @@ import (
 // StatusFile is the name of the file in Config.Dir that holds the proxy's Status.
 const StatusFile = "status.json"
 
-// Status is what the proxy reports to the daemon.
+// Status is the proxy's report to the daemon.
 type Status struct {
 	Ports    []uint16 `json:"ports"`              // the ports that the proxy listens on
 	Problems []string `json:"problems,omitempty"` // such as a port that is in use

@@ -81,7 +81,7 @@ func New(cfg Config, sockets Sockets, logger *slog.Logger) *Proxy {
 	}
 	p.table.Store(&table{})
 	p.certificates.Store(&certs.Set{})
-	p.tls = &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}, GetCertificate: p.certificate}
+	p.tls = &tls.Config{NextProtos: []string{"h2", "http/1.1"}, GetCertificate: p.certificate}
 	p.server = &http.Server{
 		Handler: p, Protocols: &http.Protocols{}, ErrorLog: p.debugLog, ConnState: p.countConnection,
 		ReadHeaderTimeout: readHeaderTimeout, IdleTimeout: clientIdleTimeout, MaxHeaderBytes: maxHeaderBytes,

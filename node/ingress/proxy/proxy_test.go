@@ -133,7 +133,8 @@ func TestRequestsAreRetriedOnlyWhenSafe(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	})
 	for _, h2c := range []bool{false, true} {
-		r := newRig(t, service(netmap.Route{Host: "refused.test", H2C: h2c}, refusingBackend(t), refusingBackend(t), good),
+		r := newRig(t,
+			service(netmap.Route{Host: "refused.test", H2C: h2c}, refusingBackend(t), refusingBackend(t), good),
 			service(netmap.Route{Host: "crash.test", H2C: h2c}, crashing, good))
 		for _, c := range []struct{ method, host, body, want string }{
 			{http.MethodPost, "refused.test", " order", "200 good order"},
@@ -178,7 +179,8 @@ func TestBidirectionalStreamWithTrailers(t *testing.T) {
 		}
 		w.Header().Set(http.TrailerPrefix+"Grpc-Status", "0")
 	})
-	r := newRig(t, service(netmap.Route{Host: "grpc.test", H2C: true}, echo), service(netmap.Route{Host: "a.test"}, echo))
+	r := newRig(t, service(netmap.Route{Host: "grpc.test", H2C: true}, echo),
+		service(netmap.Route{Host: "a.test"}, echo))
 	for _, c := range []struct {
 		url, backend string
 		enable       func(*http.Protocols, bool)
@@ -190,7 +192,8 @@ func TestBidirectionalStreamWithTrailers(t *testing.T) {
 	} {
 		body, send := io.Pipe()
 		go fmt.Fprintln(send, 0)
-		response, err := r.newClient(func(p *http.Protocols) { c.enable(p, true) }).Post(c.url, "application/grpc", body)
+		client := r.newClient(func(p *http.Protocols) { c.enable(p, true) })
+		response, err := client.Post(c.url, "application/grpc", body)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -268,7 +271,8 @@ func TestPlainTCP(t *testing.T) {
 		}
 	}()
 	r := newRig(t)
-	r.setMap(service(netmap.Route{Listen: 5432}, refusingBackend(t), backendAt(l.Addr())), service(netmap.Route{Listen: 5050}))
+	r.setMap(service(netmap.Route{Listen: 5432}, refusingBackend(t), backendAt(l.Addr())),
+		service(netmap.Route{Listen: 5050}))
 	want := `{"ports":[80,443,5432],"problems":["cannot expose TCP port 5050: the node itself uses it"]}`
 	await(t, want, func() bool { return r.status() == want })
 	c, err := net.Dial("tcp", r.sockets.address(5432))

@@ -89,7 +89,8 @@ func newRig(t *testing.T, services ...*netmap.Service) *rig {
 // startProxy returns a function that drains the proxy and waits for it.
 func (r *rig) startProxy() (stop func()) {
 	p := New(Config{
-		MapDir: r.dir, Dir: r.dir, Address: netip.IPv6Unspecified(), HTTPPort: 80, HTTPSPort: 443, Reserved: []uint16{5050},
+		MapDir: r.dir, Dir: r.dir, Address: netip.IPv6Unspecified(), HTTPPort: 80, HTTPSPort: 443,
+		Reserved: []uint16{5050},
 	}, r.sockets, slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
@@ -126,7 +127,8 @@ func (r *rig) newClient(protocols func(*http.Protocols)) *http.Client {
 	protocols(transport.Protocols)
 	r.t.Cleanup(transport.CloseIdleConnections)
 	return &http.Client{
-		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Transport:     transport,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
 
