@@ -1,0 +1,139 @@
+package e2e
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"muster/isolate/isolatetest"
+)
+
+// lookupLoop makes a task append one line of results to the file "lookups" in its sandbox, over and over.
+const lookupLoop = `while :; do
+  line=
+  for name in db 0.db.shop.muster db-shop.marathon.mesos shop1 master.mesos; do
+    set -- $(getent ahostsv4 $name); line="$line ${1:-FAILED}"
+  done
+  echo $line >>lookups; sleep 0.05
+done`
+
+func TestNamesResolveAcrossSitesDuringFailures_Long(t *testing.T) { resolveAcrossSites(t, false) }
+
+func TestWorkerOfLargeClusterResolvesAcrossSites_Long(t *testing.T) { resolveAcrossSites(t, true) }
+
+// resolveAcrossSites runs two shops that have the same private address. A task in the second one must keep resolving
+// the first one's service to cluster addresses while its daemon, its muster-net and the leader fail.
+func resolveAcrossSites(t *testing.T, largeCluster bool) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	dir := t.TempDir()
+	wan(t)
+	all := []*machine{newMachine(t, dir, "office", "198.18.0.1")}
+	for i, name := range []string{"shop1", "shop2"} {
+		m := unplugged(t, dir, name, "192.168.1.2")
+		nat := router(t, dir, name+"-nat", fmt.Sprintf("198.18.0.%d/24", 11+i))
+		m.plug("eth0", m.address+"/24", "192.168.1.1", nat, "lan")
+		all = append(all, m)
+	}
+	office, shop := all[0], all[2]
+	foundCluster(t, all[:1])
+	if settle(t, all[:1]); largeCluster {
+		// For ten minutes after a restart, the leader assumes that the cluster still has its previous size.
+		office.kill()
+		size := filepath.Join(office.dir, "identity", "heard.json")
+		if err := os.WriteFile(size, []byte(`{"size":40}`), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		office.begin()
+		settle(t, all[:1])
+	}
+	for _, m := range all[1:] {
+		var join struct{ Token string }
+		parse(t, office.must("token", "create", "--role", "worker", "-o", "json"), &join)
+		m.runLocal("join", join.Token)
+		m.begin()
+	}
+	settle(t, all)
+	services := map[string]struct{ node, cmd string }{"db": {"shop1", "sleep 1000"}, "web": {"shop2", lookupLoop}}
+	for id, s := range services {
+		file := filepath.Join(dir, id+".json")
+		text := fmt.Sprintf(`{"id":"/shop/%s","cmd":%q,"cpus":0.1,"mem":32,"constraints":[["hostname","IS",%q]]}`,
+			id, s.cmd, s.node)
+		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		office.must("service", "run", file)
+	}
+
+	var file string
+	await(t, "the task's first lookups", func() bool {
+		found, err := filepath.Glob(filepath.Join(shop.dir, "agent/slaves/*/frameworks/*/executors/*/runs/latest/lookups"))
+		if err == nil && len(found) > 0 {
+			file = found[0]
+		}
+		return file != ""
+	})
+	results := func() []string {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		lines := strings.Split(string(text), "\n")
+		return lines[:len(lines)-1]
+	}
+	var first int
+	await(t, "all names to resolve to reachable addresses", func() bool {
+		lines := results()
+		first = len(lines) - 1
+		return first >= 0 && !strings.Contains(lines[first], "FAILED") &&
+			!strings.Contains(servicePart(lines[first]), "192.168.")
+	})
+	want := servicePart(results()[first])
+	got := strings.Fields(want)
+	if !netip.MustParsePrefix("10.192.0.0/10").Contains(netip.MustParseAddr(got[0])) ||
+		got[0] == got[1] || got[1] != got[2] || got[1] != got[3] {
+		t.Fatalf("got %s, want a virtual IP and then three times the cluster address of shop1", want)
+	}
+	expectLookups := func(situation string) {
+		t.Helper()
+		until := len(results()) + 5
+		await(t, "lookups "+situation, func() bool { return len(results()) >= until })
+		for _, line := range results()[first:] {
+			if strings.Contains(line, "FAILED") || servicePart(line) != want {
+				t.Fatalf("%s: got %s, want %s and a master", situation, line, want)
+			}
+		}
+	}
+	awaitDelegation := func() {
+		t.Helper()
+		await(t, "muster-net to answer queries", func() bool {
+			delegated, err := shop.daemon.Metric(t.Context(), "dns/delegated")
+			return err == nil && delegated == 1
+		})
+	}
+	awaitDelegation()
+	await(t, "the records to be saved", func() bool {
+		saved, err := os.ReadFile(filepath.Join(shop.dir, "cluster-network", "dns-records.json"))
+		return err == nil && strings.Contains(string(saved), `"master.mesos."`)
+	})
+
+	for _, m := range all {
+		m.kill()
+	}
+	expectLookups("without any daemon")
+	shop.begin()
+	awaitDelegation()
+	expectLookups("without a leader")
+	if err := shop.Kill("muster-net"); err != nil {
+		t.Fatal(err)
+	}
+	expectLookups("after a crash of muster-net, from the records on disk")
+}
+
+// servicePart returns a line of lookupLoop without the result for master.mesos, which has several addresses.
+func servicePart(line string) string { return line[:strings.LastIndexByte(line, ' ')] }
