@@ -10,6 +10,7 @@ import (
 	"muster/node/admin"
 	"muster/node/api"
 	"muster/node/api/browse"
+	"muster/node/network/diagnose"
 	"muster/node/peers"
 	"muster/offers/acl"
 	"muster/p2p/identity"
@@ -31,6 +32,9 @@ func (n *Node) reports() map[string]http.Handler {
 		"POST " + imagesPath + "/prune":   http.HandlerFunc(n.pruneImages),
 		"GET " + disksPath:                peers.Report(func(url.Values) (any, error) { return n.disksView(), nil }),
 		"POST " + disksPath + "/accept":   http.HandlerFunc(n.acceptVolume),
+		"GET " + diagnose.StatusPath:      peers.Report(n.networkStatusView),
+		"GET " + diagnose.ServicesPath:    peers.Report(n.networkServicesView),
+		"POST " + diagnose.ProbePath:      http.HandlerFunc(n.probeNetwork),
 		"GET " + historyPath:              http.HandlerFunc(n.usageHistory),
 		// This endpoint is deliberately not a Report. Reports can be queried on all nodes at once, which would make
 		// every node fetch the leader's view.
@@ -75,8 +79,9 @@ func (n *Node) musterHandlers() map[string]http.Handler {
 	}
 	prune := "POST " + imagesPath + "/prune"
 	out[prune] = n.requireAction(acl.PruneImages, out[prune])
-	accept := "POST " + disksPath + "/accept"
-	out[accept] = n.requireAction(acl.ManageCluster, out[accept])
+	for _, pattern := range []string{"POST " + disksPath + "/accept", "POST " + diagnose.ProbePath} {
+		out[pattern] = n.requireAction(acl.ManageCluster, out[pattern])
+	}
 	for pattern, h := range n.leader.ForOperators() {
 		out[pattern] = n.requireAction(acl.ManageCluster, h)
 	}

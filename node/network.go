@@ -29,7 +29,8 @@ type clusterNetwork struct {
 	ingress  *ingress.Ingress // nil unless this is an ingress node
 	paths    *paths.Paths     // nil if the cluster network is off
 	key      []byte           // the tunnel's public key
-	removed  chan struct{}    // closed when the node has been removed from the cluster
+	firewall firewallCache
+	removed  chan struct{} // closed when the node has been removed from the cluster
 }
 
 func (n *Node) newClusterNetwork() (*clusterNetwork, error) {

@@ -13,6 +13,7 @@ import (
 	"muster/cmd/muster/doctor"
 	"muster/cmd/muster/job"
 	"muster/cmd/muster/migrate"
+	"muster/cmd/muster/network"
 	"muster/cmd/muster/resources"
 	"muster/cmd/muster/service"
 	"muster/cmd/muster/settings"
@@ -53,7 +54,7 @@ Run a command:            muster run -- echo hello`,
 		&cobra.Group{ID: "ask", Title: "Inspect a cluster:"},
 	)
 	c.AddCommand(versionCommand(), manualCommand(), ingressProxyCommand())
-	for _, commands := range [][]*cobra.Command{daemon.Commands(), cluster.Commands(), resources.Commands(), tasks.Commands(), service.Commands(), job.Commands(), simulate.Commands(), {doctor.Command(), top.Command(), migrate.Command()}} {
+	for _, commands := range [][]*cobra.Command{daemon.Commands(), cluster.Commands(), resources.Commands(), tasks.Commands(), service.Commands(), job.Commands(), simulate.Commands(), {doctor.Command(), network.Command(), top.Command(), migrate.Command()}} {
 		c.AddCommand(commands...)
 	}
 	complete.Add(c)

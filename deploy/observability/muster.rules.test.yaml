@@ -22,6 +22,19 @@ tests:
       - {series: 'muster_registrar_stalled_secs{job="muster", instance="a"}', values: 0x100 4 0x300}
       - {series: 'muster_snapshots_overdue_secs{job="muster", instance="a"}', values: 0x400}
       - {series: 'muster_slave_disk_unusable{job="muster", instance="a"}', values: 0x100 1x4 0x300}
+      - {series: 'muster_network_enabled{job="muster", instance="a"}', values: 1x400}
+      - {series: 'muster_network_tunnel_running{job="muster", instance="a"}', values: 1x100 0x2 1x300}
+      - {series: 'muster_network_rules_failing{job="muster", instance="a"}', values: 0x400}
+      - {series: 'muster_network_map_current{job="muster", instance="a"}', values: 1x200 0x4 1x200}
+      - {series: 'muster_network_peers_unreachable{job="muster", instance="a"}', values: 0x100 1x8 0x300}
+      - {series: 'muster_ingress_enabled{job="muster", instance="a"}', values: 1x400}
+      - {series: 'muster_ingress_running{job="muster", instance="a"}', values: 1x100 0x2 1x300}
+      - {series: 'muster_ingress_services_exposed{job="muster", instance="a"}', values: 2x400}
+      - {series: 'muster_network_enabled{job="muster", instance="b"}', values: 0x400}
+      - {series: 'muster_network_tunnel_running{job="muster", instance="b"}', values: 0x400}
+      - {series: 'muster_network_map_current{job="muster", instance="b"}', values: 0x400}
+      - {series: 'muster_ingress_enabled{job="muster", instance="b"}', values: 0x400}
+      - {series: 'muster_ingress_running{job="muster", instance="b"}', values: 0x400}
     promql_expr_test:
       - expr: count_over_time(ALERTS{alertstate="firing"}[100m])
         eval_time: 100m
@@ -50,6 +63,19 @@ tests:
       - {series: 'muster_jobs_scheduler_failing{job="muster", instance="a"}', values: 1x40}
       - {series: 'muster_services_quarantined{job="muster", instance="a"}', values: 1x40}
       - {series: 'muster_jobs_quarantined{job="muster", instance="a"}', values: 0x40}
+      - {series: 'muster_network_enabled{job="muster", instance="a"}', values: 1x40}
+      - {series: 'muster_network_tunnel_running{job="muster", instance="a"}', values: 0x40}
+      - {series: 'muster_network_map_current{job="muster", instance="a"}', values: 0x40}
+      - {series: 'muster_network_range_clashes{job="muster", instance="a"}', values: 0x40}
+      - {series: 'muster_network_firewall_blocks{job="muster", instance="a"}', values: 1x40}
+      - {series: 'muster_network_map_omissions{job="muster", instance="a"}', values: 0x40}
+      - {series: 'muster_network_peers_unreachable{job="muster", instance="a"}', values: 1x40}
+      - {series: 'muster_ingress_enabled{job="muster", instance="a"}', values: 1x40}
+      - {series: 'muster_ingress_running{job="muster", instance="a"}', values: 0x40}
+      - {series: 'muster_ingress_problems{job="muster", instance="a"}', values: 0x40}
+      - {series: 'muster_ingress_certificates_expiring{job="muster", instance="a"}', values: 1x40}
+      - {series: 'muster_ingress_enabled{job="muster-far", instance="y"}', values: 0x40}
+      - {series: 'muster_ingress_services_exposed{job="muster-far", instance="y"}', values: 1x40}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 10m
@@ -69,6 +95,13 @@ tests:
           - {labels: '{alertname="MusterRegistrySlow"}', value: 1}
           - {labels: '{alertname="MusterRegistryStalled"}', value: 1}
           - {labels: '{alertname="MusterSnapshotOverdue"}', value: 1}
+          - {labels: '{alertname="MusterNetworkDown"}', value: 1}
+          - {labels: '{alertname="MusterNetworkMapStale"}', value: 1}
+          - {labels: '{alertname="MusterNetworkMisconfigured"}', value: 1}
+          - {labels: '{alertname="MusterPeersUnreachable"}', value: 1}
+          - {labels: '{alertname="MusterIngressDown"}', value: 1}
+          - {labels: '{alertname="MusterIngressDegraded"}', value: 1}
+          - {labels: '{alertname="MusterNoIngressNode"}', value: 1}
       - expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~".*CertificateEnds"})
         eval_time: 70m
         exp_samples:

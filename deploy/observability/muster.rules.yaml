@@ -132,3 +132,59 @@ groups:
         annotations:
           summary: "the snapshot on {{ $labels.instance }} is overdue by {{ $value | humanizeDuration }}"
           description: "Check the node's log for the cause. Without a snapshot, the cluster cannot be restored if all machines are lost."
+
+      - alert: MusterNetworkDown
+        expr: muster_network_enabled == 1 and (muster_network_tunnel_running == 0 or muster_network_rules_failing == 1)
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "the cluster network is down on {{ $labels.instance }}"
+          description: "Its tasks cannot reach tasks on other nodes. Run `muster doctor` on the node for the cause."
+
+      - alert: MusterNetworkMapStale
+        expr: muster_network_enabled == 1 and muster_network_map_current == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not receive the network map"
+          description: "Its virtual IPs still lead to the backends that it last knew. Run `muster network` for the cause."
+
+      - alert: MusterNetworkMisconfigured
+        expr: muster_network_range_clashes + muster_network_firewall_blocks + muster_network_map_omissions > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "a part of the cluster network does not work on {{ $labels.instance }}"
+          description: "A local network overlaps its addresses, a firewall drops its packets, or a VIP label is invalid. `muster doctor` says which."
+
+      - alert: MusterPeersUnreachable
+        expr: muster_network_peers_unreachable > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the tunnel of {{ $labels.instance }} cannot reach some nodes"
+          description: "`muster network NODE` names them, and `muster network check` shows the step that fails."
+
+      - alert: MusterIngressDown
+        expr: muster_ingress_enabled == 1 and muster_ingress_running == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "the ingress proxy on {{ $labels.instance }} is not running"
+          description: "Clients cannot reach exposed services through this node. Run `muster doctor` on it for the cause."
+
+      - alert: MusterIngressDegraded
+        expr: muster_ingress_problems + muster_ingress_certificates_expiring > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the ingress on {{ $labels.instance }} has problems"
+          description: "A certificate cannot be obtained or is about to expire, or a port is in use. `muster doctor` lists the problems."
+
+      - alert: MusterNoIngressNode
+        expr: max by (job) (muster_ingress_services_exposed) > 0 and sum by (job) (muster_ingress_enabled) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has exposed services, but no ingress node is up"
+          description: "Start an ingress node, or set `ingress: true` on a node that clients can reach."

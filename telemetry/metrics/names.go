@@ -39,6 +39,7 @@ func newRules() []rule {
 		`slave/oversubscription/(?:corrections_\w+|violations|predictions_missed)`,
 		`containerizer/(?:mesos/container_destroy_errors|fetcher/task_fetches_\w+)`,
 		`gateway/(?:calls|calls_throttled|leaders_lost|slow_clients)`,
+		`network/(?:bytes_\w+|tunnel_restarts)`,
 		`gc/path_removals_(?:succeeded|failed)`,
 		`allocator/mesos/allocation_runs`,
 	}, "|")

@@ -19,7 +19,10 @@ const timeout = time.Second
 type lister func(ctx context.Context, nodes *client.Client) ([]cobra.Completion, error)
 
 // arguments maps the placeholders in usage strings to their listers.
-var arguments = map[string]lister{"NODE": listNodes, "MACHINE": listNodes, "TASK": listTasks, "JOB": listJobs, "FRAMEWORK": listFrameworks, "ROLE": listRoles}
+var arguments = map[string]lister{
+	"NODE": listNodes, "MACHINE": listNodes, "TASK": listTasks, "JOB": listJobs, "FRAMEWORK": listFrameworks,
+	"ROLE": listRoles, "SERVICE_NAME": listServiceNames, "FROM": listNodesAndServiceNames, "TO": listNodesAndServiceNames,
+}
 
 // flags maps flag names to their listers.
 var flags = map[string]lister{"node": listNodes, "agent": listNodes, "framework": listFrameworks, "role": listRoles}

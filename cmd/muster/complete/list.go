@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/node/client"
+	"muster/node/network/diagnose"
 	"muster/node/peers"
 	"muster/offers/mesos/master"
 )
@@ -31,6 +32,25 @@ func listNodes(ctx context.Context, nodes *client.Client) ([]cobra.Completion, e
 		out = append(out, cobra.CompletionWithDesc(n.Name, "on "+cmp.Or(n.Hostname, "an unknown host")))
 	}
 	return out, nil
+}
+
+// listServiceNames returns the names in the cluster network.
+func listServiceNames(ctx context.Context, nodes *client.Client) (out []cobra.Completion, err error) {
+	var list diagnose.ServiceList
+	err = nodes.GetJSON(ctx, diagnose.ServicesPath, &list)
+	for _, s := range list.Services {
+		out = append(out, cobra.CompletionWithDesc(s.Name, s.VIP.String()))
+	}
+	return out, err
+}
+
+func listNodesAndServiceNames(ctx context.Context, nodes *client.Client) ([]cobra.Completion, error) {
+	names, err := listNodes(ctx, nodes)
+	if err != nil {
+		return nil, err
+	}
+	services, err := listServiceNames(ctx, nodes)
+	return append(names, services...), err
 }
 
 func listTasks(ctx context.Context, nodes *client.Client) ([]cobra.Completion, error) {

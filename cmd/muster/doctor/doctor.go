@@ -200,6 +200,7 @@ func queryDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	found = append(found, examineSnapshots(c, nodes, cfg)...)
 	found = append(found, checkDuplicateNames(view.Nodes)...)
 	found = append(found, examineDNS(c, nodes)...)
+	found = append(found, examineNetwork(c, nodes, view)...)
 	found = append(found, evaluateVersions(view.Nodes)...)
 	if view.Leader != "" {
 		var announced node.AnnouncedView

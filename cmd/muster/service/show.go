@@ -16,6 +16,8 @@ import (
 	"muster/node/client"
 	"muster/node/dns"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/network/diagnose"
+	"muster/node/network/netmap"
 )
 
 func listCommand() *cobra.Command {
@@ -81,13 +83,15 @@ func showCommand() *cobra.Command {
 			return err
 		}
 		why := waitReasons(c, nodes)[a.ID]
+		name := networkName(c, nodes, a.ID)
 		shown := struct {
 			*marathon.App
-			Volumes []marathon.VolumeSet `json:"persistentVolumes,omitempty"`
-		}{a, volumes}
+			NetworkName string               `json:"networkName,omitempty"`
+			Volumes     []marathon.VolumeSet `json:"persistentVolumes,omitempty"`
+		}{a, name, volumes}
 		return output.Show(c, shown, func(out *output.Printer) {
 			out.Columns(slices.Concat([][]string{{"service", a.ID}}, commandRows(a), [][]string{
-				{"state", state(a) + why}, {"dns", dnsNames(a)}, {"resources", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},
+				{"state", state(a) + why}, {"dns", dnsNames(a, name)}, {"resources", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},
 				{"versions", strings.Join(known.Versions[:min(5, len(known.Versions))], " ")},
 			}, networkRows(a)))
 			out.Line("")
@@ -100,8 +104,23 @@ func showCommand() *cobra.Command {
 	})
 }
 
-func dnsNames(a *marathon.App) string {
-	return fmt.Sprintf("%s (instance 0: %s)", dns.ServiceName(a.ID), dns.InstanceName(a.ID, 0))
+// networkName returns a service's name in the cluster network, or "" if the network is not in use.
+func networkName(c *cobra.Command, nodes *client.Client, id string) string {
+	var s diagnose.Status
+	// An earlier release does not have the endpoint, and the name is not worth failing the command for.
+	err := nodes.GetJSON(c.Context(), diagnose.StatusPath+"?peers="+diagnose.NoPeers, &s)
+	if err != nil || s.Map.Nodes == 0 {
+		return ""
+	}
+	return netmap.ServiceName(id)
+}
+
+func dnsNames(a *marathon.App, networkName string) string {
+	text := fmt.Sprintf("%s (instance 0: %s)", dns.ServiceName(a.ID), dns.InstanceName(a.ID, 0))
+	if networkName != "" {
+		return networkName + ", " + text
+	}
+	return text
 }
 
 // networkRows describes a service's ingress addresses and allowed clients.

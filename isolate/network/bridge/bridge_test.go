@@ -438,9 +438,9 @@ func TestForeignFirewallRulesAreLoggedNotChanged(t *testing.T) {
 	h.must(c.Flush())
 	defer func() { c.DelTable(table); c.DelTable(firewalld); h.must(c.Flush()) }()
 	h.container("a")
-	for _, who := range []string{"policy of chain FORWARD in nftables table filter", "last rule of chain filter_FORWARD in nftables table firewalld"} {
+	for _, who := range []string{"ip filter FORWARD", "inet firewalld filter_FORWARD"} {
 		if !strings.Contains(h.log.String(), who) {
-			t.Errorf("the log does not mention the %s: %s", who, h.log.String())
+			t.Errorf("the log does not mention %s: %s", who, h.log.String())
 		}
 	}
 	chain, err := c.ListChain(table, "FORWARD")

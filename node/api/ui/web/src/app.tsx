@@ -8,6 +8,7 @@ import { Events } from "./events";
 import { Frameworks, OneFramework } from "./frameworks";
 import { Jobs, OneJob } from "./jobs";
 import { Lending } from "./lending";
+import { Network, NodeNetwork, type NetworkStatus } from "./network";
 import { OneNode } from "./node";
 import { Nodes } from "./nodes";
 import { Offers } from "./offers";
@@ -29,6 +30,7 @@ const places: [path: string, title: string, also?: string[]][] = [
   ["services", "Services", ["service"]],
   ["jobs", "Jobs", ["job"]],
   ["nodes", "Nodes", ["node"]],
+  ["network", "Network"],
   ["frameworks", "Frameworks", ["framework"]],
   ["roles", "Roles", ["role"]],
   ["offers", "Offers"],
@@ -59,6 +61,8 @@ function view([what = "", a = "", b = "", ...more]: string[], overview: Polled<T
       return <Nodes />;
     case "node":
       return <OneNode key={a} id={a} />;
+    case "network":
+      return a ? <NodeNetwork key={a} id={a} /> : <Network />;
     case "frameworks":
       return <Frameworks />;
     case "framework":
@@ -131,9 +135,11 @@ function useAny(list: string): boolean {
 
 function Top({ path, overview: { value: o, failure } }: { path: string[]; overview: Polled<Told> }) {
   const here = path[0] ?? "";
+  const { value: network } = usePoll<NetworkStatus>("muster/v1/network?peers=none", 60_000);
   const used: Record<string, boolean> = {
     services: useAny("services"),
     jobs: useAny("jobs"),
+    network: !!network && (network.enabled || network.map.nodes > 0),
   };
   const wrong = o?.trouble.filter(t => t.level !== "info").length ?? 0;
   return (

@@ -6,9 +6,9 @@ import { clock, megabytes, moment, number, shortID, span } from "./format";
 import { to } from "./route";
 import type { Amounts } from "./things";
 
-const good = ["running", "up", "connected", "healthy", "runs", "succeeded"];
+const good = ["running", "up", "connected", "healthy", "runs", "succeeded", "direct"];
 const bad = ["failed", "lost", "error", "dropped", "gone", "gone by operator", "unreachable", "unhealthy", "silent", "disconnected", "unknown", "quarantined"];
-const busy = ["staging", "starting", "killing", "pending", "awaited", "draining", "limited", "tightened", "freezing", "waits", "is changed", "not all ready"];
+const busy = ["staging", "starting", "killing", "pending", "awaited", "draining", "limited", "tightened", "freezing", "waits", "is changed", "not all ready", "degraded", "relayed", "connecting"];
 
 export const tone = (state: string) => (good.includes(state) ? "good" : bad.includes(state) ? "bad" : busy.includes(state) ? "warn" : "");
 

@@ -1,0 +1,149 @@
+package network
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/network/diagnose"
+	"muster/node/network/netmap"
+	"muster/node/peers"
+)
+
+func checkCommand() *cobra.Command {
+	c := cli.Command("check FROM TO", "Find out why a node or service cannot reach another", cli.Exactly("FROM", "TO"),
+		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			result, err := check(c.Context(), nodes, args[0], args[1])
+			if err != nil {
+				return explain(err)
+			}
+			if err := output.Show(c, result, func(out *output.Printer) { printSteps(out, result) }); err != nil {
+				return err
+			}
+			if result.Failed != "" {
+				return fmt.Errorf("the check failed at the step %q", result.Failed)
+			}
+			return nil
+		})
+	c.Long = `Checks each step on the way from FROM to TO with real packets, and stops at the first that fails.
+
+FROM and TO are nodes or services. A service is an ID such as /shop/db, or a name such as db.shop.muster.
+TO may end in a TCP port; the default is the service's first one. If FROM is a service, the check starts
+at the node of its first instance.
+
+The exit code is 1 if a step fails.`
+	c.Example = `  muster network check cloud shop-1
+  muster network check cloud /shop/db:5432
+  muster network check /shop/web /shop/db`
+	return c
+}
+
+func printSteps(out *output.Printer, result diagnose.Result) {
+	var rows [][]string
+	for _, s := range result.Steps {
+		rows = append(rows, []string{s.Check, string(s.Verdict), s.What})
+		if s.Do != "" {
+			rows = append(rows, []string{"", "→", s.Do})
+		}
+	}
+	out.Table([]string{"STEP", "VERDICT", "FINDING"}, rows)
+}
+
+func check(ctx context.Context, nodes *client.Client, fromText, toText string) (result diagnose.Result, err error) {
+	var members peers.NodesView
+	if err := nodes.GetJSON(ctx, "/muster/v1/nodes", &members); err != nil {
+		return result, err
+	}
+	from, err := parseEnd(members, fromText)
+	if err != nil {
+		return result, err
+	}
+	to, err := parseEnd(members, toText)
+	if err != nil {
+		return result, err
+	}
+	if from.port != 0 {
+		return result, fmt.Errorf("invalid FROM %q: only TO can have a port", fromText)
+	}
+	cluster := remote{nodes}
+	if from.service != "" {
+		if from.node, err = cluster.locate(ctx, members, from.service, fromText); err != nil {
+			return result, err
+		}
+	}
+	switch {
+	case to.service != "":
+		request := diagnose.ServiceCheck{From: from.node, Client: from.service, Service: to.service, Port: to.port}
+		return diagnose.CheckService(ctx, cluster, request), nil
+	case from.node == to.node:
+		return result, fmt.Errorf("both ends are on %s, so no packet would use the tunnel", to.node.Name)
+	}
+	return diagnose.CheckNodes(ctx, cluster, from.node, to.node), nil
+}
+
+// end is an argument of the check command: a node, or a service with an optional port.
+type end struct {
+	node    diagnose.Node
+	service string
+	port    uint16
+}
+
+// parseEnd resolves an argument. A node takes precedence over a service with the same name.
+func parseEnd(members peers.NodesView, text string) (e end, err error) {
+	n, err := peers.Pick(members.Nodes, peers.NodeView.Called, text)
+	if unknown, ok := errors.AsType[*peers.NameError](err); ok && !unknown.Several {
+		e.service, e.port, err = diagnose.ParseService(text)
+		return e, err
+	}
+	return end{node: diagnose.Node{ID: netmap.NodeID(n.Peer), Name: n.Name}}, err
+}
+
+// remote implements diagnose.Cluster through one node's API.
+type remote struct{ nodes *client.Client }
+
+// locate returns the node of a service's first instance.
+func (r remote) locate(ctx context.Context, members peers.NodesView, name, text string) (diagnose.Node, error) {
+	// The leader has the map even if it is outside the network.
+	var list diagnose.ServiceList
+	path := cli.NodePath(diagnose.ServicesPath, string(members.Leader), url.Values{"name": {name}})
+	if err := r.nodes.GetJSON(ctx, path, &list); err != nil {
+		return diagnose.Node{}, err
+	}
+	if len(list.Services) == 0 {
+		return diagnose.Node{}, fmt.Errorf("%q is neither a node nor a service in the cluster network", text)
+	}
+	for _, b := range list.Services[0].Backends {
+		if e, err := parseEnd(members, string(b.Node)); err == nil && e.service == "" {
+			return e.node, nil
+		}
+	}
+	return diagnose.Node{}, fmt.Errorf("%q has no running instance", text)
+}
+
+func (r remote) Status(ctx context.Context, node diagnose.Node, peers string) (*diagnose.Status, error) {
+	var s diagnose.Status
+	err := r.nodes.GetJSON(ctx, cli.NodePath(diagnose.StatusPath, string(node.ID), url.Values{"peers": {peers}}), &s)
+	if errors.Is(explain(err), errEarlierRelease) {
+		return &diagnose.Status{Node: node.Name, Off: errEarlierRelease.Error()}, nil
+	}
+	return &s, cli.Explain(err, r.nodes)
+}
+
+func (r remote) Services(ctx context.Context, node netmap.NodeID) ([]diagnose.Service, error) {
+	var list diagnose.ServiceList
+	err := r.nodes.GetJSON(ctx, cli.NodePath(diagnose.ServicesPath, string(node), nil), &list)
+	return list.Services, cli.Explain(err, r.nodes)
+}
+
+func (r remote) Probe(ctx context.Context, node netmap.NodeID, query url.Values) (*diagnose.Probe, error) {
+	var p diagnose.Probe
+	err := r.nodes.SendJSON(ctx, http.MethodPost, cli.NodePath(diagnose.ProbePath, string(node), query), nil, &p)
+	return &p, cli.Explain(err, r.nodes)
+}

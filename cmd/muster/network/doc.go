@@ -1,0 +1,2 @@
+// Package network implements `muster network`, which shows and checks the cluster network.
+package network

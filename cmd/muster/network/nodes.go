@@ -1,0 +1,209 @@
+package network
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/network/diagnose"
+	"muster/node/peers"
+)
+
+// Command returns the "network" command.
+func Command() *cobra.Command {
+	c := cli.Command("network [NODE]", "Show the cluster network: addresses, sites and paths", cobra.MaximumNArgs(1),
+		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			if len(args) == 1 && args[0] != "*" {
+				return explain(showNode(c, nodes, args[0]))
+			}
+			return explain(listNodes(c, nodes))
+		})
+	c.GroupID = "ask"
+	c.Long = `Lists each node's address and site, and how many peers it reaches on a direct and on a relayed path.
+With NODE, it shows that node's path, round trip and traffic for every other node.
+
+A path is idle until the two nodes exchange traffic. ` + "`muster network check`" + ` tests it.`
+	c.AddCommand(servicesCommand(), checkCommand())
+	return c
+}
+
+var errEarlierRelease = errors.New("the node runs an earlier release, which has no cluster network")
+
+// explain replaces the error of a node that does not have the endpoint.
+func explain(err error) error {
+	status, ok := errors.AsType[*client.StatusError](err)
+	if ok && status.Code == http.StatusNotFound && status.Text == notFound {
+		return errEarlierRelease
+	}
+	return err
+}
+
+const notFound = "404 page not found"
+
+// AllStatuses returns the status of every node, without its peers. A node of an earlier release counts as a node that
+// has the network off.
+func AllStatuses(c *cobra.Command, nodes *client.Client) (all peers.Everyone[diagnose.Status], err error) {
+	path := cli.NodePath(diagnose.StatusPath, "*", url.Values{"peers": {diagnose.NoPeers}})
+	if err := nodes.GetJSON(c.Context(), path, &all); err != nil {
+		return all, err
+	}
+	all.Unreachable = slices.DeleteFunc(all.Unreachable, func(a peers.Absent) bool {
+		earlier := strings.HasSuffix(a.Reason, notFound)
+		if earlier {
+			all.Nodes = append(all.Nodes, diagnose.Status{Node: a.Node, Off: errEarlierRelease.Error()})
+		}
+		return earlier
+	})
+	slices.SortStableFunc(all.Nodes, func(a, b diagnose.Status) int { return cmp.Compare(a.Node, b.Node) })
+	return all, nil
+}
+
+func listNodes(c *cobra.Command, nodes *client.Client) error {
+	all, err := AllStatuses(c, nodes)
+	if err != nil {
+		return err
+	}
+	return output.Show(c, all, func(out *output.Printer) { printNodes(out, all) })
+}
+
+func printNodes(out *output.Printer, all peers.Everyone[diagnose.Status]) {
+	var rows [][]string
+	for _, s := range all.Nodes {
+		row := []string{s.Node, "-", "-", "-", "-", "-", "-", summary(&s)}
+		if t := s.Tunnel; s.Joined() {
+			copy(row[1:], []string{
+				s.Address.String(), s.Site, strconv.Itoa(t.Direct), strconv.Itoa(t.Relayed),
+				humanize.IBytes(t.Sent), humanize.IBytes(t.Received),
+			})
+		}
+		rows = append(rows, row)
+	}
+	for _, a := range all.Unreachable {
+		rows = append(rows, []string{a.Node, "-", "-", "-", "-", "-", "-", "unknown: " + a.Reason})
+	}
+	out.Spare("RECEIVED", "SENT", "SITE")
+	out.Table([]string{"NODE", "ADDRESS", "SITE", "DIRECT", "RELAYED", "SENT", "RECEIVED", "STATUS"}, rows)
+	printProblems(out, diagnose.ClusterProblems(all.Nodes, len(all.Unreachable) == 0))
+}
+
+// summary describes a node by its most serious problem.
+func summary(s *diagnose.Status) string {
+	text := "ok"
+	if len(s.Problems) > 0 {
+		failed := slices.IndexFunc(s.Problems, func(p diagnose.Problem) bool { return p.Verdict == diagnose.Failed })
+		text = s.Problems[max(failed, 0)].What
+	}
+	if len(s.Problems) > 1 {
+		text += fmt.Sprintf(" (and %d more)", len(s.Problems)-1)
+	}
+	if !s.Enabled && len(s.Problems) == 0 {
+		text = "off: " + s.Off
+	} else if !s.Enabled {
+		text = "off: " + s.Off + "; " + text
+	}
+	if s.Ingress != nil {
+		text += "; ingress"
+	}
+	return text
+}
+
+func printProblems(out *output.Printer, problems []diagnose.Problem) {
+	for _, p := range problems {
+		out.Line("\n%s: %s\n  → %s", p.Verdict, p.What, p.Do)
+	}
+}
+
+func showNode(c *cobra.Command, nodes *client.Client, name string) error {
+	var s diagnose.Status
+	path := cli.NodePath(diagnose.StatusPath, name, url.Values{"peers": {diagnose.AllPeers}})
+	if err := nodes.GetJSON(c.Context(), path, &s); err != nil {
+		return err
+	}
+	return output.Show(c, s, func(out *output.Printer) { printNode(out, &s) })
+}
+
+func printNode(out *output.Printer, s *diagnose.Status) {
+	out.Columns(append(facts(s), ingressFacts(s)...))
+	if len(s.Peers) > 0 {
+		var rows [][]string
+		for _, p := range s.Peers {
+			rows = append(rows, peerRow(p))
+		}
+		out.Line("")
+		out.Spare("SITE", "RECEIVED", "SENT")
+		out.Table([]string{"PEER", "ADDRESS", "SITE", "PATH", "ENDPOINT", "ROUND TRIP", "SENT", "RECEIVED"}, rows)
+	}
+	printProblems(out, s.Problems)
+}
+
+func facts(s *diagnose.Status) [][]string {
+	switch {
+	case !s.Enabled:
+		return [][]string{{"node", s.Node}, {"network", "off: " + s.Off}}
+	case !s.Joined():
+		return [][]string{{"node", s.Node}, {"network", "on, without an address yet"}}
+	}
+	current, tunnel, dns := "not current", "not running", "off"
+	if s.Map.Current {
+		current = "current"
+	}
+	if s.Tunnel.Running {
+		tunnel = fmt.Sprintf("running as process %d", s.Tunnel.PID)
+	}
+	if s.DNS.Address.IsValid() {
+		dns = s.DNS.Address.String() + ", served by the daemon"
+	}
+	if s.DNS.Delegated {
+		dns = s.DNS.Address.String() + ", served by muster-net"
+	}
+	return [][]string{
+		{"node", s.Node}, {"address", s.Address.String()}, {"blocks", join(s.Blocks)}, {"site", s.Site},
+		{"map", current + "; " + output.Count(s.Map.Nodes, "node") + ", " + output.Count(s.Map.Services, "service")},
+		{"tunnel", tunnel}, {"dns", dns},
+	}
+}
+
+func ingressFacts(s *diagnose.Status) [][]string {
+	if s.Ingress == nil {
+		return nil
+	}
+	if !s.Ingress.Process.Running {
+		return [][]string{{"ingress", "not running"}}
+	}
+	rows := [][]string{{"ingress", "listening on " + cmp.Or(join(s.Ingress.Ports), "no port")}}
+	for _, c := range s.Ingress.Certificates {
+		text := c.Host + ": none"
+		if c.Source != "" {
+			text = fmt.Sprintf("%s: %s, until %s", c.Host, c.Source, c.Expires.Format("2006-01-02"))
+		}
+		rows = append(rows, []string{"certificate", text})
+	}
+	return rows
+}
+
+func peerRow(p diagnose.Peer) []string {
+	row := []string{p.Node, p.Address.String(), p.Site, string(p.Path), "-", "-", "-", "-"}
+	if p.Endpoint.IsValid() {
+		row[4] = p.Endpoint.String()
+	}
+	if p.RoundTrip > 0 {
+		row[5] = fmt.Sprintf("%.1f ms", p.RoundTrip)
+	}
+	if p.Path != diagnose.Idle {
+		row[6], row[7] = humanize.IBytes(p.Sent), humanize.IBytes(p.Received)
+	}
+	return row
+}
+
+func join[T any](items []T) string { return strings.Trim(fmt.Sprint(items), "[]") }

@@ -1,0 +1,153 @@
+package firewall
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+)
+
+// ownPrefix starts the names of all of muster's interfaces and tables.
+const ownPrefix = "muster"
+
+// Blocking returns the names of the IPv4 input and forward chains that drop packets by default. It does not evaluate
+// their rules. Instead it assumes that the operator has made an exception if a chain, or one that it leads to, has a
+// rule for one of muster's interfaces.
+func Blocking(ctx context.Context) ([]string, error) {
+	chains, err := blockingNftables()
+	if err != nil {
+		return nil, fmt.Errorf("read the nftables rules: %w", err)
+	}
+	legacy, err := blockingLegacy(ctx)
+	if err != nil {
+		return chains, fmt.Errorf("read the legacy iptables rules: %w", err)
+	}
+	return append(chains, legacy...), nil
+}
+
+func blockingNftables() (names []string, err error) {
+	conn, err := nftables.New(nftables.AsLasting())
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, conn.CloseLasting()) }()
+	chains, err := conn.ListChains()
+	if err != nil {
+		return nil, err
+	}
+	families := map[nftables.TableFamily]string{nftables.TableFamilyIPv4: "ip", nftables.TableFamilyINet: "inet"}
+	for _, c := range chains {
+		family := families[c.Table.Family]
+		if family == "" || c.Hooknum == nil || strings.HasPrefix(c.Table.Name, ownPrefix) ||
+			*c.Hooknum != *nftables.ChainHookForward && *c.Hooknum != *nftables.ChainHookInput {
+			continue
+		}
+		rules, err := conn.GetRules(c.Table, c)
+		if err != nil {
+			return nil, err
+		}
+		dropPolicy := c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop
+		if !dropPolicy && !slices.ContainsFunc(rules, dropsEverything) {
+			continue
+		}
+		exempt, err := hasException(conn, c.Table, rules, map[string]bool{})
+		if err != nil {
+			return nil, err
+		}
+		if !exempt {
+			names = append(names, fmt.Sprintf("%s %s %s", family, c.Table.Name, c.Name))
+		}
+	}
+	return names, nil
+}
+
+// dropsEverything reports whether a rule drops or rejects without a condition, as firewalld's last rule does.
+func dropsEverything(r *nftables.Rule) (drops bool) {
+	for _, e := range r.Exprs {
+		switch e := e.(type) {
+		case *expr.Counter, *expr.Log:
+		case *expr.Reject:
+			drops = true
+		case *expr.Verdict:
+			drops = e.Kind == expr.VerdictDrop
+		case *expr.Target: // from iptables-nft
+			drops = e.Name == "REJECT"
+		default:
+			return false
+		}
+	}
+	return drops
+}
+
+// hasException reports whether the rules, or the chains that they lead to, name one of muster's interfaces.
+func hasException(conn *nftables.Conn, t *nftables.Table, rules []*nftables.Rule, seen map[string]bool) (bool, error) {
+	var next []string
+	for _, r := range rules {
+		for _, e := range r.Exprs {
+			switch e := e.(type) {
+			case *expr.Cmp:
+				if bytes.HasPrefix(e.Data, []byte(ownPrefix)) {
+					return true, nil
+				}
+			case *expr.Verdict:
+				if e.Chain != "" && !seen[e.Chain] {
+					seen[e.Chain], next = true, append(next, e.Chain)
+				}
+			}
+		}
+	}
+	for _, name := range next {
+		rules, err := conn.GetRules(t, &nftables.Chain{Name: name})
+		if err != nil {
+			return false, err
+		}
+		if found, err := hasException(conn, t, rules, seen); found || err != nil {
+			return found, err
+		}
+	}
+	return false, nil
+}
+
+// blockingLegacy checks the filter table of the older iptables interface, which nftables does not show.
+func blockingLegacy(ctx context.Context) ([]string, error) {
+	tables, err := os.ReadFile("/proc/net/ip_tables_names")
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !slices.Contains(strings.Fields(string(tables)), "filter") {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	command := "iptables-legacy-save"
+	if _, err := exec.LookPath(command); err != nil {
+		command = "iptables-save" // before iptables 1.8
+	}
+	saved, err := exec.CommandContext(ctx, command, "-t", "filter").Output()
+	if err != nil {
+		return nil, err
+	}
+	return parseLegacy(string(saved)), nil
+}
+
+// parseLegacy finds the blocking chains in the output of iptables-save.
+func parseLegacy(saved string) (names []string) {
+	if strings.Contains(saved, " -i "+ownPrefix) {
+		return nil
+	}
+	for _, chain := range []string{"INPUT", "FORWARD"} {
+		for _, line := range []string{":%s DROP ", "-A %s -j DROP", "-A %s -j REJECT"} {
+			if strings.Contains(saved, "\n"+fmt.Sprintf(line, chain)) {
+				names = append(names, "iptables filter "+chain)
+				break
+			}
+		}
+	}
+	return names
+}

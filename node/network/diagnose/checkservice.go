@@ -1,0 +1,192 @@
+package diagnose
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"muster/node/network/netmap"
+)
+
+// The names of the steps that only the check of a service has.
+const (
+	checkName     = "name"
+	checkBackends = "backends"
+	checkAllowed  = "allowFrom"
+	checkConnect  = "connect"
+)
+
+// ServiceCheck describes a check of the way from a node to a service.
+type ServiceCheck struct {
+	From    Node
+	Client  string // the name of the service on From that connects; if empty, any task on From
+	Service string // the name of the service in the map
+	Port    uint16 // a TCP port of the virtual IP; if 0, the first that the service declares
+}
+
+// CheckService checks the way from a node to a service, including the way to the node of one backend.
+func CheckService(ctx context.Context, cluster Cluster, request ServiceCheck) Result {
+	c := &serviceChecker{checker: checker{cluster: cluster}, ServiceCheck: request}
+	c.run(ctx)
+	return c.Result
+}
+
+type serviceChecker struct {
+	checker
+	ServiceCheck
+	status  *Status   // of From
+	all     []Service // in the map of From
+	service *Service
+}
+
+func (c *serviceChecker) run(ctx context.Context) bool {
+	if c.status = c.source(ctx, c.From, NoPeers); c.status == nil {
+		return false
+	}
+	if !c.adopt(checkMap, c.status) || !c.adopt(checkRules, c.status) || !c.find(ctx) {
+		return false
+	}
+	c.Port = cmp.Or(c.Port, c.service.firstTCPPort())
+	query := url.Values{"service": {c.Service}}
+	if c.Port != 0 && c.nodeMayConnect() {
+		query.Set("port", strconv.Itoa(int(c.Port)))
+	}
+	probe, err := c.cluster.Probe(ctx, c.From.ID, query)
+	if err != nil {
+		return c.fail(checkName, fixProbe, "failed to send a query: %v", err)
+	}
+	return c.name(probe) && c.backends() && c.allowed() && c.backendNode(ctx, probe) && c.connect(probe)
+}
+
+func (c *serviceChecker) find(ctx context.Context) bool {
+	var err error
+	if c.all, err = c.cluster.Services(ctx, c.From.ID); err != nil {
+		return c.fail(checkName, fixDaemon, "%v", err)
+	}
+	i := slices.IndexFunc(c.all, func(s Service) bool { return s.Name == c.Service })
+	if i < 0 {
+		return c.fail(checkName, "see `muster network services` and `muster nodes`; `muster doctor` lists ignored VIP labels",
+			"%s is not in the map of %s", c.Service, c.From.Name)
+	}
+	c.service = &c.all[i]
+	return c.visible(c.status, netip.PrefixFrom(c.service.VIP, c.service.VIP.BitLen()))
+}
+
+func (c *serviceChecker) name(probe *Probe) bool {
+	switch {
+	case probe.Lookup == nil: // the service is a literal address
+		return true
+	case probe.Lookup.Error != "":
+		return c.fail(checkName, "run `muster doctor` on "+c.From.Name+", and check its setting dns",
+			"%s does not resolve on %s: %s", c.Service, c.From.Name, probe.Lookup.Error)
+	}
+	return c.pass(checkName, "%s resolves to %s on %s", c.Service, c.service.VIP, c.From.Name)
+}
+
+func (c *serviceChecker) backends() bool {
+	s := c.service
+	fix := "start a task that has this VIP label, and check its health with `muster tasks`"
+	if s.ID != "" {
+		fix = "`muster service show " + s.ID + "` shows the state and the health of the instances"
+	}
+	switch {
+	case s.Ready == 0:
+		return c.fail(checkBackends, fix, "0 of %d are ready", len(s.Backends))
+	case c.Port != 0 && len(s.targets(c.Port)) == 0:
+		return c.fail(checkBackends, "use one of the declared ports: "+cmp.Or(list(s.Ports), "none"),
+			"no ready backend has TCP port %d", c.Port)
+	}
+	return c.pass(checkBackends, "%d of %d are ready", s.Ready, len(s.Backends))
+}
+
+// clients returns the services on the first node that may connect. shared reports whether one of their tasks has the
+// node's own address.
+func (c *serviceChecker) clients() (admitted []*Service, shared bool) {
+	for i := range c.all {
+		s := &c.all[i]
+		here := slices.DeleteFunc(slices.Clone(s.Backends), func(b Backend) bool { return b.Node != c.From.ID })
+		if len(here) > 0 && c.service.admits(s) {
+			admitted = append(admitted, s)
+			shared = shared || slices.ContainsFunc(here, func(b Backend) bool { return b.Address == c.status.Address })
+		}
+	}
+	return admitted, shared
+}
+
+// nodeMayConnect reports whether allowFrom admits the daemon's own connections, which come from the node's address.
+func (c *serviceChecker) nodeMayConnect() bool {
+	_, shared := c.clients()
+	remote := slices.ContainsFunc(c.service.Backends, func(b Backend) bool { return b.Node != c.From.ID })
+	return len(c.service.AllowFrom) == 0 || shared || !remote || c.status.Ingress != nil && len(c.service.Routes) > 0
+}
+
+func (c *serviceChecker) allowed() bool {
+	s := c.service
+	if len(s.AllowFrom) == 0 {
+		return c.pass(checkAllowed, "every task may connect")
+	}
+	admitted, _ := c.clients()
+	var ids []string
+	for _, client := range admitted {
+		if c.Client == "" || c.Client == client.Name {
+			ids = append(ids, client.ID)
+		}
+	}
+	switch {
+	case len(ids) > 0:
+		return c.pass(checkAllowed, "%s on %s may connect", list(ids), c.From.Name)
+	case c.Client == "" && c.status.Ingress != nil && len(s.Routes) > 0:
+		return c.pass(checkAllowed, "the ingress proxy on %s may connect", c.From.Name)
+	}
+	return c.fail(checkAllowed, "add the client's service or group to allowFrom of "+s.ID,
+		"%s admits only %s, which excludes %s", s.ID, list(s.AllowFrom), cmp.Or(c.Client, "every task on "+c.From.Name))
+}
+
+// backendNode checks the way to the node of one backend: one that did not accept a connection, or else the first on
+// another node.
+func (c *serviceChecker) backendNode(ctx context.Context, probe *Probe) bool {
+	var candidates []Node
+	for _, b := range probe.Backends {
+		if b.Error != "" {
+			candidates = append(candidates, Node{b.Node, b.NodeName})
+		}
+	}
+	for _, b := range c.service.Backends {
+		if b.State == netmap.Ready {
+			candidates = append(candidates, Node{b.Node, b.NodeName})
+		}
+	}
+	i := slices.IndexFunc(candidates, func(n Node) bool { return n.ID != c.From.ID && n.Name != "" })
+	if i < 0 {
+		return c.adopt(checkFirewall, c.status)
+	}
+	return c.nodes(ctx, c.From, candidates[i])
+}
+
+func (c *serviceChecker) connect(probe *Probe) bool {
+	switch {
+	case c.Port == 0:
+		return c.warn(checkConnect, "name a port, as in "+c.Service+":80", "not tried: the service declares no TCP port")
+	case probe.VIP == nil:
+		return c.warn(checkConnect, "connect from the client with `muster exec`",
+			"not tried: allowFrom admits the client's containers, but not the daemon of %s", c.From.Name)
+	}
+	for _, b := range probe.Backends {
+		fix := "make the task listen on this port on all addresses (0.0.0.0), and give it a health check"
+		if b.NodeName == "" {
+			fix = "the task's node is outside the cluster network, so only its own site reaches it; see `muster network`"
+		}
+		if b.Error != "" {
+			return c.fail(checkConnect, fix, "task %s at %s: %s", b.Task, b.Address, b.Error)
+		}
+	}
+	at := netip.AddrPortFrom(c.service.VIP, c.Port)
+	if probe.VIP.Error != "" {
+		return c.fail(checkConnect, "run `muster doctor` on "+c.From.Name,
+			"the backends accept connections, but the virtual IP %s does not: %s", at, probe.VIP.Error)
+	}
+	return c.pass(checkConnect, "%s accepted a TCP connection in %.1f ms", at, probe.VIP.Took)
+}

@@ -1,0 +1,66 @@
+package diagnose
+
+import "time"
+
+// certificateMargin is the remaining lifetime below which an ingress certificate should have been replaced. It suits
+// certificates that last 90 days as well as those that last 6.
+const certificateMargin = 36 * time.Hour
+
+// Metrics returns the values of the network's and the ingress's metrics by name. Those of unused features are 0.
+func (s *Status) Metrics(now time.Time) map[string]float64 {
+	counts := map[string]int{
+		"network/enabled":         boolToInt(s.Enabled),
+		"network/map_current":     boolToInt(s.Map.Current && s.Map.Error == ""),
+		"network/map_nodes":       s.Map.Nodes,
+		"network/map_services":    s.Map.Services,
+		"network/map_omissions":   len(s.Map.Omitted),
+		"network/tunnel_running":  boolToInt(s.Tunnel.Running && s.Tunnel.Error == ""),
+		"network/tunnel_restarts": s.Tunnel.Restarts,
+		"network/rules_failing":   boolToInt(s.Rules.Error != ""),
+		"network/range_clashes":   len(s.Rules.Clashes),
+		"network/firewall_blocks": len(s.Rules.Firewall),
+
+		"network/peers_direct":      s.Tunnel.Direct,
+		"network/peers_relayed":     s.Tunnel.Relayed,
+		"network/peers_unreachable": s.Tunnel.Unreachable,
+
+		"ingress/services_exposed": s.Map.Exposed,
+		"ingress/enabled":          0, "ingress/running": 0, "ingress/problems": 0, "ingress/certificates_expiring": 0,
+	}
+	values := map[string]float64{
+		"network/bytes_sent": float64(s.Tunnel.Sent), "network/bytes_received": float64(s.Tunnel.Received),
+	}
+	if i := s.Ingress; i != nil {
+		counts["ingress/enabled"], counts["ingress/running"] = 1, boolToInt(i.Process.Running)
+		counts["ingress/problems"] = len(i.Problems)
+		counts["ingress/certificates_expiring"] = len(s.expiringHosts(now))
+		const remaining = "ingress/certificate_remaining_secs"
+		for _, c := range i.Certificates {
+			left := c.Expires.Sub(now).Seconds()
+			if least, found := values[remaining]; c.Source != "" && (!found || left < least) {
+				values[remaining] = left
+			}
+		}
+	}
+	for name, n := range counts {
+		values[name] = float64(n)
+	}
+	return values
+}
+
+// expiringHosts returns the hosts whose certificates have expired or are about to.
+func (s *Status) expiringHosts(now time.Time) (hosts []string) {
+	for _, c := range s.Ingress.Certificates {
+		if c.Source != "" && c.Expires.Sub(now) < certificateMargin {
+			hosts = append(hosts, c.Host)
+		}
+	}
+	return hosts
+}
+
+func boolToInt(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}

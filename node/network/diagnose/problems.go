@@ -1,0 +1,184 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Verdict is the result of a check.
+type Verdict string
+
+// The verdicts.
+const (
+	OK      Verdict = "ok"
+	Warning Verdict = "warning" // works, but is degraded or could not be verified
+	Failed  Verdict = "failed"
+)
+
+// Problem is the result of one check, with a fix unless the verdict is OK.
+type Problem struct {
+	Check   string  `json:"check"`
+	Verdict Verdict `json:"verdict"`
+	What    string  `json:"what"`
+	Do      string  `json:"do,omitempty"`
+}
+
+// The names of the checks of a node.
+const (
+	checkNetwork   = "network"
+	checkMap       = "map"
+	checkAddresses = "addresses"
+	checkRules     = "rules"
+	checkFirewall  = "firewall"
+	checkTunnel    = "tunnel"
+	checkPath      = "path"
+	checkIngress   = "ingress"
+)
+
+const (
+	fixMap   = "run `muster quorum` and restore the connection to the leader; existing addresses keep working"
+	fixClash = "renumber or narrow that route; a new cluster avoids such networks with cluster_network_range"
+	fixRelay = "allow UDP on the mesh port (default 5055) between the nodes; a relayed path is slower, " +
+		"and pauses while a daemon restarts"
+	fixNoPath = "check with `muster nodes` that the peer is up, and allow the mesh port (default 5055) between the nodes"
+	// FixOutside is the advice for a node that is outside the network while other nodes are in it.
+	FixOutside = "remove the cause and restart the daemon; until then, its tasks cannot use .muster names or other sites"
+)
+
+// findProblems returns the problems that a node can find by itself. s.Peers must include all active peers.
+func (s *Status) findProblems() []Problem {
+	found := []Problem{}
+	if s.Enabled || s.Ingress != nil {
+		found = append(found, s.mapProblems()...)
+	}
+	for _, text := range s.Map.Omitted {
+		found = append(found, Problem{
+			"vips", Warning, "the network map is incomplete: " + text,
+			"correct the VIP label if this names one; otherwise see the leader's log",
+		})
+	}
+	if s.Joined() {
+		found = append(found, s.kernelProblems()...)
+		found = append(found, s.tunnelProblems()...)
+	}
+	if s.Ingress != nil {
+		found = append(found, s.ingressProblems()...)
+	}
+	return found
+}
+
+func (s *Status) mapProblems() []Problem {
+	switch {
+	case s.Map.Current && s.Map.Error != "":
+		return []Problem{{
+			checkMap, Failed, "the leader rejected the node's report: " + s.Map.Error,
+			"see the leader's log; if no addresses are left, set a larger cluster_network_range on the voters",
+		}}
+	case s.Enabled && !s.Joined():
+		reason := cmp.Or(s.Map.Error, "waiting for the leader")
+		return []Problem{{checkMap, Warning, "the node has no cluster address yet: " + reason, "run `muster quorum`"}}
+	case !s.Map.Current:
+		return []Problem{{checkMap, Warning, "the network map is not being updated: " + s.Map.Error, fixMap}}
+	}
+	return nil
+}
+
+func (s *Status) kernelProblems() (found []Problem) {
+	if len(s.Rules.Clashes) > 0 {
+		what := fmt.Sprintf("the machine already routes %s, which hides a part of the cluster network", list(s.Rules.Clashes))
+		found = append(found, Problem{checkAddresses, Warning, what, fixClash})
+	}
+	if s.Rules.Error != "" {
+		found = append(found, Problem{
+			checkRules, Failed, "failed to configure routes and packet filters: " + s.Rules.Error,
+			"see the daemon's log; the kernel needs nftables with NAT",
+		})
+	}
+	if len(s.Rules.Firewall) > 0 {
+		found = append(found, Problem{
+			checkFirewall, Warning, "a firewall drops the packets of tasks: chain " + list(s.Rules.Firewall),
+			"accept packets from and to the interfaces muster* there: `iptables -I FORWARD -i muster+ -j ACCEPT`, " +
+				"and the same with -o",
+		})
+	}
+	return found
+}
+
+func (s *Status) tunnelProblems() (found []Problem) {
+	const fix = "see cluster-network/muster-net.log in the node's directory"
+	switch {
+	case !s.Tunnel.Running:
+		return []Problem{{checkTunnel, Failed, withReason("muster-net is not running", s.Tunnel.Error), fix}}
+	case s.Tunnel.Error != "":
+		found = append(found, Problem{checkTunnel, Warning, "muster-net has a problem: " + s.Tunnel.Error, fix})
+	}
+	names := map[Path][]string{}
+	for _, p := range s.Peers {
+		names[p.Path] = append(names[p.Path], p.Node)
+	}
+	if peers := names[Unreachable]; peers != nil {
+		found = append(found, Problem{checkPath, Warning, "the tunnel cannot reach " + list(peers), fixNoPath})
+	}
+	if peers := names[Relayed]; peers != nil {
+		found = append(found, Problem{checkPath, Warning, "traffic to " + list(peers) + " is relayed", fixRelay})
+	}
+	return found
+}
+
+func (s *Status) ingressProblems() (found []Problem) {
+	const fix = "see the daemon's log, and cluster-network/muster-ingress.log in the node's directory"
+	process := s.Ingress.Process
+	if !process.Running {
+		found = append(found, Problem{checkIngress, Failed, withReason("the proxy is not running", process.Error), fix})
+	}
+	if hosts := s.expiringHosts(time.Now()); hosts != nil {
+		found = append(found, Problem{
+			checkIngress, Warning, "certificates have expired or are about to: " + list(hosts),
+			"replace their files, or see the daemon's log for why they were not renewed",
+		})
+	}
+	for _, text := range s.Ingress.Problems {
+		if process.Running || text != process.Error {
+			found = append(found, Problem{checkIngress, Warning, text, fix})
+		}
+	}
+	return found
+}
+
+// ClusterProblems returns the problems that only the statuses of all nodes together reveal. complete is false if some
+// nodes did not respond.
+func ClusterProblems(all []Status, complete bool) []Problem {
+	exposed := 0
+	for _, s := range all {
+		if s.Ingress != nil {
+			return nil
+		}
+		if s.Map.Current {
+			exposed = max(exposed, s.Map.Exposed)
+		}
+	}
+	if exposed == 0 || !complete {
+		return nil
+	}
+	return []Problem{{
+		checkIngress, Warning, fmt.Sprintf("no node is an ingress node, but services are exposed (%d)", exposed),
+		"set `ingress: true` on a node that clients can reach, and restart its daemon",
+	}}
+}
+
+func withReason(text, reason string) string { return strings.TrimSuffix(text+": "+reason, ": ") }
+
+// list joins the first few items, and counts the rest.
+func list[T any](items []T) string {
+	const limit = 5
+	var texts []string
+	for _, item := range items[:min(limit, len(items))] {
+		texts = append(texts, fmt.Sprint(item))
+	}
+	if len(items) > limit {
+		return fmt.Sprintf("%s and %d more", strings.Join(texts, ", "), len(items)-limit)
+	}
+	return strings.Join(texts, ", ")
+}
