@@ -8,6 +8,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -47,8 +48,8 @@ http.server.ThreadingHTTPServer(("", int(os.environ["PORT_HTTP"])), Echo).serve_
 func echoService(t *testing.T, version, fields string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "echo.yaml")
-	text := fmt.Sprintf(`{id: /shop/web, instances: 2, cpus: 0.1, mem: 64, args: [python3, -c, %q], env: {VERSION: %s},
-  portDefinitions: [{name: http}],
+	text := fmt.Sprintf(`{id: /shop/web, cpus: 0.1, mem: 64, args: [python3, -c, %q], env: {VERSION: %s},
+  portDefinitions: [{name: http, labels: {VIP_0: "/echo:80"}}],
   healthChecks: [{protocol: HTTP, intervalSeconds: 0.5, maxConsecutiveFailures: 0}], %s}`,
 		echoServer, version, fields)
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
@@ -97,6 +98,23 @@ func ingressClient(t *testing.T, m *machine, roots []byte) *http.Client {
 	return &http.Client{Transport: transport, Timeout: testTimeout}
 }
 
+// vipClient returns a client that opens a new connection from m to a virtual IP for each request.
+func vipClient(t *testing.T, m *machine, name string) *http.Client {
+	var saved struct {
+		Services map[string]struct{ VIP string }
+	}
+	await(t, "the virtual IP of "+name, func() bool {
+		data, err := os.ReadFile(filepath.Join(m.dir, "cluster-network", "map.json"))
+		return err == nil && json.Unmarshal(data, &saved) == nil && saved.Services[name].VIP != ""
+	})
+	return &http.Client{Timeout: testTimeout, Transport: &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return m.daemon.Dial(ctx, network, saved.Services[name].VIP+":80")
+		},
+	}}
+}
+
 // echoText returns the body of a response, or the error.
 func echoText(response *http.Response, err error) string {
 	if err != nil {
@@ -142,16 +160,18 @@ func ingressPID(m *machine) (pid string) {
 	return pid
 }
 
-// No request fails during a rolling update, while the daemons are down, or while the proxy is replaced.
+// No request through the ingress or a virtual IP fails during a rolling update, while the daemons are down, or while
+// the proxy is replaced.
 func TestIngressFailsNoRequest_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
 	}
 	all := ingressMachines(t, []string{"--ingress"}, nil)
-	const expose = `expose: [{host: shop.test, port: http}, {listen: 7000}]`
-	all[0].must("service", "run", echoService(t, "v1", `constraints: [[hostname, GROUP_BY]]`))
-	all[0].must("service", "run", echoService(t, "v1", `constraints: [[hostname, GROUP_BY]], `+expose))
+	const spread = `instances: 2, constraints: [[hostname, GROUP_BY]]`
+	const expose = `, expose: [{host: shop.test, port: http}, {listen: 7000}]`
+	all[0].must("service", "run", echoService(t, "v1", spread))
+	all[0].must("service", "run", echoService(t, "v1", spread+expose))
 	if shown := string(all[1].must("service", "show", "/shop/web")); !strings.Contains(shown, "shop.test -> http") {
 		t.Errorf("service show does not list the route:\n%s", shown)
 	}
@@ -168,17 +188,21 @@ func TestIngressFailsNoRequest_Long(t *testing.T) {
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	defer stop()
+	load := func(c *http.Client, url string) {
+		for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+			if got := echoText(c.Post(url, "text/plain", strings.NewReader("!"))); got != "v1!" && got != "v2!" {
+				t.Errorf("%s: %s", url, got)
+			}
+		}
+	}
 	for _, url := range []string{"http://shop.test", "https://shop.test"} {
 		awaitEcho(t, c, url, "v1")
-		clients.Go(func() {
-			for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
-				if got := echoText(c.Post(url, "text/plain", strings.NewReader("!"))); got != "v1!" && got != "v2!" {
-					t.Errorf("%s: %s", url, got)
-				}
-			}
-		})
+		clients.Go(func() { load(c, url) })
 	}
-	all[0].must("service", "run", echoService(t, "v2", `constraints: [[hostname, GROUP_BY]], `+expose))
+	vip := vipClient(t, all[1], "echo.marathon.l4lb.thisdcos.directory")
+	awaitEcho(t, vip, "http://vip", "v1")
+	clients.Go(func() { load(vip, "http://vip") })
+	all[0].must("service", "run", echoService(t, "v2", spread+expose))
 	awaitEcho(t, c, "https://shop.test", "v2")
 
 	first := ingressPID(all[0])
@@ -224,7 +248,10 @@ func TestIngressSharesCertificates_Long(t *testing.T) {
 			return strings.HasPrefix(echoText(c.Get("http://shop.test/.well-known/acme-challenge/t")), "t.")
 		})
 	}
-	all[0].must("service", "run", echoService(t, "v1", `expose: [{host: shop.test}, {host: own.test}]`))
+	// One instance, so that one of the nodes must get past allowFrom through the tunnel.
+	all[0].must("service", "run", echoService(t, "v1", `instances: 1, allowFrom: [/other],
+  networks: [{mode: container/bridge}], container: {portMappings: [{name: http, containerPort: 0}]},
+  expose: [{host: shop.test}, {host: own.test, port: http}]`))
 	for host, root := range map[string][]byte{"shop.test": acmeRoot, "own.test": operatorRoot} {
 		var serials []string
 		for _, m := range all {
