@@ -1,7 +1,9 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -111,10 +113,7 @@ func resolveAcrossSites(t *testing.T, largeCluster bool) {
 	}
 	awaitDelegation := func() {
 		t.Helper()
-		await(t, "muster-net to answer queries", func() bool {
-			delegated, err := shop.daemon.Metric(t.Context(), "dns/delegated")
-			return err == nil && delegated == 1
-		})
+		await(t, "muster-net to answer queries", func() bool { return delegatesDNS(t, shop) })
 	}
 	awaitDelegation()
 	await(t, "the records to be saved", func() bool {
@@ -133,6 +132,54 @@ func resolveAcrossSites(t *testing.T, largeCluster bool) {
 		t.Fatal(err)
 	}
 	expectLookups("after a crash of muster-net, from the records on disk")
+}
+
+// Turning the cluster network off moves port 53 from muster-net to the daemon without closing it.
+func TestDNSSocketSurvivesTurningTheNetworkOff(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	m := machines(t, nil, "koeln")[0]
+	settle(t, []*machine{m})
+	await(t, "muster-net to answer queries", func() bool { return delegatesDNS(t, m) })
+	// The socket's inode would change if the port were closed and bound again.
+	socket := func() string {
+		var table []byte
+		err := m.Do(func() (err error) {
+			table, err = os.ReadFile("/proc/thread-self/net/udp")
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for line := range strings.Lines(string(table)) {
+			if fields := strings.Fields(line); fields[1] == "9900007F:0035" { // 127.0.0.153:53
+				return fields[9]
+			}
+		}
+		return ""
+	}
+	before := socket()
+	m.kill()
+	m.begin("--cluster-network", "off")
+	settle(t, []*machine{m})
+	await(t, "the daemon to answer queries", func() bool { return !delegatesDNS(t, m) })
+	if after := socket(); before == "" || after != before {
+		t.Errorf("the DNS socket has the inode %q, want it to keep the inode %q", after, before)
+	}
+	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return m.daemon.Dial(ctx, network, "127.0.0.153:53")
+	}}
+	await(t, "leader.mesos to resolve", func() bool {
+		found, err := resolver.LookupHost(t.Context(), "leader.mesos.")
+		return err == nil && found[0] == m.address
+	})
+}
+
+func delegatesDNS(t *testing.T, m *machine) bool {
+	delegated, err := m.daemon.Metric(t.Context(), "dns/delegated")
+	return err == nil && delegated == 1
 }
 
 // servicePart returns a line of lookupLoop without the result for master.mesos, which has several addresses.

@@ -86,11 +86,6 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	if err != nil {
 		return node.Machine{}, nil, err
 	}
-	if networkOff != nil {
-		if err := cluster.Remove(cfg.NetworkDir()); err != nil {
-			log.Warn("failed to remove the cluster network from this machine", "err", err)
-		}
-	}
 	gpus, err := findGPUs(cfg, log)
 	if err != nil {
 		return node.Machine{}, nil, err
@@ -103,7 +98,13 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	if err != nil {
 		return node.Machine{}, nil, errors.Join(err, driver.Close())
 	}
+	// Get the DNS sockets from muster-net first, because it exits when the tunnel device is removed.
 	server := openNames(cfg, networkOff == nil, log)
+	if networkOff != nil {
+		if err := cluster.Remove(cfg.NetworkDir()); err != nil {
+			log.Warn("failed to remove the cluster network from this machine", "err", err)
+		}
+	}
 	steps, kernel, err := openSteps(cfg, server, networkOff == nil, log)
 	if err != nil {
 		return node.Machine{}, nil, errors.Join(err, driver.Close())

@@ -116,7 +116,8 @@ func (s *Server) Run(ctx context.Context) error {
 			return nil
 		}
 		if s.setDelegated(false) {
-			s.log.Info("the daemon answers DNS queries until muster-net is back", "err", err)
+			s.log.Info("the daemon answers DNS queries until muster-net is back")
+			s.log.Debug("lost the DNS control connection to muster-net", "err", err)
 			delay = minRetry
 		}
 		sleep(ctx, delay)
