@@ -102,6 +102,8 @@ type planner struct {
 	voters int // number of voters, including dead ones
 	live   int // number of live voters
 	target int
+
+	spreadable bool // the result of canSpread
 }
 
 func newPlanner(v View) *planner {
@@ -130,6 +132,7 @@ func newPlanner(v View) *planner {
 		usable[n.ID] = true
 	}
 	t.target = Target(len(usable), t.configuredVoters())
+	t.spreadable = t.canSpread()
 	return t
 }
 

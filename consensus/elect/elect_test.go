@@ -225,3 +225,39 @@ func TestHealthyClusterConvergesToTarget(t *testing.T) {
 		}
 	})
 }
+
+func TestNoZoneKeepsAnAvoidableMajority(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		v := View{Self: "a", Voters: rapid.SampledFrom([]int{3, 5}).Draw(t, "voters"), Standbys: 2, Stable: true}
+		v.Members = []Member{{ID: "a", Voter: true, Alive: true, CaughtUp: true}}
+		zoneOf, nodesIn := map[string]string{}, map[string]int{}
+		for i := range rapid.IntRange(3, 9).Draw(t, "nodes") { // the nodes join one at a time
+			n := Node{
+				ID: string(rune('a' + i)), Alive: true, Eligible: true, Relayed: rapid.Bool().Draw(t, "relayed"),
+				Zone:      rapid.SampledFrom([]string{"hq", "cloud", "shop", ""}).Draw(t, "zone"),
+				RoundTrip: rapid.SampledFrom([]time.Duration{1, 50, 400}).Draw(t, "round trip") * time.Millisecond,
+			}
+			v.Nodes, zoneOf[n.ID] = append(v.Nodes, n), n.Zone
+			nodesIn[n.Zone]++
+			for changes, c := 0, Next(v); c.Do != None; changes, c = changes+1, Next(v) {
+				if v = step(v, c); changes > 60 {
+					t.Fatalf("the membership did not converge within 60 changes; last change: %+v", c)
+				}
+			}
+		}
+		votersIn, seats := map[string]int{}, 0
+		for _, m := range v.Members {
+			if m.Voter {
+				votersIn[zoneOf[m.ID]]++
+			}
+		}
+		for _, n := range nodesIn {
+			seats += min(n, voters(v)/2)
+		}
+		for zone, n := range votersIn {
+			if n >= quorum(voters(v)) && seats >= voters(v) {
+				t.Fatalf("zone %q has %d of %d voters, although the nodes per zone are %v", zone, n, voters(v), nodesIn)
+			}
+		}
+	})
+}

@@ -49,6 +49,9 @@ func (t *planner) improvement(n Node) (why string, now bool) {
 		case v.Draining && !n.Draining:
 			return "a voter is draining", true
 		case v.Draining != n.Draining:
+		case v.Zone != n.Zone && t.avoidableMajority(zones[n.Zone]+1):
+		case v.Zone != n.Zone && t.avoidableMajority(zones[v.Zone]):
+			why = fmt.Sprintf("%d voters share a failure domain", zones[v.Zone])
 		case v.Relayed && !n.Relayed:
 			why = "it is directly reachable by all nodes, unlike some voters"
 		case v.Relayed == n.Relayed && zones[v.Zone] > zones[n.Zone]+1:

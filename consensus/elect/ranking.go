@@ -18,14 +18,38 @@ func (t *planner) zones() map[string]int {
 	return zones
 }
 
+// canSpread reports whether there are enough nodes in enough zones for no zone to have a majority of the voters.
+func (t *planner) canSpread() bool {
+	seats, total := map[string]int{}, 0
+	for _, n := range t.nodes {
+		if n.Alive && n.Eligible && !n.Draining && seats[n.Zone] < quorum(t.target)-1 {
+			seats[n.Zone]++
+			total++
+		}
+	}
+	return total >= t.target
+}
+
+// avoidableMajority reports whether a zone with that many voters has a majority although the voters can be spread.
+func (t *planner) avoidableMajority(voters int) bool {
+	return t.spreadable && voters >= quorum(t.target)
+}
+
 // best sorts nodes in place, best voter candidate first, and returns them. In order of priority, it prefers nodes that
-// are not draining, that all nodes can dial directly (voters communicate constantly), whose zone has fewer live voters,
-// that are close to the leader, and that have the longest uptime.
+// are not draining, that give their zone no avoidable majority, that all nodes can dial directly (voters communicate
+// constantly), whose zone has fewer live voters, that are close to the leader, and that have the longest uptime.
 func (t *planner) best(nodes []Node) []Node {
 	zones := t.zones()
+	givesMajority := func(n Node) bool {
+		if m, _ := t.member(n.ID); m.Voter {
+			return t.avoidableMajority(zones[n.Zone])
+		}
+		return t.avoidableMajority(zones[n.Zone] + 1)
+	}
 	slices.SortFunc(nodes, func(a, b Node) int {
 		return cmp.Or(
 			compareBool(a.Draining, b.Draining),
+			compareBool(givesMajority(a), givesMajority(b)),
 			compareBool(a.Relayed, b.Relayed),
 			cmp.Compare(zones[a.Zone], zones[b.Zone]),
 			cmp.Compare(a.distance(), b.distance()),

@@ -417,6 +417,11 @@ func examineQuorum(c *cobra.Command, nodes *client.Client, view peers.NodesView)
 		f.Verdict, f.Do = warning, "wait a few seconds for two more nodes to become voters; if they do not, see `muster quorum`"
 	case len(q.Voters) == 1:
 		f.Verdict, f.Do = warning, "add nodes: three nodes are needed to tolerate a failure"
+	default:
+		if zone, found := zoneWithMajority(view); found {
+			f.What += "; losing " + zone + " would stop all changes in the cluster, because it has most of the voters"
+			f.Verdict, f.Do = warning, "run nodes that may vote in at least three zones; muster then spreads the voters"
+		}
 	}
 	return f
 }
