@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"muster/p2p/directory"
@@ -34,6 +35,17 @@ func (m *Mesh) setRemoved(l *directory.Leadership) error {
 	}
 	l.Removed = nil // only the digest is announced
 	return nil
+}
+
+// knowsRemovals reports whether this node's list of removed members is as current as the cluster's: it has the list of a
+// live leader, or it is a voter, without a majority of whom no member can be removed.
+func (m *Mesh) knowsRemovals() bool {
+	if slices.Contains(m.directory.LastVoters(), m.id.Peer) {
+		return true
+	}
+	l, known := m.directory.Leadership()
+	_, have := m.directory.RemovedList()
+	return known && m.directory.Led(time.Now()) && bytes.Equal(have, l.RemovedSum)
 }
 
 // fetchRemovedLoop fetches the list of removed members whenever the leader announces a different digest.

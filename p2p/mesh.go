@@ -93,9 +93,6 @@ func New(cfg Config) (*Mesh, error) {
 	if cfg.Verify != nil {
 		id.VerifyWith(cfg.Verify)
 	}
-	if err := id.Certificate().Check(id.Peer, time.Now()); err != nil {
-		return nil, fmt.Errorf("mesh: this node's certificate: %w; rejoin the cluster with a token", err)
-	}
 	if cfg.Name == "" {
 		cfg.Name = id.Certificate().Name
 	}
@@ -109,6 +106,7 @@ func New(cfg Config) (*Mesh, error) {
 		exchangeSem: make(chan struct{}, 1), record: directory.Record{Name: cfg.Name},
 		discoveries: host.NewLimit(1, maxConcurrentDials), created: time.Now(), seed: maphash.MakeSeed(),
 	}
+	id.AcceptExpiredIf(m.knowsRemovals)
 	if m.host, err = m.newHost(); err != nil {
 		return nil, fmt.Errorf("mesh: %w", err)
 	}

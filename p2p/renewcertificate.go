@@ -16,16 +16,20 @@ const (
 	renewEach     = 20 * time.Millisecond // average spacing between nodes when all members renew together
 )
 
-// renewDue returns when to renew a certificate: after a third of its lifetime, plus jitter so that nodes that joined
-// together do not renew at the same time.
+// renewDue returns when to renew a certificate. Jitter keeps nodes that joined together from renewing at the same time.
 func renewDue(c *identity.Certificate) time.Time {
-	third := c.NotAfter.Sub(c.NotBefore.Add(identity.Skew)) / 3
-	return c.NotAfter.Add(-2 * third).Add(rand.N(third/10 + 1))
+	issued, _ := c.Issued()
+	return c.RenewalDue().Add(rand.N(max(0, c.RenewalDue().Sub(issued))/10 + 1))
 }
 
 // renewCertificateLoop renews this node's certificate whenever that is due, until ctx is done.
 func (m *Mesh) renewCertificateLoop(ctx context.Context) error {
 	pause := renewPause
+	if m.certificateExpired() {
+		m.log.Warn("this node's certificate has expired, or its clock is wrong; it will be renewed when a leader is reachable",
+			"until", m.id.Certificate().NotAfter)
+		pause = renewSoon
+	}
 	for due := renewDue(m.id.Certificate()); ; {
 		// Wake up periodically, because the clock can jump.
 		t := time.NewTimer(max(0, min(time.Until(due), renewPauseMax)))
@@ -51,6 +55,9 @@ func (m *Mesh) renewCertificateLoop(ctx context.Context) error {
 			return nil
 		case err == nil:
 			pause, due = renewPause, renewDue(m.id.Certificate())
+			if due.Before(time.Now()) { // the leader's clock is far behind this node's, so renewing again would not help
+				due = time.Now().Add(renewPauseMax)
+			}
 			_, by := m.id.Certificate().Issued()
 			m.log.Info("certificate renewed", "until", m.id.Certificate().NotAfter, "authority", by)
 			// Announce the leadership and the record again, because both announcements contain the certificate.
@@ -61,12 +68,14 @@ func (m *Mesh) renewCertificateLoop(ctx context.Context) error {
 		default:
 			m.log.Warn("failed to renew certificate, will retry", "until", m.id.Certificate().NotAfter, "err", err)
 			due = time.Now().Add(pause)
-			if pause = min(2*pause, renewPauseMax); m.certificateOutdated() {
+			if pause = min(2*pause, renewPauseMax); m.certificateOutdated() || m.certificateExpired() {
 				pause = min(pause, renewPause)
 			}
 		}
 	}
 }
+
+func (m *Mesh) certificateExpired() bool { return time.Now().After(m.id.Certificate().NotAfter) }
 
 // renewSpread returns a random delay that spreads the renewals of all members over time.
 func (m *Mesh) renewSpread() time.Duration {

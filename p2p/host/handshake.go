@@ -249,7 +249,7 @@ func (h *Host) verifyHello(p peer.ID, theirs Hello) (*identity.Certificate, erro
 		c, err = h.id.Verify(theirs.Certificate)
 	}
 	if err == nil {
-		err = c.Check(id, time.Now())
+		err = h.id.CheckPeer(c, id, time.Now())
 	}
 	if err == nil && h.roster.isRemoved(id) {
 		err = ErrRemoved

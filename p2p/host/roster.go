@@ -63,7 +63,7 @@ func (r *roster) member(p peer.ID, now time.Time) bool {
 func (r *roster) valid(p peer.ID, now time.Time) bool {
 	c := r.members[p]
 	oldest, _ := r.id.Authorities()
-	return c != nil && !r.removed[c.Peer] && c.Signer >= oldest && c.Check(c.Peer, now) == nil
+	return c != nil && !r.removed[c.Peer] && c.Signer >= oldest && r.id.CheckPeer(c, c.Peer, now) == nil
 }
 
 // certificate returns the peer's certificate, or nil if it has none that is valid now.

@@ -17,9 +17,8 @@ const (
 	// Skew is how far a certificate's start time is backdated, to allow for slow clocks.
 	Skew = 24 * time.Hour
 
-	// DefaultValidity is the lifetime of a membership certificate. A node renews its certificate after a third of the
-	// lifetime, so it can be offline for up to the remaining two thirds. Access is revoked by removing the member, not
-	// by waiting for its certificate to expire.
+	// DefaultValidity is the lifetime of a membership certificate. Access is revoked by removing the member, not by
+	// waiting for its certificate to expire. See expiry.go.
 	DefaultValidity = 365 * 24 * time.Hour
 )
 

@@ -36,7 +36,7 @@ func (id *Identity) Unseal(raw []byte, now time.Time) ([]byte, *Certificate, err
 	t := id.trust.Load()
 	c, err := t.verify(e.Certificate)
 	if err == nil {
-		err = c.Check(c.Peer, now)
+		err = id.CheckPeer(c, c.Peer, now)
 	}
 	if err != nil {
 		return nil, nil, err

@@ -49,6 +49,8 @@ type Identity struct {
 	mu         sync.Mutex // serializes updates of trust and credential, and writing them to disk
 	trust      atomic.Pointer[Trust]
 	credential atomic.Pointer[credential]
+
+	knowsRemovals func() bool // see AcceptExpiredIf; may be nil
 }
 
 // credential is a node's certificate in both encoded and decoded form. A renewal replaces it as a whole.
@@ -239,8 +241,8 @@ func HasMembership(dir string) bool {
 	return err == nil
 }
 
-// Expired reports whether the certificate of the node in dir has expired. Such a node was offline for too long and must
-// join again, with the same key.
+// Expired reports whether the certificate of the node in dir has expired. Such a node may join again with the same
+// key, which is necessary if the cluster runs a release that rejects expired certificates.
 func Expired(dir string, now time.Time) bool {
 	id, err := Load(dir)
 	return err == nil && now.After(id.credential.Load().NotAfter)

@@ -82,7 +82,8 @@ func examineIdentity(cfg config.Config) finding {
 		f.Verdict, f.What = warning, "this machine's clock is behind: the certificate of "+c.Name+" was issued on "+c.NotBefore.Add(identity.Skew).Format(time.DateOnly)
 		f.Do = "run an NTP client"
 	case time.Now().After(c.NotAfter):
-		f.Verdict, f.What, f.Do = trouble, "the certificate of "+c.Name+" expired on "+c.NotAfter.Format(time.DateOnly), "check this machine's clock; if it is correct, join again with a new token"
+		f.Verdict, f.What = warning, "the certificate of "+c.Name+" expired on "+c.NotAfter.Format(time.DateOnly)
+		f.Do = "check this machine's clock; if it is correct, start the daemon, which renews the certificate once it has a leader"
 	case time.Until(c.NotAfter) < certExpiryWarning:
 		f.Verdict, f.What = warning, "the certificate of "+c.Name+" expires on "+c.NotAfter.Format(time.DateOnly)
 		f.Do = "renewal is automatic, but needs the leader: check that the daemon is running and has a leader"
