@@ -38,7 +38,7 @@ func (j *Journal) probe() {
 	if err == nil {
 		err = j.file.Reserve(max(j.size, j.reserved))
 	}
-	if err == nil && j.reserveSpace() {
+	if err == nil && j.reserveSpace(0) {
 		j.recordRecovery()
 	}
 }

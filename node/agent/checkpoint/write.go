@@ -5,13 +5,15 @@ import (
 	"os"
 	"path/filepath"
 
+	"google.golang.org/protobuf/proto"
+
 	"muster/isolate/durable"
 )
 
 // write writes entries in batches of one fsync each, and returns the entries that must be retried.
 func (j *Journal) write(entries []entry) []entry {
 	for len(entries) > 0 {
-		if !j.reserveSpace() {
+		if !j.reserveSpace(batchSize(entries)) {
 			entries = j.rejectTryEntries(entries)
 		}
 		n, err := j.writeBatch(entries)
@@ -28,13 +30,26 @@ func (j *Journal) write(entries []entry) []entry {
 	return nil
 }
 
-// reserveSpace preallocates disk space beyond the next batch, and reports whether it succeeded. Records queued by Try
-// are written only if the preallocation succeeds.
-func (j *Journal) reserveSpace() bool {
-	if j.hasReserve() {
+// batchSize returns the size in bytes of the first batch of entries.
+func batchSize(entries []entry) (size int64) {
+	for _, e := range entries {
+		for _, r := range e.records {
+			size += int64(headSize + min(proto.Size(r), maxRecord))
+		}
+		if size >= maxBatch {
+			break
+		}
+	}
+	return size
+}
+
+// reserveSpace preallocates disk space beyond the next batch, which has the given size, and reports whether it
+// succeeded. Records queued by Try are written only if the preallocation succeeds.
+func (j *Journal) reserveSpace(batch int64) bool {
+	if j.hasReserve(batch) {
 		return true
 	}
-	want := j.size + reserve + maxBatch
+	want := j.size + batch + reserve
 	if err := j.file.Reserve(want); err != nil {
 		j.recordFailure(fmt.Errorf("reserve disk space: %w", err))
 		return false
@@ -43,8 +58,8 @@ func (j *Journal) reserveSpace() bool {
 	return true
 }
 
-// hasReserve reports whether enough preallocated space is left.
-func (j *Journal) hasReserve() bool { return j.size+reserve/2 < j.reserved }
+// hasReserve reports whether enough preallocated space is left after a batch of the given size.
+func (j *Journal) hasReserve(batch int64) bool { return j.size+batch+reserve/2 < j.reserved }
 
 // rejectTryEntries fails the entries queued by Try and returns the others.
 func (j *Journal) rejectTryEntries(entries []entry) []entry {
@@ -89,7 +104,7 @@ func (j *Journal) writeBatch(entries []entry) (n int, err error) {
 		j.recordFailure(err)
 		return 0, err
 	}
-	if j.failing != nil && j.hasReserve() {
+	if j.failing != nil && j.hasReserve(0) {
 		j.recordRecovery()
 	}
 	for i, e := range entries[:n] {
