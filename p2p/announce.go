@@ -142,8 +142,8 @@ func (m *Mesh) renewLeadership() (a *directory.Announcement, news bool, err erro
 	return a, news, err
 }
 
-// announceLoop gossips this node's leadership whenever it changes. It gossips node records only for legacy nodes,
-// because other nodes receive records through sessions and the leader's feed.
+// announceLoop gossips this node's leadership whenever it changes, for nodes of earlier releases. It gossips node
+// records only for legacy nodes, because other nodes receive records through sessions and the leader's feed.
 func (m *Mesh) announceLoop(ctx context.Context, g *gossip) error {
 	publish := func(a *directory.Announcement) {
 		if err := g.topic.Publish(ctx, a.Raw); err != nil && ctx.Err() == nil {

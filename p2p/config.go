@@ -28,6 +28,7 @@ type Config struct {
 	ListenUDP host.ListenUDP // opens the sockets for QUIC [net.ListenUDP]
 
 	MayLead func(role string) bool // reports whether a member with this node role may be the leader [any role]
+	Vouched func(identity.PeerID)  // called in a new goroutine for each call of a member's Mesh.Vouch; may be nil
 
 	Allow       func(identity.PeerID) bool // for tests: filters every connection [allow all]
 	AllowDirect func(identity.PeerID) bool // for NAT tests: filters dials that bypass relays [allow all]

@@ -85,7 +85,7 @@ func (m *Mesh) followLoop(ctx context.Context) error {
 	for ctx.Err() == nil {
 		changed := m.directory.CoreChanged()
 		leader := m.directory.Leader()
-		if id, err := leader.Decode(); err != nil || !m.host.HandshakeDone(id) || m.host.IsLegacy(id) || !m.directory.Led(time.Now()) {
+		if !m.followsLeader() || m.host.IsLegacyMember(leader) {
 			select {
 			case <-ctx.Done():
 			case <-changed:

@@ -18,8 +18,8 @@ import (
 
 const gossipProtocol = "gossip/1"
 
-// gossip is the GossipSub topic that spreads leadership announcements through the cluster. While the cluster has legacy
-// nodes, it also spreads node records.
+// gossip is the GossipSub topic that carries leadership announcements to and from nodes of earlier releases. While the
+// cluster has legacy nodes, it also carries node records. Current nodes open no GossipSub streams to each other.
 type gossip struct {
 	topic *pubsub.Topic
 }

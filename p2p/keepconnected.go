@@ -36,6 +36,7 @@ const (
 // target is a peer or an address that this node should be connected to.
 type target struct {
 	delay time.Duration // how long the connection must be missing before it is dialed
+	after time.Time     // postpones the dial further, by at most maxPostponement
 	// dial connects to the target. missing is how long the connection has been missing.
 	dial func(ctx context.Context, missing time.Duration) error
 }
@@ -100,7 +101,8 @@ func (m *Mesh) dialWanted(attempts map[string]*attempt, finished chan<- *attempt
 			a = &attempt{since: now, next: now, retry: backoff.Backoff{Min: firstBackoff, Max: m.scaled(lastBackoff, 2*time.Millisecond)}}
 			attempts[key] = a
 		}
-		switch due := max(a.next.Sub(now), a.since.Add(t.delay).Sub(now)); {
+		delay := max(t.delay, min(t.after.Sub(a.since), t.delay+maxPostponement))
+		switch due := max(a.next.Sub(now), a.since.Add(delay).Sub(now)); {
 		case a.busy || busy >= maxConcurrentDials:
 		case due > 0:
 			wait = min(wait, due)
@@ -128,6 +130,9 @@ func (m *Mesh) dialWanted(attempts map[string]*attempt, finished chan<- *attempt
 func (m *Mesh) wanted(now time.Time) map[string]target {
 	want := map[string]target{}
 	voters := m.shuffled(m.directory.LastVoters())
+	if i := slices.Index(voters, m.directory.AdmittedBy()); i > 0 && m.directory.Leader() == "" {
+		voters[0], voters[i] = voters[i], voters[0] // it is probably still the leader, so no second dial is urgent
+	}
 	anyVoter, rank := slices.ContainsFunc(voters, m.connectedTo), 0
 	for _, p := range voters {
 		if p == m.id.Peer || m.connectedTo(p) || m.host.IsRemoved(p) {
@@ -146,6 +151,7 @@ func (m *Mesh) wanted(now time.Time) map[string]target {
 		case anyVoter:
 			// This connection is not urgent, because the voter that is already connected will report any new leader.
 			t.delay = 2*failoverTime + m.spread(reserveDialEach)
+			t.after = m.surge.leaderBusyUntil().Add(m.spread(reserveDialEach))
 		default:
 			// No voter is connected. One is enough to learn who the leader is, so dial the voters one after another.
 			t.delay = m.spread(leaderDialEach) + time.Duration(rank)*host.DialTimeout
@@ -182,18 +188,15 @@ func (m *Mesh) lostLeader(p identity.PeerID) bool {
 }
 
 // needs reports whether this node wants to stay connected to a peer.
-func (m *Mesh) needs(id peer.ID) bool {
+func (m *Mesh) needs(id peer.ID, p identity.PeerID) bool {
 	d, now := m.directory, time.Now()
 	leader := d.Leader()
-	return leader == m.id.Peer || d.IsVoter(identity.PeerOf(id)) || m.reach.IsRelay(id) || m.probing(now) ||
+	return leader == m.id.Peer || d.IsVoter(p) || m.reach.IsRelay(id) || m.probing(now) ||
 		d.Size() <= directory.SmallCluster && !d.Led(now) || // without a leader, searchLoop would redial the peer
 		slices.ContainsFunc(m.host.OpenProtocols(id), func(name string) bool { return name == host.Relaying || isApplication(name) })
 }
 
-func (m *Mesh) connectedTo(p identity.PeerID) bool {
-	id, err := p.Decode()
-	return err == nil && m.host.HandshakeDone(id)
-}
+func (m *Mesh) connectedTo(p identity.PeerID) bool { return m.host.ConnectedTo(p) }
 
 // connect dials a member at all its known addresses. If that fails and mayRelay is true, connect asks this node's other
 // peers to relay a connection to the member.

@@ -151,7 +151,7 @@ func (m *Mesh) answerPulses(_ context.Context, s host.Stream) {
 
 // pulseInterval returns the heartbeat interval that this node proposes to a legacy peer.
 func (m *Mesh) pulseInterval(p peer.ID) time.Duration {
-	return min(m.heartbeatInterval(p), workerHeartbeatInterval(m.directory.Size()))
+	return min(m.heartbeatInterval(p, identity.PeerOf(p)), workerHeartbeatInterval(m.directory.Size()))
 }
 
 // encodePulse returns a heartbeat message. It contains the interval in milliseconds, the term and sequence number

@@ -29,8 +29,8 @@ const (
 )
 
 // heartbeatInterval returns the interval at which this node wants heartbeats from a connected peer.
-func (m *Mesh) heartbeatInterval(id peer.ID) time.Duration {
-	d, self, p := m.directory, m.id.Peer, identity.PeerOf(id)
+func (m *Mesh) heartbeatInterval(id peer.ID, p identity.PeerID) time.Duration {
+	d, self := m.directory, m.id.Peer
 	switch leader := d.Leader(); {
 	case d.IsVoter(self) && d.IsVoter(p):
 		return voterHeartbeatInterval
@@ -67,7 +67,9 @@ func (m *Mesh) watchLiveness(ctx context.Context) error {
 	for {
 		now, before := time.Now(), busy
 		silent, next := m.directory.Expire(now)
-		busy = make(map[identity.PeerID]time.Time, len(silent))
+		if busy = nil; len(silent) > 0 {
+			busy = make(map[identity.PeerID]time.Time, len(silent))
+		}
 		for _, p := range silent {
 			id, err := p.Decode()
 			if err != nil {

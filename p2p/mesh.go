@@ -38,6 +38,7 @@ type Mesh struct {
 	wakers    // channels that wake the background goroutines
 	sessions  sessions
 	watch     watch
+	surge     surge
 	created   time.Time
 	seed      maphash.Seed // seeds this node's peer order (shuffled) and delays (spread)
 
@@ -53,7 +54,8 @@ type Mesh struct {
 	partedLeader atomic.Pointer[partedLeader] // leader and term when the leader's connection last closed
 	issuing      atomic.Uint64                // number of the CA that currently issues certificates
 	started      atomic.Bool
-	announcing   sync.Mutex // held while creating and applying this node's own announcements; acquired before mu
+	vouching     atomic.Bool // the next heartbeat to the leader vouches for the agent
+	announcing   sync.Mutex  // held while creating and applying this node's own announcements; acquired before mu
 
 	mu       sync.Mutex
 	record   directory.Record
@@ -159,6 +161,7 @@ func (m *Mesh) registerHandlers() {
 func (m *Mesh) handleHostEvent(e host.Event) {
 	switch e := e.(type) {
 	case host.Met:
+		m.surge.noteConnection(time.Now())
 		m.handleConnectionChange(e.Peer)
 		legacy := m.host.IsLegacy(e.Peer)
 		if legacy && e.Dialled {

@@ -97,6 +97,7 @@ type session struct {
 
 	interval   time.Duration
 	quietSince time.Time // when either side last pinged
+	earlyPing  time.Time // when to ping regardless of the interval; zero if no early ping is needed
 	pingedAt   time.Time // when the unanswered ping was sent; zero if there is none
 	pingedLast bool      // this side sent the latest ping
 	due        time.Time // when the next heartbeat should arrive; zero if the interval has just changed
@@ -104,6 +105,7 @@ type session struct {
 	neededAt   time.Time // when either side last needed the connection
 
 	record   *directory.Announcement // this node's record as last sent
+	claim    *directory.Announcement // this node's leadership as of the last step; nil if it was not the leader
 	leader   identity.PeerID         // the leader as of the last step
 	digests  [2]uint32               // local and remote CoreDigest when the leadership and voters were last sent
 	coreAt   time.Time               // earliest time to resend the leadership and voters if the digests are unchanged
@@ -123,6 +125,7 @@ func (m *Mesh) runSession(ctx context.Context, stream host.Stream) {
 		m: m, stream: stream, id: id, peer: stream.RemotePeer(), neededAt: time.Now(), leader: m.directory.Leader(),
 		coreWait: backoff.Backoff{Min: 2 * time.Second, Max: 10 * time.Minute},
 	}
+	_, s.claim = m.directory.Own() // the peer gets this one with the core
 	frames, wake := make(chan frame), make(chan struct{}, 1)
 	defer m.sessions.add(id, wake)()
 	var reader sync.WaitGroup
@@ -160,33 +163,46 @@ func (s *session) run(ctx context.Context, frames <-chan frame, wake <-chan stru
 
 // step sends whatever is due, and returns the time until the next step.
 func (s *session) step(now time.Time) (time.Duration, error) {
-	if record, _ := s.m.directory.Own(); record != nil && record != s.record {
-		s.record = record
-		if err := s.write(frame{kind: ownRecordFrame, announcement: record.Raw}); err != nil {
-			return 0, err
-		}
-	}
+	news := s.ownAnnouncements()
 	s.adjustInterval(now)
 	if !s.pingedAt.IsZero() {
-		return idleHeartbeatInterval, nil // the response triggers the next step
+		return idleHeartbeatInterval, s.write(news...) // the response triggers the next step
 	}
-	if wait := s.quietSince.Add(s.interval + s.pingDelay()).Sub(now); wait > 0 {
-		return wait, nil
+	wait := s.quietSince.Add(s.interval + s.pingDelay()).Sub(now)
+	if !s.earlyPing.IsZero() {
+		wait = min(wait, s.earlyPing.Sub(now))
 	}
-	s.quietSince, s.pingedAt, s.pingedLast = now, now, true
-	return idleHeartbeatInterval, s.write(s.heartbeat(pingFrame, now))
+	if wait > 0 {
+		return wait, s.write(news...)
+	}
+	s.quietSince, s.earlyPing, s.pingedAt, s.pingedLast = now, time.Time{}, now, true
+	return idleHeartbeatInterval, s.write(append(news, s.heartbeat(pingFrame, now))...)
+}
+
+// ownAnnouncements returns frames with this node's record and leadership, if they have changed since the last call.
+func (s *session) ownAnnouncements() (news []frame) {
+	record, claim := s.m.directory.Own()
+	if record != nil && record != s.record {
+		news = append(news, frame{kind: ownRecordFrame, announcement: record.Raw})
+	}
+	// Compare the contents, because the leadership is signed again periodically while there are legacy nodes.
+	if claim != nil && claim != s.claim && (s.claim == nil || !claim.Leadership.Equal(*s.claim.Leadership)) {
+		news = append(news, frame{kind: announcementFrame, announcement: claim.Raw})
+	}
+	s.record, s.claim = record, claim
+	return news
 }
 
 // adjustInterval updates the heartbeat interval when the roles of the two nodes or their use of the connection change.
 func (s *session) adjustInterval(now time.Time) {
 	d := s.m.directory
-	interval, leader := s.m.heartbeatInterval(s.id), d.Leader()
+	interval, leader := s.m.heartbeatInterval(s.id, s.peer), d.Leader()
 	// A peer that is not connected to the new leader learns about the change from the digest in this node's next ping.
 	newLeader := leader != s.leader && (d.IsVoter(s.m.id.Peer) || d.Size() <= directory.SmallCluster)
 	if s.interval != 0 && (2*interval < s.interval || newLeader) {
 		// Ping soon, after a random delay so that not all peers are pinged at the same moment.
-		s.quietSince = now.Add(rand.N(min(interval, time.Duration(d.Size())*time.Millisecond)+1) - interval)
-		s.due = time.Time{}
+		delay := rand.N(min(interval, time.Duration(d.Size())*time.Millisecond) + 1)
+		s.quietSince, s.earlyPing, s.due = now, now.Add(delay+s.pingDelay()), time.Time{}
 	}
 	if s.leader = leader; interval != s.interval {
 		s.interval, s.due = interval, time.Time{}
@@ -214,8 +230,9 @@ func (s *session) timeout(now time.Time) time.Duration {
 }
 
 func (s *session) heartbeat(kind frameKind, now time.Time) frame {
-	f := frame{kind: kind, leads: s.m.leads(), needed: s.m.needs(s.id), digest: s.m.directory.CoreDigest()}
-	f.legacy = f.leads && s.m.legacyPeers()
+	f := frame{kind: kind, leads: s.m.leads(), needed: s.m.needs(s.id, s.peer), digest: s.m.directory.CoreDigest()}
+	f.legacy, f.busy = f.leads && s.m.legacyPeers(), f.leads && s.m.surge.active(now)
+	f.vouches = !f.leads && s.peer == s.m.directory.Leader() && s.m.vouching.Swap(false)
 	if f.needed {
 		s.neededAt = now
 	}
@@ -253,6 +270,12 @@ func (s *session) handleHeartbeat(f frame, now time.Time) error {
 		if f.legacy && s.peer == d.Leader() {
 			s.m.noteLegacy(now)
 		}
+		if f.busy && s.peer == d.Leader() {
+			s.m.surge.noteLeaderBusy(now.Add(s.timeout(now)))
+		}
+	}
+	if f.vouches {
+		s.m.handleVouch(s.peer)
 	}
 	if f.needed {
 		s.neededAt = now
@@ -260,12 +283,13 @@ func (s *session) handleHeartbeat(f frame, now time.Time) error {
 	if f.kind == pingFrame {
 		// If both sides pinged at the same time, the side with the smaller ID sends the next ping.
 		s.quietSince, s.pingedLast = now, !s.pingedAt.IsZero() && s.m.self > s.id
+		s.earlyPing = time.Time{} // the response has the current digest
 		if err := s.write(s.heartbeat(pongFrame, now)); err != nil {
 			return err
 		}
 	} else if !s.pingedAt.IsZero() {
 		d.NoteRoundTrip(s.peer, now.Sub(s.pingedAt))
-		if s.pingedAt.Sub(s.neededAt) > idleTimeout && !s.m.needs(s.id) {
+		if s.pingedAt.Sub(s.neededAt) > idleTimeout && !s.m.needs(s.id, s.peer) {
 			return errIdle
 		}
 		s.pingedAt = time.Time{}
@@ -294,11 +318,14 @@ func (s *session) reconcileCore(theirs uint32, now time.Time) error {
 }
 
 func (s *session) write(frames ...frame) error {
+	if len(frames) == 0 {
+		return nil
+	}
 	var b []byte
 	for _, f := range frames {
 		b = f.appendTo(b)
 	}
-	if err := s.stream.SetWriteDeadline(time.Now().Add(sessionWriteTimeout)); err != nil || len(b) == 0 {
+	if err := s.stream.SetWriteDeadline(time.Now().Add(sessionWriteTimeout)); err != nil {
 		return err
 	}
 	_, err := s.stream.Write(b)

@@ -27,6 +27,8 @@ const (
 	leadsFlag  = 0x10
 	neededFlag = 0x20
 	legacyFlag = 0x40
+	busyFlag   = 0x80 // only with leadsFlag
+	vouchFlag  = 0x80 // only without leadsFlag
 
 	// Limits on incoming frames, far above what a healthy peer sends. Most frames cost a signature check or a response.
 	framesPerSecond, frameBurst = 10, 100
@@ -38,6 +40,8 @@ type frame struct {
 	leads        bool   // the sender is the leader
 	needed       bool   // the sender needs the connection
 	legacy       bool   // the sender is the leader and has legacy peers
+	busy         bool   // the sender is the leader, and many members are connecting to it
+	vouches      bool   // the sender is not the leader, and its agent is alive; see Mesh.Vouch
 	digest       uint32 // the sender's directory.CoreDigest
 	announcement []byte
 }
@@ -53,19 +57,29 @@ func (f frame) appendTo(b []byte) []byte {
 	if f.legacy {
 		head |= legacyFlag
 	}
+	if f.busy {
+		head |= busyFlag
+	}
+	if f.vouches {
+		head |= vouchFlag
+	}
 	if f.kind == pingFrame || f.kind == pongFrame {
 		return binary.BigEndian.AppendUint32(append(b, head), f.digest)
 	}
 	return append(binary.BigEndian.AppendUint32(append(b, head), uint32(len(f.announcement))), f.announcement...)
 }
 
-// readFrame reads one frame. It ignores unknown flags, which later releases may add.
+// readFrame reads one frame.
 func readFrame(r io.Reader) (f frame, err error) {
 	var b [4]byte
 	if _, err := io.ReadFull(r, b[:1]); err != nil {
 		return f, err
 	}
-	f = frame{kind: frameKind(b[0] & kindMask), leads: b[0]&leadsFlag != 0, needed: b[0]&neededFlag != 0, legacy: b[0]&legacyFlag != 0}
+	f = frame{
+		kind: frameKind(b[0] & kindMask), leads: b[0]&leadsFlag != 0, needed: b[0]&neededFlag != 0,
+		legacy: b[0]&legacyFlag != 0,
+	}
+	f.busy, f.vouches = f.leads && b[0]&busyFlag != 0, !f.leads && b[0]&vouchFlag != 0
 	switch f.kind {
 	case pingFrame, pongFrame:
 		_, err = io.ReadFull(r, b[:])

@@ -97,8 +97,7 @@ func (m *Mesh) AwaitDirectory(ctx context.Context) {
 
 // probing reports whether this node must monitor the other members itself, because no leader reports on them.
 func (m *Mesh) probing(now time.Time) bool {
-	leader := m.directory.Leader()
-	if id, err := leader.Decode(); err == nil && m.host.IsLegacy(id) {
+	if m.host.IsLegacyMember(m.directory.Leader()) {
 		return true
 	}
 	return now.Before(m.watch.ends()) && !m.directory.Led(now)

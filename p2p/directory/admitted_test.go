@@ -23,7 +23,7 @@ func TestAdmittedNodesCountOnceUntilTheyExpire(t *testing.T) {
 
 func TestJoinedNodeStartsWithTheClusterSize(t *testing.T) {
 	dir := t.TempDir()
-	if err := SaveJoined(dir, nil, 500); err != nil {
+	if err := SaveJoined(dir, "", nil, 500); err != nil {
 		t.Fatal(err)
 	}
 	d := New("me", time.Second)

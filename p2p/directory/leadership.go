@@ -54,12 +54,13 @@ type Leadership struct {
 
 // leaderState is what a Directory knows about the leader.
 type leaderState struct {
-	leading            *Announcement // latest leadership announcement
-	leadershipSeq      uint64        // sequence number of the announcement that last changed the leadership
-	leadershipRevision uint64        // directory revision at the last leadership change
-	leaderSince        time.Time     // when this node learned of the current leader
-	led                bool          // result of Led as last reported to watchers
-	leadsUntil         time.Time     // the leader's last claim to lead is valid until this time
+	leading            *Announcement   // latest leadership announcement
+	leadershipSeq      uint64          // sequence number of the announcement that last changed the leadership
+	leadershipRevision uint64          // directory revision at the last leadership change
+	leaderSince        time.Time       // when this node learned of the current leader
+	admittedBy         identity.PeerID // see AdmittedBy
+	led                bool            // result of Led as last reported to watchers
+	leadsUntil         time.Time       // the leader's last claim to lead is valid until this time
 }
 
 // Check verifies that the leadership is signed by its leader, that the leader is one of the voters, and that all fields

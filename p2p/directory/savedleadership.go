@@ -23,12 +23,15 @@ type savedLeadership struct {
 	// Removed is the list of removed members, in the exact encoding that the digest covers.
 	Removed json.RawMessage `json:"removed,omitempty"`
 	Size    int             `json:"size,omitempty"` // approximate number of members
-	sum     []byte          // digest of Removed
+	// Leader is the leader that admitted this node. It is stored only until the node has connected. After a power cut,
+	// all workers would otherwise dial the same voter, which may not win the election.
+	Leader identity.PeerID `json:"leader,omitempty"`
+	sum    []byte          // digest of Removed
 }
 
-// SaveJoined stores the voters and the size of the cluster that a node received when it joined.
-func SaveJoined(dir string, voters []identity.PeerID, size int) error {
-	saved := savedLeadership{Voters: voters}
+// SaveJoined stores the leader, the voters and the size of the cluster that a node received when it joined.
+func SaveJoined(dir string, leader identity.PeerID, voters []identity.PeerID, size int) error {
+	saved := savedLeadership{Leader: leader, Voters: voters}
 	if size > SmallCluster {
 		saved.Size = size
 	}
@@ -81,7 +84,15 @@ func (d *Directory) Restore(dir string) (removed []identity.PeerID, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.voters, d.saved, d.reportedSize = saved.Voters, saved, min(saved.Size, MaxNodes)
+	d.admittedBy = saved.Leader
 	return removed, nil
+}
+
+// AdmittedBy returns the leader that admitted this node if the node had not connected before this start, and "" otherwise.
+func (d *Directory) AdmittedBy() identity.PeerID {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.admittedBy
 }
 
 // Save stores the voters, the removed members and the size of the cluster in dir, if they have changed. It must not be
@@ -92,7 +103,11 @@ func (d *Directory) Save(dir string) error {
 		now.Size = size
 	}
 	now.Removed, now.sum = d.removed.get()
-	if slices.Equal(now.Voters, d.saved.Voters) && bytes.Equal(now.sum, d.saved.sum) && similarSize(now.Size, d.saved.Size) {
+	if d.Leader() == "" {
+		now.Leader = d.saved.Leader
+	}
+	if slices.Equal(now.Voters, d.saved.Voters) && bytes.Equal(now.sum, d.saved.sum) &&
+		similarSize(now.Size, d.saved.Size) && now.Leader == d.saved.Leader {
 		return nil
 	}
 	if err := now.store(dir); err != nil {

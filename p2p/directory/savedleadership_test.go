@@ -32,3 +32,25 @@ func TestSavedLeadershipFormatIsStable(t *testing.T) {
 		t.Errorf("the saved file contains %s (error %v), want %s", raw, err, kept)
 	}
 }
+
+func TestAdmittingLeaderIsSavedUntilALeaderIsKnown(t *testing.T) {
+	dir := t.TempDir()
+	if err := SaveJoined(dir, "b", []identity.PeerID{"a", "b"}, 2); err != nil {
+		t.Fatal(err)
+	}
+	for start, want := range []identity.PeerID{"b", "b", ""} {
+		d := New("me", time.Second)
+		if _, err := d.Restore(dir); err != nil || d.AdmittedBy() != want {
+			t.Fatalf("start %d: AdmittedBy = %q, %v; want %q", start, d.AdmittedBy(), err, want)
+		}
+		if start == 1 {
+			l := &Leadership{Term: 1, Leader: "b", Voters: d.LastVoters()}
+			if _, err := d.Apply(&Announcement{Peer: "b", Leadership: l}, time.Now()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := d.Save(dir); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

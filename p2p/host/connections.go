@@ -10,7 +10,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
-	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	circuit "github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
@@ -79,9 +78,13 @@ func (h *Host) onHandshakeDone(c network.Conn, dialled bool) {
 	h.libp2p.ConnManager().TagPeer(p, tag, 50)
 	h.recordPeerIP(c)
 	h.traffic.watch(p)
-	h.directory.Connected(identity.PeerOf(p), time.Now())
-	h.directory.SetRelayed(identity.PeerOf(p), IsRelayed(c.RemoteMultiaddr()))
-	h.log.Debug("connected", "peer", identity.PeerOf(p), "dialled", dialled)
+	if !h.roster.processesOf(p).upToDate {
+		h.libp2p.IDService().IdentifyWait(c) // GossipSub opens its stream when the peer has been identified
+	}
+	member := identity.PeerOf(p)
+	h.directory.Connected(member, time.Now())
+	h.directory.SetRelayed(member, IsRelayed(c.RemoteMultiaddr()))
+	h.log.Debug("connected", "peer", member, "dialled", dialled)
 	h.cfg.Notify(Met{Peer: p, Conn: c.ID(), Dialled: dialled})
 	// If the connection closed before the handshake was recorded, onDisconnected has not cleaned up, so do it here.
 	if c.IsClosed() {
@@ -118,9 +121,7 @@ func (h *Host) connect(ctx context.Context, p peer.ID) error {
 // dialPeer runs one dial. It calls slow if the peer's machine has responded but the connection is not complete after
 // DialTimeout. It clears libp2p's dial backoff, because the mesh has its own backoff and the caller needs the peer now.
 func (h *Host) dialPeer(ctx context.Context, p peer.ID, slow func()) error {
-	if s, ok := h.libp2p.Network().(*swarm.Swarm); ok {
-		s.Backoff().Clear(p)
-	}
+	h.libp2p.swarm.Backoff().Clear(p)
 	ctx, cancel := context.WithTimeout(network.WithDialPeerTimeout(ctx, slowPeerTimeout), slowPeerTimeout)
 	defer cancel()
 	defer h.waiters.await(p, cancel)()

@@ -31,6 +31,7 @@ const (
 type processes struct {
 	current    int64
 	legacy     bool    // the peer's latest process runs an older release without the session protocol
+	upToDate   bool    // the latest process speaks sessionRevision or a later one
 	duplicates []int64 // clones, which are rejected until they restart
 }
 
@@ -121,15 +122,16 @@ func (h *Host) verifyProcess(conn network.Conn, theirs Hello) (*identity.Certifi
 	if err := h.rejectDuplicate(conn, theirs); err != nil {
 		return nil, fmt.Errorf("peer %s: %w", identity.PeerOf(conn.RemotePeer()), err)
 	}
-	h.roster.setLegacy(conn.RemotePeer(), !theirs.Sessions || h.cfg.Legacy)
+	legacy := !theirs.Sessions || h.cfg.Legacy
+	h.roster.setRelease(conn.RemotePeer(), legacy, !legacy && theirs.Revision >= sessionRevision)
 	return c, nil
 }
 
-func (r *roster) setLegacy(p peer.ID, legacy bool) {
+func (r *roster) setRelease(p peer.ID, legacy, upToDate bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	of := r.processes[p]
-	of.legacy = legacy
+	of.legacy, of.upToDate = legacy, upToDate
 	r.processes[p] = of
 }
 

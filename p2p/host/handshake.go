@@ -19,6 +19,10 @@ const (
 	MaxHello      = 16 << 10
 )
 
+// sessionRevision is the revision of this release's session protocol. Since revision 1, sessions carry each change of
+// the leadership, so that GossipSub is not needed, and heartbeats can vouch for the agent.
+const sessionRevision = 1
+
 // Hello is a handshake message. A handshake consists of three of them. First the dialer presents its certificate. Then
 // the listener presents its own, and accepts or rejects the dialer. Finally the dialer accepts or rejects the listener.
 type Hello struct {
@@ -31,6 +35,9 @@ type Hello struct {
 	// Sessions means that the sender speaks the mesh's session and feed protocols. Without it, the sender is a legacy
 	// node.
 	Sessions bool `json:"sessions,omitempty"`
+
+	// Revision is the revision of the sender's session protocol. See sessionRevision.
+	Revision int `json:"revision,omitempty"`
 
 	Uptime time.Duration `json:"uptime,omitempty"` // uptime of the sender's process
 	// Duplicate is set if the receiver has previously rejected the sender's process as a clone. It reminds a receiver
@@ -158,10 +165,14 @@ func (h *Host) sendHello(ctx context.Context, p peer.ID) error {
 }
 
 func (h *Host) introduction(to peer.ID) Hello {
-	return Hello{
+	hello := Hello{
 		Introduction: h.id.Introduction(), Process: h.cfg.Began.UnixNano(), Uptime: time.Since(h.created),
-		Duplicate: h.roster.rejectedAsDuplicate(to), Sessions: !h.cfg.Legacy,
+		Duplicate: h.roster.rejectedAsDuplicate(to),
 	}
+	if !h.cfg.Legacy {
+		hello.Sessions, hello.Revision = true, sessionRevision
+	}
+	return hello
 }
 
 // answerHello runs the listener's side of the handshake.

@@ -105,7 +105,7 @@ func New(cfg Config) *Host {
 }
 
 // Start creates the libp2p host and installs the registered handlers. Call Listen only after all handlers are
-// registered, because a peer learns the list of supported protocols as soon as it connects.
+// registered, because a peer opens its streams as soon as it connects.
 func (h *Host) Start(ctx context.Context) error {
 	var choose func([]ma.Multiaddr) []ma.Multiaddr
 	if slices.ContainsFunc(h.cfg.Listen, manet.IsIPUnspecified) {

@@ -43,6 +43,7 @@ type Libp2pConfig struct {
 	Transport  Transport                   // optional replacement for TCP
 	listenUDP  ListenUDP                   // opens the sockets for QUIC [net.ListenUDP]
 	upgrades   *upgrades                   // paces and tracks the security handshakes [a new instance]
+	shortLived bool                        // the host was created by NewLibp2p and not for a mesh
 	side       func(transport.CapableConn) // receives incoming side connections [none are accepted]
 }
 
@@ -51,6 +52,7 @@ type Libp2pConfig struct {
 // always links in WebRTC, WebTransport and a dependency injector, which would make up a tenth of the binary and use
 // memory on every node.
 func NewLibp2p(cfg Libp2pConfig) (host.Host, error) {
+	cfg.shortLived = true
 	h, err := newLibp2p(cfg)
 	if err != nil {
 		return nil, err
@@ -84,6 +86,7 @@ func newLibp2p(cfg Libp2pConfig) (*libp2pHost, error) {
 // libp2pHost is libp2p's BasicHost plus the resources that BasicHost does not manage.
 type libp2pHost struct {
 	*basichost.BasicHost
+	swarm    *swarm.Swarm
 	upgrades *upgrades
 	quic     *quicreuse.ConnManager // nil if QUIC is disabled
 	side     transport.Transport    // dials side connections; nil if TCP is disabled
@@ -129,15 +132,18 @@ func newBasicHost(key crypto.PrivKey, limits network.ResourceManager, cfg Libp2p
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("connections: %w", err), manager.Close(), peers.Close())
 	}
-	hostOpts := &basichost.HostOpts{EventBus: events, ConnManager: manager, UserAgent: "muster", AddrsFactory: cfg.choose}
+	hostOpts := &basichost.HostOpts{
+		EventBus: events, ConnManager: manager, UserAgent: "muster", AddrsFactory: cfg.choose,
+		DisableSignedPeerRecord: true, // node records are signed instead
+	}
 	if len(cfg.Addrs) > 0 {
 		hostOpts.AddrsFactory = func([]ma.Multiaddr) []ma.Multiaddr { return cfg.Addrs }
 	}
-	h, err := basichost.NewHost(connections, hostOpts)
+	h, err := basichost.NewHost(manualIdentify{connections}, hostOpts)
 	if err != nil {
 		return nil, errors.Join(err, connections.Close(), manager.Close(), peers.Close())
 	}
-	return &libp2pHost{BasicHost: h, upgrades: cfg.upgrades}, nil
+	return &libp2pHost{BasicHost: h, swarm: connections, upgrades: cfg.upgrades}, nil
 }
 
 // quicDelay is how much later than TCP a QUIC dial starts. It equals four round trips to a distant site.
@@ -195,5 +201,8 @@ func (g Gate) InterceptSecured(d network.Direction, p peer.ID, c network.ConnMul
 
 func isUnsupported(err error) bool {
 	var unsupported multistream.ErrNotSupported[protocol.ID]
-	return errors.As(err, &unsupported) || (err != nil && strings.Contains(err.Error(), "protocols not supported"))
+	// A peer resets the stream if data follows a protocol ID that it does not support.
+	var reset *network.StreamError
+	return errors.As(err, &unsupported) || err != nil && strings.Contains(err.Error(), "protocols not supported") ||
+		errors.As(err, &reset) && reset.Remote && reset.ErrorCode == network.StreamProtocolNegotiationFailed
 }

@@ -16,12 +16,23 @@ func (h *Host) IsMember(p peer.ID) bool { return h.roster.member(p, time.Now()) 
 // HandshakeDone reports whether a handshake with a member has completed on a connection that is still open.
 func (h *Host) HandshakeDone(p peer.ID) bool { return h.roster.handshakeDone(p, time.Now()) }
 
+// ConnectedTo is like HandshakeDone, but takes the ID in its text form.
+func (h *Host) ConnectedTo(p identity.PeerID) bool { return h.HandshakeDone(h.roster.idOf(p)) }
+
 // HandshakeOn returns the ID of the open connection on which the handshake with a peer completed, or "" if there is
 // none.
 func (h *Host) HandshakeOn(p peer.ID) string { return h.roster.handshakeConn(p) }
 
 // IsLegacy reports whether a peer ran a release without sessions at its last handshake.
 func (h *Host) IsLegacy(p peer.ID) bool { return h.roster.processesOf(p).legacy }
+
+// IsLegacyMember is like IsLegacy, but takes the ID in its text form.
+func (h *Host) IsLegacyMember(p identity.PeerID) bool { return h.IsLegacy(h.roster.idOf(p)) }
+
+// IsCurrent reports whether a peer spoke this release's revision of the session protocol at its last handshake.
+func (h *Host) IsCurrent(p identity.PeerID) bool {
+	return h.roster.processesOf(h.roster.idOf(p)).upToDate
+}
 
 // Connected returns all members for which HandshakeDone is true.
 func (h *Host) Connected() map[identity.PeerID]bool { return h.roster.connectedMembers(time.Now()) }
@@ -38,22 +49,12 @@ func (h *Host) Renewed(c *identity.Certificate) { h.roster.renewed(c) }
 
 // CertificateOf returns the certificate of a connected member, or nil if the peer is not a member.
 func (h *Host) CertificateOf(p identity.PeerID) *identity.Certificate {
-	id, err := p.Decode()
-	if err != nil {
-		return nil
-	}
-	return h.roster.certificate(id, time.Now())
+	return h.roster.certificate(h.roster.idOf(p), time.Now())
 }
 
 // RefusedBy returns the reason why a member rejects this node, or nil if it does not. The error wraps ErrRemoved,
 // ErrTwin, ErrNotMember or ErrOtherCluster.
-func (h *Host) RefusedBy(p identity.PeerID) error {
-	id, err := p.Decode()
-	if err != nil {
-		return nil
-	}
-	return h.roster.refusal(id)
-}
+func (h *Host) RefusedBy(p identity.PeerID) error { return h.roster.refusal(p) }
 
 // IsRemoved reports whether a member has been removed from the cluster.
 func (h *Host) IsRemoved(p identity.PeerID) bool { return h.roster.isRemoved(p) }

@@ -24,11 +24,12 @@ type roster struct {
 	id         *identity.Identity
 	mu         sync.Mutex
 	members    map[peer.ID]*identity.Certificate
+	ids        map[identity.PeerID]peer.ID   // decoded IDs of the members, because decoding is slow
 	handshakes map[peer.ID]string            // ID of the connection on which each peer's handshake completed
 	pending    map[peer.ID]*pendingHandshake // handshakes in progress
 	rejected   map[peer.ID]rejection
 	processes  map[peer.ID]processes
-	refusing   map[peer.ID]error // errors returned by the members that reject this node
+	refusing   map[identity.PeerID]error // errors returned by the members that reject this node
 	removed    map[identity.PeerID]bool
 
 	duplicateAt map[peer.ID]bool // peers that have rejected this process as a clone
@@ -47,8 +48,8 @@ type rejection struct {
 func newRoster(id *identity.Identity) *roster {
 	return &roster{
 		id:      id,
-		members: map[peer.ID]*identity.Certificate{}, handshakes: map[peer.ID]string{},
-		pending: map[peer.ID]*pendingHandshake{}, rejected: map[peer.ID]rejection{}, processes: map[peer.ID]processes{}, refusing: map[peer.ID]error{}, removed: map[identity.PeerID]bool{},
+		members: map[peer.ID]*identity.Certificate{}, ids: map[identity.PeerID]peer.ID{}, handshakes: map[peer.ID]string{},
+		pending: map[peer.ID]*pendingHandshake{}, rejected: map[peer.ID]rejection{}, processes: map[peer.ID]processes{}, refusing: map[identity.PeerID]error{}, removed: map[identity.PeerID]bool{},
 		duplicateAt: map[peer.ID]bool{},
 	}
 }
@@ -102,23 +103,28 @@ func (r *roster) admit(p peer.ID, c *identity.Certificate) {
 	if len(r.members) >= maxMembers {
 		for old := range r.members {
 			if r.handshakes[old] == "" {
+				delete(r.ids, r.members[old].Peer)
 				delete(r.members, old)
 				break
 			}
 		}
 	}
-	r.members[p] = c
+	r.members[p], r.ids[c.Peer] = c, p
 	delete(r.rejected, p)
+}
+
+// idOf returns the libp2p ID of a peer that has presented a certificate, and "" for any other peer.
+func (r *roster) idOf(p identity.PeerID) peer.ID {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.ids[p]
 }
 
 // renewed replaces the certificate from a member's handshake if c is newer.
 func (r *roster) renewed(c *identity.Certificate) {
-	p, err := c.Peer.Decode()
-	if err != nil {
-		return
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	p := r.ids[c.Peer]
 	if old := r.members[p]; old != nil && (c.NotAfter.After(old.NotAfter) || c.Signer > old.Signer) {
 		r.members[p] = c
 	}
@@ -131,7 +137,7 @@ func (r *roster) completeHandshake(p peer.ID, conn string) bool {
 	news := r.handshakes[p] == ""
 	if news {
 		r.handshakes[p] = conn
-		delete(r.refusing, p)
+		delete(r.refusing, identity.PeerOf(p))
 	}
 	return news
 }
@@ -184,7 +190,7 @@ func (r *roster) refusedBy(p peer.ID, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.refusing) < maxRejectedPeers {
-		r.refusing[p] = err
+		r.refusing[identity.PeerOf(p)] = err
 	}
 	if errors.Is(err, ErrTwin) && len(r.duplicateAt) < maxRejectedPeers {
 		r.duplicateAt[p] = true
@@ -192,7 +198,7 @@ func (r *roster) refusedBy(p peer.ID, err error) {
 }
 
 // refusal returns the error with which a peer rejected this node, or nil if it has not.
-func (r *roster) refusal(p peer.ID) error {
+func (r *roster) refusal(p identity.PeerID) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.refusing[p]

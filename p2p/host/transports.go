@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"sync"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -60,6 +61,10 @@ func (h *libp2pHost) addTransports(key crypto.PrivKey, cfg Libp2pConfig) error {
 		if err != nil {
 			return err
 		}
+		if cfg.shortLived {
+			transports = append(transports, &discoveringTCP{TcpTransport: t, upgrades: cfg.upgrades})
+			break
+		}
 		sideways, err := newUpgrader(key, limits, cfg, sideMuxer)
 		if err == nil {
 			h.side, err = newTCP(sideways, limits)
@@ -73,10 +78,9 @@ func (h *libp2pHost) addTransports(key crypto.PrivKey, cfg Libp2pConfig) error {
 		if h.quic, err = quicConnections(key, limits, cfg.listenUDP); err != nil {
 			return fmt.Errorf("QUIC: %w", err)
 		}
-		t, err := libp2pquic.NewTransport(key, h.quic, nil, cfg.Gate, limits)
-		if err != nil {
-			return fmt.Errorf("QUIC: %w", err)
-		}
+		t := &lazyQUIC{sync.OnceValues(func() (transport.Transport, error) {
+			return libp2pquic.NewTransport(key, h.quic, nil, cfg.Gate, limits)
+		})}
 		transports = append(transports, fallbackQUIC{t, cfg.upgrades})
 	}
 	for _, t := range transports {
@@ -104,7 +108,14 @@ func newUpgrader(key crypto.PrivKey, limits network.ResourceManager, cfg Libp2pC
 	if err != nil {
 		return nil, fmt.Errorf("noise: %w", err)
 	}
-	paced := pacedSecurity{turns.Security{SecureTransport: security}, cfg.upgrades}
+	paced := pacedSecurity{SecureTransport: turns.Security{SecureTransport: security}, upgrades: cfg.upgrades}
+	if cfg.shortLived && cfg.Transport == nil {
+		anyPeer, err := security.WithSessionOptions(noise.DisablePeerIDCheck())
+		if err != nil {
+			return nil, fmt.Errorf("noise: %w", err)
+		}
+		paced.anyPeer = anyPeer
+	}
 	u, err := upgrader.New([]sec.SecureTransport{paced}, muxers, nil, limits, cfg.Gate, upgrader.WithAcceptTimeout(slowPeerTimeout))
 	if err != nil {
 		return nil, fmt.Errorf("connections: %w", err)

@@ -1,10 +1,10 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"sync"
@@ -132,6 +132,8 @@ func (u *upgrades) pending(p peer.ID) *outgoingUpgrades {
 type pacedSecurity struct {
 	sec.SecureTransport
 	upgrades *upgrades
+	// anyPeer, if not nil, secures the connections of WhoIsAt. It authenticates the peer, but accepts any ID.
+	anyPeer sec.SecureTransport
 }
 
 func (s pacedSecurity) SecureInbound(ctx context.Context, c net.Conn, p peer.ID) (sec.SecureConn, error) {
@@ -149,7 +151,11 @@ func (s pacedSecurity) SecureOutbound(ctx context.Context, c net.Conn, p peer.ID
 		return s.SecureTransport.SecureOutbound(ctx, c, p)
 	}
 	o.responded.Store(true)
-	conn, err := s.SecureTransport.SecureOutbound(ctx, c, p)
+	security := s.SecureTransport
+	if _, discovering := s.upgrades.watchers.Load(p); discovering && s.anyPeer != nil {
+		security = s.anyPeer
+	}
+	conn, err := security.SecureOutbound(ctx, c, p)
 	if errors.As(err, new(sec.ErrPeerIDMismatch)) {
 		// A different peer responded at this address. The wanted peer may still be at another one.
 		o.responded.Store(false)
@@ -198,7 +204,9 @@ func (t fallbackQUIC) Dial(ctx context.Context, a ma.Multiaddr, p peer.ID) (tran
 		case <-time.After(upgradeTurn):
 		}
 	}
+	// The swarm starts this dial as soon as the TCP dial has failed, even if WhoIsAt already has its result.
+	if err := cmp.Or(t.upgrades.watchers.result(p), context.Cause(ctx)); err != nil {
+		return nil, err
+	}
 	return t.Transport.Dial(ctx, a, p)
 }
-
-func (t fallbackQUIC) Close() error { return t.Transport.(io.Closer).Close() }

@@ -55,7 +55,7 @@ func dialForMismatch(ctx context.Context, h libp2p.Host, nobody peer.ID, addrs [
 	// Cancel the dial at the first ID mismatch. The swarm would otherwise try QUIC next, which costs the peer a second
 	// handshake.
 	if tracked {
-		own.upgrades.watchers.Store(nobody, cancel)
+		own.upgrades.watchers.Store(nobody, discovery{cancel, func() error { return context.Cause(ctx) }})
 		defer own.upgrades.watchers.Delete(nobody)
 	}
 	// Cancel the dial after DialTimeout, unless the peer's process has responded. Such a peer is only busy, and a retry
@@ -76,12 +76,26 @@ func dialForMismatch(ctx context.Context, h libp2p.Host, nobody peer.ID, addrs [
 	return "", cmp.Or(context.Cause(ctx), err)
 }
 
-// failureWatchers holds a context.CancelCauseFunc for each peer ID that WhoIsAt is dialing.
+// failureWatchers holds a discovery for each peer ID that WhoIsAt is dialing.
 type failureWatchers struct{ sync.Map }
+
+// discovery is a dial of WhoIsAt.
+type discovery struct {
+	cancel context.CancelCauseFunc
+	cause  func() error // returns nil until the dial is canceled
+}
+
+// result returns the reason why the dial to p was canceled, or nil if WhoIsAt is still waiting or is not dialing p.
+func (w *failureWatchers) result(p peer.ID) error {
+	if d, ok := w.Load(p); ok {
+		return d.(discovery).cause()
+	}
+	return nil
+}
 
 // report cancels the dial to p if its security handshake has failed.
 func (w *failureWatchers) report(p peer.ID, err error) {
-	if cancel, ok := w.Load(p); ok && err != nil {
-		cancel.(context.CancelCauseFunc)(err)
+	if d, ok := w.Load(p); ok && err != nil {
+		d.(discovery).cancel(err)
 	}
 }

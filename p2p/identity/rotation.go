@@ -130,8 +130,8 @@ func (a Authority) Retire() ([]byte, error) {
 
 // Number returns how many CAs the cluster had before this one.
 func (a Authority) Number() uint64 {
-	ca, err := parseAuthority(a.CACertificate)
-	if err != nil {
+	var ca authority
+	if _, err := decodeSigned(a.CACertificate, maxCertificate, &ca); err != nil {
 		return 0
 	}
 	return ca.Number

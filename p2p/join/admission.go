@@ -76,6 +76,7 @@ type admitRequest struct {
 type admitResponse struct {
 	Certificate []byte                       `json:"certificate,omitempty"`
 	Peers       map[identity.PeerID][]string `json:"peers,omitempty"` // multiaddrs of some members
+	Leader      identity.PeerID              `json:"leader,omitempty"`
 	Electors    []identity.PeerID            `json:"electors,omitempty"`
 	Size        int                          `json:"size,omitempty"` // approximate number of members
 	Refusal     *host.Refusal                `json:"refusal,omitempty"`
@@ -95,9 +96,10 @@ const maxNamesakes = 10
 // maxSeedPeers is the number of members whose addresses a joining node receives, apart from the voters.
 const maxSeedPeers = 16
 
-// describeCluster fills in the response's voters, cluster size, peer addresses and namesakes.
+// describeCluster fills in the response's leader, voters, cluster size, peer addresses and namesakes.
 func (srv *Server) describeCluster(r admitRequest, response *admitResponse) {
 	response.Electors, response.Size = srv.directory.LastVoters(), srv.directory.Size()
+	response.Leader = srv.directory.Leader()
 	response.Peers = map[identity.PeerID][]string{srv.id.Peer: srv.addresses()}
 	others := srv.directory.Sample(maxSeedPeers)
 	for _, voter := range response.Electors {

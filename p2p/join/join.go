@@ -84,7 +84,7 @@ func Join(ctx context.Context, dir, token string, cfg Config) error {
 	if err != nil {
 		return fmt.Errorf("join cluster %s: %w", t.Cluster(), err)
 	}
-	if err := errors.Join(directory.SavePeers(dir, a.peers), directory.SaveJoined(dir, a.electors, a.size)); err != nil {
+	if err := errors.Join(directory.SavePeers(dir, a.peers), directory.SaveJoined(dir, a.leader, a.electors, a.size)); err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
 	if err := identity.Install(dir, a.Membership); err != nil {
@@ -102,6 +102,7 @@ func Join(ctx context.Context, dir, token string, cfg Config) error {
 type admission struct {
 	identity.Membership
 	peers     map[identity.PeerID][]string // addresses of some members
+	leader    identity.PeerID              // "" if the member runs an earlier release
 	electors  []identity.PeerID
 	size      int // approximate number of members
 	namesakes []Namesake
@@ -314,7 +315,7 @@ func (j *joiner) requestAdmission(ctx context.Context, info peer.AddrInfo) (none
 	if len(response.Electors) > directory.MaxVoters {
 		response.Electors = nil
 	}
-	return admission{membership, response.Peers, response.Electors, response.Size, response.Namesakes}, nil
+	return admission{membership, response.Peers, response.Leader, response.Electors, response.Size, response.Namesakes}, nil
 }
 
 // verifyMember checks that the peer's CA matches the token, and that the CA signed a certificate for the peer ID that

@@ -72,13 +72,14 @@ type Reach struct {
 	mu        sync.Mutex
 	forced    directory.Reachability // configured reachability; ReachUnknown means that it is detected
 	last      directory.Reachability
-	dialBacks map[identity.PeerID]*dialBackState
+	dialBacks map[peer.ID]*dialBackState
 	relays    map[peer.ID]reservation
 	failed    map[peer.ID]time.Time // relays that rejected a reservation, and when to retry them
 }
 
 // dialBackState holds the results of the dial-back requests to one peer.
 type dialBackState struct {
+	peer     identity.PeerID
 	conn     string    // the connection that the results are for
 	seen     time.Time // when the peer was last connected
 	busy     bool
@@ -98,7 +99,7 @@ func New(cfg Config, self peer.ID, h *host.Host, d *directory.Directory) (*Reach
 	}
 	r := &Reach{
 		host: h, directory: d, self: self, log: cfg.Log, noQUIC: cfg.NoQUIC, wake: make(chan struct{}, 1), changed: make(chan struct{}, 1),
-		forced: forced, last: forced, dialBacks: map[identity.PeerID]*dialBackState{}, relays: map[peer.ID]reservation{}, failed: map[peer.ID]time.Time{},
+		forced: forced, last: forced, dialBacks: map[peer.ID]*dialBackState{}, relays: map[peer.ID]reservation{}, failed: map[peer.ID]time.Time{},
 	}
 	h.Handle(reachProtocol, r.answerReach)
 	h.HandleLimited(askRelayProtocol, host.NewLimit(maxAsksEach, maxAsks), r.answerAskRelay)
@@ -176,9 +177,8 @@ func (r *Reach) startDueDialBacks(now time.Time) (next time.Duration) {
 	}
 	next = idleTick
 	for _, id := range open {
-		p := identity.PeerOf(id)
-		switch q := r.dialBacks[p]; {
-		case oneIsEnough && (confirmed || busy > 0) && q.refusals == 0 && r.host.Via(p) == host.ViaDirect:
+		switch q := r.dialBacks[id]; {
+		case oneIsEnough && (confirmed || busy > 0) && q.refusals == 0 && r.host.Via(q.peer) == host.ViaDirect:
 		case now.Before(q.next):
 			next = min(next, q.next.Sub(now))
 		case busy < maxConcurrentDialBacks:
@@ -195,11 +195,10 @@ func (r *Reach) stateOf(id peer.ID, size int, now time.Time) *dialBackState {
 	if conn == "" {
 		return nil
 	}
-	p := identity.PeerOf(id)
-	q := r.dialBacks[p]
+	q := r.dialBacks[id]
 	if q == nil {
-		q = new(dialBackState)
-		r.dialBacks[p] = q
+		q = &dialBackState{peer: identity.PeerOf(id)}
+		r.dialBacks[id] = q
 	}
 	// On a new connection, test again, because either node may have changed its address.
 	if q.seen = now; q.conn != conn {
@@ -242,10 +241,10 @@ func (r *Reach) updateVerdict() bool {
 	now := time.Now()
 	r.mu.Lock()
 	yes, no := 0, 0
-	for p, q := range r.dialBacks {
-		switch {
+	for id, q := range r.dialBacks {
+		switch p := q.peer; {
 		case now.Sub(q.seen) > resultTTL && !q.busy && r.host.Via(p) == "":
-			delete(r.dialBacks, p)
+			delete(r.dialBacks, id)
 		case q.refusals >= refusalsCount && (r.directory.Alive(p, now) || r.directory.RecordOf(p) == nil):
 			no++
 		case q.yes:

@@ -21,7 +21,7 @@ const (
 // often, to save traffic.
 var transport = func() *yamux.Transport {
 	t := *yamux.DefaultTransport
-	t.ConnectionWriteTimeout, t.MeasureRTTInterval = time.Minute, 2*time.Minute
+	t.ConnectionWriteTimeout, t.MeasureRTTInterval = time.Minute, 10*time.Minute
 	return &t
 }()
 

@@ -1,0 +1,74 @@
+package p2p_test
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"muster/p2p"
+	"muster/p2p/identity"
+)
+
+// The worker cannot reach the new leader, so only the other voter can report it. The stream shortens the heartbeat
+// interval of their session until just after the election.
+func TestVoterReportsNewLeaderWhileAStreamCloses_Long(t *testing.T) {
+	const worker = 10
+	var unreachable atomic.Value // identity.PeerID
+	inFleet(t, large, func(i int, cfg *p2p.Config) {
+		if i == worker {
+			cfg.Allow = func(p identity.PeerID) bool { return unreachable.Load() != p }
+		}
+	}, func(t *testing.T, f fleet) {
+		serveEcho(f.Cluster)
+		next := f.Mesh(2).ID()
+		unreachable.Store(next)
+		f.Mesh(worker).Disconnect(next)
+		s := dial(t, f.Mesh(1), f.Mesh(worker).ID(), "echo")
+		elapse(5 * time.Second)
+		f.machine(0).Vanish()
+		f.Lead(2, 2, 0, 1, 2)
+		elapse(2 * time.Millisecond)
+		_ = s.Reset()
+		if elapse(time.Second); f.Mesh(worker).Directory().Leader() != next {
+			t.Error("the worker does not know the new leader 1 s after the election")
+		}
+	})
+}
+
+func TestHeartbeatVouchesOnceAndOnlyToACurrentLeader(t *testing.T) {
+	for _, legacyLeader := range []bool{false, true} {
+		vouched := make(chan identity.PeerID, 100)
+		inFleet(t, voters+1, func(i int, cfg *p2p.Config) {
+			cfg.Legacy, cfg.Vouched = legacyLeader && i == 0, func(p identity.PeerID) { vouched <- p }
+		}, func(t *testing.T, f fleet) {
+			worker := f.Mesh(voters)
+			if worker.Vouch(time.Millisecond) || f.Mesh(0).Vouch(time.Minute) {
+				t.Error("Vouch = true for too short a time or on the leader, want false")
+			}
+			if got := worker.Vouch(2 * time.Second); got == legacyLeader {
+				t.Errorf("legacy leader %t: Vouch = %t", legacyLeader, got)
+			}
+			if elapse(2 * time.Second); !legacyLeader && (len(vouched) == 0 || <-vouched != worker.ID()) {
+				t.Error("the leader has not received the worker's flag after 2 s")
+			}
+			if elapse(time.Minute); len(vouched) > 0 {
+				t.Errorf("legacy leader %t: %d unexpected calls of Vouched", legacyLeader, len(vouched))
+			}
+		})
+	}
+}
+
+func TestLeadershipSpreadsWithoutGossip(t *testing.T) {
+	inFleet(t, voters+1, nil, func(t *testing.T, f fleet) {
+		f.Lead(1, 2, 0, 1, 2)
+		elapse(10 * time.Millisecond)
+		f.expectLeader(t, 1, 0)
+		for i := range f.Len() {
+			for _, p := range f.Mesh(i).Traffic() {
+				if p.Protocol == "gossip" {
+					t.Errorf("node %d: traffic %+v, want none", i, p)
+				}
+			}
+		}
+	})
+}
