@@ -51,6 +51,11 @@ type ClockView struct {
 
 // serveMembers serves HTTP requests from other members over the mesh.
 func (n *Node) serveMembers(ctx context.Context) error {
+	handler := lazyHandler(n.memberHandler)
+	return api.Serve(ctx, n.mesh.Listener(peers.HTTPProtocol), handler, peers.MaxHTTPConns, nil, n.log)
+}
+
+func (n *Node) memberHandler() http.Handler {
 	mux := http.NewServeMux()
 	for _, endpoints := range []map[string]http.Handler{n.reports(), n.leader.ForMembers()} {
 		for pattern, h := range endpoints {
@@ -62,7 +67,7 @@ func (n *Node) serveMembers(ctx context.Context) error {
 	n.peers.HandleGathers(mux, n.reports())
 	mux.HandleFunc("GET "+dnsEntryPath, n.serveDNSEntry)
 	mux.Handle("GET "+clusterMetricsPath, peers.Report(n.clusterMetricsView))
-	return api.Serve(ctx, n.mesh.Listener(peers.HTTPProtocol), admin.FromMembers(mux), peers.MaxHTTPConns, nil, n.log)
+	return admin.FromMembers(mux)
 }
 
 // serveAgent serves requests to this node's agent API that other members forward.

@@ -38,6 +38,19 @@ func (n *Node) dialLink(ctx context.Context, peer, protocol string) (link.Stream
 	return n.mesh.DialEarly(ctx, identity.PeerID(peer), protocol)
 }
 
+// runGatewayLink maintains the gateway's link to the leader. Few workers of a large cluster ever serve a framework or an
+// operator, so they open the link when it is first needed. This saves the leader thousands of links after a failover.
+func (n *Node) runGatewayLink(ctx context.Context) error {
+	if d := n.mesh.Directory(); d.Size() > directory.SmallCluster && !d.IsVoter(n.mesh.ID()) {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-n.gateway.Used():
+		}
+	}
+	return n.gateways.Run(ctx, n.gateway)
+}
+
 // registerProtocols publishes this node's record and registers its handlers for streams from other members.
 func (n *Node) registerProtocols() error {
 	n.mesh.SetAdmitter(n.leader)
@@ -47,7 +60,7 @@ func (n *Node) registerProtocols() error {
 	}
 	n.labels = r.Labels
 	n.mesh.Handle(agentProtocol, func(ctx context.Context, s host.Stream) {
-		port := authorizedPort[*protocol.AgentToMaster, *protocol.MasterToAgent]{n.master.Agents(), n.master.Leading, n.leader.RunsTasks}
+		port := authorizedPort[*protocol.AgentToMaster, *protocol.MasterToAgent]{n.heartbeats, n.master.Leading, n.leader.RunsTasks}
 		n.logStreamClosed(agentProtocol, s, link.Serve(ctx, s, string(s.RemotePeer()), port))
 	})
 	n.mesh.Handle(gatewayProtocol, func(ctx context.Context, s host.Stream) {
@@ -81,6 +94,13 @@ func (e agentEndpoint) Receive(m *protocol.MasterToAgent) error {
 		}
 	}
 	return err
+}
+
+// repeatHeartbeat handles an agent's heartbeat that has arrived as a flag in the mesh's heartbeat.
+func (n *Node) repeatHeartbeat(from identity.PeerID) {
+	if err := n.heartbeats.Repeat(string(from)); err != nil {
+		n.log.Debug("failed to record an agent's heartbeat", "peer", from, "err", err)
+	}
 }
 
 // record returns the directory record that this node publishes about itself.
@@ -148,7 +168,8 @@ func (n *Node) role() string {
 func (n *Node) meshConfig() p2p.Config {
 	return p2p.Config{
 		Dir: n.cfg.IdentityDir(), Listen: n.cfg.MeshListen(), Advertise: n.cfg.MeshAdvertised(), Name: n.cfg.Name, NoMDNS: n.cfg.NoMDNS,
-		Reachability: n.cfg.Reachability, Bootstrap: n.cfg.BootstrapAddresses(), MayLead: registry.MayVote, Log: n.log,
+		Reachability: n.cfg.Reachability, Bootstrap: n.cfg.BootstrapAddresses(), MayLead: registry.MayVote,
+		Vouched: n.repeatHeartbeat, Log: n.log,
 		ListenUDP: n.meshListenUDP(),
 	}
 }

@@ -68,8 +68,9 @@ type Node struct {
 	agent             *agent.Agent
 	oversubscriber    *oversubscribe.Oversubscriber
 	agents            *link.Uplink[*protocol.AgentToMaster, *protocol.MasterToAgent]
-	auth              *auth.Callers // nil if authentication is disabled
-	tokens            *auth.Tokens  // signs and verifies API tokens; nil if no key is configured
+	heartbeats        *link.HeartbeatRepeater // the master's port for the agents of other nodes
+	auth              *auth.Callers           // nil if authentication is disabled
+	tokens            *auth.Tokens            // signs and verifies API tokens; nil if no key is configured
 	certificate       certificates
 	issued            *tlscert.Issued // nil if the operator supplies the TLS certificate
 	gateway           *gateway.Gateway
@@ -156,6 +157,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	self := string(n.mesh.ID())
 	locator := leaderLocator{n.mesh.Directory()}
 	n.agents = link.NewUplink(self, agentProtocol, locator, n.dialLink, n.master.Agents(), log)
+	n.heartbeats = &link.HeartbeatRepeater{Port: n.master.Agents()}
 	n.gateways = link.NewUplink(self, gatewayProtocol, locator, n.dialLink, n.master.Gateways(), log)
 	n.views = link.NewViews(self, locator, n.dialLink, n.master.Leading, log)
 	n.gateway = gateway.New(n.gateways, n.views.Observe, log)
@@ -163,7 +165,8 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		return nil, err
 	}
 	n.monitor = telemetry.NewMonitor(telemetry.Config{}, m.Source, log)
-	if n.agent, err = agent.New(n.agentConfig(), m.Driver, n.monitor, n.agents, log); err != nil {
+	toLeader := &link.HeartbeatFilter{Next: n.agents.Send, Vouch: n.mesh.Vouch}
+	if n.agent, err = agent.New(n.agentConfig(), m.Driver, n.monitor, toLeader, log); err != nil {
 		return nil, err
 	}
 	// The oversubscriber offers resources that are allocated but unused as revocable resources.
@@ -278,7 +281,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	g.Go(func() error { return n.watchLeave(ctx) })
 	g.Go(func() error { return n.watchRemoval(ctx) })
-	g.Go(func() error { return n.gateways.Run(ctx, n.gateway) })
+	g.Go(func() error { return n.runGatewayLink(ctx) })
 	g.Go(func() error { return n.views.Run(ctx) })
 	g.Go(func() error { return n.names.Run(ctx) })
 	g.Go(func() error { return n.runClusterNetwork(ctx) })
@@ -350,7 +353,6 @@ func (n *Node) handlers() (masterAPI, agentAPI http.Handler) {
 		ACLs:           n.acls,
 		Version:        ownVersion(n.cfg.Version),
 		Started:        float64(n.started.UnixNano()) / 1e9,
-		Flags:          n.flags(n.cfg.AgentAPI),
 		Verbosity:      n.verbosity,
 		AgentID:        n.peers.AgentID,
 		Log:            n.log,
@@ -370,13 +372,30 @@ func (n *Node) handlers() (masterAPI, agentAPI http.Handler) {
 		cfg.RefuseTasks = caller != nil
 	}
 	files := files.New(n.agent, n.cfg.LogFile, n.acls)
-	n.remoteAgentAPI = agentapi.NewRemote(cfg, n.agent, n.monitor, files, n.metrics)
-	own := n.musterHandlers()
-	agentAPI = agentapi.New(cfg, n.agent, n.monitor, files, n.metrics, own)
-	cluster := maps.Clone(own)
-	maps.Copy(cluster, n.serviceHandlers())
-	cfg.Flags = n.flags(n.cfg.API)
-	return masterapi.New(cfg, n.gateway, n.views, files, n.metrics, cluster), agentAPI
+	withFlags := func(listen string) api.Config {
+		cfg := cfg
+		cfg.Flags = n.flags(listen)
+		return cfg
+	}
+	n.remoteAgentAPI = lazyHandler(func() http.Handler {
+		return agentapi.NewRemote(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics)
+	})
+	own := sync.OnceValue(n.musterHandlers)
+	agentAPI = lazyHandler(func() http.Handler {
+		return agentapi.New(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics, own())
+	})
+	return lazyHandler(func() http.Handler {
+		cluster := maps.Clone(own())
+		maps.Copy(cluster, n.serviceHandlers())
+		return masterapi.New(withFlags(n.cfg.API), n.gateway, n.views, files, n.metrics, cluster)
+	}), agentAPI
+}
+
+// lazyHandler returns a handler that calls build at its first request. Most workers never receive a request on most of
+// their APIs, and the routes take time and memory to build.
+func lazyHandler(build func() http.Handler) http.Handler {
+	handler := sync.OnceValue(build)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handler().ServeHTTP(w, r) })
 }
 
 // Token returns the current join token, with this node's addresses.

@@ -32,6 +32,8 @@ const (
 	// certifySpreadEach staggers the first certificate requests in a large cluster, so that the leader can handle agent
 	// registrations first. The requests are spread over certifySpreadEach × cluster size.
 	certifySpreadEach = 20 * time.Millisecond
+	// maxCertifyPostponement is how long a new node waits for a leader that is busy admitting other nodes.
+	maxCertifyPostponement = 2 * time.Minute
 )
 
 // certificates provides the TLS certificate that the API ports present.
@@ -101,10 +103,7 @@ func (n *Node) renewCertificateLoop(ctx context.Context) error {
 	}
 	fullName, warned, first := "", false, true
 	retries := backoff.Backoff{Min: certifyRetry, Max: certifyCheckInterval / 4}
-	wait := certifyRetry / 4
-	if size := n.mesh.Directory().Size(); size > directory.SmallCluster {
-		wait += rand.N(time.Duration(size) * certifySpreadEach)
-	}
+	wait := n.certificateDelay()
 	for {
 		select {
 		case <-ctx.Done():
@@ -118,6 +117,10 @@ func (n *Node) renewCertificateLoop(ctx context.Context) error {
 			case <-ctx.Done():
 			case <-changed:
 			}
+			continue
+		}
+		if n.mesh.LeaderBusy() && time.Since(n.started) < maxCertifyPostponement {
+			wait = n.certificateDelay()
 			continue
 		}
 		if fullName == "" {
@@ -144,6 +147,15 @@ func (n *Node) renewCertificateLoop(ctx context.Context) error {
 		warned, first = false, false
 		retries.Reset()
 	}
+}
+
+// certificateDelay returns a random delay for this node's first certificate request.
+func (n *Node) certificateDelay() time.Duration {
+	wait := certifyRetry / 4
+	if size := n.mesh.Directory().Size(); size > directory.SmallCluster {
+		wait += rand.N(time.Duration(size) * certifySpreadEach)
+	}
+	return wait
 }
 
 // describeCertificateRequest returns a digest of the inputs to a certificate request. When the digest changes, the node

@@ -64,6 +64,9 @@ type Gateway struct {
 	log     *slog.Logger
 	memory  *atomic.Int64 // bytes in all sessions' queues
 
+	used     chan struct{} // closed by the first call that needs the leader
+	markUsed func()
+
 	mu                sync.Mutex
 	connected         bool
 	term              uint64        // term of the current or most recent link
@@ -116,7 +119,9 @@ func New(up Uplink, hear func(link.Position), log *slog.Logger) *Gateway {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
+	used := make(chan struct{})
 	return &Gateway{
+		used: used, markUsed: sync.OnceFunc(func() { close(used) }),
 		up: up, observe: hear, log: log, memory: &atomic.Int64{},
 		connectionChanged: make(chan struct{}),
 		sessions:          map[string]*Session{},
@@ -126,6 +131,9 @@ func New(up Uplink, hear func(link.Position), log *slog.Logger) *Gateway {
 		pending:           map[taskKey]pendingTask{},
 	}
 }
+
+// Used returns a channel that is closed when the gateway first needs a link to the leader.
+func (g *Gateway) Used() <-chan struct{} { return g.used }
 
 // Counts returns the gateway's current metrics.
 func (g *Gateway) Counts() Counts {
@@ -309,6 +317,7 @@ func (g *Gateway) sendCall(ctx context.Context, c *inflight, bound int, message 
 // whenConnected waits for a leader and then runs do with the lock held. If do fails to send its message, it runs again
 // on the next link. It returns ErrNoLeader after leaderWait.
 func (g *Gateway) whenConnected(ctx context.Context, do func() error) error {
+	g.markUsed()
 	ctx, cancel := context.WithTimeoutCause(ctx, leaderWait, ErrNoLeader)
 	defer cancel()
 	for {

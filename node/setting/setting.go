@@ -51,6 +51,7 @@ func Of[T any]() []Setting {
 }
 
 func fields(t reflect.Type, above []int, section *string) (out []Setting) {
+	out = make([]Setting, 0, t.NumField())
 	for i := range t.NumField() {
 		f := t.Field(i)
 		at := append(above[:len(above):len(above)], i)

@@ -1,0 +1,136 @@
+package link
+
+import (
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/offers/protocol"
+)
+
+// An agent's heartbeat proves that its event loop is running, and carries data that rarely changes. A heartbeat that
+// equals the previous one is not sent on the link. Instead, the mesh sets one bit in its own next heartbeat, and the
+// leader repeats the previous message to the master. An idle worker therefore sends only one kind of heartbeat.
+
+// HeartbeatFilter is the agent's end. It passes messages on to the leader, except for repeated heartbeats.
+type HeartbeatFilter struct {
+	// Next sends a message on the link.
+	Next func(*protocol.AgentToMaster) error
+	// Vouch reports to the leader through the mesh that the agent is alive. It returns false if it cannot do so within
+	// the given time.
+	Vouch func(within time.Duration) bool
+
+	mu     sync.Mutex
+	last   *protocol.Heartbeat // nil if there has been none since the last registration
+	lastAt time.Time
+}
+
+// Send sends m to the leader. It returns the same errors as Uplink.Send.
+func (f *HeartbeatFilter) Send(m *protocol.AgentToMaster) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if m.GetRegister() != nil { // every link starts with a registration
+		f.last = nil
+	}
+	if beat := m.GetHeartbeat(); beat != nil {
+		repeated, interval := f.last != nil && proto.Equal(beat, f.last), time.Since(f.lastAt)
+		f.last, f.lastAt = beat, time.Now()
+		if repeated && f.Vouch(interval/2) {
+			return nil
+		}
+	}
+	return f.Next(m)
+}
+
+// HeartbeatRepeater is the leader's end. It is a Port that wraps the master's port for agents.
+type HeartbeatRepeater struct {
+	Port[*protocol.AgentToMaster, *protocol.MasterToAgent]
+	links sync.Map // the latest *repeatingLink of each peer
+}
+
+// Open accepts an agent's link.
+func (r *HeartbeatRepeater) Open(
+	peer string, down Sender[*protocol.MasterToAgent],
+) (uint64, Receiver[*protocol.AgentToMaster], error) {
+	l := &repeatingLink{down: &responseFilter{Sender: down}}
+	term, up, err := r.Port.Open(peer, l.down)
+	if err != nil {
+		return 0, nil, err
+	}
+	l.up, l.forget = up, func() { r.links.CompareAndDelete(peer, l) }
+	r.links.Store(peer, l)
+	return term, l, nil
+}
+
+// Repeat passes the latest heartbeat on a peer's link to the master again. It does nothing if there is none.
+func (r *HeartbeatRepeater) Repeat(peer string) error {
+	found, ok := r.links.Load(peer)
+	if !ok {
+		return nil
+	}
+	l := found.(*repeatingLink)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.last == nil {
+		return nil
+	}
+	l.down.enable()
+	return l.up.Receive(l.last)
+}
+
+// repeatingLink is a Receiver that remembers the latest heartbeat.
+type repeatingLink struct {
+	down   *responseFilter
+	forget func()
+
+	mu   sync.Mutex // serializes the calls to up
+	up   Receiver[*protocol.AgentToMaster]
+	last *protocol.AgentToMaster // nil before the first heartbeat, and after the link has closed
+}
+
+func (l *repeatingLink) Receive(m *protocol.AgentToMaster) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if m.GetHeartbeat() != nil {
+		l.last = m
+	}
+	return l.up.Receive(m)
+}
+
+func (l *repeatingLink) Closed(cause error) {
+	l.forget()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.last = nil
+	l.up.Closed(cause)
+}
+
+// responseFilter is a Sender that drops a response to a heartbeat if it equals the previous response. It starts to do
+// so when it is enabled, so that agents of earlier releases get every response.
+type responseFilter struct {
+	Sender[*protocol.MasterToAgent]
+
+	mu      sync.Mutex
+	enabled bool
+	last    *protocol.Heartbeat
+}
+
+func (f *responseFilter) enable() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.enabled = true
+}
+
+func (f *responseFilter) Send(m *protocol.MasterToAgent) error {
+	if beat := m.GetHeartbeat(); beat != nil {
+		f.mu.Lock()
+		repeated := f.enabled && f.last != nil && proto.Equal(beat, f.last)
+		f.last = beat
+		f.mu.Unlock()
+		if repeated {
+			return nil
+		}
+	}
+	return f.Sender.Send(m)
+}
