@@ -115,21 +115,26 @@ func (t *Tunnel) send(packets [][]byte, node string, to netip.AddrPort) {
 }
 
 func (b *bind) socketReceiver(s *socket) conn.ReceiveFunc {
-	t, batch := b.tunnel, &receiveBuffers{}
-	authenticated := &sourceEndpoint{tunnel: t}
+	t, r := b.tunnel, newReceiver(s, b.tunnel.cfg.Log)
+	shared := &sourceEndpoint{tunnel: t}
 	t.memory.onRelease(func() { _ = s.conn.SetReadDeadline(time.Unix(1, 0)) }) // fails only after Close
-	return func(bufs [][]byte, sizes []int, endpoints []conn.Endpoint) (int, error) {
+	return func(bufs [][]byte, sizes []int, endpoints []conn.Endpoint) (n int, err error) {
 		t.memory.inbound.wait()
-		n, err := s.receive(batch, bufs, sizes)
-		if errors.Is(err, os.ErrDeadlineExceeded) {
+		if err = r.fill(); errors.Is(err, os.ErrDeadlineExceeded) {
 			discardPages(bufs)
+			discardPages(r.buffers[:])
 			return 0, s.conn.SetReadDeadline(time.Time{})
 		}
 		total := 0
-		for i := range n {
-			total += sizes[i]
-			if endpoints[i] = b.classify(bufs[i][:sizes[i]], batch.source(i), authenticated); endpoints[i] == nil {
-				sizes[i] = 0
+		for n < len(bufs) {
+			packet, from, ok := r.next()
+			if !ok {
+				break
+			}
+			total += len(packet)
+			if endpoints[n] = b.classify(packet, from, shared); endpoints[n] != nil {
+				sizes[n] = copy(bufs[n], packet)
+				n++
 			}
 		}
 		t.totals.directReceived.Add(uint64(total))
@@ -139,7 +144,7 @@ func (b *bind) socketReceiver(s *socket) conn.ReceiveFunc {
 
 func (b *bind) daemonReceiver() conn.ReceiveFunc {
 	t, release := b.tunnel, make(chan struct{}, 1)
-	authenticated := &sourceEndpoint{tunnel: t}
+	shared := &sourceEndpoint{tunnel: t}
 	t.memory.onRelease(func() {
 		select {
 		case release <- struct{}{}:
@@ -160,7 +165,7 @@ func (b *bind) daemonReceiver() conn.ReceiveFunc {
 				return 0, net.ErrClosed
 			}
 			t.totals.relayedReceived.Add(uint64(sizes[n]))
-			if endpoints[n] = b.classify(bufs[n][:sizes[n]], viaDaemon, authenticated); endpoints[n] == nil {
+			if endpoints[n] = b.classify(bufs[n][:sizes[n]], viaDaemon, shared); endpoints[n] == nil {
 				sizes[n] = 0
 			}
 		}

@@ -40,6 +40,7 @@ func newSocket(conn *net.UDPConn) (*socket, error) {
 		for _, option := range []int{unix.SO_RCVBUF, unix.SO_SNDBUF, unix.SO_RCVBUFFORCE, unix.SO_SNDBUFFORCE} {
 			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, option, socketBuffer)
 		}
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_GRO, 1) // since Linux 5.0
 		_, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_SEGMENT)
 		s.segmentation.Store(err == nil)
 	})
@@ -102,48 +103,4 @@ func (s *socket) sendSegments(packets [][]byte, to netip.AddrPort) (n int, err e
 		return sendErr != unix.EAGAIN
 	})
 	return n, errors.Join(err, sendErr)
-}
-
-// receiveBuffers holds the arguments of recvmmsg.
-type receiveBuffers struct {
-	messages [receiveBatch]struct {
-		header unix.Msghdr
-		size   uint32
-	}
-	vectors [receiveBatch]unix.Iovec
-	sources [receiveBatch]unix.RawSockaddrInet6 // also large enough for IPv4
-}
-
-// receive waits for datagrams, stores them in bufs and their sizes in sizes, and returns their number.
-func (s *socket) receive(batch *receiveBuffers, bufs [][]byte, sizes []int) (int, error) {
-	for i, buf := range bufs {
-		batch.vectors[i].Base = &buf[0]
-		batch.vectors[i].SetLen(len(buf))
-		header := &batch.messages[i].header
-		header.Name, header.Namelen = (*byte)(unsafe.Pointer(&batch.sources[i])), unix.SizeofSockaddrInet6
-		header.Iov, header.Iovlen = &batch.vectors[i], 1
-	}
-	var n uintptr
-	var errno syscall.Errno
-	err := s.raw.Read(func(fd uintptr) bool {
-		n, _, errno = unix.Syscall6(unix.SYS_RECVMMSG, fd, uintptr(unsafe.Pointer(&batch.messages)), uintptr(len(bufs)), 0, 0, 0)
-		return errno != unix.EAGAIN
-	})
-	if err != nil || errno != 0 {
-		return 0, err // errors of the system call are transient, such as ENOMEM, and would stop the device's receiver
-	}
-	for i := range n {
-		sizes[i] = int(batch.messages[i].size)
-	}
-	return int(n), nil
-}
-
-// source returns the sender of the i-th datagram.
-func (b *receiveBuffers) source(i int) netip.AddrPort {
-	source := &b.sources[i]
-	port := binary.BigEndian.Uint16((*[2]byte)(unsafe.Pointer(&source.Port))[:])
-	if source.Family == unix.AF_INET {
-		return netip.AddrPortFrom(netip.AddrFrom4((*unix.RawSockaddrInet4)(unsafe.Pointer(source)).Addr), port)
-	}
-	return netip.AddrPortFrom(netip.AddrFrom16(source.Addr).Unmap(), port)
 }

@@ -27,7 +27,8 @@ const maxTunnelType = 4
 // Listen opens the user's socket. Each user may have only one socket on an address, and the two must not call Listen
 // concurrently. Port 0 selects a free port, which is not shared.
 //
-// Never enable UDP_GRO on the socket: the kernel would merge QUIC and tunnel datagrams from the same sender.
+// If UDP_GRO is enabled on either socket, the kernel can merge QUIC and tunnel datagrams from the same sender, and then
+// delivers them all to the socket of the first one.
 func Listen(addr netip.AddrPort, user User) (*net.UDPConn, error) {
 	addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 	network := "udp6"
