@@ -19,6 +19,7 @@ import (
 	"muster/p2p"
 	"muster/p2p/directory"
 	"muster/p2p/host"
+	"muster/p2p/hostaddr"
 	"muster/p2p/identity"
 )
 
@@ -166,12 +167,15 @@ func (n *Node) role() string {
 
 // meshConfig returns the mesh configuration, including listen and bootstrap addresses.
 func (n *Node) meshConfig() p2p.Config {
-	return p2p.Config{
+	cfg := p2p.Config{
 		Dir: n.cfg.IdentityDir(), Listen: n.cfg.MeshListen(), Advertise: n.cfg.MeshAdvertised(), Name: n.cfg.Name, NoMDNS: n.cfg.NoMDNS,
 		Reachability: n.cfg.Reachability, Bootstrap: n.cfg.BootstrapAddresses(), MayLead: registry.MayVote,
 		Vouched: n.repeatHeartbeat, Log: n.log,
-		ListenUDP: n.meshListenUDP(),
 	}
+	if n.machine.ClusterNetwork {
+		cfg.ListenUDP, cfg.SkipAddress = listenSharedUDP, hostaddr.InClusterNetwork
+	}
+	return cfg
 }
 
 // adjustForClockStep corrects t, a time taken by this process, for any steps of the wall clock since then. A machine

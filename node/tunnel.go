@@ -48,11 +48,7 @@ func (n *Node) runTunnel(ctx context.Context) {
 	}
 }
 
-// meshListenUDP returns the function with which the mesh opens the UDP port that it shares with the tunnel, or nil if
-// the cluster network is off.
-func (n *Node) meshListenUDP() func(netip.AddrPort) (*net.UDPConn, error) {
-	if !n.machine.ClusterNetwork {
-		return nil
-	}
-	return func(address netip.AddrPort) (*net.UDPConn, error) { return sharedport.Listen(address, sharedport.QUIC) }
+// listenSharedUDP opens the mesh's socket on the UDP port that it shares with the tunnel.
+func listenSharedUDP(address netip.AddrPort) (*net.UDPConn, error) {
+	return sharedport.Listen(address, sharedport.QUIC)
 }

@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"log/slog"
+	"net/netip"
 	"time"
 
 	"muster/p2p/host"
@@ -25,7 +26,8 @@ type Config struct {
 	AliveTimeout       time.Duration // approximate time after which an unresponsive peer counts as dead [2s]
 	NegotiationTimeout time.Duration // time that a connected peer has to respond to a Dial [2s]
 
-	ListenUDP host.ListenUDP // opens the sockets for QUIC [net.ListenUDP]
+	ListenUDP   host.ListenUDP        // opens the sockets for QUIC [net.ListenUDP]
+	SkipAddress func(netip.Addr) bool // reports whether an address must not be dialed [none]
 
 	MayLead func(role string) bool // reports whether a member with this node role may be the leader [any role]
 	Vouched func(identity.PeerID)  // called in a new goroutine for each call of a member's Mesh.Vouch; may be nil

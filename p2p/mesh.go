@@ -144,7 +144,8 @@ func (m *Mesh) newHost() (*host.Host, error) {
 	return host.New(host.Config{
 		Identity: m.id, Directory: m.directory, Listen: listen, Advertise: advertise, Transports: m.cfg.transports(), Transport: m.cfg.Transport,
 		Negotiation: m.cfg.NegotiationTimeout, Began: m.cfg.Clock(), Allow: m.cfg.Allow, AllowDirect: m.cfg.AllowDirect,
-		Legacy: m.cfg.Legacy, ListenUDP: m.cfg.ListenUDP, Notify: m.handleHostEvent, Log: m.log,
+		Legacy: m.cfg.Legacy, ListenUDP: m.cfg.ListenUDP, SkipAddress: m.cfg.SkipAddress,
+		Notify: m.handleHostEvent, Log: m.log,
 	}), nil
 }
 
@@ -154,6 +155,7 @@ func (m *Mesh) registerHandlers() {
 	m.host.HandleLimited(removedProtocol, m.incomingExchanges, m.answerRemoved)
 	m.host.HandleLimited(sessionProtocol, host.NewLimit(maxFeedsEach, 4*directory.MaxNodes), m.runSession)
 	m.host.HandleLimited(feedProtocol, host.NewLimit(maxFeedsEach, 4*directory.MaxNodes), m.serveFeed)
+	m.host.HandleLimited(lookupProtocol, host.NewLimit(maxLookupsEach, maxLookups), m.answerLookup)
 	m.host.Handle(pulseProtocol, m.answerPulses)
 }
 
@@ -285,11 +287,13 @@ func (m *Mesh) dial(ctx context.Context, to identity.PeerID, protocol string, op
 		return nil, fmt.Errorf("dial %s: %w: not connected to the leader %s", protocol, host.ErrUnreachable, to.Short())
 	}
 	onDemand := id != "" && to != m.id.Peer && !m.directory.IsVoter(to) && !m.host.HandshakeDone(id)
-	if live, complete := m.directory.Feed(time.Now()); onDemand && live && !complete && m.directory.RecordOf(to) == nil {
-		m.AwaitDirectory(ctx)
+	reportedAlive := false
+	if live, complete := m.directory.Feed(time.Now()); onDemand && !complete && (live || m.inCrowd()) {
+		reportedAlive = m.lookUp(ctx, to)
 	}
 	s, err := open(ctx, to, protocol)
-	if onDemand && needsRelay(err) && m.directory.Alive(to, time.Now()) && m.reach.DialThroughPeer(ctx, id) == nil {
+	if onDemand && needsRelay(err) && (reportedAlive || m.directory.Alive(to, time.Now())) &&
+		m.reach.DialThroughPeer(ctx, id) == nil {
 		s, err = open(ctx, to, protocol)
 	}
 	m.sessions.wake(id)

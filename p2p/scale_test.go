@@ -132,8 +132,9 @@ func TestWorkerLearnsAboutOthersOnDemand_Long(t *testing.T) {
 		const reader, peer, lost = 10, 11, 12
 		serveEcho(f.Cluster)
 		s := dial(t, f.Mesh(reader), f.Mesh(peer).ID(), "echo")
+		f.Mesh(reader).AwaitDirectory(t.Context())
 		if n := f.Mesh(reader).Directory().Len(); n != large || !f.alive(reader, lost) {
-			t.Errorf("after a dial, the worker knows %d of %d nodes and considers another worker alive = %t, want "+
+			t.Errorf("after AwaitDirectory, the worker knows %d of %d nodes and considers another worker alive = %t, want "+
 				"all nodes and true", n, large, f.alive(reader, lost))
 		}
 		f.machine(lost).Vanish()
@@ -257,6 +258,25 @@ func TestWorkersThatCannotDialEachOtherGetARelayOnDemand(t *testing.T) {
 		checkEcho(t, f.Mesh(3), f.Mesh(4))
 		if via := f.Mesh(3).Via(f.Mesh(4).ID()); via != host.ViaRelay {
 			t.Errorf("the workers are connected via %q, want a relay", via)
+		}
+	})
+}
+
+func TestWorkerInALargeClusterFetchesOneRecordToDial_Long(t *testing.T) {
+	const dialer, direct, hidden = 10, 11, 12
+	var blocked sync.Map
+	inFleet(t, large, func(i int, cfg *p2p.Config) {
+		if i == dialer || i == hidden {
+			self, _ := identity.Prepare(cfg.Dir) // Cluster.Start checks the error
+			blocked.Store(self, true)
+			cfg.AllowDirect = func(p identity.PeerID) bool { _, found := blocked.Load(p); return !found }
+		}
+	}, func(t *testing.T, f fleet) {
+		serveEcho(f.Cluster)
+		checkEcho(t, f.Mesh(dialer), f.Mesh(direct))
+		checkEcho(t, f.Mesh(dialer), f.Mesh(hidden))
+		if n := f.Mesh(dialer).Directory().Len(); n > large/2 {
+			t.Errorf("after two dials, the worker has %d of %d records", n, large)
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -33,6 +34,7 @@ type Config struct {
 	Transports  Transports
 	Transport   Transport                  // optional replacement for TCP
 	ListenUDP   ListenUDP                  // opens the sockets for QUIC [net.ListenUDP]
+	SkipAddress func(netip.Addr) bool      // reports whether an address must not be dialed [none]
 	Negotiation time.Duration              // time that a connected peer has to respond to a Dial
 	Began       time.Time                  // start time of this process, by the node's clock
 	Allow       func(identity.PeerID) bool // filters all connections [allow all]
@@ -113,7 +115,8 @@ func (h *Host) Start(ctx context.Context) error {
 	}
 	l, err := newLibp2p(Libp2pConfig{
 		Key: h.id.Key, Addrs: h.cfg.Advertise, choose: choose, Transports: h.cfg.Transports,
-		Gate: Gate{Any: h.cfg.Allow, Direct: h.cfg.AllowDirect, ByTCP: h.recentlyOnTCP}, Relayed: true, traffic: h.traffic, Transport: h.cfg.Transport,
+		Gate:    Gate{Any: h.cfg.Allow, Direct: h.cfg.AllowDirect, ByTCP: h.recentlyOnTCP, Skip: h.cfg.SkipAddress},
+		Relayed: true, traffic: h.traffic, Transport: h.cfg.Transport,
 		upgrades: h.upgrades, listenUDP: h.cfg.ListenUDP,
 		side: func(c transport.CapableConn) { h.addSideConnection(c, network.DirInbound) },
 	})

@@ -3,6 +3,7 @@ package host
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -178,7 +179,8 @@ const relayDelay = 300 * time.Millisecond
 // dialed over QUIC. It does not check membership, because a gater sees only the peer's ID.
 type Gate struct {
 	Any, Direct func(identity.PeerID) bool
-	ByTCP       func(peer.ID) bool // reports whether a peer must not be dialed over QUIC
+	ByTCP       func(peer.ID) bool    // reports whether a peer must not be dialed over QUIC
+	Skip        func(netip.Addr) bool // reports whether an address must not be dialed
 }
 
 func (g Gate) allow(p peer.ID) bool { return g.Any == nil || g.Any(identity.PeerOf(p)) }
@@ -190,13 +192,23 @@ func (g Gate) InterceptAddrDial(p peer.ID, a ma.Multiaddr) bool {
 	if _, err := a.ValueForProtocol(ma.P_QUIC_V1); err == nil && !IsRelayed(a) && g.ByTCP != nil && g.ByTCP(p) {
 		return false
 	}
-	return g.allowAt(p, a)
+	return !isSkipped(a, g.Skip) && g.allowAt(p, a)
 }
 func (g Gate) allowAt(p peer.ID, a ma.Multiaddr) bool {
 	return g.allow(p) && (g.Direct == nil || IsRelayed(a) || g.Direct(identity.PeerOf(p)))
 }
 func (g Gate) InterceptSecured(d network.Direction, p peer.ID, c network.ConnMultiaddrs) bool {
 	return d == network.DirInbound && g.allow(p) || d == network.DirOutbound && g.allowAt(p, c.RemoteMultiaddr())
+}
+
+// isSkipped reports whether skip, which may be nil, excludes the IP address of a multiaddr.
+func isSkipped(a ma.Multiaddr, skip func(netip.Addr) bool) bool {
+	if skip == nil {
+		return false
+	}
+	ip, err := manet.ToIP(a)
+	addr, ok := netip.AddrFromSlice(ip)
+	return err == nil && ok && skip(addr.Unmap())
 }
 
 func isUnsupported(err error) bool {

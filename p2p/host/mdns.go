@@ -26,7 +26,7 @@ func (h *Host) Advertise() (stop func(), err error) {
 	}
 	var texts, ips []string
 	for _, a := range addrs {
-		if ip, err := manet.ToIP(a); err == nil {
+		if ip, err := manet.ToIP(a); err == nil && !isSkipped(a, h.cfg.SkipAddress) {
 			texts, ips = append(texts, fmt.Sprintf("dnsaddr=%s/p2p/%s", a, h.libp2p.ID())), append(ips, ip.String())
 		}
 	}

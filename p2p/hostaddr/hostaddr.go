@@ -84,6 +84,9 @@ func candidates() ([]candidate, error) {
 		if err != nil {
 			return nil, fmt.Errorf("device of address %s: %w", a.IP, err)
 		}
+		if link.Attrs().Name == tunnelDevice {
+			continue
+		}
 		c := candidate{addr: ip.Unmap(), class: classify(link), route: len(routes), source: 1}
 		if i := slices.IndexFunc(routes, func(r netlink.Route) bool { return r.LinkIndex == a.LinkIndex }); i >= 0 {
 			c.class, c.route = external, i

@@ -3,6 +3,7 @@ package hostaddr
 import (
 	"fmt"
 	"net"
+	"net/netip"
 	"testing"
 
 	"github.com/vishvananda/netlink"
@@ -47,7 +48,13 @@ func TestRankedPrefersTheLANToContainerBridges(t *testing.T) {
 	}
 
 	add(bridge("muster-abcd2345"), "172.30.0.1/20")
-	expect("only a container bridge", "[172.30.0.1]")
+	add(ethernet("muster0"), "10.213.0.1/16")
+	expect("only a container bridge and the tunnel", "[172.30.0.1]")
+	for ip, want := range map[string]bool{"10.213.0.1": true, "10.213.7.2": true, "172.30.0.1": false, "10.214.0.1": false} {
+		if got := InClusterNetwork(netip.MustParseAddr(ip)); got != want {
+			t.Errorf("InClusterNetwork(%s) = %t, want %t", ip, got, want)
+		}
+	}
 
 	for i, name := range []string{"docker0", "br-0123456789ab", "cni0", "cni-podman0", "virbr0", "lxdbr0"} {
 		add(bridge(name), fmt.Sprintf("10.%d.0.1/16", i+20))

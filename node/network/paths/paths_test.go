@@ -1,0 +1,164 @@
+package paths
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"muster/node/network/companion"
+	"muster/node/network/netmap"
+	"muster/p2p"
+	"muster/p2p/host"
+	"muster/p2p/identity"
+	"muster/p2p/p2ptest"
+	"muster/p2p/tunnel"
+)
+
+type fixedMap netmap.Map
+
+func (m *fixedMap) Map() (*netmap.Map, <-chan struct{}) { return (*netmap.Map)(m), nil }
+
+// workerMesh hides the connections between workers until one has been dialed, as in a cluster that has been running
+// for a while.
+type workerMesh struct {
+	*p2p.Mesh
+	connectable chan struct{} // dials to workers block until it is closed
+	dialed      sync.Map
+}
+
+func (m *workerMesh) isWorkerLink(to identity.PeerID) bool {
+	return !m.Directory().IsVoter(to) && !m.Directory().IsVoter(m.ID())
+}
+
+func (m *workerMesh) Via(to identity.PeerID) string {
+	if _, dialed := m.dialed.Load(to); m.isWorkerLink(to) && !dialed {
+		return ""
+	}
+	return m.Mesh.Via(to)
+}
+
+func (m *workerMesh) DialEarly(ctx context.Context, to identity.PeerID, protocol string) (host.Stream, error) {
+	if m.isWorkerLink(to) {
+		select {
+		case <-m.connectable:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	m.dialed.Store(to, true)
+	return m.Mesh.DialEarly(ctx, to, protocol)
+}
+
+// testNode is a Paths whose tunnel process is played by the test.
+type testNode struct {
+	*Paths
+	id      string
+	process net.Conn
+	packets chan string
+}
+
+func startNode(t *testing.T, mesh Mesh, id identity.PeerID, m *fixedMap) *testNode {
+	dir := t.TempDir()
+	listener, err := companion.ListenUnix("unix", dir, tunnel.Socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	defer os.Remove(filepath.Join(dir, tunnel.Socket))
+	n := &testNode{id: string(id), packets: make(chan string, 1)}
+	n.Paths = New(Config{Dir: dir, Mesh: mesh, Local: m, Binary: strings.NewReader(""), Log: slog.New(slog.DiscardHandler)})
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { n.Run(t.Context()) })
+	if n.process, err = listener.Accept(); err != nil {
+		t.Fatal(err)
+	}
+	running.Go(func() {
+		defer n.process.Close()
+		for reader := tunnel.NewReader(n.process, tunnel.MaxMessage); ; {
+			frame, err := reader.Next()
+			if err != nil {
+				return
+			}
+			if frame.Kind == tunnel.KindPacket {
+				select {
+				case n.packets <- string(frame.Payload):
+				default:
+				}
+			}
+		}
+	})
+	return n
+}
+
+func (n *testNode) write(t *testing.T, frame tunnel.Frame) {
+	t.Helper()
+	if _, err := n.process.Write(frame.Append(nil)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// deliver repeats a packet until it arrives.
+func (n *testNode) deliver(t *testing.T, to *testNode, packet string) {
+	t.Helper()
+	for timeout := time.After(time.Minute); ; {
+		n.write(t, tunnel.Frame{Kind: tunnel.KindPacket, Node: to.id, Payload: []byte(packet)})
+		select {
+		case got := <-to.packets:
+			if got == packet {
+				return
+			}
+		case <-time.After(20 * time.Millisecond):
+		case <-timeout:
+			t.Fatalf("the packet %q did not arrive", packet)
+		}
+	}
+}
+
+func TestPacketsPassThroughAVoterUntilThereIsAConnection(t *testing.T) {
+	cluster := p2ptest.New(t, 3, nil)
+	cluster.Lead(0, 1, 0)
+	m := &fixedMap{Nodes: map[netmap.NodeID]*netmap.Node{}}
+	for i := range cluster.Len() {
+		m.Nodes[netmap.NodeID(cluster.Mesh(i).ID())] = &netmap.Node{}
+	}
+	connectable := make(chan struct{})
+	var nodes []*testNode
+	for i := range cluster.Len() {
+		nodes = append(nodes, startNode(t, &workerMesh{Mesh: cluster.Mesh(i), connectable: connectable}, cluster.Mesh(i).ID(), m))
+	}
+	nodes[1].deliver(t, nodes[0], "to the voter")
+	nodes[1].deliver(t, nodes[2], "through the voter")
+	nodes[2].deliver(t, nodes[1], "back through the voter")
+
+	cluster.Stop(0)
+	close(connectable)
+	nodes[1].deliver(t, nodes[2], "over a connection of its own")
+}
+
+func TestUnreachablePeersAndAMissingProcessAreReported(t *testing.T) {
+	mesh := p2ptest.New(t, 1, nil).Mesh(0)
+	n := startNode(t, mesh, mesh.ID(), &fixedMap{})
+	for _, step := range []struct {
+		report string
+		want   map[netmap.NodeID]bool
+	}{{`["a","b"]`, map[netmap.NodeID]bool{"a": true, "b": true}}, {`null`, nil}} {
+		_, changed := n.Unreachable()
+		n.write(t, tunnel.Frame{Kind: tunnel.KindUnreachable, Payload: []byte(step.report)})
+		<-changed
+		if got, _ := n.Unreachable(); !maps.Equal(got, step.want) {
+			t.Errorf("got %v after the report %s", got, step.report)
+		}
+	}
+	const want = "muster-net is not running" // the test no longer accepts connections
+	if status, probe := n.Status(t.Context()), n.Probe(t.Context(), "a"); status.Error != want || probe.Error != want {
+		t.Errorf("got the errors %q and %q", status.Error, probe.Error)
+	}
+}
