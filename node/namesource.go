@@ -62,6 +62,8 @@ func (s *nameSource) Cluster(ctx context.Context) (dns.Cluster, error) {
 		if d.Alive || m.Local {
 			c.Machines = append(c.Machines, m)
 			byHostname[strings.ToLower(d.Labels[peers.HostLabel])] = m.Address
+		} else {
+			c.Down = append(c.Down, m)
 		}
 	}
 	c.Hostnames, c.Indexes = s.lookups.Hostnames(ctx, v, byHostname), s.lookups.InstanceIndexes(ctx, v)

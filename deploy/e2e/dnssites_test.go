@@ -43,7 +43,8 @@ func resolveAcrossSites(t *testing.T, largeCluster bool) {
 		all = append(all, m)
 	}
 	office, shop := all[0], all[2]
-	foundCluster(t, all[:1])
+	const keepAgents = "--agent-ping-timeout=10m" // the database must not become unreachable on a slow test machine
+	foundCluster(t, all[:1], keepAgents)
 	if settle(t, all[:1]); largeCluster {
 		// For ten minutes after a restart, the leader assumes that the cluster still has its previous size.
 		office.kill()
@@ -51,7 +52,7 @@ func resolveAcrossSites(t *testing.T, largeCluster bool) {
 		if err := os.WriteFile(size, []byte(`{"size":40}`), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		office.begin()
+		office.begin(keepAgents)
 		settle(t, all[:1])
 	}
 	for _, m := range all[1:] {
@@ -121,9 +122,11 @@ func resolveAcrossSites(t *testing.T, largeCluster bool) {
 		return err == nil && strings.Contains(string(saved), `"master.mesos."`)
 	})
 
-	for _, m := range all {
-		m.kill()
-	}
+	all[1].kill()
+	await(t, "the leader to miss the database's node", func() bool { return office.sees([]string{"office", "shop2"}) })
+	expectLookups("without the daemon of the database's node")
+	office.kill()
+	shop.kill()
 	expectLookups("without any daemon")
 	shop.begin()
 	awaitDelegation()
@@ -132,6 +135,9 @@ func resolveAcrossSites(t *testing.T, largeCluster bool) {
 		t.Fatal(err)
 	}
 	expectLookups("after a crash of muster-net, from the records on disk")
+	office.begin(keepAgents)
+	await(t, "a leader", func() bool { return shop.members().LeaderName() != "" })
+	expectLookups("with a leader that does not know the database")
 }
 
 // Turning the cluster network off moves port 53 from muster-net to the daemon without closing it.

@@ -115,6 +115,7 @@ func (b *Book) Lookup(ctx context.Context, name string, c Client) (record.Entry,
 		e = zone.entry(name, c)
 	}
 	e.Age, e.Leaderless = time.Since(zone.at), !b.source.HasLeader()
+	e.Unconfirmed = !e.Exists && zone.cluster.isRecovering()
 	forSize := min(time.Duration(len(zone.cluster.Machines))*validPerMachine, record.TTL*time.Second)
 	switch {
 	case e.Leaderless:

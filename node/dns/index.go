@@ -37,6 +37,7 @@ type placedTask struct {
 	*mesos.Task
 	domain  string
 	machine address
+	down    bool
 }
 
 // bucketKey returns the prefix of a label that is the same for a task's name and all labels derived from that name. For
@@ -77,8 +78,8 @@ func newIndex(c Cluster, previous *index) *index {
 				byName[name] = buckets
 			}
 			for _, b := range buckets {
-				machine := x.base.agents[t.GetAgentId().GetValue()]
-				b.tasks = append(b.tasks, placedTask{t, domain, machine.taskAddress()})
+				agent := t.GetAgentId().GetValue()
+				b.tasks = append(b.tasks, placedTask{t, domain, x.base.agents[agent].taskAddress(), x.base.down[agent]})
 			}
 		}
 	})
@@ -142,7 +143,7 @@ func (x *index) recordsOf(b *bucket) *Records {
 	}
 	defer x.addCost(time.Now())
 	part := newBuilder(x.cluster)
-	part.agents = x.base.agents
+	part.agents, part.down = x.base.agents, x.base.down
 	var tasks []*mesos.Task
 	for i, t := range b.tasks {
 		tasks = append(tasks, t.Task)

@@ -20,10 +20,15 @@ type Cluster struct {
 	View       *view.View
 	Awaited    []*mesos.Task           // tasks of agents that have not re-registered with a new leader yet
 	Machines   []Machine               // nodes that are alive
+	Down       []Machine               // the other nodes; their tasks may still be running, as during a daemon restart
 	Indexes    map[string]int          // instance indexes by task ID, for service tasks without an index label
 	Hostnames  map[string][]netip.Addr // addresses of the frameworks' hostnames
 	NameServer netip.Addr              // address at which this node serves DNS
 }
+
+// isRecovering reports whether some agents have not re-registered with a new leader yet. Their tasks are unknown if
+// this node did not have the previous leader's view.
+func (c Cluster) isRecovering() bool { return len(c.View.RecoveredAgents()) > 0 }
 
 // Machine is a node of the cluster.
 type Machine struct {
@@ -77,6 +82,7 @@ type builder struct {
 	*Records
 	cluster Cluster
 	agents  map[string]Machine
+	down    map[string]bool // the agents of Cluster.Down
 
 	// Overflow sets for detecting duplicates in names that have many values. See insert.
 	manyHosts    map[member[address]]bool
@@ -90,7 +96,7 @@ func newBuilder(c Cluster) *builder {
 			ancestors: map[string]bool{record.Zone: true}, frameworks: []Framework{},
 			scopes: map[string]int32{}, local: Client{NameServer: c.NameServer},
 		},
-		cluster: c, agents: map[string]Machine{},
+		cluster: c, agents: map[string]Machine{}, down: map[string]bool{},
 		manyHosts: map[member[address]]bool{}, manyServices: map[member[record.Service]]bool{},
 	}
 }
@@ -158,6 +164,11 @@ func (b *builder) addMachines() {
 		b.addHost("slave."+record.Zone, b.agents[a.GetAgentInfo().GetId().GetValue()].Address)
 		at := record.Service{Host: "slave." + record.Zone, Port: uint16(a.GetAgentInfo().GetPort())}
 		b.addService(nil, "_slave._tcp."+record.Zone, at)
+	}
+	for _, m := range b.cluster.Down {
+		if _, alive := b.agents[m.Agent]; !alive && m.Agent != "" {
+			b.agents[m.Agent], b.down[m.Agent] = m, true
+		}
 	}
 }
 

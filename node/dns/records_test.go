@@ -183,6 +183,23 @@ func TestInstancesHaveTheirOwnNames(t *testing.T) {
 	})
 }
 
+func TestTasksKeepTheirNamesWhileTheirDaemonIsDown(t *testing.T) {
+	c := example(t)
+	before := newIndex(c, nil)
+	before.entry("db-shop.marathon.mesos.", Client{})
+	c.Machines, c.Down = c.Machines[1:], c.Machines[:1]
+	expectAnswers(t, c, map[string]string{
+		"A web.marathon.mesos":     "10.0.0.1", // the only running instance
+		"A db-shop.marathon.mesos": "10.0.0.2", // instances on responsive nodes take precedence
+		"A master.mesos":           "10.0.0.2",
+		"A slave.mesos":            "10.0.0.2",
+	})
+	got := newIndex(c, before).entry("db-shop.marathon.mesos.", Client{}).Addresses
+	if fmt.Sprint(got) != "[10.0.0.2]" || sameRecords(before.cluster, c) {
+		t.Errorf("after a refresh db-shop resolves to %v, want [10.0.0.2]", got)
+	}
+}
+
 func TestLongTaskNamesAreShortened(t *testing.T) {
 	target := record.Label(longName)[:54] + "-" + record.Hash("long") + "-s1.marathon.mesos"
 	expectAnswers(t, example(t), map[string]string{

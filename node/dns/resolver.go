@@ -64,10 +64,10 @@ func (r *Resolver) Lookup(ctx context.Context, name string) (record.Entry, error
 func (r *Resolver) IsLive() bool { return r.book.source.HasLeader() }
 
 // Snapshot returns the entries of all names, as of the last refresh. It returns nil if this node does not build the
-// records itself, if it has not built them yet, or if the cluster has too many tasks.
+// records itself, if they are missing or incomplete, or if the cluster has too many tasks.
 func (r *Resolver) Snapshot() map[string]record.Entry {
 	zone := r.book.current()
-	if zone.index == nil || !r.voters.BuildsRecords() {
+	if zone.index == nil || !r.voters.BuildsRecords() || zone.cluster.isRecovering() {
 		return nil
 	}
 	tasks := len(zone.cluster.Awaited)

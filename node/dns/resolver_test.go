@@ -153,6 +153,19 @@ func TestWorkerIgnoresOlderRecordsOfIsolatedVoter(t *testing.T) {
 	})
 }
 
+func TestNamesAreNotDeniedUntilAgentsHaveReregistered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := runWorker(t)
+		w.expect("web.marathon.mesos", "10.0.0.1", 0)
+		w.voterSource.cluster = clusterOf(t, `recovered_agent { id { value: "x-S1" } hostname: "a" }`)
+		time.Sleep(time.Minute)
+		w.expect("web.marathon.mesos", "10.0.0.1", 0)
+		w.voterSource.cluster = clusterOf(t)
+		time.Sleep(time.Minute)
+		w.expect("web.marathon.mesos", "NXDOMAIN", 0)
+	})
+}
+
 func TestNewNameResolvesBeforeRecordsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := runWorker(t)

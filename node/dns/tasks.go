@@ -23,9 +23,10 @@ const (
 type fitness int
 
 const (
-	unfit    fitness = iota
-	starting         // only the per-instance DNS name resolves, so that a starting task can look itself up
-	stopping         // only the per-instance DNS name resolves, so that a stopping task can hand over its work
+	unfit        fitness = iota
+	starting             // only the per-instance DNS name resolves, so that a starting task can look itself up
+	stopping             // only the per-instance DNS name resolves, so that a stopping task can hand over its work
+	unresponsive         // the task was running when its node stopped responding
 	running
 	healthy
 )
@@ -47,6 +48,14 @@ func fitnessOf(t *mesos.Task) fitness {
 		}
 	}
 	return unfit
+}
+
+// rank returns the fitness of a task, taking the state of its node into account.
+func (b *builder) rank(t *mesos.Task) fitness {
+	if b.down[t.GetAgentId().GetValue()] {
+		return min(fitnessOf(t), unresponsive)
+	}
+	return fitnessOf(t)
 }
 
 // usesMachineAddress reports whether a task that is not running yet will certainly be reachable at its machine's
@@ -102,8 +111,8 @@ func (b *builder) groupsOf(t *mesos.Task, domain string) (service, instance grou
 // resolvable returns the tasks that get DNS records, by filtering the slice in place.
 func (b *builder) resolvable(tasks []*mesos.Task) []*mesos.Task {
 	return slices.DeleteFunc(tasks, func(t *mesos.Task) bool {
-		_, alive := b.agents[t.GetAgentId().GetValue()]
-		return !alive || fitnessOf(t) == unfit
+		_, known := b.agents[t.GetAgentId().GetValue()]
+		return !known || fitnessOf(t) == unfit
 	})
 }
 
@@ -113,7 +122,7 @@ func (b *builder) addTasks(tasks []*mesos.Task, domain string, listing *Framewor
 	best := map[group]fitness{}
 	for _, t := range tasks {
 		service, instance := b.groupsOf(t, domain)
-		fit := fitnessOf(t)
+		fit := b.rank(t)
 		best[service], best[instance] = max(best[service], fit), max(best[instance], fit)
 	}
 	for _, t := range tasks {
@@ -122,9 +131,9 @@ func (b *builder) addTasks(tasks []*mesos.Task, domain string, listing *Framewor
 			out = &Task{Name: t.GetName(), ID: t.GetTaskId().GetValue(), Records: make([]Record, 0, 16)}
 		}
 		service, instance := b.groupsOf(t, domain)
-		fit := fitnessOf(t)
+		fit := b.rank(t)
 		for _, name := range taskNames(t) {
-			if fit >= running && fit == best[service] {
+			if fit >= unresponsive && fit == best[service] {
 				b.addTask(out, t, name, domain)
 			}
 			if instance.index != wholeService && fit == best[instance] {

@@ -13,6 +13,7 @@ import (
 func sameRecords(a, b Cluster) bool {
 	sameRun := func(a, b []*mesos.Task) bool { return &a[0] == &b[0] }
 	return a.NameServer == b.NameServer && slices.Equal(a.Machines, b.Machines) && slices.Equal(a.Awaited, b.Awaited) &&
+		slices.Equal(a.Down, b.Down) && a.isRecovering() == b.isRecovering() &&
 		maps.Equal(a.Indexes, b.Indexes) && maps.EqualFunc(a.Hostnames, b.Hostnames, slices.Equal) &&
 		slices.EqualFunc(slices.Collect(a.View.TaskRuns()), slices.Collect(b.View.TaskRuns()), sameRun) &&
 		slices.EqualFunc(a.View.Frameworks(), b.View.Frameworks(), sameFramework) &&

@@ -241,9 +241,15 @@ func TestSavedRecordsSurviveARestart(t *testing.T) {
 				"A driver.spark.mesos": "10.213.2.1", "A leader.mesos": unqueried,
 			})
 
+			records.leaderless.Store(false)
+			records.recovering.Store(true)
+			expectAnswers(t, h, localTask, map[string]string{
+				"A driver.spark.mesos": "10.213.2.1", "A 0.db-shop.marathon.mesos": "10.213.2.7", "A x.mesos": "NXDOMAIN",
+			})
+
 			// Once the leader has denied the name, the saved entry is deleted.
 			delete(records.entries, "driver.spark.mesos.")
-			records.leaderless.Store(false)
+			records.recovering.Store(false)
 			expectAnswers(t, h, localTask, map[string]string{"A driver.spark.mesos": "NXDOMAIN"})
 			if err := h.sources.mesos.saved.save(); err != nil {
 				t.Fatal(err)

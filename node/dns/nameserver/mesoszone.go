@@ -60,7 +60,8 @@ func (z *mesosZone) lookup(ctx context.Context, name string, x *mapIndex) (recor
 		z.saved.put(name, e)
 		return e, err
 	}
-	if e, err = z.lookupLive(ctx, name, record.ColdWait); err == nil && (e.IsCurrent() || e.Age <= saved.Age) {
+	e, err = z.lookupLive(ctx, name, record.ColdWait)
+	if err == nil && (e.IsCurrent() || e.Age <= saved.Age && !e.Unconfirmed) {
 		return e, nil
 	}
 	saved.Leaderless, saved.ValidFor = true, fallbackValidFor

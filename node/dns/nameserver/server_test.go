@@ -48,6 +48,7 @@ type fakeRecords struct {
 	whole      bool        // Snapshot returns the entries
 	leaderless atomic.Bool // there is no leader, and the daemon has no records
 	stalls     atomic.Bool // there is a leader, but it does not respond
+	recovering atomic.Bool // there is a new leader, which knows no tasks yet
 }
 
 func (f *fakeRecords) IsLive() bool { return !f.leaderless.Load() }
@@ -58,6 +59,9 @@ func (f *fakeRecords) Lookup(ctx context.Context, name string) (record.Entry, er
 		return record.Entry{}, ctx.Err()
 	}
 	e := f.entries[name]
+	if f.recovering.Load() {
+		e = record.Entry{Unconfirmed: true}
+	}
 	if e.ValidFor = time.Second; e.Locations == nil {
 		e.Locations = map[string][]record.Location{}
 	}

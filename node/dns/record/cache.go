@@ -159,7 +159,8 @@ func (r *Cache) fetch(ctx context.Context, c *cachedName) {
 	now := time.Now()
 	if c.failing = err != nil; !c.failing {
 		// A voter that is cut off from the leader may have older records than this node has already seen.
-		if built := now.Add(-e.Age); e.IsCurrent() || !built.Before(c.built) {
+		built := now.Add(-e.Age)
+		if e.IsCurrent() || !built.Before(c.built) && (!e.Unconfirmed || !c.entry.Exists) {
 			c.entry, c.built, c.err = e, built, nil
 		}
 		c.expires = now.Add(e.ValidFor)

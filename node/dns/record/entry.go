@@ -25,10 +25,14 @@ type Entry struct {
 	Age        time.Duration `json:"age_ns"`               // age of the records from which the entry was taken
 	ValidFor   time.Duration `json:"valid_for_ns"`         // how long the client may cache the entry
 	Leaderless bool          `json:"leaderless,omitempty"` // there is no leader, so the records may be stale
+	// Unconfirmed means that the name does not exist, but may belong to a task that a new leader does not know yet.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
 // IsCurrent reports whether the entry reflects the leader's present state, and is not merely the last one known.
-func (e Entry) IsCurrent() bool { return !e.Leaderless && e.ValidFor > 0 && e.Age < WarmFor }
+func (e Entry) IsCurrent() bool {
+	return !e.Leaderless && !e.Unconfirmed && e.ValidFor > 0 && e.Age < WarmFor
+}
 
 // Service is the target of an SRV record.
 type Service struct {
