@@ -21,8 +21,8 @@ const (
 
 	// The time between two saves is saveShare times the duration of the last one, within these limits.
 	minSaveInterval = time.Second
-	maxSaveInterval = time.Minute
-	saveShare       = 500
+	maxSaveInterval = 10 * time.Second
+	saveShare       = 100
 
 	keepLoadedFor = time.Minute // how long the file's contents stay in memory after they were read
 )
