@@ -4,8 +4,10 @@ import (
 	"strings"
 
 	"muster/isolate/network/cluster"
+	"muster/node/frameworks/placement"
 	"muster/node/network/ipam"
 	"muster/node/network/rules"
+	"muster/offers/acl"
 )
 
 // newRules returns the component that applies the network map to the kernel, or nil if the cluster network is off.
@@ -27,11 +29,15 @@ func (n *Node) removeRules() error {
 	return cluster.Remove(n.cfg.NetworkDir())
 }
 
-// outermostContainers returns the ID of each running task's outermost container, by task ID.
+// outermostContainers returns the outermost container of each running task of a service, by task ID and by instance ID.
+// The network map lists a pod under its instance ID.
 func (n *Node) outermostContainers() map[string]string {
 	containers := map[string]string{}
 	for _, t := range n.agent.State().Tasks {
-		containers[t.Task.GetTaskId().GetValue()], _, _ = strings.Cut(t.ContainerID, ".")
+		task := t.Task.GetTaskId().GetValue()
+		if outermost, _, _ := strings.Cut(t.ContainerID, "."); t.Running && t.Framework.GetPrincipal() == acl.Services {
+			containers[task], containers[placement.InstanceOfTask(task)] = outermost, outermost
+		}
 	}
 	return containers
 }

@@ -163,9 +163,9 @@ func (b *Bridge) claimSubnet() error {
 	return err
 }
 
-// nextAddress returns the first free address in the networks that follows last, wrapping around. Addresses are reused as
-// late as possible, because peers may still associate one with its previous container. Each network's own address, its
-// first host address and its broadcast address are reserved.
+// nextAddress returns the first free address after last in the networks, wrapping around. Addresses are reused as late
+// as possible, because peers may still associate one with its previous container. Each network's own address, its first
+// host address and its broadcast address are reserved.
 func (b *Bridge) nextAddress(networks []netip.Prefix, last netip.Addr) (next netip.Addr, ok bool) {
 	used := make(map[netip.Addr]bool, len(b.leases))
 	for _, l := range b.leases {

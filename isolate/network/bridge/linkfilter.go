@@ -52,9 +52,11 @@ func (b *Bridge) writeLinkTable() error {
 		nft.All(ip, bound(nft.Source), nft.DestinationMAC.Is(b.mac()...), nft.Accept),
 		nft.All(arp, bound(nft.ARPSender), nft.Accept),
 		nft.All(nft.In(linkSet, nft.InputDevice), nft.Drop),
-		// Containers in the bridge's subnet may not use a routed container's address either.
+		// Containers in the bridge's subnet may not use a routed container's address, or send to it directly.
 		nft.All(ip, nft.In(addressSet, nft.Source), nft.Drop),
 		nft.All(arp, nft.In(addressSet, nft.ARPSender), nft.Drop),
+		nft.All(nft.DestinationMAC.Is(b.mac()...), nft.Accept),
+		nft.All(ip, nft.In(addressSet, nft.Destination), nft.Drop),
 	))
 	return tx.Commit()
 }

@@ -103,7 +103,7 @@ func deleteHostRoute(l Lease) error {
 // addClusterRoutes adds a routed container's routes to its gateway and to the cluster. It runs in the container's
 // namespace. For ranges that the cluster adds later, the container relies on path MTU discovery.
 func addClusterRoutes(device netlink.Link, gateway netip.Addr, ranges []netip.Prefix) error {
-	// The host would redirect traffic between its containers to the direct path, which the link table blocks.
+	// While the rules are flushed, the host redirects to the direct path between containers, which they later block.
 	for _, name := range []string{"all", device.Attrs().Name} {
 		if err := sysctl("net/ipv4/conf/"+name+"/accept_redirects", "0"); err != nil {
 			return err

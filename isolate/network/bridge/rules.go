@@ -18,6 +18,8 @@ const (
 	routedSet = "routed"
 )
 
+const icmpRedirect = 5
+
 // guardChain is the name of the first chain in both of the bridge's tables.
 const guardChain = "guard"
 
@@ -158,6 +160,9 @@ func (b *Bridge) chains() []nft.Chain {
 		nft.NAT("arriving", nftables.ChainHookPrerouting, nft.PriorityDNAT, mapPorts),
 		nft.NAT("local", nftables.ChainHookOutput, nft.PriorityDNAT, mapPorts),
 		nft.NAT("leaving", nftables.ChainHookPostrouting, nft.PrioritySNAT, leaving...),
+		// The host would redirect traffic between its containers to the direct path, which the link table blocks.
+		nft.Filter("output", nftables.ChainHookOutput, nft.PriorityFilter,
+			nft.All(toBridge, nft.Protocol.Is(unix.IPPROTO_ICMP), nft.ICMPType.Is(icmpRedirect), nft.Drop)),
 		// From outside the cluster network, allow only replies and mapped ports.
 		nft.Filter("forward", nftables.ChainHookForward, nft.PriorityFilter,
 			nft.All(nft.Established, nft.Accept),

@@ -45,7 +45,7 @@ const (
 var (
 	fromTunnel = nft.InputDevice.Named(Device)
 	toTunnel   = nft.OutputDevice.Named(Device)
-	vipPort    = []nft.Field{nft.Destination, nft.Protocol, nft.DestinationPort}
+	endpoint   = []nft.Field{nft.Destination, nft.Protocol, nft.DestinationPort}
 )
 
 // chains returns the table's fixed chains. Each follows the chains that it refers to.
@@ -76,24 +76,25 @@ func (l layout) natChains() []nft.Chain {
 		nft.All(udpToMachine, fromTunnel, nft.SNAT(l.machine)),
 		nft.All(udpToMachine, nft.InputDevice.Named(l.bridge), nft.SNAT(l.machine)))
 	arriving = append(arriving, nft.All(toNode, fromTunnel, nft.DNAT(l.machine)))
+	arriving = append(arriving, toMachine...)
 	return []nft.Chain{
 		{Name: balanceChain, Rules: []nft.Rule{
-			nft.VerdictFrom(vipPortMap, vipPort...),
-			nft.All(nft.NotIn(unservedSet, vipPort...), nft.VerdictFrom(vipMap, nft.Destination)),
+			nft.VerdictFrom(vipPortMap, endpoint...),
+			nft.All(nft.NotIn(unservedSet, endpoint...), nft.VerdictFrom(vipMap, nft.Destination)),
 		}},
 		nft.NAT("container_to_vip", nftables.ChainHookPrerouting, nft.PriorityDNAT+before,
 			nft.All(nft.InputDevice.Named(l.bridge), nft.Jump(balanceChain))),
 		nft.NAT("host_to_vip", nftables.ChainHookOutput, nft.PriorityDNAT+before, nft.Jump(balanceChain)),
 		// These two follow the bridge's chains, which translate the host ports of containers.
-		nft.NAT("arriving_at_node", nftables.ChainHookPrerouting, nft.PriorityDNAT+after, append(arriving, toMachine...)...),
+		nft.NAT("arriving_at_node", nftables.ChainHookPrerouting, nft.PriorityDNAT+after, arriving...),
 		nft.NAT("host_to_node", nftables.ChainHookOutput, nft.PriorityDNAT+after, toMachine...),
 		nft.NAT("delivered", nftables.ChainHookInput, nft.PrioritySNAT+before, delivered...),
 		nft.NAT("leaving", nftables.ChainHookPostrouting, nft.PrioritySNAT+before,
 			nft.All(udpToMachine, nft.Source.Is(l.address.AsSlice()...), nft.SNAT(l.machine)),
 			// The host and containers without a cluster address use the node's address in the cluster network.
 			nft.All(toTunnel, nft.NotIn(blockSet, nft.Source), nft.SNAT(l.address)),
-			nft.All(nft.OutputDevice.Named(l.bridge), nft.NotIn(rangeSet, nft.Source),
-				nft.In(rangeSet, nft.OriginalDestination), nft.SNAT(l.address)),
+			nft.All(nft.In(blockSet, nft.Destination), nft.NotIn(blockSet, nft.Source), nft.FromThisHost,
+				nft.SNAT(l.address)),
 			// From the host through a virtual IP to a backend outside the cluster network.
 			nft.All(nft.Source.Is(l.address.AsSlice()...), l.toSite(), nft.Masquerade)),
 	}
@@ -111,7 +112,7 @@ func (l layout) filterChains() []nft.Chain {
 		// A packet that still has a virtual IP as its destination has found no backend.
 		{Name: unservedChain, Rules: []nft.Rule{
 			nft.All(nft.In(vipRangeSet, nft.Destination), notSite, nft.Goto(refuseChain)),
-			nft.All(nft.In(unservedSet, vipPort...), nft.Goto(refuseChain)),
+			nft.All(nft.In(unservedSet, endpoint...), nft.Goto(refuseChain)),
 		}},
 		{Name: taskSocketChain, Rules: l.matchTaskSocket(nft.Accept)},
 		{Name: hostClientChain, Rules: l.matchTaskSocket(nft.Drop)},
@@ -142,12 +143,16 @@ func (l layout) filterChains() []nft.Chain {
 			nft.All(toTunnel, nft.Invalid, nft.Drop),
 			nft.All(fromTunnel, nft.OutputDevice.NotNamed(l.bridge), nft.Drop),
 			nft.All(toTunnel, nft.InputDevice.NotNamed(l.bridge), nft.Drop),
-			nft.All(nft.In(restrictedSet, nft.Destination), nft.NotIn(clientSet, nft.Destination, nft.Source), nft.Drop)),
+			nft.All(nft.In(restrictedSet, nft.Destination),
+				nft.NotIn(clientSet, nft.Destination, nft.Source), nft.Drop),
+			nft.All(nft.InputDevice.Named(l.bridge), nft.In(remoteSet, endpoint...),
+				nft.NotIn(remoteClientSet, nft.Destination, nft.Protocol, nft.DestinationPort, nft.Source), nft.Drop)),
 		nft.Filter("output", nftables.ChainHookOutput, nft.PriorityFilter,
 			established,
 			nft.Jump(unservedChain),
 			// Only tasks are restricted, because the daemon's health checks must reach every container.
-			nft.All(nft.In(closedToHostSet, nft.Destination), nft.Jump(hostClientChain))),
+			nft.All(nft.In(closedToHostSet, nft.Destination), nft.Jump(hostClientChain)),
+			nft.All(nft.In(remoteClosedSet, endpoint...), nft.Jump(hostClientChain))),
 		// Policy routing, such as a VPN client's, can override the routes.
 		nft.Filter("no_plaintext", nftables.ChainHookPostrouting, nft.PriorityFilter,
 			nft.All(nft.In(rangeSet, nft.Destination), notSite, l.toSite(), nft.Drop)),
@@ -176,8 +181,8 @@ func (l layout) matchTaskSocket(verdict nft.Rule) (rules []nft.Rule) {
 func (l layout) restrictTaskSockets() (rules []nft.Rule) {
 	for _, level := range l.cgroupLevels() {
 		container := nft.SocketCgroup(level + 1)
-		rules = append(rules,
-			nft.All(nft.In(restrictedCgroupSet, container), nft.NotIn(cgroupClientSet, container, nft.Source), nft.Drop))
+		rules = append(rules, nft.All(nft.In(restrictedCgroupSet, container),
+			nft.NotIn(cgroupClientSet, container, nft.Source), nft.Drop))
 	}
 	return rules
 }

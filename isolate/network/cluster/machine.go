@@ -54,8 +54,8 @@ func listAddressesAndRoutes() (m machine, err error) {
 			m.routed = append(m.routed, p.Masked())
 		}
 	}
-	allTables := &netlink.Route{Table: unix.RT_TABLE_UNSPEC}
-	err = netlink.RouteListFilteredIter(netlink.FAMILY_V4, allTables, netlink.RT_FILTER_TABLE, func(r netlink.Route) bool {
+	anyTable := &netlink.Route{Table: unix.RT_TABLE_UNSPEC}
+	add := func(r netlink.Route) bool {
 		switch {
 		case r.Protocol == bridge.RouteProtocol:
 			if r.Priority >= tunnelMetric { // the others are the bridge's routes to containers
@@ -65,8 +65,8 @@ func listAddressesAndRoutes() (m machine, err error) {
 			m.routed = append(m.routed, toPrefix(r.Dst))
 		}
 		return true
-	})
-	if err != nil {
+	}
+	if err := netlink.RouteListFilteredIter(netlink.FAMILY_V4, anyTable, netlink.RT_FILTER_TABLE, add); err != nil {
 		return m, fmt.Errorf("list routes: %w", err)
 	}
 	m.routed = outermost(slices.DeleteFunc(m.routed, func(p netip.Prefix) bool { return p.Bits() < minPrefixBits }))

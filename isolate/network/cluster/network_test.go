@@ -124,7 +124,8 @@ func TestRepeatedApplyChangesNothing(t *testing.T) {
 		n.apply()
 		for _, s := range sockets {
 			// The kernel queues these notifications before it acknowledges a change.
-			if _, _, err := unix.Recvfrom(int(s.Fd()), make([]byte, 1), unix.MSG_DONTWAIT); !errors.Is(err, unix.EAGAIN) {
+			_, _, err := unix.Recvfrom(int(s.Fd()), make([]byte, 1), unix.MSG_DONTWAIT)
+			if !errors.Is(err, unix.EAGAIN) {
 				t.Errorf("address %v: the kernel reported a change (%v)", n.spec.Address, err)
 			}
 			s.Close()

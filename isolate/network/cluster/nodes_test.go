@@ -337,12 +337,15 @@ func (n *node) subnetContainer(name string, hostPorts ...uint16) place {
 	return n.start(n.bridge.Lease, name, hostPorts)
 }
 
-func (n *node) start(lease func(id, link string, ports []bridge.Port) (bridge.Lease, error), name string, hostPorts []uint16) place {
+type leaseFunc func(id, link string, ports []bridge.Port) (bridge.Lease, error)
+
+func (n *node) start(lease leaseFunc, name string, hostPorts []uint16) place {
 	n.t.Helper()
 	var ports []bridge.Port
 	for _, host := range hostPorts {
 		ports = append(ports,
-			bridge.Port{Protocol: "tcp", Host: host, Container: 80}, bridge.Port{Protocol: "udp", Host: host, Container: 80})
+			bridge.Port{Protocol: "tcp", Host: host, Container: 80},
+			bridge.Port{Protocol: "udp", Host: host, Container: 80})
 	}
 	c := newPlace(n.t, name)
 	n.do(func() (err error) {
@@ -360,9 +363,7 @@ func (n *node) start(lease func(id, link string, ports []bridge.Port) (bridge.Le
 func (n *node) hostTask(name string) place {
 	n.t.Helper()
 	root := unifiedHierarchy(n.t)
-	if root == "" || n.Status().PortsOnly {
-		n.t.Fatal("this test needs cgroup v2 and nft_socket")
-	}
+	isolatetest.SkipUnless(n.t, root != "" && !n.Status().PortsOnly, "cgroup v2 and nft_socket")
 	p := n.place
 	p.name, p.cgroup = name, filepath.Join(root, n.parent, name)
 	must(n.t, os.MkdirAll(p.cgroup, 0o755))

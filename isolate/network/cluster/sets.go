@@ -32,6 +32,10 @@ const (
 	restrictedCgroupSet = "restricted_cgroups" // containers in the host's network that restrict their clients
 	cgroupClientSet     = "cgroup_clients"     // cgroup and allowed source
 
+	remoteSet       = "remote_restricted"     // host ports of other machines that restrict their clients
+	remoteClientSet = "remote_clients"        // such a port and allowed source
+	remoteClosedSet = "remote_closed_to_host" // those that tasks in the host's network may not reach
+
 	taskCgroupSet = "task_cgroup"
 	shimCgroupSet = "shim_cgroup"
 	taskPortSet   = "task_ports" // empty if the kernel can match sockets
@@ -58,6 +62,9 @@ func declareSets(tx *nft.Transaction) {
 		{Name: portClientSet, Key: types{protocol, port, address}},
 		{Name: restrictedCgroupSet, Key: types{nftables.TypeCGroupV2}},
 		{Name: cgroupClientSet, Key: types{nftables.TypeCGroupV2, address}},
+		{Name: remoteSet, Key: types{address, protocol, port}},
+		{Name: remoteClientSet, Key: types{address, protocol, port, address}},
+		{Name: remoteClosedSet, Key: types{address, protocol, port}},
 		{Name: taskCgroupSet, Key: types{nftables.TypeCGroupV2}},
 		{Name: shimCgroupSet, Key: types{nftables.TypeCGroupV2}},
 		{Name: taskPortSet, Key: types{protocol, port}},
@@ -73,7 +80,8 @@ func intervals(networks []netip.Prefix) (elements []nftables.SetElement) {
 		elements = append(elements, nftables.SetElement{Key: start})
 		// The end is exclusive, and is omitted if it would be past the last address.
 		if end := binary.BigEndian.Uint32(start) + 1<<(32-p.Bits()); end != 0 {
-			elements = append(elements, nftables.SetElement{Key: binary.BigEndian.AppendUint32(nil, end), IntervalEnd: true})
+			key := binary.BigEndian.AppendUint32(nil, end)
+			elements = append(elements, nftables.SetElement{Key: key, IntervalEnd: true})
 		}
 	}
 	return elements
@@ -149,7 +157,8 @@ func (c contents) addVIP(v VIP, local localTasks) {
 		c.put(vipPortMap, value{picker: picker{backends: uint32(len(p.Backends))}}, vip, port)
 		for i, b := range p.Backends {
 			b = local.resolve(p.Protocol, b)
-			c.put(backendMap, value{data: string(nft.Key(b.Addr().AsSlice(), nft.Port(b.Port())))}, vip, port, indexKey(i))
+			target := nft.Key(b.Addr().AsSlice(), nft.Port(b.Port()))
+			c.put(backendMap, value{data: string(target)}, vip, port, indexKey(i))
 		}
 	}
 	if len(v.OtherPorts) > 0 {
@@ -170,33 +179,40 @@ func (c contents) addRestriction(r Restriction, local localTasks) {
 	if allowsNode {
 		sources = slices.Concat(sources, local.subnet)
 	}
-	restrictContainer := func(container netip.Addr) {
-		c.add(restrictedSet, container.AsSlice())
+	// restrict adds key to one set, and key with each source to another.
+	restrict := func(targets, clients string, key []byte) {
+		c.add(targets, key)
 		for _, s := range sources {
-			c.add(clientSet, container.AsSlice(), s.AsSlice())
+			c.add(clients, key, s.AsSlice())
 		}
+	}
+	restrictContainer := func(container netip.Addr) {
+		restrict(restrictedSet, clientSet, container.AsSlice())
 		if !allowsNode {
 			c.add(closedToHostSet, container.AsSlice())
 		}
 	}
-	if r.Address != local.address {
+	switch {
+	case r.Remote:
+		for _, p := range r.Ports {
+			key := nft.Key(r.Address.AsSlice(), p.key())
+			restrict(remoteSet, remoteClientSet, key)
+			if !allowsNode {
+				c.add(remoteClosedSet, key)
+			}
+		}
+	case r.Address != local.address:
 		restrictContainer(r.Address)
-		return
-	}
-	if id, ok := local.cgroups[r.Container]; ok {
-		c.add(restrictedCgroupSet, cgroupKey(id))
-		for _, s := range sources {
-			c.add(cgroupClientSet, cgroupKey(id), s.AsSlice())
+	default:
+		if id, ok := local.cgroups[r.Container]; ok {
+			restrict(restrictedCgroupSet, cgroupClientSet, cgroupKey(id))
 		}
-	}
-	for _, p := range r.Ports {
-		if container, ok := local.mapped[p]; ok {
-			restrictContainer(container.Addr())
-			continue
-		}
-		c.add(restrictedPortSet, p.key())
-		for _, s := range sources {
-			c.add(portClientSet, p.key(), s.AsSlice())
+		for _, p := range r.Ports {
+			if container, ok := local.mapped[p]; ok {
+				restrictContainer(container.Addr())
+			} else {
+				restrict(restrictedPortSet, portClientSet, p.key())
+			}
 		}
 	}
 }

@@ -45,7 +45,7 @@ type VIPPort struct {
 	Backends []netip.AddrPort
 }
 
-// Restriction limits the clients of a task on this node.
+// Restriction limits the clients of a task.
 type Restriction struct {
 	Address netip.Addr   // the container's own address, or the node's if the task is reached at host ports
 	Ports   []Port       // the host ports; unused for a container's own address
@@ -53,6 +53,9 @@ type Restriction struct {
 	// Container is the ID of the task's outermost container, if the task is reached at host ports. The restriction then
 	// also covers the other ports on which that container listens in the host's network.
 	Container string
+	// Remote means that the task is on another machine at the site, whose address is Address. All of this node's tasks
+	// have the same source address there, so only this node can tell them apart.
+	Remote bool
 }
 
 // ranges returns all address ranges of the cluster network.
@@ -66,7 +69,7 @@ func (s Spec) check() error {
 		}
 	}
 	if !containsAddress(s.Blocks, s.Address) || !containsAddress(s.TaskRanges, s.Address) {
-		return fmt.Errorf("the node's address %s is not in its blocks %v and ranges %v", s.Address, s.Blocks, s.TaskRanges)
+		return fmt.Errorf("address %s is not in its blocks %v and ranges %v", s.Address, s.Blocks, s.TaskRanges)
 	}
 	return nil
 }

@@ -30,11 +30,11 @@ func TestContainersKeepTheirAddressesAcrossNodes(t *testing.T) {
 		db.expect("10.213.1.1:31000", "web to 10.213.2.2")
 		peer.expect("192.168.1.10:31000", "web to 10.213.1.3")
 		web.expect("192.168.1.10:31000", "web to 172.30.0.1")
-		a.expect("127.0.0.1:31000", "web to 172.30.0.1")
+		a.expect("127.0.0.1:31000", "web to 10.213.1.1")
 
-		// A container with an address from the subnet counts as its node.
+		// A container with an address from the subnet has its node's address on other nodes.
 		old.expect("10.213.2.2:80", "db to 10.213.1.1")
-		old.expect("10.213.1.2:80", "web to 10.213.1.1")
+		old.expect("10.213.1.2:80", "web to 172.30.0.2")
 		db.expect("10.213.1.1:31001", "old to 10.213.2.2")
 		web.expect("172.30.0.2:80", "old to 10.213.1.2")
 
@@ -122,11 +122,11 @@ func TestContainerCannotUseAnotherAddress(t *testing.T) {
 	b.container("db")
 	victim := a.container("victim")
 	for _, c := range []place{a.container("routed"), a.subnetContainer("old")} {
+		honest, forger := c, c
+		honest.bind, forger.bind = a.leases[c.name].Address.Addr().String(), "10.213.1.2"
+		honest.expectOver("tcp", "10.213.2.2:81", refused) // resolves the gateway's MAC address
 		c.do(func() error { return configure("eth0", "10.213.1.2/32") })
-		honest := c
-		c.bind = "10.213.1.2"
-		c.expect("10.213.2.2:80", dropped)
-		honest.bind = a.leases[c.name].Address.Addr().String()
+		forger.expect("10.213.2.2:80", dropped)
 		honest.expectOver("tcp", "10.213.2.2:81", refused) // a round trip after the forged packets
 	}
 	b.do(func() error {
@@ -143,15 +143,21 @@ func TestContainerCannotUseAnotherAddress(t *testing.T) {
 
 func TestContainersCannotBypassTheHost(t *testing.T) {
 	a, _ := newPair(t)
-	client, _ := a.container("client"), a.container("server")
-	client.do(func() error {
-		link, err := netlink.LinkByName("eth0")
-		if err != nil {
-			return err
+	a.container("server")
+	for _, client := range []place{a.container("routed"), a.subnetContainer("old")} {
+		// Repeat the request, because the host would send an ICMP redirect in response to the first.
+		for range 2 {
+			client.expect("10.213.1.2:80", "server to "+a.leases[client.name].Address.Addr().String())
 		}
-		return netlink.RouteAdd(&netlink.Route{Dst: ipNet("10.213.1.3/32"), LinkIndex: link.Attrs().Index})
-	})
-	client.expect("10.213.1.3:80", dropped)
+		client.do(func() error {
+			link, err := netlink.LinkByName("eth0")
+			if err != nil {
+				return err
+			}
+			return netlink.RouteAdd(&netlink.Route{Dst: ipNet("10.213.1.2/32"), LinkIndex: link.Attrs().Index})
+		})
+		client.expect("10.213.1.2:80", dropped)
+	}
 }
 
 func TestVIPsLeadToEveryKindOfBackend(t *testing.T) {
@@ -161,13 +167,13 @@ func TestVIPsLeadToEveryKindOfBackend(t *testing.T) {
 		b.container("far")
 		b.hostTask("task2").serve(machineAddress + ":31000")
 		a.router.serve(":31000") // a task on a node outside the cluster network
-		const own, node = "10.213.1.2", "10.213.1.1"
+		const own, node, gateway = "10.213.1.2", "10.213.1.1", "172.30.0.1"
 		cases := []struct{ vip, backend, name, clientSeen, oldSeen, hostSeen string }{
 			{"10.214.0.1", "10.213.2.2:80", "far", own, node, node},
-			{"10.214.0.2", "10.213.1.3:80", "near", own, node, node},
-			{"10.214.0.3", "10.213.1.2:80", "client", "172.30.0.1", node, node},
+			{"10.214.0.2", "10.213.1.3:80", "near", own, gateway, node},
+			{"10.214.0.3", "10.213.1.2:80", "client", gateway, gateway, node},
 			{"10.214.0.4", "10.213.2.1:31000", "task2", own, node, node},
-			{"10.214.0.6", "10.213.1.1:31001", "old", own, node, node},
+			{"10.214.0.6", "10.213.1.1:31001", "old", own, gateway, node},
 			{"10.214.0.7", "192.168.1.1:31000", "router", machineAddress, machineAddress, machineAddress},
 			{"198.51.100.1", "10.213.2.2:80", "far", own, node, node},
 		}
@@ -304,6 +310,21 @@ func TestRestrictionsApplyToEveryAddressOfATask(t *testing.T) {
 	})
 }
 
+func TestRestrictionOfAnotherMachineAppliesAtTheClient(t *testing.T) {
+	a, _ := newPair(t)
+	friend, other, task := a.container("friend"), a.container("other"), a.hostTask("task")
+	a.router.serve(":31000")
+	a.router.serve(":31001")
+	a.spec.Restrictions = []cluster.Restriction{
+		{Remote: true, Address: ip("192.168.1.1"), Ports: ports(31000), Sources: []netip.Addr{ip("10.213.1.2")}},
+	}
+	a.apply()
+	friend.expect("192.168.1.1:31000", "router to "+machineAddress)
+	other.expect("192.168.1.1:31000", dropped)
+	task.expect("192.168.1.1:31000", dropped)
+	other.expect("192.168.1.1:31001", "router to "+machineAddress)
+}
+
 func TestClientThatIsAllowedLaterConnectsByRetransmission(t *testing.T) {
 	a, b := newPair(t)
 	client := a.container("client")
@@ -322,13 +343,14 @@ func TestClientThatIsAllowedLaterConnectsByRetransmission(t *testing.T) {
 	if got := s.exchange(""); got != "db to 10.213.1.2" {
 		t.Errorf("after the client is allowed: got %q", got)
 	}
-	old.expect("10.213.2.2:80", "db to 10.213.2.1")
+	old.expect("10.213.2.2:80", "db to 172.30.0.2")
 	task.expect("10.213.2.2:80", "db to 10.213.2.1")
 }
 
 func TestSiteCannotForgeClusterAddresses(t *testing.T) {
 	a, _ := newPair(t)
 	a.container("db", 31000)
+	a.router.expect(machineAddress+":31000", "db to 192.168.1.1")
 	a.router.do(func() error { return configure("lan", "10.213.2.2/32") })
 	forger := a.router
 	forger.bind = "10.213.2.2"

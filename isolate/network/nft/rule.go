@@ -36,24 +36,19 @@ func meta(key expr.MetaKey, size uint32) Field {
 	return Field{size, func(r uint32) expr.Any { return &expr.Meta{Key: key, Register: r} }}
 }
 
-func conntrack(key expr.CtKey) Field {
-	return Field{4, func(r uint32) expr.Any { return &expr.Ct{Key: key, Register: r} }}
-}
-
 // The fields of packets.
 var (
-	InputDevice         = meta(expr.MetaKeyIIFNAME, unix.IFNAMSIZ)
-	OutputDevice        = meta(expr.MetaKeyOIFNAME, unix.IFNAMSIZ)
-	DestinationMAC      = header(expr.PayloadBaseLLHeader, 0, 6)
-	SourceMAC           = header(expr.PayloadBaseLLHeader, 6, 6)
-	EtherType           = header(expr.PayloadBaseLLHeader, 12, 2)
-	ARPSender           = header(expr.PayloadBaseNetworkHeader, 14, 4)
-	Source              = header(expr.PayloadBaseNetworkHeader, 12, 4)
-	Destination         = header(expr.PayloadBaseNetworkHeader, 16, 4)
-	OriginalDestination = conntrack(expr.CtKeyDST) // the destination address before NAT
-	Protocol            = meta(expr.MetaKeyL4PROTO, 1)
-	DestinationPort     = header(expr.PayloadBaseTransportHeader, 2, 2)
-	ICMPType            = header(expr.PayloadBaseTransportHeader, 0, 1)
+	InputDevice     = meta(expr.MetaKeyIIFNAME, unix.IFNAMSIZ)
+	OutputDevice    = meta(expr.MetaKeyOIFNAME, unix.IFNAMSIZ)
+	DestinationMAC  = header(expr.PayloadBaseLLHeader, 0, 6)
+	SourceMAC       = header(expr.PayloadBaseLLHeader, 6, 6)
+	EtherType       = header(expr.PayloadBaseLLHeader, 12, 2)
+	ARPSender       = header(expr.PayloadBaseNetworkHeader, 14, 4)
+	Source          = header(expr.PayloadBaseNetworkHeader, 12, 4)
+	Destination     = header(expr.PayloadBaseNetworkHeader, 16, 4)
+	Protocol        = meta(expr.MetaKeyL4PROTO, 1)
+	DestinationPort = header(expr.PayloadBaseTransportHeader, 2, 2)
+	ICMPType        = header(expr.PayloadBaseTransportHeader, 0, 1)
 
 	// SocketWildcard is 1 if the packet's socket is bound to all addresses, and 0 if it is bound to one.
 	SocketWildcard = Field{1, func(r uint32) expr.Any { return &expr.Socket{Key: expr.SocketKeyWildcard, Register: r} }}
@@ -167,7 +162,14 @@ func Jump(chain string) Rule { return Rule{&expr.Verdict{Kind: expr.VerdictJump,
 func Goto(chain string) Rule { return Rule{&expr.Verdict{Kind: expr.VerdictGoto, Chain: chain}} }
 
 func hasFlag(key expr.CtKey, mask uint32) Rule {
-	return conntrack(key).masked(binary.NativeEndian.AppendUint32(nil, mask), expr.CmpOpNeq, make([]byte, 4))
+	flags := Field{4, func(r uint32) expr.Any { return &expr.Ct{Key: key, Register: r} }}
+	return flags.masked(binary.NativeEndian.AppendUint32(nil, mask), expr.CmpOpNeq, make([]byte, 4))
+}
+
+func isLocal(address expr.Fib) Rule {
+	address.Register, address.ResultADDRTYPE = register, true
+	kind := Field{4, func(uint32) expr.Any { return &address }}
+	return kind.Is(binary.NativeEndian.AppendUint32(nil, unix.RTN_LOCAL)...)
 }
 
 const (
@@ -184,9 +186,9 @@ var (
 	// Translated matches connections whose destination was rewritten.
 	Translated = hasFlag(expr.CtKeySTATUS, statusDNAT)
 	// ToThisHost matches packets addressed to any address of the host.
-	ToThisHost = Field{4, func(r uint32) expr.Any {
-		return &expr.Fib{Register: r, FlagDADDR: true, ResultADDRTYPE: true}
-	}}.Is(binary.NativeEndian.AppendUint32(nil, unix.RTN_LOCAL)...)
+	ToThisHost = isLocal(expr.Fib{FlagDADDR: true})
+	// FromThisHost matches packets whose source is any address of the host.
+	FromThisHost = isLocal(expr.Fib{FlagSADDR: true})
 	// FromWrongDevice matches packets that did not arrive on the device that has the route to their source.
 	FromWrongDevice = Field{4, func(r uint32) expr.Any {
 		return &expr.Fib{Register: r, FlagSADDR: true, FlagIIF: true, ResultOIF: true}

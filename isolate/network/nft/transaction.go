@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/google/nftables"
+	"github.com/google/nftables/binaryutil"
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 )
@@ -94,11 +95,15 @@ func (tx *Transaction) AddSet(s Set) {
 	// Choose the ID here, because the library's own counter is not safe for concurrent use.
 	tx.sets++
 	tx.messages++
-	tx.fail(tx.conn.AddSet(&nftables.Set{
+	set := &nftables.Set{
 		Table: tx.table, ID: tx.sets, Name: s.Name, Interval: s.Interval,
 		KeyType: concatenate(s.Key), Concatenation: len(s.Key) > 1,
 		DataType: concatenate(s.Value), IsMap: len(s.Value) > 0,
-	}, nil))
+	}
+	if set.KeyType == nftables.TypeIFName || set.KeyType == nftables.TypeCGroupV2 {
+		set.KeyByteOrder = binaryutil.NativeEndian // only `nft list` needs this
+	}
+	tx.fail(tx.conn.AddSet(set, nil))
 }
 
 func concatenate(parts []nftables.SetDatatype) nftables.SetDatatype {

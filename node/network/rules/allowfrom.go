@@ -9,24 +9,32 @@ import (
 	"muster/node/network/netmap"
 )
 
-// restrictions returns a Restriction for each local task of a service that has an AllowFrom list.
+// restrictions returns the Restrictions for the tasks at this site of a service that has an AllowFrom list.
 func (c converter) restrictions(s *netmap.Service) (out []cluster.Restriction) {
-	if len(s.AllowFrom) == 0 {
+	atSite := func(b netmap.Backend) bool { return c.SameSite(b.Node) }
+	if len(s.AllowFrom) == 0 || !slices.ContainsFunc(s.Backends, atSite) {
 		return nil
 	}
-	var sources []netip.Addr
+	sources := c.allowedSources(s)
+	localSources := slices.DeleteFunc(slices.Clone(sources), func(a netip.Addr) bool {
+		return !contains(c.Local().Blocks, a)
+	})
 	for _, b := range s.Backends {
-		if b.Node != c.Self || !b.Address.Is4() {
-			continue
+		switch {
+		case b.Node == c.Self && b.Own:
+			out = append(out, cluster.Restriction{Address: b.Address, Sources: sources})
+		case b.Node == c.Self && b.Address.Is4():
+			out = append(out, cluster.Restriction{
+				Address: b.Address, Sources: sources, Ports: hostPorts(b), Container: c.Containers[b.Task],
+			})
+		case b.Node != c.Self && atSite(b) && len(localSources) > 0:
+			// The other node admits this machine's address because of the allowed clients here.
+			if machine, ports := c.Nodes[b.Node].Machine, hostPorts(b); machine.Is4() && len(ports) > 0 {
+				out = append(out, cluster.Restriction{
+					Remote: true, Address: machine, Sources: localSources, Ports: ports,
+				})
+			}
 		}
-		if sources == nil {
-			sources = c.allowedSources(s)
-		}
-		r := cluster.Restriction{Address: b.Address, Sources: sources}
-		if !b.Own {
-			r.Ports, r.Container = targetPorts(b), c.Containers[b.Task]
-		}
-		out = append(out, r)
 	}
 	return out
 }

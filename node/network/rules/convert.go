@@ -56,7 +56,7 @@ func Convert(m *netmap.Map, conditions Conditions) cluster.Spec {
 		spec.Restrictions = append(spec.Restrictions, c.restrictions(s)...)
 		for _, b := range s.Backends {
 			if b.Address == spec.Address {
-				spec.TaskPorts = append(spec.TaskPorts, targetPorts(b)...)
+				spec.TaskPorts = append(spec.TaskPorts, hostPorts(b)...)
 			}
 		}
 	}
@@ -110,7 +110,8 @@ func (c converter) vip(s *netmap.Service) cluster.VIP {
 		reachable, near := c.reachable(b), c.SameSite(b.Node)
 		ready := reachable && b.State == netmap.Ready
 		for _, p := range b.Ports {
-			port, target := cluster.Port{Protocol: p.Protocol, Number: p.Virtual}, netip.AddrPortFrom(b.Address, p.Target)
+			port := cluster.Port{Protocol: p.Protocol, Number: p.Virtual}
+			target := netip.AddrPortFrom(b.Address, p.Target)
 			if p.Virtual == 0 || p.Target == 0 {
 				continue
 			}
@@ -142,10 +143,16 @@ func (c converter) vip(s *netmap.Service) cluster.VIP {
 	return v
 }
 
-// targetPorts returns the ports at which a backend listens.
-func targetPorts(b netmap.Backend) (ports []cluster.Port) {
+// hostPorts returns the ports of a backend's node that lead to it.
+func hostPorts(b netmap.Backend) (ports []cluster.Port) {
 	for _, p := range b.Ports {
-		ports = append(ports, cluster.Port{Protocol: p.Protocol, Number: p.Target})
+		number := p.Target
+		if b.Own {
+			number = p.Host
+		}
+		if number != 0 {
+			ports = append(ports, cluster.Port{Protocol: p.Protocol, Number: number})
+		}
 	}
 	return ports
 }

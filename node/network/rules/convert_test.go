@@ -87,7 +87,8 @@ func TestConvertSelectsBackends(t *testing.T) {
 	}{
 		"only ready ones": {
 			backends: backends{
-				backend("10.213.3.2", unready, web), backend("10.213.3.3", ready, web), backend("10.213.3.4", draining, web),
+				backend("10.213.3.2", unready, web), backend("10.213.3.3", ready, web),
+				backend("10.213.3.4", draining, web),
 			},
 			want: "tcp/80 [10.213.3.3:8080]",
 		},
@@ -100,7 +101,8 @@ func TestConvertSelectsBackends(t *testing.T) {
 		},
 		"other sites if none is ready here": {
 			backends: backends{
-				backend("10.213.2.2", draining, web), backend("10.213.3.2", ready, web), backend("10.213.4.2", ready, web),
+				backend("10.213.2.2", draining, web), backend("10.213.3.2", ready, web),
+				backend("10.213.4.2", ready, web),
 			},
 			want: "tcp/80 [10.213.3.2:8080 10.213.4.2:8080]",
 		},
@@ -125,7 +127,8 @@ func TestConvertSelectsBackends(t *testing.T) {
 		},
 		"unusable addresses and ports": {
 			backends: backends{
-				backend("2001:db8::1", ready, web), backend("127.0.0.1", ready, web), backend("10.213.1.2", ready, "tcp 80 0"),
+				backend("2001:db8::1", ready, web), backend("127.0.0.1", ready, web),
+				backend("10.213.1.2", ready, "tcp 80 0"),
 			},
 			want: "tcp/80 []",
 		},
@@ -160,7 +163,7 @@ func TestConvertKeepsUDPFlowsOfReachableBackends(t *testing.T) {
 
 func TestConvertOmitsVIPsThatWouldCaptureOtherTraffic(t *testing.T) {
 	services := []*netmap.Service{service("/db", "10.214.0.1"), service("/hidden", "10.214.9.1")}
-	for _, literal := range []string{"198.51.100.1", "10.214.0.1", "10.213.2.2", "127.0.0.1", "169.254.0.1", "224.0.0.1"} {
+	for literal := range strings.FieldsSeq("198.51.100.1 10.214.0.1 10.213.2.2 127.0.0.1 169.254.0.1 224.0.0.1") {
 		services = append(services, labelled(literal, literal, backend("10.213.1.2", netmap.Ready, "tcp 80 80")))
 	}
 	var got []string
@@ -194,7 +197,8 @@ func TestConvertResolvesAllowFrom(t *testing.T) {
 		db := service("/data/db", "10.214.0.1", backend(own, netmap.Unready))
 		db.AllowFrom, db.Routes = []string{c.allow}, c.routes
 		m := newMap(db,
-			service("/shop/web", "10.214.0.2", backend("10.213.3.2", netmap.Unready), backend("10.213.3.3", netmap.Draining)),
+			service("/shop/web", "10.214.0.2",
+				backend("10.213.3.2", netmap.Unready), backend("10.213.3.3", netmap.Draining)),
 			service("/shop/web2", "10.214.0.3", backend("10.213.3.4", netmap.Ready)),
 			service("/shopping", "10.214.0.4", backend("10.213.3.5", netmap.Ready)),
 			service("/batch", "10.214.0.5", backend("10.213.4.1", netmap.Ready)),
@@ -224,6 +228,24 @@ func TestConvertRestrictsOnlyLocalTasks(t *testing.T) {
 	}
 }
 
+func TestConvertRestrictsHostPortsAtTheSiteIfALocalClientIsAllowed(t *testing.T) {
+	mapped := backend("10.213.2.2", netmap.Ready, "tcp 80 80", "tcp 81 81")
+	mapped.Ports[0].Host = 31000
+	db := service("/db", "10.214.0.1", mapped, backend("10.213.3.1", netmap.Ready, "tcp 80 31001"))
+	db.AllowFrom = []string{"/web"}
+	if got := Convert(newMap(db), Conditions{}).Restrictions; got != nil {
+		t.Errorf("without a local client: got %+v", got)
+	}
+	web := service("/web", "10.214.0.2", backend("10.213.1.5", netmap.Ready), backend("10.213.4.5", netmap.Ready))
+	want := []cluster.Restriction{{
+		Remote: true, Address: ip("192.168.1.2"), Ports: []cluster.Port{{Protocol: "tcp", Number: 31000}},
+		Sources: []netip.Addr{ip("10.213.1.5")},
+	}}
+	if got := Convert(newMap(db, web), Conditions{}).Restrictions; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
 func TestConvertReturnsNothingWithoutTheLocalNode(t *testing.T) {
 	m := newMap(service("/db", "10.214.0.1"))
 	delete(m.Nodes, m.Self)
@@ -250,7 +272,8 @@ func BenchmarkConvert(b *testing.B) {
 	var services []*netmap.Service
 	for i := range 1000 {
 		task := backend("10.213.1.2", netmap.Ready, "tcp 80 8080")
-		services = append(services, service(fmt.Sprint("/s", i), fmt.Sprintf("10.214.%d.%d", i/256, i%256), task, task, task))
+		vip := fmt.Sprintf("10.214.%d.%d", i/256, i%256)
+		services = append(services, service(fmt.Sprint("/s", i), vip, task, task, task))
 	}
 	m := newMap(services...)
 	for b.Loop() {

@@ -108,7 +108,7 @@ func (u *Updater) watch(ctx context.Context, changed chan<- struct{}) {
 	retry := backoff.Backoff{Min: time.Second, Max: time.Minute}
 	for logged := false; ; logged = true {
 		if err := u.cfg.Kernel.Watch(ctx, changed); err != nil && !logged {
-			u.cfg.Log.Warn("failed to watch the machine's network; the cluster network will be repaired late", "err", err)
+			u.cfg.Log.Warn("failed to watch the machine's network; repairs will be delayed", "err", err)
 		}
 		select {
 		case <-time.After(retry.Next()):
@@ -133,7 +133,7 @@ func (u *Updater) logProblems(err error) {
 	}
 	clashes := u.Status().Clashes
 	if len(clashes) > 0 && !slices.Equal(clashes, u.loggedClashes) {
-		u.cfg.Log.Warn("this machine's own networks overlap the cluster network; tasks in them are unreachable from here",
+		u.cfg.Log.Warn("this machine's networks overlap the cluster network; tasks in them are unreachable from here",
 			"networks", clashes)
 	}
 	u.loggedClashes = clashes

@@ -107,7 +107,8 @@ func TestUpdaterAppliesChangesImmediately(t *testing.T) {
 			}
 		}
 		f.maps.set(newMap(service("/db", "10.214.0.1",
-			backend("10.213.2.2", netmap.Ready), backend("10.213.3.2", netmap.Ready), backend("10.213.4.2", netmap.Ready))))
+			backend("10.213.2.2", netmap.Ready), backend("10.213.3.2", netmap.Ready),
+			backend("10.213.4.2", netmap.Ready))))
 		expect("other [10.213.2.2]")
 		f.unreachable.set(map[netmap.NodeID]bool{"2": true})
 		expect("other [10.213.3.2 10.213.4.2]")
