@@ -218,6 +218,16 @@ func TestServicesResolveFromTheMapWithoutALeader(t *testing.T) {
 	})
 }
 
+// A leader that has just started has no records of the agents that have not re-registered yet.
+func TestServicesResolveFromTheMapUntilAgentsReregister(t *testing.T) {
+	expectAnswers(t, exampleHandler(t.TempDir(), exampleMap(), &fakeRecords{}), localTask, map[string]string{
+		"A web-shop.marathon.mesos":  "10.213.2.1",
+		"A 0.db-shop.marathon.mesos": "10.213.2.7",
+		"A idle.marathon.mesos":      "NXDOMAIN",
+		"A unknown.mesos":            "NXDOMAIN",
+	})
+}
+
 func TestSavedRecordsSurviveARestart(t *testing.T) {
 	for whole, unqueried := range map[bool]string{true: "10.0.0.1", false: "SERVFAIL"} {
 		synctest.Test(t, func(t *testing.T) {
