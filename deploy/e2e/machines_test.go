@@ -30,6 +30,7 @@ type machine struct {
 	*host
 	address string
 	daemon  *daemon // handle for connecting test frameworks
+	program string  // absolute path of the muster binary that the machine has installed
 }
 
 // machines creates a cluster by following the README. args are extra daemon arguments.
@@ -70,7 +71,7 @@ func newMachine(t *testing.T, dir, name, address string) *machine {
 
 func unplugged(t *testing.T, dir, name, address string) *machine {
 	t.Helper()
-	m := &machine{host: newHost(t, dir, name), address: address}
+	m := &machine{host: newHost(t, dir, name), address: address, program: built(t)}
 	m.daemon = &daemon{Daemon: &cluster.Daemon{Name: name, IP: "127.0.0.1", Host: m.Host}, t: t}
 	if err := os.Mkdir(m.dir, 0o755); err != nil {
 		t.Fatal(err)
@@ -91,7 +92,7 @@ func (m *machine) runLocal(args ...string) []byte {
 // tryLocal is like runLocal for commands that may fail. The error includes the command's standard error.
 func (m *machine) tryLocal(args ...string) (out []byte, err error) {
 	err = m.Do(func() (err error) {
-		out, err = m.Command(m.dir, built(m.t), args...).Output()
+		out, err = m.Command(m.dir, m.program, args...).Output()
 		return err
 	})
 	if err != nil {
@@ -116,31 +117,45 @@ func built(t *testing.T) string {
 	return path
 }
 
-// begin starts the daemon. Test cleanup stops the daemon and its tasks.
+// begin starts the daemon. Test cleanup stops the daemon, its tasks and its network processes.
 func (m *machine) begin(args ...string) {
+	m.t.Helper()
+	m.startDaemon(args...)
+	m.t.Cleanup(m.purge)
+}
+
+// startDaemon starts the daemon of a machine whose cleanup is already registered.
+func (m *machine) startDaemon(args ...string) {
 	m.t.Helper()
 	log, err := os.OpenFile(m.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		m.t.Fatal(err)
 	}
 	defer log.Close()
-	m.cmd = m.Command(m.dir, built(m.t), append([]string{"daemon"}, args...)...)
+	m.cmd = m.Command(m.dir, m.program, append([]string{"daemon"}, args...)...)
 	m.cmd.Stdout, m.cmd.Stderr = log, log
 	m.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := m.Do(m.cmd.Start); err != nil {
 		m.t.Fatal(err)
 	}
-	m.t.Cleanup(func() {
-		if m.cmd != nil {
-			_ = m.cmd.Process.Signal(syscall.SIGTERM)
-			_ = m.cmd.Wait()
-			m.cmd = nil
-		}
-		m.runLocal("purge")
-		if m.t.Failed() {
-			m.t.Logf("log of %s:\n%s", m.name, m.tail())
-		}
-	})
+}
+
+// stopDaemon sends SIGTERM to the daemon, if it runs, and waits for it to exit.
+func (m *machine) stopDaemon() {
+	if m.cmd != nil {
+		_ = m.cmd.Process.Signal(syscall.SIGTERM)
+		_ = m.cmd.Wait()
+		m.cmd = nil
+	}
+}
+
+// purge stops the daemon and everything that it has started.
+func (m *machine) purge() {
+	m.stopDaemon()
+	if m.t.Failed() {
+		m.t.Logf("log of %s:\n%s", m.name, m.tail())
+	}
+	m.runLocal("purge")
 }
 
 // runInTerminal runs muster in a terminal on the machine.

@@ -7,15 +7,20 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"muster/isolate/isolatetest"
 )
 
 // otherVersion is the commit suffix in the version of otherMuster.
 const otherVersion = "other"
 
-// otherMuster returns a second binary built from the same sources, with a different version and with crash points
-// enabled in the daemon and its shims.
+// otherMuster returns a second binary built from the same sources, with a different version, a different muster-net,
+// and crash points enabled in the daemon and its shims.
 func otherMuster(t *testing.T) string {
 	t.Helper()
+	if isolatetest.Inside() { // the parent process has built it, because concurrent builds would overwrite each other
+		return built(t) + "-other"
+	}
 	program, err := buildOther()
 	if err != nil {
 		t.Fatal(err)
@@ -29,8 +34,10 @@ var buildOther = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	top, program, shim, overlay := filepath.Dir(bin), filepath.Join(bin, "muster-other"), filepath.Join(bin, "muster-other-shim"), filepath.Join(bin, "muster-other.json")
-	// Use a build overlay so that the embedded shim of the main binary is not overwritten.
-	replace := fmt.Sprintf(`{"Replace":{%q:%q}}`, filepath.Join(top, "cmd/muster/embedded/muster-shim"), shim)
+	// Use a build overlay so that the files that the main binary embeds are not overwritten.
+	net, embedded := filepath.Join(bin, "muster-other-net"), filepath.Join(top, "cmd/muster/embedded")
+	replace := fmt.Sprintf(`{"Replace":{%q:%q,%q:%q}}`,
+		filepath.Join(embedded, "muster-shim"), shim, filepath.Join(embedded, "muster-net"), net)
 	if err := os.WriteFile(overlay, []byte(replace), 0o644); err != nil {
 		return "", err
 	}
@@ -39,6 +46,8 @@ var buildOther = sync.OnceValues(func() (string, error) {
 		args []string
 	}{
 		{"1", []string{"-tags", "netgo osusergo runc_nocriu crashpoints", "-ldflags", `-s -w -extldflags "-static"`, "-o", shim, "./cmd/muster-shim"}},
+		// The daemon identifies muster-net by its build ID, which depends on the linker flags.
+		{"0", []string{"-buildvcs=false", "-ldflags", "-s -w -X main.commit=" + otherVersion, "-o", net, "./cmd/muster-net"}},
 		{"0", []string{"-tags", "crashpoints", "-overlay", overlay, "-ldflags", "-s -w -X main.commit=" + otherVersion, "-o", program, "./cmd/muster"}},
 	} {
 		build := exec.Command("go", append([]string{"build", "-trimpath"}, b.args...)...)

@@ -1,13 +1,53 @@
 package hosts
 
-import "os/exec"
+import (
+	"errors"
+	"fmt"
+	"os/exec"
+	"strconv"
+	"strings"
+)
 
 // own is a shell script that runs in new mount and UTS namespaces. It sets the hostname, mounts a private
-// /var/lib/muster and executes the remaining arguments.
-const own = `echo "$0" >/proc/sys/kernel/hostname && mount -t tmpfs none /var/lib && mkdir /var/lib/muster && mount --bind "$1" /var/lib/muster && shift && exec "$@"`
+// /var/lib/muster and an empty /etc/resolv.conf, and executes the remaining arguments.
+const own = `set -e
+echo "$0" >/proc/sys/kernel/hostname
+mount -t tmpfs none /var/lib
+mkdir /var/lib/muster
+mount --bind "$1" /var/lib/muster
+if [ -e /etc/resolv.conf ]; then
+	touch /var/lib/resolv.conf
+	mount --bind /var/lib/resolv.conf /etc/resolv.conf
+fi
+shift
+exec "$@"`
 
 // Command returns a command that runs with the host's name as its hostname and dir as its /var/lib/muster. Start it
-// inside Do.
+// inside Do. Each command has its own mount namespace, unless the host has been booted.
 func (h *Host) Command(dir, program string, args ...string) *exec.Cmd {
-	return exec.Command("unshare", append([]string{"--mount", "--uts", "--propagation", "slave", "sh", "-c", own, h.Name, dir, program}, args...)...)
+	if h.holder != nil {
+		enter := []string{"--mount", "--uts", "--target", strconv.Itoa(h.holder.Process.Pid), program}
+		return exec.Command("nsenter", append(enter, args...)...)
+	}
+	unshare := []string{"--mount", "--uts", "--propagation", "slave", "sh", "-c", own, h.Name, dir, program}
+	return exec.Command("unshare", append(unshare, args...)...)
+}
+
+// Boot makes all commands share one mount namespace until PowerOff, so that a daemon finds the mounts of its
+// predecessor. dir is the host's /var/lib/muster.
+func (h *Host) Boot(dir string) error {
+	holder := h.Command(dir, "sh", "-c", "echo; exec cat") // exits with this process, which holds its standard input
+	var stderr strings.Builder
+	holder.Stderr = &stderr
+	_, inErr := holder.StdinPipe()
+	out, outErr := holder.StdoutPipe()
+	if err := errors.Join(inErr, outErr, h.Do(holder.Start)); err != nil {
+		return fmt.Errorf("boot %s: %w", h.Name, err)
+	}
+	if _, err := out.Read(make([]byte, 1)); err != nil {
+		err = errors.Join(err, holder.Wait())
+		return fmt.Errorf("boot %s: %w: %s", h.Name, err, &stderr)
+	}
+	h.holder = holder
+	return nil
 }

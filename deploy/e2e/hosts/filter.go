@@ -15,15 +15,22 @@ import (
 // bridge, and only replies are let in. Private hosts connect to the router's bridge "lan" and use the gateway
 // 192.168.1.1. The external device is "out".
 func Router(dir, name, cidr, bridge string) (*Host, error) {
-	return routerWith(dir, name, cidr, bridge, &expr.Masq{})
+	return RouterFor(dir, name, cidr, bridge, defaultGateway)
+}
+
+const defaultGateway = "192.168.1.1/24"
+
+// RouterFor is like Router for another private network. gateway is the router's address in it, in CIDR notation.
+func RouterFor(dir, name, cidr, bridge, gateway string) (*Host, error) {
+	return routerWith(dir, name, cidr, bridge, gateway, &expr.Masq{})
 }
 
 // SymmetricRouter is like Router, but gives each connection a random external port, so peers cannot predict it.
 func SymmetricRouter(dir, name, cidr, bridge string) (*Host, error) {
-	return routerWith(dir, name, cidr, bridge, &expr.Masq{FullyRandom: true})
+	return routerWith(dir, name, cidr, bridge, defaultGateway, &expr.Masq{FullyRandom: true})
 }
 
-func routerWith(dir, name, cidr, bridge string, nat *expr.Masq) (*Host, error) {
+func routerWith(dir, name, cidr, bridge, gateway string, nat *expr.Masq) (*Host, error) {
 	h, err := New(dir, name)
 	if err != nil {
 		return nil, err
@@ -31,7 +38,7 @@ func routerWith(dir, name, cidr, bridge string, nat *expr.Masq) (*Host, error) {
 	err = h.Plug("out", cidr, "", nil, bridge)
 	if err == nil {
 		err = h.Do(func() error {
-			if err := Bridge("lan", "192.168.1.1/24"); err != nil {
+			if err := Bridge("lan", gateway); err != nil {
 				return err
 			}
 			if err := os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0o644); err != nil {
@@ -73,6 +80,29 @@ func hide(nat *expr.Masq) error {
 		c.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: unasked})
 	}
 	return c.Flush()
+}
+
+// BlockUDP makes a router silently drop all UDP packets that it would forward.
+func (h *Host) BlockUDP() error {
+	err := h.Do(func() error {
+		c, err := nftables.New()
+		if err != nil {
+			return err
+		}
+		table := c.AddTable(&nftables.Table{Family: nftables.TableFamilyIPv4, Name: "firewall"})
+		chain := c.AddChain(&nftables.Chain{Table: table, Name: "forward", Type: nftables.ChainTypeFilter,
+			Hooknum: nftables.ChainHookForward, Priority: nftables.ChainPriorityFilter})
+		c.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: []expr.Any{
+			&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1},
+			&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{unix.IPPROTO_UDP}},
+			&expr.Verdict{Kind: expr.VerdictDrop},
+		}})
+		return c.Flush()
+	})
+	if err != nil {
+		return fmt.Errorf("block UDP on %s: %w", h.Name, err)
+	}
+	return nil
 }
 
 // Offsets of the addresses in an IPv4 header.

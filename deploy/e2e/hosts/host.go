@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os/exec"
 	"path/filepath"
 
 	"github.com/vishvananda/netlink"
@@ -17,6 +18,8 @@ import (
 type Host struct {
 	Name      string // also used as the name of its veth device, so at most 15 bytes
 	Namespace string // file that keeps the namespace alive
+
+	holder *exec.Cmd // keeps the mount and UTS namespaces alive between Boot and PowerOff
 }
 
 // New creates an unconnected host and stores its namespace file in dir.
@@ -84,6 +87,11 @@ func (h *Host) Plug(device, cidr, via string, at *Host, bridge string) error {
 		return fmt.Errorf("plug %s: %w", h.Name, err)
 	}
 	return nil
+}
+
+// SetGateway adds a default route.
+func (h *Host) SetGateway(via string) error {
+	return h.Do(func() error { return netlink.RouteAdd(&netlink.Route{Gw: net.ParseIP(via)}) })
 }
 
 func (h *Host) cable(device, bridge string) error {

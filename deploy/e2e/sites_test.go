@@ -1,0 +1,151 @@
+package e2e
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"muster/isolate/isolatetest"
+)
+
+// With default settings, every task reaches every service by each of its names, encrypted, and nothing else.
+func TestTasksReachServicesAtAllSites(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	c := newCompany(t)
+	const publicText = "public-8b3e60a5"
+	wire := c.tap(marker, publicText)
+	var clients []peer
+	for _, l := range c.all {
+		clients = append(clients, l.containerPeer(), l.hostPeer())
+	}
+	db := peer{name: "db", at: c.shopB, container: true, port: 5432,
+		fields: object{"expose": []object{{"host": "db.example.org", "port": "http"}}}}
+	allowed := c.office.containerPeer()
+	vault := peer{name: "vault", at: c.shopA, container: true, port: 8200, hostPort: 31002,
+		fields: object{"allowFrom": []string{allowed.id()}}}
+	c.deploy("1", append(slices.Clone(clients), db, vault)...)
+
+	var checks sync.WaitGroup
+	for _, client := range clients {
+		checks.Go(func() { checkNames(t, client, append(slices.Clone(clients), db)) })
+	}
+	checks.Wait()
+	if t.Failed() {
+		return
+	}
+	checks.Go(func() { checkAllowFrom(t, vault, allowed, clients) })
+	for _, l := range []*location{c.office, c.shopB} {
+		checks.Go(func() { checkHostListenerIsHidden(t, l, c.shopA.containerPeer(), c.cloud.hostPeer()) })
+	}
+	checks.Wait()
+
+	// The capture preserves order, so it has seen all earlier packets when it sees this request, which is in plaintext
+	// between the client and the ingress node.
+	_, err := retry(t, "the ingress", func() (response, error) { return c.visit("db.example.org", publicText) })
+	noError(t, err)
+	await(t, "the capture to see plaintext from the internet", func() bool { return wire.packetsWith(publicText) > 0 })
+	for _, l := range c.all {
+		if wire.packetsFrom(l) == 0 {
+			t.Errorf("captured no packets from %s", l.name)
+		}
+	}
+	if n := wire.packetsWith(marker); n > 0 {
+		t.Errorf("%d packets between the sites contain the tasks' plaintext", n)
+	}
+}
+
+// checkNames checks that each name of each server leads the client to that server.
+func checkNames(t *testing.T, client peer, servers []peer) {
+	for _, server := range servers {
+		for _, name := range server.names() {
+			r, err := client.reach(name)
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			if r.service != server.id() {
+				t.Errorf("%s reached %s at %s, want %s", client.name, r.service, name, server.id())
+			}
+			// A connection to a host port, or from a task to itself, may be masqueraded.
+			viaHostPort := server.hostPort != 0 && strings.Contains(name, ".mesos:")
+			keepsSource := client.container && server.container && client.name != server.name && !viaHostPort
+			if keepsSource && r.sourceAddress != r.clientAddress {
+				t.Errorf("%s connected to %s from %s, but the server saw %s",
+					client.name, name, r.clientAddress, r.sourceAddress)
+			}
+		}
+	}
+}
+
+// checkAllowFrom checks that only the allowed client reaches the server, by any name or by its own address.
+func checkAllowFrom(t *testing.T, server, allowed peer, clients []peer) {
+	own, err := server.reach(allowed.shortName())
+	if err != nil {
+		t.Error(err)
+		return
+	}
+	targets := append(server.names(), fmt.Sprintf("%s:%d", own.clientAddress, server.port))
+	for _, target := range targets {
+		if _, err := allowed.reach(target); err != nil {
+			t.Error(err)
+			return
+		}
+	}
+	var attempts sync.WaitGroup
+	defer attempts.Wait()
+	for _, client := range clients {
+		// Tasks in the host's network count as their node, and a node may connect to its own containers.
+		if client.name == allowed.name || client.at == server.at && !client.container {
+			continue
+		}
+		for _, target := range targets {
+			attempts.Go(func() {
+				if r, err := client.fetch(target, attemptTimeout); err == nil {
+					t.Errorf("%s reached %s despite allowFrom: %+v", client.name, target, r)
+				}
+			})
+		}
+	}
+}
+
+// checkHostListenerIsHidden checks that clients at other sites cannot reach a server on a machine that is not a task.
+func checkHostListenerIsHidden(t *testing.T, l *location, clients ...peer) {
+	const port = ":9000"
+	var listener net.Listener
+	if err := l.Do(func() (err error) { listener, err = net.Listen("tcp4", port); return err }); err != nil {
+		t.Error(err)
+		return
+	}
+	server := http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, "/not-a-task 1 ", r.RemoteAddr, " ", marker)
+	})}
+	var work sync.WaitGroup
+	work.Go(func() { _ = server.Serve(listener) }) // returns when the server is closed
+	defer work.Wait()
+	defer server.Close()
+	local := l.hostPeer()
+	if _, err := local.reach(l.address + port); err != nil {
+		t.Error(err)
+	}
+	var attempts sync.WaitGroup
+	defer attempts.Wait()
+	for _, client := range clients {
+		for _, name := range []string{local.name, local.name + "-shop.marathon.mesos", l.name} {
+			attempts.Go(func() {
+				if _, err := client.reach(fmt.Sprintf("%s:%d", name, local.port)); err != nil {
+					t.Error(err)
+				}
+				if _, err := client.fetch(name+port, attemptTimeout); err == nil {
+					t.Errorf("%s reached %s%s, which is not a task", client.name, name, port)
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,36 @@
+# An HTTP server that also acts as a client, so that a test can make a task connect to another task.
+#
+#   GET /fetch/SECONDS/HOST:PORT  requests /$MARKER from HOST:PORT, and returns "OWN_ADDRESS RESPONSE" or an error
+#   GET any other path            returns "SERVICE VERSION CLIENT_ADDRESS PATH"
+#
+# It does not handle SIGTERM, so only the cluster can prevent failed requests during an update.
+use strict;
+use IO::Socket::INET;
+
+sub fetch {
+    my ($seconds, $target) = @_;
+    local $SIG{ALRM} = sub { die "timed out\n" };
+    alarm $seconds;
+    my $server = IO::Socket::INET->new(PeerAddr => $target) or die "$@\n";
+    print $server "GET /$ENV{MARKER} HTTP/1.0\r\n\r\n";
+    my $own = $server->sockhost;
+    my ($body) = join("", <$server>) =~ /\r\n\r\n(.+)/s or die "no response: $!\n";
+    return "$own $body";
+}
+
+my $listener = IO::Socket::INET->new(Listen => 128, LocalPort => $ENV{LISTEN}, ReuseAddr => 1) or die "listen: $!";
+$SIG{CHLD} = "IGNORE";
+while (1) {
+    my $client = $listener->accept or next;
+    next if fork;
+    close $listener;
+    my ($path) = <$client> =~ m{^GET /(\S*)} or exit;
+    while (<$client>) { last if /^\r?$/ }
+    my ($status, $body) = (200, join(" ", $ENV{MARATHON_APP_ID}, $ENV{VERSION}, $client->peerhost, $path));
+    if ($path =~ m{^fetch/(\d+)/(.+)}) {
+        $body = eval { fetch($1, $2) } or ($status, $body) = (502, $@);
+        alarm 0;
+    }
+    print $client "HTTP/1.0 $status -\r\nContent-Length: ", length($body), "\r\n\r\n", $body;
+    exit;
+}
