@@ -113,7 +113,7 @@ func summary(s *diagnose.Status) string {
 		text = "off: " + s.Off + "; " + text
 	}
 	if s.Ingress != nil {
-		text += "; ingress"
+		text += " (ingress node)"
 	}
 	return text
 }

@@ -19,6 +19,9 @@ const (
 	checkConnect  = "connect"
 )
 
+const fixOutsideBackend = "only its own site reaches a task on a node outside the cluster network, and only at a host " +
+	"port; `muster network` shows why the node is outside"
+
 // ServiceCheck describes a check of the way from a node to a service.
 type ServiceCheck struct {
 	From    Node
@@ -92,12 +95,25 @@ func (c *serviceChecker) backends() bool {
 	if s.ID != "" {
 		fix = "`muster service show " + s.ID + "` shows the state and the health of the instances"
 	}
+	outside, portless := 0, 0 // of the ready backends
+	for _, b := range s.Backends {
+		if b.State == netmap.Ready && b.NodeName == "" {
+			if outside++; len(b.Ports) == 0 {
+				portless++
+			}
+		}
+	}
 	switch {
 	case s.Ready == 0:
 		return c.fail(checkBackends, fix, "0 of %d are ready", len(s.Backends))
+	case portless == s.Ready:
+		return c.fail(checkBackends, fixOutsideBackend, "the ready ones are outside the network and have no host port")
 	case c.Port != 0 && len(s.targets(c.Port)) == 0:
 		return c.fail(checkBackends, "use one of the declared ports: "+cmp.Or(list(s.Ports), "none"),
 			"no ready backend has TCP port %d", c.Port)
+	case outside > 0:
+		return c.warn(checkBackends, fixOutsideBackend, "%d of %d are ready, %d of them outside the network",
+			s.Ready, len(s.Backends), outside)
 	}
 	return c.pass(checkBackends, "%d of %d are ready", s.Ready, len(s.Backends))
 }
@@ -177,7 +193,9 @@ func (c *serviceChecker) connect(probe *Probe) bool {
 	for _, b := range probe.Backends {
 		fix := "make the task listen on this port on all addresses (0.0.0.0), and give it a health check"
 		if b.NodeName == "" {
-			fix = "the task's node is outside the cluster network, so only its own site reaches it; see `muster network`"
+			fix = fixOutsideBackend
+		} else if b.Error == noResponse {
+			fix = "check that the firewall of " + b.NodeName + " accepts packets from and to the interfaces muster*"
 		}
 		if b.Error != "" {
 			return c.fail(checkConnect, fix, "task %s at %s: %s", b.Task, b.Address, b.Error)

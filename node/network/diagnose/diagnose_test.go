@@ -145,12 +145,16 @@ func TestCheckServiceNamesTheFirstStepThatFails(t *testing.T) {
 	}
 	allow := func(id string) func(*world) { return func(w *world) { w.db().AllowFrom = []string{id} } }
 	for name, s := range map[string]scenario{
-		"healthy":       {func(*world) {}, "", "10.214.0.66:80 accepted"},
-		"unknown":       {func(w *world) { clear(w.maps["A"].Services) }, "name", "not in the map"},
-		"hidden VIP":    {func(w *world) { w.statuses["A"].Rules.Clashes = prefixes("10.214.0.0/24") }, "addresses", "hides"},
-		"no DNS":        {func(w *world) { w.probe.Lookup.Error = "no response" }, "name", "does not resolve"},
-		"unready":       {func(w *world) { w.db().Backends[0].State = netmap.Unready }, "backends", "0 of 1"},
-		"no port":       {func(w *world) { w.db().Backends[0].Ports = nil }, "", "declares no TCP port"},
+		"healthy":    {func(*world) {}, "", "10.214.0.66:80 accepted"},
+		"unknown":    {func(w *world) { clear(w.maps["A"].Services) }, "name", "not in the map"},
+		"hidden VIP": {func(w *world) { w.statuses["A"].Rules.Clashes = prefixes("10.214.0.0/24") }, "addresses", "hides"},
+		"no DNS":     {func(w *world) { w.probe.Lookup.Error = "no response" }, "name", "does not resolve"},
+		"unready":    {func(w *world) { w.db().Backends[0].State = netmap.Unready }, "backends", "0 of 1"},
+		"no port":    {func(w *world) { w.db().Backends[0].Ports = nil }, "", "declares no TCP port"},
+		"outside":    {func(w *world) { delete(w.maps["A"].Nodes, "B") }, "", "1 of them outside"},
+		"outside without a port": {
+			func(w *world) { delete(w.maps["A"].Nodes, "B"); w.db().Backends[0].Ports = nil }, "backends", "no host port",
+		},
 		"group":         {allow("/shop"), "", "not tried: allowFrom"},
 		"everyone":      {allow("/"), "", "/shop/web on a may connect"},
 		"similar name":  {allow("/shop/we"), "allowFrom", "admits only /shop/we"},

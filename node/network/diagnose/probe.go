@@ -28,6 +28,8 @@ const (
 	// pingPayload fills a packet of the tunnel's MTU, so that a path that passes only small packets fails the test.
 	pingPayload       = 1280 - 20 - 8
 	maxProbedBackends = 16
+
+	noResponse = "no response" // the Error of an Attempt that timed out
 )
 
 // Probe is the result of sending real packets to a peer or a service.
@@ -112,7 +114,7 @@ func (p *Prober) Run(ctx context.Context) (result Probe) {
 
 func newAttempt(took time.Duration, err error) *Attempt {
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
-		return &Attempt{Error: "no response"}
+		return &Attempt{Error: noResponse}
 	}
 	if call, ok := errors.AsType[*os.SyscallError](err); ok {
 		err = call.Err // the caller knows the operation and the address

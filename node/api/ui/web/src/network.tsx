@@ -100,7 +100,7 @@ function SmallNetwork() {
               <Figure title="Relayed">{s.address && s.tunnel.relayed}</Figure>
               <TrafficCells of={s.address ? s.tunnel : undefined} />
               <td>
-                <span class="why">{[s.off, s.ingress && "ingress", ...s.problems.map(p => p.what)].filter(Boolean).join("; ")}</span>
+                <span class="why">{[s.off, s.ingress && "ingress node", ...s.problems.map(p => p.what)].filter(Boolean).join("; ")}</span>
               </td>
             </tr>
           ))}
