@@ -17,7 +17,9 @@ func TestEvaluateNetwork(t *testing.T) {
 	broken := []diagnose.Problem{{Check: "tunnel", Verdict: diagnose.Failed, What: "broken"}}
 	const healthy = "ok: this node is 10.213.0.1, in a network of 3 nodes"
 	for want, change := range map[string]func(s []diagnose.Status){
-		healthy:             func(s []diagnose.Status) { s[2].Enabled, s[0].Map.Exposed, s[1].Ingress = false, 1, &ingress.Status{} },
+		healthy: func(s []diagnose.Status) {
+			s[2].Enabled, s[0].Map.Exposed, s[1].Ingress = false, 1, &ingress.Status{}
+		},
 		"ok: off: loopback": func(s []diagnose.Status) { s[0].Enabled, s[1].Enabled, s[2].Enabled = false, false, false },
 
 		"warning: b: outside the cluster network: loopback": func(s []diagnose.Status) { s[1].Enabled = false },

@@ -83,7 +83,7 @@ func (c *checker) nodes(ctx context.Context, from, to Node) bool {
 	if a == nil {
 		return false
 	}
-	// The tunnel of a node works without its daemon, so the check continues with what the first node knows.
+	// The tunnel of a node works without its daemon, so the check continues with the first node's status.
 	ends := []*Status{a}
 	switch b, err := c.cluster.Status(ctx, to, string(from.ID)); {
 	case err != nil:

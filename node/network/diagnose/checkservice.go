@@ -19,8 +19,8 @@ const (
 	checkConnect  = "connect"
 )
 
-const fixOutsideBackend = "only its own site reaches a task on a node outside the cluster network, and only at a host " +
-	"port; `muster network` shows why the node is outside"
+const fixOutsideBackend = "only its own site reaches a task on a node outside the cluster network, " +
+	"and only at a host port; `muster network` shows why the node is outside"
 
 // ServiceCheck describes a check of the way from a node to a service.
 type ServiceCheck struct {

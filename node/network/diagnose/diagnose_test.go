@@ -20,7 +20,7 @@ import (
 // world is a healthy network of the nodes a and b. /shop/db runs on b, and /shop/web on a.
 type world struct {
 	maps     map[netmap.NodeID]*netmap.Map
-	statuses map[netmap.NodeID]*Status // without what Complete adds
+	statuses map[netmap.NodeID]*Status // before Complete is called
 	link     Link                      // between the two nodes
 	probe    Probe                     // the result of every probe
 }
@@ -102,7 +102,7 @@ func (s scenario) verify(t *testing.T, r Result) {
 		t.Errorf("failed step = %q, want %q as the last step and with a fix: %+v", r.Failed, s.failed, r.Steps)
 	}
 	if !slices.ContainsFunc(r.Steps, func(p Problem) bool { return strings.Contains(p.What, s.text) }) {
-		t.Errorf("no step says %q: %+v", s.text, r.Steps)
+		t.Errorf("no step contains %q: %+v", s.text, r.Steps)
 	}
 }
 
@@ -232,7 +232,9 @@ func TestParseService(t *testing.T) {
 }
 
 func TestProberAcceptsOnlyTargetsInTheMap(t *testing.T) {
-	for _, text := range []string{"", "peer=B&service=db.shop.muster", "peer=C", "service=192.0.2.1", "service=db.shop.muster&port=x"} {
+	for _, text := range []string{
+		"", "peer=B&service=db.shop.muster", "peer=C", "service=192.0.2.1", "service=db.shop.muster&port=x",
+	} {
 		query, _ := url.ParseQuery(text)
 		if _, err := NewProber(newMap("A"), netip.AddrPort{}, query); err == nil {
 			t.Errorf("NewProber accepted %q", text)

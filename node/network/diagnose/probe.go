@@ -34,11 +34,14 @@ const (
 
 // Probe is the result of sending real packets to a peer or a service.
 type Probe struct {
-	Ping     *Attempt         `json:"ping,omitempty"`     // for a peer: an ICMP echo to its address
-	Silent   []netip.AddrPort `json:"silent,omitempty"`   // for a peer: its UDP addresses that did not respond to the tunnel
-	Lookup   *Attempt         `json:"lookup,omitempty"`   // for a service with a DNS name: a query to the node's name server
-	VIP      *Attempt         `json:"vip,omitempty"`      // for a service and a port: a TCP connection to the virtual IP
-	Backends []Connection     `json:"backends,omitempty"` // and one to each of the first ready backends
+	// For a peer:
+	Ping   *Attempt         `json:"ping,omitempty"`   // an ICMP echo to its address
+	Silent []netip.AddrPort `json:"silent,omitempty"` // its UDP addresses that did not respond to the tunnel
+
+	// For a service:
+	Lookup   *Attempt     `json:"lookup,omitempty"`   // a query to the node's name server, if the service has a DNS name
+	VIP      *Attempt     `json:"vip,omitempty"`      // a TCP connection to the virtual IP, if a port was given
+	Backends []Connection `json:"backends,omitempty"` // a TCP connection to each of the first ready backends
 }
 
 // Attempt is the result of one exchange.

@@ -104,12 +104,13 @@ func ParsePort(text string) (uint16, error) {
 // rules, a port that no ready backend declares is forwarded unchanged, but only for a service with an ID.
 func (s *Service) targets(port uint16) []Connection {
 	var declared, unchanged []Connection
+	matches := func(p netmap.Port) bool { return p.Protocol == "tcp" && p.Virtual == port }
 	for _, b := range s.Backends {
 		if b.State != netmap.Ready {
 			continue
 		}
 		c := Connection{Task: b.Task, Node: b.Node, NodeName: b.NodeName, Address: netip.AddrPortFrom(b.Address, port)}
-		if i := slices.IndexFunc(b.Ports, func(p netmap.Port) bool { return p.Protocol == "tcp" && p.Virtual == port }); i >= 0 {
+		if i := slices.IndexFunc(b.Ports, matches); i >= 0 {
 			c.Address = netip.AddrPortFrom(b.Address, b.Ports[i].Target)
 			declared = append(declared, c)
 		} else if s.ID != "" && b.NodeName != "" {

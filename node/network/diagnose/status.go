@@ -59,7 +59,7 @@ type MapStatus struct {
 	Nodes    int            `json:"nodes"`
 	Services int            `json:"services"`
 	Exposed  int            `json:"exposed"`           // the number of services with ingress routes
-	Omitted  []string       `json:"omitted,omitempty"` // on the leader: what it left out of the map, and why
+	Omitted  []string       `json:"omitted,omitempty"` // on the leader: why entries are missing
 }
 
 // TunnelStatus describes the process muster-net, and sums up its peers.
@@ -82,7 +82,7 @@ type RulesStatus struct {
 	Error         string         `json:"error,omitempty"`
 	VIPs          int            `json:"vips"`
 	Clashes       []netip.Prefix `json:"clashes,omitempty"`        // the site's own networks that hide cluster addresses
-	Firewall      []string       `json:"firewall,omitempty"`       // the chains of other software that drop the tasks' packets
+	Firewall      []string       `json:"firewall,omitempty"`       // other software's chains that drop packets
 	FirewallError string         `json:"firewall_error,omitempty"` // why the other software's rules could not be read
 	// PortsOnly means that other nodes reach tasks in the host's network only at their allocated ports.
 	PortsOnly bool `json:"ports_only,omitempty"`
@@ -126,8 +126,8 @@ type Link struct {
 // Joined reports whether the node takes part in the network and has an address.
 func (s *Status) Joined() bool { return s.Enabled && s.Address.IsValid() }
 
-// Complete adds what the map and the tunnel's links say, and then derives the problems. peers selects the entries of
-// s.Peers.
+// Complete fills in the fields that come from the map and the tunnel's links, and then derives the problems. peers
+// selects the entries of s.Peers.
 func (s *Status) Complete(m *netmap.Map, links map[netmap.NodeID]Link, peers string) {
 	s.Map.Ranges = slices.Concat(m.Ranges.Tasks, m.Ranges.VIPs)
 	s.Map.Nodes, s.Map.Services = len(m.Nodes), len(m.Services)
@@ -157,7 +157,9 @@ func (s *Status) addPeers(m *netmap.Map, links map[netmap.NodeID]Link, wanted st
 			s.Peers = append(s.Peers, Peer{Node: n.Name, Peer: id, Identity: identityOf(n), Link: link})
 		}
 	}
-	slices.SortFunc(s.Peers, func(a, b Peer) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Peer, b.Peer)) })
+	slices.SortFunc(s.Peers, func(a, b Peer) int {
+		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Peer, b.Peer))
+	})
 }
 
 func (t *TunnelStatus) count(p Path) {
