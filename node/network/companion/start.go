@@ -41,12 +41,27 @@ func (s *Supervisor) version() (string, error) {
 		defer f.Close()
 		binary = f
 	}
-	digest := sha256.New()
-	if _, err := io.Copy(digest, io.NewSectionReader(binary, 0, buildIDRange)); err != nil {
+	header, err := readHeader(binary)
+	if err != nil {
 		return "", fmt.Errorf("read the binary of %s: %w", s.cfg.Name, err)
 	}
-	fmt.Fprintf(digest, "%q %q", s.cfg.Args, s.cfg.Env)
-	return fmt.Sprintf("%x", digest.Sum(nil)), nil
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(header, "%q %q", s.cfg.Args, s.cfg.Env))), nil
+}
+
+func readHeader(binary io.ReaderAt) ([]byte, error) {
+	return io.ReadAll(io.NewSectionReader(binary, 0, buildIDRange))
+}
+
+// isInstalled reports whether the file at path is the same build as the configured binary.
+func (s *Supervisor) isInstalled(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	have, haveErr := readHeader(f)
+	want, wantErr := readHeader(s.cfg.Binary)
+	return haveErr == nil && wantErr == nil && bytes.Equal(have, want)
 }
 
 // start starts a process and waits until it is ready. The process replaces any running one by itself.
@@ -74,6 +89,8 @@ func (s *Supervisor) start(ctx context.Context, version string) (*control, error
 		select {
 		case <-time.After(5 * time.Millisecond):
 		case <-exited:
+			// The copy on disk may be damaged, so the next attempt writes it again. It is missing if Binary is nil.
+			_ = os.Remove(filepath.Join(s.cfg.Dir, s.cfg.Name))
 			return nil, fmt.Errorf("%s: %s", cmd.ProcessState, s.lastLogLine())
 		case <-ctx.Done():
 			return nil, errors.Join(fmt.Errorf("not ready after %v", responseTimeout), cmd.Process.Kill())
@@ -92,7 +109,7 @@ func (s *Supervisor) launch(version string) (*exec.Cmd, error) {
 		return err
 	}
 	path, err := filepath.Abs(filepath.Join(s.cfg.Dir, s.cfg.Name))
-	if err == nil {
+	if err == nil && !s.isInstalled(path) {
 		err = durable.Write(path, 0o700, write)
 	}
 	var cmd *exec.Cmd

@@ -12,10 +12,11 @@ const (
 	activeFor  = 15 * time.Second // a peer is active for this long after a packet
 	evictAfter = 5 * time.Minute  // an idle peer is deleted after this time, unless it is unreachable
 
-	activeInterval      = time.Second      // between probes to an active peer
-	keepaliveInterval   = 25 * time.Second // between probes to an idle peer; some NATs drop a mapping after 30 s
-	unreachableInterval = 2 * time.Second  // between probes to an unreachable peer, until evictAfter has passed
-	searchInterval      = 10 * time.Second // between searches for a direct path, after the first eagerSearches
+	firstInterval       = 250 * time.Millisecond // before the second round, if the first has not been answered
+	activeInterval      = time.Second            // between probes to an active peer
+	keepaliveInterval   = 25 * time.Second       // between probes to an idle peer; some NATs drop a mapping after 30 s
+	unreachableInterval = 2 * time.Second        // between probes to an unreachable peer, until evictAfter has passed
+	searchInterval      = 10 * time.Second       // between searches for a direct path, after the first eagerSearches
 	eagerSearches       = 5
 
 	// Failures are counted in probes instead of seconds, so that a stall of this process is not blamed on the peer.
@@ -93,6 +94,8 @@ func (p *path) noteTraffic(now time.Time) { p.lastTraffic, p.lastNeeded = now, n
 func (p *path) nextRound(now time.Time) time.Time {
 	interval := keepaliveInterval
 	switch {
+	case p.roundTrip == 0 && p.misses == 1:
+		interval = firstInterval
 	case p.unreachable() && now.Sub(p.lastNeeded) >= evictAfter:
 		interval = searchInterval
 	case p.unreachable():

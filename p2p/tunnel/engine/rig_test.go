@@ -186,7 +186,7 @@ func (n *testNode) start() {
 	control, err := net.Listen("unix", filepath.Join(n.dir, tunnel.Socket))
 	must(t, err)
 	n.tunnel, err = New(Config{
-		Dir: n.dir, Key: n.key, Sockets: []*net.UDPConn{socket}, Control: control, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		Dir: n.dir, Key: n.key, Sockets: []*net.UDPConn{socket}, Control: control, Log: slog.New(slog.DiscardHandler),
 		OpenDevice: func() (file *os.File, err error) {
 			err = n.host.Do(func() (err error) {
 				file, err = AttachDevice("muster0")

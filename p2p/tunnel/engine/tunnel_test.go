@@ -7,7 +7,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"muster/deploy/e2e/hosts"
 	"muster/p2p/tunnel"
@@ -123,8 +125,10 @@ func TestNodesThatConnectToEachOtherSimultaneously(t *testing.T) {
 	r := newRig(t)
 	a, b := r.publicNode(), r.publicNode()
 	r.start()
-	go a.tunnel.startSession(b.Key)
+	var other sync.WaitGroup
+	other.Go(func() { a.tunnel.startSession(b.Key) })
 	b.tunnel.startSession(a.Key)
+	other.Wait()
 	client, server := a.connect(b)
 	transfer(t, client, server, 10<<10)
 }
@@ -141,6 +145,7 @@ func TestRemovedNodeLosesAccess(t *testing.T) {
 		return err
 	}))
 	defer listener.Close()
+	must(t, listener.SetDeadline(time.Now().Add(2*testTimeout)))
 	send := func(from *testNode) {
 		must(t, from.host.Do(func() error {
 			conn, err := net.Dial("udp4", netip.AddrPortFrom(a.address, 7).String())
