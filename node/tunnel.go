@@ -11,7 +11,8 @@ import (
 	"muster/p2p/tunnel/sharedport"
 )
 
-// newTunnel creates the tunnel's key and the daemon's side of the tunnel. It does nothing if the cluster network is off.
+// newTunnel creates the tunnel's key and the daemon's side of the tunnel. It does nothing if the cluster network is
+// off.
 func (n *Node) newTunnel(c *clusterNetwork) (err error) {
 	if !n.machine.ClusterNetwork {
 		return nil

@@ -72,8 +72,8 @@ func newTunnel(env environment) (service, error) {
 	return tunnelService{t}, err
 }
 
-// listenUDP opens the port that the tunnel shares with the mesh. If another program has it, the tunnel uses a free port,
-// which peers learn from its probes.
+// listenUDP opens the port that the tunnel shares with the mesh. If another program has it, the tunnel uses a free
+// port, which peers learn from its probes.
 func listenUDP(env environment, address netip.AddrPort) (*net.UDPConn, error) {
 	listen := func(address netip.AddrPort) (*net.UDPConn, error) {
 		return env.process.UDP("tunnel "+address.String(), func() (*net.UDPConn, error) {
@@ -92,7 +92,8 @@ func (s tunnelService) SetMap(m *netmap.Map) {
 	nodes := make([]engine.Node, 0, len(m.Nodes))
 	for id, n := range m.Nodes {
 		if len(n.Key) == len(engine.Key{}) {
-			nodes = append(nodes, engine.Node{ID: string(id), Key: engine.Key(n.Key), Blocks: n.Blocks, Endpoints: n.Endpoints})
+			key := engine.Key(n.Key)
+			nodes = append(nodes, engine.Node{ID: string(id), Key: key, Blocks: n.Blocks, Endpoints: n.Endpoints})
 		}
 	}
 	slices.SortFunc(nodes, func(a, b engine.Node) int { return cmp.Compare(a.ID, b.ID) })

@@ -10,8 +10,8 @@ import (
 // the mesh.
 const tunnelDevice = "muster0"
 
-// InClusterNetwork reports whether ip is this node's address in the cluster network, or is routed through the tunnel. It
-// consults the kernel instead of the cluster's ranges, because a site's own routes win if they overlap with those.
+// InClusterNetwork reports whether ip is this node's address in the cluster network, or is routed through the tunnel.
+// It consults the kernel instead of the cluster's ranges, because a site's own routes win if they overlap with those.
 func InClusterNetwork(ip netip.Addr) bool {
 	link, err := netlink.LinkByName(tunnelDevice)
 	if err != nil {

@@ -21,7 +21,7 @@ type Status struct {
 	Error    string           `json:"error,omitempty"`    // why the tunnel carries no traffic
 	Listen   []netip.AddrPort `json:"listen"`             // the addresses of its UDP sockets
 	Observed []netip.AddrPort `json:"observed,omitempty"` // other addresses from which peers have received its packets
-	Peers    []PeerStatus     `json:"peers"`              // the peers with recent traffic and the unreachable ones, by ID
+	Peers    []PeerStatus     `json:"peers"`              // recently used and unreachable peers, sorted by ID
 	Totals   Totals           `json:"totals"`
 }
 

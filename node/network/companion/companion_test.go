@@ -41,7 +41,8 @@ func serveGreeting(dir, greeting string) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(os.WriteFile(filepath.Join(dir, "address"), []byte(l.Addr().String()), 0o600), p.Ready()); err != nil {
+	err = os.WriteFile(filepath.Join(dir, "address"), []byte(l.Addr().String()), 0o600)
+	if err := errors.Join(err, p.Ready()); err != nil {
 		return err
 	}
 	context.AfterFunc(ctx, func() { l.Close() })
@@ -71,7 +72,8 @@ func testDir(t *testing.T) string {
 
 // supervise runs a Supervisor until the returned function is called or the test ends.
 func supervise(t *testing.T, dir, greeting string, binary io.ReaderAt) (*Supervisor, func()) {
-	s := New(Config{Dir: dir, Name: testName, Binary: binary, Args: []string{dir, greeting}, Env: []string{"GORACE=atexit_sleep_ms=0"}})
+	env := []string{"GORACE=atexit_sleep_ms=0"}
+	s := New(Config{Dir: dir, Name: testName, Binary: binary, Args: []string{dir, greeting}, Env: env})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { _ = s.Run(ctx) })
@@ -172,7 +174,9 @@ func TestFailedReplacementLeavesOldProcessRunning(t *testing.T) {
 	awaitNewProcess(t, s, 0)
 	stop()
 	s, _ = supervise(t, dir, "", nil)
-	eventually(t, "the status has the reason", func() bool { return strings.Contains(s.Status().Error, "the greeting is empty") })
+	eventually(t, "the status has the reason", func() bool {
+		return strings.Contains(s.Status().Error, "the greeting is empty")
+	})
 	if got := greeting(t, address(t, dir)); got != "old" {
 		t.Errorf("got greeting %q", got)
 	}

@@ -90,14 +90,12 @@ func hasExited(err error) bool {
 }
 
 func peerPID(conn *net.UnixConn) (int, error) {
-	raw, err := conn.SyscallConn()
-	if err != nil {
-		return 0, err
-	}
 	var peer *unix.Ucred
-	var optionErr error
-	err = raw.Control(func(fd uintptr) { peer, optionErr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
-	if err = errors.Join(err, optionErr); err != nil {
+	err := withDescriptor(conn, func(fd int) (err error) {
+		peer, err = unix.GetsockoptUcred(fd, unix.SOL_SOCKET, unix.SO_PEERCRED)
+		return err
+	})
+	if err != nil {
 		return 0, err
 	}
 	return int(peer.Pid), nil

@@ -72,7 +72,7 @@ func (s *Supervisor) start(ctx context.Context, version string) (*control, error
 	}
 	if s.cfg.Detach != nil {
 		if err := s.cfg.Detach(cmd.Process.Pid); err != nil {
-			s.cfg.Log.Warn("failed to move a network process out of the daemon's cgroup", "process", s.cfg.Name, "err", err)
+			s.cfg.Log.Warn("failed to move a process out of the daemon's cgroup", "process", s.cfg.Name, "err", err)
 		}
 	}
 	exited := make(chan error, 1)

@@ -75,11 +75,12 @@ func New(cfg Config) *Paths {
 		args = append(args, "--listen", address)
 	}
 	p := &Paths{cfg: cfg, changed: make(chan struct{}), streams: streams{cfg: cfg, routes: map[string]*route{}}}
+	cpus := min(runtime.NumCPU(), maxProcessCPUs)
 	p.process = companion.New(companion.Config{
 		Dir: cfg.Dir, Name: processName, Binary: cfg.Binary, Args: args, Detach: cfg.Detach, Log: cfg.Log,
 		// Most of the heap consists of packet buffers that are hardly touched. Huge pages would make them resident, and
 		// the default GOGC would allow as much garbage as their full size.
-		Env: []string{"GODEBUG=disablethp=1", "GOGC=25", "GOMAXPROCS=" + strconv.Itoa(min(runtime.NumCPU(), maxProcessCPUs))},
+		Env: []string{"GODEBUG=disablethp=1", "GOGC=25", "GOMAXPROCS=" + strconv.Itoa(cpus)},
 	})
 	cfg.Mesh.Handle(protocol, p.serveStream)
 	return p

@@ -73,7 +73,8 @@ func startNode(t *testing.T, mesh Mesh, id identity.PeerID, m *fixedMap) *testNo
 	defer listener.Close()
 	defer os.Remove(filepath.Join(dir, tunnel.Socket))
 	n := &testNode{id: string(id), packets: make(chan string, 1)}
-	n.Paths = New(Config{Dir: dir, Mesh: mesh, Local: m, Binary: strings.NewReader(""), Log: slog.New(slog.DiscardHandler)})
+	log := slog.New(slog.DiscardHandler)
+	n.Paths = New(Config{Dir: dir, Mesh: mesh, Local: m, Binary: strings.NewReader(""), Log: log})
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() { n.Run(t.Context()) })
@@ -132,7 +133,8 @@ func TestPacketsPassThroughAVoterUntilThereIsAConnection(t *testing.T) {
 	connectable := make(chan struct{})
 	var nodes []*testNode
 	for i := range cluster.Len() {
-		nodes = append(nodes, startNode(t, &workerMesh{Mesh: cluster.Mesh(i), connectable: connectable}, cluster.Mesh(i).ID(), m))
+		mesh := &workerMesh{Mesh: cluster.Mesh(i), connectable: connectable}
+		nodes = append(nodes, startNode(t, mesh, mesh.ID(), m))
 	}
 	nodes[1].deliver(t, nodes[0], "to the voter")
 	nodes[1].deliver(t, nodes[2], "through the voter")

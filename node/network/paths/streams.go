@@ -40,7 +40,7 @@ type route struct {
 	retry               backoff.Backoff
 }
 
-// streams sends packets to other daemons. Opening a connection can take ten round trips, so packets travel through a
+// streams sends packets to other daemons. Opening a connection takes many round trips, so packets travel through a
 // voter until it is open: every node is already connected to the voters.
 type streams struct {
 	cfg     Config
@@ -72,7 +72,8 @@ func (s *streams) send(node string, packet []byte) {
 		return
 	}
 	voter := s.nearestVoter()
-	forwarded := voter != "" && s.pushIfConnected(voter, tunnel.Frame{Kind: tunnel.KindPacket, Node: node, Payload: packet})
+	addressed := tunnel.Frame{Kind: tunnel.KindPacket, Node: node, Payload: packet}
+	forwarded := voter != "" && s.pushIfConnected(voter, addressed)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -186,7 +187,7 @@ func (s *streams) write(ctx context.Context, stream host.Stream, r *route, queue
 	defer cancel(nil)
 	helpers.Go(func() { cancel(queue.Drain(ctx, stream)) })
 	helpers.Go(func() {
-		_, err := io.ReadFull(stream, make([]byte, 1)) // the other side sends nothing, so this detects that it has closed
+		_, err := io.ReadFull(stream, make([]byte, 1)) // the peer sends nothing, so this returns when it closes
 		cancel(err)
 	})
 	for {

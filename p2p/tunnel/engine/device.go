@@ -40,8 +40,8 @@ func AttachDevice(name string) (*os.File, error) {
 type tunDevice struct {
 	tun.Device
 	memory *memoryControl
-	// The WireGuard device starts reading before it is configured, and would drop the packets that have queued up during a
-	// restart. Read therefore waits until start closes started.
+	// The WireGuard device starts reading before it is configured, and would drop the packets that have queued up
+	// during a restart. Read therefore waits until start closes started.
 	started chan struct{}
 	start   func()
 }

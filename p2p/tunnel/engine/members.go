@@ -102,5 +102,6 @@ func (m *members) usable(endpoint netip.AddrPort) bool {
 	ip := endpoint.Addr()
 	_, inside := m.owner(ip)
 	inside = inside || slices.ContainsFunc(m.self.Blocks, func(block netip.Prefix) bool { return block.Contains(ip) })
-	return !inside && endpoint.Port() != 0 && (ip.IsGlobalUnicast() || ip.IsLoopback() || ip.Is4() && ip.IsLinkLocalUnicast())
+	unicast := ip.IsGlobalUnicast() || ip.IsLoopback() || ip.Is4() && ip.IsLinkLocalUnicast()
+	return unicast && !inside && endpoint.Port() != 0
 }

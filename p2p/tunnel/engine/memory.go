@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// wireguard-go uses a 64 KB buffer for each packet, and its queues hold up to 1,024 batches. This file limits the number
-// of packets in those queues, and returns the buffers to the kernel when the traffic has subsided.
+// wireguard-go uses a 64 KB buffer for each packet, and its queues hold up to 1,024 batches. This file limits the
+// number of packets in those queues, and returns the buffers to the kernel when the traffic has subsided.
 
 const (
 	maxInFlight = 512 // packets in each direction

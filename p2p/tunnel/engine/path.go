@@ -70,7 +70,7 @@ func (p *path) kind() tunnel.Path {
 	return tunnel.Connecting
 }
 
-// destinations says where data packets are sent.
+// destinations holds the paths on which data packets are sent.
 type destinations struct {
 	endpoint netip.AddrPort // invalid if they are not sent over UDP
 	daemon   bool
@@ -149,8 +149,8 @@ func (p *path) handleResponse(to netip.AddrPort, roundTrip time.Duration) {
 	}
 }
 
-// handleRequest records a probe from the peer, and returns the probes to send immediately. A request does not prove that
-// its path works: it may have been replayed, and large packets may pass in only one direction.
+// handleRequest records a probe from the peer, and returns the probes to send immediately. A request does not prove
+// that its path works: it may have been replayed, and large packets may pass in only one direction.
 func (p *path) handleRequest(request probe, from netip.AddrPort, now time.Time) (probeSource, search bool) {
 	if request.flags&flagWanted != 0 {
 		p.lastNeeded = now

@@ -51,8 +51,8 @@ type probe struct {
 	flags byte
 	sent  time.Time
 	to    netip.AddrPort
-	// In a request, addresses holds the sender's own addresses as other nodes have observed them. In a response, it holds
-	// the source address of the request.
+	// In a request, addresses holds the sender's own addresses as other nodes have observed them. In a response, it
+	// holds the source address of the request.
 	addresses []netip.AddrPort
 }
 

@@ -64,7 +64,8 @@ func (r *receiver) fill() error {
 	}
 	r.count, r.message, r.offset = 0, 0, 0
 	return r.socket.raw.Read(func(fd uintptr) bool {
-		n, _, errno := syscall.Syscall6(unix.SYS_RECVMMSG, fd, uintptr(unsafe.Pointer(&r.headers)), receiveMessages, 0, 0, 0)
+		n, _, errno := syscall.Syscall6(unix.SYS_RECVMMSG, fd, uintptr(unsafe.Pointer(&r.headers)),
+			receiveMessages, 0, 0, 0)
 		if errno == 0 { // other errors are transient, such as ENOMEM, and must not stop the device's receiver
 			r.count = int(n)
 		}
@@ -99,7 +100,9 @@ func (r *receiver) stopMerging() {
 	}
 	r.unmerged = true
 	var optionErr error
-	err := r.socket.raw.Control(func(fd uintptr) { optionErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_GRO, 0) })
+	err := r.socket.raw.Control(func(fd uintptr) {
+		optionErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_GRO, 0)
+	})
 	if err = errors.Join(err, optionErr); err != nil {
 		r.log.Warn("failed to turn off UDP receive offload", "err", err)
 		return

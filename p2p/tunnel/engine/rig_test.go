@@ -141,7 +141,8 @@ func (r *rig) addNode(h *hosts.Host, ips ...string) *testNode {
 	must(r.t, err)
 	n := &testNode{rig: r, host: h, key: key, dir: filepath.Join(r.dir, "dir-"+h.Name)}
 	n.address = netip.AddrFrom4([4]byte{10, 213, byte(len(r.nodes)), 1})
-	n.Node = Node{ID: h.Name, Key: Key(key.PublicKey().Bytes()), Blocks: []netip.Prefix{netip.PrefixFrom(n.address, 24).Masked()}}
+	block := netip.PrefixFrom(n.address, 24).Masked()
+	n.Node = Node{ID: h.Name, Key: Key(key.PublicKey().Bytes()), Blocks: []netip.Prefix{block}}
 	for _, ip := range ips {
 		n.Endpoints = append(n.Endpoints, netip.AddrPortFrom(netip.MustParseAddr(ip), testPort))
 	}
@@ -214,7 +215,9 @@ func (n *testNode) start() {
 	running.Go(func() { n.carryPackets(daemon) })
 	n.stop = func() { cancel(); daemon.Close(); running.Wait() }
 	t.Cleanup(n.stop)
-	n.rig.eventually("the tunnel runs", func() bool { return n.tunnel.problem() == "" && n.tunnel.daemon.queue.Load() != nil })
+	n.rig.eventually("the tunnel runs", func() bool {
+		return n.tunnel.problem() == "" && n.tunnel.daemon.queue.Load() != nil
+	})
 }
 
 func (n *testNode) carryPackets(daemon net.Conn) {

@@ -68,7 +68,8 @@ func (t *Tunnel) savePeers(previous []byte) []byte {
 	if len(peers) == 0 && previous == nil {
 		return nil
 	}
-	data, err := json.Marshal(slices.SortedFunc(maps.Values(peers), func(a, b savedPeer) int { return bytes.Compare(a.Key, b.Key) }))
+	byKey := func(a, b savedPeer) int { return bytes.Compare(a.Key, b.Key) }
+	data, err := json.Marshal(slices.SortedFunc(maps.Values(peers), byKey))
 	if err == nil && !bytes.Equal(data, previous) {
 		err = durable.Swap(filepath.Join(t.cfg.Dir, peersFile), data, 0o600)
 	}

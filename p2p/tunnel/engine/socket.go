@@ -58,8 +58,8 @@ func (s *socket) send(packets [][]byte, to netip.AddrPort) (sent uint64) {
 		if count == 1 {
 			n, err = s.conn.WriteToUDPAddrPort(packets[0], to)
 		} else if n, err = s.sendSegments(packets[:count], to); err != nil {
-			// EIO means that the network device cannot compute checksums. Other errors concern only this destination, for
-			// example because its path MTU requires fragmentation.
+			// EIO means that the network device cannot compute checksums. Other errors concern only this destination,
+			// for example because its path MTU requires fragmentation.
 			if errors.Is(err, unix.EIO) {
 				s.segmentation.Store(false)
 			}
@@ -74,8 +74,8 @@ func (s *socket) send(packets [][]byte, to netip.AddrPort) (sent uint64) {
 	return sent
 }
 
-// segmentRun returns how many of the first packets can be sent as one. They have the same size, except that the last may
-// be shorter.
+// segmentRun returns how many of the first packets can be sent as one. They have the same size, except that the last
+// may be shorter.
 func segmentRun(packets [][]byte) int {
 	size := len(packets[0])
 	limit, n := min(len(packets), maxSegments, maxSegmentBytes/size), 1

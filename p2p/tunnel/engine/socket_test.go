@@ -37,7 +37,9 @@ func TestBatchesKeepTheirBoundariesAndMergingStopsForQUIC(t *testing.T) {
 		}
 	}
 	merging := func() (on int) {
-		must(t, to.raw.Control(func(fd uintptr) { on, _ = unix.GetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_GRO) }))
+		must(t, to.raw.Control(func(fd uintptr) {
+			on, _ = unix.GetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_GRO)
+		}))
 		return on
 	}
 	packet := func(first byte, size int) []byte { return bytes.Repeat([]byte{first}, size) }

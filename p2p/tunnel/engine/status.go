@@ -54,10 +54,11 @@ func (p *peer) status() (tunnel.PeerStatus, bool) {
 
 // Status returns the state of the tunnel and its peers.
 func (t *Tunnel) Status() tunnel.Status {
-	status := tunnel.Status{Error: t.problem(), Observed: t.observed.list(), Peers: []tunnel.PeerStatus{}, Totals: tunnel.Totals{
+	status := tunnel.Status{Error: t.problem(), Observed: t.observed.list(), Peers: []tunnel.PeerStatus{}}
+	status.Totals = tunnel.Totals{
 		DirectSentBytes: t.totals.directSent.Load(), DirectReceivedBytes: t.totals.directReceived.Load(),
 		RelayedSentBytes: t.totals.relayedSent.Load(), RelayedReceivedBytes: t.totals.relayedReceived.Load(),
-	}}
+	}
 	for _, s := range t.sockets {
 		status.Listen = append(status.Listen, s.local)
 	}

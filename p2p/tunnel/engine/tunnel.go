@@ -55,8 +55,9 @@ type Tunnel struct {
 // New returns a Tunnel without peers. Run closes the sockets and the listener in cfg.
 func New(cfg Config) (*Tunnel, error) {
 	t := &Tunnel{
-		cfg: cfg, publicKey: Key(cfg.Key.PublicKey().Bytes()), started: time.Now(), peersChanged: make(chan struct{}, 1),
-		stopped: make(chan struct{}), peers: map[Key]*peer{}, saved: map[Key]netip.AddrPort{},
+		cfg: cfg, publicKey: Key(cfg.Key.PublicKey().Bytes()), started: time.Now(),
+		peersChanged: make(chan struct{}, 1), stopped: make(chan struct{}),
+		peers: map[Key]*peer{}, saved: map[Key]netip.AddrPort{},
 	}
 	t.keyID = idOf(t.publicKey)
 	t.members.Store(&members{})

@@ -24,7 +24,7 @@ func TestDirectPathNeedsNoDaemon(t *testing.T) {
 	transfer(t, client, server, 2<<20)
 	transfer(t, server, client, 2<<20)
 	status := a.awaitPath(b, tunnel.Direct)
-	if status.Endpoint != b.Endpoints[1] || status.RoundTrip <= 0 || status.LastHandshake.IsZero() && b.statusOf(a).LastHandshake.IsZero() ||
+	if status.Endpoint != b.Endpoints[1] || status.RoundTrip <= 0 || status.LastHandshake.IsZero() ||
 		status.SentBytes < 1<<20 || status.ReceivedBytes < 1<<20 {
 		t.Errorf("got status %+v", status)
 	}
@@ -67,7 +67,10 @@ func TestDaemonsCarryPacketsBetweenSymmetricNATs(t *testing.T) {
 	transfer(t, client, server, 1<<20)
 	a.awaitPath(b, tunnel.Relayed)
 	var result tunnel.ProbeResult
-	r.eventually("the probe is answered", func() bool { result = a.tunnel.Probe(t.Context(), b.ID); return result.Relayed > 0 })
+	r.eventually("the probe is answered", func() bool {
+		result = a.tunnel.Probe(t.Context(), b.ID)
+		return result.Relayed > 0
+	})
 	if !result.Handshake || !slices.Equal(result.Direct, []tunnel.EndpointResult{{Endpoint: b.Endpoints[0]}}) {
 		t.Errorf("got %+v", result)
 	}
@@ -96,7 +99,9 @@ func TestConnectionSurvivesLossOfEveryPath(t *testing.T) {
 	transfer(t, client, server, 100<<10)
 
 	must(t, b.host.Cut(nil, nil))
-	r.eventually("the direct path is back", func() bool { return a.tunnel.Probe(t.Context(), b.ID).Peer.Path == tunnel.Direct })
+	r.eventually("the direct path is back", func() bool {
+		return a.tunnel.Probe(t.Context(), b.ID).Peer.Path == tunnel.Direct
+	})
 	transfer(t, server, client, 100<<10)
 }
 

@@ -39,7 +39,9 @@ func Listen(addr netip.AddrPort, user User) (*net.UDPConn, error) {
 		return net.ListenUDP(network, net.UDPAddrFromAddrPort(addr))
 	}
 	config := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) error {
-		return setOption(raw, func(fd int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1) })
+		return setOption(raw, func(fd int) error {
+			return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1)
+		})
 	}}
 	packetConn, err := config.ListenPacket(context.Background(), network, addr.String())
 	if err != nil {
