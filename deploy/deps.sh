@@ -70,6 +70,8 @@ fi
 if [ "${1:-}" = bench ]; then
 	need nginx-light sh -c 'command -v nginx'
 	need caddy sh -c 'command -v caddy'
+	need iperf3 sh -c 'command -v iperf3'
+	need iputils-ping sh -c 'command -v ping'
 	need wrk sh -c 'command -v wrk'
 	need util-linux sh -c 'command -v taskset && command -v chrt'
 fi

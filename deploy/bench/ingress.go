@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"muster/deploy/e2e/cluster"
@@ -51,10 +50,8 @@ http://%s:%d {
 // ingressThroughput measures the ingress's requests per second relative to Caddy's, in alternating runs against the
 // same backend. wrk, the proxy and the backend share the machine's CPUs.
 func ingressThroughput(ctx context.Context, m *machine) (o outcome, err error) {
-	for _, tool := range []string{"nginx", "wrk", "caddy"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			return o, cannot("%s is missing: run deploy/deps.sh bench", tool)
-		}
+	if err := needPrograms("nginx", "wrk", "caddy"); err != nil {
+		return o, err
 	}
 	cfg := cluster.Config{Resources: plenty, Args: []string{
 		"--ingress", "--ingress-listen", "127.0.0.1",
@@ -108,11 +105,9 @@ func startCaddy(ctx context.Context, d *cluster.Daemon) (stop func(), err error)
 	if err := os.WriteFile(config, text, 0o600); err != nil {
 		return nil, err
 	}
-	caddy := exec.CommandContext(ctx, "caddy", "run", "--config", config)
+	caddy := sessionCommand(ctx, "caddy", "run", "--config", config)
 	caddy.Env = []string{"HOME=" + d.Dir}
-	// The kernel shares CPU time between sessions, and the ingress proxy has its own.
-	caddy.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	return func() { _, _ = caddy.Process.Kill(), caddy.Wait() }, caddy.Start() // the error only reports the kill
+	return func() { kill(caddy) }, caddy.Start()
 }
 
 var wrkRate = regexp.MustCompile(`Requests/sec:\s+([\d.]+)`)

@@ -181,6 +181,8 @@ type machine struct {
 	fleets  map[fleetCluster]fleetRun
 	chosen  []row
 	verbose bool
+
+	networkIdle *networkIdleUse // measured once for the network/idle-* rows
 }
 
 // describe returns the properties of this machine that affect the results.

@@ -9,8 +9,8 @@ import (
 func rows() []row {
 	var out []row
 	for _, group := range [][]row{
-		decideRows(), growRows(), runRows(), serviceRows(), surviveRows(), javaRows(), meshRows(), fleetRows(), rigRows(),
-		measureRows(), pageRows(),
+		decideRows(), growRows(), runRows(), networkRows(), serviceRows(), surviveRows(), javaRows(), meshRows(),
+		fleetRows(), rigRows(), measureRows(), pageRows(),
 	} {
 		out = append(out, group...)
 	}

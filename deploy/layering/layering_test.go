@@ -143,7 +143,7 @@ var mayImport = map[string][]string{
 	"cmd":              {"node", "p2p", "consensus", "isolate", "telemetry", "offers"},
 	"cmd/muster-shim":  {"isolate"},
 	"cmd/libmesos":     {"node/client", "offers/mesos"},
-	"deploy/bench":     {"node/client", "telemetry/replay", "deploy/bench/sim", "deploy/bench/fleet", "offers/mesos", "deploy/e2e/cluster", "deploy/e2e/hosts", "deploy/e2e/browser"},
+	"deploy/bench":     {"node/client", "node/network/netmap", "telemetry/replay", "deploy/bench/sim", "deploy/bench/fleet", "offers/mesos", "deploy/e2e/cluster", "deploy/e2e/hosts", "deploy/e2e/browser"},
 	"deploy":           {"node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/crash", "isolate/network/netns"},
 }
 

@@ -1,0 +1,15 @@
+// Upstream wireguard-go, the baseline of the network benchmarks. It has its own module so that muster does not depend
+// on it, and so that it is built with its own versions of its dependencies.
+module muster/deploy/bench/wireguard
+
+go 1.26
+
+tool golang.zx2c4.com/wireguard
+
+require (
+	golang.org/x/crypto v0.37.0 // indirect
+	golang.org/x/net v0.39.0 // indirect
+	golang.org/x/sys v0.32.0 // indirect
+	golang.zx2c4.com/wintun v0.0.0-20230126152724-0fa3db229ce2 // indirect
+	golang.zx2c4.com/wireguard v0.0.0-20261024220952-b3bc704ef0ee // indirect
+)
