@@ -303,7 +303,9 @@ func retry(t *testing.T, what string, request func() (response, error)) (r respo
 
 // reach waits until the peer's task gets a response from target.
 func (p peer) reach(target string) (response, error) {
-	return retry(p.at.t, p.name+" to reach "+target, func() (response, error) { return p.fetch(target, attemptTimeout) })
+	return retry(p.at.t, p.name+" to reach "+target, func() (response, error) {
+		return p.fetch(target, attemptTimeout)
+	})
 }
 
 // wiretap records the traffic between the sites.

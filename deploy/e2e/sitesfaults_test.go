@@ -223,7 +223,8 @@ func (c *company) upgrade(l *location, program string) {
 	c.settle()
 	await(c.t, l.name+" to replace its network processes", func() bool {
 		now := companions()
-		return len(now) == len(old) && !slices.ContainsFunc(now, func(pid int) bool { return slices.Contains(old, pid) })
+		isOld := func(pid int) bool { return slices.Contains(old, pid) }
+		return len(now) == len(old) && !slices.ContainsFunc(now, isOld)
 	})
 }
 

@@ -47,7 +47,7 @@ func (z *mesosZone) lookup(ctx context.Context, name string, x *mapIndex) (recor
 		return e, nil
 	}
 	// The map also takes precedence over a voter of an earlier release, whose addresses cannot be localized, and over a
-	// denial. After a restart of all daemons, the live records lack an agent's tasks until that agent has re-registered.
+	// denial. After a restart of all daemons, the live records lack an agent's tasks until it has re-registered.
 	if fromMap, known := x.mesosEntry(name); known && (fromMap.Exists || !current) {
 		fromMap.ValidFor = fallbackValidFor
 		return fromMap, nil
