@@ -32,8 +32,8 @@ const (
 	// certifySpreadEach staggers the first certificate requests in a large cluster, so that the leader can handle agent
 	// registrations first. The requests are spread over certifySpreadEach × cluster size.
 	certifySpreadEach = 20 * time.Millisecond
-	// maxCertifyPostponement is how long a new node waits for a leader that is busy admitting other nodes.
-	maxCertifyPostponement = 2 * time.Minute
+	// maxCertifyPostponement is how long a new node waits for a leader that is busy.
+	maxCertifyPostponement = 5 * time.Minute
 )
 
 // certificates provides the TLS certificate that the API ports present.

@@ -26,6 +26,9 @@ const (
 	// update takes time proportional to the cluster size, so the pause limits the share of the leader's CPU that one
 	// follower can use.
 	feedPauseEach = 50 * time.Microsecond
+	// surgeFeedPause is the minimum pause while many members are connecting. A starting node announces several records
+	// in quick succession, and the follower then has to verify only the last one.
+	surgeFeedPause = time.Second
 )
 
 var errFeedChanged = errors.New("the leader or the scope of the feed has changed")
@@ -57,7 +60,11 @@ func (m *Mesh) serveFeed(ctx context.Context, s host.Stream) {
 		if m.directory.Leader() != m.id.Peer || news && writeUpdate(s, u) != nil {
 			return
 		}
-		if u.Complete && !sleep(ctx, time.Duration(u.Size)*feedPauseEach) {
+		pause := time.Duration(u.Size) * feedPauseEach
+		if m.surge.active(time.Now()) {
+			pause = max(pause, surgeFeedPause)
+		}
+		if u.Complete && !sleep(ctx, pause) {
 			return
 		}
 		select {

@@ -151,7 +151,7 @@ func (m *Mesh) wanted(now time.Time) map[string]target {
 		case anyVoter:
 			// This connection is not urgent, because the voter that is already connected will report any new leader.
 			t.delay = 2*failoverTime + m.spread(reserveDialEach)
-			t.after = m.surge.leaderBusyUntil().Add(m.spread(reserveDialEach))
+			t.after = m.afterSurge()
 		default:
 			// No voter is connected. One is enough to learn who the leader is, so dial the voters one after another.
 			t.delay = m.spread(leaderDialEach) + time.Duration(rank)*host.DialTimeout

@@ -231,7 +231,8 @@ func (s *session) timeout(now time.Time) time.Duration {
 
 func (s *session) heartbeat(kind frameKind, now time.Time) frame {
 	f := frame{kind: kind, leads: s.m.leads(), needed: s.m.needs(s.id, s.peer), digest: s.m.directory.CoreDigest()}
-	f.legacy, f.busy = f.leads && s.m.legacyPeers(), f.leads && s.m.surge.active(now)
+	f.legacy = f.leads && s.m.legacyPeers()
+	f.busy = f.leads && (s.m.surge.active(now) || s.m.overloaded())
 	f.vouches = !f.leads && s.peer == s.m.directory.Leader() && s.m.vouching.Swap(false)
 	if f.needed {
 		s.neededAt = now
@@ -270,8 +271,8 @@ func (s *session) handleHeartbeat(f frame, now time.Time) error {
 		if f.legacy && s.peer == d.Leader() {
 			s.m.noteLegacy(now)
 		}
-		if f.busy && s.peer == d.Leader() {
-			s.m.surge.noteLeaderBusy(now.Add(s.timeout(now)))
+		if s.peer == d.Leader() && s.m.inCrowd() && (f.busy || s.m.overloaded()) {
+			s.m.surge.noteBusy(now.Add(s.m.heartbeatTTL(s.interval)))
 		}
 	}
 	if f.vouches {

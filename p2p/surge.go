@@ -1,17 +1,21 @@
 package p2p
 
 import (
+	"hash/maphash"
 	"sync"
 	"time"
 )
 
 // After a cold start, thousands of workers need the voters' CPUs to connect and register. The leader reports such a
-// surge in its heartbeats, and the workers that are already connected postpone whatever is not urgent.
+// surge, or any other overload, in its heartbeats. The workers that are already connected then postpone whatever is not
+// urgent.
 
 const (
 	// A surge is active while surgeConnections members have connected within surgeWindow.
 	surgeConnections = 32
 	surgeWindow      = 5 * time.Second
+	// A process whose timeouts are extended by more than overloadMargin counts as overloaded. See package lag.
+	overloadMargin = time.Second
 	// maxPostponement limits the wait, because members that keep reconnecting could make a surge last forever.
 	maxPostponement = 5 * time.Minute
 )
@@ -37,18 +41,30 @@ func (s *surge) active(now time.Time) bool {
 	return now.Sub(s.recent[s.oldest]) < surgeWindow
 }
 
-// noteLeaderBusy records that the leader has reported a surge, and until when that report is valid.
-func (s *surge) noteLeaderBusy(until time.Time) {
+// noteBusy records until when work that is not urgent should be postponed.
+func (s *surge) noteBusy(until time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.busyUntil = until
 }
 
-// LeaderBusy reports whether many members are connecting to the leader. Requests that can wait should be postponed.
-func (m *Mesh) LeaderBusy() bool { return time.Now().Before(m.surge.leaderBusyUntil()) }
-
-func (s *surge) leaderBusyUntil() time.Time {
+func (s *surge) until() time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.busyUntil
+}
+
+// overloaded reports whether this process has recently been short of CPU time.
+func (m *Mesh) overloaded() bool { return m.directory.Extend(0) > overloadMargin }
+
+// LeaderBusy reports whether the leader is overloaded or is admitting many members, or whether this worker of a large
+// cluster is overloaded itself. Requests that can wait should be postponed.
+func (m *Mesh) LeaderBusy() bool { return time.Now().Before(m.surge.until()) }
+
+// afterSurge returns the earliest time for a dial that can wait. Each surge draws a new random delay, so that the
+// workers whose dials it has interrupted are spread over the whole period again.
+func (m *Mesh) afterSurge() time.Time {
+	until := m.surge.until()
+	period := uint64(reserveDialEach) * uint64(max(1, m.directory.Size()))
+	return until.Add(time.Duration(maphash.Comparable(m.seed, until.UnixNano()) % period))
 }

@@ -19,6 +19,7 @@ func fleetRows() []row {
 	return []row{
 		fleetSeries{medium, fleet.Idle, fleet.CPUPercent}.row("idle-cpu-60", "%", 0.21).versusNomad(0.3),
 		fleetSeries{medium, fleet.Idle, fleet.MeanTraffic}.row("idle-traffic-60", "B/s", 660).versusNomad(660),
+		fleetSeries{medium, fleet.Idle, fleet.Traffic}.row("worker-traffic-60", "B/s", 163).versusNomad(163),
 		fleetSeries{medium, fleet.Restart, fleet.Seconds}.row("restart-60", "s", 12).versusNomad(6),
 		fleetSeries{medium, fleet.Starve, fleet.Seconds}.row("starved-60", "s", 30),
 		fleetSeries{large, fleet.Join, fleet.Seconds}.row("join-250", "s", 180),

@@ -1,6 +1,8 @@
 package link
 
 import (
+	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -46,7 +48,11 @@ func (f *HeartbeatFilter) Send(m *protocol.AgentToMaster) error {
 // HeartbeatRepeater is the leader's end. It is a Port that wraps the master's port for agents.
 type HeartbeatRepeater struct {
 	Port[*protocol.AgentToMaster, *protocol.MasterToAgent]
-	links sync.Map // the latest *repeatingLink of each peer
+
+	mu sync.Mutex
+	// links holds all open links of each peer, because a link that the agent has abandoned can arrive after its
+	// successor. The slices are never modified.
+	links map[string][]*repeatingLink
 }
 
 // Open accepts an agent's link.
@@ -58,25 +64,34 @@ func (r *HeartbeatRepeater) Open(
 	if err != nil {
 		return 0, nil, err
 	}
-	l.up, l.forget = up, func() { r.links.CompareAndDelete(peer, l) }
-	r.links.Store(peer, l)
+	l.up, l.forget = up, func() { r.remove(peer, l) }
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.links == nil {
+		r.links = map[string][]*repeatingLink{}
+	}
+	r.links[peer] = append(slices.Clone(r.links[peer]), l)
 	return term, l, nil
 }
 
+func (r *HeartbeatRepeater) remove(peer string, l *repeatingLink) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.links[peer] = slices.DeleteFunc(slices.Clone(r.links[peer]), func(o *repeatingLink) bool { return o == l })
+	if len(r.links[peer]) == 0 {
+		delete(r.links, peer)
+	}
+}
+
 // Repeat passes the latest heartbeat on a peer's link to the master again. It does nothing if there is none.
-func (r *HeartbeatRepeater) Repeat(peer string) error {
-	found, ok := r.links.Load(peer)
-	if !ok {
-		return nil
+func (r *HeartbeatRepeater) Repeat(peer string) (err error) {
+	r.mu.Lock()
+	links := r.links[peer]
+	r.mu.Unlock()
+	for _, l := range links {
+		err = errors.Join(err, l.repeat())
 	}
-	l := found.(*repeatingLink)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.last == nil {
-		return nil
-	}
-	l.down.enable()
-	return l.up.Receive(l.last)
+	return err
 }
 
 // repeatingLink is a Receiver that remembers the latest heartbeat.
@@ -96,6 +111,16 @@ func (l *repeatingLink) Receive(m *protocol.AgentToMaster) error {
 		l.last = m
 	}
 	return l.up.Receive(m)
+}
+
+func (l *repeatingLink) repeat() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.last == nil {
+		return nil
+	}
+	l.down.enable()
+	return l.up.Receive(l.last)
 }
 
 func (l *repeatingLink) Closed(cause error) {

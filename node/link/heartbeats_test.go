@@ -76,6 +76,10 @@ func TestLeaderRepeatsTheLatestHeartbeatOfAnOpenLink(t *testing.T) {
 	check("repeat", r.Repeat("a"), 2, 2)
 	check("same response", master.down().Send(masterHeartbeat(5)), 2, 2)
 	check("changed response", master.down().Send(masterHeartbeat(6)), 2, 3)
+	_, abandoned, err := r.Open("a", &countingSender{})
+	check("abandoned link arrives late", err, 2, 3)
+	abandoned.Closed(ErrClosed)
+	check("repeat after the abandoned link", r.Repeat("a"), 3, 3)
 	l.Closed(ErrClosed)
-	check("repeat after closing", r.Repeat("a"), 2, 3)
+	check("repeat after closing", r.Repeat("a"), 3, 3)
 }
