@@ -14,7 +14,7 @@ import (
 	"muster/offers/resource"
 )
 
-// ID identifies a container. It is never reused on an agent, and is also used as a file name.
+// ID identifies a container. It is never reused for another task, and is also used as a file name.
 type ID string
 
 // Spec holds everything that a driver needs to run one container.
@@ -52,6 +52,10 @@ type Spec struct {
 	// Workload names the service or job that the container belongs to, or is "" if there is none. The image store
 	// retains that workload's images for its next start.
 	Workload string
+
+	// Restart makes Stepwise replace an earlier container with the same ID, which it kills first if necessary. The new
+	// one has the same images, addresses and fetched files, but not the earlier one's writes to its images.
+	Restart bool
 
 	// BeforeStart, if set, is called by Stepwise after the last step. An error prevents the start.
 	BeforeStart func() error

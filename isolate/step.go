@@ -44,9 +44,14 @@ func WithSteps(driver Driver, steps ...Step) *Stepwise {
 	return &Stepwise{Driver: driver, steps: steps}
 }
 
-// Start runs all steps and starts the container. A container that was already started is not prepared again.
+// Start runs all steps and starts the container. A container that was already started is not prepared again, unless
+// spec.Restart is set.
 func (s *Stepwise) Start(ctx context.Context, spec Spec) (Status, error) {
-	if status, err := s.Driver.Status(spec.ID); err == nil {
+	if spec.Restart {
+		if err := s.Driver.Destroy(ctx, spec.ID); err != nil && !errors.Is(err, ErrUnknownContainer) {
+			return Status{}, err
+		}
+	} else if status, err := s.Driver.Status(spec.ID); err == nil {
 		return status, nil
 	}
 	for _, step := range s.steps {

@@ -107,7 +107,7 @@ func (f *Fetcher) EvictAll() {
 // Prepare fetches the URIs of spec's command in order. A repeated call fetches them again. Errors name the URI, and
 // wrap isolate.ErrStart unless ctx was canceled.
 func (f *Fetcher) Prepare(ctx context.Context, spec *isolate.Spec) error {
-	if len(spec.Command.GetUris()) == 0 {
+	if len(spec.Command.GetUris()) == 0 || spec.Restart { // a restarted container finds the files in its sandbox
 		return nil
 	}
 	err := f.fetch(ctx, spec)

@@ -385,6 +385,20 @@ func (s *Store) releaseContainer(id isolate.ID) error {
 	return nil
 }
 
+// discardScratch removes a container's writable layers, but leaves its images in use.
+func (s *Store) discardScratch(id isolate.ID) error {
+	dir := isolate.ScratchDir(s.cfg.Dir, id)
+	if ok, err := exists(dir); !ok {
+		return err
+	}
+	aside := s.path("part", "left-"+uuid.NewString())
+	if err := os.Rename(dir, aside); err != nil {
+		return err
+	}
+	s.removals.Go(func() { s.removeScratch(aside) })
+	return nil
+}
+
 // removeScratch removes the directory of a released container. Removals run one at a time. Those still pending when the
 // store is closed are done by the next Open.
 func (s *Store) removeScratch(aside string) {

@@ -52,6 +52,11 @@ func (p *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	if err != nil {
 		return err
 	}
+	if spec.Restart {
+		if err := p.store.discardScratch(spec.ID); err != nil {
+			return err
+		}
+	}
 	spec.Container = w.container
 	n := 0
 	if w.root {

@@ -155,7 +155,7 @@ func TestStepAppliesImageConfig(t *testing.T) {
 		{Mode: mesos.Volume_RW.Enum(), ContainerPath: proto.String("other"), HostPath: proto.String("/x")},
 	}
 	given := proto.CloneOf(spec.Container)
-	again := *spec
+	again, restart := *spec, *spec
 	if err := step.Prepare(t.Context(), spec); err != nil {
 		t.Fatal(err)
 	}
@@ -176,6 +176,17 @@ func TestStepAppliesImageConfig(t *testing.T) {
 	again.Container.GetMesos().GetImage().Cached = proto.Bool(false)
 	if err := s.Step().Prepare(t.Context(), &again); err != nil || !slices.Equal(again.Root.Layers, root.Layers) {
 		t.Errorf("again: %+v %v", again.Root, err)
+	}
+	// A restart uses the same image too, but starts with an empty writable layer.
+	if err := os.WriteFile(filepath.Join(root.Scratch, "pid"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	restart.Restart = true
+	if err := s.Step().Prepare(t.Context(), &restart); err != nil || !slices.Equal(restart.Root.Layers, root.Layers) {
+		t.Fatalf("restart: %+v %v", restart.Root, err)
+	}
+	if left, err := os.ReadDir(restart.Root.Scratch); err != nil || len(left) > 0 {
+		t.Errorf("the writable layer after a restart has %v, %v, want nothing", left, err)
 	}
 	for range 2 {
 		if err := s.Step().Cleanup(t.Context(), "c1"); err != nil {

@@ -121,7 +121,7 @@ func (h containerDir) read() (*record, error) {
 	return r, nil
 }
 
-// write replaces the record. It syncs the file if CNI plugins may hold state that survives a reboot.
+// write replaces the record. It syncs the file if it is needed after a reboot.
 func (h containerDir) write(r *record) error {
 	if err := os.MkdirAll(string(h), 0o711); err != nil {
 		return err
@@ -136,10 +136,11 @@ func (h containerDir) write(r *record) error {
 	return durable.Swap(h.file("network.json"), body, 0o600)
 }
 
-// survivesReboot reports whether any of the record's state may outlive a reboot.
+// survivesReboot reports whether the record is needed after a reboot, to release the state of CNI plugins or to restart
+// the container at the same address.
 func (r *record) survivesReboot() bool {
 	for _, j := range r.Joined {
-		if j.Config != nil {
+		if j.Config != nil || j.Lease != nil && r.Done {
 			return true
 		}
 	}

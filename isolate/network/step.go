@@ -125,7 +125,11 @@ func (s *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	if r, err := h.read(); err == nil && r != nil && r.Done && r.Boot == s.boot && netns.Mounted(h.namespace()) {
 		return s.applyToSpec(spec, r, h)
 	}
-	if err := s.Cleanup(ctx, spec.ID); err != nil { // remove a partial setup, or one from before a reboot
+	cleanup := s.Cleanup
+	if spec.Restart {
+		cleanup = s.disconnect
+	}
+	if err := cleanup(ctx, spec.ID); err != nil { // remove a partial setup, or one from before a reboot
 		return err
 	}
 	r, err := s.plan(ctx, spec)
@@ -136,7 +140,7 @@ func (s *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 		// Use a new context, because the cancellation of ctx may be what caused the failure.
 		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), pluginTimeout)
 		defer cancel()
-		return errors.Join(err, s.Cleanup(undo, spec.ID))
+		return errors.Join(err, cleanup(undo, spec.ID))
 	}
 	return s.applyToSpec(spec, r, h)
 }
@@ -222,17 +226,32 @@ func (s *Step) applyToSpec(spec *isolate.Spec, r *record, h containerDir) error 
 	return nil
 }
 
-// Cleanup removes a container's network.
-func (s *Step) Cleanup(ctx context.Context, id isolate.ID) error {
+// detach detaches a container from the CNI networks in its record.
+func (s *Step) detach(ctx context.Context, id isolate.ID) error {
 	h := s.dirOf(id)
 	r, err := h.read()
 	if err != nil {
 		s.log.Warn("failed to read a container's network state; CNI plugin resources will not be released", "container_id", id, "err", err)
 	}
-	if r != nil {
-		if err := s.detachPlugins(ctx, id, r, h); err != nil {
-			return err
-		}
+	if r == nil {
+		return nil
+	}
+	return s.detachPlugins(ctx, id, r, h)
+}
+
+// disconnect is like Cleanup, but keeps the container's record and its lease, so that it gets the same address again.
+func (s *Step) disconnect(ctx context.Context, id isolate.ID) error {
+	if err := s.detach(ctx, id); err != nil {
+		return err
+	}
+	return netns.Release(s.dirOf(id).namespace())
+}
+
+// Cleanup removes a container's network.
+func (s *Step) Cleanup(ctx context.Context, id isolate.ID) error {
+	h := s.dirOf(id)
+	if err := s.detach(ctx, id); err != nil {
+		return err
 	}
 	if err := s.bridge.Release(string(id)); err != nil {
 		return err

@@ -278,6 +278,20 @@ func TestPartialNetworkIsRemoved(t *testing.T) {
 	}
 }
 
+func TestRestartAfterRebootKeepsAddress(t *testing.T) {
+	b := newBench(t)
+	want := address(b.prepare(b.spec("c", named(network.Name))))
+	b.prepare(b.spec("later", named(network.Name)))
+	b.must(netns.Release(filepath.Join(b.cfg.Dir, "c", "ns")))
+	b.edit(filepath.Join(b.cfg.Dir, "c", "network.json"), "Boot", "another")
+	b.Step = b.open()
+	spec := b.spec("c", named(network.Name))
+	spec.Restart = true
+	if n := b.prepare(spec); address(n) != want || !netns.Mounted(n.Namespace) {
+		t.Errorf("got address %s, want %s in a new namespace", address(n), want)
+	}
+}
+
 func (b *bench) edit(file, key string, value any) {
 	b.t.Helper()
 	body, err := os.ReadFile(file)
