@@ -31,6 +31,7 @@ var mayImport = map[string][]string{
 	"offers/cluster":     {"offers/acl", "offers/allocator", "offers/capability", "offers/constraints", "offers/mesos", "offers/operation", "offers/outbox", "offers/protocol", "offers/ratelimit", "offers/recent", "offers/registry", "offers/resource", "offers/task", "offers/timers", "offers/validate", "offers/view"},
 	"offers/mesos":       {},
 	"offers/resource":    {"offers/mesos"},
+	"offers/offline":     {"offers/mesos"},
 	"offers/acl":         {"offers/mesos"},
 	"offers/operation":   {"offers/mesos", "offers/resource"},
 	"offers/protocol":    {"offers/mesos"},
@@ -69,7 +70,7 @@ var mayImport = map[string][]string{
 	"telemetry/estimate": {},
 
 	"node":       {"offers", "consensus", "p2p", "isolate", "telemetry", "node"},
-	"node/agent": {"isolate", "telemetry", "offers/mesos", "offers/protocol", "offers/resource"},
+	"node/agent": {"isolate", "telemetry", "offers/mesos", "offers/offline", "offers/protocol", "offers/resource"},
 
 	"node/agent/agenttest":      {"offers/mesos", "offers/protocol", "offers/resource"},
 	"node/agent/apicontainer":   {"node/agent/checkpoint", "node/agent/loop", "node/agent/outputs", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/volume", "isolate", "offers/mesos", "offers/resource"},
@@ -83,13 +84,13 @@ var mayImport = map[string][]string{
 	"node/agent/operations":     {"node/agent/checkpoint", "node/agent/inventory", "node/agent/leader", "node/agent/loop", "node/agent/state", "node/agent/volume", "offers/mesos", "offers/protocol", "offers/resource"},
 	"node/agent/outputs":        {"node/agent/loop", "isolate"},
 	"node/agent/oversubscribe":  {"node/agent/agenttest", "node/agent/state", "isolate", "telemetry", "offers/mesos", "offers/protocol", "offers/resource"},
-	"node/agent/precheck":       {"node/agent/spec", "isolate", "offers/mesos", "node/frameworks/app", "node/frameworks/placement"}, // the last two imports are only for tests
+	"node/agent/precheck":       {"node/agent/spec", "isolate", "offers/mesos", "offers/offline", "node/frameworks/app", "node/frameworks/placement"}, // the last two imports are only for tests
 	"node/agent/sandbox":        {"node/agent/limitation", "node/agent/loop", "node/agent/volume", "isolate", "offers/mesos"},
 	"node/agent/spec":           {"node/agent/outputs", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/state":          {"node/agent/checkpoint", "node/agent/limitation", "node/agent/sandbox", "offers/mesos"},
 	"node/agent/supervise":      {"node/agent/loop", "node/agent/state", "isolate", "telemetry", "offers/mesos"},
 	"node/agent/verdict":        {"node/agent/spec", "isolate", "offers/mesos", "offers/resource"},
-	"node/agent/workload":       {"node/agent/checkpoint", "node/agent/checks", "node/agent/inventory", "node/agent/leader", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/verdict", "node/agent/volume", "isolate", "offers/mesos", "offers/protocol", "offers/resource"},
+	"node/agent/workload":       {"node/agent/checkpoint", "node/agent/checks", "node/agent/inventory", "node/agent/leader", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/verdict", "node/agent/volume", "isolate", "offers/mesos", "offers/offline", "offers/protocol", "offers/resource"},
 	"node/agent/volume":         {"isolate", "offers/mesos", "offers/resource"},
 
 	"node/snapshot":  {"isolate/durable", "offers/mesos"},
@@ -129,7 +130,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/placement":         {"node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/resource", "offers/task", "offers/validate"},
 	"node/frameworks/runner":            {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":     {"offers/acl", "offers/mesos", "offers/registry"},
-	"node/frameworks/services":          {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/network/netmap", "offers/acl", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
+	"node/frameworks/services":          {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/network/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers"},
 	"node/frameworks/services/marathon": {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/network/netmap", "offers/registry", "offers/resource", "offers/mesos"},
 	"node/frameworks/jobs":              {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
 	"node/frameworks/simulation":        {"node/frameworks", "offers"},

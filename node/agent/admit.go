@@ -141,7 +141,7 @@ func (a *Agent) validateTask(t *workload.Task, m *protocol.RunTask) *rejection {
 	if t.Claim, err = inventory.NewClaim(a.cfg.Dir, "task", info.GetResources()); err != nil {
 		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "%v", err)
 	}
-	return nil
+	return checkOfflinePolicy(t)
 }
 
 // checkCapacity returns a rejection unless the agent has enough resources for all the tasks, which share one executor.

@@ -92,6 +92,7 @@ type Agent struct {
 	draining      *drain // nil unless the agent is draining
 	purging       bool   // the agent was marked gone and is killing its tasks before discarding its ID
 
+	offline         offlineState
 	watchingVolumes bool // whether watchVolumes is running
 }
 
@@ -111,7 +112,7 @@ func New(cfg Config, driver isolate.Driver, meter supervise.Meter, uplink leader
 	a := &Agent{
 		cfg: cfg, driver: driver, log: log,
 		incarnation: uuid.NewString(), started: time.Now(),
-		loop: loop.New(),
+		loop: loop.New(), offline: offlineState{pending: map[*workload.Task]struct{}{}},
 	}
 	lookup := cfg.lookup
 	if !*cfg.SwitchUser {
@@ -245,6 +246,7 @@ func (a *Agent) Receive(m *protocol.MasterToAgent) error {
 // handle dispatches a message from the leader.
 func (a *Agent) handle(m *protocol.MasterToAgent) {
 	a.saveTerm()
+	a.leaderResponded()
 	switch m := m.GetMessage().(type) {
 	case *protocol.MasterToAgent_Registered:
 		a.handleRegistered(m.Registered)
@@ -292,6 +294,9 @@ func (a *Agent) saveAgent() {
 	}
 	if a.draining != nil {
 		r.Drain, r.DrainStartNanoseconds = a.draining.config, proto.Int64(a.draining.began.UnixNano())
+	}
+	if a.offline.persisted {
+		r.OfflineNanoseconds = proto.Int64(a.offline.since.UnixNano())
 	}
 	a.journal.Append(nil, &checkpoint.Record{Record: &checkpoint.Record_Agent{Agent: r}})
 }

@@ -31,7 +31,7 @@ func (c commandRunner) TaskEnded(t *workload.Task) {
 func (c commandRunner) RecoverTask(t *workload.Task, rebooted bool) {
 	switch {
 	case rebooted:
-		c.finishAfterReboot(t)
+		c.recoverAfterReboot(t)
 	case t.HasBeen(mesos.TaskState_TASK_RUNNING) || t.HasBeen(mesos.TaskState_TASK_KILLING):
 		c.claimResources(t)
 		c.reattach(t)

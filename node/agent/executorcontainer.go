@@ -18,13 +18,22 @@ import (
 // startExecutor starts e's container in a job and calls started once it is running. If the container already exists, it
 // reattaches to it. own lists the volumes to chown to the executor's user.
 func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started func(s isolate.Status, measured bool)) {
+	restart := e.Down != nil
+	if restart {
+		e.BeginRestart()
+	}
 	e.Advance(workload.ExecutorStarting)
 	e.Size = e.RequiredSize()
 	a.published.PutExecutor(e.Key(), e.View())
-	e.Cancel = a.supervisor.Start(e.Framework.ID, a.work.ExecutorSpec(e), a.prepare(e.Launch.GetUser(), own), func(s isolate.Status, measured bool, err error) {
+	spec := a.work.ExecutorSpec(e)
+	spec.Restart = restart
+	e.Cancel = a.supervisor.Start(e.Framework.ID, spec, a.prepare(e.Launch.GetUser(), own), func(s isolate.Status, measured bool, err error) {
 		switch {
 		case e.Exited(): // the executor was declared exited while its container was starting
 			a.destroy(e.Supervised(), measured, e.Info().GetResources())
+		case err != nil && restart:
+			e.Advance(workload.ExecutorRunning)
+			a.executorStopped(e, isolate.Exit{Message: isolate.StartReason(err), Lost: true})
 		case err != nil:
 			if e.Stop == nil {
 				a.counts.LaunchFailures.Add(1)
@@ -44,7 +53,7 @@ func (a *Agent) executorAttached(e *workload.Executor, s isolate.Status, measure
 		if err != nil {
 			exit = isolate.Exit{Lost: true, Message: "its container is gone"}
 		}
-		a.executorExited(e, exit)
+		a.executorStopped(e, exit)
 	})
 	a.published.PutExecutor(e.Key(), e.View())
 }
@@ -120,6 +129,7 @@ func (a *Agent) executorExited(e *workload.Executor, exit isolate.Exit) {
 		e.Cancel(errKilled)
 	}
 	e.Advance(workload.ExecutorExited)
+	e.Down = nil
 	e.Status = verdict.WaitStatus(exit)
 	e.Control.Exited()
 	v := verdict.Executor{

@@ -27,7 +27,7 @@ func (p *pod) Run(t *workload.Task) {
 	}
 	t.Enter(workload.WaitingForExecutor)
 	p.a.published.PutTask(t.Key, p.a.work.View(t))
-	if p.e.State < workload.ExecutorStarting {
+	if p.e.State < workload.ExecutorStarting || p.e.Down != nil {
 		p.start()
 		return
 	}
@@ -123,7 +123,7 @@ func (p *pod) checkParentExit(then func()) {
 		exit, err := a.driver.Wait(ctx, id)
 		a.loop.Post(func() {
 			if err == nil {
-				a.executorExited(p.e, exit)
+				a.executorStopped(p.e, exit)
 			}
 			then()
 		})
@@ -140,6 +140,10 @@ func (p *pod) RecoverExecutor(rebooted bool) {
 	switch {
 	case p.e.Exited():
 		p.a.executorExitPersisted(p.e)
+	case rebooted && restartableExecutor(p.e, p.a.survivesReboot):
+		p.a.inventory.Take(p.e.Claim)
+		p.e.Advance(workload.ExecutorRunning)
+		p.e.Down = &isolate.Exit{Lost: true}
 	case rebooted:
 		p.a.terminateExecutor(p.e, verdict.MachineRestarted(), isolate.Exit{Lost: true})
 	case !p.e.Live():
@@ -153,8 +157,10 @@ func (p *pod) RecoverExecutor(rebooted bool) {
 	}
 }
 
-func (p *pod) RecoverTask(t *workload.Task, _ bool) {
-	if t.HasBeen(mesos.TaskState_TASK_RUNNING) || t.HasBeen(mesos.TaskState_TASK_KILLING) {
+func (p *pod) RecoverTask(t *workload.Task, rebooted bool) {
+	if rebooted && p.e.Down != nil {
+		p.a.recoverAfterReboot(t)
+	} else if t.HasBeen(mesos.TaskState_TASK_RUNNING) || t.HasBeen(mesos.TaskState_TASK_KILLING) {
 		p.a.claimResources(t)
 		p.a.reattach(t)
 	} else {

@@ -14,11 +14,12 @@ import (
 	"muster/node/agent/verdict"
 	"muster/node/agent/workload"
 	"muster/offers/mesos"
+	"muster/offers/offline"
 )
 
 // recover resumes from the journal. It reattaches to running tasks and destroys containers that belong to no task.
 // Tasks that were starting are started again, which reuses the container if the previous agent created it. After a
-// reboot, detected by a changed boot ID, no task is started again.
+// reboot, detected by a changed boot ID, no task is started again unless it has asked for offline restarts.
 func (a *Agent) recover() {
 	began, state := time.Now(), a.loaded
 	defer func() { a.counts.Recovery.Store(int64(time.Since(began))) }()
@@ -37,10 +38,15 @@ func (a *Agent) recover() {
 	}
 	a.containers.Recover(rebooted)
 	a.resumeDrain()
+	offlineSince := began
+	if state.Agent.OfflineNanoseconds != nil {
+		offlineSince, a.offline.persisted = clampToNow(state.Agent.GetOfflineNanoseconds()), true
+	}
+	a.goOffline(offlineSince)
 	a.operations.Next()
 	if state.Agent.GetBootId() != a.boot {
 		// Save the new boot ID only after the terminal updates of the previous boot's tasks, so that none of those
-		// tasks is restarted.
+		// tasks is mistaken for one of this boot.
 		a.saveAgent()
 	}
 	if len(a.work.Frameworks) > 0 {
@@ -73,6 +79,9 @@ func (a *Agent) restore(state *checkpoint.State) {
 			t.Enter(workload.Ended)
 		} else {
 			t.Claim = a.restoredClaim(t.Framework, t.Info().GetResources())
+			if rejected := checkOfflinePolicy(t); rejected != nil { // an earlier release accepted any label
+				a.log.Warn("ignoring the offline labels of a task", "task_id", t.Key.Task, "err", rejected.message)
+			}
 		}
 		a.published.PutTask(t.Key, a.work.View(t))
 	}
@@ -101,9 +110,15 @@ func (a *Agent) restoredTask(saved *checkpoint.Task, known map[string]*workload.
 			t.Container.Networks = s.GetContainerStatus().GetNetworkInfos()
 		}
 	}
+	if r := saved.Restarts; r != nil {
+		t.Restart.History = offline.Restarts{
+			Count: int(r.GetCount()), Time: time.Unix(0, r.GetTimeNanoseconds()), Cause: r.GetCause(),
+		}
+	}
 	if k := saved.Kill; k != nil {
 		t.Kill = &workload.Kill{Grace: time.Duration(k.GetGraceNanoseconds()), Completion: k.GetCompletionTime(),
-			Preempted: k.GetPreempted(), Unhealthy: k.GetUnhealthy(), Policy: k.GetKillPolicy(), Operator: k.Operator}
+			Preempted: k.GetPreempted(), Unhealthy: k.GetUnhealthy(), Policy: k.GetKillPolicy(), Operator: k.Operator,
+			Offline: k.GetOffline()}
 		delay := a.shutdownDelay(t, t.Kill)
 		t.Kill.At = clampToNow(k.GetTimeNanoseconds() - int64(delay)).Add(delay)
 	}

@@ -25,7 +25,9 @@ func (a *Agent) publishLink() {
 func (a *Agent) connected() {
 	a.saveTerm()
 	a.link.Connect()
-	if !a.purging {
+	if a.leaderResponded() {
+		a.registerWhenCurrent()
+	} else if !a.purging {
 		a.register()
 	}
 	a.publishLink()
@@ -33,6 +35,7 @@ func (a *Agent) connected() {
 
 func (a *Agent) disconnected() {
 	a.link.Disconnect()
+	a.goOffline(time.Now())
 	a.publishLink()
 }
 
@@ -166,6 +169,7 @@ func (a *Agent) handleRegistered(m *protocol.Registered) {
 	}
 	first := !a.link.Registered
 	a.link.Registered = true
+	a.goOnline()
 	a.log.Info("registered", "agent_id", a.work.AgentID, "term", a.savedTerm, "tasks", len(a.work.Tasks))
 	a.publishLink()
 	if first {
@@ -213,6 +217,7 @@ func (a *Agent) history(limit int) *protocol.History {
 func (a *Agent) handleRefused(m *protocol.Refused) {
 	a.link.Registered = false
 	a.link.Refused = m.GetMessage()
+	a.goOffline(time.Now())
 	if !m.GetGone() {
 		a.log.Error("leader rejected this agent", "agent_id", a.work.AgentID, "err", m.GetMessage())
 		a.publishLink()

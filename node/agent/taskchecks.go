@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"time"
+
 	"google.golang.org/protobuf/proto"
 
 	"muster/isolate/check"
@@ -12,6 +14,9 @@ import (
 // latest result is reported when the framework acknowledges again. The limit keeps a flapping task from filling the
 // disk.
 const maxPendingCheckUpdates = 16
+
+// maxAckDelay is the age of an unacknowledged update at which the agent suspects that its link has failed.
+const maxAckDelay = 500 * time.Millisecond
 
 // beginChecks runs t's checks until the task exits or is killed. It kills the task if a health check fails too often.
 func (a *Agent) beginChecks(t *workload.Task, resumed bool) {
@@ -25,11 +30,32 @@ func (a *Agent) beginChecks(t *workload.Task, resumed bool) {
 		if isHealthCheck && t.Checks.Why != "" {
 			a.log.Info("task is unhealthy", "framework_id", t.Key.Framework, "task_id", t.Key.Task, "why", t.Checks.Why)
 		}
-		a.reportChecks(t, about)
+		if isHealthCheck && a.restartIfUnhealthy(t) {
+			return
+		}
+		if a.leaderMayBeLost(t) {
+			t.Checks.Owed = about.Enum()
+			a.awaitLeader(t)
+		} else {
+			a.reportChecks(t, about)
+		}
 		if isHealthCheck && t.Checks.Fatal(t.Info()) {
 			a.kill(t, workload.Kill{Grace: a.gracePeriod(t, nil), Unhealthy: t.Checks.Why})
 		}
 	})
+}
+
+// leaderMayBeLost reports whether a restartable task's check result must wait for the leader. If results were queued
+// instead, the framework would later kill the task for failures that a restart has already cured.
+func (a *Agent) leaderMayBeLost(t *workload.Task) bool {
+	if !a.restartable(t) {
+		return false
+	}
+	if !a.link.Registered {
+		return true
+	}
+	return t.Acked < len(t.Updates) &&
+		time.Since(time.UnixMilli(int64(t.Updates[t.Acked].Status.GetTimestamp()*1000))) > maxAckDelay
 }
 
 // updateChecks starts or stops the checks that the agent runs on behalf of a custom executor, according to the state
@@ -77,7 +103,7 @@ func (a *Agent) reportChecks(t *workload.Task, reason mesos.TaskStatus_Reason) {
 
 // reportDeferredChecks sends the check results that reportChecks deferred, if any.
 func (a *Agent) reportDeferredChecks(t *workload.Task) {
-	if t.Checks.Owed != nil && t.Phase == workload.Running && t.Kill == nil {
+	if t.Checks.Owed != nil && t.Phase == workload.Running && t.Kill == nil && t.Restart.Unhealthy == "" {
 		a.reportChecks(t, *t.Checks.Owed)
 	}
 }

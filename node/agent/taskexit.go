@@ -21,6 +21,8 @@ func (a *Agent) finishTask(t *workload.Task, v verdict.Verdict) {
 	}
 	t.Enter(workload.Ended)
 	t.Kill.Stop()
+	t.Restart.Stop()
+	delete(a.offline.pending, t)
 	t.Checks.End()
 	if t.Limit != nil {
 		t.Limit.Stop()
@@ -40,10 +42,14 @@ func (a *Agent) finishTask(t *workload.Task, v verdict.Verdict) {
 	a.admitWaiting()
 }
 
-// neverStarted finishes a task that was killed before its container started.
+// neverStarted finishes a task that was killed before its container started or restarted.
 func (a *Agent) neverStarted(t *workload.Task) {
 	if t.Kill.Preempted != "" {
 		a.finishTask(t, verdict.Preempted(t.Framework.Info, t.Kill.Preempted))
+		return
+	}
+	if exit := t.Restart.Exit; exit != nil {
+		a.finishTask(t, t.Killed(exit.Message))
 		return
 	}
 	a.finishTask(t, verdict.ByAgent(mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH,
@@ -71,7 +77,7 @@ func (a *Agent) exited(t *workload.Task, exit isolate.Exit) {
 		a.finishTask(t, t.Killed(spec.Describe(exit)))
 		return
 	}
-	a.finishTask(t, verdict.OfExit(t.Info(), !t.Executor.IsCommandTask(), exit))
+	a.finishOrRestart(t, verdict.OfExit(t.Info(), !t.Executor.IsCommandTask(), exit))
 }
 
 // containerLost finishes a task whose exit status can no longer be determined.
@@ -80,7 +86,7 @@ func (a *Agent) containerLost(t *workload.Task, why string) {
 		a.finishTask(t, t.Killed("Command was killed"))
 		return
 	}
-	a.finishTask(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED,
+	a.finishOrRestart(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED,
 		"Exit status of the command is lost: "+why))
 }
 

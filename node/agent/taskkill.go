@@ -39,10 +39,11 @@ func (a *Agent) gracePeriod(t *workload.Task, override *mesos.KillPolicy) time.D
 }
 
 // shutdownDelay returns how long t keeps running between the kill decision and SIGTERM. There is no delay if the task's
-// resources are needed immediately, if it is unhealthy or has exceeded max_completion_time, or if a custom executor
+// resources are needed immediately, if it is unhealthy or has exceeded a time limit, or if a custom executor
 // runs it. The kill request can lengthen the task's own delay.
 func (a *Agent) shutdownDelay(t *workload.Task, k *workload.Kill) time.Duration {
-	if k.Grace == 0 || k.Completion || k.Preempted != "" || k.Unhealthy != "" || !t.Executor.AgentManaged() {
+	if k.Grace == 0 || k.Completion || k.Preempted != "" || k.Unhealthy != "" || k.Offline != "" ||
+		!t.Executor.AgentManaged() {
 		return 0
 	}
 	own, requested := t.Info().GetKillPolicy().GetShutdownDelay(), k.Policy.GetShutdownDelay()
@@ -76,6 +77,7 @@ func (a *Agent) persistKill(t *workload.Task, write func(func(error), ...*checkp
 		FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Info().GetTaskId(),
 		TimeNanoseconds: proto.Int64(k.At.UnixNano()), GraceNanoseconds: proto.Int64(int64(k.Grace)),
 		CompletionTime: proto.Bool(k.Completion), Preempted: &k.Preempted, Unhealthy: &k.Unhealthy, KillPolicy: k.Policy, Operator: k.Operator,
+		Offline: &k.Offline,
 	}}}
 	// Without the record, a restarted agent would report the task as failed instead of killed. A failing or hanging
 	// disk must not keep a task alive, so the kill proceeds even if the write does not succeed.
@@ -94,7 +96,7 @@ func (a *Agent) persistKill(t *workload.Task, write func(func(error), ...*checkp
 func (a *Agent) continueKill(t *workload.Task) {
 	crash.At(crash.KillWritten)
 	switch t.Phase {
-	case workload.WaitingForResources:
+	case workload.WaitingForResources, workload.WaitingForRestart:
 		a.neverStarted(t)
 	case workload.WaitingForExecutor, workload.Starting, workload.Running:
 		t.Executor.Runner.Kill(t)

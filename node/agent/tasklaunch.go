@@ -214,6 +214,10 @@ func (a *Agent) startDone(t *workload.Task, s isolate.Status, measured bool, err
 			return
 		}
 		a.counts.LaunchFailures.Add(1)
+		if t.Restart.Exit != nil {
+			a.restartFailed(t, err)
+			return
+		}
 		a.finishTask(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED,
 			"Failed to launch container: "+isolate.StartReason(err)))
 		return
@@ -226,6 +230,10 @@ func (a *Agent) startDone(t *workload.Task, s isolate.Status, measured bool, err
 func (a *Agent) attached(t *workload.Task, s isolate.Status, measured bool) {
 	t.Enter(workload.Running)
 	t.Container, t.Measured = s, measured
+	restarted := t.Restart.Exit != nil
+	if restarted {
+		a.recordRestart(t)
+	}
 	if t.Executor.AgentManaged() {
 		a.outputWatcher.Begun(a.taskOutputs(t))
 	}
@@ -240,7 +248,8 @@ func (a *Agent) attached(t *workload.Task, s isolate.Status, measured bool) {
 	}
 	a.published.PutTask(t.Key, a.work.View(t))
 	a.startCompletionTimer(t)
-	a.beginChecks(t, resumed)
+	a.beginChecks(t, resumed && !restarted)
+	a.reportRestarts(t)
 }
 
 // startCompletionTimer kills t when it has run for max_completion_time.

@@ -35,7 +35,7 @@ func (f *HeartbeatFilter) Send(m *protocol.AgentToMaster) error {
 	if m.GetRegister() != nil { // every link starts with a registration
 		f.last = nil
 	}
-	if beat := m.GetHeartbeat(); beat != nil {
+	if beat := m.GetHeartbeat(); beat != nil && !beat.GetProbe() {
 		repeated, interval := f.last != nil && proto.Equal(beat, f.last), time.Since(f.lastAt)
 		f.last, f.lastAt = beat, time.Now()
 		if repeated && f.Vouch(interval/2) {
@@ -107,7 +107,9 @@ type repeatingLink struct {
 func (l *repeatingLink) Receive(m *protocol.AgentToMaster) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if m.GetHeartbeat() != nil {
+	if m.GetHeartbeat().GetProbe() {
+		l.down.passNext()
+	} else if m.GetHeartbeat() != nil {
 		l.last = m
 	}
 	return l.up.Receive(m)
@@ -145,6 +147,13 @@ func (f *responseFilter) enable() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.enabled = true
+}
+
+// passNext lets the next response through even if it is a repetition.
+func (f *responseFilter) passNext() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.last = nil
 }
 
 func (f *responseFilter) Send(m *protocol.MasterToAgent) error {

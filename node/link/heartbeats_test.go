@@ -13,6 +13,12 @@ func agentHeartbeat(cpus float64) up {
 	return &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Heartbeat{Heartbeat: beat}}
 }
 
+func agentProbe() up {
+	m := agentHeartbeat(1)
+	m.GetHeartbeat().Probe = new(true)
+	return m
+}
+
 func masterHeartbeat(cpus float64) down {
 	beat := agentHeartbeat(cpus).GetHeartbeat()
 	return &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Heartbeat{Heartbeat: beat}}
@@ -34,6 +40,8 @@ func TestOnlyRepeatedHeartbeatsGoThroughTheMesh(t *testing.T) {
 		}{
 			{"first", agentHeartbeat(1), time.Second, "link"},
 			{"repeated", agentHeartbeat(1), time.Second, "mesh"},
+			{"probe", agentProbe(), time.Second, "link"},
+			{"repeated probe", agentProbe(), time.Second, "link"},
 			{"changed", agentHeartbeat(2), time.Second, "link"},
 			{"repeated, but the mesh is too slow", agentHeartbeat(2), 10 * time.Second, "link"},
 			{"registration", upward("v"), time.Second, "link"},
@@ -76,10 +84,13 @@ func TestLeaderRepeatsTheLatestHeartbeatOfAnOpenLink(t *testing.T) {
 	check("repeat", r.Repeat("a"), 2, 2)
 	check("same response", master.down().Send(masterHeartbeat(5)), 2, 2)
 	check("changed response", master.down().Send(masterHeartbeat(6)), 2, 3)
+	toAgent := master.down()
 	_, abandoned, err := r.Open("a", &countingSender{})
 	check("abandoned link arrives late", err, 2, 3)
 	abandoned.Closed(ErrClosed)
 	check("repeat after the abandoned link", r.Repeat("a"), 3, 3)
+	check("probe", l.Receive(agentProbe()), 4, 3)
+	check("same response to a probe", toAgent.Send(masterHeartbeat(6)), 4, 4)
 	l.Closed(ErrClosed)
-	check("repeat after closing", r.Repeat("a"), 3, 3)
+	check("repeat after closing", r.Repeat("a"), 4, 4)
 }

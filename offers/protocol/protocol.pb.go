@@ -860,6 +860,8 @@ type Heartbeat struct {
 	Lessons *Lessons `protobuf:"bytes,1,opt,name=lessons" json:"lessons,omitempty"`
 	// An agent sends the margin corrections that it has learned. The leader replies with those of all other agents.
 	MarginOffsets *Lessons `protobuf:"bytes,2,opt,name=margin_offsets,json=marginOffsets" json:"margin_offsets,omitempty"`
+	// The agent needs a response now, even if neither message differs from the previous one.
+	Probe         *bool `protobuf:"varint,3,opt,name=probe" json:"probe,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -906,6 +908,13 @@ func (x *Heartbeat) GetMarginOffsets() *Lessons {
 		return x.MarginOffsets
 	}
 	return nil
+}
+
+func (x *Heartbeat) GetProbe() bool {
+	if x != nil && x.Probe != nil {
+		return *x.Probe
+	}
+	return false
 }
 
 // Lessons holds the corrections by which nodes must widen the safety margins of their task usage predictions. The
@@ -4844,10 +4853,11 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\x05tasks\x18\x01 \x03(\v2\x0e.mesos.v1.TaskR\x05tasks\"7\n" +
 	"\aRefused\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x12\n" +
-	"\x04gone\x18\x02 \x01(\bR\x04gone\"\x86\x01\n" +
+	"\x04gone\x18\x02 \x01(\bR\x04gone\"\x9c\x01\n" +
 	"\tHeartbeat\x125\n" +
 	"\alessons\x18\x01 \x01(\v2\x1b.muster.protocol.v1.LessonsR\alessons\x12B\n" +
-	"\x0emargin_offsets\x18\x02 \x01(\v2\x1b.muster.protocol.v1.LessonsR\rmarginOffsets\"E\n" +
+	"\x0emargin_offsets\x18\x02 \x01(\v2\x1b.muster.protocol.v1.LessonsR\rmarginOffsets\x12\x14\n" +
+	"\x05probe\x18\x03 \x01(\bR\x05probe\"E\n" +
 	"\aLessons\x12\x14\n" +
 	"\x05nodes\x18\x01 \x01(\rR\x05nodes\x12\x12\n" +
 	"\x04cpus\x18\x02 \x01(\x01R\x04cpus\x12\x10\n" +

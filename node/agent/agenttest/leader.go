@@ -52,6 +52,11 @@ func (l *Leader) Answer() []*protocol.MasterToAgent {
 		switch m := l.Received[l.done].GetMessage().(type) {
 		case *protocol.AgentToMaster_Register:
 			out = append(out, l.register(m.Register))
+		case *protocol.AgentToMaster_Heartbeat:
+			if m.Heartbeat.GetProbe() {
+				beat := &protocol.MasterToAgent_Heartbeat{Heartbeat: &protocol.Heartbeat{}}
+				out = append(out, &protocol.MasterToAgent{Message: beat})
+			}
 		case *protocol.AgentToMaster_Update:
 			if l.Acks {
 				out = append(out, Ack(m.Update))

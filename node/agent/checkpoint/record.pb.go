@@ -48,6 +48,7 @@ type Record struct {
 	//	*Record_ExecutorChange
 	//	*Record_ExecutorForgotten
 	//	*Record_Lingering
+	//	*Record_Restarts
 	Record        isRecord_Record `protobuf_oneof:"record"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -252,6 +253,15 @@ func (x *Record) GetLingering() *Lingering {
 	return nil
 }
 
+func (x *Record) GetRestarts() *Restarts {
+	if x != nil {
+		if x, ok := x.Record.(*Record_Restarts); ok {
+			return x.Restarts
+		}
+	}
+	return nil
+}
+
 type isRecord_Record interface {
 	isRecord_Record()
 }
@@ -330,6 +340,10 @@ type Record_Lingering struct {
 	Lingering *Lingering `protobuf:"bytes,18,opt,name=lingering,oneof"`
 }
 
+type Record_Restarts struct {
+	Restarts *Restarts `protobuf:"bytes,23,opt,name=restarts,oneof"`
+}
+
 func (*Record_Agent) isRecord_Record() {}
 
 func (*Record_Framework) isRecord_Record() {}
@@ -366,6 +380,8 @@ func (*Record_ExecutorForgotten) isRecord_Record() {}
 
 func (*Record_Lingering) isRecord_Record() {}
 
+func (*Record_Restarts) isRecord_Record() {}
+
 // Agent replaces the stored state of the agent itself.
 type Agent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -378,8 +394,10 @@ type Agent struct {
 	// Set while an operator is draining the agent.
 	Drain                 *mesos.DrainConfig `protobuf:"bytes,4,opt,name=drain" json:"drain,omitempty"`
 	DrainStartNanoseconds *int64             `protobuf:"varint,5,opt,name=drain_start_nanoseconds,json=drainStartNanoseconds" json:"drain_start_nanoseconds,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// When the agent lost its leader. It is recorded only if a task must stop after some time without one.
+	OfflineNanoseconds *int64 `protobuf:"varint,6,opt,name=offline_nanoseconds,json=offlineNanoseconds" json:"offline_nanoseconds,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Agent) Reset() {
@@ -443,6 +461,13 @@ func (x *Agent) GetDrain() *mesos.DrainConfig {
 func (x *Agent) GetDrainStartNanoseconds() int64 {
 	if x != nil && x.DrainStartNanoseconds != nil {
 		return *x.DrainStartNanoseconds
+	}
+	return 0
+}
+
+func (x *Agent) GetOfflineNanoseconds() int64 {
+	if x != nil && x.OfflineNanoseconds != nil {
+		return *x.OfflineNanoseconds
 	}
 	return 0
 }
@@ -1062,7 +1087,9 @@ type Kill struct {
 	// The kill policy requested by the framework or by a drain. It is forwarded to the task's executor.
 	KillPolicy *mesos.KillPolicy `protobuf:"bytes,7,opt,name=kill_policy,json=killPolicy" json:"kill_policy,omitempty"`
 	// The principal of the operator who requested the kill, which may be "". Unset unless an operator requested it.
-	Operator      *string `protobuf:"bytes,9,opt,name=operator" json:"operator,omitempty"`
+	Operator *string `protobuf:"bytes,9,opt,name=operator" json:"operator,omitempty"`
+	// The reason for the kill, if the agent has had no leader for longer than the task allows.
+	Offline       *string `protobuf:"bytes,10,opt,name=offline" json:"offline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1160,6 +1187,91 @@ func (x *Kill) GetOperator() string {
 	return ""
 }
 
+func (x *Kill) GetOffline() string {
+	if x != nil && x.Offline != nil {
+		return *x.Offline
+	}
+	return ""
+}
+
+// Restarts summarizes the restarts of a task while the agent had no leader. It replaces the task's previous summary.
+type Restarts struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	FrameworkId *mesos.FrameworkID     `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
+	TaskId      *mesos.TaskID          `protobuf:"bytes,2,opt,name=task_id,json=taskId" json:"task_id,omitempty"`
+	Count       *uint32                `protobuf:"varint,3,opt,name=count" json:"count,omitempty"`
+	// When and why the task last stopped.
+	TimeNanoseconds *int64  `protobuf:"varint,4,opt,name=time_nanoseconds,json=timeNanoseconds" json:"time_nanoseconds,omitempty"`
+	Cause           *string `protobuf:"bytes,5,opt,name=cause" json:"cause,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Restarts) Reset() {
+	*x = Restarts{}
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Restarts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Restarts) ProtoMessage() {}
+
+func (x *Restarts) ProtoReflect() protoreflect.Message {
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Restarts.ProtoReflect.Descriptor instead.
+func (*Restarts) Descriptor() ([]byte, []int) {
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Restarts) GetFrameworkId() *mesos.FrameworkID {
+	if x != nil {
+		return x.FrameworkId
+	}
+	return nil
+}
+
+func (x *Restarts) GetTaskId() *mesos.TaskID {
+	if x != nil {
+		return x.TaskId
+	}
+	return nil
+}
+
+func (x *Restarts) GetCount() uint32 {
+	if x != nil && x.Count != nil {
+		return *x.Count
+	}
+	return 0
+}
+
+func (x *Restarts) GetTimeNanoseconds() int64 {
+	if x != nil && x.TimeNanoseconds != nil {
+		return *x.TimeNanoseconds
+	}
+	return 0
+}
+
+func (x *Restarts) GetCause() string {
+	if x != nil && x.Cause != nil {
+		return *x.Cause
+	}
+	return ""
+}
+
 // Shutdown records that a framework was removed. Its tasks are killed, and their updates will not be acknowledged.
 type Shutdown struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1170,7 +1282,7 @@ type Shutdown struct {
 
 func (x *Shutdown) Reset() {
 	*x = Shutdown{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[11]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1182,7 +1294,7 @@ func (x *Shutdown) String() string {
 func (*Shutdown) ProtoMessage() {}
 
 func (x *Shutdown) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[11]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1195,7 +1307,7 @@ func (x *Shutdown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shutdown.ProtoReflect.Descriptor instead.
 func (*Shutdown) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{11}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Shutdown) GetFrameworkId() *mesos.FrameworkID {
@@ -1216,7 +1328,7 @@ type Forget struct {
 
 func (x *Forget) Reset() {
 	*x = Forget{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[12]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1228,7 +1340,7 @@ func (x *Forget) String() string {
 func (*Forget) ProtoMessage() {}
 
 func (x *Forget) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[12]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1241,7 +1353,7 @@ func (x *Forget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forget.ProtoReflect.Descriptor instead.
 func (*Forget) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{12}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Forget) GetFrameworkId() *mesos.FrameworkID {
@@ -1274,7 +1386,7 @@ type Lingering struct {
 
 func (x *Lingering) Reset() {
 	*x = Lingering{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[13]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1286,7 +1398,7 @@ func (x *Lingering) String() string {
 func (*Lingering) ProtoMessage() {}
 
 func (x *Lingering) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[13]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1299,7 +1411,7 @@ func (x *Lingering) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lingering.ProtoReflect.Descriptor instead.
 func (*Lingering) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{13}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Lingering) GetContainerId() string {
@@ -1343,7 +1455,7 @@ type Container struct {
 
 func (x *Container) Reset() {
 	*x = Container{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[14]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1355,7 +1467,7 @@ func (x *Container) String() string {
 func (*Container) ProtoMessage() {}
 
 func (x *Container) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[14]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1368,7 +1480,7 @@ func (x *Container) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Container.ProtoReflect.Descriptor instead.
 func (*Container) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{14}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Container) GetContainerId() *mesos.ContainerID {
@@ -1438,7 +1550,7 @@ type ContainerEnded struct {
 
 func (x *ContainerEnded) Reset() {
 	*x = ContainerEnded{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[15]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1450,7 +1562,7 @@ func (x *ContainerEnded) String() string {
 func (*ContainerEnded) ProtoMessage() {}
 
 func (x *ContainerEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[15]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1463,7 +1575,7 @@ func (x *ContainerEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerEnded.ProtoReflect.Descriptor instead.
 func (*ContainerEnded) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{15}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ContainerEnded) GetContainerId() *mesos.ContainerID {
@@ -1490,7 +1602,7 @@ type ContainerRemoved struct {
 
 func (x *ContainerRemoved) Reset() {
 	*x = ContainerRemoved{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[16]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1502,7 +1614,7 @@ func (x *ContainerRemoved) String() string {
 func (*ContainerRemoved) ProtoMessage() {}
 
 func (x *ContainerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[16]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1515,7 +1627,7 @@ func (x *ContainerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerRemoved.ProtoReflect.Descriptor instead.
 func (*ContainerRemoved) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{16}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ContainerRemoved) GetContainerId() *mesos.ContainerID {
@@ -1529,7 +1641,8 @@ var File_node_agent_checkpoint_record_proto protoreflect.FileDescriptor
 
 const file_node_agent_checkpoint_record_proto_rawDesc = "" +
 	"\n" +
-	"\"node/agent/checkpoint/record.proto\x12\x14muster.checkpoint.v1\x1a\x11mesos/agent.proto\x1a\x17mesos/agent/agent.proto\x1a\x15mesos/container.proto\x1a\x15mesos/framework.proto\x1a\x0fmesos/ids.proto\x1a\x11mesos/offer.proto\x1a\x14mesos/resource.proto\x1a\x10mesos/task.proto\"\xdb\t\n" +
+	"\"node/agent/checkpoint/record.proto\x12\x14muster.checkpoint.v1\x1a\x11mesos/agent.proto\x1a\x17mesos/agent/agent.proto\x1a\x15mesos/container.proto\x1a\x15mesos/framework.proto\x1a\x0fmesos/ids.proto\x1a\x11mesos/offer.proto\x1a\x14mesos/resource.proto\x1a\x10mesos/task.proto\"\x99\n" +
+	"\n" +
 	"\x06Record\x123\n" +
 	"\x05agent\x18\x01 \x01(\v2\x1b.muster.checkpoint.v1.AgentH\x00R\x05agent\x127\n" +
 	"\tframework\x18\x02 \x01(\v2\x17.mesos.v1.FrameworkInfoH\x00R\tframework\x126\n" +
@@ -1548,14 +1661,16 @@ const file_node_agent_checkpoint_record_proto_rawDesc = "" +
 	"\x0fexecutor_launch\x18\x0f \x01(\v2$.muster.checkpoint.v1.ExecutorLaunchH\x00R\x0eexecutorLaunch\x12O\n" +
 	"\x0fexecutor_change\x18\x10 \x01(\v2$.muster.checkpoint.v1.ExecutorChangeH\x00R\x0eexecutorChange\x12X\n" +
 	"\x12executor_forgotten\x18\x11 \x01(\v2'.muster.checkpoint.v1.ExecutorForgottenH\x00R\x11executorForgotten\x12?\n" +
-	"\tlingering\x18\x12 \x01(\v2\x1f.muster.checkpoint.v1.LingeringH\x00R\tlingeringB\b\n" +
-	"\x06record\"\xc7\x01\n" +
+	"\tlingering\x18\x12 \x01(\v2\x1f.muster.checkpoint.v1.LingeringH\x00R\tlingering\x12<\n" +
+	"\brestarts\x18\x17 \x01(\v2\x1e.muster.checkpoint.v1.RestartsH\x00R\brestartsB\b\n" +
+	"\x06record\"\xf8\x01\n" +
 	"\x05Agent\x12,\n" +
 	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x17\n" +
 	"\aboot_id\x18\x03 \x01(\tR\x06bootId\x12+\n" +
 	"\x05drain\x18\x04 \x01(\v2\x15.mesos.v1.DrainConfigR\x05drain\x126\n" +
-	"\x17drain_start_nanoseconds\x18\x05 \x01(\x03R\x15drainStartNanoseconds\"f\n" +
+	"\x17drain_start_nanoseconds\x18\x05 \x01(\x03R\x15drainStartNanoseconds\x12/\n" +
+	"\x13offline_nanoseconds\x18\x06 \x01(\x03R\x12offlineNanoseconds\"f\n" +
 	"\tResources\x12&\n" +
 	"\x04made\x18\x01 \x03(\v2\x12.mesos.v1.ResourceR\x04made\x121\n" +
 	"\toperation\x18\x02 \x01(\v2\x13.mesos.v1.OperationR\toperation\";\n" +
@@ -1605,7 +1720,7 @@ const file_node_agent_checkpoint_record_proto_rawDesc = "" +
 	"\fAcknowledged\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12)\n" +
 	"\atask_id\x18\x02 \x01(\v2\x10.mesos.v1.TaskIDR\x06taskId\x12\x12\n" +
-	"\x04uuid\x18\x03 \x01(\fR\x04uuid\"\xfb\x02\n" +
+	"\x04uuid\x18\x03 \x01(\fR\x04uuid\"\x95\x03\n" +
 	"\x04Kill\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12)\n" +
 	"\atask_id\x18\x02 \x01(\v2\x10.mesos.v1.TaskIDR\x06taskId\x12)\n" +
@@ -1616,7 +1731,15 @@ const file_node_agent_checkpoint_record_proto_rawDesc = "" +
 	"\tunhealthy\x18\b \x01(\tR\tunhealthy\x125\n" +
 	"\vkill_policy\x18\a \x01(\v2\x14.mesos.v1.KillPolicyR\n" +
 	"killPolicy\x12\x1a\n" +
-	"\boperator\x18\t \x01(\tR\boperator\"D\n" +
+	"\boperator\x18\t \x01(\tR\boperator\x12\x18\n" +
+	"\aoffline\x18\n" +
+	" \x01(\tR\aoffline\"\xc6\x01\n" +
+	"\bRestarts\x128\n" +
+	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12)\n" +
+	"\atask_id\x18\x02 \x01(\v2\x10.mesos.v1.TaskIDR\x06taskId\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\rR\x05count\x12)\n" +
+	"\x10time_nanoseconds\x18\x04 \x01(\x03R\x0ftimeNanoseconds\x12\x14\n" +
+	"\x05cause\x18\x05 \x01(\tR\x05cause\"D\n" +
 	"\bShutdown\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\"m\n" +
 	"\x06Forget\x128\n" +
@@ -1656,7 +1779,7 @@ func file_node_agent_checkpoint_record_proto_rawDescGZIP() []byte {
 	return file_node_agent_checkpoint_record_proto_rawDescData
 }
 
-var file_node_agent_checkpoint_record_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_node_agent_checkpoint_record_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_node_agent_checkpoint_record_proto_goTypes = []any{
 	(*Record)(nil),                       // 0: muster.checkpoint.v1.Record
 	(*Agent)(nil),                        // 1: muster.checkpoint.v1.Agent
@@ -1669,92 +1792,96 @@ var file_node_agent_checkpoint_record_proto_goTypes = []any{
 	(*Update)(nil),                       // 8: muster.checkpoint.v1.Update
 	(*Acknowledged)(nil),                 // 9: muster.checkpoint.v1.Acknowledged
 	(*Kill)(nil),                         // 10: muster.checkpoint.v1.Kill
-	(*Shutdown)(nil),                     // 11: muster.checkpoint.v1.Shutdown
-	(*Forget)(nil),                       // 12: muster.checkpoint.v1.Forget
-	(*Lingering)(nil),                    // 13: muster.checkpoint.v1.Lingering
-	(*Container)(nil),                    // 14: muster.checkpoint.v1.Container
-	(*ContainerEnded)(nil),               // 15: muster.checkpoint.v1.ContainerEnded
-	(*ContainerRemoved)(nil),             // 16: muster.checkpoint.v1.ContainerRemoved
-	nil,                                  // 17: muster.checkpoint.v1.Container.LimitsEntry
-	(*mesos.FrameworkInfo)(nil),          // 18: mesos.v1.FrameworkInfo
-	(*mesos.Operation)(nil),              // 19: mesos.v1.Operation
-	(*mesos.AgentID)(nil),                // 20: mesos.v1.AgentID
-	(*mesos.DrainConfig)(nil),            // 21: mesos.v1.DrainConfig
-	(*mesos.Resource)(nil),               // 22: mesos.v1.Resource
-	(*mesos.FrameworkID)(nil),            // 23: mesos.v1.FrameworkID
-	(*mesos.TaskInfo)(nil),               // 24: mesos.v1.TaskInfo
-	(*mesos.ExecutorID)(nil),             // 25: mesos.v1.ExecutorID
-	(*mesos.ExecutorInfo)(nil),           // 26: mesos.v1.ExecutorInfo
-	(mesos.TaskState)(0),                 // 27: mesos.v1.TaskState
-	(mesos.TaskStatus_Reason)(0),         // 28: mesos.v1.TaskStatus.Reason
-	(*mesos.TaskStatus)(nil),             // 29: mesos.v1.TaskStatus
-	(*mesos.TaskID)(nil),                 // 30: mesos.v1.TaskID
-	(*mesos.KillPolicy)(nil),             // 31: mesos.v1.KillPolicy
-	(*mesos.ContainerID)(nil),            // 32: mesos.v1.ContainerID
-	(*mesos.CommandInfo)(nil),            // 33: mesos.v1.CommandInfo
-	(*mesos.ContainerInfo)(nil),          // 34: mesos.v1.ContainerInfo
-	(*agent.Response_WaitContainer)(nil), // 35: mesos.v1.agent.Response.WaitContainer
-	(*mesos.Value_Scalar)(nil),           // 36: mesos.v1.Value.Scalar
+	(*Restarts)(nil),                     // 11: muster.checkpoint.v1.Restarts
+	(*Shutdown)(nil),                     // 12: muster.checkpoint.v1.Shutdown
+	(*Forget)(nil),                       // 13: muster.checkpoint.v1.Forget
+	(*Lingering)(nil),                    // 14: muster.checkpoint.v1.Lingering
+	(*Container)(nil),                    // 15: muster.checkpoint.v1.Container
+	(*ContainerEnded)(nil),               // 16: muster.checkpoint.v1.ContainerEnded
+	(*ContainerRemoved)(nil),             // 17: muster.checkpoint.v1.ContainerRemoved
+	nil,                                  // 18: muster.checkpoint.v1.Container.LimitsEntry
+	(*mesos.FrameworkInfo)(nil),          // 19: mesos.v1.FrameworkInfo
+	(*mesos.Operation)(nil),              // 20: mesos.v1.Operation
+	(*mesos.AgentID)(nil),                // 21: mesos.v1.AgentID
+	(*mesos.DrainConfig)(nil),            // 22: mesos.v1.DrainConfig
+	(*mesos.Resource)(nil),               // 23: mesos.v1.Resource
+	(*mesos.FrameworkID)(nil),            // 24: mesos.v1.FrameworkID
+	(*mesos.TaskInfo)(nil),               // 25: mesos.v1.TaskInfo
+	(*mesos.ExecutorID)(nil),             // 26: mesos.v1.ExecutorID
+	(*mesos.ExecutorInfo)(nil),           // 27: mesos.v1.ExecutorInfo
+	(mesos.TaskState)(0),                 // 28: mesos.v1.TaskState
+	(mesos.TaskStatus_Reason)(0),         // 29: mesos.v1.TaskStatus.Reason
+	(*mesos.TaskStatus)(nil),             // 30: mesos.v1.TaskStatus
+	(*mesos.TaskID)(nil),                 // 31: mesos.v1.TaskID
+	(*mesos.KillPolicy)(nil),             // 32: mesos.v1.KillPolicy
+	(*mesos.ContainerID)(nil),            // 33: mesos.v1.ContainerID
+	(*mesos.CommandInfo)(nil),            // 34: mesos.v1.CommandInfo
+	(*mesos.ContainerInfo)(nil),          // 35: mesos.v1.ContainerInfo
+	(*agent.Response_WaitContainer)(nil), // 36: mesos.v1.agent.Response.WaitContainer
+	(*mesos.Value_Scalar)(nil),           // 37: mesos.v1.Value.Scalar
 }
 var file_node_agent_checkpoint_record_proto_depIdxs = []int32{
 	1,  // 0: muster.checkpoint.v1.Record.agent:type_name -> muster.checkpoint.v1.Agent
-	18, // 1: muster.checkpoint.v1.Record.framework:type_name -> mesos.v1.FrameworkInfo
+	19, // 1: muster.checkpoint.v1.Record.framework:type_name -> mesos.v1.FrameworkInfo
 	4,  // 2: muster.checkpoint.v1.Record.launch:type_name -> muster.checkpoint.v1.Launch
 	8,  // 3: muster.checkpoint.v1.Record.update:type_name -> muster.checkpoint.v1.Update
 	9,  // 4: muster.checkpoint.v1.Record.acknowledged:type_name -> muster.checkpoint.v1.Acknowledged
 	10, // 5: muster.checkpoint.v1.Record.kill:type_name -> muster.checkpoint.v1.Kill
-	11, // 6: muster.checkpoint.v1.Record.shutdown:type_name -> muster.checkpoint.v1.Shutdown
-	12, // 7: muster.checkpoint.v1.Record.forget:type_name -> muster.checkpoint.v1.Forget
+	12, // 6: muster.checkpoint.v1.Record.shutdown:type_name -> muster.checkpoint.v1.Shutdown
+	13, // 7: muster.checkpoint.v1.Record.forget:type_name -> muster.checkpoint.v1.Forget
 	2,  // 8: muster.checkpoint.v1.Record.resources:type_name -> muster.checkpoint.v1.Resources
-	19, // 9: muster.checkpoint.v1.Record.operation:type_name -> mesos.v1.Operation
+	20, // 9: muster.checkpoint.v1.Record.operation:type_name -> mesos.v1.Operation
 	3,  // 10: muster.checkpoint.v1.Record.operation_forgotten:type_name -> muster.checkpoint.v1.OperationForgotten
-	14, // 11: muster.checkpoint.v1.Record.container:type_name -> muster.checkpoint.v1.Container
-	15, // 12: muster.checkpoint.v1.Record.container_ended:type_name -> muster.checkpoint.v1.ContainerEnded
-	16, // 13: muster.checkpoint.v1.Record.container_removed:type_name -> muster.checkpoint.v1.ContainerRemoved
+	15, // 11: muster.checkpoint.v1.Record.container:type_name -> muster.checkpoint.v1.Container
+	16, // 12: muster.checkpoint.v1.Record.container_ended:type_name -> muster.checkpoint.v1.ContainerEnded
+	17, // 13: muster.checkpoint.v1.Record.container_removed:type_name -> muster.checkpoint.v1.ContainerRemoved
 	5,  // 14: muster.checkpoint.v1.Record.executor_launch:type_name -> muster.checkpoint.v1.ExecutorLaunch
 	6,  // 15: muster.checkpoint.v1.Record.executor_change:type_name -> muster.checkpoint.v1.ExecutorChange
 	7,  // 16: muster.checkpoint.v1.Record.executor_forgotten:type_name -> muster.checkpoint.v1.ExecutorForgotten
-	13, // 17: muster.checkpoint.v1.Record.lingering:type_name -> muster.checkpoint.v1.Lingering
-	20, // 18: muster.checkpoint.v1.Agent.agent_id:type_name -> mesos.v1.AgentID
-	21, // 19: muster.checkpoint.v1.Agent.drain:type_name -> mesos.v1.DrainConfig
-	22, // 20: muster.checkpoint.v1.Resources.made:type_name -> mesos.v1.Resource
-	19, // 21: muster.checkpoint.v1.Resources.operation:type_name -> mesos.v1.Operation
-	23, // 22: muster.checkpoint.v1.Launch.framework_id:type_name -> mesos.v1.FrameworkID
-	24, // 23: muster.checkpoint.v1.Launch.task:type_name -> mesos.v1.TaskInfo
-	25, // 24: muster.checkpoint.v1.Launch.executor_id:type_name -> mesos.v1.ExecutorID
-	23, // 25: muster.checkpoint.v1.ExecutorLaunch.framework_id:type_name -> mesos.v1.FrameworkID
-	26, // 26: muster.checkpoint.v1.ExecutorLaunch.info:type_name -> mesos.v1.ExecutorInfo
-	23, // 27: muster.checkpoint.v1.ExecutorChange.framework_id:type_name -> mesos.v1.FrameworkID
-	25, // 28: muster.checkpoint.v1.ExecutorChange.executor_id:type_name -> mesos.v1.ExecutorID
-	27, // 29: muster.checkpoint.v1.ExecutorChange.state:type_name -> mesos.v1.TaskState
-	28, // 30: muster.checkpoint.v1.ExecutorChange.reason:type_name -> mesos.v1.TaskStatus.Reason
-	23, // 31: muster.checkpoint.v1.ExecutorForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	25, // 32: muster.checkpoint.v1.ExecutorForgotten.executor_id:type_name -> mesos.v1.ExecutorID
-	23, // 33: muster.checkpoint.v1.Update.framework_id:type_name -> mesos.v1.FrameworkID
-	29, // 34: muster.checkpoint.v1.Update.status:type_name -> mesos.v1.TaskStatus
-	23, // 35: muster.checkpoint.v1.Acknowledged.framework_id:type_name -> mesos.v1.FrameworkID
-	30, // 36: muster.checkpoint.v1.Acknowledged.task_id:type_name -> mesos.v1.TaskID
-	23, // 37: muster.checkpoint.v1.Kill.framework_id:type_name -> mesos.v1.FrameworkID
-	30, // 38: muster.checkpoint.v1.Kill.task_id:type_name -> mesos.v1.TaskID
-	31, // 39: muster.checkpoint.v1.Kill.kill_policy:type_name -> mesos.v1.KillPolicy
-	23, // 40: muster.checkpoint.v1.Shutdown.framework_id:type_name -> mesos.v1.FrameworkID
-	23, // 41: muster.checkpoint.v1.Forget.framework_id:type_name -> mesos.v1.FrameworkID
-	30, // 42: muster.checkpoint.v1.Forget.task_id:type_name -> mesos.v1.TaskID
-	22, // 43: muster.checkpoint.v1.Lingering.resources:type_name -> mesos.v1.Resource
-	32, // 44: muster.checkpoint.v1.Container.container_id:type_name -> mesos.v1.ContainerID
-	33, // 45: muster.checkpoint.v1.Container.command:type_name -> mesos.v1.CommandInfo
-	34, // 46: muster.checkpoint.v1.Container.container:type_name -> mesos.v1.ContainerInfo
-	22, // 47: muster.checkpoint.v1.Container.resources:type_name -> mesos.v1.Resource
-	17, // 48: muster.checkpoint.v1.Container.limits:type_name -> muster.checkpoint.v1.Container.LimitsEntry
-	32, // 49: muster.checkpoint.v1.ContainerEnded.container_id:type_name -> mesos.v1.ContainerID
-	35, // 50: muster.checkpoint.v1.ContainerEnded.termination:type_name -> mesos.v1.agent.Response.WaitContainer
-	32, // 51: muster.checkpoint.v1.ContainerRemoved.container_id:type_name -> mesos.v1.ContainerID
-	36, // 52: muster.checkpoint.v1.Container.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	14, // 17: muster.checkpoint.v1.Record.lingering:type_name -> muster.checkpoint.v1.Lingering
+	11, // 18: muster.checkpoint.v1.Record.restarts:type_name -> muster.checkpoint.v1.Restarts
+	21, // 19: muster.checkpoint.v1.Agent.agent_id:type_name -> mesos.v1.AgentID
+	22, // 20: muster.checkpoint.v1.Agent.drain:type_name -> mesos.v1.DrainConfig
+	23, // 21: muster.checkpoint.v1.Resources.made:type_name -> mesos.v1.Resource
+	20, // 22: muster.checkpoint.v1.Resources.operation:type_name -> mesos.v1.Operation
+	24, // 23: muster.checkpoint.v1.Launch.framework_id:type_name -> mesos.v1.FrameworkID
+	25, // 24: muster.checkpoint.v1.Launch.task:type_name -> mesos.v1.TaskInfo
+	26, // 25: muster.checkpoint.v1.Launch.executor_id:type_name -> mesos.v1.ExecutorID
+	24, // 26: muster.checkpoint.v1.ExecutorLaunch.framework_id:type_name -> mesos.v1.FrameworkID
+	27, // 27: muster.checkpoint.v1.ExecutorLaunch.info:type_name -> mesos.v1.ExecutorInfo
+	24, // 28: muster.checkpoint.v1.ExecutorChange.framework_id:type_name -> mesos.v1.FrameworkID
+	26, // 29: muster.checkpoint.v1.ExecutorChange.executor_id:type_name -> mesos.v1.ExecutorID
+	28, // 30: muster.checkpoint.v1.ExecutorChange.state:type_name -> mesos.v1.TaskState
+	29, // 31: muster.checkpoint.v1.ExecutorChange.reason:type_name -> mesos.v1.TaskStatus.Reason
+	24, // 32: muster.checkpoint.v1.ExecutorForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	26, // 33: muster.checkpoint.v1.ExecutorForgotten.executor_id:type_name -> mesos.v1.ExecutorID
+	24, // 34: muster.checkpoint.v1.Update.framework_id:type_name -> mesos.v1.FrameworkID
+	30, // 35: muster.checkpoint.v1.Update.status:type_name -> mesos.v1.TaskStatus
+	24, // 36: muster.checkpoint.v1.Acknowledged.framework_id:type_name -> mesos.v1.FrameworkID
+	31, // 37: muster.checkpoint.v1.Acknowledged.task_id:type_name -> mesos.v1.TaskID
+	24, // 38: muster.checkpoint.v1.Kill.framework_id:type_name -> mesos.v1.FrameworkID
+	31, // 39: muster.checkpoint.v1.Kill.task_id:type_name -> mesos.v1.TaskID
+	32, // 40: muster.checkpoint.v1.Kill.kill_policy:type_name -> mesos.v1.KillPolicy
+	24, // 41: muster.checkpoint.v1.Restarts.framework_id:type_name -> mesos.v1.FrameworkID
+	31, // 42: muster.checkpoint.v1.Restarts.task_id:type_name -> mesos.v1.TaskID
+	24, // 43: muster.checkpoint.v1.Shutdown.framework_id:type_name -> mesos.v1.FrameworkID
+	24, // 44: muster.checkpoint.v1.Forget.framework_id:type_name -> mesos.v1.FrameworkID
+	31, // 45: muster.checkpoint.v1.Forget.task_id:type_name -> mesos.v1.TaskID
+	23, // 46: muster.checkpoint.v1.Lingering.resources:type_name -> mesos.v1.Resource
+	33, // 47: muster.checkpoint.v1.Container.container_id:type_name -> mesos.v1.ContainerID
+	34, // 48: muster.checkpoint.v1.Container.command:type_name -> mesos.v1.CommandInfo
+	35, // 49: muster.checkpoint.v1.Container.container:type_name -> mesos.v1.ContainerInfo
+	23, // 50: muster.checkpoint.v1.Container.resources:type_name -> mesos.v1.Resource
+	18, // 51: muster.checkpoint.v1.Container.limits:type_name -> muster.checkpoint.v1.Container.LimitsEntry
+	33, // 52: muster.checkpoint.v1.ContainerEnded.container_id:type_name -> mesos.v1.ContainerID
+	36, // 53: muster.checkpoint.v1.ContainerEnded.termination:type_name -> mesos.v1.agent.Response.WaitContainer
+	33, // 54: muster.checkpoint.v1.ContainerRemoved.container_id:type_name -> mesos.v1.ContainerID
+	37, // 55: muster.checkpoint.v1.Container.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
+	56, // [56:56] is the sub-list for method output_type
+	56, // [56:56] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_node_agent_checkpoint_record_proto_init() }
@@ -1781,6 +1908,7 @@ func file_node_agent_checkpoint_record_proto_init() {
 		(*Record_ExecutorChange)(nil),
 		(*Record_ExecutorForgotten)(nil),
 		(*Record_Lingering)(nil),
+		(*Record_Restarts)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1788,7 +1916,7 @@ func file_node_agent_checkpoint_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_agent_checkpoint_record_proto_rawDesc), len(file_node_agent_checkpoint_record_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -39,11 +39,12 @@ type Framework struct {
 
 // Task is the checkpointed state of a launched task.
 type Task struct {
-	Launch  *Launch
-	Kill    *Kill               // nil if no kill was requested
-	Updates []*mesos.TaskStatus // acknowledged and pending updates, oldest first
-	Acked   int                 // number of acknowledged entries in Updates
-	order   uint64
+	Launch   *Launch
+	Kill     *Kill               // nil if no kill was requested
+	Restarts *Restarts           // nil if the agent has never restarted the task
+	Updates  []*mesos.TaskStatus // acknowledged and pending updates, oldest first
+	Acked    int                 // number of acknowledged entries in Updates
+	order    uint64
 }
 
 // State returns the task's latest state.
@@ -84,6 +85,10 @@ func (s *State) Apply(r *Record) {
 	case *Record_Kill:
 		if t := s.Tasks[Key{r.Kill.GetFrameworkId().GetValue(), r.Kill.GetTaskId().GetValue()}]; t != nil {
 			t.Kill = r.Kill
+		}
+	case *Record_Restarts:
+		if t := s.Tasks[Key{r.Restarts.GetFrameworkId().GetValue(), r.Restarts.GetTaskId().GetValue()}]; t != nil {
+			t.Restarts = r.Restarts
 		}
 	case *Record_Shutdown:
 		if f := s.Frameworks[r.Shutdown.GetFrameworkId().GetValue()]; f != nil {
@@ -285,6 +290,9 @@ func (t *Task) records() []*Record {
 	rs := []*Record{{Record: &Record_Launch{t.Launch}}}
 	if t.Kill != nil {
 		rs = append(rs, &Record{Record: &Record_Kill{t.Kill}})
+	}
+	if t.Restarts != nil {
+		rs = append(rs, &Record{Record: &Record_Restarts{t.Restarts}})
 	}
 	for _, u := range t.Updates {
 		rs = append(rs, &Record{Record: &Record_Update{&Update{FrameworkId: fid, Status: u}}})

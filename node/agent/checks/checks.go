@@ -112,6 +112,9 @@ func (c *Checks) observeGrace(task *mesos.TaskInfo, n int, why string) bool {
 	return true
 }
 
+// Failing reports whether a health check has reached its limit of consecutive failures.
+func (c *Checks) Failing() bool { return c.verdict.Fatal }
+
 // Fatal reports whether the agent must kill the task because of the last health verdict.
 func (c *Checks) Fatal(task *mesos.TaskInfo) bool {
 	return c.verdict.Fatal && !task.GetHealthCheck().GetLeaveRunning()

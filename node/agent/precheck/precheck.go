@@ -11,6 +11,7 @@ import (
 	"muster/isolate/volume"
 	"muster/node/agent/spec"
 	"muster/offers/mesos"
+	"muster/offers/offline"
 )
 
 // Task reports why no agent could start a task or its custom executor.
@@ -21,6 +22,9 @@ func Task(t *mesos.TaskInfo) error {
 	}
 	if reason := spec.Unusable(command); reason != "" {
 		return errors.New(reason)
+	}
+	if _, err := offline.PolicyOf(t); err != nil {
+		return err
 	}
 	for _, uri := range command.GetUris() {
 		if err := fetch.Precheck(uri); err != nil {

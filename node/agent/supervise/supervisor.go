@@ -104,7 +104,7 @@ func (s *Supervisor) startIn(usual *loop.Pool, spec isolate.Spec, done func(isol
 // poolFor returns the pool in which to start spec. A container that may need downloads uses its owner's download pool,
 // so that it delays neither ordinary starts nor the downloads of other owners.
 func (s *Supervisor) poolFor(spec isolate.Spec, usual *loop.Pool) *loop.Pool {
-	if spec.Debug || len(spec.Command.GetUris()) == 0 && !HasImage(spec.Container) && !slices.ContainsFunc(spec.Container.GetVolumes(),
+	if spec.Debug || spec.Restart || len(spec.Command.GetUris()) == 0 && !HasImage(spec.Container) && !slices.ContainsFunc(spec.Container.GetVolumes(),
 		func(v *mesos.Volume) bool { return v.GetImage() != nil }) {
 		return usual
 	}
@@ -129,12 +129,15 @@ func (s *Supervisor) start(ctx context.Context, spec isolate.Spec, prepare func(
 		spec.BeforeStart = func() error { return s.VerifyVolumes(volumes) }
 		if err := spec.BeforeStart(); err != nil {
 			status, statusErr := s.driver.Status(spec.ID)
-			if statusErr != nil {
+			if statusErr != nil || spec.Restart {
 				return isolate.Status{}, false, err
 			}
 			// An earlier daemon started the container, so the container keeps its original mounts.
 			return status, s.measure(spec.ID, status, spec.Parent != ""), nil
 		}
+	}
+	if spec.Restart && s.meter != nil {
+		s.meter.Remove(string(spec.ID))
 	}
 	if err := prepare(&spec); err != nil {
 		return isolate.Status{}, false, err

@@ -24,6 +24,7 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 		Hidden:    w.Hidden,
 		Revocable: t.revocable(),
 		Workload:  t.workloadName(),
+		Restart:   t.Restart.Exit != nil,
 	}
 	if w.Host.SwitchUser {
 		s.User = t.Launch.GetUser()

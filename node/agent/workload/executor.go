@@ -59,8 +59,9 @@ type Executor struct {
 
 	// The remaining fields apply only to an executor that has its own container.
 	Launch    *checkpoint.ExecutorLaunch // nil for a command task
-	State     ExecutorState              // changed only by Advance
+	State     ExecutorState              // changed only by Advance and BeginRestart
 	Stop      *ExecutorStop              // nil while the executor accepts tasks
+	Down      *isolate.Exit              // the withheld exit of a pod's container that is waiting for a restart, or nil
 	Claim     *inventory.Claim
 	Container isolate.Status
 	Measured  bool
@@ -70,7 +71,7 @@ type Executor struct {
 	Status    int32                   // wait status after exit; -1 if unknown
 }
 
-// ExecutorState is a stage in an executor's life cycle. It only moves forward.
+// ExecutorState is a stage in an executor's life cycle. It only moves forward, unless a pod is restarted.
 type ExecutorState int
 
 const (
@@ -85,7 +86,10 @@ const (
 
 func (e *Executor) Advance(to ExecutorState) { e.State = max(e.State, to) }
 
-func (e *Executor) Running() bool { return e.State == ExecutorRunning }
+// BeginRestart prepares a pod whose container is down to be started again.
+func (e *Executor) BeginRestart() { e.State, e.Down = ExecutorStarting, nil }
+
+func (e *Executor) Running() bool { return e.State == ExecutorRunning && e.Down == nil }
 
 func (e *Executor) Exited() bool { return e.State >= ExecutorExited }
 

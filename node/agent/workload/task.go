@@ -20,6 +20,7 @@ import (
 	"muster/node/agent/verdict"
 	"muster/node/agent/volume"
 	"muster/offers/mesos"
+	"muster/offers/offline"
 	"muster/offers/protocol"
 )
 
@@ -32,6 +33,7 @@ const (
 	WaitingForExecutor               // the pod's container or the custom executor is not ready yet
 	Starting                         // a job is starting the container
 	Running                          // the container has started, or the task was sent to its executor
+	WaitingForRestart                // the container has stopped, and the agent is waiting for a leader or for its backoff
 	Ended                            // the task has a terminal status
 )
 
@@ -51,6 +53,8 @@ type Task struct {
 	Kill      *Kill
 	Limit     *time.Timer // fires at max_completion_time
 	Checks    checks.Checks
+	Offline   offline.Policy
+	Restart   Restart
 
 	// Refusal is true if the task was rejected and never started. Such a task is not checkpointed, so a restarted agent
 	// correctly reports it as unknown.
@@ -183,6 +187,23 @@ const (
 	maxUnacknowledgedBytes = 8 << 20
 )
 
+// Restart is the state of a task's restarts while the agent has no leader.
+type Restart struct {
+	History   offline.Restarts
+	Exit      *verdict.Verdict // the withheld verdict of the last run; nil unless a restart is due or in progress
+	ExitTime  time.Time
+	Unhealthy string        // the health check failure for which the container is being stopped, or ""
+	Delay     time.Duration // the current backoff
+	Timer     *time.Timer   // fires at the restart, or at the end of an unhealthy container's grace period
+}
+
+// Stop cancels the timer.
+func (r *Restart) Stop() {
+	if r.Timer != nil {
+		r.Timer.Stop()
+	}
+}
+
 // Kill describes a requested kill of a task and its progress.
 type Kill struct {
 	At              time.Time // when SIGTERM is due
@@ -190,6 +211,7 @@ type Kill struct {
 	Completion      bool              // the task exceeded its max_completion_time
 	Preempted       string            // reason for preemption; "" if the task was not preempted
 	Unhealthy       string            // health check failure that caused the kill, or ""
+	Offline         string            // how long the agent has had no leader, if that caused the kill
 	FailedGroupTask string            // ID of the task in its group whose failure caused the kill, or ""; not checkpointed
 	Operator        *string           // operator who requested the kill; nil if there was none
 	Policy          *mesos.KillPolicy // policy sent to the executor; nil means the task's own
@@ -219,6 +241,9 @@ func (t *Task) Killed(message string) verdict.Verdict {
 	}
 	if k.FailedGroupTask != "" {
 		v.Message += fmt.Sprintf("; it was killed because task '%s' of its group did not finish", k.FailedGroupTask)
+	}
+	if k.Offline != "" {
+		v.Message += "; it was killed because its " + k.Offline
 	}
 	if k.Operator != nil {
 		v.Message += strings.TrimSuffix("; it was killed by operator "+*k.Operator, " ")

@@ -34,6 +34,7 @@ func (w *Workload) Status(t *Task, state mesos.TaskState, source mesos.TaskStatu
 	if source == mesos.TaskStatus_SOURCE_EXECUTOR {
 		t.Checks.Describe(t.Info(), s)
 	}
+	t.Restart.History.AddTo(s)
 	return s
 }
 

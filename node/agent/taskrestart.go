@@ -1,0 +1,172 @@
+package agent
+
+import (
+	"syscall"
+	"time"
+
+	"muster/isolate"
+	"muster/node/agent/checkpoint"
+	"muster/node/agent/checks"
+	"muster/node/agent/verdict"
+	"muster/node/agent/workload"
+	"muster/offers/mesos"
+	"muster/offers/offline"
+)
+
+// The delay before a restart doubles from minRestartDelay to maxRestartDelay. It is reset when the task has run for
+// stableRunTime.
+const (
+	minRestartDelay = time.Second
+	maxRestartDelay = 30 * time.Second
+	stableRunTime   = time.Minute
+)
+
+// unhealthyWait is how long the agent must have had no leader before it restarts an unhealthy task that the framework
+// would otherwise replace. A failover must not restart all instances of a service whose database is down.
+const unhealthyWait = 10 * time.Second
+
+// restartable reports whether the agent may restart t while it has no leader. A task that has never run is excluded,
+// because its image and files may be incomplete.
+func (a *Agent) restartable(t *workload.Task) bool {
+	return t.Offline.Restart != "" && t.Phase != workload.Ended && t.Kill == nil &&
+		t.HasBeen(mesos.TaskState_TASK_RUNNING) && !t.Framework.Shutdown && t.Executor.Stop == nil &&
+		!t.Executor.Exited() && !a.purging && !a.cfg.Retired && !(a.link.Connected && a.link.Refused != "")
+}
+
+// finishOrRestart handles a container that has stopped without a kill request. If the task is restartable, v is
+// withheld: the task terminates with it when a leader responds, and is restarted if none does.
+func (a *Agent) finishOrRestart(t *workload.Task, v verdict.Verdict) {
+	r := &t.Restart
+	if r.Unhealthy != "" {
+		v = verdict.Verdict{
+			State: mesos.TaskState_TASK_KILLED, Source: mesos.TaskStatus_SOURCE_EXECUTOR, Healthy: new(false),
+			Message: v.Message + "; it was killed because its " + r.Unhealthy,
+		}
+	}
+	if !a.restartable(t) || v.State == mesos.TaskState_TASK_FINISHED && t.Offline.Restart != offline.RestartAlways {
+		a.finishTask(t, v)
+		return
+	}
+	if t.Phase == workload.Running && time.Since(t.Container.Started) >= stableRunTime {
+		r.Delay = 0
+	}
+	r.Stop()
+	r.Exit, r.ExitTime, r.Unhealthy = &v, time.Now(), ""
+	r.Delay = min(max(2*r.Delay, minRestartDelay), maxRestartDelay)
+	t.Enter(workload.WaitingForRestart)
+	t.Checks.End()
+	a.containers.EndWithin(t.ContainerPath())
+	a.published.PutTask(t.Key, a.work.View(t))
+	wait := leaderWait
+	if !a.link.Connected {
+		wait -= a.offlineFor()
+	}
+	r.Timer = a.loop.After(max(r.Delay, wait), func() { a.restartLocally(t) })
+	a.awaitLeader(t)
+}
+
+// restartLocally starts a task's container again, with the same ID and sandbox.
+func (a *Agent) restartLocally(t *workload.Task) {
+	if t.Phase != workload.WaitingForRestart || t.Kill != nil {
+		return
+	}
+	a.log.Warn("restarting task because the agent has no leader", "framework_id", t.Key.Framework,
+		"task_id", t.Key.Task, "cause", t.Restart.Exit.Message)
+	t.Checks = checks.Checks{}
+	t.Executor.Runner.Run(t)
+}
+
+// restartFailed schedules another attempt. The reason is not a launch failure, from which a framework may conclude that
+// the task has never written to its volumes.
+func (a *Agent) restartFailed(t *workload.Task, err error) {
+	a.finishOrRestart(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED,
+		"Failed to restart container: "+isolate.StartReason(err)))
+}
+
+// recordRestart counts a restart that has succeeded. The task's next status update reports it.
+func (a *Agent) recordRestart(t *workload.Task) {
+	r := &t.Restart
+	r.History = offline.Restarts{Count: r.History.Count + 1, Time: r.ExitTime, Cause: r.Exit.Message}
+	r.Exit = nil
+	record := &checkpoint.Restarts{
+		FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Info().GetTaskId(), Count: new(uint32(r.History.Count)),
+		TimeNanoseconds: new(r.History.Time.UnixNano()), Cause: new(r.History.Cause),
+	}
+	a.journal.Try(func(err error) { // a crash loop must not use up the journal's reserved space
+		if err != nil {
+			a.log.Warn("failed to checkpoint task restart", "framework_id", t.Key.Framework, "task_id", t.Key.Task,
+				"err", err)
+		}
+	}, &checkpoint.Record{Record: &checkpoint.Record_Restarts{Restarts: record}})
+}
+
+// reportRestarts arranges a status update if a running task has restarts that no update has reported.
+func (a *Agent) reportRestarts(t *workload.Task) {
+	if t.Restart.History.Count > offline.RestartsOf(t.Updates[len(t.Updates)-1].Status).Count {
+		t.Checks.Owed = mesos.TaskStatus_REASON_AGENT_DISCONNECTED.Enum()
+		a.awaitLeader(t)
+	}
+}
+
+// restartIfUnhealthy stops a task that has failed too many health checks while the agent has no leader, so that it is
+// restarted. It reports whether it did. Unlike a kill, this is not checkpointed: the next daemon sees the same failures.
+func (a *Agent) restartIfUnhealthy(t *workload.Task) bool {
+	if !t.Checks.Failing() || a.link.Connected || !a.restartable(t) ||
+		!t.Checks.Fatal(t.Info()) && a.offlineFor() < unhealthyWait {
+		return false
+	}
+	t.Checks.End()
+	t.Checks.Owed = nil
+	r := &t.Restart
+	r.Unhealthy = t.Checks.Why
+	a.supervisor.Signal(t.Supervised(), syscall.SIGTERM)
+	r.Timer = a.loop.After(a.gracePeriod(t, nil), func() {
+		if r.Unhealthy != "" && t.Phase == workload.Running {
+			a.supervisor.Signal(t.Supervised(), syscall.SIGKILL)
+		}
+	})
+	return true
+}
+
+// recoverAfterReboot restarts or terminates a task whose container was lost in a reboot.
+func (a *Agent) recoverAfterReboot(t *workload.Task) {
+	if !a.survivesReboot(t) {
+		a.finishAfterReboot(t)
+		return
+	}
+	a.claimResources(t)
+	a.finishOrRestart(t, verdict.MachineRestarted())
+}
+
+// survivesReboot reports whether t may be restarted after a reboot. A task with a time limit may not, because the time
+// that the machine was off is unknown.
+func (a *Agent) survivesReboot(t *workload.Task) bool {
+	return a.restartable(t) && t.Offline.StopAfter == 0 && a.inventory.Has(t.Claim.All) && a.inventory.Has(t.Executor.Claim.All)
+}
+
+// restartableExecutor reports whether e has live tasks and all of them satisfy ok.
+func restartableExecutor(e *workload.Executor, ok func(*workload.Task) bool) bool {
+	for _, t := range e.Tasks {
+		if t.Phase != workload.Ended && !ok(t) {
+			return false
+		}
+	}
+	return e.Live()
+}
+
+// executorStopped handles the exit of an executor's container. The exit of a pod whose tasks are all restartable is
+// withheld. Its tasks have died with it, and the first one to restart also restarts the pod's container.
+func (a *Agent) executorStopped(e *workload.Executor, exit isolate.Exit) {
+	if e.State != workload.ExecutorRunning || !restartableExecutor(e, a.restartable) {
+		a.executorExited(e, exit)
+		return
+	}
+	e.Down = &exit
+	a.published.PutExecutor(e.Key(), e.View())
+	for _, t := range e.Sorted() {
+		if t.Phase == workload.WaitingForExecutor {
+			a.finishOrRestart(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED,
+				mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, "The pod's container has stopped: "+exit.Message))
+		}
+	}
+}

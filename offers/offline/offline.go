@@ -1,0 +1,95 @@
+package offline
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	"muster/offers/mesos"
+)
+
+// These task labels tell an agent what to do with a task while the agent has no leader. They are labels, so that a
+// framework that uses Mesos's own message definitions can set them.
+const (
+	// RestartLabel is RestartAlways or RestartOnFailure.
+	RestartLabel = "MUSTER_OFFLINE_RESTART"
+	// StopLabel is the number of seconds without a leader after which the task is killed.
+	StopLabel = "MUSTER_OFFLINE_STOP_SECONDS"
+
+	RestartAlways    = "always"
+	RestartOnFailure = "on-failure" // a task that exits with status 0 is not restarted
+)
+
+// Policy is the parsed form of a task's offline labels. With the zero value the agent leaves the task alone.
+type Policy struct {
+	Restart   string // RestartAlways, RestartOnFailure or ""
+	StopAfter time.Duration
+}
+
+// PolicyOf returns the policy in the task's labels. If a value is invalid, it returns the zero policy and an error.
+func PolicyOf(t *mesos.TaskInfo) (Policy, error) {
+	var p Policy
+	for _, l := range t.GetLabels().GetLabels() {
+		switch key, value := l.GetKey(), l.GetValue(); key {
+		case RestartLabel:
+			if p.Restart = value; value != RestartAlways && value != RestartOnFailure {
+				return Policy{}, fmt.Errorf("label %s: got %q, expected %q or %q",
+					key, value, RestartAlways, RestartOnFailure)
+			}
+		case StopLabel:
+			seconds, err := strconv.ParseFloat(value, 64)
+			if err != nil || !(seconds > 0) { // the negated comparison also catches NaN
+				return Policy{}, fmt.Errorf("label %s: got %q, expected a positive number", key, value)
+			}
+			p.StopAfter = max(time.Duration(min(seconds, math.MaxInt32)*float64(time.Second)), 1)
+		}
+	}
+	return p, nil
+}
+
+// Restarts summarizes how often an agent has restarted a task while it had no leader.
+type Restarts struct {
+	Count int
+	Time  time.Time // when the task last stopped
+	Cause string    // why the task last stopped
+}
+
+// Status labels that carry Restarts.
+const (
+	restartCountLabel = "offline_restarts"
+	restartTimeLabel  = "offline_restart_time"
+	restartCauseLabel = "offline_restart_cause"
+)
+
+// AddTo adds r to a status, unless the task was never restarted.
+func (r Restarts) AddTo(s *mesos.TaskStatus) {
+	if r.Count == 0 {
+		return
+	}
+	s.Labels = &mesos.Labels{Labels: append(s.GetLabels().GetLabels(),
+		&mesos.Label{Key: new(restartCountLabel), Value: new(strconv.Itoa(r.Count))},
+		&mesos.Label{Key: new(restartTimeLabel), Value: new(r.Time.UTC().Format(time.RFC3339Nano))},
+		&mesos.Label{Key: new(restartCauseLabel), Value: &r.Cause},
+	)}
+}
+
+// RestartsOf returns the restarts that a status reports. A custom executor can send any labels, so an invalid one leaves
+// its field zero.
+func RestartsOf(s *mesos.TaskStatus) (r Restarts) {
+	for _, l := range s.GetLabels().GetLabels() {
+		switch l.GetKey() {
+		case restartCountLabel:
+			if n, err := strconv.ParseUint(l.GetValue(), 10, 31); err == nil {
+				r.Count = int(n)
+			}
+		case restartTimeLabel:
+			if at, err := time.Parse(time.RFC3339Nano, l.GetValue()); err == nil {
+				r.Time = at.UTC()
+			}
+		case restartCauseLabel:
+			r.Cause = l.GetValue()
+		}
+	}
+	return r
+}
