@@ -93,7 +93,7 @@ func showCommand() *cobra.Command {
 			out.Columns(slices.Concat([][]string{{"service", a.ID}}, commandRows(a), [][]string{
 				{"state", state(a) + why}, {"dns", dnsNames(a, name)}, {"resources", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},
 				{"versions", strings.Join(known.Versions[:min(5, len(known.Versions))], " ")},
-			}, networkRows(a)))
+			}, networkRows(a), offlineRows(a)))
 			out.Line("")
 			printTasks(out, *a.Tasks)
 			if len(volumes) > 0 {
@@ -102,6 +102,22 @@ func showCommand() *cobra.Command {
 			}
 		})
 	})
+}
+
+// offlineRows reports the restarts that nodes made while they had no leader, if there were any.
+func offlineRows(a *marathon.App) [][]string {
+	restarts := 0
+	for _, t := range *a.Tasks {
+		restarts += t.OfflineRestarts
+	}
+	if restarts == 0 {
+		return nil
+	}
+	text := output.Count(restarts, "restart")
+	if f := a.LastFailure; f != nil {
+		text += "; last failure on " + f.Host + ": " + f.Message
+	}
+	return [][]string{{"offline", text}}
 }
 
 // networkName returns a service's name in the cluster network, or "" if the network is not in use.

@@ -49,6 +49,7 @@ type App struct {
 	KillSelection         string          `json:"killSelection" enum:"YOUNGEST_FIRST OLDEST_FIRST"`
 	UpgradeStrategy       UpgradeStrategy `json:"upgradeStrategy"`
 	UnreachableStrategy   Unreachable     `json:"unreachableStrategy"`
+	Offline               Offline         `json:"offline,omitzero"` // a muster extension
 	TTY                   bool            `json:"tty,omitempty"`
 
 	Pod *Pod `json:"pod,omitempty"` // nil unless the service is a pod

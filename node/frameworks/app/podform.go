@@ -13,6 +13,7 @@ type PodForm struct {
 	Networks            []Network           `json:"networks"`
 	Expose              []Expose            `json:"expose,omitempty"`
 	AllowFrom           []string            `json:"allowFrom,omitempty"`
+	Offline             Offline             `json:"offline,omitzero"`
 	Scaling             Scaling             `json:"scaling"`
 	Scheduling          Scheduling          `json:"scheduling"`
 	ExecutorResources   Amounts             `json:"executorResources"`
@@ -91,6 +92,7 @@ func (f PodForm) app() *App {
 	a := &App{
 		ID: f.ID, User: f.User, Env: f.Environment, Secrets: f.Secrets, Labels: f.Labels, Role: f.Role,
 		Instances: f.Scaling.Instances, Networks: f.Networks, Expose: f.Expose, AllowFrom: f.AllowFrom,
+		Offline:        f.Offline,
 		BackoffSeconds: s.Backoff.Backoff, BackoffFactor: s.Backoff.BackoffFactor,
 		MaxLaunchDelaySeconds: s.Backoff.MaxLaunchDelay,
 		UpgradeStrategy:       s.Upgrade, KillSelection: s.KillSelection, UnreachableStrategy: s.UnreachableStrategy,
@@ -115,7 +117,7 @@ func (a *App) PodForm() PodForm {
 	f := PodForm{
 		ID: a.ID, Version: a.Version, User: a.User, Environment: a.Env, Secrets: a.Secrets, Labels: a.Labels,
 		Scaling: Scaling{"fixed", a.Instances}, Role: a.Role, Networks: a.Networks,
-		Expose: a.Expose, AllowFrom: a.AllowFrom,
+		Expose: a.Expose, AllowFrom: a.AllowFrom, Offline: a.Offline,
 		Containers: a.Pod.Containers, Volumes: a.Pod.Volumes, ExecutorResources: a.Pod.Executor,
 		LinuxInfo: a.Pod.LinuxInfo, LegacySharedCgroups: a.Pod.SharesCgroups(),
 	}

@@ -43,7 +43,7 @@ func (s *Scheduler) converge(now time.Time, sv *Service) {
 			sv.open, sv.missing = c.openSlots(sv)
 		}
 		sv.steady = len(c.outdated)+len(c.failing)+len(c.leaving)+len(c.stopping) == 0
-		sv.unready = sv.Active.Instances - sv.countReady(c.current)
+		sv.unready = sv.Active.Instances - sv.countReady(c.current) - c.countCutOff()
 	}
 	s.updateWaiting(now, sv)
 	s.armTimer(now, sv)
@@ -55,7 +55,8 @@ func (s *Scheduler) expire(now time.Time, sv *Service) {
 	if latest := now.Add(max(sv.Delay, minLaunchInterval)); sv.Until.After(latest) {
 		sv.Until = latest
 	}
-	for _, i := range sv.sortedInstances() {
+	instances := sv.sortedInstances()
+	for n, i := range instances {
 		if i.Unreachable.After(now) {
 			i.Unreachable = now
 		}
@@ -66,7 +67,8 @@ func (s *Scheduler) expire(now time.Time, sv *Service) {
 			// The kill cannot be confirmed while the agent is unreachable. The leader delivers the kill if the agent
 			// returns.
 			s.suspend(sv, i)
-		case i.Inactive(now, sv.Active) && !now.Before(expunge):
+		case i.Inactive(now, sv.Active) && !now.Before(expunge) && (i.Spare || sv.hasReadyTwin(instances, n)):
+			// An instance that has no ready replacement is kept, so that it continues if its agent returns.
 			s.deleteInstance(sv, i)
 			s.keepIndex(sv, i)
 		case i.Killed.IsZero() && i.Spare:
@@ -75,6 +77,20 @@ func (s *Scheduler) expire(now time.Time, sv *Service) {
 			s.kill(now, i)
 		}
 	}
+}
+
+// hasReadyTwin reports whether a ready instance has the same index as the n-th one. The list is sorted by index.
+func (sv *Service) hasReadyTwin(sorted []*Instance, n int) bool {
+	index := sorted[n].Index
+	for n > 0 && sorted[n-1].Index == index {
+		n--
+	}
+	for ; n < len(sorted) && sorted[n].Index == index; n++ {
+		if !sorted[n].Spare && sv.ready(sorted[n]) {
+			return true
+		}
+	}
+	return false
 }
 
 // bounds returns how many instances must stay ready while some are replaced, and how many may exist.
@@ -205,7 +221,7 @@ func (s *Scheduler) armTimer(now time.Time, sv *Service) {
 		return
 	}
 	var next time.Time
-	for _, t := range []time.Time{sv.Until, sv.capacityDeadline()} {
+	for _, t := range []time.Time{sv.Until, sv.capacityDeadline(), sv.cutOffDeadline()} {
 		if t.After(now) {
 			next = driver.Earliest(next, t)
 		}

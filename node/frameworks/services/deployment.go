@@ -210,7 +210,7 @@ func (s *Scheduler) stepDone(now time.Time, d *Deployment) bool {
 			if !sv.deleted() {
 				return false
 			}
-		case !sv.settled(now) && !s.maySkip(d, sv):
+		case !sv.settled(now) && !s.maySkip(d, sv) && !s.mayLeaveBehind(now, d, sv):
 			return false
 		}
 		d.waiting = (d.waiting + 1) % len(actions)

@@ -38,6 +38,8 @@ type Instance struct {
 	Unreachable time.Time `json:"unreachable,omitzero"` // when its agent was marked unreachable
 	Killed      time.Time `json:"killed,omitzero"`      // when the last KILL was sent; the task may still be running
 
+	Restarts int `json:"restarts,omitempty"` // restarts of an app's task by its agent while that had no leader
+
 	Healthy  *bool       `json:"healthy,omitempty"`  // nil until the first health check result
 	Since    time.Time   `json:"since,omitzero"`     // when Healthy last changed
 	Failing  bool        `json:"failing,omitempty"`  // health checks failed too often, so it is to be replaced
@@ -83,7 +85,7 @@ func (i *Instance) running() bool { return i.State == mesos.TaskState_TASK_RUNNI
 // Inactive reports whether the instance's agent has been unreachable for so long that the instance is replaced. That
 // never happens to an instance with volumes.
 func (i *Instance) Inactive(now time.Time, a *app.App) bool {
-	return i.expires(a) && !now.Before(i.Unreachable.Add(seconds(a.UnreachableStrategy.InactiveAfter)))
+	return i.expires(a) && !now.Before(i.Unreachable.Add(replaceAfter(a)))
 }
 
 func (i *Instance) expires(a *app.App) bool {
@@ -97,8 +99,8 @@ func (i *Instance) deadline(now time.Time, a *app.App) time.Time {
 	case !i.Killed.IsZero():
 		return i.Killed.Add(driver.RetryInterval)
 	case i.expires(a):
-		for _, after := range []float64{a.UnreachableStrategy.InactiveAfter, a.UnreachableStrategy.ExpungeAfter} {
-			if t := i.Unreachable.Add(seconds(after)); t.After(now) {
+		for _, after := range []time.Duration{replaceAfter(a), seconds(a.UnreachableStrategy.ExpungeAfter)} {
+			if t := i.Unreachable.Add(after); t.After(now) {
 				return t
 			}
 		}

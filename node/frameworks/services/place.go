@@ -41,32 +41,47 @@ func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 // its definition.
 func (s *Scheduler) placeService(now time.Time, sv *Service, b *placement.Batch, maxRefusals int) error {
 	defer s.quarantineOnPanic(sv)
-	var empty, occupied []*slot
+	var empty, occupied, cutOff []*slot
 	for _, sl := range sv.open {
 		switch {
 		case sl.dormant != nil && sl.dormant.resident():
 			if err := s.relaunch(now, sv, sl.dormant, b); err != nil {
 				return err
 			}
+		case sl.alive == 0 && sl.cutOff():
+			cutOff = append(cutOff, sl)
 		case sl.alive == 0:
 			empty = append(empty, sl)
 		default:
 			occupied = append(occupied, sl)
 		}
 	}
-	count := len(empty) + sv.missing + len(occupied)
-	if count == 0 {
+	if len(cutOff) > 0 {
+		r := s.request(now, sv, maxRefusals, true)
+		if err := s.fillSlots(now, sv, b, r, func() []*slot { return cutOff }); err != nil {
+			return err
+		}
+	}
+	if len(empty)+sv.missing+len(occupied) == 0 {
 		return nil
 	}
-	r := s.request(now, sv, maxRefusals)
+	return s.fillSlots(now, sv, b, s.request(now, sv, maxRefusals, false), func() []*slot {
+		for _, index := range sv.unusedIndexes(sv.missing) {
+			empty = append(empty, &slot{index: index})
+		}
+		return slices.Concat(empty, occupied)
+	})
+}
+
+// fillSlots starts a task in each slot until no offer is suitable. It lists the slots only if the first offer is.
+func (s *Scheduler) fillSlots(
+	now time.Time, sv *Service, b *placement.Batch, r *placement.Request, slots func() []*slot,
+) error {
 	o := b.Choose(r)
 	if o == nil {
 		return nil
 	}
-	for _, index := range sv.unusedIndexes(sv.missing) {
-		empty = append(empty, &slot{index: index})
-	}
-	for n, sl := range slices.Concat(empty, occupied) {
+	for n, sl := range slots() {
 		if n > 0 {
 			if o = b.Choose(r); o == nil {
 				break
@@ -83,18 +98,23 @@ func (s *Scheduler) placeService(now time.Time, sv *Service, b *placement.Batch,
 
 // request builds the placement request for a service. Constraints ignore instances that are being replaced, so that a
 // replacement can be placed on the same node as the instance that it replaces.
-func (s *Scheduler) request(now time.Time, sv *Service, maxRefusals int) *placement.Request {
+//
+// That does not apply to the replacement of an unreachable instance (forCutOff). In a service with one instance per
+// site it would take another site's place during an update, and the unreachable one would be killed when it returns.
+func (s *Scheduler) request(now time.Time, sv *Service, maxRefusals int, forCutOff bool) *placement.Request {
 	r := &placement.Request{
 		App: sv.Active, Nodes: s.agents, Failures: sv.failures, Since: sv.since,
 		Refusals: sv.refusals, MaxRefusals: maxRefusals, HomeRegion: s.policy.HomeRegion,
 	}
+	config := sv.Active.VersionInfo.LastConfigChange
 	for _, i := range sv.Instances {
 		switch {
 		case i.resident(): // the instance's volumes stay on the agent, even while no task runs
 			r.Add(i.Agent, s.constraintValues(sv, i))
+		case forCutOff && !i.cutOff() && !i.Spare && i.Agent != "" && (i.Dormant || i.Config != config):
+			r.Add(i.Agent, s.constraintValues(sv, i))
 		case i.Dormant || !i.Killed.IsZero():
-		case i.Failing || i.evacuation != driver.Stay || i.Inactive(now, sv.Active),
-			i.Config != sv.Active.VersionInfo.LastConfigChange:
+		case i.Failing || i.evacuation != driver.Stay || i.Inactive(now, sv.Active), i.Config != config:
 			r.Add(i.Agent, nil)
 		default:
 			r.Add(i.Agent, s.constraintValues(sv, i))
@@ -150,7 +170,8 @@ func (s *Scheduler) nextLaunch(sv *Service, index int, previous *Instance) *plac
 		launch = placement.NewInstance(sv.Active, placement.InstanceID(sv.id, s.driver.UUID()), 1)
 	}
 	launch.Env = map[string]string{IndexVariable: strconv.Itoa(index)}
-	launch.Labels = launch.Env
+	launch.Labels = maps.Clone(launch.Env)
+	addOfflineLabels(launch.Labels, sv.Active)
 	return launch
 }
 

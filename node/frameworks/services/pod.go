@@ -21,6 +21,8 @@ type Member struct {
 	Healthy *bool     `json:"healthy,omitempty"`
 	Since   time.Time `json:"since,omitzero"` // when State last changed
 	Message string    `json:"message,omitempty"`
+
+	Restarts int `json:"restarts,omitempty"` // restarts by its agent while that had no leader
 }
 
 // Terminated reports whether the container has ended.

@@ -51,9 +51,11 @@ func (s *Scheduler) quarantineOnPanic(sv *Service) {
 // maySkip reports whether a deployment may continue without a service, because the service is quarantined and nothing
 // in the later steps depends on it.
 func (s *Scheduler) maySkip(d *Deployment, sv *Service) bool {
-	if sv.problem == "" || sv.checked != sv.Active {
-		return false
-	}
+	return sv.problem != "" && sv.checked == sv.Active && !s.neededLater(d, sv)
+}
+
+// neededLater reports whether a service in a deployment's later steps depends on sv.
+func (s *Scheduler) neededLater(d *Deployment, sv *Service) bool {
 	var pending []vertex
 	for _, step := range d.Steps[d.Current+1:] {
 		for _, a := range step.Actions {
@@ -67,7 +69,7 @@ func (s *Scheduler) maySkip(d *Deployment, sv *Service) bool {
 			visited[v], pending = true, append(pending, graph.successors(v)...)
 		}
 	}
-	return !visited[vertex{sv.id, serviceVertex}]
+	return visited[vertex{sv.id, serviceVertex}]
 }
 
 // Problems returns the quarantined services and the stored entries that cannot be read, sorted by ID.

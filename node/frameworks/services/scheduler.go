@@ -70,7 +70,7 @@ type convergence struct {
 	open     []*slot // existing instance slots in which a task may start
 	missing  int     // number of new instance slots in which a task may start
 	steady   bool    // no instance is being replaced or stopped
-	unready  int     // number of slots without a ready instance; valid only if steady is true
+	unready  int     // number of reachable slots without a ready instance; valid only if steady is true
 	deferred int     // status updates since the last converge; see convergeSoon
 	timer    *timers.Timer
 

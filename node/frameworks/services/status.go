@@ -46,6 +46,7 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 	if i.Dormant {
 		s.resume(now, sv, i)
 	}
+	s.recordRestarts(sv, i, status)
 	if len(i.Members) > 0 {
 		status = s.mergeMemberStatus(now, sv, i, status)
 	}

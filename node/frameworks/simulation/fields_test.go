@@ -88,6 +88,7 @@ var appOptions = []option{
 		`"upgradeStrategy":{"minimumHealthCapacity":0.6,"maximumOverCapacity":0.5}`},
 	{`"unreachableStrategy":"disabled"`, `"unreachableStrategy":{"inactiveAfterSeconds":10,"expungeAfterSeconds":60}`,
 		`"unreachableStrategy":{"inactiveAfterSeconds":180,"expungeAfterSeconds":600}`},
+	{`"offline":{"restart":false}`, `"offline":{"stopAfterSeconds":15}`},
 	{`"tty":true`},
 }
 
@@ -113,6 +114,7 @@ var podOptions = []option{
 	{`"networks":[{"mode":"container/bridge"}]`, `"networks":[{"mode":"container","name":"net"}]`},
 	{`"executorResources":{"cpus":0.2,"mem":64,"disk":5}`},
 	{`"expose":[{"host":"pod.test","port":"ep"}]`, `"allowFrom":["/shop"]`},
+	{`"offline":{"restart":false}`, `"offline":{"stopAfterSeconds":15}`},
 	{`"scheduling":{"backoff":{"backoff":5,"backoffFactor":2,"maxLaunchDelay":60},"killSelection":"OLDEST_FIRST"}`},
 	{`"scheduling":{"upgrade":{"minimumHealthCapacity":0.5,"maximumOverCapacity":0}}`},
 	{`"scheduling":{"unreachableStrategy":{"inactiveAfterSeconds":10,"expungeAfterSeconds":60}}`},

@@ -54,6 +54,7 @@ type attempt struct {
 
 	reports     []report // latest status that the scheduler received for each task
 	wasLost     bool     // the task was reported as unreachable or unknown at some point
+	cutOff      bool     // the latest status says that its agent is unreachable or unknown
 	killed      bool     // the scheduler has decided to kill the task
 	killAllowed bool     // a user has requested the kill
 	finished    bool     // the task was reported as successful
@@ -94,6 +95,7 @@ func (w *world) recordUpdates(b *batch, each func(*attempt)) {
 		}
 		r.ready = r.ready || s.GetCheckStatus().GetHttp().GetStatusCode() != 0
 		a.wasLost = a.wasLost || r.state == mesos.TaskState_TASK_UNREACHABLE || r.state == mesos.TaskState_TASK_UNKNOWN
+		a.cutOff = s.GetState() == mesos.TaskState_TASK_UNREACHABLE || s.GetState() == mesos.TaskState_TASK_UNKNOWN
 		each(a)
 	}
 }

@@ -52,6 +52,7 @@ type node struct {
 	registered  bool
 	lastArrival time.Time // keeps messages in order when lag changes
 	resending   bool
+	connections int
 
 	partitioned bool
 	broken      bool // if set, every task fails during startup
@@ -86,6 +87,7 @@ func (n *node) send(m *protocol.AgentToMaster) {
 // disconnected reconnects the agent after its link has closed.
 func (n *node) disconnected() {
 	n.link, n.registered = 0, false
+	n.stopOverdueLater()
 	n.w.inTerm(n.w.jitter(), n.connect)
 }
 
@@ -105,6 +107,8 @@ func (n *node) connect() {
 		n.w.inTerm(resendInterval, n.connect)
 		return
 	}
+	n.leaderFound()
+	n.connections++
 	n.link = offers.Link(n.w.nextSerial())
 	n.w.input(offers.AgentConnected{Link: n.link, Peer: fmt.Sprint(n.name, "/", n.machine)})
 	n.send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: n.registration()}})
@@ -336,7 +340,10 @@ func (n *node) reboot() {
 	n.disconnect()
 	n.incarnation++
 	for _, p := range n.processes {
-		p.exit(mesos.TaskState_TASK_FAILED)
+		if p.policy().StopAfter > 0 {
+			p.exit(mesos.TaskState_TASK_FAILED)
+		}
+		p.stop(mesos.TaskState_TASK_FAILED)
 	}
 }
 

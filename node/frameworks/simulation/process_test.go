@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/mesos"
+	"muster/offers/offline"
 	"muster/offers/protocol"
 	"muster/offers/resource"
 )
@@ -35,6 +36,11 @@ type process struct {
 	started bool  // the process has reached TASK_RUNNING
 	healthy *bool // nil before the first check
 	checked bool  // its readiness check or general check has a result
+
+	generation int              // incremented when the process stops, which cancels its scheduled phases
+	withheld   *mesos.TaskState // how the process has exited, while it waits for a restart
+	restarts   int
+	unreported bool // the node has not reported the latest restart or check result
 }
 
 type task struct {
@@ -99,9 +105,9 @@ func (n *node) launch(m *protocol.RunTask) {
 
 // then schedules the process's next phase. The phase is skipped if the process's state changes first.
 func (p *process) then(d time.Duration, next func()) {
-	state := p.state
+	state, generation := p.state, p.generation
 	p.node.w.after(d, func() {
-		if p.state == state {
+		if p.state == state && p.generation == generation {
 			next()
 		}
 	})
@@ -121,6 +127,11 @@ func (p *process) start() {
 		p.exit(mesos.TaskState_TASK_FAILED)
 		return
 	}
+	p.behave()
+}
+
+// behave schedules the check results and the exit of a process that has started.
+func (p *process) behave() {
 	if p.hasHealthCheck || p.tasks[0].info.Check != nil {
 		p.then(checkTime, func() { p.check(p.does != "unhealthy") })
 	}
@@ -129,18 +140,24 @@ func (p *process) start() {
 		if outcome == "fail" {
 			state = mesos.TaskState_TASK_FAILED
 		}
-		p.then(must(time.ParseDuration(after)), func() { p.exit(state) })
+		p.then(must(time.ParseDuration(after)), func() { p.stop(state) })
 	}
 }
 
 func (p *process) check(healthy bool) {
 	p.healthy, p.checked = &healthy, true
+	if p.node.partitioned && p.policy().Restart != "" {
+		if p.unreported = true; !healthy {
+			p.stop(mesos.TaskState_TASK_FAILED)
+		}
+		return
+	}
 	p.enter(mesos.TaskState_TASK_RUNNING)
 }
 
 func (p *process) kill() {
 	switch {
-	case p.state == mesos.TaskState_TASK_RUNNING:
+	case p.state == mesos.TaskState_TASK_RUNNING && p.withheld == nil:
 		p.enter(mesos.TaskState_TASK_KILLING)
 		grace, state := stopTime, mesos.TaskState_TASK_KILLED
 		if p.does == "linger" {
@@ -159,7 +176,7 @@ func (p *process) alive() bool { return p != nil && !p.state.Terminal() }
 
 // ready reports whether the process runs and has passed all its checks.
 func (p *process) ready() bool {
-	return p != nil && p.state == mesos.TaskState_TASK_RUNNING &&
+	return p != nil && p.state == mesos.TaskState_TASK_RUNNING && p.withheld == nil &&
 		(!p.hasHealthCheck || p.healthy != nil && *p.healthy) && (!p.hasReadinessCheck || p.checked)
 }
 
@@ -200,6 +217,7 @@ func (t *task) status() *mesos.TaskStatus {
 		ExecutorId: p.executor.GetExecutorId(), Timestamp: proto.Float64(float64(p.node.w.now.UnixMilli()) / 1000),
 		Source: mesos.TaskStatus_SOURCE_AGENT.Enum(),
 	}
+	offline.Restarts{Count: p.restarts, Time: epoch}.AddTo(s)
 	if p.node.draining != nil && (p.state.Terminal() || p.state == mesos.TaskState_TASK_KILLING) {
 		s.Reason = mesos.TaskStatus_REASON_AGENT_DRAINING.Enum()
 	}
@@ -209,7 +227,7 @@ func (t *task) status() *mesos.TaskStatus {
 	if t.info.HealthCheck != nil {
 		if s.Healthy = p.healthy; !*p.healthy {
 			tooManyFailures := &mesos.Label{Key: proto.String("kill_task"), Value: proto.String("true")}
-			s.Labels = &mesos.Labels{Labels: []*mesos.Label{tooManyFailures}}
+			s.Labels = &mesos.Labels{Labels: append(s.GetLabels().GetLabels(), tooManyFailures)}
 		}
 	}
 	if c := t.info.Check; c != nil {
@@ -282,7 +300,7 @@ func (w *world) processesOf(owner string) (out []*process) {
 
 func (w *world) crashProcess(s step) {
 	if list := w.processesOf(s.args[0]); len(list) > 0 {
-		list[s.number(1)%len(list)].exit(mesos.TaskState_TASK_FAILED)
+		list[s.number(1)%len(list)].stop(mesos.TaskState_TASK_FAILED)
 	}
 }
 

@@ -152,6 +152,9 @@ var operations = map[string]operation{
 	"up":          {"", func(w *world, _ step) { w.endMaintenance() }},
 	"teardown":    {"SCHEDULER", onFramework(func(f *framework, _ step) { f.tearDown() })},
 
+	// Assertions.
+	"expect": {"SERVICE-OR-JOB WHAT COUNT", (*world).expect},
+
 	// Control plane faults.
 	"elect":         {"", func(w *world, _ step) { w.elect() }},
 	"elect-at":      {"SCHEDULER POINT", onFramework(func(f *framework, s step) { f.electAt = s.args[1] })},

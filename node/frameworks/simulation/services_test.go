@@ -238,9 +238,16 @@ func (w *world) openGates(deployments []services.Deployment, wereReady map[*atte
 		if !slices.ContainsFunc(deployments, func(d services.Deployment) bool { return d.ID == g.deployment }) {
 			return true
 		}
-		return g.dependency.Instances <= w.countReady(g.dependency.ID, wereReady, func(a *attempt) bool {
+		ready := w.countReady(g.dependency.ID, wereReady, func(a *attempt) bool {
 			return w.runsConfiguration(a, g.dependency)
 		})
+		cutOff := map[string]bool{} // a deployment leaves the indexes on unreachable nodes behind
+		for _, a := range w.byOwner[g.dependency.ID] {
+			if ready > 0 && a.cutOff {
+				cutOff[a.index()] = true
+			}
+		}
+		return g.dependency.Instances <= ready+len(cutOff)
 	})
 }
 

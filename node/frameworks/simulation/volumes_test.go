@@ -126,6 +126,7 @@ func (w *world) agentGone(id string) {
 
 // mountVolumes checks that a starting process finds its own data, and marks the volumes that are still empty.
 func (w *world) mountVolumes(p *process) {
+	w.checkRunsOnce(p)
 	for _, r := range p.mounts {
 		v, s := p.node.volumes[volumeID(r)], slot{p.owner, p.index(), r.GetDisk().GetVolume().GetContainerPath()}
 		if v == nil {

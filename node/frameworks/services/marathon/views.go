@@ -59,6 +59,9 @@ type Task struct {
 	Role         string        `json:"role"`
 	Index        *int          `json:"index,omitempty"`      // instance index; not in Marathon, nor in earlier releases
 	Containers   []Container   `json:"containers,omitempty"` // a pod's containers; not in Marathon
+
+	// OfflineRestarts counts the restarts by the instance's node while that had no leader. It is not in Marathon.
+	OfflineRestarts int `json:"offlineRestarts,omitempty"`
 }
 
 // Container is one container of a pod's instance.
@@ -179,7 +182,7 @@ func tasksOf(st services.Status) []Task {
 			ID: i.Task, AppID: i.Service, Host: i.Host, Ports: hostPorts(i.Ports), ServicePorts: ports,
 			SlaveID: i.Agent, State: i.State, StagedAt: app.Timestamp(i.Staged), Version: i.Version,
 			IPAddresses: []Address{}, LocalVolumes: localVolumes(i.Service, i.Volumes), Index: &i.Index,
-			Region: i.Region, Zone: i.Zone, Role: i.Role,
+			Region: i.Region, Zone: i.Zone, Role: i.Role, OfflineRestarts: i.OfflineRestarts(),
 		}
 		if !i.Unreachable.IsZero() {
 			t.State = "TASK_UNREACHABLE"

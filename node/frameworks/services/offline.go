@@ -1,0 +1,134 @@
+package services
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/offers/mesos"
+	"muster/offers/offline"
+)
+
+// addOfflineLabels adds the task labels that tell an agent what to do with an instance while it has no leader.
+func addOfflineLabels(labels map[string]string, a *app.App) {
+	switch {
+	case !a.RestartsOffline():
+	case a.Pod != nil: // a container that finishes does not end its pod
+		labels[offline.RestartLabel] = offline.RestartOnFailure
+	default:
+		labels[offline.RestartLabel] = offline.RestartAlways
+	}
+	if limit := a.Offline.StopAfter; limit > 0 {
+		labels[offline.StopLabel] = strconv.FormatFloat(limit, 'f', -1, 64)
+	}
+}
+
+// stopMargin covers the time that an agent needs to notice that it has no leader, and its default kill grace period.
+const stopMargin = 30 * time.Second
+
+// replaceAfter returns how long an instance must be unreachable before it is replaced. An instance with a time limit is
+// replaced only when its agent has stopped it.
+func replaceAfter(a *app.App) time.Duration {
+	wait := seconds(a.UnreachableStrategy.InactiveAfter)
+	if a.Offline.StopAfter > 0 {
+		wait = max(wait, seconds(a.Offline.StopAfter+a.LongestKillGracePeriod()+stopMargin.Seconds()))
+	}
+	return wait
+}
+
+// recordRestarts records the restarts that an agent made while it had no leader. They do not delay launches or count
+// against the agent, because the agent has already dealt with them.
+func (s *Scheduler) recordRestarts(sv *Service, i *Instance, status *mesos.TaskStatus) {
+	r, known := offline.RestartsOf(status), &i.Restarts
+	if r.Count == 0 {
+		return
+	}
+	task := status.GetTaskId().GetValue()
+	if n := slices.IndexFunc(i.Members, func(m Member) bool { return m.Task == task }); n >= 0 {
+		i.Members = slices.Clone(i.Members) // readers may hold the old slice
+		known = &i.Members[n].Restarts
+	}
+	if r.Count <= *known {
+		return
+	}
+	*known = r.Count
+	s.storeInstance(i)
+	sv.LastFailure = &Failure{
+		Task: i.Task, Agent: i.Agent, Host: i.Host, State: mesos.TaskState_TASK_FAILED.String(), Version: i.Version,
+		Message: fmt.Sprintf("%s (offline restart %d)", r.Cause, r.Count), Started: i.Staged, Time: r.Time,
+	}
+	s.storeService(sv)
+}
+
+// OfflineRestarts returns how often the instance's agent has restarted its containers while it had no leader.
+func (i *Instance) OfflineRestarts() int {
+	n := i.Restarts
+	for _, m := range i.Members {
+		n += m.Restarts
+	}
+	return n
+}
+
+// cutOff reports whether an instance's agent is unreachable.
+func (i *Instance) cutOff() bool { return !i.Unreachable.IsZero() || i.Dormant && i.agentMissing }
+
+// cutOff reports whether a slot has an instance on an unreachable agent.
+func (sl *slot) cutOff() bool { return slices.ContainsFunc(sl.all, (*Instance).cutOff) }
+
+func (c *census) countCutOff() (n int) {
+	for _, sl := range c.slots {
+		if sl.cutOff() {
+			n++
+		}
+	}
+	return n
+}
+
+// cutOffDeadline returns when a deployment stops waiting for other nodes to take over from unreachable ones. It returns
+// the zero time if the service is not waiting for offers in a deployment.
+func (sv *Service) cutOffDeadline() time.Time {
+	if sv.deployment == nil || sv.since.IsZero() {
+		return time.Time{}
+	}
+	return sv.since.Add(capacityWait)
+}
+
+// settledExceptCutOff reports whether a service matches its active definition, apart from at least one index that waits
+// for an unreachable node. updated is the number of the other indexes. Outdated instances may remain, because they
+// make up for the unreachable ones in the minimum of ready instances.
+func (sv *Service) settledExceptCutOff(now time.Time) (updated int, ok bool) {
+	if sv.Active == nil || sv.problem != "" {
+		return 0, false
+	}
+	c := sv.takeCensus(now)
+	if len(c.failing)+len(c.stopping) > 0 || len(c.slots) != sv.Active.Instances {
+		return 0, false
+	}
+	// An instance that can be replaced waits for its node only if no other node has taken its replacement.
+	deadline := sv.cutOffDeadline()
+	pinned := sv.Active.UnreachableStrategy.Disabled || !deadline.IsZero() && !now.Before(deadline)
+	for _, sl := range c.slots {
+		switch {
+		case sl.current != nil && sv.ready(sl.current):
+			updated++
+		case !pinned || !sl.cutOff(), sl.current != nil && !sl.current.cutOff():
+			return 0, false
+		}
+	}
+	return updated, updated < len(c.slots)
+}
+
+// mayLeaveBehind reports whether a deployment may continue although some of a service's nodes are unreachable. Those
+// are updated when they return. If no instance is up to date, the service's dependents wait for it, and so does a
+// deployment that changes nothing else.
+func (s *Scheduler) mayLeaveBehind(now time.Time, d *Deployment, sv *Service) bool {
+	for _, i := range sv.Instances {
+		if i.cutOff() {
+			updated, ok := sv.settledExceptCutOff(now)
+			return ok && (updated > 0 || len(d.Previous) > 1 && !s.neededLater(d, sv))
+		}
+	}
+	return false
+}
