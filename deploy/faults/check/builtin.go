@@ -7,7 +7,7 @@ import (
 )
 
 // volumes checks invariant I10: each instance finds the same data in its volume at every start, and no other instance
-// finds that data.
+// finds that data. It also checks invariant I5: only one process at a time has that data.
 func volumes(records []history.Record) (out []Violation) {
 	marks, owners := map[string]string{}, map[string]string{}
 	for _, r := range records {
@@ -15,6 +15,8 @@ func volumes(records []history.Record) (out []Violation) {
 		case n == nil:
 		case n.Event == history.MachinesLost:
 			clear(marks)
+		case n.Event == history.Duplicate:
+			out = append(out, Violation{"I5", fmt.Sprintf("instance %s of %s ran twice at the same time", n.Key, n.Owner)})
 		case n.Event == history.Mounted && n.Key != "-":
 			instance := fmt.Sprintf("instance %s of %s", n.Key, n.Owner)
 			if owner := owners[n.Mark]; owner != "" && owner != instance {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/deploy/faults/history"
+	"muster/deploy/faults/schedule"
 )
 
 // Mesos task states.
@@ -31,12 +32,13 @@ type life struct {
 	run           history.Run
 	ended         time.Duration // when the framework received a terminal state; 0 if never
 	lost          bool          // all machines were destroyed while this task existed
+	blackout      bool          // a machine lost power while this task existed
 }
 
 // lives groups the records by task.
 func lives(records []history.Record) map[string]*life {
 	all := map[string]*life{}
-	var losses []time.Duration
+	var losses, blackouts []time.Duration
 	of := func(task string) *life {
 		if all[task] == nil {
 			all[task] = &life{}
@@ -59,12 +61,15 @@ func lives(records []history.Record) map[string]*life {
 			of(r.Run.Task).run = *r.Run
 		case isRestore(r) && !r.Fault.Over:
 			losses = append(losses, r.At)
+		case r.Fault != nil && r.Fault.Kind == string(schedule.Blackout) && !r.Fault.Over:
+			blackouts = append(blackouts, r.At)
 		}
 	}
 	for _, l := range all {
-		l.lost = slices.ContainsFunc(losses, func(at time.Duration) bool {
+		existed := func(at time.Duration) bool {
 			return time.Duration(l.launch.Call) <= at && (l.ended == 0 || l.ended > at)
-		})
+		}
+		l.lost, l.blackout = slices.ContainsFunc(losses, existed), slices.ContainsFunc(blackouts, existed)
 	}
 	return all
 }
@@ -154,6 +159,7 @@ func (l *life) checkTerminalState(add adder) {
 		add("I3", "its terminal state was never reported")
 	case end == nil:
 	case end.State == killed && l.killRequested:
+	case end.State == failed && l.blackout:
 	case l.run.Times > 0 && end.State != l.launch.Want:
 		add("I5", "it ran and should have ended as %q, but was reported as %s: %s %s", l.launch.Want, end.State, end.Reason, end.Message)
 	case l.run.Times == 0 && (end.State == finished || ran):

@@ -17,6 +17,7 @@ type Note struct {
 // Values of Note.Event. Tasks report all of them themselves, except Succeeded and MachinesLost.
 const (
 	Mounted      = "mounted"       // a service instance has started and read its volume
+	Duplicate    = "duplicate"     // a service instance has started while another process was using its data
 	Started      = "started"       // the task of a job run has started
 	Finished     = "finished"      // the task of a job run has finished its work
 	Succeeded    = "succeeded"     // the scheduler lists a job run as successful

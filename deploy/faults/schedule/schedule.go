@@ -21,6 +21,7 @@ const (
 	Deafen    Kind = "deafen"    // drops packets from the others to the nodes
 	Mute      Kind = "mute"      // drops packets from the nodes to the others
 	Part      Kind = "part"      // partitions two nodes from each other only
+	Blackout  Kind = "blackout"  // like Cut, but the node first loses power and boots again
 	Readdress Kind = "readdress" // changes the address of the last node's NAT router
 	Fill      Kind = "fill"      // fills the node's disk
 	Upgrade   Kind = "upgrade"   // restarts each node in turn with the other version
@@ -28,7 +29,10 @@ const (
 )
 
 // All lists every kind. Repeated kinds are chosen more often.
-var All = []Kind{Kill, Kill, Kill, KillAll, Freeze, Freeze, Cut, Cut, Deafen, Mute, Part, Part, Readdress, Fill, Fill, Upgrade, Restore}
+var All = []Kind{
+	Kill, Kill, Kill, KillAll, Freeze, Freeze, Cut, Cut, Blackout,
+	Deafen, Mute, Part, Part, Readdress, Fill, Fill, Upgrade, Restore,
+}
 
 // Event is a scheduled fault that lasts from At to At+For.
 type Event struct {
@@ -125,6 +129,8 @@ func (d *drawer) draw(at time.Duration) Event {
 		e.Nodes = nodes[:1+d.random.IntN(max(1, d.Nodes/2))]
 	case KillAll:
 		e.Nodes, e.For = nodes, e.For/4
+	case Blackout:
+		e.Nodes, e.For = nodes[:1], longest // long enough for the node to restart its instances
 	case Cut, Deafen, Mute:
 		e.Nodes = nodes[:1+d.random.IntN(max(1, d.Nodes/2))]
 	case Part:
@@ -139,8 +145,10 @@ func (d *drawer) draw(at time.Duration) Event {
 }
 
 // process reports whether a fault affects daemon processes. The path method reports whether it affects the network.
-func (k Kind) process() bool { return k == Kill || k == KillAll || k == Freeze || k == Upgrade }
-func (k Kind) path() bool    { return k == Cut || k == Deafen || k == Mute || k == Part }
+func (k Kind) process() bool {
+	return k == Kill || k == KillAll || k == Freeze || k == Upgrade || k == Blackout
+}
+func (k Kind) path() bool { return k == Cut || k == Deafen || k == Mute || k == Part || k == Blackout }
 
 func (d *drawer) fits(e Event) bool {
 	n := 0

@@ -29,12 +29,17 @@ type Builtin struct {
 const requestInterval = 1500 * time.Millisecond
 
 // These are the commands of the tasks. The database writes a random marker into an empty volume, and exits if the disk
-// is full. On releases that do not provide an instance index, it reports the index as "-".
+// is full. On releases that do not provide an instance index, it reports the index as "-". It holds a lock on its marker
+// outside the nodes' disks, which detects a second process with the same data. It crashes after 15 seconds, so
+// that some crashes happen while its node has no leader.
 const (
 	databaseCommand = `sleep $DELAY; test -s data/mark || cat /proc/sys/kernel/random/uuid >data/mark
 		test -s data/mark || exit 1
 		echo "` + history.Mounted + ` /db ${MUSTER_INSTANCE:--} $(cat data/mark)" >>` + journalInTask + `
-		exec sleep 9999`
+		exec 9>>` + journalDirInTask + `/lock-$(cat data/mark)
+		flock -n -E 42 9; test $? = 42 &&
+			echo "` + history.Duplicate + ` /db ${MUSTER_INSTANCE:--} $(cat data/mark)" >>` + journalInTask + `
+		sleep 15; exit 1`
 	jobCommand = `echo "` + history.Started + ` $METRONOME_JOB_ID $METRONOME_RUN_ID" >>` + journalInTask + `
 		sleep 2
 		echo "` + history.Finished + ` $METRONOME_JOB_ID $METRONOME_RUN_ID" >>` + journalInTask

@@ -29,6 +29,11 @@ func (w *World) Do(s schedule.Step) error {
 			w.cut = cuts{nodes: s.Event.Nodes, in: s.Event.Kind != schedule.Mute, out: s.Event.Kind != schedule.Deafen, among: s.Event.Kind == schedule.Part}
 		}
 		return w.filter()
+	case schedule.Blackout:
+		if w.cut = (cuts{}); !s.Over {
+			w.cut = cuts{nodes: s.Event.Nodes, in: true, out: true}
+		}
+		return errors.Join(w.filter(), w.each(s, w.powerCycle, w.start))
 	case schedule.Readdress:
 		return w.readdress()
 	case schedule.Fill:
@@ -58,6 +63,11 @@ func (w *World) kill(i int) error {
 	w.down[i] = true
 	w.Daemons[i].Kill()
 	return nil
+}
+
+// powerCycle kills all processes on a machine, including its tasks, and starts the daemon again.
+func (w *World) powerCycle(i int) error {
+	return errors.Join(w.kill(i), w.hosts[i].Kill(""), w.start(i))
 }
 
 func (w *World) start(i int) error {
