@@ -114,8 +114,9 @@ func TestMassHealthCheckFailureKillsNoInstance(t *testing.T) {
 			t.Errorf("task %s was stopped along with the others, want it to keep running: %+v", task.ID, now.Tasks)
 		}
 	}
-	if list := string(d.muster("service", "list", "--api", d.API())); !strings.Contains(list, "unhealthy") {
-		t.Errorf("the list does not show why the service is not ready:\n%s", list)
-	}
+	// Between two replacements, the list shows that the service is waiting for offers instead.
+	await(t, "the list to show that the service is unhealthy", func() bool {
+		return strings.Contains(string(d.muster("service", "list", "--api", d.API())), "unhealthy")
+	})
 	d.muster("service", "stop", "web", "--api", d.API())
 }
