@@ -237,7 +237,7 @@ func (l *location) reboot() {
 }
 
 // awaitFromMachine waits until a process on the machine can resolve a service's name at the node's DNS server and reach
-// the service. It does not use a task, because tasks cannot start without a leader.
+// the service. It does not use a task, so that it tests the network alone.
 func (l *location) awaitFromMachine(server peer) {
 	l.t.Helper()
 	_, err := retry(l.t, l.name+" to reach "+server.name, func() (response, error) {

@@ -109,7 +109,8 @@ func (a *Agent) reportRestarts(t *workload.Task) {
 }
 
 // restartIfUnhealthy stops a task that has failed too many health checks while the agent has no leader, so that it is
-// restarted. It reports whether it did. Unlike a kill, this is not checkpointed: the next daemon sees the same failures.
+// restarted. It reports whether it did. Unlike a kill, this is not checkpointed: the next daemon sees the same
+// failures.
 func (a *Agent) restartIfUnhealthy(t *workload.Task) bool {
 	if !t.Checks.Failing() || a.link.Connected || !a.restartable(t) ||
 		!t.Checks.Fatal(t.Info()) && a.offlineFor() < unhealthyWait {
@@ -141,7 +142,8 @@ func (a *Agent) recoverAfterReboot(t *workload.Task) {
 // survivesReboot reports whether t may be restarted after a reboot. A task with a time limit may not, because the time
 // that the machine was off is unknown.
 func (a *Agent) survivesReboot(t *workload.Task) bool {
-	return a.restartable(t) && t.Offline.StopAfter == 0 && a.inventory.Has(t.Claim.All) && a.inventory.Has(t.Executor.Claim.All)
+	return a.restartable(t) && t.Offline.StopAfter == 0 &&
+		a.inventory.Has(t.Claim.All) && a.inventory.Has(t.Executor.Claim.All)
 }
 
 // restartableExecutor reports whether e has live tasks and all of them satisfy ok.

@@ -74,8 +74,8 @@ func (r Restarts) AddTo(s *mesos.TaskStatus) {
 	)}
 }
 
-// RestartsOf returns the restarts that a status reports. A custom executor can send any labels, so an invalid one leaves
-// its field zero.
+// RestartsOf returns the restarts that a status reports. A custom executor can send any labels, so an invalid one
+// leaves its field zero.
 func RestartsOf(s *mesos.TaskStatus) (r Restarts) {
 	for _, l := range s.GetLabels().GetLabels() {
 		switch l.GetKey() {

@@ -16,7 +16,7 @@ func volumes(records []history.Record) (out []Violation) {
 		case n.Event == history.MachinesLost:
 			clear(marks)
 		case n.Event == history.Duplicate:
-			out = append(out, Violation{"I5", fmt.Sprintf("instance %s of %s ran twice at the same time", n.Key, n.Owner)})
+			out = append(out, Violation{"I5", fmt.Sprintf("instance %s of %s ran twice at once", n.Key, n.Owner)})
 		case n.Event == history.Mounted && n.Key != "-":
 			instance := fmt.Sprintf("instance %s of %s", n.Key, n.Owner)
 			if owner := owners[n.Mark]; owner != "" && owner != instance {

@@ -14,7 +14,7 @@ func TestNotesOfServicesAndJobs(t *testing.T) {
 		{"mounted /db 0 a; mounted /db 0 b", "I10: instance 0 of /db had data a and started with b"},
 		{"mounted /db 0 a; mounted /db 1 a", "I10: instance 1 of /db started with the data of instance 0 of /db"},
 		{"mounted /db 0 a; machines-lost; mounted /db 0 b", ""},
-		{"mounted /db 0 a; mounted /db 0 a; duplicate /db 0 a", "I5: instance 0 of /db ran twice at the same time"},
+		{"mounted /db 0 a; mounted /db 0 a; duplicate /db 0 a", "I5: instance 0 of /db ran twice at once"},
 		{"mounted /db - a; mounted /db - b", ""},
 		{"started parent 1; finished parent 1; started child 2; succeeded parent 1", ""},
 		{"started parent 1; started parent 1", "jobs: run 1 of parent started twice"},

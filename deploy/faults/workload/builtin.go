@@ -29,7 +29,7 @@ type Builtin struct {
 const requestInterval = 1500 * time.Millisecond
 
 // These are the commands of the tasks. The database writes a random marker into an empty volume, and exits if the disk
-// is full. On releases that do not provide an instance index, it reports the index as "-". It holds a lock on its marker
+// is full. On releases that do not provide an instance index, it reports the index as "-". It locks a file
 // outside the nodes' disks, which detects a second process with the same data. It crashes after 15 seconds, so
 // that some crashes happen while its node has no leader.
 const (

@@ -33,7 +33,7 @@ const (
 	WaitingForExecutor               // the pod's container or the custom executor is not ready yet
 	Starting                         // a job is starting the container
 	Running                          // the container has started, or the task was sent to its executor
-	WaitingForRestart                // the container has stopped, and the agent is waiting for a leader or for its backoff
+	WaitingForRestart                // the container has stopped; waiting for a leader or for the backoff
 	Ended                            // the task has a terminal status
 )
 

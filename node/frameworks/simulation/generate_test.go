@@ -42,7 +42,8 @@ var serviceMoves = []move{
 	template(2, "scale $service 0; wait $short"),
 	template(1, "wait 3s; partition $service; wait 2m; elect; wait $short; heal $service"),
 	template(1, "wait 3s; partition $service; restart $service; wait $long; heal $service"),
-	template(2, "wait 3s; partition $service; crash $service $n; wait $long; reboot $service; wait $short; heal $service"),
+	template(2, "wait 3s; partition $service; crash $service $n; wait $long; "+
+		"reboot $service; wait $short; heal $service"),
 	template(1, "wait 3s; partition $service; crash $service $n; scale $service $count; wait $long; heal $service"),
 	template(2, "rollback $service"),
 	template(2, "cancel $service"),
