@@ -49,7 +49,7 @@ func (m *member) start(t *testing.T) {
 	t.Cleanup(m.stop)
 }
 
-// expire gives a stopped member a certificate that has expired.
+// expire replaces a stopped member's certificate with an expired certificate.
 func (m *member) expire(t *testing.T, ca identity.Authority) {
 	id, err := identity.Load(m.settings.IdentityDir())
 	if err != nil {

@@ -36,8 +36,9 @@ import (
 	"muster/telemetry"
 )
 
-// These tests check what partially trusted members can do: a stolen worker, a stolen gateway and a removed member. Each
-// attacker is a bare mesh with a valid certificate from the cluster, and is not bound by the daemon's own checks.
+// These tests check what a compromised worker, a compromised gateway and a removed member can do. Each attacker is a
+// mesh endpoint with a valid cluster certificate. It runs no daemon, so it can send requests that a daemon would never
+// send.
 
 // logBuffer collects log output for a test to search.
 type logBuffer struct {
@@ -136,7 +137,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// attacker is a member that an attacker controls.
+// attacker simulates a compromised cluster member.
 type attacker struct {
 	*p2p.Mesh
 	t    *testing.T
@@ -214,8 +215,9 @@ func (p *testLeader) caKey() string {
 	return strings.Trim(string(raw), `"`)
 }
 
-// TestStolenMemberHasLimitedAdminAccess checks that a worker or gateway can read the lists and leave, but cannot obtain
-// the CA key, even with an operator's credentials, or a token for a more privileged role.
+// TestStolenMemberHasLimitedAdminAccess checks the limits on a compromised worker or gateway. It may read listings and
+// leave the cluster. It may not obtain the CA key, even with an operator's credentials, and may not create a join token
+// for a more privileged role.
 func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 	secrets := filepath.Join(t.TempDir(), "secrets")
 	if err := os.WriteFile(secrets, []byte("ops hunter2\nweb framework\n"), 0o600); err != nil {
@@ -282,8 +284,9 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 	}
 }
 
-// TestProxiedAgentAPIRequiresSameCredentials checks that requests proxied by an untrusted member need the same
-// credentials as direct ones, and reach only the agent API. The agent's node has more privileges than that member.
+// TestProxiedAgentAPIRequiresSameCredentials sends requests to an agent through an untrusted member. The requests must
+// need the same credentials as direct requests, and must reach only the agent API. Otherwise the member could borrow
+// the privileges of the agent's node.
 func TestProxiedAgentAPIRequiresSameCredentials(t *testing.T) {
 	secrets := filepath.Join(t.TempDir(), "secrets")
 	if err := os.WriteFile(secrets, []byte("ops hunter2\nweb framework\n"), 0o600); err != nil {
@@ -326,8 +329,8 @@ func TestProxiedAgentAPIRequiresSameCredentials(t *testing.T) {
 	}
 }
 
-// TestLinksRequireMembership checks that a link requires a suitable role and an entry in the replicated state, because
-// a certificate outlives the membership.
+// TestLinksRequireMembership checks that the leader accepts a connection only from a current member with a suitable
+// role. A certificate is not enough, because it stays valid after its holder is removed.
 func TestLinksRequireMembership(t *testing.T) {
 	p := startCluster(t, nil)
 	gateway := p.joinAttacker(registry.RoleGateway)
@@ -358,8 +361,8 @@ func TestLinksRequireMembership(t *testing.T) {
 	}
 }
 
-// TestRaftRequiresVoterRole checks that Raft messages from a stolen worker are ignored, and those from a member that
-// may vote get a response.
+// TestRaftRequiresVoterRole checks that the leader ignores Raft messages from a worker, but responds to Raft messages
+// from a voter-eligible member.
 func TestRaftRequiresVoterRole(t *testing.T) {
 	p := startCluster(t, nil)
 	for role, want := range map[string]bool{registry.RoleWorker: false, registry.RoleGateway: false, registry.RoleVoter: true} {
@@ -398,7 +401,7 @@ func TestMalformedFramesCloseOnlyTheirStream(t *testing.T) {
 	p := startCluster(t, nil)
 	_, term := p.master.Leading()
 	s := p.joinAttacker(registry.RoleAny)
-	hello := []byte{2, 8, 1} // a link's first frame, with the term
+	hello := []byte{2, 8, 1} // the first frame of a connection to the leader, which carries the Raft term
 	varint := binary.AppendUvarint(nil, 64<<20)
 	frames := map[string][]byte{
 		"nothing":        {},

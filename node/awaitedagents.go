@@ -15,10 +15,11 @@ import (
 
 const awaitedPath = "/muster/v1/awaited"
 
-// AwaitedView is the response of GET /muster/v1/awaited. It lists the agents that are in the replicated state but have
-// not re-registered since a leader failover, and their tasks as the previous leader last reported them. A node knows
-// those tasks only if it was replicating the previous leader's view. The new leader usually was (see
-// maxNodesForViewRetention).
+// AwaitedView is the response of GET /muster/v1/awaited. It lists the agents that have not re-registered since a leader
+// failover, along with their last known tasks.
+//
+// The tasks are available only if the responding node was replicating the previous leader's view. That is usually true
+// of the new leader; see maxNodesForViewRetention.
 type AwaitedView struct {
 	Node   string            `json:"node"`
 	Agents []AwaitedAgent    `json:"agents"`
@@ -35,9 +36,9 @@ type AwaitedAgent struct {
 	LastSeen time.Time       `json:"last_seen,omitzero"`
 }
 
-// maxNodesForViewRetention is the largest cluster in which voters replicate the leader's view even when no client reads
-// it. The next leader is one of the voters, so it can then report the tasks of agents that have not re-registered yet.
-// In larger clusters this would put too much load on the leader.
+// maxNodesForViewRetention is the largest cluster size at which voters always replicate the leader's view. A voter that
+// becomes the leader can then report the tasks of agents that have not re-registered yet. In larger clusters, constant
+// replication would put too much load on the leader.
 const maxNodesForViewRetention = 1000
 
 // updateViewRetention starts or stops replicating the leader's view, depending on this node's Raft role and the size of

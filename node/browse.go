@@ -15,8 +15,8 @@ func (n *Node) browse(acls *acl.Rules) http.Handler {
 	return browse.New(browse.Config{Snapshot: n.views.Snapshot, Awaited: n.views.Awaited, Members: n.browseMembers, ACLs: acls})
 }
 
-// browseAnywhere returns the browse handler for clients. The leader, and any node that has the leader's view, responds
-// itself. A follower that is still fetching the view forwards the request to the leader.
+// browseAnywhere returns the handler for the web UI's queries on any node. A node that has the cluster view responds
+// directly. A follower that is still fetching the view forwards the request to the leader.
 func (n *Node) browseAnywhere() http.Handler {
 	here := n.browse(n.acls)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -35,7 +35,8 @@ func (n *Node) browseAnywhere() http.Handler {
 	})
 }
 
-// viewElsewhere returns the leader if this node does not have the leader's view yet and would have to wait for it.
+// viewElsewhere returns the leader if a query should be forwarded there, which is the case until this node has fetched
+// the cluster view.
 func (n *Node) viewElsewhere() (directory.Node, bool) {
 	if n.views.Ready() {
 		return directory.Node{}, false

@@ -9,8 +9,8 @@ import (
 	"muster/node/api"
 )
 
-// callerResolver returns a function that finds the container, if any, from which an API request was sent. It uses the
-// cgroup of the client's socket, which a task cannot change. It returns an error if the kernel does not support that
+// callerResolver returns a function that identifies the container that sent an API request. The function looks at the
+// cgroup of the client's socket, which a task cannot change. callerResolver fails if the kernel does not support this
 // lookup.
 func (n *Node) callerResolver() (api.Caller, error) {
 	if err := ports.Known(); err != nil {
@@ -29,9 +29,9 @@ func (n *Node) callerResolver() (api.Caller, error) {
 	}, nil
 }
 
-// containerOf returns the outermost container that owns cgroup, or "" if there is none. The parameter above is the
-// cgroup root under which containers normally live. If that setting has changed, older containers are still under the
-// previous root.
+// containerOf returns the outermost container that owns cgroup, or "" if there is none. The parameter `above` is the
+// configured root cgroup for containers. Containers that were started before the root was reconfigured are still under
+// the old root.
 func containerOf(cgroup, above string, runs func(isolate.ID) bool) string {
 	if below, ok := strings.CutPrefix(cgroup, "/"+above+"/"); ok {
 		container, _, _ := strings.Cut(below, "/")

@@ -10,7 +10,7 @@ import (
 
 const disksPath = "/muster/v1/disks"
 
-// DisksView is the response of GET /muster/v1/disks: the persistent volumes and disks of a node that cannot be used.
+// DisksView is the response of GET /muster/v1/disks. It lists the node's unusable disks and persistent volumes.
 type DisksView struct {
 	Node     string           `json:"node"`
 	Problems []volume.Problem `json:"problems"`

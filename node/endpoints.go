@@ -18,7 +18,7 @@ import (
 
 const historyPath = "/muster/v1/usage/history"
 
-// reports returns the handlers for data that only this node has, keyed by route pattern.
+// reports returns the handlers for endpoints that report this node's local state, keyed by route pattern.
 func (n *Node) reports() map[string]http.Handler {
 	awaited := peers.Report(func(url.Values) (any, error) { return n.awaitedView() })
 	return map[string]http.Handler{
@@ -36,8 +36,8 @@ func (n *Node) reports() map[string]http.Handler {
 		"GET " + diagnose.ServicesPath:    peers.Report(n.networkServicesView),
 		"POST " + diagnose.ProbePath:      http.HandlerFunc(n.probeNetwork),
 		"GET " + historyPath:              http.HandlerFunc(n.usageHistory),
-		// This endpoint is deliberately not a Report. Reports can be queried on all nodes at once, which would make
-		// every node fetch the leader's view.
+		// This endpoint is deliberately not registered as a Report. A client can query a Report on all nodes at once,
+		// and this endpoint would then make every node fetch the cluster view.
 		"GET " + awaitedPath: http.HandlerFunc(awaited.ServeHTTP),
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// ErrEpoch is returned by Run when the node learns that its cluster has been recovered into a new epoch. The caller
-// must create a new Node, which then joins the new quorum.
+// ErrEpoch is returned by Run when the node learns that the cluster has been through a disaster recovery, which starts
+// a new epoch. The caller must create a new Node, which then joins the recovered quorum.
 var ErrEpoch = errors.New("the cluster was recovered and continues in a new epoch")
 
 // adoptEpoch moves the Raft log of the previous epoch aside, where an operator can inspect it, and persists the new
@@ -28,8 +28,8 @@ func (n *Node) adoptEpoch() error {
 	return identity.SetEpoch(n.cfg.IdentityDir(), l.Epoch)
 }
 
-// ErrLost is returned by Run when the node's Raft log was damaged. The caller must create a new Node, to which the
-// leader then replicates the log again.
+// ErrLost is returned by Run when the node's Raft log was damaged. The caller must create a new Node. The leader then
+// sends that node a fresh copy of the log.
 var ErrLost = errors.New("the Raft log was damaged and has been moved aside")
 
 // moveDamagedLog moves a damaged Raft log aside if other members may have an intact copy. If this is the only copy, it

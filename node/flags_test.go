@@ -6,8 +6,8 @@ import (
 	"muster/node/config"
 )
 
-// TestFlagsUseMesosNames checks the flags from which tools read a master's port and log directory, and that settings
-// which may contain secrets are omitted.
+// TestFlagsUseMesosNames checks that the port and the log directory are reported under their Mesos flag names, which
+// tools read. It also checks that settings that may contain secrets are omitted.
 func TestFlagsUseMesosNames(t *testing.T) {
 	p := startCluster(t, func(c *config.Config) { c.Images.Auth = `{"auths": {"r.example": {"auth": "c2VjcmV0"}}}` })
 	flags := p.flags("127.0.0.1:5050")

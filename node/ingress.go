@@ -40,8 +40,8 @@ func (n *Node) newIngress(local *network.Local) (*ingress.Ingress, error) {
 	}, n.log)
 }
 
-// runIngress runs the ingress until ctx is done, and leaves the proxy running. It stops the proxy if the node is not an
-// ingress node any more, or has been removed from the cluster.
+// runIngress supervises the ingress proxy until ctx is done. The proxy process normally keeps running afterwards. It is
+// stopped if the ingress has been disabled on this node or the node has been removed from the cluster.
 func (n *Node) runIngress(ctx context.Context) {
 	if n.network.ingress != nil {
 		member, cancel := context.WithCancel(ctx)

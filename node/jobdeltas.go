@@ -9,10 +9,11 @@ import (
 )
 
 const (
-	// jobDeltasLabel marks the directory record of a node whose version can read job runs that are stored as deltas.
+	// jobDeltasLabel is a label that a node publishes to show that it can read job runs that are stored as incremental
+	// changes (deltas).
 	jobDeltasLabel = "job-deltas"
-	// minDeltaTasks is the minimum number of tasks for which a job run is stored as deltas. A smaller run is only a few
-	// kilobytes.
+	// minDeltaTasks is the number of tasks from which a job run is stored as incremental changes. A smaller run takes
+	// only a few kilobytes and is stored whole.
 	minDeltaTasks = 32
 )
 

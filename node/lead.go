@@ -20,8 +20,8 @@ func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
 	wg.Go(func() { n.network.lead(ctx) })
 	// Register in ZooKeeper in the background, so that a slow ZooKeeper cannot delay the next leadership term.
 	n.announcing.Go(func() { n.announceLeader(ctx) })
-	// Drop the variables from the master's copy of the state. The master does not use them, and the copy would keep
-	// outdated values in memory.
+	// Drop the framework variables from the master's copy of the replicated state. The master does not use them, and
+	// they would keep outdated values in memory.
 	facts.DropVariables()
 	n.master.Lead(ctx, term, facts)
 	cancel()
@@ -39,9 +39,9 @@ func (n *Node) lastSeenOfDeadMembers() map[string]time.Time {
 	return out
 }
 
-// announceLoop keeps the quorum and the mesh directory in sync. It announces this node's leadership again whenever the
-// quorum changes, passes other leaders' announcements to the quorum, and republishes this node's record when its labels
-// (such as a disk fault) change.
+// announceLoop keeps the Raft quorum and the mesh's member directory in sync. It announces this node's leadership
+// whenever the quorum changes, and passes announcements from other leaders to the quorum. It also republishes this
+// node's directory record when its labels change, for example after a disk fault.
 func (n *Node) announceLoop(ctx context.Context) error {
 	var counted time.Time
 	for {
@@ -60,7 +60,7 @@ func (n *Node) announceLoop(ctx context.Context) error {
 		}
 		n.updateViewRetention()
 		if l, ok := n.mesh.Directory().Leadership(); ok && l.Leader != n.mesh.ID() {
-			if l.Epoch > n.epoch { // this node's Raft log is obsolete
+			if l.Epoch > n.epoch { // the cluster has been recovered, so this node's Raft log is obsolete
 				n.log.Warn("the cluster was recovered without this node; moving its obsolete Raft log aside", "epoch", l.Epoch, "leader", l.Leader)
 				return ErrEpoch
 			}

@@ -17,7 +17,8 @@ var ErrLeft = errors.New("this node has left the cluster")
 
 const leavePath = "/muster/v1/leave"
 
-// leaveTimeout is how long a leaving node waits for another member that is eligible to vote.
+// leaveTimeout is how long a leaving node waits for another voter-eligible member to be alive before it abandons the
+// attempt.
 const leaveTimeout = 10 * time.Second
 
 // Leave makes the node resign from the quorum and then from the cluster. It returns immediately, and Run returns
@@ -90,8 +91,8 @@ func (n *Node) leave(ctx context.Context) bool {
 			return false
 		case <-tick.C:
 		}
-		// The response may be lost, because members close their connections to a removed node. The retry then fails
-		// with ErrRemoved.
+		// The response to a successful request may be lost, because members disconnect from a removed node. The retry
+		// then fails with ErrRemoved, which counts as success.
 		err := n.leader.RequestLeave(ctx)
 		if err == nil || errors.Is(err, host.ErrRemoved) {
 			return true

@@ -28,17 +28,18 @@ type Machine struct {
 	Images   ImageStore         // nil if containers with images are not supported
 	Names    *nameserver.Server // nil if this node does not serve DNS
 
-	// ClusterNetwork is true if the node takes part in the cluster network. Otherwise NetworkOff may hold the reason.
+	// ClusterNetwork is true if the node takes part in the cluster network. If it is false, NetworkOff may give the
+	// reason.
 	ClusterNetwork bool
 	NetworkOff     error
-	NetBinary      io.ReaderAt      // muster-net; required if ClusterNetwork is set
+	NetBinary      io.ReaderAt      // the muster-net executable; required if ClusterNetwork is set
 	Kernel         *cluster.Network // the node's addresses, routes and rules; nil unless ClusterNetwork is true
 
-	// Detach moves a companion process out of the daemon's cgroups. It may be nil.
+	// Detach moves a helper process, such as muster-net, out of the daemon's cgroups. It may be nil.
 	Detach func(pid int) error
 
-	// Spare evicts data that is cached for future tasks. If all is true it evicts everything that is unused, otherwise
-	// only enough to relieve the disk. It is nil if nothing is cached.
+	// Spare frees disk space by evicting data that is cached for future tasks. If all is true, it evicts all unused
+	// data. Otherwise it stops once the disk has enough free space. Spare is nil if the node caches nothing.
 	Spare func(ctx context.Context, all bool) error
 	// SpareRetained evicts the images of services and jobs until the disk has enough free space. Spare never evicts
 	// those images. SpareRetained may be nil.
@@ -84,8 +85,8 @@ func (n *Node) taskIP() string {
 	if ip := peers.MachineAddress(self); announced && ip.IsValid() {
 		return ip.String()
 	}
-	// Fall back on the configured address, because the agent recovers its tasks before the mesh has announced an
-	// address.
+	// Fall back to the configured address. The agent needs an address to recover its tasks, which happens before the
+	// mesh has announced an address.
 	ip, _ := config.HostPort(append(n.cfg.MeshAddresses(), n.cfg.AdvertisedAgentAPI())[0])
 	return ip
 }

@@ -39,7 +39,7 @@ func (n *Node) leaderInfo(id string) *mesos.MasterInfo {
 	if n.announcer != nil {
 		select {
 		case <-n.pendingMasterInfo:
-			// Discard the MasterInfo of an earlier term that ended before it was registered.
+			// Discard any MasterInfo that is still queued from an earlier term.
 		default:
 		}
 		n.pendingMasterInfo <- info

@@ -42,8 +42,8 @@ func (n *Node) viewForMember(peer string) link.Leading {
 }
 
 // voterListener accepts Raft streams only from peers that are allowed to vote. It checks the role in the peer's
-// certificate, because a node that has been offline may have to follow a leader that is not yet in its replicated
-// state.
+// certificate instead of the replicated state. A node that has been offline may not know yet that the current leader is
+// a member.
 type voterListener struct {
 	net.Listener
 	n *Node

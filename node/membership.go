@@ -46,7 +46,7 @@ func initClusterOp(f *identity.Founding, region string) *registry.Op {
 	return &registry.Op{Op: &registry.Op_InitCluster{InitCluster: op}}
 }
 
-// noDial and noListener are the transport of a quorum that is bootstrapped but not run.
+// noDial and noListener are a stub transport, used to bootstrap the Raft state without running Raft.
 func noDial(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
 
 type noListener struct{}
@@ -55,16 +55,16 @@ func (noListener) Accept() (net.Conn, error) { return nil, net.ErrClosed }
 func (noListener) Close() error              { return nil }
 func (noListener) Addr() net.Addr            { return &net.IPAddr{} }
 
-// Join makes the node in cfg.Dir a member of the cluster that issued token. It returns the other members that have the
-// same name.
+// Join makes the node in cfg.Dir a member of the cluster that issued token. It returns any existing members that have
+// the same name as the new node.
 func Join(ctx context.Context, cfg config.Config, token string) (namesakes []join.Namesake, err error) {
 	collect := func(n join.Namesake) { namesakes = append(namesakes, n) }
 	err = join.Join(ctx, cfg.IdentityDir(), token, join.Config{Name: cfg.Name, NoMDNS: cfg.NoMDNS, OnNamesake: collect})
 	return namesakes, err
 }
 
-// Meet updates the peer addresses of the node in cfg.Dir, which is already a member, from a join token of its cluster.
-// It returns the number of members that it found.
+// Meet uses the addresses in a join token to find the other members again. The node in cfg.Dir must already be a member
+// of the token's cluster. Meet stores the new addresses and returns the number of members found.
 func Meet(ctx context.Context, cfg config.Config, token string) (int, error) {
 	return join.Meet(ctx, cfg.IdentityDir(), token, join.Config{Name: cfg.Name, NoMDNS: cfg.NoMDNS})
 }

@@ -39,8 +39,9 @@ func (n *Node) dialLink(ctx context.Context, peer, protocol string) (link.Stream
 	return n.mesh.DialEarly(ctx, identity.PeerID(peer), protocol)
 }
 
-// runGatewayLink maintains the gateway's link to the leader. Few workers of a large cluster ever serve a framework or an
-// operator, so they open the link when it is first needed. This saves the leader thousands of links after a failover.
+// runGatewayLink maintains the gateway's connection to the leader. In a large cluster, a worker connects only when it
+// first serves a framework or an operator. Most workers never do, which saves the leader thousands of connections after
+// a failover.
 func (n *Node) runGatewayLink(ctx context.Context) error {
 	if d := n.mesh.Directory(); d.Size() > directory.SmallCluster && !d.IsVoter(n.mesh.ID()) {
 		select {
@@ -178,9 +179,9 @@ func (n *Node) meshConfig() p2p.Config {
 	return cfg
 }
 
-// adjustForClockStep corrects t, a time taken by this process, for any steps of the wall clock since then. A machine
-// without a battery-backed clock boots years in the past until its time is synchronized. The correction is rounded to a
-// minute, because every change is published to the other members.
+// adjustForClockStep corrects a timestamp that this process took earlier for any jumps of the wall clock since then.
+// For example, a machine without a battery-backed clock boots years in the past. The correction is rounded to a minute,
+// because every change is published to the other members.
 func adjustForClockStep(t time.Time) time.Time {
 	set := time.Now().Round(0).Sub(t.Round(0)) - time.Since(t)
 	return t.Add(set.Round(time.Minute))

@@ -52,8 +52,8 @@ func (n *Node) registerMetrics() {
 	n.metrics.Gauges(n.registrarGauges)
 }
 
-// timePulls records the duration of image pulls. One image store serves both Mesos containerizers, so each pull is
-// recorded under both names.
+// timePulls records the duration of image pulls. Mesos has a separate metric for each of its two containerizers, so
+// each pull is recorded under both metric names.
 func (n *Node) timePulls() {
 	if n.machine.Images == nil {
 		return
@@ -76,9 +76,8 @@ func (n *Node) meshGauges(emit metrics.Emit) {
 	}
 }
 
-// masterGauges reports the cluster-wide metrics. Only the leader (the target of /redirect) reports real values. Other
-// nodes report 0, like standby Mesos masters, because some tools fail on a missing metric and others sum over all
-// nodes.
+// masterGauges reports the cluster-wide metrics. Only the leader reports real values. Other nodes report 0, as standby
+// Mesos masters do, because some tools fail on a missing metric and other tools sum the values of all nodes.
 func (n *Node) masterGauges(emit metrics.Emit) {
 	v := view.New()
 	if r, _ := n.master.Leading(); r != nil {

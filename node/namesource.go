@@ -18,7 +18,7 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// instanceIndexesPath is where the leader serves the index of each service task to other members.
+// instanceIndexesPath is the endpoint from which members fetch the instance index of each service task from the leader.
 const instanceIndexesPath = "/muster/v1/instance-indexes"
 
 // nameSource provides the state from which DNS records are built.

@@ -60,7 +60,8 @@ func (v *nameVoters) Self() dns.Client {
 	return dns.Client{Agent: agent, NameServer: v.node.machine.Names.Address()}
 }
 
-// Lookup queries the voters in turn until one has current records. If none has, it returns the newest of their entries.
+// Lookup requests a DNS entry from one voter after another, until a voter returns an up-to-date entry. If all entries
+// are stale, it returns the newest.
 func (v *nameVoters) Lookup(ctx context.Context, name string, c dns.Client) (record.Entry, error) {
 	// If no voters are known, the daemon has just started, so wait for a leader.
 	if len(v.node.peers.Leadership().Voters) == 0 {
@@ -84,8 +85,8 @@ func (v *nameVoters) Lookup(ctx context.Context, name string, c dns.Client) (rec
 	return record.Entry{}, err
 }
 
-// canLocalize reports whether an entry has all the data that this node needs. In the cluster network, that excludes the
-// entries of a voter that has not been upgraded yet.
+// canLocalize reports whether this node can choose site-specific addresses from an entry. A node in the cluster network
+// cannot do so with an entry from a voter of an earlier release.
 func (v *nameVoters) canLocalize(e record.Entry) bool {
 	return e.Locations != nil || v.node.networkMap().Local() == nil
 }
@@ -145,7 +146,8 @@ func (n *Node) serveDNSEntry(w http.ResponseWriter, r *http.Request) {
 	}
 	timeout := dnsEntryTimeout
 	if n.peers.Leadership().Leader == "" {
-		// Without a leader this node cannot get new records. Do not wait, so that the member can try the next voter.
+		// This node cannot refresh its records without a leader. Respond immediately, so that the requesting member can
+		// try the next voter.
 		timeout = 0
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)

@@ -87,13 +87,14 @@ func (n *Node) runClusterNetwork(ctx context.Context) error {
 	return n.network.follower.Run(ctx)
 }
 
-// lead builds the network map until ctx is done.
+// lead builds the network map while this node is the leader, until ctx is done.
 func (c *clusterNetwork) lead(ctx context.Context) {
 	previous, _ := c.local.Map()
 	c.leader.Lead(ctx, previous)
 }
 
-// dialNetworkMap opens a stream for the network map. The leader follows its own map through a pipe.
+// dialNetworkMap opens the stream on which this node receives the network map. On the leader, the stream is an
+// in-memory pipe.
 func (n *Node) dialNetworkMap(ctx context.Context, leader string) (net.Conn, error) {
 	if leader != string(n.mesh.ID()) {
 		return n.mesh.DialEarly(ctx, identity.PeerID(leader), network.Protocol)
@@ -112,7 +113,7 @@ func (n *Node) serveNetworkMap(ctx context.Context, s host.Stream) {
 	n.logStreamClosed(network.Protocol, s, err)
 }
 
-// networkReport returns what the leader needs to know to put this node in the map.
+// networkReport returns the information that the leader needs to add this node to the network map.
 func (n *Node) networkReport(ctx context.Context) (*ipam.Report, <-chan struct{}, error) {
 	self, _ := n.mesh.Directory().Node(n.mesh.ID())
 	r := &ipam.Report{

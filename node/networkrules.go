@@ -29,8 +29,8 @@ func (n *Node) removeRules() error {
 	return cluster.Remove(n.cfg.NetworkDir())
 }
 
-// outermostContainers returns the outermost container of each running task of a service, by task ID and by instance ID.
-// The network map lists a pod under its instance ID.
+// outermostContainers returns the top-level container ID of each running service task. The result is keyed by both task
+// ID and instance ID, because the network map lists pods by instance ID.
 func (n *Node) outermostContainers() map[string]string {
 	containers := map[string]string{}
 	for _, t := range n.agent.State().Tasks {
@@ -42,7 +42,8 @@ func (n *Node) outermostContainers() map[string]string {
 	return containers
 }
 
-// reportNeeds adds the node's address needs to r. It returns a channel that is closed when they change.
+// reportNeeds adds the number of address blocks that the node needs to the report r. It returns a channel that is
+// closed when the node's needs change.
 func (n *Node) reportNeeds(r *ipam.Report) <-chan struct{} {
 	needs, changed := n.machine.Kernel.Needs()
 	r.Needs, r.Routes = min(needs.Blocks, ipam.MaxBlocks), rules.Summarize(needs.Routed, ipam.MaxRoutes)

@@ -17,9 +17,10 @@ import (
 )
 
 const (
-	// networkStatusTimeout limits the wait for muster-net and for the firewall's rules.
+	// networkStatusTimeout is the timeout for querying muster-net and for reading the firewall's rules.
 	networkStatusTimeout = 2 * time.Second
-	// firewallMetricAge is how long the metrics reuse a reading of the firewall, whose rules may be many.
+	// firewallMetricAge is how long the firewall check is cached for metrics. Reading the rules can be slow if there
+	// are many.
 	firewallMetricAge = time.Minute
 	nameServerPort    = 53
 )
@@ -80,7 +81,8 @@ type firewallCache struct {
 	err    error
 }
 
-// blocking returns a result that is at most maxAge old.
+// blocking returns the firewall chains that drop the cluster network's packets. It reuses a cached result that is at
+// most maxAge old.
 func (f *firewallCache) blocking(ctx context.Context, maxAge time.Duration) ([]string, error) {
 	f.mu.Lock()
 	readAt, chains, err := f.readAt, f.chains, f.err
@@ -99,14 +101,14 @@ func (f *firewallCache) blocking(ctx context.Context, maxAge time.Duration) ([]s
 func (n *Node) probeNetwork(w http.ResponseWriter, r *http.Request) {
 	m, _ := n.network.local.Map()
 	if !n.machine.ClusterNetwork {
-		m = &netmap.Map{} // the saved map may still contain this node
+		m = &netmap.Map{} // use an empty map, because the saved map may be left over from when the network was on
 	}
 	prober, err := diagnose.NewProber(m, netip.AddrPortFrom(n.machine.Names.Address(), nameServerPort), r.URL.Query())
 	if err != nil {
 		http.Error(w, n.cfg.Name+": "+err.Error(), http.StatusBadRequest)
 		return
 	}
-	// A probe can take longer than a forwarding node waits for the response headers.
+	// Send the response headers now. A probe can take longer than a forwarding node's timeout for headers.
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusOK)
 	if err := http.NewResponseController(w).Flush(); err != nil {
@@ -146,8 +148,8 @@ func (c *clusterNetwork) tunnelStatus(ctx context.Context) (diagnose.TunnelStatu
 	return s, links
 }
 
-// silentEndpoints returns the UDP addresses of a peer that do not respond to the tunnel. It returns none if the tunnel
-// cannot try them, which the node's status explains.
+// silentEndpoints probes a peer's UDP addresses and returns the addresses that do not respond. If the probe cannot be
+// run, it returns nothing, and the node's status shows the reason.
 func (c *clusterNetwork) silentEndpoints(ctx context.Context, peer netmap.NodeID) (silent []netip.AddrPort) {
 	for _, tried := range c.paths.Probe(ctx, peer).Direct {
 		if tried.RoundTrip == 0 {

@@ -86,7 +86,7 @@ type Node struct {
 	taskPolicy        placement.Policy
 	caller            api.Caller    // nil if requests from tasks cannot be identified
 	leaving           chan struct{} // signaled by Leave; capacity 1
-	epoch             uint64        // the cluster's epoch when the node was created
+	epoch             uint64        // the cluster's recovery epoch when the node was created
 
 	registers      bool          // whether the agent registers with the leader
 	agentID        atomic.Value  // string: the ID that the agent last registered with

@@ -16,7 +16,7 @@ type registrar struct {
 	took         *metrics.Timer
 	slow         *metrics.Counter
 	waiting      atomic.Int64
-	lastProgress atomic.Pointer[time.Time] // when a write last finished, or the first pending write began
+	lastProgress atomic.Pointer[time.Time] // when a write last finished, or when a write began while none was pending
 	written      func(*registry.Op)        // called for each committed operation
 }
 
@@ -45,8 +45,8 @@ func (r *registrar) Propose(op *registry.Op, done func(error)) {
 	})
 }
 
-// stalled returns how long writes have been pending without any of them finishing. It exposes writes that hang, which
-// are never counted as slow.
+// stalled returns how long writes have been pending without any of them finishing. This metric reveals hanging writes,
+// which the count of slow writes misses because they never finish.
 func (r *registrar) stalled() time.Duration {
 	if r.waiting.Load() == 0 {
 		return 0

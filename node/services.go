@@ -33,8 +33,8 @@ import (
 	"muster/offers/registry"
 )
 
-// schedulers holds the built-in service and job schedulers, which run while this node is the leader, and their APIs.
-// Every node serves those APIs and forwards the requests to the leader.
+// schedulers holds the built-in service and job schedulers and their APIs. The schedulers run only on the leader. Other
+// nodes forward API requests to the leader.
 type schedulers struct {
 	run   *marathon.Runner
 	api   *marathon.API
@@ -52,7 +52,7 @@ const (
 	leaderWait                = 10 * time.Second
 )
 
-// principalHeader passes the principal that the receiving node has authenticated on to the leader.
+// principalHeader is the HTTP header in which a forwarding node tells the leader the client's authenticated principal.
 const principalHeader = "Muster-Principal"
 
 func (n *Node) newServices() (*schedulers, error) {
@@ -81,7 +81,7 @@ func (n *Node) newServices() (*schedulers, error) {
 	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := dial(ctx, network, address)
 		if err != nil {
-			// Wrap the error as a dial error, which client.Untaken recognizes.
+			// Wrap the error as a dial error, so that client.Untaken reports that the call had no effect.
 			return nil, &net.OpError{Op: "dial", Net: network, Err: err}
 		}
 		return c, nil
@@ -94,7 +94,7 @@ func (n *Node) newServices() (*schedulers, error) {
 func (n *Node) machines(ctx context.Context) (out []placement.Machine) {
 	v, err := n.views.Snapshot(ctx)
 	if err != nil {
-		return nil // the scheduler learns about the machines from its first offers
+		return nil // without a view, the scheduler learns about the machines from offers
 	}
 	for _, a := range v.Agents() {
 		out = append(out, placement.MachineOf(a.GetAgentInfo(), a.GetTotalResources()...))
@@ -222,7 +222,8 @@ func (n *Node) serviceCall(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// readBodyUTF8 reads the request body and converts it to UTF-8, whichever encoding the client's file was saved in.
+// readBodyUTF8 reads the request body and converts it to UTF-8. The body may come from a file that was saved in another
+// encoding.
 func readBodyUTF8(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxServiceCall))
 	return mesos.Text(body), err

@@ -85,8 +85,8 @@ func (n *Node) snapshotLoop(ctx context.Context) error {
 	}
 }
 
-// runDetached runs do in a goroutine, and returns when it finishes or ctx is canceled. It is used for disk operations
-// that may hang, for example on the mount of a dead file server.
+// runDetached runs a function in a new goroutine, and returns when the function finishes or ctx is canceled. It is used
+// for disk operations that may hang, for example on an unresponsive network file system.
 func runDetached[T any](ctx context.Context, do func() (T, error)) (none T, err error) {
 	type outcome struct {
 		value T

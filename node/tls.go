@@ -30,7 +30,7 @@ const (
 	certifyRetry         = 2 * time.Second // delay before the first retry of a failed request
 	certifyCheckInterval = time.Minute     // average interval between checks for renewal
 	// certifySpreadEach staggers the first certificate requests in a large cluster, so that the leader can handle agent
-	// registrations first. The requests are spread over certifySpreadEach × cluster size.
+	// registrations first. Each node waits a random time of up to certifySpreadEach times the number of nodes.
 	certifySpreadEach = 20 * time.Millisecond
 	// maxCertifyPostponement is how long a new node waits for a leader that is busy.
 	maxCertifyPostponement = 5 * time.Minute
@@ -94,9 +94,11 @@ func (n *Node) isLocal(r *http.Request) bool {
 	return err == nil && container != ""
 }
 
-// renewCertificateLoop obtains this node's TLS certificate and renews it when it is due. It also requests a new one
-// when the node's names change and at each step of a CA rotation. A restart does not trigger a request, because after a
-// power failure the leader would have to sign a certificate for every node while they all register.
+// renewCertificateLoop obtains this node's TLS certificate and renews it when it is due. It also requests a new
+// certificate when the node's names change and at each step of a CA rotation.
+//
+// A restart alone does not trigger a request. Otherwise the leader would have to sign a certificate for every node
+// after a power failure.
 func (n *Node) renewCertificateLoop(ctx context.Context) error {
 	if n.issued == nil {
 		return nil
@@ -129,8 +131,8 @@ func (n *Node) renewCertificateLoop(ctx context.Context) error {
 		names := n.certificateNames(fullName)
 		request := n.describeCertificateRequest(l, names)
 		wait = backoff.Jitter(certifyCheckInterval)
-		// The leader leaves a hostname out of the certificate if another member owns it. Request such names again after
-		// a restart, in case that member has been removed.
+		// If the certificate lacks some of this node's names, request them again after a restart. The leader omits a
+		// hostname that another member owns, but that member may have been removed since.
 		withheld := first && !n.issued.Covers(names)
 		if n.issued.IssuedFor(request) && !withheld && !n.issued.Due(time.Now()) {
 			first = false
@@ -192,8 +194,8 @@ func fullHostname(ctx context.Context) string {
 	return strings.TrimSuffix(name, ".")
 }
 
-// certificateNames returns the names and addresses by which clients may call this node's APIs. The leader removes
-// those that the node's role does not entitle it to.
+// certificateNames returns the host names and IP addresses to request for this node's TLS certificate. The leader omits
+// any name that the node is not entitled to.
 func (n *Node) certificateNames(fullName string) []string {
 	names := append([]string{
 		n.cfg.Hostname, n.cfg.Name, fullName, "localhost", "127.0.0.1", "::1", n.cfg.AdvertiseIP,

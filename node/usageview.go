@@ -21,7 +21,7 @@ type UsageView struct {
 type TaskUsage struct {
 	FrameworkID string    `json:"framework_id"`
 	TaskID      string    `json:"task_id"`
-	Pod         string    `json:"pod,omitempty"` // the pod that contains the task; the pod's own row totals all of its tasks
+	Pod         string    `json:"pod,omitempty"` // the task's pod, if any; each pod also has a row of totals
 	ContainerID string    `json:"container_id"`
 	PID         int       `json:"pid"`
 	At          time.Time `json:"at"`
@@ -31,7 +31,7 @@ type TaskUsage struct {
 	CPUs          float64 `json:"cpus"` // CPUs in use, averaged over the window
 	CPUSeconds    float64 `json:"cpu_seconds"`
 	WaitSeconds   float64 `json:"run_queue_seconds"`
-	ForOthers     float64 `json:"run_queue_for_others_seconds"` // the part of WaitSeconds when other tasks held the CPUs
+	ForOthers     float64 `json:"run_queue_for_others_seconds"` // part of WaitSeconds when other tasks used the CPUs
 	Throttled     float64 `json:"throttled_seconds"`            // time throttled by the task's own CPU quota
 	CPUsMinute    float64 `json:"cpus_minute"`                  // mean over the last minute
 	CPUsMinuteMax float64 `json:"cpus_minute_max"`              // highest 2-second mean in the last minute

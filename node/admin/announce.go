@@ -35,7 +35,7 @@ func (l *Leader) Announce(ctx context.Context) {
 	}
 }
 
-// addCAState adds the state of the CA, which members need, to a leadership announcement.
+// addCAState adds the CA information that members need to a leadership announcement.
 func addCAState(l *directory.Leadership, s *registry.State) {
 	l.Handover, l.Retirement = s.Succession().GetHandover(), s.Succession().GetRetirement()
 	if r := s.Rotation(); r != nil {

@@ -24,7 +24,9 @@ const (
 	DefaultOverlap = 7 * 24 * time.Hour
 
 	authorityTick = time.Second
-	recentlySeen  = 10 * time.Second // a step waits for members seen this recently; a new leader also waits this long
+	// recentlySeen is how long a rotation step waits for a member after the member was last seen. A new leader also
+	// waits this long before it advances a rotation.
+	recentlySeen = 10 * time.Second
 )
 
 // AuthorityOf returns the CA that currently issues certificates.
@@ -33,7 +35,7 @@ func AuthorityOf(s *registry.State) identity.Authority {
 	return identity.Authority{CACertificate: certificate, CAKey: key}
 }
 
-// nextOf returns the new CA of a rotation.
+// nextOf returns the CA that a rotation introduces.
 func nextOf(r *registry.Rotation) identity.Authority {
 	return identity.Authority{CACertificate: r.GetCaCertificate(), CAKey: r.GetCaKey()}
 }
@@ -67,13 +69,13 @@ type RotationView struct {
 type AuthorityLater struct {
 	Name     string    `json:"name"`
 	Peer     string    `json:"peer"`
-	Alive    bool      `json:"alive"` // the member is alive, so the rotation waits for it
+	Alive    bool      `json:"alive"` // if true, the rotation waits for this member
 	LastSeen time.Time `json:"last_seen,omitzero"`
 }
 
 // RotateRequest is the request body of POST /muster/v1/authority/rotate.
 type RotateRequest struct {
-	Overlap *float64 `json:"overlap"` // seconds [a week]
+	Overlap *float64 `json:"overlap"` // how long both CAs are trusted, in seconds; defaults to a week
 }
 
 func (l *Leader) authorityEndpoints() map[string]endpoint {
@@ -159,7 +161,8 @@ func (l *Leader) rotate(ctx context.Context, o RotateRequest) (AuthorityView, er
 	return l.authority()
 }
 
-// retireSoon ends the overlap early. The old CA is retired as soon as no live member depends on it.
+// retireSoon shortens the period in which both CAs are trusted. The old CA is retired as soon as no live member depends
+// on it.
 func (l *Leader) retireSoon(ctx context.Context) (AuthorityView, error) {
 	var r *registry.Rotation
 	l.quorum.Read(func(s *registry.State) { r = s.Rotation() })
@@ -173,8 +176,8 @@ func (l *Leader) retireSoon(ctx context.Context) (AuthorityView, error) {
 	return l.authority()
 }
 
-// ChangeAuthority runs until ctx is canceled. While this node is the leader, it advances any CA rotation and readmits
-// members that a recovery dropped from the replicated state.
+// ChangeAuthority runs until ctx is canceled. While this node is the leader, it advances any CA rotation. It also
+// readmits members that are missing from the replicated state after a disaster recovery.
 func (l *Leader) ChangeAuthority(ctx context.Context) error {
 	tick := time.NewTicker(authorityTick)
 	defer tick.Stop()
@@ -254,8 +257,8 @@ func (l *Leader) mustWaitForMembers(r *registry.Rotation) bool {
 	return false
 }
 
-// startIssuingOp returns the operation that makes the new CA the issuer. The new CA also re-signs the mandate of the
-// latest recovery.
+// startIssuingOp returns the operation that makes the new CA issue certificates. If the cluster has been through a
+// disaster recovery, the new CA also signs the document that authorized that recovery.
 func startIssuingOp(r *registry.Rotation, recovery *registry.Recovery, now time.Time) (*registry.Op, error) {
 	op := &registry.IssueAnew{Number: r.Number, Time: proto.Int64(now.UnixNano())}
 	if recovery != nil {

@@ -73,9 +73,9 @@ func (l *Leader) certify(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// withoutOthersNames removes leader.mesos and the names and addresses of other members from names, so that a member
-// without the right to vote cannot impersonate them. Members that may vote are exempt, because they can obtain the CA
-// key anyway.
+// withoutOthersNames filters the names requested for a certificate. It removes leader.mesos and the names and addresses
+// of other members, so that the requester cannot impersonate those nodes. Voter-eligible members are exempt, because
+// they can obtain the CA key anyway.
 func withoutOthersNames(members *directory.Directory, peer identity.PeerID, names []string) []string {
 	return slices.DeleteFunc(names, func(name string) bool {
 		if strings.EqualFold(name, "leader.mesos") {

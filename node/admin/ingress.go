@@ -23,8 +23,9 @@ func (l *Leader) SyncIngressCertificates(ctx context.Context, r certs.Request) (
 	return callLeader[certs.Response](ctx, l, l.syncIngressCertificates, http.MethodPost, ingressPath, r)
 }
 
-// syncIngressCertificates serves an ingress node. Any member can claim to be one, so the keys of certificates that the
-// public trusts also require a node role other than worker, which only the operator can grant.
+// syncIngressCertificates handles a certificate exchange with an ingress node. Any member can claim to be an ingress
+// node. Private keys of publicly trusted certificates are therefore not sent to nodes with the worker role. Only the
+// operator can grant another role.
 func (l *Leader) syncIngressCertificates(r *http.Request) (any, error) {
 	var request certs.Request
 	if err := decodeRequest(r, &request); err != nil {
@@ -50,7 +51,7 @@ func (l *Leader) announcesIngress(peer string) (ingress, known bool) {
 	return d.Labels[peers.IngressLabel] != "", known
 }
 
-// readIngressState returns what the certificate store needs to know about the cluster.
+// readIngressState returns the cluster information that the ingress certificate store needs.
 func (l *Leader) readIngressState() (c certs.Cluster, err error) {
 	var definitions map[string][]byte
 	var authority identity.Authority

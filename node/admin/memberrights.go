@@ -27,7 +27,8 @@ func (l *Leader) Registered(peer string) (m *registry.AdmitMember) {
 	return m
 }
 
-// IsMember returns an error unless peer is currently a member. A certificate only proves that it once was.
+// IsMember returns an error unless peer is currently a member. A certificate is not sufficient proof, because the peer
+// may have been removed since it was issued.
 func (l *Leader) IsMember(peer string) error {
 	if l.Registered(peer) == nil {
 		return errNoMember
@@ -67,17 +68,18 @@ func Forwarder(ctx context.Context) string {
 	return peer
 }
 
-// clearance defines the conditions under which a worker or gateway may forward a request. Voter-eligible members can
-// forward any request, because they can obtain the CA key anyway.
+// clearance defines whether a worker or gateway may forward a request to the leader. Voter-eligible members can forward
+// any request, because they can obtain the CA key anyway.
 type clearance int
 
 const (
-	votersOnly   clearance = iota // only voter-eligible members may forward it: the response is secret
+	votersOnly   clearance = iota // only voter-eligible members may forward the request, because the response is secret
 	everyMember                   // any member may forward the request
 	operatorOnly                  // the request needs operator credentials that the leader accepts
 )
 
-// authorizeForwarder returns an error if the member that forwarded r is not allowed to. Any member may remove itself.
+// authorizeForwarder returns an error if r was forwarded by a member that lacks permission to forward it. A member is
+// always permitted to request its own removal.
 func (l *Leader) authorizeForwarder(o endpoint, r *http.Request) error {
 	peer := Forwarder(r.Context())
 	m := l.Registered(peer)

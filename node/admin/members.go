@@ -83,9 +83,9 @@ func (l *Leader) Renew(_ context.Context, p identity.PeerID) ([]byte, error) {
 // that the client receives the result.
 const releaseTime = 3 * time.Second
 
-// removeMember removes a member, first from the quorum and then from the cluster. Unless force is set, a live member
-// must leave on its own initiative. If the member is this node, it transfers leadership, and the forwarding node
-// retries the request with the new leader.
+// removeMember removes a member, first from the quorum and then from the cluster. A running member can be removed only
+// at its own request, unless force is set. If the member is the leader itself, the leader transfers leadership first,
+// and the request is retried with the new leader.
 func (l *Leader) removeMember(ctx context.Context, p identity.PeerID, force bool) error {
 	var member *registry.AdmitMember
 	var left int
@@ -116,8 +116,8 @@ func (l *Leader) removeMember(ctx context.Context, p identity.PeerID, force bool
 	return nil
 }
 
-// release removes a member from the Raft configuration. This must happen before the member is banned. Otherwise it
-// would still count as a voter, and the remaining voters might never again have the majority needed to remove it.
+// release removes a member from the Raft configuration. It must be called before the member is banned. A banned member
+// would otherwise still count as a voter, and the other voters might lack the majority that is needed to remove it.
 func (l *Leader) release(ctx context.Context, p identity.PeerID) error {
 	ctx, cancel := context.WithTimeout(ctx, releaseTime)
 	defer cancel()
@@ -165,9 +165,9 @@ func AdmitMember(p identity.PeerID, name string, addresses []string) *registry.O
 	}}}
 }
 
-// readmitLostMembers readmits the members that are missing from the replicated state because it was recovered from a
-// snapshot or log that predates their joining. Their certificates prove their membership: they were issued before the
-// recovery, by the CA that is still the issuer.
+// readmitLostMembers readmits members that are missing from the replicated state after a disaster recovery. This
+// happens if they joined after the recovered snapshot or log was written. A node qualifies if the current CA issued its
+// certificate before the recovery.
 func (l *Leader) readmitLostMembers(ctx context.Context) error {
 	var recovery *registry.Recovery
 	if l.quorum.Read(func(s *registry.State) { recovery = s.Recovery() }); recovery == nil {

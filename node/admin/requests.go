@@ -50,7 +50,7 @@ func New(mesh *p2p.Mesh, quorum *consensus.Quorum, c *peers.Peers, m *master.Mas
 
 const (
 	maxRequestBody = 64 << 10        // default limit on a request body, in bytes
-	requestTimeout = 5 * time.Second // timeout for finding the leader, and separately for executing a small request
+	requestTimeout = 5 * time.Second // timeout for finding the leader; executing a small request has the same timeout
 )
 
 var (
@@ -122,7 +122,7 @@ func (l *Leader) ForOperators() map[string]http.Handler {
 // ForFrameworks returns the handlers for framework requests. Any node can serve them.
 func (l *Leader) ForFrameworks() map[string]http.Handler { return l.handlers(l.variableEndpoints()) }
 
-// ForMembers returns the handlers for requests from other members, both forwarded ones and their own.
+// ForMembers returns the handlers for requests that other members originate or forward.
 func (l *Leader) ForMembers() map[string]http.Handler {
 	out := l.handlers(map[string]endpoint{
 		"POST " + certifyPath: {may: everyMember, do: l.certify},
@@ -181,8 +181,8 @@ func Answer(w http.ResponseWriter, answer any, err error) {
 	peers.WriteJSON(w, answer)
 }
 
-// executeOrForward executes a request locally or forwards it to the leader. A node that has lost leadership has not
-// executed the request, so it is retried with the next leader.
+// executeOrForward executes a request locally or forwards it to the leader. If the target node turns out to have lost
+// leadership, the request has not been executed and is retried with the next leader.
 func (l *Leader) executeOrForward(o endpoint, body []byte, w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()

@@ -37,9 +37,11 @@ func (l *Leader) variableEndpoints() map[string]endpoint {
 	}
 }
 
-// owner returns the principal of a request. If authentication is disabled, the claimed principal is accepted, as it is
-// for frameworks. A request without credentials is accepted only from a trusted source, since the forwarding voter may
-// have authentication disabled. Accepting such requests from other members would let them impersonate principals.
+// owner returns the principal whose variables a request accesses. If authentication is disabled, the claimed principal
+// is trusted, as it is for frameworks.
+//
+// A request without credentials is accepted only if it is direct or was forwarded by a voter-eligible member, which may
+// have authentication disabled. Other members could use such requests to impersonate principals.
 func (l *Leader) owner(r *http.Request) (string, error) {
 	if l.auth == nil {
 		principal, _, _ := r.BasicAuth()

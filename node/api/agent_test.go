@@ -86,7 +86,7 @@ func TestStatisticsOfRunningContainers(t *testing.T) {
 
 func TestContainers(t *testing.T) {
 	var s any
-	get(t, agentHandler(), "/containers/17", &s) // the path that godocker uses
+	get(t, agentHandler(), "/containers/17", &s) // the godocker client requests this path
 	get(t, agentHandler(), "/containers", &s)
 	if n := len(s.([]any)); n != 2 {
 		t.Fatalf("%d containers", n)

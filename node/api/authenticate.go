@@ -29,8 +29,8 @@ func WithPrincipal(r *http.Request, who string) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), principalKey{}, who))
 }
 
-// isPublic reports whether a request needs no credentials. That applies to the endpoints that load balancers and
-// clients use to find a node, and, if OpenReads is set, to GET requests for the Mesos endpoints.
+// isPublic reports whether a request needs no credentials. The endpoints that load balancers and clients use to find a
+// node are always public. If OpenReads is set, GET requests for the Mesos endpoints are public too.
 func (c Config) isPublic(r *http.Request) bool {
 	switch r.URL.Path {
 	case "/health", "/version", "/redirect":

@@ -10,14 +10,15 @@ import (
 	"muster/offers/view"
 )
 
-// Visibility decides which frameworks, tasks and executors a caller may view, based on the users that they run as. Mesos:
-// src/authorizer/local/authorizer.cpp, LocalAuthorizerObjectApprover.
+// Visibility decides which frameworks, tasks and executors a caller may view. The decision is based on the Unix user
+// that each of them runs as.
+// Mesos: src/authorizer/local/authorizer.cpp, LocalAuthorizerObjectApprover.
 type Visibility struct {
 	rules *acl.Rules
 	who   string
 }
 
-// Visibility returns the Visibility of the request's principal.
+// Visibility returns the viewing permissions of the request's principal.
 func (c Config) Visibility(r *http.Request) Visibility { return Visibility{c.ACLs, Principal(r)} }
 
 var _ view.Reader = Visibility{}
@@ -72,8 +73,8 @@ func (c Config) VisibleFlags(r *http.Request) map[string]string {
 	return c.Flags
 }
 
-// May returns a 403 error unless the ACLs allow the caller to perform the action on the objects. With no objects, the
-// caller must be allowed to perform it on any object.
+// May returns a 403 error unless the ACLs allow the caller to perform the action on the given objects. If no objects
+// are given, the caller needs permission for all objects.
 func (c Config) May(r *http.Request, do acl.Action, objects ...string) error {
 	if err := c.ACLs.Authorize(Principal(r), do, objects...); err != nil {
 		return Refuse(http.StatusForbidden, "%v", err)

@@ -39,8 +39,8 @@ func rulesOf(t *testing.T, text string) *acl.Rules {
 	return rules
 }
 
-// TestReadsAreFilteredByACLs runs frameworks as the users "u" and "v". The principal "ann" may view only those of "u",
-// except for tasks that run as root.
+// TestReadsAreFilteredByACLs runs frameworks as the users "u" and "v". The principal "ann" may view only the frameworks
+// of user "u", and may not view tasks that run as root.
 func TestReadsAreFilteredByACLs(t *testing.T) {
 	rules := rulesOf(t, `{"permissive": false,
 		"view_frameworks": [{"principals": {"values": ["ops"]}, "users": {"type": "ANY"}}, {"principals": {"values": ["ann"]}, "users": {"values": ["u"]}}],

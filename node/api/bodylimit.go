@@ -28,7 +28,7 @@ func LimitBodies(h http.Handler) http.Handler {
 	})
 }
 
-// countedBody is a request body that counts toward the total while it is being read.
+// countedBody is a request body whose bytes count against the shared memory budget while it is being read.
 type countedBody struct {
 	io.ReadCloser
 	memory *atomic.Int64 // bytes read from all unfinished bodies

@@ -25,8 +25,8 @@ type Config struct {
 	Verbosity *Verbosity
 	// AgentID resolves a node's name or ID to its agent ID. If it is nil, only agent IDs are accepted.
 	AgentID func(ctx context.Context, text string) (string, error)
-	// Leader returns the address of the leader's API, or "" if there is no leader. If it is nil, this node is assumed
-	// to be the leader.
+	// Leader returns the address of the leader's API, or "" if there is no leader. If the field is nil, this node is
+	// assumed to be the leader.
 	Leader func() string
 	// ClusterMetrics fetches the cluster-wide metrics from the leader, keyed by name. If it is nil, only this node's
 	// own metrics are reported.

@@ -13,9 +13,11 @@ import (
 // connection whose request has arrived but has not been read yet.
 const newConnGrace = time.Second
 
-// limited is a listener that limits the number of open connections. Once a quarter of the slots are in use, a single
-// container may not hold more connections than there are free slots. When all slots are in use, the listener closes the
-// connection that has been idle for longest.
+// limited is a listener that limits the number of open connections. When the limit is reached, it closes the connection
+// that has been idle for longest.
+//
+// It also keeps one container from taking all connections. Once a quarter of the slots are in use, a container may hold
+// at most as many connections as there are free slots.
 type limited struct {
 	net.Listener
 	slots  chan struct{}
@@ -26,7 +28,7 @@ type limited struct {
 
 	mu   sync.Mutex
 	held map[string]int         // open connections by container; "" for other or unidentified clients
-	idle map[net.Conn]time.Time // idle connections, mapped to the earliest time of eviction
+	idle map[net.Conn]time.Time // maps each idle connection to the earliest time at which it may be closed
 }
 
 func newLimited(l net.Listener, n int, caller Caller) *limited {
@@ -63,7 +65,7 @@ func (l *limited) Accept() (net.Conn, error) {
 		if l.acquire(who) {
 			return &limitedConn{Conn: c, release: func() { l.release(who) }}, nil
 		}
-		_ = c.Close() // the connection is rejected either way
+		_ = c.Close() // ignore the error: the connection is being rejected
 		<-l.slots
 	}
 }
@@ -102,13 +104,13 @@ func (l *limited) evictIdle() (wait time.Duration) {
 	}
 	l.mu.Unlock()
 	if longest != nil && wait <= 0 {
-		_ = longest.Close() // the connection is discarded either way
+		_ = longest.Close() // ignore the error: the connection is being discarded
 	}
 	return wait
 }
 
-// containerOf returns the container that a connection comes from. It returns "" if there are enough free slots to skip
-// the lookup, or if the client has already disconnected.
+// containerOf returns the container that a connection comes from. The lookup is skipped, and the result is "", while
+// many connection slots are free. The result is also "" if the client has already disconnected.
 func (l *limited) containerOf(c net.Conn) string {
 	if len(l.slots) <= cap(l.slots)/4 {
 		return ""
@@ -148,7 +150,8 @@ type limitedConn struct {
 	begun   atomic.Bool // at least one byte has been read
 }
 
-// SetReadDeadline has no effect until the first byte has been read. The header timeout starts at that point.
+// SetReadDeadline has no effect until the first byte has been read. The timeout for request headers starts with that
+// byte.
 func (c *limitedConn) SetReadDeadline(t time.Time) error {
 	if !c.begun.Load() {
 		return nil

@@ -97,8 +97,8 @@ func TestListenerHoldsABoundedNumberOfConnections(t *testing.T) {
 	})
 }
 
-// TestNoTaskTakesAllConnections checks that a task which keeps opening connections leaves some for others, because
-// executors must be able to reach their agent.
+// TestNoTaskTakesAllConnections checks that a task cannot use up all of the server's connections. Executors must still
+// be able to reach their agent.
 func TestNoTaskTakesAllConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPipes()

@@ -22,7 +22,7 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// namedContainers is a fake whose responses depend on the last element of the container ID.
+// namedContainers is a fake container manager. The last element of the container ID selects its response.
 type namedContainers struct{ said []string }
 
 func (c *namedContainers) record(verb string, id *mesos.ContainerID, extra ...any) error {

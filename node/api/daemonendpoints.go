@@ -16,7 +16,8 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// defaultMetricsTimeout is how long a metrics request waits for the leader's metrics, unless it sets "timeout".
+// defaultMetricsTimeout is how long a metrics request waits for the leader's metrics if the request has no "timeout"
+// parameter.
 const defaultMetricsTimeout = 3 * time.Second
 
 // MetricValues returns this node's metrics, merged with the cluster-wide metrics from the leader.

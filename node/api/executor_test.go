@@ -130,7 +130,7 @@ func TestExecutorCallsRequireToken(t *testing.T) {
 	wantSingle(t, do(h, r), 403, "belongs to another executor")
 }
 
-// halfBody is a request body that does not end until it is released.
+// halfBody is a request body that blocks before EOF until the test releases it.
 type halfBody struct {
 	left int
 	read *atomic.Int64

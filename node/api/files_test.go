@@ -19,7 +19,8 @@ import (
 	"muster/node/api/files"
 )
 
-// oneSandbox has a single run, "R", of executor "E" of framework "F". It is also the latest run.
+// oneSandbox is a fake with a single sandbox: run "R" of executor "E" of framework "F". The run ID "latest" also refers
+// to it.
 type oneSandbox struct{ dir string }
 
 func (oneSandbox) SandboxUser(string, string) string { return "ann" }

@@ -16,7 +16,8 @@ import (
 	"muster/offers/view"
 )
 
-// large returns the events that build a view big enough to need several slices for every kind of object.
+// large returns the events that build a large view. The view is big enough that it stores each kind of object in
+// several slices.
 func large() (all []*protocol.ViewEvent) {
 	add := func(e *protocol.ViewEvent) { all = append(all, e) }
 	add(view.MasterEvent(&protocol.ViewEvent_Master{Info: &mesos.MasterInfo{Id: proto.String("M")}}))
@@ -85,8 +86,9 @@ func changes() []*protocol.ViewEvent {
 	}
 }
 
-// TestCachedStateMatchesUncachedState_Long reads the state three ways: uncached, from cached parts, and after changes.
-// The result must match both a single message built from the view and an API without a cache.
+// TestCachedStateMatchesUncachedState_Long reads the state with a cold cache, with a warm cache, and after the cluster
+// has changed. Each response must equal a message built directly from the view, and the response of an API that has no
+// cache.
 func TestCachedStateMatchesUncachedState_Long(t *testing.T) {
 	w := newWorld(t)
 	w.views.Apply(append(large(), &protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{}}})...)

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// endpoint is an endpoint that Mesos documents, with the libprocess process that serves it in Mesos.
+// endpoint describes a documented Mesos endpoint: its path, and the libprocess actor that serves it in Mesos.
 type endpoint struct {
 	process string // "" for a top-level endpoint
 	path    string // relative to the process
@@ -69,7 +69,7 @@ var AgentEndpoints = []endpoint{
 	{"slave(1)", "/state", "Returns the full state of the agent."},
 }
 
-// profilers explains why the profiling endpoints of Mesos's C++ binary are not supported.
+// profilers is the message that explains why Mesos's C++ profiling endpoints are not supported.
 const profilers = "it profiles the Mesos binary. Use `perf top -p PID` for muster's CPU usage, and go_memstats_… in /metrics for its memory usage"
 
 // Fallback registers the handler for paths that have no route. Requests for a master endpoint on the agent API, or vice
@@ -90,7 +90,7 @@ func (m *Router) Fallback(next http.Handler, whose, address string, endpoints []
 	})
 }
 
-// methods returns the HTTP methods for which the request's path has a method-specific route.
+// methods returns the HTTP methods that have a route registered for the request's path.
 func (m *Router) methods(r *http.Request) []string {
 	return slices.DeleteFunc([]string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete}, func(method string) bool {
 		as := *r

@@ -13,7 +13,7 @@ func TestAnOperatorKillsATask(t *testing.T) {
 	w.up.answer = func(m *protocol.GatewayToMaster) {
 		r := &protocol.Reply{CallId: m.GetOperate().CallId}
 		switch k := m.GetOperate().GetKill(); {
-		case k.GetFrameworkId().GetValue() == "old": // simulates a leader that does not know the field
+		case k.GetFrameworkId().GetValue() == "old": // simulates an older leader that does not support kill requests
 			r.Code, r.Message = proto.Uint32(400), proto.String("Failed to validate master::Call: Expecting 'type' to be present")
 		case k.GetTaskId().GetValue() == "t1" && k.GetKillPolicy().GetGracePeriod().GetNanoseconds() == 5:
 			r.Code = proto.Uint32(202)

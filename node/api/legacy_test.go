@@ -214,8 +214,8 @@ func TestTeardown(t *testing.T) {
 	}
 }
 
-// TestCrossOriginWritesAreRejected covers web pages that use an operator's browser to send requests to local addresses,
-// with its stored credentials or under a DNS name that they control.
+// TestCrossOriginWritesAreRejected checks that a malicious web page cannot use an operator's browser to change the
+// cluster. The page may rely on the browser's stored credentials or on DNS rebinding.
 func TestCrossOriginWritesAreRejected(t *testing.T) {
 	w := newWorld(t).lead()
 	for _, c := range []struct {
@@ -318,7 +318,8 @@ func TestPrometheusMetrics(t *testing.T) {
 	}
 }
 
-// TestReservationsMayNameTheirSource checks that the operator can specify the resources that a reservation converts.
+// TestReservationsMayNameTheirSource checks that an operator can specify which existing resources a new reservation is
+// made from.
 func TestReservationsMayNameTheirSource(t *testing.T) {
 	w := newWorld(t).lead()
 	const cpus = `{"name":"cpus","type":"SCALAR","scalar":{"value":1},"reservations":[{"type":"DYNAMIC","role":"%s"}]}`

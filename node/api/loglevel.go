@@ -32,7 +32,7 @@ func (v *Verbosity) Set(level uint32, d time.Duration) {
 	}
 }
 
-// Level returns the level that was set, or 0 after it has expired.
+// Level returns the temporary log level, or 0 if it has expired.
 func (v *Verbosity) Level() uint32 {
 	if v == nil {
 		return 0
@@ -91,7 +91,7 @@ func (c Config) toggleLog(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
-// Log returns a logger that wraps log and whose level v can raise.
+// Log wraps log in a logger that also emits debug messages while v's level is raised.
 func (v *Verbosity) Log(log *slog.Logger) *slog.Logger { return slog.New(verbose{log.Handler(), v}) }
 
 type verbose struct {

@@ -15,8 +15,8 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// TestExecutorsManageOnlyNestedContainers uses the token of calledExecutors, which belongs to an executor in the
-// container "root".
+// TestExecutorsManageOnlyNestedContainers makes calls as an executor that runs in the container "root". The executor
+// may manage only containers nested in "root".
 func TestExecutorsManageOnlyNestedContainers(t *testing.T) {
 	const below = `"container_id":{"value":"a","parent":{"value":"root"}}`
 	const deep = `"container_id":{"value":"x","parent":{"value":"a","parent":{"value":"root"}}}`

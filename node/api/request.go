@@ -80,8 +80,8 @@ func ReadCall(w http.ResponseWriter, r *http.Request, what string, m proto.Messa
 	return unknownType(body, m)
 }
 
-// Missing returns the name of a required field that call lacks, or "". The required fields are "type" and the payload
-// field that is named after the type, unless that one is listed in optional.
+// Missing returns the name of a required field that call lacks, or "" if none is missing. A call needs a "type" field
+// and a payload field with the name of that type. The payload is not required for the types listed in optional.
 func Missing(call proto.Message, optional ...string) string {
 	m := call.ProtoReflect()
 	fields := m.Descriptor().Fields()
@@ -96,7 +96,8 @@ func Missing(call proto.Message, optional ...string) string {
 	return name
 }
 
-// unknownType returns an error if the JSON body has an unknown call type, which the decoder treats as absent.
+// unknownType returns an error if the JSON body names an unknown call type. This check is needed because the decoder
+// silently drops unknown enum values.
 func unknownType(body []byte, m proto.Message) error {
 	d := m.ProtoReflect().Descriptor()
 	field := d.Fields().ByName("type")
@@ -168,8 +169,8 @@ func ResponseCodec(r *http.Request) (Codec, error) {
 	return Codec{}, Refuse(http.StatusNotAcceptable, "Expecting 'Accept' to allow '%s' or '%s'", MediaProtobuf, MediaJSON)
 }
 
-// accepts reports whether the Accept headers allow a media type. The result is determined by the first entry of values
-// that appears in the headers.
+// accepts reports whether the Accept headers allow a media type. It tries the candidates in values in order, and the
+// first candidate that appears in the headers decides.
 func accepts(headers []string, values ...string) bool {
 	named := map[string]bool{}
 	for entry := range strings.SplitSeq(strings.Join(headers, ","), ",") {

@@ -21,14 +21,16 @@ import (
 const (
 	TextPlain   = "text/plain; charset=utf-8"
 	gzipFrom    = 1024             // minimum size of a response that is compressed, in bytes
-	writeChunk  = 64 << 10         // bytes written per write deadline
-	writeBuffer = 32 << 10         // smaller writes are buffered
+	writeChunk  = 64 << 10         // number of bytes after which the write deadline is renewed
+	writeBuffer = 32 << 10         // writes smaller than this many bytes are buffered
 	streamWrite = 30 * time.Second // timeout for writing one chunk or record
 )
 
-// WriteBody writes a response with a Content-Length, because some clients treat a response without it as a stream. A
-// client that does not read a chunk in time is disconnected. The memory of a cached response may be unmapped once
-// WriteBody returns. That is safe with HTTP/1, which has copied the data by then, but might not be with HTTP/2.
+// WriteBody writes a response with a Content-Length header, because some clients treat a response without one as a
+// stream. A client that reads too slowly is disconnected.
+//
+// The caller may unmap the body's memory once WriteBody returns. This is safe with HTTP/1, which has copied the data by
+// then, but might not be safe with HTTP/2.
 func WriteBody(w http.ResponseWriter, code int, media string, body ...[]byte) {
 	w.Header().Set("Content-Type", media)
 	w.Header().Set("Content-Length", strconv.Itoa(size(body)))
@@ -136,7 +138,8 @@ func WriteValue(w http.ResponseWriter, r *http.Request, v any) error {
 func WriteJSON(w http.ResponseWriter, r *http.Request, body ...[]byte) error {
 	media := MediaJSON
 	if callback := r.URL.Query().Get("jsonp"); callback != "" {
-		if r.Header.Get("Sec-Fetch-Site") == "cross-site" { // browsers send this header to loopback and TLS addresses
+		// Browsers send the Sec-Fetch-Site header to loopback and HTTPS addresses.
+		if r.Header.Get("Sec-Fetch-Site") == "cross-site" {
 			return Refuse(http.StatusForbidden, "Cross-origin requests may not use jsonp.")
 		}
 		if len(callback) > 128 || !callbackName.MatchString(callback) {

@@ -15,7 +15,8 @@ import (
 	"muster/offers/registry"
 )
 
-// useRealCore connects the gateway to a real core, with a registry that commits every proposal.
+// useRealCore connects the gateway to the real master logic instead of a fake. The replicated state commits every
+// proposal.
 func (w *world) useRealCore() *world {
 	facts := registry.NewState()
 	core := offers.New(offers.Config{MasterID: "m"}, facts.Clone())
@@ -102,8 +103,8 @@ func (named) Authenticate(r *http.Request) (string, error) {
 	return name, nil
 }
 
-// TestRolesAreFilteredByACLs uses three principals: one may view a role and its quota, one only the quota, and one
-// neither.
+// TestRolesAreFilteredByACLs uses three principals. The first may view a role and its quota, the second may view only
+// the quota, and the third may view neither.
 func TestRolesAreFilteredByACLs(t *testing.T) {
 	acls, err := acl.Parse([]byte(`{"permissive": false,
 		"view_roles": [{"principals": {"values": ["ann"]}, "roles": {"values": ["web"]}}, {"principals": {"values": ["ops"]}, "roles": {"type": "ANY"}}],

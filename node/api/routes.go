@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Router routes paths to handlers that return their errors.
+// Router is an HTTP request multiplexer whose handlers return errors instead of writing them.
 type Router struct{ *http.ServeMux }
 
 // NewRouter returns an empty Router.
@@ -33,9 +33,11 @@ func (m *Router) Absent(why string, patterns ...string) {
 	}
 }
 
-// Alias normalizes request paths without redirecting. It strips prefix, which C++ clients and old tools send, as well
-// as a trailing slash, a .json suffix and empty elements. As in Mesos, a path below an endpoint maps to that endpoint.
-// Clients rely on this: pymesos calls /api/v1/operator, and godocker calls /containers/ID.
+// Alias normalizes request paths without redirecting. It strips the given prefix, which C++ clients and old tools send.
+// It also strips a trailing slash, a .json suffix and empty path elements.
+//
+// As in Mesos, extra path elements after an endpoint are ignored. Clients rely on this: pymesos calls /api/v1/operator,
+// and godocker calls /containers/ID.
 func Alias(prefix string, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if p := canonical(prefix, r.URL.Path); p != r.URL.Path || r.URL.RawPath != "" {

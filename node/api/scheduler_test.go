@@ -30,8 +30,8 @@ import (
 
 const revive = `{"framework_id":{"value":"F"},"type":"REVIVE"}`
 
-// TestSchedulerCallsAreCheckedAsInMesos follows the order of Mesos's checks. A request that fails several gets the
-// error of the first.
+// TestSchedulerCallsAreCheckedAsInMesos checks that calls are validated in the same order as in Mesos. A request with
+// several faults gets the error of the first check that fails.
 func TestSchedulerCallsAreCheckedAsInMesos(t *testing.T) {
 	w := newWorld(t).lead()
 	const stream = "Mesos-Stream-Id: S"
@@ -172,7 +172,7 @@ func TestThrottledClientsGetRetryAfter(t *testing.T) {
 
 const subscribeJSON = `{"type":"SUBSCRIBE","subscribe":{"framework_info":{"user":"u","name":"n","roles":["a"],"capabilities":[{"type":"MULTI_ROLE"}]}}}`
 
-// open subscribes over a real connection.
+// open subscribes a framework over a real HTTP connection.
 func open(t *testing.T, w *world, body string, headers ...string) (*http.Response, *recordio.Reader, func()) {
 	t.Helper()
 	srv := httptest.NewServer(w.handler)

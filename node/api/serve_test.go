@@ -68,8 +68,8 @@ func TestIncompleteHeaderTimesOut(t *testing.T) {
 	})
 }
 
-// TestIdleConnectionStaysOpen checks that idle connections are not closed. Mesos's C++ library resubscribes when its
-// connection for calls is closed, and may make no call for days.
+// TestIdleConnectionStaysOpen checks that the server does not close idle connections. Mesos's C++ library may leave a
+// connection idle for days, and it resubscribes if the connection is closed.
 func TestIdleConnectionStaysOpen(t *testing.T) {
 	serving(t, func(t *testing.T, w *world, p *api.Pipes) {
 		c := p.Dial()
@@ -255,7 +255,8 @@ func TestServeEndsWithItsStreams(t *testing.T) {
 			t.Fatalf("%v after %s", err, time.Since(began))
 		}
 		reported := w.up.take()
-		// The stream must be reported as cut off by the server. Otherwise the leader would kill the framework's tasks.
+		// The leader must be told that the server closed the stream. If the framework appeared to have disconnected,
+		// the leader would kill its tasks.
 		if last := reported[len(reported)-1].GetClosed(); !last.GetCutOff() {
 			t.Errorf("the leader received %v at server shutdown, want a Closed message with CutOff set", last)
 		}

@@ -15,19 +15,20 @@ import (
 	"muster/node/gateway"
 )
 
-// Limits for one listener. Connections beyond the limit wait in the kernel's accept queue. There is no idle timeout
-// between requests, because Mesos's C++ library, which the Java bindings also use, opens a second connection for calls
-// right away and resubscribes when either one is closed.
+// Connection limits and timeouts of one listener. Connections beyond the limit wait in the kernel's accept queue.
+//
+// There is deliberately no idle timeout. Mesos's C++ library, which the Java bindings also use, keeps a mostly idle
+// connection open for calls. Closing that connection would make the library resubscribe.
 const (
 	headerTimeout = 10 * time.Second // measured from a request's first byte
 	bodyTimeout   = 60 * time.Second
 	answerTimeout = 2 * time.Minute // default write timeout for a response
 	maxHeader     = 64 << 10        // bytes
-	drainTimeout  = time.Second     // for requests in flight when the daemon stops
+	drainTimeout  = time.Second     // how long requests in flight may take to finish at shutdown
 )
 
-// Serve serves HTTP on l until ctx is canceled, with at most max concurrent connections. If caller is not nil, it is
-// used to keep a single container from taking all of them.
+// Serve serves HTTP on l until ctx is canceled, with at most max concurrent connections. The optional function caller
+// identifies the container that a connection comes from, so that no container can take all connections.
 func Serve(ctx context.Context, l net.Listener, h http.Handler, max int, caller Caller, log *slog.Logger) error {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -86,8 +87,8 @@ func recoverPanics(h http.Handler, log *slog.Logger) http.Handler {
 		if c, ok := r.Context().Value(connKey{}).(maybeTLS); ok {
 			r.TLS = c.TLS()
 		}
-		// Set a read deadline only for requests with a body. Without a body, net/http's background read would treat the
-		// expired deadline as a disconnect.
+		// Set a read deadline only for requests with a body. For other requests, net/http reads in the background to
+		// detect a disconnect, and it would mistake an expired deadline for one.
 		if r.Body != http.NoBody {
 			_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout)) // fails only if deadlines are not supported
 		}

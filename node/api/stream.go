@@ -66,8 +66,8 @@ func (s *Stream) SendEncoded(pieces [][]byte) error { return s.w.Write(slices.Co
 // Flush sends the response headers.
 func (s *Stream) Flush() error { return s.pacing.rc.Flush() }
 
-// Follow writes the messages that next returns until next or a write fails, and returns the error. next receives a
-// channel that fires when a heartbeat is due.
+// Follow repeatedly calls next and writes the returned messages to the stream. It returns the first error from next or
+// from a write. The channel passed to next fires when a heartbeat is due.
 func (s *Stream) Follow(ctx context.Context, every time.Duration, next func(beat <-chan time.Time) ([]proto.Message, error)) error {
 	beat := time.NewTicker(every)
 	defer beat.Stop()

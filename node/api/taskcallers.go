@@ -16,7 +16,8 @@ import (
 // Caller returns the outermost container that a connection comes from, or "" if there is none.
 type Caller func(client, server netip.AddrPort) (container string, err error)
 
-// of returns the container that conn comes from. Mesh streams always come from members, never from tasks.
+// of returns the container that conn comes from. It returns "" for a mesh stream, because only other nodes open mesh
+// streams.
 func (c Caller) of(conn net.Conn) (container string, err error) {
 	client, ok := conn.RemoteAddr().(*net.TCPAddr)
 	server, also := conn.LocalAddr().(*net.TCPAddr)
@@ -28,8 +29,9 @@ func (c Caller) of(conn net.Conn) (container string, err error) {
 
 type callerKey struct{}
 
-// errUnknownCaller means that the caller's container could not be determined. The caller may be a task, or the machine
-// may be out of file descriptors. The result is cached per connection, so the client must reconnect.
+// errUnknownCaller means that the lookup of the caller's container failed, for example because the machine is out of
+// file descriptors. The request is rejected because it may come from a task. The failure is cached per connection, so
+// the client must reconnect.
 var errUnknownCaller = errors.New("cannot determine whether the caller is a task")
 
 // WithCaller adds a lazy lookup of the connection's container to ctx. The lookup runs once, on first use.
@@ -37,8 +39,8 @@ func WithCaller(ctx context.Context, conn net.Conn, c Caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, sync.OnceValues(func() (string, error) { return c.of(conn) }))
 }
 
-// CallingContainer returns the outermost container that r comes from. It returns "" if there is none or RefuseTasks is
-// not set. A failed lookup is an error, because a task may have closed its socket to hide.
+// CallingContainer returns the outermost container that sent r. It returns "" if r was not sent from a container or
+// RefuseTasks is not set. A failed lookup is an error, because a task could close its socket to avoid being identified.
 func (c Config) CallingContainer(r *http.Request) (string, error) {
 	from, ok := r.Context().Value(callerKey{}).(func() (string, error))
 	if !ok || !c.RefuseTasks {

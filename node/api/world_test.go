@@ -35,7 +35,7 @@ func (v views) Watch(ctx context.Context) (*link.Watch, func(), error) {
 	return w, w.Close, nil
 }
 
-// world is a node's master API with a leader that the test simulates.
+// world is a test fixture: one node's master API, connected to a simulated leader.
 type world struct {
 	t          *testing.T
 	handler    http.Handler
@@ -138,7 +138,8 @@ func do(h http.Handler, r *http.Request) *httptest.ResponseRecorder {
 	return rec
 }
 
-// wantSingle checks the status and text of a response, and the properties of all non-streaming responses.
+// wantSingle checks a response's status code and body. It also checks the headers that every non-streaming response
+// must have.
 func wantSingle(t *testing.T, rec *httptest.ResponseRecorder, code int, text string) {
 	t.Helper()
 	if rec.Code != code || !strings.Contains(rec.Body.String(), text) {

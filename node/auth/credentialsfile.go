@@ -16,7 +16,7 @@ import (
 // ErrCredentials is wrapped by errors about a list of credentials.
 var ErrCredentials = errors.New("credentials")
 
-// hashed is the prefix of a secret that is given as its hex-encoded SHA-256 hash.
+// hashed is the prefix that marks a secret as a hex-encoded SHA-256 hash instead of plain text.
 const hashed = "sha256:"
 
 // foreign lists the prefixes of unsupported hash formats, such as bcrypt and those of LDAP.
@@ -28,9 +28,10 @@ type credential struct {
 	Secret    string `json:"secret"`
 }
 
-// FromFile reads principals and their secrets, either as Mesos's JSON or as one whitespace-separated pair per line.
-// Empty lines and lines that start with # are ignored. A secret can be given as a hash, so that a stolen file does not
-// reveal it. Such a secret must be long and random.
+// FromFile reads principals and their secrets from a file. The file is either Mesos's JSON, or text with one
+// whitespace-separated pair per line. Empty lines and lines that start with # are ignored.
+//
+// A secret can be given as a hash, so that a stolen file does not reveal it. A hashed secret must be long and random.
 func FromFile(name string) (*Basic, error) {
 	text, err := os.ReadFile(name)
 	if err != nil {

@@ -31,7 +31,7 @@ type Claims struct {
 	Executor  string `json:"eid,omitempty"`
 	Container string `json:"cid,omitempty"`
 
-	hasAudience bool // the claim aud is present, even if it is empty
+	hasAudience bool // the token has an "aud" claim, possibly an empty one
 }
 
 // UnmarshalJSON matches claim names exactly (RFC 7519, 7.3); encoding/json alone would read SUB as sub.
@@ -54,11 +54,12 @@ func (c *Claims) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// clockSkew is how far the issuer's clock may be ahead of this node's. It does not extend a token's expiry.
+// clockSkew is how far the token issuer's clock may be ahead of this node's clock. The allowance does not apply to a
+// token's expiry time.
 const clockSkew = time.Minute
 
-// minKey is the minimum key length for HS256, in bytes (RFC 7518, 3.2). Executors see tokens signed with the key and
-// could find a shorter one by brute force.
+// minKey is the minimum key length for HS256, in bytes (RFC 7518, 3.2). An executor could recover a shorter key from
+// its own token by brute force.
 const minKey = 32
 
 // TokensFromFile reads the signing key, which is the whole file. Tokens signed with the key minus its final newline are
@@ -86,7 +87,8 @@ func (t *Tokens) Make(framework, executor, container string) (string, error) {
 	return token.SignedString(t.key)
 }
 
-// Read returns the claims of a token that is signed with the key, valid now and meant for this cluster.
+// Read verifies a token and returns its claims. The token must be signed with the shared key, be currently valid, and
+// have this cluster as its audience, if it names one.
 func (t *Tokens) Read(token string) (Claims, error) {
 	var c Claims
 	_, err := t.parser.ParseWithClaims(token, &c, func(token *jwt.Token) (any, error) {

@@ -9,9 +9,11 @@ import (
 	"muster/offers/mesos"
 )
 
-// acks sends a session's status acknowledgements in the background, several at a time, and retries each while there is
-// no leader. Their order does not matter: an agent sends a task's next status only after the previous one is
-// acknowledged, so queued acknowledgements are for different tasks, or for a status that was resent.
+// acks sends a session's status acknowledgements concurrently in the background, and retries them while there is no
+// leader.
+//
+// The order of acknowledgements does not matter. An agent sends only one unacknowledged status per task, so the queue
+// never holds two different statuses of one task.
 type acks struct {
 	session *Session
 	queue   chan *mesos.TaskStatus // a nil element stops the goroutine that receives it

@@ -20,8 +20,8 @@ type Output struct {
 	records *recordio.Reader
 }
 
-// Exec runs a command in the nested container id, which shares everything with its running parent. The command is
-// killed when the Output is closed. info can request a terminal.
+// Exec runs a command in a new nested container with the given ID. The container shares the environment of its running
+// parent. info can request a terminal. Closing the returned Output kills the command.
 func (c *Client) Exec(ctx context.Context, id *mesos.ContainerID, command *mesos.CommandInfo, info *mesos.ContainerInfo) (*Output, error) {
 	return c.output(ctx, &agent.Call{
 		Type: agent.Call_LAUNCH_NESTED_CONTAINER_SESSION.Enum(),
@@ -137,8 +137,8 @@ func (in *Input) Resize(rows, columns int) error {
 	}})
 }
 
-// Over returns a channel that is closed when the agent accepts no more input, because it rejected the stream or the
-// container has exited. Close returns the reason.
+// Over returns a channel that is closed when the agent stops accepting input. This happens when the agent rejects the
+// stream or the container exits. Close then returns the reason.
 func (in *Input) Over() <-chan struct{} { return in.over }
 
 // Close closes the stream. If the agent rejected the stream, Close returns that error.

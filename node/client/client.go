@@ -43,8 +43,10 @@ type Config struct {
 	Secret    string        // the principal's password
 	Token     string        // an executor's bearer token, used instead of a principal
 	Silence   time.Duration // idle timeout of event streams [75s, five Mesos heartbeats]
-	Patience  time.Duration // delay before a pending call probes the node, and the probe's timeout [never probe]
-	MaxRecord int           // maximum size of one event in bytes [recordio.DefaultMax]
+	// Patience is how long a call may be pending before the client probes the node's health. It is also the probe's
+	// timeout [never probe].
+	Patience  time.Duration
+	MaxRecord int // maximum size of one event in bytes [recordio.DefaultMax]
 	Transport http.RoundTripper
 
 	// CA is a PEM file with the CAs that sign the nodes' certificates [the system's CAs].
@@ -103,8 +105,8 @@ func New(cfg Config) (*Client, error) {
 	return &Client{cfg: cfg, base: base, http: &http.Client{Transport: cfg.Transport, CheckRedirect: checkRedirect}}, nil
 }
 
-// checkRedirect rejects a redirect from HTTPS to plain HTTP, which net/http would follow with the
-// request body and, on the same host, with the Authorization header.
+// checkRedirect rejects a redirect from HTTPS to plain HTTP. Following such a redirect would send the request body, and
+// possibly the Authorization header, unencrypted.
 func checkRedirect(next *http.Request, via []*http.Request) error {
 	if via[len(via)-1].URL.Scheme == "https" && next.URL.Scheme != "https" {
 		return fmt.Errorf("%w: redirected to %s", ErrPlainHTTP, next.URL.Redacted())
@@ -134,7 +136,7 @@ func tlsConfigForCA(ca string) (*tls.Config, error) {
 // ErrPlainHTTP reports that a request which requires TLS would have been sent over plain HTTP.
 var ErrPlainHTTP = errors.New("refusing to use plain HTTP")
 
-// parseAddress parses a URL or host[:port]. The latter uses TLS if requireTLS is set.
+// parseAddress parses a URL or a host[:port] address. An address without a scheme uses HTTPS if requireTLS is set.
 func parseAddress(address string, requireTLS bool) (*url.URL, error) {
 	text, bare := address, !strings.Contains(address, "://")
 	switch {
@@ -195,8 +197,8 @@ func (e *StatusError) Error() string {
 	return text
 }
 
-// Temporary reports whether the call may succeed if it is retried, possibly on another node: the connection failed, or
-// the node is unavailable or overloaded.
+// Temporary reports whether a failed call may succeed if it is retried, possibly on another node. This is true for
+// connection failures and for an unavailable or overloaded node.
 func Temporary(err error) bool {
 	var status *StatusError
 	if errors.As(err, &status) {
@@ -267,7 +269,7 @@ func (c *Client) do(ctx context.Context, method, path string, body io.Reader, he
 	}
 	if resp.StatusCode/100 != 2 {
 		defer resp.Body.Close()
-		// Ignore read errors: a truncated message is more useful.
+		// Ignore read errors, because a truncated error message is more useful than none.
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, maxText))
 		return nil, fmt.Errorf("%s %s: %w", method, target, &StatusError{resp.StatusCode, strings.TrimSpace(string(text))})
 	}

@@ -193,7 +193,7 @@ func TestJSONAndFilesAreRead(t *testing.T) {
 	}
 }
 
-// streaming returns a handler that sends the session header and the events, and then calls rest.
+// streaming returns a handler that sends the session header and the given events, and then calls the function rest.
 func streaming(t *testing.T, rest func(r *http.Request), events ...*scheduler.Event) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var call scheduler.Call

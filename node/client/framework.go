@@ -13,9 +13,9 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// Framework describes a framework for Run. Defaults are in square brackets.
+// Framework configures a Mesos framework for Run. Defaults are in square brackets.
 type Framework struct {
-	Info *mesos.FrameworkInfo // has no ID for a new framework; Run does not modify it
+	Info *mesos.FrameworkInfo // leave the ID unset for a new framework; Run does not modify Info
 
 	// Handle is called for every event except heartbeats and errors, one at a time and in order. It may make calls on
 	// the session. If it returns ErrDone, Run returns nil. If it returns ErrUnacknowledged, Run does not acknowledge
@@ -24,7 +24,7 @@ type Framework struct {
 
 	Suppressed []string      // roles for which offers are initially suppressed
 	Teardown   bool          // tear down the framework and its tasks when Run returns
-	Handover   bool          // make no calls after ctx is canceled, because another Run takes over
+	Handover   bool          // stop making calls once ctx is canceled, because another Run will take over the framework
 	Learn      bool          // discover the cluster's other nodes and fail over to them too
 	Patience   time.Duration // how long to try to subscribe before failing [1m]
 	Lost       func(error)   // called with the cause before each reconnection attempt [none]
@@ -59,12 +59,12 @@ const (
 	teardownTimeout = 10 * time.Second
 )
 
-// Run keeps a framework subscribed through one of the nodes until ctx is canceled, the framework is done, or it is
-// rejected. It acknowledges each status after Handle has processed it.
+// Run keeps a framework subscribed through one of the nodes until ctx is canceled, the framework is done, or the
+// cluster rejects it. Run acknowledges each status after Handle has processed it.
 //
-// When the session is lost, Run resubscribes with the same framework ID through the next node. It then reconciles every
-// task that it launched and has not seen terminate, until each has a response. It also reconciles the tasks of a failed
-// launch call that may have taken effect. Handle receives the responses as updates, so it may see the same state twice.
+// When the session is lost, Run resubscribes with the same framework ID through the next node. It then requests the
+// status of all unfinished tasks that it has launched. It does the same after a launch call fails with an unknown
+// outcome. Handle receives the responses as status updates, so it may see the same state twice.
 func Run(ctx context.Context, f Framework, nodes ...*Client) error {
 	if len(nodes) == 0 {
 		return errors.New("run framework: no node address given")
@@ -134,7 +134,8 @@ func (r *runner) recordCall(call *scheduler.Call, err error) {
 	r.subscription.applyCall(call)
 }
 
-// interrupted returns the cause of ctx's cancellation, wrapped in ErrLeft if a requested teardown did not happen.
+// interrupted returns the reason why ctx was canceled. The error wraps ErrLeft if the framework should have been torn
+// down but was not.
 func (r *runner) interrupted(ctx context.Context) error {
 	if r.Teardown && r.subscription.id() != nil && !r.tornDown {
 		return fmt.Errorf("%w: %w", ErrLeft, context.Cause(ctx))
@@ -155,12 +156,13 @@ func (r *runner) wait(ctx context.Context) bool {
 	}
 }
 
-// session subscribes through node and serves the session until it ends. The session stays open after ctx is canceled
-// until the teardown is done, because a disconnected framework cannot request one.
+// session subscribes through the given node and handles events until the session ends. When ctx is canceled, the
+// session stays open until the teardown is done, because only a connected framework can request a teardown.
 func (r *runner) session(ctx context.Context, node *Client) error {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	stop := context.AfterFunc(ctx, cancel) // ctx cancels the request only until the subscription succeeds
+	// Canceling ctx aborts the subscription attempt, but not an established session.
+	stop := context.AfterFunc(ctx, cancel)
 	s, err := node.Subscribe(inner, r.subscription.next())
 	stop()
 	if forbidden(err) {
@@ -183,8 +185,8 @@ func (r *runner) session(ctx context.Context, node *Client) error {
 	return err
 }
 
-// discoverNodes asks node for the other nodes in the background. If that fails, it yields the nodes that are already
-// known.
+// discoverNodes asks the given node for the addresses of the other nodes, in the background. If the request fails, the
+// result is the list of nodes that were already known.
 func (r *runner) discoverNodes(ctx context.Context, node *Client) <-chan []*Client {
 	learnt, known := make(chan []*Client, 1), r.others
 	if !r.Learn {
@@ -265,9 +267,9 @@ func (r *runner) event(ctx context.Context, s *Session, e *scheduler.Event) erro
 	return errors.Join(err, s.Acknowledge(ctx, status))
 }
 
-// reconcile requests the status of the unconfirmed tasks. It is called immediately after a failed launch and on every
-// heartbeat, the first of which directly follows SUBSCRIBED. The master does not respond for tasks whose agent has not
-// re-registered yet, so the request is repeated on the next heartbeat.
+// reconcile requests the status of tasks whose state is unconfirmed. It is called after a failed launch and on every
+// heartbeat. The first heartbeat directly follows SUBSCRIBED. The request has to be repeated because the master ignores
+// tasks whose agent has not re-registered yet.
 func (r *runner) reconcile(ctx context.Context, s *Session) {
 	doubtful := r.tasks.toReconcile()
 	if len(doubtful) == 0 {

@@ -99,7 +99,7 @@ func heartbeat() *scheduler.Event {
 	return &scheduler.Event{Type: scheduler.Event_HEARTBEAT.Enum()}
 }
 
-// launcher launches one task on every offer, and returns ErrDone when the task has finished.
+// launcher returns a test framework that launches a task on every offer and stops when the task has finished.
 func launcher(ctx context.Context, s *client.Session, e *scheduler.Event) error {
 	switch e.GetType() {
 	case scheduler.Event_OFFERS:
@@ -138,7 +138,7 @@ func TestRunLaunchesAcknowledgesAndTearsDown(t *testing.T) {
 }
 
 func TestRunResubscribesAndReconciles(t *testing.T) {
-	lost := &cluster{t: t} // accepts the task and then fails
+	lost := &cluster{t: t} // a node that accepts the task and then fails
 	lost.subscribe = func(_ int, _ *scheduler.Call, send func(...*scheduler.Event), _ <-chan struct{}) {
 		send(subscribed(), heartbeat(), offer(), update(mesos.TaskState_TASK_RUNNING))
 	}
@@ -272,8 +272,8 @@ func TestRunSurvivesLeaderFailover(t *testing.T) {
 	}
 }
 
-// TestRunSupportsManualAcknowledgement checks that a status which Handle leaves unacknowledged is acknowledged only
-// when the framework does so.
+// TestRunSupportsManualAcknowledgement checks that Run does not acknowledge a status if Handle returns
+// ErrUnacknowledged. The framework can then acknowledge the status itself.
 func TestRunSupportsManualAcknowledgement(t *testing.T) {
 	c := &cluster{t: t}
 	c.subscribe = func(_ int, _ *scheduler.Call, send func(...*scheduler.Event), gone <-chan struct{}) {
@@ -331,8 +331,8 @@ func TestRunResubscribesWithUpdatedSettings(t *testing.T) {
 	}
 }
 
-// TestRunDiscoversOtherNodes checks that Run fails over to a node that it has discovered, and reports a denied
-// subscription.
+// TestRunDiscoversOtherNodes checks that Run fails over to a node that was discovered rather than configured. It also
+// checks that Run returns an error when the subscription is denied.
 func TestRunDiscoversOtherNodes(t *testing.T) {
 	last := &cluster{t: t}
 	last.subscribe = func(_ int, _ *scheduler.Call, send func(...*scheduler.Event), gone <-chan struct{}) {

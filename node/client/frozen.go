@@ -20,8 +20,8 @@ type probingTransport struct {
 }
 
 func (w probingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	// Do not probe during a request with a streaming body. Such a request gets no response until its body ends, and
-	// should stay open while the node is stalled.
+	// Do not probe the node during a request with a streaming body, such as a container's input. The response arrives
+	// only after the body ends, and the stream should survive a temporary stall of the node.
 	if r.Body != nil && r.Body != http.NoBody && r.GetBody == nil {
 		return w.next.RoundTrip(r)
 	}

@@ -9,8 +9,8 @@ import (
 
 const othersTimeout = 10 * time.Second
 
-// Others returns clients, with the same configuration, for the other live nodes that this node knows. Nodes that listen
-// only on a loopback address are omitted, unless c also uses a loopback address.
+// Others returns a client for every other live node that c's node knows about. The clients have the same configuration
+// as c. Nodes that listen only on a loopback address are omitted, unless c also uses a loopback address.
 func (c *Client) Others(ctx context.Context) ([]*Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, othersTimeout)
 	defer cancel()

@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-// ReadOutput reads at most length bytes of a task's output file, following it across log rotations. All positions count
-// bytes from the start of the task's output.
+// ReadOutput reads at most length bytes of a task's output file, following it across log rotations. Positions are byte
+// offsets from the start of the task's output.
 //
-// It returns two positions. The first is that of the first byte returned, which is later than requested if that output
-// has been deleted. The second is that of the next byte that the task will write.
+// ReadOutput also returns two positions. The first is where the returned data starts, which is later than requested if
+// old output has been deleted. The second is the current end of the output.
 func (c *Client) ReadOutput(ctx context.Context, path string, position, length uint64) (data []byte, at, end uint64, err error) {
 	query := url.Values{
 		"path": {path}, "position": {strconv.FormatUint(position, 10)}, "length": {strconv.FormatUint(length, 10)},
@@ -38,13 +38,15 @@ func (c *Client) ReadOutput(ctx context.Context, path string, position, length u
 
 const (
 	chunk             = 64 << 10    // bytes that Follow reads per request
-	agentRetryTimeout = time.Minute // how long Follow retries an agent that has responded before, e.g. during an upgrade
+	agentRetryTimeout = time.Minute // how long Follow retries an unavailable agent, e.g. during an upgrade
 )
 
 // Follow copies a task's output file to out, starting at position, and keeps copying new output across log rotations.
-// Output that has already been deleted is skipped. Follow returns the position that it has reached when ctx is canceled
-// or a read fails. Closing done, which may be nil, signals that nothing more will be written, and Follow then returns
-// without an error at the end of the file.
+// Output that has already been deleted is skipped. When ctx is canceled or a read fails, Follow returns the position
+// that it has reached.
+//
+// The caller may close the optional channel done when the task has exited. Follow then returns without an error at the
+// end of the file.
 func (c *Client) Follow(ctx context.Context, path string, position uint64, out io.Writer, every time.Duration, done <-chan struct{}) (uint64, error) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()

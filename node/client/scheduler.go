@@ -85,8 +85,8 @@ func (s *Session) Call(ctx context.Context, call *scheduler.Call) error {
 	return nil
 }
 
-// Accept applies operations to offers, which must belong to one agent and role. Unused resources are declined for
-// refuse seconds.
+// Accept applies operations to offers. All offers must be for the same agent and role. Unused resources are declined
+// and not offered again for the number of seconds in refuse.
 func (s *Session) Accept(ctx context.Context, refuse float64, offers []*mesos.OfferID, operations ...*mesos.Offer_Operation) error {
 	return s.Call(ctx, &scheduler.Call{
 		Type: scheduler.Call_ACCEPT.Enum(),
@@ -104,7 +104,7 @@ func Launch(tasks ...*mesos.TaskInfo) *mesos.Offer_Operation {
 	}
 }
 
-// Decline declines offers and filters equivalent offers for refuse seconds.
+// Decline declines offers. The same resources are not offered again for the number of seconds in refuse.
 func (s *Session) Decline(ctx context.Context, refuse float64, offers ...*mesos.OfferID) error {
 	return s.Call(ctx, &scheduler.Call{
 		Type:    scheduler.Call_DECLINE.Enum(),
@@ -112,9 +112,9 @@ func (s *Session) Decline(ctx context.Context, refuse float64, offers ...*mesos.
 	})
 }
 
-// Acknowledge acknowledges a status, which lets the agent send the task's next one. A status without a UUID needs no
-// acknowledgement and is ignored. In a session that belongs to Run, the acknowledgement is only queued. It is then sent
-// in the background and retried while there is no leader.
+// Acknowledge acknowledges a task status, so that the agent can send the task's next status. A status without a UUID
+// needs no acknowledgement and is ignored. In a session created by Run, Acknowledge only queues the acknowledgement,
+// which is sent and retried in the background.
 func (s *Session) Acknowledge(ctx context.Context, status *mesos.TaskStatus) error {
 	if len(status.GetUuid()) == 0 {
 		return nil

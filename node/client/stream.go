@@ -19,7 +19,7 @@ var ErrSilent = errors.New("stream timed out waiting for a heartbeat")
 // ErrClosed is returned after a stream has been closed locally.
 var ErrClosed = errors.New("stream is closed")
 
-// message is a pointer to a generated message type E.
+// message constrains a type parameter to *E, where E is a generated protobuf message.
 type message[E any] interface {
 	*E
 	proto.Message

@@ -10,9 +10,9 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// subscription holds the contents of the framework's next SUBSCRIBE call: the configuration passed to Run, the
-// framework ID, and the changes made by later calls. It must include those changes because SUBSCRIBE replaces all
-// earlier settings.
+// subscription holds the contents of the framework's next SUBSCRIBE call. It starts from the configuration passed to
+// Run, and records the framework ID and any settings that later calls change. Without this record, resubscribing would
+// reset those settings.
 type subscription struct {
 	mu   sync.Mutex // Handle may call the session from other goroutines
 	call *scheduler.Call_Subscribe

@@ -7,11 +7,11 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// tasks tracks the tasks that have been launched and have not been seen to terminate.
+// tasks tracks the launched tasks for which no terminal status has arrived yet.
 type tasks struct {
 	mu           sync.Mutex        // Handle may call the session from other goroutines
 	open         map[string]string // task ID to agent ID
-	unconfirmed  map[string]bool   // tasks with no status in this session, or whose launch call failed
+	unconfirmed  map[string]bool   // tasks that need reconciliation: no status in this session, or a failed launch call
 	launchFailed chan struct{}     // signaled when a launch call has failed
 }
 
@@ -36,7 +36,8 @@ func (t *tasks) launching(call *scheduler.Call) {
 	}
 }
 
-// failed marks the tasks of a failed call as unconfirmed, or removes them if the call certainly had no effect.
+// failed marks the tasks of a failed launch call for reconciliation. If the call certainly had no effect, it stops
+// tracking the tasks instead.
 func (t *tasks) failed(call *scheduler.Call, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

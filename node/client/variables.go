@@ -20,7 +20,7 @@ type Variable struct {
 // ErrStale indicates that a variable has changed since it was read.
 var ErrStale = errors.New("it was modified concurrently")
 
-// Variables returns the names and versions of all variables in a space, which is a path that acts as a namespace.
+// Variables returns the names and versions of all variables in the namespace space, which has the form of a path.
 func (c *Client) Variables(ctx context.Context, space string) (list []Variable, err error) {
 	return list, c.GetJSON(ctx, variablesPath+"?"+url.Values{"space": {space}}.Encode(), &list)
 }

@@ -48,8 +48,8 @@ func (c Config) AdvertisedAgentAPI() string {
 	return cmp.Or(c.AdvertiseAgentAPI, Advertised(c.AgentAPI))
 }
 
-// Advertised returns the address at which other machines find a listener. For one that listens on all interfaces,
-// that is the machine's best address, usually the one of the default route.
+// Advertised returns the address at which other machines can reach a listener. If the listener is bound to all
+// interfaces, the result is the machine's preferred address, usually the source address of the default route.
 func Advertised(listen string) string {
 	ap, err := netip.ParseAddrPort(listen)
 	if err != nil || !ap.Addr().IsUnspecified() {
@@ -67,18 +67,18 @@ func Advertised(listen string) string {
 func reachableAddresses() []netip.Addr {
 	ranked, err := hostaddr.Ranked()
 	if err != nil {
-		return InterfaceAddresses() // unranked addresses are better than none
+		return InterfaceAddresses() // fall back to the unranked list
 	}
 	return ranked
 }
 
-// BootstrapAddresses returns the host:port addresses at which to look for members.
+// BootstrapAddresses returns the host:port addresses that this node contacts to find other members.
 func (c Config) BootstrapAddresses() []string {
 	return strings.FieldsFunc(c.Bootstrap, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// MeshListen returns the host:port addresses that the mesh listens on. IPv6 sockets do not accept IPv4 connections
-// here, so :: yields two addresses.
+// MeshListen returns the host:port addresses that the mesh listens on. The mesh's IPv6 sockets do not accept IPv4
+// connections, so the setting "::" yields both an IPv6 and an IPv4 address.
 func (c Config) MeshListen() []string {
 	port := strconv.Itoa(c.MeshPort)
 	listens := []string{net.JoinHostPort(c.Listen, port)}

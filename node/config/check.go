@@ -143,7 +143,8 @@ func (c Config) checkTLS() error {
 	return nil
 }
 
-// maxTLSNames leaves room in a certificate for the node's own names and addresses.
+// maxTLSNames is the maximum number of entries in tls_names. It leaves space in the certificate for the node's own
+// names and addresses.
 const maxTLSNames = 32
 
 // ExtraTLSNames returns the entries of tls_names.

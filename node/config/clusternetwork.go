@@ -21,7 +21,7 @@ const (
 	NetworkOff  = "off"
 )
 
-// Limits of the prefix length of cluster_network_range, and of the length of a site's name in bytes.
+// Limits on the prefix length of cluster_network_range, and the maximum length of a site name in bytes.
 const (
 	widestNetworkRange    = 8
 	narrowestNetworkRange = 20
@@ -53,8 +53,8 @@ func (n ClusterNetwork) AddressPool() (netip.Prefix, error) {
 	return netip.Prefix{}, fmt.Errorf("%w: cluster_network_range: %q %s", ErrConfig, n.NetworkRange, problem)
 }
 
-// checkClusterNetwork validates the settings. It also accepts true and false as the mode, because that is how YAML 1.1
-// tools rewrite on and off.
+// checkClusterNetwork validates the cluster network settings. It accepts true and false in place of on and off, because
+// YAML 1.1 tools rewrite those words as booleans.
 func (n *ClusterNetwork) checkClusterNetwork() error {
 	switch n.NetworkMode {
 	case NetworkAuto, NetworkOn, NetworkOff:

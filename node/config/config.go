@@ -141,15 +141,16 @@ func Settings() []setting.Setting { return declared() }
 
 var declared = sync.OnceValue(setting.Of[Config])
 
-// Hidden returns the host paths that no task may see, regardless of its user: the node's own directories, and the files
-// and directories with secrets that the settings name.
+// Hidden returns the host paths that are hidden from all tasks, whichever user they run as. These are the node's own
+// directories and any configured files or directories that hold secrets.
 func (c Config) Hidden() []string {
 	hidden := []string{c.Dir, "/etc/muster"}
 	for _, path := range []string{c.File, c.Secrets, c.JWTKey, c.SecretDir, strings.TrimPrefix(c.Images.Auth, "file://"), c.Record, c.SnapshotDir, c.IngressCertDir} {
 		if path == "" || strings.HasPrefix(strings.TrimSpace(path), "{") { // docker_config may be inline JSON
 			continue
 		}
-		if full, err := filepath.Abs(path); err == nil { // if this fails, the file cannot exist either
+		// A path that cannot be made absolute does not exist, so there is nothing to hide.
+		if full, err := filepath.Abs(path); err == nil {
 			hidden = append(hidden, full)
 		}
 	}

@@ -72,7 +72,6 @@ func TestDefaultsRejectInvalidSettings(t *testing.T) {
 	}
 }
 
-// set returns c with defaults applied.
 func set(t *testing.T, c Config) Config {
 	t.Helper()
 	c, err := c.Defaults()

@@ -23,7 +23,8 @@ type Files struct {
 	FetchStall     time.Duration `key:"fetcher_stall_timeout" default:"1m" help:"abort a download that receives no data for this long"`
 	FrameworksHome string        `key:"frameworks_home" kind:"dir" unset:"none" help:"base directory for URIs that are relative paths"`
 
-	// Log rotation. Variables such as CONTAINER_LOGGER_MAX_STDOUT_SIZE in a command's environment override these.
+	// Log rotation settings. A task can override them with environment variables such as
+	// CONTAINER_LOGGER_MAX_STDOUT_SIZE.
 	MaxStdout             string        `key:"max_stdout_size" kind:"size" default:"10MB" example:"10MB" help:"size at which a task's stdout is rotated to stdout.1, such as {}; 0B disables rotation"`
 	MaxStderr             string        `key:"max_stderr_size" kind:"size" default:"10MB" help:"size at which a task's stderr is rotated to stderr.1; 0B disables rotation"`
 	StdoutOptions         string        `key:"logrotate_stdout_options" default:"rotate 9" help:"number of rotated stdout files to keep, in logrotate syntax"`
@@ -39,8 +40,9 @@ type Files struct {
 
 // Fetcher returns the configuration of the fetcher.
 func (c Config) Fetcher() (fetch.Config, error) {
-	// Containers cannot see these host directories, so the fetcher must not read them either. They hold the sockets,
-	// keys and shared memory of services, and reading a kernel pseudo-file can block forever.
+	// These host directories are hidden from containers, so the fetcher must not read them on a task's behalf. They
+	// hold the sockets, keys and shared memory of system services. In addition, reading a kernel pseudo-file can block
+	// forever.
 	hidden := append(c.Hidden(), "/run", "/dev", "/sys")
 	out := fetch.Config{Dir: c.CacheDir, Stall: c.FetchStall, Home: c.FrameworksHome, Hidden: hidden, Quota: c.EnforceDisk}
 	if out.Dir == "" {

@@ -45,7 +45,7 @@ func (n Networks) PortRules() (limitation.PortRules, error) {
 // NetworkDir returns the directory for the state of container networks.
 func (c Config) NetworkDir() string { return filepath.Join(c.Dir, "networks") }
 
-// NameServer returns the address for names.Config. It is invalid if DNS is off.
+// NameServer returns the listen address of the node's DNS server, or an invalid address if DNS is off.
 func (c Config) NameServer() (netip.Addr, error) {
 	switch c.DNS {
 	case "off":

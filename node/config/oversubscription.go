@@ -12,7 +12,7 @@ import (
 	"muster/telemetry/qos"
 )
 
-// onOff parses an on/off setting. It returns unset if value is "".
+// onOff parses an on/off setting. If value is "", it returns the default given in the parameter unset.
 func onOff(name, value string, unset bool) (on bool, err error) {
 	if value == "" {
 		return unset, nil
@@ -87,7 +87,8 @@ func (c Config) fixed() (revocable estimate.Amounts, err error) {
 	return revocable, nil
 }
 
-// amount parses a non-negative number for a setting whose default is not 0. It returns nil if the setting is unset.
+// amount parses a setting that is a non-negative number. It returns nil if the setting is unset, so that the caller can
+// distinguish that case from 0.
 func amount(name, value, what string, below float64) (*float64, error) {
 	if value == "" {
 		return nil, nil

@@ -26,7 +26,7 @@ type rateLimits struct {
 	OthersCapacity *int     `json:"aggregate_default_capacity"`
 }
 
-// rates sets the frameworks' rate limits in out.
+// rates parses the setting rate_limits and stores the per-framework limits in out.
 func (c Config) rates(out *offers.Config) error {
 	var err error
 	if c.FrameworkQPS < 0 {

@@ -14,12 +14,13 @@ const (
 	missFreshFor = 50 * time.Millisecond // cache lifetime for an unknown name, whose task may have just started
 	buildShare   = 4                     // records are cached for at least buildShare × the time taken to build them
 
-	// validPerMachine, multiplied by the number of machines, is the minimum time for which an entry is valid. A name
-	// that every machine keeps resolving then causes at most 2,000 requests per second in total.
+	// validPerMachine scales the cache lifetime of a DNS entry with the size of the cluster. An entry is valid for at
+	// least this duration times the number of machines. Even if all machines keep resolving one name, they then send at
+	// most 2,000 requests per second in total.
 	validPerMachine = 500 * time.Microsecond
 
-	// checkPerMachine, multiplied by the number of machines, is the minimum time between refreshes. Even a refresh that
-	// finds no change has to read every machine.
+	// checkPerMachine scales the refresh interval with the size of the cluster. Refreshes are at least this duration
+	// times the number of machines apart, because each refresh reads the data of every machine.
 	checkPerMachine = 100 * time.Microsecond
 )
 
@@ -44,14 +45,14 @@ type Book struct {
 	pending *record.Refresh // nil unless a refresh is requested or running
 }
 
-// snapshot holds an index, which is nil before the first refresh, and the time when the index was last known to be
-// current.
+// snapshot pairs a DNS index with the time at which the index was last known to be current. The index is nil before the
+// first refresh.
 type snapshot struct {
 	*index
 	at time.Time
 }
 
-// NewBook returns an empty book, which Run fills on demand.
+// NewBook returns an empty DNS record cache. Run fills the cache on demand.
 func NewBook(source Source) *Book { return &Book{source: source, wanted: make(chan struct{}, 1)} }
 
 // Run refreshes the records when queries find them stale, until ctx is done.
@@ -76,7 +77,8 @@ func (b *Book) refresh(ctx context.Context) {
 		if zone.index == nil || !sameRecords(zone.cluster, cluster) {
 			zone.index = newIndex(cluster, zone.index)
 		} else {
-			// No records were rebuilt, so reset the build cost. The previous cost has already delayed one refresh.
+			// No records were rebuilt, so reset the measured build time. Otherwise one expensive build would keep
+			// delaying later refreshes.
 			zone.cost.Store(0)
 		}
 		zone.at = time.Now()
@@ -88,9 +90,8 @@ func (b *Book) refresh(ctx context.Context) {
 	b.pending = nil
 }
 
-// Records returns all current records, which the caller must not modify. Without a leader it returns the last known
-// records. It fails only if no records have ever been built, and none are built before ctx is done or the refresh times
-// out.
+// Records returns all current DNS records, which the caller must not modify. Without a leader it returns the last known
+// records. If there are none yet, it waits for the first refresh, and fails if that refresh times out or ctx is done.
 func (b *Book) Records(ctx context.Context) (*Records, error) {
 	zone, err := b.newerThan(ctx, freshFor)
 	if err != nil {
@@ -99,7 +100,8 @@ func (b *Book) Records(ctx context.Context) (*Records, error) {
 	return zone.whole(), nil
 }
 
-// Lookup returns the entry of a name for a client. It waits and fails as Records does.
+// Lookup returns the DNS records of a name for the given client. Like Records, it may wait for a refresh, and it fails
+// only if no records are available.
 func (b *Book) Lookup(ctx context.Context, name string, c Client) (record.Entry, error) {
 	name, maxAge := record.Canonical(name), freshFor
 	zone, err := b.newerThan(ctx, maxAge)
@@ -147,8 +149,8 @@ func (b *Book) newerThan(ctx context.Context, maxAge time.Duration) (snapshot, e
 	return zone, nil
 }
 
-// requestRefresh requests a refresh if the records are stale. It returns the refresh that the query should wait for, or
-// nil, and the deadline for that wait. The deadline is zero if there are no records to fall back on.
+// requestRefresh starts a refresh if the records are stale. It returns the refresh that the query should wait for, if
+// any, and a deadline for waiting. The deadline is zero, meaning none, if there are no older records to serve instead.
 func (b *Book) requestRefresh(hasLeader bool, maxAge time.Duration) (*record.Refresh, time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

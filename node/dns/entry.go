@@ -15,14 +15,14 @@ type Client struct {
 	NameServer netip.Addr // address at which the node serves DNS
 }
 
-// address is the data of an A or AAAA record. A container behind a bridge has one address on its own machine and
-// another everywhere else.
+// address is the data of an A or AAAA record, along with the machines on which the address is valid. For example, a
+// bridged container has one address for clients on its own machine and a different address for all other clients.
 type address struct {
 	netip.Addr
 	// scope is 0 if the address is valid on all machines, n if it is valid only on machine number n, and -n if it is
 	// valid on all machines except n.
 	scope int32
-	api   uint16        // port of the cluster's API, if the name is that of the API
+	api   uint16        // port of the cluster's API, if the address is that of an API server
 	node  netmap.NodeID // the node that the address belongs to; "" if all clients get the same address
 }
 
@@ -30,7 +30,7 @@ func (a address) validOn(machine int32) bool {
 	return a.scope == 0 || a.scope == machine || a.scope < 0 && a.scope != -machine
 }
 
-// recordSets is the union of several parts of the zone, which may overlap.
+// recordSets combines the records of several parts of the zone. The parts may contain duplicates.
 type recordSets []*Records
 
 // entry returns the records of a canonical name.
@@ -79,7 +79,7 @@ func (sets recordSets) addresses(name string, c Client) (out []netip.Addr) {
 	return out
 }
 
-// locate adds the locations of a host to all, unless every client gets the same addresses for it.
+// locate adds a host's locations to the map `all`. It skips a host whose addresses are the same for every client.
 func (sets recordSets) locate(all map[string][]record.Location, name string) {
 	var list []address
 	for _, r := range sets {
@@ -88,7 +88,7 @@ func (sets recordSets) locate(all map[string][]record.Location, name string) {
 	if !slices.ContainsFunc(list, func(a address) bool { return a.node != "" }) {
 		return
 	}
-	machines := map[netmap.NodeID]netip.Addr{} // of the containers behind a bridge
+	machines := map[netmap.NodeID]netip.Addr{} // machine addresses of the nodes that run bridged containers
 	for _, a := range list {
 		if a.scope < 0 {
 			machines[a.node] = a.Addr

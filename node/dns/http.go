@@ -9,8 +9,8 @@ import (
 	"muster/node/dns/record"
 )
 
-// Handlers returns the HTTP endpoints of Mesos-DNS, keyed by route pattern. On a node that is not a voter, only the
-// endpoints that list the whole zone cause the records to be built locally.
+// Handlers returns the HTTP endpoints of Mesos-DNS, keyed by route pattern. A non-voter normally fetches single names
+// from a voter. It builds all records locally only for the endpoints that list the whole zone.
 func (r *Resolver) Handlers(version string) map[string]http.Handler {
 	return map[string]http.Handler{
 		"GET /v1/version": jsonHandler(func(*http.Request) (any, error) {

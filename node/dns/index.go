@@ -13,12 +13,14 @@ import (
 	"muster/offers/mesos"
 )
 
-// index holds the zone at one point in time. Building all records takes seconds in a large cluster, so an index only
-// sorts the tasks into buckets by name. A query builds the records of the buckets that its labels select, and the next
-// index reuses the records of the buckets that have not changed.
+// index is a snapshot of the DNS zone whose records are built lazily, because building all of them takes seconds in a
+// large cluster.
+//
+// The index sorts tasks into buckets by name. A query builds records only for the buckets that match the queried name.
+// The next index reuses the records of unchanged buckets.
 type index struct {
 	cluster Cluster
-	base    *builder           // records of machines and schedulers, as opposed to tasks
+	base    *builder           // records for machines and schedulers; task records are in buckets
 	buckets map[string]*bucket // keyed by bucketKey
 	domains map[string]bool    // domains that have task records directly below them
 	whole   func() *Records    // builds all records on its first call
@@ -29,7 +31,7 @@ type index struct {
 type bucket struct {
 	tasks   []placedTask
 	build   sync.Mutex
-	records atomic.Pointer[Records] // nil until they are needed
+	records atomic.Pointer[Records] // built on first use
 }
 
 // placedTask holds all inputs for building a task's records, except for Cluster.Indexes.
@@ -40,16 +42,16 @@ type placedTask struct {
 	down    bool
 }
 
-// bucketKey returns the prefix of a label that is the same for a task's name and all labels derived from that name. For
-// example, it returns "web" for web-shop, _web-shop and web-shop-jhy6r-s12.
+// bucketKey returns the prefix that a task's name shares with all DNS labels derived from that name. For example, it
+// returns "web" for web-shop, _web-shop and web-shop-jhy6r-s12.
 func bucketKey(label string) string {
 	key, _, _ := strings.Cut(strings.TrimPrefix(label, "_"), "-")
 	return key[:min(len(key), record.MinUniquePrefix)]
 }
 
-// bucketKeys returns the keys of the buckets for tasks with the given name. A name has a form with hyphens and a form
-// with dots. Every record of such a task, and every parent domain below the framework's domain, contains the last label
-// of one of the two forms.
+// bucketKeys returns the keys of the buckets that hold tasks with the given name. A task's DNS name has two forms, one
+// with hyphens and one with dots, and the keys come from the last label of each form. One of these two labels appears
+// in every name that exists because of the task.
 func bucketKeys(name string) []string {
 	withDots := record.Dotted(name)
 	last := withDots[strings.LastIndexByte(withDots, '.')+1:]

@@ -15,8 +15,9 @@ import (
 	"muster/offers/view"
 )
 
-// FuzzIndexAgreesWithBuild checks that the index and Build return the same records for every name that exists. The
-// tasks differ in health, so the test fails if tasks with the same name end up in different buckets.
+// FuzzIndexAgreesWithBuild checks that the lazy index and Build return the same records for every name. Some tasks are
+// unhealthy. Filtering by health is correct only if all tasks with one name share a bucket, so the test also detects
+// wrong bucketing.
 func FuzzIndexAgreesWithBuild(f *testing.F) {
 	long := strings.Repeat("x", 70)
 	for _, names := range [][3]string{
@@ -77,8 +78,8 @@ func TestIndexRebuildsOnlyChangedBuckets(t *testing.T) {
 	}
 }
 
-// BenchmarkRefresh measures the refresh after one task has changed, and a query for its service, in a cluster of 10,000
-// machines and 1,000 services with 100 instances each.
+// BenchmarkRefresh measures the time to refresh the records after one task has changed and then to resolve that task's
+// service. The cluster has 10,000 machines and 1,000 services with 100 instances each.
 func BenchmarkRefresh(b *testing.B) {
 	events := []string{framework("f", "marathon", "")}
 	for i := range 100_000 {

@@ -14,8 +14,8 @@ const (
 	jobsFramework     = "metronome"
 )
 
-// ServiceName returns the DNS name of a service or pod: web-shop.marathon.mesos for the ID /shop/web. If that would
-// have to be truncated, it returns the equivalent name with dots, web.shop.marathon.mesos.
+// ServiceName returns the DNS name of a service or pod, such as web-shop.marathon.mesos for the ID /shop/web. If the
+// hyphenated label would be too long, it returns the dotted form, web.shop.marathon.mesos.
 func ServiceName(id string) string {
 	parts := strings.Split(strings.Trim(id, "/"), "/")
 	slices.Reverse(parts)

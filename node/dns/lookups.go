@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	lookupTimeout     = time.Second // timeout for all lookups of one kind in one refresh
+	lookupTimeout     = time.Second // total timeout for the host name lookups, or the index lookups, of one refresh
 	lookupTTL         = time.Minute
 	lookupRetry       = 2 * time.Second // retry interval for instance indexes that were missing
 	concurrentLookups = 16
@@ -89,8 +89,8 @@ func (l *Lookups) resolve(ctx context.Context, name string) resolvedHost {
 	return resolvedHost{addrs, time.Now()}
 }
 
-// InstanceIndexes returns the indexes of the service tasks that an earlier release started without the index label.
-// It fetches them only while such tasks run.
+// InstanceIndexes returns the instance indexes of service tasks that lack the index label. Only earlier releases
+// started such tasks, so nothing is fetched once they are gone.
 func (l *Lookups) InstanceIndexes(ctx context.Context, v *view.View) map[string]int {
 	needed, ttl := false, lookupTTL
 	for _, f := range v.Frameworks() {

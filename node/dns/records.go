@@ -20,14 +20,14 @@ type Cluster struct {
 	View       *view.View
 	Awaited    []*mesos.Task           // tasks of agents that have not re-registered with a new leader yet
 	Machines   []Machine               // nodes that are alive
-	Down       []Machine               // the other nodes; their tasks may still be running, as during a daemon restart
+	Down       []Machine               // unresponsive nodes, whose tasks may still be running
 	Indexes    map[string]int          // instance indexes by task ID, for service tasks without an index label
 	Hostnames  map[string][]netip.Addr // addresses of the frameworks' hostnames
 	NameServer netip.Addr              // address at which this node serves DNS
 }
 
-// isRecovering reports whether some agents have not re-registered with a new leader yet. Their tasks are unknown if
-// this node did not have the previous leader's view.
+// isRecovering reports whether some agents have not re-registered with a new leader yet. The records may then lack the
+// tasks of those agents.
 func (c Cluster) isRecovering() bool { return len(c.View.RecoveredAgents()) > 0 }
 
 // Machine is a node of the cluster.
@@ -41,7 +41,7 @@ type Machine struct {
 	Local   bool // this is the local node
 }
 
-// taskAddress returns the address of the tasks that share the machine's address.
+// taskAddress returns the address of the machine's host-network tasks.
 func (m Machine) taskAddress() address { return address{Addr: m.Address, node: m.Node} }
 
 // apiAddress returns the address of the machine's API.
@@ -57,7 +57,7 @@ type Records struct {
 	local      Client           // this node
 }
 
-// Framework, Task and Record list the records by owner, in the format of Mesos-DNS's /v1/enumerate.
+// Framework, Task and Record group DNS records by framework and task, in the format of Mesos-DNS's /v1/enumerate.
 type (
 	Framework struct {
 		Tasks []*Task `json:"tasks"`
@@ -75,14 +75,15 @@ type (
 	}
 )
 
-// reserved matches the names of the cluster itself, to which no framework may add an address.
+// reserved matches the DNS names that belong to the cluster itself, such as leader.mesos. Frameworks cannot add
+// addresses to these names.
 var reserved = regexp.MustCompile(`^(leader|master\d*|slave|ns1)$`)
 
 type builder struct {
 	*Records
 	cluster Cluster
 	agents  map[string]Machine
-	down    map[string]bool // the agents of Cluster.Down
+	down    map[string]bool // agent IDs of the machines in Cluster.Down
 
 	// Overflow sets for detecting duplicates in names that have many values. See insert.
 	manyHosts    map[member[address]]bool
@@ -104,8 +105,8 @@ func newBuilder(c Cluster) *builder {
 // Build returns all records of a cluster, in time proportional to their number. It corresponds to records/generator.go
 // in Mesos-DNS.
 func Build(c Cluster) *Records {
-	// Preallocate the map, because growing it is a large part of the cost. An instance of a service in a group has six
-	// names of its own.
+	// Preallocate the map, because growing it would take a large part of the build time. Each instance of a service in
+	// a group adds six names.
 	expected := 0
 	for run := range c.View.TaskRuns() {
 		expected += 6 * len(run)
@@ -237,7 +238,8 @@ type member[V comparable] struct {
 }
 
 // insert appends a value to a name's list unless it is a duplicate, and reports whether it was added. Most names have
-// few values, so the first few are searched linearly and only the rest are also stored in the overflow set.
+// few values, so duplicates among the first few values are found by linear search. Later values are also stored in a
+// hash set.
 func insert[V comparable](lists map[string][]V, overflow map[member[V]]bool, name string, value V) bool {
 	const few = 4
 	list := lists[name]

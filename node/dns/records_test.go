@@ -27,7 +27,8 @@ func framework(id, name, more string) string {
 	return fmt.Sprintf(`framework { framework_info { id { value: %q } name: %q user: "root" %s } }`, id, name, more)
 }
 
-// task returns the event for a task of the framework f on the agent x-S1 or x-S2.
+// task returns a view event that adds a task. The task belongs to the framework "f" and runs on the agent "x-S1" or
+// "x-S2".
 func task(id, name string, agent int, state, more string) string {
 	return fmt.Sprintf(`task { task { framework_id { value: "f" } task_id { value: %q } name: %q
 		agent_id { value: "x-S%d" } state: TASK_%s %s } }`, id, name, agent, state, more)
@@ -107,7 +108,7 @@ func example(t testing.TB) Cluster {
 
 func question(name string, kind uint16) *dns.Msg { return new(dns.Msg).SetQuestion(name, kind) }
 
-// summary returns a reply's code if it is an error, and otherwise the data of its answers, sorted.
+// summary formats a DNS reply for comparison. It returns the error code, or else the sorted data of the answer records.
 func summary(m *dns.Msg) string {
 	if m.Rcode != dns.RcodeSuccess {
 		return dns.RcodeToString[m.Rcode]
@@ -144,7 +145,7 @@ func TestNamesMatchMesosDNS(t *testing.T) {
 		"A api-shop.marathon.slave.mesos":         "10.0.0.2",
 		"A mapped.marathon.mesos":                 "10.0.0.1",
 		"A near.marathon.mesos":                   "172.30.0.3",
-		"A far.marathon.mesos":                    "10.0.0.2", // its bridge address is valid only on its machine
+		"A far.marathon.mesos":                    "10.0.0.2", // the task's bridge address is not valid on this node
 		"A db-shop.marathon.mesos":                "10.0.0.1", // the other instances are unhealthy
 		"A sick.marathon.mesos":                   "10.0.0.2", // no instance is healthy, so all are returned
 		"A awaited.marathon.mesos":                "10.0.0.2",
@@ -160,11 +161,11 @@ func TestNamesMatchMesosDNS(t *testing.T) {
 		"SRV _framework._tcp.spark.mesos":         "0 1 4040 spark.mesos.",
 		"NS mesos":                                "ns1.mesos.",
 		"A ns1.mesos":                             "127.0.0.153",
-		"A _tcp.marathon.mesos":                   "", // exists without records, because there are names below it
+		"A _tcp.marathon.mesos":                   "", // the name has no records but exists as a parent domain
 		"A shop.marathon.mesos":                   "",
 		"A nobody.marathon.mesos":                 "NXDOMAIN",
 	})
-	// The task in Mesos-DNS's documentation has this hash.
+	// The task ID and the expected hash come from an example in the Mesos-DNS documentation.
 	if got := record.Hash("nginx.48dccce7-90bc-11e6-ae70-70b3d5800001"); got != "jhy6r" {
 		t.Errorf("hash() = %s, want jhy6r", got)
 	}

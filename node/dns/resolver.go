@@ -11,10 +11,11 @@ import (
 	"muster/node/dns/record"
 )
 
-// maxTasksInSnapshot limits the size of a Snapshot to a few megabytes.
+// maxTasksInSnapshot is the largest number of tasks for which Snapshot returns records. It keeps the result within a
+// few megabytes.
 const maxTasksInSnapshot = 1000
 
-// Voters connects a node to the voters, which build the records for the whole cluster.
+// Voters gives a node access to the Raft voters, which build the DNS records for the whole cluster.
 type Voters interface {
 	// BuildsRecords reports whether this node builds the records itself, as a voter does. It does not block.
 	BuildsRecords() bool
@@ -25,9 +26,9 @@ type Voters interface {
 	Lookup(ctx context.Context, name string, c Client) (record.Entry, error)
 }
 
-// Resolver resolves the names in the zone. A voter uses its own Book. Any other node requests each name from a voter
-// and caches it, so that its cost does not depend on the size of the cluster. If no voter responds, cached entries are
-// used regardless of their age.
+// Resolver resolves .mesos names. On a voter, it builds the records locally. On any other node, it requests each name
+// from a voter and caches the result, so that the node's work does not grow with the cluster. If no voter responds,
+// cached entries are used regardless of their age.
 type Resolver struct {
 	book   *Book
 	voters Voters

@@ -20,7 +20,7 @@ import (
 	"muster/node/network/netmap"
 )
 
-// fakeVoters serves entries from a voter's book, through their wire format.
+// fakeVoters simulates the voters. It looks up entries in a real Book and passes them through JSON encoding.
 type fakeVoters struct {
 	self      Client
 	book      atomic.Pointer[Book] // nil if this node is a voter
@@ -199,8 +199,8 @@ func TestMissingNamesDoNotEvictExistingOnes(t *testing.T) {
 	})
 }
 
-// twoShops returns the example cluster with both machines at the same address, and the map of a network in which they
-// are at different sites.
+// twoShops returns the example cluster, modified so that its two machines are at different sites and have the same
+// private address. It also returns the matching network map.
 func twoShops(t *testing.T) (Cluster, *netmap.Map) {
 	c, machine := example(t), netip.MustParseAddr("192.168.1.10")
 	c.Machines[0].Address, c.Machines[1].Address = machine, machine
@@ -232,8 +232,8 @@ func TestWorkerLocalizesTheEntriesOfAVoter(t *testing.T) {
 			"mapped.marathon":    "[192.168.1.10] [10.213.1.1]",
 			"own.marathon":       "[192.168.1.10] [10.213.1.7]",
 			"own.marathon.slave": "[192.168.1.10] [10.213.1.1]",
-			"near.marathon":      "[192.168.1.10] [10.213.1.1]", // started before its node had a block
-			"far.marathon":       "[172.30.0.3] [172.30.0.3]",   // likewise, but on this node
+			"near.marathon":      "[192.168.1.10] [10.213.1.1]", // task started before its node joined the network
+			"far.marathon":       "[172.30.0.3] [172.30.0.3]",   // local task, also started before its node joined
 			"both.marathon":      "[192.168.1.10] [10.213.1.1 192.168.1.10]",
 			"0.db-shop.marathon": "[192.168.1.10] [10.213.1.1]",
 			"api-shop.marathon":  "[192.168.7.7] [192.168.7.7]",

@@ -13,13 +13,13 @@ import (
 
 const (
 	instanceLabel = "MUSTER_INSTANCE" // the task label that holds an instance's stable index
-	bridgeNetwork = "muster"          // without the cluster network, its addresses are valid only on their machine
+	bridgeNetwork = "muster"          // the bridge network; machine-local unless the cluster network is on
 	maxPorts      = 100               // maximum number of ports per task that get SRV records
 )
 
-// fitness ranks the tasks that share a name. The name resolves only to the tasks with the highest rank. If none is
-// healthy, the name resolves to all running tasks, because they may have to find each other before they can become
-// healthy.
+// fitness ranks a task's suitability for DNS responses. A name that several tasks share resolves only to the tasks with
+// the highest rank. If no task is healthy, the name resolves to all running tasks, because the tasks may need to find
+// each other to become healthy.
 type fitness int
 
 const (
@@ -108,7 +108,7 @@ func (b *builder) groupsOf(t *mesos.Task, domain string) (service, instance grou
 	return group{name, wholeService}, group{name, index}
 }
 
-// resolvable returns the tasks that get DNS records, by filtering the slice in place.
+// resolvable filters tasks in place and returns the tasks that should have DNS records.
 func (b *builder) resolvable(tasks []*mesos.Task) []*mesos.Task {
 	return slices.DeleteFunc(tasks, func(t *mesos.Task) bool {
 		_, known := b.agents[t.GetAgentId().GetValue()]
@@ -148,8 +148,8 @@ func (b *builder) addTasks(tasks []*mesos.Task, domain string, listing *Framewor
 	}
 }
 
-// taskNames returns a task's names relative to its framework's domain. A discovery name yields two names: one in which
-// dots are replaced by hyphens, and one that keeps them.
+// taskNames returns a task's DNS names, relative to the framework's domain. A discovery name yields two DNS names: one
+// with its dots replaced by hyphens, and one with the dots kept.
 func taskNames(t *mesos.Task) []string {
 	all := []string{record.Label(t.GetName())}
 	if name := t.GetDiscovery().GetName(); name != "" {
@@ -196,9 +196,9 @@ func (b *builder) addTask(out *Task, t *mesos.Task, name, domain string) {
 	}
 }
 
-// taskAddresses returns the addresses of a task's containers. It returns the machine's address instead if the task uses
-// the host's network or has host ports mapped to it. If the task has only a bridge address, that address is valid on
-// its own machine, and other machines get the machine's address.
+// taskAddresses returns the addresses to publish for a task. These are normally the container's addresses. A task in
+// the host's network or with mapped host ports gets the machine's address. For a task with only a bridge address, local
+// clients get the bridge address and other clients get the machine's address.
 func (b *builder) taskAddresses(t *mesos.Task) (out []address) {
 	agent, routable := t.GetAgentId().GetValue(), false
 	machine := b.agents[agent].taskAddress()

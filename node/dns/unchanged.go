@@ -8,8 +8,8 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// sameRecords reports whether Build is certain to return the same records for both clusters. It takes a small fraction
-// of the time of Build, and ignores the frequent changes to offered and allocated resources.
+// sameRecords reports whether two cluster states are certain to produce the same DNS records. It is much faster than
+// calling Build. It ignores offered and allocated resources, which change often and do not affect DNS.
 func sameRecords(a, b Cluster) bool {
 	sameRun := func(a, b []*mesos.Task) bool { return &a[0] == &b[0] }
 	return a.NameServer == b.NameServer && slices.Equal(a.Machines, b.Machines) && slices.Equal(a.Awaited, b.Awaited) &&

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// limitKey identifies a group of calls that share a concurrency limit on this node. It is built only from verified
-// data. Otherwise a client could use up another client's permits by forging a framework ID or stream ID.
+// limitKey identifies a group of calls that share a concurrency limit on this node. The key contains only verified IDs.
+// Otherwise a client could exhaust another client's limit by forging a framework ID or stream ID.
 type limitKey struct {
 	kind limitKind
 	name string // a stream ID or a principal
@@ -23,8 +23,8 @@ const (
 	operatorCalls   limitKind = "operator calls"                                 // per principal
 )
 
-// Limits on concurrent calls, in permits. A call holds its permits while it waits for a leader and for the leader's
-// response.
+// Limits on concurrent calls. Each call takes one or more permits, depending on its size, and holds them until the
+// leader responds.
 const (
 	maxCalls       = 256          // maximum number of calls in progress per limitKey
 	maxUrgentCalls = 4 * maxCalls // higher limit for calls that are exempt from rate limiting
@@ -37,7 +37,7 @@ func permitsOf(call proto.Message) int { return 1 + proto.Size(call)/permitSize 
 // callLimiter counts the permits held by calls in flight.
 type callLimiter map[limitKey]int
 
-// release returns n permits.
+// release gives n permits back to the limiter.
 func (l callLimiter) release(of limitKey, n int) {
 	if l[of] -= n; l[of] <= 0 {
 		delete(l, of)
@@ -47,8 +47,8 @@ func (l callLimiter) release(of limitKey, n int) {
 // owner identifies the framework and principal that a stream belongs to.
 type owner struct{ framework, principal string }
 
-// verified identifies a stream on another gateway, and the framework and principal that own it. The ownership is proven
-// once the leader has accepted a call on that stream.
+// verified identifies a framework's event stream on another node, along with the framework and principal that own it.
+// Ownership counts as verified once the leader has accepted a call for the stream.
 type verified struct {
 	stream string
 	owner  owner
@@ -71,15 +71,15 @@ func (g *Gateway) isVerified(c *inflight) bool {
 	return g.verified.Has(verified{c.session, o})
 }
 
-// markVerified caches the call's stream as verified if the leader's response proves its owner. A 429 response is proof
-// too, because the leader checks the rate limit last.
+// markVerified records that the call's stream belongs to the caller, if the leader's response proves this. A 429
+// response also counts as proof, because the leader checks ownership before the rate limit.
 func (g *Gateway) markVerified(c *inflight, code int) {
 	if c.call != nil && c.session != "" && g.sessions[c.session] == nil && (code/100 == 2 || code == http.StatusTooManyRequests) {
 		g.verified.Add(verified{c.session, c.owner()}, verifiedStreams)
 	}
 }
 
-// acquirePermits takes n permits for a key, or returns ErrTooManyCalls if that would exceed bound.
+// acquirePermits takes n permits for a key. It returns ErrTooManyCalls if the key's total would exceed the given limit.
 func (g *Gateway) acquirePermits(of limitKey, n, bound int) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -49,7 +49,7 @@ func TestFloodUsesUpItsOwnPermitsOnly(t *testing.T) {
 		if sent := r.flood(2*maxCalls, noisy.ID, "noisy", ""); sent != maxCalls {
 			t.Errorf("the gateway forwarded %d calls from the flooding framework, want %d", sent, maxCalls)
 		}
-		// A client that knows a framework's ID, but not its stream ID or principal, cannot take its permits.
+		// A client that knows only a framework's ID must not be able to use up that framework's concurrency limit.
 		if sent := r.flood(maxCalls, "made up", "quiet", ""); sent != maxCalls {
 			t.Errorf("the gateway forwarded %d calls for an unknown stream, want %d", sent, maxCalls)
 		}
@@ -201,7 +201,7 @@ func TestCallWithoutLeaderReleasesPermit(t *testing.T) {
 	})
 }
 
-// taken returns the number of limit keys that have calls in flight.
+// taken returns the number of clients (limit keys) that have calls in flight.
 func (r *rig) taken() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()

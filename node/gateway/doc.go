@@ -1,4 +1,4 @@
-// Package gateway forwards the calls of this node's frameworks and operators to the leader. It keeps their event
-// streams open across leader failovers, and tells each new leader which launches and kills the previous one may not
-// have completed. It does not depend on HTTP, apart from using its status codes.
+// Package gateway forwards the calls of frameworks and operators from this node to the leader. It keeps their event
+// streams open across leader failovers. After a failover, it tells the new leader about launches and kills that may not
+// have completed. The package does not depend on HTTP, apart from using its status codes.
 package gateway

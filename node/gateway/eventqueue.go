@@ -15,8 +15,8 @@ import (
 const (
 	sessionEvents = 16384     // maximum number of queued events per client
 	sessionBytes  = 64 << 20  // maximum queued bytes per client, not counting the newest event
-	memoryBytes   = 256 << 20 // if all clients together queue more bytes than this, fairBytes applies
-	fairBytes     = 1 << 20   // maximum queued bytes per client while memoryBytes is exceeded
+	memoryBytes   = 256 << 20 // memory budget for the queues of all clients, in bytes
+	fairBytes     = 1 << 20   // reduced per-client limit, in bytes, while the total exceeds memoryBytes
 	batchEvents   = 256       // maximum number of events that Next returns
 )
 
@@ -32,8 +32,8 @@ type eventQueue struct {
 	err   error
 }
 
-// queued is either one event or a list of offers to rescind. The RESCIND events are created as the client reads them,
-// because there may be more offers than the queue can hold events.
+// queued is a queue entry that holds either one event or a list of offers to rescind. The list is expanded into RESCIND
+// events as the client reads, because there may be too many offers to queue an event for each.
 type queued struct {
 	event   *scheduler.Event
 	gone    []string
@@ -41,8 +41,8 @@ type queued struct {
 	size    int
 }
 
-// Next waits for events and returns at least one, or returns none if beat fires first. After the last event it returns
-// the error that ended the session.
+// Next waits for events and returns a batch of them. It returns no events if the heartbeat channel beat fires first.
+// After the last event it returns the error that ended the session.
 func (q *eventQueue) Next(ctx context.Context, beat <-chan time.Time) ([]*scheduler.Event, error) {
 	for {
 		if events := q.pop(); len(events) > 0 {
@@ -133,7 +133,7 @@ func (q *eventQueue) push(e *scheduler.Event) error {
 	return nil
 }
 
-// wake wakes up Next.
+// wake unblocks a pending call to Next.
 func (q *eventQueue) wake() {
 	select {
 	case q.more <- struct{}{}:

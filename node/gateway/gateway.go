@@ -55,9 +55,9 @@ type Reply struct {
 	Explanation *protocol.Explanation // set for Explain calls
 }
 
-// Gateway forwards the calls of this node's HTTP clients to the leader. It keeps their event streams open across a
-// leader failover: it resubscribes the sessions, rescinds the old leader's offers, and asks the new leader about
-// launched tasks that have had no status update yet.
+// Gateway forwards the calls of this node's HTTP clients to the leader, and keeps their event streams open across a
+// leader failover. After a failover, it resubscribes the frameworks and rescinds the old leader's offers. It also asks
+// the new leader about launched tasks that have had no status update yet.
 type Gateway struct {
 	up      Uplink
 	observe func(link.Position)
@@ -69,13 +69,13 @@ type Gateway struct {
 
 	mu                sync.Mutex
 	connected         bool
-	term              uint64        // term of the current or most recent link
+	term              uint64        // Raft term of the current or most recent connection to a leader
 	connectionChanged chan struct{} // closed when connected changes
 	sessions          map[string]*Session
 	calls             map[uint64]*inflight
-	replayed          map[uint64]*Session // replayed calls, which no client waits for; see replayKills
+	replayed          map[uint64]*Session // kill calls resent after a failover; see replayKills
 	limits            callLimiter
-	verified          recent.Set[verified] // verified streams on other gateways
+	verified          recent.Set[verified] // streams on other nodes whose owner has been verified
 	lastCall          uint64
 	pending           map[taskKey]pendingTask
 	expired           time.Time // when old entries were last removed from pending
@@ -98,7 +98,7 @@ type inflight struct {
 	session   string          // the call's Mesos-Stream-Id
 	principal string
 	limit     limitKey
-	permits   int         // permits held under limit
+	permits   int         // number of concurrency permits that the call holds
 	reply     chan result // buffered, because the client may have disconnected
 }
 
@@ -112,9 +112,10 @@ const (
 	subscribeWait = 30 * time.Second // how long a client waits for the first event of its stream
 )
 
-// New returns a gateway that is not connected to a leader yet. Before the gateway passes a message from the leader on
-// to clients, it calls the given callback with the message's position in the leader's event stream. If log is nil,
-// nothing is logged.
+// New returns a gateway that is not connected to a leader yet. If log is nil, nothing is logged.
+//
+// The callback is called before each message from the leader is delivered to clients. Its argument is the message's
+// position in the leader's event stream.
 func New(up Uplink, hear func(link.Position), log *slog.Logger) *Gateway {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -231,7 +232,7 @@ func (g *Gateway) Subscribe(ctx context.Context, principal string, call *schedul
 		select {
 		case <-s.answered: // the first event was an ERROR
 			return s, nil
-		default: // the session closed without an event: the leader could not register the framework
+		default: // no event arrived, because the leader could not register the framework
 			return nil, errors.Join(ErrLeaderLost, s.Err())
 		}
 	case <-ctx.Done():
@@ -240,8 +241,8 @@ func (g *Gateway) Subscribe(ctx context.Context, principal string, call *schedul
 	}
 }
 
-// Close closes a session. The client is assumed to have disconnected, unless why is an error that originates on this
-// node.
+// Close closes a framework's session. The leader is told that the framework disconnected, unless the error why shows
+// that this node closed the stream.
 func (g *Gateway) Close(s *Session, why error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -252,8 +253,8 @@ func (g *Gateway) Close(s *Session, why error) {
 	}
 }
 
-// closedByGateway reports whether why means that this node closed the stream. In that case the client is probably still
-// alive and will reconnect.
+// closedByGateway reports whether an error means that this node, not the client, closed the stream. The client is then
+// probably still running and will reconnect.
 func closedByGateway(why error) bool {
 	for _, own := range []error{ErrStopping, ErrSlowClient, ErrLeaderLost, ErrNoLeader, os.ErrDeadlineExceeded} {
 		if errors.Is(why, own) {
@@ -263,8 +264,8 @@ func closedByGateway(why error) bool {
 	return false
 }
 
-// notifyLeader sends a message that needs no response. Failures are only logged: they mean that the link is lost, and
-// the gateway resends its state on the next link.
+// notifyLeader sends a message that needs no response. A failure is only logged, because it means that the connection
+// is lost, and the gateway resends its state after reconnecting.
 func (g *Gateway) notifyLeader(m *protocol.GatewayToMaster) {
 	if err := g.up.Send(m); err != nil {
 		g.log.Debug("failed to send message to the leader", "err", err)
@@ -309,13 +310,14 @@ func (g *Gateway) sendCall(ctx context.Context, c *inflight, bound int, message 
 	case r := <-c.reply:
 		return r.reply, r.err
 	case <-ctx.Done():
-		// The call stays in flight, so that the leader's response still updates the session.
+		// Leave the call registered as in flight, so that a late response from the leader still updates the session.
 		return Reply{}, context.Cause(ctx)
 	}
 }
 
-// whenConnected waits for a leader and then runs do with the lock held. If do fails to send its message, it runs again
-// on the next link. It returns ErrNoLeader after leaderWait.
+// whenConnected waits for a connection to the leader and then calls the function `do` with the lock held. If the
+// function fails to send its message, it is called again after a reconnect. whenConnected returns ErrNoLeader after
+// leaderWait.
 func (g *Gateway) whenConnected(ctx context.Context, do func() error) error {
 	g.markUsed()
 	ctx, cancel := context.WithTimeoutCause(ctx, leaderWait, ErrNoLeader)

@@ -40,7 +40,7 @@ func TestSubscribeReturnsWithTheFirstEvent(t *testing.T) {
 func TestSubscribeErrorIsDeliveredBeforeClose(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
-		for range 20 { // both of the session's channels are ready at the same time
+		for range 20 { // repeat, because select chooses randomly between two ready channels
 			got := r.subscribe(subscribeCall("", "a"))
 			id := r.one().GetSubscribe().GetSessionId()
 			r.event(id, errorEvent("no"))

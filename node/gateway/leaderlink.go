@@ -13,11 +13,12 @@ import (
 
 // This file implements link.User for the gateway.
 
-// Connected resubscribes all sessions with the leader, before any call is sent to it.
+// Connected is called when a connection to the leader is established. It resubscribes all sessions before any other
+// call is sent.
 func (g *Gateway) Connected(term uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.observe(link.Position{Term: term}) // the count of published events may restart
+	g.observe(link.Position{Term: term}) // reset the position, because a new leader counts events from zero
 	same := term == g.term
 	g.connected, g.term = true, term
 	for _, s := range g.sessions {
@@ -25,8 +26,8 @@ func (g *Gateway) Connected(term uint64) {
 		case s.subscribed:
 			g.notifyLeader(s.resume())
 		case same:
-			// The SUBSCRIBED event may have been lost with the old link, while this leader considers the session
-			// established. The client has to subscribe again.
+			// The leader may have accepted this subscription, but its SUBSCRIBED event may have been lost with the old
+			// connection. Close the session so that the client subscribes again.
 			g.drop(s, ErrLeaderLost)
 			g.notifyClosed(s.ID, ErrLeaderLost)
 		default:
@@ -106,8 +107,8 @@ func (g *Gateway) handleEvent(e *protocol.Event) {
 	g.deliver(s, e.GetEvent())
 }
 
-// ReportProgress reports to the leader how many events the client has read, once that number has grown enough. The
-// leader uses it for flow control.
+// ReportProgress tells the leader how many events the client has read, which the leader needs for flow control. It
+// sends a report only after the client has read reportEvery more events.
 func (g *Gateway) ReportProgress(s *Session) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -146,7 +147,7 @@ func (g *Gateway) handleReply(r *protocol.Reply) {
 	}
 	c := g.calls[r.GetCallId()]
 	if c == nil {
-		return // the call was sent on an earlier link
+		return // the call was sent on an earlier connection and has already failed
 	}
 	delete(g.calls, r.GetCallId())
 	g.limits.release(c.limit, c.permits)
@@ -164,8 +165,8 @@ func (g *Gateway) handleReply(r *protocol.Reply) {
 	c.reply <- result{reply: Reply{Code: code, Message: r.GetMessage(), Operator: r.GetResponse(), Scheduler: r.GetSchedulerResponse(), Explanation: r.GetExplanation(), RetryAfter: r.GetRetryAfter()}}
 }
 
-// applyCall updates the call's session after the leader has accepted the call. If the session is on another gateway,
-// the leader notifies that gateway instead.
+// applyCall updates the framework's session after the leader has accepted a call. If the session is on another node,
+// the leader notifies that node's gateway instead.
 func (g *Gateway) applyCall(c *inflight, number uint64) {
 	if s := g.sessions[c.session]; s != nil && c.call != nil && s.framework() == c.call.GetFrameworkId().GetValue() {
 		s.applyCall(c.call, number)

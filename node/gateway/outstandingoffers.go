@@ -7,11 +7,11 @@ import (
 	"muster/offers/recent"
 )
 
-// offersKept is the minimum number of offers that are tracked per session.
+// offersKept is the number of recent offers that each session is guaranteed to remember.
 const offersKept = 50_000
 
-// outstanding is the set of offers that a session has received and not used, as far as its gateway knows. It evicts the
-// oldest entries, so its size is bounded regardless of how many offers the leader sends.
+// outstanding is the set of offers that a framework has received and, as far as this gateway knows, not used yet. The
+// oldest entries are evicted to bound its size.
 type outstanding struct{ ids recent.Set[string] }
 
 func (o *outstanding) add(id string) { o.ids.Add(id, offersKept) }

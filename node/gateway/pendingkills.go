@@ -12,10 +12,9 @@ import (
 	"muster/offers/recent"
 )
 
-// pendingKills tracks the KILL and SHUTDOWN calls that a leader has accepted, until the framework learns that the task
-// or executor has terminated. The leader may fail before it reaches the agent, or while the agent is disconnected, so
-// the calls are replayed to each new leader. Killing something twice is harmless, unless its ID has been reused in the
-// meantime.
+// pendingKills tracks accepted KILL and SHUTDOWN calls until the task or executor is reported as terminated. The calls
+// are resent to each new leader, because the old leader may have failed before it forwarded them to the agent. A
+// duplicate kill is harmless unless the task or executor ID has been reused.
 type pendingKills struct {
 	calls recent.Map[killTarget, pendingKill]
 	ended recent.Set[string] // IDs of recently terminated tasks
@@ -31,8 +30,8 @@ type pendingKill struct {
 }
 
 const (
-	pendingKillsKept    = 10_000 // minimum number of pending kills that are tracked
-	terminatedTasksKept = 1000   // minimum number of terminated tasks tracked, to recognize late kills
+	pendingKillsKept    = 10_000 // number of recent kills that are guaranteed to be remembered
+	terminatedTasksKept = 1000   // number of terminated tasks that are remembered, to recognize late kills
 )
 
 func (w *pendingKills) add(call *scheduler.Call, number uint64) {
@@ -45,9 +44,11 @@ func (w *pendingKills) add(call *scheduler.Call, number uint64) {
 	w.calls.Put(end, pendingKill{call, number, time.Now()}, pendingKillsKept)
 }
 
-// launched drops the pending kills for task and executor IDs that an accepted launch reuses. It keeps kills that were
-// sent after the launch, because those target the new tasks. A framework can send such a kill before the launch's
-// response arrives, if it has already received a status.
+// launched is called when a launch is accepted. It drops earlier pending kills that have the same task or executor IDs,
+// so that they cannot hit the new tasks.
+//
+// Kills sent after the launch are kept, because they target the new tasks. Such a kill can already be pending if the
+// task's first status arrived before the response to the launch.
 func (w *pendingKills) launched(accept *scheduler.Call_Accept, number uint64) {
 	forget := func(end killTarget) {
 		if before, ok := w.calls.Get(end); ok && before.number <= number {
@@ -82,12 +83,12 @@ func (w *pendingKills) observe(e *scheduler.Event) {
 	}
 }
 
-// maxReplaysInFlight is the number of replayed calls per session that may be waiting for a response. The leader buffers
-// only a limited number of calls until it has restored the session, and rejects the rest.
+// maxReplaysInFlight limits how many resent kill calls per session may await a response. While a new leader is
+// restoring a session, it buffers a limited number of calls and rejects any more.
 const maxReplaysInFlight = 100
 
-// replayKills resends the pending kills to a new leader. Shutting down a nonexistent executor produces no event, so
-// such a call would stay pending forever. Therefore only recent SHUTDOWN calls are replayed.
+// replayKills resends the pending KILL and SHUTDOWN calls to a new leader. Only recent SHUTDOWN calls are resent. A
+// SHUTDOWN for a nonexistent executor is never confirmed, so it would otherwise be resent forever.
 func (g *Gateway) replayKills() {
 	for _, s := range g.sessions {
 		s.replays = nil
@@ -102,7 +103,7 @@ func (g *Gateway) replayKills() {
 	}
 }
 
-// replayNext sends the session's next queued replay, skipping kills that are no longer pending.
+// replayNext resends the session's next queued kill call. It skips kills that have been confirmed in the meantime.
 func (g *Gateway) replayNext(s *Session) {
 	for len(s.replays) > 0 {
 		w, wanted := s.kills.calls.Get(s.replays[0])

@@ -75,7 +75,7 @@ func TestKillsAreReplayedUntilTaskTerminates(t *testing.T) {
 			}},
 		}}}
 		for _, c := range []*scheduler.Call{killCall("t2"), killCall("t3"), shutdownCall("e3"), again, killCall("t3")} {
-			r.done(c, 202) // this kill applies to the first t3, and then to the relaunched t3
+			r.done(c, 202) // one call covers both the original task t3 and its relaunch
 		}
 		status("t2", mesos.TaskState_TASK_RUNNING)
 		status("t3", mesos.TaskState_TASK_RUNNING)

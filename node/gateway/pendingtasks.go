@@ -11,9 +11,10 @@ import (
 )
 
 // Every accepted task must get a status update, even if the leader fails before the agent receives the task. The
-// gateway that forwarded the ACCEPT therefore tracks the task until it sees a status for it. If the call's stream is on
-// another gateway or has been closed, this gateway may never see that status. It then tracks only the tasks that were
-// accepted shortly before the link was lost, when the leader may already have been dead.
+// gateway that forwarded the ACCEPT call therefore tracks the task until it sees a status update.
+//
+// If the framework's stream is on another node or has been closed, this gateway may never see the update. Such tasks
+// are tracked only for a limited time, long enough to detect a leader that had already failed.
 const (
 	pendingFor = 20 * time.Second // the time to detect a dead leader, plus a margin
 	pendingMax = 100_000
@@ -44,7 +45,7 @@ func (g *Gateway) trackTasks(id uint64, c *inflight) {
 	missed := 0
 	launches(c.call, func(key taskKey, t *mesos.TaskInfo) {
 		if _, twice := g.pending[key]; twice {
-			return // an earlier call launched a task with this ID; keep that entry
+			return // keep the existing entry from an earlier launch with the same task ID
 		}
 		if len(g.pending) >= pendingMax && now.Sub(g.expired) >= time.Second {
 			g.expire(now)
@@ -75,7 +76,8 @@ func (g *Gateway) untrackTasks(id uint64, call *scheduler.Call) {
 // confirmTask stops tracking a task because its framework has been sent a status.
 func (g *Gateway) confirmTask(framework, task string) { delete(g.pending, taskKey{framework, task}) }
 
-// expire removes old pending tasks whose stream is not on this gateway. It scans all entries.
+// expire removes pending tasks that have timed out. A task can time out only if its framework's stream is closed or is
+// on another node. expire scans all entries.
 func (g *Gateway) expire(now time.Time) {
 	g.expired = now
 	for key, p := range g.pending {

@@ -81,7 +81,7 @@ func TestTasksOfUnknownOperationAreNotTracked(t *testing.T) {
 		r.Connected(1)
 		r.session("F1", "a")
 		call := acceptCall("F1", []string{"O1"}, []string{"t"})
-		call.Accept.Operations[0].Type = nil // an unknown type from a later version decodes as nil
+		call.Accept.Operations[0].Type = nil // an operation type from a later version is decoded as nil
 		r.done(call, 202)
 		r.Disconnected()
 		r.Connected(2)
@@ -147,8 +147,8 @@ func TestTasksConfirmedElsewhereAreNotReported(t *testing.T) {
 	})
 }
 
-// TestTasksBeyondLimitDoNotBlockGateway checks that tasks beyond the limit do not each cause a scan of all pending
-// tasks. That would block all clients of the node for 45 seconds per 10,000 tasks.
+// TestTasksBeyondLimitDoNotBlockGateway launches more tasks than the gateway can track. The gateway must not scan all
+// tracked tasks for each additional task, which would block its clients for 45 seconds per 10,000 tasks.
 func TestTasksBeyondLimitDoNotBlockGateway(t *testing.T) {
 	g := New(&uplink{}, func(link.Position) {}, nil)
 	began := time.Now()

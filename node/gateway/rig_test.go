@@ -141,7 +141,7 @@ func (r *rig) reply(id uint64, code uint32, text string) {
 	r.receive(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: &protocol.Reply{CallId: &id, Code: &code, Message: &text}}})
 }
 
-// one returns the only message sent since the last check.
+// one asserts that exactly one message was sent to the leader since the last check, and returns that message.
 func (r *rig) one() *protocol.GatewayToMaster {
 	r.t.Helper()
 	synctest.Wait()
@@ -152,7 +152,7 @@ func (r *rig) one() *protocol.GatewayToMaster {
 	return sent[0]
 }
 
-// none fails if any message was sent since the last check.
+// none fails the test if any message was sent to the leader since the last check.
 func (r *rig) none() {
 	r.t.Helper()
 	synctest.Wait()
@@ -222,7 +222,7 @@ func (r *rig) call(call *scheduler.Call) <-chan answered {
 	return out
 }
 
-// done makes a call and responds to it with code.
+// done makes a scheduler call and has the fake leader respond with the given status code.
 func (r *rig) done(call *scheduler.Call, code uint32) {
 	r.t.Helper()
 	got := r.call(call)

@@ -23,8 +23,8 @@ type Session struct {
 	offers     outstanding
 	inverse    outstanding
 	kills      pendingKills
-	replays    []killTarget // kills that have not been replayed to the leader yet
-	received   uint64       // events received since the session was announced to this leader
+	replays    []killTarget // kills that still have to be resent to the new leader
+	received   uint64       // number of events received from the current leader
 	reported   uint64       // number of events that were reported to the leader as read
 
 	answered chan struct{} // closed when the first event arrives
@@ -108,7 +108,7 @@ func (s *Session) observe(e *scheduler.Event) {
 // open returns the message that subscribes s as a new session, to which the leader responds with SUBSCRIBED.
 func (s *Session) open() *protocol.GatewayToMaster { return s.subscribe(nil) }
 
-// resume returns the message that restores s on a leader when the client has already received SUBSCRIBED.
+// resume returns the message that restores an established session on a new connection to a leader.
 func (s *Session) resume() *protocol.GatewayToMaster { return s.subscribe(proto.Bool(true)) }
 
 func (s *Session) subscribe(resume *bool) *protocol.GatewayToMaster {
@@ -118,8 +118,9 @@ func (s *Session) subscribe(resume *bool) *protocol.GatewayToMaster {
 	}}}
 }
 
-// applyCall updates the session from an accepted call, so that the next leader receives its current state. number is
-// the call's sequence number on this gateway, or the latest sequence number if the call went through another gateway.
+// applyCall records the effects of an accepted call in the session, so that they can be restored on the next leader.
+// number is the call's sequence number on this gateway. For a call made through another gateway, it is this gateway's
+// latest sequence number.
 func (s *Session) applyCall(call *scheduler.Call, number uint64) {
 	sub := s.call.GetSubscribe()
 	switch call.GetType() {
@@ -155,8 +156,8 @@ func (s *Session) applyCall(call *scheduler.Call, number uint64) {
 	}
 }
 
-// affectedRoles returns the roles that a SUPPRESS or REVIVE call applies to. That is all of the framework's roles if
-// the call names none, and no role if it names one that the framework does not have.
+// affectedRoles returns the roles that a SUPPRESS or REVIVE call applies to. A call that names no roles applies to all
+// of the framework's roles. A call that names a role that the framework does not have applies to no roles.
 func (s *Session) affectedRoles(named []string) []string {
 	info := s.call.GetSubscribe().GetFrameworkInfo()
 	own := info.GetRoles()

@@ -34,7 +34,7 @@ func Cluster(v *view.View, counts tally.Counts, awaited int, emit metrics.Emit) 
 	emit("master/outstanding_offers", float64(len(v.Offers())))
 }
 
-// taskGauges names the states that Mesos counts.
+// taskGauges holds the task states for which Mesos has a metric.
 var taskGauges = map[mesos.TaskState]string{
 	mesos.TaskState_TASK_STAGING: "staging", mesos.TaskState_TASK_STARTING: "starting", mesos.TaskState_TASK_RUNNING: "running",
 	mesos.TaskState_TASK_KILLING: "killing", mesos.TaskState_TASK_FINISHED: "finished", mesos.TaskState_TASK_FAILED: "failed",

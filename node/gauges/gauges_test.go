@@ -80,7 +80,8 @@ func TestExecutorsAreCountedByState(t *testing.T) {
 	}
 }
 
-// TestClusterMetricsUseMesosNames uses three agents, of which one is draining and one is disconnected.
+// TestClusterMetricsUseMesosNames checks the names and values of the cluster metrics. The cluster has three agents, of
+// which one is draining and one is disconnected.
 func TestClusterMetricsUseMesosNames(t *testing.T) {
 	cpus := func(n float64) []*mesos.Resource {
 		return []*mesos.Resource{{Name: proto.String("cpus"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: &n},

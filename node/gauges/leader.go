@@ -21,9 +21,9 @@ func Counted(c tally.Counts, emit metrics.Emit) {
 	messageGauges(c, emit)
 }
 
-// countedGauges emits the counters for the traffic between each framework and the leader. The difference between a
-// principal's received and processed messages is the number rejected by the rate limit. Mesos: src/master/metrics.cpp,
-// FrameworkMetrics.
+// countedGauges emits the message counters of each framework. Messages that the rate limit rejects count as received
+// but not as processed.
+// Mesos: src/master/metrics.cpp, FrameworkMetrics.
 func countedGauges(frameworks []tally.Framework, emit metrics.Emit) {
 	received, refused := map[string]uint64{}, map[string]uint64{}
 	for _, f := range frameworks {

@@ -10,8 +10,8 @@ import (
 // Huge is the size of a huge page in bytes.
 const Huge = 2 << 20
 
-// Prefer advises the kernel to back the aligned part of room with huge pages. A kernel without huge pages rejects the
-// advice, which is harmless.
+// Prefer advises the kernel to use huge pages for the given memory, as far as its alignment allows. A kernel without
+// huge pages rejects the advice, which is harmless.
 func Prefer(room []byte) {
 	if len(room) == 0 {
 		return

@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	// ProcessName is the name of the proxy process, and of its socket and log in the network directory.
+	// ProcessName is the name of the ingress proxy process. The process's control socket and log file are named after
+	// it.
 	ProcessName = "muster-ingress"
-	// Command is the hidden subcommand of muster that calls Main.
+	// Command is the hidden muster subcommand that runs the ingress proxy.
 	Command = "ingress-proxy"
 )
 
@@ -39,14 +40,14 @@ type Status struct {
 	Problems     []string           `json:"problems,omitempty"`
 }
 
-// Ingress runs the ingress of one node.
+// Ingress supervises a node's ingress proxy and keeps its certificates up to date.
 type Ingress struct {
 	cfg     proxy.Config
 	process *companion.Supervisor
 	syncer  *certs.Syncer
 }
 
-// filesDir returns the directory of the certificates and the proxy's status.
+// filesDir returns the directory that holds the certificates and the proxy's status file.
 func filesDir(networkDir string) string { return filepath.Join(networkDir, "ingress") }
 
 // New returns an Ingress, and creates its directory.
@@ -69,7 +70,8 @@ func New(cfg Config, log *slog.Logger) (*Ingress, error) {
 	return i, nil
 }
 
-// Run works until ctx is done. It leaves the proxy running.
+// Run supervises the proxy and synchronizes its certificates until ctx is done. The proxy process keeps running
+// afterwards.
 func (i *Ingress) Run(ctx context.Context) {
 	var syncing sync.WaitGroup
 	defer syncing.Wait()
@@ -89,7 +91,7 @@ func (i *Ingress) Status() Status {
 	return s
 }
 
-// proxyStatus returns the proxy's own status, which is empty if it is not running.
+// proxyStatus returns the status that the proxy has reported, or an empty status if the proxy is not running.
 func (i *Ingress) proxyStatus() (s proxy.Status) {
 	if !i.process.Status().Running {
 		return s
@@ -104,7 +106,7 @@ func (i *Ingress) proxyStatus() (s proxy.Status) {
 	return s
 }
 
-// Stop stops the proxy of a node whose daemon is not running. The certificates stay.
+// Stop stops the ingress proxy but keeps its certificates. The node's daemon must not be running.
 func Stop(ctx context.Context, networkDir string) error {
 	if _, err := os.Stat(filesDir(networkDir)); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -120,7 +122,7 @@ func Remove(ctx context.Context, networkDir string) error {
 	return os.RemoveAll(filesDir(networkDir))
 }
 
-// Main runs the proxy process. argument is the one that follows Command.
+// Main is the entry point of the proxy process. argument is the command-line argument that follows the subcommand.
 func Main(ctx context.Context, argument string) error {
 	var cfg proxy.Config
 	if err := json.Unmarshal([]byte(argument), &cfg); err != nil {

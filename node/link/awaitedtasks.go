@@ -7,8 +7,8 @@ import (
 	"muster/offers/view"
 )
 
-// previousView retains the part of the previous leader's view that is still needed: the tasks of agents that have not
-// re-registered with the new leader. There is no other source for these tasks until the agents return.
+// previousView retains the tasks of agents that have not re-registered after a leader failover. They come from the
+// previous leader's view, which is the only source for these tasks until the agents return.
 type previousView struct {
 	mu    sync.Mutex
 	lost  *view.View               // the previous leader's view; nil once its tasks have been extracted
@@ -29,7 +29,7 @@ func (f *previousView) last() *view.View {
 	return f.lost
 }
 
-// awaited returns the tasks of the agents that, according to view v, have not re-registered. It releases the tasks of
+// awaited returns the tasks of the agents that view v lists as not yet re-registered. It frees the retained tasks of
 // all other agents.
 func (f *previousView) awaited(v *view.View) (out []*mesos.Task) {
 	f.mu.Lock()
@@ -53,8 +53,8 @@ func (f *previousView) awaited(v *view.View) (out []*mesos.Task) {
 	return out
 }
 
-// collectTasks fills the map left, which is keyed by agent ID, with the non-terminal tasks of the agents that were
-// registered with the previous leader.
+// collectTasks copies unfinished tasks from the previous leader's view into the map `left`, keyed by agent ID. It
+// covers the agents that were registered with that leader.
 func (f *previousView) collectTasks(left map[string][]*mesos.Task) {
 	for id := range left {
 		if f.lost.Agent(id) != nil {

@@ -12,8 +12,8 @@ import (
 	"muster/offers/view"
 )
 
-// viewOf returns a leader's view. Each agent in received is registered, and has one task named after the agent and one
-// terminated task. The agents in awaited have not re-registered.
+// viewOf builds a leader's view for tests. The agents listed in `received` are registered, and each has one running
+// task named after the agent and one terminated task. The agents listed in `awaited` have not re-registered.
 func viewOf(leader string, received, awaited []string) *view.View {
 	v := view.New()
 	v.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Master_{Master: &protocol.ViewEvent_Master{Info: &mesos.MasterInfo{Id: &leader}}}})

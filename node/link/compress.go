@@ -12,9 +12,9 @@ import (
 	"muster/offers/protocol"
 )
 
-// After an election, agents send their state to the new leader, which sends its view to the voters. This data is highly
-// repetitive, and on a high-latency link it would delay offers by seconds. A burst of frames is therefore compressed
-// into a single frame if the peer's hello announces support for that.
+// After an election, agents send their state to the new leader, and the leader sends its view to the voters.
+// Uncompressed, this data would delay offers by seconds on a high-latency network. It is highly repetitive, so a burst
+// of frames is compressed into one frame if the peer supports compression.
 const (
 	deflated = 0 // marks a compressed frame; no protobuf message starts with 0, an invalid field number
 
@@ -22,8 +22,8 @@ const (
 	maxDeflateSize = 2 << 20 // maximum size of a frame after decompression, in bytes
 )
 
-// compressible reports whether m may be compressed. Task launches must not be compressed, because the compressed size
-// would reveal whether one framework has guessed another's secret.
+// compressible reports whether m may be compressed. Task launches are never compressed, because they can contain
+// secrets. One framework could guess another framework's secret by observing the compressed size.
 func compressible(m proto.Message) bool {
 	switch m.(type) {
 	case *protocol.ViewEvent, *protocol.AgentToMaster:

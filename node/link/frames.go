@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	keepalive = 2500 * time.Millisecond // interval between empty frames on an idle link that the mesh does not monitor
+	keepalive = 2500 * time.Millisecond // interval between keepalives, unless the mesh monitors the connection
 	silence   = 8 * time.Second         // an unmonitored link is closed if nothing is received for this long
-	// The mesh detects a dead peer, so these timeouts only need to catch a stuck one. They are long because timing out
-	// on a busy leader would only make the leader repeat its work.
+	// These timeouts only need to catch a stuck peer, because the mesh detects dead peers. They are long because timing
+	// out on a busy leader would make the leader repeat its work.
 	helloTimeout = 30 * time.Second // for dialing and for the handshake
 	writeTimeout = time.Minute      // for writing one chunk
 
@@ -30,7 +30,7 @@ const (
 	maxFrame  = 64 << 20 // maximum size of a frame in bytes
 )
 
-// errLarge means that a frame is larger than any that this version writes.
+// errLarge means that a received frame exceeds the maximum frame size.
 var errLarge = errors.New("frame is too large")
 
 // frames reads and writes length-prefixed messages. An empty frame is a keepalive and is not delivered.
@@ -51,8 +51,8 @@ func newFrames(s Stream) *frames {
 	return &frames{s: s, p: p, r: bufio.NewReaderSize(p, keptSize)}
 }
 
-// chunkedStream applies deadlines to each chunk of data instead of each frame, because on a slow network a large frame
-// can take longer than the idle timeout.
+// chunkedStream renews the stream's deadline for each chunk of data. A deadline per frame would not work, because on a
+// slow network a large frame can take longer than the idle timeout.
 type chunkedStream struct {
 	Stream
 	silence time.Duration // read timeout; 0 during the handshake, which has its own deadline
@@ -111,7 +111,7 @@ type source interface {
 	io.ByteReader
 }
 
-// body reads a length and then that many bytes into buf. The length is untrusted, so buf grows only as data arrives.
+// body reads a length-prefixed frame into buf. The length is untrusted, so buf grows only as data arrives.
 func (f *frames) body(from source) error {
 	size, err := binary.ReadUvarint(from)
 	if err != nil {
@@ -155,7 +155,7 @@ func (f *frames) write(m proto.Message, flush bool) error {
 	return err
 }
 
-// writeHello sends this side's hello.
+// writeHello sends the handshake message to the peer.
 func (f *frames) writeHello(term uint64) error {
 	return f.write(f.newHello(term), true)
 }
@@ -170,7 +170,7 @@ func isMonitored(s Stream) bool {
 	return monitored
 }
 
-// readHello reads the peer's hello.
+// readHello reads the peer's handshake message.
 func (f *frames) readHello() (*protocol.Hello, error) {
 	hello := &protocol.Hello{}
 	_, err := f.read(hello)
@@ -178,7 +178,7 @@ func (f *frames) readHello() (*protocol.Hello, error) {
 	return hello, err
 }
 
-// handshake runs exchange with a deadline of helloTimeout.
+// handshake calls the function exchange with the stream's deadline set to helloTimeout.
 func (f *frames) handshake(exchange func() error) error {
 	if err := f.s.SetDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return err
@@ -189,8 +189,8 @@ func (f *frames) handshake(exchange func() error) error {
 	return f.s.SetDeadline(time.Time{})
 }
 
-// pump writes the messages from q until q is closed and empty. It sends keepalives while it is idle, unless
-// the link is monitored.
+// pump writes the messages from q to the stream until q is closed and empty. While idle it sends keepalives, unless the
+// mesh monitors the connection.
 func pump[M proto.Message](ctx context.Context, f *frames, q *queue[M], empty M) error {
 	idle := time.NewTimer(keepalive)
 	defer idle.Stop()
@@ -241,7 +241,8 @@ func drain[M proto.Message](f *frames, fresh func() M, r func(M) error) error {
 	}
 }
 
-// duplex runs pump and drain concurrently until either stops. It waits for both and returns the first error.
+// duplex runs the link's write loop and read loop concurrently until either stops. It waits for both and returns the
+// first error.
 func duplex[In, Out proto.Message](ctx context.Context, f *frames, out sender[Out], receive func(In) error) error {
 	stop := context.AfterFunc(ctx, func() { closeStream(f.s, context.Cause(ctx)) })
 	defer stop()

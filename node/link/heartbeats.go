@@ -11,20 +11,23 @@ import (
 	"muster/offers/protocol"
 )
 
-// An agent's heartbeat proves that its event loop is running, and carries data that rarely changes. A heartbeat that
-// equals the previous one is not sent on the link. Instead, the mesh sets one bit in its own next heartbeat, and the
-// leader repeats the previous message to the master. An idle worker therefore sends only one kind of heartbeat.
+// This file avoids sending redundant agent heartbeats. An agent's heartbeat proves that its event loop is running, and
+// carries data that rarely changes.
+//
+// If the data has not changed, the agent only sets a flag in the next heartbeat of the mesh. When the leader sees the
+// flag, it replays the agent's previous heartbeat to the master. An idle worker therefore sends only mesh heartbeats.
 
-// HeartbeatFilter is the agent's end. It passes messages on to the leader, except for repeated heartbeats.
+// HeartbeatFilter runs on the agent's node. It forwards the agent's messages to the leader, except for heartbeats that
+// are identical to the previous heartbeat.
 type HeartbeatFilter struct {
 	// Next sends a message on the link.
 	Next func(*protocol.AgentToMaster) error
-	// Vouch reports to the leader through the mesh that the agent is alive. It returns false if it cannot do so within
-	// the given time.
+	// Vouch uses the mesh's heartbeat to tell the leader that the agent is alive. It returns false if no mesh heartbeat
+	// will be sent within the given time.
 	Vouch func(within time.Duration) bool
 
 	mu     sync.Mutex
-	last   *protocol.Heartbeat // nil if there has been none since the last registration
+	last   *protocol.Heartbeat // the last heartbeat sent; nil if none has been sent since the agent registered
 	lastAt time.Time
 }
 
@@ -45,7 +48,8 @@ func (f *HeartbeatFilter) Send(m *protocol.AgentToMaster) error {
 	return f.Next(m)
 }
 
-// HeartbeatRepeater is the leader's end. It is a Port that wraps the master's port for agents.
+// HeartbeatRepeater runs on the leader and wraps the master's Port for agents. It replays the heartbeats that a
+// HeartbeatFilter has omitted.
 type HeartbeatRepeater struct {
 	Port[*protocol.AgentToMaster, *protocol.MasterToAgent]
 
@@ -99,7 +103,7 @@ type repeatingLink struct {
 	down   *responseFilter
 	forget func()
 
-	mu   sync.Mutex // serializes the calls to up
+	mu   sync.Mutex // serializes the delivery of messages to the wrapped Receiver
 	up   Receiver[*protocol.AgentToMaster]
 	last *protocol.AgentToMaster // nil before the first heartbeat, and after the link has closed
 }
@@ -133,8 +137,8 @@ func (l *repeatingLink) Closed(cause error) {
 	l.up.Closed(cause)
 }
 
-// responseFilter is a Sender that drops a response to a heartbeat if it equals the previous response. It starts to do
-// so when it is enabled, so that agents of earlier releases get every response.
+// responseFilter is a Sender that drops a heartbeat response if it is identical to the previous response. Filtering is
+// off until it is enabled, because agents of earlier releases expect every response.
 type responseFilter struct {
 	Sender[*protocol.MasterToAgent]
 

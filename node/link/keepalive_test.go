@@ -24,7 +24,7 @@ type monitoredConn struct{ countedConn }
 
 func (monitoredConn) Monitored() {}
 
-// An unmonitored stream stands in for a node of an earlier release, because both expect keepalives.
+// Use an unmonitored stream to simulate a node of an earlier release. Both require keepalives.
 func TestIdleLinkIsSilentOnlyIfBothEndsAreMonitored(t *testing.T) {
 	for _, monitored := range [][2]bool{{true, true}, {true, false}, {false, true}} {
 		synctest.Test(t, func(t *testing.T) {

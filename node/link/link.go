@@ -12,8 +12,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// Stream is a connection between two nodes, authenticated by the mesh. If it also has a method Reset() error, that
-// method is used to abort the link. A method Monitored() marks a stream that needs no keepalives.
+// Stream is an authenticated connection between two nodes. It can have two optional methods. Reset() error is used to
+// abort the link. Monitored() marks a stream that needs no keepalives.
 type Stream interface {
 	io.ReadWriteCloser
 	SetDeadline(t time.Time) error
@@ -94,7 +94,7 @@ func Serve[In, Out proto.Message](ctx context.Context, s Stream, peer string, po
 	return err
 }
 
-// refuse sends a hello that rejects the link with the given reason.
+// refuse rejects a link by sending a handshake message that contains the reason.
 func (f *frames) refuse(why error) error {
 	return f.write(&protocol.Hello{Refused: proto.String(why.Error())}, true)
 }

@@ -22,8 +22,8 @@ var ErrFull = errors.New("too many framework and executor messages are queued")
 // rate limited, and each message can be megabytes in size.
 const maxMessages = 64 << 20
 
-// queue is a bounded FIFO queue with a single consumer. push never blocks, and pop does. Memory is allocated on demand
-// and not for the full capacity, because the leader has one queue per agent.
+// queue is a bounded FIFO queue with a single consumer. Pushing never blocks, but popping blocks while the queue is
+// empty. Memory is allocated on demand, because the leader has one queue per agent.
 type queue[T any] struct {
 	bound int
 	wake  chan struct{} // signaled when there may be something new for the consumer
@@ -77,7 +77,8 @@ func messageSize(v any) int {
 // close closes the queue. The consumer receives the remaining items and then ErrClosed.
 func (q *queue[T]) close() { q.fail(ErrClosed) }
 
-// fail is like close, but the consumer receives why instead of ErrClosed.
+// fail closes the queue with an error. After the remaining items, the consumer receives that error instead of
+// ErrClosed.
 func (q *queue[T]) fail(why error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -20,12 +20,12 @@ var errReplicaEnded = errors.New("the cluster view is outdated because the leade
 // watchSize is the maximum number of queued events per watcher.
 const watchSize = 65536
 
-// Replica holds a view and serves its readers. Writers never wait for readers. A snapshot is copied on demand, at most
-// once per change, and a watcher that falls behind is dropped.
+// Replica holds a copy of the cluster view for concurrent readers. Writers never wait for readers. A snapshot is copied
+// on demand, at most once per change. A watcher that falls behind is disconnected.
 type Replica struct {
 	mu         sync.Mutex
 	v          *view.View
-	snapshot   *view.View    // copy of v that readers share; nil once v has changed
+	snapshot   *view.View    // cached read-only copy of v; reset to nil when v changes
 	synced     chan struct{} // closed when the view is complete or End has been called
 	isComplete bool
 	ended      bool
@@ -34,8 +34,8 @@ type Replica struct {
 	transfer   chan struct{} // semaphore held while a snapshot is sent to a follower
 
 	position uint64        // number of the leader's published events that this view reflects
-	awaited  uint64        // the lowest value of position that a reader is waiting for
-	reached  chan struct{} // closed when position reaches awaited; nil if no reader is waiting
+	awaited  uint64        // the lowest event count that any reader is waiting for
+	reached  chan struct{} // closed when the event count that a reader waits for is reached; nil if no reader waits
 }
 
 // NewReplica returns an empty replica. Readers block until it has received a complete view.
@@ -45,7 +45,7 @@ func NewReplica() *Replica {
 	}
 }
 
-// Watch is one watcher's queue of events since its snapshot.
+// Watch is a snapshot of the view, together with a queue of all later events.
 type Watch struct {
 	Snapshot *view.View // a complete view; must not be modified
 	position uint64     // number of published events that Snapshot reflects

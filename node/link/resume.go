@@ -11,17 +11,18 @@ import (
 )
 
 const (
-	// resumeFor is how long a follower keeps its replica after the link has closed, and how long the leader logs events
-	// after its last view link has closed.
+	// resumeFor is how long a follower can resume replicating the view after a disconnect. The follower keeps its
+	// replica for this long. The leader keeps logging events for this long after its last follower has disconnected.
 	resumeFor = 10 * time.Minute
 
-	// minLogSize is the minimum capacity of the leader's event log. The capacity equals the number of entries in the
-	// view, clamped between minLogSize and watchSize. A follower that has missed more events gets a snapshot, which
-	// then costs little more than the events.
+	// minLogSize is the minimum capacity of the leader's event log. The log holds as many events as the view has
+	// entries, but at least minLogSize and at most watchSize. A follower that has missed more events gets a snapshot,
+	// which is then about as cheap as replaying the events.
 	minLogSize = 128
 )
 
-// eventLog holds the leader's latest events, from which followers resume. It is guarded by Replica.mu.
+// eventLog holds the leader's recent view events, so that a reconnecting follower can catch up without a snapshot. It
+// is guarded by Replica.mu.
 type eventLog struct {
 	events []*protocol.ViewEvent // oldest first; the last event is at the replica's position
 	limit  int
@@ -59,8 +60,9 @@ func (r *Replica) countLink() (closed func()) {
 	}
 }
 
-// resume returns the events that a follower has missed since the position in its hello, and a watch for later events.
-// The watch has no snapshot. The watch is nil if the follower cannot resume and needs a snapshot.
+// resume returns the events that a reconnecting follower has missed, based on the position in its handshake. It also
+// returns a watch for later events, without a snapshot. The watch is nil if the missed events are no longer available,
+// and the follower then needs a snapshot.
 func (r *Replica) resume(hello *protocol.Hello) (missed []*protocol.ViewEvent, w *Watch) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -104,8 +106,8 @@ func (s *suspendedView) save(r *Replica, term uint64) {
 	s.expiry.Reset(resumeFor)
 }
 
-// discardIfExpired checks the time itself, because Reset does not stop a timer that has already fired for an earlier
-// view.
+// discardIfExpired discards the saved view if it has expired. It checks the expiry time again, because the call may
+// come from a timer that fired for an earlier view.
 func (s *suspendedView) discardIfExpired() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,8 +122,9 @@ func (s *suspendedView) discard() {
 	s.v = nil
 }
 
-// restore copies the saved view into r, which must be incomplete, and adds the view's position to hello so that the
-// leader resumes from there. A leader that cannot resume sends a snapshot, whose first event resets r.
+// restore copies the saved view into the replica r, which must not have a complete view yet. It adds the view's
+// position to the handshake message, so that the leader sends only the missed events. If the leader cannot do so, it
+// sends a snapshot that replaces r's contents.
 func (s *suspendedView) restore(r *Replica, hello *protocol.Hello) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

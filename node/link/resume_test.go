@@ -83,7 +83,7 @@ func TestTimerOfEarlierViewDoesNotDiscardLaterView(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s suspendedView
 		s.save(largeReplica("m", 1), 1)
-		s.discardIfExpired() // the timer of an earlier view fired just before save
+		s.discardIfExpired() // simulates a stale timer that fires for an earlier view
 		resumes := func() bool {
 			hello := &protocol.Hello{Term: new(uint64(1))}
 			s.restore(NewReplica(), hello)

@@ -13,7 +13,8 @@ import (
 // ViewProtocol is the mesh protocol of view streams.
 const ViewProtocol = "view/1"
 
-// maxTransferTurn is how long one snapshot transfer delays the next, so that a slow link does not block the others.
+// maxTransferTurn is the longest time that a snapshot transfer can make the next transfer wait. It keeps one slow
+// follower from blocking the others.
 const maxTransferTurn = 2 * time.Second
 
 // ServeView streams the leader's view to s: first a snapshot or the events that the follower has missed, then each
@@ -87,9 +88,9 @@ func streamView(ctx context.Context, f *frames, r *Replica, hello *protocol.Hell
 	return pump(ctx, f, w.q, &protocol.ViewEvent{})
 }
 
-// awaitTransferTurn waits until no other snapshot is being sent, because concurrent snapshots for many nodes would use
-// all of the leader's CPUs and memory. While waiting it sends reset events, which tell the follower's readers to keep
-// waiting. The returned function lets the next transfer start, and may be called repeatedly.
+// awaitTransferTurn waits until no other snapshot is being sent. Sending snapshots to many nodes concurrently would use
+// all of the leader's CPUs and memory. While waiting, it sends reset events to tell the follower that its snapshot is
+// still coming. The returned function lets the next transfer start, and is safe to call more than once.
 func awaitTransferTurn(ctx context.Context, f *frames, r *Replica) (end func(), err error) {
 	tick := time.NewTicker(maxTransferTurn)
 	defer tick.Stop()

@@ -39,8 +39,9 @@ type LeaderLocator interface {
 // Dial opens a stream to a peer for the given protocol.
 type Dial func(ctx context.Context, peer, protocol string) (Stream, error)
 
-// User is the local end of an uplink. Its methods are never called concurrently. For each link the order is Connected,
-// Receive for each message, and Disconnected. An error from Receive closes the link.
+// User is the component that uses an Uplink, such as the agent or the gateway. For each link, Connected is called
+// first, then Receive for each message, and finally Disconnected. The methods are never called concurrently. An error
+// from Receive closes the link.
 type User[In proto.Message] interface {
 	Connected(term uint64)
 	Receive(m In) error
@@ -86,8 +87,9 @@ func (u *Uplink[Out, In]) set(s *sender[Out]) {
 	u.mu.Unlock()
 }
 
-// maxAhead limits how far the term in a leader's hello may be ahead of its announced term. An agent rejects leaders
-// with a lower term than it has seen, so a bogus high term would make it reject all real leaders.
+// maxAhead limits how far the term in a leader's handshake may exceed the term that the leader has announced. An agent
+// rejects leaders whose term is lower than the highest that it has seen, so a bogus high term would make it reject all
+// real leaders.
 const maxAhead = 1000
 
 // Backoff between attempts to connect to a leader. In a large cluster both limits grow with the number of nodes, which
@@ -97,8 +99,9 @@ const (
 	backoffLast, backoffLastEach   = time.Second, 2 * time.Millisecond
 )
 
-// Connections to a new leader are staggered: connectBurst nodes may connect immediately, and the rest at about
-// connectsPerSecond. Each one costs the leader a handshake or two, plus the work of restoring the node's tasks.
+// Connections to a new leader are staggered, because each connection costs the leader a handshake and the work of
+// restoring the node's tasks. The first connectBurst nodes connect immediately. The remaining nodes connect at a rate
+// of about connectsPerSecond.
 const (
 	connectBurst      = 100
 	connectsPerSecond = 2000
@@ -192,12 +195,12 @@ func (u *Uplink[Out, In]) connect(ctx context.Context, leader Leadership, user U
 	return l.remote(ctx)
 }
 
-// attempt is one link to one leader.
+// attempt holds the state of one connection to a leader.
 type attempt[Out, In proto.Message] struct {
 	*Uplink[Out, In]
 	user   User[In]
 	leader Leadership
-	term   atomic.Uint64 // the leader's announced term, replaced by the term in its hello
+	term   atomic.Uint64 // initially the leader's announced term; after the handshake, the term that it sent
 	abort  context.CancelCauseFunc
 }
 
@@ -239,8 +242,8 @@ func (l *attempt[Out, In]) remote(ctx context.Context) error {
 	return err
 }
 
-// exchangeHellos performs the handshake. It rejects a leader whose term is older than the announced one, because that
-// node has not yet learned of its successor or of its own re-election.
+// exchangeHellos performs the handshake. It rejects a peer whose term is older than the latest announced term. Such a
+// peer has not yet learned the result of the last election.
 func (l *attempt[Out, In]) exchangeHellos(f *frames) error {
 	var hello *protocol.Hello
 	err := f.handshake(func() (err error) {
@@ -267,13 +270,13 @@ func (l *attempt[Out, In]) exchangeHellos(f *frames) error {
 	return nil
 }
 
-// notifyConnected notifies the user of the new link before any message is delivered.
+// notifyConnected calls User.Connected, before any message from the new link is delivered.
 func (l *attempt[Out, In]) notifyConnected(up *sender[Out]) {
 	l.set(up)
 	l.user.Connected(l.term.Load())
 }
 
-// notifyDisconnected notifies the user that the link is closed, so its latest messages may have been lost.
+// notifyDisconnected calls User.Disconnected. The most recently sent messages may have been lost.
 func (l *attempt[Out, In]) notifyDisconnected(up *sender[Out]) {
 	l.set(nil)
 	up.q.close()

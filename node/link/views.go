@@ -21,8 +21,8 @@ var ErrViewPending = errors.New("the cluster view is still being transferred fro
 // Leading returns the leader's own replica and term while this node is the leader, and nil otherwise.
 type Leading func() (*Replica, uint64)
 
-// Views provides the leader's view on every node. The leader reads its own view, and other nodes maintain a replica for
-// as long as it has readers.
+// Views provides the cluster view on every node. On the leader, it returns the leader's own view. On other nodes, it
+// replicates the view from the leader for as long as there are readers.
 type Views struct {
 	leading Leading
 	uplink  *Uplink[*protocol.Seek, *protocol.ViewEvent]
@@ -50,8 +50,9 @@ const (
 // number of view events that it had published.
 type Position struct{ Term, Published uint64 }
 
-// Observe records a position. Later readers wait for a view that is at least that recent, so they never see a state
-// older than one that this node has already reported to its clients.
+// Observe records the position of a message that this node has received from the leader. Later reads wait until the
+// view has reached that position. A client therefore never reads a state that is older than an event that it has
+// already received.
 func (v *Views) Observe(h Position) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -84,15 +85,15 @@ func (v *Views) Snapshot(ctx context.Context) (*view.View, error) {
 	return s, err
 }
 
-// Ready reports whether a view is available without waiting. If none is, Ready starts fetching one.
+// Ready reports whether a view is available without waiting. If not, it starts fetching the view from the leader.
 func (v *Views) Ready() bool {
 	r, _, done := v.replica()
 	defer done()
 	return r.last() != nil
 }
 
-// Awaited returns the tasks of the agents that, according to view s, have not re-registered. The tasks are as the
-// previous leader last reported them, so this node knows them only if it was replicating that leader's view.
+// Awaited returns the tasks of the agents that view s lists as not yet re-registered. The tasks come from the previous
+// leader's view, so they are available only if this node was replicating that view.
 func (v *Views) Awaited(s *view.View) []*mesos.Task { return v.previous.awaited(s) }
 
 // Ended returns the completed tasks from the latest view that this node replicated from another leader, or nil if there
@@ -118,8 +119,8 @@ func (v *Views) Watch(ctx context.Context) (w *Watch, done func(), err error) {
 	return w, func() { w.Close(); left() }, nil
 }
 
-// readWhenComplete calls read on the first replica that is complete, either this node's own or the remote one. It keeps
-// checking both, because this node may gain or lose leadership while the reader waits.
+// readWhenComplete calls read as soon as a complete view is available. The view is this node's own if it is the leader,
+// and a replica otherwise. Both are checked repeatedly, because leadership may change during the wait.
 func readWhenComplete[T any](ctx context.Context, v *Views, read func(*Replica, context.Context) (T, error)) (out T, done func(), err error) {
 	v.mu.Lock()
 	heard, received := v.observed, v.received.Load()
@@ -146,9 +147,9 @@ func readWhenComplete[T any](ctx context.Context, v *Views, read func(*Replica, 
 	}
 }
 
-// catchUp waits until replica r has reached the position received, which this node had observed when the read began. It
-// does not wait for later positions, because a view that lags on a slow link might never reach them. term is this
-// node's term if it is the leader, and 0 otherwise.
+// catchUp waits until replica r has reached the position `received`, which is the latest position that this node had
+// seen when the read began. It does not wait for later positions, because a replica on a slow network might never catch
+// up. term is this node's term if it is the leader, and 0 otherwise.
 func (v *Views) catchUp(ctx context.Context, r *Replica, term uint64, received Position) error {
 	if err := r.waitForPosition(ctx, 0); err != nil {
 		return err
@@ -205,7 +206,7 @@ func (v *Views) Run(ctx context.Context) error {
 			return nil
 		case <-v.wanted:
 		}
-		// The signal may be left over from a reader that the previous link has served.
+		// Ignore a stale signal from a reader that has already finished.
 		if !v.idleSince(time.Now().Add(-idleAfter)) {
 			v.follow(ctx)
 		}
@@ -266,7 +267,7 @@ func (v *Views) idleSince(t time.Time) bool {
 	return v.readers == 0 && !v.idle.After(t)
 }
 
-// remoteUser is the User of the view link. It applies the leader's events to the replica.
+// remoteUser receives view events from the leader and applies them to the local replica.
 type remoteUser Views
 
 func (u *remoteUser) extendHello(h *protocol.Hello) { u.suspended.restore(u.remote, h) }

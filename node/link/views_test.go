@@ -393,8 +393,8 @@ func TestReadWithoutALeaderEndsWithItsContext(t *testing.T) {
 	})
 }
 
-// TestAReaderWaitsForAViewThatLags simulates a slow view link, on which the node always knows of more events than have
-// arrived.
+// TestAReaderWaitsForAViewThatLags checks that a read completes even if the replica lags constantly. The node has
+// always been told of more events than its replica has received.
 func TestAReaderWaitsForAViewThatLags(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)

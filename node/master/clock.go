@@ -2,26 +2,29 @@ package master
 
 import "time"
 
-// clock provides the core's time, which is wall time without steps. It advances with the monotonic clock and slews
-// toward the wall clock by at most 10 %, so that setting the clock an hour ahead does not make all agents time out. The
-// times that it returns have no monotonic reading, so they can be recorded and replayed exactly.
+// clock provides the time for the master's state machine. It approximates the wall clock but never jumps, so that
+// setting the system clock ahead does not make all agents time out. It advances with the monotonic clock and corrects
+// toward the wall clock by at most 10 %.
+//
+// The returned times have no monotonic reading, so they can be recorded and replayed exactly.
 type clock struct {
 	wall func() time.Time // the system clock, which may be stepped at any time
 	at   time.Time
-	last time.Time // the monotonic time when at was updated
+	last time.Time // the monotonic time of the last update
 }
 
 func newClock(wall func() time.Time) *clock {
 	return &clock{wall: wall, at: wall().Round(0), last: time.Now()}
 }
 
-// The core's goroutine reads the clock at least once per clockTick. A gap of more than maxClockGap therefore means that
-// this process was not running. It could not receive heartbeats then, so the gap must not count toward any timeout.
+// The master reads the clock at least once per clockTick. A gap longer than maxClockGap therefore means that the
+// process was paused. Such a gap does not count toward timeouts, because the master could not receive heartbeats during
+// it.
 const clockTick, maxClockGap = time.Second, 3 * time.Second
 
 func (c *clock) now() time.Time { return c.advance(time.Now(), c.wall()) }
 
-// advance moves the clock forward to the monotonic time now, at which the system clock shows wall.
+// advance updates the clock, given the current monotonic time (now) and system time (wall).
 func (c *clock) advance(now, wall time.Time) time.Time {
 	passed := min(now.Sub(c.last), maxClockGap)
 	off := wall.Round(0).Sub(c.at.Add(passed))

@@ -6,9 +6,9 @@ import (
 	"muster/offers/view"
 )
 
-// inherited is the set of completed tasks that this node knew from the previous leader's view. Agents report their
-// completed tasks too, but agents that failed together with that leader cannot. An entry is removed when an agent
-// reports the task.
+// inherited is the set of completed tasks that a new leader has copied from the previous leader's view. The copy
+// preserves the history of agents that failed together with the previous leader. An entry is removed when an agent
+// reports the same task.
 type inherited map[[2]string]struct{} // keyed by framework ID and task ID
 
 func nameOf(t *mesos.Task) [2]string {
@@ -28,9 +28,8 @@ func (r *leaderTerm) inherit(ended []*mesos.Task) {
 	r.published.put(view.HistoryEvent(&protocol.History{Tasks: ended}))
 }
 
-// filterHistory returns the tasks in an agent's history that have not been published yet. A task that the leader
-// terminated, for example with its framework, has a different end time on the agent and would otherwise be listed
-// twice.
+// filterHistory removes the already published tasks from an agent's list of completed tasks. Without this filter, a
+// task that the leader terminated would be listed twice, because the leader and the agent record different end times.
 func (i inherited) filterHistory(h *protocol.History) *protocol.History {
 	out := &protocol.History{}
 	for _, t := range h.GetTasks() {

@@ -12,8 +12,8 @@ import (
 	"muster/offers/registry"
 )
 
-// TestCompletedTasksAreInheritedFromPreviousLeader includes tasks of agents that failed together with the previous
-// leader. A task that an agent also reports is listed once, even with a different timestamp.
+// TestCompletedTasksAreInheritedFromPreviousLeader checks that completed tasks survive a failover, even if their agent
+// failed too. A task that its agent reports again must be listed only once, even if the timestamps differ.
 func TestCompletedTasksAreInheritedFromPreviousLeader(t *testing.T) {
 	ended := func(id string, at float64) *mesos.Task {
 		return &mesos.Task{Name: &id, TaskId: &mesos.TaskID{Value: &id}, FrameworkId: &mesos.FrameworkID{Value: proto.String("f")},

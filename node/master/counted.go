@@ -26,9 +26,9 @@ func (m *Master) Counts() tally.Counts {
 // queryTimeout is how long a metrics query waits for the core's goroutine.
 const queryTimeout = time.Second
 
-// Allocation returns the allocator's internal metrics. The core's goroutine computes them between two steps, which is
-// cheap because it visits only frameworks and their roles. ok is false if this node is not the leader or the core is
-// too busy.
+// Allocation returns the allocator's internal metrics. They are computed on the master's goroutine, which is cheap
+// because only frameworks and roles are visited. ok is false if this node is not the leader or the master is too busy
+// to respond.
 func (m *Master) Allocation() (a offers.Allocation, ok bool) {
 	r := m.current.Load()
 	if r == nil {
@@ -46,8 +46,8 @@ func (m *Master) Allocation() (a offers.Allocation, ok bool) {
 	return a, false
 }
 
-// watchAllocation starts timing a step of the core. If the allocator has run by the time stop is called, stop reports
-// the run's delay and duration to Config.Allocated.
+// watchAllocation starts timing one step of the master. The caller must call stop after the step. If the allocator ran
+// during the step, stop reports its start delay and duration to Config.Allocated.
 func (r *leaderTerm) watchAllocation(in offers.Input) (stop func()) {
 	core, real := r.core.(*offers.Master)
 	if _, tick := in.(offers.Tick); !tick || !real || r.m.cfg.Allocated == nil {

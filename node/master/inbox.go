@@ -15,9 +15,9 @@ const (
 	gatewayInputs = 16384 // maximum number of queued inputs per gateway
 )
 
-// inbox queues the inputs from links and hands them to the core fairly. It alternates between agents and gateways, and
-// serves the gateways' frameworks in round-robin order. A call therefore waits for at most one input from each other
-// framework and the same number of agent inputs, regardless of how much they send.
+// inbox queues incoming messages and passes them to the master fairly. It alternates between agent messages and gateway
+// messages, and serves frameworks in round-robin order. A busy sender therefore cannot delay a framework's call by more
+// than one message per round.
 type inbox struct {
 	agentSlots chan struct{}
 	wake       chan struct{} // signaled when an input may be queued
@@ -30,14 +30,14 @@ type inbox struct {
 	agentDue bool    // the next input should come from an agent
 }
 
-// waiting is a queued input and the semaphore in which it holds a slot.
+// waiting is a queued input, together with the semaphore to release when the input is dequeued.
 type waiting struct {
 	in    offers.Input
 	slots chan struct{}
 }
 
-// laneKey identifies a round-robin lane. There is one for each framework stream, and each gateway has one for its other
-// framework messages and one for operator calls.
+// laneKey identifies one of the queues that are served in round-robin order. Each framework stream has its own queue.
+// Each gateway also has one queue for operator calls and one for all its other messages.
 type laneKey struct {
 	session  string
 	link     offers.Link
@@ -54,8 +54,8 @@ func newInbox() *inbox {
 	return &inbox{agentSlots: make(chan struct{}, agentInputs), wake: make(chan struct{}, 1), lanes: map[laneKey]*lane{}}
 }
 
-// gateway queues a gateway's connect or disconnect event. The gateway's messages that are still queued at a disconnect
-// reach the core after the link is gone, and get no response.
+// gateway queues a gateway's connect or disconnect event. These events have priority, so messages that are still queued
+// at a disconnect are processed after it and get no response.
 func (b *inbox) gateway(in offers.Input) {
 	b.mu.Lock()
 	b.gateways = append(b.gateways, in)
@@ -75,7 +75,7 @@ func (b *inbox) fromAgent(ctx context.Context, in offers.Input) error {
 	return nil
 }
 
-// fromGateway queues a gateway's message. It blocks while room, the gateway's semaphore, is full.
+// fromGateway queues a message from a gateway. It blocks while the gateway's semaphore, passed as room, is full.
 func (b *inbox) fromGateway(ctx context.Context, in offers.FromGateway, room chan struct{}) error {
 	if err := acquireSlot(ctx, room); err != nil {
 		return err
@@ -106,8 +106,9 @@ func acquireSlot(ctx context.Context, room chan struct{}) error {
 	}
 }
 
-// laneOf returns the lane for an input. Streams that their gateway has not verified share one lane, so that forged
-// stream IDs do not get extra turns. The message that closes a stream is queued behind that stream's calls.
+// laneOf returns the round-robin queue for an input. All unverified streams of a gateway share one queue, so that a
+// client cannot get extra turns by forging stream IDs. A stream's close message goes into the same queue as the
+// stream's calls.
 func (b *inbox) laneOf(in offers.FromGateway) laneKey {
 	switch m := in.Message.GetMessage().(type) {
 	case *protocol.GatewayToMaster_Call:

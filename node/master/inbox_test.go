@@ -27,7 +27,7 @@ func operate() *protocol.GatewayToMaster {
 	return &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Operate{Operate: &protocol.Operate{}}}
 }
 
-// filling adds messages from links to an inbox, in order.
+// filling is a test helper that adds messages to an inbox.
 type filling struct {
 	*inbox
 	t     *testing.T
@@ -80,8 +80,8 @@ func TestQuietFrameworkWaitsForOneCallOfEachOther(t *testing.T) {
 		must(t, f.fromAgent(t.Context(), offers.FromAgent{Link: 3}))
 	}
 	f.enqueue(1, call(1, "quiet", true))
-	// At most five inputs may precede the quiet framework's call: one call from the noisy framework, one from gateway
-	// 2's unverified streams, and the agent inputs that alternate with them.
+	// At most five inputs may come before the quiet framework's call. Two are calls: one from the noisy framework and
+	// one from gateway 2's unverified streams. The other three are agent inputs, which alternate with calls.
 	if at := slices.Index(f.order(), "quiet/1"); at > 5 {
 		t.Errorf("the quiet framework's input waited for %d steps, want at most 5", at)
 	}

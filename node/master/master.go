@@ -32,7 +32,7 @@ type Registry interface {
 // Config configures a Master. Defaults are in square brackets.
 type Config struct {
 	Core offers.Config // MasterID, Term and Elected are set for each leadership term
-	// Info describes this node as the leading master. Each leadership term has a new master ID.
+	// Info returns the MasterInfo that describes this node as the leader. Each leadership term has a new master ID.
 	Info func(masterID string) *mesos.MasterInfo
 	// LastSeen returns when each currently unresponsive node was last seen [no nodes].
 	LastSeen func() map[string]time.Time
@@ -46,8 +46,8 @@ type Config struct {
 	Wall func() time.Time
 }
 
-// Master runs the core whenever this node is the leader. It provides the ports for agent and gateway links, which
-// reject links while the node is not the leader.
+// Master runs the scheduling state machine whenever this node is the leader. It accepts connections from agents and
+// gateways, and rejects them while this node is not the leader.
 type Master struct {
 	cfg      Config
 	registry Registry
@@ -112,7 +112,7 @@ func (m *Master) Lead(ctx context.Context, term uint64, facts *registry.State) {
 	r.cancel(nil)
 }
 
-// Committed notifies the core of an operation that another component has committed to the replicated state.
+// Committed notifies the master of an operation that another component has committed to the replicated state.
 func (m *Master) Committed(op *registry.Op) {
 	if r := m.current.Load(); r != nil {
 		r.committed.put(offers.Committed{Op: op})
@@ -135,7 +135,7 @@ var errTermEnded = errors.New("leadership ended")
 // errCoreFailed means that the core panicked on an internal input, such as a timer tick.
 var errCoreFailed = errors.New("the master core failed")
 
-// core is the state machine that makes the decisions. offers.Master implements it.
+// core is the state machine that makes the scheduling decisions. offers.Master implements it.
 type core interface {
 	Step(now time.Time, in offers.Input) []offers.Effect
 	Deadline() time.Time
@@ -159,7 +159,7 @@ type leaderTerm struct {
 	inherited inherited                     // owned by run
 	position  uint64                        // number of view events published; owned by run
 	committed *mailbox[offers.Input]        // results of Raft proposals; limited by the number of pending proposals
-	published *mailbox[*protocol.ViewEvent] // view events from the core; drained faster than they are produced
+	published *mailbox[*protocol.ViewEvent] // view events to apply; unbounded, but drained faster than it fills
 
 	mu       sync.Mutex
 	agents   map[offers.Link]link.Sender[*protocol.MasterToAgent]
@@ -182,13 +182,14 @@ func newLeaderTerm(ctx context.Context, m *Master, core core, term uint64) *lead
 	}
 }
 
-// run is the core's goroutine.
+// run is the main loop of a leadership term. It is the only goroutine that calls the state machine.
 func (r *leaderTerm) run() {
 	timer, due := time.NewTimer(time.Hour), make(chan time.Time)
 	defer timer.Stop()
 	running := time.NewTicker(clockTick)
 	defer running.Stop()
-	// The closed channel makes an overdue tick ready immediately. A timer would fire late in a busy process.
+	// Use a closed channel for ticks that are already due. It is ready immediately, whereas a timer fires late in a
+	// busy process.
 	close(due)
 	r.step(offers.Start{})
 	r.inherit(r.before)
@@ -222,8 +223,8 @@ func (r *leaderTerm) run() {
 	}
 }
 
-// processBatch processes a limited batch of queued inputs and then returns, so that timers are checked again. The limit
-// matters because offers are made on a timer, and a single call can take half a second.
+// processBatch processes a limited number of queued inputs and then returns, so that timers get a chance to fire.
+// Offers are sent on a timer, and would otherwise be delayed by calls that can take half a second each.
 func (r *leaderTerm) processBatch() {
 	began := time.Now()
 	for n := 0; n < 64 && time.Since(began) < 10*time.Millisecond; n++ {
@@ -255,9 +256,9 @@ func (r *leaderTerm) step(in offers.Input) {
 	r.recorder.Step(now, in, effects, false)
 }
 
-// recoverPanic recovers from a panic in the core. If the input was a message, it closes the link that delivered it and
-// continues. Otherwise a client that retries the message would crash one leader after another. A panic on any other
-// input ends the term, and the next term starts from the replicated state.
+// recoverPanic recovers from a panic in the state machine. If a message caused the panic, it closes the sender's link
+// and carries on. Otherwise a client that retries the message would crash one leader after another. Any other panic
+// ends the leadership term, and the next leader starts from the replicated state.
 func (r *leaderTerm) recoverPanic(now time.Time, in offers.Input) {
 	p := recover()
 	if p == nil {
@@ -275,7 +276,7 @@ func (r *leaderTerm) recoverPanic(now time.Time, in offers.Input) {
 	}
 }
 
-// dispatch carries out one effect. It never blocks.
+// dispatch carries out one action that the state machine has requested, such as sending a message. It never blocks.
 func (r *leaderTerm) dispatch(e offers.Effect) {
 	switch e := e.(type) {
 	case offers.ToAgent:
@@ -306,16 +307,16 @@ func (r *leaderTerm) dispatch(e offers.Effect) {
 	}
 }
 
-// placeholderEvent returns a heartbeat to send in place of a dropped event. The replacement keeps the core's count of
-// unread events correct.
+// placeholderEvent returns a heartbeat to send in place of a dropped event. Flow control counts the events that a
+// framework has read, so the number of events must not change.
 func placeholderEvent(e *protocol.Event) *protocol.MasterToGateway_Event {
 	return &protocol.MasterToGateway_Event{Event: &protocol.Event{
 		SessionId: e.SessionId, Event: &scheduler.Event{Type: scheduler.Event_HEARTBEAT.Enum()},
 	}}
 }
 
-// logSendError logs a failed send. The link of a slow peer is closed, and the core is notified of that like any other
-// disconnect.
+// logSendError logs a failed send. No other handling is needed, because a link that is too slow closes itself and is
+// reported as a disconnect.
 func (r *leaderTerm) logSendError(err error, l offers.Link) {
 	switch {
 	case errors.Is(err, link.ErrSlow):

@@ -65,8 +65,8 @@ func TestOfferGoesFromAgentToFramework(t *testing.T) {
 	})
 }
 
-// TestDroppedMessageIsReplacedByHeartbeat checks that a dropped event is replaced. Otherwise the stream's read count
-// would never catch up.
+// TestDroppedMessageIsReplacedByHeartbeat checks that a heartbeat is sent in place of a dropped event. Otherwise flow
+// control would wait forever for the framework to read the event.
 func TestDroppedMessageIsReplacedByHeartbeat(t *testing.T) {
 	leading(t, func(t *testing.T, r *rig) {
 		g, fromGateway := r.gateway()
@@ -194,7 +194,7 @@ func TestLeadershipEndsWithAllItsLinksAndItsView(t *testing.T) {
 		if _, err := replica.Snapshot(t.Context()); err == nil {
 			t.Fatal("the view of a deposed leader is still readable")
 		}
-		// Later messages from the links are discarded and do not block.
+		// After the term has ended, incoming messages must be discarded without blocking.
 		for range 2 * agentInputs {
 			_ = fromAgent.Receive(register()) // the result does not matter
 		}
@@ -203,7 +203,7 @@ func TestLeadershipEndsWithAllItsLinksAndItsView(t *testing.T) {
 	})
 }
 
-// fragile is a core that panics on every agent message.
+// fragile is a fake state machine that panics on every agent message.
 type fragile struct{ links map[offers.Link]bool }
 
 func (f *fragile) Deadline() time.Time { return time.Time{} }
@@ -252,7 +252,7 @@ func TestPanicOnMessageClosesOnlyItsLink(t *testing.T) {
 	})
 }
 
-// late is a core that panics on every tick.
+// late is a fake state machine that panics on every tick.
 type late struct{ fragile }
 
 func (*late) Deadline() time.Time { return time.Now().Add(time.Second) }
@@ -267,14 +267,14 @@ func (l *late) Step(now time.Time, in offers.Input) []offers.Effect {
 func TestPanicOnTickEndsTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLeaderTerm(t.Context(), newRig(t).Master, &late{fragile{map[offers.Link]bool{}}}, 5)
-		r.run() // returns although the node is still the leader
+		r.run() // run must return after the panic, although the node is still the leader
 		if cause := context.Cause(r.ctx); !errors.Is(cause, errCoreFailed) {
 			t.Fatal(cause)
 		}
 	})
 }
 
-// busy is a core that takes half a second per call and always has a tick due.
+// busy is a fake state machine that takes half a second per call and always has a timer tick due.
 type busy struct{ calls, most int } // calls since the last Tick, and the maximum between two Ticks
 
 func (*busy) Deadline() time.Time { return time.Now() }

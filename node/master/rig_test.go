@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// quorum commits operations immediately and in order, unless held is set.
+// quorum is a fake Raft quorum. It commits operations immediately and in order, unless the field held is set.
 type quorum struct {
 	mu   sync.Mutex
 	held bool
@@ -112,7 +112,7 @@ type (
 	gatewayPeer = peer[*protocol.MasterToGateway]
 )
 
-// rig is a node that can become the leader.
+// rig is a test fixture with a Master that the test can make the leader.
 type rig struct {
 	*Master
 	t      *testing.T

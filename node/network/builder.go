@@ -17,15 +17,16 @@ import (
 	"muster/offers/view"
 )
 
-// idleVIPLifetime is how long the VIP of a port label stays in the map after its last task has stopped. During that time
-// clients get a rejected connection instead of a failed lookup, which they would cache.
+// idleVIPLifetime is how long a VIP from a port label stays in the network map after its last task has stopped. During
+// this time, the name still resolves and connections are refused. This is better than a failed lookup, which clients
+// would cache.
 const idleVIPLifetime = time.Hour
 
-// builder builds the versions of the map for one leadership term.
+// builder builds successive versions of the network map during one leadership term.
 type builder struct {
 	cluster     Cluster
 	addresses   *ipam.State
-	definitions map[string]cachedDefinition // by the key of the scheduler's entry
+	definitions map[string]cachedDefinition // decoded service definitions, by their key in the replicated state
 }
 
 type cachedDefinition struct {
@@ -33,7 +34,7 @@ type cachedDefinition struct {
 	entry []byte
 }
 
-// nodes returns a map without services, and the host of each agent.
+// nodes returns a network map that contains only the nodes. It also returns the node of each agent, keyed by agent ID.
 func (b *builder) nodes() (*netmap.Map, map[string]backends.Host) {
 	var agents []*registry.Agent
 	b.cluster.Read(func(s *registry.State) {
@@ -86,7 +87,8 @@ func (b *builder) addServices(m, previous *netmap.Map, v *view.View, hosts map[s
 	return problems
 }
 
-// checkLiteralVIP rejects an address with which a framework could capture the traffic of other tasks or of the nodes.
+// checkLiteralVIP validates an IP address in a VIP label. It rejects addresses that would let a framework intercept the
+// traffic of other tasks or of nodes.
 func checkLiteralVIP(m *netmap.Map, ip netip.Addr) error {
 	if m.Ranges.Contains(ip) {
 		return fmt.Errorf("%s belongs to the cluster network's own ranges", ip)
@@ -99,7 +101,8 @@ func checkLiteralVIP(m *netmap.Map, ip netip.Addr) error {
 	return nil
 }
 
-// readDefinitions returns the definitions of the services, sorted by ID. It decodes only those that have changed.
+// readDefinitions returns the service definitions, sorted by ID. Definitions that have not changed are served from a
+// cache.
 func (b *builder) readDefinitions() (out []services.NetworkDefinition) {
 	var entries map[string][]byte
 	b.cluster.Read(func(s *registry.State) { entries = s.Entries(services.Store) })

@@ -23,11 +23,11 @@ import (
 )
 
 const (
-	// reportInterval is how often a node checks whether its report has changed without a notification, as it does when
-	// its router is replaced.
+	// reportInterval is how often a node checks whether its own network configuration has changed. Polling is needed
+	// because some changes, such as a replaced router, cause no notification.
 	reportInterval = time.Minute
-	// staggerPerNode, multiplied by the size of a large cluster, limits the random delay before a node connects to a new
-	// leader. The agents can then re-register first.
+	// staggerPerNode spreads out the connections to a new leader in a large cluster, so that agents can re-register
+	// first. Each node waits a random time of up to staggerPerNode times the number of nodes.
 	staggerPerNode = 5 * time.Millisecond
 )
 
@@ -44,15 +44,16 @@ type FollowerConfig struct {
 	Log     *slog.Logger
 	Ingress bool // whether the node runs the ingress proxy
 
-	// Report returns the node's report, and a channel that is closed when it may have changed. Report is nil if the node
-	// does not take part in the network.
+	// Report returns the network configuration that the node reports to the leader, and a channel that is closed when
+	// it may have changed. Report is nil if the node does not take part in the cluster network.
 	Report func(context.Context) (*ipam.Report, <-chan struct{}, error)
-	// InQuorum reports whether the node may become the leader, and returns a channel that is closed when that may have
-	// changed. Such a node follows the map even if it does not take part, because a new leader starts from its own copy.
+	// InQuorum reports whether the node may become the leader. The returned channel is closed when the answer may have
+	// changed. Such a node replicates the network map even if it has the cluster network off, because a new leader
+	// starts from its own copy.
 	InQuorum func() (bool, <-chan struct{})
 }
 
-// Follower keeps this node's copy of the map up to date.
+// Follower keeps this node's copy of the network map up to date.
 type Follower struct {
 	FollowerConfig
 	table *replica.Table // the entries of the local map; owned by Run
@@ -96,7 +97,7 @@ func (f *Follower) setStatus(s FollowerStatus) {
 	}
 }
 
-// Run follows the leader's map until ctx is done.
+// Run replicates the network map from the leader until ctx is done.
 func (f *Follower) Run(ctx context.Context) error {
 	retry := backoff.Backoff{Min: 50 * time.Millisecond, Max: 30 * time.Second}
 	var last link.Leadership
@@ -131,8 +132,8 @@ func (f *Follower) Run(ctx context.Context) error {
 	return nil
 }
 
-// needsMap reports whether the node has to follow the map. A node that has turned the network off follows it until the
-// leader has taken the node out of the map.
+// needsMap reports whether this node has to replicate the network map. After the cluster network is turned off, the
+// node keeps replicating until the leader has removed it from the map.
 func (f *Follower) needsMap() (needed bool, changed <-chan struct{}) {
 	if m, _ := f.Local.Map(); f.Report != nil || f.Ingress || m.Local() != nil {
 		return true, nil
@@ -146,7 +147,8 @@ func (f *Follower) stagger(ctx context.Context) {
 	}
 }
 
-// follow holds one connection to the leader, and returns the reason why it ended.
+// follow connects to the leader and applies map updates until the connection closes. It returns the reason for the
+// disconnect.
 func (f *Follower) follow(ctx context.Context, leader link.Leadership) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return f.awaitNewLeader(ctx, leader) })

@@ -19,10 +19,11 @@ import (
 	"muster/p2p/backoff"
 )
 
-// After each build the leader pauses for the longest of three times, and the changes in between are sent together.
+// The leader pauses after each build of the network map, so that changes are batched. The pause is the longest of a
+// fixed minimum, a multiple of the build time, and a time per follower.
 const (
 	minBuildPause    = 20 * time.Millisecond
-	buildPauseFactor = 4                      // times the duration of the build
+	buildPauseFactor = 4                      // the pause is at least this multiple of the build time
 	pausePerFollower = 250 * time.Microsecond // limits the leader to 4,000 updates per second
 )
 
@@ -45,7 +46,7 @@ type Views interface {
 	Watch(context.Context) (w *link.Watch, done func(), err error)
 }
 
-// Leader builds the map and sends it to the followers while this node leads the cluster.
+// Leader builds the network map and sends it to the other nodes while this node is the cluster's leader.
 type Leader struct {
 	cluster Cluster
 	pool    netip.Prefix
@@ -53,7 +54,7 @@ type Leader struct {
 	dirty   chan struct{} // signals that an input of the map has changed; capacity 1
 
 	mu        sync.Mutex
-	term      context.Context // done unless this node leads
+	term      context.Context // canceled whenever this node is not the leader
 	followers map[netmap.NodeID]*follower
 	table     *replica.Table // the entries of the newest map; nil until one has been built in this term
 	problems  []string
@@ -72,7 +73,8 @@ func NewLeader(cluster Cluster, pool netip.Prefix, log *slog.Logger) *Leader {
 // Invalidate schedules a build of the map. Call it when the members or the definitions of the services have changed.
 func (l *Leader) Invalidate() { notify(l.dirty) }
 
-// Problems describes the virtual IPs that are missing from the map, or why the map cannot be built.
+// Problems returns messages that explain why virtual IPs are missing from the network map, or why the map cannot be
+// built.
 func (l *Leader) Problems() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -96,15 +98,15 @@ func (l *Leader) Lead(ctx context.Context, previous *netmap.Map) {
 	}
 }
 
-// term is the state of one call of Lead.
+// term holds the state of the map builder for one leadership term.
 type term struct {
 	*Leader
 	current *netmap.Map
-	entries *replica.Table // the entries of current; nil before the first build
+	entries *replica.Table // the current map in encoded form; nil before the first build
 }
 
-// run loads the allocations and builds the map after each change. After an error the allocations in memory may differ
-// from the stored ones, so the caller starts again.
+// run loads the address allocations and rebuilds the network map after each change. After an error, the caller must
+// call run again, because the allocations in memory may differ from the stored allocations.
 func (t *term) run(ctx context.Context) error {
 	var stored map[string][]byte
 	t.cluster.Read(func(s *registry.State) { stored = s.Entries(ipam.Store) })
@@ -123,7 +125,7 @@ func (t *term) run(ctx context.Context) error {
 		for _, r := range requests {
 			r.apply(addresses)
 		}
-		// A cluster that does not use the network pays nothing for it.
+		// Skip this work if the cluster uses neither the cluster network nor the ingress.
 		if ingress || addresses.InUse() || len(t.current.Nodes) > 0 {
 			watchTasks()
 			took, err := t.build(ctx, b)
@@ -143,8 +145,8 @@ func (t *term) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// build replaces the current map, after the addresses in it have been stored. It returns the time that it spent
-// computing.
+// build computes a new network map, stores any newly allocated addresses, and then publishes the map. It returns the
+// time spent computing.
 func (t *term) build(ctx context.Context, b *builder) (time.Duration, error) {
 	v, err := t.cluster.Views.Snapshot(ctx)
 	if err != nil {

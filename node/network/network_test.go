@@ -53,13 +53,13 @@ func runCluster(t *testing.T, test func(*testCluster)) {
 	})
 }
 
-// settle lets every pause and retry pass.
+// settle advances virtual time until all pending builds and retries have run.
 func (c *testCluster) settle() {
 	time.Sleep(2 * time.Minute)
 	synctest.Wait()
 }
 
-// elect starts a term whose view has the framework, the given events and no tasks.
+// elect starts a new leadership term. The leader's view contains the test framework and the given events.
 func (c *testCluster) elect(previous *netmap.Map, events ...*protocol.ViewEvent) {
 	c.resign()
 	v := link.NewReplica()
@@ -124,13 +124,13 @@ func (c *testCluster) Changed() (changed <-chan struct{}) {
 
 func agentInfo(id string) *mesos.AgentInfo { return &mesos.AgentInfo{Id: &mesos.AgentID{Value: &id}} }
 
-// admit adds a member whose agent has the same ID.
+// admit adds a member. Its agent ID equals its node ID.
 func (c *testCluster) admit(id string) {
 	c.commit(&registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: &registry.AdmitMember{PeerId: &id}}})
 	c.commit(&registry.Op{Op: &registry.Op_AdmitAgent{AdmitAgent: &registry.AdmitAgent{Agent: agentInfo(id), PeerId: &id}}})
 }
 
-// follow starts the follower of a member. stop stops it.
+// follow starts replicating the network map to a member, until the returned function is called.
 func (c *testCluster) follow(m *netmap.Map, takesPart bool) (f *Follower, stop func()) {
 	cfg := FollowerConfig{
 		Local: NewLocal(m), Locator: c, Log: quiet, InQuorum: func() (bool, <-chan struct{}) { return false, nil },

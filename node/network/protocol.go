@@ -5,8 +5,9 @@ import (
 	"muster/node/network/replica"
 )
 
-// Protocol is the mesh protocol over which a node follows the leader's map. Both sides send frames of JSON: the node
-// sends a request at the start and whenever its report changes, and the leader sends an update after each change.
+// Protocol is the mesh protocol that replicates the network map from the leader to other nodes. Both sides send JSON
+// frames. A node sends a request when it connects and whenever its network configuration changes. The leader sends an
+// update whenever the map changes.
 const Protocol = "network/1"
 
 // Limits of a frame, in bytes.
@@ -17,11 +18,11 @@ const (
 
 type request struct {
 	Report  *ipam.Report `json:"report,omitempty"`  // nil if the node does not take part in the network
-	Ingress bool         `json:"ingress,omitempty"` // the node needs the services even if no node takes part
-	Digests []byte       `json:"digests,omitempty"` // summary of the node's copy; only in the first request
+	Ingress bool         `json:"ingress,omitempty"` // ingress nodes need the services even if the network is unused
+	Digests []byte       `json:"digests,omitempty"` // digests of the node's map; set only in the first request
 }
 
 type update struct {
 	replica.Update
-	Problem string `json:"problem,omitempty"` // why the node's report could not be applied, or not completely
+	Problem string `json:"problem,omitempty"` // why the leader could not fully apply the node's report
 }

@@ -14,8 +14,8 @@ import (
 
 const saveRetryInterval = 5 * time.Second
 
-// LoadLocal returns a Local with the map that the node self has saved in dir. It starts with an empty map if the file
-// is damaged or was saved by another member, because the leader sends the map again.
+// LoadLocal loads the network map that this node saved in dir. If the file is damaged or belongs to a different node
+// ID, it returns an empty map. This is safe because the leader sends the map again.
 func LoadLocal(dir string, self netmap.NodeID, log *slog.Logger) *Local {
 	m, err := netmap.Load(dir)
 	if err != nil {
@@ -54,7 +54,7 @@ func (l *Local) Save(ctx context.Context, dir string, log *slog.Logger) {
 func save(dir string, m *netmap.Map) error {
 	path := filepath.Join(dir, netmap.File)
 	if _, err := os.Stat(path); err != nil && len(m.Nodes) == 0 && len(m.Services) == 0 {
-		return nil // a node that does not use the network gets no file
+		return nil // do not create the file on a node that does not use the cluster network
 	}
 	data, err := json.Marshal(m)
 	if err != nil {

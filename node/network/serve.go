@@ -23,12 +23,12 @@ type follower struct {
 	wake     chan struct{} // signals that there may be something to send; capacity 1
 
 	request  request
-	pending  bool // request has not been applied yet
-	answered bool // a request has been applied, so the node may be sent the map
+	pending  bool // the node's latest request has not been applied to the map yet
+	answered bool // at least one request has been applied, so the map may be sent to the node
 	problem  string
 }
 
-// pendingRequest is a request on its way through a build.
+// pendingRequest is a follower's request that the current build of the map is applying.
 type pendingRequest struct {
 	from    *follower
 	report  *ipam.Report
@@ -43,8 +43,8 @@ func (r *pendingRequest) apply(addresses *ipam.State) {
 	}
 }
 
-// takeRequests returns the requests that have not been applied yet, or all of them. It also returns the number of
-// followers, and whether any of them is an ingress node.
+// takeRequests returns the followers' requests that have not been applied yet. If the flag is set, it returns the
+// applied requests too. It also returns the number of followers, and whether any of them is an ingress node.
 func (l *Leader) takeRequests(all bool) (requests []*pendingRequest, followers int, ingress bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -57,7 +57,7 @@ func (l *Leader) takeRequests(all bool) (requests []*pendingRequest, followers i
 	return requests, len(l.followers), ingress
 }
 
-// publish sends a table, which results from the given requests, to all followers.
+// publish sends a new version of the map to all followers, and marks the given requests as applied.
 func (l *Leader) publish(table *replica.Table, requests []*pendingRequest) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -73,8 +73,8 @@ func (l *Leader) publish(table *replica.Table, requests []*pendingRequest) {
 	}
 }
 
-// Serve sends the map to a member until the connection fails, ctx is done or the term is over, and then closes conn.
-// observed is the source address of the member's connection, if it is known.
+// Serve sends the network map and its updates to a member over conn. It closes conn and returns when the connection
+// fails, ctx is done or the leadership term ends. observed is the source address of the member's connection, if known.
 func (l *Leader) Serve(ctx context.Context, conn net.Conn, id netmap.NodeID, observed netip.Addr) error {
 	defer conn.Close()
 	l.mu.Lock()
@@ -106,8 +106,8 @@ func (l *Leader) Serve(ctx context.Context, conn net.Conn, id netmap.NodeID, obs
 	return g.Wait()
 }
 
-// Pipe returns a connection on which the leader's own node follows the map. It is served until it is closed or ctx is
-// done.
+// Pipe returns an in-memory connection on which the leader's own node receives the network map. Updates are sent until
+// the connection is closed or ctx is done.
 func (l *Leader) Pipe(ctx context.Context, self netmap.NodeID) net.Conn {
 	here, there := net.Pipe()
 	go func() {
@@ -116,7 +116,7 @@ func (l *Leader) Pipe(ctx context.Context, self netmap.NodeID) net.Conn {
 	return here
 }
 
-// addFollower adds f in place of the node's previous connection, if it has one.
+// addFollower registers a follower. It replaces any earlier connection from the same node.
 func (l *Leader) addFollower(f *follower) (remove func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -137,8 +137,8 @@ func (l *Leader) submit(f *follower, r request) {
 	l.Invalidate()
 }
 
-// sendUpdates sends the difference between the follower's copy and the newest map whenever there is one. A follower on
-// a slow link therefore skips versions, and nothing is queued for it.
+// sendUpdates keeps a follower's map up to date. Each update is the difference between the follower's copy and the
+// newest map. A slow follower therefore skips versions instead of building up a queue.
 func (l *Leader) sendUpdates(ctx context.Context, conn net.Conn, f *follower, digests []byte) error {
 	var sent *replica.Table
 	var sentProblem string

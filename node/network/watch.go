@@ -19,7 +19,7 @@ func (l *Leader) ObserveCommit(op *registry.Op) {
 // watchTasks invalidates the map whenever a change of the leader's view may affect it, until ctx is done.
 func (l *Leader) watchTasks(ctx context.Context) {
 	for ctx.Err() == nil {
-		// A watch ends only when it has fallen behind or the term is over, so the error needs no other handling.
+		// Ignore the error and retry. A watch fails only when it has fallen behind or the leadership term has ended.
 		if w, done, err := l.cluster.Views.Watch(ctx); err == nil {
 			l.Invalidate() // changes may have been missed before the watch began
 			registered := map[string]bool{}
@@ -34,14 +34,16 @@ func (l *Leader) watchTasks(ctx context.Context) {
 	}
 }
 
-// affectsMap reports whether an event may change a backend. An agent has an event for each allocation, but only the
-// first one matters, so affectsMap records the agents that it has seen in registered.
+// affectsMap reports whether a view event may change the backends in the network map. An agent event is published for
+// every resource allocation, but only the agent's first event matters. The set `registered` records the agents that
+// have already been seen.
 func affectsMap(e *protocol.ViewEvent, registered map[string]bool) bool {
 	switch e := e.GetEvent().(type) {
 	case *protocol.ViewEvent_Task:
 		return e.Task.GetTask().GetDiscovery() != nil
 	case *protocol.ViewEvent_TaskRemoved_:
-		return !e.TaskRemoved.GetCompleted() // a completed task has already had an event with its terminal state
+		// Removing a completed task changes nothing, because its terminal status has already updated the map.
+		return !e.TaskRemoved.GetCompleted()
 	case *protocol.ViewEvent_Agent:
 		id := e.Agent.GetAgentInfo().GetId().GetValue()
 		first := !registered[id]

@@ -18,8 +18,8 @@ import (
 	"muster/offers/resource"
 )
 
-// framework is a client of one node's gateway, and moves to another node if that one fails. It launches tasks until
-// stopLaunching is called, and holds its offers after that.
+// framework is a test framework that subscribes through one node and fails over to another if that node goes down. It
+// launches tasks until stopLaunching is called. After that it holds its offers without using them.
 type framework struct {
 	c     *cluster
 	aware bool // has the PARTITION_AWARE capability
@@ -31,7 +31,7 @@ type framework struct {
 	at      *stream
 	resting bool
 	tasks   map[string]*launched
-	offers  map[string]*mesos.Offer // offers that it holds
+	offers  map[string]*mesos.Offer // outstanding offers, by offer ID
 }
 
 // stream is the framework's subscription.
@@ -42,7 +42,7 @@ type stream struct {
 	id    string
 }
 
-// launched is a task that the framework has tried to launch.
+// launched records a task that the framework has tried to launch.
 type launched struct {
 	agent       *mesos.AgentID
 	accepted    bool             // the call got a 202 response
@@ -56,7 +56,7 @@ type launched struct {
 	gone        bool             // a final reconciliation reported the task as terminal
 }
 
-// killed is a KILL call that got a 202 response.
+// killed records a KILL call that the cluster accepted.
 type killed struct {
 	over    *stream
 	leaders int // number of leaders elected before the KILL call
@@ -85,7 +85,7 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// follow subscribes through d and reads the stream until it ends.
+// follow subscribes through the daemon d and handles events until the stream closes.
 func (f *framework) follow(ctx context.Context, d *daemon) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -143,7 +143,7 @@ func (f *framework) event(e *scheduler.Event) {
 	}
 }
 
-// use launches some tasks on an offer, declines it or holds it.
+// use handles an offer. It randomly launches tasks, declines the offer, or holds it.
 func (f *framework) use(o *mesos.Offer) {
 	if f.resting {
 		f.offers[o.GetId().GetValue()] = o
@@ -182,8 +182,8 @@ func (f *framework) call(t scheduler.Call_Type) *scheduler.Call {
 	return &scheduler.Call{FrameworkId: f.id, Type: t.Enum()}
 }
 
-// send makes a call on the current stream, without retrying. answered, which may be nil, receives the status code, or 0
-// if there was no response.
+// send makes a scheduler call without retrying. The optional callback receives the status code, or 0 if there was no
+// response.
 func (f *framework) send(call *scheduler.Call, answered func(code int)) {
 	s := f.at
 	if s == nil {
@@ -299,8 +299,9 @@ func (f *framework) kill(id string) {
 	})
 }
 
-// survivedKill returns the tasks that are still running despite an accepted KILL. It excludes those for which both the
-// leader and the stream were lost, since the framework must then repeat the call.
+// survivedKill returns the tasks that are still running although a KILL call was accepted. It excludes tasks for which
+// both the leader and the framework's stream failed after the call, because the framework itself must then repeat the
+// call.
 func (f *framework) survivedKill() (ids []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -324,8 +325,8 @@ func (f *framework) reconcile(ids []string) {
 	f.send(call, nil)
 }
 
-// withoutStatus returns the accepted tasks that have had no status. If both the leader and the gateway that handled a
-// launch have failed, only the framework knows of the task, and it has to reconcile.
+// withoutStatus returns the accepted tasks for which no status update has arrived. It excludes launches whose leader
+// and gateway have both failed. Only the framework knows about such a task, so it has to reconcile.
 func (f *framework) withoutStatus() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -398,7 +399,7 @@ func (f *framework) move() {
 	}
 }
 
-// heldOf reports whether the framework holds an offer from the leader d.
+// heldOf reports whether the framework holds an offer that the daemon d made as the leader.
 func (f *framework) heldOf(d *daemon) bool {
 	view := d.view()
 	f.mu.Lock()

@@ -29,9 +29,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // HISTORY=SEED runs a single one.
 const historyCount = 12
 
-// TestSimulatedHistories_Long runs random histories of three-node clusters. After each one it checks that no invariant was
-// violated and that the cluster converged in bounded time. A seed produces the same faults at the same times, but
-// goroutines still race within one instant.
+// TestSimulatedHistories_Long simulates three-node clusters with random faults. After each run, it checks that no
+// invariant was violated and that the cluster converged in time. A seed reproduces the faults and their timing, but not
+// the scheduling of goroutines.
 func TestSimulatedHistories_Long(t *testing.T) {
 	first, seeds := uint64(0), uint64(historyCount)
 	if n, err := strconv.ParseUint(os.Getenv("HISTORIES"), 10, 64); err == nil {
@@ -68,7 +68,8 @@ func processorTime(t *testing.T) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// TestInvariantViolationsAreDetected runs fault-free histories in which one invariant is violated on purpose.
+// TestInvariantViolationsAreDetected checks the test harness itself. Each case deliberately violates one invariant and
+// expects the violation to be reported.
 func TestInvariantViolationsAreDetected(t *testing.T) {
 	for rule, breaks := range map[string]func(h *history){
 		"I1": func(h *history) { // an agent ignores terms
@@ -135,7 +136,7 @@ type history struct {
 	operator  *operator
 }
 
-// play creates a cluster with a framework, calls the scenario function live, and waits for the cluster to converge.
+// play creates a cluster with a framework, runs the given scenario, and waits for the cluster to converge.
 func play(t *testing.T, seed uint64, live func(*history)) (c *cluster) {
 	dir := memoryDir(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -253,7 +254,7 @@ func (h *history) injectFault(n *node) {
 	}
 }
 
-// eachDirection calls do for every direction to and from a node.
+// eachDirection calls a function for both directions of every network link of a node.
 func (h *history) eachDirection(n *node, do func(direction)) {
 	for _, o := range h.nodes {
 		if o != n {

@@ -17,7 +17,7 @@ import (
 	"muster/offers/view"
 )
 
-// truth observes a cluster from outside. It records events and violations of invariants.
+// truth observes a simulated cluster and records what really happened in it, including violations of invariants.
 type truth struct {
 	start time.Time
 
@@ -55,7 +55,7 @@ func (t *truth) note(format string, args ...any) {
 	t.did = append(t.did, fmt.Sprintf("%v %s", time.Since(t.start).Round(time.Millisecond), fmt.Sprintf(format, args...)))
 }
 
-// leads records the leader of a term, and checks that it is the only one.
+// leads records the leader of a term, and checks that the term has no other leader.
 func (t *truth) leads(node string, term uint64) {
 	t.note("%s leads in term %d", node, term)
 	t.mu.Lock()
@@ -74,7 +74,7 @@ func (t *truth) leaders() int {
 	return len(t.terms)
 }
 
-// started records a new container. Each task's command is its ID.
+// started records that a container was started. The test uses a task's ID as its command, which identifies the task.
 func (t *truth) started(n *node, s isolate.Spec) {
 	task := s.Command.GetValue()
 	t.mu.Lock()

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TestOffersResumeQuicklyAfterDistantLeaderFails kills a leader at another site, and checks that the framework gets
-// offers again as soon as the latency allows.
+// TestOffersResumeQuicklyAfterDistantLeaderFails kills a leader at another site. The framework must receive offers
+// again within a time limit that depends on the network latency.
 func TestOffersResumeQuicklyAfterDistantLeaderFails(t *testing.T) {
 	for name, sites := range map[string]struct {
 		trips [3]time.Duration // round-trip times n1-n2, n1-n3 and n2-n3

@@ -22,21 +22,21 @@ var (
 	errRefused = errors.New("connection refused")
 )
 
-// direction is one direction between two nodes.
+// direction identifies the traffic from one node to another.
 type direction struct{ from, to string }
 
-// network carries streams between nodes. As with TCP, data sent during a partition is delivered when the partition
-// heals, so messages from an isolated leader can arrive late. If the partition lasts too long, both ends close the
-// stream.
+// network simulates the streams between nodes. As with TCP, data sent during a partition is delivered when the
+// partition heals, so messages from an isolated leader can arrive late. If the partition lasts too long, both ends
+// close the stream.
 type network struct {
 	mu      sync.Mutex
 	random  *rand.Rand
-	cuts    map[direction]*time.Timer // each timer closes the streams when its partition has lasted too long
+	cuts    map[direction]*time.Timer // active partitions; each timer closes the affected streams when it fires
 	far     map[direction]time.Duration
 	serving map[direction]func(net.Conn)
 	dark    map[string]bool // nodes without power, whose host does not respond
 	conns   map[*conn]struct{}
-	healed  chan struct{} // closed when connectivity next improves
+	healed  chan struct{} // closed when a partition heals or a node comes back
 }
 
 func newNetwork(seed uint64) *network {
@@ -124,7 +124,7 @@ func (n *network) serve(node, protocol string, take func(net.Conn)) {
 	delete(n.dark, node)
 }
 
-// ended reports whether a node's host responds that its process has exited.
+// ended reports whether a node's process is known to have exited, which requires that its host is reachable.
 func (n *network) ended(from, to string) bool {
 	time.Sleep(n.delay(direction{from, to}) + n.delay(direction{to, from}))
 	n.mu.Lock()
@@ -203,7 +203,8 @@ func (c *conn) Write(b []byte) (int, error) { return c.out.write(b) }
 func (c *conn) LocalAddr() net.Addr         { return address(c.out.way.from) }
 func (c *conn) RemoteAddr() net.Addr        { return address(c.out.way.to) }
 
-// Close lets the other end read the data that has been written. Reset discards it.
+// Close closes the stream gracefully, so that the other end can read the data already written. Reset discards that
+// data.
 func (c *conn) Close() error { c.forget(); c.leave(io.EOF); return nil }
 func (c *conn) Reset() error { c.forget(); c.leave(errReset); return nil }
 
@@ -214,7 +215,8 @@ func (c *conn) forget() {
 	delete(n.conns, c)
 }
 
-// leave closes this end of the stream. If last is not nil, the other end's final read returns it as its error.
+// leave closes this end of the stream. If the error `last` is not nil, the other end receives it after the remaining
+// data.
 func (c *conn) leave(last error) {
 	at := time.Now().Add(c.out.far + time.Millisecond)
 	c.out.change(func() {
@@ -266,7 +268,7 @@ type flow struct {
 	mu              sync.Mutex
 	changed         chan struct{} // closed at the next change; nil if there is no waiter
 	packets         []packet
-	size            int   // bytes in packets
+	size            int   // total size of the queued packets, in bytes
 	held            bool  // blocked by a partition
 	left            bool  // the writer has closed its end
 	unread          bool  // the reader has closed its end
@@ -300,7 +302,8 @@ func (f *flow) tell() {
 	}
 }
 
-// wait returns at the next change, or at the earliest of the given times. The caller must hold the lock.
+// wait blocks until the flow's state changes or the earliest of the given times is reached. The caller must hold the
+// lock.
 func (f *flow) wait(times ...time.Time) {
 	if f.changed == nil {
 		f.changed = make(chan struct{})

@@ -40,7 +40,7 @@ const (
 	gatewayProtocol = "gateway"
 )
 
-// node is a machine, with the state that survives a restart of its daemon.
+// node is a simulated machine. It holds the state that survives a restart of the daemon.
 type node struct {
 	c      *cluster
 	id     string
@@ -61,7 +61,7 @@ func (n *node) running() *daemon {
 
 func (n *node) wall() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) }
 
-// daemon is one run of a node's process, wired together as in package node.
+// daemon is one run of a simulated node's process. Its components are wired together as in package node.
 type daemon struct {
 	*node
 	ctx   context.Context // canceled when the process exits
@@ -80,15 +80,14 @@ type daemon struct {
 	fence    *fence
 
 	mu       sync.Mutex
-	left     int // side effects left before the process is killed; negative means no limit
+	left     int // number of side effects until the simulated crash; negative means no crash
 	isKilled bool
 	resign   context.CancelFunc // ends the current leadership term
 }
 
 var errKilled = errors.New("killed")
 
-// start runs a daemon on the node's existing state. If found is not empty, it bootstraps the cluster with those
-// operations.
+// start runs a daemon on the node's existing state. If any operations are given, it bootstraps a new cluster with them.
 func (n *node) start(found ...*registry.Op) error {
 	log := n.c.log(n.id)
 	ctx, stop := context.WithCancel(context.Background())
@@ -134,8 +133,8 @@ func (n *node) start(found ...*registry.Op) error {
 	return nil
 }
 
-// policy is the leaders' configuration. Its timeouts are shorter than the defaults, so that they expire within a
-// history.
+// policy is the master configuration for simulations. Its timeouts are shorter than the defaults, so that they expire
+// during a test run.
 var policy = offers.Config{
 	AgentHeartbeat: time.Second, AgentTimeout: 3 * time.Second, ReregisterTimeout: 5 * time.Second, OfferTimeout: 20 * time.Second,
 }
@@ -250,8 +249,8 @@ func (n *node) end() {
 	}
 }
 
-// kill kills the process or, if silently is set, simulates a power failure. Nothing that the process does afterwards
-// has any effect. The effects argument selects a later side effect of the agent during which it dies.
+// kill simulates a crash of the process, or a power failure if silently is set. The effects argument lets the agent
+// perform up to that many more side effects first. Nothing that the process does after the crash has any effect.
 func (n *node) kill(effects int, silently bool) {
 	d := n.running()
 	d.mu.Lock()
@@ -267,7 +266,8 @@ func (n *node) kill(effects int, silently bool) {
 	n.end()
 }
 
-// die kills the process immediately. Its goroutines continue without any effect, and end waits for them.
+// die simulates an immediate crash. The daemon's goroutines keep running until the daemon is stopped, but they have no
+// effect.
 func (n *node) die(silently bool) {
 	d := n.running()
 	d.mu.Lock()
@@ -282,7 +282,7 @@ func (d *daemon) killed() bool {
 	return d.isKilled
 }
 
-// effect reports whether the agent may perform one more side effect.
+// effect counts one side effect of the agent, and reports whether the simulated process is still alive to perform it.
 func (d *daemon) effect() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -373,7 +373,7 @@ func (f disk) Sync() error {
 	return f.File.Sync()
 }
 
-// fence checks the terms of the messages that the agent accepts.
+// fence wraps the agent and checks that it never accepts a message from a leader with an outdated term.
 type fence struct {
 	link.User[*protocol.MasterToAgent]
 	d       *daemon
@@ -439,7 +439,7 @@ func (d *directory) Leader() (link.Leadership, bool) {
 	return l.Leadership, ok
 }
 
-// Followers returns a number that is small enough for nodes to connect to a new leader without delay.
+// Followers returns a small cluster size, so that nodes connect to a new leader without delay.
 func (d *directory) Followers() int { return 3 }
 
 func (d *directory) Changed() <-chan struct{} {

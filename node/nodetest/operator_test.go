@@ -14,8 +14,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// operator repeatedly reserves one megabyte of disk through any node. Each call uses a new role, so that its outcome
-// can be checked.
+// operator is a test client that repeatedly reserves one megabyte of disk through a random node. Each call uses a new
+// role, so that its outcome can be checked.
 type operator struct {
 	c      *cluster
 	random *rand.Rand

@@ -10,13 +10,13 @@ import (
 	"muster/p2p/directory"
 )
 
-// RankedLabel marks the record of a node that announces its best address first. Earlier releases announce the
-// addresses of all devices in numerical order, container bridges included.
+// RankedLabel is a label that a node publishes to show that its addresses are sorted with the most reachable first.
+// Earlier releases list all addresses in numerical order, including those of container bridges.
 const RankedLabel = "ranked_addresses"
 
-// MachineAddress returns the IP address of a node's machine, which DNS returns for the node's tasks. That is the IP
-// address of the agent API if it is among the node's announced addresses, and otherwise the best announced address. The
-// result is the zero address if the node announces none.
+// MachineAddress returns the IP address of a node's machine, which DNS returns for the node's tasks. It prefers the
+// agent API's address if the node has announced that address. Otherwise it returns the most reachable announced
+// address, or the zero address if there is none.
 func MachineAddress(d directory.Node) netip.Addr {
 	ips := directIPs(d.Addresses)
 	if len(ips) == 0 {
@@ -74,9 +74,9 @@ var guestSubnets = []netip.Prefix{
 	netip.MustParsePrefix("192.168.122.0/24"),
 }
 
-// suspicion ranks an address announced by an earlier release: the higher the result, the less likely other machines can
-// reach the address. The first address of a private subnet is probably a container bridge, because on a LAN that
-// address usually belongs to the router.
+// suspicion scores an address announced by an earlier release. The higher the score, the less likely it is that other
+// machines can reach the address. For example, the first address of a private subnet probably belongs to a container
+// bridge, because on a LAN the router usually has that address.
 func suspicion(ip netip.Addr) int {
 	switch {
 	case ip.IsLoopback():

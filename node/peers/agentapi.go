@@ -22,7 +22,7 @@ import (
 const (
 	AgentsPath      = "/muster/v1/agents"
 	OperateProtocol = "agent-api/1"
-	MaxOperateConns = 1024 // limit on connections from other members; a session uses three
+	MaxOperateConns = 1024 // limit on connections from other members; an interactive session uses three
 )
 
 // AgentAPIs returns the handlers that proxy the API of any agent. The handler argument serves this node's own agent.
@@ -73,7 +73,7 @@ func relay(w http.ResponseWriter, r *http.Request, to directory.Node, transport 
 			}
 			http.Error(w, forwardingError(to, err).Error(), code)
 		},
-		ErrorLog: log.New(io.Discard, "", 0), // the client sees a truncated response anyway
+		ErrorLog: log.New(io.Discard, "", 0), // discard proxy errors, which the client sees as a truncated response
 	}
 	through.ServeHTTP(&relayWriter{ResponseWriter: w, body: w}, r)
 	if r.ContentLength != 0 && !body.whole.Load() {
@@ -96,8 +96,8 @@ func (s *trackedBody) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// relayWriter writes a proxied response. A client that stops reading is disconnected, unless the response is a stream.
-// A stream waits for the client, as it does on the agent itself.
+// relayWriter writes a proxied response. For an ordinary response, it disconnects a client that stops reading. For a
+// streaming response, it waits for the client indefinitely, as the agent itself does.
 type relayWriter struct {
 	http.ResponseWriter
 	body io.Writer

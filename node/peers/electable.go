@@ -23,11 +23,11 @@ const (
 	FaultLabel = "fault"
 	// LostLabel marks a node that has lost its Raft log and its record of votes.
 	LostLabel = "lost"
-	// ReachesLabel holds the number of members that a node can reach without a relay. Only quorum members, which could
-	// become the leader, set it. It is rounded down to a power of two so that it rarely changes.
+	// ReachesLabel holds the number of members that a node can reach without a relay. Only quorum members publish this
+	// label. The number is rounded down to a power of two, so that it rarely changes.
 	ReachesLabel = "reaches"
-	// VotersLabel holds the node's voters setting. KindsLabel holds the highest kind of replicated-state operation that
-	// the node's version supports.
+	// VotersLabel holds the value of the node's "voters" setting. KindsLabel holds the newest type of replicated-state
+	// operation that the node's release can apply.
 	VotersLabel = "voters"
 	KindsLabel  = "operations"
 	// HostLabel holds the hostname that appears in offers. AgentLabel holds the ID of the node's agent.
@@ -61,8 +61,8 @@ func wantedVoters(d directory.Node) int {
 // followerDelay is how much later than the leader another voter may notice that a worker has stopped responding.
 const followerDelay = 30 * time.Second
 
-// RecountInterval returns how often a quorum member updates its ReachesLabel. Every node receives each change of a
-// voter's record, so the interval grows with the cluster.
+// RecountInterval returns how often a quorum member updates the number of members that it can reach (ReachesLabel). The
+// interval grows with the cluster, because each update is sent to every node.
 func (p *Peers) RecountInterval() time.Duration {
 	return max(time.Second, time.Duration(p.mesh.Directory().Size())*30*time.Millisecond)
 }
@@ -73,8 +73,8 @@ func (p *Peers) Electable() []elect.Node {
 	for _, d := range p.mesh.Directory().Nodes() {
 		reaches, _ := strconv.Atoi(d.Labels[ReachesLabel]) // 0 if the label is missing
 		if d.Peer == p.mesh.ID() {
-			// Also count members that were lost recently. The other voters notice a lost member later than the leader
-			// does, and would otherwise appear better connected than the leader.
+			// Also count members that stopped responding only recently. The leader notices a failed member before the
+			// other voters do, so those voters would otherwise appear better connected than the leader.
 			reaches = p.mesh.Directory().CountResponding(followerDelay+p.RecountInterval(), time.Now())
 		}
 		nodes = append(nodes, elect.Node{
@@ -83,7 +83,8 @@ func (p *Peers) Electable() []elect.Node {
 			Eligible: registry.MayVote(d.Labels[RoleLabel]) && d.Labels[LeavingLabel] == "",
 		})
 	}
-	// Check the replicated state too, because a node's labels must not grant more than its membership does.
+	// Check the role in the replicated state too. A node publishes its own labels, so they could claim a role that it
+	// was never granted.
 	p.quorum.Read(func(s *registry.State) {
 		draining := s.Draining()
 		for i := range nodes {

@@ -11,8 +11,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// Called holds the names and IDs that identify a node. A node and its agent are matched by the node's peer ID. API
-// addresses cannot identify a node, because most nodes listen on 127.0.0.1.
+// Called holds the names and IDs by which a user can refer to a node. API addresses are not among them, because most
+// nodes listen on 127.0.0.1. A node and its agent are matched by peer ID.
 type Called struct {
 	Peer     identity.PeerID
 	Name     string
@@ -21,14 +21,15 @@ type Called struct {
 	Address  string // an IP address of the machine, for display
 }
 
-// minPeerSuffix is the shortest suffix of a peer ID that identifies a node. Anything shorter could be a misspelled
-// name.
+// minPeerSuffix is the minimum length of a peer ID suffix that users can give to identify a node. A shorter text could
+// be a misspelled name.
 const minPeerSuffix = 4
 
-// Pick returns the element of list that text identifies. It tries peer and agent IDs first, then names and hostnames,
-// and then ID suffixes. It returns a NameError if there is no match or more than one. If a node's name equals its
-// hostname, that node wins over other nodes on the same host. A name that is also the hostname of another machine is
-// ambiguous.
+// Pick returns the node in list that the user's text identifies. It tries peer and agent IDs first, then names and
+// hostnames, and then ID suffixes. It returns a NameError unless exactly one node matches.
+//
+// If several nodes share a host, a node that is named after the host takes precedence. If text is the name of one node
+// and the hostname of a different machine, it is ambiguous.
 func Pick[T any](list []T, called func(T) Called, text string) (T, error) {
 	text = strings.TrimPrefix(text, "…") // CLI tables abbreviate IDs this way
 	var names, hosts, ends []T

@@ -15,14 +15,15 @@ import (
 )
 
 const (
-	// gatherPrefix precedes the path of a report that a member asks the leader to collect from all nodes.
+	// gatherPrefix is a URL path prefix. A member prepends it to an endpoint's path to have the leader query that
+	// endpoint on all nodes.
 	gatherPrefix = "/all"
 
-	// maxDirectGather is the largest cluster in which a node queries all others itself. In larger ones it asks the
-	// leader, which is already connected to every node, instead of opening thousands of connections.
+	// maxDirectGather is the largest cluster in which a node queries all other nodes itself. In a larger cluster it
+	// delegates the query to the leader, which is already connected to every node.
 	maxDirectGather = 64
 
-	// A gather queries 5 % of the nodes concurrently, but no fewer and no more than these limits.
+	// A query of all nodes contacts 5 % of the nodes at a time, within these limits.
 	minConcurrentQueries, maxConcurrentQueries = 16, 256
 
 	maxGatherTime = 20 * time.Second
@@ -40,8 +41,8 @@ type Absent struct {
 	Reason string `json:"reason"`
 }
 
-// HandleGathers registers a route for each Report with a GET pattern. Members use that route to have this node collect
-// the report from all nodes.
+// HandleGathers registers an additional route for each GET Report. A request to that route makes this node collect the
+// report from all nodes.
 func (p *Peers) HandleGathers(mux *http.ServeMux, reports map[string]http.Handler) {
 	for pattern, h := range reports {
 		path, isGet := strings.CutPrefix(pattern, "GET ")
@@ -53,7 +54,7 @@ func (p *Peers) HandleGathers(mux *http.ServeMux, reports map[string]http.Handle
 	}
 }
 
-// gather queries every member and responds with an Everyone.
+// gather sends a request to every member and responds with the combined results.
 func (p *Peers) gather(w http.ResponseWriter, r *http.Request, own Report) {
 	if p.mesh.Directory().Size() > maxDirectGather && p.gatherAtLeader(w, r) {
 		return

@@ -13,7 +13,8 @@ import (
 // take a few seconds.
 const leaderlessAfter = 10 * time.Second
 
-// WatchLeader logs once when this voter has been without a leader for leaderlessAfter, and again when it has one.
+// WatchLeader logs a warning when this voter has been without a leader for leaderlessAfter. It logs again when a leader
+// has been elected.
 func (p *Peers) WatchLeader(ctx context.Context) error {
 	reported := false
 	for {

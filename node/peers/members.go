@@ -14,9 +14,9 @@ import (
 type MemberInfo struct {
 	Peer   string    `json:"peer"`
 	Name   string    `json:"name"`
-	Role   string    `json:"role"` // the node role that its membership allows
+	Role   string    `json:"role"` // the node role that the member was granted
 	Joined time.Time `json:"joined"`
-	Token  string    `json:"token,omitempty"` // ID of the join token that it used
+	Token  string    `json:"token,omitempty"` // ID of the join token with which the member joined
 	Alive  bool      `json:"alive"`
 
 	Hostname string `json:"hostname,omitempty"` // the agent's hostname

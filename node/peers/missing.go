@@ -11,7 +11,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// everyMember returns the nodes in the directory and the members that are missing from it, sorted by name.
+// everyMember returns all members, sorted by name. It includes members that have been down for so long that the mesh's
+// directory no longer lists them.
 func (p *Peers) everyMember(ctx context.Context) []directory.Node {
 	p.mesh.AwaitDirectory(ctx)
 	all := p.mesh.Directory().Nodes()
@@ -24,8 +25,8 @@ func (p *Peers) everyMember(ctx context.Context) []directory.Node {
 }
 
 // missing returns the members that are in the replicated state but not in the mesh's directory. Such members have been
-// down for an hour, or ever since this node started. Until a leader is known, the Raft log provides at least the
-// voters.
+// down for an hour, or ever since this node started. The quorum's members come from the Raft configuration, so they are
+// listed even before a leader is known.
 func (p *Peers) missing(known []directory.Node) (out []NodeView) {
 	quorum := p.quorum.Status()
 	members := map[identity.PeerID]*registry.AdmitMember{}

@@ -119,8 +119,9 @@ func (p *Peers) registeredAgents() map[string]*registry.Agent {
 	return out
 }
 
-// Leadership returns the leader and the voters, as this node knows them. The loss of a leader is never announced, so
-// the leader is reported as empty if it or a majority of the voters is unreachable.
+// Leadership returns the leader and the voters, as far as this node knows. The leader is reported as empty if this node
+// cannot reach the leader or a majority of the voters. This check is needed because nobody announces that a leader has
+// failed.
 func (p *Peers) Leadership() directory.Leadership {
 	l, _ := p.mesh.Directory().Leadership()
 	answering := 0

@@ -12,7 +12,7 @@ import (
 	"muster/p2p"
 )
 
-// Peers provides this node's knowledge of the other nodes, and sends them requests for data that only they have.
+// Peers provides information about the other nodes of the cluster and forwards HTTP requests to them.
 type Peers struct {
 	name      string // this node's name
 	mesh      *p2p.Mesh
@@ -21,7 +21,7 @@ type Peers struct {
 	transport *http.Transport    // for requests to other members
 	gathers   singleflight.Group // queries of all nodes that are in progress, by URL
 
-	leaderless atomic.Pointer[time.Time] // since when this voter has had no leader; nil if it has one or is not a voter
+	leaderless atomic.Pointer[time.Time] // when this voter lost its leader; nil with a leader or on a non-voter
 }
 
 // New returns the Peers of the node with the given name.

@@ -19,9 +19,11 @@ import (
 	"muster/p2p/identity"
 )
 
-// HTTPProtocol is the mesh protocol for HTTP requests between members. It lets any node serve data that only another
-// node has, by forwarding the request there. The node that received the request has authenticated the client.
-// Administrative requests are executed only as far as that node is trusted (see admin/memberrights.go).
+// HTTPProtocol is the mesh protocol for HTTP requests between members. Nodes use it to forward requests for data that
+// only another node has.
+//
+// The forwarding node authenticates the client. Administrative requests are additionally limited by the forwarding
+// node's own privileges; see admin/memberrights.go.
 const HTTPProtocol = "tell/1"
 
 const (
@@ -29,7 +31,7 @@ const (
 	maxConnsPerMember = 32              // connections to one node; further requests wait
 	maxIdleConns      = 256             // idle connections to all nodes together
 	MaxHTTPConns      = 128             // limit on connections from other members
-	maxReportSize     = 16 << 20        // maximum bytes of one node's part of a combined response
+	maxReportSize     = 16 << 20        // maximum size, in bytes, of each node's response to a query of all nodes
 )
 
 // ErrNoLeader means that a request requires the leader and none is reachable.
@@ -69,8 +71,8 @@ func (p *Peers) Transport(protocol string) *http.Transport {
 	}
 }
 
-// Anywhere wraps a handler for this node's data, so that the query parameter "node" can select another node. If the
-// handler is a Report, the value * selects all nodes. Without the parameter, this node responds.
+// Anywhere wraps a handler for node-local data, so that a client can select another node with the query parameter
+// "node". If the handler is a Report, node=* selects all nodes. Without the parameter, the local node responds.
 func (p *Peers) Anywhere(here http.Handler) http.Handler {
 	own, isReport := here.(Report)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -22,7 +22,7 @@ type QuorumView struct {
 	Applied     uint64         `json:"applied"`
 	LastContact time.Time      `json:"last_contact,omitzero"`
 	Fault       string         `json:"fault,omitempty"` // why this running node does not participate
-	Lost        bool           `json:"lost,omitempty"`  // the log was damaged; the node does not vote until it is restored
+	Lost        bool           `json:"lost,omitempty"`  // the Raft log was damaged; the node cannot vote until restored
 	Events      []QuorumEvent  `json:"events"`
 	Time        time.Time      `json:"time,omitzero"` // the responding node's clock at the time of the response
 }
@@ -48,7 +48,8 @@ type MemberView struct {
 	Why         string    `json:"why,omitempty"` // reason for the member's role, if the responding node knows it
 }
 
-// QuorumEvent is a change that the responding node made as the leader, or an event that affected that node.
+// QuorumEvent is an entry in the responding node's quorum history. It records a membership change that the node made as
+// the leader, or an event that affected the node.
 type QuorumEvent struct {
 	Time   time.Time `json:"time"`
 	Term   uint64    `json:"term"`

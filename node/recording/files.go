@@ -19,7 +19,8 @@ import (
 // extension is the file name extension of recordings.
 const extension = ".rec"
 
-// files writes the parts of one recording, and enforces the size limit on it and on earlier recordings.
+// files writes a recording as a sequence of files, called parts. It also enforces the size limit on all recordings in
+// the directory.
 type files struct {
 	cfg     Config
 	base    string // common prefix of the parts' names
@@ -77,7 +78,7 @@ func (f *files) open(h *record.Header) error {
 	return f.flush()
 }
 
-// makeRoom removes the oldest recordings until another part fits below the limit.
+// makeRoom removes the oldest recordings until there is space for another file within the size limit.
 func (f *files) makeRoom() error {
 	entries, err := os.ReadDir(f.cfg.Dir)
 	if err != nil {
@@ -123,7 +124,7 @@ func (f *files) remove(entries []os.DirEntry, base string) error {
 	return nil
 }
 
-// step writes a step. It starts a new part if the current one is full.
+// step appends one step of the state machine to the recording. It starts a new file if the current file is full.
 func (f *files) step(s *record.Step) error {
 	if f.written >= f.cfg.PartSize {
 		if err := f.close(); err != nil {
@@ -152,8 +153,8 @@ func (f *files) write(e *record.Entry) error {
 	return err
 }
 
-// finish writes an End entry with the reason and closes the part. If no new part could be opened because of the size
-// limit, it appends the entry to the previous part.
+// finish writes an End entry that states why the recording stopped, and closes the file. If the size limit prevented
+// opening a new file, the entry is appended to the previous file.
 func (f *files) finish(reason string) error {
 	if f.file == nil {
 		var err error

@@ -20,7 +20,7 @@ import (
 // Config configures recordings. The zero value records nothing. Defaults are in square brackets.
 type Config struct {
 	Dir      string // output directory; created if it does not exist
-	Effects  bool   // record the effects as well as their hash
+	Effects  bool   // record the state machine's outputs in full, not just their hash
 	Limit    int64  // maximum total size of the recordings in Dir, in bytes [1 GiB]
 	PartSize int64  // size in bytes after which a new file is started [64 MiB]
 	Queue    int    // maximum number of steps waiting to be written [8192]
@@ -61,8 +61,8 @@ type step struct {
 	failed  bool
 }
 
-// New returns a recorder for a core that was created from core and facts. It takes ownership of facts. The caller must
-// start Run.
+// New returns a recorder for one leadership term. The arguments core and facts are the configuration and replicated
+// state that the state machine starts from. New takes ownership of facts. The caller must start Run.
 func New(cfg Config, core offers.Config, facts *registry.State, log *slog.Logger) *Recorder {
 	cfg = cfg.withDefaults()
 	salt := make([]byte, 32)
@@ -73,7 +73,8 @@ func New(cfg Config, core offers.Config, facts *registry.State, log *slog.Logger
 	}
 }
 
-// Step records one step of the core without blocking. Only the core's goroutine may call it.
+// Step records one step of the state machine without blocking. Only the goroutine that runs the state machine may call
+// it.
 func (r *Recorder) Step(now time.Time, in offers.Input, effects []offers.Effect, failed bool) {
 	if r == nil || r.stopped.Load() {
 		return
@@ -166,7 +167,8 @@ func (r *Recorder) begin() error {
 	return r.files.begin(r.redact.Redact(h).(*record.Header), r.core.Term, r.core.Elected)
 }
 
-// write writes one step. Inputs have priority, so it skips hashing the effects while the queue is more than half full.
+// write writes one step. While the queue is more than half full, it skips hashing the step's outputs. This keeps the
+// writer from falling behind and losing inputs.
 func (r *Recorder) write(s step) error {
 	e := replay.RecordStep(s.now, s.in)
 	e.Number = proto.Uint64(s.number)

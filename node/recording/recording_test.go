@@ -26,7 +26,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var epoch = time.Unix(1_700_000_000, 0)
 
-// scenario records a core whose agents register and send heartbeats.
+// scenario records a master to which test agents register and send heartbeats.
 type scenario struct {
 	t    *testing.T
 	core *offers.Master
@@ -62,7 +62,6 @@ func (l *scenario) step(in offers.Input) {
 	}
 }
 
-// agents registers n agents.
 func (l *scenario) agents(n int) *scenario {
 	for range n {
 		l.link++
@@ -88,7 +87,7 @@ func only(t *testing.T, dir string) string {
 	return files[0]
 }
 
-// play replays a recording, and returns the number of steps and how many of them were checked.
+// play replays a recording. It returns the total number of steps and the number of steps whose outputs were verified.
 func play(t *testing.T, file string) (steps, checked int, end *record.End, err error) {
 	t.Helper()
 	r, err := Open(file)

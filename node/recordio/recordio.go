@@ -22,7 +22,7 @@ const DefaultMax = 256 << 20
 // maxDigits is the number of digits in the largest 64-bit length.
 const maxDigits = 20
 
-// Append appends record to dst with its frame.
+// Append appends a record to dst, preceded by its length line.
 func Append(dst, record []byte) []byte {
 	dst = strconv.AppendInt(dst, int64(len(record)), 10)
 	dst = append(dst, '\n')

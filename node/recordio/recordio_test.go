@@ -110,7 +110,8 @@ type writer func([]byte) (int, error)
 
 func (w writer) Write(p []byte) (int, error) { return w(p) }
 
-// FuzzReader checks that reading always terminates, and that framing the records again yields a prefix of the input.
+// FuzzReader checks that reading always terminates, and that re-encoding the decoded records reproduces the start of
+// the input.
 func FuzzReader(f *testing.F) {
 	for _, seed := range []string{"", "1\na", "3\nabc2\nde", "0\n", "007\nxyzabcd", "5\nab", "99999999999999999999\n"} {
 		f.Add([]byte(seed))

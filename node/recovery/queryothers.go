@@ -25,13 +25,13 @@ import (
 	"muster/p2p/join"
 )
 
-// Others is the state of the rest of the cluster, which a stopped node learns by querying all members that it knows.
-// The lists contain the names of voters, except that Keeping also includes standbys.
+// Others describes the rest of the cluster, based on querying all known members. The lists contain node names. Keeping
+// includes non-voters with a copy of the replicated state, and the other lists include only voters.
 type Others struct {
 	Leader       string   `json:"leader,omitempty"`     // the leader according to a member that responded
 	ReportedBy   string   `json:"heard_from,omitempty"` // the member that reported Leader
 	Reached      bool     `json:"reached,omitempty"`    // the leader itself responded
-	Refused      string   `json:"refused,omitempty"`    // set if a member rejects this node as removed
+	Refused      string   `json:"refused,omitempty"`    // set if a member reports that this node has been removed
 	Epoch        uint64   `json:"epoch,omitempty"`      // the latest epoch that any member reported
 	Keeping      []string `json:"keeping"`              // responding members with a copy of the replicated state
 	Answering    []string `json:"answering"`            // voters whose daemon is running and can vote
@@ -54,7 +54,8 @@ type visited struct {
 	err     error
 }
 
-// QueryOthers queries the other members on behalf of the stopped node in cfg.Dir, whose local state is k.
+// QueryOthers queries the other members on behalf of the stopped node in cfg.Dir. k is the stopped node's stored Raft
+// state.
 func QueryOthers(ctx context.Context, cfg config.Config, k *StoredState) (Others, error) {
 	return queryOthers(ctx, cfg.IdentityDir(), k.state, k.voters)
 }
@@ -184,8 +185,9 @@ var ErrClusterAlive = errors.New("the cluster is not lost")
 // ErrMaybeAlive means that a majority of the voters may still be running where this node cannot reach them.
 var ErrMaybeAlive = errors.New("this node may only be cut off from the others")
 
-// CheckRecoverable returns an error if the node with the local state k must not start a new epoch. The error is
-// ErrClusterAlive or ErrMaybeAlive. Only an operator who has checked the unreachable voters can override ErrMaybeAlive.
+// CheckRecoverable returns an error if it is unsafe to recover the cluster from the stored state k. ErrClusterAlive
+// means that the cluster is still working. ErrMaybeAlive means that unreachable voters may still be running. An
+// operator who has checked those voters may override ErrMaybeAlive.
 func (o Others) CheckRecoverable(k *StoredState) error {
 	majority, present := len(k.Voters)/2+1, len(o.Answering)
 	if slices.Contains(k.Voters, k.Node) {

@@ -54,8 +54,8 @@ func ReadStoredState(cfg config.Config) (*StoredState, error) {
 	return out, nil
 }
 
-// Recover starts a new epoch in which the stopped node in cfg.Dir is the only voter, using its copy of the replicated
-// state. Voters of the old epoch are ignored from then on. It returns the new epoch.
+// Recover recovers a cluster from the replicated state of the stopped node in cfg.Dir. It starts and returns a new
+// epoch, in which this node is the only voter. Voters of earlier epochs are ignored from then on.
 func Recover(cfg config.Config, k *StoredState) (uint64, error) {
 	removed, err := removedMembers(cfg) // the node may know of a removal that is not in its log yet
 	if err != nil {
@@ -78,12 +78,14 @@ func removedMembers(cfg config.Config) ([]string, error) {
 	return out, nil
 }
 
-// epochsApart is the range of the random increment for a new epoch. If two operators recovered different nodes, for
-// example on both sides of a partition, a fixed increment would give both the same epoch and neither quorum would
-// yield. With a random increment one epoch is newer, and all nodes join it when the partition heals.
+// epochsApart is the upper bound of the random amount by which a recovery increases the epoch.
+//
+// Two operators might recover different nodes, for example on both sides of a partition. With a fixed increment, both
+// sides would have the same epoch and neither would yield. With a random increment, all nodes join the side with the
+// higher epoch when the partition heals.
 const epochsApart = 1000
 
-// recoverWith makes the member in cfg.Dir the only voter of a new epoch, with state as the replicated state.
+// recoverWith starts a new epoch from the given replicated state. The member in cfg.Dir becomes the only voter.
 func recoverWith(cfg config.Config, state *registry.State, least uint64) (uint64, error) {
 	id, err := identity.LoadCertificate(cfg.IdentityDir())
 	if err != nil {
@@ -103,8 +105,8 @@ func recoverWith(cfg config.Config, state *registry.State, least uint64) (uint64
 	return beginEpoch(cfg, id.Peer, authority, state, least)
 }
 
-// beginEpoch starts a new epoch on peer, the stopped node in cfg.Dir. The new epoch is later than any epoch known to
-// the node or the replicated state. The least parameter is an additional lower bound.
+// beginEpoch starts a new epoch on the stopped node in cfg.Dir, whose ID is peer. The new epoch is higher than any
+// epoch in the node's files or the replicated state. The parameter `least` is an additional lower bound.
 func beginEpoch(cfg config.Config, peer identity.PeerID, authority identity.Authority, state *registry.State, least uint64) (uint64, error) {
 	known, err := identity.Epoch(cfg.IdentityDir())
 	if err != nil {
@@ -126,15 +128,15 @@ func beginEpoch(cfg config.Config, peer identity.PeerID, authority identity.Auth
 	return epoch, identity.SetEpoch(cfg.IdentityDir(), epoch)
 }
 
-// trustedAuthority returns the issuing CA in state, or an error if this node does not trust it, since then other
-// members would not either. A snapshot from before a CA rotation contains a key that is no longer valid.
+// trustedAuthority returns the issuing CA from the replicated state. It fails if this node does not trust that CA,
+// because other members would then reject it too. This happens with a snapshot that predates a CA rotation.
 func trustedAuthority(cfg config.Config, state *registry.State) (identity.Authority, error) {
 	authority := admin.AuthorityOf(state)
 	for _, handover := range [][]byte{state.Succession().GetHandover(), state.Rotation().GetHandover()} {
 		if len(handover) == 0 {
 			continue
 		}
-		// Skip a handover that cannot be applied. It may be old and signed by a retired CA.
+		// Skip a CA handover document that cannot be applied. It may be outdated and signed by a retired CA.
 		if err := identity.ApplyHandover(cfg.IdentityDir(), handover); err != nil {
 			continue
 		}

@@ -20,8 +20,9 @@ import (
 	"muster/p2p/identity"
 )
 
-// A snapshot is enough to restore a cluster after all machines have been lost. It contains the CA key, so a new machine
-// can issue its own membership certificate, and the members' addresses, so it can find any survivors.
+// A snapshot is enough to restore a cluster after all machines have been lost. It contains the CA key, with which a new
+// machine can issue its own membership certificate. It also contains the members' addresses, which are used to find any
+// surviving members.
 
 // Restored is the result of restoring a snapshot.
 type Restored struct {
@@ -29,7 +30,7 @@ type Restored struct {
 	Excluded     []string `json:"kept_out"`         // names of the members removed since the snapshot
 	Tokens       bool     `json:"tokens"`           // join tokens used up or revoked since the snapshot stay invalid
 	New          string   `json:"new,omitempty"`    // this node's name, if it was not a member before
-	Unresponsive []string `json:"silent,omitempty"` // eligible voters that did not respond to the new machine
+	Unresponsive []string `json:"silent,omitempty"` // names of voter-eligible members that did not respond
 }
 
 // Restore is like Recover, but uses a snapshot. A node that is not in a cluster becomes a member of the snapshot's
@@ -65,7 +66,8 @@ func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Res
 	if err := readmit(cfg, saved); err != nil {
 		return out, err
 	}
-	others, err := queryOthers(ctx, cfg.IdentityDir(), saved, nil) // this node may have missed another restore
+	// Query the other members, because another node may already have restored the cluster.
+	others, err := queryOthers(ctx, cfg.IdentityDir(), saved, nil)
 	if err != nil {
 		return out, err
 	}
@@ -76,18 +78,20 @@ func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Res
 // nextEpoch returns the minimum epoch for a restored snapshot.
 func (o Others) nextEpoch() uint64 { return max(o.Epoch+1, clockEpoch(time.Now())) }
 
-// clockEpoch derives an epoch from the time, so that it is later than the epochs of all earlier hours. The cluster may
-// have been recovered since the snapshot was taken. Neither the snapshot nor a new machine knows those epochs, and
-// members that do know them ignore earlier ones.
+// clockEpoch derives an epoch number from the current time, so that a later restore gets a higher epoch.
 //
-// Raft terms grow with the epoch (see consensus.Recover), and a new node accepts terms up to those of the year 2095.
+// The snapshot's own epoch is not a safe starting point, because the cluster may have been recovered since the snapshot
+// was taken. Surviving members would ignore an epoch below the latest that they know.
+//
+// Raft terms grow with the epoch (see consensus.Recover). New nodes accept the terms that result from times up to the
+// year 2095.
 func clockEpoch(now time.Time) uint64 {
 	const eachHour = 16 // epochs per hour; one is chosen at random, in case two operators restore in the same hour
 	return uint64(max(0, now.Unix())/3600)*eachHour + rand.Uint64N(eachHour)
 }
 
-// readmit adds the member in cfg.Dir to saved if it joined after the snapshot, and gives it the right to vote. This is
-// safe because whoever has the snapshot has the CA key.
+// readmit adds the local member to the snapshot's state if it joined after the snapshot was taken. It also makes the
+// member eligible to vote. This grants nothing new, because the snapshot already contains the CA key.
 func readmit(cfg config.Config, saved *registry.State) error {
 	id, err := identity.Load(cfg.IdentityDir())
 	if err != nil || id.Cluster != saved.Cluster().GetClusterId() || saved.MemberRemoved(string(id.Peer)) {
@@ -121,8 +125,8 @@ func voter(p identity.PeerID, name string) *registry.Op {
 	return op
 }
 
-// restoreOnNewNode makes a node that is in no cluster the only voter of the snapshot's cluster. The membership is
-// stored last, so that the restore can be repeated after a crash.
+// restoreOnNewNode restores a snapshot on a node that does not belong to any cluster, and makes that node the only
+// voter. The membership is stored last, so that the restore can be repeated after a crash.
 func restoreOnNewNode(cfg config.Config, saved *registry.State, least uint64) (uint64, error) {
 	p, err := identity.Prepare(cfg.IdentityDir())
 	if err != nil {
@@ -150,7 +154,8 @@ func issueMembership(saved *registry.State, p identity.PeerID, name string) (ide
 	authority, change := admin.AuthorityOf(saved), saved.Succession()
 	certificate, err := authority.Certify(p, name, registry.RoleAny)
 	m := identity.Membership{
-		CACertificate: authority.CACertificate, Certificate: certificate, Secret: identity.NewSecret(), // matches no join token
+		// The secret is random, so it matches no existing join token.
+		CACertificate: authority.CACertificate, Certificate: certificate, Secret: identity.NewSecret(),
 		Handover: change.GetHandover(), Retirement: change.GetRetirement(),
 	}
 	if r := saved.Rotation(); r != nil { // both CAs are trusted during a rotation
@@ -185,7 +190,7 @@ func queryAsVisitor(ctx context.Context, cfg config.Config, saved *registry.Stat
 	if err != nil {
 		return Others{}, fmt.Errorf("load the CA from the snapshot: %w", err)
 	}
-	var voters []string // all eligible voters, because a snapshot does not list the actual ones
+	var voters []string // treat all voter-eligible members as voters, because a snapshot does not list the voters
 	for _, m := range saved.Members() {
 		if registry.MayVote(m.GetRole()) {
 			voters = append(voters, m.GetPeerId())
@@ -194,8 +199,8 @@ func queryAsVisitor(ctx context.Context, cfg config.Config, saved *registry.Stat
 	return queryOthers(ctx, dir, saved, voters)
 }
 
-// checkClusterLost returns ErrClusterAlive if the cluster still has a leader, which a new machine should join instead, or if a
-// member has a copy of the replicated state that is newer than the snapshot.
+// checkClusterLost returns ErrClusterAlive if restoring the snapshot is unnecessary. This is the case if the cluster
+// still has a leader, or if a member has a newer copy of the replicated state than the snapshot.
 func (o Others) checkClusterLost() error {
 	switch {
 	case o.Leader != "":

@@ -133,8 +133,8 @@ func (s Setting) Set(config any, text string) error {
 	return nil
 }
 
-// content resolves a reference to a file. It returns the file's content for file:///path, which Mesos accepts for any
-// flag, and for a plain file name where JSON is expected. For file and directory settings it returns the path itself.
+// content resolves a setting value that refers to a file. As in Mesos, file:///path is replaced by the file's content.
+// So is a plain file name where JSON is expected. For settings whose value is itself a path, the path is returned.
 func (s Setting) content(text string) (string, error) {
 	name, isFile := strings.CutPrefix(text, "file://")
 	switch {
@@ -195,8 +195,8 @@ func (s Setting) read(text string) (any, error) {
 	return text, nil
 }
 
-// like returns an example value for the setting. Without a declared example, it returns the default value, or else the
-// given fallback.
+// like returns an example value of the setting for error messages. It uses the example tag, or else the default value,
+// or else the given fallback.
 func (s Setting) like(any string) string { return cmp.Or(s.example, s.Default, any) }
 
 // Text converts a value from a configuration file to the text that Set parses. It joins lists with the

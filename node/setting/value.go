@@ -79,7 +79,7 @@ func (s *Span) String() string {
 
 func (*Span) Type() string { return "duration" }
 
-// amount splits "5 mins 3s" into 5, mins and 3s.
+// amount splits off the first number and unit of a text. For "5 mins 3s" it returns 5, "mins" and the remainder "3s".
 func amount(text string) (number, unit, rest string) {
 	digits := func(r rune) bool { return unicode.IsDigit(r) || r == '.' }
 	end := func(s string, in func(rune) bool) int {

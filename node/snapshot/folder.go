@@ -32,8 +32,8 @@ func (f Folder) prefix() string {
 	return url.PathEscape(f.Cluster) + "-" + url.PathEscape(f.Node) + "-" + url.PathEscape(f.ID) + "-"
 }
 
-// list returns this node's snapshot files, oldest first. Files with a future date indicate that a clock was wrong, and
-// are ignored until that date has passed.
+// list returns this node's snapshot files, oldest first. A file dated in the future was written while the clock was
+// wrong, and is ignored until that date has passed.
 func (f Folder) list(now time.Time) (names []string, err error) {
 	entries, err := os.ReadDir(f.Dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -48,7 +48,7 @@ func (f Folder) list(now time.Time) (names []string, err error) {
 	return names, err
 }
 
-// at returns the time in a file's name, or false if the file is not one of this node's snapshots.
+// at parses the timestamp in a snapshot's file name. It returns false if the file is not a snapshot of this node.
 func (f Folder) at(name string) (time.Time, bool) {
 	rest, ours := strings.CutPrefix(name, f.prefix())
 	rest, whole := strings.CutSuffix(rest, ending)

@@ -19,8 +19,8 @@ type Key struct {
 	seals []age.Recipient
 	opens []age.Identity
 	slow  bool // the key is a passphrase
-	// literal is the exact first line of the key file, if that differs from the passphrase. Existing snapshots may have
-	// been encrypted with it.
+	// literal is the key file's first line without any normalization. It is set only if it differs from the passphrase,
+	// and is used to decrypt older snapshots.
 	literal string
 }
 
@@ -70,7 +70,7 @@ func parse(raw []byte) (k Key, err error) {
 		k, err = secret(keys)
 	case strings.HasPrefix(keys, publicPrefix):
 		k, err = public(keys)
-	case publicKey.MatchString(firstLine(text)): // the output of "muster snapshot key" must not become a passphrase
+	case publicKey.MatchString(firstLine(text)): // a public key in the file must not be mistaken for a passphrase
 		k, err = public(publicKey.FindString(text))
 	default:
 		k, err = Passphrase(firstLine(text))

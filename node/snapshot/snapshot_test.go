@@ -29,7 +29,7 @@ func key(t *testing.T, text string) Key {
 		t.Fatal(err)
 	}
 	if k.IsPassphrase() {
-		k.seals[0].(*age.ScryptRecipient).SetWorkFactor(10) // otherwise each use takes a second
+		k.seals[0].(*age.ScryptRecipient).SetWorkFactor(10) // lower the scrypt work factor to keep the test fast
 	}
 	return k
 }

@@ -22,7 +22,7 @@ import (
 )
 
 // Authority is the CA for the nodes' HTTP certificates. Its key is derived from the cluster's CA key, so every leader
-// computes the same one and nothing else has to be stored. It uses ECDSA because browsers and older Java versions do
+// computes the same key and nothing else has to be stored. It uses ECDSA because browsers and older Java versions do
 // not support Ed25519.
 type Authority struct {
 	certificate *x509.Certificate
@@ -32,7 +32,8 @@ type Authority struct {
 // Validity is the lifetime of a node's certificate. Nodes renew it long before it expires.
 const Validity = 90 * 24 * time.Hour
 
-// The validity of a root starts far in the past, because machines without a battery-backed clock boot with an old date.
+// The root certificate's validity starts far in the past, because machines without a battery-backed clock boot with an
+// old date.
 var (
 	rootFrom  = time.Date(2001, 1, 1, 0, 0, 0, 0, time.UTC)
 	rootUntil = time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -65,7 +66,8 @@ func NewAuthority(cluster string, number uint64, key []byte) (*Authority, error)
 		Subject: pkix.Name{CommonName: name}, NotBefore: rootFrom, NotAfter: rootUntil,
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
 	}
-	// Without a random source the signature is deterministic (RFC 6979), so every leader makes the same bytes.
+	// Sign without a random source. The signature is then deterministic (RFC 6979), so every leader produces an
+	// identical certificate.
 	raw, err := x509.CreateCertificate(nil, root, root, &a.key.PublicKey, a.key)
 	if err != nil {
 		return nil, err
@@ -78,7 +80,7 @@ func NewAuthority(cluster string, number uint64, key []byte) (*Authority, error)
 // rotation. The zero value is ready for concurrent use.
 type Authorities struct{ cache sync.Map }
 
-// Get is like NewAuthority.
+// Get returns the result of NewAuthority for the same arguments, from the cache if possible.
 func (c *Authorities) Get(cluster string, number uint64, key []byte) (*Authority, error) {
 	id := sha256.Sum256(fmt.Appendln(nil, cluster, number, key))
 	if a, ok := c.cache.Load(id); ok {
@@ -141,7 +143,8 @@ func (a *Authority) Certify(public []byte, names []string, now time.Time) ([]byt
 	return x509.CreateCertificate(rand.Reader, leaf, a.certificate, key, a.key)
 }
 
-// CertifyHost issues a certificate for a host of the ingress, which may be a wildcard. The caller validates the host.
+// CertifyHost issues a certificate for a host name that the ingress serves. The name may be a wildcard. The caller must
+// validate it.
 func (a *Authority) CertifyHost(public crypto.PublicKey, host string, now time.Time) ([]byte, error) {
 	leaf := newLeaf(host, now)
 	leaf.DNSNames = []string{host}

@@ -30,13 +30,13 @@ type Issued struct {
 
 	mu      sync.Mutex
 	current *tls.Certificate
-	request []byte // opaque description of the request for the current certificate
+	request []byte // identifies the request for which the current certificate was issued
 	roots   []byte
 	pending *ecdsa.PrivateKey // the key for which a certificate has been requested
 }
 
 const (
-	ownFile   = "tls.pem" // the request's description, the certificate and the key
+	ownFile   = "tls.pem" // holds the request's description, the certificate and the private key
 	rootsFile = "ca.pem"
 
 	requestBlock = "MUSTER REQUEST" // PEM type of the request's description
@@ -81,15 +81,15 @@ func (i *Issued) Roots() []byte {
 	return i.roots
 }
 
-// Due reports whether a new certificate should be requested, because there is none or a third of its lifetime has
-// passed.
+// Due reports whether a new certificate should be requested. This is the case if the node has no certificate, or if a
+// third of the certificate's lifetime has passed.
 func (i *Issued) Due(now time.Time) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return i.current == nil || i.roots == nil || i.current.Leaf.NotAfter.Sub(now) < Validity*2/3
 }
 
-// IssuedFor reports whether the certificate was stored with this description of its request.
+// IssuedFor reports whether the current certificate was issued for the given request, as passed to Take.
 func (i *Issued) IssuedFor(request []byte) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -114,8 +114,8 @@ func (i *Issued) Key() ([]byte, error) {
 	return x509.MarshalPKIXPublicKey(&key.PublicKey)
 }
 
-// Take stores the certificate for the most recent Key, and the CA certificates that clients should trust. request
-// is an opaque description of what was requested, for IssuedFor.
+// Take stores a newly issued certificate and the CA certificates that clients should trust. The certificate must be for
+// the key from the last call to Key. request is an opaque description of the request, which IssuedFor compares later.
 func (i *Issued) Take(certificate, roots, request []byte) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -76,7 +76,7 @@ func TestOnePortServesTLSAndPlainHTTP(t *testing.T) {
 		}
 		<-ended
 	}()
-	// Another leader derives the same CA.
+	// A second leader must derive the same CA from the cluster's key.
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(authority(t, 0).PEM())
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}}

@@ -13,7 +13,7 @@ import (
 	"muster/offers/registry"
 )
 
-// MaxBody is the maximum size of a Change as JSON. Base64 makes the value a third larger.
+// MaxBody is the maximum size of a JSON-encoded Change. It allows for Base64, which makes the value a third larger.
 const MaxBody = registry.MaxVariable*4/3 + 64<<10
 
 const maxText = 1024 // maximum length of a space, name or version, in bytes
@@ -32,11 +32,11 @@ type View struct {
 
 // Change is a request to create or replace a variable.
 type Change struct {
-	Space    string `json:"space"` // a path; empty means /
+	Space    string `json:"space"` // the variable's namespace, in the form of a path; empty means /
 	Name     string `json:"name"`
 	Value    []byte `json:"value"`
 	Replaces string `json:"replaces"` // the expected current version; ignored if the variable does not exist
-	Version  string `json:"version"`  // the new version, which must never have been used [a random UUID]
+	Version  string `json:"version"`  // the new version, which must be unique; defaults to a random UUID
 }
 
 // Store gives access to the replicated state.
@@ -49,7 +49,8 @@ func view(v *registry.Variable) View {
 	return View{Name: v.GetName(), Version: string(v.GetVersion()), Size: len(v.GetValue())}
 }
 
-// Get returns the variable that the query identifies by space and name. Without a name it lists the space.
+// Get returns the variable that the query parameters "space" and "name" identify. If no name is given, it lists all
+// variables in the namespace.
 func Get(s Store, principal string, query url.Values) (any, error) {
 	key, err := key(principal, query.Get("space"), query.Get("name"))
 	if err != nil {

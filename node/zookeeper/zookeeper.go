@@ -37,7 +37,7 @@ type Announcer struct {
 	place Place
 	log   *slog.Logger
 
-	turn  sync.Mutex // held by Run
+	turn  sync.Mutex // held while Run is running, so that calls do not overlap
 	mu    sync.Mutex
 	state State
 }
@@ -62,8 +62,8 @@ func (a *Announcer) State() State {
 	return a.state
 }
 
-// Run maintains a leader's record until ctx is canceled, and then removes it. It first waits until the previous term's
-// Run has removed its record.
+// Run keeps the leader's record in ZooKeeper until ctx is canceled, and then removes the record. If Run is still active
+// for an earlier term, the new call waits for it to finish.
 func (a *Announcer) Run(ctx context.Context, info *mesos.MasterInfo) {
 	a.turn.Lock()
 	defer a.turn.Unlock()
@@ -176,8 +176,8 @@ func (a *Announcer) runSession(ctx context.Context, info *mesos.MasterInfo) erro
 	return errDeleted
 }
 
-// resolve returns the ip:port addresses of those servers whose names resolve. The ZooKeeper client itself would fail
-// if one name did not.
+// resolve returns the ip:port addresses of the ZooKeeper servers, skipping names that do not resolve. The ZooKeeper
+// client would fail entirely if a single name did not resolve.
 func resolve(
 	ctx context.Context, servers []string, lookup func(context.Context, string) ([]string, error),
 ) ([]string, error) {
@@ -236,7 +236,8 @@ type discardLogger struct{}
 
 func (discardLogger) Printf(string, ...any) {}
 
-// write creates and watches both records of Mesos's masters: JSON for newer clients, protobuf for older ones.
+// write creates the two ZooKeeper records that a Mesos master registers, and watches them. One record is JSON, for
+// newer clients, and the other is protobuf, for older clients.
 // Mesos: src/master/contender/zookeeper.cpp, and src/zookeeper/group.cpp, GroupProcess::doJoin.
 func (a *Announcer) write(conn *zk.Conn, info *mesos.MasterInfo) (watches [2]<-chan zk.Event, err error) {
 	text, err := mesos.MarshalJSON(info)

@@ -51,7 +51,7 @@ func (h *agentAPI) launchSession(w http.ResponseWriter, r *http.Request, call *a
 		return api.Refuse(http.StatusConflict, "container %s already exists", c.GetContainerId().Path())
 	}
 	if err != nil && ctx.Err() == nil {
-		return containerError(err) // no container was created, or the existing container belongs to another call
+		return containerError(err) // nothing to kill: this call did not create a container
 	}
 	// Kill the container even if the client disconnected during the launch. The container may have exited already.
 	defer func() { _ = h.agent.KillContainer(context.WithoutCancel(ctx), c.GetContainerId(), 9) }()
@@ -61,8 +61,8 @@ func (h *agentAPI) launchSession(w http.ResponseWriter, r *http.Request, call *a
 	return h.stream(w, r, ctx, c.GetContainerId())
 }
 
-// stream sends a container's output, with heartbeats, until the output ends or the client disconnects. It has no write
-// timeout, and waits for a slow client as long as the container does.
+// stream sends a container's output, with heartbeats, until the output ends or the client disconnects. There is no
+// write timeout, so a slow client is not disconnected.
 func (h *agentAPI) stream(w http.ResponseWriter, r *http.Request, ctx context.Context, id *mesos.ContainerID) error {
 	out, err := outputCodec(r)
 	if err != nil {
@@ -113,8 +113,8 @@ func (noWriteDeadline) SetWriteDeadline(time.Time) error { return nil }
 
 func (p noWriteDeadline) Unwrap() http.ResponseWriter { return p.ResponseWriter }
 
-// newOutputStream starts the response stream. If the client requested RecordIO, the encoding of the records goes in
-// Message-Content-Type. Otherwise it goes in Content-Type.
+// newOutputStream starts the response stream. If the client requested RecordIO, the Message-Content-Type header names
+// the record encoding. Otherwise the Content-Type header does.
 func newOutputStream(w http.ResponseWriter, r *http.Request, out api.Codec) *api.Stream {
 	if !wantsRecords(r) {
 		return api.NewStream(w, out)
@@ -123,7 +123,7 @@ func newOutputStream(w http.ResponseWriter, r *http.Request, out api.Codec) *api
 	return api.NewStream(w, api.Codec{Media: api.MediaRecordIO, Append: out.Append})
 }
 
-// pipe sends the output from pieces. It returns io.EOF when the channel is closed.
+// pipe sends the container output that arrives on the channel pieces. It returns io.EOF when the channel is closed.
 func pipe(ctx context.Context, s *api.Stream, pieces <-chan isolate.OutputChunk) error {
 	if err := s.Send(ioHeartbeat); err != nil {
 		return err

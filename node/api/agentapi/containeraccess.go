@@ -112,8 +112,9 @@ func (h *agentAPI) mayLaunch(r *http.Request, call *agentv1.Call_LaunchContainer
 	return nil
 }
 
-// ownContainer restricts an executor to the containers that are nested in its own, at any depth. Mesos:
-// src/authorizer/local/authorizer.cpp, LocalImplicitExecutorObjectApprover.
+// ownContainer permits an executor to access only containers that are nested, at any depth, in the executor's own
+// container.
+// Mesos: src/authorizer/local/authorizer.cpp, LocalImplicitExecutorObjectApprover.
 func (h *agentAPI) ownContainer(id *mesos.ContainerID) error {
 	if id.GetParent() == nil || id.Chain()[0] != h.executor {
 		return api.Refuse(http.StatusForbidden, "Container %s is not nested in the calling executor's container", id.Path())
@@ -121,8 +122,9 @@ func (h *agentAPI) ownContainer(id *mesos.ContainerID) error {
 	return nil
 }
 
-// checkExecutorLaunch is like ownContainer, but also prevents a non-root executor from switching users or adding
-// capabilities, because its framework was authorized only for the executor's user. Mesos does not check this.
+// checkExecutorLaunch authorizes an executor to launch a nested container. In addition to the ownContainer check, a
+// non-root executor may not switch users or add capabilities, because the ACLs approved only the executor's own user.
+// Mesos does not check this.
 func (h *agentAPI) checkExecutorLaunch(call *agentv1.Call_LaunchContainer) error {
 	own := ""
 	for _, e := range h.agent.State().Executors {
@@ -141,8 +143,8 @@ func (h *agentAPI) checkExecutorLaunch(call *agentv1.Call_LaunchContainer) error
 	return h.ownContainer(call.GetContainerId())
 }
 
-// orExecutor serves calls from executors, which are identified by their token or their container, and passes all other
-// requests to next.
+// orExecutor returns a handler that serves calls from executors and passes all other requests to next. An executor is
+// recognized by its token or by the container that the request comes from.
 func (h *agentAPI) orExecutor(next http.Handler) api.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		container, known, err := h.callingExecutor(r)
@@ -171,8 +173,8 @@ func (h *agentAPI) callingExecutor(r *http.Request) (container string, known boo
 	return container, known, err
 }
 
-// readByExecutor lets executors read an endpoint of their own agent without credentials, because some use it to find
-// the other tasks on the agent. It passes all other requests to next.
+// readByExecutor returns a handler that lets executors read an endpoint of their own agent without credentials. Some
+// executors do this to find the other tasks on the agent. All other requests are passed to next.
 func (h *agentAPI) readByExecutor(all, next http.Handler) api.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		to := next // the next handler rejects callers that cannot be identified

@@ -152,7 +152,7 @@ const maxContainerID = 242
 // maxNesting is the kernel's limit on the nesting depth of PID namespaces.
 const maxNesting = 32
 
-// payload returns the name of the call's payload field, which is named after its type.
+// payload returns the name of the call's payload field. The field has the same name as the call type.
 func payload(call *agentv1.Call) string { return strings.ToLower(call.GetType().String()) }
 
 // validContainer validates the ID of a call's container and of all its parents. Mesos: src/slave/validation.cpp,

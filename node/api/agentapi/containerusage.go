@@ -20,7 +20,7 @@ import (
 // launched by an API call have no framework.
 type container struct {
 	*agentv1.Response_GetContainers_Container
-	source string // the executor's source field
+	source string // copied from ExecutorInfo.source
 }
 
 // running lists the containers of tasks and executors. If nested is set, it includes pod tasks and other nested
@@ -65,7 +65,7 @@ func containerOf(t *state.Task) *mesos.ContainerID {
 	return id
 }
 
-// lastStatus returns the container status from the task's latest update that has one.
+// lastStatus returns the most recent container status in the task's status updates.
 func lastStatus(t *state.Task) *mesos.ContainerStatus {
 	for _, s := range slices.Backward(t.Task.GetStatuses()) {
 		if c := s.GetContainerStatus(); c != nil {

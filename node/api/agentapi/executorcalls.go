@@ -16,12 +16,13 @@ import (
 	executorv1 "muster/offers/mesos/executor"
 )
 
-// Executors manages the custom executors of this node's agent. token is the call's bearer token, or "" if it has none.
+// Executors manages the custom executors of this node's agent. In its methods, the token parameter is the request's
+// bearer token, or "" if there is none.
 type Executors interface {
 	Subscribe(ctx context.Context, token string, call *executorv1.Call) (*executorstream.Stream, error)
 	Unsubscribe(call *executorv1.Call, events *executorstream.Stream)
 	Call(ctx context.Context, token string, call *executorv1.Call) error
-	// TokenOwner returns the container of the executor that has the token.
+	// TokenOwner returns the container ID of the executor to which the token was issued.
 	TokenOwner(token string) (container string, known bool)
 	// ExecutorIn returns the executor that runs in a container.
 	ExecutorIn(container string) (framework, executor string, known bool)
@@ -71,8 +72,8 @@ func (h *agentAPI) executorCall(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// checkCallingExecutor rejects a call from a container on behalf of an executor other than its own. If authentication
-// is enabled, the token identifies the executor instead.
+// checkCallingExecutor rejects a call that comes from one executor's container but names a different executor. If
+// authentication is enabled, the caller is identified by its token instead of its container.
 func (h *agentAPI) checkCallingExecutor(r *http.Request, call *executorv1.Call) error {
 	container, err := h.cfg.CallingContainer(r)
 	if err != nil || container == "" || h.cfg.Auth != nil {

@@ -18,7 +18,7 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// LocalAgent is this node's agent. It provides its state, its containers and its executors.
+// LocalAgent gives the API access to the state, containers and executors of this node's agent.
 type LocalAgent interface {
 	State() *state.Agent
 	Containers
@@ -30,7 +30,7 @@ type Meter interface {
 	Usage(id string) (telemetry.Usage, bool)
 }
 
-// agentAPI serves one node's agent.
+// agentAPI implements the Mesos agent HTTP API for this node.
 type agentAPI struct {
 	cfg     api.Config
 	agent   LocalAgent
@@ -42,8 +42,7 @@ type agentAPI struct {
 	executor string
 }
 
-// New returns the handler of this node's agent API. extra adds muster's own
-// endpoints by pattern.
+// New returns the handler of this node's agent API. extra maps URL patterns to additional, muster-specific handlers.
 func New(cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *metrics.Set, extra map[string]http.Handler) http.Handler {
 	cfg.ClusterMetrics = nil // an agent reports only its own metrics
 	h := &agentAPI{cfg: cfg, agent: a, meter: meter, files: files, metrics: set}
@@ -63,7 +62,8 @@ func New(cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *met
 }
 
 // NewRemote returns the agent API handler for operator requests that another node forwards. It omits the executor API,
-// which executors use locally, and muster's own endpoints, which would treat a forwarded request as a direct one.
+// which is only used locally. It also omits the muster-specific endpoints, because they would mistake a forwarded
+// request for a direct request.
 func NewRemote(cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *metrics.Set) http.Handler {
 	cfg.ClusterMetrics = nil // an agent reports only its own metrics
 	h := &agentAPI{cfg: cfg, agent: a, meter: meter, files: files, metrics: set}
@@ -72,7 +72,7 @@ func NewRemote(cfg api.Config, a LocalAgent, meter Meter, files *files.Files, se
 
 const agentRealm = "mesos-agent-readwrite"
 
-// endpoints returns the part of the API that principals may call.
+// endpoints returns the agent API endpoints for operators, as opposed to executors.
 func (h *agentAPI) endpoints(extra map[string]http.Handler) http.Handler {
 	mux := api.NewRouter()
 	mux.Route("/api/v1", h.call)
@@ -91,7 +91,8 @@ func (h *agentAPI) endpoints(extra map[string]http.Handler) http.Handler {
 	return mux
 }
 
-// read returns a handler that responds with the JSON that build writes for the agent's state.
+// read returns a handler for a read-only JSON endpoint. The handler calls build with the agent's state to write the
+// response.
 func (h *agentAPI) read(build func(*encode.Writer, *state.Agent)) api.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		return api.WriteObject(w, r, func(out *encode.Writer) { build(out, visibleAgent(h.cfg.Visibility(r), h.agent.State())) })
@@ -185,7 +186,7 @@ func (h *agentAPI) response(r *http.Request, call *agentv1.Call) (*agentv1.Respo
 	return nil, api.Refuse(http.StatusNotImplemented, "%s is not supported by this agent", call.GetType())
 }
 
-// frameworksOf returns the agent's frameworks. Those with no tasks or executors left are listed as completed.
+// frameworksOf returns the agent's frameworks. A framework with no remaining tasks or executors is listed as completed.
 func frameworksOf(s *state.Agent) *agentv1.Response_GetFrameworks {
 	out := &agentv1.Response_GetFrameworks{}
 	for _, f := range s.Frameworks {

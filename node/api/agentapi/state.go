@@ -45,7 +45,7 @@ func (h *agentAPI) state(w *encode.Writer, s *state.Agent, flags map[string]stri
 	})
 }
 
-// allocated returns the resources of all non-terminal tasks and executors.
+// allocated returns the total resources of all running or starting tasks and executors.
 func allocated(s *state.Agent) (all []*mesos.Resource) {
 	for _, t := range s.Units() {
 		if !t.Task.GetState().Terminal() {
@@ -115,7 +115,7 @@ func phaseOf(t *state.Task) phase {
 	return terminatedTask
 }
 
-// writeFrameworksOf groups tasks by framework and executor, as /state nests them.
+// writeFrameworksOf writes tasks grouped by framework and then by executor, in the format of /state.
 func writeFrameworksOf(w *encode.Writer, s *state.Agent, live bool) {
 	for _, f := range s.Frameworks {
 		if hasTasks(s, f) != live {
@@ -136,7 +136,7 @@ func hasTasks(s *state.Agent, f *mesos.FrameworkInfo) bool {
 
 func same(a, b *mesos.FrameworkInfo) bool { return a.GetId().GetValue() == b.GetId().GetValue() }
 
-// writeExecutorsOf writes a framework's executors. Each command task is its own executor.
+// writeExecutorsOf writes a framework's executors. Each command task is listed with a synthetic executor.
 func writeExecutorsOf(w *encode.Writer, f *mesos.FrameworkInfo, s *state.Agent, tasks []*state.Task, executors []*state.Executor) {
 	for _, t := range tasks {
 		if t.Executor == nil && same(t.Framework, f) {
@@ -204,8 +204,9 @@ func commandExecutor(t *state.Task) *mesos.ExecutorInfo {
 	}
 }
 
-// executorName returns the name of t's executor. For a command task it includes the start of the command, which tools
-// display. Mesos: src/slave/slave.cpp, Slave::getExecutorInfo.
+// executorName returns the name of the executor of task t. For a command task, the name includes the beginning of the
+// command line, which tools display.
+// Mesos: src/slave/slave.cpp, Slave::getExecutorInfo.
 func executorName(t *state.Task) string {
 	if t.Executor != nil {
 		return t.Executor.GetName()

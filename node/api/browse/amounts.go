@@ -7,13 +7,13 @@ import (
 	"muster/offers/mesos"
 )
 
-// amounts holds sums of scalar resources. Memory and disk are in MB. They are rounded before they are sent.
+// amounts holds sums of scalar resources. Memory and disk are in MB. All values are rounded before they are sent.
 type amounts struct {
 	CPUs float64 `json:"cpus"`
 	Mem  float64 `json:"mem"`
 	Disk float64 `json:"disk,omitempty"`
 	GPUs float64 `json:"gpus,omitempty"`
-	// Revocable is the number of CPUs, out of the total in CPUs, that are oversubscribed.
+	// Revocable is the part of the CPUs field that is oversubscribed.
 	Revocable float64 `json:"revocable_cpus,omitempty"`
 }
 
@@ -37,12 +37,11 @@ func amountsOf(list []*mesos.Resource) (a amounts) {
 	return a
 }
 
-// plus returns the sum of a and b.
 func (a amounts) plus(b *amounts) amounts {
 	return amounts{a.CPUs + b.CPUs, a.Mem + b.Mem, a.Disk + b.Disk, a.GPUs + b.GPUs, a.Revocable + b.Revocable}
 }
 
-// rounded returns a rounded to thousandths, as in Mesos, so that 0.1 + 0.2 is 0.3.
+// rounded rounds every amount to three decimal places, as Mesos does, to hide floating-point errors.
 func (a amounts) rounded() amounts {
 	round := func(v float64) float64 { return math.Round(v*1000) / 1000 }
 	return amounts{round(a.CPUs), round(a.Mem), round(a.Disk), round(a.GPUs), round(a.Revocable)}

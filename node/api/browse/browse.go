@@ -19,12 +19,12 @@ import (
 	"muster/offers/view"
 )
 
-// Path is the URL prefix of the browse endpoints. The endpoint's name follows it.
+// Path is the URL prefix that all browse endpoints share.
 const Path = "/muster/v1/browse/"
 
 const (
 	snapshotWait = 5 * time.Second        // how long to wait for a view of the cluster
-	oldWait      = 500 * time.Millisecond // how long to wait if a stale view is available
+	oldWait      = 500 * time.Millisecond // shorter timeout, used if a stale view can be served instead
 	keepOld      = 10 * time.Minute       // how long a view is cached after its last use
 	keepMembers  = time.Second            // how long members are cached; there may be thousands
 )
@@ -43,8 +43,9 @@ type Member struct {
 	Role                          string // leader, voter, standby; or worker, gateway, leaving, member
 	Alive, Self                   bool
 	Zone, Version, Address        string
-	Fault, Refuses                string    // why the node is not in the quorum, and why it rejects this node
-	Started, LastSeen             time.Time // LastSeen is zero if the responding node has never seen it
+	// Fault is why the node is not in the quorum. Refuses is why the node rejects the responding node.
+	Fault, Refuses    string
+	Started, LastSeen time.Time // LastSeen is zero if the responding node has never seen it
 }
 
 // silentSince returns when an unresponsive member was last seen, in Unix seconds. It returns 0 if the member is alive
@@ -59,10 +60,10 @@ func (m Member) silentSince() float64 {
 // browser serves the endpoints under Path. While there is no leader, it serves the last view that it read.
 type browser struct {
 	cfg  Config
-	turn sync.Mutex // serializes responses; guards pace
+	turn sync.Mutex // held while a response is built; guards pace
 	pace encode.Pace
 
-	members        []Member // cached result of Config.Members; guarded by turn
+	members        []Member // cached result of Config.Members; guarded by the mutex turn
 	names          map[string]string
 	membersUpdated time.Time
 	entries        entries // guarded by turn
@@ -71,7 +72,7 @@ type browser struct {
 	expiry *time.Timer // calls clearCache
 }
 
-// cachedView is the last view that was read.
+// cachedView holds the most recently read view of the cluster.
 type cachedView struct {
 	*view.View
 	at time.Time
@@ -96,7 +97,7 @@ func (b *browser) clearCache() {
 type cluster struct {
 	*view.View
 	now     time.Time
-	old     time.Time // when the view was read if it is stale; otherwise zero
+	old     time.Time // time at which a stale view was read; zero if the view is current
 	awaited []*mesos.Task
 	away    map[string]bool // IDs of the agents on unresponsive nodes
 	entries *entries
@@ -147,11 +148,11 @@ func (b *browser) serve(w http.ResponseWriter, r *http.Request) error {
 	return api.WriteJSON(w, r, body)
 }
 
-// leaderless is the set of endpoints that are useful even if no view has ever been read.
+// leaderless is the set of endpoints that can respond without any view of the cluster.
 var leaderless = map[string]bool{"overview": true, "nodes": true}
 
-// view returns the current view. If there is no leader, it returns the last view and the time when that was read. On
-// error it returns an empty view.
+// view returns the current view of the cluster. If there is no leader, it returns the cached view and the time at which
+// it was cached. On error it returns an empty view.
 func (b *browser) view(ctx context.Context) (v *view.View, old time.Time, err error) {
 	last := b.last.Load()
 	wait := snapshotWait

@@ -69,7 +69,7 @@ func (r *rig) task(id string, state mesos.TaskState, status *mesos.TaskStatus, u
 	}
 }
 
-// get sends a browser's request, decodes the response into into, and returns the status code.
+// get sends a GET request, decodes the response into the last argument, and returns the status code.
 func (r *rig) get(path string, into any) int {
 	r.t.Helper()
 	mux := http.NewServeMux()

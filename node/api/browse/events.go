@@ -28,8 +28,8 @@ type rawEvent struct {
 	other  *event
 }
 
-// listEvents lists events, newest first. They are derived from the current tasks, nodes and frameworks, so they reach
-// as far back as that history does, even across leader changes.
+// listEvents lists events, newest first. Events are not stored. They are derived from the timestamps of the known
+// tasks, nodes and frameworks, so they survive leader changes.
 func (c *cluster) listEvents(q listing.Query) (any, error) {
 	rows, err := listing.Choose(q, map[string]listing.Sorter[rawEvent]{"time": {Number: func(h rawEvent) float64 { return h.at }}}, "-time")
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"muster/offers/view"
 )
 
-// frameworkRow is a framework in a list.
+// frameworkRow is one row of the web UI's framework list.
 type frameworkRow struct {
 	ID        string   `json:"id"`
 	Name      string   `json:"name"`
@@ -22,7 +22,7 @@ type frameworkRow struct {
 	Hostname  string   `json:"hostname,omitempty"`
 	WebUI     string   `json:"webui,omitempty"`
 	Failover  float64  `json:"failover_timeout,omitempty"` // seconds
-	Since     float64  `json:"since,omitempty"`            // when it registered or was removed
+	Since     float64  `json:"since,omitempty"`            // when the framework registered or was removed
 	Tasks     int      `json:"tasks"`
 	Offers    int      `json:"offers"`
 	Allocated amounts  `json:"allocated"`
@@ -137,7 +137,7 @@ type roleRow struct {
 	Frameworks int                `json:"frameworks"`
 	Guarantee  map[string]float64 `json:"guarantee,omitempty"`
 	Limit      map[string]float64 `json:"limit,omitempty"`
-	Consumed   map[string]float64 `json:"consumed,omitempty"` // counted against the quota
+	Consumed   map[string]float64 `json:"consumed,omitempty"` // resources that count against the role's quota
 	Allocated  map[string]float64 `json:"allocated,omitempty"`
 	Offered    map[string]float64 `json:"offered,omitempty"`
 	Reserved   map[string]float64 `json:"reserved,omitempty"`

@@ -11,7 +11,7 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// nodeRow describes a node and its agent. Either may be missing.
+// nodeRow is one row of the web UI's node list. It describes a node, an agent, or both.
 type nodeRow struct {
 	Peer      string   `json:"peer,omitempty"`
 	Name      string   `json:"name"`
@@ -19,12 +19,12 @@ type nodeRow struct {
 	Agent     string   `json:"agent,omitempty"`
 	Role      string   `json:"role,omitempty"` // the node's role, such as leader or voter
 	State     string   `json:"state"`
-	Ill       string   `json:"ill,omitempty"` // a problem that the running node has
+	Ill       string   `json:"ill,omitempty"` // describes a problem on a node that is otherwise running
 	Self      bool     `json:"self,omitempty"`
 	Zone      string   `json:"zone,omitempty"`
 	Version   string   `json:"version,omitempty"`
 	Address   string   `json:"address,omitempty"`
-	Since     float64  `json:"since,omitempty"` // when it entered this state, in Unix seconds
+	Since     float64  `json:"since,omitempty"` // when the node entered its current state, in Unix seconds
 	Tasks     int      `json:"tasks"`
 	Total     *amounts `json:"total,omitempty"`
 	Allocated *amounts `json:"allocated,omitempty"`

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	recentFailureSecs = 3600 // seconds for which a failed task is reported
+	recentFailureSecs = 3600 // how long a failed task is listed as a problem, in seconds
 	slowStartSecs     = 60   // seconds after which a task that is not running yet is reported
 	idleFrameworkSecs = 10   // seconds after which a framework without tasks is reported
 	minGroupSize      = 4    // minimum number of similar problems that are merged into one
@@ -117,7 +117,7 @@ func (c *cluster) nodeProblems(out *overview) []problem {
 // group collects similar problems.
 type group struct {
 	all int
-	few []problem // the first few problems; the latest one is always included
+	few []problem // a sample of the group's problems, including the latest
 }
 
 func add(by map[string]*group, key string, t problem) {
@@ -133,8 +133,8 @@ func add(by map[string]*group, key string, t problem) {
 	}
 }
 
-// summarize returns the problems in the groups. Each large group is replaced by a single problem, which the callback
-// `as` builds from the group's latest problem and size.
+// summarize returns the problems of all groups. A large group is replaced by one summary problem. The callback `as`
+// builds the summary from the group's size and latest problem.
 func summarize(by map[string]*group, as func(latest problem, all int) problem) (out []problem) {
 	for _, key := range slices.Sorted(maps.Keys(by)) {
 		g := by[key]

@@ -20,7 +20,7 @@ const (
 	awaited   = "awaited"   // the task's agent has not re-registered with the new leader yet
 )
 
-// taskRow is a task in a list.
+// taskRow is one row of the web UI's task list.
 type taskRow struct {
 	ID            string  `json:"id"`
 	Name          string  `json:"name"`
@@ -35,7 +35,7 @@ type taskRow struct {
 	amounts
 }
 
-// entry is a task with its frequently used fields extracted. It is immutable.
+// entry caches the frequently used fields of a task. It is immutable.
 type entry struct {
 	*mesos.Task
 	id, framework, agent string
@@ -101,7 +101,7 @@ type entries struct {
 
 type kept struct {
 	list   []entry
-	answer int // number of the last response that used this entry
+	answer int // sequence number of the last response that used this entry
 }
 
 func (e *entries) of(run []*mesos.Task) []entry {
@@ -117,9 +117,9 @@ func (e *entries) of(run []*mesos.Task) []entry {
 	return k.list
 }
 
-// begin starts a new response and evicts the runs that recent responses have not used.
+// begin starts a new response and evicts the cache entries that recent responses have not used.
 func (e *entries) begin() {
-	const spared = 8 // an unused entry survives this many responses, because some do not read tasks
+	const spared = 8 // number of responses that an unused entry stays cached; some responses read no tasks
 	if e.runs == nil {
 		e.runs = map[**mesos.Task]*kept{}
 	}
@@ -228,7 +228,7 @@ func (c *cluster) listTasks(q listing.Query) (any, error) {
 	return listing.Encode(l, q, out)
 }
 
-// within reports whether role equals the role named by the parameter `above` or is one of its subroles.
+// within reports whether role is the given ancestor role or one of its subroles.
 func within(above, role string) bool {
 	return role == above || strings.HasPrefix(role, above+"/")
 }

@@ -6,13 +6,14 @@ import (
 	"time"
 )
 
-// keepParts is how long the encoded parts of a response are cached for the next response of the same kind.
+// keepParts is how long the encoded parts of a response stay cached for reuse by later responses.
 const keepParts = 30 * time.Second
 
-// Answers builds the API responses that describe the whole cluster. It builds one response at a time and uses at most a
-// tenth of a CPU under sustained load, so that many readers do not slow down the leader. Concurrent requests of the
-// same kind share one response if they were waiting when its build started. The encoded parts of a response are cached,
-// because most of them are unchanged in the next response.
+// Answers builds the large API responses that describe the whole cluster. So that many readers do not slow down the
+// leader, it builds one response at a time and uses at most a tenth of a CPU under sustained load.
+//
+// Identical requests that are waiting at the same time share one response. The encoded parts of a response are cached,
+// because the next response can reuse most of them.
 type Answers struct {
 	asked atomic.Uint64 // number of requests so far
 
@@ -21,14 +22,17 @@ type Answers struct {
 	kinds map[string]*Cache
 }
 
-// NewAnswers returns the Answers for one API.
+// NewAnswers returns a response builder with an empty cache. Each API needs one.
 func NewAnswers() *Answers {
 	return &Answers{turn: make(chan struct{}, 1), kinds: map[string]*Cache{}}
 }
 
-// Make returns a response body, waiting until no other response is being built. It calls fill to build the body, unless
-// a body of the same kind was built for another request during the wait. The number of kinds must be small. Kind ""
-// disables caching and sharing. The body is valid until done is called. On error, the caller must not call done.
+// Make calls fill to build a response body. Only one body is built at a time, so Make may have to wait.
+//
+// kind is a cache key that identifies the type of response. There must be only a few distinct keys, and "" disables
+// caching. If another request builds a body with the same key while Make waits, Make returns that body.
+//
+// The body is valid until the caller calls done. On error, the caller must not call done.
 func (a *Answers) Make(ctx context.Context, kind string, fill func(*Cache) ([][]byte, error)) (body [][]byte, done func(), err error) {
 	number := a.asked.Add(1)
 	select {

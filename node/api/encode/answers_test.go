@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// TestAnswersAreSerializedAndEvicted also checks that a client which disconnects stops waiting.
+// TestAnswersAreSerializedAndEvicted checks that responses are built one at a time and later evicted from the cache. It
+// also checks that a request stops waiting when its client disconnects.
 func TestAnswersAreSerializedAndEvicted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := NewAnswers()
@@ -47,8 +48,8 @@ func TestAnswersAreSerializedAndEvicted(t *testing.T) {
 	})
 }
 
-// TestPollingReadersAreThrottledTogether runs ten readers in a loop. Each response must be newer than its request, and
-// building them must take a tenth of the time.
+// TestPollingReadersAreThrottledTogether runs ten clients that poll continuously. Each response must be built after its
+// request arrived, and building responses must take only a tenth of the elapsed time.
 func TestPollingReadersAreThrottledTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const took, want = 10 * time.Millisecond, 100
@@ -122,8 +123,8 @@ func TestBackToBackAnswerPausesBetweenParts(t *testing.T) {
 	})
 }
 
-// TestAnswerStaysValidUntilDone checks that a response body stays readable after it is evicted from the cache or most
-// of its parts are replaced, and that its memory is released afterwards.
+// TestAnswerStaysValidUntilDone checks that a response body stays readable until done is called, even if the cache has
+// evicted or replaced its parts. The memory must be released after done.
 func TestAnswerStaysValidUntilDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := NewAnswers()

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Cache holds the latest response of one kind, or the one being built, and its encoded parts. A nil Cache caches
-// nothing.
+// Cache holds the latest response for one type of request, along with the separately encoded parts of that response. A
+// nil Cache caches nothing.
 type Cache struct {
 	pace    *Pace
 	parts   map[any]*part
 	byEnd   map[any]*part // cached parts, keyed by their first and last source elements
 	in      *chunks       // the memory to which new parts are written
-	writers []chunkWriter // one per encoder goroutine; all write to the chunks in field in
+	writers []chunkWriter // one writer per encoder goroutine; all share the same memory
 	free    freeList      // memory released by earlier responses
 	answer  uint64        // sequence number of the response
 	used    int           // number of parts in the response
@@ -21,14 +21,14 @@ type Cache struct {
 	expiry  *time.Timer
 
 	body  [][]byte
-	of    *chunks // older memory that holds body and the parts not yet moved
-	asked uint64  // request count (Answers.asked) when building of body started
+	of    *chunks // older memory, which holds the body and any parts not yet copied to the new memory
+	asked uint64  // value of Answers.asked when the body started to be built
 }
 
 type part struct {
 	b      []byte
 	in     *chunks
-	answer uint64      // number of the last response that used this part
+	answer uint64      // sequence number of the last response that used this part
 	run    *encodedRun // element offsets; nil unless the part encodes a slice of the view
 }
 
@@ -39,7 +39,7 @@ func newCache(p *Pace) *Cache {
 	return e
 }
 
-// renew allocates a fresh set of chunks for the parts that are encoded from now on.
+// renew allocates new memory for the parts that are encoded from now on.
 func (e *Cache) renew() {
 	e.in = newChunks(&e.free)
 	e.writers = make([]chunkWriter, min(runtime.GOMAXPROCS(0), encoders))
@@ -48,8 +48,8 @@ func (e *Cache) renew() {
 	}
 }
 
-// Part returns the output of encode, or its cached output from the previous response. The parameter `of` is the cache
-// key. It is the address of the source data, which must be an immutable message or slice of the view.
+// Part calls encode and caches its output, or returns the output cached by the previous response. The cache key is a
+// pointer to the source data, which must be an immutable message or slice of the view.
 func (e *Cache) Part(of any, encode func(dst []byte) []byte) []byte {
 	if e == nil {
 		return encode(nil)
@@ -76,15 +76,16 @@ func (e *Cache) use(p *part) []byte {
 	return p.b
 }
 
-// Pause yields the CPU if the response has been running for too long. Call it during long work between two parts.
+// Pause yields the CPU if building the response has run too long without a break. Call it periodically during long
+// computations.
 func (e *Cache) Pause() {
 	if e != nil {
 		e.pace.Pause()
 	}
 }
 
-// store caches a complete response. If more than half of the memory in its chunks is unused, the next response moves
-// the live parts to new chunks.
+// store caches a complete response. If more than half of the cache's memory is unused, the next response compacts the
+// cache by copying the live parts to new memory.
 func (e *Cache) store(body [][]byte) {
 	e.body = body
 	if e.used < len(e.parts) {

@@ -12,8 +12,8 @@ import (
 
 var defaultRole = proto.String("*")
 
-// resourcePool provides the memory for resources in the endpoint format. Setting used to 0 recycles it, which saves
-// most of the garbage of encoding a large cluster.
+// resourcePool is a reusable buffer for resources that are converted to the format of the HTTP endpoints. Setting the
+// field used to 0 recycles the buffer. This avoids most allocations when a large cluster is encoded.
 type resourcePool struct {
 	all  []*mesos.Resource
 	used int
@@ -27,9 +27,9 @@ func (p *resourcePool) next() *mesos.Resource {
 	return p.all[p.used-1]
 }
 
-// endpointForm returns the resources with the legacy role and reservation fields set, for clients that do not support
-// reservation refinement. Refined reservations have no legacy form. Mesos: src/common/resources_utils.cpp,
-// convertResourceFormat, ENDPOINT.
+// endpointForm returns the resources with the legacy role and reservation fields set. Clients that do not support
+// reservation refinement need these fields. Refined reservations cannot be expressed that way and are left unchanged.
+// Mesos: src/common/resources_utils.cpp, convertResourceFormat, ENDPOINT.
 func (p *resourcePool) endpointForm(list []*mesos.Resource) []*mesos.Resource {
 	// Always allocate a new slice, because mesos.Encoder recognizes a list by its address.
 	out := make([]*mesos.Resource, len(list))

@@ -11,8 +11,8 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// withEveryField sets every field of m, and an unknown one. Lists get two elements, so that resources have a refined
-// reservation, which the endpoint format leaves unchanged.
+// withEveryField fills in every field of m and adds an unknown field. Each list gets two elements. Resources therefore
+// have two reservations, which keeps the conversion to the endpoint format from changing them.
 func withEveryField[M proto.Message](m M) M {
 	to := m.ProtoReflect()
 	fields := to.Descriptor().Fields()

@@ -19,10 +19,10 @@ import (
 // single growing slice would be copied repeatedly.
 type Writer struct {
 	b    []byte
-	full [][]byte // the chunks that precede b
+	full [][]byte // completed output chunks; b is the chunk being written
 	due  bool     // a comma is needed before the next item
 	Kept *Cache   // caches encoded parts; may be nil
-	last *sums    // the most recently written resources, shared between writers; may be nil
+	last *sums    // cache of the last resource list written, shared between writers; may be nil
 	pool resourcePool
 }
 
@@ -89,8 +89,8 @@ func (w *Writer) Array(fill func()) {
 	w.close(']')
 }
 
-// Put writes values or key-value pairs that are already encoded, without copying them. b must start with a comma. That
-// way, parts that are adjacent in a response can also be adjacent in memory and be sent as one slice.
+// Put writes already encoded values or key-value pairs without copying them. b must start with the separating comma.
+// Including the comma lets consecutive parts be contiguous in memory, so they can be sent as one slice.
 func (w *Writer) Put(b []byte) {
 	if len(b) == 0 {
 		return
@@ -106,8 +106,8 @@ func (w *Writer) Put(b []byte) {
 	w.full = join(w.full, b)
 }
 
-// EachRun calls the function `one` for every element. The elements come in runs (immutable slices of a view), and the
-// output is cached per run.
+// EachRun calls a function to write each element of a list. The list is stored as a sequence of immutable slices,
+// called runs. The output for each run is cached.
 func EachRun[T comparable](w *Writer, lists iter.Seq[[]T], one func(*Writer, T)) {
 	for part := range partsOf(w.Kept, lists, func() elementFunc[T] {
 		p := &Writer{last: &sums{}}
@@ -127,8 +127,8 @@ func (w *Writer) Part(of any, fill func(*Writer)) {
 func (w *Writer) appendTo(dst []byte, fill func(*Writer)) []byte {
 	w.b, w.full, w.due = dst[len(dst):], nil, true
 	fill(w)
-	// Concatenate the chunks first. Some lie in the spare capacity of dst, where appending one chunk could overwrite
-	// another.
+	// Concatenate the chunks before appending. Some chunks occupy the spare capacity of dst, so appending them one by
+	// one could overwrite chunks that have not been copied yet.
 	if len(w.full) > 0 {
 		return append(dst, slices.Concat(w.Chunks()...)...)
 	}
@@ -141,7 +141,7 @@ func (w *Writer) Str(s string) {
 	w.b = appendString(w.b, s)
 }
 
-// needsEscape marks the bytes that encoding/json may not write as they are.
+// needsEscape marks the bytes that may need escaping in a JSON string.
 var needsEscape = func() (table [256]bool) {
 	for c := range table {
 		table[c] = c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&'

@@ -17,7 +17,7 @@ func Capabilities[C interface{ GetType() T }, T interface{ String() string }](w 
 	List(w, all, func(w *Writer, c C) { w.Str(c.GetType().String()) })
 }
 
-// Labels writes a flat array of keys and values, if there are labels.
+// Labels writes labels as a flat array of key-value objects. It writes nothing if there are no labels.
 func (w *Writer) Labels(l *mesos.Labels) {
 	if l != nil {
 		Messages(w.Key("labels"), l.GetLabels())
@@ -27,7 +27,8 @@ func (w *Writer) Labels(l *mesos.Labels) {
 // Task writes a task as /state, /tasks and an agent's /state show it.
 func (w *Writer) Task(t *mesos.Task) { w.Object(func() { w.TaskFields(t) }) }
 
-// TaskFields writes the fields of Task into the current object, so that the caller can add more.
+// TaskFields writes a task's fields into the current JSON object and leaves the object open, so that the caller can add
+// more fields.
 func (w *Writer) TaskFields(t *mesos.Task) {
 	w.Key("id").Str(t.GetTaskId().GetValue())
 	w.Key("name").Str(t.GetName())
@@ -79,8 +80,9 @@ func (w *Writer) status(s *mesos.TaskStatus) {
 	})
 }
 
-// Command writes a command with both the fields of Mesos's /state and their protobuf names. Mesos: src/common/http.cpp,
-// json(JSON::ObjectWriter*, const CommandInfo&).
+// Command writes a CommandInfo as JSON. It includes the field names that Mesos's /state uses as well as the protobuf
+// field names.
+// Mesos: src/common/http.cpp, json(JSON::ObjectWriter*, const CommandInfo&).
 func (w *Writer) Command(c *mesos.CommandInfo) {
 	w.Object(func() {
 		var own Writer

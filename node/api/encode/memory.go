@@ -15,8 +15,8 @@ const (
 	maxChunk = 16 << 20
 )
 
-// chunks is reference-counted memory for the encoded parts of responses. It is outside the Go heap. Otherwise the first
-// response of each kind would trigger a garbage collection, and the heap would grow by twice the cached size.
+// chunks is reference-counted memory for the encoded parts of responses. It is allocated outside the Go heap. On the
+// heap, filling the cache would trigger a garbage collection, and the heap would grow by twice the size of the cache.
 type chunks struct {
 	holders atomic.Int32
 	free    *freeList
@@ -27,13 +27,15 @@ type chunks struct {
 	size int // total size of list, in bytes
 }
 
-// chunkWriter writes into chunks. It is not safe for concurrent use, but several can share the same chunks.
+// chunkWriter appends data to a set of memory chunks. It is not safe for concurrent use, but several writers can share
+// one set.
 type chunkWriter struct {
 	to   *chunks
-	free []byte // the spare capacity of its last chunk; has length 0
+	free []byte // zero-length slice over the unused end of the current chunk
 }
 
-// newChunks returns chunks with one reference. Their memory goes to free when the last reference is released.
+// newChunks returns an empty set of chunks with a reference count of 1. When the count drops to 0, the memory is
+// returned to the given free list.
 func newChunks(free *freeList) *chunks {
 	s := &chunks{free: free}
 	s.holders.Store(1)
@@ -51,7 +53,8 @@ func (s *chunks) release() {
 	s.list = nil
 }
 
-// add stores and returns the output of encode, which writes in place if there is enough space.
+// add calls encode, stores its output in a chunk, and returns the stored bytes. If the current chunk has enough space,
+// encode writes directly into it.
 func (p *chunkWriter) add(encode func(dst []byte) []byte) []byte {
 	b := encode(p.free)
 	if len(b) == 0 {
@@ -92,8 +95,8 @@ func (s *chunks) chunk(n int) ([]byte, error) {
 	return chunk[:0], nil
 }
 
-// freeList keeps released chunks for the next response of the same kind. Allocating a huge page can occupy a CPU in the
-// kernel for up to a millisecond.
+// freeList keeps released memory chunks for reuse by later responses. Reuse matters because the kernel can take up to a
+// millisecond to allocate a huge page.
 type freeList struct {
 	mu     sync.Mutex
 	most   int // maximum size, in bytes
@@ -109,7 +112,7 @@ func (l *freeList) limit(most int) {
 	l.cut()
 }
 
-// give adds chunks to the list. They are ordered smallest first, so the smallest are also unmapped first.
+// give adds chunks to the free list. The list is sorted by size, and the smallest chunks are unmapped first.
 func (l *freeList) give(chunks [][]byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

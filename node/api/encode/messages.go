@@ -27,7 +27,7 @@ type MessageWriter interface {
 	Message(f Field, fill func()) // writes a message field
 	List(f Field, fill func())    // writes a repeated field, which may be empty
 	Element(f Field, fill func()) // writes one element of the repeated field f
-	Put(b []byte)                 // writes data from Fields or Elements, without copying it
+	Put(b []byte)                 // writes already encoded data, such as the output of Fields, without copying
 
 	Fields(dst []byte, m proto.Message) []byte // appends the encoded fields of m
 	Elements(f Field) elementEncoder
@@ -126,8 +126,8 @@ type messagePointer interface {
 	proto.Message
 }
 
-// ListRuns writes a list that the view stores as immutable slices (runs). It calls newForm once per goroutine to get a
-// conversion function, which it applies to each element.
+// ListRuns writes a list that the view stores as a sequence of immutable slices. Each element is converted before it is
+// encoded. Every encoding goroutine calls newForm once to get its own conversion function.
 func ListRuns[M messagePointer](t MessageWriter, f Field, lists iter.Seq[[]M], newForm func() func(M) M) {
 	t.List(f, func() {
 		for part := range partsOf(t.Cache(), lists, func() elementFunc[M] {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Building large responses is limited to a tenth of the time: a response sleeps restFactor times as long as it works,
-// up to restMost. Otherwise a client that polls in a loop would keep a CPU busy.
+// Building large responses may use at most a tenth of a CPU. After each stretch of work, the builder sleeps restFactor
+// times as long, up to a total of restMost. Otherwise a client that polls in a loop would keep a CPU busy.
 const (
 	restFactor = 9
 	restMost   = 500 * time.Millisecond
@@ -16,14 +16,14 @@ const (
 // 3 ms on two cores.
 const yieldInterval = 100 * time.Microsecond
 
-// Pace throttles a response if the previous one was built very recently. Occasional readers are not throttled. The zero
-// value is ready to use.
+// Pace slows down the building of a response if the previous response was built very recently. Clients that read only
+// occasionally are not slowed down. The zero value is ready to use.
 type Pace struct {
 	next  time.Time     // responses that start after this time are not throttled
 	rests bool          // the current response is throttled
 	left  time.Duration // remaining time that the response may sleep
 	spent time.Duration // working time accumulated up to the last pause
-	since time.Time     // when its last pause ended
+	since time.Time     // when the last pause ended
 }
 
 // Begin must be called before a response is built.
@@ -35,14 +35,16 @@ func (p *Pace) Begin() {
 	}
 }
 
-// Pause yields the CPU if the response has been running for too long. It is cheap enough to call at any frequency.
+// Pause yields the CPU if building the response has run too long without a break. It is cheap enough to call at any
+// frequency.
 func (p *Pace) Pause() {
 	if time.Since(p.since) >= yieldInterval {
 		p.rest()
 	}
 }
 
-// End must be called after a response is built. It pauses for the work done since the last pause.
+// End must be called after a response is built. If the response is throttled, End sleeps in proportion to the work done
+// since the last pause.
 func (p *Pace) End() {
 	p.rest()
 	p.next = p.since.Add(min(restFactor*p.spent, restMost))
@@ -61,5 +63,5 @@ func (p *Pace) rest() {
 	p.left -= p.since.Sub(began)
 }
 
-// ownPace returns a Pace for a helper goroutine of a response that is not throttled.
+// ownPace returns a separate Pace for a goroutine that helps to encode an unthrottled response.
 func ownPace() *Pace { return &Pace{since: time.Now()} }

@@ -11,8 +11,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// amount is the sum of all resources that have the same name and type and are either all revocable or all
-// non-revocable.
+// amount is the sum of all resources with the same name and type. Revocable and non-revocable resources are summed
+// separately.
 type amount struct {
 	name   string // includes the suffix _revocable, if any
 	milli  int64
@@ -153,7 +153,8 @@ func ByReservation(list []*mesos.Resource) (reserved map[string][]*mesos.Resourc
 	return reserved, unreserved
 }
 
-// ByReserved writes the reserved resources by role and the unreserved resources, each as totals and in full.
+// ByReserved writes the reserved resources, grouped by role, and the unreserved resources. Both are written twice: as
+// totals and as complete Resource messages.
 func (w *Writer) ByReserved(list []*mesos.Resource) {
 	reserved, unreserved := ByReservation(list)
 	w.Key("reserved_resources").Reservations(reserved, false)
@@ -168,11 +169,12 @@ func (w *Writer) Full(list []*mesos.Resource) {
 	Messages(w, w.pool.endpointForm(list))
 }
 
-// Reservations writes resources by role, in full if whole is set and otherwise as totals.
+// Reservations writes resources grouped by role. If whole is set, it writes complete Resource messages. Otherwise it
+// writes totals.
 func (w *Writer) Reservations(by map[string][]*mesos.Resource, whole bool) {
 	w.Object(func() {
 		if len(by) == 0 {
-			return // avoid the allocation that sorting makes
+			return // return early, because sorting allocates
 		}
 		for _, role := range slices.Sorted(maps.Keys(by)) {
 			if w.Key(role); whole {

@@ -8,8 +8,8 @@ import (
 	"muster/offers/resource"
 )
 
-// TestSharedResourceListsAreEncodedCorrectly writes resource lists after the same list, after a part of it, and after
-// other lists.
+// TestSharedResourceListsAreEncodedCorrectly checks the cache of the last encoded resource list. The output must be
+// correct whether the previous list was identical, a subslice, or unrelated.
 func TestSharedResourceListsAreEncodedCorrectly(t *testing.T) {
 	parse := func(text string) []*mesos.Resource {
 		s, err := resource.Parse(text)

@@ -20,13 +20,13 @@ const (
 // elementFunc appends one encoded element of a list. It is not safe for concurrent use.
 type elementFunc[T any] func(dst []byte, x T) []byte
 
-// encodedRun records where each element of a run (an immutable slice of the view) lies in the encoded bytes. When one
-// element changes, the view replaces the whole run, and the unchanged elements are copied instead of being encoded
-// again.
+// encodedRun records the offset of each element in the encoding of a run, which is an immutable slice of the view. When
+// one element changes, the view replaces the whole run. The offsets allow the unchanged elements to be copied instead
+// of encoded again.
 type encodedRun struct {
 	elements    any      // the []T
 	ends        []uint32 // the offset at which each element ends
-	first, last any      // keys in Cache.byEnd
+	first, last any      // the run's first and last elements, used as keys in Cache.byEnd
 }
 
 // partsOf yields the encoded elements of a list in the view, one run (immutable slice) at a time. encoder is called
@@ -89,7 +89,7 @@ func encodeRun[T comparable](e *Cache, to *chunkWriter, run []T, one elementFunc
 	return &part{b: b, in: e.in, run: r}
 }
 
-// element returns the encoding of element i of the part's run.
+// element returns the encoded bytes of the i-th list element in the part.
 func (p *part) element(i int) []byte {
 	if i == 0 {
 		return p.b[:p.run.ends[0]]
@@ -128,7 +128,7 @@ func prefetch[T any](run []T) {
 	runtime.KeepAlive(sum) // otherwise the compiler drops the loads
 }
 
-// encodeAhead encodes the uncached runs in parallel, if there are many.
+// encodeAhead encodes the slices that are not cached yet in parallel. It does nothing if there are only a few.
 func encodeAhead[T comparable](e *Cache, runs iter.Seq[[]T], encoder func() elementFunc[T]) {
 	var missing [][]T
 	for run := range runs {

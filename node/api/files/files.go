@@ -79,8 +79,8 @@ const (
 	listMax     = 100_000  // maximum number of directory entries that are listed
 )
 
-// sandboxPath matches a client's path to a sandbox. It is either the virtual path or the host path, whose prefix is
-// ignored.
+// sandboxPath matches the path of a sandbox in a client's request. Clients may send the virtual path or the full host
+// path. The leading directories of a host path are ignored.
 var sandboxPath = regexp.MustCompile(`^(?:/.*?)?/frameworks/([^/]+)/executors/([^/]+)/runs/([^/]+)(?:/(.*))?$`)
 
 // target is a parsed client path. It refers to the daemon's log or to a path in a sandbox.
@@ -150,7 +150,7 @@ func fileError(name string, err error) error {
 	return api.Refuse(http.StatusBadRequest, "'%s' cannot be opened.", name)
 }
 
-// List returns the entries of the directory name, sorted by path.
+// List returns the entries of the named directory, sorted by path.
 func (f *Files) List(name string) ([]*mesos.FileInfo, error) {
 	dir, info, err := f.open(name)
 	if err != nil {
@@ -218,7 +218,7 @@ func nameOf(known map[uint32]string, id uint32, name func(number string) string)
 	return known[id]
 }
 
-// Read returns a file's size and up to length of its bytes from offset.
+// Read reads up to length bytes of a file, starting at offset. It also returns the size of the file.
 func (f *Files) Read(name string, offset uint64, length *uint64) (size uint64, data []byte, err error) {
 	file, info, err := f.openFile(name)
 	if err != nil {
@@ -261,7 +261,7 @@ func (f *Files) Routes(handle func(pattern string, h api.Handler)) {
 	handle("GET /muster/v1/output", f.output)
 }
 
-// Names maps virtual paths to real paths. Only the daemon's log file, if there is one, has virtual paths.
+// Names returns a map from virtual paths to real paths. It covers only the daemon's log file, if there is one.
 func (f *Files) Names() map[string]string {
 	names := map[string]string{}
 	if f.log != "" {

@@ -16,8 +16,8 @@ const (
 	endHeader      = "Muster-End"
 )
 
-// ReadOutput fills buf from the task's output file name, including its rotated files. position counts all bytes that
-// the task has ever written to it.
+// ReadOutput reads task output from the named file and its rotated predecessors into buf. position is a byte offset
+// into all the output that the task has ever written to the file.
 func (f *Files) ReadOutput(name string, position int64, buf []byte) (logs.Chunk, error) {
 	t, ok := parseTarget(name)
 	if !ok || t.log || t.inside == "." || f.sandboxes == nil {

@@ -73,10 +73,12 @@ func (f Filter) Matches(value string) bool { return f == nil || slices.Contains(
 
 // List is a response that contains one page of a list.
 type List struct {
-	Total   int               `json:"total"`            // number of rows before filtering
-	Matched int               `json:"matched"`          // number of rows that match the search and the filters
-	States  map[string]int    `json:"states,omitempty"` // rows per state, ignoring the state filter
-	Rows    []json.RawMessage `json:"rows"`             // an object with its hash in "mark", or the index of a row that the client has
+	Total   int            `json:"total"`            // number of rows before filtering
+	Matched int            `json:"matched"`          // number of rows that match the search and the filters
+	States  map[string]int `json:"states,omitempty"` // rows per state, ignoring the state filter
+	// Rows holds the page's rows. A new row is an object with its hash in the field "mark". A row that the client
+	// already has is replaced by its index in the client's list.
+	Rows []json.RawMessage `json:"rows"`
 }
 
 // Encode encodes rows into l.Rows.
@@ -105,7 +107,7 @@ type Sorter[T any] struct {
 	Text   func(T) string
 }
 
-// TopRows collects the first rows of a list in the requested order, without sorting the whole list.
+// TopRows collects the rows needed for one page of a sorted list, without sorting the whole list.
 type TopRows[T any] struct {
 	most    int // number of rows needed: offset plus limit
 	compare func(a, b T) int

@@ -7,8 +7,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// kill serves POST /muster/v1/kill, which takes a protocol.KillTask. Mesos has no equivalent: there, only a framework
-// can kill its own task, and an operator can only tear down a whole framework.
+// kill serves POST /muster/v1/kill, with which an operator kills a single task. The body is a protocol.KillTask. Mesos
+// has no equivalent, because its operators can only tear down a whole framework.
 func (m *masterAPI) kill(w http.ResponseWriter, r *http.Request) error {
 	var task protocol.KillTask
 	if err := api.ReadCall(w, r, "KillTask", &task); err != nil {

@@ -51,7 +51,8 @@ func (m *masterAPI) readMaintenance(w http.ResponseWriter, r *http.Request, pick
 	})(w, r)
 }
 
-// machines returns a handler that reads a POSTed list of machines and sends the call that call builds from it.
+// machines returns a handler for a POST request whose body is a list of machines. The handler converts the list to an
+// operator call with the given function and sends the call to the leader.
 func (m *masterAPI) machines(call func([]*mesos.MachineID) *master.Call) api.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		machines, err := readMachines(w, r)

@@ -24,7 +24,8 @@ type Views interface {
 	Watch(ctx context.Context) (w *link.Watch, done func(), err error)
 }
 
-// readWait is how long a read waits for the cluster view while no view data is being received.
+// readWait is how long a read request waits for the cluster view. The wait is extended while the view is being
+// transferred.
 const readWait = 5 * time.Second
 
 // call serves POST /api/v1 of the master.
@@ -86,7 +87,7 @@ func (m *masterAPI) writeStateResponse(w http.ResponseWriter, r *http.Request, o
 	return nil
 }
 
-// responseType returns the response type for a call type. They have the same name.
+// responseType returns the response type that has the same name as the call type.
 func responseType(t master.Call_Type) *master.Response_Type {
 	return master.Response_Type(master.Response_Type_value[t.String()]).Enum()
 }
@@ -121,7 +122,8 @@ func (m *masterAPI) response(r *http.Request, call *master.Call) (*master.Respon
 	return m.responseFromView(r, call.GetType(), m.cfg.Visibility(r).Of(v))
 }
 
-// responseFromView returns the response to a read from the view, omitting objects that the caller may not view.
+// responseFromView builds the response to a read call from the cluster view. It omits objects that the caller may not
+// view.
 func (m *masterAPI) responseFromView(r *http.Request, call master.Call_Type, v *view.View) (*master.Response, error) {
 	out := &master.Response{}
 	switch call {

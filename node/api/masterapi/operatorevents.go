@@ -19,8 +19,8 @@ import (
 
 var _ Views = (*link.Views)(nil)
 
-// subscribe serves the operator event stream. Unlike in Mesos, the stream stays open across a leader failover. The
-// client then receives events for the differences between its current state and the new leader's view.
+// subscribe serves the operator event stream. Unlike in Mesos, the stream stays open across a leader failover. After a
+// failover, the client receives events for everything that changed in the meantime.
 func (m *masterAPI) subscribe(w http.ResponseWriter, r *http.Request, out api.Codec) error {
 	var watch *link.Watch
 	var done func()
@@ -58,7 +58,7 @@ func (m *masterAPI) subscribe(w http.ResponseWriter, r *http.Request, out api.Co
 	return nil
 }
 
-// relay sends w's events, and heartbeats, until the watch ends.
+// relay sends a watch's events to the client, along with heartbeats, until the watch ends.
 func relay(ctx context.Context, s *api.Stream, w *link.Watch, known *subscriberState, beat <-chan time.Time) error {
 	for {
 		e, err := w.NextOr(ctx, beat)

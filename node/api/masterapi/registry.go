@@ -53,5 +53,5 @@ func (m *masterAPI) registry(w *encode.Writer, r *http.Request, v *view.View) er
 	return nil
 }
 
-// listed writes {"slaves": […]}.
+// listed writes a list wrapped in an object of the form {"slaves": […]}.
 func listed(w *encode.Writer, fill func()) { w.Object(func() { w.Key("slaves").Array(fill) }) }

@@ -12,8 +12,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// conversion describes one of the pre-v1 endpoints with which operators reserve resources or create volumes, or undo
-// that.
+// conversion describes a pre-v1 operator endpoint that reserves or unreserves resources, or creates or destroys
+// volumes.
 type conversion struct {
 	field string // the form field that holds a JSON array of resources
 	call  func(agent *mesos.AgentID, rs, source []*mesos.Resource) *master.Call
@@ -36,7 +36,8 @@ var conversions = map[string]conversion{
 	}},
 }
 
-// convert serves POST slaveId=…&resources=[…], or volumes.
+// convert serves a POST request to a reservation or volume endpoint. The form has a slaveId field and either a
+// resources or a volumes field.
 func (m *masterAPI) convert(c conversion) api.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		form, err := readForm(w, r)

@@ -26,8 +26,7 @@ func (m *masterAPI) roles(w *encode.Writer, r *http.Request, v *view.View) error
 	return nil
 }
 
-// visible returns the items of list for whose role the caller is authorized to perform the action. It modifies list in
-// place.
+// visible filters list in place. It keeps an item if the caller may perform the action on the item's role.
 func visible[T any](cfg api.Config, r *http.Request, do acl.Action, list []T, role func(T) string) []T {
 	who := api.Principal(r)
 	return slices.DeleteFunc(list, func(x T) bool { return !cfg.ACLs.Allows(who, do, role(x)) })

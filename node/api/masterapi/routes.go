@@ -34,7 +34,7 @@ type masterAPI struct {
 	metrics     *metrics.Set
 	answers     *encode.Answers
 	subscribers subscribers
-	driver      sync.Once // logs the oldDriver warning once
+	driver      sync.Once // ensures that the warning about Mesos's C++ library is logged only once
 }
 
 // oldDriver rejects requests from Mesos's own C++ library. That library ignores the response and retries forever, so
@@ -49,8 +49,8 @@ func (m *masterAPI) oldDriver(_ http.ResponseWriter, r *http.Request) error {
 	return api.Refuse(http.StatusNotImplemented, "%s", way)
 }
 
-// New returns the handler of the master API, which every node serves. extra adds muster's own endpoints by pattern. New
-// registers the gateway's metrics in set, so it must be called only once per set.
+// New returns the handler of the master API, which every node serves. extra maps URL patterns to additional,
+// muster-specific handlers. New registers metrics in set, so it must be called only once per metric set.
 func New(cfg api.Config, g *gateway.Gateway, v Views, files *files.Files, set *metrics.Set, extra map[string]http.Handler) http.Handler {
 	m := &masterAPI{cfg: cfg, gateway: g, views: v, files: files, metrics: set, answers: encode.NewAnswers()}
 	mux := api.NewRouter()
@@ -111,9 +111,11 @@ func openPages(cfg api.Config, guarded http.Handler) http.Handler {
 	return pagesOr(guarded.ServeHTTP)
 }
 
-// read returns a handler that responds with the JSON that build writes for the cluster's view. kind is the key under
-// which the encoded parts are cached for the next response. Nothing is cached if kind is "", if the request has a
-// query, or if the caller may not view everything.
+// read returns a handler for a read-only JSON endpoint. The handler calls build with the cluster view to write the
+// response.
+//
+// kind is the cache key of the response. Caching is skipped if kind is "", if the request has a query, or if ACLs hide
+// anything from the caller.
 func (m *masterAPI) read(kind string, build func(*encode.Writer, *http.Request, *view.View) error) api.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		kind := kind
@@ -133,8 +135,8 @@ func (m *masterAPI) read(kind string, build func(*encode.Writer, *http.Request, 
 	}
 }
 
-// encodeView waits until no other response is being encoded, and then calls write with the current view. It waits for a
-// leader before it joins the queue, so that it does not block other requests during an election.
+// encodeView waits until no other response is being encoded, and then calls write with the current view. If there is no
+// leader, it waits for one first, so that it does not block other requests during an election.
 func (m *masterAPI) encodeView(r *http.Request, kind string, write func(*encode.Cache, *view.View) ([][]byte, error)) (body [][]byte, done func(), err error) {
 	ctx := r.Context()
 	if _, err := snapshot(ctx, m.views); err != nil {
@@ -212,7 +214,8 @@ func (m *masterAPI) teardown(w http.ResponseWriter, r *http.Request) error {
 	return m.operate(w, r, call)
 }
 
-// operate forwards a call to the leader for a pre-v1 endpoint. Those respond with 200 where the v1 API uses 202.
+// operate forwards a call from a pre-v1 endpoint to the leader. It replaces status 202 with 200, as the pre-v1
+// endpoints require.
 func (m *masterAPI) operate(w http.ResponseWriter, r *http.Request, call *master.Call) error {
 	reply, err := m.gateway.Operate(r.Context(), api.Principal(r), &protocol.Operate{Call: call})
 	if err != nil {

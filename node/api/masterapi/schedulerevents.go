@@ -29,7 +29,7 @@ func (m *masterAPI) openSession(w http.ResponseWriter, r *http.Request, call *sc
 	w.Header().Set(streamHeader, s.ID)
 	stream := api.NewStream(w, out)
 	why = stream.Follow(r.Context(), api.HeartbeatInterval, func(beat <-chan time.Time) ([]proto.Message, error) {
-		m.gateway.ReportProgress(s) // reports the events written so far
+		m.gateway.ReportProgress(s) // tell the gateway how many events have been written to the client
 		events, err := s.Next(r.Context(), beat)
 		records := api.MessagesOf(events)
 		if len(events) == 0 || events[0].GetType() == scheduler.Event_SUBSCRIBED {

@@ -37,7 +37,7 @@ func (m *masterAPI) state(w *encode.Writer, r *http.Request, v *view.View) error
 	return nil
 }
 
-// master writes the part of /state about the master.
+// master writes the fields of /state that describe the master itself.
 func (m *masterAPI) master(w *encode.Writer, e *protocol.ViewEvent_Master, flags map[string]string) {
 	info := e.GetInfo()
 	w.Key("version").Str(info.GetVersion())
@@ -132,8 +132,8 @@ func (d *details) write(w *encode.Writer, some []*master.Response_GetFrameworks_
 	}
 }
 
-// frameworkFields writes a framework's fields. It omits "pid", because clients recognize an HTTP framework by the
-// absence of that field and not by an empty value.
+// frameworkFields writes a framework's fields. It omits "pid" instead of writing an empty value, because clients
+// recognize an HTTP framework by the absence of that field.
 func frameworkFields(w *encode.Writer, f *master.Response_GetFrameworks_Framework) {
 	info := f.GetFrameworkInfo()
 	w.FrameworkInfo(info)

@@ -152,8 +152,8 @@ func (m *masterAPI) summary(w *encode.Writer, r *http.Request, v *view.View) err
 	return nil
 }
 
-// tally counts the tasks of one framework or agent. It also collects the agents that the framework uses, or the
-// frameworks that use the agent.
+// tally counts the tasks of one framework or one agent. For a framework, it also lists the agents that run the tasks.
+// For an agent, it lists the frameworks that own the tasks.
 type tally struct {
 	states map[mesos.TaskState]int
 	others map[string]bool

@@ -139,8 +139,8 @@ func (s *subscriberState) frameworkRemoved(id string) []*master.Event {
 	return []*master.Event{{Type: master.Event_FRAMEWORK_REMOVED.Enum(), FrameworkRemoved: &master.Event_FrameworkRemoved{FrameworkInfo: old.GetFrameworkInfo()}}}
 }
 
-// task returns the event for a new task or for a new status of a known task. If the state changed without a status, as
-// happens when an agent re-registers, the event carries the task's latest status.
+// task returns the operator event for a new task or for a status change of a known task. A task's state can change
+// without a new status, for example when its agent re-registers. The event then carries the latest known status.
 func (s *subscriberState) task(t *mesos.Task, status *mesos.TaskStatus) []*master.Event {
 	key := taskID{t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue()}
 	if f := s.frameworks[key.framework]; !s.All() && (f == nil || !s.Task(f.GetFrameworkInfo(), t)) {

@@ -23,7 +23,7 @@ var built embed.FS
 // folder is the URL prefix of the UI's assets.
 const folder = "/ui/"
 
-// marathonPath is the address of Marathon's UI, after the API has removed the trailing slash.
+// marathonPath is the URL path of Marathon's web UI, without the trailing slash, which the router strips.
 const marathonPath = "/ui"
 
 // policy is the Content-Security-Policy. It forbids loading from other origins. Charts and terminals need inline

@@ -18,24 +18,24 @@ import (
 
 const maxQuerySize = 1232 // maximum UDP query size in bytes, as advertised by EDNS
 
-// settings is the part of a handler's configuration that the daemon sends to muster-net.
+// settings is the DNS configuration that the daemon sends to the muster-net process.
 type settings struct {
 	ResolvConf string         `json:"resolv_conf"`
 	Primary    netip.Addr     `json:"primary"` // name server address for tasks in the host's network
 	API        netip.AddrPort `json:"api"`
 }
 
-// handler answers DNS queries. The daemon and muster-net each have one.
+// handler answers DNS queries. The daemon and the muster-net process each have their own handler.
 type handler struct {
 	forwarder *forwarder
 	log       *slog.Logger
-	index     atomic.Pointer[mapIndex] // of the map that the last query saw
+	index     atomic.Pointer[mapIndex] // lookup tables for the most recently used network map
 
 	mu      sync.Mutex
 	sources sources
 }
 
-// sources holds everything that a handler's responses depend on.
+// sources holds the configuration and data that a handler uses to answer queries.
 type sources struct {
 	settings
 	own        []netip.Addr       // the addresses on which the server listens
@@ -61,13 +61,14 @@ func (h *handler) currentSources() sources {
 	return h.sources
 }
 
-// upstreams returns the machine's name servers other than this one. The file may change while the server runs.
+// upstreams returns the name servers in the machine's resolv.conf, excluding this server. The file may change while the
+// server runs.
 func (h *handler) upstreams() []netip.Addr {
 	s := h.currentSources()
 	return slices.DeleteFunc(nameServers(s.ResolvConf), func(a netip.Addr) bool { return slices.Contains(s.own, a) })
 }
 
-// indexOf returns the index of the current map, or nil if the cluster network is off.
+// indexOf returns the lookup tables for the current network map, or nil if the cluster network is off.
 func (h *handler) indexOf(s sources) *mapIndex {
 	if s.currentMap == nil {
 		return nil
@@ -168,8 +169,8 @@ func checkQuery(q *dns.Msg) int {
 	return dns.RcodeSuccess
 }
 
-// isInside reports whether the client is on this machine or in one of its containers, and can therefore reach the
-// addresses of the cluster network. Only the primary address can be one that other machines query.
+// isInside reports whether the DNS client runs on this machine or in one of its containers. Only such clients can reach
+// cluster network addresses. Queries from other machines can arrive only at the server's primary address.
 func (s settings) isInside(w dns.ResponseWriter, m *netmap.Map) bool {
 	client, server := addressOf(w.RemoteAddr()), addressOf(w.LocalAddr())
 	return server != s.Primary || client == server || client.IsLoopback() || m.Ranges.Contains(client)

@@ -18,8 +18,8 @@ import (
 	"muster/node/network/netmap"
 )
 
-// exampleMap returns the map of the node "self", which is in a shop with "near". "far" is in another shop that uses the
-// same private range. The other nodes have unusual host names.
+// exampleMap returns a network map as seen by the node "self". The node "near" is at the same site. The node "far" is
+// at another site that uses the same private address range. The remaining nodes have unusual host names.
 func exampleMap() *netmap.Map {
 	m := &netmap.Map{Self: "self", Nodes: map[netmap.NodeID]*netmap.Node{}, Services: map[string]*netmap.Service{}}
 	m.Ranges.Tasks = []netip.Prefix{netip.MustParsePrefix("10.213.0.0/16")}
@@ -62,7 +62,7 @@ func exampleMap() *netmap.Map {
 	return m
 }
 
-// upstream answers as a public name server does.
+// upstream returns the response of a simulated public name server.
 func upstream(q *dns.Msg) *dns.Msg {
 	at, known := map[string]string{
 		"example.org.": "203.0.113.1", "www.example.org.": "203.0.113.80", "split.example.org.": "10.0.0.5",
@@ -76,7 +76,7 @@ func upstream(q *dns.Msg) *dns.Msg {
 	return e.Answer(q, "org.")
 }
 
-// client is a dns.ResponseWriter that only has addresses.
+// client is a fake dns.ResponseWriter that provides only the local and remote addresses.
 type client struct {
 	dns.ResponseWriter
 	from, to string
@@ -128,7 +128,7 @@ func TestNamesFromTheMap(t *testing.T) {
 		"A web.marathon.l4lb.thisdcos.directory":   "10.214.0.4",
 		"A other.marathon.l4lb.thisdcos.directory": "NXDOMAIN",
 		"A+EDNS marathon.l4lb.thisdcos.directory":  "",
-		"A 0.db.shop.muster":                       "10.213.2.7", // not the draining task with the same index
+		"A 0.db.shop.muster":                       "10.213.2.7", // omits the draining task with the same index
 		"A 1.db.shop.muster":                       "192.168.1.11",
 		"A 2.db.shop.muster":                       "10.213.2.1",
 		"A 3.db.shop.muster":                       "10.0.0.99",  // on a node outside the network
@@ -138,7 +138,7 @@ func TestNamesFromTheMap(t *testing.T) {
 		"A 0.web.shop.muster":                      "10.213.2.9",
 		"A+EDNS shop.muster":                       "",
 		"NS shop.muster":                           "",
-		"A shop.muster":                            "NXDOMAIN", // so that musl continues with its search list
+		"A shop.muster":                            "NXDOMAIN", // NXDOMAIN makes musl try the next search domain
 		"NS muster":                                "ns1.mesos.",
 		"AXFR muster":                              "REFUSED",
 		"PTR 1.2.213.10.in-addr.arpa":              "till3.",
@@ -168,7 +168,7 @@ func TestHostNamesDoNotShadowPublicNames(t *testing.T) {
 		"AAAA till3":                "",
 		"A nas.lan":                 "10.213.6.1",
 		"A www.example.org":         "203.0.113.80",
-		"A split.example.org":       "10.213.4.1", // its private address is not valid at this site
+		"A split.example.org":       "10.213.4.1", // the upstream's private address is unreachable from this site
 		"A unlisted.example.org":    "10.213.5.1",
 		"AAAA unlisted.example.org": "",
 		"A pi":                      "NXDOMAIN", // ambiguous
@@ -195,7 +195,7 @@ func TestServicesResolveFromTheMapWithoutALeader(t *testing.T) {
 		expectAnswers(t, h, localTask, map[string]string{
 			"A db-shop.marathon.mesos":                "10.0.0.99, 10.213.2.7, 172.20.0.4, 192.168.1.11",
 			"A 2.db.shop.marathon.mesos":              "10.213.2.1",
-			"A web.shop.marathon.mesos":               "10.213.2.1", // clients use its host port
+			"A web.shop.marathon.mesos":               "10.213.2.1", // the machine, because the task has a host port
 			"A web-shop.marathon.slave.mesos":         "10.213.2.1",
 			"SRV _web-shop._tcp.marathon.mesos":       "0 1 31000 " + target + ".",
 			"SRV _http._web-shop._tcp.marathon.mesos": "0 1 31000 " + target + ".",
@@ -257,7 +257,7 @@ func TestSavedRecordsSurviveARestart(t *testing.T) {
 				"A driver.spark.mesos": "10.213.2.1", "A 0.db-shop.marathon.mesos": "10.213.2.7", "A x.mesos": "NXDOMAIN",
 			})
 
-			// Once the leader has denied the name, the saved entry is deleted.
+			// Once the leader reports that the name does not exist, the saved entry must be deleted.
 			delete(records.entries, "driver.spark.mesos.")
 			records.recovering.Store(false)
 			expectAnswers(t, h, localTask, map[string]string{"A driver.spark.mesos": "NXDOMAIN"})

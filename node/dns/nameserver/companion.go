@@ -13,12 +13,13 @@ import (
 	"muster/node/network/netmap"
 )
 
-// companionServer is the DNS server in muster-net. It binds nothing: the daemon passes it the sockets.
+// companionServer is the DNS server in the muster-net process. It receives its sockets from the daemon instead of
+// binding them itself.
 type companionServer struct {
-	*record.Cache // the entries that the daemon has returned
+	*record.Cache // caches the results of lookups through the daemon
 	handler       *handler
 	log           *slog.Logger
-	daemon        atomic.Pointer[net.UnixConn] // the connection on which the sockets arrived; nil once it has ended
+	daemon        atomic.Pointer[net.UnixConn] // control connection to the daemon; nil while disconnected
 
 	mu        sync.Mutex
 	sockets   sockets
@@ -44,7 +45,7 @@ func RunCompanion(ctx context.Context, dir string, currentMap func() *netmap.Map
 	all.Go(func() { c.Run(background) })
 	all.Go(func() { c.reportFailures(background) })
 
-	// When serveUnix closes the daemon's connection, the daemon resumes answering.
+	// The daemon resumes answering queries itself when serveUnix closes the control connection.
 	err := serveUnix(ctx, "unixpacket", dir, controlSocket, func(conn *net.UnixConn) {
 		if err := c.serveDaemon(conn); ctx.Err() == nil && !errors.Is(err, io.EOF) {
 			log.Warn("lost the daemon's DNS control connection", "err", err)
@@ -58,10 +59,10 @@ func RunCompanion(ctx context.Context, dir string, currentMap func() *netmap.Map
 // IsLive reports whether the daemon is running.
 func (c *companionServer) IsLive() bool { return c.daemon.Load() != nil }
 
-// serveDaemon handles one control connection until it ends.
+// serveDaemon processes the messages on a control connection from the daemon until the connection closes.
 func (c *companionServer) serveDaemon(conn *net.UnixConn) error {
 	defer c.daemon.CompareAndSwap(conn, nil)
-	c.mu.Lock() // keeps the descriptors open
+	c.mu.Lock() // prevents the sockets from being closed while they are sent
 	err := sendMessage(conn, message{}, c.sockets)
 	c.mu.Unlock()
 	for err == nil {
@@ -77,8 +78,8 @@ func (c *companionServer) serveDaemon(conn *net.UnixConn) error {
 	return err
 }
 
-// replaceSockets serves the given sockets and closes the previous ones. If there are none, the previous settings stay
-// in effect for the queries that are still being answered.
+// replaceSockets starts serving the given sockets and closes the previous sockets. If no sockets are given, the
+// previous settings are kept, because queries in progress still need them.
 func (c *companionServer) replaceSockets(s settings, all sockets) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -92,12 +93,13 @@ func (c *companionServer) replaceSockets(s settings, all sockets) error {
 }
 
 func (c *companionServer) sendStatus(conn *net.UnixConn) error {
-	c.mu.Lock() // keeps an older status from overtaking a newer one
+	c.mu.Lock() // ensures that status messages are sent in order
 	defer c.mu.Unlock()
 	return sendMessage(conn, message{UpstreamFailing: c.handler.forwarder.isFailing()}, nil)
 }
 
-// reportFailures notifies the daemon when forwarding starts or stops failing, for its metrics.
+// reportFailures notifies the daemon when queries to upstream servers start or stop failing. The daemon exports this
+// state as a metric.
 func (c *companionServer) reportFailures(ctx context.Context) {
 	for {
 		select {

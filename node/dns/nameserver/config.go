@@ -27,12 +27,13 @@ type Config struct {
 	API            netip.AddrPort // address on which the node serves the cluster's API
 }
 
-// addresses returns the address that tasks are given, and optionally a second one for the machine's own programs and
-// for tasks that an earlier release started.
+// addresses returns the addresses to listen on. The first is the name server address for new tasks. The optional second
+// address serves the machine's own programs and tasks started by an earlier release.
 func (c Config) addresses() (primary, secondary netip.Addr) {
 	legacy := nameServers(c.LegacyResolvConf)
-	// If the machine's resolv.conf already listed the address while muster was listening on it, the operator has
-	// pointed the machine at muster. The address then does not belong to another resolver.
+	// An address in the machine's resolv.conf normally belongs to another resolver. The exception is an address that
+	// was listed there while muster was listening on it, which means that the operator has pointed the machine at
+	// muster.
 	pointsAtUs := len(legacy) > 0 && legacy[0] == c.Address && slices.Contains(legacy[1:], c.Address)
 	switch {
 	case c.Explicit:
@@ -40,7 +41,8 @@ func (c Config) addresses() (primary, secondary netip.Addr) {
 	case slices.Contains(nameServers(c.ResolvConf), c.Address) && !pointsAtUs:
 		return defaultAddress, netip.Addr{}
 	case c.Address == localhost:
-		// Give tasks another address, because a resolver may bind localhost later, while the tasks are still running.
+		// Do not give tasks the address 127.0.0.1, because another resolver may take it over while the tasks are still
+		// running.
 		return defaultAddress, localhost
 	}
 	return c.Address, netip.Addr{}

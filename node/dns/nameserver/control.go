@@ -16,21 +16,21 @@ import (
 
 // Unix sockets in the directory of the cluster network.
 const (
-	controlSocket = "dns.sock"         // muster-net listens; carries messages
-	recordsSocket = "dns-records.sock" // the daemon listens; carries one lookup per connection
+	controlSocket = "dns.sock"         // muster-net listens here for control messages from the daemon
+	recordsSocket = "dns-records.sock" // the daemon listens here for lookups from muster-net, one per connection
 )
 
 const (
-	controlTimeout = 10 * time.Second // timeout for sending a message, and for the response to one
+	controlTimeout = 10 * time.Second // timeout for sending a control message and for receiving its response
 	maxSockets     = 253              // the kernel's limit on the descriptors in one message
 	maxMessageSize = 32 << 10
 )
 
-// message is the unit of the control protocol, whose two ends may belong to different releases.
+// message is a control message between the daemon and muster-net. The two processes may run different releases.
 //
-// muster-net begins each connection with a message that holds its sockets. Each message from the daemon replaces
-// muster-net's sockets and settings. muster-net sends a message without sockets once it serves the new ones, and
-// whenever UpstreamFailing changes.
+// On a new connection, muster-net first sends the sockets that it is serving. Each message from the daemon then
+// replaces muster-net's sockets and settings. muster-net confirms the change with a message that has no sockets. It
+// also sends such a message whenever UpstreamFailing changes.
 type message struct {
 	Endpoints       []endpoint `json:"endpoints,omitempty"` // one for each descriptor that is attached
 	Settings        settings   `json:"settings,omitzero"`
@@ -90,8 +90,8 @@ func dialUnix(network, dir, name string) (conn *net.UnixConn, err error) {
 	return conn, err
 }
 
-// serveUnix calls serve concurrently for each connection to a socket in dir, until ctx is done. It then closes the
-// connections and waits for those calls.
+// serveUnix listens on a Unix socket in dir and calls serve in a new goroutine for each connection. When ctx is done,
+// it closes the connections and waits for the goroutines.
 func serveUnix(ctx context.Context, network, dir, name string, serve func(*net.UnixConn)) error {
 	listener, err := companion.ListenUnix(network, dir, name)
 	if err != nil {
@@ -99,11 +99,12 @@ func serveUnix(ctx context.Context, network, dir, name string, serve func(*net.U
 	}
 	var all sync.WaitGroup
 	defer all.Wait()
-	context.AfterFunc(ctx, func() { _ = listener.Close() }) // only interrupts Accept
+	context.AfterFunc(ctx, func() { _ = listener.Close() }) // unblocks Accept; the error is irrelevant
 	for {
 		conn, err := listener.AcceptUnix()
 		if err != nil {
-			// Unless the listener is closed, the process has run out of descriptors or memory, which is temporary.
+			// Accept fails if the listener is closed or if the process is temporarily out of descriptors or memory.
+			// Retry unless the server is stopping.
 			if !sleep(ctx, minRetry) {
 				return nil
 			}
@@ -111,7 +112,7 @@ func serveUnix(ctx context.Context, network, dir, name string, serve func(*net.U
 		}
 		all.Go(func() {
 			defer conn.Close()
-			defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // only interrupts serve
+			defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // unblocks serve; the error is irrelevant
 			serve(conn)
 		})
 	}

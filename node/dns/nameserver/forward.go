@@ -13,8 +13,9 @@ import (
 const (
 	forwardTimeout = 2 * time.Second // timeout for one name server
 	maxForwards    = 256             // maximum number of concurrent forwarded queries
-	// preferFor is how long a server that responded is tried first, after the servers before it were unresponsive. The
-	// order in resolv.conf then applies again, because the first server may know names that the others do not.
+	// preferFor is how long the forwarder keeps using a fallback name server after the earlier servers failed to
+	// respond. It then returns to the order in resolv.conf, because the first server may know names that the others do
+	// not.
 	preferFor = time.Minute
 )
 
@@ -24,7 +25,7 @@ type forwarder struct {
 	exchange func(network string, q *dns.Msg, server netip.Addr) (*dns.Msg, error)
 	log      *slog.Logger
 	slots    chan struct{}
-	changed  chan struct{} // signaled when failing changes; capacity 1
+	changed  chan struct{} // signaled when the field failing changes; capacity 1
 
 	mu          sync.Mutex
 	preferred   netip.Addr
@@ -46,7 +47,8 @@ func exchange(network string, q *dns.Msg, server netip.Addr) (*dns.Msg, error) {
 	return reply, err
 }
 
-// forward tries the servers in turn. Like glibc, it continues after REFUSED, SERVFAIL and NOTIMP.
+// forward sends a query to each upstream server in order until one answers. Like glibc, it also tries the next server
+// after REFUSED, SERVFAIL or NOTIMP.
 func (f *forwarder) forward(network string, q *dns.Msg) *dns.Msg {
 	select {
 	case f.slots <- struct{}{}:
@@ -77,7 +79,7 @@ func (f *forwarder) forward(network string, q *dns.Msg) *dns.Msg {
 	return last
 }
 
-// ordered returns the servers, starting at the preferred one.
+// ordered returns the upstream servers in the order in which to try them, starting with the preferred server.
 func (f *forwarder) ordered() []netip.Addr {
 	servers := f.servers()
 	f.mu.Lock()
@@ -94,9 +96,9 @@ func (f *forwarder) prefer(server netip.Addr) {
 	f.preferred, f.preferUntil = server, time.Now().Add(preferFor)
 }
 
-// setFailing records whether forwarding is failing, and logs a warning when it starts to fail. It warns at most once a
-// minute, because one unresolvable name among resolvable ones makes the state flip repeatedly. NewServer reports
-// the lack of any server.
+// setFailing records whether forwarding to upstream servers is failing, and logs a warning when failures start. It
+// warns at most once a minute, because a single unresolvable name can make the state flip repeatedly. It does not warn
+// if there are no upstream servers, which NewServer already reports.
 func (f *forwarder) setFailing(failing bool, servers []netip.Addr) {
 	f.mu.Lock()
 	if failing != f.failing {

@@ -22,7 +22,8 @@ const (
 	primeInterval = time.Minute // minimum time between the lookups that primeRecords makes
 )
 
-// connect connects to muster-net and returns the sockets that it serves, which the caller must close.
+// connect connects to muster-net and returns the DNS sockets that muster-net is serving. The caller must close the
+// sockets.
 func connect(dir string) (*net.UnixConn, sockets, error) {
 	conn, err := dialUnix("unixpacket", dir, controlSocket)
 	if err != nil {
@@ -43,7 +44,8 @@ func isNotRunning(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ECONNREFUSED)
 }
 
-// Release makes muster-net close its sockets, if it is running in dir.
+// Release tells the muster-net process that uses dir to close its DNS sockets. It does nothing if no such process is
+// running.
 func Release(dir string) error {
 	conn, served, err := connect(dir)
 	if isNotRunning(err) {
@@ -61,8 +63,9 @@ func Release(dir string) error {
 	return errors.Join(err, served.close())
 }
 
-// inherit gets the sockets of a muster-net that has outlived the previous daemon. If there is none, the daemon answers
-// from the stored map until Answer provides the current one.
+// inherit obtains the DNS sockets from a muster-net process that is still running from before the daemon restarted. If
+// no such process exists, the daemon answers queries from the network map on disk until Answer supplies the current
+// map.
 func (s *Server) inherit() {
 	conn, served, err := connect(s.cfg.Dir)
 	if err == nil {
@@ -81,8 +84,9 @@ func (s *Server) inherit() {
 	}
 }
 
-// Run hands the queries to muster-net whenever that is running, or takes them back if the cluster network is off. It
-// returns when ctx is done. For must have been called for the gateways of all running containers.
+// Run lets muster-net answer the DNS queries whenever muster-net is running. If the cluster network is off, the daemon
+// answers them instead. Run returns when ctx is done. Before calling Run, call For with the gateway of each running
+// container.
 func (s *Server) Run(ctx context.Context) error {
 	if s == nil {
 		return nil
@@ -124,7 +128,8 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 }
 
-// setDelegated stops or resumes reading from the sockets, and reports whether that is a change.
+// setDelegated records whether muster-net answers the queries, and stops or resumes the daemon's own reads accordingly.
+// It reports whether the state changed.
 func (s *Server) setDelegated(delegated bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -139,7 +144,8 @@ func (s *Server) setDelegated(delegated bool) bool {
 	return true
 }
 
-// delegate keeps muster-net supplied with the sockets, until ctx is done or the connection to it ends.
+// delegate sends the DNS sockets to muster-net, and sends them again whenever they change. It returns when ctx is done
+// or the connection closes.
 func (s *Server) delegate(ctx context.Context) error {
 	conn, served, err := connect(s.cfg.Dir)
 	if err != nil {
@@ -169,8 +175,8 @@ func (s *Server) delegate(ctx context.Context) error {
 	}
 }
 
-// whenTCPIsDue returns a timer for retryTCP, which queries do not trigger while muster-net answers them. It returns nil
-// if all TCP ports are open.
+// whenTCPIsDue returns a timer that fires when retryTCP should run, or nil if all TCP ports are open. Incoming queries
+// normally trigger retryTCP, but the daemon sees no queries while muster-net answers them.
 func (s *Server) whenTCPIsDue() <-chan time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,7 +187,7 @@ func (s *Server) whenTCPIsDue() <-chan time.Time {
 }
 
 func (s *Server) sendSockets(conn *net.UnixConn) error {
-	s.mu.Lock() // keeps the descriptors open
+	s.mu.Lock() // prevents the sockets from being closed while they are sent
 	defer s.mu.Unlock()
 	if s.closed {
 		return net.ErrClosed
@@ -189,7 +195,8 @@ func (s *Server) sendSockets(conn *net.UnixConn) error {
 	return sendMessage(conn, message{Settings: s.handler.currentSources().settings}, s.sockets)
 }
 
-// receiveStatus applies muster-net's messages until the connection ends. The first one confirms that it is serving.
+// receiveStatus processes status messages from muster-net until the connection closes. The first message confirms that
+// muster-net is answering queries.
 func (s *Server) receiveStatus(conn *net.UnixConn) error {
 	for {
 		m, attached, err := receiveMessage(conn)
@@ -201,8 +208,9 @@ func (s *Server) receiveStatus(conn *net.UnixConn) error {
 	}
 }
 
-// primeRecords looks up the cluster's own names when containers start. A node with tasks then has records to save even
-// if nobody has queried it. In a small cluster, any lookup causes all names to be saved.
+// primeRecords looks up the cluster's own names whenever containers start. This ensures that a node with tasks has
+// records on disk for an outage, even if it has received no queries. In a small cluster, a single lookup causes all
+// names to be saved.
 func (s *Server) primeRecords(ctx context.Context, zone *mesosZone) {
 	for {
 		select {

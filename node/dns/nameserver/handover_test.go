@@ -38,14 +38,14 @@ func waitFor(t *testing.T, what string, done func() bool) {
 	}
 }
 
-// runUpstream starts a name server that stands in for the machine's, and returns its address.
+// runUpstream starts a fake upstream name server and returns its address.
 func runUpstream(t *testing.T) string {
 	all := sockets{}
 	if err := all.bind(endpoint{Address: ip("127.0.0.9")}, false); err != nil {
 		t.Fatal(err)
 	}
 	l := listeners{log: discard, handler: dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
-		_ = w.WriteMsg(upstream(q)) // the client reports a missing response
+		_ = w.WriteMsg(upstream(q)) // if the write fails, the client reports the missing response
 	})}
 	l.serve(all)
 	background(t, func(ctx context.Context) error {
@@ -173,7 +173,7 @@ func TestMalformedControlMessagesAreRejected(t *testing.T) {
 	for _, body := range []string{"{", `{"endpoints":[{"address":"127.0.0.1"}]}`, `{"endpoints":[{"address":"x"}]}`} {
 		var conn *net.UnixConn
 		waitFor(t, "muster-net listens", func() bool {
-			conn, _, _ = connect(dir) // retried if it fails
+			conn, _, _ = connect(dir) // the enclosing loop retries after an error
 			return conn != nil
 		})
 		if _, err := conn.Write([]byte(body)); err != nil {

@@ -12,13 +12,13 @@ import (
 	"muster/node/network/netmap"
 )
 
-// privateDomains lists the domains that are not delegated on the internet: those of RFC 6761, RFC 6762 and RFC 8375,
-// those that ICANN has reserved or withheld, and the defaults of routers and Linux distributions.
+// privateDomains lists domains that do not exist in the public DNS. The list covers RFC 6761, RFC 6762 and RFC 8375,
+// domains that ICANN has reserved or withheld, and the default domains of routers and Linux distributions.
 var privateDomains = []string{
 	"test.", "example.", "invalid.", "local.", "home.arpa.", "internal.", "home.", "corp.", "lan.", "localdomain.",
 }
 
-// isResolvableHostname reports whether the server answers for a member with this host name.
+// isResolvableHostname reports whether a member's host name is eligible to be resolved by this DNS server.
 func isResolvableHostname(hostname string) bool {
 	name := strings.ToLower(dns.Fqdn(hostname))
 	_, notAddress := netip.ParseAddr(hostname)
@@ -46,8 +46,8 @@ func (x *mapIndex) buildPointers() map[netip.Addr]string {
 	return pointers
 }
 
-// hostNode returns the node that has a host name. If several nodes have it, the local node takes precedence, and then a
-// single node at the local site. Otherwise the name is ambiguous and is not resolved.
+// hostNode returns the node with the given host name. If several nodes share the name, it prefers the local node, and
+// then the only such node at the local site. In any other case, the name is ambiguous and is not resolved.
 func (x *mapIndex) hostNode(name string) (id netmap.NodeID, found bool) {
 	ids := x.hosts()[name]
 	if slices.Contains(ids, x.Self) {
@@ -62,7 +62,7 @@ func (x *mapIndex) hostNode(name string) (id netmap.NodeID, found bool) {
 	return ids[0], true
 }
 
-// hostAddresses returns the address at which the tasks in a node's host network are reachable, if it has one.
+// hostAddresses returns the address, if any, at which this node can reach the host-network tasks of the given node.
 func (x *mapIndex) hostAddresses(id netmap.NodeID) []netip.Addr {
 	if at := (record.Location{Node: id, Address: x.Nodes[id].Machine}).TaskAddress(x.Map); at.IsValid() {
 		return []netip.Addr{at}
@@ -88,9 +88,11 @@ func mayBePublic(name string) bool {
 	return dns.CountLabel(name) > 1 && !slices.ContainsFunc(privateDomains, inDomain)
 }
 
-// upstreamOwns reports whether the machine's name servers have a usable address for a member's host name. A private
-// address is usable only at the member's site. The result does not depend on the type of the client's query, because
-// musl fails a lookup if either its A or its AAAA query returns NXDOMAIN.
+// upstreamOwns reports whether the upstream name servers have a usable address for a member's host name. A private
+// address is usable only at the member's own site.
+//
+// The result must be the same for A and AAAA queries, because musl fails the whole lookup if either query returns
+// NXDOMAIN.
 func (h *handler) upstreamOwns(name string, sameSite bool) bool {
 	for _, kind := range []uint16{dns.TypeA, dns.TypeAAAA} {
 		reply := h.forwarder.forward("udp", new(dns.Msg).SetQuestion(name, kind))
@@ -98,7 +100,7 @@ func (h *handler) upstreamOwns(name string, sameSite bool) bool {
 			return false
 		}
 		if reply.Truncated {
-			return true // one machine does not have that many addresses
+			return true // a response this large cannot describe a single machine
 		}
 		for _, rr := range reply.Answer {
 			var ip net.IP

@@ -21,12 +21,13 @@ type listeners struct {
 	handler dns.Handler
 	log     *slog.Logger
 
-	stop    context.CancelFunc // stops the present servers; nil at first
+	stop    context.CancelFunc // stops the running servers; nil before the first call to serve
 	running sync.WaitGroup
 }
 
-// serve replaces the sockets that are served; nil serves none. The caller keeps ownership of the descriptors. No query
-// is lost: those that have been read are still answered, and the others stay in their socket's queue.
+// serve switches to serving the given sockets, or stops serving if there are none. The caller keeps ownership of the
+// descriptors. No query is lost during the switch: queries that have been read are still answered, and unread queries
+// stay in the socket's queue.
 func (l *listeners) serve(all sockets) {
 	if l.stop != nil {
 		l.stop()
@@ -48,7 +49,7 @@ func (l *listeners) serve(all sockets) {
 	}
 }
 
-// newDNSServer returns a server that has its own copy of the descriptor.
+// newDNSServer returns a DNS server that reads from a duplicate of the socket's file descriptor.
 func newDNSServer(at endpoint, fd int) (*dns.Server, error) {
 	duplicate, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"muster/node/dns/record"
 )
 
-// lookupRequest and lookupResponse are exchanged on recordsSocket. The two ends may belong to different releases.
+// lookupRequest and lookupResponse are the messages with which muster-net looks up a name through the daemon. The two
+// processes may run different releases.
 type (
 	lookupRequest struct {
 		Name string `json:"name"`
@@ -46,7 +47,7 @@ func requestLookup(ctx context.Context, dir, name string) (record.Entry, error) 
 		return record.Entry{}, err
 	}
 	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // only interrupts the exchange
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // unblocks pending I/O; the error is irrelevant
 	var response lookupResponse
 	if err = json.NewEncoder(conn).Encode(lookupRequest{Name: name}); err == nil {
 		err = json.NewDecoder(conn).Decode(&response)

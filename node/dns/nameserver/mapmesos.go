@@ -10,7 +10,7 @@ import (
 	"muster/node/network/netmap"
 )
 
-// The domains of the services' names in .mesos.
+// The .mesos domains that contain the names of services.
 const (
 	taskDomain    = "." + record.ServicesFramework + "." + record.Zone
 	machineDomain = "." + record.ServicesFramework + ".slave." + record.Zone
@@ -36,8 +36,9 @@ func (x *mapIndex) buildMesosNames() map[string][]*netmap.Service {
 	return names
 }
 
-// mesosEntry derives the entry of a service's .mesos name from the map. It mirrors package dns, which has the tasks
-// themselves. known is false if the map has no information about the name, or if x is nil.
+// mesosEntry derives the DNS records of a service's .mesos name from the network map. The result should match the
+// records that package dns builds from the tasks. known is false if the map has no information about the name, or if x
+// is nil.
 func (x *mapIndex) mesosEntry(name string) (e record.Entry, known bool) {
 	if x == nil || x.Local() == nil {
 		return e, false
@@ -57,7 +58,7 @@ func (x *mapIndex) mesosEntry(name string) (e record.Entry, known bool) {
 	}
 	b.Addresses, b.Services = x.outsideAddresses(b.Locations[name]), record.Distinct(b.Services)
 	b.Exists = len(b.Addresses) > 0 || len(b.Services) > 0
-	// A service without tasks has no addresses, but other services may have names below its name.
+	// A service without tasks has no addresses. Its name may still exist as a parent domain of other services.
 	idle := len(x.mesosNames()[strings.TrimSuffix(name, taskDomain)]) > 0 &&
 		!x.parents()[strings.TrimSuffix(name, taskDomain)+"."+serviceZone]
 	return b.Entry, b.Exists || idle && !b.hasBackends
@@ -69,10 +70,11 @@ type entryBuilder struct {
 	x           *mapIndex
 	name        string
 	onMachine   bool // the name is in machineDomain
-	hasBackends bool // the name is that of a service with tasks
+	hasBackends bool // the name belongs to a service that has tasks
 }
 
-// addHosts adds the tasks that a name refers to, as the name of a service, of an instance or of a single task.
+// addHosts adds the addresses of the tasks that a name refers to. The name can identify a service, an instance or a
+// single task.
 func (b *entryBuilder) addHosts(relative string) {
 	names := b.x.mesosNames()
 	for _, s := range names[relative] {
@@ -134,8 +136,8 @@ func serviceBackends(s *netmap.Service) []netmap.Backend {
 	return inFirstState(s.Backends, netmap.Ready, netmap.Unready)
 }
 
-// uniqueName returns the name of a single task. The map has no agent ID for a node outside the cluster network, so the
-// name then differs from the one in the live records.
+// uniqueName returns the DNS name of a single task. The name includes the agent ID, which the network map lacks for
+// nodes outside the cluster network. For tasks on such nodes, the result differs from the name that package dns builds.
 func (x *mapIndex) uniqueName(service string, b netmap.Backend) string {
 	agent := "outside"
 	if n := x.Nodes[b.Node]; n != nil && n.Agent != "" {
@@ -144,8 +146,8 @@ func (x *mapIndex) uniqueName(service string, b netmap.Backend) string {
 	return record.UniqueName(service, b.Task, agent)
 }
 
-// locate returns the location of a backend. A container with mapped ports is located at its machine, because clients
-// of .mesos names connect to the host ports.
+// locate returns the location of a service's task. For a container with mapped ports, it returns the location of the
+// machine, because clients of .mesos names connect to host ports.
 func (x *mapIndex) locate(b netmap.Backend) record.Location {
 	n := x.Nodes[b.Node]
 	if n == nil || !b.Own && b.Address != n.Address() { // outside the cluster network, or in a CNI network
@@ -158,7 +160,7 @@ func (x *mapIndex) locate(b netmap.Backend) record.Location {
 	return l
 }
 
-// outsideAddresses returns the addresses that clients outside the cluster network get.
+// outsideAddresses returns the addresses to give to clients outside the cluster network.
 func (x *mapIndex) outsideAddresses(locations []record.Location) (out []netip.Addr) {
 	for _, l := range locations {
 		if l.Node == x.Self && l.Container.IsValid() {

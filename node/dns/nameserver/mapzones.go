@@ -24,7 +24,7 @@ const (
 // lower case and have a final dot.
 type mapIndex struct {
 	*netmap.Map
-	parents    func() map[string]bool              // the domains that have services below them
+	parents    func() map[string]bool              // returns the set of parent domains of service names
 	hosts      func() map[string][]netmap.NodeID   // the nodes by host name
 	mesosNames func() map[string][]*netmap.Service // the services by their names in marathon.mesos
 	pointers   func() map[netip.Addr]string        // the host names by node address
@@ -47,11 +47,12 @@ func (x *mapIndex) buildParents() map[string]bool {
 	return parents
 }
 
-// zoneOf returns the zone of a name that is answered from the map, or "".
+// zoneOf returns the DNS zone that contains name if that zone is served from the network map. Otherwise it returns "".
 func (x *mapIndex) zoneOf(name string) string {
 	switch {
 	case dns.IsSubDomain(serviceZone, name):
-		// Tasks have this zone in their search list even before the node has an address block.
+		// Serve this zone even before the node has been assigned addresses, because the zone is already in the search
+		// list of tasks.
 		return serviceZone
 	case x.Local() == nil:
 		return ""
@@ -77,7 +78,7 @@ func reversedAddress(name string) netip.Addr {
 	return netip.AddrFrom4(octets)
 }
 
-// answer responds to a query for a name in a zone that zoneOf has returned.
+// answer responds to a query for a name in one of the zones that are served from the network map.
 func (x *mapIndex) answer(q *dns.Msg, name, zone string) *dns.Msg {
 	var e record.Entry
 	switch {
@@ -89,9 +90,11 @@ func (x *mapIndex) answer(q *dns.Msg, name, zone string) *dns.Msg {
 	}
 	e.Exists = len(e.Addresses) > 0 || e.Pointer != "" || name == zone
 	if !e.Exists && x.parents()[name] {
-		// A group exists but has no address, so the correct response is NODATA. That response makes musl abandon its
-		// search list, however, and the group /db would hide the service or the LAN host db. NXDOMAIN harms only
-		// caching resolvers, which infer that no name below exists (RFC 8020). They use EDNS, and musl does not.
+		// A service group has no address, so the correct response for its name is NODATA. However, NODATA makes musl
+		// stop trying search domains, so the group /db would hide a service or LAN host named db.
+		//
+		// NXDOMAIN avoids this but misleads caching resolvers, which conclude that no subdomain exists either (RFC
+		// 8020). Caching resolvers use EDNS and musl does not, so EDNS decides which response is sent.
 		kind := q.Question[0].Qtype
 		e.Exists = q.IsEdns0() != nil || kind != dns.TypeA && kind != dns.TypeAAAA
 	}
@@ -123,7 +126,8 @@ func (x *mapIndex) addresses(name string) []netip.Addr {
 	return record.Distinct(out)
 }
 
-// instanceBackends returns the best backends among those whose index is the given label.
+// instanceBackends returns the tasks of the service instance whose index is the given DNS label. If there are several,
+// only the healthiest are returned.
 func instanceBackends(s *netmap.Service, label string) []netmap.Backend {
 	all := slices.DeleteFunc(slices.Clone(s.Backends), func(b netmap.Backend) bool {
 		return b.Index == nil || strconv.Itoa(*b.Index) != label
@@ -131,7 +135,8 @@ func instanceBackends(s *netmap.Service, label string) []netmap.Backend {
 	return inFirstState(all, netmap.Ready, netmap.Unready, netmap.Draining)
 }
 
-// inFirstState returns the backends in the first of the states that any backend is in.
+// inFirstState returns the backends that are in the most preferred state. It tries the given states in order and stops
+// at the first state that has any backends.
 func inFirstState(all []netmap.Backend, states ...netmap.State) (out []netmap.Backend) {
 	for i := 0; i < len(states) && out == nil; i++ {
 		for _, b := range all {

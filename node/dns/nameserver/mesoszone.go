@@ -15,13 +15,13 @@ const (
 // Records provides the daemon's records of .mesos names.
 type Records interface {
 	liveRecords
-	// Snapshot returns the entries of all names, or nil if the node does not have them all.
+	// Snapshot returns the entries of all names, or nil if this node has only some of the entries.
 	Snapshot() map[string]record.Entry
 }
 
 type liveRecords interface {
-	// Lookup returns the entry of a name. When ctx is done, it returns the last known entry if there is one, and the
-	// refresh that it has started continues.
+	// Lookup returns the DNS entry of a name. If ctx is done before a refresh completes, Lookup returns the last known
+	// entry, if any. The refresh continues in the background.
 	Lookup(ctx context.Context, name string) (record.Entry, error)
 	// IsLive reports whether Lookup can be expected to return current entries. It does not block.
 	IsLive() bool
@@ -33,8 +33,9 @@ type mesosZone struct {
 	saved *savedRecords // nil if the cluster network is off
 }
 
-// lookup returns the entry of a canonical name. It prefers current live records, then the map, then the newer of the
-// live and the saved records. x may be nil.
+// lookup returns the DNS entry of a canonical name. It prefers up-to-date records from the daemon, followed by the
+// network map x, which may be nil. As a last resort it uses the daemon's stale records or the records on disk,
+// whichever are newer.
 func (z *mesosZone) lookup(ctx context.Context, name string, x *mapIndex) (record.Entry, error) {
 	ctx, cancel := context.WithTimeout(ctx, firstRecordsWait)
 	defer cancel()
@@ -69,7 +70,7 @@ func (z *mesosZone) lookup(ctx context.Context, name string, x *mapIndex) (recor
 	return saved, nil
 }
 
-// lookupLive waits for a current entry only if one can be expected.
+// lookupLive looks up a name in the daemon's records. It waits for a refresh only if the refresh is likely to succeed.
 func (z *mesosZone) lookupLive(ctx context.Context, name string, wait time.Duration) (record.Entry, error) {
 	if !z.live.IsLive() {
 		wait = 0

@@ -15,7 +15,8 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// lookupVariable makes the test binary print the first address of each name in its arguments, or "-".
+// lookupVariable is an environment variable that makes the test binary act as a DNS client. The binary then prints the
+// first address of each name in its arguments, or "-" if the lookup fails.
 const lookupVariable = "MUSTER_TEST_LOOKUP"
 
 func TestMain(m *testing.M) {
@@ -60,7 +61,7 @@ func TestResolverLibrariesFindShortNames(t *testing.T) {
 	}
 	cfg := Config{Address: localhost, ResolvConf: resolvConf(t, runUpstream(t)), Dir: t.TempDir(), ClusterNetwork: true}
 	runServer(t, cfg, exampleRecords(1))
-	// This is the file of a task in the group /shop, with a timeout for overloaded test machines.
+	// Write the resolv.conf of a task in the group /shop. The long timeout allows for overloaded test machines.
 	file := filepath.Join(t.TempDir(), "resolv.conf")
 	text := "nameserver 127.0.0.153\nsearch shop.muster muster lan\noptions timeout:30\n"
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {

@@ -19,7 +19,8 @@ import (
 const (
 	savedFile = "dns-records.json" // in the directory of the cluster network
 
-	// The time between two saves is saveShare times the duration of the last one, within these limits.
+	// Limits on the interval between saves. Within these limits, the interval is saveShare times as long as the last
+	// save took.
 	minSaveInterval = time.Second
 	maxSaveInterval = 10 * time.Second
 	saveShare       = 100
@@ -27,8 +28,8 @@ const (
 	keepLoadedFor = time.Minute // how long the file's contents stay in memory after they were read
 )
 
-// savedRecords is the copy of the .mesos records on disk. The daemon writes it, and both processes read it if they have
-// nothing newer. Entries never expire.
+// savedRecords is the copy of the .mesos records on disk. The daemon writes the copy. The daemon and muster-net both
+// fall back to it when they have no newer records. Entries never expire.
 type savedRecords struct {
 	path     string
 	snapshot func() map[string]record.Entry // nil in muster-net, which only reads
@@ -36,11 +37,11 @@ type savedRecords struct {
 	changed  chan struct{} // signaled by put; capacity 1
 
 	mu     sync.Mutex
-	recent map[string]savedEntry // looked up since the last save
+	recent map[string]savedEntry // entries that were looked up since the last save
 
 	loading sync.Mutex
 	loaded  map[string]savedEntry // the file's contents; nil unless they were needed recently
-	version fs.FileInfo           // of the file that loaded was read from
+	version fs.FileInfo           // identifies the version of the file that is cached in the field loaded
 }
 
 type savedEntry struct {
@@ -68,7 +69,7 @@ func (s *savedRecords) get(name string) (record.Entry, bool) {
 	return saved.Entry, known
 }
 
-// put schedules an entry to be saved if it is current.
+// put queues an entry for saving to disk. Stale entries are ignored.
 func (s *savedRecords) put(name string, e record.Entry) {
 	if s.snapshot == nil || !e.IsCurrent() {
 		return
@@ -111,7 +112,7 @@ func (s *savedRecords) load() map[string]savedEntry {
 	return s.loaded
 }
 
-// run saves the records after lookups, and a last time when ctx is done.
+// run saves the records to disk after lookups, and once more when ctx is done.
 func (s *savedRecords) run(ctx context.Context) {
 	failing := false
 	for stopping := false; !stopping; {
@@ -130,8 +131,8 @@ func (s *savedRecords) run(ctx context.Context) {
 	}
 }
 
-// save writes all names if the node has them all, and otherwise adds the recent lookups to the file. It does not write
-// the file if nothing has changed.
+// save writes the records to disk. If the node has all records, it replaces the file's contents. Otherwise it merges in
+// the results of recent lookups. The file is not written if nothing has changed.
 func (s *savedRecords) save() error {
 	s.mu.Lock()
 	recent := s.recent

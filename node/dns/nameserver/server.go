@@ -17,7 +17,8 @@ import (
 
 const tcpRetry = time.Second // minimum time between attempts to open the deferred TCP ports
 
-// Server is the daemon's DNS server. It owns the sockets, and answers queries unless muster-net does.
+// Server is the daemon's DNS server. It owns the listening sockets. It answers queries itself, except while it has
+// delegated them to the muster-net process.
 type Server struct {
 	cfg      Config
 	address  netip.Addr // name server address for tasks in the host's network
@@ -28,7 +29,7 @@ type Server struct {
 
 	mu        sync.Mutex
 	sockets   sockets
-	inherited sockets // received from muster-net, and not known to be needed yet
+	inherited sockets // sockets received from muster-net that this server has not put to use yet
 	listeners listeners
 	delegated bool         // the daemon does not read from the sockets, because muster-net does
 	udpOnly   []netip.Addr // addresses whose TCP port is opened after the local resolver starts
@@ -36,8 +37,9 @@ type Server struct {
 	closed    bool
 }
 
-// NewServer returns a server that is listening. If muster-net is running, the server shares its sockets and leaves the
-// queries to it. Otherwise the server responds with SERVFAIL for .mesos names until Answer is called.
+// NewServer returns a listening DNS server. If muster-net is running, the server reuses muster-net's sockets and lets
+// muster-net keep answering. Otherwise the server answers queries itself, with SERVFAIL for .mesos names until Answer
+// is called.
 func NewServer(cfg Config, log *slog.Logger) (*Server, error) {
 	primary, secondary := cfg.addresses()
 	s := &Server{
@@ -79,9 +81,9 @@ func (s *Server) Answer(records Records, currentMap func() *netmap.Map) {
 	})
 }
 
-// For starts listening on a bridge's gateway address and returns that address, at which the bridged containers reach
-// the server. If gateway is not valid, For returns the address for tasks in the host's network. The result is the zero
-// address if s is nil or cannot listen. For is called for each container that starts.
+// For returns the name server address for a container that is starting. For a bridged container, pass the bridge's
+// gateway address. The server then starts listening on the gateway and returns it. For a task in the host's network,
+// pass an invalid address. The result is the zero address if s is nil or cannot listen.
 func (s *Server) For(gateway netip.Addr) netip.Addr {
 	if s == nil {
 		return netip.Addr{}
@@ -105,7 +107,7 @@ func (s *Server) Address() netip.Addr {
 	return s.address
 }
 
-// ClusterDomain returns the domain of the services' short names, or "" if the server does not serve it. s may be nil.
+// ClusterDomain returns the DNS domain of service names, or "" if the server does not serve that domain. s may be nil.
 func (s *Server) ClusterDomain() string {
 	if s == nil || !s.cfg.ClusterNetwork {
 		return ""
@@ -113,8 +115,8 @@ func (s *Server) ClusterDomain() string {
 	return netmap.ServiceDomain
 }
 
-// LocalHost returns the node's host name and machine address, if other nodes resolve that name. The address is
-// otherwise invalid. s may be nil.
+// LocalHost returns this node's host name and machine address. The address is invalid if other nodes do not resolve the
+// host name. s may be nil.
 func (s *Server) LocalHost() (name string, address netip.Addr) {
 	if s == nil {
 		return "", netip.Addr{}
@@ -129,7 +131,7 @@ func (s *Server) LocalHost() (name string, address netip.Addr) {
 // Status describes a Server for diagnosis.
 type Status struct {
 	Upstreams       int  // number of name servers that queries are forwarded to
-	UpstreamFailing bool // none of them responded to the last query
+	UpstreamFailing bool // no upstream server responded to the last query
 	Delegated       bool // muster-net answers the queries, so lookups do not depend on the daemon
 }
 
@@ -170,7 +172,8 @@ func (s *Server) listen(at netip.Addr) error {
 	return nil
 }
 
-// open adds a socket, which is the inherited one if there is one. The caller must hold s.mu.
+// open adds a socket to the server. It reuses a socket inherited from muster-net if possible, and binds a new socket
+// otherwise. The caller must hold s.mu.
 func (s *Server) open(at endpoint, reuse bool) error {
 	if !s.inherited.has(at) {
 		return s.sockets.bind(at, reuse)
@@ -180,7 +183,8 @@ func (s *Server) open(at endpoint, reuse bool) error {
 	return nil
 }
 
-// applySockets has the daemon or muster-net serve the present sockets. The caller must hold s.mu.
+// applySockets starts serving the current set of sockets, either in the daemon or in muster-net. The caller must hold
+// s.mu.
 func (s *Server) applySockets() {
 	s.handler.update(func(to *sources) { to.own = s.sockets.addresses() })
 	if !s.delegated {
@@ -189,8 +193,8 @@ func (s *Server) applySockets() {
 	signal(s.changed)
 }
 
-// retryTCP opens the TCP ports that listen has deferred, if the machine's resolver has started. Calling it for every
-// query is early enough, because clients use TCP only after a truncated response over UDP.
+// retryTCP opens the TCP ports that were left closed until the machine's own resolver had started. It is called for
+// every query. This is early enough, because clients use TCP only after a truncated UDP response.
 func (s *Server) retryTCP() {
 	s.mu.Lock()
 	due := len(s.udpOnly) > 0 && time.Since(s.tcpTried) >= tcpRetry

@@ -26,7 +26,7 @@ import (
 	"muster/node/network/netmap"
 )
 
-// resolvConf writes a file that lists the space-separated servers.
+// resolvConf writes a resolv.conf file with the given space-separated name servers.
 func resolvConf(t *testing.T, servers string) string {
 	t.Helper()
 	var text []byte
@@ -45,7 +45,7 @@ var discard = slog.New(slog.DiscardHandler)
 // fakeRecords stands in for the daemon's resolver.
 type fakeRecords struct {
 	entries    map[string]record.Entry
-	whole      bool        // Snapshot returns the entries
+	whole      bool        // if true, Snapshot returns all entries instead of nil
 	leaderless atomic.Bool // there is no leader, and the daemon has no records
 	stalls     atomic.Bool // there is a leader, but it does not respond
 	recovering atomic.Bool // there is a new leader, which knows no tasks yet
@@ -101,7 +101,7 @@ func exampleRecords(instances int) *fakeRecords {
 	}}
 }
 
-// runServer runs a server as the daemon does, with exampleMap, until stop is called or the test ends.
+// runServer runs a DNS server with the network map from exampleMap, until stop is called or the test ends.
 func runServer(t *testing.T, cfg Config, records Records) (s *Server, stop func()) {
 	t.Helper()
 	s, err := NewServer(cfg, discard)
@@ -117,7 +117,7 @@ func runServer(t *testing.T, cfg Config, records Records) (s *Server, stop func(
 	})
 }
 
-// background calls run concurrently, until stop is called or the test ends.
+// background runs a function in a new goroutine until stop is called or the test ends.
 func background(t *testing.T, run func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
@@ -138,7 +138,7 @@ func startServer(t *testing.T, servers string, records Records) *Server {
 	return s
 }
 
-// summary returns a reply's code if it is an error, and otherwise the data of its answers, sorted.
+// summary formats a DNS reply for comparison. It returns the error code, or else the sorted data of the answer records.
 func summary(m *dns.Msg) string {
 	if m.Rcode != dns.RcodeSuccess {
 		return dns.RcodeToString[m.Rcode]
@@ -151,7 +151,7 @@ func summary(m *dns.Msg) string {
 	return strings.Join(answers, ", ")
 }
 
-// reuseAddress binds as dnsmasq does.
+// reuseAddress sets SO_REUSEADDR on a socket, as dnsmasq does.
 var reuseAddress = net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) (err error) {
 	controlErr := c.Control(func(fd uintptr) {
 		err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)

@@ -11,7 +11,7 @@ import (
 // Parameters of the cluster's zones. Times are in seconds.
 const (
 	TTL            = 5 // short, because tasks move
-	negativeTTL    = 1 // shorter still, because clients often query a name just before its task starts
+	negativeTTL    = 1 // shorter than TTL, because clients often query a name just before its task starts
 	RefreshSeconds = 60
 	Hostmaster     = "root." + Zone
 )
@@ -47,7 +47,8 @@ func (e Entry) Answer(q *dns.Msg, zone string) *dns.Msg {
 	}
 	if len(m.Answer) == 0 {
 		m.Ns = []dns.RR{soa(zone)}
-		// Return NXDOMAIN only if no name below this one exists either, because it denies them all (RFC 8020).
+		// Return NXDOMAIN only if the name has no subdomains either, because NXDOMAIN denies the whole subtree (RFC
+		// 8020).
 		if !e.Exists {
 			m.Rcode = dns.RcodeNameError
 		}
@@ -55,7 +56,8 @@ func (e Entry) Answer(q *dns.Msg, zone string) *dns.Msg {
 	return m
 }
 
-// addressRecords returns a host's A or AAAA records, or both, under the name as the client wrote it.
+// addressRecords returns a host's A records, AAAA records, or both. The records use the name exactly as the client
+// spelled it.
 func addressRecords(addresses []netip.Addr, name string, kind uint16) (out []dns.RR) {
 	for _, a := range addresses {
 		switch {

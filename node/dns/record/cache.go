@@ -15,7 +15,7 @@ const (
 	MaxCachedNames    = 4096
 	maxQueuedFetches  = 256
 	concurrentFetches = 8
-	retryAfter        = time.Second // minimum time between fetches of a cached name while they fail
+	retryAfter        = time.Second // minimum interval between retries after fetching a cached name has failed
 )
 
 var errTooManyFetches = errors.New("too many names are being resolved")
@@ -38,7 +38,7 @@ type cachedName struct {
 	built   time.Time // when the source built the entry's records
 	expires time.Time
 	used    time.Time
-	failing bool     // the last fetch failed, so queries do not wait for the next one
+	failing bool     // the last fetch failed, so queries use the cached entry without waiting
 	pending *Refresh // nil unless a fetch is queued or running
 }
 
@@ -82,7 +82,8 @@ func (r *Cache) Lookup(ctx context.Context, name string) (Entry, error) {
 	return e, nil
 }
 
-// SourceRecovered makes queries wait again for the names whose last fetch failed.
+// SourceRecovered clears the record of failed fetches, so that queries wait for fresh entries again instead of using
+// stale entries.
 func (r *Cache) SourceRecovered() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -94,8 +95,8 @@ func (r *Cache) SourceRecovered() {
 }
 
 // requestFetch queues a fetch for a name if its cache entry is missing or has expired. It returns the cache entry, the
-// fetch that the query should wait for, or nil, and the deadline for that wait. The deadline is zero if there is no
-// cached entry to fall back on.
+// fetch to wait for (if any), and a deadline for waiting. The deadline is zero, meaning none, if there is no older
+// entry to serve instead.
 func (r *Cache) requestFetch(name string) (*cachedName, *Refresh, time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -130,8 +131,8 @@ func (r *Cache) requestFetch(name string) (*cachedName, *Refresh, time.Time) {
 	return c, c.pending, c.pending.Deadline(now.Sub(c.built))
 }
 
-// evict removes a quarter of the names if the cache is full: first those that do not exist, then the least recently
-// used. The caller must hold the lock.
+// evict removes a quarter of the entries if the cache is full. It removes negative entries first, and then the least
+// recently used entries. The caller must hold the lock.
 func (r *Cache) evict() {
 	if len(r.names) < MaxCachedNames {
 		return

@@ -17,15 +17,16 @@ type Entry struct {
 	Targets   map[string][]netip.Addr `json:"targets,omitempty"` // addresses of the hosts in SRV and NS records
 	Pointer   string                  `json:"pointer,omitempty"` // the name in a PTR record
 
-	// Locations lists, for the name and for each target, the data from which Localize chooses the addresses for clients
-	// in the cluster network. It omits the hosts whose addresses are the same for all clients. It is nil if the entry
-	// comes from a voter of a release that has no cluster network.
+	// Locations describes where the name's host and each SRV target run. Localize uses this to choose addresses for
+	// clients in the cluster network. Hosts with the same addresses for all clients are omitted. Locations is nil if
+	// the entry comes from a release that predates the cluster network.
 	Locations map[string][]Location `json:"locations,omitzero"`
 
 	Age        time.Duration `json:"age_ns"`               // age of the records from which the entry was taken
 	ValidFor   time.Duration `json:"valid_for_ns"`         // how long the client may cache the entry
 	Leaderless bool          `json:"leaderless,omitempty"` // there is no leader, so the records may be stale
-	// Unconfirmed means that the name does not exist, but may belong to a task that a new leader does not know yet.
+	// Unconfirmed means that the name was not found, but may belong to a task that a newly elected leader has not
+	// learned about yet.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
@@ -47,7 +48,7 @@ type Location struct {
 	Node netmap.NodeID `json:"node,omitempty"`
 	// Address is the address of Node's machine. If Node is empty, it is an address that all clients get.
 	Address netip.Addr `json:"address,omitzero"`
-	// Container is the task's address behind Node's bridge. It is not set if host ports are mapped to the task.
+	// Container is the task's address on the node's bridge network. It is unset if the task uses mapped host ports.
 	Container netip.Addr `json:"container,omitzero"`
 	API       uint16     `json:"api,omitempty"` // port of the cluster's API; 0 for a task
 }

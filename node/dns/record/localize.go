@@ -8,8 +8,9 @@ import (
 	"muster/node/network/netmap"
 )
 
-// Localize returns the entry of a canonical name with the addresses that are reachable from the node that holds m,
-// which must be in the cluster network. api is the address on which that node serves the cluster's API.
+// Localize returns a copy of the entry with addresses that the local node can reach. name must be canonical. m is the
+// local node's network map, and the node must be in the cluster network. api is the address on which the local node
+// serves the cluster's API.
 func (e Entry) Localize(name string, m *netmap.Map, api netip.AddrPort) Entry {
 	e.Targets = maps.Clone(e.Targets)
 	for host, locations := range e.Locations {
@@ -40,7 +41,7 @@ func reachableAddresses(locations []Location, m *netmap.Map, api netip.AddrPort)
 	return Distinct(out)
 }
 
-// TaskAddress returns the address at which the node that holds m reaches the task.
+// TaskAddress returns the address at which the local node can reach the task. m is the local node's network map.
 func (l Location) TaskAddress(m *netmap.Map) netip.Addr {
 	n := m.Nodes[l.Node]
 	switch {
@@ -54,15 +55,15 @@ func (l Location) TaskAddress(m *netmap.Map) netip.Addr {
 	return n.Address()
 }
 
-// hasAddress reports whether ip is in one of a node's blocks. A container that was started before its node joined the
-// cluster network has an address outside them.
+// hasAddress reports whether ip is in one of the address blocks assigned to a node. This is false for a container that
+// was started before its node joined the cluster network.
 func hasAddress(n *netmap.Node, ip netip.Addr) bool {
 	return slices.ContainsFunc(n.Blocks, func(block netip.Prefix) bool { return block.Contains(ip) })
 }
 
-// apiAddress returns an address at which the node that holds m reaches the cluster's API, or the zero address. The
-// tunnel does not carry API requests. Every node serves the whole API, however, so the local node can stand in for one
-// that has a private address at another site.
+// apiAddress returns an address at which the local node can reach the cluster's API, or the zero address. An API server
+// with a private address at another site is unreachable, because the tunnel does not carry API requests. In that case
+// the local node's own address is returned, since every node serves the whole API.
 func (l Location) apiAddress(m *netmap.Map, local netip.AddrPort) netip.Addr {
 	switch {
 	case m.Nodes[l.Node] == nil || m.SameSite(l.Node) || IsPublic(l.Address):

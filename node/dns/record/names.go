@@ -59,11 +59,12 @@ func IsValidName(name string) bool {
 	return len(name) <= maxName
 }
 
-// MinUniquePrefix is the minimum number of characters of a name's last label that UniqueName keeps.
+// MinUniquePrefix is the minimum length to which UniqueName truncates the last label of a task's name.
 const MinUniquePrefix = MaxLabel - len("-jhy6r-") - MaxLabel/2
 
-// UniqueName returns a name that identifies one task among those with the same name: web-jhy6r-s12 for a task named web
-// on the agent whose ID ends in S12. If necessary, it shortens the name's last label so that the suffix fits.
+// UniqueName returns a DNS name that distinguishes a task from other tasks with the same name. For example, a task
+// named "web" on an agent whose ID ends in S12 may be called web-jhy6r-s12. If necessary, the last label is truncated
+// so that the suffix fits.
 func UniqueName(name, taskID, agentID string) string {
 	agent := Label(agentID[strings.LastIndexByte(agentID, '-')+1:])
 	suffix := "-" + Hash(taskID) + "-" + agent[:min(len(agent), MaxLabel/2)]
@@ -73,14 +74,13 @@ func UniqueName(name, taskID, agentID string) string {
 
 var zbase32 = base32.NewEncoding("ybndrfg8ejkmcpqxot1uwisza345h769").WithPadding(base32.NoPadding)
 
-// Hash returns the five characters that identify a task in its unique name.
+// Hash returns the five-character hash that UniqueName appends to a task's name.
 func Hash(taskID string) string {
 	sum := sha1.Sum([]byte(taskID)) //nolint:gosec // as above
 	return zbase32.EncodeToString(sum[:])[:5]
 }
 
-// Canonical returns the form of a queried name under which it is stored. As in Mesos-DNS, "*" labels are ignored unless
-// they come first.
+// Canonical normalizes a queried name for lookup. As in Mesos-DNS, a "*" label is dropped unless it is the first label.
 func Canonical(name string) string {
 	name = strings.ToLower(strings.TrimSuffix(name, ".")) + "."
 	for strings.Contains(name, ".*.") {

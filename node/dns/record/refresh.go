@@ -9,10 +9,11 @@ const (
 	// RefreshTimeout is the timeout for one attempt to get new records.
 	RefreshTimeout = 10 * time.Second
 
-	// WarmWait and ColdWait limit how long queries wait for a refresh, counted from the start of the refresh. WarmWait
-	// applies on a node that was queried within WarmFor, which still has the leader's view and refreshes within
-	// milliseconds. ColdWait applies on other nodes, which must fetch the view first and whose records may be hours
-	// old.
+	// WarmWait and ColdWait limit how long queries wait for a refresh, measured from the start of the refresh.
+	//
+	// WarmWait applies if the node was queried within the last WarmFor. Such a node still has the cluster view and can
+	// refresh within milliseconds. Otherwise ColdWait applies, because the node must fetch the view first and its
+	// records may be hours old.
 	WarmWait = 100 * time.Millisecond
 	ColdWait = time.Second
 	WarmFor  = 30 * time.Second
@@ -47,7 +48,7 @@ func (r *Refresh) Wait(ctx context.Context, deadline time.Time) {
 	}
 }
 
-// Deadline returns the time until which a query waits for the refresh, if it can fall back on data of the given age.
+// Deadline returns the time at which a query should stop waiting for the refresh and use cached data of the given age.
 func (r *Refresh) Deadline(age time.Duration) time.Time {
 	if age < WarmFor {
 		return r.began.Add(WarmWait)

@@ -15,17 +15,19 @@ import (
 	"golang.org/x/crypto/acme"
 )
 
-// orderTimeout limits one order. The leader assigns the host to no other node for at least this long.
+// orderTimeout is the timeout for one ACME certificate order. During this time, the leader does not let another node
+// order a certificate for the same host.
 const orderTimeout = 2 * time.Minute
 
 // ACME configures orders from an ACME CA.
 type ACME struct {
 	Directory string // the CA's directory URL; empty disables orders
 	Email     string // the account's contact address; optional
-	CAFile    string // PEM file that verifies the directory's server [the system's roots]
+	CAFile    string // PEM file with the CAs that verify the ACME server's TLS certificate [the system's roots]
 }
 
-// order obtains a certificate for a host and returns it in PEM form. The proxies respond to the challenge.
+// order obtains a certificate for a host from the ACME CA and returns it in PEM form. The ingress proxies answer the
+// CA's HTTP-01 challenge.
 func (a ACME) order(ctx context.Context, accountKey []byte, host string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
@@ -77,7 +79,7 @@ func (a ACME) newClient(accountKey []byte) (*acme.Client, error) {
 	}, nil
 }
 
-// authorize completes an authorization by its HTTP-01 challenge.
+// authorize proves control of a host name to the ACME CA by completing an HTTP-01 challenge.
 func authorize(ctx context.Context, c *acme.Client, url string) error {
 	z, err := c.GetAuthorization(ctx, url)
 	if err != nil || z.Status == acme.StatusValid {

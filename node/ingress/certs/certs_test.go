@@ -79,14 +79,14 @@ func (l *leader) sync(peer string, r Request) Response {
 	return response
 }
 
-// served returns the certificate that a node without files serves for a host.
+// served returns the certificate that an ingress node serves for a host if the node has no certificate files.
 func (l *leader) served(peer, host string) *Certificate {
 	return l.sync(peer, Request{}).Bundle.parse().Select(host, route.AutoCertificate)
 }
 
 func TestClusterCertificatesAreSharedAndRenewed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(1000 * day) // virtual time starts before the CA is valid
+		time.Sleep(1000 * day) // advance the virtual clock into the CA's validity period
 		l := newLeader(t, map[string]route.CertificateSource{"*.a.test": "auto", "b.test": "file"})
 		verified := func() *x509.Certificate {
 			t.Helper()
@@ -101,7 +101,8 @@ func TestClusterCertificatesAreSharedAndRenewed(t *testing.T) {
 		if !l.served("b", "x.a.test").Leaf.Equal(first) || l.served("b", "b.test") != nil {
 			t.Error("the second node must get the same certificate, and none for b.test")
 		}
-		if r := l.sync("b", Request{Have: l.sync("b", Request{}).Digest}); r.Bundle != nil || l.writes != 2 { // one for each node
+		// Expect two writes in total, one for each node.
+		if r := l.sync("b", Request{Have: l.sync("b", Request{}).Digest}); r.Bundle != nil || l.writes != 2 {
 			t.Errorf("without changes: %d writes, bundle sent: %t", l.writes, r.Bundle != nil)
 		}
 		time.Sleep(61 * day)

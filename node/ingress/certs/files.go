@@ -12,8 +12,8 @@ import (
 // MaxFileBytes limits the total size of one node's certificate files, which is enough for about 100 certificates.
 const MaxFileBytes = 512 << 10
 
-// readFiles reads each NAME.crt in dir with its NAME.key, and returns them in PEM form by NAME. If a pair cannot be
-// read, its previous content stays in use, because the two files are not replaced atomically.
+// readFiles reads each pair of NAME.crt and NAME.key in dir, and returns their PEM data keyed by NAME. If a pair is
+// invalid, its previous content is kept. The operator may be halfway through replacing the two files.
 func readFiles(dir string, previous map[string]string) (files map[string]string, problems []error) {
 	if dir == "" {
 		return nil, nil

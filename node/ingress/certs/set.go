@@ -21,23 +21,24 @@ import (
 	"muster/node/network/netmap/route"
 )
 
-// File is the name of the file that holds a node's Bundle.
+// File is the name of the file in which an ingress node stores its certificate Bundle.
 const File = "certificates.json"
 
 // Bundle holds the certificates of an ingress node.
 type Bundle struct {
-	Thumbprint string `json:"thumbprint,omitempty"` // of the ACME account key; it is not secret
-	// PEM holds each chain with its private key. The map key begins with the source and a slash.
+	Thumbprint string `json:"thumbprint,omitempty"` // thumbprint of the ACME account key; not secret
+	// PEM holds each certificate chain together with its private key. Map keys start with the certificate's source,
+	// such as "acme/".
 	PEM map[string]string `json:"pem,omitempty"`
 }
 
-// Certificate is a parsed chain with its private key.
+// Certificate is a parsed certificate chain with its private key.
 type Certificate struct {
 	tls.Certificate
 	Source route.CertificateSource
 }
 
-// Set is a parsed Bundle. It is immutable, and the zero value is empty.
+// Set is a collection of parsed certificates, indexed by host name. It is immutable, and the zero value is empty.
 type Set struct {
 	Thumbprint string
 	byName     map[string][]*Certificate // by DNS name, which may be a wildcard; most recently issued first
@@ -63,7 +64,8 @@ func readBundle(dir string) (b Bundle, err error) {
 	return b, nil
 }
 
-// parse leaves out entries that cannot be parsed. Their hosts are then reported as having no certificate.
+// parse converts a Bundle to a Set. It skips entries that cannot be parsed, and their hosts are later reported as
+// having no certificate.
 func (b Bundle) parse() *Set {
 	s := &Set{Thumbprint: b.Thumbprint, byName: map[string][]*Certificate{}}
 	for key, text := range b.PEM {
@@ -88,8 +90,8 @@ func parsePair(text string) (tls.Certificate, error) {
 	return tls.X509KeyPair([]byte(text), []byte(text))
 }
 
-// Select returns the certificate for a host, or nil. It returns one that is outside its validity period only if no
-// allowed source has a valid one.
+// Select returns the certificate for a host, or nil if there is none. It prefers currently valid certificates. An
+// expired or not yet valid certificate is returned only as a last resort.
 func (s *Set) Select(host string, source route.CertificateSource) *Certificate {
 	sources := []route.CertificateSource{source}
 	if source == route.AutoCertificate || source == "" {

@@ -17,21 +17,21 @@ import (
 	"muster/offers/registry"
 )
 
-// StoreName is the registry store that holds the certificates.
+// StoreName is the name under which the ingress certificates are kept in the replicated state.
 const StoreName = "ingress"
 
 // Keys of the stored entries. Certificates are stored as chains with their private keys, in PEM form.
 const (
 	accountKey   = "account"   // the ACME account key, in SEC 1 form
-	holderKeys   = "holder/"   // then a node that has had access to the keys
-	authorityKey = "authority" // the certificate of the cluster's CA when the account key was created
-	fileKeys     = "file/"     // then the uploading node, a slash and the file's name
-	acmeKeys     = "acme/"     // then a digest of the directory URL and the account key, a slash and the host
-	clusterKeys  = "cluster/"  // then the host
+	holderKeys   = "holder/"   // prefix, followed by the ID of a node that has had access to the private keys
+	authorityKey = "authority" // the cluster's CA certificate at the time when the account key was created
+	fileKeys     = "file/"     // prefix, followed by the uploading node, a slash and the file name
+	acmeKeys     = "acme/"     // prefix, followed by a digest of the directory URL and account key, "/" and the host
+	clusterKeys  = "cluster/"  // prefix, followed by the host name
 )
 
 const (
-	maxIssuedPerSync = 100 // limits the size of one write; the next request continues
+	maxIssuedPerSync = 100 // maximum certificates issued per request, to limit the size of a Raft write
 	maxOrderInterval = time.Hour
 )
 
@@ -39,9 +39,9 @@ const (
 type Request struct {
 	Have      string            `json:"have,omitempty"`      // Response.Digest of the node's current bundle
 	Files     map[string]string `json:"files,omitempty"`     // all of the operator's certificates on the node, by name
-	Directory string            `json:"directory,omitempty"` // the node's ACME CA
+	Directory string            `json:"directory,omitempty"` // directory URL of the node's ACME CA
 	CanOrder  bool              `json:"can_order,omitempty"` // the node is ready to order a certificate
-	Ordered   map[string]string `json:"ordered,omitempty"`   // new certificates from Directory, by host
+	Ordered   map[string]string `json:"ordered,omitempty"`   // new certificates from the ACME CA, by host name
 }
 
 // Response is the leader's response to a Request.
@@ -56,11 +56,11 @@ type Response struct {
 // Member is the ingress node that has sent a Request.
 type Member struct {
 	Peer    string
-	Trusted bool                   // whether it may upload and receive file and ACME certificates
-	MayUse  func(host string) bool // whether it may have the cluster CA's certificate for a host
+	Trusted bool                   // whether the node may upload and receive file and ACME certificates
+	MayUse  func(host string) bool // reports whether the node may get a certificate for host from the cluster's CA
 }
 
-// Cluster is the leader's current state.
+// Cluster is the cluster state that the certificate store needs to handle a request.
 type Cluster struct {
 	Entries   map[string][]byte                  // the content of the store; Sync modifies it
 	Hosts     map[string]route.CertificateSource // all exposed hosts
@@ -72,11 +72,12 @@ type Cluster struct {
 type Store struct {
 	read    func() (Cluster, error)
 	propose func(context.Context, *registry.Op) error
-	turn    chan struct{}        // held by the request that is being handled
-	orders  map[string]orderPace // by entry key; not stored, so a new leader retries immediately
+	turn    chan struct{}        // semaphore that serializes requests
+	orders  map[string]orderPace // retry state by entry key; in memory only, so a new leader retries immediately
 }
 
-// orderPace spaces out the orders for one certificate, whether they are still running or have failed.
+// orderPace is the backoff state for ACME orders of one certificate. It delays a new order while an earlier order is
+// running or has recently failed.
 type orderPace struct {
 	next     time.Time
 	interval time.Duration
@@ -87,7 +88,8 @@ func NewStore(read func() (Cluster, error), propose func(context.Context, *regis
 	return &Store{read: read, propose: propose, turn: make(chan struct{}, 1), orders: map[string]orderPace{}}
 }
 
-// Sync stores a node's new certificates, issues those of the cluster's CA that are due, and returns the node's bundle.
+// Sync handles a request from an ingress node. It stores the certificates that the node has sent, issues any
+// certificates that are due from the cluster's CA, and returns the certificates that the node should serve.
 func (s *Store) Sync(ctx context.Context, from Member, r Request) (Response, error) {
 	select {
 	case s.turn <- struct{}{}:
@@ -145,8 +147,9 @@ func bundleFor(m Member, entries map[string][]byte) (b Bundle, err error) {
 	return b, err
 }
 
-// assignOrder returns a host that needs a certificate from an ACME CA and that no node has tried recently, or "". The
-// intervals stay below the limit of Let's Encrypt, which is five failed validations per host and hour.
+// assignOrder picks a host for which the requesting node should order an ACME certificate, or returns "". It skips
+// hosts with a recent order. The retry intervals respect the Let's Encrypt limit of five failed validations per host
+// per hour.
 func (s *Store) assignOrder(c Cluster, directory string, now time.Time) string {
 	var files []*x509.Certificate
 	for key, value := range c.Entries {
@@ -173,8 +176,8 @@ func (s *Store) assignOrder(c Cluster, directory string, now time.Time) string {
 	return ""
 }
 
-// acmeKey changes with the directory and the account key, so that a change of either causes new orders. The earlier
-// certificates stay in use until those orders have succeeded.
+// acmeKey returns the store key of a host's ACME certificate. The key depends on the directory URL and the account key,
+// so changing either triggers new orders. The old certificates stay in use until the new orders succeed.
 func (c Cluster) acmeKey(directory, host string) string {
 	digest := sha256.Sum256(append([]byte(directory), c.Entries[accountKey]...))
 	return fmt.Sprintf("%s%x/%s", acmeKeys, digest[:4], host)
@@ -190,14 +193,15 @@ func leafOf(entry []byte) *x509.Certificate {
 	return nil
 }
 
-// update collects the writes that one request causes, and applies them to Entries.
+// update collects the writes to the certificate store that result from one request. It also applies them to the
+// in-memory copy in Entries.
 type update struct {
 	Cluster
 	now    time.Time
 	writes []*registry.Entry
 }
 
-// set writes an entry if it differs. A nil value deletes it.
+// set writes an entry unless it already has the given value. A nil value deletes the entry.
 func (u *update) set(key string, value []byte) {
 	if slices.Equal(u.Entries[key], value) {
 		return
@@ -230,9 +234,12 @@ func (u *update) apply(from Member, r Request) error {
 	return u.issue()
 }
 
-// updateAccountKey creates the ACME account key, also without ACME, so that all proxies have its thumbprint before the
-// first order. The proxies respond to every challenge for that key. It is therefore replaced when a node that may have
-// it stops being an ingress node, and when the cluster's CA is rotated.
+// updateAccountKey creates or replaces the ACME account key. The key is created even if ACME is not configured, so that
+// all proxies know its thumbprint before the first order.
+//
+// The proxies answer every challenge for this key, so anyone who holds the key can obtain certificates. The key is
+// therefore replaced when a node that had access to it stops being an ingress node, and when the cluster's CA is
+// rotated.
 func (u *update) updateAccountKey() error {
 	replace := !slices.Equal(u.Entries[authorityKey], u.Authority.PEM())
 	for key := range u.Entries {
@@ -257,8 +264,8 @@ func (u *update) updateAccountKey() error {
 	return nil
 }
 
-// obsolete reports whether an entry should be deleted. An ACME certificate stays until it expires, because CAs limit
-// how often they issue one for a host.
+// obsolete reports whether a stored certificate should be deleted. An unused ACME certificate is kept until it expires,
+// because CAs limit how often they issue certificates for a host.
 func (u *update) obsolete(key, peer string, files map[string]string) bool {
 	if rest, ok := strings.CutPrefix(key, fileKeys); ok {
 		owner, name, _ := strings.Cut(rest, "/")
@@ -278,7 +285,8 @@ func usesClusterCA(s route.CertificateSource) bool {
 	return s == route.AutoCertificate || s == route.ClusterCertificate
 }
 
-// issue creates the cluster CA's certificates that are missing, due for renewal, or signed by an earlier CA.
+// issue has the cluster's CA sign certificates for the exposed hosts. It signs a certificate if the current one is
+// missing, due for renewal, or from a previous CA.
 func (u *update) issue() error {
 	issued := 0
 	for _, host := range slices.Sorted(maps.Keys(u.Hosts)) {

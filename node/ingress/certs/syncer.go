@@ -20,10 +20,11 @@ import (
 
 const (
 	syncInterval = 30 * time.Second
-	// After a change of the hosts, a new certificate or a failure, the interval starts at minSyncInterval and doubles.
+	// The interval between syncs with the leader drops to minSyncInterval when the hosts change, a certificate is added
+	// or a sync fails. It then doubles after each sync.
 	minSyncInterval = 250 * time.Millisecond
 	syncTimeout     = 30 * time.Second
-	localFileKeys   = fileKeys + "local/" // this node's own files in its Bundle
+	localFileKeys   = fileKeys + "local/" // key prefix in a Bundle for this node's own certificate files
 )
 
 // Config configures a Syncer.
@@ -44,16 +45,17 @@ type HostStatus struct {
 	Expires time.Time               `json:"expires,omitzero"`
 }
 
-// Syncer keeps one node's certificates up to date. Without a leader, the node keeps those that it has.
+// Syncer keeps an ingress node's certificates up to date. While there is no leader, the node keeps serving its existing
+// certificates.
 type Syncer struct {
 	cfg Config
 	log *slog.Logger
 
 	// Owned by Run.
 	hosts       map[string]route.CertificateSource
-	request     Request // for the next call; Files and Ordered persist between calls
-	shared      Bundle  // as last received from the leader
-	written     Bundle  // the content of File
+	request     Request // the next request to the leader; Files and Ordered are kept between requests
+	shared      Bundle  // the certificates last received from the leader
+	written     Bundle  // the certificates last written to disk
 	set         *Set    // written, parsed
 	restricted  bool
 	ordering    bool
@@ -83,7 +85,7 @@ type orderResult struct {
 	err        error
 }
 
-// Run works until ctx is done.
+// Run synchronizes the certificates with the leader until ctx is done.
 func (s *Syncer) Run(ctx context.Context) {
 	s.restore()
 	var orders sync.WaitGroup
@@ -122,7 +124,7 @@ func (s *Syncer) Run(ctx context.Context) {
 	}
 }
 
-// restore continues with the certificates that the previous daemon has written.
+// restore loads the certificates that were saved on disk before the daemon restarted.
 func (s *Syncer) restore() {
 	b, err := readBundle(s.cfg.Dir)
 	if err != nil {
@@ -146,7 +148,7 @@ func hostsOf(m *netmap.Map) map[string]route.CertificateSource {
 	return hosts
 }
 
-// AddHosts adds the hosts of some routes that are served over HTTPS.
+// AddHosts adds the host name of each route that is served over HTTPS to the given map.
 func AddHosts(hosts map[string]route.CertificateSource, routes []route.Route) {
 	for _, r := range routes {
 		if r.Host != "" && r.Certificate != route.NoCertificate {
@@ -163,7 +165,7 @@ func (s *Syncer) finishOrder(r orderResult) {
 	}
 }
 
-// sync exchanges certificates with the leader, and updates File and the status.
+// sync exchanges certificates with the leader, writes the result to disk, and updates the status.
 func (s *Syncer) sync(ctx context.Context) Response {
 	var problems []error
 	s.request.Files, problems = readFiles(s.cfg.FileDir, s.request.Files)
@@ -189,7 +191,8 @@ func (s *Syncer) sync(ctx context.Context) Response {
 	return response
 }
 
-// write saves the shared certificates and this node's own files, which it also uses without a leader.
+// write saves the certificates for the proxy to load. It includes this node's own certificate files directly, so that
+// they are served even without a leader.
 func (s *Syncer) write() error {
 	b := Bundle{s.shared.Thumbprint, map[string]string{}}
 	maps.Copy(b.PEM, s.shared.PEM)
@@ -236,7 +239,7 @@ func (s *Syncer) updateStatus(errs []error) {
 	s.status, s.problems = status, problems
 }
 
-// hostProblem returns the problem with a host's certificate c, or nil.
+// hostProblem returns an error that describes what is wrong with a host's certificate, or nil if nothing is.
 func (s *Syncer) hostProblem(host string, c *Certificate) error {
 	source, now := s.hosts[host], time.Now()
 	settled := c != nil && c.Source != route.ClusterCertificate && !renewalDue(c.Leaf, now)
@@ -250,7 +253,8 @@ func (s *Syncer) hostProblem(host string, c *Certificate) error {
 	case c == nil:
 		return fmt.Errorf("%s has no certificate yet", host)
 	}
-	// With the source auto, an expired file is replaced by a certificate that clients may not trust.
+	// Report an expired certificate file. With the source "auto", the proxy silently falls back to another certificate,
+	// which clients may not trust.
 	if file := s.set.Select(host, route.FileCertificate); file != nil && source == route.AutoCertificate &&
 		c.Source == route.ClusterCertificate {
 		c = file

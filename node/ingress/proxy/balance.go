@@ -8,16 +8,17 @@ import (
 )
 
 const (
-	dialTimeout = 4 * time.Second // allows two lost SYN packets
-	// retryWindow is how long a request waits if no ready backend accepts connections. A task without a health check
-	// is ready before it listens.
+	dialTimeout = 4 * time.Second // long enough for two SYN retransmissions
+	// retryWindow is how long a request keeps retrying if no backend accepts connections. Retrying helps because a task
+	// without a health check counts as ready before it has started listening.
 	retryWindow   = 5 * time.Second
 	retryInterval = 100 * time.Millisecond
-	// How long a backend is avoided after it has refused a connection, and after any slower kind of dial failure.
+	// How long a backend is avoided after a failed dial. The first duration applies to a refused connection, and the
+	// second to slower failures such as timeouts.
 	avoidAfterRefusal = time.Second
 	avoidAfterTimeout = 30 * time.Second
-	// maxResends limits how many more backends get a request that may have reached one. The request itself may be the
-	// reason why they fail.
+	// maxResends limits how often a request is resent to another backend after a backend may have received it. The
+	// limit keeps a request that crashes its server from crashing all backends.
 	maxResends = 2
 )
 
@@ -36,8 +37,8 @@ func dial(ctx context.Context, d *net.Dialer, address string) (net.Conn, error) 
 	return c, nil
 }
 
-// tryBackends calls attempt with the backends of a route until one succeeds. It continues after a failure only if
-// attempt reports that this is safe. Each attempt uses the latest map.
+// tryBackends calls attempt with one backend of the route after another, until an attempt succeeds. It stops early if a
+// failed attempt is not safe to retry. Each attempt picks a backend from the latest network map.
 func (p *Proxy) tryBackends(ctx context.Context, key poolKey, attempt func(*backend) (retry bool, err error)) error {
 	var tried []*backend
 	deadline, resends, lastErr := time.Now().Add(retryWindow), 0, errNoBackend

@@ -13,7 +13,7 @@ import (
 	"muster/node/network/netmap"
 )
 
-// watchedFiles reports on the map and the certificates.
+// watchedFiles tracks errors from loading the network map and certificate files.
 type watchedFiles struct {
 	changed chan struct{} // capacity 1
 
@@ -42,8 +42,8 @@ func (w *watchedFiles) problems() (out []string) {
 	return out
 }
 
-// watchFiles loads the map and the certificates, and reloads them in the background. A file that cannot be read leaves
-// its previous content in use.
+// watchFiles loads the network map and the certificates, and reloads them in the background when they change. If a file
+// cannot be read, the proxy keeps using the previous content.
 func (p *Proxy) watchFiles(ctx context.Context) (*watchedFiles, error) {
 	w := &watchedFiles{changed: make(chan struct{}, 1), errors: map[string]error{}}
 	loadMap := func() error {
@@ -63,7 +63,8 @@ func (p *Proxy) watchFiles(ctx context.Context) (*watchedFiles, error) {
 	if err := p.watchFile(ctx, w, p.cfg.MapDir, netmap.File, loadMap); err != nil {
 		return nil, err
 	}
-	if problems := w.problems(); len(problems) > 0 { // do not replace a process that still has its routes
+	// Fail to start after a load error, so that this process does not replace a running proxy that has valid routes.
+	if problems := w.problems(); len(problems) > 0 {
 		return nil, errors.New(problems[0])
 	}
 	return w, p.watchFile(ctx, w, p.cfg.Dir, certs.File, loadCertificates)

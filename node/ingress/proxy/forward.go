@@ -50,7 +50,7 @@ func newTransport(h2c bool) *http.Transport {
 // forward sends a request to a backend of its route and copies the response.
 func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, route *pool) {
 	if r.ProtoMajor == 1 && r.ContentLength != 0 {
-		// Otherwise the server discards the rest of the request body when the response begins.
+		// Enable full duplex. Otherwise net/http discards the unread request body when the response begins.
 		_ = http.NewResponseController(w).EnableFullDuplex() // always supported for HTTP/1
 	}
 	(&httputil.ReverseProxy{
@@ -60,7 +60,8 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, route *pool) {
 	}).ServeHTTP(w, r)
 }
 
-// rewrite replaces the forwarding headers, because a client can send any value in them.
+// rewrite prepares a request for the backend. It overwrites the X-Forwarded-* and similar headers, because clients can
+// forge them.
 func rewrite(r *httputil.ProxyRequest) {
 	h := r.Out.Header
 	for name := range h {
@@ -77,7 +78,8 @@ func rewrite(r *httputil.ProxyRequest) {
 	} else {
 		h["X-Forwarded-Port"] = []string{"80"}
 	}
-	// After an upgrade to HTTP/2, the client could request any path without being routed.
+	// Do not pass on an upgrade to HTTP/2. On the upgraded connection, the client could bypass routing and request any
+	// path.
 	if strings.Contains(strings.ToLower(h.Get("Upgrade")), "h2c") {
 		h.Del("Upgrade")
 		h.Del("Connection")
@@ -130,8 +132,9 @@ type routeTransport struct {
 	route *pool
 }
 
-// RoundTrip retries any request after a failure to connect. After other failures, the backend may have processed the
-// request, so only one with a safe method and no body is sent again.
+// RoundTrip sends a request to a backend, and retries on other backends if that is safe. Any request is retried after a
+// failure to connect. After other failures the backend may have processed the request, so it is retried only if it has
+// a safe method and no body.
 func (t routeTransport) RoundTrip(r *http.Request) (response *http.Response, err error) {
 	transport := t.proxy.http1
 	if t.route.H2C && r.Header.Get("Upgrade") == "" {
@@ -156,8 +159,8 @@ func (t routeTransport) RoundTrip(r *http.Request) (response *http.Response, err
 	return response, err
 }
 
-// requestBody wraps a client's request body for one attempt. The transport closes the body when an attempt fails, but
-// the next attempt can use it if nothing was read.
+// requestBody wraps a client's request body for one attempt to reach a backend. The HTTP transport closes the body when
+// an attempt fails. The wrapper keeps an unread body open for the next attempt.
 type requestBody struct {
 	from     io.ReadCloser
 	state    atomic.Int32
@@ -185,7 +188,8 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Close closes the client's body only if this attempt has used it. That interrupts a pending Read.
+// Close closes the client's body, which interrupts a pending Read. If this attempt has not read from the body, it stays
+// open for the next attempt.
 func (b *requestBody) Close() error {
 	if b.abandon() {
 		return nil

@@ -18,7 +18,7 @@ const challengePath = "/.well-known/acme-challenge/"
 
 // ServeHTTP routes a request by its host and path.
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	p.open.Add(1) // the server stops tracking a connection that is upgraded to a WebSocket
+	p.open.Add(1) // count the request here, because http.Server does not track WebSocket connections
 	defer p.open.Add(-1)
 	if p.draining.Load() && r.Header.Get("Upgrade") == "" {
 		w.Header().Set("Connection", "close") // in HTTP/2, this sends GOAWAY
@@ -33,7 +33,8 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case pool == nil, r.TLS != nil && pool.Certificate == route.NoCertificate:
 		errorPage(w, http.StatusNotFound, "No service is exposed at this host and path.")
 	case t.match(host, path.Clean("/"+r.URL.Path)) != pool:
-		// Backends differ in how they treat "..", so such a path could reach a part of one that is not exposed.
+		// Reject the ambiguous path. Backends differ in how they resolve "..", so the request could reach a path that
+		// is not exposed.
 		errorPage(w, http.StatusBadRequest, `The path is ambiguous, because it contains "..", "." or "//".`)
 	case r.TLS == nil && pool.RedirectHTTP:
 		if p.cfg.HTTPSPort != 443 {
@@ -51,9 +52,9 @@ func hostName(host string) string {
 	return strings.TrimSuffix(strings.ToLower(host), ".")
 }
 
-// serveChallenge responds to an ACME challenge, and reports whether the request was one. The response depends only on
-// the token and the cluster's account key, so every ingress node can give it without knowing about the order. That
-// includes a node whose map does not have the host yet.
+// serveChallenge answers an ACME HTTP-01 challenge, and reports whether the request was a challenge. The answer depends
+// only on the token and the cluster's account key. Any ingress node can therefore answer, even if it does not know
+// about the order or the host yet.
 func (p *Proxy) serveChallenge(w http.ResponseWriter, r *http.Request, pools []*pool) bool {
 	token, ok := strings.CutPrefix(r.URL.Path, challengePath)
 	if !ok || token == "" || strings.Trim(token, base64URL) != "" {
@@ -70,8 +71,8 @@ func (p *Proxy) serveChallenge(w http.ResponseWriter, r *http.Request, pools []*
 
 const base64URL = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 
-// certificate selects the certificate for a TLS handshake. If the host has none, it returns a self-signed one, so that
-// a client that skips verification gets a response.
+// certificate selects the certificate for a TLS handshake. For a host without a certificate it returns a self-signed
+// certificate, so that clients that skip verification still get a response.
 func (p *Proxy) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	host := hostName(hello.ServerName)
 	if pools := p.table.Load().hostPools(host); len(pools) > 0 {
@@ -82,7 +83,8 @@ func (p *Proxy) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error
 	return p.selfSigned()
 }
 
-// errorPage writes a response of the proxy itself. It reveals no service IDs or addresses, and repeats no input.
+// errorPage writes an error response from the proxy itself. The response contains no service IDs, addresses or client
+// input.
 func errorPage(w http.ResponseWriter, status int, reason string) {
 	http.Error(w, fmt.Sprintf("%d %s\n\n%s\n\nmuster ingress", status, http.StatusText(status), reason), status)
 }

@@ -20,11 +20,11 @@ const StatusFile = "status.json"
 // Status is the proxy's report to the daemon.
 type Status struct {
 	Ports    []uint16 `json:"ports"`              // the ports that the proxy listens on
-	Problems []string `json:"problems,omitempty"` // such as a port that is in use
+	Problems []string `json:"problems,omitempty"` // current errors, such as a port that is already in use
 }
 
-// updateListeners opens and closes listeners to match the routes, and returns the problems. Established connections
-// are not affected.
+// updateListeners opens and closes listeners to match the current routes, and returns any errors as problems to report.
+// Established connections are not affected.
 func (p *Proxy) updateListeners(ctx context.Context) (problems []string) {
 	wanted := map[uint16]bool{p.cfg.HTTPPort: true, p.cfg.HTTPSPort: true}
 	for key := range p.table.Load().pools {

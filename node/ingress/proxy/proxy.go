@@ -21,10 +21,10 @@ import (
 type Config struct {
 	MapDir    string     `json:"map_dir"` // holds the network map
 	Dir       string     `json:"dir"`     // holds the certificates and the status
-	Address   netip.Addr `json:"address"` // of all listeners
+	Address   netip.Addr `json:"address"` // IP address on which all listeners are opened
 	HTTPPort  uint16     `json:"http_port"`
 	HTTPSPort uint16     `json:"https_port"`
-	Reserved  []uint16   `json:"reserved,omitempty"` // the daemon's ports, which no route may take
+	Reserved  []uint16   `json:"reserved,omitempty"` // ports that the daemon uses, on which routes may not listen
 }
 
 const (
@@ -33,10 +33,10 @@ const (
 	maxHeaderBytes    = 64 << 10
 	listenRetry       = time.Second // interval between attempts to open a port that is in use
 
-	// idleGrace is how long a draining proxy keeps idle connections. Closing one can cross a request that the client is
-	// sending, so a busy client is instead told in a response to reconnect.
+	// idleGrace is how long a proxy that is shutting down keeps idle connections open. Closing a connection could race
+	// with a new request on it. The delay lets active clients receive a response that tells them to reconnect.
 	idleGrace = 5 * time.Second
-	// drainTimeout is how long open requests and connections may continue after a successor has taken over.
+	// drainTimeout is how long open requests and connections may continue after a new proxy process has taken over.
 	drainTimeout = time.Minute
 )
 
@@ -51,7 +51,7 @@ type Proxy struct {
 	cfg        Config
 	sockets    Sockets
 	log        *slog.Logger
-	debugLog   *log.Logger // for net/http, which reports every misbehaving client
+	debugLog   *log.Logger // receives net/http's error log, which is noisy because it reports every misbehaving client
 	failureLog rate.Sometimes
 
 	table        atomic.Pointer[table]
@@ -63,7 +63,7 @@ type Proxy struct {
 	http1, h2c *http.Transport
 	buffers    bufferPool
 
-	open     atomic.Int64 // connections and requests
+	open     atomic.Int64 // number of active connections and requests
 	draining atomic.Bool
 	running  sync.WaitGroup
 
@@ -103,7 +103,7 @@ func (p *Proxy) countConnection(_ net.Conn, state http.ConnState) {
 
 // Run serves until ctx is done, and then drains its connections.
 func (p *Proxy) Run(ctx context.Context) error {
-	// Connections and the file watches outlive ctx until the proxy has drained.
+	// Use a separate context, because open connections and file watches must keep working while the proxy drains.
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	p.server.BaseContext = func(net.Listener) context.Context { return serving }
 	defer func() {
@@ -152,7 +152,8 @@ func (p *Proxy) drain() {
 	p.closeListeners()
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
-	// Shutdown closes the idle connections. It fails only at the time limit, after which Run closes the others.
+	// Shutdown closes idle connections. It fails only when the drain times out, and Run then closes the remaining
+	// connections.
 	defer time.AfterFunc(idleGrace, func() { _ = p.server.Shutdown(ctx) }).Stop()
 	for sleep(ctx, retryInterval) { // wait first, because a connection that was just accepted is not counted yet
 		if p.open.Load() == 0 {

@@ -127,7 +127,7 @@ func (r *rig) status() string {
 
 func TestRequestsAreRetriedOnlyWhenSafe(t *testing.T) {
 	good := namedBackend(t, "good")
-	good.Node = "far" // so that it is tried last
+	good.Node = "far" // a backend at another site is tried last
 	crashing := serverBackend(t, func(_ http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		panic(http.ErrAbortHandler)
@@ -263,7 +263,7 @@ func TestPlainTCP(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	go func() { // responds only after the client has closed its direction
+	go func() { // this backend responds only after the client has half-closed the connection
 		if c, err := l.Accept(); err == nil {
 			request, _ := io.ReadAll(c)
 			fmt.Fprintf(c, "got %s", request)

@@ -23,8 +23,8 @@ import (
 	"muster/node/network/netmap"
 )
 
-// fakeSockets listens on a free loopback port in place of each requested one. Like a companion, it gives every proxy
-// the same socket for an address.
+// fakeSockets replaces each requested listen address with a free loopback port. Like the real implementation, it gives
+// successive proxies the same socket for the same address.
 type fakeSockets struct {
 	t     *testing.T
 	ready chan struct{}
@@ -58,7 +58,7 @@ func (s *fakeSockets) Ready() error {
 	return nil
 }
 
-// address returns the address that stands for a port, or "".
+// address returns the loopback address that replaces the given port, or "" if the port is not open.
 func (s *fakeSockets) address(port uint16) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,7 +76,7 @@ type rig struct {
 	stop    func() // drains the first proxy
 }
 
-// newRig starts a proxy for some services.
+// newRig starts a proxy that routes to the given services.
 func newRig(t *testing.T, services ...*netmap.Service) *rig {
 	r := &rig{t: t, dir: t.TempDir()}
 	r.sockets = &fakeSockets{t: t, ready: make(chan struct{}, 1), listeners: map[uint16]*net.TCPListener{}}
@@ -86,7 +86,7 @@ func newRig(t *testing.T, services ...*netmap.Service) *rig {
 	return r
 }
 
-// startProxy returns a function that drains the proxy and waits for it.
+// startProxy starts a proxy. The returned function shuts the proxy down gracefully and waits for it to finish.
 func (r *rig) startProxy() (stop func()) {
 	p := New(Config{
 		MapDir: r.dir, Dir: r.dir, Address: netip.IPv6Unspecified(), HTTPPort: 80, HTTPSPort: 443,
@@ -176,7 +176,7 @@ func serverBackend(t *testing.T, h http.HandlerFunc) netmap.Backend {
 	return backendAt(s.Listener.Addr())
 }
 
-// namedBackend responds with its name and the request body.
+// namedBackend starts a backend that responds with its name and the request body.
 func namedBackend(t *testing.T, name string) netmap.Backend {
 	return serverBackend(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // a short body fails the test's comparison
@@ -184,7 +184,8 @@ func namedBackend(t *testing.T, name string) netmap.Backend {
 	})
 }
 
-// refusingBackend has a port that is bound, so that nothing else takes it, but that does not listen.
+// refusingBackend returns a backend that refuses connections. Its port is bound, so that no other process can take it,
+// but is not listening.
 func refusingBackend(t *testing.T) netmap.Backend {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

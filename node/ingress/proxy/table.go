@@ -15,7 +15,7 @@ import (
 
 // table holds the routes of one version of the network map. Only its atomic fields change after newTable.
 type table struct {
-	hosts    map[string][]*pool // longest path first
+	hosts    map[string][]*pool // routes by host name, sorted with the longest path first
 	pools    map[poolKey]*pool
 	backends map[netip.AddrPort]*backend
 }
@@ -56,7 +56,8 @@ func newTable(m *netmap.Map, previous *table) *table {
 			if t.pools[p.key()] != nil {
 				continue // the scheduler rejects duplicate routes
 			}
-			p.next.Store(rand.Uint32()) // frequent map changes must not favor the first backend
+			// Start at a random backend, so that frequent table rebuilds do not favor the first backend.
+			p.next.Store(rand.Uint32())
 			t.addBackends(p, m, m.Services[name].Backends, previous)
 			if t.pools[p.key()] = p; r.Listen == 0 {
 				t.hosts[r.Host] = append(t.hosts[r.Host], p)
@@ -89,8 +90,8 @@ func (t *table) addBackends(p *pool, m *netmap.Map, backends []netmap.Backend, p
 	}
 }
 
-// targetPort returns the port of b that a route selects, or 0. During an update that renames a port, the old tasks
-// match by number.
+// targetPort returns the port of backend b that a route selects, or 0 if there is none. If no port has the route's port
+// name, it matches by number. This keeps old tasks reachable during an update that renames a port.
 func targetPort(r netmap.Route, b netmap.Backend) (port uint16) {
 	index := 0
 	for _, p := range b.Ports {
@@ -108,7 +109,8 @@ func targetPort(r netmap.Route, b netmap.Backend) (port uint16) {
 	return port
 }
 
-// hostPools returns the routes of a host. A host without routes of its own gets those of the matching wildcard.
+// hostPools returns the routes for a host name. If there is no exact match, it returns the routes of the matching
+// wildcard name.
 func (t *table) hostPools(host string) []*pool {
 	if pools := t.hosts[host]; pools != nil {
 		return pools
@@ -129,8 +131,8 @@ func (t *table) match(host, path string) *pool {
 	return nil
 }
 
-// pick returns the next backend that is not in tried, or nil. It prefers backends that have not failed recently, and
-// among those the ones at its own site.
+// pick returns the next backend that has not been tried yet, or nil. It prefers backends that have not failed recently.
+// As a second criterion, it prefers backends at the proxy's own site.
 func (p *pool) pick(tried []*backend) *backend {
 	var failed *backend
 	turn := p.next.Add(1)

@@ -35,7 +35,7 @@ func (f Framework) Received() uint64 { return sum(f.Calls) }
 // TotalEvents returns the total number of events.
 func (f Framework) TotalEvents() uint64 { return sum(f.Events) }
 
-// Operated returns the total number of operations.
+// Operated returns the total number of offer operations that the framework has requested.
 func (f Framework) Operated() uint64 { return sum(f.Operations) }
 
 func sum[K comparable](of map[K]uint64) (n uint64) {
@@ -84,7 +84,7 @@ func (t *Tally) Read() Counts {
 	return out
 }
 
-// Count updates the counters from one step of the core.
+// Count updates the counters from one input to the master and the effects that it produced.
 func (t *Tally) Count(in offers.Input, effects []offers.Effect) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -166,7 +166,7 @@ func (t *Tally) countTerminalStatus(s *mesos.TaskStatus, in offers.Input, effect
 	}
 }
 
-// message counts an input, if it is a message, and its outcome.
+// message updates the message counters for one input to the master. It ignores inputs that are not messages.
 func (t *Tally) message(in offers.Input, effects []offers.Effect) {
 	if done, ok := in.(offers.Committed); ok && done.Err == nil && done.Op.GetRemoveAgent() != nil {
 		t.counts.Replaced += uint64(count(published(effects), func(e *protocol.ViewEvent) bool { return e.GetAgentRemoved() != nil }))

@@ -14,7 +14,8 @@ var Validated = []string{
 	"framework_to_executor_messages", "executor_to_framework_messages",
 }
 
-// classify returns the entry of Validated for an input, and whether the input had its intended effect.
+// classify returns the name under which an input is counted in the valid_… and invalid_… metrics. It also reports
+// whether the input was valid, meaning that it had its intended effect.
 func (t *Tally) classify(in offers.Input, effects []offers.Effect) (name string, valid bool) {
 	switch in := in.(type) {
 	case offers.FromAgent:
@@ -67,7 +68,7 @@ func classifyCall(call *protocol.Call, effects []offers.Effect) (name string, va
 		}
 	}
 	if !answered {
-		return "", false // the call is waiting for its session
+		return "", false // not counted yet, because the call is buffered until its session is restored
 	}
 	return name, valid
 }

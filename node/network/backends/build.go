@@ -14,14 +14,14 @@ import (
 	"muster/offers/view"
 )
 
-// Input is everything that the services depend on.
+// Input holds the cluster state from which Build derives the services of the network map.
 type Input struct {
 	View        *view.View
 	Definitions []services.NetworkDefinition
 	Hosts       map[string]Host // by agent ID
 
-	// Previous holds the services of the last map. After a change of leader, the view has no tasks of an agent until
-	// that agent has re-registered. Its backends are taken from Previous in the meantime.
+	// Previous holds the services of the previous network map. After a leader failover, the view lacks an agent's tasks
+	// until the agent re-registers. Until then, the backends on that agent are copied from Previous.
 	Previous map[string]*netmap.Service
 }
 
@@ -31,8 +31,8 @@ type builder struct {
 	problems    []error
 }
 
-// Build returns the services by name, and an error for each label that it had to ignore. Only the services with a
-// literal address have a VIP yet.
+// Build returns the services, keyed by name, and an error for each invalid VIP label. It sets the VIP only for labels
+// that specify an IP address. The caller allocates the other VIPs.
 func Build(in Input) (map[string]*netmap.Service, []error) {
 	b := builder{services: map[string]*netmap.Service{}, definitions: map[string]services.NetworkDefinition{}}
 	for _, d := range in.Definitions {
@@ -70,7 +70,8 @@ func (b *builder) addTask(t *mesos.Task, framework *mesos.FrameworkInfo, host Ho
 		return
 	}
 	b.addToLabeledVIPs(t, framework.GetName(), e)
-	// Only the built-in scheduler can have this principal, so another framework cannot add backends to a service.
+	// Check the principal, so that other frameworks cannot add backends to a service. Only the built-in scheduler can
+	// have this principal.
 	if framework.GetPrincipal() != acl.Services {
 		return
 	}
@@ -122,7 +123,7 @@ func (b *builder) addToLabeledVIPs(t *mesos.Task, framework string, e endpoint) 
 	}
 }
 
-// addAwaited adds the previous backends on the nodes whose agents have not re-registered yet.
+// addAwaited copies backends from the previous map for agents that have not re-registered yet.
 func (b *builder) addAwaited(in Input) {
 	awaited := map[netmap.NodeID]bool{}
 	for _, a := range in.View.RecoveredAgents() {
@@ -143,7 +144,8 @@ func (b *builder) addAwaited(in Input) {
 	}
 }
 
-// statesByPrecedence orders the states for a pod, which is ready only if all its containers are.
+// statesByPrecedence decides the state of a pod whose containers are in different states. A pod is ready only if all
+// its containers are ready.
 var statesByPrecedence = []netmap.State{netmap.Ready, netmap.Unready, netmap.Draining}
 
 // merge sorts backends by task, and combines those of the same task.

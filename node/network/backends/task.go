@@ -11,7 +11,7 @@ import (
 
 const (
 	instanceLabel = "MUSTER_INSTANCE" // the task label that holds an instance's index
-	scopeLabel    = "network-scope"   // the port label that is "container" if the port is not published on the host
+	scopeLabel    = "network-scope"   // port label; "container" means that the port is not published on the host
 	bridgeNetwork = "muster"
 )
 
@@ -19,17 +19,18 @@ const (
 type Host struct {
 	Node    netmap.NodeID
 	Address netip.Addr     // the node's cluster address, or its machine address if it is outside the network
-	Blocks  []netip.Prefix // empty if the node is outside the network
+	Blocks  []netip.Prefix // the node's address blocks; empty if the node is outside the cluster network
 }
 
 // endpoint describes how a task is reached.
 type endpoint struct {
 	backend  netmap.Backend // without ports
 	mappings []*mesos.NetworkInfo_PortMapping
-	shared   bool // the address is the node's, so only ports that are published on the host are reachable
+	shared   bool // the task uses its node's address, so only its host ports are reachable
 }
 
-// endpointOf returns the endpoint of a task. It returns false if the task has no IPv4 address yet or any more.
+// endpointOf returns the address at which a task is reached. It returns false if the task currently has no IPv4
+// address.
 func endpointOf(t *mesos.Task, host Host) (endpoint, bool) {
 	networks := lastStatus(t, hasNetworks).GetContainerStatus().GetNetworkInfos()
 	if t.GetState().Terminal() || len(networks) == 0 && !usesHostNetwork(t) {
@@ -59,8 +60,8 @@ func usesHostNetwork(t *mesos.Task) bool {
 		t.GetContainer().GetDocker().GetNetwork() == mesos.ContainerInfo_DockerInfo_HOST
 }
 
-// port translates a port of the task's DiscoveryInfo. Virtual is the port that the task listens on. port returns false
-// if clients cannot reach the port.
+// port converts a port from the task's DiscoveryInfo to an entry of the network map. The entry's Virtual field is the
+// port that the task listens on. The method returns false if clients cannot reach the port.
 func (e endpoint) port(p *mesos.Port) (netmap.Port, bool) {
 	out := netmap.Port{Name: p.GetName(), Protocol: "tcp", Virtual: uint16(p.GetNumber()), Target: uint16(p.GetNumber())}
 	if p.GetProtocol() == "udp" {

@@ -18,7 +18,7 @@ import (
 
 const testName = "test-companion"
 
-// TestMain lets the test binary act as a companion that sends its greeting to each TCP client.
+// TestMain lets the test binary run as a supervised companion process, which sends a greeting to each TCP client.
 func TestMain(m *testing.M) {
 	if os.Args[0] != testName {
 		os.Exit(m.Run())

@@ -15,11 +15,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A companion listens on the SOCK_SEQPACKET socket NAME.sock. It sends its version on each new connection, and keeps
-// the connection open until it exits. Different releases use this protocol with each other.
+// The control protocol of a companion process. The process listens on the SOCK_SEQPACKET socket NAME.sock. It sends its
+// version on each new connection, and keeps the connection open until it exits. The protocol must stay compatible
+// across releases.
 const (
-	requestFiles = "files" // the response is one message for each file, with its key, followed by endOfFiles
-	requestExit  = "exit"  // there is no response
+	requestFiles = "files" // requests the process's sockets; each is sent in its own message, followed by endOfFiles
+	requestExit  = "exit"  // asks the process to exit; no response is sent
 	endOfFiles   = "end"
 
 	maxMessage = 4096
@@ -34,8 +35,8 @@ var errNotRunning = errors.New("not running")
 
 func socketName(name string) string { return name + ".sock" }
 
-// WithSocketPath calls use with a path for the Unix socket file in dir. The path is short enough for a socket address,
-// which has at most 107 bytes, and is valid only during the call.
+// WithSocketPath calls the function `use` with a short path to the named Unix socket in dir. Socket addresses are
+// limited to 107 bytes, so the real path may be too long. The short path is valid only during the call.
 func WithSocketPath(dir, file string, use func(path string) error) error {
 	d, err := os.Open(dir)
 	if err != nil {
@@ -119,7 +120,7 @@ func (c *control) receive(ctx context.Context, timeout time.Duration) (string, e
 	return string(buf[:n]), err
 }
 
-// awaitExit returns nil when the process has exited. A timeout of zero means no limit.
+// awaitExit waits for the process to exit. A timeout of zero means no limit.
 func (c *control) awaitExit(ctx context.Context, timeout time.Duration) error {
 	for {
 		if _, err := c.receive(ctx, timeout); hasExited(err) {
@@ -131,8 +132,8 @@ func (c *control) awaitExit(ctx context.Context, timeout time.Duration) error {
 	}
 }
 
-// awaitReleased waits up to 2 s for an exiting process to close its remaining sockets and devices, which its successor
-// needs. It returns immediately if the process is gone or the kernel is older than Linux 5.3.
+// awaitReleased waits up to 2 s for an exiting process to close its sockets and devices, so that a replacement can open
+// them. It returns immediately if the process is gone or the kernel is older than Linux 5.3.
 func awaitReleased(pid int) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
@@ -154,7 +155,8 @@ func (c *control) requestExit() error {
 	return nil
 }
 
-// kill kills the process and waits for it to exit. The open connection shows that the PID has not been reused.
+// kill kills the process and waits for it to exit. The PID cannot have been reused, because the control connection to
+// the process is still open.
 func (c *control) kill(ctx context.Context) error {
 	if c.pid <= 0 {
 		return errors.New("the process does not respond and is in another PID namespace")
@@ -165,7 +167,7 @@ func (c *control) kill(ctx context.Context) error {
 	return c.awaitExit(ctx, responseTimeout)
 }
 
-// receiveFiles adds copies of the process's sockets and devices to files.
+// receiveFiles requests the file descriptors of the process's sockets and devices, and adds them to files.
 func (c *control) receiveFiles(files map[string]*os.File) error {
 	if err := c.conn.SetDeadline(time.Now().Add(responseTimeout)); err != nil {
 		return err
@@ -192,7 +194,8 @@ func (c *control) receiveFiles(files map[string]*os.File) error {
 	}
 }
 
-// lockStartup takes the lock that a companion holds from Attach to Ready. Closing the file releases it.
+// lockStartup acquires the file lock that keeps two instances of a process from starting concurrently. The lock is held
+// from Attach until Ready. Closing the returned file releases it.
 func lockStartup(ctx context.Context, dir, name string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, name+".lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {

@@ -11,9 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// File returns the file that the predecessor had under key, or else the result of open. A successor inherits the file
-// unless Release is called. The caller owns the returned file, which is a duplicate. The file must be in non-blocking
-// mode, because two processes share it during a replacement.
+// File returns the file that the previous process passed on under key. If there is no such file, it calls open. The
+// file is in turn passed on to the next process, unless Release is called.
+//
+// The caller owns the returned file, which is a duplicate. The file must be in non-blocking mode, because two processes
+// share it during a replacement.
 func (p *Process) File(key string, open func() (*os.File, error)) (*os.File, error) {
 	p.mu.Lock()
 	f := p.inherited[key]
@@ -39,7 +41,7 @@ func (p *Process) File(key string, open func() (*os.File, error)) (*os.File, err
 	return duplicate, nil
 }
 
-// Release closes the copy of a file that is kept for a successor.
+// Release stops passing a file on to the next process, and closes the duplicate that was kept for this purpose.
 func (p *Process) Release(key string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -49,8 +51,8 @@ func (p *Process) Release(key string) {
 	}
 }
 
-// Listen is like net.Listen for TCP, but takes over the predecessor's socket for the same network and address. Closing
-// the listener also releases it.
+// Listen is like net.Listen for TCP, but reuses the previous process's socket for the same network and address. Once
+// the listener is closed, the socket is no longer passed on.
 func (p *Process) Listen(network, address string) (net.Listener, error) {
 	key := network + " " + address
 	f, err := p.File(key, func() (*os.File, error) {
@@ -83,8 +85,8 @@ func (l releasingListener) Close() error {
 	return l.Listener.Close()
 }
 
-// UDP returns the UDP socket that the predecessor had under key, or else the result of listen. To free the port while
-// the process continues, close the socket and call Release.
+// UDP returns the UDP socket that the previous process passed on under key. If there is no such socket, it calls
+// listen. To free the port before the process exits, close the socket and call Release.
 func (p *Process) UDP(key string, listen func() (*net.UDPConn, error)) (*net.UDPConn, error) {
 	f, err := p.File(key, func() (*os.File, error) {
 		conn, err := listen()
@@ -130,7 +132,7 @@ func withDescriptor(conn syscall.Conn, use func(fd int) error) error {
 	return errors.Join(err, useErr)
 }
 
-// sendFiles sends the shared files to a successor.
+// sendFiles sends this process's sockets and devices to the process that replaces it.
 func (p *Process) sendFiles(conn *net.UnixConn) error {
 	p.mu.Lock()
 	files := maps.Clone(p.shared)

@@ -16,23 +16,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Process is a companion's own side of its supervision. It is safe for concurrent use.
+// Process is the handle through which a companion process interacts with its Supervisor. It is safe for concurrent use.
 type Process struct {
 	dir, name   string
 	exit        context.CancelFunc
 	lock        *os.File // the startup lock; closed by Ready
-	predecessor *control // nil if this process replaces none
+	predecessor *control // connection to the process being replaced; nil if there is none
 
 	mu        sync.Mutex
-	inherited map[string]*os.File // the predecessor's files that this process has not claimed
-	shared    map[string]*os.File // the files that a successor inherits
+	inherited map[string]*os.File // files received from the previous process and not used yet
+	shared    map[string]*os.File // files to pass on to the next process
 }
 
-// Attach is the first call of a companion process. dir and name must match the Supervisor's Config. The returned
-// context is canceled when the process must finish its work and exit: it has been replaced or stopped, it has received
-// SIGTERM, or dir has been deleted.
+// Attach must be called first in a companion process. dir and name must match the Supervisor's Config.
+//
+// The returned context is canceled when the process must finish its work and exit. This happens when the process is
+// replaced or stopped, when it receives SIGTERM, and when dir is deleted.
 func Attach(ctx context.Context, dir, name string) (context.Context, *Process, error) {
-	// A process that was started from a file descriptor would appear as "exe" or a number. The name is only cosmetic.
+	// Set the name that ps shows. A process started from a file descriptor would otherwise appear as "exe" or a number.
+	// The name is cosmetic, so errors are ignored.
 	_ = os.WriteFile("/proc/self/comm", []byte(name), 0)
 	p := &Process{dir: dir, name: name, inherited: map[string]*os.File{}, shared: map[string]*os.File{}}
 	var err error
@@ -50,11 +52,12 @@ func Attach(ctx context.Context, dir, name string) (context.Context, *Process, e
 	return ctx, p, nil
 }
 
-// Ready reports that the process has opened its sockets, and tells its predecessor to exit. It closes the inherited
-// files that have not been claimed. The process must call it once, and exit if it fails.
+// Ready signals that the process has opened its sockets, and tells the process being replaced to exit. It closes any
+// inherited files that are unused. The process must call Ready once, and must exit if the call fails.
 func (p *Process) Ready() error {
 	defer p.lock.Close()
-	// The directory's own deletion is not reported while a socket in it is bound, so the socket's file is watched.
+	// Watch the socket file to detect that the directory has been deleted. The kernel does not report a directory's
+	// deletion while a socket in it is bound.
 	watcher, err := fsnotify.NewWatcher()
 	if err != nil {
 		return fmt.Errorf("watch %s: %w", p.dir, err)
@@ -91,7 +94,7 @@ func ListenUnix(network, dir, file string) (*net.UnixListener, error) {
 	var l *net.UnixListener
 	err := WithSocketPath(dir, file, func(path string) (err error) {
 		temporary := path + ".new"
-		_ = os.Remove(temporary) // left by a crash; if it cannot be removed, listening fails
+		_ = os.Remove(temporary) // remove a leftover from a crash; if this fails, so does the listen below
 		if l, err = net.ListenUnix(network, &net.UnixAddr{Name: temporary}); err != nil {
 			return err
 		}

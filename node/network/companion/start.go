@@ -20,9 +20,11 @@ import (
 )
 
 const (
-	// ownBinary is the daemon's executable, even after an upgrade has replaced the file.
+	// ownBinary is the path of the running daemon's executable. It stays valid even after an upgrade has replaced the
+	// file.
 	ownBinary = "/proc/self/exe"
-	// buildIDRange is the size of the start of a Go executable, which contains the build ID: a hash of the whole file.
+	// buildIDRange is the number of bytes at the start of a Go executable that are read to identify it. They include
+	// the build ID, which is a hash of the whole file.
 	buildIDRange = 32 << 10
 	// maxLogSize is the size above which the log is truncated when a process starts.
 	maxLogSize = 1 << 20
@@ -64,7 +66,8 @@ func (s *Supervisor) isInstalled(path string) bool {
 	return haveErr == nil && wantErr == nil && bytes.Equal(have, want)
 }
 
-// start starts a process and waits until it is ready. The process replaces any running one by itself.
+// start starts a companion process and waits until it is ready. If an old process is running, the new process takes
+// over from it.
 func (s *Supervisor) start(ctx context.Context, version string) (*control, error) {
 	cmd, err := s.launch(version)
 	if err != nil {
@@ -76,8 +79,8 @@ func (s *Supervisor) start(ctx context.Context, version string) (*control, error
 		}
 	}
 	exited := make(chan error, 1)
-	go func() { exited <- cmd.Wait() }() // lasts as long as the process, which may be longer than Run
-	// Cancellation does not interrupt the wait, because a Stop that follows must find the process.
+	go func() { exited <- cmd.Wait() }() // this goroutine runs until the process exits, which may be after Run returns
+	// Keep waiting even if ctx is canceled. Otherwise a subsequent call to Stop could miss the starting process.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), responseTimeout)
 	defer cancel()
 	for {
@@ -89,7 +92,8 @@ func (s *Supervisor) start(ctx context.Context, version string) (*control, error
 		select {
 		case <-time.After(5 * time.Millisecond):
 		case <-exited:
-			// The copy on disk may be damaged, so the next attempt writes it again. It is missing if Binary is nil.
+			// Delete the copy of the binary, which may be damaged, so that the next attempt writes it again. There is
+			// no copy if Config.Binary is nil.
 			_ = os.Remove(filepath.Join(s.cfg.Dir, s.cfg.Name))
 			return nil, fmt.Errorf("%s: %s", cmd.ProcessState, s.lastLogLine())
 		case <-ctx.Done():
@@ -98,8 +102,8 @@ func (s *Supervisor) start(ctx context.Context, version string) (*control, error
 	}
 }
 
-// launch executes the binary. It prefers a copy on disk, whose pages the kernel can evict. It uses a copy in memory if
-// the disk is full or mounted noexec.
+// launch executes the companion's binary. It normally runs a copy on disk, so that the kernel can evict unused pages.
+// If the disk is full or mounted noexec, it runs a copy in memory.
 func (s *Supervisor) launch(version string) (*exec.Cmd, error) {
 	if s.cfg.Binary == nil {
 		return s.execute(ownBinary, version)

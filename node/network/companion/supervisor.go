@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Limits of the delay before a companion is restarted. The delay doubles after each failure, and is reset by a process
-// that has run for longer than the maximum.
+// Minimum and maximum delay before a companion process is restarted. The delay doubles after each failure. It is reset
+// once a process has run for longer than the maximum delay.
 const (
 	minRestartDelay = 20 * time.Millisecond
 	maxRestartDelay = 10 * time.Second
@@ -94,7 +94,8 @@ func (s *Supervisor) Run(ctx context.Context) error {
 	}
 }
 
-// superviseOnce adopts or starts the process, and waits for it to exit. It always returns an error.
+// superviseOnce starts the process, or connects to it if it is already running, and waits for it to exit. It always
+// returns an error.
 func (s *Supervisor) superviseOnce(ctx context.Context) error {
 	version, err := s.version()
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"muster/node/network/netmap"
 )
 
-// Cluster queries the endpoints of any node.
+// Cluster sends diagnostic API requests to any node of the cluster.
 type Cluster interface {
 	Status(ctx context.Context, node Node, peers string) (*Status, error)
 	Services(ctx context.Context, node netmap.NodeID) ([]Service, error)
@@ -31,7 +31,8 @@ type Result struct {
 	Failed string    `json:"failed,omitempty"` // the name of the last step, if it failed
 }
 
-// checker records the steps of one check. Each of its step methods reports whether the check continues.
+// checker runs the steps of a connectivity check and records their results. Each step method returns false if the check
+// should stop.
 type checker struct {
 	Result
 	cluster Cluster
@@ -57,7 +58,8 @@ func (c *checker) fail(check, fix, format string, args ...any) bool {
 	return c.record(Problem{check, Failed, fmt.Sprintf(format, args...), fix})
 }
 
-// adopt records the problems of a check that the nodes have found themselves.
+// adopt copies problems from the nodes' own status reports into the result. Only problems that belong to the named step
+// are copied. It returns false if the check should stop.
 func (c *checker) adopt(check string, nodes ...*Status) bool {
 	for _, s := range nodes {
 		for _, p := range s.Problems {
@@ -71,7 +73,7 @@ func (c *checker) adopt(check string, nodes ...*Status) bool {
 
 const fixDaemon = "start its daemon, or restore the connection to it; `muster nodes` shows when it was last seen"
 
-// CheckNodes checks the way from one node to another one.
+// CheckNodes checks the connectivity from one node to another.
 func CheckNodes(ctx context.Context, cluster Cluster, from, to Node) Result {
 	c := &checker{cluster: cluster}
 	c.nodes(ctx, from, to)
@@ -83,7 +85,8 @@ func (c *checker) nodes(ctx context.Context, from, to Node) bool {
 	if a == nil {
 		return false
 	}
-	// The tunnel of a node works without its daemon, so the check continues with the first node's status.
+	// The destination's tunnel works even if its daemon is down, so the check can proceed with only the source node's
+	// status.
 	ends := []*Status{a}
 	switch b, err := c.cluster.Status(ctx, to, string(from.ID)); {
 	case err != nil:
@@ -97,7 +100,7 @@ func (c *checker) nodes(ctx context.Context, from, to Node) bool {
 	return c.maps(ends, from, to) && c.addresses(ends) && c.machines(ends) && c.packets(ctx, from, to)
 }
 
-// source returns the status of the node at which a check starts, or nil if the check has failed.
+// source fetches the status of the node from which connectivity is checked. It returns nil if this step fails.
 func (c *checker) source(ctx context.Context, from Node, peers string) *Status {
 	s, err := c.cluster.Status(ctx, from, peers)
 	if err != nil {
@@ -120,7 +123,7 @@ func (c *checker) takesPart(s *Status) bool {
 	return true
 }
 
-// maps checks that each end has the current entry of the other one.
+// maps checks that each of the two nodes has an up-to-date entry for the other node in its network map.
 func (c *checker) maps(ends []*Status, from, to Node) bool {
 	for i, s := range ends {
 		other := []Node{to, from}[i]
@@ -137,7 +140,7 @@ func (c *checker) maps(ends []*Status, from, to Node) bool {
 	return c.adopt(checkMap, ends...) && c.pass(checkMap, "each node has the other in its map")
 }
 
-// addresses checks that no network at either site hides the addresses of the two nodes.
+// addresses checks that the cluster addresses of the two nodes do not overlap a local network at either site.
 func (c *checker) addresses(ends []*Status) bool {
 	for _, s := range ends {
 		blocks := slices.Clone(s.Blocks)
@@ -167,7 +170,8 @@ func (c *checker) machines(ends []*Status) bool {
 
 const fixProbe = "run the check with a principal that has the manage_cluster permission, while the daemon is running"
 
-// packets sends a ping, which also makes the tunnel look for a path, and then finds out how far it got.
+// packets pings the destination through the tunnel, which also triggers path discovery. It then reports whether path
+// discovery, the handshake and the ping each succeeded.
 func (c *checker) packets(ctx context.Context, from, to Node) bool {
 	probe, err := c.cluster.Probe(ctx, from.ID, url.Values{"peer": {string(to.ID)}})
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"muster/node/network/netmap"
 )
 
-// The names of the steps that only the check of a service has.
+// Names of the steps that are specific to checking a service.
 const (
 	checkName     = "name"
 	checkBackends = "backends"
@@ -22,15 +22,16 @@ const (
 const fixOutsideBackend = "only its own site reaches a task on a node outside the cluster network, " +
 	"and only at a host port; `muster network` shows why the node is outside"
 
-// ServiceCheck describes a check of the way from a node to a service.
+// ServiceCheck describes a connectivity check from a node to a service.
 type ServiceCheck struct {
 	From    Node
-	Client  string // the name of the service on From that connects; if empty, any task on From
+	Client  string // name of the client service on the source node; if empty, any task on that node
 	Service string // the name of the service in the map
-	Port    uint16 // a TCP port of the virtual IP; if 0, the first that the service declares
+	Port    uint16 // TCP port of the virtual IP; 0 selects the service's first declared port
 }
 
-// CheckService checks the way from a node to a service, including the way to the node of one backend.
+// CheckService checks the connectivity from a node to a service. This includes the path to a node that runs one of the
+// service's backends.
 func CheckService(ctx context.Context, cluster Cluster, request ServiceCheck) Result {
 	c := &serviceChecker{checker: checker{cluster: cluster}, ServiceCheck: request}
 	c.run(ctx)
@@ -41,7 +42,7 @@ type serviceChecker struct {
 	checker
 	ServiceCheck
 	status  *Status   // of From
-	all     []Service // in the map of From
+	all     []Service // all services in the source node's network map
 	service *Service
 }
 
@@ -80,7 +81,7 @@ func (c *serviceChecker) find(ctx context.Context) bool {
 
 func (c *serviceChecker) name(probe *Probe) bool {
 	switch {
-	case probe.Lookup == nil: // the service is a literal address
+	case probe.Lookup == nil: // no DNS lookup was made, because the service was given as an IP address
 		return true
 	case probe.Lookup.Error != "":
 		return c.fail(checkName, "run `muster doctor` on "+c.From.Name+", and check its setting dns",
@@ -95,7 +96,7 @@ func (c *serviceChecker) backends() bool {
 	if s.ID != "" {
 		fix = "`muster service show " + s.ID + "` shows the state and the health of the instances"
 	}
-	outside, portless := 0, 0 // of the ready backends
+	outside, portless := 0, 0 // ready backends outside the cluster network; portless counts those without a host port
 	for _, b := range s.Backends {
 		if b.State == netmap.Ready && b.NodeName == "" {
 			if outside++; len(b.Ports) == 0 {
@@ -118,8 +119,8 @@ func (c *serviceChecker) backends() bool {
 	return c.pass(checkBackends, "%d of %d are ready", s.Ready, len(s.Backends))
 }
 
-// clients returns the services on the first node that may connect. shared reports whether one of their tasks has the
-// node's own address.
+// clients returns the services that run on the source node and are allowed to connect. shared reports whether any of
+// their tasks connects from the node's address.
 func (c *serviceChecker) clients() (admitted []*Service, shared bool) {
 	for i := range c.all {
 		s := &c.all[i]
@@ -161,8 +162,8 @@ func (c *serviceChecker) allowed() bool {
 		"%s admits only %s, which excludes %s", s.ID, list(s.AllowFrom), cmp.Or(c.Client, "every task on "+c.From.Name))
 }
 
-// backendNode checks the way to the node of one backend: one that did not accept a connection, or else the first on
-// another node.
+// backendNode checks the connectivity to the node of one backend. It prefers a backend that did not accept a
+// connection. Otherwise it picks the first backend on a remote node.
 func (c *serviceChecker) backendNode(ctx context.Context, probe *Probe) bool {
 	var candidates []Node
 	for _, b := range probe.Backends {

@@ -17,11 +17,11 @@ import (
 	"muster/node/network/netmap"
 )
 
-// world is a healthy network of the nodes a and b. /shop/db runs on b, and /shop/web on a.
+// world simulates a healthy network with two nodes. The service /shop/web runs on node a, and /shop/db runs on node b.
 type world struct {
 	maps     map[netmap.NodeID]*netmap.Map
-	statuses map[netmap.NodeID]*Status // before Complete is called
-	link     Link                      // between the two nodes
+	statuses map[netmap.NodeID]*Status // each node's raw status, before Status.Complete is applied
+	link     Link                      // state of the tunnel between the two nodes
 	probe    Probe                     // the result of every probe
 }
 
@@ -92,7 +92,7 @@ func (w *world) Probe(_ context.Context, _ netmap.NodeID, query url.Values) (*Pr
 type scenario struct {
 	damage func(*world)
 	failed string // the step that fails, if any
-	text   string // part of a step's finding
+	text   string // expected substring of a step's finding
 }
 
 func (s scenario) verify(t *testing.T, r Result) {

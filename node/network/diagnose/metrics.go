@@ -2,11 +2,12 @@ package diagnose
 
 import "time"
 
-// certificateMargin is the remaining lifetime below which an ingress certificate should have been replaced. It suits
-// certificates that last 90 days as well as those that last 6.
+// certificateMargin is the remaining lifetime below which an ingress certificate is reported as expiring. Certificates
+// with a lifetime of 90 days or 6 days are both normally renewed before this point.
 const certificateMargin = 36 * time.Hour
 
-// Metrics returns the values of the network's and the ingress's metrics by name. Those of unused features are 0.
+// Metrics returns the metrics of the cluster network and the ingress, keyed by name. Metrics of disabled features are
+// 0.
 func (s *Status) Metrics(now time.Time) map[string]float64 {
 	counts := map[string]int{
 		"network/enabled":         boolToInt(s.Enabled),

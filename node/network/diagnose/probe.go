@@ -22,10 +22,12 @@ import (
 )
 
 const (
-	// probeTimeout leaves time for the tunnel to try a direct path, fall back to a relayed one and repeat its handshake.
+	// probeTimeout is the timeout of a probe. It is long enough for the tunnel to try a direct path, fall back to a
+	// relayed path, and repeat its handshake.
 	probeTimeout = 8 * time.Second
 	pingInterval = 250 * time.Millisecond
-	// pingPayload fills a packet of the tunnel's MTU, so that a path that passes only small packets fails the test.
+	// pingPayload is the payload size that makes a ping as large as the tunnel's MTU. This detects paths that drop
+	// large packets.
 	pingPayload       = 1280 - 20 - 8
 	maxProbedBackends = 16
 
@@ -34,17 +36,17 @@ const (
 
 // Probe is the result of sending real packets to a peer or a service.
 type Probe struct {
-	// For a peer:
-	Ping   *Attempt         `json:"ping,omitempty"`   // an ICMP echo to its address
-	Silent []netip.AddrPort `json:"silent,omitempty"` // its UDP addresses that did not respond to the tunnel
+	// Results of probing a peer.
+	Ping   *Attempt         `json:"ping,omitempty"`   // an ICMP echo request to the peer's cluster address
+	Silent []netip.AddrPort `json:"silent,omitempty"` // the peer's UDP addresses that did not respond
 
-	// For a service:
+	// Results of probing a service.
 	Lookup   *Attempt     `json:"lookup,omitempty"`   // a query to the node's name server, if the service has a DNS name
 	VIP      *Attempt     `json:"vip,omitempty"`      // a TCP connection to the virtual IP, if a port was given
 	Backends []Connection `json:"backends,omitempty"` // a TCP connection to each of the first ready backends
 }
 
-// Attempt is the result of one exchange.
+// Attempt is the result of one ping, DNS query or TCP connection attempt.
 type Attempt struct {
 	Took  float64 `json:"took_ms,omitempty"`
 	Error string  `json:"error,omitempty"`
@@ -59,7 +61,8 @@ type Connection struct {
 	Attempt
 }
 
-// Prober sends packets to one peer or service. It takes all addresses from the map, never from the request.
+// Prober sends test packets to one peer or service. Destination addresses always come from the network map, never from
+// the API request.
 type Prober struct {
 	nameServer netip.AddrPort
 	peer       netip.Addr
@@ -67,8 +70,8 @@ type Prober struct {
 	port       uint16
 }
 
-// NewProber returns a Prober for a query that has either the parameter peer, or service and optionally port.
-// nameServer is invalid if the node has none.
+// NewProber returns a Prober for the parameters of an API request. The query names either a peer, or a service with an
+// optional port. nameServer is the node's DNS server, or the zero address if the node has none.
 func NewProber(m *netmap.Map, nameServer netip.AddrPort, query url.Values) (*Prober, error) {
 	p := &Prober{nameServer: nameServer}
 	peer, name := query.Get("peer"), query.Get("service")
@@ -120,7 +123,7 @@ func newAttempt(took time.Duration, err error) *Attempt {
 		return &Attempt{Error: noResponse}
 	}
 	if call, ok := errors.AsType[*os.SyscallError](err); ok {
-		err = call.Err // the caller knows the operation and the address
+		err = call.Err // unwrap the error, because the caller already reports the operation and address
 	}
 	if err != nil {
 		return &Attempt{Error: err.Error()}
@@ -128,7 +131,7 @@ func newAttempt(took time.Duration, err error) *Attempt {
 	return &Attempt{Took: Milliseconds(took)}
 }
 
-// Milliseconds converts a duration to the unit of round trips in the API.
+// Milliseconds converts a duration to milliseconds, the unit in which the API reports round-trip times.
 func Milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 func connect(ctx context.Context, to netip.AddrPort) (time.Duration, error) {
@@ -158,15 +161,15 @@ func (p *Prober) lookUp(ctx context.Context) (time.Duration, error) {
 	return 0, fmt.Errorf("the response (%s) lacks %s", strings.ToLower(dns.RcodeToString[response.Rcode]), p.service.VIP)
 }
 
-// ping returns the round trip of an ICMP echo. The first echo includes the search for a path and the handshake, so it
-// reports the second one.
+// ping measures the round-trip time of an ICMP echo. It reports the second successful echo, because the first includes
+// the time for path discovery and the handshake.
 func ping(ctx context.Context, to netip.Addr) (took time.Duration, err error) {
 	conn, err := net.ListenPacket("ip4:icmp", "0.0.0.0")
 	if err != nil {
 		return 0, err
 	}
 	defer conn.Close()
-	// A raw socket receives the replies to every process on the machine. The random payload identifies ours.
+	// Use a random payload to recognize the replies, because a raw socket also receives the replies to other processes.
 	payload := make([]byte, pingPayload)
 	rand.Read(payload)
 	var sent []time.Time

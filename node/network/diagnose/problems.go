@@ -17,7 +17,7 @@ const (
 	Failed  Verdict = "failed"
 )
 
-// Problem is the result of one check, with a fix unless the verdict is OK.
+// Problem is the result of one check. It includes a suggested fix unless the verdict is OK.
 type Problem struct {
 	Check   string  `json:"check"`
 	Verdict Verdict `json:"verdict"`
@@ -43,11 +43,12 @@ const (
 	fixRelay = "allow UDP on the mesh port (default 5055) between the nodes; a relayed path is slower, " +
 		"and pauses while a daemon restarts"
 	fixNoPath = "check with `muster nodes` that the peer is up, and allow the mesh port (default 5055) between the nodes"
-	// FixOutside is the advice for a node that is outside the network while other nodes are in it.
+	// FixOutside is the suggested fix for a node that has not joined the cluster network although other nodes have.
 	FixOutside = "remove the cause and restart the daemon; until then, its tasks cannot use .muster names or other sites"
 )
 
-// findProblems returns the problems that a node can find by itself. s.Peers must include all active peers.
+// findProblems returns the problems that are evident from a single node's status. s.Peers must include all active
+// peers.
 func (s *Status) findProblems() []Problem {
 	found := []Problem{}
 	if s.Enabled || s.Ingress != nil {
@@ -147,8 +148,8 @@ func (s *Status) ingressProblems() (found []Problem) {
 	return found
 }
 
-// ClusterProblems returns the problems that only the statuses of all nodes together reveal. complete is false if some
-// nodes did not respond.
+// ClusterProblems returns the problems that can be detected only by comparing the statuses of all nodes. The caller
+// sets complete to false if some nodes did not respond.
 func ClusterProblems(all []Status, complete bool) []Problem {
 	exposed := 0
 	for _, s := range all {
@@ -170,7 +171,7 @@ func ClusterProblems(all []Status, complete bool) []Problem {
 
 func withReason(text, reason string) string { return strings.TrimSuffix(text+": "+reason, ": ") }
 
-// list joins the first few items, and counts the rest.
+// list formats items for a message. It shows the first few items, followed by the number of remaining items.
 func list[T any](items []T) string {
 	const limit = 5
 	var texts []string

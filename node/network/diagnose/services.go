@@ -70,8 +70,9 @@ func describeService(m *netmap.Map, s *netmap.Service) Service {
 	return out
 }
 
-// ParseService parses SERVICE or SERVICE:PORT, where SERVICE is an ID such as /shop/db, a name such as db.shop.muster,
-// or the name or address of a VIP. It returns the name in the map, and 0 if there is no port.
+// ParseService parses SERVICE or SERVICE:PORT. SERVICE is an ID such as /shop/db, a DNS name such as db.shop.muster, or
+// the name or address of a VIP. It returns the service's name in the network map and the port, which is 0 if none was
+// given.
 func ParseService(text string) (name string, port uint16, err error) {
 	name, portText, hasPort := strings.Cut(text, ":")
 	if hasPort {
@@ -100,8 +101,9 @@ func ParsePort(text string) (uint16, error) {
 	return uint16(port), nil
 }
 
-// targets returns where the ready backends receive TCP connections to a port of the virtual IP. As in the kernel's
-// rules, a port that no ready backend declares is forwarded unchanged, but only for a service with an ID.
+// targets returns the backend addresses to which TCP connections to a port of the virtual IP are forwarded. It mirrors
+// the kernel's rules. If no ready backend declares the port, the port number is kept, except that VIPs from port labels
+// have no targets.
 func (s *Service) targets(port uint16) []Connection {
 	var declared, unchanged []Connection
 	matches := func(p netmap.Port) bool { return p.Protocol == "tcp" && p.Virtual == port }

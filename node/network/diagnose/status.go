@@ -20,7 +20,7 @@ const (
 
 // Values of the query parameter "peers" of StatusPath. Any other value is the ID of one peer.
 const (
-	ActivePeers = "" // those whose path is not Idle
+	ActivePeers = "" // the default: list only the peers with recent traffic
 	AllPeers    = "all"
 	NoPeers     = "none"
 )
@@ -48,27 +48,27 @@ type Identity struct {
 	Address netip.Addr     `json:"address,omitzero"`
 	Blocks  []netip.Prefix `json:"blocks,omitempty"`
 	Site    string         `json:"site,omitempty"`
-	Key     []byte         `json:"key,omitempty"` // the public key of the tunnel
+	Key     []byte         `json:"key,omitempty"` // the node's WireGuard public key
 }
 
 // MapStatus describes a node's copy of the network map.
 type MapStatus struct {
-	Current  bool           `json:"current"`         // the node receives the leader's changes
-	Error    string         `json:"error,omitempty"` // why it does not, or why the leader rejected the node's report
+	Current  bool           `json:"current"`         // the node is receiving updates from the leader
+	Error    string         `json:"error,omitempty"` // why the map is outdated or the node's report was rejected
 	Ranges   []netip.Prefix `json:"ranges,omitempty"`
 	Nodes    int            `json:"nodes"`
 	Services int            `json:"services"`
 	Exposed  int            `json:"exposed"`           // the number of services with ingress routes
-	Omitted  []string       `json:"omitted,omitempty"` // on the leader: why entries are missing
+	Omitted  []string       `json:"omitted,omitempty"` // why entries were left out of the map; set only on the leader
 }
 
-// TunnelStatus describes the process muster-net, and sums up its peers.
+// TunnelStatus describes the muster-net process and summarizes the state of its peers.
 type TunnelStatus struct {
 	companion.Status
 	Direct      int `json:"direct"`
 	Relayed     int `json:"relayed"`
 	Unreachable int `json:"unreachable"`
-	Traffic         // since the process started
+	Traffic         // totals since the process started
 }
 
 // Traffic counts encrypted bytes.
@@ -81,7 +81,7 @@ type Traffic struct {
 type RulesStatus struct {
 	Error         string         `json:"error,omitempty"`
 	VIPs          int            `json:"vips"`
-	Clashes       []netip.Prefix `json:"clashes,omitempty"`        // the site's own networks that hide cluster addresses
+	Clashes       []netip.Prefix `json:"clashes,omitempty"`        // local networks that overlap cluster addresses
 	Firewall      []string       `json:"firewall,omitempty"`       // other software's chains that drop packets
 	FirewallError string         `json:"firewall_error,omitempty"` // why the other software's rules could not be read
 	// PortsOnly means that other nodes reach tasks in the host's network only at their allocated ports.
@@ -91,10 +91,10 @@ type RulesStatus struct {
 // DNSStatus describes a node's name server.
 type DNSStatus struct {
 	Address   netip.Addr `json:"address,omitzero"` // invalid if the node has no name server
-	Delegated bool       `json:"delegated"`        // muster-net answers, so lookups do not depend on the daemon
+	Delegated bool       `json:"delegated"`        // muster-net answers the queries, so DNS works without the daemon
 }
 
-// Path is the way that a node's packets take to a peer.
+// Path describes how a node's packets reach a peer.
 type Path string
 
 // The paths to a peer.
@@ -102,7 +102,7 @@ const (
 	Idle        Path = "idle"        // no recent traffic, so there is no path
 	Connecting  Path = "connecting"  // the tunnel is looking for a path
 	Direct      Path = "direct"      // UDP between the two tunnels
-	Relayed     Path = "relayed"     // through the two daemons, and through a third node if they need one
+	Relayed     Path = "relayed"     // carried by the two daemons, through a third node if necessary
 	Unreachable Path = "unreachable" // the peer does not respond on any path
 )
 
@@ -120,14 +120,14 @@ type Link struct {
 	Endpoint  netip.AddrPort `json:"endpoint,omitzero"`       // the peer's UDP address on a direct path
 	RoundTrip float64        `json:"round_trip_ms,omitempty"` // 0 if it has not been measured
 	Handshake time.Time      `json:"handshake,omitzero"`      // the time of the last WireGuard handshake
-	Traffic                  // since the path was last idle
+	Traffic                  // totals since the path was last idle
 }
 
 // Joined reports whether the node takes part in the network and has an address.
 func (s *Status) Joined() bool { return s.Enabled && s.Address.IsValid() }
 
-// Complete fills in the fields that come from the map and the tunnel's links, and then derives the problems. peers
-// selects the entries of s.Peers.
+// Complete fills in the status from the network map and the tunnel's per-peer state, and then derives the list of
+// problems. The parameter peers selects which peers are listed in s.Peers.
 func (s *Status) Complete(m *netmap.Map, links map[netmap.NodeID]Link, peers string) {
 	s.Map.Ranges = slices.Concat(m.Ranges.Tasks, m.Ranges.VIPs)
 	s.Map.Nodes, s.Map.Services = len(m.Nodes), len(m.Services)
@@ -147,7 +147,7 @@ func (s *Status) Complete(m *netmap.Map, links map[netmap.NodeID]Link, peers str
 	})
 }
 
-// addPeers adds the active peers, and the idle ones that wanted selects.
+// addPeers adds all active peers to the status. Idle peers are added only if the parameter wanted selects them.
 func (s *Status) addPeers(m *netmap.Map, links map[netmap.NodeID]Link, wanted string) {
 	for id, n := range m.Nodes {
 		link := links[id]

@@ -35,7 +35,7 @@ func report(name string, routes ...string) Report {
 
 func load(t rapid.TB, entries map[string][]byte, pool string) *State {
 	t.Helper()
-	prefix, _ := netip.ParsePrefix(pool) // invalid for the default pools
+	prefix, _ := netip.ParsePrefix(pool) // an empty string yields the zero prefix, which selects the default pools
 	s, err := Load(entries, prefix)
 	if err != nil {
 		t.Fatal(err)
@@ -45,7 +45,7 @@ func load(t rapid.TB, entries map[string][]byte, pool string) *State {
 
 func register(t rapid.TB, s *State, r Report, observed string) *netmap.Node {
 	t.Helper()
-	ip, _ := netip.ParseAddr(observed) // invalid if unknown
+	ip, _ := netip.ParseAddr(observed) // an empty string yields the zero address, which means unknown
 	if err := s.Register(netmap.NodeID(r.Name), r, ip); err != nil {
 		t.Fatalf("Register(%s) failed: %v", r.Name, err)
 	}
@@ -102,7 +102,7 @@ func TestSites(t *testing.T) {
 	}
 	same := func(a, b netmap.NodeID) bool { return s.Nodes()[a].Site == s.Nodes()[b].Site }
 	at("east1", "router 1", "203.0.113.1")
-	at("east2", "router 1", "192.168.1.10") // as seen by a leader in the same shop
+	at("east2", "router 1", "192.168.1.10") // a leader at the same site sees the node's private address
 	at("west", "router 2", "203.0.113.2")
 	if !same("east1", "east2") || same("east1", "west") {
 		t.Error("expected the nodes behind one router, and only those, to share a site")
@@ -199,7 +199,8 @@ func TestRandomHistories(t *testing.T) {
 	})
 }
 
-// checkAddresses checks s against the addresses that it returned earlier, and adds new blocks to those.
+// checkAddresses checks that s still has the addresses that it allocated earlier. It also records newly allocated
+// blocks for later checks.
 func checkAddresses(t *rapid.T, s *State, blocks map[netmap.NodeID][]netip.Prefix, vips map[string]netip.Addr) {
 	for id, n := range s.Nodes() {
 		if old := blocks[id]; len(n.Blocks) < len(old) || !slices.Equal(n.Blocks[:len(old)], old) {

@@ -21,9 +21,9 @@ type node struct {
 	Off    bool           `json:"off,omitempty"` // the node has turned the cluster network off
 }
 
-// Register stores a member's report and allocates the blocks that it needs. observed is the source address of the
-// member's connection, or invalid if that is unknown. If not all blocks could be allocated, the member keeps those that
-// it has.
+// Register stores a member's report and allocates the address blocks that the member needs. observed is the source
+// address of the member's connection, or the zero address if it is unknown. If allocation fails, the member keeps its
+// existing blocks.
 func (s *State) Register(id netmap.NodeID, r Report, observed netip.Addr) error {
 	if err := r.Check(); err != nil {
 		return err
@@ -58,8 +58,8 @@ func (s *State) checkKeyIsUnique(owner *node, key []byte) error {
 	return nil
 }
 
-// natAddress returns the address of the NAT in front of a node. A leader on the node's own side of the NAT cannot see
-// it, so the stored address stays for as long as the node is on the same LAN.
+// natAddress returns the public address of the NAT router in front of a node. A leader behind the same router cannot
+// observe this address, so the stored address is kept while the node stays on the same LAN.
 func natAddress(old *node, r Report, observed netip.Addr) netip.Addr {
 	isObserved := func(e netip.AddrPort) bool { return e.Addr() == observed }
 	switch {
@@ -89,7 +89,8 @@ func (s *State) allocateBlocks(n *node, holds []netip.Prefix) error {
 	return nil
 }
 
-// freeBlock returns a free block that overlaps no member's route. It prefers the blocks in preferred.
+// freeBlock returns an unallocated address block that does not overlap any member's routes. It tries the blocks in
+// preferred first.
 func (s *State) freeBlock(preferred []netip.Prefix) (netip.Prefix, bool) {
 	for _, b := range preferred {
 		if b.Bits() == blockBits && b == b.Masked() && !s.blocks[b] && slices.ContainsFunc(s.ranges.Tasks, b.Overlaps) {
@@ -107,7 +108,8 @@ func (s *State) freeBlock(preferred []netip.Prefix) (netip.Prefix, bool) {
 	return netip.Prefix{}, false
 }
 
-// Withdraw takes a member out of the network. It keeps its blocks, because its containers may still use them.
+// Withdraw removes a member from the cluster network. The member's address blocks stay allocated, because its
+// containers may still use them.
 func (s *State) Withdraw(id netmap.NodeID) {
 	if n := s.nodes[id]; n != nil && !n.Off {
 		n.Off, s.changed[nodeKeys+string(id)] = true, true
@@ -143,8 +145,9 @@ func (s *State) Nodes() map[netmap.NodeID]*netmap.Node {
 	return out
 }
 
-// ambiguousLANs returns the LAN values that occur behind more than one NAT. Routers that use VRRP, and the gateways of
-// some clouds, have the same MAC address at every site.
+// ambiguousLANs returns the LAN identifiers that are reported from behind more than one NAT, and so belong to several
+// sites. The identifier includes the router's MAC address, which is the same at every site with VRRP and in some
+// clouds.
 func (s *State) ambiguousLANs() map[string]bool {
 	first, ambiguous := map[string]netip.Addr{}, map[string]bool{}
 	for _, n := range s.nodes {
@@ -171,7 +174,8 @@ func (n *node) site(byNAT bool) string {
 	return "lan-" + hex.EncodeToString(sum[:6])
 }
 
-// endpoints returns the reported endpoints and, for a node behind a NAT, the one that it has if the NAT preserves ports.
+// endpoints returns the UDP addresses at which a node may be reachable. These are the addresses that the node has
+// reported and, if it is behind NAT, the router's public address with the same port.
 func (n *node) endpoints() []netip.AddrPort {
 	if !n.NAT.IsValid() || len(n.Endpoints) == 0 {
 		return n.Endpoints

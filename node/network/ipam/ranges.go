@@ -10,14 +10,15 @@ import (
 
 const (
 	blockBits = 24 // prefix length of a node's block
-	rangeBits = 16 // prefix length of a range, unless the pool is too small to hold eight of those
+	rangeBits = 16 // prefix length of an address range; smaller ranges are used if the pool holds fewer than eight
 )
 
 // ErrExhausted means that no free range is left.
 var ErrExhausted = errors.New("no free address range: set cluster_network_range to a range that no site uses")
 
-// defaultPools lists where ranges are taken from, in order: 10.192.0.0/10 beginning at 10.213.0.0, and then, for sites
-// that route all of 10.0.0.0/8, part of 172.16.0.0/12 and the range that RFC 2544 reserves for benchmarks.
+// defaultPools lists the pools from which address ranges are allocated, in order. The first choice is 10.192.0.0/10,
+// starting at 10.213.0.0. For sites that use all of 10.0.0.0/8, the fallbacks are part of 172.16.0.0/12 and the
+// benchmarking range of RFC 2544.
 var defaultPools = []netip.Prefix{
 	netip.MustParsePrefix("10.213.0.0/16"), netip.MustParsePrefix("10.214.0.0/15"),
 	netip.MustParsePrefix("10.216.0.0/13"), netip.MustParsePrefix("10.224.0.0/11"),
@@ -25,7 +26,8 @@ var defaultPools = []netip.Prefix{
 	netip.MustParsePrefix("198.18.0.0/15"),
 }
 
-// addRange appends a range to list that overlaps neither an existing range nor a member's route.
+// addRange allocates a new address range and appends it to list. The range overlaps neither existing ranges nor the
+// members' routes.
 func (s *State) addRange(list *[]netip.Prefix) error {
 	pools, bits := defaultPools, rangeBits
 	if s.pool.IsValid() {
@@ -43,8 +45,8 @@ func (s *State) addRange(list *[]netip.Prefix) error {
 	return ErrExhausted
 }
 
-// memberRoutes returns the ranges that the members' machines use for something else. It omits routes that cover the
-// whole configured pool, because the operator has set that pool aside.
+// memberRoutes returns the networks in the members' routing tables, which the cluster network must avoid. It omits
+// routes that cover the whole configured pool, because the operator has reserved the pool for muster.
 func (s *State) memberRoutes() (out []netip.Prefix) {
 	seen := map[netip.Prefix]bool{}
 	for _, n := range s.nodes {

@@ -15,7 +15,7 @@ const (
 	keySize      = 32  // bytes
 )
 
-// Report is what a node tells the leader about itself.
+// Report describes a node's network configuration to the leader.
 type Report struct {
 	Name      string           `json:"name"`
 	Hostname  string           `json:"hostname,omitempty"`
@@ -23,7 +23,7 @@ type Report struct {
 	Machine   netip.Addr       `json:"machine"`
 	Endpoints []netip.AddrPort `json:"endpoints,omitempty"`
 	Ingress   bool             `json:"ingress,omitempty"`
-	Routes    []netip.Prefix   `json:"routes,omitempty"` // ranges that the machine uses for something else
+	Routes    []netip.Prefix   `json:"routes,omitempty"` // the machine's routes, which allocations must avoid
 	Needs     int              `json:"needs"`            // the number of blocks that the node needs
 
 	// Site is the node's site setting. If that is empty, LAN identifies the machine's subnet and default gateway. LAN
@@ -31,8 +31,9 @@ type Report struct {
 	Site string `json:"site,omitempty"`
 	LAN  string `json:"lan,omitempty"`
 
-	// Holds lists the blocks that the node is using. They matter only after the replicated state has been restored from
-	// a snapshot that predates them, when the node gets them again if they are free.
+	// Holds lists the address blocks that the node is using. The leader needs the list only after a restore from a
+	// snapshot that predates those allocations. It then assigns the same blocks to the node again if they are still
+	// free.
 	Holds []netip.Prefix `json:"holds,omitempty"`
 }
 

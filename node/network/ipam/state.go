@@ -9,17 +9,18 @@ import (
 	"muster/node/network/netmap"
 )
 
-// Store is the name of the store in the replicated state that holds a State's entries.
+// Store is the name under which address allocations are kept in the replicated state.
 const Store = "network"
 
-// Keys of the entries. The ranges sort first, so they are stored before the addresses that are taken from them.
+// Keys of the stored entries. Entries are written in key order, and the key of the ranges sorts first. A range is
+// therefore always stored before any address that is allocated from it.
 const (
 	rangesKey = "addresses"
 	nodeKeys  = "node/"
 	vipKeys   = "vip/"
 )
 
-// State holds all allocations. It is not safe for concurrent use.
+// State holds all address allocations of the cluster network. It is not safe for concurrent use.
 type State struct {
 	pool   netip.Prefix // the configured range; invalid for the default pools
 	ranges ranges
@@ -36,8 +37,8 @@ type ranges struct {
 	LastVIP netip.Addr `json:"last_vip,omitzero"` // the search for a free virtual IP continues after this address
 }
 
-// Load returns the State that entries describe. New ranges are taken from pool, or from the default pools if pool is
-// invalid.
+// Load restores a State from its stored entries. New ranges are allocated from pool, or from the default pools if pool
+// is the zero prefix.
 func Load(entries map[string][]byte, pool netip.Prefix) (*State, error) {
 	s := &State{
 		pool: pool, nodes: map[netmap.NodeID]*node{}, vips: map[string]*vip{},
@@ -100,7 +101,7 @@ func (s *State) entry(key string) (value any, exists bool) {
 	return s.ranges, true
 }
 
-// InUse reports whether any node has ever registered and is still a member.
+// InUse reports whether any current member has ever joined the cluster network.
 func (s *State) InUse() bool { return len(s.nodes) > 0 }
 
 // Ranges returns the ranges in use. The caller must not modify them.

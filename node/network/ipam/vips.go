@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// maxIdleVIPs is the number of unused names that keep their virtual IP. The names that have been unused longest lose
-// theirs first.
+// maxIdleVIPs is the maximum number of unused names that keep their virtual IP. Beyond this limit, the names that have
+// been unused longest release their addresses.
 const maxIdleVIPs = 4096
 
 // vip is the stored record of a name's virtual IP.

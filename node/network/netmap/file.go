@@ -35,7 +35,7 @@ func Load(dir string) (*Map, error) {
 	return m, nil
 }
 
-// Check returns an error if the map lacks a value that its readers depend on.
+// Check returns an error if a required field of the network map is missing.
 func (m *Map) Check() error {
 	for id, n := range m.Nodes {
 		if n == nil || len(n.Blocks) == 0 || !n.Address().Is4() {
@@ -50,8 +50,8 @@ func (m *Map) Check() error {
 	return nil
 }
 
-// Watch calls changed with the result of Load, first immediately and then whenever the file is replaced. It returns
-// when ctx is done.
+// Watch loads the network map in dir and passes the result to the callback, once immediately and again whenever the
+// file is replaced. It returns when ctx is done.
 func Watch(ctx context.Context, dir string, changed func(*Map, error)) error {
 	w, err := fsnotify.NewWatcher()
 	if err != nil {

@@ -16,8 +16,8 @@ const (
 // NodeID is a node's peer ID.
 type NodeID string
 
-// Map is one version of the network map. It is immutable. A later version shares the Node and Service values that have
-// not changed, so in the daemon a pointer comparison finds the changes.
+// Map is one immutable version of the network map. Successive versions share unchanged Node and Service values, so the
+// daemon can detect changes by comparing pointers.
 type Map struct {
 	Self     NodeID              `json:"self"`     // the node that holds this copy
 	Ranges   Ranges              `json:"ranges"`   // the address ranges in use
@@ -27,8 +27,8 @@ type Map struct {
 
 // Ranges holds the IPv4 ranges that the cluster network uses.
 type Ranges struct {
-	Tasks []netip.Prefix `json:"tasks"` // the nodes' blocks are taken from these
-	VIPs  []netip.Prefix `json:"vips"`  // the virtual IPs of named services are taken from these
+	Tasks []netip.Prefix `json:"tasks"` // ranges from which the nodes' address blocks are allocated
+	VIPs  []netip.Prefix `json:"vips"`  // ranges from which virtual IPs are allocated
 }
 
 // Contains reports whether ip is a task, node or virtual address of the cluster network.
@@ -49,7 +49,7 @@ type Node struct {
 
 	// Endpoints lists the UDP addresses at which the node's tunnel may be reachable, including the address of its NAT.
 	Endpoints []netip.AddrPort `json:"endpoints,omitempty"`
-	// Site is an opaque value that is equal for nodes that can reach each other's Machine addresses.
+	// Site is an opaque identifier of the node's site. Nodes at the same site can reach each other's Machine addresses.
 	Site string `json:"site"`
 }
 
@@ -59,8 +59,8 @@ func (n *Node) Address() netip.Addr { return n.Blocks[0].Addr().Next() }
 
 // Service is a virtual IP and its backends.
 type Service struct {
-	// Name is a lower-case DNS name without a final dot, in ServiceDomain or VIPDomain. For a label that has a literal
-	// IP address, it is that address, and the VIP may lie outside Ranges.
+	// Name is the service's DNS name, in lower case and without a final dot. It ends in ServiceDomain or VIPDomain. For
+	// a VIP label that specifies an IP address, Name is that address, which may lie outside Ranges.
 	Name     string     `json:"name"`
 	ID       string     `json:"id,omitempty"` // such as /shop/db; empty for a VIP from a port label
 	VIP      netip.Addr `json:"vip"`
@@ -79,11 +79,11 @@ type Backend struct {
 	Index *int   `json:"index,omitempty"` // the instance index, if the task has one
 	State State  `json:"state"`
 
-	// Address is where clients reach the task. It is the container's own address if Own is set. Otherwise it is the
-	// node's Address, or the machine's address if the node is outside the cluster network.
+	// Address is the address at which clients reach the task. If Own is set, it is the container's address. Otherwise
+	// it is the node's cluster address, or the machine's address if the node is outside the cluster network.
 	Address netip.Addr `json:"address"`
-	// Own means that the task does not share Address. A port of a Service with an ID that is not listed in Ports is then
-	// forwarded unchanged.
+	// Own means that the task has its own IP address instead of sharing its node's. Connections to ports that are not
+	// listed in Ports are then forwarded with the port unchanged, except for VIPs from port labels.
 	Own   bool   `json:"own,omitempty"`
 	Ports []Port `json:"ports,omitempty"`
 }
@@ -104,13 +104,13 @@ type Port struct {
 	Protocol string `json:"protocol"` // tcp or udp
 	Virtual  uint16 `json:"virtual"`
 	Target   uint16 `json:"target"`
-	Host     uint16 `json:"host,omitempty"` // the host port that is mapped to a backend with its own address
+	Host     uint16 `json:"host,omitempty"` // the mapped host port, if the backend has a port mapping
 }
 
 // Route publishes a port of a service on the ingress nodes.
 type Route = route.Route
 
-// Local returns the node that holds this copy of the map, or nil if it has not been given a block yet.
+// Local returns the entry of the local node, or nil if the node has not been assigned an address block yet.
 func (m *Map) Local() *Node { return m.Nodes[m.Self] }
 
 // SameSite reports whether a node is at the local node's site.

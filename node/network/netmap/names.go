@@ -27,9 +27,9 @@ func IsVIPLabel(key string) bool {
 	return strings.HasPrefix(key, "VIP") || strings.HasPrefix(key, "vip")
 }
 
-// ParseVIPLabel parses the value of a VIP label on a task of the named framework. The value is NAME:PORT, with an
-// optional leading slash, or IP:PORT. The result is the Service.Name and the virtual port. As in DC/OS, further slashes
-// are dropped from the name, so /shop/web:80 is shopweb.marathon.l4lb.thisdcos.directory.
+// ParseVIPLabel parses the value of a VIP label on a task of the named framework, and returns the service name and the
+// virtual port. The value is NAME:PORT, /NAME:PORT or IP:PORT. As in DC/OS, slashes within NAME are dropped, so
+// /shop/web:80 becomes shopweb.marathon.l4lb.thisdcos.directory.
 func ParseVIPLabel(value, framework string) (name string, port uint16, err error) {
 	host, portText, _ := strings.Cut(value, ":")
 	number, err := strconv.ParseUint(portText, 10, 16)

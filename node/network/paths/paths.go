@@ -47,7 +47,7 @@ type MapSource interface {
 // Config configures Paths.
 type Config struct {
 	Dir    string   // the node's network directory, which must contain the key
-	Key    []byte   // the result of tunnel.PublicKey
+	Key    []byte   // the tunnel's public key, from tunnel.PublicKey
 	Listen []string // the mesh's listen addresses
 	Mesh   Mesh
 	Local  MapSource
@@ -78,28 +78,31 @@ func New(cfg Config) *Paths {
 	cpus := min(runtime.NumCPU(), maxProcessCPUs)
 	p.process = companion.New(companion.Config{
 		Dir: cfg.Dir, Name: processName, Binary: cfg.Binary, Args: args, Detach: cfg.Detach, Log: cfg.Log,
-		// Most of the heap consists of packet buffers that are hardly touched. Huge pages would make them resident, and
-		// the default GOGC would allow as much garbage as their full size.
+		// Reduce the process's memory use. Most of its heap consists of packet buffers that are rarely touched. Huge
+		// pages would make these buffers resident, and their size would let a lot of garbage accumulate under the
+		// default GOGC.
 		Env: []string{"GODEBUG=disablethp=1", "GOGC=25", "GOMAXPROCS=" + strconv.Itoa(cpus)},
 	})
 	cfg.Mesh.Handle(protocol, p.serveStream)
 	return p
 }
 
-// StopProcess stops the muster-net process of the network directory dir, if there is one. Run must not be running.
+// StopProcess stops the muster-net process that uses the directory dir, if any. It must not be called while Paths.Run
+// is running.
 func StopProcess(ctx context.Context, dir string) error { return companion.Stop(ctx, dir, processName) }
 
-// Run works until ctx is done, and leaves the tunnel process running. The mesh must already be listening,
-// because the two processes must not bind their shared port concurrently.
+// Run supervises the tunnel process and relays its packets until ctx is done. The process keeps running afterwards. The
+// mesh must be listening before Run is called, because the daemon and the tunnel process must not bind their shared
+// port concurrently.
 func (p *Paths) Run(ctx context.Context) {
 	var supervising sync.WaitGroup
 	defer supervising.Wait()
-	supervising.Go(func() { _ = p.process.Run(ctx) }) // it returns only nil
+	supervising.Go(func() { _ = p.process.Run(ctx) }) // Run always returns nil
 	p.streams.start(ctx)
 	defer p.streams.stop()
 	retry := backoff.Backoff{Min: 10 * time.Millisecond, Max: 250 * time.Millisecond}
 	for {
-		// The supervisor reports a process that is not running.
+		// Ignore dial errors, because the supervisor already reports when the process is not running.
 		if conn, err := p.dialProcess(ctx); err == nil {
 			retry.Reset()
 			p.cfg.Log.Debug("connection to the tunnel process closed", "err", p.serveProcess(ctx, conn))
@@ -134,7 +137,7 @@ func (p *Paths) serveProcess(ctx context.Context, conn net.Conn) error {
 	writers.Go(func() { p.reportVoters(ctx, queue) })
 	writers.Go(func() {
 		defer cancel()
-		_ = queue.Drain(ctx, conn) // the reader returns the error
+		_ = queue.Drain(ctx, conn) // a broken connection also fails the read loop, which reports the error
 	})
 	for reader := tunnel.NewReader(conn, tunnel.MaxMessage); ; {
 		frame, err := reader.Next()
@@ -168,7 +171,8 @@ func (p *Paths) reportVoters(ctx context.Context, queue *tunnel.Queue) {
 	}
 }
 
-// serveStream receives packets from another daemon. They need no check here, because the tunnel authenticates them.
+// serveStream receives relayed packets from another daemon. It does not verify the packets, because WireGuard
+// authenticates them.
 func (p *Paths) serveStream(ctx context.Context, s host.Stream) {
 	defer s.Reset()
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()

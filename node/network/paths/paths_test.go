@@ -25,11 +25,11 @@ type fixedMap netmap.Map
 
 func (m *fixedMap) Map() (*netmap.Map, <-chan struct{}) { return (*netmap.Map)(m), nil }
 
-// workerMesh hides the connections between workers until one has been dialed, as in a cluster that has been running
-// for a while.
+// workerMesh simulates a long-running cluster, in which workers are not connected to each other. It reports two workers
+// as connected only after one has dialed the other.
 type workerMesh struct {
 	*p2p.Mesh
-	connectable chan struct{} // dials to workers block until it is closed
+	connectable chan struct{} // dials to workers block until this channel is closed
 	dialed      sync.Map
 }
 
@@ -56,7 +56,7 @@ func (m *workerMesh) DialEarly(ctx context.Context, to identity.PeerID, protocol
 	return m.Mesh.DialEarly(ctx, to, protocol)
 }
 
-// testNode is a Paths whose tunnel process is played by the test.
+// testNode is a Paths connected to a fake tunnel process.
 type testNode struct {
 	*Paths
 	id      string

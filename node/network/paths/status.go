@@ -30,7 +30,8 @@ func (p *Paths) Status(ctx context.Context) Status {
 	return status
 }
 
-// Probe tries every path to a node, which takes up to 3 s. If it cannot, the result's Error says why.
+// Probe tries every path to a node, which takes up to 3 s. If the probe cannot be run, the result's Error field gives
+// the reason.
 func (p *Paths) Probe(ctx context.Context, node netmap.NodeID) tunnel.ProbeResult {
 	var result tunnel.ProbeResult
 	if err := p.request(ctx, tunnel.Frame{Kind: tunnel.KindProbe, Node: string(node)}, &result); err != nil {
@@ -63,8 +64,9 @@ func (p *Paths) request(ctx context.Context, request tunnel.Frame, response any)
 	return nil
 }
 
-// Unreachable returns the peers that respond on no path, and a channel that is closed when the set changes. A peer is
-// probed only after there has been traffic for it, and then until it responds. The caller must not modify the set.
+// Unreachable returns the set of peers that do not respond on any path, and a channel that is closed when the set
+// changes. Only peers to which traffic has been sent can be in the set. They are probed until they respond again. The
+// caller must not modify the set.
 func (p *Paths) Unreachable() (map[netmap.NodeID]bool, <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -15,15 +15,17 @@ import (
 )
 
 const (
-	// protocol carries tunnel.KindPacket frames from the dialer to the other daemon.
+	// protocol is the mesh protocol for relayed tunnel packets. Each stream carries tunnel.KindPacket frames in one
+	// direction, from the node that opened it.
 	protocol = "tunnel/1"
-	// streamQueue is the number of bytes that may wait for one stream. More would add delay on a slow link.
+	// streamQueue is the maximum number of bytes queued per stream. A longer queue would add latency on a slow link.
 	streamQueue = 256 << 10
-	// dialAfter is how long packets are forwarded through a voter before a connection to their destination is opened.
-	// The tunnel usually finds a direct path sooner, which saves that connection.
+	// dialAfter is how long packets are relayed through a voter before this node connects to their destination. The
+	// tunnel usually finds a direct path within this time, which makes the connection unnecessary.
 	dialAfter   = 1500 * time.Millisecond
 	dialTimeout = 30 * time.Second
-	// idleTimeout is longer than the tunnel's keepalive interval, so a stream stays open until its peer is evicted.
+	// idleTimeout is how long an unused stream stays open. It exceeds the tunnel's keepalive interval, so a stream
+	// stays open as long as the tunnel considers the peer active.
 	idleTimeout = 40 * time.Second
 	// reopenDelay limits how often a stream is opened on an existing connection.
 	reopenDelay = 200 * time.Millisecond
@@ -40,8 +42,8 @@ type route struct {
 	retry               backoff.Backoff
 }
 
-// streams sends packets to other daemons. Opening a connection takes many round trips, so packets travel through a
-// voter until it is open: every node is already connected to the voters.
+// streams sends tunnel packets to other daemons over the mesh. Connecting to the destination takes many round trips. In
+// the meantime, packets are relayed through a voter, because every node is already connected to the voters.
 type streams struct {
 	cfg     Config
 	running sync.WaitGroup
@@ -57,7 +59,7 @@ func (s *streams) start(ctx context.Context) {
 	s.launch = func(f func(context.Context)) { s.running.Go(func() { f(ctx) }) }
 }
 
-// stop waits for the streams to close, which they do when the context of start is done.
+// stop waits for all streams to close. The context passed to start must be canceled first.
 func (s *streams) stop() {
 	s.mu.Lock()
 	s.launch = nil
@@ -65,7 +67,7 @@ func (s *streams) stop() {
 	s.running.Wait()
 }
 
-// send sends a packet of this node's tunnel to another node, or drops it.
+// send relays a packet from the local tunnel to another node. The packet is dropped if it cannot be queued.
 func (s *streams) send(node string, packet []byte) {
 	frame := tunnel.Frame{Kind: tunnel.KindPacket, Payload: packet}
 	if s.pushIfConnected(node, frame) {
@@ -98,7 +100,8 @@ func (s *streams) inNetwork(node string) bool {
 	return m.Nodes[netmap.NodeID(node)] != nil
 }
 
-// pushIfConnected queues a frame for a node, and returns true, unless that would require a new connection.
+// pushIfConnected queues a frame for a node and returns true if the node is already connected. Otherwise it returns
+// false.
 func (s *streams) pushIfConnected(node string, frame tunnel.Frame) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -119,7 +122,8 @@ func (s *streams) pushIfConnected(node string, frame tunnel.Frame) bool {
 	return true
 }
 
-// nearestVoter returns the connected voter with the shortest round trip that takes part in the cluster network, or "".
+// nearestVoter returns the voter with the shortest round-trip time, or "". It considers only connected voters that take
+// part in the cluster network.
 func (s *streams) nearestVoter() (nearest string) {
 	var shortest time.Duration
 	d := s.cfg.Mesh.Directory()
@@ -187,7 +191,8 @@ func (s *streams) write(ctx context.Context, stream host.Stream, r *route, queue
 	defer cancel(nil)
 	helpers.Go(func() { cancel(queue.Drain(ctx, stream)) })
 	helpers.Go(func() {
-		_, err := io.ReadFull(stream, make([]byte, 1)) // the peer sends nothing, so this returns when it closes
+		// The peer never writes, so this read returns only when the stream closes.
+		_, err := io.ReadFull(stream, make([]byte, 1))
 		cancel(err)
 	})
 	for {

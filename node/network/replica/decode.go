@@ -32,7 +32,8 @@ func Apply(old *netmap.Map, changes Entries) (*netmap.Map, error) {
 	return &d.next, d.next.Check()
 }
 
-// decoder builds the next version of a map. It holds each changed service in two parts until all changes are decoded.
+// decoder builds the next version of a network map from changed entries. While decoding, it keeps each changed service
+// separate from its backends, because they arrive as separate entries.
 type decoder struct {
 	next     netmap.Map
 	headers  map[string]*netmap.Service
@@ -59,7 +60,8 @@ func (d *decoder) decode(key string, value json.RawMessage) error {
 	return nil
 }
 
-// open splits a service before its first change.
+// open separates a service from its backends, so that they can be changed individually. It is called before the first
+// change to the service.
 func (d *decoder) open(name string) {
 	if d.backends[name] == nil {
 		header, backends := split(d.next.Services[name])
@@ -67,7 +69,7 @@ func (d *decoder) open(name string) {
 	}
 }
 
-// join puts a changed service back into the map.
+// join recombines a changed service with its backends and stores it in the map.
 func (d *decoder) join(name string, backends map[string]*netmap.Backend) {
 	s := d.headers[name]
 	if s == nil {

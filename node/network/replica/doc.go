@@ -1,4 +1,3 @@
-// Package replica replicates the network map from the leader to the other nodes. It splits a map into small entries,
-// so that only the entries that have changed are sent, also after a reconnection or a change of leader. The package
-// does no I/O.
+// Package replica replicates the network map from the leader to the other nodes. It splits a map into small entries, so
+// that only changed entries are sent, even after a reconnection or a leader change. The package does no I/O.
 package replica

@@ -8,8 +8,8 @@ import (
 	"muster/node/network/netmap"
 )
 
-// Keys of the entries. Each backend is an entry of its own, so that a change to one instance of a large service does
-// not send the others again.
+// Key prefixes of the map's entries. Each backend has its own entry, so that a change to one instance of a large
+// service does not resend all instances.
 const (
 	rangesKey   = "ranges"
 	nodeKeys    = "n/" // followed by the node ID

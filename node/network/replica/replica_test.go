@@ -33,7 +33,7 @@ func drawMap(t *rapid.T) *netmap.Map {
 	return m
 }
 
-// copyOfMap is one node's map with its table.
+// copyOfMap is one node's copy of the network map, in both decoded and encoded form.
 type copyOfMap struct {
 	m     *netmap.Map
 	table *Table

@@ -9,7 +9,8 @@ import (
 	"maps"
 )
 
-// numBuckets is part of the protocol. A node that reconnects receives every bucket that differs from the leader's.
+// numBuckets is the number of hash buckets into which a map's entries are divided. After a reconnect, a node receives
+// only the buckets that differ from the leader's. The value is part of the protocol and must not change.
 const numBuckets = 64
 
 // Entries holds encoded parts of a map by key. In a set of changes, a nil or null value deletes its entry.
@@ -96,7 +97,8 @@ func (t *Table) Since(old *Table) Update {
 	return u
 }
 
-// Digests returns a summary of the table for SinceDigests.
+// Digests returns the hashes of the table's buckets. The leader passes them to SinceDigests to find the buckets that
+// differ.
 func (t *Table) Digests() (out []byte) {
 	for i := range numBuckets {
 		out = binary.BigEndian.AppendUint64(out, t.bucket(i).digest)
@@ -116,7 +118,8 @@ func (t *Table) SinceDigests(digests []byte) Update {
 	return u
 }
 
-// Changes returns the entries that an update really changes in t.
+// Changes returns the entries of t that an update would add, modify or delete. Entries that keep their value are
+// omitted.
 func (t *Table) Changes(u Update) Entries {
 	changes := Entries{}
 	for _, i := range u.Reset {

@@ -9,7 +9,8 @@ import (
 	"muster/node/network/netmap"
 )
 
-// restrictions returns the Restrictions for the tasks at this site of a service that has an AllowFrom list.
+// restrictions returns the packet filter rules that enforce a service's AllowFrom list. They cover the service's tasks
+// at the local site.
 func (c converter) restrictions(s *netmap.Service) (out []cluster.Restriction) {
 	atSite := func(b netmap.Backend) bool { return c.SameSite(b.Node) }
 	if len(s.AllowFrom) == 0 || !slices.ContainsFunc(s.Backends, atSite) {
@@ -28,7 +29,8 @@ func (c converter) restrictions(s *netmap.Service) (out []cluster.Restriction) {
 				Address: b.Address, Sources: sources, Ports: hostPorts(b), Container: c.Containers[b.Task],
 			})
 		case b.Node != c.Self && atSite(b) && len(localSources) > 0:
-			// The other node admits this machine's address because of the allowed clients here.
+			// The backend's node accepts all connections from this machine's address if an allowed client runs here.
+			// This node must therefore block its other tasks itself.
 			if machine, ports := c.Nodes[b.Node].Machine, hostPorts(b); machine.Is4() && len(ports) > 0 {
 				out = append(out, cluster.Restriction{
 					Remote: true, Address: machine, Sources: localSources, Ports: ports,
@@ -39,10 +41,12 @@ func (c converter) restrictions(s *netmap.Service) (out []cluster.Restriction) {
 	return out
 }
 
-// allowedSources returns the addresses from which the allowed clients of a service connect, sorted. The service's own
-// tasks are always allowed, and so are tasks in every state, because a task may need the service to become ready.
+// allowedSources returns the sorted source addresses of the clients that may connect to a service. The service's own
+// tasks are always included. Tasks that are not ready yet are included too, because they may need the service in order
+// to become ready.
 func (c converter) allowedSources(s *netmap.Service) (sources []netip.Addr) {
-	// A client at this site can also use a host port of this machine, and then has its own machine's address.
+	// A client at the same site can also connect to a host port directly. Its source address is then the address of its
+	// machine.
 	addMachine := func(id netmap.NodeID) {
 		if id != c.Self && c.SameSite(id) {
 			sources = append(sources, c.Nodes[id].Machine)
@@ -71,7 +75,8 @@ func (c converter) allowedSources(s *netmap.Service) (sources []netip.Addr) {
 	return slices.Compact(sources)
 }
 
-// within reports whether id is the service or group with the ID allowed, or is inside that group.
+// within reports whether a service ID matches an AllowFrom entry. It matches if it equals the entry or lies in the
+// group that the entry names.
 func within(id, allowed string) bool {
 	rest, ok := strings.CutPrefix(id, strings.TrimSuffix(allowed, "/"))
 	return ok && (rest == "" || rest[0] == '/')

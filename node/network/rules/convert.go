@@ -10,10 +10,10 @@ import (
 	"muster/node/network/netmap"
 )
 
-// Conditions holds what only the local node knows.
+// Conditions holds the local node's state that affects the kernel's rules but is not in the network map.
 type Conditions struct {
 	Unreachable map[netmap.NodeID]bool // the nodes that the tunnel cannot reach
-	Routed      []netip.Prefix         // the networks that the machine reaches without the cluster network
+	Routed      []netip.Prefix         // the machine's own routes, excluding those of the cluster network
 	Containers  map[string]string      // the ID of each local task's outermost container, by task ID
 }
 
@@ -43,7 +43,8 @@ func Convert(m *netmap.Map, conditions Conditions) cluster.Spec {
 		TaskRanges: m.Ranges.Tasks, VIPRanges: m.Ranges.VIPs,
 	}
 	taken := make(map[netip.Addr]bool, len(c.services))
-	// Named services come first, so that a literal address cannot take over their virtual IPs.
+	// Process named services first, so that a VIP label with an IP address cannot take over a named service's virtual
+	// IP.
 	for _, literal := range []bool{false, true} {
 		for _, s := range c.services {
 			if isLiteral(s) == literal && !taken[s.VIP] && c.usableVIP(s.VIP) {
@@ -69,11 +70,12 @@ func contains(networks []netip.Prefix, a netip.Addr) bool {
 	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// hidden reports whether a cluster address is also in one of the site's own networks, which takes precedence.
+// hidden reports whether a cluster address is unreachable because it overlaps a local network, whose route takes
+// precedence.
 func (c converter) hidden(a netip.Addr) bool { return contains(c.clashes, a) && c.Ranges.Contains(a) }
 
-// usableVIP reports whether connections to a may be redirected. A literal address must not capture the traffic of
-// tasks, of the loopback device or of link-local services.
+// usableVIP reports whether an address may be used as a virtual IP. It rejects task, loopback and link-local addresses,
+// so that a VIP label cannot intercept their traffic.
 func (c converter) usableVIP(a netip.Addr) bool {
 	return a.Is4() && a.IsGlobalUnicast() && !contains(c.Ranges.Tasks, a) && !c.hidden(a)
 }
@@ -125,7 +127,8 @@ func (c converter) vip(s *netmap.Service) cluster.VIP {
 				v.UDPBackends = append(v.UDPBackends, target)
 			}
 		}
-		// A node outside the cluster network does not filter connections, so only its tasks' listed ports are used.
+		// Forward undeclared ports only to nodes in the cluster network. Other nodes do not filter connections, so a
+		// client could reach any program on them.
 		if s.ID != "" && reachable && c.Nodes[b.Node] != nil {
 			v.UDPBackends = append(v.UDPBackends, netip.AddrPortFrom(b.Address, 0))
 			if ready {
@@ -135,7 +138,8 @@ func (c converter) vip(s *netmap.Service) cluster.VIP {
 	}
 	v.OtherPorts = others.best()
 	for _, port := range order {
-		// During an update, only a new instance that is not ready may list a port that the old ones serve unlisted.
+		// Skip a port that has no usable backends, so that it is forwarded like an undeclared port. During an update,
+		// only a new instance that is not ready yet may declare a port that the old instances serve too.
 		if backends := ports[port].best(); len(backends) > 0 || len(v.OtherPorts) == 0 {
 			v.Ports = append(v.Ports, cluster.VIPPort{Port: port, Backends: backends})
 		}
@@ -143,7 +147,7 @@ func (c converter) vip(s *netmap.Service) cluster.VIP {
 	return v
 }
 
-// hostPorts returns the ports of a backend's node that lead to it.
+// hostPorts returns the host ports through which a backend can be reached on its node.
 func hostPorts(b netmap.Backend) (ports []cluster.Port) {
 	for _, p := range b.Ports {
 		number := p.Target

@@ -47,8 +47,8 @@ func labelled(name, vip string, backends ...netmap.Backend) *netmap.Service {
 	return &netmap.Service{Name: name, VIP: ip(vip), Backends: backends}
 }
 
-// backend returns a task whose node follows from its address. An address outside the cluster network belongs to a node
-// that is not in the map. Each port is written as "tcp 80 8080".
+// backend returns a backend with the given address, on the node that owns the address. An address outside the cluster
+// network is placed on a node that is not in the map. Each port has the form "tcp 80 8080".
 func backend(address string, state netmap.State, ports ...string) netmap.Backend {
 	b := netmap.Backend{Task: "task-" + address, Node: "outside", Address: ip(address), State: state}
 	if rest, ok := strings.CutPrefix(address, "10.213."); ok {

@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// Summarize returns at most limit networks that cover the given ones, which must be sorted and must not overlap. It
-// shortens the longest prefixes first, so that the result covers few additional addresses. limit must be positive.
+// Summarize merges networks until at most limit remain. The result covers all input networks. The smallest networks are
+// merged first, which keeps the number of extra addresses low. The input must be sorted and free of overlaps, and limit
+// must be positive.
 func Summarize(networks []netip.Prefix, limit int) []netip.Prefix {
 	networks = slices.Clone(networks)
 	for bits := 31; len(networks) > limit; bits-- {

@@ -37,15 +37,15 @@ type Config struct {
 	Unreachable func() (map[netmap.NodeID]bool, <-chan struct{})
 }
 
-// minRepairInterval limits how often changes to the machine's network are checked for damage. Each container that
-// starts makes several such changes.
+// minRepairInterval is the minimum time between checks that the routes and rules are still intact. Any change to the
+// machine's network triggers a check, and each starting container makes several changes.
 const minRepairInterval = 200 * time.Millisecond
 
 // Updater keeps the kernel's state in line with the network map.
 type Updater struct {
 	cfg Config
 
-	// The goroutine that calls Run owns these fields, which keep it from logging a problem twice.
+	// These fields suppress duplicate log messages. Only the goroutine that calls Run accesses them.
 	loggedError   string
 	loggedClashes []netip.Prefix
 }
@@ -56,8 +56,8 @@ func New(cfg Config) *Updater { return &Updater{cfg: cfg} }
 // Status returns the state of the node's address, routes and rules.
 func (u *Updater) Status() cluster.Status { return u.cfg.Kernel.Status() }
 
-// Run applies each version of the map until ctx is done, and retries after failures. The kernel's state remains when it
-// returns.
+// Run applies each version of the network map to the kernel, and retries after failures, until ctx is done. The routes
+// and rules stay in place after Run returns.
 func (u *Updater) Run(ctx context.Context) {
 	machineChanged := make(chan struct{}, 1)
 	var wg sync.WaitGroup
@@ -95,15 +95,16 @@ func (u *Updater) Run(ctx context.Context) {
 	}
 }
 
-// lacksContainers reports whether the container of a restricted task is unknown, as it is until the agent has recovered
-// its tasks.
+// lacksContainers reports whether a local task that is subject to allowFrom has no known container. This is the case
+// until the agent has recovered its tasks.
 func lacksContainers(spec cluster.Spec) bool {
 	return slices.ContainsFunc(spec.Restrictions, func(r cluster.Restriction) bool {
 		return r.Address == spec.Address && r.Container == ""
 	})
 }
 
-// watch reports changes to the machine's network. While that is impossible, it reports one at every retry.
+// watch signals changes to the machine's network configuration. If watching fails, it retries periodically and signals
+// a change each time, because changes may have been missed.
 func (u *Updater) watch(ctx context.Context, changed chan<- struct{}) {
 	retry := backoff.Backoff{Min: time.Second, Max: time.Minute}
 	for logged := false; ; logged = true {

@@ -45,7 +45,7 @@ func (s *signal[T]) load() T {
 	return v
 }
 
-// fakeNode provides everything that an Updater depends on.
+// fakeNode is a fake implementation of all of an Updater's dependencies.
 type fakeNode struct {
 	maps        signal[*netmap.Map]
 	unreachable signal[map[netmap.NodeID]bool]
@@ -54,7 +54,7 @@ type fakeNode struct {
 	failure     signal[error]
 	watcher     signal[chan<- struct{}]
 	applied     signal[[]cluster.Spec]
-	log         bytes.Buffer // may be read after stop
+	log         bytes.Buffer // safe to read only after the Updater has stopped
 	stop        func()
 }
 
@@ -89,7 +89,7 @@ func startUpdater(t *testing.T, m *netmap.Map) *fakeNode {
 	return f
 }
 
-// after lets virtual time pass, and returns the number of calls of Apply so far and the last Spec.
+// after advances virtual time. It returns the total number of Apply calls and the most recently applied Spec.
 func (f *fakeNode) after(d time.Duration) (int, cluster.Spec) {
 	time.Sleep(d)
 	synctest.Wait()

@@ -1,3 +1,3 @@
-// Package route defines the ingress routes of the network map. It is separate from netmap, which reads files, so that
-// the service scheduler can import it.
+// Package route defines the ingress routes of the network map. It is a separate package so that the service scheduler
+// can use routes without importing netmap, which does file I/O.
 package route

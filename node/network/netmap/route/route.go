@@ -7,8 +7,8 @@ type Route struct {
 	Listen uint16 `json:"listen,omitempty"` // a port of the ingress nodes for plain TCP; set if Host is empty
 
 	PortName  string `json:"port_name,omitempty"`  // selects the backend's Port by its name
-	Port      uint16 `json:"port,omitempty"`       // selects it by its virtual port if no name matches
-	PortIndex int    `json:"port_index,omitempty"` // selects it among the TCP ports if it has no name and no number
+	Port      uint16 `json:"port,omitempty"`       // selects the backend's port by number, if no name matches
+	PortIndex int    `json:"port_index,omitempty"` // selects a TCP port by position, if it has no name or number
 
 	H2C          bool              `json:"h2c,omitempty"`           // the backends speak HTTP/2 without TLS
 	RedirectHTTP bool              `json:"redirect_http,omitempty"` // redirect plain HTTP requests to HTTPS
@@ -20,7 +20,7 @@ type CertificateSource string
 
 // The sources of certificates.
 const (
-	AutoCertificate    CertificateSource = "auto"    // the first of the next three that is available
+	AutoCertificate    CertificateSource = "auto"    // use the first available of file, ACME and cluster certificates
 	FileCertificate    CertificateSource = "file"    // the operator's files
 	ACMECertificate    CertificateSource = "acme"    // the ACME CA that the operator has configured
 	ClusterCertificate CertificateSource = "cluster" // the cluster's CA
