@@ -16,8 +16,8 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-// While a node is offline, all other nodes but one change their addresses. The node has only its saved peers to start
-// from.
+// A node must find the cluster again after all other nodes but one have changed their addresses while it was offline.
+// It starts with only the addresses that it has saved.
 func TestRestartedNodeFindsMovedPeersThroughOneSavedPeer(t *testing.T) {
 	c := p2ptest.New(t, 6, withDebugLog)
 	c.Lead(1, 1, 1, 2, 3)
@@ -44,7 +44,7 @@ func TestRestartedNodeFindsMovedPeersThroughOneSavedPeer(t *testing.T) {
 	}
 }
 
-// The peer's old address now belongs to a listener that never responds.
+// A dial must succeed even if the peer's old address now belongs to a listener that never responds.
 func TestDialReturnsWhenPeerConnectsFirst(t *testing.T) {
 	c := p2ptest.New(t, 2, withDebugLog)
 	// Retry, because a slow machine may need longer to start a node than the 3 s dial timeout.
@@ -94,8 +94,8 @@ func TestDialReturnsWhenPeerConnectsFirst(t *testing.T) {
 	t.Error("expected an incoming connection to cancel a pending dial, but that happened in none of the attempts")
 }
 
-// Nodes 0 and 1 restart during a partition. When they stop again, their directories contain only each other, and the
-// other nodes know only their old addresses. The two sites must still reconnect.
+// Two sites must reconnect after a partition in which nodes 0 and 1 restarted at new addresses. These two nodes then
+// have only each other in their directories, and the other nodes know only their old addresses.
 func TestSitesReconnectAfterRestartsDuringPartition(t *testing.T) {
 	c := p2ptest.New(t, 4, withDebugLog)
 	c.Partition([]int{0, 1}, []int{2, 3})
@@ -122,8 +122,8 @@ func TestNodeWithoutSavedPeersIsDialedByOthers(t *testing.T) {
 	awaitNodesAlive(t, c, m, 2)
 }
 
-// The member finds the cluster through a token, through a bootstrap address (which may be a hostname), or because
-// another member now has one of the saved addresses.
+// A member must be able to find the cluster in three ways: through a join token, through a bootstrap address or
+// hostname, and through a saved address that now belongs to a different member.
 func TestMemberReconnectsAfterAllSavedPeersMoved(t *testing.T) {
 	for _, way := range []string{"token", "bootstrap", "place"} {
 		t.Run(way, func(t *testing.T) {

@@ -36,7 +36,7 @@ func (m *Mesh) Announce(l directory.Leadership) error {
 		return errors.New("announce: the mesh is not running yet")
 	}
 	l = l.Clone()
-	// Apply the CA handover first, because the leader's warrant may be signed by the CA that the handover introduces.
+	// Apply any CA rotation first, because the leader's proof of leadership may be signed by the new CA.
 	if m.applyRotation(l.Handover, nil) {
 		m.republishRecord()
 	}
@@ -64,7 +64,8 @@ func (m *Mesh) Resign() {
 	m.leading = nil
 }
 
-// leads reports whether this node has announced itself as the leader, has not resigned and knows of no successor.
+// leads reports whether this node is the current leader: it has announced itself, has not resigned, and has not learned
+// of a newer leader.
 func (m *Mesh) leads() bool {
 	leader := m.directory.Leader()
 	m.mu.Lock()
@@ -142,8 +143,9 @@ func (m *Mesh) renewLeadership() (a *directory.Announcement, news bool, err erro
 	return a, news, err
 }
 
-// announceLoop gossips this node's leadership whenever it changes, for nodes of earlier releases. It gossips node
-// records only for legacy nodes, because other nodes receive records through sessions and the leader's feed.
+// announceLoop publishes leadership changes through GossipSub, which nodes of earlier releases rely on. It publishes
+// node records only while the cluster has legacy nodes. Newer nodes receive records directly from their peers and the
+// leader.
 func (m *Mesh) announceLoop(ctx context.Context, g *gossip) error {
 	publish := func(a *directory.Announcement) {
 		if err := g.topic.Publish(ctx, a.Raw); err != nil && ctx.Err() == nil {

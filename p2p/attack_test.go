@@ -87,8 +87,8 @@ func (v visitor) seal(m *Mesh, a directory.Announcement) []byte {
 	return raw
 }
 
-// gossip sends messages in GossipSub's wire format. It uses a single stream, because GossipSub keeps only one per peer,
-// and which of two survives depends on the order in which their handlers start.
+// gossip sends messages in GossipSub's wire format. It uses a single stream for all messages, because GossipSub keeps
+// only one stream per peer and closes an unpredictable one of two.
 func (v visitor) gossip(m *Mesh, messages ...[]byte) {
 	v.t.Helper()
 	s := v.Member(gossipProtocol)
@@ -143,8 +143,8 @@ func protocols(m *Mesh) []protocol.ID {
 	return all
 }
 
-// open reports whether unauthenticated peers may use a protocol. Hello and admission are meant for them, libp2p's
-// identify reveals no more than the connection does, and the relay has its own ACL.
+// open reports whether unauthenticated peers may use a protocol. The hello and admission protocols are meant for such
+// peers. The identify protocol reveals nothing that the connection does not, and the relay protocol has its own ACL.
 func open(m *Mesh, p protocol.ID) bool {
 	return p == host.HelloProtocol || p == m.host.Protocol(join.Protocol) || strings.HasPrefix(string(p), "/ipfs/id/") || strings.HasPrefix(string(p), "/libp2p/circuit/")
 }
@@ -171,7 +171,7 @@ func TestProtocolsRejectUnauthenticatedPeers(t *testing.T) {
 	}
 }
 
-// A removed member must not get a reservation at a relay, and therefore no circuits either.
+// A removed member must not be able to reserve a slot at a relay, and so cannot use relayed connections.
 func TestRelayServesOnlyMembers(t *testing.T) {
 	m, f := founded(t)
 	v := intruder(t, m, f)
@@ -276,7 +276,7 @@ func TestForgedAnnouncementsChangeNothing(t *testing.T) {
 		if err := host.WriteRaw(s, directory.MaxIndex, nil); err != nil {
 			t.Fatal(err)
 		}
-		// The write fails for the oversized announcement, which is then not sent.
+		// Ignore the error, which is expected for the oversized announcement.
 		_ = host.WriteRaw(s, directory.MaxAnnouncement, raw)
 		_ = s.CloseWrite()
 		_, _ = io.Copy(io.Discard, s)
@@ -317,8 +317,8 @@ func TestInvalidGossipIsLoggedOnce(t *testing.T) {
 	}
 }
 
-// The number of concurrent directory exchanges per member is limited. The limit covers exchanges that the member
-// requests, and exchanges that it triggers by claiming a newer version in every heartbeat.
+// The number of concurrent directory exchanges per member must be limited. This includes exchanges that the member
+// triggers indirectly, by claiming a newer directory version in every heartbeat.
 func TestExchangesPerMemberAreLimited(t *testing.T) {
 	m, f := founded(t)
 	v := intruder(t, m, f)
@@ -348,7 +348,7 @@ func TestExchangesPerMemberAreLimited(t *testing.T) {
 	v.Leave()
 }
 
-// warranted returns a leadership with a valid warrant from the cluster's CA.
+// warranted returns a leadership announcement with a valid proof of leadership (warrant) from the cluster's CA.
 func warranted(t testing.TB, f *identity.Founding, term uint64, leader identity.PeerID, voters ...identity.PeerID) *directory.Leadership {
 	t.Helper()
 	w, err := identity.Authority{CACertificate: f.CACertificate, CAKey: f.CAKey}.Warrant(0, term, leader)
@@ -358,7 +358,7 @@ func warranted(t testing.TB, f *identity.Founding, term uint64, leader identity.
 	return &directory.Leadership{Term: term, Leader: leader, Voters: append(voters, leader), Warrant: w}
 }
 
-// A warrant is required even if no leader is known or alive.
+// A node must reject a leadership claim that lacks the CA's signature, even if it knows of no live leader.
 func TestLeadershipRequiresValidWarrant(t *testing.T) {
 	m, f := founded(t)
 	thief, leader := intruder(t, m, f), intruder(t, m, f)

@@ -38,7 +38,7 @@ func TestMeshToleratesClockSkew_Long(t *testing.T) {
 	}
 	heartbeats(20) // let the remaining handshakes finish
 	before := sent("directory") + sent("feed")
-	// This covers five heartbeats with the leader and between the voters, in both directions.
+	// Wait for 40 session messages, which covers five heartbeats in each direction on every connection.
 	heartbeats(40)
 	if more := sent("directory") + sent("feed") - before; more > 10 {
 		t.Errorf("idle nodes exchanged %d more announcements, want at most 10", more)

@@ -14,8 +14,8 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-// Of two machines cloned from one disk, the one that was already running stays a member. The copy never gets a stream,
-// and the original's streams stay open.
+// If a machine's disk is cloned, the original machine must stay a member and keep its open streams. The clone must not
+// be able to open a stream.
 func TestCopiedIdentityIsNeverAdmitted(t *testing.T) {
 	for name, offset := range map[string]time.Duration{"same clock": 0, "copy's clock is behind": -time.Minute} {
 		t.Run(name, func(t *testing.T) { testCopiedIdentity(t, offset) })
@@ -43,7 +43,7 @@ func testCopiedIdentity(t *testing.T, clockOffset time.Duration) {
 		streams = append(streams, s)
 	}
 	cfg := p2p.Config{Dir: dir, NoQUIC: true}
-	for i := range 3 { // members reject the copy, so it cannot learn their addresses from them
+	for i := range 3 { // give the clone the members' addresses, because the members reject it and will not share them
 		cfg.Bootstrap = append(cfg.Bootstrap, c.Mesh(i).Token().Addresses...)
 	}
 	withDebugLog(&cfg)

@@ -24,8 +24,9 @@ const (
 	exchangeQueueTimeout = 300 * time.Millisecond // how long to wait for another outgoing exchange to finish
 )
 
-// A directory exchange sends each side the announcements that it lacks. It replaces the feed in a small cluster that has
-// no leader, and is the only way to synchronize with a legacy node.
+// In a directory exchange, two nodes send each other the announcements that the other lacks. Small clusters use
+// exchanges while there is no leader to distribute updates. Exchanges are also the only way to synchronize with a
+// legacy node.
 
 // exchange runs a directory exchange with a peer, and reports whether it received everything that the peer had to send.
 func (m *Mesh) exchange(ctx context.Context, with peer.ID) bool {
@@ -45,8 +46,8 @@ func (m *Mesh) exchange(ctx context.Context, with peer.ID) bool {
 	return m.requestExchange(s)
 }
 
-// requestExchange runs the initiating side of an exchange. The two sides first swap indexes, so that neither sends
-// announcements that both already have. In a large cluster, that is nearly all of them.
+// requestExchange runs the initiating side of a directory exchange. Each side first sends an index of the records that
+// it has. In a large cluster both sides already have most records, so few need to be sent.
 func (m *Mesh) requestExchange(s host.Stream) (whole bool) {
 	return m.syncAnnouncements(s, func() (theirs []byte, err error) {
 		if err = host.WriteRaw(s, directory.MaxIndex, m.directory.Index()); err == nil {
@@ -56,8 +57,8 @@ func (m *Mesh) requestExchange(s host.Stream) (whole bool) {
 	})
 }
 
-// answerExchange runs the responding side of an exchange. It builds its index when the request arrives and not when the
-// stream is opened, because other peers may have supplied most of the missing records in between.
+// answerExchange runs the responding side of a directory exchange. It builds its index of known records as late as
+// possible, when the request arrives, because other peers may still be supplying records.
 func (m *Mesh) answerExchange(_ context.Context, s host.Stream) {
 	m.syncAnnouncements(s, func() (theirs []byte, err error) {
 		if theirs, err = host.ReadRaw(s, directory.MaxIndex); err == nil {

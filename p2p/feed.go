@@ -22,9 +22,9 @@ const (
 	feedChunk      = 64 // maximum number of announcements per frame
 	maxFeedRequest = 2 * directory.MaxIndex
 	maxFeedFrame   = 8 << 20
-	// feedPauseEach is the pause, per cluster member, after each update of a feed that covers all members. Computing an
-	// update takes time proportional to the cluster size, so the pause limits the share of the leader's CPU that one
-	// follower can use.
+	// feedPauseEach limits the leader's CPU use for a follower that receives updates about all members. After each
+	// update, the leader pauses for this duration times the number of members, because computing an update takes time
+	// proportional to the cluster size.
 	feedPauseEach = 50 * time.Microsecond
 	// surgeFeedPause is the minimum pause while many members are connecting. A starting node announces several records
 	// in quick succession, and the follower then has to verify only the last one.
@@ -33,7 +33,7 @@ const (
 
 var errFeedChanged = errors.New("the leader or the scope of the feed has changed")
 
-// feedRequest is the message that a follower sends to the leader to start a feed.
+// feedRequest is the message with which a node subscribes to the leader's directory updates.
 type feedRequest struct {
 	All   bool   `json:"all,omitempty"`   // the follower wants all members even in a large cluster
 	Index []byte `json:"index,omitempty"` // the records that the follower already has
@@ -86,7 +86,7 @@ func writeUpdate(w io.Writer, u directory.Update) error {
 	return host.WriteFrame(w, maxFeedFrame, u)
 }
 
-// followLoop follows the feed of the current leader whenever this node is connected to it.
+// followLoop receives directory updates from the current leader whenever this node is connected to the leader.
 func (m *Mesh) followLoop(ctx context.Context) error {
 	retry := backoff.Backoff{Min: 50 * time.Millisecond}
 	for ctx.Err() == nil {
@@ -114,7 +114,8 @@ func (m *Mesh) followLoop(ctx context.Context) error {
 	return nil
 }
 
-// follow receives the leader's feed until the stream fails, the leader changes or the result of wantsAll changes.
+// follow receives directory updates from the leader. It returns when the stream fails, the leader changes, or this node
+// starts or stops needing the whole directory.
 func (m *Mesh) follow(ctx context.Context, leader identity.PeerID) error {
 	all := m.wantsAll(time.Now())
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -21,7 +21,8 @@ const (
 	removedPauseMax = 2 * time.Second
 )
 
-// setRemoved stores l.Removed on this node, which is the leader, and replaces the list in l with its digest.
+// setRemoved stores the list of removed members from l on the leader. It then replaces the list in l with its digest,
+// because only the digest is announced.
 func (m *Mesh) setRemoved(l *directory.Leadership) error {
 	if err := l.Check(m.id.Peer); err != nil {
 		return err
@@ -37,8 +38,8 @@ func (m *Mesh) setRemoved(l *directory.Leadership) error {
 	return nil
 }
 
-// knowsRemovals reports whether this node's list of removed members is as current as the cluster's: it has the list of a
-// live leader, or it is a voter, without a majority of whom no member can be removed.
+// knowsRemovals reports whether this node's list of removed members is up to date. This is true if the node has the
+// current list of a live leader. It is also assumed for a voter, because a removal needs a majority of the voters.
 func (m *Mesh) knowsRemovals() bool {
 	if slices.Contains(m.directory.LastVoters(), m.id.Peer) {
 		return true

@@ -15,7 +15,8 @@ import (
 
 const rotationRetry = 4 * time.Second
 
-// applyRotation applies a signed CA handover and retirement, and reports whether the set of trusted CAs changed.
+// applyRotation applies the signed documents that introduce a new CA and retire the old CA. It reports whether the set
+// of trusted CAs changed.
 func (m *Mesh) applyRotation(introduced, retired []byte) (news bool) {
 	news, err := m.id.ApplyRotation(introduced, retired)
 	switch {
@@ -49,7 +50,7 @@ func (m *Mesh) followRotation(l *directory.Leadership) {
 	}
 }
 
-// retryRotationLoop applies the leader's CA rotation state again after it could not be stored.
+// retryRotationLoop retries applying the leader's CA rotation state if saving it to disk has failed.
 func (m *Mesh) retryRotationLoop(ctx context.Context) error {
 	for {
 		select {
@@ -80,13 +81,13 @@ func (m *Mesh) republishRecord() {
 		m.log.Warn("failed to announce node record", "err", err)
 	}
 	poke(m.announceNow)
-	// Wake the sessions explicitly, because the directory notifies its watchers only if the record's content has
-	// changed.
+	// Wake the peer sessions explicitly, so that they send the record with the new certificate. The directory wakes
+	// them only when a record's content changes.
 	m.sessions.wakeAll()
 }
 
-// learnCAFrom applies the CA handover in a leadership announcement that could not be verified. Verification may need
-// the new CA that the handover introduces. learnCAFrom reports whether a new CA is now trusted.
+// learnCAFrom handles a leadership announcement that failed verification. The announcement may be signed by a new CA,
+// so learnCAFrom applies the CA handover that it contains. It reports whether a new CA is now trusted.
 func (m *Mesh) learnCAFrom(raw []byte) bool {
 	var a struct {
 		Leadership *struct {

@@ -10,8 +10,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// fuzzIdentity returns an identity for decoding. The fuzzer cannot create signatures, so its inputs must never be
-// accepted.
+// fuzzIdentity returns the identity that verifies the fuzzer's inputs. The fuzzer cannot forge signatures, so every
+// input must be rejected.
 func fuzzIdentity(f *testing.F) (*identity.Identity, *identity.Founding) {
 	dir := f.TempDir()
 	founding, err := identity.Init(dir, identity.InitConfig{Name: "one"})

@@ -24,14 +24,15 @@ type gossip struct {
 	topic *pubsub.Topic
 }
 
-// newGossip joins the cluster's GossipSub topic. Messages have no GossipSub author or signature, because each
-// announcement is signed on its own so that it can also be forwarded in a directory exchange. The validator applies the
-// announcements, so the node only relays the topic and avoids the extra queue of a subscription.
+// newGossip joins the cluster's GossipSub topic.
+//
+// GossipSub's own signatures are turned off, because announcements are already signed. The node does not subscribe to
+// the topic, which would add a queue. It applies announcements in the topic's validator instead.
 func (m *Mesh) newGossip(ctx context.Context) (*gossip, error) {
 	params := pubsub.DefaultGossipSubParams()
-	// GossipSub's heartbeat can be slow and its mesh degree low, because the publisher sends to all its peers and
-	// sessions repair lost messages. In particular, thousands of workers must not keep asking the same few voters to be
-	// their mesh neighbors.
+	// Use a slow GossipSub heartbeat and few mesh neighbors, so that thousands of workers do not keep asking the same
+	// few voters to be their neighbors. This is safe because the publisher sends to all its peers, and peer sessions
+	// repair lost messages.
 	params.HeartbeatInterval, params.PruneBackoff = 10*time.Second, time.Hour
 	params.D, params.Dlo, params.Dhi, params.Dscore, params.Dout, params.Dlazy = 4, 3, 6, 2, 1, 4
 	proto := m.host.Protocol(gossipProtocol)

@@ -254,8 +254,8 @@ func TestJoinOutlastsItsTimeoutWhileTheMemberIsBusy(t *testing.T) {
 		start(cfg)
 		<-a.entered
 	}
-	// Wait for 11 attempts, because the first ten retry delays exceed the join timeout. They are at least 0.1 s, 0.2 s,
-	// and then 0.25 s each.
+	// Wait for 11 attempts, which proves that the join outlasted its timeout. The first ten retry delays add up to more
+	// than the timeout: at least 0.1 s, 0.2 s, and then 0.25 s each.
 	busy := &notifyingWriter{text: "member is busy", count: 11, seen: make(chan struct{})}
 	cfg.Timeout, cfg.Log = 2*time.Second, slog.New(slog.NewTextHandler(busy, nil))
 	start(cfg)

@@ -36,14 +36,14 @@ const (
 // target is a peer or an address that this node should be connected to.
 type target struct {
 	delay time.Duration // how long the connection must be missing before it is dialed
-	after time.Time     // postpones the dial further, by at most maxPostponement
-	// dial connects to the target. missing is how long the connection has been missing.
+	after time.Time     // earliest time to dial; delays the dial by at most maxPostponement
+	// dial connects to the target. Its parameter `missing` is how long this node has been disconnected from the target.
 	dial func(ctx context.Context, missing time.Duration) error
 }
 
 // attempt holds the dial backoff for one target.
 type attempt struct {
-	since time.Time // when the connection went missing, or the leader last changed
+	since time.Time // when the connection was lost or the leader last changed
 	next  time.Time
 	retry backoff.Backoff
 	busy  bool
@@ -60,7 +60,8 @@ func (m *Mesh) connectLoop(ctx context.Context) error {
 		changed := m.directory.CoreChanged()
 		now, follows := m.directory.Leader(), m.followsLeader()
 		if now != leader || follows != followed {
-			// Restart the dial delays, so that non-urgent dials to other voters do not happen during the failover.
+			// The leader has changed. Restart the dial delays, so that non-urgent dials do not add load during the
+			// failover.
 			for _, a := range attempts {
 				a.since = time.Now()
 			}
@@ -131,7 +132,7 @@ func (m *Mesh) wanted(now time.Time) map[string]target {
 	want := map[string]target{}
 	voters := m.shuffled(m.directory.LastVoters())
 	if i := slices.Index(voters, m.directory.AdmittedBy()); i > 0 && m.directory.Leader() == "" {
-		voters[0], voters[i] = voters[i], voters[0] // it is probably still the leader, so no second dial is urgent
+		voters[0], voters[i] = voters[i], voters[0] // dial this node first, because it is probably still the leader
 	}
 	anyVoter, rank := slices.ContainsFunc(voters, m.connectedTo), 0
 	for _, p := range voters {
@@ -144,7 +145,8 @@ func (m *Mesh) wanted(now time.Time) map[string]target {
 		switch {
 		case !m.inCrowd():
 		case p == m.directory.Leader() && anyVoter && m.lostLeader(p):
-			// The leader may have died. Wait for an election, whose result the connected voter will report.
+			// The leader may have died. Delay redialing it until an election has had time to finish. A voter that is
+			// still connected will report the new leader.
 			t.delay = failoverTime + m.spread(leaderDialEach)
 		case p == m.directory.Leader():
 			t.delay = m.spread(leaderDialEach)
@@ -153,7 +155,8 @@ func (m *Mesh) wanted(now time.Time) map[string]target {
 			t.delay = 2*failoverTime + m.spread(reserveDialEach)
 			t.after = m.afterSurge()
 		default:
-			// No voter is connected. One is enough to learn who the leader is, so dial the voters one after another.
+			// No voter is connected. Any single voter can report who the leader is, so dial the voters one after
+			// another.
 			t.delay = m.spread(leaderDialEach) + time.Duration(rank)*host.DialTimeout
 			rank++
 		}
@@ -174,7 +177,7 @@ func (m *Mesh) wanted(now time.Time) map[string]target {
 	return want
 }
 
-// partedLeader records the leadership at the time when the connection to the leader closed.
+// partedLeader records the leader and term at the time when this node lost its connection to the leader.
 type partedLeader struct {
 	directory.Leadership
 	at time.Time
@@ -192,7 +195,7 @@ func (m *Mesh) needs(id peer.ID, p identity.PeerID) bool {
 	d, now := m.directory, time.Now()
 	leader := d.Leader()
 	return leader == m.id.Peer || d.IsVoter(p) || m.reach.IsRelay(id) || m.probing(now) ||
-		d.Size() <= directory.SmallCluster && !d.Led(now) || // without a leader, searchLoop would redial the peer
+		d.Size() <= directory.SmallCluster && !d.Led(now) || // searchLoop would only redial the peer
 		slices.ContainsFunc(m.host.OpenProtocols(id), func(name string) bool { return name == host.Relaying || isApplication(name) })
 }
 
@@ -218,7 +221,8 @@ func (m *Mesh) connect(ctx context.Context, p identity.PeerID, mayRelay bool) er
 }
 
 // isClone reports whether a voter has rejected this process because another machine has the same identity. A clone must
-// not dial workers, because they have no connection to the original node and would accept the clone in its place.
+// not dial workers. Workers are not connected to the original node, so they cannot detect the clone and would accept
+// it.
 func (m *Mesh) isClone() bool {
 	return slices.ContainsFunc(m.directory.LastVoters(), func(p identity.PeerID) bool { return errors.Is(m.RefusedBy(p), host.ErrTwin) })
 }
@@ -228,8 +232,8 @@ func needsRelay(err error) bool {
 	return errors.Is(err, host.ErrUnreachable) && !errors.Is(err, host.ErrSlow)
 }
 
-// addressesOf returns all known addresses of a member. It includes those from sightings, because the addresses in the
-// member's record are outdated if the member has moved.
+// addressesOf returns all known addresses of a member. Besides the addresses in the member's record, it includes saved
+// and mDNS addresses, which help if the member has moved.
 func (m *Mesh) addressesOf(p identity.PeerID) []string {
 	addrs := m.former.Addresses(p)
 	if a := m.directory.RecordOf(p); a != nil {
@@ -238,7 +242,8 @@ func (m *Mesh) addressesOf(p identity.PeerID) []string {
 	return slices.Concat(addrs, m.host.Sightings.Addresses(p))
 }
 
-// knownPeers returns the other members that are in the directory or in the host's Sightings, ordered by shuffled.
+// knownPeers returns all other members that this node knows of, from the directory, saved addresses or mDNS. The order
+// is random but stable.
 func (m *Mesh) knownPeers() []identity.PeerID {
 	all := m.directory.Addresses()
 	m.host.Sightings.AddTo(all, time.Now())
@@ -259,15 +264,15 @@ func (m *Mesh) scaled(least, each time.Duration) time.Duration {
 	return max(least, time.Duration(m.directory.Size())*each)
 }
 
-// inCrowd reports whether this node is a non-voter in a large cluster. Many such nodes react to the same event at the
-// same time, so they must stagger their actions.
+// inCrowd reports whether this node is a non-voter in a large cluster. Such nodes must stagger their actions, because
+// thousands of them react to the same events.
 func (m *Mesh) inCrowd() bool {
 	return m.directory.Size() > directory.SmallCluster && !m.directory.IsVoter(m.id.Peer)
 }
 
-// spread returns this node's delay for an action that all workers of a large cluster would otherwise take at the same
-// time. The parameter each is the average spacing between nodes, so the delays range from zero to each × cluster size.
-// The delay is zero for voters and in small clusters.
+// spread returns a per-node delay that staggers an action across the workers of a large cluster. The parameter `each`
+// is the average gap between nodes, so the delay is less than that gap times the cluster size. The delay is zero for
+// voters and in small clusters.
 func (m *Mesh) spread(each time.Duration) time.Duration {
 	if !m.inCrowd() {
 		return 0

@@ -35,7 +35,8 @@ func (m *Mesh) legacyPeers() bool { return recent(m.lastPulse.Load()) }
 
 func recent(at *time.Time) bool { return at != nil && time.Since(*at) < legacyLinger }
 
-// noteLegacy records that the cluster has legacy nodes, which need not be connected to this node, and wakes repeatLoop.
+// noteLegacy records that some member of the cluster is a legacy node, and wakes repeatLoop. The legacy node need not
+// be connected to this node.
 func (m *Mesh) noteLegacy(now time.Time) {
 	m.lastLegacy.Store(&now)
 	poke(m.legacyMet)
@@ -65,8 +66,8 @@ func (m *Mesh) repeatLoop(ctx context.Context) error {
 	}
 }
 
-// forwardToLegacy gossips a node record that the leader has received in a session. The node that sent the record may
-// have no legacy peer to gossip it to.
+// forwardToLegacy gossips a node's record on that node's behalf. The leader does this because the node itself may not
+// be connected to any legacy peer.
 func (m *Mesh) forwardToLegacy(a *directory.Announcement) {
 	if a.Record != nil && m.legacyPeers() && m.leads() {
 		select {
@@ -108,7 +109,7 @@ func (m *Mesh) sendPulses(ctx context.Context, s host.Stream, p peer.ID, conn st
 			return
 		}
 		m.directory.NoteRoundTrip(identity.PeerOf(p), time.Since(sent))
-		every := max(mine, intervalOf(theirs)) // the node with more peers determines the interval
+		every := max(mine, intervalOf(theirs)) // use the longer interval, which the node with more peers has proposed
 		m.handlePulse(p, every, theirs)
 		select {
 		case <-ctx.Done():
@@ -170,10 +171,11 @@ func intervalOf(heartbeat [pulseSize]byte) time.Duration {
 	return min(time.Duration(binary.BigEndian.Uint64(heartbeat[:])%(1<<20))*time.Millisecond, maxPulseInterval)
 }
 
-// handlePulse records a legacy peer's heartbeat. It starts a directory exchange if the sender has a newer leadership or
-// record than this node, because gossip can lose messages, especially between nodes that have just connected. It also
-// starts an exchange if none has succeeded since startup, because two nodes that dial each other simultaneously may
-// each expect the other to start one.
+// handlePulse records a heartbeat from a legacy peer, and starts a directory exchange in two cases.
+//
+// The first case is that the peer has a newer leadership or record, which means that gossip has lost a message. The
+// second is that no exchange has succeeded since startup. This can happen when two nodes dial each other simultaneously
+// and each expects the other to start the exchange.
 func (m *Mesh) handlePulse(p peer.ID, every time.Duration, heartbeat [pulseSize]byte) {
 	now := time.Now()
 	m.directory.Contact(identity.PeerOf(p), m.heartbeatTTL(every), now)

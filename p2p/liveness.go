@@ -14,15 +14,14 @@ import (
 
 const (
 	voterHeartbeatInterval = time.Second
-	// idleHeartbeatInterval applies to unused connections, such as those that are kept open for a failover. It is
-	// shorter than NAT timeouts, and shorter than the keepalive intervals of TCP and yamux, which therefore send no
-	// keepalives.
+	// idleHeartbeatInterval is the heartbeat interval on unused connections, such as those kept open for a failover. It
+	// is short enough to keep NAT mappings alive, and to make TCP and yamux keepalives unnecessary.
 	idleHeartbeatInterval = 25 * time.Second
 	heartbeatMargin       = 750 * time.Millisecond // subtracted from AliveTimeout to get the allowed heartbeat delay
 
-	// busyGrace is how much longer to wait for a peer's heartbeats while other data is arriving from it. On a slow
-	// link, heartbeats can wait for seconds behind a large transfer, and closing the connection would restart that
-	// transfer.
+	// busyGrace is the extra time that a peer's heartbeats may be overdue while other data is arriving from the peer.
+	// On a slow link, heartbeats can wait for seconds behind a large transfer, and closing the connection would restart
+	// that transfer.
 	busyGrace = 15 * time.Second
 
 	strangerCheckInterval = 10 * time.Second
@@ -48,8 +47,7 @@ func workerHeartbeatInterval(members int) time.Duration {
 	return min(max(time.Second, min((n-time.Second)/16, 2*time.Second), n/200), 20*time.Second).Round(100 * time.Millisecond)
 }
 
-// isApplication reports whether the named protocol is used by code outside the mesh, which may be waiting on its
-// streams.
+// isApplication reports whether the named protocol belongs to a user of the mesh, as opposed to the mesh itself.
 func isApplication(protocol string) bool {
 	return !slices.Contains([]string{"session", "gossip", "hello", "libp2p", "reach", host.Relaying}, protocol)
 }
@@ -92,8 +90,8 @@ func (m *Mesh) watchLiveness(ctx context.Context) error {
 	}
 }
 
-// checkEnded marks a disconnected peer as dead immediately if the peer's machine confirms that the process has exited.
-// Otherwise the leader would give the peer time to reconnect.
+// checkEnded marks a disconnected peer as dead immediately if its machine confirms that the process has exited. This
+// skips the grace period in which the leader waits for a peer to reconnect.
 func (m *Mesh) checkEnded(ctx context.Context, p identity.PeerID) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

@@ -128,8 +128,8 @@ func TestFrozenAndKilledPeersAreNoticed_Long(t *testing.T) {
 	}
 }
 
-// On a slow link, heartbeats can wait behind a large transfer. A connection that is carrying data must stay open, even
-// though its heartbeats get no response in this test.
+// A connection that is carrying data must stay open even if its heartbeats get no response. On a slow link, heartbeats
+// can be stuck behind a large transfer.
 func TestBusyConnectionSurvivesMissedHeartbeats_Long(t *testing.T) {
 	t.Parallel()
 	const alive = 2 * time.Second
@@ -155,7 +155,8 @@ func TestBusyConnectionSurvivesMissedHeartbeats_Long(t *testing.T) {
 	expectBroken(t, "a connection that no longer carries data", s)
 }
 
-// Over QUIC, a repeated handshake is the only sign that the peer's process has restarted.
+// A new handshake from a connected peer must replace the peer's old connections. Over QUIC, it is the only sign that
+// the peer has restarted.
 func TestRestartedPeerIsReachedPromptly(t *testing.T) {
 	c := p2ptest.New(t, 1, func(c *p2p.Config) {
 		withDebugLog(c)

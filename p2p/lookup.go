@@ -12,8 +12,9 @@ import (
 	"muster/p2p/identity"
 )
 
-// A worker in a large cluster does not have the other workers' records. Before it dials one, it fetches that one record
-// from a voter. The record is not added to the directory, because no feed would keep it up to date.
+// A worker in a large cluster does not store the records of other workers. Before it dials another worker, it fetches
+// that worker's record from a voter. The record is not added to the directory, because the leader would not send
+// updates for it.
 
 const (
 	lookupProtocol    = "lookup/1"

@@ -13,9 +13,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// Every node on a LAN receives every multicast DNS query and every response, so the cost grows with the product of the
-// nodes that query and the nodes that respond. A node therefore queries only when it has had no leader for a while. In
-// a large cluster, only the voters respond.
+// Multicast DNS is used sparingly, because every node on a LAN receives every query and every response. A node sends
+// queries only after it has had no leader for a while. In a large cluster, only the voters respond.
 
 const (
 	addressCheckInterval = 5 * time.Second        // how often to check whether this node's addresses have changed
@@ -48,7 +47,7 @@ func (m *Mesh) watchAddresses(ctx context.Context) error {
 		}
 		if !m.cfg.NoMDNS {
 			browser.set(leaderless && untilBrowse <= 0)
-			// A node that has just joined does not know the size of the cluster until it receives the leader's feed.
+			// A node that has just joined does not know the cluster size until the leader has sent its first update.
 			fed, _ := m.directory.Feed(now)
 			small := m.directory.Size() <= directory.SmallCluster && (fed || m.probing(now) || browser.on() || advertiser.on())
 			advertiser.set(small || m.directory.IsVoter(m.id.Peer))

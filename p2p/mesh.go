@@ -40,7 +40,7 @@ type Mesh struct {
 	watch     watch
 	surge     surge
 	created   time.Time
-	seed      maphash.Seed // seeds this node's peer order (shuffled) and delays (spread)
+	seed      maphash.Seed // random seed for this node's peer order and dial delays
 
 	invalidLog        host.LogLimiter // rate-limits log messages about invalid announcements
 	discoveries       *host.Limit     // limits the dials that multicast DNS triggers
@@ -54,7 +54,7 @@ type Mesh struct {
 	partedLeader atomic.Pointer[partedLeader] // leader and term when the leader's connection last closed
 	issuing      atomic.Uint64                // number of the CA that currently issues certificates
 	started      atomic.Bool
-	vouching     atomic.Bool // the next heartbeat to the leader vouches for the agent
+	vouching     atomic.Bool // the next heartbeat to the leader must report that the agent is alive
 	announcing   sync.Mutex  // held while creating and applying this node's own announcements; acquired before mu
 
 	mu       sync.Mutex
@@ -112,7 +112,7 @@ func New(cfg Config) (*Mesh, error) {
 	if m.host, err = m.newHost(); err != nil {
 		return nil, fmt.Errorf("mesh: %w", err)
 	}
-	// A failure to restore is not fatal, because the leader announces the leadership again.
+	// A failure to load the saved state is not fatal, because the leader sends the same information again.
 	if removed, err := m.directory.Restore(cfg.Dir); err != nil {
 		m.log.Warn("failed to load saved leadership", "err", err)
 	} else {
@@ -281,8 +281,8 @@ type dialFunc func(ctx context.Context, to identity.PeerID, protocol string) (ho
 
 func (m *Mesh) dial(ctx context.Context, to identity.PeerID, protocol string, open dialFunc) (host.Stream, error) {
 	id, _ := to.Decode() // open reports an invalid ID
-	// Fail fast instead of dialing the leader, which is connectLoop's job. If all workers of a large cluster kept
-	// dialing a dead leader or requesting relays to it, they would delay the election.
+	// Do not dial the leader here, but leave that to connectLoop. If all workers of a large cluster kept dialing a dead
+	// leader, the load would delay the election.
 	if to == m.directory.Leader() && m.inCrowd() && !m.host.HandshakeDone(id) {
 		return nil, fmt.Errorf("dial %s: %w: not connected to the leader %s", protocol, host.ErrUnreachable, to.Short())
 	}
@@ -340,8 +340,8 @@ func (m *Mesh) ClusterName() string { return m.id.ClusterName() }
 // Certificate returns this node's membership certificate.
 func (m *Mesh) Certificate() identity.Certificate { return *m.id.Certificate() }
 
-// ShutOut reports whether a majority of the other last known voters reject this node as removed from the cluster. It
-// requires a majority so that one faulty member cannot convince the node that it was removed.
+// ShutOut reports whether this node has been removed from the cluster, according to a majority of the other known
+// voters. Requiring a majority keeps a single faulty member from convincing the node that it was removed.
 func (m *Mesh) ShutOut() bool {
 	others := slices.DeleteFunc(slices.Clone(m.directory.LastVoters()), func(p identity.PeerID) bool { return p == m.id.Peer })
 	refusals := 0

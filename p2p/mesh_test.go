@@ -135,8 +135,8 @@ func TestListenerAccepts(t *testing.T) {
 	}
 }
 
-// A leader announces itself periodically and when its voters change. If two announcements race, neither may be mistaken
-// for that of a newer leader, which would stop this node's announcements.
+// Concurrent announcements by one leader must not make it step down. The leader announces itself periodically and when
+// its voters change, and must not mistake its own announcement for that of a newer leader.
 func TestConcurrentAnnounceCallsSucceed(t *testing.T) {
 	c := p2ptest.New(t, 1, withDebugLog)
 	m := c.Mesh(0)

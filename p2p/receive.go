@@ -89,9 +89,9 @@ func (m *Mesh) onAnnouncementChanged(a *directory.Announcement) {
 	}
 }
 
-// handleOwnAnnouncement handles one of this node's own announcements that a peer sent back. If its sequence number is
-// higher than any that this process has used, the clock was set back. The node then continues from that number, because
-// its announcements would otherwise be rejected as stale.
+// handleOwnAnnouncement handles an announcement from this node that a peer has sent back. If its sequence number is
+// higher than the current one, this node's clock was set back. The node then resumes numbering from the higher value,
+// so that peers do not reject its announcements as stale.
 func (m *Mesh) handleOwnAnnouncement(a *directory.Announcement) error {
 	m.mu.Lock()
 	ahead := a.Sequence > m.sequence

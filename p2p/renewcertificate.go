@@ -39,7 +39,7 @@ func (m *Mesh) renewCertificateLoop(ctx context.Context) error {
 			return nil
 		case <-m.renewing:
 			t.Stop()
-			// Schedule an urgent renewal, unless the short pause shows that one is already scheduled.
+			// Schedule an urgent renewal. If the pause is already short, an urgent renewal has been scheduled before.
 			if pause > renewSoonMax {
 				pause, due = renewSoon, time.Now().Add(m.renewSpread())
 			}
@@ -55,7 +55,9 @@ func (m *Mesh) renewCertificateLoop(ctx context.Context) error {
 			return nil
 		case err == nil:
 			pause, due = renewPause, renewDue(m.id.Certificate())
-			if due.Before(time.Now()) { // the leader's clock is far behind this node's, so renewing again would not help
+			// If the new certificate is already due for renewal, the leader's clock is far behind this node's. Renewing
+			// again would not help.
+			if due.Before(time.Now()) {
 				due = time.Now().Add(renewPauseMax)
 			}
 			_, by := m.id.Certificate().Issued()

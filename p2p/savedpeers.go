@@ -53,7 +53,7 @@ func (m *Mesh) saveLoop(ctx context.Context) error {
 	}
 }
 
-// Met reports whether this node knows another member, or knew one before it restarted.
+// Met reports whether this node has ever known another member, including before a restart.
 func (m *Mesh) Met() bool {
 	return m.host.Sightings.Any() || len(m.directory.Addresses()) > 0
 }

@@ -18,7 +18,8 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-// These tests run clusters beyond directory.SmallCluster in virtual time, with default timeouts.
+// These tests simulate clusters that are larger than directory.SmallCluster. They run in virtual time, with the default
+// timeouts.
 
 const (
 	voters = 3
@@ -52,7 +53,7 @@ func inFleet(t *testing.T, size int, edit func(i int, cfg *p2p.Config), test fun
 		for f.Len() < size {
 			f.Add()
 		}
-		// Wait until the directory watches and the extra connections from startup have expired.
+		// Wait until the extra connections and full directory subscriptions from startup have expired.
 		elapse(90 * time.Second)
 		test(t, f)
 	})
@@ -85,8 +86,8 @@ func (f fleet) traffic(i int) map[string]uint64 {
 	return bytes
 }
 
-// expectLeader checks that all nodes with an index of at least first know the leader, and that the leader considers
-// them alive.
+// expectLeader checks that the nodes from index `first` onward know the leader, and that the leader considers them
+// alive.
 func (f fleet) expectLeader(t *testing.T, leader, first int) {
 	t.Helper()
 	for i := first; i < f.Len(); i++ {
@@ -205,7 +206,8 @@ func TestStalledLeaderCausesNoConnectionStorm_Long(t *testing.T) {
 		f.machine(0).Stall(25 * time.Second)
 		elapse(27 * time.Second)
 		f.expectLeader(t, 0, 0)
-		// Unlike a leader that is starved of CPU, this leader's timers keep running, so it also dials the members.
+		// Allow some new connections. The simulated leader's timers keep running during the stall, so it also dials the
+		// members itself.
 		if more := f.network.Connections() - opened; more > 2*large {
 			t.Errorf("opened %d connections while the leader was stalled, want at most %d", more, 2*large)
 		}
@@ -302,8 +304,8 @@ func TestLegacyNodesShareTheMesh(t *testing.T) {
 
 func TestReportsResumeAfterTheLeaderStalls(t *testing.T) {
 	inFleet(t, 5, nil, func(t *testing.T, f fleet) {
-		// Each timeout of a peer that was in fact alive lengthens the next timeout, so the connections survive a longer
-		// stall each time.
+		// Stall repeatedly. Each false timeout lengthens the next timeout, so the connections survive a longer stall
+		// each time.
 		for range 4 {
 			f.machine(0).Stall(7 * time.Second)
 			if elapse(15 * time.Second); !f.alive(3, 4) {

@@ -21,8 +21,8 @@ import (
 const (
 	searchAfter    = 2 * time.Second        // longer than an election, so that a failover causes no search
 	sweepAfter     = 300 * time.Millisecond // time for the workers to dial a new leader themselves
-	searchStepEach = 30 * time.Millisecond  // pause between dials while there is no leader, times the cluster size
-	sweepStep      = 20 * time.Millisecond  // pause between two dials of the leader
+	searchStepEach = 30 * time.Millisecond  // multiplied by the cluster size: pause between dials without a leader
+	sweepStep      = 20 * time.Millisecond  // pause between dials when the leader searches for unconnected members
 
 	formerPeersEach = 8 // number of former members to dial in each pass
 )
@@ -57,8 +57,8 @@ func (m *Mesh) followsLeader() bool {
 	return m.connectedTo(m.directory.Leader()) && m.directory.Led(time.Now())
 }
 
-// searchDelay returns how long to wait before the first pass. The nodes of a large cluster need longer to reach the
-// voters, and must not add to the load in the meantime.
+// searchDelay returns how long to wait before searching for a leader. The delay is longer in a large cluster, where
+// nodes need more time to reach the voters and a search would add to the load.
 func (m *Mesh) searchDelay() time.Duration {
 	switch {
 	case m.directory.Leader() == m.id.Peer:
@@ -69,8 +69,8 @@ func (m *Mesh) searchDelay() time.Duration {
 	return m.directory.Extend(searchAfter + m.scaled(0, searchStepEach) + m.spread(searchStepEach))
 }
 
-// searchPass dials each unconnected member once. It also dials a few former members, which have not been seen for more
-// than an hour. Each pass picks different former members.
+// searchPass dials each unconnected member once. It also dials a few members that have not been seen for more than an
+// hour, choosing different members in each pass.
 func (m *Mesh) searchPass(ctx context.Context, pass int, over func() bool) {
 	leads, known := m.directory.Leader() == m.id.Peer, m.knownPeers()
 	recent := m.directory.Addresses()
@@ -138,7 +138,8 @@ func (m *Mesh) waitUnless(ctx context.Context, d time.Duration, over func() bool
 	}
 }
 
-// visit connects to a member and, in a small cluster without a feed, exchanges directories with it.
+// visit connects to a member. In a small cluster that gets no updates from a leader, it also exchanges directories with
+// the member.
 func (m *Mesh) visit(ctx context.Context, p identity.PeerID) error {
 	id, err := p.Decode()
 	if err == nil {

@@ -17,10 +17,11 @@ import (
 	"muster/p2p/lag"
 )
 
-// A session is a stream between two connected members. It carries their heartbeats and their own records. It also
-// carries the core of the directory (the leadership and the voters' records) when their copies differ. Heartbeats are
-// needed because an open connection does not prove that the peer is alive: a frozen process keeps its connections, and
-// those of a machine that lost power stay open for minutes.
+// A session is a stream between two connected members. It carries their heartbeats and their own records. If the two
+// members disagree about the leader or the voters, it carries those announcements too.
+//
+// Heartbeats are needed because an open connection does not prove that the peer is alive. A frozen process keeps its
+// connections, and connections to a machine that lost power stay open for minutes.
 //
 // The heartbeat interval is not negotiated. Each side pings when the session has been idle for its own interval, and
 // the other side responds immediately. One side waits slightly longer, so that only one of them pings.
@@ -105,8 +106,8 @@ type session struct {
 	neededAt   time.Time // when either side last needed the connection
 
 	record   *directory.Announcement // this node's record as last sent
-	claim    *directory.Announcement // this node's leadership as of the last step; nil if it was not the leader
-	leader   identity.PeerID         // the leader as of the last step
+	claim    *directory.Announcement // this node's leadership announcement at the last check; nil if not leading
+	leader   identity.PeerID         // the known leader at the last check
 	digests  [2]uint32               // local and remote CoreDigest when the leadership and voters were last sent
 	coreAt   time.Time               // earliest time to resend the leadership and voters if the digests are unchanged
 	coreWait backoff.Backoff
@@ -125,7 +126,7 @@ func (m *Mesh) runSession(ctx context.Context, stream host.Stream) {
 		m: m, stream: stream, id: id, peer: stream.RemotePeer(), neededAt: time.Now(), leader: m.directory.Leader(),
 		coreWait: backoff.Backoff{Min: 2 * time.Second, Max: 10 * time.Minute},
 	}
-	_, s.claim = m.directory.Own() // the peer gets this one with the core
+	_, s.claim = m.directory.Own() // no need to send the current claim, which the peer gets through reconcileCore
 	frames, wake := make(chan frame), make(chan struct{}, 1)
 	defer m.sessions.add(id, wake)()
 	var reader sync.WaitGroup
@@ -161,7 +162,7 @@ func (s *session) run(ctx context.Context, frames <-chan frame, wake <-chan stru
 	}
 }
 
-// step sends whatever is due, and returns the time until the next step.
+// step sends any pings and announcements that are due, and returns the time until it should be called again.
 func (s *session) step(now time.Time) (time.Duration, error) {
 	news := s.ownAnnouncements()
 	s.adjustInterval(now)
@@ -197,7 +198,8 @@ func (s *session) ownAnnouncements() (news []frame) {
 func (s *session) adjustInterval(now time.Time) {
 	d := s.m.directory
 	interval, leader := s.m.heartbeatInterval(s.id, s.peer), d.Leader()
-	// A peer that is not connected to the new leader learns about the change from the digest in this node's next ping.
+	// Ping early after a leader change. The ping's digest tells a peer that is not connected to the new leader about
+	// the change.
 	newLeader := leader != s.leader && (d.IsVoter(s.m.id.Peer) || d.Size() <= directory.SmallCluster)
 	if s.interval != 0 && (2*interval < s.interval || newLeader) {
 		// Ping soon, after a random delay so that not all peers are pinged at the same moment.
@@ -210,9 +212,9 @@ func (s *session) adjustInterval(now time.Time) {
 	}
 }
 
-// pingDelay returns how much longer than the interval this side waits before it pings. Between the leader and a worker,
-// the leader pings, which saves the worker a timer wake-up. Other pairs take turns, so that both sides measure the
-// round trip.
+// pingDelay returns the extra time that this side waits before it pings, which decides which side pings first. Between
+// the leader and a worker, the leader always pings, which saves the worker a timer wake-up. Other pairs of nodes take
+// turns, so that both measure the round-trip time.
 func (s *session) pingDelay() time.Duration {
 	d, self := s.m.directory, s.m.id.Peer
 	switch {
@@ -249,8 +251,8 @@ func (s *session) handleFrame(f frame, now time.Time) error {
 	}
 	err := s.m.handleAnnouncement(f.announcement, viaSession, now)
 	if f.kind == ownRecordFrame && errors.Is(err, directory.ErrStale) && !s.m.directory.Holds(f.announcement) {
-		// The peer's clock may have been set back. Send the peer its own newer record, so that it can continue from
-		// that record's sequence number.
+		// The peer's record is older than the stored copy, so its clock may have been set back. Send the stored record
+		// to the peer, so that it can resume from the higher sequence number.
 		if newer := s.m.directory.RecordOf(s.peer); newer != nil {
 			return s.write(frame{kind: announcementFrame, announcement: newer.Raw})
 		}
@@ -284,7 +286,7 @@ func (s *session) handleHeartbeat(f frame, now time.Time) error {
 	if f.kind == pingFrame {
 		// If both sides pinged at the same time, the side with the smaller ID sends the next ping.
 		s.quietSince, s.pingedLast = now, !s.pingedAt.IsZero() && s.m.self > s.id
-		s.earlyPing = time.Time{} // the response has the current digest
+		s.earlyPing = time.Time{} // no early ping is needed, because the response carries the current digest
 		if err := s.write(s.heartbeat(pongFrame, now)); err != nil {
 			return err
 		}
@@ -298,8 +300,8 @@ func (s *session) handleHeartbeat(f frame, now time.Time) error {
 	return s.reconcileCore(f.digest, now)
 }
 
-// reconcileCore sends the core of the directory (the leadership and the voters' records) if the peer's digest differs
-// from this node's. If the same difference persists, the peer has rejected an announcement, and the core is resent with
+// reconcileCore sends the leadership announcement and the voters' records to the peer if the peer's digest of them
+// differs. If the digests still differ afterwards, the peer has rejected an announcement, and they are resent with
 // backoff.
 func (s *session) reconcileCore(theirs uint32, now time.Time) error {
 	digests := [2]uint32{s.m.directory.CoreDigest(), theirs}

@@ -9,8 +9,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// The worker cannot reach the new leader, so only the other voter can report it. The stream shortens the heartbeat
-// interval of their session until just after the election.
+// A worker that cannot reach the new leader must learn about it from another voter. The test keeps a stream open to
+// that voter until just after the election, which shortens their heartbeat interval.
 func TestVoterReportsNewLeaderWhileAStreamCloses_Long(t *testing.T) {
 	const worker = 10
 	var unreachable atomic.Value // identity.PeerID

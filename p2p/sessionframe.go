@@ -12,8 +12,8 @@ import (
 	"muster/p2p/host"
 )
 
-// frameKind is the type of a session frame. A frame starts with one byte that holds its kind and flags. In a heartbeat,
-// a four-byte digest follows. In an announcement, a length and that many bytes follow.
+// frameKind is the type of a session frame. Each frame starts with one byte that holds the kind and flags. A heartbeat
+// frame then has a four-byte digest. An announcement frame has a length, followed by the announcement.
 
 type frameKind byte
 
@@ -27,10 +27,11 @@ const (
 	leadsFlag  = 0x10
 	neededFlag = 0x20
 	legacyFlag = 0x40
-	busyFlag   = 0x80 // only with leadsFlag
-	vouchFlag  = 0x80 // only without leadsFlag
+	busyFlag   = 0x80 // shares its bit with vouchFlag; applies if leadsFlag is set
+	vouchFlag  = 0x80 // shares its bit with busyFlag; applies if leadsFlag is not set
 
-	// Limits on incoming frames, far above what a healthy peer sends. Most frames cost a signature check or a response.
+	// Rate limit for incoming frames, far above what a healthy peer sends. A limit is needed because most frames cause
+	// a signature check or a response.
 	framesPerSecond, frameBurst = 10, 100
 )
 

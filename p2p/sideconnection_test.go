@@ -13,7 +13,8 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-// listenSideways makes a mesh respond on each side stream with the remote peer ID and address that it sees.
+// listenSideways makes a mesh accept streams on side connections. It responds on each stream with the remote peer's ID
+// and address.
 func listenSideways(t *testing.T, m *p2p.Mesh) {
 	l := m.Listener("side")
 	t.Cleanup(func() { l.Close() })
@@ -24,8 +25,8 @@ func listenSideways(t *testing.T, m *p2p.Mesh) {
 	}()
 }
 
-// sideStream returns a side stream on which a response has been received. It retries, because after simultaneous dials
-// one of the main connections closes, which also closes the side connection.
+// sideStream opens a stream on a side connection and waits for the peer's response. It retries on failure. After
+// simultaneous dials, one of the two main connections closes, and this closes the side connection too.
 func sideStream(t *testing.T, from, to *p2p.Mesh) (s net.Conn) {
 	t.Helper()
 	var printed string

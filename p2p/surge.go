@@ -11,7 +11,8 @@ import (
 // urgent.
 
 const (
-	// A surge is active while surgeConnections members have connected within surgeWindow.
+	// A connection surge is in progress if at least surgeConnections members have connected within the last
+	// surgeWindow.
 	surgeConnections = 32
 	surgeWindow      = 5 * time.Second
 	// A process whose timeouts are extended by more than overloadMargin counts as overloaded. See package lag.
@@ -20,7 +21,7 @@ const (
 	maxPostponement = 5 * time.Minute
 )
 
-// surge tracks the rate of this node's new connections, and what the leader has reported about its own.
+// surge detects bursts of new connections to this node. It also records whether the leader has reported such a burst.
 type surge struct {
 	mu        sync.Mutex
 	recent    [surgeConnections]time.Time // ring of the times of the latest connections

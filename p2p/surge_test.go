@@ -14,7 +14,7 @@ func TestWorkerPostponesOtherVotersWhileManyNodesConnect_Long(t *testing.T) {
 					f.Stop(i)
 					f.Start(i)
 				}
-				// Connect them explicitly, because they may dial another voter first.
+				// Connect the restarting workers to the leader explicitly, because they may dial another voter first.
 				for i := voters; i < voters+restarting; i++ {
 					_ = dial(t, f.Mesh(i), f.Mesh(0).ID(), "echo").Reset()
 				}

@@ -13,8 +13,8 @@ import (
 // Token returns a join token with the secret that this node joined with. That secret may have expired.
 func (m *Mesh) Token() identity.Token { return m.TokenWith(m.id.Secret) }
 
-// TokenWith builds a join token from a secret and the addresses of the live members. This node is listed first, unless
-// it needs a relay. Nodes that need a relay are listed last.
+// TokenWith builds a join token from a secret and the addresses of the live members. The token lists this node first,
+// except that nodes that are reachable only through a relay always come last.
 func (m *Mesh) TokenWith(secret []byte) identity.Token {
 	var addrs []string
 	add := func(texts []string) {

@@ -69,7 +69,7 @@ func (c *rotation) retire() {
 	c.announce()
 }
 
-// all waits until the leader considers the given nodes alive and ok returns true for each.
+// all waits until the leader considers the given nodes alive and the predicate ok holds for each node.
 func (c *rotation) all(ok func(directory.Node) bool, nodes ...int) {
 	c.t.Helper()
 	for _, i := range nodes {

@@ -7,9 +7,11 @@ import (
 	"muster/p2p/identity"
 )
 
-// Vouch sets a flag in this node's next heartbeat to the leader, which then calls its Config.Vouched. The agent uses it
-// instead of sending a heartbeat of its own. Vouch returns false and does nothing if that heartbeat may take longer than
-// within, if the leader runs an earlier release, or if this node is the leader.
+// Vouch tells the leader that this node's agent is alive, by setting a flag in the next mesh heartbeat. The leader then
+// calls its Config.Vouched. This saves the agent from sending its own heartbeat.
+//
+// Vouch does nothing and returns false if the next heartbeat may not be sent within the given time, if the leader runs
+// an earlier release, or if this node is the leader.
 func (m *Mesh) Vouch(within time.Duration) bool {
 	leader := m.directory.Leader()
 	if !m.host.IsCurrent(leader) || workerHeartbeatInterval(m.directory.Size())+deferPing > within {
@@ -19,7 +21,7 @@ func (m *Mesh) Vouch(within time.Duration) bool {
 	return true
 }
 
-// handleVouch handles a heartbeat with the flag that Vouch sets.
+// handleVouch runs on the leader when a member's heartbeat reports that its agent is alive.
 func (m *Mesh) handleVouch(from identity.PeerID) {
 	if m.cfg.Vouched != nil {
 		m.host.Go(func(context.Context) { m.cfg.Vouched(from) })

@@ -9,9 +9,9 @@ import (
 	"muster/p2p/identity"
 )
 
-// A node tracks the other workers only while a caller of AwaitDirectory needs them, because tracking is expensive. If
-// there is a leader, the node then follows the feed of all members. Otherwise it probes the members by connecting to
-// them.
+// A node tracks the other workers only while a caller of AwaitDirectory needs them, because tracking is expensive. The
+// node then asks the leader for updates about all members. If there is no leader, it connects to the members to check
+// them itself.
 
 const (
 	watchFor       = time.Minute      // how long the directory is kept complete after AwaitDirectory
@@ -34,7 +34,8 @@ func (w *watch) ends() time.Time {
 	return w.until
 }
 
-// renew extends the watch by watchFor and reports whether it had expired.
+// renew keeps the directory complete for another watchFor period. It reports whether the previous period had already
+// expired.
 func (w *watch) renew(now time.Time) (lapsed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -45,8 +46,8 @@ func (w *watch) renew(now time.Time) (lapsed bool) {
 	return lapsed
 }
 
-// probe returns a channel that is closed when the current probe is done. If start is true, the caller must run the
-// probe.
+// probe returns a channel that is closed when the current check of all members is done. If the result `start` is true,
+// no check is running yet, and the caller must run it.
 func (w *watch) probe() (done chan struct{}, start bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -63,9 +64,11 @@ func (w *watch) forgetProbe() {
 	w.probed = nil
 }
 
-// AwaitDirectory blocks until the directory lists all members that this node can learn of, with their current liveness,
-// and keeps the directory complete for a minute. In a large cluster this transfers every record, so call it only on
-// behalf of a user, and never from code that runs on every node.
+// AwaitDirectory blocks until the directory lists all members that this node can learn of, with their current liveness.
+// The directory then stays complete for a minute.
+//
+// In a large cluster, this transfers every member's record. Call it only to serve a user's request, and never from code
+// that runs on every node.
 func (m *Mesh) AwaitDirectory(ctx context.Context) {
 	if m.watch.renew(time.Now()) {
 		poke(m.refollow)
@@ -103,8 +106,8 @@ func (m *Mesh) probing(now time.Time) bool {
 	return now.Before(m.watch.ends()) && !m.directory.Led(now)
 }
 
-// startProbe connects to the members, unless the current watch has already probed them. The returned channel is closed
-// when every member has responded or failed, or after a timeout.
+// startProbe connects to all members to check whether they are alive, unless this has been done recently. The returned
+// channel is closed when every member has responded or failed, or after a timeout.
 func (m *Mesh) startProbe(ctx context.Context) <-chan struct{} {
 	select {
 	case <-m.host.Ready():

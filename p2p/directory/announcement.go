@@ -28,7 +28,7 @@ type Record struct {
 	Labels   map[string]string `json:"labels,omitempty"` // node labels, such as the failure domain
 }
 
-// Announcement is a signed message from one node that contains either its record or its leadership. It includes the
+// Announcement is a signed message in which a node either describes itself or claims leadership. It includes the
 // signer's certificate, so that nodes that have never connected to the signer can verify it.
 type Announcement struct {
 	Cluster   string          `json:"cluster"`
@@ -39,8 +39,8 @@ type Announcement struct {
 	Reach     Reachability    `json:"reach,omitempty"`     // how the peer can be reached; set with Record
 	// Trusts is the number of the newest CA that the peer trusts. It is set with Record.
 	Trusts uint64 `json:"trusts,omitempty"`
-	// Asks means that the peer fetches the list of removed members itself. It is always set with Record, because
-	// leaders of the first release otherwise push the whole list.
+	// Asks means that the peer fetches the list of removed members itself. It is always set in a node's record. Without
+	// it, a leader of the first release would push the whole list to the node.
 	Asks       bool        `json:"asks,omitempty"`
 	Leadership *Leadership `json:"leadership,omitempty"`
 
@@ -151,5 +151,5 @@ type Reachability string
 const (
 	ReachUnknown Reachability = ""        // no peer has tried to dial the node yet
 	ReachDirect  Reachability = "direct"  // every peer that tried could dial the node
-	ReachRelayed Reachability = "relayed" // some peer could not dial the node, so it has reservations at relays
+	ReachRelayed Reachability = "relayed" // some peer could not dial the node, so the node uses relays
 )

@@ -14,7 +14,7 @@ import (
 type changes struct {
 	revision     uint64        // increases with every change
 	changed      chan struct{} // closed at the next change
-	coreChanged  chan struct{} // the channel that CoreChanged returns
+	coreChanged  chan struct{} // closed at the next change of the leadership or the voters; see CoreChanged
 	coreDigest   uint32        // result of CoreDigest; 0 while no leader is known
 	notifiedSize int           // size of the cluster when coreChanged was last closed
 }
@@ -31,8 +31,9 @@ func (d *Directory) Changed() <-chan struct{} {
 	return d.changed
 }
 
-// CoreChanged is like Changed, but covers only the leadership, the voters, this node's own record and substantial
-// changes of Size. Such changes are rare at any cluster size, so the leader can afford one watcher per member.
+// CoreChanged is like Changed, but ignores changes to workers. It covers only the leadership, the voters, this node's
+// own record and large changes of the cluster size. These changes are rare, so the leader can afford one watcher per
+// member.
 func (d *Directory) CoreChanged() <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -53,8 +54,8 @@ func (d *Directory) notifyChanged(p identity.PeerID) uint64 {
 	return d.revision
 }
 
-// CoreDigest returns a digest of the leadership and the voters' addresses. Two nodes whose digests differ send each
-// other the result of Core.
+// CoreDigest returns a digest of the leadership and the voters' addresses. If two nodes have different digests, they
+// exchange the announcements that Core returns.
 func (d *Directory) CoreDigest() uint32 {
 	d.mu.Lock()
 	defer d.mu.Unlock()

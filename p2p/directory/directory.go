@@ -34,12 +34,13 @@ type Node struct {
 	RoundTrip time.Duration // round-trip time from this node; 0 if not measured
 }
 
-// Directory is this node's view of the cluster's members and its leader. On a worker of a large cluster it holds only
-// the voters and the connected peers, unless a reader has asked for more. It is safe for concurrent use.
+// Directory is this node's view of the cluster's members and its leader. On a worker of a large cluster, it normally
+// holds only the voters and the connected peers. The remaining members are fetched on demand. It is safe for concurrent
+// use.
 type Directory struct {
 	self  identity.PeerID
 	alive time.Duration // how long a peer counts as alive after it connects
-	lag   lag.Meter     // how late this process's own timers fire
+	lag   lag.Meter     // measures this process's scheduling delay
 
 	mu      sync.Mutex
 	entries map[identity.PeerID]*entry
@@ -52,7 +53,7 @@ type Directory struct {
 	leaderState
 	reports
 	changes
-	admitted  map[identity.PeerID]time.Time // join times of the nodes that have no entry yet
+	admitted  map[identity.PeerID]time.Time // join times of new members that have not connected yet
 	nextCheck time.Time                     // when the next call of Expire is due
 }
 
@@ -69,8 +70,8 @@ type entry struct {
 	contacted   bool      // a heartbeat has arrived on the current connection
 	lastContact time.Time // time of the last direct contact with the peer
 	until       time.Time // the peer counts as alive until this time, based on direct contact
-	report      report    // what the leader reports about the peer
-	reportFeed  uint64    // number of the feed that delivered report
+	report      report    // the peer's liveness according to the leader
+	reportFeed  uint64    // sequence number of the update stream from the leader that set the field report
 	seen        time.Time // when the peer was last known to be alive
 	isAlive     bool      // liveness as last reported to watchers
 	timedOutAt  time.Time // when the peer's connections were last closed because it was unresponsive
@@ -160,9 +161,9 @@ func (d *Directory) Apply(a *Announcement, now time.Time) (news bool, err error)
 	return d.applyRecord(a, false, now)
 }
 
-// ApplyFromLeader is like Apply, but treats the leader as authoritative for nodes that this node is not connected to.
-// The leader's copy of such a record replaces the stored one even if the stored sequence number is higher, which
-// happens after the node's clock was set back.
+// ApplyFromLeader is like Apply, but trusts the leader's copy of a record for nodes that this node is not connected to.
+// That copy replaces the stored record even if it has a lower sequence number, which happens after a node's clock was
+// set back.
 func (d *Directory) ApplyFromLeader(a *Announcement, now time.Time) (news bool, err error) {
 	if a.Leadership != nil {
 		return d.Apply(a, now)
@@ -257,8 +258,8 @@ func sameRecord(a, b *Announcement) bool {
 		a.Trusts == b.Trusts && sameCertificate(a, b)
 }
 
-// sameCertificate reports whether two announcements carry the same certificate of their signer. A renewed certificate
-// counts as a change, because an announcement must be replaced on all nodes before its certificate expires.
+// sameCertificate reports whether two announcements contain the same signer certificate. An announcement with a renewed
+// certificate must be treated as a change, so that it reaches all nodes before the old certificate expires.
 func sameCertificate(a, b *Announcement) bool {
 	return a.signer() == b.signer() && (a.By == nil || b.By == nil || a.By.NotAfter.Equal(b.By.NotAfter))
 }

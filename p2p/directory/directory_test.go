@@ -163,7 +163,8 @@ func TestConnectionsAreClosedLaterWhenOverloadIsLikely(t *testing.T) {
 	}
 }
 
-// A legacy leader does not report liveness, but the nodes of its cluster gossip their records periodically.
+// With a legacy leader, which does not report liveness, a member must count as alive as long as its record keeps
+// arriving through gossip.
 func TestGossipShowsLivenessUnderLegacyLeader(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", time.Second)

@@ -15,18 +15,18 @@ const (
 	// each change to each node is too expensive.
 	SmallCluster = 32
 
-	maxContacts = 8 // number of worker addresses sent to a worker that has a partial directory
-	// sizeSettlesAfter is how long a new leader keeps using the previously reported cluster size. It cannot count the
-	// members yet, because its directory is empty after a restart.
+	maxContacts = 8 // number of other workers' addresses that a worker receives as fallback contacts
+	// sizeSettlesAfter is how long a new leader keeps using the cluster size that the previous leader reported. The new
+	// leader cannot count the members until they have reconnected.
 	sizeSettlesAfter = 10 * time.Minute
 )
 
-// Update is one message of the feed.
+// Update is one message in the stream of directory changes that the leader sends to each member.
 type Update struct {
 	Announcements [][]byte `json:"announcements,omitempty"`
 	Members       []Status `json:"members,omitempty"`
-	// Contacts holds the addresses of a few workers, through which the receiver can find the cluster if it loses all
-	// voters.
+	// Contacts holds the addresses of a few workers. The receiver uses them to find the cluster again if it cannot
+	// reach any voter.
 	Contacts map[identity.PeerID][]string `json:"contacts,omitempty"`
 	Size     int                          `json:"size,omitempty"`     // number of members
 	Complete bool                         `json:"complete,omitempty"` // the feed covers all members, not just voters
@@ -40,7 +40,7 @@ type Status struct {
 	Idle  time.Duration   `json:"idle,omitempty"` // time since an unresponsive member was last seen; 0 if never
 }
 
-// Cursor is the position of one follower in the feed.
+// Cursor tracks which directory changes the leader has sent to one follower.
 type Cursor struct {
 	wantsAll bool
 	held     map[[IndexEach]byte]bool // records that the follower had when the feed started
@@ -49,8 +49,8 @@ type Cursor struct {
 	size     int
 }
 
-// NewCursor returns the cursor of a new follower, which already holds the records in index. Unless the follower wants
-// all members or the cluster is small, its feed covers only the core.
+// NewCursor returns the cursor for a new follower. index lists the records that the follower already has. The follower
+// is sent only the leadership and the voters, unless it wants all members or the cluster is small.
 func NewCursor(wantsAll bool, index []byte) *Cursor {
 	return &Cursor{wantsAll: wantsAll, held: parseIndex(index)}
 }
@@ -66,7 +66,7 @@ func (d *Directory) Advance(c *Cursor, now time.Time) (u Update, news bool, chan
 	if d.leading != nil && d.leadershipRevision > since {
 		u.Announcements = append(u.Announcements, d.leading.Raw)
 	}
-	// The set of members that the feed covers may have changed, so send their full state.
+	// Send the full state of the covered members, because the set of covered members may have changed.
 	if first || !u.Complete && d.leadershipRevision > since {
 		since = 0
 	}
@@ -118,8 +118,7 @@ func (d *Directory) contacts() map[identity.PeerID][]string {
 		if examined++; len(some) == maxContacts || examined > 16*maxContacts {
 			break
 		}
-		// Once enough entries have been examined, also accept workers behind NATs instead of only directly reachable
-		// ones.
+		// Prefer directly reachable workers. After examining enough entries, accept workers behind NAT too.
 		settle := examined > min(8*maxContacts, len(d.entries)/2)
 		if e.record != nil && e.isAlive && (settle || e.record.Reach != ReachRelayed) && !slices.Contains(d.voters, p) {
 			some[p] = e.record.Addresses
@@ -137,11 +136,11 @@ const (
 	reportedDead
 )
 
-// reports is the state of the feed that a Directory receives.
+// reports holds the state of the update stream (the feed) that this node receives from the leader.
 type reports struct {
 	reporter     identity.PeerID // leader whose feed is being received; "" if there is none
 	feed         uint64          // sequence number of the current feed; incremented when a feed ends
-	reportsUntil time.Time       // the reports are valid until this time
+	reportsUntil time.Time       // the leader's liveness reports are trusted until this time
 	complete     bool            // the feed covers all members and is up to date
 	reportedSize int             // size of the cluster as last reported, possibly restored from disk
 }
@@ -183,8 +182,9 @@ func (d *Directory) ApplyReports(leader identity.PeerID, u Update, now time.Time
 	d.notifyChanged("")
 }
 
-// dropUncovered discards data that the current feed does not update. It always discards the reports of earlier feeds.
-// If the feed is partial, it also deletes all members other than this node, the voters and the connected peers.
+// dropUncovered discards directory data that the leader no longer keeps up to date. It always discards liveness reports
+// from earlier update streams. If the current stream covers only some members, it also deletes all members except this
+// node, the voters and the connected peers.
 func (d *Directory) dropUncovered(complete bool, now time.Time) {
 	for p, e := range d.entries {
 		covered := complete || p == d.self || slices.Contains(d.voters, p)
@@ -206,13 +206,13 @@ func (d *Directory) extendReports(reporter *entry) {
 	}
 }
 
-// reportGrace returns how long liveness reports stay valid after their feed ends. This covers an election and the time
-// that the members need to reach the new leader.
+// reportGrace returns how long the leader's liveness reports stay valid after the connection to the leader is lost. The
+// period is long enough for an election and for the members to reach the new leader.
 func (d *Directory) reportGrace() time.Duration {
 	return 2*time.Second + time.Duration(d.size())*5*time.Millisecond
 }
 
-// EndReports records that the feed has ended.
+// EndReports records that the stream of updates from the leader has ended.
 func (d *Directory) EndReports(now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -222,8 +222,8 @@ func (d *Directory) EndReports(now time.Time) {
 	d.reporter, d.complete, d.feed = "", false, d.feed+1
 }
 
-// Feed reports whether this node receives the feed of a live leader, and whether that feed covers all members. Both
-// are true on the leader.
+// Feed reports whether this node is receiving directory updates from a live leader, and whether the updates cover all
+// members. Both results are true on the leader itself.
 func (d *Directory) Feed(now time.Time) (live, complete bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -243,8 +243,8 @@ func (d *Directory) Size() int {
 
 func (d *Directory) size() int { return max(len(d.entries)+len(d.admitted), d.reportedSize) }
 
-// similarSize reports whether two cluster sizes are within 25 % of each other and on the same side of SmallCluster, so
-// that the same timing and feed scope suit both.
+// similarSize reports whether two cluster sizes are close enough to use the same settings. They must differ by at most
+// 25 %, and either both or neither must exceed SmallCluster.
 func similarSize(a, b int) bool {
 	return 4*max(a, b) <= 5*min(a, b) && (a <= SmallCluster) == (b <= SmallCluster)
 }

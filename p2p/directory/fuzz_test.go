@@ -8,7 +8,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// founded returns the identity of a cluster's first member, and its warrant for term 1.
+// founded creates a cluster. It returns the first member's identity and a CA-signed proof that the member leads in term
+// 1.
 func founded(t testing.TB) (*identity.Identity, []byte) {
 	t.Helper()
 	dir := t.TempDir()
@@ -58,7 +59,8 @@ func FuzzAnnouncement(f *testing.F) {
 	})
 }
 
-// FuzzPeers checks the limits on the peers file, which anyone with access to the disk may have modified.
+// FuzzPeers checks that loading the file of saved peers enforces its size limits, even if the file has been tampered
+// with.
 func FuzzPeers(f *testing.F) {
 	f.Add([]byte(`{"12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA":["/ip4/1.2.3.4/tcp/1","x"]}`))
 	f.Add([]byte(`[]`))

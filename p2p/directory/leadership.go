@@ -20,7 +20,7 @@ const (
 	// by one, and a recovery raises it to the next million.
 	MaxLeap = 1 << 32
 
-	takeoverGrace = LeadershipEvery * 3 / 2 // how long after an announcement its sender is assumed to still lead
+	takeoverGrace = LeadershipEvery * 3 / 2 // how long a node is assumed to still lead after its last announcement
 )
 
 // Reasons for rejecting a leadership announcement.
@@ -29,7 +29,7 @@ var (
 	ErrLeap     = errors.New("its term is too far ahead of the current term")
 )
 
-// Leadership is the information that the leader announces to all nodes.
+// Leadership describes the current leader, its term and the voters. The leader announces it to all nodes.
 type Leadership struct {
 	Term    uint64            `json:"term"`
 	Leader  identity.PeerID   `json:"leader"`
@@ -44,12 +44,12 @@ type Leadership struct {
 	Warrant []byte `json:"warrant,omitempty"`
 
 	Epoch   uint64 `json:"epoch,omitempty"`   // increases with each recovery from quorum loss
-	Mandate []byte `json:"mandate,omitempty"` // the CA's signed authorization of Epoch
+	Mandate []byte `json:"mandate,omitempty"` // the CA's signed statement that authorizes the epoch
 
 	// State of a CA rotation. See Authority.Succeed and Authority.Retire.
-	Handover   []byte `json:"handover,omitempty"`   // introduces the newest CA
+	Handover   []byte `json:"handover,omitempty"`   // signed document that introduces the newest CA
 	Issuing    uint64 `json:"issuing,omitempty"`    // number of the CA that currently issues certificates
-	Retirement []byte `json:"retirement,omitempty"` // retires all CAs before the newest
+	Retirement []byte `json:"retirement,omitempty"` // signed document that retires all older CAs
 }
 
 // leaderState is what a Directory knows about the leader.
@@ -59,7 +59,7 @@ type leaderState struct {
 	leadershipRevision uint64          // directory revision at the last leadership change
 	leaderSince        time.Time       // when this node learned of the current leader
 	admittedBy         identity.PeerID // see AdmittedBy
-	led                bool            // result of Led as last reported to watchers
+	led                bool            // whether the cluster had a working leader when the watchers were last notified
 	leadsUntil         time.Time       // the leader's last claim to lead is valid until this time
 }
 
@@ -108,9 +108,9 @@ func (d *Directory) Leadership() (Leadership, bool) {
 	return d.leading.Leadership.Clone(), true
 }
 
-// applyLeadership accepts a leadership announcement if it is newer than the known one, comparing by epoch, then term,
-// then sequence number. A node that is not a known voter cannot replace a live leader: either the new leader is one of
-// the known voters, or the old leader must be gone.
+// applyLeadership accepts a leadership announcement if it is newer than the known announcement. It compares the epoch
+// first, then the term, and then the sequence number. While the known leader is alive, only one of the known voters can
+// replace it.
 func (d *Directory) applyLeadership(a *Announcement, now time.Time) (bool, error) {
 	l, known := a.Leadership, d.leading
 	if l.Epoch < d.epoch {
@@ -149,8 +149,8 @@ func (d *Directory) setLeadership(a *Announcement, now time.Time) (bool, error) 
 	return news, nil
 }
 
-// ConfirmLeader records that a peer has claimed in a heartbeat that it is still the leader. The claim is valid for as
-// long as that heartbeat keeps the peer alive.
+// ConfirmLeader records that a peer's heartbeat says that the peer is still the leader. The claim expires together with
+// the heartbeat.
 func (d *Directory) ConfirmLeader(p identity.PeerID, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -160,9 +160,9 @@ func (d *Directory) ConfirmLeader(p identity.PeerID, now time.Time) {
 	}
 }
 
-// Led reports whether the cluster has a working leader: either this node is the last announced leader, or that leader
-// is alive and still claims to lead. Being alive is not enough, because a leader that has lost its quorum still
-// responds to heartbeats.
+// Led reports whether the cluster has a working leader. This is true if this node is the last announced leader, or if
+// that leader is alive and its heartbeats still claim leadership. The claim matters because a leader that has lost its
+// quorum keeps sending heartbeats.
 func (d *Directory) Led(now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

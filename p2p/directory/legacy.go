@@ -8,11 +8,11 @@ import (
 	"muster/p2p/identity"
 )
 
-// This file contains what the directory needs only to work with legacy nodes: those of releases that have no sessions
-// and no feed. They learn everything from announcements that are repeated through gossip.
+// This file supports legacy nodes, which run a release that predates direct directory updates from the leader. Legacy
+// nodes learn about the cluster only from announcements that are gossiped periodically.
 
 const (
-	LeadershipEvery  = 4 * time.Second // interval at which legacy nodes expect the leadership
+	LeadershipEvery  = 4 * time.Second // interval at which legacy nodes expect the leader to repeat its announcement
 	recordEvery      = 30 * time.Second
 	recordsPerSecond = 10 // cluster-wide limit; above 300 nodes, each node announces less often
 
@@ -25,8 +25,8 @@ func (d *Directory) RecordInterval() time.Duration {
 	return max(recordEvery, time.Duration(d.Size())*time.Second/recordsPerSecond)
 }
 
-// Outdated reports whether a forwarded record is so old that the node it describes may have left long ago. The record
-// of a connected node is never outdated, because it can only look old if one of the two clocks is wrong.
+// Outdated reports whether a forwarded record is so old that its node may have left long ago. It returns false for a
+// connected node, whose record can look old only because of clock skew.
 func (d *Directory) Outdated(a *Announcement, now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -46,8 +46,8 @@ func (d *Directory) Gossiped(p identity.PeerID, now time.Time) {
 	}
 }
 
-// Unresponsive returns the members that stopped responding most recently, for Leadership.Unresponsive. Legacy nodes of
-// a large cluster would otherwise consider them alive for 2.5 record intervals.
+// Unresponsive returns the members that have recently stopped responding. The leader announces this list for legacy
+// nodes, which would otherwise take 2.5 record intervals to notice a failure in a large cluster.
 func (d *Directory) Unresponsive(now time.Time) (all []identity.PeerID) {
 	within := 3 * d.RecordInterval()
 	d.mu.Lock()
@@ -88,8 +88,8 @@ func (d *Directory) Version() Version {
 	return v
 }
 
-// resyncInterval is the minimum time between syncs with a peer whose version has not changed. Syncing sooner would not
-// help even if some announcements were rejected, because the peer would send the same ones again.
+// resyncInterval is the minimum time between directory syncs with a peer whose directory version has not changed. An
+// earlier sync would only deliver the same announcements again.
 const resyncInterval = time.Minute
 
 // Misses reports whether this node should sync with a peer whose directory has the given version.
@@ -110,7 +110,8 @@ func (d *Directory) Misses(p identity.PeerID, theirs Version, now time.Time) boo
 	return theirs.Term > term || theirs.Term == term && theirs.Led > d.leading.Sequence
 }
 
-// Answered records that a sync has completed with a peer whose heartbeat reported the given version.
+// Answered records that a directory sync with a peer has completed. The given version is the one that the peer had
+// reported in its heartbeat.
 func (d *Directory) Answered(p identity.PeerID, theirs Version, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -20,7 +20,7 @@ const (
 	minCheckInterval = 50 * time.Millisecond // minimum time between two calls of Expire
 	maxCheckInterval = time.Second
 
-	ordinaryLag = 100 * time.Millisecond // a scheduling delay that the base timeouts already allow for
+	ordinaryLag = 100 * time.Millisecond // scheduling delays up to this long do not extend the timeouts
 )
 
 // updateLiveness recomputes e.isAlive and notifies the watchers of a change. The caller must hold d.mu.
@@ -46,8 +46,8 @@ func (d *Directory) Alive(p identity.PeerID, now time.Time) bool {
 	return d.aliveNow(p, now)
 }
 
-// CountResponding returns the number of members that respond to this node without a relay, including this node. A
-// member that stopped responding still counts if it did so within the period passed as recently.
+// CountResponding returns the number of members that this node can reach without a relay, including itself. The
+// duration argument is a grace period. Members that stopped responding within that period still count.
 func (d *Directory) CountResponding(recently time.Duration, now time.Time) (n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -59,7 +59,7 @@ func (d *Directory) CountResponding(recently time.Duration, now time.Time) (n in
 	return n
 }
 
-// Contact records a heartbeat from a peer. The holds parameter is how long the peer then counts as alive.
+// Contact records a heartbeat from a peer. The peer then counts as alive for the duration `holds`.
 func (d *Directory) Contact(p identity.PeerID, holds time.Duration, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -144,8 +144,10 @@ func (d *Directory) Extend(timeout time.Duration) time.Duration {
 }
 
 // Expire re-evaluates the liveness of all nodes. It returns the connected peers that have been unresponsive for too
-// long, and the time of the next call. If a call comes later than requested, this process itself was starved of CPU or
-// paused. The lost time is then not counted against any peer, and timeouts are longer for a while.
+// long, and the time at which to call Expire next.
+//
+// A late call means that this process was paused or starved of CPU. The delay is then not counted against any peer, and
+// timeouts are extended for a while.
 func (d *Directory) Expire(now time.Time) (silent []identity.PeerID, next time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -176,7 +178,8 @@ func (d *Directory) Expire(now time.Time) (silent []identity.PeerID, next time.T
 			connected++
 			e.until = e.until.Add(lost)
 		}
-		// Discard an expired report only if the feed has ended, because a stalled feed may resume.
+		// Discard an expired liveness report only if the connection to the leader has ended. If the connection has
+		// merely stalled, updates may resume.
 		if e.report == reportedAlive && d.reporter == "" && !d.reportsUntil.After(now) {
 			e.report = unreported
 		}
@@ -188,7 +191,8 @@ func (d *Directory) Expire(now time.Time) (silent []identity.PeerID, next time.T
 			overdue = append(overdue, p)
 		case e.isAlive || now.Sub(e.learned) < minRetention || slices.Contains(d.voters, p):
 		case now.Sub(e.seen) > deleteAfter, d.reporter != "" && !d.complete:
-			// The node has been unresponsive for too long, or the feed is partial and does not update this entry.
+			// Delete the entry. Either the node has been unresponsive for too long, or the leader no longer sends
+			// updates about it.
 			d.deleteEntry(p)
 		}
 	}

@@ -23,8 +23,9 @@ type savedLeadership struct {
 	// Removed is the list of removed members, in the exact encoding that the digest covers.
 	Removed json.RawMessage `json:"removed,omitempty"`
 	Size    int             `json:"size,omitempty"` // approximate number of members
-	// Leader is the leader that admitted this node. It is stored only until the node has connected. After a power cut,
-	// all workers would otherwise dial the same voter, which may not win the election.
+	// Leader is the leader that admitted this node, which the node dials first. It is stored only until the first
+	// connection. If it were kept, all workers would dial the same voter after a power failure, although that voter may
+	// not win the election.
 	Leader identity.PeerID `json:"leader,omitempty"`
 	sum    []byte          // digest of Removed
 }
@@ -88,7 +89,8 @@ func (d *Directory) Restore(dir string) (removed []identity.PeerID, err error) {
 	return removed, nil
 }
 
-// AdmittedBy returns the leader that admitted this node if the node had not connected before this start, and "" otherwise.
+// AdmittedBy returns the leader that admitted this node. It returns "" if the node had already connected to the cluster
+// in an earlier run.
 func (d *Directory) AdmittedBy() identity.PeerID {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -59,8 +59,8 @@ func (s *Sightings) Addresses(p identity.PeerID) []string {
 	return s.of[p].addrs
 }
 
-// AddTo adds the sighted addresses to the map all. They supplement the addresses in a node's record, which are outdated
-// if the node has moved.
+// AddTo adds the addresses at which nodes were seen to the given map. These addresses help when a node has moved and
+// its own record is outdated.
 func (s *Sightings) AddTo(all map[identity.PeerID][]string, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

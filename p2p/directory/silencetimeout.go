@@ -8,25 +8,26 @@ import (
 )
 
 const (
-	falseAlarmWindow  = 10 * time.Second // a timed-out peer that reconnects within this time was only slow
+	falseAlarmWindow  = 10 * time.Second // a peer that reconnects this soon after a timeout was slow, not dead
 	maxSilenceTimeout = 30 * time.Second
 	silenceResetAfter = time.Minute
 
-	// minMassSilence is the number of unresponsive peers from which overload is assumed to be the cause, provided that
-	// they are also more than a quarter of the connected peers.
+	// minMassSilence is the threshold for suspecting overload instead of real failures. At least this many peers, and
+	// more than a quarter of all connected peers, must be unresponsive.
 	minMassSilence = 8
-	// leaderPatienceEach is the extra time, per cluster member, that a worker waits for an unresponsive leader.
+	// leaderPatienceEach extends a worker's timeout for an unresponsive leader. The extension is this duration times
+	// the number of members.
 	leaderPatienceEach = 50 * time.Millisecond
 	// In clusters with more than crowdSize members, the timeout between a voter and a worker grows by crowdTimeoutEach
-	// per additional member. At that size heartbeats are less frequent anyway, and reconnecting even a few percent of
-	// the workers overloads a voter.
+	// for each additional member. Large clusters send heartbeats less often. In addition, a voter is overloaded if even
+	// a few percent of the workers reconnect.
 	crowdSize, crowdTimeoutEach = 400, 20 * time.Millisecond
 )
 
-// closeTimeout returns how long a peer that counts as dead may stay unresponsive before its connections are closed.
-// connected is the number of this node's connected peers, and overdue is how many of them are unresponsive.
-// Reconnecting costs more CPU than anything else, so the timeout is long wherever overload is a likelier cause than a
-// failure. The caller must hold d.mu.
+// closeTimeout returns how long a peer may be unresponsive before its connections are closed. connected is the number
+// of connected peers, and overdue is how many of them are unresponsive. The caller must hold d.mu.
+//
+// The timeout is longer when overload is more likely than a failure, because reconnecting would add a lot of CPU load.
 func (d *Directory) closeTimeout(p identity.PeerID, overdue, connected int, now time.Time) time.Duration {
 	timeout := d.entries[p].silence.now(d.alive, now)
 	switch {
@@ -35,8 +36,8 @@ func (d *Directory) closeTimeout(p identity.PeerID, overdue, connected int, now 
 	case overdue >= minMassSilence && 4*overdue > connected:
 		timeout = max(timeout, maxSilenceTimeout)
 	case p == d.leader() && !slices.Contains(d.voters, d.self) && d.size() > SmallCluster:
-		// Wait longer, or all workers would reconnect to a leader that is already overloaded. If the leader is dead,
-		// its successor announces itself anyway.
+		// Wait longer for the leader, so that the workers do not all reconnect to a leader that is already overloaded.
+		// This does not delay a failover, because a new leader announces itself.
 		timeout += min(time.Duration(d.size())*leaderPatienceEach, maxSilenceTimeout)
 	case d.size() > crowdSize && slices.Contains(d.voters, p) != slices.Contains(d.voters, d.self):
 		timeout += min(time.Duration(d.size()-crowdSize)*crowdTimeoutEach, maxSilenceTimeout)
@@ -44,8 +45,8 @@ func (d *Directory) closeTimeout(p identity.PeerID, overdue, connected int, now 
 	return d.lag.Extend(timeout, now)
 }
 
-// silenceTimeout is the base value of closeTimeout for one peer. It starts at the minimum that the caller passes, and
-// doubles each time the peer times out but turns out to be alive.
+// silenceTimeout is an adaptive timeout for closing the connections to an unresponsive peer. It starts at a minimum
+// that the caller provides, and doubles each time the peer times out but turns out to be alive.
 type silenceTimeout struct {
 	grown time.Duration
 	last  time.Time // when the peer last timed out although it was alive
@@ -58,8 +59,8 @@ func (t *silenceTimeout) now(least time.Duration, now time.Time) time.Duration {
 	return max(least, t.grown)
 }
 
-// falseAlarm doubles the timeout because a peer that timed out was in fact alive. False alarms that occur together
-// count once.
+// falseAlarm doubles the timeout after a peer that timed out has turned out to be alive. Several calls in quick
+// succession double the timeout only once.
 func (t *silenceTimeout) falseAlarm(least time.Duration, now time.Time) {
 	if before := t.now(least, now); now.Sub(t.last) > before {
 		t.grown, t.last = min(2*before, maxSilenceTimeout), now

@@ -11,12 +11,12 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// rankingTTL is how long a ranking of addresses is reused while the listening addresses stay the same. The ranking must
-// expire because the default route can change on its own. libp2p caches the machine's addresses for the same time.
+// rankingTTL is how long the ranking of the machine's addresses is cached. The cache must expire, because the default
+// route can change while the addresses stay the same. libp2p caches the machine's addresses for the same time.
 const rankingTTL = time.Minute
 
-// addressRanker chooses which of the machine's addresses a host announces when it listens on all of them. libp2p
-// would announce every one, in numerical order. It is safe for concurrent use.
+// addressRanker selects and orders the addresses that a host announces when it listens on all interfaces. By default,
+// libp2p would announce all addresses in numerical order. It is safe for concurrent use.
 type addressRanker struct {
 	rank func() ([]netip.Addr, error) // hostaddr.Ranked, except in tests
 	log  *slog.Logger

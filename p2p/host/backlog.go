@@ -12,9 +12,9 @@ const (
 	maxYields   = 64 // a connection is admitted after this many yields even if the process is still busy
 )
 
-// backlogGate admits new connections only as fast as this process finishes setting up the earlier ones. Most of a
-// connection's cost comes after its security handshake, so limiting the handshakes is not enough: a busy leader would
-// soon have so many half-established connections that all of them time out.
+// backlogGate delays new connections while the process is still busy setting up earlier connections. Limiting
+// concurrent handshakes is not enough, because most of a connection's cost comes after the handshake. A busy leader
+// would accumulate half-established connections until they all time out.
 type backlogGate struct{ mu sync.Mutex }
 
 // await yields to other goroutines until few of them are waiting for a CPU. Concurrent calls are serialized.

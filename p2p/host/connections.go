@@ -19,11 +19,12 @@ import (
 
 const tag = "muster" // connection manager tag for members
 
-// DialTimeout is how long a peer's machine has to accept a connection, and how long a caller waits for one.
+// DialTimeout is the timeout for the remote machine to accept a connection. It is also the longest time that a caller
+// waits for a dial.
 const DialTimeout = 3 * time.Second
 
-// slowPeerTimeout is how long a peer's process has to complete a connection that its machine has accepted. A busy peer
-// would otherwise spend its CPU on handshakes that the dialers have already abandoned.
+// slowPeerTimeout is the timeout for completing the handshake once the remote machine has accepted the connection. It
+// is long so that a busy peer does not waste CPU on handshakes that the dialer has already abandoned.
 const slowPeerTimeout = 30 * time.Second
 
 // MeetTimeout is the timeout for connecting to an unknown peer by address. That takes two connections and two
@@ -97,7 +98,7 @@ func (h *Host) onHandshakeDone(c network.Conn, dialled bool) {
 }
 
 // connect dials a peer unless it is already connected. If the peer is slow, connect returns ErrSlow after DialTimeout,
-// and the dial continues in the background.
+// and the dial keeps running in the background.
 func (h *Host) connect(ctx context.Context, p peer.ID) error {
 	if h.libp2p.Network().Connectedness(p) == network.Connected {
 		return nil
@@ -118,8 +119,8 @@ func (h *Host) connect(ctx context.Context, p peer.ID) error {
 	return nil
 }
 
-// dialPeer runs one dial. It calls slow if the peer's machine has responded but the connection is not complete after
-// DialTimeout. It clears libp2p's dial backoff, because the mesh has its own backoff and the caller needs the peer now.
+// dialPeer dials a peer once. If the remote machine has accepted the connection but the handshake is unfinished after
+// DialTimeout, it calls the callback `slow`. It bypasses libp2p's dial backoff, because the mesh has its own backoff.
 func (h *Host) dialPeer(ctx context.Context, p peer.ID, slow func()) error {
 	h.libp2p.swarm.Backoff().Clear(p)
 	ctx, cancel := context.WithTimeout(network.WithDialPeerTimeout(ctx, slowPeerTimeout), slowPeerTimeout)
@@ -141,7 +142,8 @@ func (h *Host) dialPeer(ctx context.Context, p peer.ID, slow func()) error {
 	return cmp.Or(context.Cause(ctx), err)
 }
 
-// Slow reports whether a peer's machine has accepted a connection that its process has not completed yet.
+// Slow reports whether the remote machine has accepted a connection to the peer, but the peer has not finished the
+// handshake yet.
 func (h *Host) Slow(p peer.ID) bool { return h.upgrades.pending(p) != nil }
 
 // NoteAddresses records the addresses at which to dial a peer.
@@ -232,8 +234,8 @@ func (h *Host) Disconnect(p identity.PeerID) {
 	}
 }
 
-// Prioritize gives the voters precedence: their handshakes do not queue behind those of workers, and libp2p's
-// connection manager does not close their connections.
+// Prioritize gives connections to voters precedence. Their handshakes do not wait behind handshakes with workers, and
+// libp2p's connection manager never closes them.
 func (h *Host) Prioritize(voters []identity.PeerID) {
 	var addrs []ma.Multiaddr
 	for _, p := range voters {

@@ -11,9 +11,9 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-// discoveringTCP is the TCP transport of a short-lived host, such as that of a joining node. It saves the connection on
-// which WhoIsAt has discovered a peer, and returns it from the next dial to that peer. A member that admits thousands
-// of nodes therefore does one handshake with each instead of two.
+// discoveringTCP is the TCP transport of a short-lived host, such as a joining node. It keeps the connection that
+// WhoIsAt opened to discover a peer's ID, and reuses it for the next dial to that peer. This halves the number of
+// handshakes on a member that admits thousands of nodes.
 type discoveringTCP struct {
 	*tcp.TcpTransport
 	upgrades *upgrades
@@ -35,7 +35,7 @@ func (t *discoveringTCP) DialWithUpdates(
 		return c, err
 	}
 	if older, ok := t.saved.Swap(c.RemotePeer(), c); ok {
-		_ = older.(transport.CapableConn).Close() // it has not been used
+		_ = older.(transport.CapableConn).Close() // ignore the error, because the connection is unused
 	}
 	err = sec.ErrPeerIDMismatch{Expected: p, Actual: c.RemotePeer()}
 	t.upgrades.watchers.report(p, err)
@@ -45,7 +45,7 @@ func (t *discoveringTCP) DialWithUpdates(
 // Close closes the saved connections. The swarm calls it.
 func (t *discoveringTCP) Close() error {
 	for _, c := range t.saved.Range {
-		_ = c.(transport.CapableConn).Close() // it has not been used
+		_ = c.(transport.CapableConn).Close() // ignore the error, because the connection is unused
 	}
 	return nil
 }

@@ -14,10 +14,11 @@ import (
 	"muster/p2p/identity"
 )
 
-// A machine that was cloned from another's disk has the same identity. If both were admitted, each would replace the
-// other's connections and agent, and both would vote. To tell a clone from a restarted daemon, the handshake probes the
-// peer's existing connections before it admits a new process. If the earlier process still responds, one of the two is
-// a clone.
+// This file detects cloned machines, which have the same identity as the original. If both were admitted, they would
+// keep replacing each other's connections, and both would vote.
+//
+// A clone must be told apart from a restarted daemon. Before a new process is admitted, the handshake therefore probes
+// the peer's existing connections. If the earlier process still responds, one of the two is a clone.
 
 const (
 	// probeTimeout is how long a process has to respond before it counts as dead. The connections of a dead process
@@ -31,13 +32,12 @@ const (
 type processes struct {
 	current    int64
 	legacy     bool    // the peer's latest process runs an older release without the session protocol
-	upToDate   bool    // the latest process speaks sessionRevision or a later one
-	duplicates []int64 // clones, which are rejected until they restart
+	upToDate   bool    // the peer's latest process supports the current revision of the session protocol
+	duplicates []int64 // process IDs (Hello.Process) of clones; a clone is rejected until it restarts
 }
 
-// rejectDuplicate checks whether the sender of the hello on conn shares its identity with another running process. It
-// returns ErrTwin if the sender is the clone. If the other process is the clone, it closes that process's connections
-// instead.
+// rejectDuplicate checks whether the peer on conn has the same identity as another running process. If the peer is the
+// clone, it returns ErrTwin. If the other process is the clone, it closes that process's connections instead.
 func (h *Host) rejectDuplicate(conn network.Conn, theirs Hello) error {
 	p := conn.RemotePeer()
 	known := h.roster.processesOf(p)
@@ -73,8 +73,8 @@ func (h *Host) rejectDuplicate(conn network.Conn, theirs Hello) error {
 	return nil
 }
 
-// startedBefore reports whether a's process is older than b's. It compares uptimes, because a clone may boot with a
-// wrong clock. If either is from an earlier release that sends no uptime, it compares start times.
+// startedBefore reports whether process a was started before process b. It compares uptimes, because a clone may boot
+// with a wrong clock. Earlier releases send no uptime, so for them it compares start times.
 func startedBefore(a, b Hello) bool {
 	if a.Uptime > 0 && b.Uptime > 0 {
 		return a.Uptime > b.Uptime
@@ -82,8 +82,8 @@ func startedBefore(a, b Hello) bool {
 	return a.Process < b.Process
 }
 
-// probe requests a Hello from the process at the other end of conn. It poses as a joining node, because every release
-// responds to such a hello without changing any state.
+// probe requests a handshake message from the process at the other end of conn, to see whether it is still running. The
+// request claims to come from a joining node, because every release answers such requests without side effects.
 func (h *Host) probe(conn network.Conn) (Hello, error) {
 	ctx, cancel := context.WithTimeout(h.ctx, h.directory.Extend(probeTimeout))
 	defer cancel()
@@ -104,8 +104,8 @@ func (h *Host) probe(conn network.Conn) (Hello, error) {
 	return theirs, err
 }
 
-// closeIfDuplicate closes the connection of a rejected clone, which libp2p could otherwise pick for a stream to the
-// original node. It first waits until the clone has read the rejection and closed the stream.
+// closeIfDuplicate closes the connection of a rejected clone. Otherwise libp2p could use that connection for streams
+// meant for the original node. It first waits for the clone to read the rejection.
 func closeIfDuplicate(s network.Stream, verdict error) {
 	if errors.Is(verdict, ErrTwin) {
 		_, _ = s.Read(make([]byte, 1)) // the handshake's deadline limits this read

@@ -19,12 +19,13 @@ const (
 	MaxHello      = 16 << 10
 )
 
-// sessionRevision is the revision of this release's session protocol. Since revision 1, sessions carry each change of
-// the leadership, so that GossipSub is not needed, and heartbeats can vouch for the agent.
+// sessionRevision is the revision of the session protocol that this release speaks. Revision 1 added leadership
+// changes, which replace GossipSub, and the heartbeat flag that reports the agent as alive.
 const sessionRevision = 1
 
-// Hello is a handshake message. A handshake consists of three of them. First the dialer presents its certificate. Then
-// the listener presents its own, and accepts or rejects the dialer. Finally the dialer accepts or rejects the listener.
+// Hello is a handshake message. A handshake consists of three messages. First the dialer presents its certificate. Then
+// the listener presents its own certificate, and accepts or rejects the dialer. Finally the dialer accepts or rejects
+// the listener.
 type Hello struct {
 	identity.Introduction
 	Joining bool     `json:"joining,omitempty"` // the dialer has a join token instead of a certificate
@@ -40,8 +41,9 @@ type Hello struct {
 	Revision int `json:"revision,omitempty"`
 
 	Uptime time.Duration `json:"uptime,omitempty"` // uptime of the sender's process
-	// Duplicate is set if the receiver has previously rejected the sender's process as a clone. It reminds a receiver
-	// that has restarted since, which would otherwise admit the clone if the clone connected before the original.
+	// Duplicate is set by a sender that the receiver has previously rejected as a clone. A receiver that has restarted
+	// since then has forgotten the rejection. Without this flag, it would admit the clone if the clone connected before
+	// the original.
 	Duplicate bool `json:"duplicate,omitempty"`
 }
 
@@ -228,13 +230,15 @@ func (h *Host) answerHello(s network.Stream) {
 	}
 }
 
-// simultaneousDialWindow is the largest gap between the two connections of nodes that dial each other at the same time.
+// simultaneousDialWindow is the maximum time between two connections for them to count as the result of both nodes
+// dialing simultaneously.
 const simultaneousDialWindow = time.Second
 
-// closeSuperseded closes a peer's stale connections: those that predate the connection fresh by more than the given
-// duration. A peer repeats the handshake only if it has lost its earlier connections, typically by restarting. Over
-// QUIC, this side would not notice the loss until the idle timeout, and would keep opening streams on a dead
-// connection.
+// closeSuperseded closes a peer's old connections after a new handshake. A connection is old if it was opened more than
+// the given duration before the connection `fresh`.
+//
+// A peer repeats the handshake only if it has lost its earlier connections, typically by restarting. Over QUIC, this
+// side would otherwise keep using a dead connection until the idle timeout.
 func (h *Host) closeSuperseded(fresh network.Conn, apart time.Duration) {
 	p := fresh.RemotePeer()
 	for _, c := range h.libp2p.Network().ConnsToPeer(p) {
@@ -255,8 +259,8 @@ func (h *Host) verifyHello(p peer.ID, theirs Hello) (*identity.Certificate, erro
 	c, err := h.id.Verify(theirs.Certificate)
 	if errors.Is(err, identity.ErrNotMember) && len(theirs.Handover) > 0 {
 		h.cfg.Notify(Introduced{theirs.Handover})
-		// Verify the certificate again even if this peer's CA handover was not applied, because another peer may have
-		// supplied the same handover first.
+		// Verify the certificate again even if this peer's CA handover changed nothing. Another peer may have supplied
+		// the same handover concurrently.
 		c, err = h.id.Verify(theirs.Certificate)
 	}
 	if err == nil {

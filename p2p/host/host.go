@@ -57,7 +57,8 @@ type (
 	}
 	// Parted reports that a connection to a peer has closed.
 	Parted struct{ Peer peer.ID }
-	// Introduced reports that a peer with a certificate from an untrusted CA has presented a CA handover.
+	// Introduced reports that a peer has presented a certificate from an unknown CA, along with a signed handover that
+	// introduces that CA.
 	Introduced struct{ Handover []byte }
 )
 
@@ -72,7 +73,7 @@ type Host struct {
 	log       *slog.Logger
 	id        *identity.Identity
 	directory *directory.Directory
-	created   time.Time // has a monotonic clock reading, unlike cfg.Began
+	created   time.Time // start time with a monotonic clock reading, which cfg.Began lacks
 	roster    *roster
 	traffic   *traffic
 	limits    // limits on the resources that peers can use
@@ -304,8 +305,8 @@ func (h *Host) dial(ctx context.Context, to identity.PeerID, protocol string, op
 	connected := len(h.libp2p.Network().ConnsToPeer(id)) > 0
 	s, err := open(ctx, id, protocol)
 	if connected && errors.Is(err, ErrUnreachable) && !errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		// Retry once. The existing connection was closing, for example because a relay died, and the peer may still be
-		// reachable.
+		// Retry once. The failed attempt used a connection that was closing, for example because its relay died. A new
+		// connection may succeed.
 		s, err = open(ctx, id, protocol)
 	}
 	return s, err

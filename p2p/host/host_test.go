@@ -144,8 +144,8 @@ func TestHandshakeRejectsInvalidCertificates(t *testing.T) {
 	}
 }
 
-// The handshake must be dropped even if its connection closed before it was recorded. Otherwise the peer would count as
-// connected forever and never be redialed.
+// A completed handshake must be forgotten even if its connection closed before the handshake was recorded. Otherwise
+// the peer would count as connected forever and never be redialed.
 func TestHandshakeIsDroppedWhenConnectionCloses(t *testing.T) {
 	m := listening(t)
 	v := hosttest.Visit(t, m.Host)
@@ -219,8 +219,8 @@ func TestDialEarlyWritesBeforeStreamIsAccepted(t *testing.T) {
 	}
 }
 
-// A peer that was recently connected over TCP must not be dialed over QUIC, which would not report the next exit of the
-// peer's process.
+// A peer that was recently connected over TCP must not be dialed over QUIC, because QUIC does not detect the exit of
+// the peer's process promptly.
 func TestRecentTCPPeerIsNotDialedOverQUIC(t *testing.T) {
 	m := listening(t)
 	v := hosttest.Visit(t, m.Host)
@@ -293,8 +293,8 @@ func TestRefusalsAreLoggedOnce(t *testing.T) {
 	}
 }
 
-// One address uses up its whole stream quota, with any number of peer IDs. A returning member must still complete its
-// handshake, and a joining node at another address must still get a slot.
+// An attacker at one address uses up that address's stream quota, with many peer IDs. A known member must still be able
+// to reconnect, and a node at another address must still be able to join.
 func TestOneAddressCannotLockOutOtherPeers(t *testing.T) {
 	m := listening(t)
 	back := hosttest.Visit(t, m.Host)

@@ -16,10 +16,12 @@ import (
 	"github.com/multiformats/go-multistream"
 )
 
-// libp2p runs its identify protocol on every connection, and opens no other stream until that has finished. This costs
-// two round trips and two streams, for addresses that the node records contain anyway. BasicHost has no option to turn
-// it off, so this file does. A host still responds to identify requests, and identifies the peers that use GossipSub,
-// which learns of its peers in that way.
+// This file keeps libp2p from running its identify protocol on every connection, which BasicHost has no option for.
+// Identify delays all other streams by two round trips, only to exchange addresses that the node records already
+// contain.
+//
+// A host still responds to identify requests. It also still identifies peers that use GossipSub, because GossipSub
+// discovers its peers that way.
 
 // manualIdentify is a swarm that does not notify the identify service of new connections.
 type manualIdentify struct{ *swarm.Swarm }
@@ -67,8 +69,8 @@ type lazyStream struct {
 func (s *lazyStream) Read(b []byte) (int, error)  { return s.negotiated.Read(b) }
 func (s *lazyStream) Write(b []byte) (int, error) { return s.negotiated.Write(b) }
 
-// Close waits for the negotiation to finish, but for a limited time. If setting the deadline fails, the stream is
-// already closed.
+// Close waits a limited time for protocol negotiation to finish, and then closes the stream. An error from setting the
+// deadline is ignored, because it means that the stream is already closed.
 func (s *lazyStream) Close() error {
 	_ = s.SetReadDeadline(time.Now().Add(basichost.DefaultNegotiationTimeout))
 	return s.negotiated.Close()

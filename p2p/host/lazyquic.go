@@ -9,8 +9,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-// lazyQUIC creates the QUIC transport when it is first used, because that generates a TLS certificate. A joining node
-// does not listen, and usually connects over TCP.
+// lazyQUIC defers creating the QUIC transport until it is first used, because creation generates a TLS certificate. A
+// joining node usually never needs QUIC.
 type lazyQUIC struct {
 	create func() (transport.Transport, error) // returns the same result on every call
 }

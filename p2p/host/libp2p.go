@@ -28,8 +28,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// maxConns is the connection count at which the connection manager starts closing connections, sparing those to voters.
-// It is high because a leader may be connected to every node.
+// maxConns is the number of connections above which libp2p starts closing connections. Connections to voters are
+// exempt. The limit is high because a leader may be connected to every node.
 const maxConns = 1 << 14
 
 // Libp2pConfig configures a libp2p host. Defaults are shown in brackets.
@@ -44,14 +44,15 @@ type Libp2pConfig struct {
 	Transport  Transport                   // optional replacement for TCP
 	listenUDP  ListenUDP                   // opens the sockets for QUIC [net.ListenUDP]
 	upgrades   *upgrades                   // paces and tracks the security handshakes [a new instance]
-	shortLived bool                        // the host was created by NewLibp2p and not for a mesh
+	shortLived bool                        // the host is temporary, as for a join, and does not belong to a mesh
 	side       func(transport.CapableConn) // receives incoming side connections [none are accepted]
 }
 
-// NewLibp2p creates a libp2p host with only the features that the mesh needs. It enables nothing that makes connections
-// on its own, such as hole punching, NAT port mapping or AutoNAT. The host is assembled by hand because libp2p.New
-// always links in WebRTC, WebTransport and a dependency injector, which would make up a tenth of the binary and use
-// memory on every node.
+// NewLibp2p creates a libp2p host with only the features that the mesh needs. Features that open connections on their
+// own, such as hole punching, NAT port mapping and AutoNAT, are off.
+//
+// It does not use libp2p.New, which always links in WebRTC, WebTransport and a dependency injector. These would make up
+// a tenth of the binary and use memory on every node.
 func NewLibp2p(cfg Libp2pConfig) (host.Host, error) {
 	cfg.shortLived = true
 	h, err := newLibp2p(cfg)
@@ -147,12 +148,11 @@ func newBasicHost(key crypto.PrivKey, limits network.ResourceManager, cfg Libp2p
 	return &libp2pHost{BasicHost: h, swarm: connections, upgrades: cfg.upgrades}, nil
 }
 
-// quicDelay is how much later than TCP a QUIC dial starts. It equals four round trips to a distant site.
+// quicDelay is the head start that a TCP dial gets before QUIC is tried. It equals four round trips to a distant site.
 const quicDelay = 1500 * time.Millisecond
 
-// Rank orders addresses for dialing. TCP comes first, because it uses less CPU and the kernel reports the death of the
-// remote process immediately, while QUIC waits for its idle timeout. QUIC is the fallback for networks that carry only
-// UDP, and relays for peers that cannot be dialed directly.
+// Rank orders a peer's addresses for dialing. TCP comes first, because it uses less CPU and detects the exit of the
+// remote process immediately. QUIC is the fallback for networks that allow only UDP. Relays are the last resort.
 func Rank(addrs []ma.Multiaddr) []network.AddrDelay {
 	ranked := make([]network.AddrDelay, 0, len(addrs))
 	direct := slices.ContainsFunc(addrs, func(a ma.Multiaddr) bool { return !IsRelayed(a) })
@@ -172,7 +172,7 @@ func Rank(addrs []ma.Multiaddr) []network.AddrDelay {
 	return ranked
 }
 
-// relayDelay is how much later than its direct addresses a peer's relay addresses are dialed.
+// relayDelay is the head start that a peer's direct addresses get before its relay addresses are dialed.
 const relayDelay = 300 * time.Millisecond
 
 // Gate is a libp2p connection gater. It lets tests simulate partitions and NATs, and keeps recent TCP peers from being

@@ -13,12 +13,12 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// MDNSService returns a cluster's mDNS service name. Each cluster has its own, so that nearby nodes of other clusters
-// are not even dialed. Discovery is not authentication: a discovered peer must still present a certificate.
+// MDNSService returns a cluster's mDNS service name. Each cluster has a different name, so that nodes do not dial
+// nearby nodes of other clusters. A discovered peer must still present a valid certificate.
 func MDNSService(cluster string) string { return "_muster-" + cluster + "._udp" }
 
-// Advertise answers the mDNS queries for this node's cluster until stop is called. It sends no queries of its own,
-// unlike libp2p's mDNS service, whose record format it uses.
+// Advertise answers mDNS queries for this node's cluster until stop is called. It uses the same record format as
+// libp2p's mDNS service, but sends no queries of its own.
 func (h *Host) Advertise() (stop func(), err error) {
 	addrs, err := h.libp2p.Network().InterfaceListenAddresses()
 	if err != nil {

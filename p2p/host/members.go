@@ -8,8 +8,6 @@ import (
 	"muster/p2p/identity"
 )
 
-// This file exposes the host's membership information.
-
 // IsMember reports whether a peer has presented a certificate that is still valid and has not been removed.
 func (h *Host) IsMember(p peer.ID) bool { return h.roster.member(p, time.Now()) }
 
@@ -23,13 +21,14 @@ func (h *Host) ConnectedTo(p identity.PeerID) bool { return h.HandshakeDone(h.ro
 // none.
 func (h *Host) HandshakeOn(p peer.ID) string { return h.roster.handshakeConn(p) }
 
-// IsLegacy reports whether a peer ran a release without sessions at its last handshake.
+// IsLegacy reports whether the peer's last handshake showed that it runs an old release without the session protocol.
 func (h *Host) IsLegacy(p peer.ID) bool { return h.roster.processesOf(p).legacy }
 
 // IsLegacyMember is like IsLegacy, but takes the ID in its text form.
 func (h *Host) IsLegacyMember(p identity.PeerID) bool { return h.IsLegacy(h.roster.idOf(p)) }
 
-// IsCurrent reports whether a peer spoke this release's revision of the session protocol at its last handshake.
+// IsCurrent reports whether the peer's last handshake showed that it supports the current revision of the session
+// protocol.
 func (h *Host) IsCurrent(p identity.PeerID) bool {
 	return h.roster.processesOf(h.roster.idOf(p)).upToDate
 }

@@ -53,9 +53,10 @@ func (h *Host) recordTCPClose(c network.Conn) {
 	h.overTCP[c.RemotePeer()] = time.Now()
 }
 
-// recentlyOnTCP reports whether a peer was recently connected over TCP, in which case it is not dialed over QUIC. While
-// the peer's daemon restarts, TCP dials are refused but a QUIC dial keeps waiting, so the QUIC dial would succeed
-// first. Unlike TCP, that connection would not report the next exit of the peer's process.
+// recentlyOnTCP reports whether a peer was recently connected over TCP. Such a peer is not dialed over QUIC.
+//
+// While a daemon restarts, TCP dials to it are refused, but a QUIC dial keeps waiting and would win. TCP is preferred
+// because it detects the exit of the remote process immediately.
 func (h *Host) recentlyOnTCP(p peer.ID) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -88,7 +89,8 @@ func connectionRefused(ctx context.Context, address *net.TCPAddr) bool {
 	return errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// probeTCP connects to address and waits for the first byte, which a libp2p listener sends unprompted.
+// probeTCP connects to address and waits for the first byte. A libp2p listener sends data as soon as it accepts a
+// connection.
 func probeTCP(ctx context.Context, address *net.TCPAddr) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address.String())
 	if err != nil {
@@ -100,7 +102,8 @@ func probeTCP(ctx context.Context, address *net.TCPAddr) error {
 	return err
 }
 
-// tcpAddrs returns a peer's TCP addresses on the machine from which it last connected or is now connected.
+// tcpAddrs returns the TCP addresses of a peer. It includes only addresses of the machine from which the peer most
+// recently connected.
 func (h *Host) tcpAddrs(id peer.ID) (found []*net.TCPAddr) {
 	h.mu.Lock()
 	ip := h.lastIP[id]
@@ -117,6 +120,6 @@ func (h *Host) tcpAddrs(id peer.ID) (found []*net.TCPAddr) {
 	return found
 }
 
-// sameMachine reports whether two addresses certainly belong to the same machine. A connection from a daemon that
-// listens on any loopback address comes from 127.0.0.1.
+// sameMachine reports whether two IP addresses certainly belong to the same machine. All loopback addresses count as
+// equal, because loopback connections come from 127.0.0.1 whichever address the daemon listens on.
 func sameMachine(a, b net.IP) bool { return a != nil && a.Equal(b) || a.IsLoopback() && b.IsLoopback() }

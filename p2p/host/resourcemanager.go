@@ -10,9 +10,10 @@ import (
 	"github.com/libp2p/go-libp2p/x/rate"
 )
 
-// resourceManager returns a resource manager with custom limits. libp2p's defaults are meant for the public internet:
-// they reject the 151st stream to a peer and the 9th connection from one address, but a leader has thousands of both
-// from its own cluster. Unauthenticated peers are restricted by the Transient limits and are disconnected after
+// resourceManager returns a libp2p resource manager with raised limits. The defaults allow only 150 streams per peer
+// and 8 connections per address, but a leader can have thousands of both.
+//
+// Unauthenticated peers are still restricted by the Transient limits, and are disconnected after
 // unauthenticatedTimeout.
 func resourceManager() (network.ResourceManager, error) {
 	many := rcmgr.ResourceLimits{

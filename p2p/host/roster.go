@@ -120,7 +120,7 @@ func (r *roster) idOf(p identity.PeerID) peer.ID {
 	return r.ids[p]
 }
 
-// renewed replaces the certificate from a member's handshake if c is newer.
+// renewed replaces a member's stored certificate with c if c is newer.
 func (r *roster) renewed(c *identity.Certificate) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -130,7 +130,7 @@ func (r *roster) renewed(c *identity.Certificate) {
 	}
 }
 
-// completeHandshake records a completed handshake. It returns false if the peer already had one.
+// completeHandshake records a completed handshake with a peer. It returns false if a handshake was already recorded.
 func (r *roster) completeHandshake(p peer.ID, conn string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -174,8 +174,8 @@ func (r *roster) reject(p peer.ID, err error, now time.Time) {
 	r.rejected[p] = rejection{err: err, since: now}
 }
 
-// recentRejection returns the cached reason for rejecting a peer, if any. The cache makes a peer that keeps retrying
-// cheap to handle.
+// recentRejection returns the cached reason for rejecting a peer, if any. The cache avoids repeating the verification
+// for a peer that keeps retrying.
 func (r *roster) recentRejection(p peer.ID, now time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -204,7 +204,7 @@ func (r *roster) refusal(p identity.PeerID) error {
 	return r.refusing[p]
 }
 
-// remove replaces the set of removed members and returns those that were not in it before.
+// remove replaces the set of removed members, and returns the newly removed members.
 func (r *roster) remove(all []identity.PeerID) (fresh []identity.PeerID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -17,10 +17,11 @@ import (
 	"muster/p2p/identity"
 )
 
-// All streams to a peer share one TCP connection, so on a high-latency link a small message can wait for seconds behind
-// other data. A side connection is a second TCP connection for small, latency-sensitive messages. It is hidden from
-// libp2p's swarm, which would otherwise use it for any stream. It exists only between connected members, and is closed
-// when any other connection between them closes.
+// A side connection is a second TCP connection to a peer, reserved for small, latency-sensitive messages. On the main
+// connection, such a message can wait for seconds behind other data if the latency is high.
+//
+// Side connections are hidden from libp2p's swarm, which would otherwise use them for any stream. They exist only
+// between connected members, and are closed when any main connection to the peer closes.
 
 // ErrNoSideConnection means that no side connection to the peer is available, for example because the peer is behind a
 // relay or runs an earlier version.
@@ -39,7 +40,7 @@ type sides struct {
 	with map[peer.ID]*side
 }
 
-// side holds the side connections to one peer. Either end may have dialed, or both simultaneously.
+// side holds the side connections to one peer. There can be two if both nodes dial simultaneously.
 type side struct {
 	dialled, accepted transport.CapableConn
 	next              time.Time     // earliest time of the next dial
@@ -83,7 +84,7 @@ func (s *sides) mayDial(p peer.ID, now time.Time) bool {
 	return true
 }
 
-// put stores a new side connection and returns the one that it replaces.
+// put stores a new side connection and returns the connection that it replaces, if any.
 func (s *sides) put(c transport.CapableConn, dir network.Direction) (old transport.CapableConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// segment is the TCP maximum segment size, in both directions. Tunnels and cheap links often have an MTU below
-// Ethernet's 1,500 bytes and drop larger packets silently, so that heartbeats get through while real traffic hangs.
-// With headers, this size fits into IPv6's minimum MTU of 1,280 bytes.
+// segment is the TCP maximum segment size, in bytes. With headers, it fits into IPv6's minimum MTU of 1,280 bytes.
+// Tunnels and cheap links often silently drop full-size Ethernet packets. Heartbeats would then get through while
+// larger transfers hang.
 const segment = 1220
 
 // smallPackets returns a dialer that sets the TCP maximum segment size to the constant segment.

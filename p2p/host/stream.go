@@ -43,9 +43,11 @@ func (s stream) RemotePeer() identity.PeerID { return identity.PeerOf(s.Conn().R
 // Monitored marks a stream that needs no keepalives, because the mesh closes it when the peer stops responding.
 func (stream) Monitored() {}
 
-// A member stream starts with a status byte, which the accepting side sends after it has checked the dialer. A
-// rejection is followed by a frame with the reason. This costs a round trip, but lets Dial report three failures: a
-// rejection, a frozen peer, and an unsupported protocol, which libp2p's lazy negotiation would otherwise report later.
+// Status bytes that start a stream between members. The accepting side sends the byte after it has checked the dialer.
+// A rejection is followed by a frame with the reason.
+//
+// Waiting for the byte costs a round trip. In return, Dial itself can report a rejection, a frozen peer or an
+// unsupported protocol.
 const (
 	Accepted = 0
 	refused  = 1
@@ -271,7 +273,7 @@ func RefusalOf(err error) *Refusal {
 	return r
 }
 
-// RefusedError is the error with which another node rejected this one.
+// RefusedError reports that another node has rejected this node.
 type RefusedError struct {
 	Text string // the other node's error message
 	is   error

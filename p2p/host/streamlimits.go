@@ -13,9 +13,11 @@ import (
 	"muster/p2p/identity"
 )
 
-// Unknown peers are limited by IP address, because peer IDs are free to create. Their frames can use at most 12 MB.
-// Known peers that have not yet authenticated on a connection have a separate quota, so an attacker who exhausts the
-// quota for unknown peers cannot keep members from reconnecting.
+// Limits on unauthenticated peers. Unknown peers are limited per IP address, because anyone can create new peer IDs.
+// Their frames can use at most 12 MB of memory in total.
+//
+// Known members that are reconnecting have a separate quota, so that an attacker cannot lock them out by exhausting the
+// quota for unknown peers.
 const (
 	maxWaiting      = 512  // concurrent streams from all unknown peers
 	maxWaitingEach  = 128  // concurrent streams from unknown peers at one address
@@ -56,8 +58,8 @@ type Limit struct {
 // keys together.
 func NewLimit(each, all int) *Limit { return &Limit{each: each, all: all, of: map[string]int{}} }
 
-// Enter takes a slot for the key who and reports whether one was free. If so, the caller must call Leave when it is
-// done.
+// Enter acquires a slot for the given key and reports whether a slot was free. If it returns true, the caller must call
+// Leave when it is done.
 func (b *Limit) Enter(who string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -92,7 +94,7 @@ func perOrigin(b *Limit) limitFunc {
 	return func(s network.Stream) (*Limit, string) { return b, origin(s.Conn()) }
 }
 
-// handshakeLimit is the limitFunc for peers that have not yet authenticated on this connection.
+// handshakeLimit selects the stream limit for a peer that has not yet authenticated on this connection.
 func (h *Host) handshakeLimit(s network.Stream) (*Limit, string) {
 	if p := s.Conn().RemotePeer(); h.isKnownPeer(p) {
 		return h.returning, string(p)
@@ -100,8 +102,8 @@ func (h *Host) handshakeLimit(s network.Stream) (*Limit, string) {
 	return h.waiting, origin(s.Conn())
 }
 
-// isKnownPeer reports whether a peer was a member according to this node's latest information. libp2p authenticates
-// peer IDs, so another host cannot pose as that peer.
+// isKnownPeer reports whether a peer ID belongs to a member, as far as this node knows. The ID can be trusted, because
+// libp2p has authenticated it.
 func (h *Host) isKnownPeer(p peer.ID) bool {
 	id := identity.PeerOf(p)
 	if h.roster.isRemoved(id) {
@@ -114,9 +116,9 @@ func (h *Host) isKnownPeer(p peer.ID) bool {
 	return known
 }
 
-// origin returns the key by which a connection's source is limited. That is the IP address or, for IPv6, the /64
-// network, because IPv6 addresses are as cheap as peer IDs. Relayed connections, which only members can make, are keyed
-// by peer ID.
+// origin returns the key under which a connection is counted for per-source limits. For IPv4, the key is the source
+// address. For IPv6, it is the /64 network, because one host can use many addresses. Relayed connections, which only
+// members can make, are keyed by peer ID.
 func origin(c network.Conn) string {
 	ip, err := manet.ToIP(c.RemoteMultiaddr())
 	addr, ok := netip.AddrFromSlice(ip)
@@ -153,8 +155,8 @@ type caller struct {
 	from string // the connection's source, as returned by origin
 }
 
-// add registers a connection and reports whether it is within the limits. Connections of peers for which known returns
-// true are not counted, even if the peer became known after it connected.
+// add registers a connection and reports whether it is within the limits. Connections from known members do not count
+// toward the limits, even if the member became known only after it connected.
 func (u *unauthenticatedConns) add(conn string, v caller, known func(peer.ID) bool) bool {
 	if known(v.peer) {
 		return true

@@ -94,11 +94,11 @@ func (h *libp2pHost) addTransports(key crypto.PrivKey, cfg Libp2pConfig) error {
 	return nil
 }
 
-// sideMuxer is a second protocol ID for yamux. The accepting side recognizes a side connection by it.
+// sideMuxer is an alternative protocol ID for yamux. A dialer uses it to mark a connection as a side connection.
 const sideMuxer = "/muster/side/1"
 
-// newUpgrader returns an upgrader that adds Noise and yamux to a connection. yamux is negotiated under the first of the
-// names that both sides support.
+// newUpgrader returns an upgrader that adds Noise encryption and yamux multiplexing to a connection. The given names
+// are the protocol IDs to offer for yamux, in order of preference.
 func newUpgrader(key crypto.PrivKey, limits network.ResourceManager, cfg Libp2pConfig, names ...protocol.ID) (transport.Upgrader, error) {
 	var muxers []upgrader.StreamMuxer
 	for _, name := range names {
@@ -132,7 +132,7 @@ func newTCP(u transport.Upgrader, limits network.ResourceManager) (*tcp.TcpTrans
 	return t, nil
 }
 
-// sideFilterTCP is a TCP transport that diverts incoming side connections away from the swarm.
+// sideFilterTCP is a TCP transport that hands incoming side connections to the host instead of libp2p's swarm.
 type sideFilterTCP struct {
 	*tcp.TcpTransport
 	side func(transport.CapableConn)
@@ -161,9 +161,9 @@ func (l *sideFilterListener) Accept() (transport.CapableConn, error) {
 	}
 }
 
-// quicConnections returns the manager for the sockets and keys that QUIC connections share. The keys are derived from
-// the node key, so that after a restart, stateless resets immediately tell peers that their old connections are gone.
-// The code follows libp2p's own constructor.
+// quicConnections returns the manager for the sockets and keys that QUIC connections share. It follows libp2p's own
+// constructor. The keys are derived from the node key, so they survive a restart. The restarted node can then send
+// stateless resets to close its peers' old connections immediately.
 func quicConnections(key crypto.PrivKey, limits network.ResourceManager, listen ListenUDP) (*quicreuse.ConnManager, error) {
 	secret, err := key.Raw()
 	if err != nil {
@@ -184,7 +184,7 @@ func quicConnections(key crypto.PrivKey, limits network.ResourceManager, listen 
 		quicreuse.ConnContext(func(ctx context.Context, peer *quic.ClientInfo) (context.Context, error) {
 			address, err := quicreuse.ToQuicMultiaddr(peer.RemoteAddr, quic.Version1)
 			if err != nil {
-				address = nil // the connection limits then apply without an address
+				address = nil // without an address, only the overall connection limits apply
 			}
 			scope, err := limits.OpenConnection(network.DirInbound, false, address)
 			if err != nil {

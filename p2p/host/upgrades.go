@@ -19,26 +19,28 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// An upgrade turns a raw TCP or relayed connection into an encrypted, multiplexed one. It is the mesh's most expensive
-// operation, and after a power cut every node needs one at the same time.
+// In libp2p, a connection upgrade is the handshake that adds encryption and multiplexing to a raw connection. Upgrades
+// are the mesh's most expensive operation. After a power failure, every node needs one at the same time, so this file
+// paces them.
 
 const (
-	// maxInboundUpgrades is how many incoming upgrades run concurrently. The others wait in order of arrival, so that
-	// Raft and established links never compete with more than this many upgrades for the CPU.
+	// maxInboundUpgrades is the maximum number of concurrent handshakes on incoming connections. Further connections
+	// wait in order of arrival. The limit leaves CPU time for Raft and established connections.
 	maxInboundUpgrades = 64
-	// upgradeTurn is the longest time for which an upgrade counts against maxInboundUpgrades, so that distant or
-	// stalled peers do not block the others. It is extended while this process has scheduling delays, which lowers the
-	// rate of admissions.
+	// upgradeTurn is the longest time for which one handshake occupies a slot of maxInboundUpgrades, so that slow peers
+	// do not block others. The time is extended while this process is short of CPU, which slows the admission of new
+	// connections.
 	upgradeTurn = 200 * time.Millisecond
-	// maxUpgradeWait is how long an upgrade may wait in the queue. It is well below slowPeerTimeout, because a long
-	// queue would otherwise admit only connections whose dialers are about to time out.
+	// maxUpgradeWait is how long an incoming connection may wait for its handshake to start. It is well below the
+	// dialer's timeout, slowPeerTimeout. Otherwise a long queue would admit only connections that are about to time
+	// out.
 	maxUpgradeWait = slowPeerTimeout / 2
-	// quicFallbackAfter is how long a QUIC dial waits for a TCP upgrade to the same peer. A middlebox may accept TCP
-	// connections and then drop their data.
+	// quicFallbackAfter is how long a QUIC dial waits for a pending TCP handshake with the same peer. The wait is
+	// limited because a middlebox may accept TCP connections and then drop their data.
 	quicFallbackAfter = 10 * time.Second
 )
 
-// upgrades paces a host's incoming upgrades and tracks its outgoing ones.
+// upgrades limits the concurrent handshakes on incoming connections, and tracks the handshakes on outgoing connections.
 type upgrades struct {
 	extend          func(time.Duration) time.Duration // adds a margin for local scheduling delay
 	workers, voters chan struct{}                     // semaphores that limit concurrent incoming connection upgrades
@@ -65,7 +67,8 @@ func newUpgrades(extend func(time.Duration) time.Duration) *upgrades {
 	}
 }
 
-// prioritize gives connections from the IP addresses in addrs a queue of their own.
+// prioritize gives connections from the given IP addresses a separate handshake queue, so that they do not wait behind
+// workers.
 func (u *upgrades) prioritize(addrs []ma.Multiaddr) {
 	var ips []net.IP
 	for _, a := range addrs {
@@ -101,7 +104,7 @@ func (u *upgrades) admit(ctx context.Context, from net.Addr) (release func(), er
 	return func() { turn.Stop(); leave() }, nil
 }
 
-// begin records an outgoing upgrade until end is called.
+// begin records that an outgoing handshake has started. The caller must call end when the handshake is done.
 func (u *upgrades) begin(p peer.ID) (end func()) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -132,7 +135,8 @@ func (u *upgrades) pending(p peer.ID) *outgoingUpgrades {
 type pacedSecurity struct {
 	sec.SecureTransport
 	upgrades *upgrades
-	// anyPeer, if not nil, secures the connections of WhoIsAt. It authenticates the peer, but accepts any ID.
+	// anyPeer is an optional security transport that accepts any peer ID. WhoIsAt uses it to discover the ID of the
+	// peer at an address.
 	anyPeer sec.SecureTransport
 }
 
@@ -166,7 +170,8 @@ func (s pacedSecurity) SecureOutbound(ctx context.Context, c net.Conn, p peer.ID
 	return conn, err
 }
 
-// trackedUpgrader records the outgoing upgrades. Listeners do not go through its Upgrade method.
+// trackedUpgrader records the handshakes on outgoing connections. Incoming connections do not pass through its Upgrade
+// method.
 type trackedUpgrader struct {
 	transport.Upgrader
 	upgrades *upgrades
@@ -204,7 +209,8 @@ func (t fallbackQUIC) Dial(ctx context.Context, a ma.Multiaddr, p peer.ID) (tran
 		case <-time.After(upgradeTurn):
 		}
 	}
-	// The swarm starts this dial as soon as the TCP dial has failed, even if WhoIsAt already has its result.
+	// Skip the QUIC dial if WhoIsAt has already learned the peer's ID. The swarm tries QUIC after any failed TCP dial,
+	// including the intentional failure that reveals the ID.
 	if err := cmp.Or(t.upgrades.watchers.result(p), context.Cause(ctx)); err != nil {
 		return nil, err
 	}

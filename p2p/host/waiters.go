@@ -6,9 +6,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// connectWaiters notifies pending dials when their peer becomes connected in another way. A dial can hang because the
-// peer has new addresses or was down when the dial started. Such a peer often connects to this node long before the
-// dial times out.
+// connectWaiters lets a pending dial finish early when the peer connects to this node instead. A dial can hang until
+// its timeout if the peer has moved or was down when the dial started.
 type connectWaiters struct {
 	mu      sync.Mutex
 	waiting map[*waiter]struct{}

@@ -76,16 +76,17 @@ func dialForMismatch(ctx context.Context, h libp2p.Host, nobody peer.ID, addrs [
 	return "", cmp.Or(context.Cause(ctx), err)
 }
 
-// failureWatchers holds a discovery for each peer ID that WhoIsAt is dialing.
+// failureWatchers tracks the dials that WhoIsAt has in progress, keyed by the random peer ID that each dials.
 type failureWatchers struct{ sync.Map }
 
-// discovery is a dial of WhoIsAt.
+// discovery is one attempt by WhoIsAt to learn the peer ID at an address.
 type discovery struct {
 	cancel context.CancelCauseFunc
 	cause  func() error // returns nil until the dial is canceled
 }
 
-// result returns the reason why the dial to p was canceled, or nil if WhoIsAt is still waiting or is not dialing p.
+// result returns the error that ended WhoIsAt's dial to p. It returns nil if the dial is still running or there is no
+// such dial.
 func (w *failureWatchers) result(p peer.ID) error {
 	if d, ok := w.Load(p); ok {
 		return d.(discovery).cause()

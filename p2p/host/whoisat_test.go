@@ -11,8 +11,9 @@ import (
 	"github.com/multiformats/go-multistream"
 )
 
-// TestBusyPeerIsSlowAndGetsNoQUICHandshake uses a peer that negotiates Noise and then closes the connection, as a member
-// does when its queue of handshakes is too long.
+// TestBusyPeerIsSlowAndGetsNoQUICHandshake checks that an overloaded peer is reported as slow and is not dialed again
+// over QUIC. The fake peer negotiates Noise and then closes the connection, as a member does when its handshake queue
+// is full.
 func TestBusyPeerIsSlowAndGetsNoQUICHandshake(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -43,7 +44,7 @@ func TestBusyPeerIsSlowAndGetsNoQUICHandshake(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer h.Close()
-	// Nothing listens on the UDP port, so a QUIC dial would end with the deadline.
+	// Nothing listens on the UDP port, so an unwanted QUIC dial would show up as a timeout.
 	_, err = WhoIsAt(t.Context(), h, l.Addr().String(), both)
 	if !errors.Is(err, ErrSlow) || errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v, want %v", err, ErrSlow)

@@ -6,12 +6,13 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// tunnelDevice leads to the other nodes of the cluster network. The mesh must not use it, because the tunnel depends on
-// the mesh.
+// tunnelDevice is the name of the cluster network's tunnel device. The mesh must not send traffic through this device,
+// because the tunnel depends on the mesh.
 const tunnelDevice = "muster0"
 
 // InClusterNetwork reports whether ip is this node's address in the cluster network, or is routed through the tunnel.
-// It consults the kernel instead of the cluster's ranges, because a site's own routes win if they overlap with those.
+// It asks the kernel for the route instead of checking the cluster's address ranges, because an overlapping local
+// network takes precedence.
 func InClusterNetwork(ip netip.Addr) bool {
 	link, err := netlink.LinkByName(tunnelDevice)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// guestDevice matches the names that muster, Docker, Podman, CNI plugins, Kubernetes, libvirt, LXC, LXD and Incus give
-// to the devices behind which their containers and virtual machines run.
+// guestDevice matches the names of network devices for containers and virtual machines. It covers muster, Docker,
+// Podman, CNI plugins, Kubernetes, libvirt, LXC, LXD and Incus.
 var guestDevice = regexp.MustCompile(`^(muster0|muster-[a-z2-7]{8}|docker\d+|docker_gwbridge|br-[0-9a-f]{12}|` +
 	`podman\d+|(mesos-)?cni.*|cbr\d+|flannel.*|kube-(bridge|ipvs\d+)|nodelocaldns|(vir|lxc|lxd|incus)br\d+)$`)
 
@@ -41,7 +41,7 @@ type candidate struct {
 // Loopback addresses are the last resort.
 func Ranked() ([]netip.Addr, error) {
 	all, err := candidates()
-	// The kernel interrupts a listing when a device changes, as one does whenever a container starts.
+	// Retry if the kernel interrupts the listing because a device changed. This happens whenever a container starts.
 	for retries := 3; retries > 0 && errors.Is(err, netlink.ErrDumpInterrupted); retries-- {
 		all, err = candidates()
 	}
@@ -113,8 +113,8 @@ func classify(link netlink.Link) class {
 	return external
 }
 
-// defaultRoutes returns the default routes of the main table, IPv4 first and then by metric. Asking the kernel for
-// the route to a distant address would instead find the tunnel of a VPN client, which other nodes do not share.
+// defaultRoutes returns the default routes of the main routing table, IPv4 first and then by metric. It does not look
+// up the route to a public address, because that route may lead through a VPN that other nodes cannot use.
 func defaultRoutes() (routes []netlink.Route, err error) {
 	err = netlink.RouteListFilteredIter(netlink.FAMILY_ALL, &netlink.Route{}, 0, func(r netlink.Route) bool {
 		if len(r.MultiPath) > 0 {

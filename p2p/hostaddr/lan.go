@@ -16,9 +16,9 @@ const (
 	gatewayPoll    = 10 * time.Millisecond
 )
 
-// LAN identifies the local network that one of this machine's addresses is on. Many sites use the same private subnet,
-// so the result also has the MAC address of the default gateway. If there is a gateway and it does not respond, certain
-// is false.
+// LAN returns an identifier for the local network of one of this machine's addresses. The identifier combines the
+// subnet with the default gateway's MAC address, because many sites use the same private subnet. certain is false if
+// the gateway does not respond.
 func LAN(ctx context.Context, ip netip.Addr) (id string, certain bool, err error) {
 	addrs, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
 	if err != nil {
@@ -41,7 +41,7 @@ func LAN(ctx context.Context, ip netip.Addr) (id string, certain bool, err error
 		}
 		return subnet, true, nil
 	}
-	return ip.String(), true, nil // the address of a NAT that forwards to this machine
+	return ip.String(), true, nil // ip is not on any local device, so it belongs to a NAT that forwards to this machine
 }
 
 // gatewayMAC returns the MAC address of a route's gateway, or nil if the gateway does not respond.

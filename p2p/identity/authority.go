@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// AdmitRequest is a node's request to join the cluster. Peer and PublicKey are authenticated by the node's connection,
-// or vouched for by the member that forwarded the request.
+// AdmitRequest is a node's request to join the cluster. Peer and PublicKey can be trusted, because the member that the
+// node connected to has authenticated them.
 type AdmitRequest struct {
 	Peer      PeerID
 	PublicKey []byte // Ed25519, 32 bytes
@@ -73,7 +73,7 @@ func newAuthority(name string, now time.Time) (certificate []byte, key ed25519.P
 	return mintAuthority(authority{Name: name, Created: now.UTC().Truncate(time.Second)})
 }
 
-// mintAuthority generates a key for a, and returns the self-signed certificate and the key.
+// mintAuthority generates a key for the CA described by a. It returns the self-signed CA certificate and the key.
 func mintAuthority(a authority) (certificate []byte, key ed25519.PrivateKey, err error) {
 	if a.PublicKey, key, err = ed25519.GenerateKey(rand.Reader); err != nil {
 		return nil, nil, fmt.Errorf("create CA: %w", err)
@@ -101,8 +101,8 @@ func parseAuthority(raw []byte) (*authority, error) {
 // digest returns the hash that identifies a CA certificate. Join tokens contain it.
 func digest(caCertificate []byte) [sha256.Size]byte { return sha256.Sum256(caCertificate) }
 
-// clusterID derives the cluster ID from the CA's digest. A token holder therefore knows the ID before it contacts any
-// node, and another cluster cannot claim the same ID.
+// clusterID derives the cluster ID from the digest of the CA certificate. A joining node can therefore compute the ID
+// from its token, and no other cluster can claim the same ID.
 func clusterID(d [sha256.Size]byte) string {
 	return strings.ToLower(clusterText.EncodeToString(d[:clusterSize]))
 }

@@ -22,7 +22,8 @@ const (
 	DefaultValidity = 365 * 24 * time.Hour
 )
 
-// Each signature covers a context string for its document type, so that one type of document can never pass as another.
+// Context strings that are included in signatures. Each document type has its own string, so that a signature for one
+// type is never valid for another.
 const (
 	authorityContext    = "muster authority 1\x00"
 	membershipContext   = "muster membership 1\x00"
@@ -56,8 +57,8 @@ func (s signed) verifyBy(verify Verify, key ed25519.PublicKey, context string) b
 	return len(key) == ed25519.PublicKeySize && verify(key, append([]byte(context), s.Body...), s.Signature)
 }
 
-// decodeSigned decodes a signed document into body without verifying the signature. Decoding comes first because a CA
-// certificate contains the key that verifies it.
+// decodeSigned decodes a signed document into body without verifying the signature. This is needed for a CA
+// certificate, which contains the key that verifies it.
 func decodeSigned(raw []byte, limit int, body any) (signed, error) {
 	var s signed
 	if len(raw) > limit {
@@ -85,8 +86,8 @@ type Certificate struct {
 func (c *Certificate) Issued() (at time.Time, by uint64) { return c.NotBefore.Add(Skew), c.Signer }
 
 // Check returns an error if the certificate is for another peer or has expired. It accepts a certificate whose start
-// time is in the future, because that only means that the local clock is behind, as on a machine without a clock
-// battery after a power loss.
+// time is in the future, because the local clock may be behind. This is common on machines without a battery-backed
+// clock.
 func (c *Certificate) Check(peer PeerID, now time.Time) error {
 	switch {
 	case c.Peer != peer:

@@ -13,9 +13,11 @@ import (
 	"muster/isolate/durable"
 )
 
-// A new epoch starts when an operator recovers a cluster that has permanently lost its quorum. If the old voters come
-// back, their announcements are ignored. A node that was merely partitioned must not be able to start an epoch, so the
-// CA signs it. The CA key is in the replicated state, so only a node with that state can recover the cluster.
+// An epoch is the period between two disaster recoveries. A new epoch starts when an operator recovers a cluster that
+// has permanently lost its quorum. If the old voters come back, their announcements are ignored.
+//
+// The CA must sign the start of an epoch, so that an ordinary member cannot start one. Only a node with a copy of the
+// replicated state has the CA key.
 
 const (
 	mandateContext = "muster mandate 1\x00"
@@ -31,7 +33,7 @@ type mandate struct {
 	At      time.Time `json:"at"`
 }
 
-// Mandate returns a signed mandate for a new epoch, started by peer p.
+// Mandate returns a CA-signed document that authorizes peer p to start a new epoch.
 func (a Authority) Mandate(epoch uint64, p PeerID) ([]byte, error) {
 	ca, err := parseAuthority(a.CACertificate)
 	if err != nil {
@@ -42,7 +44,7 @@ func (a Authority) Mandate(epoch uint64, p PeerID) ([]byte, error) {
 	})
 }
 
-// CheckMandate verifies that raw is a valid mandate for the given epoch. Epoch 0 needs none.
+// CheckMandate verifies that raw is a CA-signed authorization of the given epoch. Epoch 0 needs no authorization.
 func (id *Identity) CheckMandate(raw []byte, epoch uint64) error {
 	if epoch == 0 {
 		return nil

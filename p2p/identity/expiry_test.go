@@ -17,7 +17,7 @@ func TestCheckPeerAcceptsExpiredCertificates(t *testing.T) {
 	const month = 30 * 24 * time.Hour
 	issued, _ := id.Certificate().Issued()
 	for name, c := range map[string]struct {
-		now, expires        time.Duration // since this node's certificate was issued
+		now, expires        time.Duration // both relative to when this node's certificate was issued
 		knowsRemovals, want bool
 	}{
 		"expired before this node's renewal is due":         {now: 2 * month, expires: month},

@@ -46,7 +46,7 @@ type Identity struct {
 	Key        ed25519.PrivateKey
 	Peer       PeerID
 	Cluster    string
-	mu         sync.Mutex // serializes updates of trust and credential, and writing them to disk
+	mu         sync.Mutex // serializes changes to the trusted CAs and the certificate, including disk writes
 	trust      atomic.Pointer[Trust]
 	credential atomic.Pointer[credential]
 
@@ -241,15 +241,15 @@ func HasMembership(dir string) bool {
 	return err == nil
 }
 
-// Expired reports whether the certificate of the node in dir has expired. Such a node may join again with the same
-// key, which is necessary if the cluster runs a release that rejects expired certificates.
+// Expired reports whether the certificate of the node in dir has expired. Such a node may join again with the same key.
+// Joining again is necessary only with older releases, which reject expired certificates.
 func Expired(dir string, now time.Time) bool {
 	id, err := Load(dir)
 	return err == nil && now.After(id.credential.Load().NotAfter)
 }
 
-// Supersedes reports whether a token is for the cluster of the node in dir, but for a newer CA than the one that signed
-// the node's certificate. Such a node was offline during a CA rotation and must join again, with the same key.
+// Supersedes reports whether a join token comes from a newer CA of the same cluster than the certificate of the node in
+// dir. If so, the node has missed a CA rotation and must join again with its existing key.
 func Supersedes(dir string, t Token) bool {
 	id, err := Load(dir)
 	if err != nil || id.Cluster != t.Cluster() {

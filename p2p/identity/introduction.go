@@ -10,7 +10,7 @@ import (
 type Introduction struct {
 	Cluster       string `json:"cluster,omitempty"`
 	Certificate   []byte `json:"certificate,omitempty"`
-	CACertificate []byte `json:"ca_certificate,omitempty"` // sent only to a joining node, which checks its digest
+	CACertificate []byte `json:"ca_certificate,omitempty"` // sent only to joining nodes, which verify its digest
 	Handover      []byte `json:"handover,omitempty"`       // introduces the newest CA to peers that do not trust it yet
 }
 
@@ -19,8 +19,8 @@ func (id *Identity) Introduction() Introduction {
 	return Introduction{Cluster: id.Cluster, Certificate: id.Credential(), Handover: id.trust.Load().handover}
 }
 
-// IntroductionFor returns the credentials to present to a joining node. wanted is the CA digest in that node's token.
-// The result includes the certificate of the matching CA if this node trusts it, and otherwise the certificate of this
+// IntroductionFor returns the credentials to present to a joining node. wanted is the CA digest from the node's token.
+// If this node trusts that CA, the result includes its certificate. Otherwise it includes the certificate of this
 // node's own CA.
 func (id *Identity) IntroductionFor(wanted []byte) Introduction {
 	i := id.Introduction()
@@ -33,9 +33,9 @@ func (id *Identity) IntroductionFor(wanted []byte) Introduction {
 	return i
 }
 
-// Prove verifies that peer p, as authenticated by the connection, is a member of the token's cluster: the peer's CA
-// must match the token and must have signed the peer's certificate. Only then may the joining node send it a join
-// request. Prove returns the CAs that the joining node should trust.
+// Prove verifies that peer p is a member of the cluster that issued the token. The peer's CA must match the token and
+// must have signed the peer's certificate. A joining node must call Prove before it sends a join request. Prove returns
+// the CAs that the joining node should trust.
 func (t Token) Prove(p PeerID, i Introduction) (*Trust, error) {
 	switch {
 	case digest(i.CACertificate) == t.Digest:

@@ -6,10 +6,9 @@ import (
 	"fmt"
 )
 
-// A joining node contacts whichever member it can reach, and that member may be compromised. The node therefore does
-// not reveal the token's secret. Instead it signs its own peer ID with a key derived from the secret, so the proof
-// admits only the holder of that peer's key. No nonce is needed, because replaying a proof only admits the same node
-// again.
+// A joining node never reveals the token's secret, because the member that it contacts may be compromised. Instead, it
+// signs its own peer ID with a key derived from the secret. This proof is useless to any other node. No nonce is
+// needed, because replaying the proof only admits the same node again.
 
 const (
 	proofContext = "muster claim 1\x00"
@@ -41,7 +40,8 @@ func (t Token) Proof(p PeerID, name string) ([]byte, error) {
 	return sign(key, proofContext, joinProof{Cluster: t.Cluster(), Peer: p, Name: name, Key: key.Public().(ed25519.PublicKey)})
 }
 
-// CheckProof verifies a join proof, and returns the HashSecret of the secret that was used to sign it.
+// CheckProof verifies a join proof. It returns the hash of the join secret with which the proof was signed; see
+// HashSecret.
 func CheckProof(raw []byte, cluster string, p PeerID, name string) ([]byte, error) {
 	var j joinProof
 	s, err := decodeSigned(raw, maxCertificate, &j)

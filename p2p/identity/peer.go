@@ -22,8 +22,8 @@ var (
 // PeerID is a node's permanent identifier: libp2p's text encoding of its public key.
 type PeerID string
 
-// Decode converts the ID to a libp2p peer.ID. All peers use Ed25519 keys, whose IDs embed the whole public key, so the
-// ID is enough to verify a signature.
+// Decode converts the ID to a libp2p peer.ID. The ID embeds the peer's Ed25519 public key, so it is enough to verify
+// the peer's signatures.
 func (p PeerID) Decode() (peer.ID, error) {
 	id, err := peer.Decode(string(p))
 	if err != nil {

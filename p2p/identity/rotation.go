@@ -13,13 +13,13 @@ import (
 	"muster/isolate/durable"
 )
 
-// A CA rotation has three steps, which the leader announces in its Leadership. First the next CA is introduced, and all
-// members trust both. Then the next CA starts issuing certificates. Finally the old CA is retired. Each step is signed
-// by a CA that members already trust, so being the leader, or claiming to be, is not enough to introduce a CA.
+// A CA rotation has three steps, which the leader announces. First a new CA is introduced, and members trust both CAs.
+// Then the new CA starts issuing certificates. Finally the old CA is retired. Each step is signed by a CA that members
+// already trust, so a node cannot introduce a CA merely by claiming to be the leader.
 //
-// The cluster ID remains the digest of the first CA. Later CAs include the ID in their certificates, and tokens carry
-// it along with the current CA's digest. The alternatives are worse: cross-signed certificates would be twice as large
-// forever, and creating a new cluster would stop all tasks.
+// The cluster ID remains the digest of the first CA. Later CA certificates and join tokens contain that ID. The
+// alternatives are worse: cross-signed certificates would be twice as large forever, and creating a new cluster would
+// stop all tasks.
 
 const (
 	handoverContext   = "muster handover 1\x00"
@@ -42,14 +42,14 @@ type handover struct {
 	Next    []byte `json:"next"` // certificate of the new CA
 }
 
-// retirement is the document that retires all CAs older than the one that signed it.
+// retirement is a document that ends the trust in old CAs. It is signed by the new CA and applies to all earlier CAs.
 type retirement struct {
 	Cluster string `json:"cluster"`
 	Number  uint64 `json:"number"` // number of the signing CA
 }
 
-// withHandover returns a Trust that also includes the CA that a handover introduces. It returns t itself if that CA is
-// already trusted.
+// withHandover returns the set of trusted CAs, extended by the new CA from a handover document. It returns t unchanged
+// if the new CA is already trusted.
 func (t *Trust) withHandover(raw []byte) (*Trust, error) {
 	var h handover
 	s, err := decodeSigned(raw, 2*maxCertificate, &h)
@@ -83,7 +83,8 @@ func (t *Trust) withHandover(raw []byte) (*Trust, error) {
 	return &u, nil
 }
 
-// withRetirement returns a Trust without the CAs that are older than the one that signed the retirement.
+// withRetirement applies a retirement document. It returns the set of trusted CAs without the CAs that are older than
+// the document's signer.
 func (t *Trust) withRetirement(raw []byte) (*Trust, error) {
 	var r retirement
 	s, err := decodeSigned(raw, maxCertificate, &r)
@@ -103,7 +104,8 @@ func (t *Trust) withRetirement(raw []byte) (*Trust, error) {
 	return &u, nil
 }
 
-// Succeed creates the CA that follows this one, and returns it with the signed handover that introduces it.
+// Succeed creates a successor to this CA. It also returns a handover document, in which this CA vouches for its
+// successor.
 func (a Authority) Succeed() (next Authority, introduced []byte, err error) {
 	ca, err := parseAuthority(a.CACertificate)
 	if err != nil {
@@ -143,8 +145,8 @@ func (a Authority) Fingerprint() string {
 	return hex.EncodeToString(d[:8])
 }
 
-// ApplyHandover applies a handover to the stopped node in dir. The node then trusts the new CA, provided that it trusts
-// the CA that signed the handover.
+// ApplyHandover makes the stopped node in dir trust the new CA from a handover document. The document must be signed by
+// a CA that the node already trusts.
 func ApplyHandover(dir string, introduced []byte) error {
 	id, err := Load(dir)
 	if err != nil {
@@ -164,10 +166,12 @@ func TrustsCA(dir string, a Authority) (bool, error) {
 	return known != nil && bytes.Equal(known.raw, a.CACertificate), nil
 }
 
-// ApplyRotation applies a signed handover and a signed retirement, either of which may be empty, and reports whether
-// the set of trusted CAs changed. The documents may come from any source. A retirement that would invalidate this
-// node's own certificate is not applied, and ErrRetired is returned. The node must then renew its certificate or, if
-// that fails, the operator must join it again.
+// ApplyRotation applies a handover document, which introduces a new CA, and a retirement document, which retires old
+// CAs. Either may be empty. Both are verified, so they may come from any source. It reports whether the set of trusted
+// CAs changed.
+//
+// If the retirement would invalidate this node's own certificate, it is not applied and ErrRetired is returned. The
+// node must then renew its certificate or join the cluster again.
 func (id *Identity) ApplyRotation(introduced, retired []byte) (news bool, err error) {
 	id.mu.Lock()
 	defer id.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"muster/p2p/identity"
 )
 
-// Once a successor CA exists, a holder of the old key must not be able to introduce a different one.
+// Once a new CA has been introduced, an attacker with the old CA's key must not be able to introduce a different CA.
 func TestOnlyFirstSuccessorCAIsTrusted(t *testing.T) {
 	dir := t.TempDir()
 	f, err := identity.Init(dir, identity.InitConfig{Name: "one"})

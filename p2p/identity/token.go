@@ -32,7 +32,7 @@ type Token struct {
 	Secret    []byte            // 32 random bytes; the seed of the key that signs the join proof
 	Addresses []string          // host:port addresses of members
 
-	cluster string // cluster ID; "" if the CA is the cluster's first, whose digest yields the ID
+	cluster string // cluster ID; "" before the first CA rotation, when Digest determines the ID
 }
 
 // Cluster returns the ID of the token's cluster.

@@ -13,17 +13,17 @@ import (
 type Trust struct {
 	cluster         string
 	known           []*authority   // trusted CAs, oldest first; never empty
-	handover        []byte         // document that introduced the newest CA; forwarded to peers that lack it
+	handover        []byte         // signed document that introduced the newest CA; sent to peers that lack it
 	retired         *authority     // most recently retired CA, or nil
-	retirement      []byte         // document that retired that CA
+	retirement      []byte         // signed document in which a newer CA retired the previous CA
 	verified        *verifiedCache // cache of signatures that were verified against the trusted CAs
 	verifySignature Verify         // verifies signatures
 }
 
 const maxVerified = 1 << 14
 
-// verifiedCache caches certificates and a warrant whose signatures have been verified. Every announcement repeats its
-// signer's certificate, and every leadership announcement repeats its warrant.
+// verifiedCache caches the results of signature checks. It helps because every announcement repeats its signer's
+// certificate, and every leadership announcement repeats the CA's proof of leadership (the warrant).
 type verifiedCache struct {
 	warrant atomic.Pointer[[]byte] // most recently verified warrant
 

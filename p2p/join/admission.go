@@ -64,8 +64,8 @@ const (
 	leaderWait     = 5 * time.Second  // how long to wait for a leader to be known
 )
 
-// admitRequest is the wire format of an identity.AdmitRequest. Only the forwarding member sets Peer, to the ID that it
-// authenticated on the joining node's connection.
+// admitRequest is the wire format of an identity.AdmitRequest. The joining node leaves Peer empty. A member that
+// forwards the request sets Peer to the joining node's authenticated ID.
 type admitRequest struct {
 	Peer      identity.PeerID `json:"peer,omitempty"`
 	Claim     []byte          `json:"claim,omitempty"` // join proof, signed with the token's key
@@ -89,8 +89,8 @@ type Namesake struct {
 	Alive bool            `json:"alive"`
 }
 
-// maxNamesakes limits how many members with the same name a join response lists. It keeps the response well below
-// maxAdmission.
+// maxNamesakes limits how many existing members with the joining node's name are listed in a join response. It keeps
+// the response well below its size limit.
 const maxNamesakes = 10
 
 // maxSeedPeers is the number of members whose addresses a joining node receives, apart from the voters.
@@ -154,7 +154,7 @@ func (srv *Server) handleJoin(ctx context.Context, s network.Stream) {
 	}
 }
 
-// admitLimited calls admit, unless too many requests from the same address have been rejected.
+// admitLimited handles a join request, unless too many earlier requests from the same IP address have been rejected.
 func (srv *Server) admitLimited(ctx context.Context, r admitRequest, from string) (admitResponse, error) {
 	// An invalid proof does not identify a token, so all invalid proofs share one failure counter.
 	token, err := identity.CheckProof(r.Claim, srv.id.Cluster, r.Peer, r.Name)
@@ -211,7 +211,8 @@ func (srv *Server) admit(ctx context.Context, r admitRequest) (response admitRes
 	if err != nil {
 		return response, err
 	}
-	// Peers is nil if this node is the leader, or if a leader of an earlier release has sent only the certificate.
+	// Describe the cluster here if the response lacks the description. This happens if this node is the leader, or if
+	// the leader runs an earlier release.
 	if response.Peers == nil {
 		srv.describeCluster(r, &response)
 	}
@@ -245,8 +246,8 @@ func (srv *Server) callLeader(
 	return response, nil
 }
 
-// admitLocally passes a request to this node's Admitter. It verifies the resulting certificate, because an invalid one
-// would leave the joining node unable to connect.
+// admitLocally passes a join request to this node's Admitter. It verifies the resulting certificate, because an invalid
+// certificate would leave the joining node unable to connect.
 func (srv *Server) admitLocally(ctx context.Context, r admitRequest) ([]byte, error) {
 	srv.mu.Lock()
 	admitter := srv.admitter

@@ -18,9 +18,11 @@ const (
 	maxTrackedAddresses = 1024 // addresses whose failures are tracked
 )
 
-// joinFailures counts rejected tokens per IP address, so that an attacker can neither guess secrets quickly nor keep
-// the leader busy. It counts by address because peer IDs are free to create. A whole site may share one address, so
-// repeating an expired token blocks only that token, and not other machines at the address that have a valid one.
+// joinFailures rate-limits failed join attempts, so that an attacker can neither guess secrets quickly nor keep the
+// leader busy. It counts per IP address, because anyone can create new peer IDs.
+//
+// A whole site may share one address. Repeated attempts with one expired token therefore block only that token, so that
+// other machines can still join with a valid token.
 type joinFailures struct {
 	mu   sync.Mutex
 	from map[string]*addressFailures

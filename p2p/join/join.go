@@ -39,7 +39,7 @@ func (c Config) transports() host.Transports {
 
 const (
 	joinTimeout       = 30 * time.Second
-	busyTimeoutFactor = 20 // while members are busy, a join continues for up to this many times its timeout
+	busyTimeoutFactor = 20 // the join timeout is extended up to this factor while members are overloaded
 	maxRetryDelay     = 5 * time.Second
 )
 
@@ -116,7 +116,8 @@ type joiner struct {
 	cfg   Config
 	log   *slog.Logger
 
-	// busyAt caches the IDs of busy members by address, so that a retry needs no handshake to identify the member.
+	// busyAt caches the peer IDs of overloaded members by address. A retry can then skip the handshake that discovers
+	// the ID.
 	busyAt map[string]peer.AddrInfo
 
 	// requesting is locked while a join request to a responsive peer is in progress. The join does not time out during
@@ -125,9 +126,9 @@ type joiner struct {
 	lastBusy   time.Time // when a member was last busy; guarded by requesting
 }
 
-// run tries the candidate members in rounds, until the node is admitted, is permanently rejected, or times out. The
-// timeout restarts whenever a member is busy, because thousands of nodes that join together cannot all be admitted at
-// once.
+// run contacts the candidate members repeatedly until the node is admitted, is permanently rejected, or times out. The
+// timeout restarts whenever a member turns out to be overloaded, which is expected when thousands of nodes join
+// together.
 func (j *joiner) run(ctx context.Context) (admission, error) {
 	longest := busyTimeoutFactor * j.cfg.Timeout
 	ctx, stop := context.WithTimeoutCause(ctx, longest,
@@ -135,7 +136,8 @@ func (j *joiner) run(ctx context.Context) (admission, error) {
 	defer stop()
 	ctx, cancel := context.WithCancelCause(ctx)
 	timeout := time.AfterFunc(j.cfg.Timeout, func() {
-		// Wait for a request in progress, because a slow response indicates a busy member.
+		// Do not time out while a request is in progress. A slow response means that the member is overloaded, which
+		// extends the timeout.
 		j.requesting.Lock()
 		defer j.requesting.Unlock()
 		if time.Since(j.lastBusy) >= j.cfg.Timeout {
@@ -164,7 +166,7 @@ func (j *joiner) run(ctx context.Context) (admission, error) {
 		case isBusy(err):
 			j.log.Info("member is busy; retrying", "err", err)
 			timeout.Reset(j.cfg.Timeout)
-			// Spread the waiting nodes over the members.
+			// Shuffle the addresses, so that joining nodes do not all retry at the same member.
 			rand.Shuffle(len(addresses), func(a, b int) { addresses[a], addresses[b] = addresses[b], addresses[a] })
 		}
 		if ctx.Err() == nil || last == nil {
@@ -184,8 +186,8 @@ func (j *joiner) run(ctx context.Context) (admission, error) {
 	}
 }
 
-// tryAddresses requests admission at one address after another. It stops at a busy member, because trying all of them
-// would multiply the load.
+// tryAddresses sends the join request to one address after another. It stops as soon as a member is overloaded, because
+// trying the remaining members would multiply the load.
 func (j *joiner) tryAddresses(ctx context.Context, addresses []string) (given *admission, errs []error) {
 	for _, addr := range addresses {
 		a, err := j.requestAdmissionAt(ctx, addr)
@@ -202,8 +204,8 @@ func (j *joiner) tryAddresses(ctx context.Context, addresses []string) (given *a
 	return nil, errs
 }
 
-// errBusy marks a failed request to a peer that has just completed a handshake. Such a peer is up and reachable, so it
-// has either exceeded one of its limits or is responding too slowly.
+// errBusy means that a member is reachable but overloaded. It completed a handshake and then rejected the request
+// because of a limit, or responded too slowly.
 var errBusy = errors.New("it is busy")
 
 func isBusy(err error) bool { return errors.Is(err, errBusy) || errors.Is(err, host.ErrSlow) }
@@ -318,8 +320,8 @@ func (j *joiner) requestAdmission(ctx context.Context, info peer.AddrInfo) (none
 	return admission{membership, response.Peers, response.Leader, response.Electors, response.Size, response.Namesakes}, nil
 }
 
-// verifyMember checks that the peer's CA matches the token, and that the CA signed a certificate for the peer ID that
-// the connection authenticated. Only then may the peer see the join proof.
+// verifyMember checks that the peer is a member of the token's cluster. The peer's CA must match the token and must
+// have signed the peer's certificate. The join proof must not be sent before this check has passed.
 func (j *joiner) verifyMember(ctx context.Context, p peer.ID) (*identity.Trust, error) {
 	var theirs host.Hello
 	if err := j.call(ctx, p, host.HelloProtocol, host.MaxHello, host.Hello{Introduction: identity.Introduction{Cluster: j.token.Cluster()}, Joining: true, Digest: j.token.Digest[:]}, &theirs); err != nil {

@@ -13,9 +13,9 @@ import (
 	"muster/p2p/identity"
 )
 
-// Meet updates the saved peer addresses of the stopped member in dir, which is needed when all the members that it knew
-// have moved. It contacts the addresses in a token and returns the number of members found. The token may have expired,
-// because Meet only performs handshakes.
+// Meet finds the current addresses of the cluster's members and saves them for the stopped node in dir. This is needed
+// when all members that the node knew have moved. Meet contacts the addresses in a join token and returns the number of
+// members found. The token may have expired.
 //
 // Meet returns ErrOtherCluster if the token is for another cluster, and ErrRemoved if the members report that the node
 // was removed.

@@ -39,8 +39,8 @@ func Visit(dir string, cfg Config) (*Visitor, error) {
 // Close closes the Visitor's connections.
 func (v *Visitor) Close() error { return v.host.Close() }
 
-// Dial opens a stream for the named protocol to a member at one of addrs. It returns host.ErrUnreachable if the member
-// is at none of them, and an error such as host.ErrRemoved if the member rejects the node.
+// Dial opens a stream for the named protocol to a member, trying each address in addrs. It returns host.ErrUnreachable
+// if the member responds at no address, and an error such as host.ErrRemoved if the member rejects the node.
 func (v *Visitor) Dial(ctx context.Context, to identity.PeerID, addrs []string, name string) (host.Stream, error) {
 	p, err := to.Decode()
 	if err != nil {
@@ -78,7 +78,7 @@ func (v *Visitor) Dial(ctx context.Context, to identity.PeerID, addrs []string, 
 }
 
 // NothingListens reports whether TCP connections to all of addrs are refused, which proves that no daemon is running
-// there. A machine that does not respond proves nothing, because it may be unreachable only from here.
+// there. It returns false after a timeout, because other nodes may still be able to reach the machine.
 func NothingListens(ctx context.Context, addrs []string) bool {
 	asked := 0
 	for _, a := range host.DirectAddrs(addrs) {

@@ -8,8 +8,8 @@ import (
 
 const (
 	halfLife = 10 * time.Second // the weight of an observed delay halves after this time
-	// maxDelay caps one observation. After a long pause, such as a suspended machine, timeouts would otherwise stay
-	// long for minutes.
+	// maxDelay is the largest delay that is recorded. Without this cap, a long pause such as a machine suspend would
+	// keep timeouts long for minutes.
 	maxDelay = 10 * time.Second
 	// margin is the factor by which Extend multiplies the recent delay before adding it to a timeout. It is greater
 	// than 1 because a process must be scheduled several times to complete one request.

@@ -241,13 +241,13 @@ func (c *Cluster) Lead(i int, term uint64, voters ...int) {
 	c.Announce(i, l)
 }
 
-// Announce makes node i announce a leadership, with a warrant from the cluster's first CA.
+// Announce makes node i announce a leadership that is authorized by the cluster's original CA.
 func (c *Cluster) Announce(i int, l directory.Leadership) {
 	c.t.Helper()
 	c.check(c.Mesh(i).Announce(c.Warranted(l)))
 }
 
-// Warranted returns l with a warrant from the cluster's first CA.
+// Warranted returns l with a proof of leadership (a warrant) signed by the cluster's original CA.
 func (c *Cluster) Warranted(l directory.Leadership) directory.Leadership {
 	c.t.Helper()
 	var err error
@@ -256,8 +256,8 @@ func (c *Cluster) Warranted(l directory.Leadership) directory.Leadership {
 	return l
 }
 
-// Eventually waits until the condition holds. It acts as a reader of the mesh's directory, and checks again each time
-// the directory changes.
+// Eventually waits until the condition holds, checking again whenever the mesh's directory changes. While it waits, the
+// mesh tracks all members.
 func Eventually(t testing.TB, m *p2p.Mesh, condition func() bool) {
 	t.Helper()
 	deadline := time.After(Timeout)

@@ -28,7 +28,7 @@ type Host struct {
 	addr      netip.Addr
 	mu        sync.Mutex
 	gone      bool
-	stalled   time.Time // no data arrives from or at this machine until this time
+	stalled   time.Time // the machine neither sends nor receives data until this time
 	listening map[uint16]*listener
 }
 
@@ -241,8 +241,8 @@ func (w *wire) read(b []byte) (int, error) {
 	}
 }
 
-// tryRead reads the data that has arrived. If there is none, it returns how long to wait, where 0 means until the
-// reader is woken.
+// tryRead reads any data that has arrived, without blocking. If there is no data, it returns how long to wait before
+// trying again. A zero duration means waiting for a wake-up.
 func (w *wire) tryRead(b []byte) (n int, wait time.Duration, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -18,9 +18,9 @@ import (
 	"muster/p2p/identity"
 )
 
-// A node learns its reachability from the few peers that it is connected to, so another node may still be unable to
-// dial it. That dialer then arranges a relay on demand: it sends a request to one of its own peers, and that peer asks
-// the target to make a relay reservation.
+// This file sets up relays on demand. A node tests its reachability against only a few peers, so another node may still
+// be unable to dial it. The dialer then asks one of its own peers to act as a relay. That peer in turn asks the target
+// to make a relay reservation.
 
 const (
 	askRelayProtocol = "askrelay/1" // from the dialer to the relay
@@ -67,7 +67,7 @@ func (r *Reach) DialThroughPeer(ctx context.Context, target peer.ID) error {
 	return errNoRelay
 }
 
-// request sends one frame to a connected peer, and waits for the byte with which the peer confirms its success.
+// request sends one frame to a connected peer and waits for a one-byte acknowledgement.
 func (r *Reach) request(ctx context.Context, to peer.ID, protocol string, payload []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, r.directory.Extend(askTimeout))
 	defer cancel()
@@ -84,7 +84,8 @@ func (r *Reach) request(ctx context.Context, to peer.ID, protocol string, payloa
 	return err
 }
 
-// answer serves a stream opened by request. It reads the payload, calls do, and confirms success with one byte.
+// answer is the server side of request. It reads the payload, passes it to the callback, and acknowledges success with
+// one byte.
 func (r *Reach) answer(ctx context.Context, s host.Stream, do func(ctx context.Context, payload []byte) error) {
 	defer s.Close()
 	timeout := r.directory.Extend(askTimeout)

@@ -18,7 +18,7 @@ import (
 	"muster/p2p/identity"
 )
 
-// requestDialBack requests that a peer dial this node, and returns the peer's response.
+// requestDialBack asks a peer to test whether it can dial this node, and returns the result.
 func (r *Reach) requestDialBack(ctx context.Context, p peer.ID) byte {
 	ctx, cancel := context.WithTimeout(ctx, r.directory.Extend(reachTimeout))
 	defer cancel()
@@ -37,7 +37,7 @@ func (r *Reach) requestDialBack(ctx context.Context, p peer.ID) byte {
 	return verdict[0]
 }
 
-// answerReach handles a dial-back request.
+// answerReach handles a peer's request to test whether this node can dial the peer.
 func (r *Reach) answerReach(ctx context.Context, s host.Stream) {
 	defer s.Close()
 	p, err := s.RemotePeer().Decode()

@@ -7,7 +7,8 @@ import (
 	"muster/p2p/host"
 )
 
-// FuzzObserved checks that, of the addresses that a peer reports, only a few direct QUIC addresses are dialed.
+// FuzzObserved checks the filter for addresses that a peer reports for hole punching. Only a limited number of direct
+// QUIC addresses may pass.
 func FuzzObserved(f *testing.F) {
 	f.Add([]byte(`{"addresses":["/ip4/1.2.3.4/udp/1/quic-v1","/ip4/1.2.3.4/tcp/1","/ip4/1.2.3.4/udp/1/quic-v1/p2p-circuit","x"]}`))
 	f.Fuzz(func(t *testing.T, raw []byte) {

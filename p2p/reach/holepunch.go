@@ -35,7 +35,7 @@ const (
 	maxPunchFrame   = 4 << 10
 	punchTimeout    = 10 * time.Second
 	punchDial       = 4 * time.Second
-	punchFirst      = 2 * time.Second  // delay before a pair's first attempt
+	punchFirst      = 2 * time.Second  // delay before the first hole punching attempt with a peer
 	punchLast       = 10 * time.Minute // upper limit of the exponential backoff between attempts
 	observeTries    = 10
 	observePause    = 50 * time.Millisecond
@@ -134,7 +134,8 @@ func (r *Reach) punch(ctx context.Context, p peer.ID) error {
 	if _, err := s.Write([]byte{host.Accepted}); err != nil {
 		return err
 	}
-	// Wait for the peer's confirmation. When it arrives, the peer has been dialing for half a round trip.
+	// Wait for the peer's confirmation before dialing. The peer starts dialing when it sends the confirmation, so the
+	// two dials overlap.
 	if _, err := io.ReadFull(s, make([]byte, 1)); err != nil {
 		return err
 	}
@@ -237,7 +238,7 @@ func (r *Reach) observeAt(ctx context.Context, sw *swarm.Swarm, relay peer.ID, a
 	if err != nil {
 		return o, err
 	}
-	defer c.Close() // the connection only shows this node's address to the relay
+	defer c.Close() // the connection is needed only so that the relay sees this node's address
 	for range observeTries {
 		s, err := r.host.Open(dctx, relay, observeProtocol)
 		if err != nil {
@@ -259,7 +260,7 @@ func (r *Reach) observeAt(ctx context.Context, sw *swarm.Swarm, relay peer.ID, a
 	return o, nil
 }
 
-// answerObserve sends a member the source addresses of its QUIC connections.
+// answerObserve tells a member which source addresses its QUIC connections have, as seen from this node.
 func (r *Reach) answerObserve(_ context.Context, s host.Stream) {
 	defer s.Close()
 	p, err := s.RemotePeer().Decode()

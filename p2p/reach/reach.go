@@ -27,8 +27,8 @@ const (
 const (
 	reachProtocol = "reach/1"
 	reachTimeout  = host.DialTimeout + 2*time.Second
-	busyTick      = time.Second      // interval between evaluations while something is pending
-	idleTick      = time.Minute      // interval between evaluations otherwise
+	busyTick      = time.Second      // interval between reachability checks while work is pending
+	idleTick      = time.Minute      // interval between reachability checks while no work is pending
 	reachSoon     = time.Second      // retry delay after an inconclusive result or a first failure
 	reachRetry    = 2 * time.Minute  // upper limit of the exponential backoff after failures, in a small cluster
 	resultTTL     = 10 * time.Minute // how long a peer's result counts after the peer has disconnected
@@ -38,8 +38,9 @@ const (
 	maxConcurrentDialBacks = 8
 	maxDialBack            = 8 // maximum number of addresses to dial back
 
-	// A dial-back costs a voter as much as a new connection, so large clusters space the requests out. These durations
-	// are multiplied by the cluster size to give the delay before the first request and between retries.
+	// Large clusters space out their dial-back tests, because each test costs a voter as much as a new connection.
+	// Multiplied by the cluster size, these durations give the delay before the first test and the delay between
+	// retries.
 	firstDialBackEach = 100 * time.Millisecond
 	retryEach         = time.Second
 	evaluateEach      = time.Millisecond // minimum time between evaluations, each of which scans all connections
@@ -77,7 +78,7 @@ type Reach struct {
 	failed    map[peer.ID]time.Time // relays that rejected a reservation, and when to retry them
 }
 
-// dialBackState holds the results of the dial-back requests to one peer.
+// dialBackState records whether one peer was able to dial this node.
 type dialBackState struct {
 	peer     identity.PeerID
 	conn     string    // the connection that the results are for
@@ -155,9 +156,11 @@ func (r *Reach) Run(ctx context.Context) error {
 	}
 }
 
-// startDueDialBacks sends the dial-back requests that are due, and returns the time until the next one is due. It skips
-// peers that have already dialed this node. A worker of a large cluster stops after one peer has dialed it
-// successfully, but still sends requests over relayed connections, to replace them with direct ones.
+// startDueDialBacks asks peers to test whether they can dial this node, and returns the time until the next test is
+// due. It skips peers that have already dialed this node.
+//
+// A worker in a large cluster stops testing after the first success. It still asks peers that are connected through a
+// relay, because a successful test yields a direct connection.
 func (r *Reach) startDueDialBacks(now time.Time) (next time.Duration) {
 	size := r.directory.Size()
 	oneIsEnough := size > directory.SmallCluster && !r.directory.IsVoter(identity.PeerOf(r.self))
@@ -189,7 +192,8 @@ func (r *Reach) startDueDialBacks(now time.Time) (next time.Duration) {
 	return next
 }
 
-// stateOf returns the up-to-date state of a connected member, or nil for any other peer. The caller must hold r.mu.
+// stateOf returns the dial-back test results for a connected member, or nil for any other peer. The caller must hold
+// r.mu.
 func (r *Reach) stateOf(id peer.ID, size int, now time.Time) *dialBackState {
 	conn := r.host.HandshakeOn(id)
 	if conn == "" {
@@ -231,12 +235,12 @@ func (r *Reach) recordDialBack(q *dialBackState, verdict byte, now time.Time) {
 	poke(r.wake)
 }
 
-// updateVerdict recomputes this node's reachability from its peers' dial-back results, and reports whether it changed.
-// The node counts as relayed if even one peer cannot dial it, because every node must be able to reach every other.
+// updateVerdict recomputes this node's reachability from the dial-back tests, and reports whether it changed. The node
+// needs relays if even one peer cannot dial it, because every node must be able to reach every other node.
 //
-// If fewer than two members can be dialed by all nodes, a member that cannot dial out is indistinguishable from one
-// whose peers are behind NATs. Those peers then count as relayed, so they make reservations and rank lower in tokens
-// and in the choice of voters.
+// The result can be wrong if fewer than two members are reachable by all nodes. A member that cannot dial out then
+// makes its peers appear to be behind NAT. Those peers make unnecessary relay reservations, and rank lower in join
+// tokens and in the choice of voters.
 func (r *Reach) updateVerdict() bool {
 	now := time.Now()
 	r.mu.Lock()

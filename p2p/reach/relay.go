@@ -115,8 +115,8 @@ type candidate struct {
 	rank int
 }
 
-// candidates returns the possible relays, best first. It prefers members that every node can dial and, among those,
-// voters, which are likely to stay up.
+// candidates returns the members that could act as this node's relay, best first. Members that every node can dial rank
+// highest. Among them, voters come first, because they are likely to stay up.
 func (r *Reach) candidates(now time.Time) (all []candidate) {
 	for _, id := range r.host.Libp2p().Network().Peers() {
 		p := identity.PeerOf(id)
@@ -142,9 +142,9 @@ func (r *Reach) candidates(now time.Time) (all []candidate) {
 	return all
 }
 
-// dialCandidate connects to one more member that could act as a relay, which is needed when the voters are behind NATs
-// too. Members whose reachability is still unknown qualify, because they can learn their reachability only when a peer
-// connects to them.
+// dialCandidate connects to one more member that could act as a relay. This is needed when the voters are behind NAT
+// too. Members with unknown reachability are included, because a member learns its reachability only once a peer has
+// connected to it.
 func (r *Reach) dialCandidate(now time.Time) {
 	for p := range r.directory.Addresses() { // map iteration picks the candidate at random
 		id, err := p.Decode()

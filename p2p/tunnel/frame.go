@@ -17,12 +17,12 @@ type Kind byte
 
 // The kinds of frames. Only KindPacket is sent between daemons.
 const (
-	KindPacket      Kind = 1 // an encrypted packet for Node, or for the receiver's own tunnel if Node is empty
+	KindPacket      Kind = 1 // an encrypted packet, to be forwarded to Node or, if Node is empty, delivered
 	KindAttach      Kind = 2 // the daemon offers to carry packets on this connection
 	KindVoters      Kind = 3 // from the daemon: the IDs of the voters, in JSON
 	KindUnreachable Kind = 4 // from the tunnel: the IDs of all unreachable peers, in JSON
-	KindStatus      Kind = 5 // a request, and its response with a Status in JSON
-	KindProbe       Kind = 6 // a request to probe Node, and its response with a ProbeResult in JSON
+	KindStatus      Kind = 5 // a status request, or its response, which is a JSON Status
+	KindProbe       Kind = 6 // a request to probe Node, or its response, which is a JSON ProbeResult
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// queueBuffers holds the buffers of empty queues, so that an idle queue uses no memory.
+// queueBuffers is a pool to which empty queues return their buffers, so that an idle queue uses no memory.
 var queueBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Queue holds frames until they are written to a stream. Like a router, it drops packets when it is full. It is safe
@@ -22,8 +22,8 @@ type Queue struct {
 // NewQueue returns a Queue that holds about limit bytes of packets.
 func NewQueue(limit int) *Queue { return &Queue{limit: limit, ready: make(chan struct{}, 1)} }
 
-// Push adds a copy of a frame, and never blocks. It returns false if it dropped the frame, which happens only to
-// packets.
+// Push adds a copy of a frame to the queue without blocking. If the queue is full, it drops a packet frame and returns
+// false. Other kinds of frames are never dropped.
 func (q *Queue) Push(f Frame) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -55,7 +55,7 @@ func (q *Queue) Drain(ctx context.Context, w io.Writer) error {
 		q.mu.Unlock()
 		_, err := w.Write(*batch)
 		if err != nil {
-			return err // a stream may still refer to the buffer of a failed write, so it is not reused
+			return err // do not reuse the buffer, because the stream may still refer to it
 		}
 		*batch = (*batch)[:0]
 		queueBuffers.Put(batch)

@@ -19,8 +19,8 @@ const (
 // Status describes a node's tunnel.
 type Status struct {
 	Error    string           `json:"error,omitempty"`    // why the tunnel carries no traffic
-	Listen   []netip.AddrPort `json:"listen"`             // the addresses of its UDP sockets
-	Observed []netip.AddrPort `json:"observed,omitempty"` // other addresses from which peers have received its packets
+	Listen   []netip.AddrPort `json:"listen"`             // the addresses of the tunnel's UDP sockets
+	Observed []netip.AddrPort `json:"observed,omitempty"` // the node's external addresses, as peers have seen them
 	Peers    []PeerStatus     `json:"peers"`              // recently used and unreachable peers, sorted by ID
 	Totals   Totals           `json:"totals"`
 }
@@ -39,14 +39,14 @@ type PeerStatus struct {
 	Path          Path           `json:"path"`
 	Endpoint      netip.AddrPort `json:"endpoint,omitzero"` // set if the path is direct
 	RoundTrip     time.Duration  `json:"round_trip_ns,omitempty"`
-	SentBytes     uint64         `json:"sent_bytes"` // both counters start again after the peer has been idle
+	SentBytes     uint64         `json:"sent_bytes"` // both byte counters are reset after the peer has been idle
 	ReceivedBytes uint64         `json:"received_bytes"`
 	LastHandshake time.Time      `json:"last_handshake,omitzero"`
 }
 
 // ProbeResult is the outcome of trying every path to a peer.
 type ProbeResult struct {
-	Error     string           `json:"error,omitempty"`                 // why nothing was tried
+	Error     string           `json:"error,omitempty"`                 // why the probe could not be run
 	Direct    []EndpointResult `json:"direct"`                          // one for each address that was tried
 	Relayed   time.Duration    `json:"relayed_round_trip_ns,omitempty"` // zero if there was no response
 	Handshake bool             `json:"handshake"`                       // whether there is a WireGuard session

@@ -16,9 +16,9 @@ const (
 	header = 12      // size of a yamux frame header; yamux writes each frame with one Write
 )
 
-// transport is libp2p's yamux with two changes. A stalled write does not close the connection for a minute, because the
-// mesh detects failures itself and tolerates more delay under load. And an idle connection measures its round trip less
-// often, to save traffic.
+// transport is libp2p's yamux configuration with two changes. First, a write may stall for a minute before the
+// connection is closed, because the mesh has its own failure detection. Second, idle connections are pinged less often,
+// to save traffic.
 var transport = func() *yamux.Transport {
 	t := *yamux.DefaultTransport
 	t.ConnectionWriteTimeout, t.MeasureRTTInterval = time.Minute, 10*time.Minute
@@ -71,8 +71,8 @@ func (q *queue) advance(n int, broken bool) {
 	}
 }
 
-// pending returns nil if the first n bytes have been written or the connection is broken. Otherwise it returns a
-// channel that is closed when the caller should check again.
+// pending returns nil if the first n bytes have been written to the connection, or if the connection is broken.
+// Otherwise it returns a channel that is closed when the caller should check again.
 func (q *queue) pending(n int64) <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -105,7 +105,8 @@ func (s session) stream(muxed network.MuxedStream, err error) (network.MuxedStre
 	return &stream{MuxedStream: muxed, queue: s.queue}, nil
 }
 
-// stream writes up to turn bytes at a time, and waits for them to leave yamux's queue before it writes more.
+// stream is a yamux stream that writes in pieces of at most 8 KB. It waits for each piece to leave yamux's queue before
+// it writes the next.
 type stream struct {
 	network.MuxedStream
 	queue *queue
@@ -133,8 +134,8 @@ func (s *stream) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-// awaitTurn blocks until the stream's queued bytes have been written. It also returns if the next write is bound to
-// fail, and leaves it to yamux to report the error.
+// awaitTurn blocks until the stream's queued bytes have been written to the connection. It returns early if the stream
+// is closed or its deadline has passed. The following write then reports the error.
 func (s *stream) awaitTurn() {
 	for {
 		moved := s.queue.pending(s.last.Load())

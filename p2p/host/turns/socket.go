@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Security wraps a security transport to limit the unsent data in each socket to 8 KB (the constant turn). The limit is
-// set here because libp2p exposes accepted sockets nowhere else.
+// Security wraps a security transport to limit the unsent data in each socket to 8 KB. This has nothing to do with
+// security, but the security handshake is the only place where libp2p exposes accepted sockets.
 type Security struct{ sec.SecureTransport }
 
 // SecureInbound secures an incoming connection.
@@ -44,8 +44,9 @@ func shortQueue(c net.Conn) net.Conn {
 	return socket{c, raw}
 }
 
-// socket sends each large write with MSG_EOR. The kernel checks TCP_NOTSENT_LOWAT only when it starts a new buffer, and
-// would otherwise fill the last buffer up to 64 KB first. Small writes may still share a packet.
+// socket is a TCP connection that sends each large write with MSG_EOR, which makes the kernel start a new buffer
+// afterwards. The kernel enforces TCP_NOTSENT_LOWAT only when it starts a buffer, so up to 64 KB could otherwise queue
+// up. Small writes may still share a packet.
 type socket struct {
 	net.Conn
 	raw syscall.RawConn

@@ -17,7 +17,8 @@ import (
 	"muster/p2p/tunnel"
 )
 
-// receiveBatch is the number of packets that one call receives. The device allocates 64 KB for each.
+// receiveBatch is the maximum number of packets per receive call. The WireGuard device allocates a 64 KB buffer for
+// each packet.
 const receiveBatch = 64
 
 type totals struct{ directSent, directReceived, relayedSent, relayedReceived atomic.Uint64 }
@@ -44,7 +45,7 @@ func (b *bind) Open(uint16) (receivers []conn.ReceiveFunc, port uint16, err erro
 	return append(receivers, b.daemonReceiver()), 0, nil
 }
 
-// Close interrupts the receivers. The device also calls it before Open.
+// Close interrupts pending receive calls. WireGuard also calls Close once before Open.
 func (b *bind) Close() error {
 	if b.opened.Swap(false) {
 		close(b.closed)
@@ -62,11 +63,11 @@ func (b *bind) BatchSize() int                              { return receiveBatc
 // Send sends packets of one type to a peer.
 func (b *bind) Send(bufs [][]byte, endpoint conn.Endpoint, offset int) error {
 	t := b.tunnel
-	packets := bufs // the device afterwards uses only the lengths, for its counter of sent bytes
+	packets := bufs // WireGuard reads only the lengths after Send returns, to count sent bytes
 	for i := range packets {
 		packets[i] = packets[i][offset:]
 	}
-	if source, ok := endpoint.(*sourceEndpoint); ok { // a cookie reply, which an overloaded device sends
+	if source, ok := endpoint.(*sourceEndpoint); ok { // a cookie reply, which WireGuard sends when it is overloaded
 		t.send(packets, "", source.address)
 		return nil
 	}
@@ -87,7 +88,7 @@ func (b *bind) Send(bufs [][]byte, endpoint conn.Endpoint, offset int) error {
 	}
 	to := p.destinations.Load()
 	if to.daemon && kind != device.MessageTransportType {
-		// Trying all addresses saves the round trip of waiting for a probe's response.
+		// Send to all candidate addresses. Waiting for a probe to find the right address would cost a round trip.
 		for _, candidate := range p.candidates() {
 			t.send(packets, m.ID, candidate)
 		}
@@ -100,7 +101,8 @@ func (b *bind) Send(bufs [][]byte, endpoint conn.Endpoint, offset int) error {
 	return nil
 }
 
-// send sends packets to an endpoint of a node, or viaDaemon. A failure counts as packet loss, which the probes detect.
+// send sends packets to a node, either to a UDP endpoint or through the daemon. Errors are treated as packet loss,
+// which the path probes detect.
 func (t *Tunnel) send(packets [][]byte, node string, to netip.AddrPort) {
 	if to == viaDaemon {
 		t.totals.relayedSent.Add(t.daemon.send(packets, node))
@@ -117,7 +119,7 @@ func (t *Tunnel) send(packets [][]byte, node string, to netip.AddrPort) {
 func (b *bind) socketReceiver(s *socket) conn.ReceiveFunc {
 	t, r := b.tunnel, newReceiver(s, b.tunnel.cfg.Log)
 	shared := &sourceEndpoint{tunnel: t}
-	t.memory.onRelease(func() { _ = s.conn.SetReadDeadline(time.Unix(1, 0)) }) // fails only after Close
+	t.memory.onRelease(func() { _ = s.conn.SetReadDeadline(time.Unix(1, 0)) }) // can fail only if the socket is closed
 	return func(bufs [][]byte, sizes []int, endpoints []conn.Endpoint) (n int, err error) {
 		t.memory.inbound.wait()
 		if err = r.fill(); errors.Is(err, os.ErrDeadlineExceeded) {
@@ -173,8 +175,8 @@ func (b *bind) daemonReceiver() conn.ReceiveFunc {
 	}
 }
 
-// classify returns the endpoint with which the device should process a received packet, or nil if it should not. Data
-// packets share one endpoint, because the device does not use their address.
+// classify returns the source endpoint to report to WireGuard for a received packet, or nil if WireGuard should not see
+// the packet. All data packets share one endpoint value, because WireGuard does not use their source address.
 func (b *bind) classify(packet []byte, from netip.AddrPort, shared conn.Endpoint) conn.Endpoint {
 	switch {
 	case len(packet) < device.MinMessageSize, len(packet) > tunnel.MaxPacket:
@@ -189,8 +191,8 @@ func (b *bind) classify(packet []byte, from netip.AddrPort, shared conn.Endpoint
 	return nil
 }
 
-// isDuplicate reports whether a handshake message has just arrived on another path. The device would process the copies
-// concurrently, and could respond to both with different keys.
+// isDuplicate reports whether the same handshake message has just arrived on another path. Duplicates must be dropped,
+// because WireGuard would process both concurrently and could respond with two different keys.
 func (b *bind) isDuplicate(packet []byte) bool {
 	hash := maphash.Bytes(handshakeSeed, packet)
 	b.mu.Lock()

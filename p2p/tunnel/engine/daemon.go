@@ -23,7 +23,7 @@ type relayedPacket struct {
 
 var relayedPackets = sync.Pool{New: func() any { return new(relayedPacket) }}
 
-// daemonLink is the connection on which the daemon carries packets.
+// daemonLink is the tunnel's connection to the local daemon, which relays packets when there is no direct path.
 type daemonLink struct {
 	queue    atomic.Pointer[tunnel.Queue] // nil while no daemon is attached
 	incoming chan *relayedPacket
@@ -51,7 +51,7 @@ func (t *Tunnel) serveControl(ctx context.Context) {
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		if err != nil { // out of file descriptors
+		if err != nil { // the process is out of file descriptors
 			time.Sleep(100 * time.Millisecond)
 			continue
 		}
@@ -59,7 +59,8 @@ func (t *Tunnel) serveControl(ctx context.Context) {
 	}
 }
 
-// serveConnection handles one client. The client reports I/O errors.
+// serveConnection serves one connection to the control socket. I/O errors are not logged, because the client reports
+// them.
 func (t *Tunnel) serveConnection(ctx context.Context, conn net.Conn) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -93,7 +94,8 @@ func jsonFrame(kind tunnel.Kind, value any) tunnel.Frame {
 	return tunnel.Frame{Kind: kind, Payload: payload}
 }
 
-// probeThroughDaemon immediately probes the peers that depend on the daemon, which has just attached.
+// probeThroughDaemon is called when the daemon has connected. It immediately probes the peers that have no direct path,
+// because they can now be reached through the daemon.
 func (t *Tunnel) probeThroughDaemon() {
 	for _, p := range t.peerList() {
 		if p.destinations.Load().daemon {

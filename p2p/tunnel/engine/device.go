@@ -16,7 +16,7 @@ import (
 
 // AttachDevice opens an existing TUN device. Only one open file can be attached to a device at a time.
 func AttachDevice(name string) (*os.File, error) {
-	// TUNSETIFF would create a missing device.
+	// Check that the device exists first, because TUNSETIFF would create it otherwise.
 	if _, err := net.InterfaceByName(name); err != nil {
 		return nil, fmt.Errorf("find device %s: %w", name, err)
 	}
@@ -40,14 +40,14 @@ func AttachDevice(name string) (*os.File, error) {
 type tunDevice struct {
 	tun.Device
 	memory *memoryControl
-	// The WireGuard device starts reading before it is configured, and would drop the packets that have queued up
-	// during a restart. Read therefore waits until start closes started.
+	// started is closed once WireGuard is configured, and Read blocks until then. WireGuard starts reading earlier, and
+	// would drop the packets that have queued up during a restart.
 	started chan struct{}
 	start   func()
 }
 
-// newTUN takes over an attached TUN device, and closes file. It uses the library's unmonitored variant, because the
-// other one wakes up every second.
+// newTUN wraps an attached TUN device and closes file. It turns off wireguard-go's monitoring of the device, which
+// would wake the process every second.
 func newTUN(file *os.File, memory *memoryControl) (*tunDevice, error) {
 	defer file.Close()
 	raw, err := file.SyscallConn()
@@ -85,7 +85,8 @@ func (d *tunDevice) Read(bufs [][]byte, sizes []int, offset int) (int, error) {
 		discardPages(bufs)
 		return 0, d.File().SetReadDeadline(time.Time{})
 	}
-	// Any error would stop the tunnel, but those that do not come from the file concern only one malformed packet.
+	// Return only errors from the device file, because any returned error stops the tunnel. Other errors are caused by
+	// a single malformed packet.
 	if _, failed := errors.AsType[*os.PathError](err); failed || errors.Is(err, os.ErrClosed) {
 		return n, err
 	}

@@ -1,5 +1,6 @@
-// Package engine is the WireGuard tunnel of the cluster network. It creates a peer when the first packet to or from it
-// appears, finds a direct UDP path to it, and hands packets to the daemon while there is none.
+// Package engine is the WireGuard tunnel of the cluster network. It sets up a peer when the first packet to or from
+// that peer appears, and then looks for a direct UDP path. While there is no direct path, the daemon relays the
+// packets.
 //
 // Only muster-net links this package. ../DESIGN.md describes the protocol.
 package engine

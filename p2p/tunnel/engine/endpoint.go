@@ -12,7 +12,8 @@ func (e *addressEndpoint) DstToString() string { return e.address.String() }
 func (e *addressEndpoint) DstIP() netip.Addr   { return e.address.Addr() }
 func (e *addressEndpoint) DstToBytes() []byte  { return appendAddress(nil, e.address) }
 
-// peerEndpoint is the device's fixed endpoint for a peer. It has no address, because bind.Send chooses the path.
+// peerEndpoint is the placeholder endpoint that WireGuard uses for a peer. It has no address, because bind.Send chooses
+// the path for each packet.
 type peerEndpoint struct {
 	addressEndpoint
 	key Key
@@ -24,7 +25,7 @@ type sourceEndpoint struct {
 	tunnel *Tunnel
 }
 
-// FromPeer is called by the device for each packet that it has decrypted.
+// FromPeer is called by WireGuard for each packet that it has decrypted.
 func (e *sourceEndpoint) FromPeer(key Key) {
 	e.tunnel.memory.inbound.done(1)
 	if p := e.tunnel.ensurePeer(key, true); p != nil {

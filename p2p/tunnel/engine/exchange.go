@@ -8,13 +8,13 @@ import (
 )
 
 const (
-	// observedInterval is the minimum time between two rounds of asking the voters for this node's address.
+	// observedInterval is the minimum interval at which this node asks the voters for its external address.
 	observedInterval = 20 * time.Second
 	maxObservers     = 3
 )
 
-// observed holds the addresses from which other nodes have received this node's probes. They differ from the addresses
-// in the network map if a NAT changes the port.
+// observed holds this node's external addresses, as other nodes have seen them. They differ from the addresses in the
+// network map if a NAT changes the port.
 type observed struct {
 	mu        sync.Mutex
 	addresses []netip.AddrPort // newest first
@@ -40,7 +40,8 @@ func (o *observed) setVoters(voters []string) {
 	o.voters = voters
 }
 
-// refreshObserved probes the voters, which every node can usually reach, to learn this node's address behind a NAT.
+// refreshObserved learns this node's external address behind a NAT by probing the voters. Voters are used because every
+// node can usually reach them.
 func (t *Tunnel) refreshObserved(now time.Time) {
 	var voters []string
 	t.observed.mu.Lock()
@@ -75,7 +76,7 @@ func (t *Tunnel) sendProbe(m *member, p probe, to netip.AddrPort) {
 	t.send([][]byte{p.seal(aead, t.keyID)}, m.ID, to)
 }
 
-// handleProbe processes a probe datagram. It ignores everything that a member has not authenticated.
+// handleProbe processes a probe datagram. It ignores datagrams that are not authenticated with a member's key.
 func (t *Tunnel) handleProbe(packet []byte, from netip.AddrPort) {
 	members := t.members.Load()
 	sender, ok := probeSender(packet)
@@ -119,7 +120,8 @@ func (t *Tunnel) handleRequest(m *member, request probe, from netip.AddrPort) {
 		response.flags |= flagSession
 	}
 	t.sendProbe(m, response, from)
-	// Keepalives create no peer. Otherwise two idle nodes would keep recreating each other's state.
+	// Do not set up a peer for a mere keepalive probe. Otherwise two idle nodes would keep recreating each other's peer
+	// state.
 	if p == nil && request.flags&flagWanted != 0 {
 		p = t.ensurePeer(m.Key, false)
 	}

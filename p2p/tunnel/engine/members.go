@@ -53,7 +53,8 @@ type members struct {
 	routes []route // sorted by address
 }
 
-// indexMembers indexes nodes, and reuses the ciphers in previous. A node that is not itself listed has no peers.
+// indexMembers builds an index of the nodes, reusing the ciphers from the previous index. If the local node is not in
+// the list, the index has no peers.
 func (t *Tunnel) indexMembers(nodes []Node, previous *members) *members {
 	m := &members{nodes: nodes, byKey: map[Key]*member{}, byID: map[keyID]*member{}}
 	self := slices.IndexFunc(nodes, func(n Node) bool { return n.Key == t.publicKey })
@@ -80,7 +81,7 @@ func (t *Tunnel) indexMembers(nodes []Node, previous *members) *members {
 	return m
 }
 
-// owner returns the key of the other node that owns an address.
+// owner returns the public key of the remote node whose address blocks contain the address.
 func (m *members) owner(ip netip.Addr) (Key, bool) {
 	i := sort.Search(len(m.routes), func(i int) bool { return ip.Less(m.routes[i].block.Addr()) })
 	if i == 0 || !m.routes[i-1].block.Contains(ip) {

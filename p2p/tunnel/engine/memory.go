@@ -16,16 +16,16 @@ import (
 // number of packets in those queues, and returns the buffers to the kernel when the traffic has subsided.
 
 const (
-	maxInFlight = 512 // packets in each direction
-	// stallTimeout is how long a full window waits for progress. The device drops some packets without notice, so the
-	// window then assumes that it is empty.
+	maxInFlight = 512 // maximum number of queued packets in each direction
+	// stallTimeout is how long to wait for a queued packet to complete once maxInFlight is reached. After the timeout,
+	// the count of queued packets is reset, because WireGuard drops some packets without notice.
 	stallTimeout = 5 * time.Millisecond
 
 	releaseDelay   = 5 * time.Second
-	releasePackets = 1024 // memory is released after this many packets, once fewer than that arrive in releaseDelay
+	releasePackets = 1024 // memory is released after this many packets, once traffic has subsided
 )
 
-// window limits the packets that are inside the device in one direction.
+// window limits the number of packets that WireGuard is processing in one direction.
 type window struct {
 	inFlight atomic.Int64
 	total    atomic.Uint64
@@ -53,7 +53,8 @@ func (w *window) done(n int) {
 	}
 }
 
-// wait blocks while the window is full. Packets then queue in the kernel, which needs less memory for them.
+// wait blocks while WireGuard has too many packets queued. Further packets then queue in the kernel, where they use
+// less memory.
 func (w *window) wait() {
 	for w.inFlight.Load() >= maxInFlight {
 		select {
@@ -64,13 +65,13 @@ func (w *window) wait() {
 	}
 }
 
-// memoryControl limits and releases the memory for packets.
+// memoryControl limits the memory for packet buffers and releases it when traffic subsides.
 type memoryControl struct {
 	inbound, outbound window
 	wanted            chan struct{}
 
 	mu      sync.Mutex
-	readers []func() // each makes a goroutine that waits for packets call discardPages
+	readers []func() // callbacks that wake the packet readers, so that they release their buffers
 }
 
 func (m *memoryControl) init() {
@@ -118,14 +119,14 @@ func (m *memoryControl) releaseLoop(ctx context.Context) {
 			interrupt()
 		}
 		m.mu.Unlock()
-		runtime.GC() // a sync.Pool keeps its contents for one more cycle
+		runtime.GC() // collect twice, because a sync.Pool keeps its contents for one more cycle
 		debug.FreeOSMemory()
 	}
 }
 
-// discardPages returns the memory of empty packet buffers to the kernel. They stay usable, and read as zeros. The Go
-// runtime gives an object of this size its own 8 KB pages, so no other object is affected unless the kernel's pages are
-// larger than that.
+// discardPages returns the memory of empty packet buffers to the kernel. The buffers stay usable and read as zeros.
+// Other objects are not affected, because the Go runtime gives each buffer its own 8 KB pages. This assumes that the
+// kernel's pages are no larger than 8 KB.
 func discardPages(bufs [][]byte) {
 	for _, buf := range bufs {
 		if len(buf) > 32<<10 && os.Getpagesize() <= 8<<10 {

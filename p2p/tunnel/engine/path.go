@@ -12,42 +12,44 @@ const (
 	activeFor  = 15 * time.Second // a peer is active for this long after a packet
 	evictAfter = 5 * time.Minute  // an idle peer is deleted after this time, unless it is unreachable
 
-	firstInterval       = 250 * time.Millisecond // before the second round, if the first has not been answered
+	firstInterval       = 250 * time.Millisecond // delay before unanswered first probes are repeated
 	activeInterval      = time.Second            // between probes to an active peer
 	keepaliveInterval   = 25 * time.Second       // between probes to an idle peer; some NATs drop a mapping after 30 s
 	unreachableInterval = 2 * time.Second        // between probes to an unreachable peer, until evictAfter has passed
 	searchInterval      = 10 * time.Second       // between searches for a direct path, after the first eagerSearches
 	eagerSearches       = 5
 
-	// Failures are counted in probes instead of seconds, so that a stall of this process is not blamed on the peer.
+	// Failure thresholds. They count unanswered probes instead of seconds, so that a pause of this process does not
+	// make a peer appear unreachable.
 	missesToLeaveDirect = 3
 	missesToUnreachable = 6
 
-	// maxResponseAge limits the use of a replayed response.
+	// maxResponseAge is the age after which a probe response is ignored. This limits replay attacks.
 	maxResponseAge = 10 * time.Second
 	// maxLearned is the number of addresses that are stored for a peer in addition to those in the network map.
 	maxLearned = 6
-	// maxTriggered is the number of times that a peer's probes can trigger probes between two rounds.
+	// maxTriggered limits how often a peer's probes can make this node send extra probes between two regular rounds.
 	maxTriggered = 4
 )
 
-// path decides how one peer is reached and when it is probed. It does no I/O and reads no clock.
+// path is the state machine that chooses the route to one peer and schedules its probes. It does no I/O and reads no
+// clock.
 type path struct {
 	direct    netip.AddrPort   // the endpoint that answers probes; invalid if there is none
 	likely    netip.AddrPort   // the endpoint that most recently worked or sent a probe
 	relayed   bool             // the peer has responded through the daemons since the direct path was lost
 	learned   []netip.AddrPort // endpoints that the peer has reported or used, newest first
-	roundTrip time.Duration    // of the current path; zero until the first response
+	roundTrip time.Duration    // round-trip time of the current path; zero until the first response
 
 	lastTraffic time.Time
 	lastNeeded  time.Time // when either side last had traffic for the other
 	lastRound   time.Time
 	lastSearch  time.Time
 
-	directMisses int // rounds since the last response from direct
-	misses       int // rounds since the last sign of life on any path
-	searches     int // searches since the direct path last responded
-	triggered    int // triggered probes since the last round
+	directMisses int // probe rounds since the last response on the direct path
+	misses       int // probe rounds since anything was received on any path
+	searches     int // searches for a direct path since one last worked
+	triggered    int // extra probes triggered by the peer since the last round
 }
 
 func (p *path) active(now time.Time) bool { return now.Sub(p.lastTraffic) < activeFor }
@@ -72,12 +74,12 @@ func (p *path) kind() tunnel.Path {
 
 // destinations holds the paths on which data packets are sent.
 type destinations struct {
-	endpoint netip.AddrPort // invalid if they are not sent over UDP
+	endpoint netip.AddrPort // UDP destination; the zero value if packets are not sent directly
 	daemon   bool
 }
 
-// destinations returns the confirmed path. While there is none, it returns both the daemon and the likely endpoint, and
-// the receiver discards duplicates.
+// destinations returns where to send data packets. If a path has been confirmed, only that path is used. Otherwise
+// packets are sent both through the daemon and to the most likely UDP endpoint, and the receiver discards duplicates.
 func (p *path) destinations() destinations {
 	switch {
 	case p.direct.IsValid():
@@ -108,12 +110,13 @@ func (p *path) nextRound(now time.Time) time.Time {
 
 // round lists the probes that are due.
 type round struct {
-	direct bool // the current endpoint
-	search bool // all known endpoints
+	direct bool // probe the current direct endpoint
+	search bool // probe all known endpoints
 	daemon bool
 }
 
-// startRound counts the previous round as missed unless it was answered, and returns the probes to send.
+// startRound begins a new round of probes and returns the probes to send. If the previous round got no response, it is
+// counted as missed.
 func (p *path) startRound(now time.Time) round {
 	if p.directMisses >= missesToLeaveDirect {
 		p.direct, p.directMisses = netip.AddrPort{}, 0
@@ -133,8 +136,8 @@ func (p *path) startRound(now time.Time) round {
 	return round{direct: !search && p.direct.IsValid(), search: search, daemon: true}
 }
 
-// handleResponse records the response to a probe that was sent to an endpoint or viaDaemon. The first endpoint that
-// responds is the fastest, and is used until it stops responding.
+// handleResponse records the response to a probe. The first UDP endpoint that responds is taken as the fastest, and is
+// used until it stops responding.
 func (p *path) handleResponse(to netip.AddrPort, roundTrip time.Duration) {
 	p.misses = 0
 	switch {
@@ -149,8 +152,8 @@ func (p *path) handleResponse(to netip.AddrPort, roundTrip time.Duration) {
 	}
 }
 
-// handleRequest records a probe from the peer, and returns the probes to send immediately. A request does not prove
-// that its path works: it may have been replayed, and large packets may pass in only one direction.
+// handleRequest records a probe from the peer, and returns the probes to send immediately. An incoming probe does not
+// confirm a path, because it may be a replay, and large packets may pass in only one direction.
 func (p *path) handleRequest(request probe, from netip.AddrPort, now time.Time) (probeSource, search bool) {
 	if request.flags&flagWanted != 0 {
 		p.lastNeeded = now

@@ -12,19 +12,22 @@ import (
 )
 
 const (
-	// handshakeSlack is added to two round trips to get the time after which a handshake is repeated.
+	// handshakeSlack is part of the handshake timeout. A handshake is repeated after two round-trip times plus
+	// handshakeSlack.
 	handshakeSlack = 200 * time.Millisecond
-	// sessionSlack is how long after the start of a session the peer may still report that it has none.
+	// sessionSlack is a grace period after a WireGuard session starts. During this period, a report from the peer that
+	// it has no session is ignored.
 	sessionSlack = time.Second
 )
 
-// peer is the state of a node with recent traffic. One goroutine, run, sends its periodic probes.
+// peer holds the tunnel's state for a remote node with recent traffic. Each peer has a goroutine that sends its
+// periodic probes.
 type peer struct {
 	tunnel *Tunnel
 	key    Key
 	wake   chan struct{}
 
-	// The packet path uses these fields without the lock. Times are Unix nanoseconds from Tunnel.now.
+	// These fields are accessed for every packet, without the lock. Times are Unix nanoseconds from Tunnel.now.
 	destinations atomic.Pointer[destinations]
 	traffic      atomic.Bool  // a packet was sent or received since the last round
 	received     atomic.Bool  // an authenticated packet was received since the last round
@@ -35,7 +38,7 @@ type peer struct {
 	path             path
 	handshakeRetries int
 	sessionLost      bool                                // the peer has reported that it has no session
-	collectors       []*map[netip.AddrPort]time.Duration // each receives the round trips for one call of Probe
+	collectors       []*map[netip.AddrPort]time.Duration // round-trip times, collected for each running call of Probe
 }
 
 func (p *peer) poke() {
@@ -194,9 +197,11 @@ func (p *peer) handleResponse(response probe, roundTrip time.Duration) {
 	}
 }
 
-// retryHandshakeIfDue repeats a handshake with a peer that responds to probes, and returns when to call it again.
-// WireGuard itself waits for 5 s after a lost handshake, and for 15 s after the peer has lost the session. Handshakes
-// that cross each other both fail, so the node with the higher key waits twice as long.
+// retryHandshakeIfDue repeats the WireGuard handshake with a reachable peer, and returns when it should be called
+// again. WireGuard's own retries are too slow: it waits 5 s after a lost handshake, and 15 s after the peer has lost
+// its session.
+//
+// Simultaneous handshakes from both sides fail, so the node with the higher key waits twice as long.
 func (p *peer) retryHandshakeIfDue(now time.Time) (next time.Time) {
 	initiated := p.initiated.Load()
 	p.mu.Lock()

@@ -35,18 +35,18 @@ const (
 // The flags of a probe.
 const (
 	flagResponse = 1 << iota
-	flagWanted   // the sender has traffic for the receiver, which should look for a path too
-	flagSearch   // the sender is probing all addresses of the receiver, which should do the same to open its NAT
+	flagWanted   // the sender has traffic for the receiver, so the receiver should also look for a path
+	flagSearch   // asks the receiver to probe all of the sender's addresses, which opens its NAT
 	flagSession  // in a response: the sender has a WireGuard session with the receiver
 )
 
-// viaDaemon takes the place of an endpoint for packets that the daemon carries.
+// viaDaemon is a placeholder endpoint that means "relay the packet through the daemon".
 var viaDaemon netip.AddrPort
 
 var errMalformedProbe = errors.New("malformed probe")
 
-// probe is a request that tests a path, or the response to one. A response repeats sent and to, so the sender stores
-// nothing for its requests.
+// probe is a message that tests a path to a peer, or the response to such a message. A response echoes the request's
+// fields `sent` and `to`, so the sender needs no state for pending requests.
 type probe struct {
 	flags byte
 	sent  time.Time
@@ -73,8 +73,8 @@ func probeCipher(private *ecdh.PrivateKey, peer Key) (cipher.AEAD, error) {
 	return chacha20poly1305.NewX(key)
 }
 
-// seal returns the datagram for a probe. A request for a direct path is as large as the largest packet, so that a path
-// that drops large packets is not used.
+// seal encodes and encrypts a probe. Requests on a direct path are padded to the maximum packet size, so that a path
+// that drops large packets is never chosen.
 func (p probe) seal(aead cipher.AEAD, sender keyID) []byte {
 	body := binary.BigEndian.AppendUint64([]byte{p.flags}, uint64(p.sent.UnixNano()))
 	body = append(appendAddress(body, p.to), byte(len(p.addresses)))

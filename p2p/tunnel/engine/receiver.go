@@ -15,8 +15,9 @@ import (
 // receiveMessages is the number of messages that one system call receives.
 const receiveMessages = 32
 
-// receiver reads datagrams from a socket with recvmmsg. With UDP_GRO, a message consists of several datagrams from one
-// sender, which all have the same size except for the last. It is used by one goroutine.
+// receiver reads datagrams from a socket with recvmmsg. With UDP_GRO, the kernel may merge several datagrams from one
+// sender into a single message. All datagrams in such a message have the same size, except for the last. A receiver is
+// not safe for concurrent use.
 type receiver struct {
 	socket *socket
 	log    *slog.Logger
@@ -52,7 +53,7 @@ func newReceiver(s *socket, log *slog.Logger) *receiver {
 	return r
 }
 
-// fill waits for more datagrams, unless some have not been returned by next yet.
+// fill blocks until more datagrams have been received. It returns immediately if there are still unread datagrams.
 func (r *receiver) fill() error {
 	if r.message < r.count {
 		return nil
@@ -92,8 +93,8 @@ func (r *receiver) next() (datagram []byte, from netip.AddrPort, ok bool) {
 	return datagram, parseSource(&r.sources[i]), true
 }
 
-// stopMerging turns UDP_GRO off, because the kernel has appended a QUIC packet for the daemon to the tunnel's packets.
-// QUIC retransmits that packet. The mesh prefers TCP, so this happens on few nodes.
+// stopMerging turns UDP_GRO off. It is called when the kernel has merged a QUIC packet for the daemon with the tunnel's
+// packets. The QUIC packet is lost and will be retransmitted. This is rare, because the mesh prefers TCP.
 func (r *receiver) stopMerging() {
 	if r.unmerged {
 		return

@@ -42,7 +42,8 @@ func TestMain(m *testing.M) {
 
 var rigCount atomic.Int32
 
-// rig is a network of hosts with real TUN devices and NATs. It plays the daemons, and carries packets between them.
+// rig is a test network of hosts with real TUN devices and NATs. It also simulates the daemons, which relay packets
+// between the hosts.
 type rig struct {
 	t      *testing.T
 	dir    string
@@ -51,7 +52,7 @@ type rig struct {
 
 	mu    sync.Mutex
 	nodes []*testNode
-	cut   atomic.Bool // the daemons drop all packets
+	cut   atomic.Bool // if set, the simulated daemons drop all relayed packets
 }
 
 type testNode struct {
@@ -60,7 +61,7 @@ type testNode struct {
 	host    *hosts.Host
 	dir     string
 	key     *ecdh.PrivateKey
-	address netip.Addr // in the cluster network
+	address netip.Addr // the node's address in the cluster network
 	tunnel  *Tunnel
 	stop    func()
 
@@ -295,7 +296,7 @@ func (n *testNode) statusOf(peer *testNode) tunnel.PeerStatus {
 	return tunnel.PeerStatus{}
 }
 
-// awaitPath keeps a peer active until it has the given path, and returns its status.
+// awaitPath keeps a peer active until the peer is reached over the given kind of path. It returns the peer's status.
 func (n *testNode) awaitPath(peer *testNode, want tunnel.Path) (status tunnel.PeerStatus) {
 	n.rig.t.Helper()
 	n.rig.eventually(fmt.Sprintf("the path from %s to %s is %s", n.ID, peer.ID, want), func() bool {

@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// peersFile holds the peers' last working endpoints. It is only a hint, so it is written without syncing.
+	// peersFile stores the last working UDP endpoint of each peer. The data is only a hint, so the file is written
+	// without fsync.
 	peersFile = "peers.json"
 	saveDelay = 500 * time.Millisecond
 )
@@ -24,7 +25,7 @@ const (
 type savedPeer struct {
 	Key      []byte         `json:"key"`
 	Endpoint netip.AddrPort `json:"endpoint,omitzero"`
-	Recent   bool           `json:"recent,omitempty"` // the peer had not been evicted
+	Recent   bool           `json:"recent,omitempty"` // the peer still had a session when the file was written
 }
 
 // loadPeers loads the saved endpoints, and returns the peers that may still have a session with the previous process.
@@ -50,7 +51,8 @@ func (t *Tunnel) loadPeers() (recent []Key) {
 	return recent
 }
 
-// savePeers writes the file unless its content would equal previous, and returns the content.
+// savePeers saves the peers' endpoints and returns the file's new content. It skips the write if the content equals
+// previous.
 func (t *Tunnel) savePeers(previous []byte) []byte {
 	peers := map[Key]savedPeer{}
 	members := t.members.Load()

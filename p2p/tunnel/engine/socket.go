@@ -36,17 +36,19 @@ func newSocket(conn *net.UDPConn) (*socket, error) {
 	local := conn.LocalAddr().(*net.UDPAddr).AddrPort()
 	s := &socket{conn: conn, raw: raw, local: netip.AddrPortFrom(local.Addr().Unmap(), local.Port())}
 	return s, raw.Control(func(fd uintptr) {
-		// The FORCE options ignore the sysctl limits, but need CAP_NET_ADMIN. Smaller buffers only reduce throughput.
+		// Try the FORCE socket options, which ignore the sysctl limits but need CAP_NET_ADMIN. A failure is harmless,
+		// because smaller buffers only reduce throughput.
 		for _, option := range []int{unix.SO_RCVBUF, unix.SO_SNDBUF, unix.SO_RCVBUFFORCE, unix.SO_SNDBUFFORCE} {
 			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, option, socketBuffer)
 		}
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_GRO, 1) // since Linux 5.0
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_GRO, 1) // supported since Linux 5.0; optional
 		_, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_SEGMENT)
 		s.segmentation.Store(err == nil)
 	})
 }
 
-// send sends packets, with one system call for each run of equal size. It returns the number of bytes sent.
+// send sends packets and returns the number of bytes sent. Consecutive packets of equal size are sent with a single
+// system call.
 func (s *socket) send(packets [][]byte, to netip.AddrPort) (sent uint64) {
 	for segment := s.segmentation.Load(); len(packets) > 0; {
 		count := 1
@@ -74,8 +76,8 @@ func (s *socket) send(packets [][]byte, to netip.AddrPort) (sent uint64) {
 	return sent
 }
 
-// segmentRun returns how many of the first packets can be sent as one. They have the same size, except that the last
-// may be shorter.
+// segmentRun returns how many packets from the start of the list can be sent in one UDP_SEGMENT call. The packets must
+// have the same size, except that the last may be shorter.
 func segmentRun(packets [][]byte) int {
 	size := len(packets[0])
 	limit, n := min(len(packets), maxSegments, maxSegmentBytes/size), 1

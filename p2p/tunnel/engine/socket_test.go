@@ -53,7 +53,7 @@ func TestBatchesKeepTheirBoundariesAndMergingStopsForQUIC(t *testing.T) {
 	}
 	before := merging()
 	exchange(packets...)
-	exchange(packet(0x40, 100)) // a QUIC packet by itself arrives while the daemon is down
+	exchange(packet(0x40, 100)) // simulates a lone QUIC packet that arrives while the daemon is down
 	if merging() != before {
 		t.Error("UDP_GRO was turned off although no QUIC packet was merged")
 	}

@@ -74,7 +74,7 @@ func (t *Tunnel) Status() tunnel.Status {
 	return status
 }
 
-// problem returns why the tunnel carries no traffic, or "".
+// problem returns the reason why the tunnel cannot carry traffic, or "" if it is working.
 func (t *Tunnel) problem() string {
 	switch failure := t.failure.Load(); {
 	case failure != nil:
@@ -87,7 +87,8 @@ func (t *Tunnel) problem() string {
 	return ""
 }
 
-// deviceCounters returns WireGuard's counters by hexadecimal key. The device exports them only as text.
+// deviceCounters returns WireGuard's per-peer counters, keyed by hex-encoded public key. It parses them from text,
+// because WireGuard offers no other interface.
 // Format: https://www.wireguard.com/xplatform/
 func (t *Tunnel) deviceCounters() map[string]tunnel.PeerStatus {
 	d := t.device.Load()
@@ -123,8 +124,8 @@ func (t *Tunnel) deviceCounters() map[string]tunnel.PeerStatus {
 	return counters
 }
 
-// Probe tries every path to a node and starts a session with it. It returns when a direct path, the path through the
-// daemons and the session all work, or after probeTimeout.
+// Probe tries every path to a node and starts a WireGuard session with it. It returns as soon as a direct path, the
+// relayed path and the session all work, or after probeTimeout.
 func (t *Tunnel) Probe(ctx context.Context, node string) tunnel.ProbeResult {
 	if problem := t.problem(); problem != "" {
 		return tunnel.ProbeResult{Error: problem}
@@ -149,7 +150,7 @@ func (t *Tunnel) Probe(ctx context.Context, node string) tunnel.ProbeResult {
 	return result
 }
 
-// collectResponses probes all paths, and returns the round trips of those that responded.
+// collectResponses probes all paths to a peer, and returns the round-trip time of each path that responded.
 func (p *peer) collectResponses(ctx context.Context) map[netip.AddrPort]time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

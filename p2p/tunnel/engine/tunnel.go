@@ -21,9 +21,9 @@ import (
 type Config struct {
 	Dir     string // the network directory, in which the peers' endpoints are saved
 	Key     *ecdh.PrivateKey
-	Sockets []*net.UDPConn // at most one for each address family is used for sending
+	Sockets []*net.UDPConn // UDP sockets; only one per address family is used for sending
 	Control net.Listener   // accepts the daemon's connections
-	// OpenDevice returns the result of AttachDevice. It is called repeatedly until it succeeds.
+	// OpenDevice opens the TUN device, normally by calling AttachDevice. It is called repeatedly until it succeeds.
 	OpenDevice func() (*os.File, error)
 	Log        *slog.Logger
 }
@@ -47,7 +47,7 @@ type Tunnel struct {
 	stopped      chan struct{} // closed when Run is about to return
 	running      sync.WaitGroup
 
-	mu    sync.RWMutex           // never held while calling the device or locking a peer
+	mu    sync.RWMutex           // must not be held while calling WireGuard or locking a peer
 	peers map[Key]*peer          // the peers with recent traffic, and the unreachable ones
 	saved map[Key]netip.AddrPort // the last working endpoints of evicted peers
 }
@@ -76,10 +76,10 @@ func New(cfg Config) (*Tunnel, error) {
 // now returns a time that follows the monotonic clock even when it is converted to Unix nanoseconds.
 func (t *Tunnel) now() time.Time { return t.started.Round(0).Add(time.Since(t.started)) }
 
-// SetNodes replaces the list of nodes, which includes this one and is sorted by ID. When it returns, the nodes that are
-// no longer listed have lost access. Calls must not be concurrent.
+// SetNodes replaces the list of cluster nodes. The list must include the local node and be sorted by ID. By the time
+// SetNodes returns, nodes that are no longer listed cannot use the tunnel. Calls must not be concurrent.
 func (t *Tunnel) SetNodes(nodes []Node) {
-	t.memory.scheduleRelease() // the caller has parsed a new network map
+	t.memory.scheduleRelease() // free the garbage from parsing the new network map
 	previous := t.members.Load()
 	if slices.EqualFunc(nodes, previous.nodes, Node.equal) {
 		return
@@ -123,7 +123,8 @@ func (t *Tunnel) Run(ctx context.Context) error {
 		return fmt.Errorf("start the tunnel: %w", err)
 	}
 	defer d.Close()
-	// These peers still use the sessions of the previous process, which this one cannot decrypt.
+	// Start new sessions with the recently active peers. They still use session keys from the previous tunnel process,
+	// which this process does not have.
 	for _, key := range recent {
 		if t.ensurePeer(key, true) != nil {
 			t.startSession(key)
@@ -199,7 +200,8 @@ func limitedLogf(log *slog.Logger) func(string, ...any) {
 	}
 }
 
-// configurePeer is called by the device when it needs a peer that it does not have.
+// configurePeer returns the configuration of a peer. WireGuard calls it on demand, the first time that it needs the
+// peer.
 func (t *Tunnel) configurePeer(key device.NoisePublicKey) (*device.NewPeerConfig, bool) {
 	m := t.members.Load().byKey[key]
 	if m == nil {
@@ -208,7 +210,8 @@ func (t *Tunnel) configurePeer(key device.NoisePublicKey) (*device.NewPeerConfig
 	return &device.NewPeerConfig{AllowedIPs: m.Blocks, Endpoint: &peerEndpoint{key: key}}, true
 }
 
-// routePacket is called by the device for each packet from the TUN device.
+// routePacket finds the peer to which an outgoing packet belongs. WireGuard calls it for each packet from the TUN
+// device.
 func (t *Tunnel) routePacket(_, destination netip.Addr, _ []byte) (device.NoisePublicKey, bool) {
 	key, ok := t.members.Load().owner(destination)
 	if !ok {
@@ -221,15 +224,15 @@ func (t *Tunnel) routePacket(_, destination netip.Addr, _ []byte) (device.NoiseP
 	return key, p != nil
 }
 
-// activePeer returns the state of a peer, or nil if it has none.
+// activePeer returns the state of a peer, or nil if there has been no recent traffic with the peer.
 func (t *Tunnel) activePeer(key Key) *peer {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.peers[key]
 }
 
-// ensurePeer returns the state of a peer, and creates it if necessary. It returns nil if the key is not a member's.
-// traffic is set if this node has a packet for the peer.
+// ensurePeer returns the state of a peer, creating it if necessary. It returns nil if the key does not belong to a
+// member. The caller sets traffic if it has a packet to send to the peer.
 func (t *Tunnel) ensurePeer(key Key, traffic bool) *peer {
 	p := t.activePeer(key)
 	created := false
@@ -308,7 +311,7 @@ func (t *Tunnel) resetSession(key Key, handshake bool) {
 	}
 	p.ExpireCurrentKeypairs()
 	if handshake {
-		_ = p.SendHandshakeInitiation(false) // the device logs a failure
+		_ = p.SendHandshakeInitiation(false) // WireGuard logs any error itself
 	}
 }
 

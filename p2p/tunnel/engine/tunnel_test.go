@@ -61,7 +61,8 @@ func TestDaemonsCarryPacketsBetweenSymmetricNATs(t *testing.T) {
 	r := newRig(t)
 	a := r.privateNode(r.site(hosts.SymmetricRouter), "192.168.1.10")
 	b := r.privateNode(r.site(hosts.SymmetricRouter), "192.168.1.11")
-	a.Endpoints, b.Endpoints = a.Endpoints[:1], b.Endpoints[:1] // a random port could otherwise be the right one
+	// Drop the extra endpoints, because the NAT's random port could match one of them by chance.
+	a.Endpoints, b.Endpoints = a.Endpoints[:1], b.Endpoints[:1]
 	r.start()
 	client, server := a.connect(b)
 	transfer(t, client, server, 1<<20)
@@ -118,7 +119,7 @@ func TestRestartedTunnelGreetsPeersAtTheirSavedEndpoints(t *testing.T) {
 		return strings.Contains(string(data), endpoint.String())
 	})
 	a.stop()
-	// The peer cannot start the handshake, because it no longer knows the node.
+	// Make b forget its state for node a, so that b cannot be the side that starts the handshake.
 	b.tunnel.SetNodes([]Node{b.Node})
 	b.tunnel.SetNodes([]Node{{ID: a.ID, Key: a.Key, Blocks: a.Blocks}, b.Node})
 	a.start()

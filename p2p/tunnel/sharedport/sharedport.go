@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// User is one of the two users of a shared port.
+// User identifies which side of a shared port a socket belongs to: QUIC or the tunnel.
 type User int
 
 // The users of a shared port.
@@ -24,11 +24,11 @@ const (
 // 0x40 (RFC 9000, section 17).
 const maxTunnelType = 4
 
-// Listen opens the user's socket. Each user may have only one socket on an address, and the two must not call Listen
-// concurrently. Port 0 selects a free port, which is not shared.
+// Listen opens the socket of one user of a shared port. Each user may have only one socket per address, and the two
+// users must not call Listen concurrently. Port 0 selects a free port, which is not shared.
 //
-// If UDP_GRO is enabled on either socket, the kernel can merge QUIC and tunnel datagrams from the same sender, and then
-// delivers them all to the socket of the first one.
+// If either socket has UDP_GRO enabled, the kernel can merge QUIC and tunnel datagrams from the same sender. It
+// delivers the merged datagrams to the socket that the first datagram is meant for.
 func Listen(addr netip.AddrPort, user User) (*net.UDPConn, error) {
 	addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 	network := "udp6"
@@ -65,9 +65,9 @@ func setOption(raw syscall.RawConn, set func(fd int) error) error {
 	return errors.Join(err, setErr)
 }
 
-// attachProgram replaces the port's program, which returns the index of the receiving socket. The socket that was bound
-// last has index 1, because the kernel moves the remaining socket to index 0 when the other one is closed. While there
-// is only one socket, it receives everything.
+// attachProgram installs the BPF program that selects the receiving socket for each datagram. The program returns a
+// socket index. The socket that was bound last always has index 1, because the kernel moves the surviving socket to
+// index 0 when the other is closed. If only one socket exists, it receives all datagrams.
 // Linux: net/core/sock_reuseport.c, reuseport_select_sock and reuseport_detach_sock.
 func attachProgram(fd int, last User) error {
 	tunnel, quic := uint32(0), uint32(1)
