@@ -50,8 +50,8 @@ func libmesosEnter(object C.uintptr_t) C.uintptr_t {
 	return C.uintptr_t(cgo.NewHandle(callbacks))
 }
 
-// libmesosNext waits for the next callback. threw reports whether the previous one threw an exception. It returns a
-// block that the caller must free, or NULL when there are no more callbacks.
+// libmesosNext waits for the next callback to Java. threw is true if the previous callback threw an exception. The
+// result is the encoded callback, which the caller must free, or NULL when there are no more callbacks.
 //
 //export libmesosNext
 func libmesosNext(callbacks C.uintptr_t, threw C.int, size *C.size_t) *C.char {
@@ -73,14 +73,16 @@ func block(b []byte, size *C.size_t) *C.char {
 //export libmesosLeave
 func libmesosLeave(callbacks C.uintptr_t) { cgo.Handle(callbacks).Delete() }
 
-// libmesosState creates the Go state for a Java class from the parameters of its initialize method.
+// libmesosState creates the variable store behind a Java State object, from the parameters of the object's initialize
+// method.
 //
 //export libmesosState
 func libmesosState(class *C.char, parameters unsafe.Pointer, size C.size_t) C.uintptr_t {
 	return C.uintptr_t(cgo.NewHandle(driver.NewState(C.GoString(class), driver.Parse(C.GoBytes(parameters, C.int(size))))))
 }
 
-// libmesosAsk starts the named operation on a state. The caller must release the returned handle with libmesosForget.
+// libmesosAsk starts an asynchronous operation on a variable store, such as fetching or storing a variable. It returns
+// a handle to the pending result, which the caller must release with libmesosForget.
 //
 //export libmesosAsk
 func libmesosAsk(state C.uintptr_t, method *C.char, parameters unsafe.Pointer, size C.size_t) C.uintptr_t {
@@ -88,8 +90,8 @@ func libmesosAsk(state C.uintptr_t, method *C.char, parameters unsafe.Pointer, s
 	return C.uintptr_t(cgo.NewHandle(s.Ask(C.GoString(method), driver.Parse(C.GoBytes(parameters, C.int(size))))))
 }
 
-// libmesosAnswer waits up to wait nanoseconds for an operation, or indefinitely if wait is negative. It returns a block
-// that the caller must free, or NULL on timeout.
+// libmesosAnswer waits for the result of an operation that libmesosAsk has started. wait is the timeout in nanoseconds,
+// or negative for no timeout. It returns the encoded result, which the caller must free, or NULL on timeout.
 //
 //export libmesosAnswer
 func libmesosAnswer(answer C.uintptr_t, wait C.int64_t, size *C.size_t) *C.char {
@@ -100,7 +102,8 @@ func libmesosAnswer(answer C.uintptr_t, wait C.int64_t, size *C.size_t) *C.char 
 	return block(b, size)
 }
 
-// libmesosCancel cancels an operation of a state. It returns false if the operation had already finished.
+// libmesosCancel cancels an operation that libmesosAsk has started. It returns false if the operation had already
+// finished.
 //
 //export libmesosCancel
 func libmesosCancel(answer C.uintptr_t) bool {

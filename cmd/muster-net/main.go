@@ -14,7 +14,8 @@ import (
 	"muster/node/network/netmap"
 )
 
-// A service is a part of muster-net. Its constructor claims the sockets that it inherits, and must not block.
+// A service is a component of muster-net, such as the tunnel or the DNS server. A service's constructor takes ownership
+// of the sockets that it inherits from the daemon, and must not block.
 type service interface {
 	// SetMap is called before Run, and again after each change of the network map.
 	SetMap(*netmap.Map)
@@ -76,8 +77,8 @@ func run(dir string) error {
 	return group.Wait()
 }
 
-// followMap passes each version of the network map to the services, and closes loaded after the first. If the file is
-// damaged, the previous map stays in effect.
+// followMap passes each version of the network map to the services. It closes the loaded channel after the first
+// version. If the map file is corrupt, the previous map stays in effect.
 func followMap(ctx context.Context, env environment, services []service, loaded chan<- struct{}) error {
 	first := true
 	return netmap.Watch(ctx, env.dir, func(m *netmap.Map, err error) {

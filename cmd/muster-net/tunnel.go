@@ -21,7 +21,8 @@ import (
 const deviceName = "muster0"
 
 var (
-	// publicKey is an argument so that the daemon replaces the process when the key has changed.
+	// The public key is passed on the command line because the daemon replaces this process when its arguments change,
+	// as they do after a key change.
 	publicKey       = flag.String("public-key", "", "the node's public key, in hexadecimal")
 	listenAddresses []netip.AddrPort
 )
@@ -32,7 +33,7 @@ func addListenAddress(text string) error {
 	return err
 }
 
-// tunnelService adapts the tunnel to the network map.
+// tunnelService runs the tunnel and reconfigures it whenever the network map changes.
 type tunnelService struct{ *engine.Tunnel }
 
 func newTunnel(env environment) (service, error) {
@@ -58,7 +59,8 @@ func newTunnel(env environment) (service, error) {
 	attach := func() (*os.File, error) {
 		return env.process.File(deviceName, func() (*os.File, error) { return engine.AttachDevice(deviceName) })
 	}
-	// An inherited device must be claimed now. If this fails, the tunnel retries and reports the error.
+	// Take ownership of the TUN device now, in case it was inherited. If this fails, the tunnel retries later and
+	// reports the error.
 	device, _ := attach()
 	t, err := engine.New(engine.Config{
 		Dir: env.dir, Key: key, Sockets: sockets, Control: control, Log: env.log,
@@ -72,8 +74,8 @@ func newTunnel(env environment) (service, error) {
 	return tunnelService{t}, err
 }
 
-// listenUDP opens the port that the tunnel shares with the mesh. If another program has it, the tunnel uses a free
-// port, which peers learn from its probes.
+// listenUDP opens the UDP port that the tunnel shares with the mesh. If another program is using the port, it opens a
+// free port instead. Peers learn that port from the tunnel's probes.
 func listenUDP(env environment, address netip.AddrPort) (*net.UDPConn, error) {
 	listen := func(address netip.AddrPort) (*net.UDPConn, error) {
 		return env.process.UDP("tunnel "+address.String(), func() (*net.UDPConn, error) {

@@ -7,7 +7,7 @@ import (
 	"muster/node/ingress"
 )
 
-// ingressProxyCommand is the process that the daemon starts on an ingress node.
+// ingressProxyCommand returns the command that runs the ingress proxy. The daemon starts it on ingress nodes.
 func ingressProxyCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: ingress.Command + " CONFIG", Short: "Run the ingress proxy", Args: cli.ExactlyOne("CONFIG"), Hidden: true,

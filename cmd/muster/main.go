@@ -13,7 +13,7 @@ import (
 
 func main() {
 	embedded.Main()
-	// Most commands exit before garbage collection pays off, so collect less often during the first second.
+	// Most commands exit too soon to benefit from garbage collection, so collect less often during the first second.
 	usual := debug.SetGCPercent(400)
 	time.AfterFunc(time.Second, func() { debug.SetGCPercent(usual) })
 	ctx, stop := cancelOnSignal()

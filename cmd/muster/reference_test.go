@@ -40,7 +40,7 @@ func TestCLIReferenceIsUpToDate(t *testing.T) {
 	}
 }
 
-// cliReference returns the page: an index by command group, and then the help of each command.
+// cliReference generates the CLI reference page: an index by command group, followed by the help of each command.
 func cliReference(root *cobra.Command) string {
 	common := &cobra.Command{}
 	cli.AddFlags(common)

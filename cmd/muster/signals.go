@@ -19,8 +19,8 @@ func (e signalError) Error() string {
 
 func (signalError) Is(target error) bool { return target == context.Canceled }
 
-// cancelOnSignal returns a context that SIGINT or SIGTERM cancels. It differs from signal.NotifyContext only in the
-// text of the cause, which there reads "terminated signal received".
+// cancelOnSignal returns a context that SIGINT or SIGTERM cancels. It works like signal.NotifyContext, but gives a
+// clearer cancellation cause than "terminated signal received".
 func cancelOnSignal() (ctx context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 1)

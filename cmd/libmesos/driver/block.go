@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Parameters holds the arguments of a native method, or the fields that a Java constructor has set. Each position maps
-// to one value, or to the elements of a collection.
+// Parameters holds the arguments of a native method, or the fields that a Java constructor has set. The key is the
+// position of the argument or field. An entry has one value, or several if the argument is a collection.
 type Parameters map[uint32][][]byte
 
 // Parse decodes the parameters that the C code has encoded. See block.h.
@@ -76,7 +76,7 @@ func messages[E any, M interface {
 // callback is an encoded call to a method of the framework. See callback in java.c.
 type callback struct {
 	field, holder string // the Java driver's field that holds the framework object, and the field's type
-	method, as    string // the method name, and the type of its driver parameter
+	method, as    string // the name of the method to call, and the Java type of its driver parameter
 	signature     string
 	items         []byte
 	err           error
@@ -148,7 +148,7 @@ func (c *callback) block() []byte {
 	return append(head.items, c.items...)
 }
 
-// typeDescriptor returns the JVM type descriptor of a class.
+// typeDescriptor returns the JVM's type descriptor for a class name, as used in method signatures.
 func typeDescriptor(class string) string {
 	b := []byte("L" + class + ";")
 	for i := range b {

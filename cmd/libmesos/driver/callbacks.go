@@ -30,7 +30,7 @@ func newCallbacks() *Callbacks {
 	return c
 }
 
-// Enter reports whether the caller should start the callback thread. It returns true only once.
+// Enter reports whether the caller should start the thread that runs the callbacks. Only the first call returns true.
 func (c *Callbacks) Enter() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -85,7 +85,7 @@ func (c *call) wait(ctx context.Context) bool {
 	}
 }
 
-// close drops all pending callbacks. If last is not nil, it becomes the final callback.
+// close drops all pending callbacks and stops accepting new ones. If last is not nil, it runs as the final callback.
 func (c *Callbacks) close(last *callback) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,8 +15,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// clusterStore stores variables in the cluster, where Mesos would use ZooKeeper. As in the drivers, ZooKeeper's hosts
-// are assumed to be muster nodes.
+// clusterStore stores a framework's state variables in the muster cluster, where Mesos would store them in ZooKeeper.
+// The hosts in the ZooKeeper connect string are assumed to be muster nodes.
 type clusterStore struct {
 	space string
 	log   *slog.Logger
@@ -57,8 +57,9 @@ func newClusterStore(servers, path, scheme, credentials string) (*clusterStore, 
 	return s, nil
 }
 
-// warnOfLegacyVariable logs one warning if a variable is missing below the chroot but exists at the unprefixed path
-// that earlier releases used. The old variable is not read, because it may belong to another tenant.
+// warnOfLegacyVariable logs a warning if a variable is not found under the ZooKeeper chroot but exists without that
+// prefix, where earlier releases stored it. It warns only once. The old variable is not used, because it may belong to
+// another tenant.
 func (s *clusterStore) warnOfLegacyVariable(ctx context.Context, node *client.Client, name string) {
 	if s.legacySpace == "" || s.warned.Load() {
 		return
@@ -77,9 +78,9 @@ func (s *clusterStore) close() error {
 	return nil
 }
 
-// call tries nodes in turn until one responds. The again argument reports whether an earlier attempt, which got no
-// response, may have taken effect. The timeout doubles after each attempt that times out, because a large variable
-// takes minutes on a slow link.
+// call sends a request to each node in turn until a node responds. The callback's again argument is true if an earlier
+// attempt got no response and may have taken effect. The timeout doubles after each attempt that times out, because a
+// large variable takes minutes to send over a slow link.
 func (s *clusterStore) call(ctx context.Context, do func(context.Context, *client.Client) error) (again bool, err error) {
 	timeout := callTimeout
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, 2*time.Second) {
@@ -116,7 +117,8 @@ func isUnsupported(err error) bool {
 	return errors.As(err, &s) && s.Code == http.StatusNotFound
 }
 
-// discoverNodes fetches the list of other nodes, once each time the node in use changes.
+// discoverNodes asks the current node for the addresses of the other nodes. It asks again only after the store has
+// switched to a different node.
 func (s *clusterStore) discoverNodes(ctx context.Context, node *client.Client) {
 	s.mu.Lock()
 	known := s.lastQueried == node
@@ -134,7 +136,7 @@ func (s *clusterStore) discoverNodes(ctx context.Context, node *client.Client) {
 	s.nodes = append(append([]*client.Client{node}, others...), s.given...)
 }
 
-// rotate switches to the next node if failed is the one in use.
+// rotate switches to the next node, provided that the failed node is still the current one.
 func (s *clusterStore) rotate(failed *client.Client) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -70,8 +70,8 @@ func (l *lifecycle) currentStatus() Status {
 	return l.status
 }
 
-// transition sets the status to to if it is currently one of from. It returns the previous status and whether it
-// changed.
+// transition changes the driver's status to the given one, provided that the current status is listed in from. It
+// returns the previous status and whether the status changed.
 func (l *lifecycle) transition(to Status, from ...Status) (was Status, turned bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -17,8 +17,8 @@ func schedulerCallback(method string) *callback {
 	return &callback{field: "scheduler", holder: "org.apache.mesos.Scheduler", method: method, as: "org.apache.mesos.SchedulerDriver"}
 }
 
-// failure returns the error callback for err. A message from the cluster is passed on unchanged, because some
-// frameworks match on its text.
+// failure returns a call of the framework's error method for err. An error message from the cluster is passed on
+// unchanged, because some frameworks match on its text.
 func (d *schedulerDriver) failure(err error) *callback {
 	if r := (*client.Refusal)(nil); errors.As(err, &r) {
 		return schedulerCallback("error").string(r.Message)
@@ -34,7 +34,7 @@ func (d *schedulerDriver) statusUpdate(status *mesos.TaskStatus) *callback {
 	return schedulerCallback("statusUpdate").message(protos+"TaskStatus", status)
 }
 
-// onDisconnect is called repeatedly while there is no session.
+// onDisconnect handles the loss of the session. It is called repeatedly until the driver has reconnected.
 func (d *schedulerDriver) onDisconnect(err error) {
 	if d.session.Swap(nil) != nil {
 		if d.currentStatus() == Running {

@@ -96,7 +96,7 @@ type node struct {
 	flush  func() error
 	end    context.CancelFunc
 	opened chan proto.Message // each SUBSCRIBE
-	calls  chan proto.Message // each other call
+	calls  chan proto.Message // receives the calls other than SUBSCRIBE
 	answer func(proto.Message) int
 }
 

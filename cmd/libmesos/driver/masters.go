@@ -13,15 +13,17 @@ import (
 	"muster/offers/mesos"
 )
 
-// nodesVariable is the environment variable that lists the muster nodes when a framework's master setting is a
-// ZooKeeper URL. Frameworks such as Chronos need it, because they use one setting for both their state and a real
-// ZooKeeper.
+// nodesVariable names the environment variable that lists the muster nodes. It applies when a framework's master
+// setting is a ZooKeeper URL. Frameworks such as Chronos need the variable, because they use the same setting to find
+// the master and to store their state in a real ZooKeeper.
 const nodesVariable = "MUSTER_NODES"
 
 // masters parses a framework's Mesos master setting and returns node addresses. It accepts every form that Mesos and
 // Spark do: host:port, a comma-separated list, mesos://…, master@host:port, zk://host:port,…/path, and file:///path for
-// a file that contains one of these. ZooKeeper's hosts are assumed to be muster nodes on the default port, because
-// those machines were usually the masters. nodesVariable overrides that.
+// a file that contains one of these.
+//
+// For a zk:// URL, the hosts are assumed to be muster nodes on the default port, because ZooKeeper usually ran on the
+// Mesos masters. The environment variable nodesVariable overrides this assumption.
 func masters(setting string) ([]string, error) {
 	text := strings.TrimSpace(setting)
 	if path, ok := strings.CutPrefix(text, "file://"); ok {
@@ -73,8 +75,8 @@ func masters(setting string) ([]string, error) {
 	return nodes, nil
 }
 
-// clients returns clients for the nodes in a master setting. Without a credential, it uses the same environment
-// variables as the CLI.
+// clients returns an API client for each node in a Mesos master setting. If the framework has no credential, the
+// credentials come from the same environment variables as for the CLI.
 func clients(setting string, credential *mesos.Credential) ([]*client.Client, error) {
 	nodes, err := masters(setting)
 	if err != nil {

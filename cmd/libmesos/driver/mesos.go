@@ -152,7 +152,7 @@ func (m *v1Mesos) subscribe(ctx context.Context, node *client.Client, s *schedul
 	return node.Subscribe(ctx, s)
 }
 
-// read delivers the session's events to the framework.
+// read delivers the events of a subscription to the framework.
 func (m *v1Mesos) read(ctx context.Context, s *client.Session) error {
 	defer s.Close()
 	for {

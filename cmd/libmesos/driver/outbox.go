@@ -15,7 +15,7 @@ import (
 type outbox struct {
 	mu      sync.Mutex
 	calls   []*queuedCall
-	tasks   []*mesos.TaskInfo // tasks without an acknowledged status update
+	tasks   []*mesos.TaskInfo // tasks for which no status update has been acknowledged yet
 	added   chan struct{}     // signalled when there may be a call to send
 	removed chan struct{}     // signalled when a call is removed
 }

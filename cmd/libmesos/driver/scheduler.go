@@ -17,7 +17,8 @@ import (
 )
 
 // schedulerDriver implements org.apache.mesos.MesosSchedulerDriver. Java threads queue calls, and one goroutine sends
-// them. Each event from client.Run becomes a callback, and Run continues when the callback has returned.
+// them. Each event from client.Run is delivered as a Java callback, and the next event waits until that callback has
+// returned.
 type schedulerDriver struct {
 	lifecycle
 	log        *slog.Logger
@@ -35,7 +36,8 @@ type schedulerDriver struct {
 	held       offers
 }
 
-// job is a queued call. A job without a call acts as a barrier: it completes when all earlier jobs have.
+// job is a call that is queued for sending. A job without a call is a barrier, which completes when all earlier jobs
+// have completed.
 type job struct {
 	call *scheduler.Call
 	done chan struct{} // closed when the call was sent or dropped
@@ -135,7 +137,7 @@ func (d *schedulerDriver) stop(failover bool) Status {
 	return Stopped
 }
 
-// flush queues the job last, and waits up to flushTimeout for the queue to drain. It reports whether all jobs
+// flush adds a final job to the queue, and waits up to flushTimeout for the queue to drain. It reports whether all jobs
 // completed.
 func (d *schedulerDriver) flush(last *job) bool {
 	ctx, cancel := context.WithTimeout(d.ctx, flushTimeout)
@@ -153,8 +155,8 @@ func (d *schedulerDriver) flush(last *job) bool {
 	}
 }
 
-// abort stops the callbacks, after delivering last if it is not nil. The session and the tasks remain until the driver
-// is stopped, but offers are declined and suppressed so that other frameworks get them.
+// abort stops delivering callbacks. If last is not nil, it is delivered first. The session and the tasks remain until
+// the driver is stopped. Offers are declined and suppressed, so that other frameworks can use the resources.
 func (d *schedulerDriver) abort(last *callback) Status {
 	if was, turned := d.transition(Aborted, Running); !turned {
 		return was
@@ -230,7 +232,7 @@ func (d *schedulerDriver) deliver(j *job) bool {
 	return true
 }
 
-// survivesReconnect reports whether a call is still meaningful in a later session.
+// survivesReconnect reports whether a call that could not be sent should be sent after the driver has reconnected.
 func survivesReconnect(call *scheduler.Call) bool {
 	switch call.GetType() {
 	case scheduler.Call_REVIVE, scheduler.Call_SUPPRESS, scheduler.Call_UPDATE_FRAMEWORK, scheduler.Call_KILL, scheduler.Call_TEARDOWN:
@@ -243,8 +245,8 @@ func repeatable(call *scheduler.Call) bool {
 	return call.GetType() != scheduler.Call_ACCEPT && call.GetType() != scheduler.Call_MESSAGE
 }
 
-// failed reports a failed call to the framework. unclear means that the cluster may have accepted the call. In that
-// case the call's tasks are not reported as failed, and client.Run reconciles them.
+// failed reports a failed call to the framework. If unclear is true, the cluster may have accepted the call anyway. The
+// tasks that the call launches are then not reported as failed; client.Run reconciles their state instead.
 func (d *schedulerDriver) failed(call *scheduler.Call, err error, unclear bool) {
 	d.log.Warn("call failed", "call", call.GetType(), "err", err)
 	if call.GetType() == scheduler.Call_UPDATE_FRAMEWORK {

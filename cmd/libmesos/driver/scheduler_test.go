@@ -95,7 +95,8 @@ func TestSchedulerRunsTaskAndStops(t *testing.T) {
 	}
 }
 
-// Calls made while disconnected either fail or are deferred, and the framework re-registers with its ID.
+// Calls made while the driver is disconnected either fail or are sent later. The framework re-registers with the same
+// ID.
 func TestSchedulerReregistersAfterDisconnect(t *testing.T) {
 	n := serve(t)
 	d, j := driverOf(t, n, true, nil)
@@ -267,7 +268,7 @@ func FuzzMasters(f *testing.F) {
 	})
 }
 
-// Every method converts its parameters to a call, and handles arbitrary input.
+// Every driver method converts its parameters to an API call, and tolerates arbitrary input.
 func FuzzCalls(f *testing.F) {
 	var c callback
 	c.marshal(0, offered)

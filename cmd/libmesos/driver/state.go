@@ -23,7 +23,7 @@ type State struct {
 // store is a storage backend for variables. Its methods retry until ctx is done or the error is permanent.
 type store interface {
 	get(ctx context.Context, name string) (client.Variable, error)
-	// set stores v if the variable does not exist or if its current version equals replaces.
+	// set stores v if the variable does not exist, or if the stored version equals the replaces argument.
 	set(ctx context.Context, v client.Variable, replaces string) (stored bool, err error)
 	remove(ctx context.Context, v client.Variable) (removed bool, err error)
 	names(ctx context.Context) ([]string, error)
@@ -57,7 +57,7 @@ func (s *State) Close() {
 	}()
 }
 
-// Answer is the result of an operation on a state: Java's Future.
+// Answer is the eventual result of an asynchronous State operation. It backs a Java Future.
 type Answer struct {
 	stop      context.CancelFunc
 	complete  sync.Once
@@ -66,7 +66,8 @@ type Answer struct {
 	cancelled bool
 }
 
-// Ask starts the operation for the named native method.
+// Ask starts an asynchronous operation on the stored variables, such as a fetch or a store. The operation is selected
+// by the name of its native Java method.
 func (s *State) Ask(method string, p Parameters) *Answer {
 	ctx, stop := context.WithCancel(s.ctx)
 	a := &Answer{stop: stop, ready: make(chan struct{})}
@@ -156,7 +157,7 @@ func (s *State) do(ctx context.Context, method string, p Parameters, out *callba
 	return fmt.Errorf("unknown method %s", method)
 }
 
-// variable decodes the block that a Java Variable holds: its name, version and value.
+// variable decodes the name, version and value of a state variable from the bytes that a Java Variable holds.
 func variable(p Parameters) client.Variable {
 	return client.Variable{Name: p.string(0), Version: string(p.bytes(1)), Value: p.bytes(2)}
 }

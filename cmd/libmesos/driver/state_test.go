@@ -53,7 +53,7 @@ func (k *keeper) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write([]byte("{}"))
 }
 
-// A change whose response was lost is applied once and reported as successful.
+// If the response to a write is lost, the write is still applied exactly once and is reported as successful.
 func TestStateChangeSucceedsAfterLostResponse(t *testing.T) {
 	node := httptest.NewServer(&keeper{unheard: map[string]bool{}})
 	defer node.Close()

@@ -113,7 +113,8 @@ func ConnectTo(c *cobra.Command, address string) (*client.Client, error) {
 	return client.New(client.Config{
 		Address: address, Principal: principal, Secret: os.Getenv("MUSTER_SECRET"), CA: ca, Patience: livenessCheckAfter,
 		OnWarning: func(text string) {
-			// With --allow-unknown-fields, deffile has already reported each unknown field with its line.
+			// If the command was given --allow-unknown-fields, package deffile has already warned about each unknown
+			// field.
 			if !c.Flags().Changed("allow-unknown-fields") || !strings.HasPrefix(text, "ignored unknown field") {
 				output.Notef(c, "muster: warning: %s", text)
 			}
@@ -155,7 +156,8 @@ func Explain(err error, nodes *client.Client) error {
 	}
 	status := (*client.StatusError)(nil)
 	if !errors.As(err, &status) {
-		if errors.Is(err, mesos.ErrMissingRequired) { // an agent's API reports a master call as missing required fields
+		// An agent rejects a call that is meant for the master with this error.
+		if errors.Is(err, mesos.ErrMissingRequired) {
 			return notTheAPI(nodes)
 		}
 		return err

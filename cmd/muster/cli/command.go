@@ -38,22 +38,24 @@ func Command(use, short string, args cobra.PositionalArgs, call func(c *cobra.Co
 	return c
 }
 
-// OperateCommand is like Command, for the "operate" group of commands that modify the cluster.
+// OperateCommand is like Command, but puts the command in the help group "operate", for commands that modify the
+// cluster.
 func OperateCommand(use, short string, args cobra.PositionalArgs, do func(c *cobra.Command, nodes *client.Client, args []string) error) *cobra.Command {
 	c := Command(use, short, args, do)
 	c.GroupID = "operate"
 	return c
 }
 
-// NodePath returns a URL path that any node forwards to the named node. The name * selects all nodes.
+// NodePath returns the URL path of an endpoint on the named node. Any node that receives a request for this path
+// forwards it. The name * selects all nodes.
 func NodePath(path, name string, query url.Values) string {
 	q := url.Values{"node": {name}}
 	maps.Copy(q, query)
 	return path + "?" + q.Encode()
 }
 
-// Each sends a GET request to every node, or to the node named by only if it is set. It prints a warning for each node
-// that does not respond.
+// Each sends a GET request to every node. If only is not empty, it queries just the node with that name. It prints a
+// warning for each node that does not respond.
 func Each[T any](c *cobra.Command, nodes *client.Client, only, path string, query url.Values) ([]T, error) {
 	if only != "" {
 		var v T

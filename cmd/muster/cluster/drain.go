@@ -34,13 +34,12 @@ func newAgentResult(state string, t resolve.Target) agentResult {
 	return agentResult{Agent: t.ID, Hostname: t.Hostname, Node: t.Node, Address: t.Address, State: state, machine: t.Machine()}
 }
 
-// showAgentResult prints the result with the agent's machine, so that the user notices if the name matched the wrong
-// node.
+// showAgentResult prints the result of a command and the machine that the agent runs on. The machine lets the user
+// notice if the argument matched the wrong node.
 func showAgentResult(c *cobra.Command, s agentResult) error {
 	return output.Show(c, s, func(out *output.Printer) { out.Line("%s %s%s", s.Agent, s.State, withPrefix(": ", s.machine)) })
 }
 
-// withPrefix returns mark+text, or "" if text is empty.
 func withPrefix(mark, text string) string {
 	if text == "" {
 		return ""

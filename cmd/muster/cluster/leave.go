@@ -78,8 +78,8 @@ func requestLeave(c *cobra.Command, nodes *client.Client, drained bool) error {
 	}
 }
 
-// drainSelf stops the node's tasks. It does not mark the agent as gone, because the node would then register a new
-// agent and receive new tasks. Leaving removes the agent anyway.
+// drainSelf stops the tasks of the node that is about to leave. It does not mark the agent as gone, because the node
+// would then register a new agent and receive new tasks. Leaving removes the agent anyway.
 //
 // A node without a registered agent, such as a gateway, is not drained. If such a node still runs tasks, it rejects the
 // request to leave.
@@ -104,7 +104,8 @@ func drainSelf(c *cobra.Command, nodes *client.Client, self peers.NodeView) (dra
 	return err == nil, err
 }
 
-// waitLeft returns when the node stops responding, or with an error if it turns out that the node cannot leave.
+// waitLeft waits until the node has left the cluster and stopped responding. It returns an error if the node reports
+// that it cannot leave.
 func waitLeft(c *cobra.Command, nodes *client.Client) error {
 	tick := time.NewTicker(300 * time.Millisecond)
 	defer tick.Stop()

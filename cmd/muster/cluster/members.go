@@ -77,9 +77,10 @@ To remove a running node, prefer "muster leave".`
 	return c
 }
 
-// memberToRemove returns the member that text selects, using the rules of peers.Pick. If several members have that name
-// and exactly one is unresponsive, it picks that one. This is typical after a machine has rejoined under its old name
-// with a new disk. With force, an ambiguous name is an error, because the user may mean a live member.
+// memberToRemove returns the member that text selects, using the rules of peers.Pick. If several members have the same
+// name and exactly one of them is unresponsive, it picks the unresponsive member. Such duplicates are typical after a
+// machine has rejoined with a new disk. With force, an ambiguous name is always an error, because the user may mean a
+// live member.
 func memberToRemove(list []peers.MemberInfo, text string, force bool) (peers.MemberInfo, error) {
 	m, err := peers.Pick(list, peers.MemberInfo.Called, text)
 	e := (*peers.NameError)(nil)

@@ -27,8 +27,8 @@ type clusterEvent struct {
 	text      string
 }
 
-// watch calls read every second and emits the differences, until ctx is done or emit fails. It ignores failed reads,
-// except that it returns an error if the caller is not authorized.
+// watch calls read every second and emits an event for each change, until ctx is done or emit fails. A failed read is
+// ignored, unless it is an authorization error, which watch returns.
 func watch[V any](ctx context.Context, read func(context.Context) (V, error), diff func(before, now V) []clusterEvent, emit func(text string, e any) error) error {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()

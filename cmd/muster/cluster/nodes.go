@@ -50,8 +50,8 @@ func nodesCommand() *cobra.Command {
 	return c
 }
 
-// unresponsiveState returns the text of the STATE column for an unresponsive node. The duration is unknown if the
-// queried node has not seen that node since it started.
+// unresponsiveState returns the text of the STATE column for an unresponsive node. The text omits how long the node has
+// been unresponsive if the queried node has not heard from it since starting.
 func unresponsiveState(n peers.NodeView) string {
 	if n.LastSeen.IsZero() {
 		return "unresponsive"

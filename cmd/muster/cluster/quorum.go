@@ -123,8 +123,8 @@ func quorumViews(ctx context.Context, nodes *client.Client, members peers.NodesV
 	return views, fault
 }
 
-// LeaderQuorum returns the leader's view of the quorum if the leader responds, and otherwise the connected node's view.
-// Only the leader knows how far the others lag.
+// LeaderQuorum returns the quorum status from the leader, because only the leader knows how far each member's log lags
+// behind. If the leader does not respond, it returns the status from the node that the CLI is connected to.
 func LeaderQuorum(c *cobra.Command, nodes *client.Client) (peers.QuorumView, error) {
 	report, err := fetchQuorumReport(c.Context(), nodes)
 	return report.QuorumView, err

@@ -14,16 +14,18 @@ import (
 	"muster/node/peers"
 )
 
-// admissions is a snapshot of the valid tokens and of the members with the tokens that they joined with.
+// admissions is a snapshot of the valid join tokens, and of which token each member used to join.
 type admissions struct {
 	tokens  []admin.TokenView
 	members []peers.MemberInfo
 }
 
-// readAdmissions returns a function that reads a consistent snapshot of tokens and members. The function rereads the
-// members until the token list is the same before and after, so that a used-up token is not mistaken for a revoked one.
-// The members are read even if the tokens are unchanged, because a token may have been created and used up between two
-// snapshots.
+// readAdmissions returns a function that reads a consistent snapshot of the join tokens and the members. The function
+// reads the tokens before and after the members, and retries if the two token lists differ. Otherwise a token that was
+// just used up could be mistaken for a revoked token.
+//
+// The members are read even if the tokens have not changed, because a token may have been created and used up since the
+// last snapshot.
 func readAdmissions(nodes *client.Client) func(context.Context) (admissions, error) {
 	tokens, members := readJSON[[]admin.TokenView](nodes, tokensPath), readJSON[[]peers.MemberInfo](nodes, membersPath)
 	var last admissions
@@ -45,7 +47,7 @@ func readAdmissions(nodes *client.Client) func(context.Context) (admissions, err
 	}
 }
 
-// joined returns the names of the members that joined with token after the snapshot since.
+// joined returns the names of the members that have joined with the token since an earlier snapshot.
 func (a admissions) joined(token string, since admissions) (names []string) {
 	for _, m := range a.members {
 		if m.Token == token && !slices.ContainsFunc(since.members, func(o peers.MemberInfo) bool { return o.Peer == m.Peer && o.Token == token }) {
@@ -55,8 +57,8 @@ func (a admissions) joined(token string, since admissions) (names []string) {
 	return names
 }
 
-// tokenEvents returns the token events between two snapshots. It reports uses only for tokens with a use limit; `muster
-// node list` shows which nodes joined with the others.
+// tokenEvents returns the token events between two snapshots. The use of a token is reported only if the token has a
+// use limit. For other tokens, `muster node list` shows which nodes have joined.
 func tokenEvents(before, now admissions) (out []clusterEvent) {
 	add := func(kind string, t admin.TokenView, joined []string, format string, args ...any) {
 		out = append(out, clusterEvent{Type: kind, Token: &t, Joined: joined, text: fmt.Sprintf(format, args...)})

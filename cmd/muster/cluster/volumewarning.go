@@ -14,8 +14,9 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
-// warnAboutVolumes prints a warning for each service instance that has persistent volumes on an agent. The agent is
-// about to be drained, or removed if permanent is set. A failure to list the volumes does not stop the operation.
+// warnAboutVolumes prints a warning for each service instance that has persistent volumes on an agent. It is called
+// before the agent is drained or, if permanent is set, removed. A failure to list the volumes does not stop the drain
+// or removal.
 func warnAboutVolumes(c *cobra.Command, nodes *client.Client, t resolve.Target, permanent bool) {
 	var response struct{ Volumes []marathon.VolumeSet }
 	err := nodes.GetJSON(c.Context(), "/v2/volumes", &response)

@@ -18,13 +18,13 @@ const timeout = time.Second
 // lister returns the possible values of an argument.
 type lister func(ctx context.Context, nodes *client.Client) ([]cobra.Completion, error)
 
-// arguments maps the placeholders in usage strings to their listers.
+// arguments maps each placeholder in a usage string, such as TASK, to the function that lists its possible values.
 var arguments = map[string]lister{
 	"NODE": listNodes, "MACHINE": listNodes, "TASK": listTasks, "JOB": listJobs, "FRAMEWORK": listFrameworks,
 	"ROLE": listRoles, "SERVICE_NAME": listServiceNames, "FROM": listNodesAndServiceNames, "TO": listNodesAndServiceNames,
 }
 
-// flags maps flag names to their listers.
+// flags maps each flag name to the function that lists the flag's possible values.
 var flags = map[string]lister{"node": listNodes, "agent": listNodes, "framework": listFrameworks, "role": listRoles}
 
 // Add registers completion for c and its subcommands, based on the placeholders in their usage strings. It skips

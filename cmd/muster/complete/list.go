@@ -34,7 +34,7 @@ func listNodes(ctx context.Context, nodes *client.Client) ([]cobra.Completion, e
 	return out, nil
 }
 
-// listServiceNames returns the names in the cluster network.
+// listServiceNames returns the names that services have in the cluster network.
 func listServiceNames(ctx context.Context, nodes *client.Client) (out []cobra.Completion, err error) {
 	var list diagnose.ServiceList
 	err = nodes.GetJSON(ctx, diagnose.ServicesPath, &list)

@@ -226,7 +226,8 @@ func (n *devNode) start() error {
 	defer log.Close()
 	n.cmd = exec.Command(self, "daemon", "--config", n.file)
 	n.cmd.Stderr = log
-	// Drop MUSTER_… variables, which would override the file. MUSTER_API, for example, may be set for the CLI.
+	// Drop the MUSTER_… environment variables, which would override the node's configuration file. The user may have
+	// set MUSTER_API for the CLI, for example.
 	n.cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "MUSTER_") })
 	n.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 	if err := n.cmd.Start(); err != nil {
@@ -280,8 +281,8 @@ func tail(file string, size int64) string {
 	return strings.TrimRight(text, "\n")
 }
 
-// awaitQuorum returns the leader's name once every node responds, knows the leader, and sees the final number of
-// voters. Until then, losing one node could stop the cluster.
+// awaitQuorum waits until every node responds, knows the leader and sees the final number of voters. It returns the
+// leader's name. Before that point, losing one node could stop the cluster.
 func awaitQuorum(ctx context.Context, cluster []*devNode) (string, error) {
 	var leader string
 	wanted := 1
@@ -354,7 +355,7 @@ func stopDev(out io.Writer, cluster []*devNode) error {
 	return errors.Join(errs...)
 }
 
-// cleanUp stops a manually restarted daemon, if there is one, and then kills the node's tasks.
+// cleanUp kills the node's tasks. If the user has restarted the node's daemon by hand, it stops that daemon first.
 func (n *devNode) cleanUp() error {
 	unlock, err := lock.Dir(n.cfg.Dir)
 	var busy lock.BusyError

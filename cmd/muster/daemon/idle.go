@@ -22,7 +22,8 @@ import (
 const (
 	idleAfter = 10                    // consecutive quiet seconds
 	quietCPU  = 50 * time.Millisecond // the daemon counts as idle if it uses at most this much CPU time per second
-	// A daemon that uses more bytes of memory than this is in a large cluster, and must be ready to take over quickly.
+	// A daemon that uses more than maxIdleMemory bytes never enters idle mode. It belongs to a large cluster, and must
+	// be ready to take over as leader quickly.
 	maxIdleMemory = 128 << 20
 	minRegrowth   = 2 << 20 // bytes by which memory must grow before it is released again
 )
@@ -59,7 +60,7 @@ func (s *idleState) sample(cpuUsed time.Duration, privateMemory func() int) (rel
 	return false
 }
 
-// wakingDriver ends idle mode before a container starts.
+// wakingDriver is a container driver that takes the daemon out of idle mode before it starts a container.
 type wakingDriver struct {
 	isolate.Driver
 	work chan<- struct{}

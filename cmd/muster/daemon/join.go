@@ -105,7 +105,8 @@ configuration file.`,
 	return c
 }
 
-// warnAboutNamesakes warns if another member has the same name, which usually means that the machine was reinstalled.
+// warnAboutNamesakes warns if another member has the same name as this node, which usually means that this machine was
+// reinstalled.
 func warnAboutNamesakes(c *cobra.Command, name string, namesakes []join.Namesake) {
 	for _, n := range namesakes {
 		state := "an unresponsive member"

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// openLog returns the daemon's logger. SIGHUP, which logrotate sends, reopens the log file and has no other effect.
-// Calling end stops the signal handling and closes the file.
+// openLog returns the daemon's logger. When the daemon receives SIGHUP, for example from logrotate, it reopens the log
+// file and keeps running. The returned function end stops handling the signal and closes the file.
 func openLog(file, level string) (log *slog.Logger, end func(), err error) {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {

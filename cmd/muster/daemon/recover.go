@@ -79,8 +79,8 @@ or with --gone.`,
 	return c
 }
 
-// confirmGone returns verdict unchanged, unless the only problem is that unresponsive voters may still be alive. In
-// that case the operator must confirm that they are gone, with --gone or at a prompt.
+// confirmGone asks the operator to confirm that the unresponsive voters are gone for good, with --gone or at a prompt.
+// It does so only if those voters are the sole obstacle to recovery. Otherwise it returns verdict unchanged.
 func confirmGone(c *cobra.Command, cluster string, verdict error, gone bool) error {
 	switch {
 	case !errors.Is(verdict, recovery.ErrMaybeAlive):

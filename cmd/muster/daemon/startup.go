@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// A daemon that starts on an overloaded machine should add little to the load. Much of its CPU time would go to
-// collecting a heap that is still growing, and to the runtime's monitor thread, which keeps polling while the other
-// threads wait for a CPU. Both are therefore slowed down, until the daemon starts a container, becomes idle or has used
-// maxStartupCPU. The benchmark rows fleet/restart-* measure the result.
+// A daemon that starts on an overloaded machine should add little to the load. Two things would use much of its CPU
+// time: garbage collection while the heap is still growing, and the Go runtime's monitor thread, which keeps polling
+// while the other threads wait for a CPU. The daemon slows both down until it starts a container, becomes idle or has
+// used maxStartupCPU. The benchmark rows fleet/restart-* measure the result.
 
 const maxStartupCPU = 500 * time.Millisecond
 
@@ -29,8 +29,8 @@ func tuneForStartup() (overloaded bool) {
 	return true
 }
 
-// isStarved reports whether a thread has waited for a CPU several times as long as it has run, given its schedstat
-// file. Linux: Documentation/scheduler/sched-stats.rst.
+// isStarved reports whether a thread has spent several times longer waiting for a CPU than running. Its input is the
+// content of the thread's schedstat file. Linux: Documentation/scheduler/sched-stats.rst.
 func isStarved(schedstat string) bool {
 	var ran, waited time.Duration
 	_, err := fmt.Sscanf(schedstat, "%d %d", &ran, &waited)

@@ -12,7 +12,7 @@ import (
 
 var errTooDeep = fmt.Errorf("nested more than %d levels deep", maxDepth)
 
-// decoder converts the nodes of one file to the types that encoding/json produces with UseNumber.
+// decoder converts the YAML nodes of one file to the Go values that encoding/json produces with UseNumber.
 type decoder struct {
 	file          string
 	expectsString func(path []string) bool
@@ -23,7 +23,7 @@ func (d *decoder) errorf(n *yaml.Node, format string, args ...any) error {
 	return fmt.Errorf("%s:%d: %w", d.file, n.Line, fmt.Errorf(format, args...))
 }
 
-// visit resolves an alias and counts the node against the size and depth limits.
+// visit resolves a YAML alias, and checks that the node does not exceed the limits on size and nesting depth.
 func (d *decoder) visit(n *yaml.Node, depth int) (*yaml.Node, error) {
 	target := resolveAlias(n)
 	if d.size += len(target.Value) + 1; d.size > MaxSize {
@@ -42,7 +42,8 @@ func resolveAlias(n *yaml.Node) *yaml.Node {
 	return n
 }
 
-// decode converts a node. Path holds the keys that lead to it; depth counts lists as well.
+// decode converts a YAML node to a Go value. path holds the mapping keys that lead to the node. depth is the nesting
+// depth, which counts both mappings and lists.
 func (d *decoder) decode(n *yaml.Node, path []string, depth int) (any, error) {
 	n, err := d.visit(n, depth)
 	if err != nil {
@@ -154,15 +155,17 @@ func (d *decoder) decodeScalar(n *yaml.Node, path []string) (any, error) {
 	return nil, d.errorf(n, "unknown YAML tag %.80q; quote values that start with !", n.Tag)
 }
 
-// anyKey is a key that matches no field name. If a string is expected under it, the enclosing value is a map of
-// strings.
+// anyKey is a placeholder key that is not the name of any field. It is used to detect maps of strings: only such a map
+// expects a string under an arbitrary key.
 const anyKey = "*"
 
-// isPlain reports whether a null was written without a YAML tag. In a list or map of strings, such as args or env, an
-// untagged ~ or null is read as text. In a named field it means that the field is not set.
+// isPlain reports whether a YAML null was written without an explicit tag. In a list or map of strings, such as args or
+// env, an untagged ~ or null is read as literal text. As the value of a named field, it means that the field is not
+// set.
 func isPlain(n *yaml.Node) bool { return resolveAlias(n).Style&yaml.TaggedStyle == 0 }
 
-// leadingZeros matches an integer such as 0128. It is decimal in YAML 1.2, but the library reads octal.
+// leadingZeros matches an integer with leading zeros, such as 0128. YAML 1.2 defines such a number as decimal, but the
+// YAML library would read it as octal.
 var leadingZeros = regexp.MustCompile(`^(?:\+|(-))?0+([0-9]+)$`)
 
 func (d *decoder) decodeNumberOrBool(n *yaml.Node) (any, error) {

@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// MaxSize is the limit in bytes for a file and for its expansion. The API has the same limit.
+	// MaxSize is the maximum size of a file in bytes, both before and after YAML aliases are expanded. The API has the
+	// same limit.
 	MaxSize  = 4 << 20
 	maxDepth = 100
 )
@@ -93,7 +94,8 @@ func parseYAML(name string, text []byte) ([]*yaml.Node, error) {
 
 var yamlPosition = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
 
-// yamlError rewrites a syntax error as file:line, and names invisible causes that the parser does not.
+// yamlError reformats a YAML syntax error to start with file:line. If the cause is an invisible character, which the
+// parser does not mention, the new error names it.
 func yamlError(name string, text []byte, err error) error {
 	problem, line := err.Error(), 0
 	if m := yamlPosition.FindStringSubmatch(problem); m != nil {

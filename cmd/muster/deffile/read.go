@@ -16,8 +16,8 @@ import (
 
 // Schema describes one kind of definition.
 type Schema struct {
-	// ExpectsString reports whether the value at path is a string. A path starts at the definition
-	// and consists of keys only: {"run", "args"} stands for each argument. It must not be retained.
+	// ExpectsString reports whether the value at path is a string. A path lists the keys from the top of the definition
+	// and omits list indexes, so {"run", "args"} stands for every element of args. The function must not retain path.
 	ExpectsString func(path []string) bool
 	// UnknownFields returns the fields of a definition that would be ignored. It may be nil.
 	UnknownFields func(fields map[string]any) []UnknownField
@@ -132,8 +132,8 @@ func Parse(name string, text []byte, expectsString func(path []string) bool) ([]
 	return list, nil
 }
 
-// Position returns file:line of a field, or of the closest enclosing field. The path consists of keys
-// and list indexes.
+// Position returns the file:line of the field at path, which consists of keys and list indexes. If the file does not
+// have that field, Position returns the position of the closest enclosing field.
 func (def Definition) Position(path ...string) string {
 	d, n, line := &decoder{}, def.node, def.node.Line
 	for _, step := range path {

@@ -26,8 +26,9 @@ func dialAddress(listen string) string {
 	return listen
 }
 
-// checkAPIError explains why the daemon's API cannot be used. A daemon that requires credentials is
-// working correctly, so that is a warning unless the given credentials are wrong.
+// checkAPIError returns the finding for a failed request to the daemon's API. If the daemon requires credentials and
+// none were given, the finding is only a warning, because the daemon is working correctly. Wrong credentials are
+// reported as a problem.
 func checkAPIError(c *cobra.Command, nodes *client.Client, err error) finding {
 	const setCredentials = "set MUSTER_PRINCIPAL and MUSTER_SECRET; with sudo, add " +
 		"--preserve-env=MUSTER_PRINCIPAL,MUSTER_SECRET"

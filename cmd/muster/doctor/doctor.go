@@ -97,8 +97,8 @@ func examine(c *cobra.Command, cfg config.Config) []finding {
 	return append(found, examineDaemon(c, cfg)...)
 }
 
-// dirOf returns the node directory to check. If the configured directory holds no node, it returns the directory of the
-// daemon that responds at the API address, such as one started by `muster dev`.
+// dirOf returns the node directory to check. Normally that is the configured directory. If it contains no node, dirOf
+// asks the daemon at the API address for its directory, which finds the nodes of `muster dev`.
 func dirOf(c *cobra.Command, cfg config.Config) string {
 	if _, err := node.Membership(cfg); !errors.Is(err, identity.ErrNoIdentity) {
 		return cfg.Dir
@@ -125,7 +125,7 @@ func examineContainers(ctx context.Context, cfg config.Config) finding {
 	return f
 }
 
-// labels holds the text that the table shows for check names and verdicts whose JSON values do not read well.
+// labels maps the JSON values of check names and verdicts to more readable text for the table.
 var labels = map[string]string{
 	"rights": "privileges", "secrecy": "encryption", "announce": "zookeeper", string(trouble): "failed",
 }
@@ -327,7 +327,8 @@ func examineMembers(view peers.NodesView) finding {
 	return f
 }
 
-// evaluateVersions reports the nodes that do not run the most common version. It returns nil if all run the same one.
+// evaluateVersions returns a finding that lists the nodes that do not run the most common muster version. It returns
+// nil if all nodes run the same version.
 func evaluateVersions(nodes []peers.NodeView) []finding {
 	by := map[string][]string{}
 	usual := ""
@@ -361,9 +362,9 @@ func inBrackets(names []string) string {
 	return " (" + output.Abridge(names, ", ") + ")"
 }
 
-// leaderless returns the finding for a node that knows no leader. The finding does not claim that the cluster has no
-// leader. The other nodes may be running behind a partition, and recovering from this node would then undo their
-// changes.
+// leaderless returns the finding for a node that knows no leader. The finding does not claim that the whole cluster has
+// no leader, because the other nodes may be working normally behind a network partition. Recovering the cluster from
+// this node would then undo their changes.
 func leaderless(view peers.NodesView) finding {
 	f := finding{Check: "quorum", Verdict: trouble}
 	switch others := slices.ContainsFunc(view.Nodes, func(n peers.NodeView) bool { return n.Alive && !n.Self }); {

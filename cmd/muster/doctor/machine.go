@@ -37,7 +37,8 @@ type finding struct {
 
 const (
 	lowDiskFraction = .05 // free fraction of the disk below which doctor warns
-	// fullDisk is the free space, in bytes, needed for the checkpoint reserve and for a task's own files.
+	// fullDisk is the free space in bytes below which the disk counts as full. It covers the space reserved for
+	// checkpoints and a task's own files.
 	fullDisk          = 8 << 20
 	certExpiryWarning = 60 * 24 * time.Hour // remaining certificate lifetime below which doctor warns
 )

@@ -32,7 +32,7 @@ func examineNetwork(c *cobra.Command, nodes *client.Client, view peers.NodesView
 
 func evaluateNetwork(all peers.Everyone[diagnose.Status], view peers.NodesView) []finding {
 	var self diagnose.Status
-	noTasks := map[string]bool{} // by peer ID
+	noTasks := map[string]bool{} // peer IDs of the nodes that run no tasks
 	for _, n := range view.Nodes {
 		noTasks[string(n.Peer)] = n.NoTasks
 		if i := slices.IndexFunc(all.Nodes, func(s diagnose.Status) bool { return n.Self && s.Node == n.Name }); i >= 0 {
@@ -40,7 +40,7 @@ func evaluateNetwork(all peers.Everyone[diagnose.Status], view peers.NodesView) 
 		}
 	}
 	inUse := slices.ContainsFunc(all.Nodes, func(s diagnose.Status) bool { return s.Enabled })
-	var problems []diagnose.Problem // in the order of their first occurrence
+	var problems []diagnose.Problem // sorted by first occurrence
 	affected := map[diagnose.Problem][]string{}
 	for _, s := range all.Nodes {
 		own := s.Problems
@@ -65,7 +65,8 @@ func evaluateNetwork(all peers.Everyone[diagnose.Status], view peers.NodesView) 
 		if affected[p] != nil {
 			f.What = output.Abridge(affected[p], ", ") + ": " + p.What
 		}
-		if p.Verdict == diagnose.Failed && slices.Contains(self.Problems, p) { // the exit code is about this node
+		// Only problems of this node may affect the exit code.
+		if p.Verdict == diagnose.Failed && slices.Contains(self.Problems, p) {
 			f.Verdict = trouble
 		}
 		if len(found) < maxNetworkFindings || f.Verdict == trouble {

@@ -6,8 +6,8 @@ import (
 	"muster/node/peers"
 )
 
-// zoneWithMajority describes the zone that has a majority of the voters. It finds none if all nodes are in one zone,
-// because no node would outlive that zone.
+// zoneWithMajority describes the zone that contains a majority of the voters, if there is such a zone. A cluster with
+// only one zone is not reported, because no node would survive the loss of that zone anyway.
 func zoneWithMajority(view peers.NodesView) (zone string, found bool) {
 	zones, votersIn, voters := map[string]bool{}, map[string]int{}, 0
 	for _, n := range view.Nodes {

@@ -64,7 +64,7 @@ func showJob(c *cobra.Command, nodes *client.Client, args []string) error {
 	})
 }
 
-// maxNotes is the maximum number of runs for which "job show" prints a message.
+// maxNotes is the maximum number of runs whose status message "job show" prints.
 const maxNotes = 10
 
 func (j job) facts() [][]string {
@@ -101,7 +101,7 @@ func (j job) facts() [][]string {
 	return facts
 }
 
-// runRows returns the table of runs and the messages of those that have one, both newest first.
+// runRows returns the table rows for a job's runs, and the runs' status messages. Both are sorted newest first.
 func (j job) runRows() (rows, notes [][]string) {
 	note := func(run, message string) {
 		if message != "" {

@@ -49,8 +49,8 @@ func Dir(dir string) (unlock func(), err error) {
 	return func() { f.Close() }, nil
 }
 
-// orphanedLockTimeout is how long the lock may stay held after its daemon was killed. A child process that the daemon
-// was forking holds the lock until it calls exec.
+// orphanedLockTimeout is how long to wait for the lock after the daemon that held it was killed. If the daemon was
+// forking at that moment, its child keeps the lock until it calls exec.
 const orphanedLockTimeout = 2 * time.Second
 
 // acquire locks f. It retries only if the process that took the lock no longer exists.

@@ -15,8 +15,8 @@ import (
 	"muster/p2p/tunnel"
 )
 
-// openClusterNetwork prepares the machine for the cluster network. If the node cannot or should not take part, off
-// holds the reason. That reason is returned as err instead if cluster_network is on.
+// openClusterNetwork prepares the machine for the cluster network. If the node cannot or should not join that network,
+// the result off gives the reason. If the setting cluster_network is "on", the reason is returned as an error instead.
 func openClusterNetwork(cfg config.Config) (off, err error) {
 	switch listen, _ := netip.ParseAddr(cfg.Listen); { // validated by Defaults
 	case cfg.NetworkMode == config.NetworkOff:

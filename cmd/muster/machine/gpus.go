@@ -12,7 +12,8 @@ import (
 	"muster/offers/resource"
 )
 
-// findGPUs discovers the GPUs behind the gpus resource. It returns an empty driver if the node offers none.
+// findGPUs discovers the GPUs that the node offers as its gpus resource. It returns an empty driver if the node offers
+// no GPUs.
 func findGPUs(cfg config.Config, log *slog.Logger) (*gpu.Driver, error) {
 	set, err := resource.Parse(cfg.Resources)
 	if err != nil {
@@ -43,8 +44,8 @@ func findGPUs(cfg config.Config, log *slog.Logger) (*gpu.Driver, error) {
 	return d, selectGPUs(d, cfg.GPUs, offered)
 }
 
-// selectGPUs restricts d to the GPUs listed in numbers. It rejects offering more GPUs than exist, because tasks that
-// got a missing GPU would fail and be retried on this node.
+// selectGPUs restricts the driver to the GPUs listed in numbers. It returns an error if the node offers more GPUs than
+// it has. Tasks that were assigned a missing GPU would otherwise fail, and be retried on the same node.
 func selectGPUs(d *gpu.Driver, numbers string, offered int64) error {
 	if numbers != "" {
 		chosen, err := config.Isolation{}.Members("nvidia_gpu_devices", numbers)

@@ -10,7 +10,6 @@ import (
 	"muster/node/config"
 )
 
-// openImages opens the image store.
 func openImages(cfg config.Config, log *slog.Logger) (*image.Store, error) {
 	gc, err := image.ParseGC(cfg.Images.GC)
 	if err != nil {

@@ -23,7 +23,6 @@ import (
 	"muster/telemetry/bpf"
 )
 
-// openDriver creates the container driver.
 func openDriver(cfg config.Config, gpus *gpu.Driver, log *slog.Logger) (*runc.Driver, error) {
 	shim, err := embedded.Shim()
 	if err != nil {
@@ -54,8 +53,8 @@ func driverConfig(cfg config.Config, shim io.ReaderAt) (runc.Config, error) {
 	return c, nil
 }
 
-// openSteps creates the network and volume steps that run before a container starts.
-// If clusterNetwork is true, it also returns the kernel's part of the cluster network.
+// openSteps creates the setup steps that prepare a container's network and volumes. If clusterNetwork is true, it also
+// returns the object that configures the kernel for the cluster network.
 func openSteps(
 	cfg config.Config, server *nameserver.Server, clusterNetwork bool, log *slog.Logger,
 ) (steps []isolate.Step, kernel *cluster.Network, err error) {
@@ -114,9 +113,9 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	if err != nil {
 		return node.Machine{}, nil, errors.Join(err, source.Close(), driver.Close())
 	}
-	netBinary, _ := embedded.Net() // openClusterNetwork has turned the network off if it is missing
+	netBinary, _ := embedded.Net() // if the binary is missing, openClusterNetwork has disabled the network
 	if networkOff != nil {
-		stopNetProcess(cfg, log) // left by an earlier daemon; the DNS server has already taken over its sockets
+		stopNetProcess(cfg, log) // stop a muster-net from an earlier daemon; its DNS sockets were taken over above
 	}
 	done := func() {
 		images.Close()
@@ -164,8 +163,8 @@ func (d hookedDriver) Start(ctx context.Context, spec isolate.Spec) (isolate.Sta
 	return d.Stepwise.Start(ctx, spec)
 }
 
-// refreshCgroups lets the cluster network, if it is on, find cgroups that have just been created. A failure does not
-// affect the new process. It shows in the network's status, and the next update retries.
+// refreshCgroups tells the cluster network, if it is enabled, to look for newly created cgroups. A failure does not
+// affect the process that has just started. The error appears in the network's status, and the next update tries again.
 func refreshCgroups(kernel *cluster.Network) {
 	if kernel != nil {
 		_ = kernel.RefreshCgroups()

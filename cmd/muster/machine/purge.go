@@ -53,7 +53,8 @@ func EndTasks(ctx context.Context, cfg config.Config, grace time.Duration) (int,
 		}
 		errs = append(errs, destroyAll(ctx, driver, level))
 	}
-	errs = append(errs, paths.StopProcess(ctx, cfg.ClusterNetworkDir())) // last, because tasks use it while they stop
+	// Stop muster-net last, because tasks need it while they shut down.
+	errs = append(errs, paths.StopProcess(ctx, cfg.ClusterNetworkDir()))
 	errs = append(errs, cluster.Remove(cfg.NetworkDir()))
 	return len(ids), errors.Join(errs...)
 }

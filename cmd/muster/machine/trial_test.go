@@ -19,7 +19,7 @@ func inMounts(t *testing.T, do func()) {
 	t.Helper()
 	done := make(chan error)
 	go func() {
-		runtime.LockOSThread() // never unlocked, so the thread and its mounts go away afterwards
+		runtime.LockOSThread() // never unlocked, so that the thread exits and its mounts disappear
 		err := unix.Unshare(unix.CLONE_FS | unix.CLONE_NEWNS)
 		if err == nil {
 			err = unix.Mount("", "/", "", unix.MS_PRIVATE|unix.MS_REC, "")

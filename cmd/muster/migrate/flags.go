@@ -28,7 +28,7 @@ func always(value string) func(string) (string, error) {
 	return func(string) (string, error) { return value, nil }
 }
 
-// voters converts Mesos's --quorum, the size of a majority, to the number of voters.
+// voters converts Mesos's --quorum flag, which is the size of a majority, to the total number of voters.
 func voters(quorum string) (string, error) {
 	n, err := strconv.Atoi(quorum)
 	if err != nil || n < 1 {
@@ -52,7 +52,7 @@ func domain(text string) (map[string]string, error) {
 
 func logFile(dir string) (string, error) { return filepath.Join(dir, "muster.log"), nil }
 
-// rules covers the flags that have no setting with the same name and meaning.
+// rules holds the conversion rules for the Mesos flags that have no muster setting with the same name and meaning.
 var rules = withAdvice(map[string]rule{
 	"quorum":               {set: "voters", text: voters, why: "A quorum of N becomes 2N-1 voters."},
 	"domain":               {all: domain, why: "Converted to the `region` and `zone` settings."},

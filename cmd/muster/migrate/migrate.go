@@ -122,7 +122,7 @@ func convert(all []mesosFlag) *result {
 	return r
 }
 
-// set stores a setting if the daemon would accept its value, and otherwise sets *err.
+// set stores a setting if its value is valid for the daemon. Otherwise it stores the validation error in *err.
 func (r *result) set(g mesosFlag, name, value string, err *error) {
 	if value == "" || *err != nil {
 		return

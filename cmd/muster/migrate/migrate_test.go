@@ -128,7 +128,7 @@ func TestManualListsAllFlags(t *testing.T) {
 	}
 }
 
-// answer returns the manual's text for a flag.
+// answer returns the text in which the manual explains how a Mesos flag is converted.
 func answer(t *testing.T, name string) string {
 	r := rules[name]
 	if r.set == "" {

@@ -88,14 +88,14 @@ func check(ctx context.Context, nodes *client.Client, fromText, toText string) (
 	return diagnose.CheckNodes(ctx, cluster, from.node, to.node), nil
 }
 
-// end is an argument of the check command: a node, or a service with an optional port.
+// end is the source or destination of `muster network check`: a node, or a service with an optional port.
 type end struct {
 	node    diagnose.Node
 	service string
 	port    uint16
 }
 
-// parseEnd resolves an argument. A node takes precedence over a service with the same name.
+// parseEnd resolves a command-line argument to a node or a service. If both have the name, the node is chosen.
 func parseEnd(members peers.NodesView, text string) (e end, err error) {
 	n, err := peers.Pick(members.Nodes, peers.NodeView.Called, text)
 	if unknown, ok := errors.AsType[*peers.NameError](err); ok && !unknown.Several {
@@ -105,12 +105,12 @@ func parseEnd(members peers.NodesView, text string) (e end, err error) {
 	return end{node: diagnose.Node{ID: netmap.NodeID(n.Peer), Name: n.Name}}, err
 }
 
-// remote implements diagnose.Cluster through one node's API.
+// remote implements diagnose.Cluster by sending requests to the API of one node.
 type remote struct{ nodes *client.Client }
 
-// locate returns the node of a service's first instance.
+// locate returns the node that runs the first instance of a service.
 func (r remote) locate(ctx context.Context, members peers.NodesView, name, text string) (diagnose.Node, error) {
-	// The leader has the map even if it is outside the network.
+	// Ask the leader, which has the network map even if it is not itself part of the cluster network.
 	var list diagnose.ServiceList
 	path := cli.NodePath(diagnose.ServicesPath, string(members.Leader), url.Values{"name": {name}})
 	if err := r.nodes.GetJSON(ctx, path, &list); err != nil {

@@ -40,7 +40,7 @@ A path is idle until the two nodes exchange traffic. ` + "`muster network check`
 
 var errEarlierRelease = errors.New("the node runs an earlier release, which has no cluster network")
 
-// explain replaces the error of a node that does not have the endpoint.
+// explain returns a clearer error if err means that the node's release does not have the network endpoints.
 func explain(err error) error {
 	status, ok := errors.AsType[*client.StatusError](err)
 	if ok && status.Code == http.StatusNotFound && status.Text == notFound {
@@ -51,8 +51,8 @@ func explain(err error) error {
 
 const notFound = "404 page not found"
 
-// AllStatuses returns the status of every node, without its peers. A node of an earlier release counts as a node that
-// has the network off.
+// AllStatuses returns the network status of every node, without the details of each node's peers. A node that runs an
+// earlier release is reported as having the cluster network disabled.
 func AllStatuses(c *cobra.Command, nodes *client.Client) (all peers.Everyone[diagnose.Status], err error) {
 	path := cli.NodePath(diagnose.StatusPath, "*", url.Values{"peers": {diagnose.NoPeers}})
 	if err := nodes.GetJSON(c.Context(), path, &all); err != nil {
@@ -97,7 +97,7 @@ func printNodes(out *output.Printer, all peers.Everyone[diagnose.Status]) {
 	printProblems(out, diagnose.ClusterProblems(all.Nodes, len(all.Unreachable) == 0))
 }
 
-// summary describes a node by its most serious problem.
+// summary returns a short description of a node's most serious network problem.
 func summary(s *diagnose.Status) string {
 	text := "ok"
 	if len(s.Problems) > 0 {

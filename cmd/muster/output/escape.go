@@ -17,8 +17,9 @@ import (
 // isUnsafe reports whether a terminal would interpret r instead of displaying it.
 func isUnsafe(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
 
-// Escape replaces control characters and invalid UTF-8 with Go escapes. Other users choose the names
-// and messages of tasks and frameworks, which can contain escape sequences, newlines and bidi overrides.
+// Escape replaces control characters and invalid UTF-8 with Go escape sequences. This protects the terminal from the
+// names and messages of tasks and frameworks. Other users choose those texts, and can put terminal escape sequences,
+// newlines and bidi overrides in them.
 func Escape(text string) string { return escape(text, "") }
 
 // EscapeLines is Escape for a message with several lines. It keeps newlines and tabs.
@@ -64,8 +65,8 @@ func Notef(c *cobra.Command, format string, args ...any) {
 	_, _ = Fprintf(c.ErrOrStderr(), format+"\n", args...) // there is nowhere else to report a failure
 }
 
-// WriteJSON writes v as JSON and a newline, indented unless indent is "". It escapes the control characters that
-// encoding/json leaves as they are (DEL, C1 and bidi controls), which does not change the value.
+// WriteJSON writes v as JSON followed by a newline. The JSON is indented unless indent is "". WriteJSON also escapes
+// DEL, C1 and bidi control characters, which encoding/json does not escape. The decoded value stays the same.
 func WriteJSON(w io.Writer, v any, indent string) error {
 	var text, safe bytes.Buffer
 	e := json.NewEncoder(&text)

@@ -14,7 +14,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// ShowMessage is Show for an operator API response. With -o json it prints Mesos's JSON encoding.
+// ShowMessage is like Show, but takes a response of the operator API. With -o json, it prints Mesos's JSON encoding.
 func ShowMessage(c *cobra.Command, m proto.Message, table func(*Printer)) error {
 	text, err := mesos.MarshalJSON(m)
 	if err != nil {

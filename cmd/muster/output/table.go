@@ -31,7 +31,8 @@ func Width(w io.Writer) int {
 	return width
 }
 
-// Spare sets the columns that subsequent tables omit if the terminal is too narrow, least important first.
+// Spare marks table columns as optional, least important first. Later tables omit these columns if the terminal is too
+// narrow.
 func (p *Printer) Spare(heads ...string) { p.spare = heads }
 
 // fit narrows a table to the given width. The first column identifies the row and is never shortened. The last column
@@ -65,8 +66,8 @@ func fit(rows [][]string, width int, spare []string) (fitting [][]string, leftOu
 	}
 }
 
-// shrink repeatedly narrows the widest column, other than the first and last, until the table fits. If some is not nil,
-// only the columns that it marks are narrowed.
+// shrink repeatedly narrows the widest column until the table fits. The first and last columns are never narrowed. If
+// the argument some is not nil, it selects the columns that may be narrowed.
 func shrink(widths []int, width int, some []bool) {
 	last := len(widths) - 1
 	for excess(widths, width) > 0 {
@@ -116,7 +117,7 @@ func widthsOf(rows [][]string) []int {
 	return widths
 }
 
-// excess returns by how many characters a table exceeds width when its last column is wrapped.
+// excess returns the number of characters by which a table is too wide, assuming that its last column is wrapped.
 func excess(widths []int, width int) int {
 	last := len(widths) - 1
 	return sum(widths[:last]) + gap*last + min(widths[last], minLastWidth) - width

@@ -86,8 +86,8 @@ func Agent(ctx context.Context, nodes *client.Client, text string) (Target, erro
 	}
 }
 
-// findAbsentAgent finds an agent whose node has been unresponsive for so long that only the replicated state still
-// lists it. If there is no such agent, it returns the error passed as unknown.
+// findAbsentAgent looks up an agent in the replicated state, which still lists agents whose nodes have been
+// unresponsive for a long time. If it finds no agent, it returns the error in its unknown argument.
 func findAbsentAgent(ctx context.Context, nodes *client.Client, text string, unknown error) (Target, error) {
 	var members []peers.MemberInfo
 	if nodes.GetJSON(ctx, "/muster/v1/members", &members) == nil { // the caller may not be authorized to list members
@@ -101,8 +101,8 @@ func findAbsentAgent(ctx context.Context, nodes *client.Client, text string, unk
 	return Target{}, unknown
 }
 
-// Agents returns the agents that a command can select: those that are registered, are waiting to re-register, or belong
-// to a known node.
+// Agents returns the agents that a command can select. These are the registered agents, the agents that are waiting to
+// re-register, and the agents of all other known nodes.
 func Agents(ctx context.Context, nodes *client.Client) ([]Target, error) {
 	list, _, err := agents(ctx, nodes)
 	return list, err

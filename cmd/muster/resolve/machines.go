@@ -17,9 +17,10 @@ type Machine struct {
 	Nodes []Target
 }
 
-// Machines resolves arguments to machines. NODE, matched by peers.Pick, selects the node's machine including all other
-// nodes on it. HOST/IP and /IP match the values that agents report. A name that matches no node is an error, unless
-// unknown is set, in which case it is used as a host name.
+// Machines resolves command-line arguments to machines. An argument of the form NODE is matched by peers.Pick, and
+// selects the node's whole machine, including any other nodes on it. HOST/IP and /IP are compared with the values that
+// agents report. A name that matches no node is an error. If unknown is set, such a name is used as a host name
+// instead.
 func Machines(list []Target, words []string, unknown bool) (out []Machine, err error) {
 	for _, w := range words {
 		name, ip, _ := strings.Cut(w, "/")
@@ -69,8 +70,7 @@ func called(list []Target) (out []peers.Called) {
 	return out
 }
 
-// onOneHost reports whether all nodes have the same host name. If so, a name that matches all of them refers to that
-// host.
+// onOneHost reports whether all nodes in the list have the same host name.
 func onOneHost(list []peers.Called) bool {
 	return !slices.ContainsFunc(list, func(c peers.Called) bool { return !strings.EqualFold(c.Hostname, list[0].Hostname) })
 }

@@ -34,7 +34,7 @@ func API(c *cobra.Command, nodes *client.Client, id string) (*client.Client, err
 	}
 }
 
-// tryAgentAPI makes one attempt for API. It returns nil if no agent with that ID is known yet.
+// tryAgentAPI makes one attempt to get a client for an agent's API. It returns nil if the agent's ID is not known yet.
 func tryAgentAPI(c *cobra.Command, nodes *client.Client, id string) (*client.Client, error) {
 	view, err := Nodes(c.Context(), nodes)
 	if err != nil {
@@ -80,8 +80,8 @@ func Answers(ctx context.Context, agent *client.Client) error {
 	return body.Close()
 }
 
-// proxyUnsupported reports whether err means that the connected node or the agent's node runs a version that cannot
-// proxy agent calls.
+// proxyUnsupported reports whether err means that agent calls cannot be proxied, because one of the two nodes involved
+// runs an older version.
 func proxyUnsupported(err error) bool {
 	status, ok := errors.AsType[*client.StatusError](err)
 	return ok && (status.Code == http.StatusNotFound || status.Code == http.StatusNotImplemented)

@@ -19,7 +19,7 @@ import (
 const (
 	// Unreachable is the state of a node whose agent is not registered.
 	Unreachable = "unreachable"
-	// Awaited is the state of an agent that is in the replicated state but has not re-registered with the leader.
+	// Awaited is the state of a known agent that has not yet re-registered with the current leader.
 	Awaited = "awaited"
 	// AwaitedLabel is how tables show the state Awaited.
 	AwaitedLabel = "not re-registered"
@@ -90,7 +90,8 @@ func AgentStates(c *cobra.Command, nodes *client.Client, view peers.NodesView) (
 	}, nil
 }
 
-// isDown reports whether the host name and IP of a node's agent match a machine that is down for maintenance.
+// isDown reports whether a node's machine is down for maintenance. Machines are matched by the agent's host name and
+// IP.
 func isDown(down []*mesos.MachineID, n peers.NodeView) bool {
 	ip, _, err := net.SplitHostPort(n.AgentAPI)
 	if err != nil {

@@ -112,8 +112,8 @@ func oversubscriptionRow(v node.OversubscriptionView) []string {
 	return append(row, state, fmt.Sprintf("%d×", v.Violations.Count), fmt.Sprintf("%.1f%%", missed))
 }
 
-// systemLoadHint returns a hint if a node offers no revocable CPUs because processes outside tasks use the idle ones,
-// or else "".
+// systemLoadHint returns a hint for the user if a node offers no revocable CPUs because non-task processes keep its
+// CPUs busy. Otherwise it returns "".
 func systemLoadHint(v node.OversubscriptionView) string {
 	n := v.Now
 	idle, unallocated := n.Allocated.CPUs-n.Predicted.CPUs, max(0, n.Total.CPUs-n.Allocated.CPUs)
@@ -158,8 +158,9 @@ func printHistory(out *output.Printer, v node.OversubscriptionView, back time.Du
 	out.Columns(rows)
 }
 
-// columnsOf returns, for each chart column, the latest sample in the column's time range. Empty columns between two
-// consecutive samples repeat the earlier one, unless samples are missing there.
+// columnsOf returns the sample to draw in each chart column, which is the latest sample in the column's time range. A
+// column that falls between two consecutive samples repeats the earlier sample. A column stays empty where samples are
+// missing.
 func columnsOf(past []oversubscribe.Sample, from time.Time, back time.Duration) []*oversubscribe.Sample {
 	columns := make([]*oversubscribe.Sample, historyWidth)
 	at := func(t time.Time) int { return int(t.Sub(from) * historyWidth / (back + 1)) }
@@ -178,7 +179,7 @@ func columnsOf(past []oversubscribe.Sample, from time.Time, back time.Duration) 
 // levels lists the QoS levels, from least to most restrictive.
 var levels = []qos.Level{qos.Calm, qos.Limited, qos.Tightened, qos.Freezing}
 
-// increments draws the increase of a counter in each column, and returns the total increase.
+// increments draws a chart of how much a counter increased in each column, and returns the total increase.
 func increments(columns []*oversubscribe.Sample, of func(oversubscribe.Sample) uint64) (drawn, all string) {
 	grown := make([]float64, len(columns))
 	var last *oversubscribe.Sample

@@ -97,7 +97,8 @@ reservations from the node's settings, or resources that tasks or volumes use.`
 	return c
 }
 
-// reservations selects the wanted resources from a role's unused dynamic reservations, regardless of their principal.
+// reservations selects the dynamic reservations to release for the requested resources. It considers all unused
+// reservations of the role, regardless of which principal made them.
 func reservations(h agentResources, role string, want resource.Set) ([]*mesos.Resource, error) {
 	var out []*mesos.Resource
 	left := want

@@ -19,8 +19,8 @@ import (
 	"muster/offers/resource"
 )
 
-// agentResources holds the total and used resources of an agent. Offered resources count as unused, because an operator
-// call rescinds offers.
+// agentResources holds the total and used resources of an agent. Offered resources count as unused, because the leader
+// rescinds offers when an operator call needs their resources.
 type agentResources struct {
 	resolve.Target
 	total, used resource.Set
@@ -31,13 +31,14 @@ func (h agentResources) unused() resource.Set { return h.total.Sub(h.used) }
 // label returns the best available name of the node for messages.
 func (h agentResources) label() string { return cmp.Or(h.Node, h.Hostname, h.ID) }
 
-// reserved returns the unused amounts of one resource that are reserved for a role, one per reservation. It excludes
-// volumes and disks other than the agent's root disk.
+// reserved returns how much of a resource is reserved for a role and unused, with one entry per reservation. It
+// excludes volumes, and disks other than the agent's root disk.
 func (h agentResources) reserved(role, name string) []*mesos.Resource {
 	return slices.DeleteFunc(h.unused().ReservedTo(role).Named(name).Proto(), func(r *mesos.Resource) bool { return r.Disk != nil })
 }
 
-// listAgentResources returns the resources of all registered agents, or of the one that text selects.
+// listAgentResources returns the resources of all registered agents. If text is not empty, it returns only the agent
+// that text selects.
 func listAgentResources(c *cobra.Command, nodes *client.Client, text string) ([]agentResources, error) {
 	list, err := resolve.Agents(c.Context(), nodes)
 	if err != nil {

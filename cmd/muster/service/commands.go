@@ -74,7 +74,7 @@ func appPath(id string) string {
 	return (&url.URL{Path: "/v2/apps" + app.Path(id, "/")}).String()
 }
 
-// withPods makes the API return pods as apps, with their pod definition attached.
+// withPods is a query string that makes the API list pods as if they were apps, each with its pod definition attached.
 const withPods = "?pods=true"
 
 func getApp(c *cobra.Command, nodes *client.Client, id string) (*marathon.App, error) {
@@ -138,8 +138,8 @@ func (d deployed) printDetached(out *output.Printer) {
 	out.Line("deployment %s started: see `muster service list` for its progress", d.DeploymentID)
 }
 
-// change submits a change, overriding any deployment in progress for the service, and waits for it unless --detach is
-// set.
+// change submits a change to a service, overriding any deployment in progress. It waits for the new deployment to
+// finish, unless --detach is set.
 func change(c *cobra.Command, nodes *client.Client, method, path string, body any, more ...url.Values) error {
 	detach, err := c.Flags().GetBool("detach")
 	if err != nil {

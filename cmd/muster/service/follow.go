@@ -23,13 +23,14 @@ const (
 	reasonDelay  = 3 * time.Second // delay before printing why a service is waiting
 )
 
-// volatileText matches the parts of a message that vary between containers, so that repeated messages are printed once.
+// volatileText matches the parts of a message that differ between containers. Ignoring these parts lets the command
+// print a recurring message only once.
 var volatileText = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}|; the next start is delayed.*`)
 
-// noNode is the prefix of the wait reason for a service whose requirements no node can ever meet.
+// noNode starts the message that explains why a service is waiting if no node can ever meet its requirements.
 const noNode = "no node can ever run it: "
 
-// delayed is the wait reason of a service that is in its restart backoff.
+// delayed is the message that explains why a service is waiting during its restart backoff.
 const delayed = "the next start is delayed after failures"
 
 // follow prints the progress of a deployment until it is done.

@@ -67,8 +67,8 @@ type logPrinter struct {
 	printed atomic.Uint64
 }
 
-// printOnce prints what the current instances have written so far. If that is nothing, it prints the output of the last
-// failed instance.
+// printOnce prints the output that the service's current instances have written so far. If they have written nothing,
+// it prints the output of the last failed instance.
 func (p *logPrinter) printOnce(a *marathon.App) error {
 	var all errgroup.Group
 	var files []logFile
@@ -254,8 +254,8 @@ func (p *logPrinter) filesOf(a *marathon.App, t marathon.Task) (files []logFile)
 	executor := t.ID
 	switch {
 	case len(t.Containers) > 0:
-		// A pod's executor ID includes the pod's incarnation number, which is the last part of its containers' task
-		// IDs.
+		// A pod's executor ID contains the pod's incarnation number. The task IDs of the pod's containers end in the
+		// same number.
 		instance, _ := placement.SplitTaskID(t.ID)
 		first := t.Containers[0]
 		// The incarnation is 0 if the task ID does not end in a number.

@@ -18,7 +18,7 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
-// plan is the response to a dry run. Nodes of older releases send no changes.
+// plan is the API's response to a dry run. A node of an older release does not include the list of changes.
 type plan struct {
 	Steps   []marathon.Step
 	Changes []marathon.DefinitionChange
@@ -68,7 +68,7 @@ func (p plan) print(out *output.Printer) {
 	}
 }
 
-// printDiff prints a line for each field that differs between two JSON values. Nil is an absent field.
+// printDiff prints a line for each field that differs between two JSON values. A nil value stands for a missing field.
 func printDiff(out *output.Printer, path string, before, after any) {
 	oldFields, wasObject := before.(map[string]any)
 	newFields, isObject := after.(map[string]any)

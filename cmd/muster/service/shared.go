@@ -1,4 +1,4 @@
 package service
 
-// Command is shared with the job commands, whose API reports errors in the same format.
+// Command is exported for the job commands, because the job API reports errors in the same format as the service API.
 var Command = command

@@ -123,7 +123,7 @@ func offlineRows(a *marathon.App) [][]string {
 // networkName returns a service's name in the cluster network, or "" if the network is not in use.
 func networkName(c *cobra.Command, nodes *client.Client, id string) string {
 	var s diagnose.Status
-	// An earlier release does not have the endpoint, and the name is not worth failing the command for.
+	// Ignore errors. Earlier releases do not have this endpoint, and the command is still useful without the name.
 	err := nodes.GetJSON(c.Context(), diagnose.StatusPath+"?peers="+diagnose.NoPeers, &s)
 	if err != nil || s.Map.Nodes == 0 {
 		return ""

@@ -64,7 +64,8 @@ func stop(c *cobra.Command, nodes *client.Client, args []string) error {
 	})
 }
 
-// deleteServices starts one deployment for all services, or one each on a node of an older release.
+// deleteServices deletes the services in a single deployment. If the node runs an older release, it starts a separate
+// deployment for each service.
 func deleteServices(c *cobra.Command, nodes *client.Client, ids []string) ([]deployed, error) {
 	const query = "?force=true&pods=true"
 	var d deployed
@@ -84,8 +85,8 @@ func deleteServices(c *cobra.Command, nodes *client.Client, ids []string) ([]dep
 	return started, nil
 }
 
-// stillDeletes reports whether a deployment is still stopping services. A deployment can outlast that, because it
-// inherits the other services of any deployment that it overrides.
+// stillDeletes reports whether a deployment is still stopping services. The deployment itself may run longer, because
+// it also takes over the unfinished work of any deployment that it overrides.
 func stillDeletes(d marathon.Deployment) bool {
 	for _, step := range d.Steps[min(max(d.CurrentStep-1, 0), len(d.Steps)):] {
 		if slices.ContainsFunc(step.Actions, func(a marathon.Action) bool { return strings.HasPrefix(a.Action, "Stop") }) {

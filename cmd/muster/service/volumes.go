@@ -18,7 +18,7 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
-// shortIDLength is how much of its UUID identifies a volume in tables and arguments.
+// shortIDLength is the number of characters of a volume's UUID that identify the volume in tables and arguments.
 const shortIDLength = 8
 
 // getVolumes returns the volumes of a service, or of all services if id is empty.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// DaemonLine returns the command line that starts the daemon with the settings that were passed to c.
+// DaemonLine returns a command line that starts the daemon with the same settings as the current command.
 func DaemonLine(c *cobra.Command) string {
 	return "muster daemon" + formatGivenFlags(c, func(f *pflag.Flag) bool {
 		_, isSetting := f.Value.(*flagValue)
@@ -17,7 +17,8 @@ func DaemonLine(c *cobra.Command) string {
 	})
 }
 
-// SameNode returns the --config and --dir flags that were passed to c, for use in a suggested command.
+// SameNode returns the --config and --dir flags of the current command, so that a suggested command can refer to the
+// same node.
 func SameNode(c *cobra.Command) string {
 	return formatGivenFlags(c, func(f *pflag.Flag) bool { return slices.Contains([]string{"config", "dir"}, f.Name) })
 }

@@ -44,7 +44,7 @@ func salvageFile(name string, keys []string) (map[string]string, error) {
 	return values, err
 }
 
-// parseFile parses the settings in text. Unless only is nil, it skips all other keys.
+// parseFile parses the settings in text. If only is not nil, just the keys that it lists are parsed.
 func parseFile(name, format string, text []byte, only []string) (map[string]string, error) {
 	fields, position, err := decode(name, format, text)
 	if err != nil {
@@ -73,7 +73,8 @@ func parseFile(name, format string, text []byte, only []string) (map[string]stri
 	return out, nil
 }
 
-// decode returns the top-level fields of a file, and a function that locates one for error messages.
+// decode returns the top-level fields of a settings file, and a function that returns a field's position for error
+// messages.
 func decode(name, format string, text []byte) (map[string]any, func(path ...string) string, error) {
 	fields, wholeFile := map[string]any{}, func(...string) string { return name }
 	if format != "yaml" {
@@ -125,7 +126,7 @@ func suggest(key string) string {
 	return "see `muster daemon --help` for all settings (write _ instead of - in the file)"
 }
 
-// stringFields are the string fields of the settings that take Mesos's JSON, such as acls.
+// stringFields lists the fields that hold strings inside JSON-valued settings, such as acls.
 var stringFields = []string{
 	"values", "principal", "name", "key", "value", "path", "host_path", "container_path", "hostname", "groups",
 	"network_name", "domain", "search", "options", "driver", "id",

@@ -11,7 +11,7 @@ import (
 	"muster/node/config"
 )
 
-// read reads the settings of a daemon that is started with a file called name, and flags.
+// read returns the settings that a daemon would get from the named configuration file and the given flags.
 func read(t *testing.T, name, text string, flags ...string) (config.Config, string, error) {
 	t.Helper()
 	t.Chdir(t.TempDir())

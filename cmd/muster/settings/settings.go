@@ -135,7 +135,8 @@ func load(c *cobra.Command, read func(string) (map[string]string, error)) (strin
 	return file, values, nil
 }
 
-// merge applies variables and flags to the file's values. Unless only is nil, it skips all other settings.
+// merge overrides the values from the file with environment variables and flags. If only is not nil, just the settings
+// that it lists are merged.
 func merge(c *cobra.Command, file string, values map[string]string, only []string) (config.Config, error) {
 	var cfg config.Config
 	for _, s := range config.Settings() {

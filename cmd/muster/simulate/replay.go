@@ -87,8 +87,8 @@ func (o replayOptions) replay(c *cobra.Command, file string) (err error) {
 	return failed
 }
 
-// steps replays steps until the recording ends or the --until step is reached. It returns an error if a step cannot be
-// read or replayed, or if its result differs from the recording.
+// steps replays the recording until it ends or the --until step is reached. It returns an error if a step cannot be
+// read or replayed, or if the step's result differs from the recorded result.
 func (o replayOptions) steps(r *recording.Reader, re *replay.Player, out *trace, sum *replaySummary) error {
 	for o.until == 0 || sum.Steps < o.until {
 		s, err := r.Next()

@@ -100,8 +100,8 @@ func (a attachment) run(c *cobra.Command, agent *client.Client, id *mesos.Contai
 	return <-ended
 }
 
-// newInput returns the forwarder for the task's input. It calls cancel when the detach keys are typed or another client
-// already holds the input.
+// newInput returns the forwarder that sends local input to the task. The forwarder calls cancel when the user types the
+// detach keys, or if another client is already attached to the task's input.
 func (a attachment) newInput(c *cobra.Command, cancel context.CancelCauseFunc, agent *client.Client, id *mesos.ContainerID) inputForwarder {
 	f := inputForwarder{agent: agent, id: id, from: c.InOrStdin(), terminal: a.terminal, size: a.terminal}
 	if a.terminal && len(a.keys) > 0 {

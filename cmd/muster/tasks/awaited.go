@@ -11,8 +11,8 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// addAwaited appends the tasks of agents that have not re-registered to the unreachable tasks. The leader reports them
-// on a separate endpoint, and may not know all of them.
+// addAwaited extends the list of unreachable tasks with the tasks of agents that have not re-registered. The leader
+// reports these tasks on a separate endpoint, and may not know all of them.
 func addAwaited(ctx context.Context, nodes *client.Client, to *master.Response_GetTasks) {
 	view, err := resolve.Nodes(ctx, nodes)
 	if err != nil || view.Leader == "" {

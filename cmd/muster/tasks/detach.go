@@ -31,8 +31,9 @@ func parseKeys(s string) ([]byte, error) {
 	return keys, nil
 }
 
-// detacher is a reader that passes input through until it sees the key sequence, which must not be empty. It then calls
-// detach and returns errDetached. Bytes that may be the start of the sequence are held back until they stop matching.
+// detacher is a reader that passes input through until it reads the detach key sequence, which must not be empty. It
+// then calls detach and returns errDetached. Bytes that could be the start of the sequence are held back until it is
+// clear that they are not.
 type detacher struct {
 	from   io.Reader
 	keys   []byte
@@ -41,7 +42,7 @@ type detacher struct {
 	held int    // length of the prefix of keys matched so far
 	left []byte // bytes read but not yet returned
 	done bool
-	err  error // error returned by from
+	err  error // error returned by the underlying reader
 }
 
 // Read returns all input that precedes the detach keys before it returns errDetached.
@@ -83,8 +84,8 @@ func (d *detacher) scan(b []byte) {
 	}
 }
 
-// shortenMatch handles a mismatch in the detach sequence. It keeps the longest proper suffix of the held bytes that
-// could still start the sequence, and passes the other bytes through.
+// shortenMatch is called when the input stops matching the detach sequence. It releases held bytes from the front until
+// the remaining bytes could again be the start of the sequence.
 func (d *detacher) shortenMatch() {
 	held := string(d.keys[:d.held])
 	for n := d.held - 1; ; n-- {

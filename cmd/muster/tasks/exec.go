@@ -128,7 +128,8 @@ func runSession(c *cobra.Command, agent *client.Client, parent *mesos.ContainerI
 	return waitSession(ctx, agent, id, argv[0])
 }
 
-// explainStartError reduces a failure to start the command to its cause, with exit code 127 as in a shell.
+// explainStartError shortens the error for a command that could not be started to the underlying cause. It sets the
+// exit code to 127, as a shell does.
 func explainStartError(err error, agent *client.Client) error {
 	if status, ok := errors.AsType[*client.StatusError](err); ok {
 		if _, why, ok := strings.Cut(status.Text, isolate.ErrStart.Error()+": "); ok {
@@ -138,7 +139,7 @@ func explainStartError(err error, agent *client.Client) error {
 	return cli.Explain(err, agent)
 }
 
-// explainStreamError explains why an agent's stream ended early. If the agent no longer responds, it returns that error
+// explainStreamError explains why an agent's stream ended early. If the agent no longer responds, it reports that
 // instead of err.
 func explainStreamError(ctx context.Context, agent *client.Client, err error) error {
 	if why := resolve.Answers(ctx, agent); why != nil {

@@ -89,7 +89,8 @@ func (e *export) write(c *cobra.Command, nodes *client.Client) (err error) {
 	return os.Rename(f.Name(), e.file)
 }
 
-// source is a node to export. If the user did not name it, mayMiss is set and it is skipped when unreachable.
+// source is a node whose usage history is exported. If the user did not name the node, mayMiss is set, and the export
+// skips the node if it is unreachable.
 type source struct {
 	name, peer string
 	mayMiss    bool

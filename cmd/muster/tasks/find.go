@@ -13,8 +13,8 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// findNamed resolves a TASK argument. It tries findTask first, and then a unique abbreviation of a task ID. A non-empty
-// framework is resolved with findFramework.
+// findNamed resolves a TASK argument. It first looks for a task with that ID or name, and then for a task whose ID the
+// argument abbreviates. The framework argument, if not empty, is resolved with findFramework.
 func findNamed(ctx context.Context, nodes *client.Client, framework, text string) (*mesos.Task, error) {
 	if framework != "" {
 		frameworks, err := nodes.Get(ctx, master.Call_GET_FRAMEWORKS)
@@ -102,8 +102,8 @@ func dropEarlierRuns(list []*mesos.Task) (latest []*mesos.Task) {
 // uuidStart matches the start of a UUID, which the web UI shows for instances and job tasks.
 var uuidStart = regexp.MustCompile(`^[0-9a-f]{8}[0-9a-f-]*$`)
 
-// abbreviates reports whether short is an abbreviation of id. Valid abbreviations are a suffix of id, the form with an
-// ellipsis that tables print, and a prefix of the UUID in id.
+// abbreviates reports whether short is an abbreviation of the task ID id. Three forms are accepted: a suffix of the ID,
+// the ID shortened with an ellipsis as in tables, and a prefix of the UUID that the ID contains.
 func abbreviates(short, id string) bool {
 	if start, end, ok := strings.Cut(short, "…"); ok && end != "" {
 		return strings.HasPrefix(id, start) && strings.HasSuffix(id, end)

@@ -118,8 +118,8 @@ func sandboxFile(t *mesos.Task, name string) string {
 	return fmt.Sprintf("/frameworks/%s/executors/%s/runs/%s/%s", t.GetFrameworkId().GetValue(), executor, run, name)
 }
 
-// waitTerminated closes done when the task has terminated. It also checks with the agent, because a leader elected
-// after the task terminated does not know the task.
+// waitTerminated closes done when the task has terminated. It asks the agent as well as the leader, because a newly
+// elected leader does not know about tasks that terminated before the election.
 func waitTerminated(ctx context.Context, nodes, agent *client.Client, t *mesos.Task, done chan struct{}) {
 	defer close(done)
 	tick := time.NewTicker(time.Second)

@@ -61,7 +61,8 @@ tasks running as a service; see "muster service".`,
 			if err != nil {
 				return err
 			}
-			// The framework retries lost connections, so check the node first to fail fast on a wrong address.
+			// Check that the node responds, so that a wrong address fails quickly. The framework itself would keep
+			// reconnecting.
 			if _, err := nodes.Get(c.Context(), master.Call_GET_HEALTH); err != nil {
 				return cli.Explain(err, nodes)
 			}
@@ -106,8 +107,7 @@ func (o runOptions) runAsService(c *cobra.Command) error {
 	}.Run(c, nodes), nodes)
 }
 
-// run is the framework behind `muster run`. Its fields belong to the goroutine
-// that handles events.
+// run is the framework that `muster run` registers. Only the goroutine that handles events may access its fields.
 type run struct {
 	o       runOptions
 	command *mesos.CommandInfo
@@ -295,7 +295,8 @@ func (p *offerPlan) acceptOrDecline(ctx context.Context, s *client.Session) erro
 	return s.Accept(ctx, 5, []*mesos.OfferID{p.offer.GetId()}, client.Launch(p.tasks...))
 }
 
-// fill assigns waiting tasks to the offer p while they fit, up to a total of most tasks.
+// fill assigns waiting tasks to an offer until its resources run out. The argument most limits the number of tasks on
+// the offer.
 func (r *run) fill(p *offerPlan, most int) {
 	need := r.need.Allocate(p.offer.GetAllocationInfo().GetRole())
 	for len(r.waiting) > 0 && len(p.tasks) < most && p.free.Contains(need) {

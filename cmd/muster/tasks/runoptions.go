@@ -20,7 +20,7 @@ type runOptions struct {
 	name      string
 	instances int
 	env       []string
-	user      string // user to run as; if empty, the owner or the image's user
+	user      string // user to run as; defaults to the framework's user or the image's user
 	owner     string // the framework's user
 	role      string
 	image     string
@@ -49,7 +49,7 @@ func (o runOptions) taskResources() (resource.Set, error) {
 	return resource.FromProto(parts)
 }
 
-// frameworkName returns the task name, followed by @host if the host name is known.
+// frameworkName returns the name of the framework: the task name, followed by @host if the host name is known.
 func (o runOptions) frameworkName() string {
 	name := o.taskName()
 	if host, err := os.Hostname(); err == nil {
@@ -58,7 +58,8 @@ func (o runOptions) frameworkName() string {
 	return name
 }
 
-// taskName returns --name, or else a name derived from the command or, without a command, from the image.
+// taskName returns the value of --name if it is set. Otherwise it derives a name from the command, or from the image if
+// there is no command.
 func (o runOptions) taskName() string {
 	switch {
 	case o.name != "":

@@ -12,10 +12,10 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
-// serviceHintTimeout limits how long an error is delayed for the sake of a better message.
+// serviceHintTimeout limits the time spent on looking up a service just to improve an error message.
 const serviceHintTimeout = 5 * time.Second
 
-// explainServiceName improves err, the failure to find a running task called name, if name is the ID of a service.
+// explainServiceName improves a "task not found" error when the name that the user gave is the ID of a service.
 func explainServiceName(ctx context.Context, nodes *client.Client, name string, err error) error {
 	ctx, cancel := context.WithTimeout(ctx, serviceHintTimeout)
 	defer cancel()

@@ -36,7 +36,7 @@ type stopped struct {
 
 	machine string
 
-	// Frameworks may reuse task IDs. These fields distinguish the stopped task from earlier and later ones.
+	// Frameworks may reuse task IDs. These fields distinguish the stopped task from other tasks with the same ID.
 	container string  // "" if the task had not started
 	earlier   float64 // last status timestamp of the previous task with the same ID
 }
@@ -173,8 +173,8 @@ func (s *stopped) String() string {
 	return text + ": " + cmp.Or(s.machine, "agent "+s.Agent)
 }
 
-// requestKill asks the leader to kill the task. It retries while the task is not found, because a new leader learns of
-// it only when its agent re-registers.
+// requestKill asks the leader to kill the task. It retries while the leader does not know the task, because a new
+// leader learns of a task only when the task's agent re-registers.
 func (s *stopped) requestKill(ctx context.Context, nodes *client.Client) error {
 	type id struct {
 		Value string `json:"value"`
@@ -207,8 +207,8 @@ func containerID(t *mesos.Task) string {
 	return ""
 }
 
-// mayBe reports whether t could be the stopped task: it has the same ID and is not known to be an earlier or later task
-// that reuses the ID.
+// mayBe reports whether t could be the task that was stopped. It must have the same ID, and must not be known to be a
+// different task that reuses the ID.
 func (s *stopped) mayBe(t *mesos.Task) bool {
 	container := containerID(t)
 	return t.GetTaskId().GetValue() == s.Task && t.GetFrameworkId().GetValue() == s.Framework &&
@@ -233,8 +233,8 @@ func (s *stopped) wait(c *cobra.Command, nodes *client.Client) error {
 	}
 }
 
-// findFinalState returns the task once it has terminated. It queries the agent first, which works without a leader, and
-// then the leader. The error is the reason why the agent did not respond.
+// findFinalState returns the task if it has terminated. It queries the agent first, which works without a leader, and
+// then the leader. The returned error explains why the agent did not respond.
 func (s *stopped) findFinalState(c *cobra.Command, nodes *client.Client) (*mesos.Task, error) {
 	var known []*mesos.Task
 	a, away := resolve.API(c, nodes, s.Agent)
@@ -259,7 +259,7 @@ func (s *stopped) findFinalState(c *cobra.Command, nodes *client.Client) (*mesos
 	return t, away
 }
 
-// outcome returns the stopped task from list if it has terminated, or else nil.
+// outcome looks for the stopped task in list, and returns it if it has terminated. Otherwise it returns nil.
 func (s *stopped) outcome(list []*mesos.Task) *mesos.Task {
 	t := s.findTerminated(list)
 	sameContainer := s.container != "" && containerID(t) == s.container
@@ -273,8 +273,8 @@ func (s *stopped) isActive(list []*mesos.Task) bool {
 	return slices.ContainsFunc(list, func(t *mesos.Task) bool { return s.mayBe(t) && !t.GetState().Terminal() })
 }
 
-// findTerminated returns the terminated task in list that ran in the stopped task's container. If there is none, it
-// returns the latest task that could be the stopped one.
+// findTerminated looks for the stopped task among the terminated tasks in list. It prefers a task with the same
+// container ID, and otherwise returns the latest task that could be the stopped task.
 func (s *stopped) findTerminated(list []*mesos.Task) (latest *mesos.Task) {
 	for _, t := range list {
 		if !s.mayBe(t) || !t.GetState().Terminal() {

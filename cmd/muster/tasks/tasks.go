@@ -72,8 +72,8 @@ func tasksCommand() *cobra.Command {
 	return c
 }
 
-// frameworkNames maps framework IDs to names. A name that several frameworks share is followed by the
-// end of the ID, which --framework accepts.
+// frameworkNames maps framework IDs to display names. If several frameworks have the same name, the end of each ID is
+// appended to the name. The --framework flag accepts that ID suffix.
 func frameworkNames(all *master.Response_GetFrameworks) map[string]string {
 	names, count := map[string]string{}, map[string]int{}
 	for _, f := range slices.Concat(all.GetFrameworks(), all.GetCompletedFrameworks()) {

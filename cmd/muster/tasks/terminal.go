@@ -36,7 +36,8 @@ func makeRawTerminal() (*mesos.ContainerInfo, func(), error) {
 	return info, func() { _ = term.Restore(fd, before) }, nil // fails only if the terminal is gone
 }
 
-// inputForwarder sends local input to a container and, with a terminal, changes of the terminal size.
+// inputForwarder sends local input to a container. If the input is a terminal, it also sends changes of the terminal
+// size.
 type inputForwarder struct {
 	agent    *client.Client
 	id       *mesos.ContainerID

@@ -103,8 +103,8 @@ type usageResult struct {
 	err error
 }
 
-// intervalPerNode lengthens the refresh interval in large clusters, in which the leader queries every node for each
-// refresh.
+// intervalPerNode lengthens the refresh interval in proportion to the cluster size, because the leader queries every
+// node for each refresh.
 const intervalPerNode = 3 * time.Millisecond
 
 // pollUsage fetches the usage repeatedly. The interval starts after each response, so requests to a slow cluster never
