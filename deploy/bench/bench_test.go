@@ -56,8 +56,8 @@ func TestQuantilesInterpolate(t *testing.T) {
 	}
 }
 
-// Goals are ratios to a reference system. If the reference takes half as long on this machine, muster's goal is halved
-// too.
+// A goal is defined relative to a reference system. If the reference system takes half as long on this machine as
+// published, muster's goal is halved too.
 func TestGoalScalesWithLocalReference(t *testing.T) {
 	r := row{name: "x", unit: "ms", goal: 40, better: lower, reference: reference{"runc", 107}}
 	r.measure = func(context.Context, *machine) (outcome, error) {

@@ -14,8 +14,8 @@ import (
 	"muster/node/client"
 )
 
-// plenty is the amount of resources that each node advertises. It is large enough for all tasks of a benchmark to run
-// concurrently, because the tasks actually use almost nothing.
+// plenty is the resources that each node advertises. The amounts let all tasks of a benchmark run concurrently. They
+// can exceed the machine's real capacity, because the tasks use almost nothing.
 const plenty = "cpus:128;mem:131072;disk:65536"
 
 // withCluster starts a cluster, calls do, and then stops the cluster and its tasks.
@@ -107,7 +107,7 @@ func running(ctx context.Context, d *cluster.Daemon, n int) (pids map[string]int
 	return pids, err
 }
 
-// clock is the unit of CPU time in /proc. The ABI fixes it on all supported architectures.
+// clock is the length of a clock tick, the unit of CPU time in /proc. It is the same on all supported architectures.
 const clock = 10 * time.Millisecond
 
 // cpuTime returns the CPU time of a process, optionally including all its descendants.

@@ -18,7 +18,7 @@ import (
 
 // workloadResult is the result of one run of a workload. Times are in milliseconds.
 type workloadResult struct {
-	Samples []float64 // the row's main measurement
+	Samples []float64 // samples of the benchmark's main result
 	Also    []figure
 	Notes   []string // measurements that are not times
 	Peak    float64  // peak memory in MB
@@ -29,8 +29,8 @@ type figure struct {
 	Samples []float64
 }
 
-// workloads maps names to workloads of the scheduling core. Each run is a separate process on one CPU, so peak memory
-// is measured per run and garbage collection counts towards the time.
+// workloads holds the workloads of the scheduling core by name. Each run is a separate process that uses one CPU. This
+// way, each run has its own peak memory, and the measured time includes garbage collection.
 var workloads = map[string]func() (workloadResult, error){
 	"decline-10k-1k":     func() (workloadResult, error) { return decline(sim.Decline{Agents: 10_000, Frameworks: 1000}) },
 	"decline-20k-2k":     func() (workloadResult, error) { return decline(sim.Decline{Agents: 20_000, Frameworks: 2000}) },
@@ -58,8 +58,8 @@ var workloads = map[string]func() (workloadResult, error){
 // parallel lists the workloads that involve more than the scheduling core. They may use all CPUs.
 var parallel = []string{"register-10k", "read-interference", "heartbeats-1k", "heartbeats-10k", "meshes-50", "page-first-paint", "page-update", "services-1000"}
 
-// decline measures the allocation cycle after each round of declines, and then a round in which declined resources are
-// reoffered immediately.
+// decline measures the allocation cycle that follows each round of declined offers. It then measures an extra round in
+// which declined resources are offered again immediately.
 func decline(w sim.Decline) (workloadResult, error) {
 	report, err := w.Run()
 	if err != nil {
@@ -145,7 +145,7 @@ func freed(w sim.Decline, events int) (workloadResult, error) {
 	return out, err
 }
 
-// workload returns a measure function that runs the named workload several times.
+// workload returns a benchmark function that runs the named workload several times.
 func workload(name string, runs int) func(context.Context, *machine) (outcome, error) {
 	return func(ctx context.Context, _ *machine) (outcome, error) {
 		var all outcome
@@ -170,7 +170,7 @@ func workload(name string, runs int) func(context.Context, *machine) (outcome, e
 		for _, n := range names {
 			notes = append(notes, n+" "+quantity(median(also[n]), "ms"))
 		}
-		if len(all.samples) >= 100 { // with this many samples, each one is a single event rather than a round
+		if len(all.samples) >= 100 { // a workload with this many samples times single events, not whole rounds
 			notes = append(notes, "99th percentile "+quantity(quantile(all.samples, 0.99), "ms"))
 		}
 		all.notes = []string{strings.Join(append(notes, others...), ", ")}
@@ -222,7 +222,8 @@ func runWorkload(name string) error {
 // peakMemory returns this process's peak resident memory in MB.
 func peakMemory() (float64, error) { return statusMB("/proc/self/status", "VmHWM") }
 
-// statusMB reads a KiB value from a /proc file and converts it to MB. As in the references, 1 MB is a million bytes.
+// statusMB reads a value in KiB from a /proc file and converts it to MB. 1 MB is a million bytes, as in the reference
+// results.
 func statusMB(file, key string) (float64, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {

@@ -89,8 +89,8 @@ func (f *framework) nextOffer(ctx context.Context, leader *cluster.Daemon, agent
 	return at.Sub(begin), err
 }
 
-// rollingRestart gracefully stops each node in turn while a framework is connected to it. It measures the time from the
-// signal to the framework's first offer at another node.
+// rollingRestart gracefully stops each node in turn while a framework is connected to that node. It measures the time
+// from the stop signal until the framework receives an offer through another node.
 func rollingRestart(ctx context.Context, m *machine) (o outcome, err error) {
 	err = withCluster(ctx, m, 3, func(c *cluster.Cluster) error {
 		for i, d := range c.Daemons {
@@ -174,8 +174,8 @@ func loseVoter(ctx context.Context, c *cluster.Cluster, leader *cluster.Daemon) 
 	return time.Since(begin), err
 }
 
-// daemonKilled kills and restarts a daemon with 100 tasks, and measures the time until it monitors the same processes
-// again.
+// daemonKilled kills and restarts a daemon that runs 100 tasks. It measures the time until the new daemon has recovered
+// those tasks.
 func daemonKilled(ctx context.Context, m *machine) (o outcome, err error) {
 	const count, runs = 100, 5
 	err = onFollower(ctx, m, func(c *cluster.Cluster, victim *cluster.Daemon, f *framework) error {
@@ -199,7 +199,8 @@ func daemonKilled(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-// onFollower calls do with a daemon that is safe to kill, because another one leads and serves the framework.
+// onFollower calls do with a daemon that is not the leader. The daemon can be killed safely, because the framework is
+// connected to the leader.
 func onFollower(ctx context.Context, m *machine, do func(*cluster.Cluster, *cluster.Daemon, *framework) error) error {
 	return withCluster(ctx, m, 2, func(c *cluster.Cluster) error {
 		leader, err := c.Settled(ctx)

@@ -29,22 +29,22 @@ func fleetRows() []row {
 		fleetSeries{large, fleet.Idle, fleet.WorkerCPUPercent}.growthRow("cpu-growth", small, 1.3),
 		fleetSeries{large, fleet.Idle, fleet.Traffic}.growthRow("traffic-growth", small, 1.3),
 		fleetSeries{large, fleet.Idle, fleet.Traffic}.monthlyRow("traffic-month", 1),
-		// The goals are the slowest times measured with a full mesh that sends heartbeats on every connection, rounded
-		// up.
+		// These goals are the slowest times measured for a design in which all nodes are connected and send heartbeats
+		// to each other, rounded up.
 		deadRow(small, "dead-node", 3, fleet.NotAlive),
 		deadRow(small, "dead-agent", 5, fleet.Inactive),
 		deadRow(small, "dead-tasks", 77, fleet.Unreachable),
 	}
 }
 
-// fleetSeries identifies a series of samples from one phase of the scenario with the given number of nodes.
+// fleetSeries identifies a series of samples by the cluster size and the scenario phase that produce it.
 type fleetSeries struct {
 	nodes int
 	phase fleet.Phase
 	name  string
 }
 
-// fleetCluster identifies a scenario.
+// fleetCluster identifies a test cluster, whose scenario is run once and shared by several benchmarks.
 type fleetCluster struct {
 	nodes int
 	nomad bool
@@ -65,8 +65,8 @@ func (s fleetSeries) row(name, unit string, goal float64) row {
 	}
 }
 
-// versusNomad uses Nomad as the reference system for a row with one series. Nomad is measured only if it is on the
-// PATH.
+// versusNomad makes Nomad the reference system of a benchmark that has a single series. Nomad is measured only if its
+// binary is on the PATH.
 func (r row) versusNomad(published float64) row {
 	r.reference = reference{"Nomad", published}
 	muster := r.measure
@@ -90,7 +90,8 @@ func (r row) versusNomad(published float64) row {
 	return r
 }
 
-// growthRow returns a row that divides the median of the series by its median in a smaller cluster.
+// growthRow returns a benchmark of how a measurement grows with cluster size. Its value is the median of the series
+// divided by the median of the same series in a smaller cluster.
 func (s fleetSeries) growthRow(name string, nodes int, goal float64) row {
 	base := fleetSeries{nodes, s.phase, s.name}
 	r := s.row(name, "×", goal)
@@ -111,7 +112,8 @@ func (s fleetSeries) growthRow(name string, nodes int, goal float64) row {
 	return r
 }
 
-// monthlyRow returns a row that reports the highest sample of a series of bytes per second, in GB a month.
+// monthlyRow returns a benchmark that reports the highest sample of a traffic series, converted from bytes per second
+// to GB per month.
 func (s fleetSeries) monthlyRow(name string, goal float64) row {
 	r := s.row(name, "GB", goal)
 	r.worst = true
@@ -125,8 +127,8 @@ func (s fleetSeries) monthlyRow(name string, goal float64) row {
 	return r
 }
 
-// deadRow returns a row that reports how long the leader takes to reach a stage after a worker fails, for the slowest
-// kind of fault.
+// deadRow returns a benchmark of how long the leader takes to react to a failed worker, up to the given stage. It
+// reports the kind of fault that takes longest.
 func deadRow(nodes int, name string, goal float64, stage fleet.Stage) row {
 	r := fleetSeries{nodes: nodes, phase: fleet.Dead}.row(name, "s", goal)
 	r.worst = true
@@ -145,7 +147,8 @@ func deadRow(nodes int, name string, goal float64, stage fleet.Stage) row {
 	return r
 }
 
-// measure returns the samples of the series. The first call for a cluster runs its scenario.
+// measure returns the samples of the series. The cluster's scenario runs on the first call, and later calls reuse the
+// results.
 func (s fleetSeries) measure(ctx context.Context, m *machine, nomad bool) (outcome, error) {
 	cluster := fleetCluster{s.nodes, nomad}
 	run, ok := m.fleets[cluster]
@@ -199,7 +202,7 @@ func (m *machine) runFleet(ctx context.Context, c fleetCluster) (_ []fleet.Resul
 	return fleet.Run(ctx, cfg)
 }
 
-// phases returns the phases that the chosen rows need from this cluster.
+// phases returns the scenario phases that must run on this cluster for the selected benchmarks.
 func (c fleetCluster) phases(chosen []row) []fleet.Phase {
 	needed := map[fleet.Phase]bool{}
 	for _, r := range chosen {

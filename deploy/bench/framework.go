@@ -136,8 +136,9 @@ func (f *framework) await(ctx context.Context, what string, ok func() bool) erro
 	}
 }
 
-// take waits until one agent's offers add up to the given revocable or non-revocable CPUs, and claims them. A non-empty
-// host selects the agent. Several offers may be needed because resources freed by tasks arrive in small offers.
+// take waits until the offers from one agent add up to the given number of revocable or non-revocable CPUs, and claims
+// those offers. If host is not empty, it selects the agent. Several offers may be needed, because the resources of
+// finished tasks come back in small offers.
 func (f *framework) take(ctx context.Context, host string, cpus float64, revocable bool) ([]*mesos.Offer, error) {
 	var found []*mesos.Offer
 	err := f.await(ctx, fmt.Sprintf("offers of %v cpus", cpus), func() bool {
@@ -221,8 +222,8 @@ func (f *framework) launch(ctx context.Context, t tasks) ([]string, time.Time, e
 	return ids, begin, nil
 }
 
-// reach waits until all tasks are in state and returns the time of the last such update. It fails if a task reaches
-// another terminal state.
+// reach waits until all tasks have reached the given state, and returns the time at which the last task reached it. It
+// fails if a task terminates in a different state.
 func (f *framework) reach(ctx context.Context, state mesos.TaskState, ids ...string) (time.Time, error) {
 	var last time.Time
 	var wrong error

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// benchmark is a Go benchmark that provides a row's value.
+// benchmark identifies a Go benchmark whose result is reported in the table.
 type benchmark struct {
 	dir, name string
 	unit      string  // unit of the metric to read, as the benchmark prints it
@@ -87,7 +87,7 @@ func (b benchmark) parseResults(text string) ([]float64, error) {
 	return nil, fmt.Errorf("%s printed no %s:\n%s", b.name, b.unit, strings.TrimSpace(text))
 }
 
-// reason returns the message of a skipped benchmark.
+// reason extracts from a Go benchmark's output the reason why it was skipped.
 func reason(text string) string {
 	_, after, _ := strings.Cut(text, "--- SKIP")
 	lines := strings.Split(after, "\n")

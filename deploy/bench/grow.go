@@ -58,9 +58,9 @@ func growthCycle(w sim.Decline) (workloadResult, error) {
 	return out, err
 }
 
-// growEvents compares the time of single events in the largest and the smallest cluster. Each sample is the ratio for
-// one kind of event. Removing a framework and losing an agent involve more work in a larger cluster, so those two are
-// reported without a ratio.
+// growEvents compares how long single events take in the largest and the smallest cluster. Each sample is the ratio of
+// the two times for one kind of event. No ratio is computed for removing a framework or losing an agent, because these
+// events inherently involve more work in a larger cluster.
 func growEvents(ctx context.Context, _ *machine) (outcome, error) {
 	var all outcome
 	first := map[string]float64{}

@@ -82,8 +82,8 @@ func heartbeatsResult(agents int, used time.Duration, resident float64, r sim.He
 	}, err
 }
 
-// attend runs the agents' process. It prints a line when all agents are registered, and its report when standard input
-// closes.
+// attend is the main function of the child process that simulates the agents. It prints a line when all agents are
+// registered, and prints a report when its standard input is closed.
 func attend(agents int) error {
 	ctx, cancel := context.WithTimeout(context.Background(), rowTimeout)
 	defer cancel()
@@ -98,7 +98,7 @@ func attend(agents int) error {
 	return json.NewEncoder(os.Stdout).Encode(report)
 }
 
-// farAgents is the leader's handle on the agents' process.
+// farAgents is the child process that simulates the agents, as seen from the leader's process.
 type farAgents struct {
 	cmd    *exec.Cmd
 	in     io.Closer

@@ -32,7 +32,7 @@ http { access_log off; keepalive_requests 100000000;
 E
 exec nginx -e stderr -p . -c nginx.conf`, ingressBackendPort, strings.Repeat("x", 1024))
 
-// caddyfile gives Caddy a connection pool as large as the ingress's.
+// caddyfile configures Caddy with a connection pool of the same size as that of muster's ingress proxy.
 const caddyfile = `{
 	admin off
 	auto_https off
@@ -112,7 +112,7 @@ func startCaddy(ctx context.Context, d *cluster.Daemon) (stop func(), err error)
 
 var wrkRate = regexp.MustCompile(`Requests/sec:\s+([\d.]+)`)
 
-// requestsPerSecond waits until a proxy works, and then loads it over 64 connections.
+// requestsPerSecond waits until a proxy responds, and then measures its throughput over 64 connections.
 func requestsPerSecond(ctx context.Context, port int) (float64, error) {
 	url := fmt.Sprintf("http://127.0.0.1:%d/", port)
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)

@@ -78,7 +78,7 @@ func javaTasks1000(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-// sparkFirstExecutor measures the time from starting Spark to the first task of its job, minus the same time without a
+// sparkFirstExecutor measures how much later a Spark job starts its first task on the cluster than it does without a
 // cluster.
 func sparkFirstExecutor(ctx context.Context, m *machine) (o outcome, err error) {
 	const runs = 3

@@ -60,7 +60,8 @@ func withSites(ctx context.Context, m *machine, between *hosts.Distance, do func
 	return withClusterOf(ctx, m, cluster.Config{Hosts: sites, Resources: plenty}, do)
 }
 
-// countElections waits for settle, calls event, and returns the number of Raft terms that start within period.
+// countElections waits for the duration settle and then calls event. It returns the number of Raft terms that start
+// during the following period.
 func countElections(ctx context.Context, c *cluster.Cluster, settle, period time.Duration, event func()) (uint64, error) {
 	term := func() (uint64, error) {
 		leader, err := c.Settled(ctx)

@@ -14,8 +14,8 @@ const (
 	jumpObserve = time.Minute      // how long elections are counted after the latency is raised
 )
 
-// latencyJump counts the elections after the round-trip time between three voters suddenly rises from LAN levels, as
-// when a site fails over to a mobile link. Each sample is from a new cluster and a different round-trip time.
+// latencyJump counts the elections that follow a sudden rise in the round-trip time between three voters, as when a
+// site fails over from a LAN to a mobile link. Each sample uses a new cluster and a different round-trip time.
 func latencyJump(ctx context.Context, m *machine) (o outcome, err error) {
 	for _, trip := range []time.Duration{farTrip, 4 * farTrip} {
 		between := hosts.NewDistance(0, 0)

@@ -83,8 +83,8 @@ func help() {
 	flag.PrintDefaults()
 }
 
-// choose returns the rows that match any pattern, or all rows if there are no patterns. An argument may contain several
-// patterns, because make passes them as one.
+// choose returns the benchmarks that match any of the patterns, or all benchmarks if there are no patterns. One
+// argument may contain several patterns, because make passes them all in a single argument.
 func choose(all []row, args []string) ([]row, error) {
 	patterns := strings.Fields(strings.Join(args, " "))
 	if len(patterns) == 0 {
@@ -115,7 +115,7 @@ func choose(all []row, args []string) ([]row, error) {
 	return out, nil
 }
 
-// measureAll measures one row at a time, so that rows do not interfere. It stops when ctx is done.
+// measureAll runs the benchmarks one at a time, so that they do not interfere. It stops when ctx is done.
 func measureAll(ctx context.Context, m *machine, chosen []row) []result {
 	var out []result
 	for _, r := range chosen {
@@ -164,20 +164,20 @@ func measureOne(ctx context.Context, m *machine, r row) result {
 		missed: o.missed}
 }
 
-// rowTimeout is the default timeout for a row. It allows for a busy machine.
+// rowTimeout is the default timeout for one benchmark. It is long enough for a busy machine.
 const rowTimeout = 10 * time.Minute
 
-// errCannot marks rows that this machine, or this user, cannot measure.
+// errCannot means that a benchmark cannot run on this machine or as this user.
 var errCannot = errors.New("cannot be measured here")
 
 func cannot(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", errCannot, fmt.Sprintf(format, args...))
 }
 
-// machine holds the binary under test and measurements that rows share.
+// machine holds the binary under test, and the measurements that several benchmarks share.
 type machine struct {
 	muster  string
-	idle    *idleUse // measured once for all idle rows
+	idle    *idleUse // measured once and shared by all benchmarks of an idle cluster
 	fleets  map[fleetCluster]fleetRun
 	chosen  []row
 	verbose bool

@@ -58,7 +58,7 @@ func cpuAccuracy(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-// allSleep reports whether every task has executed sleep.
+// allSleep reports whether every task is now running the sleep program.
 func allSleep(pids map[string]int) bool {
 	for _, pid := range pids {
 		dir, _, err := cgroup(pid)
@@ -84,7 +84,7 @@ func cgroupRuns(dir, program string) bool {
 	return false
 }
 
-// readAfter waits until all tasks have a usage sample newer than after.
+// readAfter waits until every task has a usage sample that was taken after the given time.
 func readAfter(ctx context.Context, d *cluster.Daemon, after time.Time, count int) (u usage, err error) {
 	err = cluster.Await(ctx, "fresh readings", func() bool {
 		u = usage{}

@@ -39,8 +39,9 @@ const nomadJob = `job "web" {
 }
 `
 
-// nomadDeploys returns how many instances per second Nomad starts with raw_exec, without isolation or health checks, or
-// 0 if Nomad is not installed. It starts only 100, because Nomad's own processes need 27 GB for 1,000.
+// nomadDeploys returns how many instances per second Nomad starts with raw_exec, without isolation or health checks. It
+// returns 0 if Nomad is not installed. It starts only 100 instances, because Nomad's helper processes would need 27 GB
+// of memory for 1,000.
 func nomadDeploys(ctx context.Context) (rate float64, err error) {
 	const count = 100
 	if _, err := exec.LookPath("nomad"); err != nil {

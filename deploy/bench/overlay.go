@@ -19,8 +19,8 @@ func overlay(nodes int) func(context.Context, *machine) (outcome, error) {
 	return func(ctx context.Context, _ *machine) (o outcome, err error) {
 		ctx, cancel := context.WithTimeout(ctx, rowTimeout)
 		defer cancel()
-		// Prefer a memory file system: every node saves its peers every 2 s of virtual time, which is very often in
-		// real time.
+		// Use an in-memory file system if possible. Every node saves its peers to disk every 2 s of virtual time, which
+		// passes much faster than real time.
 		within := "/dev/shm"
 		if _, err := os.Stat(within); err != nil {
 			within = ""

@@ -18,18 +18,20 @@ import (
 )
 
 const (
-	// Use few rounds, because repeated interference suspends oversubscription for longer each time.
+	// Use few rounds, because the node suspends oversubscription for longer each time that it detects interference.
 	p99Rounds = 3
-	// A window has about 10,000 requests. It is short, so that both runs of a pair see the same background load.
+	// p99Window is the length of one measurement, about 10,000 requests. It is short so that the runs with and without
+	// batch tasks see the same background load.
 	p99Window = 2 * time.Second
 	p99Tries  = 40 // attempts to find a window without background load
 	quiet     = .1 // maximum share of the server's CPU that background load may use in a baseline window
 )
 
-// p99Ratio measures how revocable tasks affect a server that has reserved most of the machine: the ratio of its p99
-// latency with and without them. The server is nginx on the first CPU, which compresses a page for each request. wrk
-// has top priority on the second CPU, so that its own scheduling delay is not measured. The batch load is two busy
-// loops per CPU.
+// p99Ratio measures how much revocable batch tasks slow down a server that has reserved most of the machine. The result
+// is the server's p99 latency with the batch tasks divided by its p99 latency without them.
+//
+// The server is nginx, which runs on the first CPU and compresses a page for each request. wrk runs on the second CPU
+// with top priority, so that its own scheduling delay is not measured. The batch tasks are two busy loops per CPU.
 func p99Ratio(ctx context.Context, m *machine) (o outcome, err error) {
 	for _, tool := range []string{"nginx", "wrk", "taskset", "chrt"} {
 		if _, err := exec.LookPath(tool); err != nil {
@@ -48,7 +50,7 @@ func p99Ratio(ctx context.Context, m *machine) (o outcome, err error) {
 	if err != nil {
 		return o, err
 	}
-	// For comparison, a node that advertises twice its CPUs runs the same batch as non-revocable tasks.
+	// For comparison, run the same batch load as non-revocable tasks on a node that advertises twice its real CPUs.
 	blind, err := m.measureColocated(ctx, cluster.Config{Resources: has(2 * cpus)}, false)
 	if err != nil {
 		return o, err
@@ -175,7 +177,7 @@ func quietLoad(ctx context.Context, d *cluster.Daemon) (w window, err error) {
 type window struct {
 	p99            float64 // ms
 	use            float64 // share of all CPUs used by tasks
-	backgroundLoad float64 // share of the first CPU used by other processes; valid only while the server is the only task
+	backgroundLoad float64 // share of the first CPU used by unrelated processes; valid only without batch tasks
 }
 
 // load runs wrk against the server with 16 clients and a mean think time of 2.5 ms. count is the number of running

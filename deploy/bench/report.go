@@ -75,7 +75,7 @@ func (r result) shownRatio() string {
 	return number(r.ratio()) + "×"
 }
 
-// given formats a published value or a goal without rounding it.
+// given formats a goal or a published reference value without rounding it.
 func given(v float64, unit string) string {
 	return strconv.FormatFloat(v, 'f', -1, 64) + " " + unit
 }

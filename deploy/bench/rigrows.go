@@ -15,10 +15,11 @@ import (
 	"time"
 )
 
-// rigNodes is the number of workers in the rig/ rows.
+// rigNodes is the number of workers in the benchmarks named rig/*.
 const rigNodes = 2000
 
-// rigRows returns the rows that one shared run of deploy/bench/rig measures. Its DESIGN.md defines what is timed.
+// rigRows returns the benchmarks whose results come from one shared run of deploy/bench/rig. deploy/bench/rig/DESIGN.md
+// defines what is timed.
 func rigRows() []row {
 	var run rigRun
 	newRow := func(name, measurement, unit string, goal float64, notes ...string) row {
@@ -41,7 +42,7 @@ func rigRows() []row {
 	}
 }
 
-// rigRun is the result of running the rig. If a phase failed, it has the measurements of the earlier ones.
+// rigRun is the result of running the rig. If a phase failed, it holds the measurements of the earlier phases.
 type rigRun struct {
 	done         bool
 	err          error
@@ -51,8 +52,8 @@ type rigRun struct {
 	}
 }
 
-// outcome returns one measurement of the rig, which it runs on the first call. Measurements whose names start with one
-// of the prefixes are added as a note.
+// outcome returns one of the rig's measurements. The first call runs the rig. Other measurements are added as a note if
+// their names start with one of the prefixes.
 func (r *rigRun) outcome(ctx context.Context, m *machine, name string, prefixes []string) (o outcome, err error) {
 	if !r.done {
 		r.done, r.err = true, r.run(ctx, m)

@@ -11,7 +11,8 @@ const (
 	higher = "higher"
 )
 
-// row is one benchmark in the table. Its values, goal and reference all use its unit.
+// row is one benchmark, which is shown as a row of the results table. Its values, goal and reference have the same
+// unit.
 type row struct {
 	name      string
 	unit      string
@@ -26,8 +27,8 @@ type row struct {
 	measure   func(ctx context.Context, m *machine) (outcome, error)
 }
 
-// reference is the result of another system, or an earlier version, for the same workload. If that result is a range,
-// the value least favourable to muster is used.
+// reference is the result that another system, or an earlier version of muster, achieves for the same workload. If that
+// result is a range, the value least favourable to muster is used.
 type reference struct {
 	of    string // name of the system; "" if there is no reference
 	value float64

@@ -112,8 +112,8 @@ func measureRows() []row {
 	}
 }
 
-// poll returns a row for the CPU time of one usage reading of all tasks, from eBPF counters and cgroup files. Readings
-// happen once a second, so 10 ms is 1% of a core.
+// poll returns a benchmark of the CPU time needed to read the usage of all tasks once, from eBPF counters and cgroup
+// files. The usage is read once a second, so 10 ms equals 1% of a core.
 func poll(tasks int) row {
 	return row{name: fmt.Sprintf("measure/poll-%d", tasks), unit: "ms", goal: 10, better: lower, root: true,
 		measure: benchmark{dir: "./telemetry/bpf", name: fmt.Sprintf("BenchmarkRead/%d", tasks), unit: "cpu-ms/op", count: 5}.measure}

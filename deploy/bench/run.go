@@ -78,8 +78,8 @@ func tasks1000(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-// memoryPerTask measures the private memory of each task's helper processes: the shim, and the container's init if it
-// is the same binary.
+// memoryPerTask measures the private memory of each task's helper processes. These are the shim and, if it runs the
+// same binary, the container's init process.
 func memoryPerTask(ctx context.Context, m *machine) (o outcome, err error) {
 	const count = 20
 	err = onOneNode(ctx, m, func(d *cluster.Daemon, f *framework) error {
@@ -112,8 +112,8 @@ func memoryPerTask(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-// helperPIDs returns the PIDs of a task's helper processes. first is the task's process or its parent. The shim is
-// found through the container's lock file.
+// helperPIDs returns the PIDs of a task's helper processes. The argument first is the PID of the task's process or of
+// its parent. The shim is found through the container's lock file.
 func helperPIDs(d *cluster.Daemon, first int) ([]int, error) {
 	dir, _, err := cgroup(first)
 	if err != nil {
@@ -153,7 +153,7 @@ func memory(pids []int) (private, share float64, err error) {
 	return private, share, nil
 }
 
-// commandLine runs a read command against an idle node.
+// commandLine measures how long a read-only CLI command takes against an idle node.
 func commandLine(ctx context.Context, m *machine) (o outcome, err error) {
 	const runs, warm = 20, 2
 	err = withCluster(ctx, m, 1, func(c *cluster.Cluster) error {
@@ -256,7 +256,8 @@ func idleRSS(ctx context.Context, m *machine) (outcome, error) {
 	return outcome{samples: u.rss, notes: []string{fmt.Sprintf("the worst of three daemons; the median has %s", quantity(median(u.rss), "MB"))}}, nil
 }
 
-// idlePrivateMemory excludes the pages of the binary, which the kernel can share and evict.
+// idlePrivateMemory measures the memory of an idle daemon without the pages of its binary, which the kernel can share
+// and evict.
 func idlePrivateMemory(ctx context.Context, m *machine) (outcome, error) {
 	u, err := m.measureIdle(ctx)
 	if err != nil {

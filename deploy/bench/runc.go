@@ -14,8 +14,8 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 )
 
-// cpuPerContainer measures the CPU time of muster's containers. Because that cost depends mostly on the machine, it
-// also measures plain libcontainer and, if installed, runc before and after.
+// cpuPerContainer measures the CPU time that muster needs to run a container. That cost depends mostly on the machine.
+// For comparison, it therefore also measures plain libcontainer and, if installed, runc, both before and after muster.
 func cpuPerContainer(ctx context.Context, m *machine) (o outcome, err error) {
 	bundle, err := newBundle(ctx)
 	if err != nil {
@@ -127,8 +127,8 @@ func (b *bundle) configure(ctx context.Context, mounts []specs.Mount) error {
 	return os.WriteFile(file, text, 0o600)
 }
 
-// sample appends the CPU time in ms of one container, summed over all processes, for plain libcontainer and for runc if
-// it is installed.
+// sample runs one container with plain libcontainer, and one with runc if it is installed. For each, it records the
+// total CPU time of all processes in ms.
 func (b *bundle) sample(ctx context.Context, bare, runc *[]float64) error {
 	out, err := exec.CommandContext(ctx, filepath.Join(b.dir, "bare"), b.dir).CombinedOutput()
 	if err != nil {

@@ -19,8 +19,8 @@ const sampleTraces = "telemetry/replay/testdata"
 // placements is the number of different task-to-machine placements to replay.
 const placements = 5
 
-// savings replays the traces in the directory $TRACES. It measures the share of allocated resources that the learned
-// estimator frees, pooled over all traces.
+// savings replays the usage traces in the directory $TRACES. It measures what share of the allocated resources the
+// learned estimator makes available for oversubscription, over all traces together.
 func savings(ctx context.Context, _ *machine) (outcome, error) {
 	dir := os.Getenv("TRACES")
 	which := dir

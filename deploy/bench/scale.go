@@ -46,8 +46,9 @@ func admission() (workloadResult, error) {
 	return workloadResult{Samples: []float64{agents / took.Seconds()}, Peak: peak}, err
 }
 
-// state measures reads of the full state of 40,000 agents with 10 tasks each. The row reports the slowest read, which
-// is the first in its format and encodes everything. Reads are spaced out so that the node does not throttle them.
+// state measures how long it takes to read the full state of 40,000 agents with 10 tasks each. It reports the slowest
+// read. That is the first read in a format, for which everything must be encoded. Reads are spaced out so that the node
+// does not throttle them.
 func state() (workloadResult, error) {
 	s, err := sim.State{Failover: sim.Failover{Agents: 40_000, Tasks: 10, Frameworks: 100}, Every: time.Second}.Start()
 	if err != nil {
@@ -78,8 +79,8 @@ func state() (workloadResult, error) {
 	return out, err
 }
 
-// interference compares the p99 time to reoffer declined resources with and without a client that reads the state of
-// 10,000 agents in a loop.
+// interference measures whether state reads slow down scheduling. It compares the p99 time to reoffer declined
+// resources with and without a client that reads the state of 10,000 agents in a loop.
 func interference() (workloadResult, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), rowTimeout)
 	defer cancel()
@@ -87,8 +88,8 @@ func interference() (workloadResult, error) {
 	if err != nil {
 		return workloadResult{}, err
 	}
-	// Take the median of the quantiles of all measurement intervals. A garbage collection skews the one or two
-	// intervals that it overlaps, with or without readers.
+	// Compute the quantile for each measurement interval, and take the median of the results. This discards the one or
+	// two intervals that a garbage collection skews, which happens with or without readers.
 	usual := func(turns [][]time.Duration, q float64) float64 {
 		var each []float64
 		for _, turn := range turns {

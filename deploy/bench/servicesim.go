@@ -19,7 +19,7 @@ func serviceRows() []row {
 	}
 }
 
-// sizes holds a leader's costs for many services, in ms and MB.
+// sizes holds the time (in ms) and memory (in MB) that a leader needs for a large number of services.
 type sizes struct {
 	deploy, deployCPU float64 // time from the first call until all instances are healthy, and the CPU time used
 	again             float64 // time from a new leader's start until it knows all instances

@@ -15,7 +15,8 @@ import (
 // grows tenfold.
 const tenfoldGoal = 15
 
-// tenfoldRuns is the number of runs at each size. Other processes can only add CPU time, so the cheapest run counts.
+// tenfoldRuns is the number of runs at each size. The run with the lowest CPU time counts, because interference from
+// other processes can only increase that time.
 const tenfoldRuns = 3
 
 // tenfoldRow compares the cost of each phase of a workload at a base size and at ten times that size.
@@ -95,7 +96,7 @@ func servicePhases(r *sim.ServicesRun) []phase {
 	}
 }
 
-// readPaths reads several times, because one read at the small size is too short to measure.
+// readPaths requests API paths several times, because a single request at the small size is too fast to measure.
 func readPaths(r *sim.ServicesRun, paths ...string) func() error {
 	return func() error {
 		for i := range 5 * len(paths) {
@@ -152,7 +153,7 @@ func scalingRow(name string, b benchmark, size int, cases ...string) row {
 	return row{name: name, unit: "×", goal: tenfoldGoal, better: lower, worst: true, measure: measure}
 }
 
-// addRatio adds the ratio of two times in ms, measured at a size and at ten times that size.
+// addRatio records the ratio between two times in ms, which were measured at the base size and at ten times that size.
 func (o *outcome) addRatio(name string, size int, small, large float64) {
 	o.samples = append(o.samples, large/small)
 	o.notes = append(o.notes, fmt.Sprintf("%s: %s ms for %d, %s ms for %d (%s×)",

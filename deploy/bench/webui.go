@@ -16,7 +16,7 @@ const (
 	watchPages = 10 * time.Second // how long each view is observed while it updates
 )
 
-// pageViews lists the views that show the whole cluster.
+// pageViews lists the pages of the web UI that show the whole cluster.
 var pageViews = []string{"", "tasks", "nodes"}
 
 // painted is a script that records when a view is first rendered with cluster data.
@@ -76,7 +76,7 @@ func firstPaint(b *browser.Browser, address string) (out workloadResult, err err
 const largestPoll = `return Math.max(...performance.getEntriesByType("resource")
 	.filter(r => r.initiatorType === "fetch").map(r => r.transferSize))`
 
-// pageUpdate measures how many ms the page's thread is busy per second of updates.
+// pageUpdate measures how busy the browser's main thread is while the page receives updates, in ms per second.
 func pageUpdate(b *browser.Browser, address string) (out workloadResult, err error) {
 	for _, view := range pageViews {
 		if err := errors.Join(b.Open("about:blank"), b.Open(address+"#/"+view), b.DevTools("Performance.enable", map[string]any{}, nil), b.Sees("node-")); err != nil {

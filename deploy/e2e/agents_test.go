@@ -138,7 +138,7 @@ func at(v *mesos.Volume, path string) *mesos.Volume {
 	return v
 }
 
-// With split_offers, two frameworks that hold no resources yet share a single agent.
+// With split_offers, the resources of a single agent are divided between two frameworks that hold no resources yet.
 func TestSplitOffersSharesAgent(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -161,8 +161,8 @@ func TestSplitOffersSharesAgent(t *testing.T) {
 	}
 }
 
-// An agent keeps its reservations and volumes when its settings change. If the new resources cannot cover them, it does
-// not start and reports what is missing.
+// An agent keeps its reservations and volumes when its settings change. If its new resources are too small for those
+// reservations and volumes, the agent refuses to start and reports what is missing.
 func TestAgentKeepsReservationsWhenSettingsChange(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

@@ -28,7 +28,7 @@ type badCall struct {
 
 const mediaJSON, mediaProtobuf, streamHeader = "application/json", "application/x-protobuf", "Mesos-Stream-Id"
 
-// with returns headers with a JSON Content-Type and the given key-value pairs.
+// with returns HTTP headers that consist of a JSON Content-Type and the given key-value pairs.
 func with(pairs ...string) map[string]string {
 	h := map[string]string{"Content-Type": mediaJSON}
 	for i := 0; i < len(pairs); i += 2 {
@@ -116,7 +116,8 @@ func refused(t *testing.T, url string, rows []badCall) {
 	}
 }
 
-// notSubscribed checks that a framework whose stream has closed is still known, but that its calls are rejected.
+// notSubscribed checks that the leader rejects the calls of a framework whose event stream has closed, but still knows
+// the framework.
 func notSubscribed(t *testing.T, url string) {
 	t.Helper()
 	r, err := http.Post(url, mediaJSON, strings.NewReader(

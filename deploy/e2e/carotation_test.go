@@ -27,8 +27,9 @@ func (d *daemon) authority() (a authority) {
 	return a
 }
 
-// The leader dies during a CA rotation, and the next leader completes it. A member that was down rejoins while both CAs
-// are still trusted. After the rotation, tokens and snapshots that depend on the old key are rejected.
+// The leader dies during a CA rotation, and the next leader completes the rotation. A member that was down can rejoin
+// while both the old and the new CA are trusted. After the rotation, tokens and snapshots that depend on the old CA key
+// are rejected.
 func TestCARotationWhileTasksRun_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4)
@@ -61,7 +62,7 @@ func TestCARotationWhileTasksRun_Long(t *testing.T) {
 		return false
 	})
 	leader.muster("ca", "rotate", "--overlap", "1h", "--api", c.other(leader).API())
-	leader.Kill() // the kill hits an arbitrary step of the rotation
+	leader.Kill() // the rotation may be at any step when the leader dies
 	for _, args := range []string{"ca rotate", "ca rotate --overlap -1s"} {
 		if _, err := command(append(strings.Fields(args), "--api", c.other(leader).API())...); err == nil {
 			t.Errorf("muster %s succeeded during a CA rotation, want an error", args)

@@ -38,7 +38,8 @@ func (f *framework) awaitStatus(task, what string, ok func(*mesos.TaskStatus) bo
 	})
 }
 
-// checksOverTheNetwork tests HTTP and TCP checks, which the daemon runs itself. A failing task is reported and killed.
+// checksOverTheNetwork tests HTTP and TCP checks, which the daemon runs itself. A task that fails its health check must
+// be reported and killed.
 func checksOverTheNetwork(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.JSON, nil)
 	port, code := startHTTPServer(t)

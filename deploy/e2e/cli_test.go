@@ -34,7 +34,7 @@ func begin(t *testing.T, args ...string) *program {
 		t.Fatal(err)
 	}
 	go func() {
-		_ = p.cmd.Wait() // the exit method reads the exit code
+		_ = p.cmd.Wait() // the exit code is read later, by the exit method
 		close(p.done)
 	}()
 	t.Cleanup(func() {

@@ -20,7 +20,8 @@ func TestThirdPartyFrameworkRunsThroughEveryPeer(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	watched := watch(t, c.nodes[1])
-	// The watcher prints nothing until an event occurs, so generate events until it has subscribed.
+	// The event watcher prints nothing until an event occurs. Keep generating events until its output shows that it has
+	// subscribed.
 	await(t, "the first event in the operator's stream", func() bool {
 		msh(t, c.nodes[0])
 		return watched.String() != ""
@@ -29,7 +30,7 @@ func TestThirdPartyFrameworkRunsThroughEveryPeer(t *testing.T) {
 	finished := 0.0
 	for _, d := range c.nodes {
 		msh(t, d)
-		n, err := d.Metric(t.Context(), "master/tasks_finished") // 0 except on the leader
+		n, err := d.Metric(t.Context(), "master/tasks_finished") // this metric is 0 on all nodes except the leader
 		if err != nil {
 			t.Error(err)
 		}
@@ -62,9 +63,9 @@ func TestThirdPartyFrameworkSeesTaskFailure(t *testing.T) {
 	}
 }
 
-// A mesos-go framework is offered no more than its role's quota. It reserves, creates a volume and launches a task in
-// one ACCEPT call, is offered the volume after the task exits, and reads the data back. It receives an inverse offer
-// when maintenance is scheduled.
+// A mesos-go framework is offered no more than its role's quota. In one ACCEPT call, the framework reserves resources,
+// creates a volume and launches a task. After the task exits, the framework is offered the volume and reads the data
+// back. It also receives an inverse offer when maintenance is scheduled.
 func TestThirdPartyPipeline(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -214,7 +215,8 @@ func value(id any) string { return id.(map[string]any)["value"].(string) }
 
 const plainSubscribe = `{"type":"SUBSCRIBE","subscribe":{"framework_info":{"user":"root","name":"by hand","failover_timeout":600}}}`
 
-// subscribeByHand returns a reader of events and the stream's ID.
+// subscribeByHand subscribes a framework with a plain HTTP request. It returns a reader of the events, and the stream
+// ID.
 func subscribeByHand(t *testing.T, url, call string) (next func() map[string]any, id string) {
 	t.Helper()
 	r, err := http.Post(url, "application/json", strings.NewReader(call))

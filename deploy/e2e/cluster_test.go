@@ -70,13 +70,13 @@ func (c *testCluster) stop() {
 	}
 }
 
-// settled waits until all running daemons and their agents follow one leader.
+// settled waits until all running daemons agree on a leader and their agents are registered with it.
 func (c *testCluster) settled() *daemon {
 	c.t.Helper()
 	return c.node(c.Settled(c.t.Context()))
 }
 
-// other returns a running daemon that is not d.
+// other returns any running daemon other than the given daemon.
 func (c *testCluster) other(d *daemon) *daemon {
 	c.t.Helper()
 	return c.node(c.Other(d.Daemon))
@@ -122,7 +122,7 @@ func parse(t *testing.T, text []byte, into any) {
 	}
 }
 
-// await calls ok until it is true.
+// await polls the function ok until it returns true.
 func await(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	awaitFor(t, testTimeout, what, ok)
@@ -135,7 +135,7 @@ func awaitFor(t *testing.T, most time.Duration, what string, ok func() bool) {
 	}
 }
 
-// at returns a client for address, with the credentials that the CLI would use.
+// at returns an API client for the given address. The client uses the same credentials as the CLI.
 func (d *daemon) at(address string, format client.Format) *client.Client {
 	d.t.Helper()
 	cfg := client.Config{Address: address, Format: format, Principal: os.Getenv("MUSTER_PRINCIPAL"), Secret: os.Getenv("MUSTER_SECRET")}

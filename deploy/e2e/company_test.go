@@ -25,25 +25,25 @@ import (
 	"muster/deploy/e2e/hosts"
 )
 
-// internetGateway is the test's own address on the wan bridge. It is the default gateway of all sites, so a packet that
-// leaks from a site can be captured.
+// internetGateway is the test's own address on the bridge that simulates the internet. All sites use it as their
+// default gateway, so that the test can capture any packet that leaks from a site.
 const internetGateway = "198.18.0.254"
 
-// company is a cluster of four sites with one machine each. All settings are the defaults, except that the cloud VM is
-// an ingress node.
+// company is a test cluster that spans four sites, with one machine at each site. It uses the default settings, except
+// that the cloud VM is an ingress node.
 type company struct {
 	t      *testing.T
 	cloud  *location // has a public address
 	office *location // behind a NAT
 	shopA  *location // behind a NAT
-	shopB  *location // behind a NAT that blocks UDP; has the same machine address as shopA
+	shopB  *location // behind a NAT that blocks UDP; has the same private IP address as shopA
 	all    []*location
 }
 
-// location is a site of a company, and its machine.
+// location is one site of the test company, together with the site's machine.
 type location struct {
 	*machine
-	public  netip.Addr // the address of the machine or of its router on the wan bridge
+	public  netip.Addr // the site's public address, which belongs to its machine or its router
 	router  *host      // nil for the cloud VM
 	gateway string
 }
@@ -93,7 +93,7 @@ func noError(t *testing.T, err error) {
 	}
 }
 
-// boot connects a machine that is powered off. It does not start the daemon.
+// boot connects a powered-off machine to the network. It does not start the daemon.
 func (l *location) boot() {
 	l.t.Helper()
 	bridge := "wan"
@@ -104,7 +104,8 @@ func (l *location) boot() {
 	noError(l.t, l.Boot(l.dir))
 }
 
-// shutDown powers off a purged machine. It fails the test if the purge has left a network process running.
+// shutDown powers off a machine on which `muster purge` has run. It fails the test if one of muster's network processes
+// is still running.
 func (l *location) shutDown() {
 	if l.t.Failed() {
 		logs, _ := filepath.Glob(filepath.Join(l.dir, "cluster-network", "*.log")) // the pattern is valid
@@ -119,7 +120,7 @@ func (l *location) shutDown() {
 	noError(l.t, errors.Join(err, l.PowerOff()))
 }
 
-// pidsOf returns the machine's processes whose first argument starts with prefix, ignoring its directory.
+// pidsOf returns the PIDs of the machine's processes whose program name, without the directory, starts with prefix.
 func (l *location) pidsOf(prefix string) (pids []int) {
 	l.t.Helper()
 	all, err := l.Processes()
@@ -149,16 +150,17 @@ func (c *company) settle() (leader *machine) {
 //go:embed testdata/peer.pl
 var peerProgram string
 
-// marker is part of every request and response between two peers.
+// marker is a text that every request and response between two test services contains. Finding it in a captured packet
+// shows that the traffic was not encrypted.
 const marker = "confidential-4f9c2d71"
 
-// peer is a service in the group /shop that runs testdata/peer.pl.
+// peer is a test service that acts as both HTTP client and server. It runs testdata/peer.pl in the service group /shop.
 type peer struct {
 	name      string
 	at        *location // nil for a service that is placed by other constraints
-	container bool      // runs in the network muster instead of the host's
+	container bool      // the task uses the container network "muster" instead of the host network
 	port      int       // the port that the task listens on
-	hostPort  int       // the port at the machine's address; 0 for none
+	hostPort  int       // the port that is published on the machine's address; 0 for none
 	fields    object    // additional fields of the definition
 }
 
@@ -174,10 +176,10 @@ func (l *location) hostPeer() peer {
 
 func (p peer) id() string { return "/shop/" + p.name }
 
-// shortName returns the address of the service for clients in its group.
+// shortName returns the short address by which clients in the same service group reach the service.
 func (p peer) shortName() string { return fmt.Sprintf("%s:%d", p.name, p.port) }
 
-// names returns the service's address in each naming scheme.
+// names returns the addresses by which clients can reach the service, one for each naming scheme.
 func (p peer) names() []string {
 	mesosPort := p.hostPort
 	if mesosPort == 0 {
@@ -250,7 +252,8 @@ type response struct {
 	sourceAddress string // the client's address as the server saw it
 }
 
-// fetch makes the peer's task resolve target and send it a request. It needs no daemon.
+// fetch makes the peer's task resolve the target address and send a request to it. This works even while the daemon is
+// down.
 func (p peer) fetch(target string, timeout time.Duration) (r response, err error) {
 	url := fmt.Sprintf("http://127.0.0.1:%d/fetch/%d/%s", p.hostPort, int(timeout.Seconds()), target)
 	body, err := getBody(p.at.daemon.Dial, url, "")
@@ -289,7 +292,7 @@ func getBody(dial func(context.Context, string, string) (net.Conn, error), url, 
 	return string(body), err
 }
 
-// attemptTimeout limits a request that is either retried or expected to fail.
+// attemptTimeout is the timeout for a request that will be retried or is expected to fail.
 const attemptTimeout = 2 * time.Second
 
 // retry repeats a request until it succeeds, because a change takes a moment to reach all nodes.
@@ -313,10 +316,11 @@ type wiretap struct {
 	mu        sync.Mutex
 	wireGuard map[[2]netip.Addr]int // WireGuard data packets by source and destination
 	packets   map[netip.Addr]int    // all packets by source
-	texts     map[string]int        // the packets that contain each text
+	texts     map[string]int        // number of packets that contain each text
 }
 
-// tap captures the wan bridge until the test ends, and counts the packets that contain each of texts.
+// tap captures the traffic between the sites until the test ends. For each of the given texts, it counts the packets
+// that contain the text.
 func (c *company) tap(texts ...string) *wiretap {
 	c.t.Helper()
 	w := &wiretap{wireGuard: map[[2]netip.Addr]int{}, packets: map[netip.Addr]int{}, texts: map[string]int{}}

@@ -49,14 +49,15 @@ var podDeaths = []death{
 	{step: crash.ShimCreated, shim: mesos.TaskState_TASK_FAILED}, {step: crash.ShimEndWritten, shim: mesos.TaskState_TASK_FINISHED},
 }
 
-// crashTest has a framework on one node, and a victim node that crashes and restarts.
+// crashTest holds the setup of a crash test: a framework that is connected to one node, and a second node, the victim,
+// that crashes and restarts.
 type crashTest struct {
 	*testing.T
 	victim *daemon
 	f      *framework
 	image  string
 	file   string // file that names the crash point for the victim or its shim
-	side   string // directory with one file per task, to which each run of the task appends a line
+	side   string // directory in which each task appends a line to its own file whenever it runs
 	uri    string
 	n      int
 	before map[string]bool // host resources that belong to the long-running tasks
@@ -119,8 +120,8 @@ func TestDaemonKilledAtEveryStep_Long(t *testing.T) {
 	})
 }
 
-// launch starts a task on the victim node with an image, a volume and a URI to fetch. A task outside a pod also gets
-// its own network. The task records that it ran and then executes verb.
+// launch starts a task on the victim node. The task uses an image, a volume and a fetched URI. Unless it is part of a
+// pod, it also gets its own network. The task records that it has run, and then performs the action that verb names.
 func (k *crashTest) launch(verb string, pod bool) (id string) {
 	k.Helper()
 	armed := !k.died()
@@ -134,7 +135,7 @@ func (k *crashTest) launch(verb string, pod bool) (id string) {
 	}
 }
 
-// died reports whether a process has reached the armed crash point.
+// died reports whether a process has reached the selected crash point and killed itself.
 func (k *crashTest) died() bool {
 	_, err := os.Stat(k.file)
 	return os.IsNotExist(err)

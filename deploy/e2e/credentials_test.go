@@ -112,10 +112,10 @@ func TestACLsRestrictPrincipals(t *testing.T) {
 		}
 	}
 	keep("ann", "a")
-	keep("bob", "b") // bob's variable is separate from the other principal's of the same name
+	keep("bob", "b") // each principal has its own variables, even if their names are the same
 }
 
-// An API that other hosts can reach requires credentials.
+// If the API is reachable from other hosts, it requires credentials.
 func TestPublicAPIRequiresCredentials(t *testing.T) {
 	t.Parallel()
 	_, err := command("daemon", "--dir", t.TempDir(), "--api", "0.0.0.0:5050")

@@ -47,8 +47,8 @@ func (d *daemon) killShim(id *mesos.ContainerID) {
 	}
 }
 
-// ofEveryKind launches one task of each kind and a nested container. It returns the PIDs keyed by task, and the nested
-// container's ID in the form that API calls use.
+// ofEveryKind launches one task of each kind, and a nested container. It returns the PID of each task, and the nested
+// container's ID as API calls expect it.
 func (f *framework) ofEveryKind(t *testing.T, d *daemon, suffix string) (pids map[string]int, nested string) {
 	t.Helper()
 	o := f.awaitOfferWith(2, 1024, false)
@@ -72,7 +72,7 @@ func (f *framework) ofEveryKind(t *testing.T, d *daemon, suffix string) (pids ma
 	return pids, nested
 }
 
-// lost waits until tasks whose shims were killed are terminal and their processes have exited.
+// lost waits until the tasks whose shims were killed have reached a terminal state and their processes have exited.
 func (f *framework) lost(pids map[string]int, ids ...string) {
 	f.t.Helper()
 	f.end(ids...)

@@ -107,8 +107,8 @@ func referencesTo(dir string) (found []string) {
 	return found
 }
 
-// ownNetwork moves this goroutine's thread, and the processes that it starts, into a new network namespace. The thread
-// exits when the test ends.
+// ownNetwork moves the calling goroutine's thread into a new network namespace. Processes that the goroutine starts
+// inherit the namespace. The thread exits when the test ends.
 func ownNetwork(t *testing.T) {
 	t.Helper()
 	runtime.LockOSThread()

@@ -41,8 +41,8 @@ func TestVoterRecoversFromCorruptLogAndFullDisk_Long(t *testing.T) {
 	leader := c.settled()
 	victim := c.other(leader)
 	leader.muster("weight", "set", "web", "3", "--api", leader.API())
-	// Stop the daemon cleanly, so that it records the last index of its Raft log. Otherwise that happens only once a
-	// second.
+	// Stop the daemon cleanly, so that it records the last index of its Raft log. A running daemon records the index
+	// only once a second.
 	if err := victim.Signal(unix.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func TestVoterRecoversFromCorruptLogAndFullDisk_Long(t *testing.T) {
 	}
 }
 
-// damage flips a byte in the middle of the log.
+// damage corrupts the Raft log by flipping a byte in the middle.
 func damage(t *testing.T, dir string) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "log", "*.wal"))
@@ -134,8 +134,8 @@ func onSmallDisk(t *testing.T, dir string) (ballast string) {
 	return ballast
 }
 
-// A frozen leader is replaced. When it resumes, it still believes that it is the leader, but it must not cause any
-// damage.
+// A leader that is suspended is replaced. When the old leader resumes, it still believes that it leads, but it must not
+// cause any damage.
 func TestFrozenLeaderIsReplacedSafely(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)

@@ -37,8 +37,8 @@ func TestTasksFindEachOtherByName(t *testing.T) {
 	}
 }
 
-// Names must resolve to the LAN address, although the addresses of container bridges sort before those of a 192.168.x
-// LAN.
+// Names must resolve to the machine's LAN address. The test uses a 192.168.x LAN, whose addresses sort after those of
+// the container bridges.
 func TestNamesResolveToTheLANAddressDespiteBridges(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -115,15 +115,15 @@ func TestInstancesResolveTheirOwnNames(t *testing.T) {
 	})
 }
 
-// A worker resolves names and serves its metrics without replicating the leader's view.
+// A worker can resolve names and serve its metrics without fetching the full cluster state from the leader.
 func TestWorkerOfLargeClusterResolvesNamesWithoutTheView_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
 	}
 	voter := machines(t, nil, "koeln")[0]
-	// Restart the voter to simulate a large cluster. For ten minutes after a restart, the leader assumes that the
-	// cluster still has its previous size.
+	// Restart the voter to make the leader treat the cluster as large. For ten minutes after a restart, the leader
+	// assumes that the cluster still has its previous size.
 	voter.kill()
 	if err := os.WriteFile(filepath.Join(voter.dir, "identity", "heard.json"), []byte(`{"size":40}`), 0o600); err != nil {
 		t.Fatal(err)

@@ -13,7 +13,8 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// lookupLoop makes a task append one line of results to the file "lookups" in its sandbox, over and over.
+// lookupLoop is a script that resolves names in a loop. Each iteration appends one line of results to the file
+// "lookups" in the task's sandbox.
 const lookupLoop = `while :; do
   line=
   for name in db 0.db.shop.muster db-shop.marathon.mesos shop1 master.mesos; do
@@ -26,8 +27,9 @@ func TestNamesResolveAcrossSitesDuringFailures_Long(t *testing.T) { resolveAcros
 
 func TestWorkerOfLargeClusterResolvesAcrossSites_Long(t *testing.T) { resolveAcrossSites(t, true) }
 
-// resolveAcrossSites runs two shops that have the same private address. A task in the second one must keep resolving
-// the first one's service to cluster addresses while its daemon, its muster-net and the leader fail.
+// resolveAcrossSites runs two sites whose machines have the same private address. A task at the second site resolves a
+// service at the first site. It must keep getting cluster network addresses while its daemon, its muster-net process
+// and the leader fail.
 func resolveAcrossSites(t *testing.T, largeCluster bool) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -140,7 +142,8 @@ func resolveAcrossSites(t *testing.T, largeCluster bool) {
 	expectLookups("with a leader that does not know the database")
 }
 
-// Turning the cluster network off moves port 53 from muster-net to the daemon without closing it.
+// When the cluster network is turned off, the daemon takes over port 53 from muster-net, and the socket stays open
+// throughout.
 func TestDNSSocketSurvivesTurningTheNetworkOff(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -188,5 +191,6 @@ func delegatesDNS(t *testing.T, m *machine) bool {
 	return err == nil && delegated == 1
 }
 
-// servicePart returns a line of lookupLoop without the result for master.mesos, which has several addresses.
+// servicePart returns a line of lookupLoop's output without the result for master.mesos. That result is omitted because
+// the name has several addresses.
 func servicePart(line string) string { return line[:strings.LastIndexByte(line, ' ')] }

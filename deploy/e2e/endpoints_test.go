@@ -17,8 +17,8 @@ import (
 	"muster/node/client"
 )
 
-// missingKeys returns the keys that are missing from v. A key is a dotted path through nested objects. In an array, at least
-// one element must contain the rest of the path.
+// missingKeys returns the keys that the JSON value v does not contain. A key is a dot-separated path through nested
+// objects. If the path leads through an array, at least one element must contain the rest of the path.
 func missingKeys(v any, keys ...string) (missing []string) {
 	for _, key := range keys {
 		if !has(v, strings.Split(key, ".")) {
@@ -210,7 +210,8 @@ func confinement(t *testing.T, d *daemon) {
 	}
 }
 
-// fifoIsNoTrap checks that the task created a FIFO, on which a naive open would block.
+// fifoIsNoTrap checks that the task has created its FIFO. A daemon that opened the FIFO like a regular file would
+// block.
 func fifoIsNoTrap(t *testing.T, d *daemon, f *framework) {
 	var st unix.Stat_t
 	if err := unix.Lstat(filepath.Join(d.sandbox(f.id(), "thief"), "fifo"), &st); err != nil || st.Mode&unix.S_IFMT != unix.S_IFIFO {

@@ -86,8 +86,8 @@ func TestCommandsRunInTasks_Long(t *testing.T) {
 	}
 }
 
-// readLater runs `muster exec` and delays reading its output for longer than a task waits for attached clients. The
-// channel delivers the number of bytes read.
+// readLater runs `muster exec` as a slow client. It starts reading the output only after the time that a task waits for
+// attached clients has passed. The returned channel delivers the number of bytes read.
 func (d *daemon) readLater(args ...string) <-chan int64 {
 	d.t.Helper()
 	c := exec.Command(binary, append([]string{"exec", "--api", d.API()}, args...)...)
@@ -107,7 +107,7 @@ func (d *daemon) readLater(args ...string) <-chan int64 {
 	return read
 }
 
-// running reports whether a `sleep seconds` process exists on this machine.
+// running reports whether this machine has a sleep process with the given number of seconds as its argument.
 func running(seconds string) bool {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {

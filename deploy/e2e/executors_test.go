@@ -17,8 +17,8 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// custom makes a task use the custom executor from bin/clients. The executor is fetched, because the checkout may be
-// under /tmp, which containers cannot see.
+// custom makes a task use the custom executor from bin/clients. The task fetches the executor into its sandbox, because
+// the source tree may be under the host's /tmp, which containers cannot see.
 func custom(t *testing.T, id string) func(*mesos.TaskInfo) {
 	t.Helper()
 	path, err := filepath.Abs(filepath.Join(clients, "executor"))
@@ -63,7 +63,7 @@ func (f *framework) receivedMessage(text string) bool {
 }
 
 // A custom executor runs two tasks in one container, exchanges messages with its framework through another node, and
-// survives a daemon crash. Its tasks fail when it fails.
+// survives a daemon crash. When the executor itself fails, its tasks fail too.
 func TestCustomExecutor(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)

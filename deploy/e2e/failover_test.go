@@ -74,8 +74,8 @@ func reconciles(t *testing.T, f *framework, ids ...string) {
 	await(t, "the responses to a reconciliation", func() bool { return f.count(answers) == len(ids) })
 }
 
-// A leader that dies right after responding with 202 may not have sent the task to the agent. The framework must
-// receive a status for every task regardless.
+// If the leader dies right after accepting a launch with status 202, it may not have sent the task to the agent yet.
+// The framework must still receive a status update for every task.
 func TestEveryTaskAcceptedAroundAKillGetsAStatus(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -178,8 +178,8 @@ func pids(t *testing.T, d *daemon) map[string]int {
 	return out
 }
 
-// A framework's offer settings survive a failover. The old leader sends them to the node that the framework is
-// connected to, and that node passes them to the new leader.
+// A framework's offer settings, such as suppressed roles, survive a failover. The old leader sends the settings to the
+// node that the framework is connected to, and that node passes them on to the new leader.
 func TestForwardedCallsSurviveFailover(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -191,7 +191,8 @@ func TestForwardedCallsSurviveFailover(t *testing.T) {
 	if code, text := post(t, "http://"+leader.API()+"/api/v1/scheduler", f.session.ID(), `{"type": "SUPPRESS", "framework_id": {"value": "`+id+`"}}`); code != http.StatusAccepted {
 		t.Fatal(code, text)
 	}
-	// Use RECONCILE as a barrier: its response arrives after the gateway has received the update for the SUPPRESS call.
+	// Wait for the response to a RECONCILE call. Once it arrives, the gateway must also have received the result of the
+	// earlier SUPPRESS call.
 	if err := f.session.Reconcile(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -212,8 +213,8 @@ func TestForwardedCallsSurviveFailover(t *testing.T) {
 	}
 }
 
-// A framework without a failover timeout is removed when its scheduler disconnects, but not when the node that it is
-// connected to dies.
+// A framework without a failover timeout is removed when its scheduler disconnects. It is not removed if the connection
+// is lost because the node at the other end dies.
 func TestTasksOutliveTheNodeOfTheirFrameworksStream_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)

@@ -25,7 +25,8 @@ const (
 	memoryLimit = 512 << 20 // limit for the daemon's memory under the full load, in bytes
 )
 
-// flood checks that misbehaving clients neither block a working framework nor inflate the daemon's memory.
+// flood checks that misbehaving clients do not block a well-behaved framework, and do not make the daemon use too much
+// memory.
 func flood(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.Protobuf, nil)
 	burst(t, f)
@@ -51,7 +52,7 @@ func flood(t *testing.T, d *daemon) {
 	if max(crowded, full) > memoryLimit {
 		t.Errorf("the daemon uses too much memory: %d MB", max(crowded, full)>>20)
 	}
-	// The server disconnects slow readers after 30 seconds, so each stream may or may not be closed before this read.
+	// The server disconnects slow readers after 30 seconds, so some of these streams may already be closed.
 	for _, r := range slow {
 		if _, err := io.Copy(io.Discard, r.Body); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("expected the daemon to close the stream of a slow reader, but reading returned %v", err)
@@ -62,8 +63,8 @@ func flood(t *testing.T, d *daemon) {
 	}
 }
 
-// burst requests more status updates in one call than any queue can hold, and checks that they arrive as fast as the
-// client reads them.
+// burst requests more status updates in one call than any queue can hold. It checks that the client receives them at
+// the pace at which it reads.
 func burst(t *testing.T, f *framework) {
 	t.Helper()
 	const n = 40_000
@@ -80,7 +81,7 @@ func burst(t *testing.T, f *framework) {
 	}
 }
 
-// neverRead opens streams whose buffers fill up and are never read.
+// neverRead opens event streams and never reads them, so that their buffers fill up.
 func neverRead(t *testing.T, d *daemon) (list []net.Conn) {
 	t.Helper()
 	for range readers {
@@ -169,7 +170,7 @@ func slowReader(t *testing.T, d *daemon, conn net.Conn) *http.Response {
 	return r
 }
 
-// flooded generates events for a framework until its stream is dropped.
+// flooded generates events for a framework until the server closes the framework's event stream.
 func flooded(t *testing.T, d *daemon, framework, stream string) {
 	t.Helper()
 	call := unknownTasks(5000)

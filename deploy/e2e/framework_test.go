@@ -34,7 +34,7 @@ type framework struct {
 	inverse         *mesos.InverseOffer      // latest inverse offer
 }
 
-// subscribe connects a new framework to d. If mend is not nil, it can modify the FrameworkInfo.
+// subscribe connects a new framework to the daemon. The optional function mend can modify the FrameworkInfo first.
 func subscribe(t *testing.T, d *daemon, format client.Format, mend func(*mesos.FrameworkInfo)) *framework {
 	t.Helper()
 	info := &mesos.FrameworkInfo{
@@ -143,7 +143,8 @@ func (f *framework) teardown() {
 	<-f.ended
 }
 
-// offer waits for an offer and removes it from the outstanding offers. A non-empty host selects the agent.
+// offer waits for an offer and removes it from the list of outstanding offers. If host is not empty, the offer must
+// come from that host.
 func (f *framework) offer(host string) *mesos.Offer {
 	f.t.Helper()
 	return f.offerWith(host, 1) // skip small leftover offers, because tests launch several tasks
@@ -167,7 +168,7 @@ func (f *framework) offerWith(host string, cpus float64) *mesos.Offer {
 	return found
 }
 
-// task describes a shell task that fits many times into one offer.
+// task returns a shell task that needs so few resources that many such tasks fit into one offer.
 func task(o *mesos.Offer, id, command string) *mesos.TaskInfo {
 	scalar := func(name string, v float64) *mesos.Resource {
 		return &mesos.Resource{Name: &name, Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: &v},
@@ -180,7 +181,7 @@ func task(o *mesos.Offer, id, command string) *mesos.TaskInfo {
 	}
 }
 
-// launch starts n tasks of command at host and returns their IDs.
+// launch starts n tasks that run the command on the given host, and returns their IDs.
 func (f *framework) launch(host, prefix string, n int, command string) []string {
 	f.t.Helper()
 	o := f.offer(host)

@@ -96,7 +96,7 @@ func TestNodeWithAFullDisk_Long(t *testing.T) {
 	again.in(mesos.TaskState_TASK_FINISHED, "next")
 }
 
-// isFull waits until the daemon's agent is not offered because its disk is full.
+// isFull waits until the agent's resources are no longer offered because its disk is full.
 func (d *daemon) isFull() {
 	d.t.Helper()
 	await(d.t, "the agent to be inactive", func() bool {

@@ -74,13 +74,14 @@ func hostile(t *testing.T, d *daemon) {
 	}
 }
 
-// steps returns the neighbouring task's progress count.
+// steps returns the progress counter of the well-behaved task that runs next to the malicious tasks.
 func steps(t *testing.T, d *daemon, framework string) int {
 	return strings.Count(d.awaitOutput(framework, "neighbour", "stdout"), "step\n")
 }
 
-// abstract fails the test if the daemon listens on an abstract Unix socket. Only the network namespace protects such a
-// socket, and tasks share the host's. Datagram sockets are allowed because loggers only send on them.
+// abstract fails the test if the daemon listens on an abstract Unix socket. Such a socket has no file permissions, so
+// any task in the host's network namespace could connect to it. Datagram sockets are allowed, because loggers use them
+// only for sending.
 func abstract(t *testing.T, d *daemon) {
 	t.Helper()
 	own := make(map[string]bool)
@@ -148,8 +149,9 @@ func nestedEscape(t *testing.T, d *daemon) {
 	}
 }
 
-// callsOfTasks checks that tasks on the host network need credentials even when other local clients do not. This
-// includes tasks that disconnect immediately. Otherwise a task could tear down every framework.
+// callsOfTasks checks that the API requires credentials from tasks on the host network, even when other local clients
+// need none. This must also hold for a task that disconnects right after sending its request. Otherwise any task could
+// tear down every framework.
 func callsOfTasks(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.JSON, nil)
 	f.begin("caller", fmt.Sprintf(`

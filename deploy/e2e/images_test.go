@@ -44,8 +44,8 @@ func dockerImage(name string, parameters ...string) *mesos.ContainerInfo {
 	return &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: info}
 }
 
-// Both container types run images from an image registry according to the image configuration. Each image is pulled
-// once, and failed pulls report the reason.
+// Containers of the types MESOS and DOCKER both run images from an image registry, and apply the image's configuration.
+// Each image is pulled only once. A failed pull reports the reason.
 func TestTasksRunImages(t *testing.T) {
 	t.Parallel()
 	r := registry.New(t)
@@ -90,7 +90,7 @@ func TestTasksRunImages(t *testing.T) {
 		t.Errorf("two concurrent tasks fetched %d blobs, want a configuration and two layers", n)
 	}
 
-	// Point the tag at a new image. Only tasks that disable the image cache must get the new one.
+	// Point the tag at a new image. Only tasks that disable the image cache must get the new image.
 	r.Push("tests/look:1", registry.Look(t, v1.Config{Entrypoint: []string{"/look", "moved"}}))
 	fresh := mesosImage(full)
 	fresh.GetMesos().GetImage().Cached = proto.Bool(false)

@@ -60,8 +60,8 @@ func echoService(t *testing.T, version, fields string) string {
 
 const testAddress = "198.18.0.254" // the test's own address on the machines' network
 
-// ingressMachines creates machines that the test can connect to, and a cluster of them. Each list holds the arguments
-// of one daemon.
+// ingressMachines creates a cluster of machines that the test can connect to. Each argument list configures the daemon
+// of one machine.
 func ingressMachines(t *testing.T, args ...[]string) (all []*machine) {
 	t.Helper()
 	dir := t.TempDir()
@@ -83,7 +83,8 @@ func ingressMachines(t *testing.T, args ...[]string) (all []*machine) {
 	return all
 }
 
-// ingressClient returns a client that resolves every host to m, and trusts the PEM-encoded roots.
+// ingressClient returns an HTTP client that sends all requests to the given machine, whatever their host name. The
+// client trusts the given PEM-encoded root certificates.
 func ingressClient(t *testing.T, m *machine, roots []byte) *http.Client {
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(roots)
@@ -98,7 +99,8 @@ func ingressClient(t *testing.T, m *machine, roots []byte) *http.Client {
 	return &http.Client{Transport: transport, Timeout: testTimeout}
 }
 
-// vipClient returns a client that opens a new connection from m to a virtual IP for each request.
+// vipClient returns an HTTP client that connects to virtual IPs from the given machine. It opens a new connection for
+// each request.
 func vipClient(t *testing.T, m *machine, name string) *http.Client {
 	var saved struct {
 		Services map[string]struct{ VIP string }
@@ -137,7 +139,7 @@ func awaitEcho(t *testing.T, c *http.Client, url, want string) {
 	}
 }
 
-// ingressPID returns the proxy process of a machine that started last, or "".
+// ingressPID returns the PID of the most recently started ingress proxy on a machine, or "" if there is none.
 func ingressPID(m *machine) (pid string) {
 	var socket *net.UnixConn
 	dir, err := os.Open(filepath.Join(m.dir, "cluster-network"))
@@ -210,7 +212,8 @@ func TestIngressFailsNoRequest_Long(t *testing.T) {
 		_, _ = m.cmd.Process.Kill(), m.cmd.Wait() // the error only reports the kill
 	}
 	awaitEcho(t, ingressClient(t, all[0], roots), "https://shop.test", "v2") // leaves an idle HTTP/2 connection
-	all[0].begin("--ingress", "--agent-api", "127.0.0.1:5052")               // another argument for the proxy, which is then replaced
+	// The new flag changes the proxy's arguments, so the proxy is replaced.
+	all[0].begin("--ingress", "--agent-api", "127.0.0.1:5052")
 	all[1].begin()
 	await(t, "a new proxy", func() bool { return !slices.Contains([]string{"", first}, ingressPID(all[0])) })
 	c.CloseIdleConnections()
@@ -227,8 +230,8 @@ func TestIngressFailsNoRequest_Long(t *testing.T) {
 	await(t, "the proxy to stop without the setting", func() bool { return ingressPID(all[0]) == "" })
 }
 
-// The node that orders a certificate, the node that the CA validates and the node that has the operator's files are
-// different ones, and all of them serve all certificates.
+// Every ingress node serves every certificate. The test uses different nodes for three roles: ordering an ACME
+// certificate, answering the CA's validation request, and holding the operator's certificate files.
 func TestIngressSharesCertificates_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -242,13 +245,14 @@ func TestIngressSharesCertificates_Long(t *testing.T) {
 			"--acme-email", "ops@shop.test", "--acme-ca-file", filepath.Join(ca, "pebble.crt")},
 		[]string{"--ingress", "--ingress-cert-dir", files})
 	acmeRoot := startPebble(t, ca, pebbleRoot, all[1].address)
-	for _, m := range all { // a failed validation is not repeated for minutes
+	for _, m := range all { // after a failed validation, the next attempt would take minutes
 		c := ingressClient(t, m, nil)
 		await(t, m.name+" to respond to challenges", func() bool {
 			return strings.HasPrefix(echoText(c.Get("http://shop.test/.well-known/acme-challenge/t")), "t.")
 		})
 	}
-	// One instance, so that one of the nodes must get past allowFrom through the tunnel.
+	// Run only one instance. One of the ingress nodes must then reach it through the tunnel, which allowFrom must
+	// permit.
 	all[0].must("service", "run", echoService(t, "v1", `instances: 1, allowFrom: [/other],
   networks: [{mode: container/bridge}], container: {portMappings: [{name: http, containerPort: 0}]},
   expose: [{host: shop.test}, {host: own.test, port: http}]`))
@@ -276,7 +280,8 @@ func TestIngressSharesCertificates_Long(t *testing.T) {
 	}
 }
 
-// writeSelfSigned writes base.crt and base.key for a host and testAddress, and returns the certificate.
+// writeSelfSigned creates a self-signed certificate for a host name and testAddress, and returns it. It writes the
+// certificate to base.crt and the key to base.key.
 func writeSelfSigned(t *testing.T, base, host string) []byte {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -298,8 +303,9 @@ func writeSelfSigned(t *testing.T, base, host string) []byte {
 	return certificate
 }
 
-// startPebble runs an ACME CA that resolves every host to one address. It serves with pebble.crt and pebble.key from
-// dir, which serverRoot verifies. It returns the root of the certificates that it issues.
+// startPebble runs Pebble, an ACME test CA, with a resolver that maps every host name to one address. Pebble's own
+// HTTPS endpoint uses pebble.crt and pebble.key from dir, and can be verified with serverRoot. startPebble returns the
+// root of the certificates that Pebble issues.
 func startPebble(t *testing.T, dir string, serverRoot []byte, resolveTo string) []byte {
 	t.Helper()
 	l, err := net.Listen("tcp", testAddress+":0")

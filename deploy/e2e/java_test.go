@@ -103,8 +103,8 @@ func TestStateInJava_Long(t *testing.T) {
 	}
 }
 
-// keeper starts the Keeper framework and returns once two of its threads have changed the same variable. The returned
-// function stops the framework and returns its output.
+// keeper starts the Java test framework Keeper, and waits until two of its threads have changed the same state
+// variable. The returned function stops the framework and returns its output.
 func keeper(t *testing.T, ctx context.Context, version string, args ...string) (end func() string) {
 	t.Helper()
 	cmd, log := inJava(t, ctx, version, append([]string{"Keeper"}, args...)...), &buffer{}
@@ -158,7 +158,7 @@ func TestSparkCountsWhileTheLeaderDies_Long(t *testing.T) {
 			t.Logf("Spark:\n%s", log)
 		}
 	}()
-	// Reads time out with ctx, because Spark takes longer to start than the usual test timeout.
+	// Use ctx as the timeout for reading, because Spark takes longer to start than the usual test timeout allows.
 	lines := bufio.NewScanner(out)
 	count := func(when string) {
 		t.Helper()
@@ -184,7 +184,8 @@ func TestSparkCountsWhileTheLeaderDies_Long(t *testing.T) {
 	}
 }
 
-// visible returns dir, or a copy of it if dir is under /tmp. Tasks have a private /tmp.
+// visible returns a path at which tasks can see dir. Tasks have a private /tmp, so a directory under the host's /tmp is
+// copied elsewhere first.
 func visible(t *testing.T, dir string) string {
 	t.Helper()
 	if !strings.HasPrefix(dir, os.TempDir()+"/") {

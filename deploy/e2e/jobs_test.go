@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// A job keeps running when the leader dies. It runs only once, and its output is available afterwards.
+// A job's run continues when the leader dies. The run is not started a second time, and its output is available
+// afterwards.
 func TestJobSurvivesLeaderFailure(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)

@@ -101,7 +101,8 @@ func TestOperationsSucceedWithHighLatency_Long(t *testing.T) {
 	})
 }
 
-// In a cluster that spans two sites, a node at the leader's site replaces a remote voter.
+// In a cluster that spans two sites, a node at the leader's site becomes a voter in place of a voter at the remote
+// site.
 func TestVotersNearEachOtherArePreferred_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -172,8 +173,8 @@ func TestLargeTransfersShareSlowLink_Long(t *testing.T) {
 	}
 }
 
-// lastingTerm returns the first Raft term that lasts for the given duration. Early terms can be short because the
-// latency has not been measured yet.
+// lastingTerm waits for a Raft term that lasts for the given duration, and returns it. The first terms can be short,
+// because the voters have not measured their latency yet.
 func lastingTerm(t *testing.T, asked *machine, long time.Duration) (term uint64) {
 	t.Helper()
 	since := time.Now()

@@ -24,8 +24,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// machine is a host that is set up as a user would set it up, with its own hostname, its own /var/lib/muster and the
-// default settings. The cluster API and the agent API therefore listen on 127.0.0.1.
+// machine is a simulated host that is set up like a user's machine. It has its own hostname, its own /var/lib/muster
+// and the default settings. With these settings, the cluster API and the agent API listen on 127.0.0.1.
 type machine struct {
 	*host
 	address string
@@ -61,7 +61,8 @@ func foundCluster(t *testing.T, all []*machine, args ...string) {
 	}
 }
 
-// newMachine creates a machine without muster state and connects it to the wan bridge.
+// newMachine creates a machine on which muster has never run, and connects it to the bridge that simulates the
+// internet.
 func newMachine(t *testing.T, dir, name, address string) *machine {
 	t.Helper()
 	m := unplugged(t, dir, name, address)
@@ -124,7 +125,7 @@ func (m *machine) begin(args ...string) {
 	m.t.Cleanup(m.purge)
 }
 
-// startDaemon starts the daemon of a machine whose cleanup is already registered.
+// startDaemon is like begin, but does not register a test cleanup. Use it to start the daemon again.
 func (m *machine) startDaemon(args ...string) {
 	m.t.Helper()
 	log, err := os.OpenFile(m.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
@@ -228,8 +229,8 @@ func (m *machine) httpGet(path string) string {
 	return string(text)
 }
 
-// occupy launches two tasks on each machine, named after it: one prints the machine's name, and the other is a shell
-// with a TTY.
+// occupy launches two tasks on each machine, and names them after the machine. The first task prints the machine's
+// name, and the second runs a shell with a TTY.
 func occupy(t *testing.T, f *framework, all []*machine) {
 	t.Helper()
 	for _, m := range all {
@@ -263,7 +264,8 @@ func (f *framework) outstanding() map[string]*mesos.Offer {
 	return maps.Clone(f.offers)
 }
 
-// With default settings, every task and agent command works on any machine, for tasks that run on any other machine.
+// With default settings, every command for tasks and agents works from any machine, even if the task runs on another
+// machine.
 func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -388,8 +390,8 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 	})
 }
 
-// When a machine dies, exec sessions on it close with an error that gives the reason. All nodes immediately list the
-// machine and its tasks as waiting to re-register, even if it was the leader.
+// When a machine dies, its exec sessions close with an error that gives the reason. All nodes immediately list the
+// machine and its tasks as waiting to re-register. This also holds if the machine was the leader.
 func TestMachineFailureIsReported_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {

@@ -36,7 +36,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// remaining returns the leaked resources: those that are not listed in before and do not disappear in time.
+// remaining returns the host resources that the tests have leaked. It ignores resources that existed before the tests,
+// and gives the others some time to disappear.
 func remaining(before map[string]bool) map[string]bool {
 	left := leakedResources()
 	for what := range before {
@@ -53,7 +54,7 @@ func remaining(before map[string]bool) map[string]bool {
 	return left
 }
 
-// leakedResources lists the host resources that muster could leak.
+// leakedResources lists the existing host resources of every kind that muster could leak.
 func leakedResources() map[string]bool {
 	found := map[string]bool{}
 	processes(found)
@@ -81,7 +82,7 @@ func leakedResources() map[string]bool {
 // tests is the path prefix of all tests' temporary directories.
 var tests = filepath.Join(os.TempDir(), "Test")
 
-// processes finds the daemons of this checkout, and the shims of tests.
+// processes finds the daemons that were built from this source tree, and the shims that tests have started.
 func processes(found map[string]bool) {
 	own, err := filepath.Abs(binary)
 	if err != nil {
@@ -127,8 +128,9 @@ func mounts(found map[string]bool) {
 	}
 }
 
-// cgroups lists container cgroups, except those that belong to other packages' tests or other clusters on this machine.
-// It includes an empty parent cgroup, which should have been removed with its last container.
+// cgroups lists the container cgroups that these tests may have leaked. It skips the cgroups of other packages' tests
+// and of other clusters on this machine. An empty parent cgroup counts as leaked, because it should have been removed
+// with its last container.
 func cgroups(found map[string]bool) {
 	held := others()
 	_ = filepath.WalkDir("/sys/fs/cgroup", func(p string, d fs.DirEntry, err error) error {

@@ -110,8 +110,8 @@ func TestEventsReportTokenAndCAChanges(t *testing.T) {
 	}
 }
 
-// When a voter leaves, another node becomes a voter and the old one is removed from the cluster. A forcibly removed
-// node is rejected by all others.
+// When a voter leaves the cluster, another node takes its place as a voter. A node that was removed by force is
+// rejected by all other nodes.
 func TestNodeLeaveAndForcedRemoval(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4)
@@ -153,7 +153,7 @@ func TestNodeLeaveAndForcedRemoval(t *testing.T) {
 	}
 }
 
-// A leader can be removed without its cooperation, because its machine may have been stolen.
+// The leader can be removed from the cluster without its cooperation. This is needed if its machine has been stolen.
 func TestLeaderCanBeForciblyRemoved_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -193,7 +193,8 @@ func TestLeaderCanBeForciblyRemoved_Long(t *testing.T) {
 	}
 }
 
-// After a node changes its name and role, its existing tasks are tracked until they exit, and it gets no new ones.
+// After a node changes its name and role, its existing tasks are still tracked until they exit, and it receives no new
+// tasks.
 func TestNodeChangesNameAndRole(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
@@ -219,7 +220,8 @@ func TestNodeChangesNameAndRole(t *testing.T) {
 	f.in(mesos.TaskState_TASK_KILLED, "left")
 }
 
-// A voter can be removed only if the others form a quorum without it. The last node that can vote cannot leave.
+// A voter can be removed only if the remaining voters form a quorum. The last node that is eligible to vote cannot
+// leave.
 func TestNodeRemovalPreservesQuorum(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -327,7 +329,8 @@ func TestCloneOfLeaderIsRejected(t *testing.T) {
 	}
 	twin := *leader.Daemon
 	twin.IP, twin.Dir, twin.Log = leader.IP[:strings.LastIndex(leader.IP, ".")]+".9", leader.Dir+"-copy", leader.Log+"-copy"
-	twin.Args = append(slices.Clone(twin.Args), "--bootstrap", c.other(leader).IP+":5055") // the leader may not have stored its peers yet
+	// Give the copy a bootstrap address: the leader may not have stored its peers yet.
+	twin.Args = append(slices.Clone(twin.Args), "--bootstrap", c.other(leader).IP+":5055")
 	if out, err := exec.Command("cp", "-a", leader.Dir, twin.Dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// without lists the documented Mesos metrics that muster does not export. It maps a name prefix to the reason.
+// without lists the documented Mesos metrics that muster does not export. It maps each metric name prefix to the reason
+// for the omission.
 var without = map[string]string{
 	"resource_providers/":                 "agents have no CSI volume providers",
 	"volume_gid_manager/":                 "a task's user owns its volumes",
@@ -18,8 +19,8 @@ var without = map[string]string{
 	"containerizer/mesos/provisioner/":    "likewise",
 }
 
-// documentedMetrics checks that a node exports all metrics in Mesos's docs/monitoring.md; cluster-wide values come from
-// the leader. It needs a framework with a task and a role with a quota.
+// documentedMetrics checks that a node exports all metrics that Mesos's docs/monitoring.md lists. The node gets
+// cluster-wide values from the leader. The cluster must have a framework with a task, and a role with a quota.
 func documentedMetrics(t *testing.T, d *daemon) {
 	t.Helper()
 	documented, err := os.ReadFile("testdata/mesos-metrics.txt")

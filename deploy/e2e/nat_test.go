@@ -64,7 +64,8 @@ func wan(t *testing.T) {
 	}
 }
 
-// plug calls hosts.Host.Plug. A nil at selects a bridge in the test's namespace.
+// plug connects the host to a bridge; see hosts.Host.Plug. If the parameter at is nil, the bridge is in the test's own
+// namespace.
 func (h *host) plug(device, cidr, via string, at *host, bridge string) {
 	h.t.Helper()
 	var there *hosts.Host
@@ -247,7 +248,8 @@ func TestSitesBehindNATPunchThrough_Long(t *testing.T) {
 	awaitMembers(t, all, "a-1", "b-1", "c-1", "public")
 }
 
-// public creates a cluster of hosts on the wan bridge, with addresses numbered from 1.
+// public creates a cluster of hosts that are directly attached to the simulated internet. Their addresses are numbered
+// from 1.
 func public(t *testing.T, args []string, names ...string) (all []*host, addresses []netip.Addr) {
 	t.Helper()
 	dir := t.TempDir()
@@ -283,7 +285,8 @@ func (h *host) cut(others ...netip.Addr) {
 	}
 }
 
-// When the leader is partitioned from another site, the two connect through a third site that can reach both.
+// When the leader's site is partitioned from another site, the two sites connect through a third site that can reach
+// both.
 func TestPartitionedSitesConnectThroughRelay_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -296,8 +299,8 @@ func TestPartitionedSitesConnectThroughRelay_Long(t *testing.T) {
 	runAcrossSites(t, all[0])
 }
 
-// A leader that reaches few nodes transfers its leadership. There are no relays, because all nodes are configured as
-// publicly reachable.
+// A leader that can reach only a few nodes hands leadership to another voter. The test configures all nodes as publicly
+// reachable, so that they use no relays.
 func TestPoorlyConnectedLeaderTransfersLeadership_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -328,7 +331,8 @@ func TestPoorlyConnectedLeaderTransfersLeadership_Long(t *testing.T) {
 	runAcrossSites(t, all[hub])
 }
 
-// With mDNS, a node can join and a node without stored peers can rejoin, even though their known addresses are stale.
+// With mDNS, nodes find each other even if the addresses that they know are out of date. A new node can join, and a
+// member without stored peers can reconnect.
 func TestMembersDiscoverEachOtherByMDNS_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -376,7 +380,7 @@ func TestMembersDiscoverEachOtherByMDNS_Long(t *testing.T) {
 	awaitMembers(t, []*host{a, b}, "a-1", "b-1")
 }
 
-// via returns how the host is connected to the named node.
+// via returns the kind of connection that the host has to the named node.
 func (h *host) via(name string) string {
 	out, err := h.muster("nodes", "-o", "json")
 	if err != nil {
@@ -402,7 +406,7 @@ func awaitMembers(t *testing.T, all []*host, names ...string) {
 	}
 }
 
-// runAcrossSites submits a task at site a that fits only on the host at site b.
+// runAcrossSites submits a task on one host, and makes the task so large that it fits only on a host at the other site.
 func runAcrossSites(t *testing.T, from *host) {
 	t.Helper()
 	out := from.must("run", "--cpus", "3", "--mem", "32", "-o", "json", "--", "true")

@@ -18,7 +18,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// in attaches a task to networks.
+// in attaches a task to the given container networks.
 func in(networks ...*mesos.NetworkInfo) func(*mesos.TaskInfo) {
 	return func(info *mesos.TaskInfo) {
 		info.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: networks}
@@ -41,7 +41,7 @@ func serverCommand(port int, answer string) string {
 $| = 1; print "serving\n"; while ($c = $s->accept) { print $c "%s to ".$c->peerhost; close $c }'`, port, answer)
 }
 
-// clientCommand returns a command that prints each address's reply or connection error.
+// clientCommand returns a command that connects to each address, and prints the reply or the connection error.
 func clientCommand(addresses ...string) string {
 	return fmt.Sprintf(`exec perl -MIO::Socket::INET -e 'for (@ARGV) { $s = IO::Socket::INET->new(PeerAddr => $_, Timeout => 2);
 print "$_: ", $s ? join("", <$s>) : "no: $@", "\n" }' %s`, strings.Join(addresses, " "))
@@ -57,7 +57,8 @@ func fetchReply(at string) (string, error) {
 	return string(body), err
 }
 
-// plugin is a CNI plugin. ADD blocks until the file "go" exists, and DEL fails while the file "stuck" exists.
+// plugin is a fake CNI plugin. Its ADD command blocks until the file "go" exists, and its DEL command fails while the
+// file "stuck" exists.
 const plugin = `#!/bin/sh
 echo "$CNI_COMMAND" >> %[1]s/calls
 [ "$CNI_COMMAND" = DEL ] && { [ ! -e %[1]s/stuck ]; exit; }
@@ -99,7 +100,7 @@ func TestTasksInContainerNetworks_Long(t *testing.T) {
 		left, err := os.ReadDir(filepath.Join(d.Dir, "networks"))
 		mounts, _ := os.ReadFile("/proc/self/mounts")
 		devices, _ := net.Interfaces()
-		// Only lo and the link to the other host remain.
+		// Only the loopback device and the link to the other host may remain.
 		return err == nil && len(left) == 0 && !strings.Contains(string(mounts), d.Dir) && len(devices) == 2
 	})
 }

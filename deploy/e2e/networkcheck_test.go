@@ -20,17 +20,17 @@ type exitStatus int
 const (
 	succeeds exitStatus = iota
 	fails
-	anyExit // for doctor, which also checks the machine that the test runs on
+	anyExit // any exit code; for doctor, whose result also depends on the test machine
 )
 
-// awaitOutput repeats a command until its output has all the texts and it fails or succeeds as wanted.
+// awaitOutput repeats a command until its output contains all the given texts and its exit status is as expected.
 func (l *location) awaitOutput(command string, want exitStatus, texts ...string) {
 	l.t.Helper()
 	var out []byte
 	var err error
 	timeout := cluster.Await(l.t.Context(), "the output of muster "+command, func() bool {
 		out, err = l.tryLocal(strings.Fields(command)...)
-		words := strings.Join(strings.Fields(string(out)), " ") // without the padding of tables
+		words := strings.Join(strings.Fields(string(out)), " ") // collapse the padding between table columns
 		lacks := func(text string) bool { return !strings.Contains(words, text) }
 		return (want == anyExit || (err != nil) == (want == fails)) && !slices.ContainsFunc(texts, lacks)
 	})
@@ -49,7 +49,7 @@ func TestNetworkCommandsExplainPathsAndFaults_Long(t *testing.T) {
 	db := peer{name: "db", at: c.shopB, container: true, port: 5432, fields: object{"allowFrom": []string{web.id()}}}
 	c.deploy("1", web, db)
 
-	// The office asks about the other nodes, so each request is forwarded.
+	// Run the commands on the office node. They concern other nodes, so every request has to be forwarded.
 	ask := c.office.awaitOutput
 	ask("network check cloud shop-a", succeeds, "path ok direct, to 198.18.0.3:", "packet ok")
 	ask("network check cloud shop-b", succeeds, "path warning relayed", "packet ok")
@@ -78,12 +78,12 @@ func TestNetworkCommandsExplainPathsAndFaults_Long(t *testing.T) {
 
 	c.shopB.stopDaemon()
 	c.shopB.startDaemon("--cluster-network", "off")
-	ask = c.cloud.awaitOutput // it does not need a relay to reach the restarted daemon
+	ask = c.cloud.awaitOutput // the cloud node reaches the restarted daemon without a relay
 	ask("network check cloud shop-b", fails, "shop-b is outside the cluster network: cluster_network is off")
 	ask("doctor", anyExit, "shop-b: outside the cluster network", "shop-a: a firewall drops")
 }
 
-// dropForwardedPackets installs the policy that Docker does.
+// dropForwardedPackets installs a firewall policy that drops forwarded packets, as Docker does.
 func dropForwardedPackets() error {
 	conn, err := nftables.New()
 	if err != nil {
@@ -97,7 +97,7 @@ func dropForwardedPackets() error {
 	return conn.Flush()
 }
 
-// forwardAPI returns a URL in the test's network namespace that leads to the machine's API.
+// forwardAPI forwards a port in the test's network namespace to the machine's API, and returns the URL of that port.
 func (l *location) forwardAPI(t *testing.T) string {
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: "127.0.0.1:5050"})
 	proxy.Transport = &http.Transport{DialContext: l.daemon.Dial, DisableKeepAlives: true}

@@ -17,8 +17,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// withoutPrograms is an environment variable. When it is set, the test binary blocks the attachment of eBPF programs
-// and executes its arguments.
+// withoutPrograms names an environment variable that turns the test binary into a wrapper. If the variable is set, the
+// binary blocks the attachment of eBPF programs and then executes its arguments as a command.
 const withoutPrograms = "MUSTER_E2E_WITHOUT_PROGRAMS"
 
 // becomeWithoutPrograms installs the seccomp filter and executes args. It returns only on failure.

@@ -52,7 +52,7 @@ func TestMachinesGoDownAndComeUp(t *testing.T) {
 	f.in(mesos.TaskState_TASK_RUNNING, ids...)
 	api := []string{"--api", leader.API()}
 	leader.muster(append([]string{"maintenance", "schedule", other.IP, "--at", "1h", "--for", "30m"}, api...)...)
-	var asked *mesos.InverseOffer // latest inverse offer that was accepted; a new leader sends another
+	var asked *mesos.InverseOffer // the last accepted inverse offer; a new leader sends a new inverse offer
 	await(t, "the framework's response to appear in the status", func() bool {
 		f.mu.Lock()
 		last := f.inverse

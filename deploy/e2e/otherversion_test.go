@@ -14,11 +14,11 @@ import (
 // otherVersion is the commit suffix in the version of otherMuster.
 const otherVersion = "other"
 
-// otherMuster returns a second binary built from the same sources, with a different version, a different muster-net,
-// and crash points enabled in the daemon and its shims.
+// otherMuster returns a second muster binary for upgrade tests, built from the same sources. It has a different version
+// and a different muster-net build. Crash points are enabled in its daemon and shim.
 func otherMuster(t *testing.T) string {
 	t.Helper()
-	if isolatetest.Inside() { // the parent process has built it, because concurrent builds would overwrite each other
+	if isolatetest.Inside() { // only the parent process builds the binary; concurrent builds would collide
 		return built(t) + "-other"
 	}
 	program, err := buildOther()
@@ -34,7 +34,7 @@ var buildOther = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	top, program, shim, overlay := filepath.Dir(bin), filepath.Join(bin, "muster-other"), filepath.Join(bin, "muster-other-shim"), filepath.Join(bin, "muster-other.json")
-	// Use a build overlay so that the files that the main binary embeds are not overwritten.
+	// Use a Go build overlay, so that this build does not overwrite the files that the main binary embeds.
 	net, embedded := filepath.Join(bin, "muster-other-net"), filepath.Join(top, "cmd/muster/embedded")
 	replace := fmt.Sprintf(`{"Replace":{%q:%q,%q:%q}}`,
 		filepath.Join(embedded, "muster-shim"), shim, filepath.Join(embedded, "muster-net"), net)

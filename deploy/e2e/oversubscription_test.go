@@ -24,9 +24,9 @@ import (
 // revocableCgroup is the cgroup for the tasks of these tests. Concurrent tests of other packages use sibling cgroups.
 var revocableCgroup = fmt.Sprintf("muster/test-lending-%d", os.Getpid())
 
-// lender starts one node with oversubscription enabled. The role "web" reserves 1.8 of its 2 CPUs and 6 of its 7 units
-// of memory, where unit is in MB. The node uses only two CPUs, on which muster's tasks have priority, so other load on
-// the machine does not affect the results.
+// lender starts a node with oversubscription enabled. The role "web" reserves 1.8 of the node's 2 CPUs, and six
+// sevenths of its memory. unit is one seventh of the memory, in MB. The node is pinned to two CPUs on which muster's
+// tasks have priority, so that other load on the machine does not affect the results.
 func lender(t *testing.T, unit uint64, settings ...string) *daemon {
 	t.Helper()
 	isolatetest.SkipUnless(t, runtime.NumCPU() >= 2, "two CPUs: one for non-revocable tasks and one for revocable tasks")
@@ -149,7 +149,8 @@ func (d *daemon) oversubscription() (v oversubscriptionReport) {
 	return v
 }
 
-// indexOf returns the index of the first correction with the given action, or -1. A non-empty task must match too.
+// indexOf returns the index of the first QoS correction with the given action, or -1 if there is none. If task is not
+// empty, the correction must also be for that task.
 func (l oversubscriptionReport) indexOf(action, task string) int {
 	for i, c := range l.Corrections {
 		if c.Action == action && (task == "" || c.Task == task) {
@@ -220,7 +221,7 @@ func owner(t *testing.T, d *daemon) *framework {
 	return subscribe(t, d, client.JSON, func(info *mesos.FrameworkInfo) { info.Roles = []string{"web"} })
 }
 
-// checkUndisturbed checks that the tasks were only ever starting or running.
+// checkUndisturbed checks that the tasks have never been in a state other than starting or running.
 func (f *framework) checkUndisturbed(ids ...string) {
 	f.t.Helper()
 	for _, id := range ids {
@@ -251,9 +252,9 @@ func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 	if part(o, "cpus", 0.001, true) != nil {
 		t.Fatalf("a framework without the capability was offered revocable resources: %v", o.GetResources())
 	}
-	// Give the busy tasks a low CPU weight. The kernel divides the containers' total weight among the CPUs in
-	// proportion to the weights on each CPU. With a high weight here, the revocable tasks would get no time on the
-	// second CPU.
+	// Give the busy tasks a low CPU weight. The kernel splits the weight of the containers' parent cgroup among the
+	// CPUs, in proportion to the weight of the tasks on each CPU. If the busy tasks had a high weight, the revocable
+	// tasks would get no time on the second CPU.
 	web.run(o, job(o, "server", waiting+fmt.Sprintf(spinning, 0), part(o, "cpus", 0.02, false), part(o, "mem", 64, false)),
 		job(o, "rival", waiting+fmt.Sprintf(spinning, 0), part(o, "cpus", 0.02, false), part(o, "mem", 64, false)),
 		job(o, "spare", "sleep 100000", part(o, "cpus", 1.76, false), part(o, "mem", 3072, false)))
@@ -279,8 +280,8 @@ func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 	b.awaitOfferWith(0.01, 0, true) // removes the offer from the list without declining it
 	rescinded := b.count(func() int { return b.rescinded })
 
-	// Wait until the revocable tasks are busy. Throttling limits them to a fraction of their current usage, so tasks
-	// with low usage would become nearly idle and stop interfering with the server.
+	// Wait until the revocable tasks are busy. Throttling limits a task to a fraction of its current usage. A task that
+	// is throttled while its usage is low would become nearly idle, and would stop interfering with the server.
 	await(t, "the revocable tasks to keep a CPU busy", func() bool { return d.oversubscription().Now.RevocableUsed.CPUs > 0.8 })
 	burst := time.Now()
 	d.unblockTask(web, "server")
@@ -338,8 +339,8 @@ func scalarOf(o *mesos.Offer, name string, revocable bool) (sum float64) {
 	return sum
 }
 
-// Memory cannot be taken back from a running task. When the role that reserved it uses it and memory runs short, the
-// revocable tasks are therefore evicted, youngest first. The test sets a memory limit on the tasks' cgroup, so that
+// Memory cannot be taken back from a running task. So when a role starts to use its reserved memory and memory runs
+// short, the revocable tasks are evicted, youngest first. The test sets a memory limit on the tasks' cgroup, so that
 // other processes on the machine do not affect the result.
 func TestRevocableMemoryIsReclaimedByEviction_Long(t *testing.T) {
 	const (
@@ -382,7 +383,8 @@ func TestRevocableMemoryIsReclaimedByEviction_Long(t *testing.T) {
 	web.checkUndisturbed("server")
 }
 
-// limitMemory limits the cgroup of this test's tasks, which exists while one of them runs.
+// limitMemory sets a memory limit on the parent cgroup of this test's tasks. That cgroup exists only while at least one
+// task runs.
 func limitMemory(t *testing.T, bytes int) {
 	t.Helper()
 	file, unlimited := filepath.Join("/sys/fs/cgroup/memory", revocableCgroup, "memory.limit_in_bytes"), "-1"

@@ -80,7 +80,8 @@ volumes: [{name: between}]
 	d.muster("service", "stop", "shop/pod", "--api", d.API())
 }
 
-// When all instances fail their health checks together, for example because of a shared dependency, none is killed.
+// If all instances fail their health checks at the same time, for example because a shared dependency is down, no
+// instance is killed.
 func TestMassHealthCheckFailureKillsNoInstance(t *testing.T) {
 	t.Parallel()
 	d := newCluster(t, 1).settled()

@@ -16,8 +16,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// A crashed daemon leaves behind a pod, a custom executor, and a task with a network, a secret and an image. Purge
-// kills them and removes all their resources, and the next daemon reports their terminal states.
+// A crashed daemon leaves behind a pod, a custom executor, and a task with a network, a secret and an image. `muster
+// purge` kills all of them and removes their resources. The next daemon reports the tasks as terminated.
 func TestPurgeLeavesNothing(t *testing.T) {
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -57,8 +57,8 @@ func TestPurgeLeavesNothing(t *testing.T) {
 	c.settled()
 	f = subscribe(t, d, client.Protobuf, func(info *mesos.FrameworkInfo) { info.Id = f.session.FrameworkID() })
 	f.in(mesos.TaskState_TASK_FAILED, "networked", "custom", "asked")
-	// Accept any terminal state. Whichever task the daemon first finds missing fails. The other task in the pod is then
-	// killed, unless it has also been found missing by then.
+	// Accept any terminal state. The first task of the pod that the daemon finds missing is reported as failed. The
+	// second task is reported as killed, or as failed if the daemon has already found it missing too.
 	f.end("a", "b")
 	d.awaitNoContainers(t, links)
 }

@@ -13,7 +13,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// The offers of a lost agent are rescinded, and its tasks are still running when it returns.
+// When an agent is lost, its offers are rescinded. When the agent returns, its tasks are still running.
 func TestLostAgentReturnsWithItsTasks_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -78,7 +78,8 @@ func (f *framework) offered(host string, want bool) {
 	})
 }
 
-// Without a quorum, calls fail with an explanation and tasks keep running. One returning voter restores service.
+// Without a quorum, calls fail with an explanation and tasks keep running. The cluster works again as soon as one voter
+// returns.
 func TestMajorityLost_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)

@@ -12,8 +12,8 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// A role stays within its quota limit while its tasks run, after its framework is updated, and after a leader failover,
-// until the limit is raised.
+// A role stays within its quota limit while its tasks run, after its framework is updated, and after a leader failover.
+// The role gets more resources only when the limit is raised.
 func TestQuotaLimitSurvivesFailover(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -114,7 +114,8 @@ func scalar(o *mesos.Offer, name string) (amount float64) {
 	return amount
 }
 
-// offeredOnlyTo waits for n offers that are not in before, and checks that all are allocated to role.
+// offeredOnlyTo waits for n new offers, and checks that all of them are allocated to the given role. Offers listed in
+// before are not counted.
 func (f *framework) offeredOnlyTo(role string, n int, before map[string]bool) map[string]bool {
 	f.t.Helper()
 	ids := map[string]bool{}

@@ -20,7 +20,8 @@ type replayed struct {
 	Difference, End         string
 }
 
-// Replaying each leader's recording reproduces its decisions byte for byte, even if it was under load or was killed.
+// Replaying a leader's recording reproduces that leader's decisions byte for byte, even if the leader was under load or
+// was killed.
 func TestRecordedDecisionsReplay_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)

@@ -47,7 +47,7 @@ func TestStateIsRecoveredAfterQuorumLoss_Long(t *testing.T) {
 	await(t, "the task to be listed as running", func() bool {
 		return strings.Contains(string(last.muster("tasks", "--api", last.API())), "RUNNING")
 	})
-	// An old voter comes back with the log of the lost quorum.
+	// One of the lost voters comes back, with its Raft log from before the recovery.
 	old := c.nodes[0]
 	start(t, old)
 	await(t, "the node to join the new quorum", func() bool {

@@ -10,7 +10,8 @@ import (
 
 var codeSpanPattern = regexp.MustCompile("`([^`]+)`")
 
-// referenceRows returns the second cell of each table row of a manual page, keyed by each code span in its first cell.
+// referenceRows parses the tables of a manual page. It maps each code span in a row's first cell to the text of the
+// row's second cell.
 func referenceRows(t *testing.T, page string) map[string]string {
 	t.Helper()
 	text, err := os.ReadFile("../docs/" + page)
@@ -54,7 +55,8 @@ func TestMetricsPageListsEveryExportedMetric(t *testing.T) {
 	}
 }
 
-// TestAPIPageMatchesRoutes checks that the page lists every endpoint in /help, and that the fixed paths it lists exist.
+// TestAPIPageMatchesRoutes checks that the API page of the manual lists every endpoint that /help lists. It also checks
+// that each path on the page exists, unless the path has placeholders.
 func TestAPIPageMatchesRoutes(t *testing.T) {
 	t.Parallel()
 	d := newCluster(t, 1).settled()

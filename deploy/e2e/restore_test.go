@@ -108,8 +108,8 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 	settle(t, append(alive, bonn))
 }
 
-// On a partitioned node, doctor advises the operator to check the other nodes. When the node reconnects, it does not
-// undo their changes.
+// On a partitioned node, `muster doctor` advises the operator to check the other nodes. When the node reconnects, the
+// changes that the other nodes made in the meantime are kept.
 func TestPartitionedNodeRevertsNoChanges_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {

@@ -16,7 +16,8 @@ import (
 
 const earlierVersion = "v0.0.0-earlier"
 
-// earlierMuster returns a binary built from the previous commit, or the one named by MUSTER_EARLIER, such as a release.
+// earlierMuster returns an older muster binary. By default it is built from the previous commit. MUSTER_EARLIER can
+// select another version, such as a release.
 func earlierMuster(t *testing.T) string {
 	t.Helper()
 	if program := os.Getenv("MUSTER_EARLIER"); program != "" {
@@ -36,8 +37,8 @@ func earlierMuster(t *testing.T) string {
 	return filepath.Join(dir, "bin/muster")
 }
 
-// A cluster is upgraded from the previous version one node at a time. At each step, whichever version the leader runs,
-// nodes of both versions run tasks, store operator changes and keep the existing state.
+// A cluster is upgraded from the previous version one node at a time. After each step, nodes of both versions must run
+// tasks, store an operator's changes and keep the existing state. This must hold whichever version the leader runs.
 func TestRollingUpgradeWithMixedVersions_Long(t *testing.T) {
 	t.Parallel()
 	isolatetest.NeedRoot(t)

@@ -85,7 +85,7 @@ healthChecks: [{protocol: COMMAND, command: {value: test -e up}, delaySeconds: 0
 	}
 }
 
-// A service's volume is passed to its next instance, and is deleted only on request.
+// When a service's instance is replaced, the new instance gets the same volume. The volume is deleted only on request.
 func TestServiceKeepsItsData(t *testing.T) {
 	t.Parallel()
 	d := newCluster(t, 1).settled()

@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// markedDatabase is a test service that prints its instance index and a random marker that it stores in its volume.
+// markedDatabase is a test service that stores a random marker in its volume. It prints its instance index and the
+// marker.
 const markedDatabase = `
 id: /db
 cmd: test -f data/mark || cp /proc/sys/kernel/random/uuid data/mark; echo $MUSTER_INSTANCE $(cat data/mark); exec sleep 9999

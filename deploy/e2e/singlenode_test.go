@@ -14,8 +14,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// These subtests check what a single node's APIs serve and reject. They share one cluster and run sequentially, so that
-// each gets all of the node's offers.
+// These subtests check which requests the APIs of a single node accept and reject. They share one cluster and run one
+// after another, so that each subtest gets all of the node's offers.
 func TestSingleNodeAPI(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

@@ -67,8 +67,8 @@ func TestExampleSiteSurvivesUpdateAndFailure_Long(t *testing.T) {
 	})
 }
 
-// web returns a copy of the example file with a different greeting. It also raises the example's 10 s limit, which a
-// request can exceed on a busy test machine.
+// web returns a copy of the example service definition with a different greeting. It also raises the example's 10 s
+// time limit, because a request can take longer than that on a busy test machine.
 func web(t *testing.T, greeting string) (file string) {
 	t.Helper()
 	text, err := os.ReadFile(site + "web.yaml")
@@ -100,7 +100,7 @@ func updateUnderLoad(t *testing.T, all []*machine) {
 		t.Fatal(err)
 	}
 	all[0].must("service", "run", "--detach", web(t, "Hello"))
-	old := func(states ...string) bool { // reports whether an old instance is in any state other than these
+	old := func(states ...string) bool { // reports whether an old instance is in a state that is not listed
 		now.App = service{}
 		return all[0].daemon.JSON(t.Context(), "/v2/apps/web", &now) != nil || slices.ContainsFunc(now.App.Tasks, func(i instance) bool {
 			return !slices.Contains(states, i.State) && slices.ContainsFunc(before.App.Tasks, func(b instance) bool { return b.ID == i.ID })

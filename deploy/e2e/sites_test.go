@@ -12,7 +12,8 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// With default settings, every task reaches every service by each of its names, encrypted, and nothing else.
+// With default settings, every task can reach every service by each of the service's names. The traffic between sites
+// is encrypted, and nothing but services is reachable.
 func TestTasksReachServicesAtAllSites(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -46,8 +47,8 @@ func TestTasksReachServicesAtAllSites(t *testing.T) {
 	}
 	checks.Wait()
 
-	// The capture preserves order, so it has seen all earlier packets when it sees this request, which is in plaintext
-	// between the client and the ingress node.
+	// Send a final request, which is not encrypted between the client and the ingress node. The capture preserves
+	// packet order, so once it has seen this request, it has also seen all earlier packets.
 	_, err := retry(t, "the ingress", func() (response, error) { return c.visit("db.example.org", publicText) })
 	noError(t, err)
 	await(t, "the capture to see plaintext from the internet", func() bool { return wire.packetsWith(publicText) > 0 })
@@ -61,7 +62,7 @@ func TestTasksReachServicesAtAllSites(t *testing.T) {
 	}
 }
 
-// checkNames checks that each name of each server leads the client to that server.
+// checkNames checks that the client reaches the right server through each of that server's names.
 func checkNames(t *testing.T, client peer, servers []peer) {
 	for _, server := range servers {
 		for _, name := range server.names() {
@@ -84,7 +85,8 @@ func checkNames(t *testing.T, client peer, servers []peer) {
 	}
 }
 
-// checkAllowFrom checks that only the allowed client reaches the server, by any name or by its own address.
+// checkAllowFrom checks that only the allowed client can reach the server, whether clients use one of the server's
+// names or its IP address.
 func checkAllowFrom(t *testing.T, server, allowed peer, clients []peer) {
 	own, err := server.reach(allowed.shortName())
 	if err != nil {
@@ -101,7 +103,8 @@ func checkAllowFrom(t *testing.T, server, allowed peer, clients []peer) {
 	var attempts sync.WaitGroup
 	defer attempts.Wait()
 	for _, client := range clients {
-		// Tasks in the host's network count as their node, and a node may connect to its own containers.
+		// Skip the clients that are allowed anyway. A task on the host network has its node's address, and a node may
+		// connect to its own containers.
 		if client.name == allowed.name || client.at == server.at && !client.container {
 			continue
 		}
@@ -115,7 +118,8 @@ func checkAllowFrom(t *testing.T, server, allowed peer, clients []peer) {
 	}
 }
 
-// checkHostListenerIsHidden checks that clients at other sites cannot reach a server on a machine that is not a task.
+// checkHostListenerIsHidden starts a server directly on a machine, outside any task. It checks that clients at other
+// sites cannot reach that server.
 func checkHostListenerIsHidden(t *testing.T, l *location, clients ...peer) {
 	const port = ":9000"
 	var listener net.Listener

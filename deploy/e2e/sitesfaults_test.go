@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	requestInterval = 50 * time.Millisecond // the pause between two requests of a flow
+	requestInterval = 50 * time.Millisecond // pause between two requests of one client
 	requestTimeout  = 30 * time.Second
 	outage          = 8 * time.Second // longer than the tunnel takes to consider a peer unreachable
 )
 
-// flow is a client that sends one request after another.
+// flow is a test client that continuously sends requests, one after another.
 type flow struct {
 	name    string
 	request func() (response, error)
@@ -40,7 +40,7 @@ func (c *company) flowTo(host string) *flow {
 	return &flow{name: "the internet to " + host, request: func() (response, error) { return c.visit(host, "page") }}
 }
 
-// awaitFlows waits until a request of each flow has succeeded.
+// awaitFlows waits until each client has completed a request successfully.
 func awaitFlows(t *testing.T, flows ...*flow) {
 	t.Helper()
 	for _, f := range flows {
@@ -49,7 +49,7 @@ func awaitFlows(t *testing.T, flows ...*flow) {
 	}
 }
 
-// awaitRequests waits until each running flow has sent n more requests.
+// awaitRequests waits until each running client has sent n more requests.
 func awaitRequests(t *testing.T, n int64, flows []*flow) {
 	t.Helper()
 	var targets []int64
@@ -61,7 +61,8 @@ func awaitRequests(t *testing.T, n int64, flows []*flow) {
 	}
 }
 
-// withoutFailures runs the flows before, during and after a disruption, and stops the test if any request fails.
+// withoutFailures sends requests from the given clients before, during and after a disruption. It fails the test if any
+// request fails.
 func withoutFailures(t *testing.T, disruption string, flows []*flow, disrupt func()) {
 	t.Helper()
 	awaitFlows(t, flows...)
@@ -122,7 +123,8 @@ func TestRollingUpdateBehindIngressLosesNoRequests_Long(t *testing.T) {
 	}
 }
 
-// Traffic on direct paths needs neither the daemons nor a leader. Only the removal of a member stops it.
+// Traffic between directly connected nodes keeps flowing without the daemons and without a leader. It stops only when
+// one of the nodes is removed from the cluster.
 func TestSitesStayConnectedWithoutControlPlane_Long(t *testing.T) {
 	t.Parallel()
 	isolatetest.NeedRoot(t)
@@ -189,11 +191,12 @@ func TestSitesStayConnectedWithoutControlPlane_Long(t *testing.T) {
 	c.settle()
 	awaitFlows(t, all...)
 
-	// The daemon is killed first, so the removed node keeps its keys, its map and its tunnel.
+	// Kill the daemon first, so that the removed node keeps its keys, its network map and its tunnel.
 	c.shopA.kill()
 	awaitFlows(t, shop.flowTo(office.shortName()), shop.flowTo(cloud.shortName()))
 	await(t, "the removal", func() bool {
-		t.Log(c.cloud.runWithInput("", "node", "remove", "--force", c.shopA.name)) // fails during an election
+		// The removal fails if an election is in progress.
+		t.Log(c.cloud.runWithInput("", "node", "remove", "--force", c.shopA.name))
 		m := c.cloud.members()
 		isShop := func(n cluster.Member) bool { return n.Name == c.shopA.name }
 		return m.LeaderName() != "" && !slices.ContainsFunc(m.Nodes, isShop)

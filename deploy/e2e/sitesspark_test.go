@@ -11,7 +11,8 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// Spark, with its driver at the head office, shuffles data between executors in two shops that have the same address.
+// Spark shuffles data between executors at two sites whose machines have the same private address. The Spark driver
+// runs at a third site.
 func TestSparkShufflesBetweenShops_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -27,7 +28,7 @@ func TestSparkShufflesBetweenShops_Long(t *testing.T) {
 	c.office.args = []string{"--allow-calls-of-tasks"} // the driver is a task, and has no credentials
 	c.settle()
 
-	// An executor needs all CPUs of a machine, so none fits next to the driver.
+	// An executor needs all CPUs of a machine, so no executor fits on the machine that runs the driver.
 	c.cloud.must("deactivate", c.cloud.name)
 	var agents struct {
 		Slaves []struct{ Resources struct{ CPUs float64 } }
@@ -68,7 +69,7 @@ func TestSparkShufflesBetweenShops_Long(t *testing.T) {
 	}
 }
 
-// visibleFile is like visible for one file.
+// visibleFile returns a path at which tasks can see a file. See the function visible.
 func visibleFile(t *testing.T, path string) string {
 	t.Helper()
 	dir := t.TempDir()

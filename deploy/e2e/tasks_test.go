@@ -132,7 +132,7 @@ type used struct {
 	PID         int     `json:"pid"`
 }
 
-// tasksOf waits until d measures the tasks.
+// tasksOf waits until the daemon reports resource usage for the tasks.
 func tasksOf(t *testing.T, d *daemon, ids ...string) map[string]used {
 	t.Helper()
 	out := map[string]used{}
@@ -152,8 +152,8 @@ func tasksOf(t *testing.T, d *daemon, ids ...string) map[string]used {
 	return out
 }
 
-// measured compares the usage that muster reports with the kernel's accounting, once the task is idle and both values
-// are stable. It skips samples from before the task allocated its memory.
+// measured checks that the usage that muster reports matches the kernel's accounting. It waits until the task is idle
+// and both values are stable, and ignores samples from before the task allocated its memory.
 func measured(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.Protobuf, nil)
 	const held = 16 << 20 // memory that the task holds, in bytes

@@ -135,7 +135,7 @@ func TestTerminals(t *testing.T) {
 		p := runInTerminal(t, 30, 90, append(append([]string{"exec"}, api...), "-it", "plain", "--", "sh")...)
 		p.sendKeys("stty size; echo on $TERM.\n", "30 90\r\non vt102.")
 		p.resize(41, 77)
-		// Key presses may arrive before the resize signal.
+		// Keys may reach the shell before the resize signal does, so poll the terminal size.
 		p.sendKeys("until stty size | grep -q '41 77'; do sleep .05; done; echo re''sized\n", "resized")
 		p.sendKeys("sleep 4322; echo after\n", "sleep 4322")
 		await(t, "the command to start before Ctrl-C is sent", func() bool { return running("4322") })

@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	callers    = 64  // goroutines of the noisy framework, each calling in a tight loop
-	quietCalls = 100 // sequential calls of the quiet framework
+	callers    = 64  // number of goroutines that flood the API, each calling in a tight loop
+	quietCalls = 100 // number of calls that the well-behaved framework makes, one at a time
 )
 
-// A framework that floods the API with calls is throttled. A second framework that makes few calls is unaffected,
-// whichever node the two are connected to.
+// A framework that floods the API with calls is throttled. A second framework that makes few calls is not affected,
+// regardless of which nodes the frameworks are connected to.
 func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 	t.Setenv("MUSTER_FRAMEWORK_QPS", "50")
 	t.Setenv("MUSTER_FRAMEWORK_CAPACITY", "200")
@@ -71,8 +71,8 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 		close(flood)
 		flooding.Wait()
 		h.CloseIdleConnections()
-		// Each connection of the flooding framework should get about the same throughput as the quiet framework's
-		// single connection. The quiet framework would get much less if its calls were queued behind the flood.
+		// The well-behaved framework's connection should get about the same throughput as each connection of the
+		// flooding framework. It would get much less if its calls were queued behind the flood.
 		if share := float64(during) / quietCalls; share > 4*callers {
 			t.Errorf("the flooding framework completed %.0f calls per call of the quiet framework, want a fairer share",
 				share)

@@ -11,7 +11,7 @@ import (
 	"muster/node/client"
 )
 
-// One CA file is enough to trust every node's API, and the operator can require TLS for all network traffic.
+// A client needs only one CA file to trust the API of every node. The operator can require TLS for all network traffic.
 func TestOtherMachinesCallOverTLS(t *testing.T) {
 	if isolatetest.InOwnNetwork(t) {
 		return

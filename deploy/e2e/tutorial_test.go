@@ -24,8 +24,8 @@ import (
 	"muster/isolate/isolatetest/registry"
 )
 
-// TestTutorial runs the console blocks of get-started.md on three machines and compares their output with the page.
-// The test stands in for systemd and Docker Hub, and uses the built binary instead of the package.
+// TestTutorial runs the commands in get-started.md on three machines, and compares their output with the output shown
+// there. The test simulates systemd and Docker Hub, and uses the built binary instead of an installed package.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -77,7 +77,7 @@ type tutorialStep struct {
 var (
 	promptPattern    = regexp.MustCompile(`^(host\d|all)# (.*)`)
 	joinTokenPattern = regexp.MustCompile(`muster2-\w+`)
-	// pollablePattern matches commands that are safe to repeat until the cluster has converged.
+	// pollablePattern matches the commands that the test may safely repeat while it waits for the cluster to converge.
 	pollablePattern = regexp.MustCompile(`^muster (nodes|run|service (list|show|logs|scale))\b`)
 	// variablePattern matches text that differs between runs: tokens, IDs, versions, placement, ages and client ports.
 	variablePattern = regexp.MustCompile(

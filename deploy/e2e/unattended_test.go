@@ -20,8 +20,9 @@ import (
 
 // These tests cover failures in an unattended cluster with default settings.
 
-// An agent's timeout keeps running across leader changes. The leader's machine dies, the next leader is killed 55 s
-// later, and the third leader must not restart the timeout.
+// The timeout for an unresponsive agent keeps running across leader changes. In this test, the first leader's machine
+// dies and the second leader is killed 55 s later. The third leader must not restart the timeout for the dead machine's
+// agent.
 func TestAgentTimeoutSpansFailovers_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {

@@ -8,8 +8,9 @@ import (
 	"testing"
 )
 
-// systemd accepts the packaged units without warnings. The units keep restarting a daemon that cannot start yet. They
-// also give tasks an open-file limit that suits old programs, which size their tables by that limit.
+// systemd accepts the packaged unit files without warnings. The units keep restarting a daemon that cannot start yet.
+// They also give tasks a moderate limit on open files, because some old programs allocate a table entry for every
+// possible file.
 func TestSystemdAcceptsUnits(t *testing.T) {
 	t.Parallel()
 	program, err := filepath.Abs(binary)

@@ -79,7 +79,7 @@ func TestBinaryIsReplacedWhileTasksRun_Long(t *testing.T) {
 			f.kill(id + suffix)
 			f.in(mesos.TaskState_TASK_KILLED, id+suffix)
 		}
-		// The task is killed with its task group, so do not send a KILL for it.
+		// This task is killed together with its task group, so it needs no KILL call of its own.
 		f.in(mesos.TaskState_TASK_KILLED, "beside"+suffix)
 		await(t, "the executor to finish its task", func() bool {
 			_ = f.send(f.status("custom"+suffix).GetAgentId(), "e"+suffix, "finish custom"+suffix)

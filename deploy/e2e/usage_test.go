@@ -110,7 +110,7 @@ func TestUsageIsExportedAndReplayed(t *testing.T) {
 	c.settled() // wait for a leader, so that cleanup can stop the tasks
 }
 
-// remember writes a usage history of finished tasks that each ran for a day.
+// remember writes a fake usage history, in which each task ran for a day and has finished.
 func remember(t *testing.T, file string, tasks int) {
 	t.Helper()
 	var text bytes.Buffer

@@ -35,8 +35,8 @@ func persistent(role, id string, amount float64) *mesos.Resource {
 	return r
 }
 
-// A volume is created and used in one ACCEPT call. It outlives its task, the daemon and the leader, is available to a
-// later task, and is removed by DESTROY.
+// A volume is created and used in one ACCEPT call. The volume survives the end of its task, a daemon restart and a
+// leader change. A later task can use it, and the DESTROY operation removes it.
 func TestVolumeOutlivesTasksDaemonAndLeader_Long(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -98,7 +98,7 @@ func TestVolumeOutlivesTasksDaemonAndLeader_Long(t *testing.T) {
 	})
 }
 
-// Two concurrent tasks share one volume. Each exits only after it has read what the other wrote.
+// Two concurrent tasks share one volume. Each task exits only after it has read what the other task wrote.
 func TestTasksShareVolume(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -207,7 +207,7 @@ func asJSON(t *testing.T, m proto.Message) string {
 	return string(b)
 }
 
-// convert accepts an offer with operations, in one call.
+// convert accepts an offer and applies the given operations to it in a single call.
 func (f *framework) convert(o *mesos.Offer, ops ...*mesos.Offer_Operation) {
 	f.t.Helper()
 	err := f.session.Call(f.t.Context(), &scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: &scheduler.Call_Accept{

@@ -44,7 +44,8 @@ func (o *visitor) must(err error) {
 	}
 }
 
-// findAnswer starts at the overview, follows at most three clicks, and expects the answer on the page.
+// findAnswer checks that a user can find a piece of information in the web UI with at most three clicks from the
+// overview page.
 func (o *visitor) findAnswer(question string, clicks []string, answer ...string) {
 	o.t.Run(question, func(t *testing.T) {
 		at := &visitor{o.Browser, t, o.at}
@@ -129,7 +130,7 @@ func (o *visitor) useServicePages() {
 	o.findAnswer("does the backup work", []string{"Jobs", "backup", "Run now"}, "succeeded")
 }
 
-// logsIn checks that a node that requires credentials shows nothing before login.
+// logsIn checks that the web UI shows nothing before login if the node requires credentials.
 func (o *visitor) logsIn() {
 	secrets := filepath.Join(o.t.TempDir(), "secrets")
 	o.must(os.WriteFile(secrets, []byte("ops sesame\n"), 0o600))

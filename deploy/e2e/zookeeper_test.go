@@ -16,8 +16,8 @@ import (
 	"muster/deploy/e2e/cluster"
 )
 
-// Clients that detect masters through ZooKeeper find the leader there, and its successor after a failover. A ZooKeeper
-// outage is reported and affects only the announcement.
+// Clients that look up the Mesos master in ZooKeeper find the current leader there, also after a failover. If ZooKeeper
+// is down, the outage is reported, and nothing but the leader's ZooKeeper entry is affected.
 func TestLeaderIsAnnouncedInZooKeeper_Long(t *testing.T) {
 	t.Parallel()
 	address := fmt.Sprintf("127.94.%d.%d:2181", os.Getpid()>>8&255, os.Getpid()&255) // unique to this process

@@ -12,11 +12,11 @@ import (
 	"muster/deploy/faults/schedule"
 )
 
-// lasting is how long after a fault has ended a leader change is still attributed to it. The delay allows for streams
-// being reopened.
+// lasting is the time after the end of a fault during which a leader change is still attributed to that fault. It
+// allows time for streams to be reopened.
 const lasting = 10 * time.Second
 
-// spell is a fault with its start and end times.
+// spell is the period during which a fault was active.
 type spell struct {
 	history.Fault
 	from, until time.Duration
@@ -49,8 +49,8 @@ type change struct {
 	understood bool
 }
 
-// changes returns the leader changes in a history. A change is marked as understood if a recent fault affected either
-// the leader or all other voters.
+// changes returns the leader changes in a history. It marks a change as understood if a recent fault explains it. Such
+// a fault affected either the leader or all other voters.
 func changes(records []history.Record) (all []change) {
 	faults := faultPeriods(records)
 	leads, term := -1, uint64(0)
@@ -69,7 +69,7 @@ func changes(records []history.Record) (all []change) {
 				others[n] = true
 			}
 		}
-		// With three voters, two affected nodes are all voters except the leader.
+		// With three voters, a fault on two nodes other than the leader leaves the leader without a quorum.
 		c.understood = c.understood || len(others) > 1
 		if leads >= 0 {
 			all = append(all, c)
@@ -79,13 +79,14 @@ func changes(records []history.Record) (all []change) {
 	return all
 }
 
-// outage classifies a gap in offers by the kind of fault and the round-trip time.
+// outage is the key by which gaps in offers are grouped: the kind of fault, and the round-trip time between nodes.
 type outage struct {
 	kind string
 	trip time.Duration
 }
 
-// outages returns how long offers stopped after each fault that hit the leader while no other fault was active.
+// outages returns how long frameworks received no offers after each fault that hit the leader. It skips faults that
+// overlapped with another fault.
 func outages(records []history.Record) map[outage][]time.Duration {
 	found := map[outage][]time.Duration{}
 	faults, known, leads := faultPeriods(records), map[string]bool{}, -1

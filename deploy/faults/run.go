@@ -32,14 +32,14 @@ const (
 	settle       = 3 * time.Minute // time allowed for recovery after the faults
 )
 
-// daemonArgs shortens the daemons' timeouts, so that they expire while a fault is still active. Agents are then marked
-// unreachable and quota enforcement resumes during the fault.
+// daemonArgs shortens the daemons' timeouts, so that they expire while a fault is still active. This way, a run also
+// covers marking agents unreachable and resuming quota enforcement.
 var daemonArgs = []string{
 	"--agent-ping-timeout", "2s", "--max-agent-ping-timeouts", "4", "--agent-reregister-timeout", "1m",
 	"--allocator-recovery-timeout", "10s", "--gc-delay", "1m",
 }
 
-// trial holds the state of one run.
+// trial holds the state of one fault injection run.
 type trial struct {
 	options
 	out        io.Writer
@@ -201,7 +201,7 @@ func (t *trial) breakThings(ctx context.Context) error {
 			return fmt.Errorf("%v: %w", s.Event, err)
 		}
 		if s.Event.Kind == schedule.Restore {
-			// Delay the remaining steps by the duration of this step.
+			// Postpone the remaining steps by the time that this step has taken.
 			begin = begin.Add(time.Since(begin.Add(s.At)))
 		}
 	}
@@ -274,7 +274,7 @@ func (t *trial) finishBuiltin(ctx context.Context) error {
 	return err
 }
 
-// await repeats try until it succeeds, and records its last error if that takes too long.
+// await calls try repeatedly until it succeeds. On timeout, it records the last error in the history.
 func (t *trial) await(ctx context.Context, failure string, try func() error) {
 	err := try()
 	for end := time.Now().Add(settle); err != nil && time.Now().Before(end) && cluster.Pause(ctx, watch) == nil; {

@@ -12,7 +12,8 @@ import (
 	"testing"
 )
 
-// flowsPage documents call paths through the code. It names functions by folder, receiver and name.
+// flowsPage is the manual page that documents call paths through the code. The page names functions by folder, receiver
+// and name.
 const flowsPage = root + "/deploy/docs/flows.md"
 
 var function = regexp.MustCompile(`\b((?:offers|consensus|p2p|isolate|telemetry|node|cmd)[a-z0-9/]*)\.((?:[A-Za-z][A-Za-z0-9]*\.)?[A-Za-z][A-Za-z0-9]*)\b`)

@@ -51,10 +51,11 @@ var mayImport = map[string][]string{
 	"offers/timers":      {},
 	"offers/view":        {"offers/capability", "offers/mesos", "offers/resource", "offers/protocol"},
 
-	"p2p":                {"isolate/durable"},
-	"p2p/backoff":        {},
-	"p2p/lag":            {},
-	"p2p/tunnel/engine":  {"p2p/tunnel", "isolate/durable", "isolate/isolatetest", "deploy/e2e/hosts"}, // the last two are needed only by tests
+	"p2p":         {"isolate/durable"},
+	"p2p/backoff": {},
+	"p2p/lag":     {},
+	// The last two imports are needed only by tests.
+	"p2p/tunnel/engine":  {"p2p/tunnel", "isolate/durable", "isolate/isolatetest", "deploy/e2e/hosts"},
 	"p2p/tunnel":         {"isolate/durable", "isolate/isolatetest"},
 	"p2p/identity":       {"isolate/durable"},
 	"p2p/directory":      {"p2p/lag", "p2p/identity", "isolate/durable"},
@@ -245,7 +246,7 @@ func parse(t *testing.T, file, rel string) source {
 	return s
 }
 
-// longest returns the key in rules that matches dir or its nearest parent folder.
+// longest returns the longest key in rules that is dir or one of its parent folders.
 func longest(rules map[string][]string, dir string) string {
 	for d := dir; d != "."; d = path.Dir(d) {
 		if _, ok := rules[d]; ok {

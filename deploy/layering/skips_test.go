@@ -13,8 +13,8 @@ import (
 // skipHelper is the only file that may skip a test directly.
 const skipHelper = "isolate/isolatetest/need.go"
 
-// directSkips returns the lines that call Skip, Skipf or SkipNow. It ignores functions that take a *rapid.T, where
-// these methods discard one generated input and the test continues. If text is nil, it reads the file.
+// directSkips returns the lines of a test file that call Skip, Skipf or SkipNow. It ignores functions that take a
+// *rapid.T, because there these methods only discard one generated input. If text is nil, the file is read from disk.
 func directSkips(t *testing.T, file string, text any) (lines []int) {
 	t.Helper()
 	positions := token.NewFileSet()

@@ -37,7 +37,8 @@ func split(args []string) (flags, packages []string) {
 	return args, nil
 }
 
-// test returns the packages in which the race detector crashed. The error reports all other failures.
+// test runs the tests and returns the packages in which the race detector crashed. All other failures are returned as
+// an error.
 func test(flags, packages []string) (crashed []string, err error) {
 	c := exec.Command("go", append(append([]string{"test", "-race"}, flags...), packages...)...)
 	c.Stderr = os.Stderr
@@ -60,7 +61,7 @@ func test(flags, packages []string) (crashed []string, err error) {
 }
 
 var (
-	// verdict matches the line that ends a package's output, which go test prints in one block.
+	// verdict matches the last line of a package's test output. go test prints each package's output as one block.
 	verdict = regexp.MustCompile(`^(ok|FAIL|\?|---) *\t(\S+)`)
 	// detector matches crashes of the race detector itself: ThreadSanitizer errors and signals outside Go code. It does
 	// not match a nil dereference in a test, which is an ordinary panic.

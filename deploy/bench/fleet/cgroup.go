@@ -90,10 +90,10 @@ func removeCgroups(pattern string) error {
 	return errors.Join(err, last)
 }
 
-// throttle moves child processes to a new top-level cgroup that may use a share of one core. release moves them back
-// and removes the cgroup.
+// throttle limits child processes to a fraction of one core by moving them to a new top-level cgroup. The returned
+// function moves them back and removes the cgroup.
 func throttle(name string, pids []int, share float64) (release func() error, err error) {
-	const period, minQuota = 1_000_000, 1000 // microseconds; the kernel's maximum and minimum
+	const period, minQuota = 1_000_000, 1000 // the longest period and smallest quota that the kernel allows, in µs
 	quota := max(int(share*period), minQuota)
 	root, controller := filepath.Join(cgroupRoot, "cpu"), "cpu"
 	limit := [][2]string{{"cpu.cfs_period_us", strconv.Itoa(period)}, {"cpu.cfs_quota_us", strconv.Itoa(quota)}}

@@ -29,7 +29,7 @@ var Phases = []Phase{Idle, Service, IdleTask, Leader, Restart, Starve, Dead}
 // Config describes a scenario. Defaults are in brackets.
 type Config struct {
 	Binary   string // absolute path of the daemon's binary
-	Nomad    bool   // the binary is Nomad, which supports only Idle and Restart, without tasks
+	Nomad    bool   // the binary is Nomad; only the phases Idle and Restart work, without tasks
 	Nodes    int
 	Phases   []Phase
 	Args     []string      // extra arguments for each daemon

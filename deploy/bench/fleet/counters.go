@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// counters is a reading of what a daemon and its network namespace have used.
+// counters is a sample of the resource usage of a daemon and the traffic of its network namespace.
 type counters struct {
 	at          time.Time
 	cpu         time.Duration
@@ -56,7 +56,7 @@ func readCounters(pid int) (c counters, err error) {
 
 // parseCounters parses the concatenation of a process's net/netstat, net/snmp, net/dev and status files.
 func parseCounters(text string) (c counters, err error) {
-	rows := map[string][][]string{} // by the label before the colon
+	rows := map[string][][]string{} // lines of the files, keyed by the label before the colon
 	for line := range strings.Lines(text) {
 		if label, rest, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
 			rows[label] = append(rows[label], strings.Fields(rest))
@@ -79,8 +79,8 @@ func parseCounters(text string) (c counters, err error) {
 		return cell(label, 1, column)
 	}
 	const rxBytes, rxPackets, txPackets = 0, 1, 9 // columns of net/dev
-	// Exclude loopback traffic. The IP counters include each loopback packet twice, and the loopback device counts it
-	// once, without a link header.
+	// Exclude loopback traffic. The IP counters include each loopback packet twice, as sent and as received. The
+	// loopback device counts the same packet once, without a link header.
 	c.bytes = named("IpExt", "InOctets") + named("IpExt", "OutOctets") - 2*cell("lo", 0, rxBytes)
 	c.packets = cell(device, 0, rxPackets) + cell(device, 0, txPackets)
 	c.connections = named("Tcp", "CurrEstab")

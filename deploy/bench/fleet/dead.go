@@ -15,11 +15,11 @@ import (
 // Fault is a way in which a worker fails.
 type Fault string
 
-// The faults of the phase Dead.
+// The faults that the Dead phase injects.
 const (
-	Killed    Fault = "killed"    // the kernel closes the daemon's connections
-	Frozen    Fault = "frozen"    // the kernel still acknowledges packets
-	Unplugged Fault = "unplugged" // all packets are dropped
+	Killed    Fault = "killed"    // the daemon is killed, and the kernel closes its connections
+	Frozen    Fault = "frozen"    // the daemon is suspended, but the kernel still acknowledges packets
+	Unplugged Fault = "unplugged" // all packets to and from the worker are dropped
 )
 
 // Faults lists all faults.
@@ -28,16 +28,17 @@ var Faults = []Fault{Killed, Frozen, Unplugged}
 // Stage is a step in the leader's reaction to a failed worker.
 type Stage string
 
-// The stages of the phase Dead.
+// The stages that the Dead phase measures.
 const (
 	NotAlive    Stage = "node not alive"   // /muster/v1/nodes no longer shows the node as alive
 	Inactive    Stage = "agent inactive"   // the agent's resources are no longer offered
-	Unreachable Stage = "task unreachable" // its task is no longer TASK_RUNNING
+	Unreachable Stage = "task unreachable" // the worker's task is no longer TASK_RUNNING
 )
 
 var stages = []Stage{NotAlive, Inactive, Unreachable}
 
-// DeadSeries returns the name of the series with the seconds from a fault to a stage.
+// DeadSeries returns the name of the series that holds the time, in seconds, from a fault until the leader reaches a
+// stage.
 func DeadSeries(f Fault, s Stage) string { return fmt.Sprintf("%s, seconds until %s", f, s) }
 
 // victim is a worker that fails.
@@ -121,7 +122,7 @@ type taskState struct {
 	State   string
 }
 
-// reached returns the stages that the leader has reached for a node.
+// reached returns the stages that the leader has reached in its reaction to a failed node.
 func (c clusterState) reached(m cluster.Members, name string) map[Stage]bool {
 	var agent agentState // an unreachable agent is not listed, and neither are its tasks
 	if i := slices.IndexFunc(c.Slaves, func(a agentState) bool { return a.Hostname == name }); i >= 0 {
@@ -135,7 +136,8 @@ func (c clusterState) reached(m cluster.Members, name string) map[Stage]bool {
 	return map[Stage]bool{NotAlive: !alive, Inactive: !agent.Active, Unreachable: !running}
 }
 
-// observe records the stages that the leader has reached, and reports whether it has reached all of them.
+// observe records how far the leader has got in reacting to the failed worker, and reports whether it has reached all
+// stages.
 func observe(ctx context.Context, leader *node, victims []*victim) (done bool, state string) {
 	var m cluster.Members
 	var c clusterState

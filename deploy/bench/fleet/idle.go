@@ -113,7 +113,8 @@ func (s *scenario) cpuTimes() (map[*node]time.Duration, error) {
 	return times, nil
 }
 
-// noteCPU records the CPU time of each daemon since before, or since its start if before is nil.
+// noteCPU records the CPU time that each daemon has used since the earlier sample before. If before is nil, it records
+// the total since the daemon started.
 func (s *scenario) noteCPU(r *Result, before map[*node]time.Duration) error {
 	after, err := s.cpuTimes()
 	for n, used := range after {

@@ -82,7 +82,7 @@ func (m *muster) join(ctx context.Context, r *Result) error {
 	return err
 }
 
-// beforeRestart does nothing, because a new leader starts with no active agents.
+// beforeRestart has nothing to record for muster, because a new leader counts no agent as active until it re-registers.
 func (m *muster) beforeRestart(context.Context) error { return nil }
 
 func (m *muster) status(ctx context.Context) (st status, err error) {

@@ -85,8 +85,8 @@ func (n *node) start(cmd *exec.Cmd) error {
 
 func (n *node) pid() int { return n.daemon.Process.Pid }
 
-// kill sends SIGKILL to all daemons before waiting for them to exit, so that no daemon has time to notice another's
-// failure.
+// kill sends SIGKILL to all daemons and only then waits for them to exit. This leaves no daemon time to notice that
+// another has failed.
 func kill(nodes ...*node) {
 	for _, n := range nodes {
 		if n.daemon != nil {

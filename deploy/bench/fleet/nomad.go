@@ -57,7 +57,7 @@ server {
 }
 `
 
-// nomad runs Nomad agents without TLS. All are clients, and the first three are also servers.
+// nomad runs a Nomad cluster without TLS. Every node is a Nomad client, and the first three are also servers.
 type nomad struct {
 	scenario     *scenario
 	restartIndex uint64 // Raft index of the last change to a node before the restart
@@ -99,8 +99,9 @@ func (m *nomad) clients(ctx context.Context) (clients []nomadClient, err error) 
 	return clients, err
 }
 
-// beforeRestart records the current Raft index. Restarted servers load every client as ready, so a client counts as
-// back only when its record has changed, which happens when it registers.
+// beforeRestart records the current Raft index. After a restart, Nomad's servers list every client as ready, even
+// before it has reconnected. A client therefore counts as reconnected only when its record has changed since this
+// index.
 func (m *nomad) beforeRestart(ctx context.Context) error {
 	clients, err := m.clients(ctx)
 	for _, c := range clients {

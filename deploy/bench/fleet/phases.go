@@ -17,7 +17,7 @@ import (
 // restBeforeFault is the pause before each fault, which lets the cluster recover from the previous one.
 const restBeforeFault = 5 * time.Second
 
-// joinAll measures the time from creating the cluster until it is complete.
+// joinAll measures the time from creating the cluster until all nodes have joined and registered.
 func (s *scenario) joinAll(ctx context.Context, r *Result) error {
 	begin := time.Now()
 	limited, cancel := context.WithTimeout(ctx, s.Timeout)
@@ -84,7 +84,8 @@ func (s *scenario) killLeaders(ctx context.Context, r *Result) error {
 	return err
 }
 
-// restartAll repeats restartOnce, because the time varies a lot. A large cluster is restarted only once.
+// restartAll restarts the whole cluster several times, because the restart time varies a lot. A large cluster is
+// restarted only once.
 func (s *scenario) restartAll(ctx context.Context, r *Result) error {
 	const large = 100
 	runs := 3
@@ -102,7 +103,8 @@ func (s *scenario) restartAll(ctx context.Context, r *Result) error {
 	return nil
 }
 
-// restartOnce kills all daemons, and measures the time from starting them together until the cluster is complete.
+// restartOnce kills all daemons and starts them together. It measures the time until all voters, agents and tasks are
+// back.
 func (s *scenario) restartOnce(ctx context.Context, r *Result) error {
 	old, err := s.await(ctx, time.Now(), s.complete)
 	if err != nil {
@@ -129,8 +131,9 @@ func (s *scenario) restartOnce(ctx context.Context, r *Result) error {
 	return errors.Join(err, s.noteCPU(r, nil))
 }
 
-// startAll starts all daemons simultaneously, just before it returns. Each daemon waits in a shell until a pipe is
-// closed. Otherwise this process would compete with the first daemons for the CPU, and the last would start much later.
+// startAll starts all daemons at the same moment, just before it returns. To achieve this, each daemon is launched by a
+// shell that waits until a pipe is closed. Otherwise the first daemons would take CPU time from this process, and the
+// last daemons would start much later.
 func (s *scenario) startAll() error {
 	gate, release, err := os.Pipe()
 	if err != nil {
@@ -155,8 +158,8 @@ const (
 	stableFor   = 20 * time.Second // longer than an agent's heartbeat interval, so that late timeouts are seen
 )
 
-// starve throttles the CPU of all daemons and then lifts the limit. It measures the time until all voters, agents and
-// tasks are back and stay so without another election.
+// starve throttles the CPU of all daemons and then lifts the limit. It measures the time until the cluster has
+// recovered: all voters, agents and tasks are back, and they stay up without another election.
 func (s *scenario) starve(ctx context.Context, r *Result) error {
 	old, err := s.await(ctx, time.Now(), s.complete)
 	if err != nil {

@@ -12,7 +12,8 @@ import (
 	"syscall"
 )
 
-// ChildArg is the argument with which Run starts its own binary. The main function must then call Child.
+// ChildArg is the command-line argument that Run passes when it re-executes the current binary. When main sees this
+// argument, it must call Child.
 const ChildArg = "fleet-child"
 
 // request is the input of the child process.
@@ -41,7 +42,8 @@ func Run(ctx context.Context, cfg Config) (results []Result, err error) {
 			return nil, err
 		}
 	}
-	// Remove Nomad's cgroups afterwards, unless they already exist and so belong to another Nomad agent.
+	// Remove Nomad's cgroups afterwards. If they exist already, they belong to another Nomad agent and must be left
+	// alone.
 	if cfg.Nomad && len(findCgroups(nomadCgroup)) == 0 {
 		defer func() { err = errors.Join(err, removeCgroups(nomadCgroup)) }()
 	}

@@ -30,7 +30,7 @@ type status struct {
 	voters   []*node
 	standbys []*node // non-voters that replicate the Raft log
 	term     uint64
-	agents   int // registered with this leader and active
+	agents   int // number of active agents that are registered with this leader
 	tasks    int // running
 }
 
@@ -48,7 +48,8 @@ type scenario struct {
 	started time.Time
 }
 
-// errTimeout means that the cluster did not converge. That is a result of the measurement, not a failure to measure.
+// errTimeout means that the cluster did not converge in time. It is reported as a benchmark result, not as a failure of
+// the benchmark.
 var errTimeout = errors.New("timed out")
 
 func runScenario(ctx context.Context, req request) (results []Result, err error) {
@@ -78,7 +79,7 @@ func runScenario(ctx context.Context, req request) (results []Result, err error)
 	return results, nil
 }
 
-// plan returns the phases to run: the requested ones, and those that they depend on.
+// plan returns the phases to run, which are the requested phases and their prerequisites.
 func (c Config) plan() []Phase {
 	plan, deployed := []Phase{Join}, c.Nomad
 	for _, p := range c.Phases {
@@ -139,8 +140,8 @@ func (s *scenario) complete(st status) bool {
 	return len(st.voters) == voters && st.agents == len(s.nodes) && st.tasks == s.tasks
 }
 
-// await polls the leader until done accepts its status, and returns that status. It returns errTimeout if that does not
-// happen within the timeout, counted from begin.
+// await polls the leader's status until done returns true, and returns the last status. It returns errTimeout if the
+// timeout, counted from begin, expires first.
 func (s *scenario) await(ctx context.Context, begin time.Time, done func(status) bool) (st status, err error) {
 	err = s.poll(ctx, begin, func() (bool, string) {
 		current, err := s.status(ctx)

@@ -82,7 +82,7 @@ func runHost(ctx context.Context, in io.Reader) error {
 	return g.Wait()
 }
 
-// maxRunnable is the number of goroutines that may be waiting for a CPU when another worker starts.
+// maxRunnable is the limit on goroutines waiting for a CPU. Above this limit, starting the next worker is delayed.
 const maxRunnable = 16
 
 // awaitIdleCPU waits until this process has spare CPU time to start another worker. Real workers have a CPU each and
@@ -109,8 +109,8 @@ func preferHugePages(size int) {
 	runtime.GC() // frees the untouched memory for reuse
 }
 
-// runWorker does what `muster join` and `muster daemon` do, with default settings. A join that fails is not repeated,
-// because an installation script would not repeat it either.
+// runWorker runs one simulated worker, like `muster join` followed by `muster daemon` with default settings. It does
+// not retry a failed join, because an installation script would not retry either.
 func runWorker(ctx context.Context, host hostConfig, i int, log *slog.Logger) error {
 	name, ip := workerName(i), workerIP(i)
 	cfg, err := config.Config{

@@ -43,8 +43,8 @@ func (r *rig) sampleIdle(ctx context.Context, daemons ...*cluster.Daemon) (s idl
 	return s, err
 }
 
-// settle waits until each voter has a socket for nearly every worker; QUIC connections have none. Workers connect to the
-// voters other than the leader only gradually.
+// settle waits until each voter has a socket for nearly every worker. This takes a while, because workers connect to
+// the non-leader voters gradually. QUIC connections have no socket of their own and are not counted.
 func (r *rig) settle(ctx context.Context) error {
 	began := time.Now()
 	err := r.await(ctx, func() error {

@@ -32,7 +32,8 @@ type usage struct {
 // samples holds the usage of processes by their IDs.
 type samples map[int]usage
 
-// since returns the total usage of some processes, counting only the CPU time that they used after an earlier sample.
+// since returns the total usage of the given processes. The CPU time in the result is only what they have used since an
+// earlier sample.
 func (s samples) since(before samples, pids ...int) (sum usage) {
 	for _, pid := range pids {
 		sum.cpu += s[pid].cpu - before[pid].cpu
@@ -49,7 +50,7 @@ func (r *rig) hostPIDs() (pids []int) {
 	return pids
 }
 
-// sampleAll returns the usage of all running voters and hosts.
+// sampleAll returns the resource usage of all running voters and of the processes that host the workers.
 func (r *rig) sampleAll() (samples, error) {
 	if err := r.checkHosts(); err != nil {
 		return nil, err

@@ -58,8 +58,8 @@ func (r *rig) runPhases(ctx context.Context) error {
 	return nil
 }
 
-// timed records the duration of start and wait together, and the CPU time that the processes used meanwhile. Profiles
-// cover only wait, so that start can replace processes.
+// timed calls start and then wait. It records how long they took together, and how much CPU time the cluster's
+// processes used. Profiling begins only after start has returned, because start may replace processes.
 func (r *rig) timed(ctx context.Context, start func() error, wait func(context.Context) error) error {
 	before, err := r.sampleAll()
 	if err != nil {
@@ -91,7 +91,7 @@ func (r *rig) timed(ctx context.Context, start func() error, wait func(context.C
 	return nil
 }
 
-// join starts all workers at the same moment, without identities, and waits until their agents are registered.
+// join starts all workers at the same moment as new nodes, and waits until their agents are registered.
 func (r *rig) join(ctx context.Context) error { return r.timed(ctx, r.startHosts, r.awaitRegistered) }
 
 // killLeader kills the leader, and waits until all other agents are registered with a new one.
@@ -139,14 +139,15 @@ func (r *rig) deployService(ctx context.Context) error {
 		func(ctx context.Context) error { return r.awaitMetric(ctx, "master/tasks_running", r.opts.nodes) })
 }
 
-// reads lists requests of the CLI, the web UI and monitoring tools.
+// reads lists the read-only requests that the CLI, the web UI and monitoring tools typically send.
 var reads = []struct{ name, path string }{
 	{"nodes", "/muster/v1/nodes"}, {"state", "/state"}, {"metrics", "/metrics/snapshot"},
 	{"ui-overview", "/muster/v1/browse/overview"}, {"ui-nodes", "/muster/v1/browse/nodes"},
 	{"ui-tasks", "/muster/v1/browse/tasks"}, {"usage-of-all", "/muster/v1/usage?node=*"},
 }
 
-// measureReads times each read once at the leader, and once at a worker that has not served reads before.
+// measureReads times each read-only request twice: at the leader, and at a worker that has not served such requests
+// before.
 func (r *rig) measureReads(ctx context.Context) error {
 	leader, _, err := r.leader(ctx)
 	if err != nil {

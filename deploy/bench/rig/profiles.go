@@ -12,7 +12,7 @@ import (
 	"muster/telemetry/profiling"
 )
 
-// profiler takes profiles of the voters and of the first host.
+// profiler takes profiles of the voters and of the first process that hosts workers.
 type profiler struct {
 	sockets string                     // directory in which the processes serve their profiles
 	out     string                     // directory for the profiles; "" disables profiling
@@ -48,7 +48,8 @@ func (r *rig) startProfiles(ctx context.Context) error {
 	return nil
 }
 
-// saveProfiles writes PHASE-PROCESS.cpu and PHASE-PROCESS.heap. The voter that leads at the end is named "leader".
+// saveProfiles writes the files PHASE-PROCESS.cpu and PHASE-PROCESS.heap. PROCESS is "leader" for the voter that is the
+// leader at the end of the phase.
 func (r *rig) saveProfiles(ctx context.Context) error {
 	p := &r.profiler
 	if p.out == "" {

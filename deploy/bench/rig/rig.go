@@ -144,7 +144,7 @@ func (r *rig) startHost(cfg hostConfig) error {
 
 func (r *rig) killHosts() {
 	for _, h := range r.hosts {
-		_ = h.cmd.Process.Kill() // it may have exited already
+		_ = h.cmd.Process.Kill() // the process may have exited already
 	}
 	for _, h := range r.hosts {
 		<-h.exited
@@ -152,7 +152,7 @@ func (r *rig) killHosts() {
 	r.hosts = nil
 }
 
-// checkHosts returns an error if a host has exited.
+// checkHosts returns an error if a process that hosts workers has exited.
 func (r *rig) checkHosts() error {
 	for _, h := range r.hosts {
 		select {
@@ -199,7 +199,7 @@ func copyLogs(from, to string) error {
 	return err
 }
 
-// leader returns the voter that leads in the highest term, and that term.
+// leader returns the current leader and its Raft term. If several voters claim to lead, the highest term wins.
 func (r *rig) leader(ctx context.Context) (leader *cluster.Daemon, term uint64, err error) {
 	errs := []error{errors.New("no voter leads")}
 	for _, d := range r.voters.Running() {

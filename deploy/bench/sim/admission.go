@@ -95,7 +95,7 @@ func slot(ctx context.Context, slots chan error) error {
 	}
 }
 
-// newcomer is the agent side of the link of a registering agent.
+// newcomer is a simulated new agent's end of its link to the leader.
 type newcomer struct {
 	once  sync.Once
 	slots chan error
@@ -177,7 +177,7 @@ func (q *quorum) start(ctx context.Context, n int, dir string) (*master.Master, 
 	}
 }
 
-// named is a connection that carries the name of the node that dialed it.
+// named is a connection together with the name of the node that dialed it.
 type named struct {
 	net.Conn
 	by string

@@ -71,7 +71,7 @@ func (w Decline) Run() (DeclineReport, error) {
 // Start adds the frameworks and agents, and offers all free resources.
 func (w Decline) Start() (*DeclineRun, error) { return w.start("cpus:16;mem:2014;disk:1024") }
 
-// start is like Start with the given scalar resources in use on each agent.
+// start is like Start, but marks the given scalar resources as in use on each agent.
 func (w Decline) start(scalars string) (*DeclineRun, error) {
 	total, err := resource.Parse("cpus:24;mem:4096;disk:4096;ports:[31000-32000]")
 	if err != nil {
@@ -159,7 +159,8 @@ func elapsed(do func()) time.Duration {
 	return time.Since(start)
 }
 
-// FreeOne recovers one agent's offered resources and allocates. It returns the time until they are offered again.
+// FreeOne returns the offered resources of one agent to the allocator and runs an allocation. It returns the time until
+// the resources are offered again.
 func (r *DeclineRun) FreeOne(i int) (time.Duration, error) {
 	o := &r.offers[i%len(r.offers)]
 	var next []allocator.Offer

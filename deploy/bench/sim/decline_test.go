@@ -33,8 +33,8 @@ func TestDeclineReportsEveryRound(t *testing.T) {
 	}
 }
 
-// BenchmarkDecline measures the allocation cycle and reports the preceding declines as an extra metric. A run has three
-// rounds, like the workload.
+// BenchmarkDecline measures the allocation cycle. The time for declining offers before each cycle is reported as an
+// extra metric. Each run has three rounds, like the Decline workload.
 func BenchmarkDecline(b *testing.B) {
 	for _, w := range points {
 		b.Run(w.name(), func(b *testing.B) {

@@ -121,8 +121,8 @@ func (f *fleet) registerAll(ctx context.Context, running *sync.WaitGroup, w Serv
 	return nil
 }
 
-// steps lists the status updates that each task sends, in order. Each acknowledgement triggers the next update. An
-// empty entry ends the series.
+// steps lists the status updates that each simulated task sends, in order. The next update is sent when the previous
+// update is acknowledged. An empty entry ends the list.
 var steps = []mesos.TaskStatus{
 	serviceSteps: {State: mesos.TaskState_TASK_STARTING.Enum()},
 	{State: mesos.TaskState_TASK_RUNNING.Enum()},

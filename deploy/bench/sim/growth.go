@@ -16,8 +16,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// Growth is a workload that measures single events in a cluster whose free resources are all offered. An event's cost
-// should depend on the objects that it affects, not on the cluster size.
+// Growth is a workload that measures the cost of single events in a cluster in which all free resources are offered.
+// The cost should depend on how many objects an event affects, not on the size of the cluster.
 type Growth struct {
 	Agents, Frameworks int
 	Tasks              int // tasks per agent [2]
@@ -42,7 +42,7 @@ type EventCost struct {
 type growthRun struct {
 	*failoverRun
 	calls  uint64
-	offers map[string]*offered // outstanding, by agent
+	offers map[string]*offered // outstanding offers, by agent
 	failed error
 }
 
@@ -103,7 +103,7 @@ func agentLink(i int) offers.Link { return offers.Link(i + 1) }
 
 func sessionName(i int) string { return fmt.Sprint("session", i) }
 
-// do feeds inputs to the scheduling core and commits the state changes that it proposes immediately.
+// do feeds inputs to the scheduling core. Any state change that the core proposes is committed immediately.
 func (r *growthRun) do(inputs ...offers.Input) {
 	for ; len(inputs) > 0; inputs = inputs[1:] {
 		for _, e := range r.core.Step(r.now, inputs[0]) {
@@ -148,7 +148,7 @@ func (r *growthRun) measure(name string, n int, event func(i int) []offers.Input
 	return cost
 }
 
-// spread returns the agent index for event i of n, evenly distributed over the cluster.
+// spread returns the index of the agent to use for event i of n, so that the events are spread evenly over the cluster.
 func (r *growthRun) spread(i, n int) int { return i * (r.workload.Agents / n) % r.workload.Agents }
 
 func (r *growthRun) taskStatus(i int) []offers.Input {

@@ -99,7 +99,7 @@ func (w Heartbeats) RunAgents(ctx context.Context, leader string, ready func()) 
 	return h.report, err
 }
 
-// fixed is a stub that always reports the same leader.
+// fixed is a stub for leader discovery that always reports the same leader.
 type fixed struct{ link.Leadership }
 
 func (f fixed) Leader() (link.Leadership, bool) { return f.Leadership, true }

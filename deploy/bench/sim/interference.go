@@ -73,8 +73,8 @@ func (w Interference) Run(ctx context.Context) (report InterferenceReport, err e
 	return report, nil
 }
 
-// runWithReaders runs one turn with readers. Measurement starts after each reader's first response, which is served
-// without delay.
+// runWithReaders runs one measurement interval with concurrent readers. It starts measuring after each reader has
+// received a first response, because first responses are not throttled.
 func (w Interference) runWithReaders(ctx context.Context, l *load, h http.Handler) (samples []time.Duration, reads int, err error) {
 	reading, done := context.WithCancel(ctx)
 	var readers, first sync.WaitGroup
@@ -259,8 +259,8 @@ func (l *load) decline(ctx context.Context, every, during time.Duration) ([]time
 	return slices.Clone(l.samples), err
 }
 
-// sleepUntil sleeps in the kernel, like a thread that waits for a network message. Go timers fire up to a millisecond
-// late in an idle process, and wait for a goroutine to yield in a busy one.
+// sleepUntil sleeps in the kernel, like a thread that waits for a network message. Go timers are not precise enough:
+// they fire up to a millisecond late in an idle process, and in a busy process they wait for a goroutine to yield.
 func sleepUntil(at time.Time) error {
 	for left := time.Until(at); left > 0; left = time.Until(at) {
 		t := unix.NsecToTimespec(int64(left))

@@ -18,15 +18,16 @@ import (
 	"muster/p2p/identity"
 )
 
-// Meshes is a workload that runs the real meshes of many nodes in one process, over local TCP. Both ends of each
-// connection are in this process, so a connection costs twice as much as on a real node.
+// Meshes is a workload that runs the real peer-to-peer layer of many nodes in one process, over local TCP. Both ends of
+// each connection are in this process, so a connection costs twice as much as on a real node.
 type Meshes struct {
 	Nodes int
 	For   time.Duration // length of the idle measurement [20s]
 	Dir   string        // directory for the nodes' identities
 }
 
-// meshesAtOnce is the number of nodes to start before waiting for all running nodes to know the leader.
+// meshesAtOnce is the number of nodes that start in one batch. The next batch starts when all running nodes know the
+// leader.
 const meshesAtOnce = 4
 
 // MeshesReport holds the results of a run.
@@ -38,7 +39,7 @@ type MeshesReport struct {
 	Took   time.Duration  // length of the idle period
 }
 
-// Run runs the meshes. It calls rest at the start and at the end of the idle period.
+// Run runs the workload. It calls the function rest twice, at the start and at the end of the idle period.
 func (w Meshes) Run(ctx context.Context, rest func()) (report MeshesReport, err error) {
 	c, err := w.prepare()
 	if err != nil {
@@ -135,7 +136,8 @@ func found(nodes int, in string, config func(i int) (p2p.Config, error)) (c clus
 	return c, nil
 }
 
-// startAll runs the meshes, with the first as leader. It calls next after starting each of the others.
+// startAll starts the mesh of every node, and makes the first node the leader. It calls next after starting each other
+// node.
 func startAll(ctx context.Context, stop context.CancelCauseFunc, running *sync.WaitGroup, c cluster, next func(i int) error) (err error) {
 	for i, m := range c.all {
 		running.Go(func() {
@@ -213,7 +215,7 @@ func readAll(ctx context.Context, all []*p2p.Mesh) {
 	readers.Wait()
 }
 
-// everyone waits until the condition holds is true for the directory of every node.
+// everyone waits until the function holds returns true for the node directory of every node.
 func everyone(ctx context.Context, all []*p2p.Mesh, holds func(*directory.Directory) bool) error {
 	for i, m := range all {
 		for {
@@ -252,7 +254,7 @@ func sentBy(all []*p2p.Mesh) (sum []host.Traffic) {
 	return sum
 }
 
-// since subtracts the counters in before from those in now.
+// since returns the traffic between two samples, by subtracting the earlier counters from the current counters.
 func since(now, before []host.Traffic) []host.Traffic {
 	// There are few protocols, so a linear search is enough. A protocol that is missing from before is new.
 	for i := range now {

@@ -2,7 +2,7 @@ package sim
 
 import "testing"
 
-// No framework starves behind frameworks that have a small share and need nothing more.
+// Frameworks that have a small share but want no more resources must not starve the other frameworks.
 func TestAllTasksOfManyFrameworksRun(t *testing.T) {
 	r, err := MultiFramework{}.Run()
 	if err != nil || r.Wanted != 19_500 || r.Tasks != r.Wanted || r.Rounds > 2 {

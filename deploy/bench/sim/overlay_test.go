@@ -128,7 +128,7 @@ func (w Overlay) Run(ctx context.Context) (report OverlayReport, err error) {
 	return report, err
 }
 
-// watch waits until the cluster is idle and then measures its traffic.
+// watch waits until the cluster is idle, and then measures the traffic of all nodes.
 func (w Overlay) watch(ctx context.Context, all []*p2p.Mesh) ([]host.Traffic, error) {
 	// Wait until no node is watching the whole directory any more.
 	if err := pause(ctx, 2*time.Minute); err != nil {
@@ -150,7 +150,7 @@ func (w Overlay) prepare() (c cluster, hosts []*p2ptest.Host, err error) {
 	return c, hosts, err
 }
 
-// succeed transfers leadership from the first node to the second.
+// succeed makes the second node the leader in place of the first node.
 func (c cluster) succeed(ctx context.Context) (time.Duration, error) {
 	second := c.all[1]
 	l, _ := second.Directory().Leadership()
@@ -170,8 +170,8 @@ func timed(ctx context.Context, all []*p2p.Mesh, holds func(*directory.Directory
 	return time.Since(begin), err
 }
 
-// signatures caches verified signatures across nodes. Real nodes verify on their own machines; here one machine would
-// repeat the work for every node.
+// signatures is a cache of verified signatures that all simulated nodes share. Real nodes verify signatures on their
+// own machines. Without the cache, this one machine would repeat each verification for every node.
 type signatures struct {
 	mu   sync.Mutex
 	good map[[sha256.Size]byte]bool

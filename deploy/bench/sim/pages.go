@@ -61,7 +61,7 @@ func (w Pages) members() []browse.Member {
 	return out
 }
 
-// change sends status updates for one task after another.
+// change keeps the cluster's state changing by sending status updates for one task after another.
 func (w Pages) change(ctx context.Context, s *StateRun) {
 	tick := time.NewTicker(changesEvery)
 	defer tick.Stop()

@@ -9,10 +9,10 @@ import (
 	"muster/offers/resource"
 )
 
-// Quota is a workload in which every role has a quota with equal guarantee and limit, and the cluster exceeds the sum
-// of all quotas. Small roles get half an agent, which forces agents to be split, and Large roles get two agents. There
-// are Small/5 + 5*Large agents with cpus:2, mem:2048 and disk:2048.
-// Mesos: src/tests/hierarchical_allocator_benchmarks.cpp, LargeAndSmallQuota.
+// Quota is a workload in which every role has a quota whose guarantee equals its limit. The cluster is larger than the
+// sum of all quotas. A small role's quota is half an agent, which forces the allocator to split agents. A large role's
+// quota is two agents. There are Small/5 + 5*Large agents, each with cpus:2, mem:2048 and disk:2048. Mesos:
+// src/tests/hierarchical_allocator_benchmarks.cpp, LargeAndSmallQuota.
 type Quota struct {
 	Small, Large int
 	PerRole      int // frameworks per role [1]
@@ -48,8 +48,8 @@ func (w Quota) Run() (QuotaReport, error) {
 	return r.run()
 }
 
-// NonQuota is a workload in which every role can get the same number of whole agents, with or without a quota of
-// exactly that size. The agents are the same as in Quota.
+// NonQuota is a workload that measures the overhead of quotas. The agents can be divided evenly among the roles. Each
+// role has either no quota, or a quota of exactly its even share. The agents are the same as in the Quota workload.
 // Mesos: src/tests/hierarchical_allocator_benchmarks.cpp, NonQuotaVsQuota.
 type NonQuota struct {
 	Roles, AgentsPerRole int
@@ -84,7 +84,7 @@ type quotaRun struct {
 type quotaRole struct {
 	name       string
 	frameworks []string
-	quota      resource.Quantities // both guarantee and limit
+	quota      resource.Quantities // used as both the guarantee and the limit
 }
 
 func newQuotaRun(agents int) (*quotaRun, error) {
@@ -100,8 +100,8 @@ func (r *quotaRun) addRole(name, framework string, frameworks int, quota resourc
 	r.roles = append(r.roles, role)
 }
 
-// run executes the steps. Nothing is allocated before the first cycle, because the Mesos benchmark pauses its allocator
-// until then.
+// run executes the workload. It allocates nothing before the first measured cycle, because the Mesos benchmark also
+// pauses its allocator until then.
 func (r *quotaRun) run() (QuotaReport, error) {
 	var report QuotaReport
 	report.AddAgents = elapsed(r.addAgents)

@@ -20,7 +20,8 @@ func TestQuotaOfWholeAgentsChangesNothing(t *testing.T) {
 	}
 }
 
-// BenchmarkQuota measures the cycle that satisfies every quota, and reports the other steps as extra metrics.
+// BenchmarkQuota measures the allocation cycle that satisfies every quota. The times of the workload's other steps are
+// reported as extra metrics.
 func BenchmarkQuota(b *testing.B) {
 	for name, w := range map[string]Quota{
 		"30-agents": {Small: 25, Large: 5}, "300-agents": {Small: 250, Large: 50}, "3000-agents": {Small: 2500, Large: 500},
@@ -29,7 +30,8 @@ func BenchmarkQuota(b *testing.B) {
 	}
 }
 
-// BenchmarkNonQuota measures the same cycle without quotas and with quotas that do not affect the result.
+// BenchmarkNonQuota measures an allocation cycle twice: without quotas, and with quotas that lead to the same
+// allocation.
 func BenchmarkNonQuota(b *testing.B) {
 	for name, quota := range map[string]bool{"without": false, "with": true} {
 		b.Run(name, func(b *testing.B) {

@@ -70,7 +70,7 @@ func (s *sink) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// views serves the API's read requests from a single view of the cluster state.
+// views serves the API's read requests from one fixed view of the cluster state.
 type views struct{ *link.Replica }
 
 func (v views) Watch(ctx context.Context) (*link.Watch, func(), error) {
@@ -86,7 +86,7 @@ type nobody struct{}
 
 func (nobody) Send(*protocol.GatewayToMaster) error { return errors.New("there is no leader") }
 
-// reader returns the API handler of a node with the view v.
+// reader returns an API handler that serves read requests from the given view of the cluster state.
 func reader(v masterapi.Views) http.Handler {
 	cfg := api.Config{Version: &mesos.VersionInfo{Version: proto.String("sim")}}
 	return masterapi.New(cfg, gateway.New(nobody{}, func(link.Position) {}, nil), v, files.New(nil, "", nil), metrics.New(), nil)
@@ -128,7 +128,8 @@ func (w State) Start() (*StateRun, error) {
 	return s, nil
 }
 
-// Read re-registers one agent, then performs a read and returns its duration and response size.
+// Read changes the state by re-registering one agent, and then reads the state. It returns the duration of the read and
+// the size of the response.
 func (s *StateRun) Read(r Read) (took time.Duration, size int, err error) {
 	time.Sleep(s.every)
 	last := s.run.workload.Agents

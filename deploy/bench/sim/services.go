@@ -34,9 +34,9 @@ import (
 	"muster/offers/registry"
 )
 
-// Services is a workload in which a leader runs services on many simulated agents, which respond immediately. The
-// leader consists of the master and its view, a gateway, the service scheduler and its API, and a single voter with its
-// log on disk.
+// Services is a workload in which a leader runs services on many simulated agents. The agents respond immediately. The
+// leader runs the real master, state view, gateway, service scheduler and service API. Its Raft quorum is a single
+// voter with a log on disk.
 type Services struct {
 	Services, Instances int // number of services, and instances per service
 	Agents              int // number of agents, sized to just fit the tasks
@@ -62,7 +62,7 @@ func (w Services) Start(ctx context.Context) (*ServicesRun, error) {
 // ServicesRun is a running Services workload.
 type ServicesRun struct {
 	workload Services
-	ctx      context.Context // lifetime of the quorum
+	ctx      context.Context // the Raft quorum runs until this context is done
 	end      context.CancelFunc
 	voting   sync.WaitGroup
 	quorum   *consensus.Quorum
@@ -71,7 +71,7 @@ type ServicesRun struct {
 	leader   *serviceLeader
 }
 
-// vote starts the quorum and waits until it accepts operations.
+// vote starts the Raft quorum and waits until it accepts operations.
 func (r *ServicesRun) vote() (err error) {
 	leads := make(chan struct{}, 1)
 	none, err := net.Listen("tcp", "127.0.0.1:0")
@@ -98,7 +98,7 @@ func (r *ServicesRun) vote() (err error) {
 	}
 }
 
-// Own returns the bytes used by the simulated agents, which must not be counted as the leader's memory.
+// Own returns the memory that the simulated agents use, in bytes. Callers subtract it to get the leader's memory usage.
 func (r *ServicesRun) Own() int64 { return r.agents.kept.Load() }
 
 // Close stops the leader and the quorum.
@@ -108,7 +108,7 @@ func (r *ServicesRun) Close() {
 	r.voting.Wait()
 }
 
-// serviceLeader holds the components that a failover replaces.
+// serviceLeader holds the components of one leader. A simulated failover replaces all of them.
 type serviceLeader struct {
 	running sync.WaitGroup
 	end     context.CancelFunc
@@ -211,7 +211,7 @@ func await[C runner.Core[E], E any](ctx context.Context, run *runner.Runner[C, E
 	}
 }
 
-// concurrently calls do for 0 to n-1, as several clients would.
+// concurrently calls do for each index from 0 to n-1, from several goroutines, to simulate concurrent clients.
 func concurrently(n int, do func(i int) error) error {
 	const clients = 16
 	errs := make([]error, clients)
@@ -259,7 +259,8 @@ func (r *ServicesRun) awaitDeployments() error {
 	return await(r.ctx, r.leader.run, func(s *services.Scheduler) bool { return len(s.Deployments()) == 0 })
 }
 
-// RunJobs creates jobs with schedules that are never due, runs each once, and returns when all runs have succeeded.
+// RunJobs creates jobs whose schedules never become due, and starts one run of each job. It returns when all runs have
+// succeeded.
 func (r *ServicesRun) RunJobs(count int) error {
 	if err := concurrently(count, func(i int) error {
 		return request(r.leader.jobAPI, http.MethodPost, "/v0/scheduled-jobs", fmt.Sprintf(`{"id": "job%d",

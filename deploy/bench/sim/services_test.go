@@ -2,7 +2,8 @@ package sim
 
 import "testing"
 
-// All services are deployed and updated, all jobs succeed, and the next leader knows all instances.
+// The Services workload deploys and updates all services and runs all jobs successfully. After a failover, the new
+// leader knows all instances.
 func TestServices(t *testing.T) {
 	w := Services{Services: 20, Instances: 5, Agents: 10, SpareTasks: 10, Dir: t.TempDir()}
 	r, err := w.Start(t.Context())

@@ -57,16 +57,17 @@ func BenchmarkAddUpdate(b *testing.B) {
 	b.ReportMetric(float64(updates.Nanoseconds())/float64(b.N), "updates-ns")
 }
 
-// Suppress is a workload in which frameworks return every offer without a filter and then suppress offers. A fifth of
-// the frameworks suppress offers after each of five rounds. If Extreme is set, 99% suppress before the first round. The
-// agents are as in Decline, with less memory in use. Mesos: src/tests/hierarchical_allocator_tests.cpp, SuppressOffers,
-// ExtremeSuppressOffers.
+// Suppress is a workload in which frameworks decline every offer without a filter, and gradually suppress offers. After
+// each of five rounds, another fifth of the frameworks suppress offers. If Extreme is set, 99% of them do so before the
+// first round. The agents are the same as in the Decline workload, but with less memory in use. Mesos:
+// src/tests/hierarchical_allocator_tests.cpp, SuppressOffers, ExtremeSuppressOffers.
 type Suppress struct {
 	Agents, Frameworks int
 	Extreme            bool
 }
 
-// SuppressRound measures one round: recovering all offers, followed by one allocation.
+// SuppressRound holds the measurements of one round, in which all offers are returned to the allocator and one
+// allocation runs.
 type SuppressRound struct {
 	Recover    time.Duration
 	Cycle      time.Duration

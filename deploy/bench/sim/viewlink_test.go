@@ -41,9 +41,9 @@ func processCPU(b *testing.B) time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// BenchmarkViewLink measures reads on a follower that is not yet replicating the state of a leader with 10,000 agents
-// and 100,000 tasks. It measures the first read, and a read after 1,000 tasks have changed. The CPU time covers both
-// nodes.
+// BenchmarkViewLink measures state reads on a follower, with a leader that has 10,000 agents and 100,000 tasks. It
+// measures the first read, for which the follower must fetch the whole state, and a later read after 1,000 tasks have
+// changed. The CPU time includes both nodes.
 func BenchmarkViewLink(b *testing.B) {
 	s, err := State{Failover: Failover{Agents: 10_000, Tasks: 10, Frameworks: 100}}.Start()
 	if err != nil {

@@ -51,7 +51,7 @@ func Start(ctx context.Context, width, height int) (*Browser, error) {
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {
 		if port := started.FindStringSubmatch(lines.Text()); port != nil {
-			go func() { _, _ = io.Copy(io.Discard, out) }() // until chromedriver exits
+			go func() { _, _ = io.Copy(io.Discard, out) }() // discard the output until chromedriver exits
 			if err := b.open("http://127.0.0.1:"+port[1], width, height); err != nil {
 				return nil, errors.Join(err, b.Close())
 			}
@@ -138,7 +138,8 @@ func (b *Browser) Open(address string) error {
 	return b.call(http.MethodPost, "/url", map[string]string{"url": address}, nil)
 }
 
-// Run executes a script in the page and decodes its return value into into. The script may use await.
+// Run executes a script in the page, and decodes the script's return value into the given destination. The script may
+// use await.
 func (b *Browser) Run(script string, into any, args ...any) error {
 	if args == nil {
 		args = []any{}
@@ -152,7 +153,8 @@ func (b *Browser) DevTools(method string, params map[string]any, into any) error
 	return b.call(http.MethodPost, "/goog/cdp/execute", map[string]any{"cmd": method, "params": params}, into)
 }
 
-// Busy returns how long the page's thread has been busy since Performance.enable was called through DevTools.
+// Busy returns how long the page's main thread has been busy. The browser starts counting when Performance.enable is
+// called through DevTools.
 func (b *Browser) Busy() (time.Duration, error) {
 	var answer struct {
 		Metrics []struct {

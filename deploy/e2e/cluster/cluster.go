@@ -33,8 +33,8 @@ type Cluster struct {
 	cfg     Config
 }
 
-// Timeout is the timeout for any event that must happen. It is long because the machine may be busy; benchmarks, not
-// tests, detect slowness.
+// Timeout is how long to wait for an expected event. It is long because the machine may be busy. Detecting slowness is
+// the job of the benchmarks, not of the tests.
 const Timeout = 60 * time.Second
 
 const (
@@ -110,8 +110,9 @@ func (c *Cluster) found(ctx context.Context) error {
 	return err
 }
 
-// Settled waits until all running daemons agree on a running leader and their agents are registered with it. If no
-// daemon is down, it also waits for the expected number of voters. It returns the leader.
+// Settled waits until the cluster is stable, and returns the leader. All running daemons must agree on a running
+// leader, and their agents must be registered with it. If no daemon is down, the cluster must also have the expected
+// number of voters.
 func (c *Cluster) Settled(ctx context.Context) (leader *Daemon, err error) {
 	var lacks string
 	err = Await(ctx, "the cluster to settle", func() bool {
@@ -134,7 +135,7 @@ func (c *Cluster) checkSettled(ctx context.Context) (leader *Daemon, lacks strin
 		return nil, fmt.Sprintf("agents: %v of %d are active (%v)", n, running, err)
 	}
 	if running < len(c.Daemons) {
-		return leader, "" // skip the voter count: a dead voter is removed only if it can be replaced
+		return leader, "" // do not count voters: a dead voter stays until another node can replace it
 	}
 	voters := max(1, min(running-(running+1)%2, c.cfg.Voters))
 	if m, err := leader.Members(ctx); err != nil || len(m.Voters()) != voters {
@@ -172,7 +173,7 @@ func (c *Cluster) Running() []*Daemon {
 	return out
 }
 
-// Other returns a running daemon that is not d.
+// Other returns any running daemon other than the given daemon.
 func (c *Cluster) Other(d *Daemon) (*Daemon, error) {
 	for _, o := range c.Running() {
 		if o != d {
@@ -182,7 +183,8 @@ func (c *Cluster) Other(d *Daemon) (*Daemon, error) {
 	return nil, fmt.Errorf("no daemon is running other than %s", d.Name)
 }
 
-// Stop stops the daemons and then purges their tasks, which outlive a daemon. Any error wraps ErrLeft.
+// Stop stops the daemons and then kills their tasks, which would otherwise keep running. Any returned error wraps
+// ErrLeft.
 func (c *Cluster) Stop() error {
 	var errs []error
 	for _, d := range c.Daemons {
@@ -218,8 +220,8 @@ func (c *Cluster) Logs() error {
 	return errors.Join(errs...)
 }
 
-// Await polls ok until it returns true, because polling is the only way to observe another process. It sleeps most of
-// the time to leave the CPU to that process.
+// Await polls the function ok until it returns true. Polling is the only way to observe the state of another process.
+// Await sleeps between polls to leave CPU time for that process.
 func Await(ctx context.Context, what string, ok func() bool) error {
 	return AwaitFor(ctx, Timeout, what, ok)
 }

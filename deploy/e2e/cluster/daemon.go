@@ -28,10 +28,10 @@ type Daemon struct {
 
 // Host is a simulated machine.
 type Host interface {
-	Do(do func() error) error // runs do on the host, on the calling goroutine
+	Do(do func() error) error // runs a function on the host, on the calling goroutine
 }
 
-// on runs do on the daemon's host.
+// on runs a function on the daemon's host.
 func (d *Daemon) on(do func() error) error {
 	if d.Host == nil {
 		return do()
@@ -199,8 +199,8 @@ func (d *Daemon) Client(cfg client.Config) (*client.Client, error) {
 	return client.New(cfg)
 }
 
-// Dial connects from the daemon's host. The address must be an IP address, so that the socket is created on this
-// goroutine.
+// Dial opens a connection from the daemon's host. The address must be an IP address, not a name, so that the socket is
+// created on this goroutine and thus in the host's network namespace.
 func (d *Daemon) Dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
 	err = d.Host.Do(func() error {
 		conn, err = (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, network, address)

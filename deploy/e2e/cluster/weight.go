@@ -12,8 +12,8 @@ import (
 )
 
 // PrioritizeCPU gives the containers below a cgroup CPU priority over everything else on this machine, so that
-// unrelated processes do not distort measurements. It has an effect only while containers exist; restore undoes it. The
-// weights are written repeatedly because every daemon resets them when it starts.
+// unrelated processes do not distort measurements. The returned function undoes this. The cgroup exists only while it
+// has containers, and every daemon resets its CPU weight on startup, so PrioritizeCPU keeps rewriting the weight.
 func PrioritizeCPU(cgroup string) (restore func() error, err error) {
 	root, file, most := "/sys/fs/cgroup/cpu", "cpu.shares", "262144"
 	if _, err := os.Stat("/sys/fs/cgroup/cgroup.controllers"); err == nil {
@@ -47,7 +47,8 @@ func PrioritizeCPU(cgroup string) (restore func() error, err error) {
 	}, nil
 }
 
-// weigh writes cgroup files. It ignores cgroups that were removed with their last container.
+// weigh writes CPU weights to cgroup files. It skips a cgroup that no longer exists because its last container was
+// removed.
 func weigh(files map[string]string) error {
 	for path, text := range files {
 		err := os.WriteFile(path, []byte(text), 0)

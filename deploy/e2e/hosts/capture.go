@@ -16,8 +16,8 @@ type Packet struct {
 	Payload  []byte // everything after the IP header; valid only during the callback
 }
 
-// Capture calls seen, on one goroutine, for the IPv4 packets on every device of the calling thread's network
-// namespace, including the ports of bridges. It continues until stop is called.
+// Capture captures the IPv4 packets on all devices of the calling thread's network namespace, including bridge ports.
+// It calls seen for each packet, always on the same goroutine, until stop is called.
 func Capture(seen func(Packet)) (stop func(), err error) {
 	networkOrder := func(v uint16) uint16 { return binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, v)) }
 	// A socket for ETH_P_IP would miss the packets that a bridge forwards.

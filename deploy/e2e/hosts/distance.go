@@ -99,8 +99,8 @@ func tunnel(name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// send forwards the packets that a site sends until the site is closed. Each destination has its own queue, which
-// preserves packet order.
+// send forwards the packets from one host until that host is closed. Each destination has its own queue, which
+// preserves the order of packets.
 func (d *Distance) send(site *os.File) {
 	ways, busy := map[netip.Addr]chan packet{}, map[netip.Addr]time.Time{} // per destination: the queue, and when the link becomes free
 	defer func() {

@@ -33,10 +33,11 @@ func (h *Host) Command(dir, program string, args ...string) *exec.Cmd {
 	return exec.Command("unshare", append(unshare, args...)...)
 }
 
-// Boot makes all commands share one mount namespace until PowerOff, so that a daemon finds the mounts of its
-// predecessor. dir is the host's /var/lib/muster.
+// Boot creates one mount namespace that all of the host's commands share until PowerOff. A restarted daemon then sees
+// the mounts of the previous daemon. dir becomes the host's /var/lib/muster.
 func (h *Host) Boot(dir string) error {
-	holder := h.Command(dir, "sh", "-c", "echo; exec cat") // exits with this process, which holds its standard input
+	// The holder exits when this process does, because its standard input closes.
+	holder := h.Command(dir, "sh", "-c", "echo; exec cat")
 	var stderr strings.Builder
 	holder.Stderr = &stderr
 	_, inErr := holder.StdinPipe()

@@ -11,16 +11,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Router creates a NAT router for the private network 192.168.1.0/24. Outgoing traffic uses the router's address on
-// bridge, and only replies are let in. Private hosts connect to the router's bridge "lan" and use the gateway
-// 192.168.1.1. The external device is "out".
+// Router creates a NAT router for the private network 192.168.1.0/24. The router's external device "out" is attached to
+// the given bridge. Outgoing traffic is translated to the router's external address, and only replies are let in.
+// Private hosts connect to the router's own bridge "lan", and use 192.168.1.1 as their gateway.
 func Router(dir, name, cidr, bridge string) (*Host, error) {
 	return RouterFor(dir, name, cidr, bridge, defaultGateway)
 }
 
 const defaultGateway = "192.168.1.1/24"
 
-// RouterFor is like Router for another private network. gateway is the router's address in it, in CIDR notation.
+// RouterFor is like Router, but for a different private network. gateway is the router's address in that network, in
+// CIDR notation.
 func RouterFor(dir, name, cidr, bridge, gateway string) (*Host, error) {
 	return routerWith(dir, name, cidr, bridge, gateway, &expr.Masq{})
 }
@@ -111,8 +112,9 @@ const (
 	destinationOffset = 16
 )
 
-// Cut silently drops the host's incoming packets from the IPv4 addresses in from, and its outgoing packets to those in
-// to. It replaces the rules of any previous Cut.
+// Cut partitions the host by silently dropping packets. It drops incoming packets whose source is listed in from, and
+// outgoing packets whose destination is listed in to. The addresses must be IPv4. Each call replaces the rules of the
+// previous call.
 func (h *Host) Cut(from, to []netip.Addr) error {
 	err := h.Do(func() error {
 		c, err := nftables.New()

@@ -34,7 +34,7 @@ func New(dir, name string) (*Host, error) {
 // Release releases the namespace. The kernel destroys it once no process uses it.
 func (h *Host) Release() error { return netns.Release(h.Namespace) }
 
-// Do runs do in the host's network namespace, on the calling goroutine.
+// Do runs a function in the host's network namespace, on the calling goroutine.
 func (h *Host) Do(do func() error) error { return netns.Do(h.Namespace, do) }
 
 // Up brings up a device in the calling thread's network namespace. It assigns the address cidr unless that is empty.
@@ -66,8 +66,8 @@ func Bridge(name, cidr string) error {
 	return Up(name, cidr)
 }
 
-// Plug connects the host to a bridge through a new device with the address cidr. The parameter at is the host that has
-// the bridge, or nil for the caller's namespace. If via is not empty, it becomes the default gateway.
+// Plug connects the host to a bridge, through a new device with the address cidr. The bridge is on the host given by
+// at, or in the caller's namespace if at is nil. If via is not empty, it becomes the host's default gateway.
 func (h *Host) Plug(device, cidr, via string, at *Host, bridge string) error {
 	connect := func() error { return h.cable(device, bridge) }
 	if at != nil {

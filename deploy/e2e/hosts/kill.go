@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Kill kills all processes on the host that have the given name. An empty name simulates a power failure by killing
-// every process, except those in containers with their own network namespace.
+// Kill kills all processes on the host that have the given name. If the name is empty, it simulates a power failure by
+// killing all of the host's processes. Processes in containers that have their own network namespace are not killed.
 func (h *Host) Kill(name string) error {
 	var own unix.Stat_t
 	if err := unix.Stat(h.Namespace, &own); err != nil {

@@ -33,8 +33,8 @@ func (h *Host) Processes() (map[int]string, error) {
 	return names, nil
 }
 
-// PowerOff kills all processes of a booted host, including those in containers. It then replaces the host's network
-// namespace with an unconnected one, so that only files remain.
+// PowerOff kills all processes of a booted host, including those in containers. It then gives the host a new,
+// unconnected network namespace. Only the host's files survive.
 func (h *Host) PowerOff() error {
 	names, err := h.Processes()
 	if err != nil {
@@ -47,7 +47,7 @@ func (h *Host) PowerOff() error {
 		return err
 	}
 	if h.holder != nil {
-		_ = h.holder.Wait() // reports the SIGKILL
+		_ = h.holder.Wait() // the error only reports the SIGKILL
 		h.holder = nil
 	}
 	if err := errors.Join(h.Do(deleteCables), h.Release()); err != nil {
@@ -56,8 +56,8 @@ func (h *Host) PowerOff() error {
 	return netns.Create(h.Namespace, func() error { return Up("lo", "") })
 }
 
-// freezeTrees stops processes and their descendants, so that none of them observes the death of another. It returns
-// all their PIDs.
+// freezeTrees suspends the given processes and their descendants, and returns all their PIDs. The caller can then kill
+// them without any process noticing that another has died.
 func freezeTrees(pids []int) []int {
 	for frozen := 0; frozen < len(pids); {
 		for ; frozen < len(pids); frozen++ {
@@ -77,8 +77,8 @@ func freezeTrees(pids []int) []int {
 	return pids
 }
 
-// deleteCables deletes the veth devices of the calling thread's network namespace. The kernel would do that only some
-// time after the namespace is released, and their names could not be reused until then.
+// deleteCables deletes the veth devices of the calling thread's network namespace, so that their names can be reused
+// immediately. The kernel would delete them only some time after the namespace is released.
 func deleteCables() error {
 	links, err := netlink.LinkList()
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {

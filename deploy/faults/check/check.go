@@ -8,7 +8,7 @@ import (
 	"muster/deploy/faults/history"
 )
 
-// Violation describes a broken invariant. I1 to I10 refer to the invariants of the design.
+// Violation describes a broken invariant. The names I1 to I10 refer to the list in deploy/docs/contributing.md.
 type Violation struct {
 	Invariant string
 	What      string
@@ -26,7 +26,7 @@ func All(records []history.Record) []Violation {
 	return out
 }
 
-// leaders checks that each term has one leader, and that no node returns to an older term (I1).
+// leaders checks invariant I1: each Raft term has only one leader, and no node goes back to an older term.
 func leaders(records []history.Record) (out []Violation) {
 	type life struct{ node, life int }
 	of, newest := map[uint64]string{}, map[life]uint64{}
@@ -48,7 +48,7 @@ func leaders(records []history.Record) (out []Violation) {
 	return out
 }
 
-// checkOvercommit checks that no agent's resources are overcommitted (I2).
+// checkOvercommit checks invariant I2: no agent has more resources allocated than it owns.
 func checkOvercommit(records []history.Record) (out []Violation) {
 	for _, r := range records {
 		l := r.Load

@@ -14,8 +14,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// good returns a valid history. It includes a task that finished, one that was killed, one that never ran, and a key
-// that was written twice.
+// good returns a history that violates no invariant. It contains a finished task, a killed task, a task that never ran,
+// and a key that was written twice.
 func good() []history.Record {
 	n := time.Duration(0)
 	at := func(r history.Record) history.Record {
@@ -65,7 +65,8 @@ func TestValidHistoryHasNoViolations(t *testing.T) {
 	}
 }
 
-// Each case corrupts the valid history in one way, which must be reported under the right invariant.
+// Each test case introduces one error into a valid history. The checker must report a violation of the matching
+// invariant.
 func TestEveryViolationIsDetected(t *testing.T) {
 	without := func(match func(history.Record) bool) func([]history.Record) []history.Record {
 		return func(r []history.Record) []history.Record { return slices.DeleteFunc(r, match) }
@@ -145,13 +146,14 @@ func TestRestoreMayLoseOnlyWritesAfterSnapshot(t *testing.T) {
 	if broken := check.All(append(slices.Clone(lost), read(1))); len(broken) > 0 {
 		t.Error(broken)
 	}
-	// Reading 0 means that a write from before the snapshot was lost. Reading 2 means that a later write survived.
+	// Both values are wrong after the restore. Reading 0 means that a write from before the snapshot was lost. Reading
+	// 2 means that a write from after the snapshot survived.
 	for _, value := range []int64{0, 2} {
 		if broken := check.All(append(slices.Clone(lost), read(value))); len(broken) != 1 || broken[0].Invariant != "I4" {
 			t.Errorf("reads %d: %v", value, broken)
 		}
 	}
-	// Saving a snapshot must not count as updating any node's replica of the state.
+	// The checker must not assume that saving a snapshot brings any node's replica up to date.
 	copied := slices.Insert(slices.Clone(lost), 4, history.Record{At: 7 * second, Op: &history.Op{Key: "k", Value: 1, Node: 1, Call: 6 * second}})
 	copied[len(copied)-1].Fault = &history.Fault{Kind: "restore", Over: true, Restored: &history.Restored{From: 2 * second, To: 5500 * time.Millisecond, Back: 10 * second}}
 	if broken := check.All(append(copied, read(1))); len(broken) > 0 {
@@ -178,7 +180,8 @@ func TestUnreadWritesDoNotHideViolations(t *testing.T) {
 	}
 }
 
-// A node may acknowledge a write late, without having seen a newer write that another node has already acknowledged.
+// The checker allows a node to acknowledge a write late. At that point, the node need not have seen a newer write that
+// another node has already acknowledged.
 func TestReadMayBeAsOldAsNodesLastWrite(t *testing.T) {
 	ms := time.Millisecond
 	write := func(value int64, node int, asked, answered time.Duration) history.Record {

@@ -19,13 +19,14 @@ const checkTimeout = time.Minute
 // key is the model's state for one key: its current value and its value in the snapshot.
 type key struct{ value, saved int64 }
 
-// saving and restoring are snapshot operations, which apply to all keys.
+// saving and restoring are the operations that save and restore a snapshot. They affect all keys.
 type (
 	saving    struct{}
 	restoring struct{}
 )
 
-// register models one key. It holds the last written value until a snapshot is restored.
+// register is the linearizability model of one key. The key holds the last written value, until restoring a snapshot
+// resets it.
 var register = porcupine.Model{
 	Init: func() any { return key{} },
 	Step: func(state, input, _ any) (bool, any) {
@@ -111,7 +112,8 @@ func Registry(records []history.Record) (out []Violation) {
 // written holds the request and response times of an acknowledged write.
 type written struct{ asked, answered time.Duration }
 
-// lastWritten returns the latest request time of the writes that were acknowledged by the given time.
+// lastWritten considers the writes that were acknowledged by the given time, and returns the time at which the latest
+// of them was requested.
 func lastWritten(all []written, by time.Duration) (asked time.Duration) {
 	for _, w := range all {
 		if w.answered <= by {
@@ -121,8 +123,8 @@ func lastWritten(all []written, by time.Duration) (asked time.Duration) {
 	return asked
 }
 
-// lastBack returns the completion time of the last snapshot restore before the given time. No node has state that is
-// older than that restore.
+// lastBack returns when the last snapshot restore before the given time completed. No node can have state from before
+// that restore.
 func lastBack(restores []porcupine.Operation, by time.Duration) (at time.Duration) {
 	for _, r := range restores {
 		if _, is := r.Input.(restoring); is && time.Duration(r.Return) <= by {
@@ -132,7 +134,7 @@ func lastBack(restores []porcupine.Operation, by time.Duration) (at time.Duratio
 	return at
 }
 
-// restoresOf returns the snapshot operations in a history, which apply to every key.
+// restoresOf returns the operations in a history that save or restore a snapshot. These operations affect every key.
 func restoresOf(records []history.Record) (ops []porcupine.Operation) {
 	var lost time.Duration
 	for _, r := range records {

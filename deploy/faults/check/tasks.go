@@ -111,8 +111,8 @@ func (l *life) checkRanOnce(add adder) {
 	}
 }
 
-// ordered checks that an agent's updates arrive in order, that repeats are identical, and that none follows a terminal
-// state (I3).
+// ordered checks invariant I3 for the status updates from an agent. Updates must arrive in order, a repeated update
+// must be identical to the original, and no update may follow a terminal state.
 func (l *life) ordered(add adder) {
 	seen, newest, end := map[string]bool{}, 0, ""
 	for _, s := range l.statuses {
@@ -138,8 +138,9 @@ func (l *life) ordered(add adder) {
 }
 
 // checkTerminalState checks that the framework receives a terminal state for every task that was accepted or ran
-// (invariant I8), and that the state is correct (I3, I5). The agent's update takes precedence over the leader's,
-// because the leader reports TASK_GONE when a finished or unknown task is reconciled.
+// (invariant I8). It also checks that the state is correct (I3, I5). If the agent and the leader report different
+// states, the agent's state counts, because the leader answers the reconciliation of a finished or unknown task with
+// TASK_GONE.
 func (l *life) checkTerminalState(add adder) {
 	var end *history.Status
 	ran := false

@@ -11,8 +11,9 @@ import (
 	"time"
 )
 
-// count is a script that runs Hadoop's word count in a loop, adding ten files each time. It prints whether every word's
-// count equals the number of files. Steps that fail during a fault are retried.
+// count is a script that runs Hadoop's word count in a loop, and adds ten input files for each run. After each run it
+// prints whether the result is correct: the count of every word must equal the number of files. Steps that fail during
+// a fault are retried.
 const count = `
 export CLASSPATH='.:/opt/hadoop/libs/*'
 echo '<configuration><property><name>fs.defaultFS</name><value>hdfs://namenode.marathon.mesos:31020</value></property></configuration>' >core-site.xml

@@ -17,7 +17,7 @@ import (
 	"muster/deploy/faults/apart"
 )
 
-// workloads maps a name to its workload. The name is also that of the workload's jar directory and example.
+// workloads holds the workloads by name. A workload's jar directory and its example have the same name as the workload.
 var workloads = map[string]func(context.Context, *site, time.Duration) error{"kafka": kafka, "hadoop": hadoop}
 
 func main() {
@@ -80,7 +80,8 @@ func run(ctx context.Context, what string, seed uint64, duration time.Duration) 
 	return errors.Join(workloads[what](ctx, s, duration), s.close())
 }
 
-// install mounts the jars where the examples expect them, only in this program's mount namespace.
+// install mounts the jars at the paths that the examples expect. The mounts are visible only in this program's mount
+// namespace.
 func install(jars, at string) error {
 	if err := unix.Mount("none", filepath.Dir(at), "tmpfs", 0, "mode=755"); err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	machines = 4 // the last machine runs the clients; faults kill only its daemon
+	machines = 4 // the last machine runs the clients, so only its daemon is ever killed
 	client   = "node4"
 	timeout  = 10 * time.Minute // long enough for a JVM to restart on a busy machine
 )

@@ -5,8 +5,8 @@ type Request struct {
 	Err string `json:"err,omitempty"` // set if the request failed; it may still have taken effect
 }
 
-// Note is an event in the life of a service or job. Notes are collected at the end of a fault run. They are in the
-// order in which they happened, but the time in their Record is the time of collection.
+// Note is an event in the life of a service or job. Notes are collected at the end of a fault run, in the order in
+// which the events happened. The time in a note's Record is the time of collection, not of the event.
 type Note struct {
 	Event string `json:"event"`
 	Owner string `json:"owner,omitempty"` // ID of the service or job
@@ -14,7 +14,7 @@ type Note struct {
 	Mark  string `json:"mark,omitempty"`  // the data in the instance's volume
 }
 
-// Values of Note.Event. Tasks report all of them themselves, except Succeeded and MachinesLost.
+// Values of Note.Event. All events except Succeeded and MachinesLost are reported by the tasks themselves.
 const (
 	Mounted      = "mounted"       // a service instance has started and read its volume
 	Duplicate    = "duplicate"     // a service instance has started while another process was using its data
@@ -24,7 +24,7 @@ const (
 	MachinesLost = "machines-lost" // all disks were destroyed, and the cluster is restored from a snapshot
 )
 
-// The jobs of the workload. None of them is restarted after a failure.
+// The IDs of the jobs that the workload runs. Failed runs of these jobs are not restarted.
 const (
 	ParentJob    = "parent"    // runs on request
 	ChildJob     = "child"     // job that depends on ParentJob

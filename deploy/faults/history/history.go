@@ -39,19 +39,20 @@ type Fault struct {
 
 	Restored *Restored `json:"restored,omitempty"` // set at the end of a restore
 
-	Trip time.Duration `json:"trip,omitempty"` // round-trip time between the two closest unaffected nodes, if simulated
+	// Simulated round-trip time between the two closest nodes that the fault does not affect.
+	Trip time.Duration `json:"trip,omitempty"`
 }
 
-// Restored describes a snapshot restore. The snapshot was saved between From and To. The restored state was not read
-// before Back.
+// Restored describes the restore of a snapshot. The snapshot was saved at some time between From and To. Back is the
+// earliest time at which the restored state can have been read.
 type Restored struct {
 	From time.Duration `json:"from"`
 	To   time.Duration `json:"to"`
 	Back time.Duration `json:"back"`
 }
 
-// Op is an operator's read or write of one key in the replicated state. Written values are unique, and 0 means that the
-// key was never written.
+// Op is an operator's read or write of one key in the replicated state. Every write uses a unique value. The value 0
+// means that the key was never written.
 type Op struct {
 	Key   string        `json:"key"`
 	Write bool          `json:"write,omitempty"`
@@ -101,7 +102,7 @@ type Offered struct {
 	Master    string `json:"master"` // identifies the leader's term
 }
 
-// Sight records one node's view of the leader.
+// Sight records which node was the leader according to one observed node.
 type Sight struct {
 	Node   int    `json:"node"`
 	Life   int    `json:"life"` // number of times that the node has been restarted
@@ -126,7 +127,8 @@ type Died struct {
 	Last string `json:"last,omitempty"` // last lines of the daemon's log
 }
 
-// Run records how many times a task ran, according to the task's own log. It is collected at the end of a run.
+// Run records how many times a task was started, according to the task's own log. These records are collected after the
+// faults have ended.
 type Run struct {
 	Task  string `json:"task"`
 	Times int    `json:"times"`

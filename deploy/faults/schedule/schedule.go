@@ -14,9 +14,9 @@ type Kind string
 
 // The fault kinds. All except Readdress and Upgrade have a start and an end.
 const (
-	Kill      Kind = "kill"      // kills the daemon, and restarts it at the end
+	Kill      Kind = "kill"      // kills the daemon, and restarts it when the fault ends
 	KillAll   Kind = "kill-all"  // like Kill, for all daemons
-	Freeze    Kind = "freeze"    // SIGSTOP, and SIGCONT at the end
+	Freeze    Kind = "freeze"    // sends SIGSTOP to the daemon, and SIGCONT when the fault ends
 	Cut       Kind = "cut"       // partitions the nodes from the others in both directions
 	Deafen    Kind = "deafen"    // drops packets from the others to the nodes
 	Mute      Kind = "mute"      // drops packets from the nodes to the others
@@ -25,7 +25,7 @@ const (
 	Readdress Kind = "readdress" // changes the address of the last node's NAT router
 	Fill      Kind = "fill"      // fills the node's disk
 	Upgrade   Kind = "upgrade"   // restarts each node in turn with the other version
-	Restore   Kind = "restore"   // destroys all machines, and at the end restores a snapshot on new ones
+	Restore   Kind = "restore"   // destroys all machines; when the fault ends, restores a snapshot
 )
 
 // All lists every kind. Repeated kinds are chosen more often.
@@ -66,8 +66,9 @@ const (
 	lost              = 3 * time.Second               // time between destroying all machines and restoring the snapshot
 )
 
-// New generates a fault schedule. At any time, a node has at most one process fault and the cluster has at most one
-// network fault, because ending one such fault would also end the other. All other faults may overlap.
+// New generates a fault schedule. At any time, each node has at most one fault that affects its process, and the
+// cluster has at most one network fault. Two such faults cannot overlap, because ending the first would also end the
+// second. All other faults may overlap.
 func New(seed uint64, cfg Config) []Event {
 	if len(cfg.Kinds) == 0 {
 		cfg.Kinds = All
@@ -93,10 +94,11 @@ func New(seed uint64, cfg Config) []Event {
 	return d.events
 }
 
-// isRestored reports whether a time falls in a period that is reserved for a restore.
+// isRestored reports whether a time falls in a period that is reserved for restoring a snapshot.
 func isRestored(at time.Duration) bool { return at/(stretch+rest)%restored == restored-1 }
 
-// restore adds the restores that fit in the schedule. If Restore is the only kind, every period gets one.
+// restore adds as many Restore faults as fit in the schedule. If Restore is the only configured kind, every period gets
+// a Restore fault.
 func (d *drawer) restore() {
 	all := make([]int, d.Nodes)
 	for i := range all {
@@ -165,7 +167,7 @@ func (d *drawer) fits(e Event) bool {
 	return n < together
 }
 
-// Step is the start or end of an event, or the upgrade of one node.
+// Step is one action in a fault schedule: starting a fault, ending a fault, or upgrading one node.
 type Step struct {
 	At    time.Duration
 	Event Event

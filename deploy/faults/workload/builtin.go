@@ -15,8 +15,8 @@ import (
 )
 
 // Builtin is a workload for the built-in service and job schedulers. It scales, updates, rolls back and kills two
-// services, one with persistent volumes and one without, and it runs jobs. It never wipes a volume. The tasks record
-// their actions in a Journal.
+// services, of which one has persistent volumes. It also runs jobs. It never wipes a volume. The tasks record their
+// actions in a Journal.
 type Builtin struct {
 	Journal Journal
 	Log     *history.Log
@@ -91,7 +91,8 @@ func (b *Builtin) journalVolume() object {
 	return object{"containerPath": journalDirInTask, "hostPath": b.Journal.Dir, "mode": "RW"}
 }
 
-// service returns a random service definition. Changing its DELAY variable restarts the instances.
+// service returns a random service definition. Its variable DELAY varies, so that applying a new definition restarts
+// the instances.
 func (b *Builtin) service(id string) object {
 	definition := object{
 		"id": id, "cmd": "exec sleep 9999", "cpus": cpus, "mem": 32, "instances": 1 + b.random.IntN(3),
@@ -137,7 +138,7 @@ func (b *Builtin) deploy(ctx context.Context) error {
 	return b.send(ctx, http.MethodPut, "/v2/apps"+id+"?force=true", b.service(id), nil)
 }
 
-// rollBack restarts a service and rolls the restart back while its instances stop or start.
+// rollBack starts a restart of a service, and rolls it back while the instances are still stopping or starting.
 func (b *Builtin) rollBack(ctx context.Context) error {
 	var started struct{ DeploymentID string }
 	if err := b.send(ctx, http.MethodPost, "/v2/apps"+b.anyService()+"/restart?force=true", nil, &started); err != nil {
@@ -166,8 +167,8 @@ func (b *Builtin) startJob(ctx context.Context) error {
 	return b.send(ctx, http.MethodPost, "/v1/jobs/"+history.ParentJob+"/runs", nil, nil)
 }
 
-// Converged returns an error unless all deployments and job runs have ended and all instances run. It also returns
-// the runs that count as successful. Call it only after Run has returned.
+// Converged returns an error unless all deployments and job runs have ended and all instances are running. It also
+// returns the job runs that the scheduler lists as successful. Call it only after Run has returned.
 func (b *Builtin) Converged(ctx context.Context) (succeeded []history.Note, err error) {
 	var services struct {
 		Apps []struct {
@@ -204,7 +205,8 @@ func (b *Builtin) Converged(ctx context.Context) (succeeded []history.Note, err 
 	return succeeded, nil
 }
 
-// Delete deletes the services and jobs. It returns an error until they are gone and nothing is reserved any more.
+// Delete deletes the services and jobs. It returns an error while any of them still exists or resources are still
+// reserved, so the caller should retry.
 func (b *Builtin) Delete(ctx context.Context) error {
 	for _, path := range []string{
 		"/v2/apps/db?force=true", "/v2/apps/web?force=true",

@@ -39,7 +39,7 @@ type Framework struct {
 // work is a task that has not terminated.
 type work struct {
 	agent       *mesos.AgentID
-	unconfirmed bool      // the task's ACCEPT call has an unknown outcome, and no update has arrived
+	unconfirmed bool      // the ACCEPT call may have failed, and no status update has arrived yet
 	longRunning bool      // the task runs until it is killed
 	lost        bool      // the task's machine was destroyed; reconcile until it is terminal
 	until       time.Time // when to kill the task
@@ -98,7 +98,7 @@ func (f *Framework) handle(ctx context.Context, s *client.Session, e *scheduler.
 	return nil // failed calls are recorded, and a lost session is detected on the stream
 }
 
-// noteMaster records the first offer from each leader. Offer IDs start with the leader's ID.
+// noteMaster records the first offer from each leader. It identifies the leader by the prefix of the offer ID.
 func (f *Framework) noteMaster(offers []*mesos.Offer) {
 	for _, o := range offers {
 		id := o.GetId().GetValue()
@@ -133,8 +133,8 @@ func (f *Framework) update(s *mesos.TaskStatus) {
 	}
 }
 
-// Lost makes the framework reconcile all its tasks. Call it after all machines were lost, since no agent is left to
-// report on them.
+// Lost makes the framework reconcile all its tasks. Call it after all machines were destroyed, because no agent is left
+// that could report on those tasks.
 func (f *Framework) Lost() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -45,8 +45,8 @@ func (o *Observer) Run(ctx context.Context) error {
 	}
 }
 
-// recordLeader records the node's view of the leader. It records nothing if the node does not respond or restarts during the
-// request.
+// recordLeader asks the node who the leader is, and records the answer. It records nothing if the node does not respond
+// or restarts during the request.
 func (o *Observer) recordLeader(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

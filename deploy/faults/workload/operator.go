@@ -29,10 +29,10 @@ type Operator struct {
 
 const (
 	pause = 400 * time.Millisecond // interval between one operator's operations
-	epoch = 40 * time.Second       // interval for switching to new keys; short histories are faster to check
+	epoch = 40 * time.Second       // how often to switch to new keys; short histories are faster to check
 )
 
-// Kinds of keys.
+// kinds lists the kinds of replicated state that the operator reads and writes.
 var kinds = []string{"weight", "quota"}
 
 func key(kind string, epoch int) string { return fmt.Sprintf("%s-%d", kind, epoch) }

@@ -46,7 +46,8 @@ func (w *World) Do(s schedule.Step) error {
 	return fmt.Errorf("no such fault: %s", s.Event.Kind)
 }
 
-// each calls begin for each node of the fault, or end if the step ends the fault.
+// each applies a step to every node that the fault affects. It calls begin if the step starts the fault, and end if the
+// step ends it.
 func (w *World) each(s schedule.Step, begin, end func(int) error) error {
 	do := begin
 	if s.Over {
@@ -79,7 +80,7 @@ func (w *World) start(i int) error {
 	return w.Daemons[i].Start()
 }
 
-// signal sends a signal to a daemon. It skips a daemon that has exited, which the Ended method reports.
+// signal sends a signal to a daemon. It skips a daemon that has exited; the Ended method reports such exits.
 func (w *World) signal(i int, s syscall.Signal) error {
 	if !w.Daemons[i].Running() {
 		return nil
@@ -169,7 +170,7 @@ func (w *World) drain(i int) error {
 	if err := os.Remove(w.ballast(i)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if w.down[i] { // the daemon is down for a kill fault, and is restarted when that ends
+	if w.down[i] { // the daemon was killed by another fault, whose end restarts it
 		return nil
 	}
 	return w.start(i)

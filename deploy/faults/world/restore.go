@@ -45,8 +45,8 @@ func newBackups(ctx context.Context, cfg Config) (b backups, env []string, err e
 // Restored describes a restore. The snapshot was taken between From and To, and the state was available again at Back.
 type Restored struct{ From, To, Back time.Time }
 
-// latest returns the newest snapshot. The state in it is no older than the time at which the same node saved its
-// previous snapshot.
+// latest returns the newest snapshot. The state in a snapshot is at least as recent as the time at which the same node
+// saved its previous snapshot.
 func (b backups) latest() (file string, r Restored, err error) {
 	files, err := filepath.Glob(filepath.Join(b.dir, "*.snapshot"))
 	if err != nil || len(files) == 0 {
@@ -78,7 +78,8 @@ func savedBy(file string) (node string, at time.Time, err error) {
 	return name[:max(0, i)], at, err
 }
 
-// lose kills all processes on a machine and wipes its disk. The replacement machine runs the version under test.
+// lose simulates the loss of a machine by killing all its processes and wiping its disk. The replacement machine runs
+// the muster version under test.
 func (w *World) lose(i int) error {
 	w.down[i] = true
 	w.Daemons[i].Kill()
@@ -86,7 +87,7 @@ func (w *World) lose(i int) error {
 	if err := w.hosts[i].Kill(""); err != nil {
 		return err
 	}
-	// Remove the mounts and cgroups that the simulated machine left on the real one.
+	// Remove the mounts and cgroups that the simulated machine has left on the real machine.
 	if _, err := w.Daemons[i].Run(context.Background(), "purge", "--dir", w.Daemons[i].Dir); err != nil {
 		return err
 	}
@@ -178,7 +179,8 @@ func (w *World) join(ctx context.Context, i int) error {
 	return err
 }
 
-// shutOut removes a lost member. It succeeds if an earlier attempt already removed it.
+// shutOut removes a lost member from the cluster. It also succeeds if an earlier attempt has already removed the
+// member.
 func (w *World) shutOut(ctx context.Context, peer string) error {
 	_, refused := w.Daemons[0].Run(ctx, "node", "remove", peer, "--force")
 	if refused == nil {

@@ -51,7 +51,7 @@ type World struct {
 	cfg    Config
 	hosts  []*hosts.Host
 	router *hosts.Host
-	natted int // counter that selects the router's current address
+	natted int // incremented to give the NAT router a new address
 	far    *hosts.Distance
 	saved  backups
 
@@ -59,14 +59,14 @@ type World struct {
 	down  []bool     // the daemon was killed and awaits a restart
 	full  []bool     // the node's disk is full
 	lives []int      // restart count per node
-	ended []int      // per node, the last daemon run (from 1) whose exit on a full disk was reported
+	ended []int      // per node, which daemon start (from 1) was last reported as exiting on a full disk
 	cut   cuts
 }
 
 // cuts describes the current network partition.
 type cuts struct {
 	nodes   []int
-	in, out bool // drop the nodes' incoming and outgoing packets, respectively
+	in, out bool // whether to drop the nodes' incoming and outgoing packets
 	among   bool // partition the nodes from each other instead of from the rest
 }
 
@@ -177,7 +177,7 @@ func (w *World) address(i int) netip.Addr {
 	return netip.AddrFrom4([4]byte{198, 18, 0, byte(i + 1)})
 }
 
-// Trip returns the round-trip time between the two closest nodes that are not in without.
+// Trip returns the round-trip time between the two closest nodes. The nodes listed in without are not considered.
 func (w *World) Trip(without []int) (least time.Duration) {
 	for i := range w.cfg.Nodes {
 		for j := range i {

@@ -21,11 +21,11 @@ import (
 
 type object = map[string]any
 
-// program is the executor's state. It is owned by one goroutine.
+// program holds the executor's state. Only one goroutine may access it.
 type program struct {
 	url, token string
 	self       object            // executor_id and framework_id
-	tasks      map[string]object // tasks without an acknowledged update
+	tasks      map[string]object // tasks for which no status update has been acknowledged yet
 	updates    map[string]object // unacknowledged updates, by UUID
 }
 
