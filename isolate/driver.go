@@ -19,28 +19,30 @@ type ID string
 
 // Spec holds everything that a driver needs to run one container.
 type Spec struct {
-	ID        ID
-	Owner     string               // key for fair queueing: preparation steps share their capacity among owners
-	Command   *mesos.CommandInfo   // shell or argv, environment, user
-	Container *mesos.ContainerInfo // image, Linux limits and privileges; nil means the host's root read-only, a private /tmp and the sandbox
-	Env       []string             // complete environment as NAME=value; nothing is inherited from the daemon
-	User      string               // user that runs the command; "" means root
-	Hostname  string               // "" means the host's name
-	Sandbox   string               // host path of the sandbox; holds stdout and stderr
-	Resources resource.Set         // guaranteed resources, such as cpus and mem
-	Limits    map[string]float64   // hard limits by resource name, +Inf for unlimited; if nil, mem is limited to its request
-	Revocable bool                 // runs at the lowest CPU weight
-	Volumes   []Volume             // additional mounts; one target may be inside another
-	Own       []string             // host directories of volumes to chown to the container's user, like the sandbox
-	Hidden    []string             // host paths to hide from the container, in addition to those that the driver hides
+	ID      ID
+	Owner   string             // key for fair queueing: preparation steps share their capacity among owners
+	Command *mesos.CommandInfo // shell or argv, environment, user
+	// Image, limits and privileges; if nil, the container sees the host's root read-only, a private /tmp and the
+	// sandbox.
+	Container *mesos.ContainerInfo
+	Env       []string           // complete environment as NAME=value; nothing is inherited from the daemon
+	User      string             // user that runs the command; "" means root
+	Hostname  string             // "" means the host's name
+	Sandbox   string             // host path of the sandbox; holds stdout and stderr
+	Resources resource.Set       // guaranteed resources, such as cpus and mem
+	Limits    map[string]float64 // hard limits by resource name, +Inf for unlimited; if nil, mem is limited to its request
+	Revocable bool               // runs at the lowest CPU weight
+	Volumes   []Volume           // additional mounts, which may be nested in each other
+	Own       []string           // host directories of volumes that are chowned to the container's user
+	Hidden    []string           // host paths to hide from the container, in addition to those that the driver hides
 
 	// Parent is the running container that this one is nested in, or "" for a top-level container. A nested container
 	// shares its parent's network, IPC namespace and host name.
 	Parent        ID
 	ParentSandbox string // host path of Parent's sandbox; "" unless a volume's source is inside it
-	// Outermost is the host path of the top-level sandbox that contains Sandbox and ParentSandbox. If it is empty,
-	// Sandbox is the top-level sandbox. Tasks can rename or replace anything inside this directory at any time, but not
-	// the directory itself.
+	// Outermost is the host path of the top-level sandbox, which contains Sandbox and ParentSandbox. If it is empty,
+	// Sandbox is itself the top-level sandbox. Tasks cannot rename or replace the top-level sandbox, but they can do so
+	// with anything inside it at any time.
 	Outermost string
 	Sysctls   map[string]string // kernel parameters to set in the container's own namespaces
 	Pause     bool              // the container runs no command, and only hosts nested containers
@@ -60,23 +62,24 @@ type Spec struct {
 	// BeforeStart, if set, is called by Stepwise after the last step. An error prevents the start.
 	BeforeStart func() error
 
-	// The remaining fields are derived from Container by the steps that run before the driver; see Step.
-	Root    *Root  // nil means the host's root read-only, or Parent's root if Debug is set
+	// The remaining fields are filled in from Container by the preparation steps, which run before the driver. See
+	// Step.
+	Root    *Root  // if nil, the host's root is used read-only; with Debug, the parent's root
 	WorkDir string // working directory in the container; "" means the sandbox
 	// StopSignal is the signal that stops the command. The default is SIGTERM.
 	StopSignal int
 	// First means that the command is an init system and must run as PID 1 of the container. The kernel does not
 	// deliver signals that PID 1 has no handler for.
 	First   bool
-	Network *Network // nil means the host's network, or Parent's
+	Network *Network // if nil, the container uses the network of its parent or of the host
 	// Privileged gives the container all of the daemon's privileges, if the operator allows that. It applies only to a
 	// container that has a Root and no Parent.
 	Privileged bool
 }
 
 // KeepsCPUs returns an error if the new resources would switch a running container between revocable and non-revocable
-// CPUs. That is not possible, because all processes of a revocable container run at the lowest CPU weight, and CPUs
-// cannot be revoked from a non-revocable container.
+// CPUs. Neither direction is possible. The processes of a revocable container already run at the lowest CPU weight, and
+// the CPUs of a non-revocable container cannot be revoked.
 func KeepsCPUs(revocable bool, resources resource.Set) error {
 	switch nonRevocableCPUs, revocableCPUs := resources.NonRevocable().Scalar("cpus"), resources.Revocable().Scalar("cpus"); {
 	case revocable && nonRevocableCPUs > 0:
@@ -137,8 +140,8 @@ type Volume struct {
 	Target   string  // path in the container; a relative path starts at the sandbox
 	ReadOnly bool
 
-	// Within is a host directory that Source must stay inside when symlinks are resolved. It protects against symlinks
-	// created by someone other than the host's administrator. If Within is empty, Source is trusted.
+	// Within is a host directory that Source must not leave when its symlinks are resolved. This protects against
+	// symlinks that an untrusted user has created. If Within is empty, Source is trusted.
 	Within string
 	// Secret means that Source is a file, and that the container gets an in-memory copy that only its user can read.
 	Secret bool
@@ -158,7 +161,7 @@ type Status struct {
 type Exit struct {
 	Code    int    // exit code, if Signal is 0
 	Signal  int    // number of the signal that killed the first process
-	OOM     bool   // the kernel killed one of its processes for exceeding the memory limit
+	OOM     bool   // the kernel killed a process of the container for exceeding the memory limit
 	PeakMem uint64 // peak memory usage in bytes; 0 if unknown
 	Lost    bool   // the supervising process died too, so the exit status is unknown
 	Message string // why the command failed to start, or why the exit status was lost
@@ -190,8 +193,9 @@ type Driver interface {
 	// Resize changes the resources and limits of a running container. The memory limit is not lowered below current
 	// usage. Resizing a container that has exited has no effect.
 	Resize(id ID, resources resource.Set, limits map[string]float64) error
-	// Remount replaces the volumes in a running container's sandbox: old is the current list and now is the new one. It
-	// chowns the host directories listed in own to the container's user. It is idempotent.
+	// Remount changes the volumes that are mounted in a running container's sandbox. The arguments old and now list the
+	// current and the desired volumes. The host directories listed in own are chowned to the container's user. Remount
+	// is idempotent.
 	Remount(id ID, old, now []Volume, own []string) error
 	// Destroy kills any remaining processes and removes everything except the sandbox.
 	Destroy(ctx context.Context, id ID) error
@@ -261,7 +265,7 @@ func OwnNetwork(c *mesos.ContainerInfo) bool {
 	return false
 }
 
-// Joined reports whether n requests a container network. As in Mesos, a network without a name means the host's
-// network. The exception is an unnamed network with port mappings, because those only make sense for a container
-// network.
+// Joined reports whether a NetworkInfo requests a container network. As in Mesos, an entry without a name means the
+// host's network. However, an unnamed entry with port mappings requests a container network, because port mappings make
+// no sense on the host's network.
 func Joined(n *mesos.NetworkInfo) bool { return n.Name != nil || len(n.PortMappings) > 0 }

@@ -122,8 +122,8 @@ type zstdLayer struct {
 func (l zstdLayer) DiffID() (v1.Hash, error)             { return l.plain.DiffID() }
 func (l zstdLayer) Uncompressed() (io.ReadCloser, error) { return l.plain.Uncompressed() }
 
-// The images imitate the configurations and layers of popular public images. Their commands must see what they would
-// see under `docker run`.
+// The test images imitate the configurations and layers of popular public images. A command in such an image must see
+// the same environment as under `docker run`.
 func TestCommonImagesBehaveAsUnderDocker_Long(t *testing.T) {
 	r, d := registry.New(t), newDocker(t)
 	file := func(name, body string) registry.File { return registry.File{Name: name, Body: body} }

@@ -12,8 +12,8 @@ import (
 )
 
 // Step prepares one thing that a container needs before the driver starts it, such as its image, network, volumes or
-// fetched files. Methods may be called concurrently for different containers, but not for the same one. They can be
-// retried after any failure.
+// fetched files. Methods may be called concurrently for different containers, but not for the same container. Every
+// method can be retried after any failure.
 type Step interface {
 	// Name returns the step's name for use in error messages.
 	Name() string
@@ -68,8 +68,8 @@ func (s *Stepwise) Start(ctx context.Context, spec Spec) (Status, error) {
 			return Status{}, err
 		}
 	}
-	// Starting a prepared container takes milliseconds. A start that hangs, for example on an unresponsive file system,
-	// must not block the starts that are queued behind it.
+	// Limit the time for the start, which normally takes milliseconds. A start that hangs, for example on an
+	// unresponsive file system, must not block the starts that are queued behind it.
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("%w within %v", ErrStart, startTimeout))
 	defer cancel()
 	return s.Driver.Start(ctx, spec)
@@ -85,8 +85,9 @@ type stepError struct {
 func (e *stepError) Error() string { return fmt.Sprintf("%s of container %s: %v", e.step, e.id, e.err) }
 func (e *stepError) Unwrap() error { return e.err }
 
-// StartReason returns the text of an error from Start, for a message that already says that the container did not
-// start. It leaves out the container's ID and the text of ErrStart, and names the failed step only once.
+// StartReason returns a short description of an error from Start, for use in a message that already says that the
+// container did not start. The description omits the container's ID and the text of ErrStart, and names the failed step
+// only once.
 func StartReason(err error) string {
 	trim := func(text string) string { return strings.ReplaceAll(text, ErrStart.Error()+": ", "") }
 	e, ok := errors.AsType[*stepError](err)
@@ -115,7 +116,8 @@ func (s *Stepwise) Destroy(ctx context.Context, id ID) error {
 		crash.At(crash.CleanedUp(step.Name()))
 	}
 	if len(errs) > 0 {
-		// Do not include ErrUnknownContainer, because the failed steps have left something behind.
+		// Do not wrap ErrUnknownContainer here. The container is not completely gone, because the failed steps have
+		// left something behind.
 		return fmt.Errorf("%w: %w", ErrCleanup, errors.Join(errs...))
 	}
 	return unknown

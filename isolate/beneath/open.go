@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Open opens the directory path, which must be root or inside root. Symlinks are followed only in the path of root
-// itself, which is trusted.
+// Open opens the directory at path, which must be root or lie inside root. It follows symlinks in the path of root,
+// which is trusted, but not below root.
 func Open(root, path string) (*os.File, error) {
 	inside, err := relative(root, path)
 	if err != nil {
@@ -43,8 +43,9 @@ func Root(root, path string) (*os.Root, error) {
 // Name returns a /proc/self/fd path that refers to the open file f, even if f has been renamed or removed.
 func Name(f *os.File) string { return fmt.Sprint("/proc/self/fd/", f.Fd()) }
 
-// Regular wraps a call that opens a file, and fails unless the result is a regular file. Writers need this because
-// writing to a FIFO could block forever. The file must have been opened with O_NONBLOCK.
+// Regular takes the results of a call that opens a file, and returns an error unless the file is a regular file.
+// Writers need this check, because writing to a FIFO could block forever. The file must have been opened with
+// O_NONBLOCK.
 func Regular(f *os.File, err error) (*os.File, error) {
 	if err != nil {
 		return nil, err

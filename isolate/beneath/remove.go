@@ -13,9 +13,11 @@ import (
 // maxOpenDepth is the maximum number of nested directories that Remove has open at a time.
 const maxOpenDepth = 16
 
-// Remove recursively removes path, which must be root or inside root. It uses a bounded number of file descriptors,
-// because it moves deeply nested directories to the top of the tree before removing them. A missing path is not an
-// error. On failure, Remove removes as much as it can and returns the first error.
+// Remove recursively removes path, which must be root or lie inside root. A missing path is not an error. On failure,
+// Remove removes as much as it can and returns the first error.
+//
+// It needs only a limited number of file descriptors however deep the tree is, because it moves deeply nested
+// directories to the top of the tree before removing them.
 func Remove(root, path string) error {
 	if path == root {
 		root = filepath.Dir(root)
@@ -37,7 +39,7 @@ func Remove(root, path string) error {
 // remover holds the state for removing one directory tree.
 type remover struct {
 	top   *os.File // top directory of the tree
-	moved int      // number of subtrees that were moved to top
+	moved int      // number of subtrees that were moved to the top directory
 }
 
 // remove removes the entry name from dir. depth is the nesting level of dir in the tree.
@@ -96,8 +98,8 @@ func (r *remover) removeContents(parent *os.File, name string, depth int) error 
 	if r.top == nil {
 		r.top = dir
 	}
-	// Adding or removing entries while reading a directory can cause others to be skipped, so read it again until it is
-	// empty.
+	// Read the directory repeatedly until it is empty. A single pass can miss entries if other entries are added or
+	// removed during the read.
 	for {
 		any, err := r.removeEntries(dir, depth)
 		if err != nil || !any {

@@ -17,10 +17,10 @@ import (
 // cleanupTimeout limits how long removing a check command's container may take.
 const cleanupTimeout = 30 * time.Second
 
-// Command returns a probe that runs a command inside a container, sharing its files, processes and limits. spec.Parent
-// is that container, and spec.Env is added to its environment. Each run gets a new ID, and is killed when the timeout
-// expires. The probe is not safe for concurrent use.
-// Mesos: src/checks/checker_process.cpp, CheckerProcess::nestedCommandCheck.
+// Command returns a probe that runs a command inside the container spec.Parent. The command shares that container's
+// files, processes and limits, and gets its environment plus spec.Env. Each run uses a new container ID, and is killed
+// when the timeout expires. The probe is not safe for concurrent use. Mesos: src/checks/checker_process.cpp,
+// CheckerProcess::nestedCommandCheck.
 func Command(driver isolate.Driver, spec isolate.Spec) Probe {
 	c := &command{driver: driver, spec: spec}
 	c.spec.Debug = true
@@ -76,8 +76,8 @@ func (c *command) run(ctx context.Context) (code int, err error) {
 	return exit.Code, nil
 }
 
-// startError classifies a failed start. A command that cannot be run is a check failure. A problem on the node, or a
-// task container that has exited, is ErrUnavailable.
+// startError classifies the error of a check command that did not start. If the command itself cannot be run, the check
+// has failed. If the node has a problem or the task's container has exited, the result is ErrUnavailable.
 func (c *command) startError(ctx context.Context, err error) error {
 	if errors.Is(err, isolate.ErrStart) && !c.parentExited(ctx) {
 		return fmt.Errorf("command could not be started: %w", err)

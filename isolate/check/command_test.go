@@ -177,7 +177,7 @@ func TestCheckOfUnknownTypeIsUnavailable(t *testing.T) {
 	}
 }
 
-// A check command that hangs, before or after it starts, must not use up the concurrency limit for other probes.
+// A check command that hangs while starting or running must not keep other probes from running.
 func TestHungCommandDoesNotBlockOtherProbes(t *testing.T) {
 	for name, begins := range map[string]bool{"runs": true, "does not start": false} {
 		synctest.Test(t, func(t *testing.T) {

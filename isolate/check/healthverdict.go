@@ -14,7 +14,7 @@ import (
 // Mesos: src/checks/health_checker.cpp.
 type Health struct {
 	maxFailures uint32    // number of consecutive failures after which the task is killed
-	grace       time.Time // end of the grace period, in which initial failures are ignored; zero if none
+	grace       time.Time // end of the grace period, during which failures are ignored; zero if none
 	reported    *bool     // last reported health; nil if nothing has been reported
 	failures    uint32    // consecutive failures so far
 }
@@ -27,8 +27,8 @@ type Verdict struct {
 	Why      string // reason for the failure
 }
 
-// NewHealth returns the Health of a container that started at began. reported is the health that was last reported for
-// it, or nil if there was no report yet.
+// NewHealth returns the Health of a container that started at the time began. The argument reported is the health that
+// was last sent to the framework, or nil if nothing has been sent yet.
 func NewHealth(h *mesos.HealthCheck, began time.Time, reported *bool) *Health {
 	health := &Health{maxFailures: h.GetConsecutiveFailures(), reported: reported}
 	if grace := seconds(h.GetGracePeriodSeconds()); grace > 0 {
@@ -37,9 +37,9 @@ func NewHealth(h *mesos.HealthCheck, began time.Time, reported *bool) *Health {
 	return health
 }
 
-// Observe records a probe result, and reports whether the verdict should be sent to the framework. Every counted
-// failure is sent. A success is sent only if it is the first result or follows a failure. A failure during the grace
-// period is not counted, and its verdict has only the Why field set.
+// Observe records a probe result, and reports whether the verdict should be sent to the framework. A success is sent
+// only if it is the first result or follows a failure. A failure is always sent, except during the grace period. There
+// it is not counted, and only the verdict's Why field is set.
 func (h *Health) Observe(now time.Time, status *mesos.CheckStatusInfo, err error) (v Verdict, report bool) {
 	if err == nil {
 		err = failureOf(status)

@@ -22,8 +22,8 @@ import (
 
 const v4, v6 = mesos.NetworkInfo_IPv4, mesos.NetworkInfo_IPv6
 
-// here returns the test's own network. It does not use NetworkOf, because the namespace helper may have moved the main
-// thread to another network namespace.
+// here returns the test's own network. It cannot use NetworkOf, which looks at the main thread, because a test helper
+// may have moved that thread to another network namespace.
 func here() Network { return Network{path: ownNetns} }
 
 func portOf(t *testing.T, s *httptest.Server) uint32 {

@@ -14,8 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownNetns is the path of the calling thread's network namespace. For ordinary goroutines this is the process's
-// namespace, because a thread that enters another namespace stays locked to the goroutine that moved it.
+// ownNetns is the path of the calling thread's network namespace. For an ordinary goroutine, this is always the
+// namespace of the process. A thread that has entered another namespace is locked to one goroutine, so other goroutines
+// never run on it.
 const ownNetns = "/proc/thread-self/ns/net"
 
 // Network connects to servers in a network namespace without running a process there.
@@ -27,8 +28,8 @@ type Network struct {
 // NetworkOf returns the Network for the namespace of process pid.
 func NetworkOf(pid int) Network { return Network{path: "/proc/" + strconv.Itoa(pid) + "/ns/net"} }
 
-// dialTask is like dial. If to is a loopback address that refuses the connection, it tries the same port at the task's
-// advertised addresses, because some servers listen only there.
+// dialTask is like dial, with a fallback. If a loopback address refuses the connection, it tries the same port at the
+// task's advertised addresses, because some servers listen only on those addresses.
 func (n Network) dialTask(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
 	conn, failed := n.dial(ctx, to)
 	if !to.Addr().IsLoopback() || n.advertised == nil || !errors.Is(failed, unix.ECONNREFUSED) {
@@ -42,7 +43,8 @@ func (n Network) dialTask(ctx context.Context, to netip.AddrPort) (net.Conn, err
 		if err == nil {
 			return conn, nil
 		}
-		// Do not wrap err: if it is ErrUnavailable, it would hide the earlier refused connection.
+		// Do not wrap err. If it were ErrUnavailable, the caller would ignore the probe, although the first connection
+		// was refused.
 		failed = fmt.Errorf("%w; %s", failed, err.Error())
 	}
 	return nil, failed
@@ -98,8 +100,9 @@ func isOwn(namespace *os.File) (bool, error) {
 	return os.SameFile(here, there), nil
 }
 
-// inNamespace calls f on a thread that has entered the namespace. The calling goroutine must exit afterwards, so that a
-// thread that failed to switch back is terminated with it.
+// inNamespace calls f on a thread that has entered the network namespace. The calling goroutine must exit afterwards.
+// If the thread could not return to its original namespace, the runtime then terminates the thread instead of reusing
+// it.
 func inNamespace(namespace *os.File, f func() (int, error)) (int, error) {
 	runtime.LockOSThread()
 	home, err := os.Open(ownNetns)
@@ -157,8 +160,8 @@ func connect(ctx context.Context, socket *os.File, to netip.AddrPort) error {
 	return errors.Join(err, failed)
 }
 
-// connectResult returns the result of a non-blocking connect. done is false while the connection is in progress: a
-// socket that is not connected yet counts as writable, so the poller can wake the caller too early.
+// connectResult returns the result of a non-blocking connect. done is false while the connection is still in progress.
+// The caller can be woken that early because the poller considers an unconnected socket writable.
 func connectResult(fd int) (done bool, err error) {
 	code, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ERROR)
 	switch {

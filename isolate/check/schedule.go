@@ -18,8 +18,8 @@ var ErrUnavailable = errors.New("probe is not available")
 // daemon busy without using any of its own CPU time.
 const minInterval = 100 * time.Millisecond
 
-// maxTurnDuration is how long a probe may hold one of the slots that limit concurrent probes. A task can suspend any
-// process that enters its container, and that must not delay the probes of other tasks.
+// maxTurnDuration is how long a probe may hold one of the slots that limit concurrent probes. A task can suspend a
+// check command that runs in its container. Without this limit, it could thereby delay the probes of other tasks.
 const maxTurnDuration = 5 * time.Second
 
 // Probe checks a container once. The status holds the command's exit code, the HTTP status code, or whether a TCP
@@ -34,7 +34,7 @@ type Plan struct {
 	Timeout  time.Duration // time limit for one probe; 0 means none
 }
 
-// timing is the timing fields that CheckInfo and HealthCheck have in common.
+// timing provides the timing fields that CheckInfo and HealthCheck have in common.
 type timing interface {
 	GetDelaySeconds() float64
 	GetIntervalSeconds() float64
@@ -46,9 +46,9 @@ func PlanOf(c timing) Plan {
 	return Plan{Delay: seconds(c.GetDelaySeconds()), Interval: seconds(c.GetIntervalSeconds()), Timeout: seconds(c.GetTimeoutSeconds())}
 }
 
-// Resumed returns the plan to use after a daemon restart. ran is how long the container has been running. The first
-// probe is delayed by part (0 to 1) of the interval, so that the containers of a node are not all probed at the same
-// time.
+// Resumed returns the schedule to use after a daemon restart. ran is how long the container has been running. part,
+// between 0 and 1, is the fraction of the interval by which the first probe is delayed. This keeps the containers of a
+// node from all being probed at the same time.
 func (p Plan) Resumed(ran time.Duration, part float64) Plan {
 	p.Delay = max(p.Delay-max(ran, 0), time.Duration(part*float64(p.Interval)))
 	return p
@@ -76,8 +76,8 @@ func (p Plan) Run(ctx context.Context, await Turn, probe Probe, report func(*mes
 // turnKey is the context key for the function that releases a probe's concurrency slot.
 type turnKey struct{}
 
-// releaseTurn releases a probe's concurrency slot early. A probe calls it when all that remains is to wait for the
-// result.
+// releaseTurn releases a probe's concurrency slot early. A probe calls it once it has started its work and is only
+// waiting for the result.
 func releaseTurn(ctx context.Context) {
 	if leave, ok := ctx.Value(turnKey{}).(func()); ok {
 		leave()

@@ -32,7 +32,8 @@ func turnOf(turns chan struct{}) Turn {
 	}
 }
 
-// probed runs a plan for d, and returns the times of the probe calls and the timestamped reports.
+// probed runs probes according to a plan for the duration d. It returns when each probe was called, and each report
+// with its time.
 func probed(t *testing.T, p Plan, await Turn, d time.Duration, probe Probe) (calls []time.Duration, reports []string) {
 	t.Helper()
 	begun := time.Now()

@@ -60,8 +60,8 @@ func unknownProbe(context.Context) (*mesos.CheckStatusInfo, error) {
 	return nil, fmt.Errorf("%w: unknown check type", ErrUnavailable)
 }
 
-// command returns a probe that runs c with the container's user and environment. c's own variables take precedence. Its
-// output is discarded.
+// command returns a probe that runs a check command with the container's user and environment. Variables that the check
+// defines override those of the container. The command's output is discarded.
 func (t Target) command(c *mesos.CommandInfo) Probe {
 	return Command(t.Driver, isolate.Spec{Parent: t.ID, Command: c, Env: environ(c.GetEnvironment())})
 }
@@ -70,7 +70,7 @@ func environ(e *mesos.Environment) []string {
 	var env []string
 	for _, v := range e.GetVariables() {
 		if secret.Refers(v) {
-			continue // resolved when the command starts
+			continue // the secret is resolved later, when the command starts
 		}
 		value := v.GetValue()
 		if v.GetType() == mesos.Environment_Variable_SECRET {

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// At kills this process if s is the step named in the crash file; see Variable.
+// At kills this process if the crash file selects the crash point s. See Variable.
 func At(s Step) {
 	file := os.Getenv(Variable)
 	if file == "" {

@@ -1,3 +1,4 @@
-// Package crash injects crashes for tests. It names the points in a container's life cycle at which a process can be
-// killed, and kills it there in binaries built with the crashpoints tag. In other binaries, its calls do nothing.
+// Package crash injects crashes for tests. It defines crash points in the life cycle of a container. In a binary built
+// with the crashpoints tag, a process kills itself when it reaches the selected crash point. In other binaries, the
+// package's functions do nothing.
 package crash

@@ -1,18 +1,18 @@
 package fair
 
-// Slots is a fixed number of slots shared among owners. A free slot goes to the waiting owner that holds the fewest,
-// with ties going to the owner that was served least recently. Without competition, one owner can hold all slots. Slots
-// is not safe for concurrent use.
+// Slots shares a fixed number of slots fairly among owners. A free slot goes to the waiting owner that holds the fewest
+// slots. If there is a tie, it goes to the owner that was served least recently. Without competition, one owner can
+// hold all slots. Slots is not safe for concurrent use.
 type Slots struct {
 	size   int
 	busy   int
 	turns  int               // total number of slots granted so far
-	owners map[string]*owner // all owners seen since the slots were last idle
+	owners map[string]*owner // all owners that have made a request since all slots were last free
 }
 
 type owner struct {
 	busy    int // number of slots that the owner holds
-	turn    int // value of Slots.turns at the owner's last grant; 0 if there was none
+	turn    int // value of Slots.turns when the owner last got a slot; 0 if it never has
 	waiting []func() bool
 }
 

@@ -19,14 +19,15 @@ import (
 	"time"
 )
 
-// kinds maps the file name extensions that cause unpacking to the format that they suggest. Longer extensions come
-// before their suffixes. Mesos: src/launcher/fetcher.cpp, extract.
+// kinds maps the file name extensions of archives to their expected format. Only files with these extensions are
+// unpacked. An extension such as .tar.gz must be listed before its suffix .gz. Mesos: src/launcher/fetcher.cpp,
+// extract.
 var kinds = []struct{ ending, kind string }{
 	{".tar", "tar"}, {".tar.gz", "tar"}, {".tgz", "tar"}, {".tar.bz2", "tar"}, {".tbz2", "tar"},
 	{".tar.xz", "tar"}, {".txz", "tar"}, {".zip", "zip"}, {".gz", "gz"},
 }
 
-// archiveKind returns the format that the item's name suggests, or "" if the item is not to be unpacked.
+// archiveKind returns the archive format that the file's name indicates, or "" if the file should not be unpacked.
 func archiveKind(it item) string {
 	if it.uri.GetExecutable() || !it.uri.GetExtract() {
 		return ""
@@ -77,17 +78,18 @@ type unpacker struct {
 	readOnlyDirs []readOnlyDir
 
 	reserveMemory func() error // waits for one of the maxLargeUnpacks slots; idempotent
-	skipped       int          // members that are neither files, directories nor links
+	skipped       int          // number of members skipped because they are not files, directories or links
 }
 
-// readOnlyDir is a directory whose mode does not let its owner add entries. The mode is applied after unpacking.
+// readOnlyDir is a directory in an archive whose mode would prevent creating files in it. Its mode is therefore set
+// only after unpacking.
 type readOnlyDir struct {
 	name string
 	mode fs.FileMode
 }
 
-// unpack detects an archive's format from its content, as Mesos does with libarchive. The file name only decides
-// whether the file is unpacked at all, and serves as a fallback if the content has no known signature.
+// unpack extracts an archive. It detects the format from the content, as Mesos does with libarchive. The format that
+// the file name indicates is used only if the content has no known signature.
 func (x *unpacker) unpack(it item, file *os.File) error {
 	from, kind := bufio.NewReader(contextReader{x.ctx, file}), archiveKind(it)
 	if kind == "gz" { // decompress to a single file, even if that file is an archive
@@ -122,8 +124,8 @@ func (x *unpacker) unpack(it item, file *os.File) error {
 	return err
 }
 
-// maxTrailingBytes is how much is read past the end of a tar archive, so that the decompressor reaches and verifies its
-// checksum. Tar padding is shorter than this.
+// maxTrailingBytes is how many bytes are read past the end of a tar archive. Reading on makes the decompressor reach
+// and verify the checksum at the end of the stream. The limit is larger than any tar padding.
 const maxTrailingBytes = 1 << 20
 
 func (x *unpacker) tar(r io.Reader) error {
@@ -202,7 +204,7 @@ func (x *unpacker) zip(file *os.File) error {
 // it takes up to six times as much.
 const maxZipDirectory = 32 << 20
 
-// limitedReaderAt fails once more than left bytes have been read.
+// limitedReaderAt is an io.ReaderAt that fails after a given total number of bytes has been read.
 type limitedReaderAt struct {
 	io.ReaderAt
 	left int64
@@ -243,8 +245,8 @@ func (x *unpacker) extractZipMember(f *zip.File) (err error) {
 	return x.file(f.Name, zipPermissions(f, plainMode), f.Modified, from)
 }
 
-// zipPermissions returns a member's Unix permissions, or fallback if it has none, as in archives made by Java or on
-// Windows. archive/zip reports 0666 for those.
+// zipPermissions returns the Unix permissions of a zip member, or fallback if the member has none. Archives made by
+// Java or on Windows have no Unix permissions, and archive/zip reports 0666 for their members.
 func zipPermissions(f *zip.File, fallback fs.FileMode) fs.FileMode {
 	const madeOnUnix, madeOnMacOS = 3, 19 // APPNOTE.TXT, 4.4.2
 	if system := f.CreatorVersion >> 8; system != madeOnUnix && system != madeOnMacOS || f.Mode().Perm() == 0 {
@@ -332,7 +334,7 @@ func (x *unpacker) link(name, target string) error {
 	if err != nil {
 		return fmt.Errorf("link to %q: %w", target, err)
 	}
-	// GNU tar writes a link from a file to itself if the file is named twice.
+	// If a file is passed to GNU tar twice, the archive contains a hard link from the file to itself.
 	if same, err := localName(name); err == nil && same == old {
 		_, err := x.root.Lstat(old)
 		return err

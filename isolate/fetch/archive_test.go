@@ -212,8 +212,8 @@ func TestArchiveBombStopsAtDiskQuota(t *testing.T) {
 	}
 }
 
-// An archive whose members overwrite each other could be extracted forever without filling the disk, so the total bytes
-// written are limited too.
+// The total number of bytes written is limited too. Otherwise an archive whose members overwrite each other could be
+// extracted forever without ever filling the disk.
 func TestArchiveIsLimitedToInitialFreeSpace(t *testing.T) {
 	s := spec(t)
 	isolatetest.SmallDisk(t, s.Sandbox, "size=64m")
@@ -232,7 +232,8 @@ func TestArchiveEntryCountIsLimited(t *testing.T) {
 	}
 }
 
-// A zip archive's directory is held in memory, so its size needs a tighter limit than the disk.
+// The central directory of a zip archive is loaded into memory, so its size must be limited even if the disk has enough
+// space.
 func TestZipDirectorySizeIsLimited(t *testing.T) {
 	member := append([]byte("PK\x01\x02"), make([]byte, 43)...)
 	member[28] = 1 // length of the member's name
@@ -244,7 +245,7 @@ func TestZipDirectorySizeIsLimited(t *testing.T) {
 	}
 }
 
-// The number of archives that are held in memory concurrently is limited too.
+// Only a limited number of memory-intensive archives are unpacked at the same time.
 func TestConcurrentLargeArchivesAreLimited(t *testing.T) {
 	f := newFetcher(t, 0)
 	for range maxLargeUnpacks {

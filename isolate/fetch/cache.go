@@ -37,8 +37,8 @@ type entry struct {
 	readers int
 }
 
-// flight is a download in progress, shared by all callers that want the same file. It has its own context, which is
-// canceled when the last caller stops waiting.
+// flight is a download in progress, which all callers that want the same file share. The download has its own context,
+// which is canceled when the last caller stops waiting.
 type flight struct {
 	waiting   int
 	abandoned bool // the download was canceled because no caller was waiting for it
@@ -83,15 +83,15 @@ func openCache(dir string, size int64) (*cache, error) {
 	return c, nil
 }
 
-// name returns the name of the cache file for an item that user fetches.
+// name returns the name of the cache file for a URI that is fetched for the given user.
 func (c *cache) name(user string, it item) string {
 	sum := sha256.Sum256([]byte(user + "\x00" + it.key + "\x00" + it.sum.kind + "\x00" + it.sum.want))
 	return hex.EncodeToString(sum[:])
 }
 
-// open returns the cached file, calling download first if it is neither cached nor being downloaded. hit reports that
-// this call did not start the download. The caller must call release after reading the file. If the error is errBypass,
-// the caller must fetch the file directly; the error text gives the reason.
+// open returns the cached file. If the file is neither cached nor being downloaded, it calls download first. hit is
+// true if this call did not have to start a download. The caller must call release after reading the file. If the error
+// is errBypass, the caller must fetch the file without the cache; the error text gives the reason.
 func (c *cache) open(ctx context.Context, name string, download func(context.Context) (content, error), sum checksum) (file *os.File, hit bool, release func(), err error) {
 	began := false
 	for {
@@ -219,7 +219,7 @@ func (c *cache) write(ctx context.Context, name string, from content, sum checks
 	})
 }
 
-// transfer copies all of from, and verifies its announced size and its checksum.
+// transfer copies the whole content of a download, and verifies its announced size and its checksum.
 func transfer(ctx context.Context, to io.Writer, from content, sum checksum) error {
 	check := sum.hash()
 	if check != nil {

@@ -13,7 +13,8 @@ import (
 	"github.com/xi2/xz"
 )
 
-// signatures identify formats. Tar comes first, because a tar archive starts with an arbitrary file name.
+// signatures lists the magic bytes that identify each format. Tar must be checked first, because a tar archive starts
+// with a file name, which could look like another signature.
 var signatures = []struct {
 	offset        int
 	magic, format string
@@ -36,10 +37,12 @@ func detectFormat(r *bufio.Reader) string {
 // zipMethods are the compression methods of zip members that archive/zip lacks (APPNOTE.TXT, 4.4.5).
 var zipMethods = map[uint16]string{12: "bzip2", 93: "zstd", 95: "xz"}
 
-// maxWindow limits the dictionary of xz and the window of zstd, in bytes. Both are held in memory. xz -9 needs 64 MB.
+// maxWindow is the maximum size in bytes of an xz dictionary or a zstd window, both of which are held in memory. Files
+// compressed with xz -9 need 64 MB.
 const maxWindow = 256 << 20
 
-// decompress returns the decompressed content of r, or r itself if format is not a compression.
+// decompress returns a reader of the decompressed content of r. If format is not a compression format, it returns r
+// unchanged.
 func (x *unpacker) decompress(format string, r io.Reader) (io.ReadCloser, error) {
 	if format == "xz" || format == "zstd" {
 		if err := x.reserveMemory(); err != nil {

@@ -34,7 +34,7 @@ type diskGuard struct {
 	entries     int   // files and directories created so far
 }
 
-// newDiskGuard returns a diskGuard for the file system that holds the file or directory on.
+// newDiskGuard returns a diskGuard for the file system that contains the given file or directory.
 func newDiskGuard(on *os.File, limit int64) (*diskGuard, error) {
 	r := &diskGuard{fd: int(on.Fd()), limit: limit}
 	err := r.checkFreeSpace()
@@ -102,9 +102,9 @@ func (c guardedWriter) Write(b []byte) (int, error) {
 	return c.Writer.Write(b)
 }
 
-// headerLimitReader fails once the bytes read from an archive exceed the bytes extracted by more than a fixed
-// allowance. Headers that create no file use no disk space, so an archive could otherwise contain an endless stream of
-// them.
+// headerLimitReader stops archives that consist mostly of headers. It fails when the bytes read exceed the bytes
+// extracted by more than a fixed allowance. The disk limits would not stop such an archive, because a header that
+// creates no file uses no disk space.
 type headerLimitReader struct {
 	io.Reader
 	guard *diskGuard

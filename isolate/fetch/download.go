@@ -25,7 +25,7 @@ import (
 type content struct {
 	io.ReadCloser
 	size int64       // in bytes; -1 if unknown
-	mode fs.FileMode // permissions for the fetched file; a local file keeps its own
+	mode fs.FileMode // permissions of the fetched file; for a local file, those of the original
 }
 
 const plainMode = 0o644
@@ -171,8 +171,8 @@ func (t *progressReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// downloadError returns the cause of ctx if it was canceled. Otherwise it returns err without the URL, which may
-// contain a password.
+// downloadError returns the error to report for a failed download. If ctx was canceled, that is the cause of the
+// cancellation. Otherwise it is err with the URL removed, because the URL may contain a password.
 func downloadError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -230,9 +230,9 @@ func openLocal(path string, who fsuser.User, hidden []string) (content, error) {
 	return content{ReadCloser: file, size: info.Size(), mode: info.Mode().Perm() & 0o755}, nil
 }
 
-// openRegular opens path only if it is a regular file outside /proc. Opening a device can have side effects, opening a
-// FIFO blocks, and /proc would expose the daemon. To avoid races, it checks an O_PATH descriptor and then reopens that
-// descriptor.
+// openRegular opens path only if it is a regular file outside /proc. Other files are unsafe: opening a device can have
+// side effects, opening a FIFO blocks, and files in /proc would expose the daemon's data. To avoid a race, openRegular
+// checks an O_PATH descriptor and then reopens that same descriptor.
 func openRegular(path string, hidden []string) (*os.File, error) {
 	node, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_MAGICLINKS})
 	if err != nil {

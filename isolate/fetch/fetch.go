@@ -119,7 +119,8 @@ func (f *Fetcher) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	if ctx.Err() != nil {
 		return err
 	}
-	// Clients of Mesos recognize a failed fetch by this text. Mesos: src/slave/containerizer/fetcher.cpp.
+	// Keep this text unchanged, because Mesos clients use it to recognize a failed fetch. Mesos:
+	// src/slave/containerizer/fetcher.cpp.
 	return fmt.Errorf("%w: Failed to fetch all URIs for container '%s': %w", isolate.ErrStart, spec.ID, err)
 }
 
@@ -155,7 +156,7 @@ type job struct {
 	reader  fsuser.User // user whose permissions apply when reading host files
 	hidden  []string    // real paths of the directories that tasks must not read
 	sandbox *os.Root
-	dir     *os.File // the sandbox as an open file
+	dir     *os.File // the open sandbox directory
 	guard   *diskGuard
 	log     *os.File // the task's stderr, where Mesos's fetcher also logs
 }
@@ -245,7 +246,8 @@ func (j *job) fetchItem(ctx context.Context, it item) error {
 	})
 }
 
-// throughCache fetches the item through the cache. If done is false, the caller must fetch it directly.
+// throughCache fetches a URI through the cache. If the result done is false, the caller must fetch the URI without the
+// cache.
 func (j *job) throughCache(ctx context.Context, it item) (done bool, err error) {
 	c := j.fetcher.cache
 	if c == nil {
@@ -285,7 +287,7 @@ func (j *job) throughCache(ctx context.Context, it item) (done bool, err error) 
 	})
 }
 
-// store writes from to the item's path in the sandbox. It must be called as the task's user.
+// store writes the downloaded content to its destination in the sandbox. It must be called as the task's user.
 func (j *job) store(ctx context.Context, it item, from content) (err error) {
 	if dir := filepath.Dir(it.name); dir != "." {
 		if err := j.sandbox.MkdirAll(dir, 0o755); err != nil {

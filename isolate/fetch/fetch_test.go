@@ -242,7 +242,8 @@ func TestFetchAsUserThatExistsOnlyInImage(t *testing.T) {
 	if err := unix.Stat(filepath.Join(s.Sandbox, "f"), &st); err != nil || st.Uid != 700 || st.Gid != 701 {
 		t.Errorf("the fetched file belongs to %d:%d, want 700:701 (%v)", st.Uid, st.Gid, err)
 	}
-	// A user ID from the image may belong to a different user on the host, whose files must stay unreadable.
+	// A user ID from the image may belong to a different user on the host. The task must not be able to fetch that host
+	// user's files.
 	private := filepath.Join(t.TempDir(), "private")
 	if err := errors.Join(os.WriteFile(private, nil, 0o600), os.Chown(private, 700, 701)); err != nil {
 		t.Fatal(err)
@@ -479,7 +480,7 @@ func TestLongDownloadsLogProgress(t *testing.T) {
 	}
 }
 
-// A task that shares the top-level sandbox can create a symlink or any other file at the destination of a download.
+// Another task in the same top-level sandbox may have put a symlink or another file at the destination of a download.
 func TestFIFOAtDestinationDoesNotBlockFetch(t *testing.T) {
 	site := newSite(t, map[string][]byte{"/f": make([]byte, 1<<20)})
 	s := spec(t, uri(site.URL+"/f"))

@@ -51,8 +51,9 @@ func (f *Fetcher) getFTP(ctx context.Context, u *url.URL) (content, error) {
 	})
 }
 
-// dialer returns a dial function whose connections are closed when ctx is canceled. It always connects to host: the
-// server may choose the port of the data connection, but not the host.
+// dialer returns a dial function for an FTP transfer. Its connections are closed when ctx is canceled. The function
+// always connects to the given host, so the server can choose the port of the data connection but cannot redirect it to
+// another host.
 func (f *Fetcher) dialer(ctx context.Context, host string, encrypt *tls.Config) func(network, address string) (net.Conn, error) {
 	return func(network, address string) (net.Conn, error) {
 		_, port, err := net.SplitHostPort(address)
@@ -102,7 +103,8 @@ func (r ftpBody) Read(b []byte) (int, error) {
 	return n, io.EOF
 }
 
-// Close ignores errors: Read has reported the outcome, and the server may have hung up.
+// Close ignores errors, because Read has already reported whether the transfer succeeded, and the server may have
+// closed the connection.
 func (r ftpBody) Close() error {
 	_ = errors.Join(r.Response.Close(), r.server.Quit())
 	return nil

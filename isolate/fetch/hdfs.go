@@ -17,8 +17,8 @@ import (
 
 func isWebHDFS(scheme string) bool { return scheme == "webhdfs" || scheme == "swebhdfs" }
 
-// readHDFS reads a file with the hadoop client if one is installed, as Mesos does, because the client knows the
-// cluster's configuration. Without a client, or if the URI asks for it, readHDFS uses WebHDFS.
+// readHDFS reads a file from HDFS. Like Mesos, it uses the hadoop client if that is installed, because the client knows
+// the configuration of the Hadoop cluster. It uses WebHDFS if there is no client, or if the URI requests WebHDFS.
 func (j *job) readHDFS(ctx context.Context, u *url.URL) (content, error) {
 	client, err := hadoop()
 	switch {
@@ -53,8 +53,8 @@ func (j *job) webHDFSAddress(u *url.URL) string {
 	return web.String()
 }
 
-// nameInHDFS returns the HDFS user name with which the file is read. In schemes other than HDFS, the text before @ is
-// not a user name. In abfs://container@account, for example, it is a storage container.
+// nameInHDFS returns the HDFS user name under which the file is read. The text before @ in a URI counts as a user name
+// only for HDFS schemes. In abfs://container@account, for example, that text names a storage container.
 func (j *job) nameInHDFS(u *url.URL) string {
 	if name := u.User.Username(); name != "" && (u.Scheme == "hdfs" || isWebHDFS(u.Scheme)) {
 		return name
@@ -92,13 +92,14 @@ func (j *job) hadoopEnvironment(u *url.URL) []string {
 	return append(env, "HOME="+home, "HADOOP_USER_NAME="+j.nameInHDFS(u))
 }
 
-// runHadoop makes the client write the file to a pipe. The client runs as the task's user.
+// runHadoop starts the hadoop client as the task's user, and makes it write the file to a pipe.
 func (j *job) runHadoop(ctx context.Context, client string, u *url.URL) (content, error) {
 	authority := u.Host
 	if u.User != nil && u.Scheme != "hdfs" {
 		authority = u.User.String() + "@" + authority
 	}
-	cmd := exec.CommandContext(ctx, client, "fs", "-cat", u.Scheme+"://"+authority+u.Path) // Hadoop decodes no %XX
+	// Hadoop does not decode %XX escapes.
+	cmd := exec.CommandContext(ctx, client, "fs", "-cat", u.Scheme+"://"+authority+u.Path)
 	cmd.Env = j.hadoopEnvironment(u)
 	cmd.Dir = "/"
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

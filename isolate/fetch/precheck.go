@@ -26,9 +26,9 @@ var hadoopSchemes = []string{
 	"sftp", "swift", "viewfs", "wasb", "wasbs",
 }
 
-// plausibleScheme reports whether some agent may be able to fetch a URI with this scheme. It accepts the schemes of
-// common Hadoop file systems, because other nodes may have a hadoop client. Any other unknown scheme is probably a
-// typo.
+// plausibleScheme reports whether any agent in the cluster might be able to fetch a URI with this scheme. It accepts
+// the schemes of common Hadoop file systems, because other nodes may have a hadoop client. Any other unknown scheme is
+// probably a typo.
 func plausibleScheme(scheme string) bool {
 	if slices.Contains(schemes, scheme) || slices.Contains(hadoopSchemes, scheme) {
 		return true

@@ -171,8 +171,8 @@ func TestFTPTransferNeedsConfirmation(t *testing.T) {
 	}
 }
 
-// serveFTP serves one FTP client and returns the commands that it received. It sends the reply final after a transfer,
-// or closes the connection if final is empty.
+// serveFTP serves one FTP client and returns the commands that it received. After a transfer, it sends the argument
+// final as its reply. If final is empty, it closes the connection instead.
 func serveFTP(control net.Listener, final string) (printed []string) {
 	c, err := control.Accept()
 	if err != nil {

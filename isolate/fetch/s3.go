@@ -26,11 +26,12 @@ type objectStore struct {
 	key, secret, session string
 }
 
-// isObject reports whether u names an S3 object. Hadoop has three schemes for S3.
+// isObject reports whether a URL refers to an S3 object. It accepts all three schemes that Hadoop uses for S3.
 func isObject(u *url.URL) bool { return u.Scheme == "s3" || u.Scheme == "s3a" || u.Scheme == "s3n" }
 
-// objectStore reads the AWS_* settings from the command's environment, or else from the daemon's. It never mixes the
-// two, because a task could then direct requests with the node's credentials to an endpoint of its choice.
+// objectStore reads the AWS_* settings from the task's environment, or else from the daemon's environment. It never
+// combines settings from both. Otherwise a task could have requests that are signed with the node's credentials sent to
+// an endpoint of its choice.
 func (j *job) objectStore(u *url.URL) objectStore {
 	own := map[string]string{}
 	for _, v := range j.spec.Command.GetEnvironment().GetVariables() {
@@ -58,9 +59,9 @@ func (j *job) objectStore(u *url.URL) objectStore {
 	return s
 }
 
-// getObject reads s3://bucket/key. The key is literal, as in Amazon's tools. Earlier releases decoded %XX in it, so
-// the decoded key is tried if the literal one does not exist. S3 reports a missing key as AccessDenied to callers that
-// may not list the bucket.
+// getObject reads s3://bucket/key. As in Amazon's tools, the key is used literally. Earlier releases decoded %XX
+// escapes in the key, so the decoded key is tried if the literal key does not exist. AccessDenied also counts as a
+// missing key, because S3 returns that error to callers that may not list the bucket.
 func (j *job) getObject(ctx context.Context, u *url.URL) (content, error) {
 	s := j.objectStore(u)
 	from, err := j.fetcher.getKey(ctx, u, &s)
@@ -77,8 +78,8 @@ func (j *job) getObject(ctx context.Context, u *url.URL) (content, error) {
 // s3Retries is how often a request is repeated after a server error, such as 503 SlowDown.
 const s3Retries = 5
 
-// getKey reads one object. It retries server errors with backoff, and switches s to the bucket's region if S3 reports a
-// different one.
+// getKey reads one S3 object, and retries server errors with backoff. If S3 reports that the bucket is in a different
+// region, getKey switches to that region.
 func (f *Fetcher) getKey(ctx context.Context, u *url.URL, s *objectStore) (content, error) {
 	for attempt, pause := 0, f.cfg.retryPause; ; attempt++ {
 		from, err := f.get(ctx, s.address(u), s.sign)

@@ -16,7 +16,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// serveS3 makes handler the daemon's object store.
+// serveS3 starts a fake S3 server with the given handler, and configures the daemon to use it.
 func serveS3(t *testing.T, handler http.HandlerFunc) {
 	store := httptest.NewServer(handler)
 	t.Cleanup(store.Close)

@@ -69,8 +69,9 @@ func splitAuthority(text string) (origin, rest string) {
 	return scheme + "://" + authority, after[len(authority):]
 }
 
-// brokenUserinfo reports whether a URL appears to have a password with unescaped special characters. An unescaped
-// slash, for example, ends the authority early, so the start of the password is parsed as a port.
+// brokenUserinfo reports whether a URL appears to have a password with unescaped special characters. For example, an
+// unescaped slash in a password ends the host part of the URL early, and the start of the password is then parsed as a
+// port.
 func brokenUserinfo(text string) bool {
 	if _, rest, isURL := strings.Cut(text, "://"); !isURL || !strings.Contains(rest, "@") {
 		return false
@@ -101,8 +102,8 @@ func redact(text string) string {
 	return delegationToken.ReplaceAllString(text, "${1}xxxxx")
 }
 
-// cutChecksum splits off a fragment such as #sha256=<64 hex digits>. Any other
-// fragment stays, as it may be part of a file's name.
+// cutChecksum splits a checksum fragment, such as #sha256=<64 hex digits>, off a URI. Any other fragment stays in the
+// URI, because it may be part of the file's name.
 func cutChecksum(text string) (rest string, sum checksum, err error) {
 	rest, fragment, found := cutLast(text, "#")
 	if !found {
@@ -157,7 +158,7 @@ func outputName(uri *mesos.CommandInfo_URI, base string) (string, error) {
 	return path.Clean(out), nil
 }
 
-// locate sets it.local or it.remote from the URI.
+// locate determines whether the URI refers to a local file or to a server, and sets the item's local or remote field.
 func (it *item) locate(home string) error {
 	scheme, rest, found := strings.Cut(it.key, "://")
 	switch {
@@ -190,7 +191,8 @@ func unsupportedScheme(scheme string) error {
 		scheme, strings.Join(schemes, ", "))
 }
 
-// locateRemote parses the URI of a server. Like Mesos, the fetcher leaves unknown schemes to the hadoop client.
+// locateRemote parses a URI that refers to a server. As in Mesos, URIs with an unknown scheme are passed to the hadoop
+// client.
 func (it *item) locateRemote(scheme string) error {
 	builtIn := slices.Contains(schemes, scheme)
 	origin, rest := splitAuthority(it.key)

@@ -18,9 +18,9 @@ type User struct {
 // Nobody is a user that can read only world-readable files.
 var Nobody = User{UID: 65534, GID: 65534}
 
-// Do calls f on a dedicated thread that has the file permissions of u, and returns its error. If u is the daemon's own
-// user, f is called directly. Goroutines that f starts have the daemon's permissions. A panic in f is returned as an
-// error, because f handles untrusted data.
+// Do calls f on a dedicated thread that has the user's file permissions, and returns f's error. If the user is the
+// daemon's own user, f is called directly. Any goroutine that f starts has the daemon's permissions. A panic in f is
+// returned as an error, because f handles untrusted data.
 func (u User) Do(f func() error) error {
 	if u.UID == os.Geteuid() {
 		return callRecovering(f)

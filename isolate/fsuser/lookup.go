@@ -31,8 +31,8 @@ const (
 	getentTTL = 10 * time.Second
 )
 
-// accounts resolves users and groups. The binary is static and cannot load NSS modules, so it reads the files itself
-// and runs getent(1) for the other sources that nsswitch.conf lists, such as LDAP.
+// accounts looks up users and groups. muster is statically linked and cannot load NSS modules. It therefore reads
+// /etc/passwd and /etc/group itself, and runs getent(1) for the other sources in nsswitch.conf, such as LDAP.
 type accounts struct {
 	etc, getent string
 
@@ -101,7 +101,7 @@ func (a *accounts) entries(database, key string) (string, error) {
 	return text + "\n" + entry, err
 }
 
-// hasEntry reports whether the text of a passwd or group file has an entry with key as its name or number.
+// hasEntry reports whether the content of a passwd or group file has an entry whose name or numeric ID equals key.
 func hasEntry(text, key string) bool {
 	for line := range strings.Lines(text) {
 		if f := strings.Split(strings.TrimSpace(line), ":"); len(f) > 2 && (f[0] == key || f[2] == key) {
@@ -126,7 +126,8 @@ func (a *accounts) hasOtherSources(database string) bool {
 	return false
 }
 
-// query returns getent's output, or "" if it has no entry for key. Concurrent callers share one process.
+// query runs getent and returns its output, or "" if there is no entry for key. Concurrent queries for the same key
+// share one getent process.
 func (a *accounts) query(database, key string) (string, error) {
 	a.mu.Lock()
 	if now := time.Now(); now.After(a.expires) {

@@ -33,7 +33,7 @@ func findCDIGPUs(t tree) *Driver {
 		}
 	}
 	for _, device := range devices {
-		// The container driver identifies a GPU by a device file that no other GPU has.
+		// Find a device file that only this GPU has, because the container driver uses such a file to identify the GPU.
 		i := slices.IndexFunc(device.own, func(file string) bool { return users[file] == 1 })
 		if i < 0 {
 			d.Skipped = append(d.Skipped, fmt.Errorf("CDI device %s=%s has no device file of its own",
@@ -116,8 +116,8 @@ func distinct(devices []cdiDevice) []cdiDevice {
 	})
 }
 
-// add adds the device files, mounts, environment variables and groups of a CDI specification. It does not run hooks,
-// but replaces the symlinks that they would create with mounts. The specification's lists may contain null entries.
+// add adds the device files, mounts, environment variables and groups of a CDI specification. CDI hooks are not run.
+// Where a hook would create a symlink, add creates a mount instead. The specification's lists may contain null entries.
 func (e *Edits) add(edits cdi.ContainerEdits) {
 	e.Env = append(e.Env, edits.Env...)
 	for _, gid := range edits.AdditionalGIDs {

@@ -15,7 +15,7 @@ import (
 
 // Driver describes a machine's GPUs and the files of their driver.
 type Driver struct {
-	GPUs   []GPU    // ordered by GPU number, which for NVIDIA matches nvidia-smi
+	GPUs   []GPU    // ordered by GPU number; NVIDIA GPUs are numbered as in nvidia-smi
 	Common []string // device files that every container with a GPU needs
 	Files  []File   // libraries and binaries
 
@@ -26,15 +26,15 @@ type Driver struct {
 type GPU struct {
 	File  string   // device file that identifies the GPU
 	More  []string // additional device files of this GPU
-	Edits *Edits   // CDI edits for a container with this GPU; nil if found through NVIDIA's driver
+	Edits *Edits   // changes to a container that gets this GPU; nil unless the GPU was found through CDI
 }
 
 // File is a file or directory of the driver that is mounted into containers.
 type File struct {
 	Source string // path on the host
 	Target string // path in the container
-	// Ability is the entry in NVIDIA_DRIVER_CAPABILITIES that requests this file. If it is "", the file is always
-	// mounted.
+	// Ability is the driver capability that a container must list in NVIDIA_DRIVER_CAPABILITIES to get this file. If it
+	// is "", the file is always mounted.
 	Ability string
 }
 
@@ -75,7 +75,8 @@ func (t tree) glob(pattern string) []string {
 	return all
 }
 
-// companions lists the NVIDIA device files that every GPU user needs, if they exist.
+// companions lists the NVIDIA device files that every container with a GPU needs. Not all of them exist on every
+// machine.
 var companions = []string{"/dev/nvidiactl", "/dev/nvidia-uvm", "/dev/nvidia-uvm-tools", "/dev/nvidia-modeset"}
 
 func nvidia(t tree) (*Driver, error) {
@@ -101,8 +102,9 @@ func nvidia(t tree) (*Driver, error) {
 	return d, err
 }
 
-// minors returns the minor numbers of the GPUs' device files in PCI bus order, which is how NVIDIA's tools number GPUs.
-// If the driver does not report them in /proc, it assumes that minor numbers follow that order.
+// minors returns the minor device numbers of the GPUs, sorted by PCI bus address. NVIDIA's tools number the GPUs in the
+// same order. If the driver does not report the addresses in /proc, the minor numbers are assumed to be in bus order
+// already.
 func minors(t tree) ([]int, error) {
 	var out []int
 	for _, file := range t.glob("/proc/driver/nvidia/gpus/*/information") { // sorted by name, which is the PCI address
@@ -178,7 +180,8 @@ var programs = map[string]string{
 	"nvidia-cuda-mps-control": "compute", "nvidia-cuda-mps-server": "compute",
 }
 
-// findDriverFiles finds the driver's binaries and its libraries, under all of their names.
+// findDriverFiles finds the GPU driver's binaries and libraries. A library that has several file names is listed under
+// each name.
 func findDriverFiles(t tree) ([]File, error) {
 	var out []File
 	found := map[string]bool{}

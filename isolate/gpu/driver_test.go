@@ -32,7 +32,8 @@ func machine(t *testing.T, files map[string]string) string {
 	return root
 }
 
-// divided is a machine with two GPUs. GPU 0 has minor number 1, and the other GPU has MIG partitions.
+// divided describes a test machine with two GPUs. GPU 0 has the minor number 1, and GPU 1 is divided into MIG
+// partitions.
 var divided = map[string]string{
 	"proc/driver/nvidia/gpus/0000:17:00.0/information":        "Model: \t\t A\nDevice Minor: \t 1\n",
 	"proc/driver/nvidia/gpus/0000:65:00.0/information":        "Model: \t\t B\nDevice Minor: \t 0\n",

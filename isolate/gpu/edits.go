@@ -9,8 +9,8 @@ import (
 	"muster/isolate"
 )
 
-// Edits are the changes that a CDI specification makes to the container of one GPU. The container driver applies them,
-// because it chooses the GPUs.
+// Edits are the changes that a CDI specification requires in a container that gets a certain GPU. The container driver
+// applies them, because only the driver knows which GPUs a container gets.
 type Edits struct {
 	Nodes  []Node
 	Mounts []isolate.Volume
@@ -28,9 +28,9 @@ type Node struct {
 	UID, GID *uint32
 }
 
-// Apply adds the variables and mounts of some GPUs to spec. It overrides nothing that spec already sets. If two edits
-// set the same variable, the last one wins.
-// A container without an image gets no mounts: it sees the machine's files.
+// Apply adds the environment variables and mounts that the given GPUs need to spec. It never overrides a value that
+// spec already has. If two edits set the same variable, the later edit wins. A container without an image gets no
+// mounts, because it already sees the host's files.
 func Apply(spec *isolate.Spec, edits []*Edits) {
 	for _, e := range slices.Backward(edits) {
 		for _, v := range slices.Backward(e.Env) {

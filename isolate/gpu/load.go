@@ -10,7 +10,8 @@ import (
 )
 
 // Load runs nvidia-modprobe to load the kernel modules and create any device files that are missing after a boot. On a
-// desktop machine, this otherwise happens only when a user logs in. The run argument executes the command.
+// desktop machine, the modules would otherwise be loaded only when a user logs in. The function run is used to execute
+// the command.
 func Load(ctx context.Context, root string, run func(ctx context.Context, arguments ...string) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("nvidia-modprobe hangs"))
 	defer cancel()

@@ -10,10 +10,10 @@ import (
 	"muster/isolate"
 )
 
-// Step mounts the GPU driver's files into containers. An image that is built for GPUs sets NVIDIA_VISIBLE_DEVICES, and
-// lists the parts that it needs in NVIDIA_DRIVER_CAPABILITIES. For other images, the task can set these variables. A
-// container without an image already sees the host's driver.
-// Mesos: src/slave/containerizer/mesos/isolators/gpu/isolator.cpp.
+// Step mounts the GPU driver's files into containers. An image that is built for GPUs requests the files by setting
+// NVIDIA_VISIBLE_DEVICES, and lists the parts of the driver that it needs in NVIDIA_DRIVER_CAPABILITIES. With other
+// images, the task can set these variables itself. A container without an image already sees the host's driver. Mesos:
+// src/slave/containerizer/mesos/isolators/gpu/isolator.cpp.
 type Step struct{ Driver *Driver }
 
 var _ isolate.Step = Step{}
@@ -71,7 +71,8 @@ func lookup(env []string, name string) (string, bool) {
 	return "", false
 }
 
-// appendToPathList returns env with dir appended to the path list in the variable name, unless it is already listed.
+// appendToPathList appends dir to the named path variable, such as PATH, and returns the updated environment. It does
+// nothing if the variable already lists dir.
 func appendToPathList(env []string, name, dir string) []string {
 	list, _ := lookup(env, name)
 	if slices.Contains(filepath.SplitList(list), dir) {

@@ -64,16 +64,17 @@ func (r Run) command(c *mesos.CommandInfo, docker bool) (*mesos.CommandInfo, err
 	return out, nil
 }
 
-// isInit reports whether the command's name is that of an init system. systemd and s6-overlay's init, which many public
-// images use, exit immediately unless they are PID 1.
+// isInit reports whether the command is a known init system, judging by its name. Many public images use systemd or
+// s6-overlay, which exit immediately unless they run as PID 1.
 func isInit(c *mesos.CommandInfo) bool {
 	name := path.Base(c.GetValue())
 	return !c.GetShell() && (name == "init" || name == "systemd")
 }
 
-// environment returns the environment of a container of the image. In order of precedence, it holds the task's
-// variables, the agent's MESOS_ variables, the image's variables and the rest of base. user and home are the defaults
-// for USER and HOME, and are ignored if empty. Only type DOCKER passes home.
+// environment returns the environment for a container that runs the image. From highest to lowest precedence, it
+// combines the task's variables, the agent's MESOS_ variables, the image's variables, and the other variables in base.
+// The arguments user and home are defaults for USER and HOME, and are ignored if empty. home is set only for containers
+// of type DOCKER.
 func (r Run) environment(base []string, c *mesos.CommandInfo, user, home string) []string {
 	ours := map[string]bool{}
 	for _, v := range c.GetEnvironment().GetVariables() {

@@ -17,8 +17,9 @@ import (
 
 // Config configures a Store. Dir is required.
 type Config struct {
-	Dir      string        // directory owned by the store
-	Registry string        // source for names without a registry: a registry, or a directory of archives and layouts [registry-1.docker.io]
+	Dir string // directory owned by the store
+	// Registry, or directory of archives and OCI layouts, for image names without a registry [registry-1.docker.io].
+	Registry string
 	Insecure []string      // registries (host[:port]) that may use plain HTTP or an unverified certificate; loopback may always use HTTP
 	Auth     string        // Docker config, as a path or inline JSON, for tasks without their own credentials
 	Stall    time.Duration // how long a registry may send nothing in the middle of a response [1m]
@@ -105,7 +106,7 @@ func textOrFile(text string) ([]byte, error) {
 	return mesos.Text(body), err
 }
 
-// origin is the source of images whose names have no registry.
+// origin is where an image is pulled from if its name does not include a registry.
 type origin struct {
 	registry string // host[:port]; "" means Docker Hub
 	dir      string // if set, a directory of archives and OCI layouts to use instead

@@ -44,8 +44,8 @@ func (s *Store) loadCredentials() error {
 	return nil
 }
 
-// credentialsFor returns the node's credentials, including those from the credential helper for registry. If
-// docker_config cannot be reloaded, its previous content is used.
+// credentialsFor returns the node's image registry credentials, including any that the credential helper supplies for
+// the given registry. If docker_config cannot be reloaded, its previous content is used.
 func (s *Store) credentialsFor(ctx context.Context, registry string) credentials {
 	if err := s.loadCredentials(); err != nil {
 		s.log.Warn("failed to read docker_config; using the previous credentials", "err", err)
@@ -71,7 +71,8 @@ func (s *Store) credentialsFor(ctx context.Context, registry string) credentials
 		s.log.Warn("failed to get credentials from credential helper", "registry", registry, "helper", program, "err", err)
 		return accounts
 	}
-	// As in Docker, the credential helper takes precedence over an entry in auths, which may be an outdated leftover.
+	// As in Docker, a credential helper takes precedence over an entry in the "auths" section, because that entry may
+	// be out of date.
 	with := maps.Clone(accounts)
 	with[registryKey(registry)] = a
 	return with

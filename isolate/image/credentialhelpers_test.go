@@ -43,8 +43,8 @@ func TestCredentialsAreReloadedForEachPull(t *testing.T) {
 		}
 	}
 
-	// A credential helper takes precedence over auths. For Docker Hub, the helper is queried with the key that `docker
-	// login` uses.
+	// A credential helper takes precedence over the "auths" section. For Docker Hub, the helper is queried with the
+	// same server name that `docker login` uses.
 	write(file, `{"auths":{"a.example":{"username":"ann","password":"old"}},"credsStore":"made-up"}`, 0o600)
 	for registry, want := range map[string]string{
 		"a.example": "of a.example", "index.docker.io": "of https://index.docker.io/v1/",
@@ -92,7 +92,7 @@ func TestParseSignalAcceptsImageFormats(t *testing.T) {
 	}
 }
 
-// The Docker parameters that PaaSTA sets are accepted.
+// The Docker parameters that the PaaSTA framework sets on its tasks are accepted.
 func TestPaaSTADockerParametersAreAccepted(t *testing.T) {
 	c := &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{}}
 	for _, p := range [][2]string{

@@ -37,7 +37,7 @@ func parseCredentials(body []byte) (credentials, error) {
 			IdentityToken, RegistryToken string
 		}
 		if json.Unmarshal(raw, &e) != nil {
-			continue // another Docker setting, not a credential
+			continue // this entry is some other Docker setting, not a credential
 		}
 		a := authn.AuthConfig{Username: e.Username, Password: e.Password, IdentityToken: e.IdentityToken, RegistryToken: e.RegistryToken}
 		if e.Auth != "" {
@@ -68,8 +68,8 @@ func registryKey(host string) string {
 	return host
 }
 
-// Resolve returns the credentials with the longest matching prefix of the repository's name. It implements
-// authn.Keychain.
+// Resolve implements authn.Keychain. It returns the credentials whose key is the longest prefix of the repository's
+// name.
 func (c credentials) Resolve(r authn.Resource) (authn.Authenticator, error) {
 	if a, ok := c.of(r.String()); ok {
 		return authn.FromConfig(a), nil

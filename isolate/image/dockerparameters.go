@@ -23,7 +23,7 @@ type options struct {
 	groups              []string             // additional groups of the container's user
 	sysctls             map[string]string    // kernel parameters to set in the container's own namespaces
 	devices             []string             // devices that every container on this node gets
-	container           *mesos.ContainerInfo // receives the volumes, privileges and rlimits
+	container           *mesos.ContainerInfo // the ContainerInfo to which volumes, privileges and rlimits are added
 	privileged          bool
 	stopSignal          string   // "" means the image's stop signal
 	cpus                float64  // hard CPU limit; 0 if unset
@@ -33,7 +33,8 @@ type options struct {
 	first               *bool    // whether the command runs as PID 1; if nil, isInit decides
 }
 
-// limits returns the task's limits plus the CPU limit from the parameters. The task's own CPU limit takes precedence.
+// limits returns the task's resource limits, extended with the CPU limit from the Docker parameters. If the task sets
+// its own CPU limit, that limit wins.
 func (o *options) limits(task map[string]float64) map[string]float64 {
 	cpus := o.cpus
 	if o.quota > 0 {
@@ -91,7 +92,8 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	"entrypoint": func(o *options, v string, _ *capabilities) error { o.entrypoint = &v; return nil },
 	"env":        (*options).setEnv,
 	"label":      ignoreParameter, // there is no API for querying labels
-	"init": func(o *options, v string, _ *capabilities) error { // on by default, unless the command is an init
+	// An init process is used by default, unless the command is itself an init.
+	"init": func(o *options, v string, _ *capabilities) error {
 		with, err := parseBool(v)
 		first := !with
 		o.first = &first
@@ -110,7 +112,7 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	},
 	"volume-driver": func(_ *options, v string, _ *capabilities) error {
 		if v == "local" {
-			return nil // Docker's default driver
+			return nil // this is Docker's default driver, so there is nothing to change
 		}
 		return fmt.Errorf("%q is not supported: volumes are directories of the node", v)
 	},
@@ -173,8 +175,8 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 
 func ignoreParameter(*options, string, *capabilities) error { return nil }
 
-// parameterAlternatives suggests alternatives for unsupported Docker parameters. The texts avoid field names, because
-// those differ between frameworks, services and jobs.
+// parameterAlternatives holds the advice that error messages give for unsupported Docker parameters. The texts mention
+// no field names, because frameworks, services and jobs use different names.
 var parameterAlternatives = map[string]string{
 	"cpu-shares": ofResources, "memory": ofResources, "memory-reservation": ofResources,
 	"gpus":         ofResources,
@@ -190,8 +192,8 @@ var parameterAlternatives = map[string]string{
 
 const ofResources = "set the task's resources and limits"
 
-// sameNetwork accepts a network parameter only if it agrees with docker.network and network_infos, because other
-// components find the container through those fields.
+// sameNetwork accepts a Docker network parameter only if it selects the same network as the fields docker.network and
+// network_infos. Other components use those fields to find the container.
 func (o *options) sameNetwork(v string, _ *capabilities) error {
 	network := o.container.GetDocker().GetNetwork()
 	has := strings.ToLower(network.String())
@@ -293,7 +295,7 @@ func (o *options) linux() *mesos.LinuxInfo {
 	return o.container.LinuxInfo
 }
 
-// setCapabilities sets the container's effective and bounding capabilities to exactly kept.
+// setCapabilities sets both the effective and the bounding capability set of the container to the given capabilities.
 func (o *options) setCapabilities(kept map[string]int32) {
 	delete(kept, "UNKNOWN")
 	info := &mesos.CapabilityInfo{}
@@ -309,7 +311,8 @@ type capabilities struct {
 	changed bool
 }
 
-// defaultCapabilities returns the default set: Docker's, without MKNOD and, in the host's network, without NET_RAW.
+// defaultCapabilities returns Docker's default capabilities without MKNOD. For a container on the host's network, it
+// also omits NET_RAW.
 func defaultCapabilities(ownNetwork bool) map[string]int32 {
 	kept := map[string]int32{}
 	for _, name := range []string{"AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "NET_BIND_SERVICE", "NET_RAW",

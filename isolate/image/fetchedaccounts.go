@@ -20,10 +20,12 @@ import (
 // maxDockerConfig is the maximum size of a Docker config file, in bytes.
 const maxDockerConfig = 1 << 20
 
-// dockerConfigFromURIs returns the Docker config among the URIs of a task of type DOCKER, or nil if there is none.
-// Marathon tasks pass image registry credentials with a URI such as file:///etc/docker.tar.gz. That works in Mesos
-// because it fetches URIs before Docker pulls the image. Only local files are considered, and they are read as the
-// task's user. The fetcher reports files that cannot be read.
+// dockerConfigFromURIs looks for a Docker config among the URIs of a task of type DOCKER, and returns nil if there is
+// none. Marathon tasks pass image registry credentials with a URI such as file:///etc/docker.tar.gz. That works in
+// Mesos, which fetches URIs before Docker pulls the image.
+//
+// Only local files are considered, and they are read as the task's user. Unreadable files are skipped here, because the
+// fetcher reports them later.
 func dockerConfigFromURIs(spec *isolate.Spec) (config []byte) {
 	who, err := fsuser.Lookup(spec.User)
 	if err != nil {

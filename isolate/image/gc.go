@@ -65,14 +65,14 @@ func (s *Store) List() []Listed {
 	return out
 }
 
-// Prune removes all unused images, except those named in excluded or in the settings, and then all layers that belong
-// to no image.
-// Mesos: src/slave/containerizer/mesos/provisioner/docker/store.cpp, prune.
+// Prune removes all images that no container uses, and then all layers that belong to no image. It keeps the images
+// that are listed in excluded or in the settings. Mesos: src/slave/containerizer/mesos/provisioner/docker/store.cpp,
+// prune.
 func (s *Store) Prune(ctx context.Context, excluded []string) error {
 	return s.prune(ctx, excluded, true)
 }
 
-// PruneUnretained is like Prune, but keeps the images that services and jobs used last.
+// PruneUnretained is like Prune, but also keeps the most recently used images of each service and job.
 func (s *Store) PruneUnretained(ctx context.Context) error { return s.prune(ctx, nil, false) }
 
 func (s *Store) prune(ctx context.Context, excluded []string, alsoRetained bool) error {
@@ -101,8 +101,8 @@ func (s *Store) canonicalNames(texts []string) ([]string, error) {
 	return out, nil
 }
 
-// unused returns the images that no container uses, in eviction order, with the least recently used first. Images that
-// are retained for services and jobs come last or are omitted.
+// unused returns the images that no container uses, least recently used first. Images that are retained for services
+// and jobs are either listed last or left out, as the caller chooses.
 func (s *Store) unused(stay []string, alsoRetained bool) []*Image {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -217,9 +217,9 @@ func (s *Store) trashLayer(dir string) (string, error) {
 	return aside, os.Rename(s.path("layers", dir), aside)
 }
 
-// Run periodically removes unused images until ctx is done. It removes images that are too old, and more images while
-// the disk is too full. Images that are retained for services and jobs are evicted only if the disk was still too full
-// after the previous round.
+// Run periodically removes unused images until ctx is done. Each round removes the images that are too old, and then
+// further images until the disk has enough free space. Images that are retained for services and jobs are removed only
+// if the previous round could not free enough space.
 func (s *Store) Run(ctx context.Context) error {
 	tick := time.NewTicker(s.cfg.GC.Interval)
 	defer tick.Stop()
@@ -240,8 +240,8 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 }
 
-// Collect removes images that are too old, and then the least recently used ones while the disk is too full. Images
-// that services and jobs used last are not evicted to free space.
+// Collect removes the images that are too old. If the disk is still too full, it also removes the least recently used
+// images, except those that are retained for services and jobs.
 func (s *Store) Collect(ctx context.Context) error { return s.collect(ctx, false) }
 
 // CollectRetained is like Collect, but as a last resort also evicts the images that are retained for services and jobs.
@@ -275,8 +275,8 @@ func (s *Store) collect(ctx context.Context, alsoRetained bool) error {
 	return nil
 }
 
-// makeRoom frees disk space for size bytes by evicting unused images, least recently used first. It evicts nothing if
-// all of them together would not be enough.
+// makeRoom frees size bytes of disk space by evicting unused images, least recently used first. If evicting all unused
+// images would not free enough, it evicts none.
 func (s *Store) makeRoom(ctx context.Context, size int64) (diskSpace, error) {
 	left, err := s.availableSpace()
 	if err != nil || left.has(size) {
@@ -364,8 +364,8 @@ func (s *Store) imagesOf(id isolate.ID) []*Image {
 	return out
 }
 
-// releaseContainer ends a container's use of its images. Its writable layers can be large, so they are renamed and then
-// removed in the background.
+// releaseContainer records that a container no longer uses its images. The container's writable layers can be large, so
+// they are moved aside and deleted in the background.
 func (s *Store) releaseContainer(id isolate.ID) error {
 	if id == "" || filepath.Base(string(id)) != string(id) {
 		return nil // not a valid container ID

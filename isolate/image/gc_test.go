@@ -160,7 +160,7 @@ func TestCollectEvictsByAgeAndDiskPressure(t *testing.T) {
 	if err := s.Collect(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(stays, young)) {
 		t.Errorf("unexpected images after garbage collection by age: %v, %v", s.ids(t), err)
 	}
-	s.cfg.GC.Headroom = 0.999999 // more space than can ever be free
+	s.cfg.GC.Headroom = 0.999999 // require more free space than the disk can ever have
 	if err := s.Collect(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(stays)) {
 		t.Errorf("unexpected images after garbage collection for free space: %v, %v", s.ids(t), err)
 	}
@@ -223,7 +223,7 @@ func TestPullEvictsUnusedImagesForSpace(t *testing.T) {
 	}
 }
 
-// An eviction that is already in progress also frees space for other callers.
+// A caller that needs disk space benefits from an eviction that another caller has already started.
 func TestEvictionFreesSpaceForAllWaiters(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=16m")
@@ -258,8 +258,8 @@ func TestManySmallFilesDoNotFillDisk(t *testing.T) {
 	s.expectPullError(t, Request{Name: r.Push("small:1", registry.Image(t, v1.Config{}, registry.Layer(t, files...)))}, "not enough disk space for the image")
 }
 
-// A layer whose files overwrite each other could be unpacked forever without filling the disk, so the total bytes
-// written are limited too.
+// The total number of bytes written is limited too. Otherwise a layer whose files overwrite each other could be
+// unpacked forever without ever filling the disk.
 func TestSelfOverwritingLayerIsRejected(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=16m")
@@ -353,7 +353,8 @@ func TestScratchIsRemovedWithoutFreeInodes(t *testing.T) {
 	}
 }
 
-// The mount simulates anything that cannot be removed, such as files that a privileged container made immutable.
+// The test uses a mount point as an example of something that cannot be removed. Files that a privileged container has
+// made immutable are another example.
 func TestOpenToleratesUnremovableFiles(t *testing.T) {
 	s := open(t, Config{})
 	held := s.path("part", "left-x", "held")
@@ -364,7 +365,8 @@ func TestOpenToleratesUnremovableFiles(t *testing.T) {
 	open(t, s.cfg)
 }
 
-// A pull continues while it has a waiter, and is canceled when it has none.
+// A pull continues as long as at least one caller is waiting for it, and is canceled when the last caller stops
+// waiting.
 func TestPullIsCanceledWhenLastWaiterLeaves(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	full := r.Push("x:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))

@@ -247,8 +247,8 @@ func TestImageWithWrongDiffIDIsRejected(t *testing.T) {
 	s.expectPullError(t, Request{Name: r.Push("foreign:1", foreign)}, "for s390x")
 }
 
-// The library treats a size of -1 as unlimited and reads the configuration into memory. A negative layer size would
-// also offset the sizes of other layers.
+// Negative sizes in a manifest are rejected. The registry library treats a size of -1 as unlimited, although it reads
+// the configuration into memory. A negative layer size would also cancel out the sizes of other layers.
 func TestImplausibleManifestSizesAreRejected(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	full := r.Push("endless:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))

@@ -27,12 +27,12 @@ import (
 
 // layerInfo is the content of layer.json, which is stored next to an unpacked layer.
 type layerInfo struct {
-	Chain string // chain ID, which includes the lower layers because directories inherit attributes from them
+	Chain string // chain ID; it covers the lower layers, from which directories inherit attributes
 	Size  int64  // total size of the layer's files in bytes
 }
 
-// chainIDs returns the chain ID of each layer, which identifies it together with all layers below it, as defined by the
-// OCI image specification.
+// chainIDs returns the chain ID of each layer, as the OCI image specification defines it. A chain ID identifies a layer
+// together with all layers below it.
 func chainIDs(diffs []v1.Hash) []string {
 	var out []string
 	for n, d := range diffs {
@@ -46,8 +46,8 @@ func chainIDs(diffs []v1.Hash) []string {
 	return out
 }
 
-// layerDir returns the directory of a layer. Its name is a shortened chain ID, because the paths of all layers must fit
-// into one page of mount options. layer.json holds the full ID.
+// layerDir returns the directory of a layer. The directory's name is a shortened chain ID, because the paths of all
+// layers of an image must fit into one memory page of mount options. layer.json holds the full ID.
 func (s *Store) layerDir(chain string) string {
 	_, digest, _ := strings.Cut(chain, ":")
 	return s.path("layers", digest[:min(24, len(digest))])
@@ -76,8 +76,8 @@ func (s *Store) layerPaths(chains []string) []string {
 	return out
 }
 
-// unpack unpacks a tar stream as a layer on top of below. The layer appears in the store only once it is complete,
-// verified against its digest and synced.
+// unpack unpacks a tar stream as a new layer on top of the given lower layers. The layer appears in the store only
+// after it is complete, verified against its digest and synced to disk.
 func (s *Store) unpack(ctx context.Context, chain string, diff v1.Hash, below []string, tar io.Reader) error {
 	part, err := os.MkdirTemp(s.path("part"), "layer-")
 	if err != nil {
@@ -112,8 +112,8 @@ func (s *Store) unpack(ctx context.Context, chain string, diff v1.Hash, below []
 	return os.Rename(part, s.layerDir(chain))
 }
 
-// inheritRootAttributes copies the owner and mode of the root directory from the layer below, because a layer need not
-// contain an entry for it.
+// inheritRootAttributes copies the owner and mode of the root directory from the layer below. This is needed because a
+// layer's archive may have no entry for the root directory.
 func inheritRootAttributes(root string, below []string) error {
 	if len(below) == 0 {
 		return nil
@@ -129,7 +129,7 @@ func inheritRootAttributes(root string, below []string) error {
 	return errors.Join(os.Lchown(root, int(st.Uid), int(st.Gid)), os.Chmod(root, info.Mode()))
 }
 
-// drain reads the padding after the end of an archive, which is included in the digest.
+// drain reads the padding after the end of an archive, because the layer's digest includes that padding.
 func drain(r io.Reader) error {
 	const most = 64 << 20
 	n, err := io.Copy(io.Discard, io.LimitReader(r, most))
@@ -141,8 +141,8 @@ func drain(r io.Reader) error {
 
 func digest(h hash.Hash) string { return "sha256:" + hex.EncodeToString(h.Sum(nil)) }
 
-// syncDisk syncs the file system that contains dir, so that a layer that has its final name is complete even after a
-// machine crash.
+// syncDisk syncs the file system that contains dir. Syncing before a layer is renamed to its final name ensures that
+// the layer is complete even after a machine crash.
 func syncDisk(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -163,8 +163,8 @@ func (s *Store) availableSpace() (diskSpace, error) {
 	return diskSpaceOf(&st), err
 }
 
-// spaceCheckInterval is the number of bytes written between two checks of the free space, which other writers use up
-// too.
+// spaceCheckInterval is the number of bytes written between two checks of the free space. The check is repeated because
+// other processes also write to the disk.
 const spaceCheckInterval = 32 << 20
 
 // diskSpaceOf computes the space available to images. It leaves 1% of the disk free.

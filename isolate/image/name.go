@@ -12,7 +12,8 @@ import (
 	"muster/isolate"
 )
 
-// parse parses an image name as `docker pull` does. A name without a registry refers to o.
+// parse parses an image name as `docker pull` does. If the name has no registry, the image comes from the configured
+// default source.
 func (o origin) parse(text string, insecure []string) (name.Reference, error) {
 	if strings.HasPrefix(text, "/") || strings.HasPrefix(text, ".") {
 		return nil, fmt.Errorf("%w: image name %q is a path: set docker_registry to the image directory and use a name relative to it", isolate.ErrStart, text)
@@ -35,8 +36,8 @@ func (o origin) parse(text string, insecure []string) (name.Reference, error) {
 	return ref, nil
 }
 
-// libraryName returns the "library/NAME" form that Docker Hub and its mirrors use for a one-word image name without a
-// registry. It returns nil for other names. A private registry may store the image under the plain name instead.
+// libraryName returns "library/NAME" for a one-word image name without a registry, and nil for any other name. Docker
+// Hub and its mirrors store such images under library/, whereas a private registry may use the plain name.
 func (o origin) libraryName(text string, ref name.Reference) name.Reference {
 	repository := ref.Context()
 	if o.registry == "" || strings.Contains(repository.RepositoryStr(), "/") || strings.HasPrefix(text, o.registry+"/") {
@@ -49,7 +50,8 @@ func (o origin) libraryName(text string, ref name.Reference) name.Reference {
 	return repository.Tag(ref.Identifier())
 }
 
-// isLocal reports whether the named image comes from o's directory. Only names without a registry do.
+// isLocal reports whether the named image is read from the configured local directory. That is possible only for names
+// without a registry.
 func (o origin) isLocal(text string) bool {
 	first, _, slash := strings.Cut(text, "/")
 	hasRegistry := slash && (strings.ContainsAny(first, ".:") || first == "localhost")

@@ -25,10 +25,10 @@ const (
 	maxSymlinks    = 40 // limit for resolving one path, as in Linux
 )
 
-// overlayLayer is a layer that is being unpacked. The OCI image specification defines a layer as changes to the merged
-// layers below it, but containerd's unpacker for overlayfs sees only the layer's own directory. overlayLayer handles
-// the cases in which this matters: whiteouts that share a name with an entry of the same layer, and links into lower
-// layers.
+// overlayLayer is a layer that is being unpacked. The OCI image specification defines a layer as a set of changes to
+// all layers below it. However, containerd's unpacker for overlayfs sees only the directory of the new layer.
+// overlayLayer covers the two cases in which that is not enough: a whiteout that has the same name as another entry of
+// the layer, and a link into a lower layer.
 type overlayLayer struct {
 	layers    []string        // host directories, uppermost first; the first is this layer
 	whiteouts map[string]bool // host paths to hide; the whiteouts are written after all other entries
@@ -56,8 +56,8 @@ func applyLayer(ctx context.Context, root string, below []string, r io.Reader, a
 	return size, nil
 }
 
-// redirect rewrites the path of an entry whose directory is a symlink in a lower layer. Creating that directory in this
-// layer would hide the symlink.
+// redirect rewrites the path of an archive entry whose parent directory is a symlink in a lower layer. Without the
+// rewrite, the unpacker would create a real directory in this layer, which would hide the symlink.
 func (l *overlayLayer) redirect(h *tar.Header) error {
 	dir, base := path.Split(path.Join("/", h.Name))
 	if info, err := os.Lstat(filepath.Join(l.layers[0], dir)); err == nil && info.IsDir() {
@@ -70,7 +70,8 @@ func (l *overlayLayer) redirect(h *tar.Header) error {
 	return err
 }
 
-// intercept handles the entries that containerd's unpacker must not write. at is the entry's host path.
+// intercept processes the archive entries that containerd's unpacker would write incorrectly. The argument at is the
+// entry's path on the host.
 func (l *overlayLayer) intercept(h *tar.Header, at string) (write bool, err error) {
 	dir, base := filepath.Split(at)
 	if name, ok := strings.CutPrefix(base, whiteoutPrefix); ok && base != opaqueMarker {
@@ -135,8 +136,8 @@ func (l *overlayLayer) resolveDir(dir string) (resolved string, merged []string,
 	return resolved, stack[len(stack)-1], nil
 }
 
-// lookup returns the host paths that are visible under name in a merged directory: one file or link, or the
-// directories that are merged.
+// lookup finds a name in a directory that overlayfs merges from several layers. It returns the host path of the visible
+// file or link or, if the name is a directory, the host paths of all directories that are merged into it.
 func (l *overlayLayer) lookup(dirs []string, name string) (found []string) {
 	for _, dir := range dirs {
 		at := filepath.Join(dir, name)
@@ -162,7 +163,8 @@ func (l *overlayLayer) lookup(dirs []string, name string) (found []string) {
 	return found
 }
 
-// writeWhiteout hides the lower layers' content at a host path. It does not hide this layer's own entries there.
+// writeWhiteout hides whatever the lower layers contain at a path. Entries that the current layer has at the same path
+// stay visible.
 func (l *overlayLayer) writeWhiteout(hidden string) error {
 	dir, name := filepath.Split(hidden)
 	root, err := os.Open(l.layers[0])

@@ -9,7 +9,7 @@ import (
 )
 
 // Precheck returns an error if every node would reject the container, regardless of the node's settings. Otherwise it
-// returns the container with the volumes that its Docker parameters add. It does no I/O.
+// returns the container, extended with the volumes that its Docker parameters define. It does no I/O.
 func Precheck(c *mesos.ContainerInfo) (*mesos.ContainerInfo, error) {
 	name := c.GetMesos().GetImage().GetDocker().GetName()
 	if c.GetDocker() != nil && c.GetType() == mesos.ContainerInfo_DOCKER {

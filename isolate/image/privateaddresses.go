@@ -10,9 +10,9 @@ import (
 )
 
 // The registry client library rejects token services and redirects at private IP addresses, because a malicious
-// registry could use them to reach internal services (SSRF). On-premises registries often use such addresses. For those
-// listed in insecure_registries, the transport replaces the address with a synthetic host name in responses, and
-// changes it back in requests.
+// registry could use them to reach internal services (SSRF). However, on-premises registries often use private
+// addresses. To allow an address that is listed in insecure_registries, the transport hides it from the library. It
+// replaces the address with a synthetic host name in responses, and restores the address in requests.
 
 // aliasDomain is the suffix of the synthetic host names. It cannot be registered (RFC 6761).
 const aliasDomain = ".muster.invalid"
@@ -50,7 +50,7 @@ func aliasOf(u *url.URL) string {
 	return name
 }
 
-// resolveAlias returns r with a synthetic host name replaced by its IP address.
+// resolveAlias returns the request with its synthetic host name, if it has one, changed back to the IP address.
 func resolveAlias(r *http.Request) *http.Request {
 	text, found := strings.CutSuffix(r.URL.Hostname(), aliasDomain)
 	address, err := hex.DecodeString(text)

@@ -24,7 +24,7 @@ import (
 type Request struct {
 	Name     string
 	Fresh    bool              // resolve the name again even if the image is cached
-	Auth     []byte            // the task's Docker config; nil means the node's
+	Auth     []byte            // Docker config with the task's credentials; if nil, the node's config is used
 	Progress func(line string) // receives progress messages during a long pull; may be nil
 }
 
@@ -64,7 +64,7 @@ func (s *Store) get(ctx context.Context, r Request) (img *Image, unpin func(), e
 	}
 }
 
-// pull resolves ref and downloads the image, unless the stored copy is current.
+// pull resolves an image reference and downloads the image, unless the stored copy is up to date.
 func (s *Store) pull(ctx context.Context, text string, ref name.Reference, accounts credentials, tell func(string)) error {
 	began := time.Now()
 	var f *sourceImage
@@ -140,7 +140,7 @@ func (p *pull) run(ctx context.Context, ref name.Reference) error {
 			if b != nil {
 				select {
 				case path := <-b:
-					os.Remove(path) // on failure, part/ is emptied at the next start
+					os.Remove(path) // if this fails, the file is removed with the rest of part/ at the next start
 				default:
 				}
 			}
@@ -225,8 +225,8 @@ func (p *pull) readConfig() (*v1.ConfigFile, error) {
 	return config, nil
 }
 
-// checkSizes rejects a manifest with implausible sizes. This matters because the configuration is read into memory, and
-// because the free space check before the download relies on the declared layer sizes.
+// checkSizes rejects a manifest that declares implausible sizes. The sizes matter for two reasons: the image
+// configuration is read into memory, and the check for free disk space relies on the declared layer sizes.
 func checkSizes(m *v1.Manifest) error {
 	const config, layer = 8 << 20, 1 << 50
 	if n := m.Config.Size; n < 0 || n > config {
@@ -329,8 +329,8 @@ func (c *countingReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// unpack unpacks layer n, unless a concurrent pull has already done so. For a remote image, it waits for the downloaded
-// file on blob.
+// unpack unpacks layer n, unless a concurrent pull has already done so. For an image from a registry, it first waits
+// until the channel blob delivers the downloaded file.
 func (p *pull) unpack(ctx context.Context, n int, blob chan string) error {
 	var tar io.ReadCloser
 	var err error
@@ -355,7 +355,8 @@ func (p *pull) unpack(ctx context.Context, n int, blob chan string) error {
 		return err
 	}
 	defer tar.Close()
-	// Lock only after the download, so that a faster pull can unpack the layer first.
+	// Take the lock only after the download has finished. A concurrent pull that downloads faster can then unpack the
+	// layer first.
 	unlock, err := p.store.unpacks.lock(ctx, p.chains[n])
 	if err != nil {
 		return err

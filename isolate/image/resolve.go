@@ -34,7 +34,7 @@ type sourceImage struct {
 
 var platform = v1.Platform{OS: "linux", Architecture: runtime.GOARCH}
 
-// resolve queries a registry for the image that ref currently refers to.
+// resolve asks a registry which image a reference currently points to.
 func (w *registryTransport) resolve(ctx context.Context, ref name.Reference, accounts credentials) (*sourceImage, error) {
 	d, err := remote.Get(ref, remote.WithContext(ctx), remote.WithTransport(w), remote.WithPlatform(platform),
 		remote.WithAuthFromKeychain(accounts), remote.WithUserAgent(isolate.UserAgent))
@@ -83,8 +83,9 @@ func explainRegistryError(ref name.Reference, accounts credentials, err error) e
 	return fmt.Errorf("image %s: registry %s: %w", ref, host, err)
 }
 
-// open finds an image in o's directory. It first looks for the archive NAME:TAG.tar, as `docker save` writes it and
-// Mesos expects it. It then looks for an OCI layout, at NAME or in the directory itself, whose index lists the image.
+// open finds an image in the configured local directory. It first looks for the archive NAME:TAG.tar, which `docker
+// save` writes and Mesos expects. It then looks for an OCI layout that lists the image, either in the subdirectory NAME
+// or in the directory itself.
 func (o origin) open(text string, ref name.Reference) (*sourceImage, error) {
 	repository, tag := text, ref.Identifier()
 	if n := strings.LastIndexAny(text, ":@"); n > strings.LastIndexByte(text, '/') {
@@ -167,7 +168,8 @@ func (o origin) layout(dir string, ref name.Reference, wanted []string) (*source
 	return nil, nil
 }
 
-// imageFor returns the image that d describes. If d is a nested index, it selects the image for this machine.
+// imageFor returns the image that a descriptor refers to. If the descriptor refers to a nested index, it selects the
+// image for this machine's platform.
 func imageFor(index v1.ImageIndex, d v1.Descriptor) (v1.Image, error) {
 	if !d.MediaType.IsIndex() {
 		return index.Image(d.Digest)

@@ -11,8 +11,8 @@ import (
 )
 
 // Downloading a layer can take half an hour on a slow link, and the connection may break in that time. An interrupted
-// download is therefore resumed with a Range request. Retries continue for outageStalls times the stall timeout, with
-// triesInStall attempts per stall timeout.
+// download is therefore resumed with a Range request. The retries are timed in multiples of the stall timeout:
+// triesInStall attempts are made per timeout, for up to outageStalls timeouts.
 const (
 	outageStalls = 10
 	triesInStall = 12
@@ -22,7 +22,7 @@ const (
 // fit together.
 type resumingBody struct {
 	transport *registryTransport
-	request   *http.Request // its context is canceled by Close
+	request   *http.Request // the original request; Close cancels its context
 	cancel    context.CancelFunc
 	size      int64
 	read      int64
@@ -86,7 +86,8 @@ func (b *resumingBody) resume(why error) bool {
 	return false
 }
 
-// continueWith switches to the body of response if it contains exactly the remaining bytes.
+// continueWith makes further reads come from a new response, provided that the response contains exactly the remaining
+// bytes.
 func (b *resumingBody) continueWith(response *http.Response) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

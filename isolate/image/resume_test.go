@@ -33,7 +33,8 @@ func TestInterruptedDownloadResumes(t *testing.T) {
 		asked  int32
 		err    error
 	}{
-		"registry supports range requests":         {true, 9, nil}, // five parts, separated by failed attempts
+		// The layer arrives in five parts, with failed attempts in between.
+		"registry supports range requests":         {true, 9, nil},
 		"registry does not support range requests": {false, 3, io.ErrUnexpectedEOF},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// flights deduplicates concurrent pulls: callers with the same key share one execution, which is canceled when the last
-// of them stops waiting.
+// flights deduplicates concurrent pulls. Callers that pass the same key share one pull, which is canceled when the last
+// caller stops waiting.
 type flights struct {
 	mu   sync.Mutex
 	runs map[string]*flight
@@ -22,7 +22,8 @@ type flight struct {
 
 var errNoWaiters = errors.New("no task is waiting for the image any more")
 
-// join calls do, or waits for the call that is already running for key.
+// join runs the function do and waits for its result. If a call with the same key is already running, join waits for
+// that call instead.
 func (f *flights) join(ctx context.Context, key string, tell func(string), do func(context.Context, func(string)) error) error {
 	f.mu.Lock()
 	run := f.runs[key]
@@ -42,14 +43,14 @@ func (f *flights) join(ctx context.Context, key string, tell func(string), do fu
 	if len(run.waiting) == 0 {
 		run.cancel(errNoWaiters)
 		if f.runs[key] == run {
-			delete(f.runs, key) // later callers start a new flight
+			delete(f.runs, key) // later callers start a new pull
 		}
 	}
 	f.mu.Unlock()
 	return context.Cause(ctx)
 }
 
-// start runs do in a new flight. The caller must hold mu.
+// start starts a new shared call of the function do. The caller must hold mu.
 func (f *flights) start(key string, do func(context.Context, func(string)) error) *flight {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	run := &flight{done: make(chan struct{}), cancel: cancel, waiting: map[*func(string)]func(string){}}

@@ -26,7 +26,7 @@ type Step struct{ store *Store }
 
 var _ isolate.Step = (*Step)(nil)
 
-// Step returns the step that uses s.
+// Step returns the container preparation step that takes images from this store.
 func (s *Store) Step() *Step { return &Step{s} }
 
 // Name returns the step's name for use in error messages.
@@ -174,8 +174,8 @@ func (p *Step) acquireImages(ctx context.Context, spec *isolate.Spec, requests [
 	return images, p.store.recordUse(spec.ID, spec.Workload, ids)
 }
 
-// overlayFor returns the Root that tells the shim how to mount img. Writes to it count towards the container's disk
-// quota.
+// overlayFor returns the Root that tells the shim how to mount an image. Data that the container writes to this root
+// counts towards its disk quota.
 func (p *Step) overlayFor(spec *isolate.Spec, n int, img *Image, readOnly bool) (*isolate.Root, error) {
 	root := &isolate.Root{Layers: p.store.layerPaths(img.Layers), ReadOnly: readOnly}
 	if readOnly {
@@ -185,7 +185,8 @@ func (p *Step) overlayFor(spec *isolate.Spec, n int, img *Image, readOnly bool) 
 	if err := os.MkdirAll(all, 0o700); err != nil {
 		return nil, err
 	}
-	if err := quota.Share(cmp.Or(spec.Outermost, spec.Sandbox), all); err != nil { // subdirectories inherit the project
+	// New subdirectories inherit the quota project.
+	if err := quota.Share(cmp.Or(spec.Outermost, spec.Sandbox), all); err != nil {
 		return nil, err
 	}
 	root.Scratch = filepath.Join(all, strconv.Itoa(n))

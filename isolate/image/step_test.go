@@ -27,7 +27,7 @@ func TestCommandOfTypeMesos(t *testing.T) {
 	no := proto.Bool(false)
 	for _, c := range []struct {
 		task *mesos.CommandInfo
-		want [4]string // for an image with no command, only Cmd, only Entrypoint, and both
+		want [4]string // results for images with neither Cmd nor Entrypoint, only Cmd, only Entrypoint, and both
 	}{
 		{&mesos.CommandInfo{Shell: no}, [4]string{"", "cmd 1", "entry 0", "entry 0 cmd 1"}},
 		{&mesos.CommandInfo{Shell: no, Arguments: []string{"x"}}, [4]string{"", "cmd x", "entry 0 x", "entry 0 x"}},
@@ -42,7 +42,7 @@ func TestCommandOfTypeMesos(t *testing.T) {
 	}
 }
 
-// The cases follow `docker run`.
+// The expected results match the behaviour of `docker run`.
 func TestCommandOfTypeDocker(t *testing.T) {
 	no, value := proto.Bool(false), proto.String("value")
 	for _, c := range []struct {
@@ -400,8 +400,8 @@ func TestProgressIsWrittenOnlyToRegularStderr(t *testing.T) {
 	}
 }
 
-// The whole scratch directory belongs to the sandbox's quota project. Otherwise writes to the image would be counted
-// twice.
+// The whole scratch directory belongs to the sandbox's quota project. Otherwise the container's writes to its root file
+// system would be counted twice.
 func TestImageWritesCountTowardsSandboxQuota(t *testing.T) {
 	isolatetest.QuotaDisk(t, "xfs")
 	r, s := registry.New(t), open(t, Config{})

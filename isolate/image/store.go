@@ -48,8 +48,9 @@ type nameEntry struct {
 type catalog struct {
 	Images map[string]*Image
 	Names  map[string]nameEntry
-	// Retained holds the IDs of the images that each service or job used last, by isolate.Spec.Workload. These images
-	// are evicted last, because the workload's next start needs them and their registry may be unreachable by then.
+	// Retained holds the IDs of the images that each service or job used last, keyed by isolate.Spec.Workload. These
+	// images are evicted last. The service or job needs them for its next start, and the registry may be unreachable by
+	// then.
 	Retained map[string][]string `json:",omitempty"`
 }
 
@@ -74,7 +75,8 @@ type Store struct {
 	log       *slog.Logger
 	observe   func(took time.Duration) // may be nil; see OnPull
 	unpacks   keyedMutex               // serializes unpacking, by chain ID
-	// evictLock serializes evictions under the key "", because one eviction may free enough space for all waiters.
+	// evictLock lets only one eviction run at a time, because that eviction may free enough space for all waiting
+	// callers. It is always locked with the key "".
 	evictLock keyedMutex
 	flights   flights
 	removals  sync.WaitGroup // background removals of containers' directories
@@ -193,8 +195,8 @@ func (s *Store) dropImage(id string) {
 	})
 }
 
-// updateCatalog calls how to modify the catalog, and then persists the catalog. If the write fails, the change is
-// rolled back.
+// updateCatalog modifies the catalog with the given function, and then writes the catalog to disk. If the write fails,
+// the change is rolled back.
 func (s *Store) updateCatalog(how func(*catalog)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -232,7 +234,8 @@ func (s *Store) pinLocked(ids ...string) (unpin func()) {
 	}
 }
 
-// cached returns and pins the image that a name last resolved to. img is nil if there is none.
+// cached returns the image that a name resolved to at the last pull, and protects it from removal. img is nil if the
+// name is not in the store.
 func (s *Store) cached(key string) (img *Image, manifest string, unpin func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

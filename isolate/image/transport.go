@@ -62,7 +62,7 @@ func notifyProgress(ctx context.Context, why string) {
 	}
 }
 
-// RoundTrip sends a request. After a 429 response, it retries when Retry-After allows.
+// RoundTrip sends a request. After a 429 response, it waits for the time in the Retry-After header and tries again.
 func (w *registryTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	began := time.Now()
 	for {

@@ -15,8 +15,8 @@ import (
 	"muster/isolate"
 )
 
-// findUser looks up who in an image, whose layers are given uppermost first. who is "user" or "user:group", by name or
-// number. home is the user's home directory, or "" if the image defines none.
+// findUser looks up a user in an image, whose layers are given uppermost first. The argument who has the form "user" or
+// "user:group", with names or numbers. The result home is the user's home directory, or "" if the image defines none.
 func findUser(layers []string, who string) (found *isolate.User, home string, err error) {
 	passwd, err := readFile(layers, "etc/passwd")
 	if err != nil {
@@ -75,8 +75,8 @@ links:
 	return nil, fmt.Errorf("%w: /%s in the image: too many links", isolate.ErrStart, name)
 }
 
-// readTop reads name from the uppermost layer that contains or hides it. If the entry is a symlink, the result named to
-// holds its target.
+// readTop reads a file from the uppermost layer that contains or hides it. If the file is a symlink, it returns the
+// link's target instead of the content.
 func readTop(layers []string, name string) (body []byte, to string, err error) {
 	for _, layer := range layers {
 		root, err := os.OpenRoot(layer)

@@ -24,7 +24,8 @@ func SmallDisk(t testing.TB, dir, options string) {
 }
 
 // QuotaDisk puts the test's temporary directories on a new xfs or ext4 file system with project quotas. Call it before
-// the first t.TempDir. It skips the test if the kernel lacks quotas or mkfs is missing; make test-vm has both.
+// the first t.TempDir. It skips the test if the kernel has no quota support or mkfs is missing. The VM of `make
+// test-vm` provides both.
 func QuotaDisk(t testing.TB, kind string) {
 	t.Helper()
 	NeedRoot(t)

@@ -1,4 +1,4 @@
 // Package isolatetest provides helpers for testing code that runs containers. It has a fake Driver whose containers
-// exit under the test's control, and the helpers that decide whether a test that needs kernel features is skipped or
-// fails.
+// exit under the test's control. It also has helpers that skip or fail a test when the machine lacks a required kernel
+// feature.
 package isolatetest

@@ -20,7 +20,7 @@ import (
 type Behaviour struct {
 	StartErr   error                // error for Start to return; wrap isolate.ErrStart to simulate a bad command
 	Hold       <-chan struct{}      // if set, Start blocks until it is closed or ctx is canceled
-	Exit       *isolate.Exit        // if set, the container exits with this immediately after it starts
+	Exit       *isolate.Exit        // if set, the container exits with this status right after it starts
 	IgnoreTerm bool                 // the container survives SIGTERM and SIGINT
 	Networks   []*mesos.NetworkInfo // networks to report if Spec.Network is nil
 	ControlErr error                // error for LimitCPU, Freeze, Thaw and Resize to return
@@ -51,7 +51,7 @@ type container struct {
 	running   bool
 	signals   []int
 	exit      *isolate.Exit
-	done      chan struct{} // closed when exit is set
+	done      chan struct{} // closed when the container has exited
 	starts    int
 	cpus      float64 // current CPU limit; +Inf if unlimited
 	frozen    bool
@@ -348,7 +348,7 @@ func (d *Driver) notify() {
 	d.changed = make(chan struct{})
 }
 
-// terminate makes c and its nested containers exit.
+// terminate makes a container and its nested containers exit.
 func (d *Driver) terminate(c *container, exit isolate.Exit) {
 	c.setExit(exit)
 	for _, nested := range d.containers {

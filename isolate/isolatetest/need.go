@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// NeedRoot skips the test unless it runs as root with CAP_SYS_ADMIN. With those privileges, it fails the test if
-// cgroups do not work, because a suite that silently skips its container tests proves nothing.
+// NeedRoot skips the test unless it runs as root with CAP_SYS_ADMIN. If the test has those privileges but cgroups do
+// not work, NeedRoot fails the test. Skipping in that case would let a suite pass without running any container.
 func NeedRoot(t testing.TB) {
 	t.Helper()
 	Need(t, unix.CAP_SYS_ADMIN, unix.CAP_SETUID, unix.CAP_SETGID, unix.CAP_CHOWN)
@@ -39,8 +39,8 @@ func Need(t testing.TB, capabilities ...int) {
 }
 
 // SkipUnless skips the test unless the machine meets a requirement, such as "a kernel with BTF". Use it only for
-// properties of the machine, never to hide a failure. It is the only place that skips tests, so every skip is reported
-// as "needs ..."; deploy/layering checks that.
+// properties of the machine, never to hide a failure. All skips must go through this function, so that each is reported
+// as "needs ...". A test in deploy/layering enforces that.
 func SkipUnless(t testing.TB, met bool, requirement string) {
 	t.Helper()
 	if !met {

@@ -19,8 +19,8 @@ import (
 const inOwnNetwork = "MUSTER_TEST_IN_OWN_NETWORK"
 
 // OwnNetwork reruns the test binary in a new network namespace, where tests can change anything without affecting the
-// machine. Call it from TestMain. It returns the child's exit code. ok is false in the child process, and when not
-// running as root. In that case TestMain should run the tests normally.
+// machine. Call it from TestMain. It returns the exit code of the child process. If ok is false, no child was started
+// and TestMain should run the tests itself. That happens inside the child, and when not running as root.
 func OwnNetwork() (code int, ok bool) {
 	if os.Geteuid() != 0 {
 		return 0, false
@@ -80,8 +80,8 @@ func rerunInNewNetwork(cmd *exec.Cmd) int {
 	return 1
 }
 
-// OtherHost simulates a neighbouring machine in a network namespace. Its address is 10.9.0.2, and it is the default
-// gateway of this machine, which is 10.9.0.1.
+// OtherHost simulates a neighbouring machine in a network namespace. The neighbour has the address 10.9.0.2. This
+// machine has the address 10.9.0.1 and uses the neighbour as its default gateway.
 type OtherHost struct{ Namespace string }
 
 // NewOtherHost creates an OtherHost that is removed when the test ends. The test must run in its own network namespace.
@@ -110,7 +110,7 @@ func NewOtherHost(t testing.TB) OtherHost {
 	return h
 }
 
-// Do calls do in the other host's namespace, on the calling goroutine.
+// Do runs a function in the other host's network namespace, on the calling goroutine.
 func (h OtherHost) Do(do func() error) error { return netns.Do(h.Namespace, do) }
 
 const cable = "cable"
@@ -138,7 +138,7 @@ func (h OtherHost) cable() error {
 	return netlink.RouteAdd(&netlink.Route{LinkIndex: pair.Attrs().Index, Gw: net.IPv4(10, 9, 0, 2)})
 }
 
-// bringUp sets a device up, first adding the address cidr unless it is "".
+// bringUp brings a network device up. If cidr is not empty, it first assigns that address to the device.
 func bringUp(device, cidr string) error {
 	link, err := netlink.LinkByName(device)
 	if err != nil {

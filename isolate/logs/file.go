@@ -72,7 +72,7 @@ func dataSpans(f *os.File, limit int64) ([]span, error) {
 	return all, nil
 }
 
-// lastBytes returns the spans that cover the last n bytes of spans.
+// lastBytes returns the byte ranges that hold the last n bytes of the given ranges.
 func lastBytes(spans []span, n int64) []span {
 	var kept []span
 	for _, s := range slices.Backward(spans) {

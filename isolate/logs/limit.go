@@ -27,10 +27,9 @@ type Limit struct {
 // Default returns the default Limit.
 func Default() Limit { return Limit{Size: DefaultSize, Keep: DefaultKeep} }
 
-// With returns l with overrides applied. size is a value such as "10MB". options is a list of logrotate options, of
-// which only "rotate N" has an effect. Empty strings change nothing. Errors do not name the setting, so the caller
-// should add that.
-// Mesos: src/slave/container_loggers/lib_logrotate.hpp.
+// With returns a copy of the limit with overrides applied. size is a value such as "10MB". options is a list of
+// logrotate options, of which only "rotate N" has an effect. An empty string overrides nothing. Errors do not name the
+// setting, so the caller should add its name. Mesos: src/slave/container_loggers/lib_logrotate.hpp.
 func (l Limit) With(size, options string) (Limit, error) {
 	if size != "" {
 		n, err := mesos.ParseBytes(size)
@@ -45,7 +44,8 @@ func (l Limit) With(size, options string) (Limit, error) {
 	return l.withOptions(options)
 }
 
-// ignoredOptions lists the logrotate options that describe what this package does anyway.
+// ignoredOptions lists the logrotate options that are accepted and ignored, because this package already behaves that
+// way.
 var ignoredOptions = map[string]bool{
 	"missingok": true, "notifempty": true, "nocompress": true, "copytruncate": true, "nocreate": true,
 	"nodateext": true, "nomail": true, "noolddir": true, "nosharedscripts": true, "nodelaycompress": true,

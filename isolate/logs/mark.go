@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// markXattr is the extended attribute that stores a rotated file's position in the output; see mark. It is set before
-// the file is renamed to its final name.
+// markXattr is the extended attribute that records which part of the output a rotated file holds; see mark. The
+// attribute is set before the file is renamed to its final name.
 const markXattr = "user.muster.output"
 
 // mark records which part of the output a rotated file holds. A position is an offset in the whole output, counting all
@@ -18,12 +18,14 @@ type mark struct {
 	end int64 // position of the first byte after this rotated file
 }
 
-// set stores m in f. It fails with unix.ENOTSUP if the file system has no extended attributes.
+// set stores the mark in an extended attribute of the file. It fails with unix.ENOTSUP if the file system has no
+// extended attributes.
 func (m mark) set(f *os.File) error {
 	return unix.Fsetxattr(int(f.Fd()), markXattr, fmt.Appendf(nil, "%d %d", m.cut, m.end), 0)
 }
 
-// markOf reads the mark of f. ok is false if the mark is missing or malformed; a task can forge one.
+// markOf reads the position mark of a rotated file. ok is false if the mark is missing or malformed. The mark is
+// untrusted, because a task can forge it.
 func markOf(f *os.File) (m mark, ok bool) {
 	b := make([]byte, 64)
 	n, err := unix.Fgetxattr(int(f.Fd()), markXattr, b)

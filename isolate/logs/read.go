@@ -15,9 +15,10 @@ type Chunk struct {
 	End int64 // position of the end of the output
 }
 
-// Read fills buf with the output that starts at position, from the file name in dir or from its rotated files. If that
-// data has been deleted, it skips ahead, which Chunk.At shows. If the file was truncated externally and is now shorter
-// than position, Read starts at its beginning. Read takes no lock: it retries if the file was rotated during the read.
+// Read fills buf with a task's output, starting at position. The data comes from the named file in dir or from its
+// rotated files. If the requested data has been deleted, Read skips ahead, and Chunk.At tells where it started. If
+// another program has truncated the file to less than position, Read starts at the beginning of the file. Read takes no
+// lock; instead it retries if the file was rotated during the read.
 func Read(dir *os.File, name string, position int64, buf []byte) (Chunk, error) {
 	live, err := open(dir, name, unix.O_RDONLY)
 	if err != nil {
@@ -66,7 +67,8 @@ func read(dir, live *os.File, name string, position int64, buf []byte) (Chunk, e
 	return c, err
 }
 
-// liveStart is the position and file offset of the first byte that has not been rotated out of the output file.
+// liveStart locates the first byte that is still in the output file, both as a position in the whole output and as an
+// offset in the file.
 type liveStart struct{ position, offset int64 }
 
 func findLiveStart(dir, live *os.File, name string) (liveStart, error) {
@@ -104,8 +106,8 @@ func position(dir *os.File, name string) (position int64, marked bool) {
 	return position, marked
 }
 
-// fromParts reads from the rotated file that contains position c.At, or from the next newer file if that one is gone.
-// end is the position at which the rotated files end.
+// fromParts reads from the rotated file that contains the position c.At. If that file has been deleted, it reads from
+// the next newer file. end is the position at which the rotated files end.
 func (c Chunk) fromParts(dir *os.File, name string, end int64, buf []byte) (Chunk, error) {
 	names := []string{(&rotation{name: name}).pendingName()}
 	var found *part

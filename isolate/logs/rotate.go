@@ -25,7 +25,7 @@ type Rotator struct {
 const (
 	copied  = "copied"  // the copy is complete and has its pending name
 	cleared = "cleared" // the copied data has been removed from the output file
-	shifted = "shifted" // the older parts have been renumbered
+	shifted = "shifted" // the older rotated files have been renumbered
 	named   = "named"   // the copy has been renamed to NAME.1
 )
 
@@ -55,15 +55,15 @@ type rotation struct {
 	dir   *os.File
 	name  string
 	limit Limit
-	live  *os.File // the file that the task writes to, opened separately to get our own offset
+	live  *os.File // the task's output file, opened again so that the file offset is not shared
 	block int64    // block size in bytes, the granularity of holes
 }
 
 func (r *rotation) pendingName() string { return "." + r.name + ".cut" }  // a complete copy that is not yet NAME.1
 func (r *rotation) partialName() string { return "." + r.name + ".copy" } // a copy in progress
 
-// newestPart returns the name of the newest rotated file. If Keep is 0, that is an empty file that only stores the
-// position.
+// newestPart returns the name of the newest rotated file. If Keep is 0, that file is empty and exists only to record
+// the position in the output.
 func (r *rotation) newestPart() string { return partName(r.name, 1, r.limit.Keep) }
 
 func partName(name string, n, keep int) string {
@@ -108,8 +108,9 @@ func (r *Rotator) Rotate(dir *os.File, name string, limit Limit) error {
 	return nil
 }
 
-// resume completes an interrupted rotation. A pending copy is always complete. As long as it exists, no range has been
-// removed from the start of the output file, so the offsets recorded in the copy are still valid.
+// resume completes a rotation that a crash interrupted. If a pending copy exists, it is complete. The offsets recorded
+// in the copy are also still valid, because the start of the output file is collapsed only after the copy has been
+// renamed.
 func (r *rotation) resume() error {
 	waiting, err := openPart(r.dir, r.pendingName())
 	if err != nil {
@@ -146,7 +147,7 @@ func (r *rotation) finish(cut int64) error {
 	return r.collapse()
 }
 
-// rotate moves the content of the output file to a new part.
+// rotate moves the content of the output file to a new rotated file.
 func (r *rotation) rotate(st *unix.Stat_t) error {
 	if err := r.makeRoom(); err != nil {
 		return err
@@ -182,8 +183,8 @@ func length(spans []span) (n int64) {
 	return n
 }
 
-// copy copies spans of the output file to the pending rotated file. If they exceed the retention limit, it copies only
-// the most recent data.
+// copy copies byte ranges of the output file to the pending rotated file. If the ranges exceed the retention limit, it
+// copies only the most recent data.
 func (r *rotation) copy(spans []span, st *unix.Stat_t, m mark) error {
 	f, err := r.create(st)
 	if err != nil {
@@ -199,7 +200,7 @@ func (r *rotation) copy(spans []span, st *unix.Stat_t, m mark) error {
 	return r.commit()
 }
 
-// create creates the partial file with the owner and mode of the output file.
+// create creates the temporary file for a copy, with the same owner and mode as the output file.
 func (r *rotation) create(st *unix.Stat_t) (*os.File, error) {
 	if err := r.remove(r.partialName()); err != nil {
 		return nil, err
@@ -210,7 +211,7 @@ func (r *rotation) create(st *unix.Stat_t) (*os.File, error) {
 	}
 	err = f.Chown(int(st.Uid), int(st.Gid))
 	if errors.Is(err, unix.EPERM) && st.Uid != uint32(os.Geteuid()) {
-		err = nil // without root, the file keeps our user as its owner
+		err = nil // only root may change the owner; otherwise the file stays ours
 	}
 	if err == nil {
 		err = unix.Fchmod(int(f.Fd()), st.Mode&0o777)
@@ -229,8 +230,8 @@ func (r *rotation) commit() error {
 	return r.at(copied)
 }
 
-// truncate is the fallback for file systems without holes or extended attributes. It copies the whole file, then the
-// data written in the meantime, and then truncates the file.
+// truncate rotates a file on a file system that has no holes or no extended attributes. It copies the whole file,
+// copies any data that was written in the meantime, and then truncates the file.
 func (r *rotation) truncate(st *unix.Stat_t) error {
 	r.warnOnce(lossy)
 	if r.limit.Keep > 0 {

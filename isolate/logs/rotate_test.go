@@ -104,7 +104,7 @@ func (r *rig) read() (text string, from int64) {
 	}
 }
 
-// checkComplete checks that no line is missing after the first one that is kept.
+// checkComplete checks that the retained output has no gaps. Only lines at its beginning may be missing.
 func (r *rig) checkComplete() {
 	r.t.Helper()
 	var all strings.Builder

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// shift renames the pending copy to NAME.1. Older rotated files are renumbered only up to the first free number, so
-// that an interrupted shift can be resumed.
+// shift renames the pending copy to NAME.1, after renumbering the older rotated files. It renumbers them only up to the
+// first unused number, so that an interrupted shift can safely be repeated.
 func (r *rotation) shift() error {
 	free := 1
 	for free < r.limit.Keep && r.exists(partName(r.name, free, 1)) {
@@ -30,8 +30,8 @@ func (r *rotation) shift() error {
 	return r.prune(r.limit.Keep, r.limit.Size*int64(r.limit.Keep))
 }
 
-// makeRoom deletes the rotated files that this rotation would push out, so that their disk space is free before the
-// copy starts.
+// makeRoom deletes the old rotated files that would exceed the limit after this rotation. Deleting them first frees
+// their disk space for the new copy.
 func (r *rotation) makeRoom() error {
 	if r.limit.Keep < 2 {
 		return nil // keep the newest rotated file, because it stores the log position

@@ -14,7 +14,7 @@ import (
 	"muster/isolate/network/cluster"
 )
 
-// newClusterBench returns a bench whose node is in the cluster network, but has no block yet.
+// newClusterBench returns a test fixture whose node is in the cluster network, but has no address block yet.
 func newClusterBench(t *testing.T, blockWait time.Duration) *bench {
 	b := newBench(t)
 	b.cfg.Cluster, b.cfg.BlockWait = true, blockWait

@@ -23,18 +23,19 @@ type Config struct {
 	Plugins string // directories of CNI plugins, separated by colons [none]
 	DNS     string // default DNS settings for containers, in Mesos's JSON format (default: the host's)
 
-	// Resolver returns the address of the cluster's DNS server for containers behind gateway. An invalid gateway stands
-	// for the host's network. If Resolver is nil or returns an invalid address, there is no cluster DNS server.
+	// Resolver returns the address at which containers with the given gateway reach the cluster's DNS server. The zero
+	// gateway stands for the host network. If Resolver is nil or returns the zero address, there is no cluster DNS
+	// server.
 	Resolver func(gateway netip.Addr) netip.Addr
-	// ClusterDomain is the domain in which that server has the services' short names. If it is set, containers that use
-	// the server get search domains for their group.
+	// ClusterDomain is the DNS domain that holds the short names of services. If it is set, containers that use the
+	// cluster's DNS server get search domains for their service group.
 	ClusterDomain string
 	// LocalHost returns the host name under which other nodes reach this node's tasks, and the machine's address. The
 	// address is invalid if the node is not in the cluster network. LocalHost may be nil.
 	LocalHost func() (name string, address netip.Addr)
 
-	Cluster bool   // the cluster network is on, so containers get addresses from the node's blocks unless Subnet is set
-	Cgroup  string // parent of the containers' cgroups, whose sockets the cluster network exposes [muster]
+	Cluster bool   // the cluster network is on; containers get addresses in it unless Subnet is set
+	Cgroup  string // parent cgroup of containers; the cluster network exposes their sockets [muster]
 
 	BlockWait time.Duration // how long to wait for an address block before using the bridge's own subnet [5s]
 	PortWait  time.Duration // how long to wait for host ports that another container may soon release [30s]

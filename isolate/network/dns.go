@@ -38,16 +38,17 @@ func (d dns) text() []byte {
 	return b.Bytes()
 }
 
-// only returns d with the cluster's DNS server as its only name server. Any other server could answer first and report
-// that cluster names do not exist: musl queries all servers concurrently, and glibc alternates between them with the
-// rotate option.
+// only returns the settings with the cluster's DNS server as the only name server. Any other server could answer first
+// and report that cluster names do not exist. musl queries all servers concurrently, and glibc alternates between them
+// if the rotate option is set.
 func (d dns) only(server netip.Addr) dns {
 	d.Nameservers = []string{server.String()}
 	d.Options = slices.DeleteFunc(slices.Clone(d.Options), func(o string) bool { return o == "rotate" })
 	return d
 }
 
-// merge appends the lists of o to those of d. o's domain takes precedence.
+// merge appends the lists in the other settings to the receiver's lists. If the other settings have a domain, it
+// replaces the receiver's domain.
 func (d dns) merge(o dns) dns {
 	d.Nameservers = append(slices.Clip(d.Nameservers), o.Nameservers...)
 	d.Search = append(slices.Clip(d.Search), o.Search...)
@@ -67,7 +68,7 @@ type defaultDNS struct {
 
 type modeDNS struct {
 	Mode    string `json:"network_mode"`
-	Network string `json:"network_name"` // "" matches every network that has no entry of its own
+	Network string `json:"network_name"` // "" applies to all networks without a specific entry
 	DNS     dns    `json:"dns"`
 }
 
@@ -172,8 +173,8 @@ func extraHosts(c *mesos.ContainerInfo, gateway netip.Addr) (lines []string, err
 	return lines, nil
 }
 
-// resolvConfPaths lists the files that name the machine's DNS servers. The second holds the upstream servers of
-// systemd-resolved, which itself listens on 127.0.0.53.
+// resolvConfPaths lists the files that name the machine's DNS servers. The second file lists the upstream servers of
+// systemd-resolved, whose own address 127.0.0.53 is not reachable from containers.
 var resolvConfPaths = []string{"/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"}
 
 // hostDNS returns the machine's DNS settings. It omits name servers on loopback addresses, because a container has its

@@ -16,8 +16,8 @@ import (
 // hostsPath is the machine's hosts file.
 var hostsPath = "/etc/hosts"
 
-// useClusterDNS gives a container in the host's network a resolv.conf that names the cluster's DNS server, and a hosts
-// file if the machine's own is unsuitable.
+// useClusterDNS gives a container on the host network a resolv.conf that points to the cluster's DNS server. If the
+// machine's hosts file is unsuitable for containers, it also provides a corrected copy.
 func (s *Step) useClusterDNS(spec *isolate.Spec) error {
 	server := s.cfg.resolver(netip.Addr{})
 	if !server.IsValid() {
@@ -47,7 +47,8 @@ func (s *Step) useClusterDNS(spec *isolate.Spec) error {
 // withClusterDNS adapts the machine's DNS settings for a container that uses the cluster's DNS server.
 func (s *Step) withClusterDNS(host dns, server netip.Addr, spec *isolate.Spec) dns {
 	if s.cfg.clusterDomain != "" && host.Domain == "" && len(host.Search) == 0 && !isolate.OwnNetwork(spec.Container) {
-		// Without a search line, resolvers search the domain of the host name. Keep that domain.
+		// If resolv.conf has no search line, resolvers search the domain of the machine's host name. Add that domain
+		// explicitly, so that it is still searched.
 		if name, err := os.Hostname(); err == nil {
 			_, host.Domain, _ = strings.Cut(name, ".")
 		}
@@ -55,8 +56,8 @@ func (s *Step) withClusterDNS(host dns, server netip.Addr, spec *isolate.Spec) d
 	return host.only(server).withGroup(groupOf(spec), s.cfg.clusterDomain)
 }
 
-// addGroupSearch gives a container that shares the network of a pod its own resolv.conf. The pod's file lacks the
-// group's search domains, because the pod's outer container does not have the service's ID.
+// addGroupSearch gives a container in a pod its own resolv.conf, with the search domains of the service's group. The
+// pod's shared resolv.conf lacks those domains, because the pod's outer container does not know the service's ID.
 func (s *Step) addGroupSearch(spec *isolate.Spec) error {
 	group := groupOf(spec)
 	if s.cfg.clusterDomain == "" || len(group) == 0 {
@@ -93,7 +94,8 @@ func (s *Step) addSharedFile(spec *isolate.Spec, name string, body []byte) error
 	return durable.Swap(file, body, 0o644)
 }
 
-// machineHosts returns the hosts file for containers in the host's network, and whether it differs from the machine's.
+// machineHosts returns the content of the hosts file for containers on the host network, and reports whether it differs
+// from the machine's own hosts file.
 func (s *Step) machineHosts() (body []byte, changed bool, err error) {
 	if body, err = os.ReadFile(hostsPath); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, false, err
@@ -106,9 +108,9 @@ func (s *Step) machineHosts() (body []byte, changed bool, err error) {
 	return []byte(text), text != string(body), nil
 }
 
-// moveOffLoopback returns a hosts file in which name has the given address instead of a loopback address. Debian maps
-// the host name to 127.0.1.1. A task that binds the host name in its offer, as Spark's executors do, would then be
-// unreachable from other nodes.
+// moveOffLoopback rewrites a hosts file so that name maps to the given address instead of a loopback address. Debian
+// maps the machine's host name to 127.0.1.1. Without the rewrite, a task that binds to that host name, as Spark's
+// executors do, would be unreachable from other nodes.
 func moveOffLoopback(hosts, name string, address netip.Addr) string {
 	var rest strings.Builder
 	moved := false

@@ -39,7 +39,7 @@ type joined struct {
 	// setting may change later.
 	Plugins []string   `json:",omitempty"`
 	Ports   []cni.Port `json:",omitempty"`
-	// The remaining fields are the result from the CNI plugins.
+	// The remaining fields hold the result of the CNI plugins.
 	Addresses []netip.Prefix `json:",omitempty"`
 	Gateway   netip.Addr     `json:",omitzero"`
 	DNS       dns
@@ -104,8 +104,8 @@ func (h containerDir) file(name string) string { return filepath.Join(string(h),
 
 func (h containerDir) namespace() string { return h.file("ns") }
 
-// read returns the container's record, or nil if there is none. Callers assume that an unreadable record was left by a
-// machine crash.
+// read returns the container's network record, or nil if there is none. If the record is unreadable, callers assume
+// that the machine crashed while it was being written.
 func (h containerDir) read() (*record, error) {
 	body, err := os.ReadFile(h.file("network.json"))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -54,8 +54,8 @@ func requestedNetworks(spec *isolate.Spec) ([]request, error) {
 	return out, nil
 }
 
-// requestedDockerNetworks is requestedNetworks for containers of type DOCKER.
-// Mesos: src/docker/docker.cpp, RunOptions::create.
+// requestedDockerNetworks returns the networks that a container of type DOCKER is to join. Mesos:
+// src/docker/docker.cpp, RunOptions::create.
 func requestedDockerNetworks(spec *isolate.Spec) ([]request, error) {
 	d, infos := spec.Container.GetDocker(), spec.Container.GetNetworkInfos()
 	info := &mesos.NetworkInfo{}

@@ -8,13 +8,15 @@ import (
 	"muster/isolate"
 )
 
-// maxSearchLine is the length of the longest search line that musl reads, without the newline. It ignores longer ones.
+// maxSearchLine is the maximum length of the search line in resolv.conf, without the newline. musl ignores longer
+// lines.
 const maxSearchLine = 254
 
 var domainName = regexp.MustCompile(`^[a-z0-9-]{1,63}(\.[a-z0-9-]{1,63})*$`)
 
-// groupOf returns the path of the group that a task's service or job is in, outermost part first. The built-in
-// schedulers put the ID in the environment: /shop/web for a service, and shop.backup for a job.
+// groupOf returns the group of a task's service or job as a list of path elements, outermost first. It reads the ID
+// from the task's environment, where the built-in schedulers store it. A service ID looks like /shop/web, and a job ID
+// like shop.backup.
 func groupOf(spec *isolate.Spec) []string {
 	for _, id := range []struct{ variable, separator string }{{"METRONOME_JOB_ID=", "."}, {"MARATHON_APP_ID=", "/"}} {
 		for _, assignment := range slices.Backward(spec.Env) {
@@ -27,11 +29,12 @@ func groupOf(spec *isolate.Spec) []string {
 	return nil
 }
 
-// withGroup returns d with the domains of a group and its parents at the front of the search list, so that the name db
-// finds db.shop.muster from the group /shop. It returns d unchanged if clusterDomain is empty.
+// withGroup adds the domains of a service group and its parent groups to the front of the DNS search list. In the group
+// /shop, for example, the name db then resolves to db.shop.muster. If clusterDomain is empty, the settings are returned
+// unchanged.
 //
-// The option ndots is left alone. At its default, resolvers try a name with a dot as it is first, so that a service
-// cannot hide a public name.
+// The ndots option is not changed. By default, resolvers try a name that contains a dot literally before they use the
+// search list, so a service cannot shadow a public name.
 func (d dns) withGroup(group []string, clusterDomain string) dns {
 	if clusterDomain == "" {
 		return d
@@ -49,7 +52,8 @@ func (d dns) withGroup(group []string, clusterDomain string) dns {
 	}
 	// systemd-resolved writes "." for an empty list.
 	others = slices.DeleteFunc(others, func(name string) bool { return name == "." || slices.Contains(own, name) })
-	// If the line is too long, omit the parent groups, then the task's own group, but never the machine's domains.
+	// If the search line is too long, first drop the domains of the parent groups, and then that of the task's own
+	// group. Never drop the machine's search domains.
 	for len(own) > 0 && len("search "+strings.Join(slices.Concat(own, others), " ")) > maxSearchLine {
 		omit := max(len(own)-2, 0)
 		own = slices.Delete(own, omit, omit+1)

@@ -21,8 +21,8 @@ import (
 	"muster/isolate/network/netns"
 )
 
-// pluginTimeout limits how long CNI plugins may take to attach or detach a container. A plugin that waits for its own
-// service must not block other tasks from starting.
+// pluginTimeout limits how long CNI plugins may take to attach or detach a container. Without it, a plugin whose
+// backend service is down could keep other tasks from starting.
 const pluginTimeout = time.Minute
 
 // plan builds the record of the networks to create, and leases the bridge address and host ports.
@@ -54,8 +54,8 @@ func (s *Step) plan(ctx context.Context, spec *isolate.Spec) (*record, error) {
 	return r, nil
 }
 
-// lease leases an address and host ports on the bridge. It waits for ports that another container holds, because an
-// exited container's ports are offered again before its network is removed.
+// lease leases an address and host ports on the bridge. If another container holds one of the ports, it waits. That is
+// needed because the ports of an exited container can be offered again before its network has been removed.
 func (s *Step) lease(ctx context.Context, id isolate.ID, ports []bridge.Port) (bridge.Lease, error) {
 	for until := time.Now().Add(s.cfg.wait); ; {
 		l, err := s.tryLease(id, ports)
@@ -72,8 +72,9 @@ func (s *Step) lease(ctx context.Context, id isolate.ID, ports []bridge.Port) (b
 
 var errAwaitingBlock = errors.New("waiting for an address block")
 
-// tryLease leases an address in the cluster network if that is on. Blocks come from the leader, which may be absent or
-// run an earlier release, so after a while it uses the bridge's subnet instead. All containers share that deadline.
+// tryLease leases an address in the cluster network, if that network is enabled. The node first needs an address block
+// from the leader, but there may be no leader, or it may run an earlier release. After a timeout, tryLease therefore
+// falls back to the bridge's private subnet. All waiting containers share the same deadline.
 func (s *Step) tryLease(id isolate.ID, ports []bridge.Port) (bridge.Lease, error) {
 	link := deviceName("", 9, s.cfg.dir, string(id))
 	if !s.cfg.routed {
@@ -111,7 +112,7 @@ func (s *Step) planPlugins(j *joined, w request) (err error) {
 	return err
 }
 
-// setUp creates the networks in r, and persists its progress.
+// setUp creates the networks that a record describes, and saves its progress in the record.
 func (s *Step) setUp(ctx context.Context, spec *isolate.Spec, r *record, h containerDir) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, pluginTimeout, fmt.Errorf("network setup timed out after %v", pluginTimeout))
 	defer cancel()

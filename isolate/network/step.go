@@ -29,14 +29,15 @@ type Step struct {
 
 	warnNoNameServer sync.Once
 	cluster          *cluster.Network
-	// blockDeadline is when containers stop waiting for an address block. It is nil unless the node is short of one.
+	// blockDeadline is the time at which containers stop waiting for the leader to assign an address block. It is nil
+	// unless the node is waiting for a block.
 	blockDeadline atomic.Pointer[time.Time]
 }
 
 var _ isolate.Step = (*Step)(nil)
 
-// New returns the step for the containers in cfg.Dir, including those of an earlier daemon. It removes parts of the
-// built-in network that no container needs any more.
+// New returns the network step for the containers in cfg.Dir, including containers that an earlier daemon started. It
+// removes any devices and rules of the built-in network that no container needs.
 func New(cfg Config, log *slog.Logger) (*Step, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -76,7 +77,8 @@ func New(cfg Config, log *slog.Logger) (*Step, error) {
 	return s, nil
 }
 
-// Cluster returns the node's part of the cluster network, which provides the containers' address blocks.
+// Cluster returns the object that configures the cluster network on this node. It also provides the address blocks for
+// containers.
 func (s *Step) Cluster() *cluster.Network { return s.cluster }
 
 // leases returns the bridge leases that earlier daemons recorded.
@@ -145,8 +147,8 @@ func (s *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	return s.applyToSpec(spec, r, h)
 }
 
-// LegacyResolvConf returns the path, below a Config.Dir, of the resolv.conf that earlier releases gave to containers in
-// the host's network. The file names the DNS server that those containers still use.
+// LegacyResolvConf returns the path of the resolv.conf that earlier releases gave to containers on the host network.
+// The file is in the directory Config.Dir. It names the DNS server that such containers still use.
 func LegacyResolvConf(dir string) string { return dir + ".resolv.conf" }
 
 // writeHostNetworkFiles applies the DNS and add-host parameters of a container in the host's network, as Docker does.
@@ -212,7 +214,7 @@ func (s *Step) shareParentNetwork(spec *isolate.Spec) error {
 	return s.addGroupSearch(spec)
 }
 
-// applyToSpec adds the network in r to spec.
+// applyToSpec adds the network that a record describes to spec.
 func (s *Step) applyToSpec(spec *isolate.Spec, r *record, h containerDir) error {
 	infos, err := r.infos()
 	if err != nil {

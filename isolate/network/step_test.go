@@ -426,7 +426,7 @@ func TestPluginsReceiveMesosMetadata(t *testing.T) {
 			t.Errorf("did not find %s in %s", want, env)
 		}
 	}
-	// DEL uses the configuration from ADD, even if the file has been removed.
+	// The CNI DEL command gets the same configuration as ADD did, even if the configuration file has been removed.
 	b.must(os.Remove(filepath.Join(b.cfg.Configs, "a.conf")))
 	b.cfg.Configs, b.cfg.Plugins = "", ""
 	b.Step = b.open()

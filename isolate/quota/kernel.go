@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The definitions in this file follow Linux's include/uapi/linux/{fs,quota,dqblk_xfs}.h. The XFS calls also work on
-// ext4.
+// The definitions in this file follow Linux's include/uapi/linux/{fs,quota,dqblk_xfs}.h. The XFS quota calls also work
+// on ext4.
 
 const (
 	getAttributes = 0x801c581f // FS_IOC_FSGETXATTR
@@ -23,13 +23,13 @@ const (
 	sector = 512 // unit of block counts, in bytes
 )
 
-// attributes is struct fsxattr.
+// attributes mirrors the kernel's struct fsxattr.
 type attributes struct {
 	Flags, ExtentSize, Extents, Project, CopyExtentSize uint32
 	_                                                   [8]byte
 }
 
-// quota is struct fs_disk_quota.
+// quota mirrors the kernel's struct fs_disk_quota.
 type quota struct {
 	Version, Kind        int8
 	Fields               uint16 // mask of the fields that setLimits changes
@@ -40,7 +40,7 @@ type quota struct {
 	_                    [56]byte
 }
 
-// state is struct fs_quota_statv.
+// state mirrors the kernel's struct fs_quota_statv.
 type state struct {
 	Version int8
 	_       int8
@@ -55,7 +55,7 @@ func (d directory) enforcesQuotas() bool {
 	return d.control(getState, 0, unsafe.Pointer(&s)) == nil && s.Flags&enforced != 0
 }
 
-// project returns the project ID of d, or ErrNone if it is outside muster's range.
+// project returns the directory's quota project ID, or ErrNone if the ID is outside the range that muster uses.
 func (d directory) project() (uint32, error) {
 	a, err := d.attributes()
 	if errors.Is(err, unix.ENOTTY) || errors.Is(err, unix.EOPNOTSUPP) || err == nil && (a.Project < firstProject || a.Project >= firstProject+projectCount) {

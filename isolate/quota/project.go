@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrNone means that the directory is not in one of muster's projects, or that project quotas are unavailable. They
-// require root, Linux 5.14 or later, and XFS or ext4 mounted with prjquota.
+// ErrNone means that the directory is not in one of muster's quota projects, or that project quotas are unavailable.
+// Project quotas require root, Linux 5.14 or later, and XFS or ext4 mounted with prjquota.
 var ErrNone = errors.New("no project quota")
 
 // This is the range of project IDs that muster uses. It is chosen to avoid the IDs used by administrators and other
@@ -63,8 +63,8 @@ func SetLimit(dir string, limit int64) error {
 	return wrapError("bound", dir, err)
 }
 
-// Share adds the empty directory dir to the project of the directory other. It does nothing if other has no project or
-// is on a different file system.
+// Share adds the empty directory dir to the quota project of another directory. It does nothing if that other directory
+// has no project or is on a different file system.
 func Share(other, dir string) error {
 	o, err := open(other)
 	if err != nil {
@@ -132,7 +132,6 @@ func wrapError(what, dir string, err error) error {
 	return fmt.Errorf("project quota: %s %s: %w", what, dir, err)
 }
 
-// directory is an open directory.
 type directory struct {
 	*os.File
 	device uint64
@@ -151,8 +150,9 @@ func open(dir string) (directory, error) {
 	return directory{f, st.Dev}, nil
 }
 
-// assignProject assigns an unused project ID to d. The search starts at a hash of d's name, so concurrent callers
-// rarely pick the same ID. If they do, one of them sees the other's file and tries the next ID.
+// assignProject assigns an unused quota project ID to the directory. The search starts at a hash of the directory's
+// name, so concurrent callers rarely pick the same ID. If two callers do, one of them notices that the project already
+// has another file, and tries the next ID.
 func (d directory) assignProject() (uint32, error) {
 	if inside, _ := d.Readdirnames(1); len(inside) > 0 || !d.enforcesQuotas() {
 		return 0, ErrNone // files that already exist would not count towards the quota

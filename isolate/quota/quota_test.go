@@ -52,7 +52,7 @@ func write(t *testing.T, dir, name string, mb int) bool {
 	return err == nil
 }
 
-// ordinary drops CAP_SYS_RESOURCE on this thread, because ext4 exempts that capability from quotas.
+// ordinary drops CAP_SYS_RESOURCE on this thread, because ext4 does not enforce quotas on threads with that capability.
 func ordinary() error {
 	var data [2]unix.CapUserData
 	head := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
@@ -108,7 +108,8 @@ func TestWritesBeyondLimitFail(t *testing.T) {
 	})
 }
 
-// A project ID becomes free when its last file is deleted, and its limit does not carry over.
+// A project ID becomes free when the project's last file is deleted. The next user of the ID does not inherit the old
+// limit.
 func TestProjectIDsAreReused(t *testing.T) {
 	on(t, func(t *testing.T, dir string) {
 		a := mkdir(t, dir, "a")

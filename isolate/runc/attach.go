@@ -46,7 +46,7 @@ func (d *Driver) AttachOutput(ctx context.Context, id isolate.ID) (isolate.Outpu
 	return output{conn}, nil
 }
 
-// dial connects to the container's shim and sends the request what, FrameInput or FrameOutput.
+// dial connects to the container's shim and requests access to the input (FrameInput) or the output (FrameOutput).
 func (d *Driver) dial(ctx context.Context, id isolate.ID, what byte) (*net.UnixConn, error) {
 	if err := checkID(id); err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func (d *Driver) dial(ctx context.Context, id isolate.ID, what byte) (*net.UnixC
 
 type input struct{ *net.UnixConn }
 
-// Write sends p in frames.
+// Write sends data to the container's input, split into frames.
 func (i input) Write(p []byte) (int, error) {
 	for done := 0; done < len(p); {
 		n := min(len(p)-done, 16<<10)

@@ -146,8 +146,8 @@ func TestContainerWithoutStreamsIsNotAttachable(t *testing.T) {
 	}
 }
 
-// When a debug container exits and no client has read its output, the exit is recorded without waiting for its shim to
-// be killed.
+// If a debug container exits before any client has read its output, the exit is recorded promptly. The driver does not
+// wait for the timeout after which it would kill the shim.
 func TestUnreadDebugContainerExitsWithParent(t *testing.T) {
 	b := newBench(t)
 	parent := b.shell("exec sleep 1000")

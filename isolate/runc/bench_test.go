@@ -50,7 +50,7 @@ func (w *bench) cycle(b *testing.B, next func() isolate.Spec) {
 			b.Fatal(err)
 		}
 	}
-	if err := d.Close(); err != nil { // stop the starter process, so that its CPU time and its containers' are counted
+	if err := d.Close(); err != nil { // stop the starter process; CPU time is counted only for reaped children
 		b.Fatal(err)
 	}
 	n := time.Duration(b.N)

@@ -14,13 +14,14 @@ import (
 // capabilities is a set of Linux capabilities, with one bit for each in the kernel's numbering.
 type capabilities uint64
 
-// defaultCapabilities is root's set in a container that requests no capabilities: Docker's default set without
-// CAP_MKNOD.
+// defaultCapabilities is the capability set that root gets in a container that requests none. It is Docker's default
+// set without CAP_MKNOD.
 const defaultCapabilities = capabilities(1<<unix.CAP_AUDIT_WRITE | 1<<unix.CAP_CHOWN | 1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_FOWNER |
 	1<<unix.CAP_FSETID | 1<<unix.CAP_KILL | 1<<unix.CAP_NET_BIND_SERVICE | 1<<unix.CAP_NET_RAW |
 	1<<unix.CAP_SETFCAP | 1<<unix.CAP_SETGID | 1<<unix.CAP_SETPCAP | 1<<unix.CAP_SETUID | 1<<unix.CAP_SYS_CHROOT)
 
-// firstCapability is the Mesos enum value of the kernel's capability 0. The others follow in the same order.
+// firstCapability is the Mesos enum value for the kernel's capability number 0. Mesos numbers the other capabilities
+// consecutively, in the kernel's order.
 const firstCapability = mesos.CapabilityInfo_CHOWN
 
 func ownCapabilities() (capabilities, error) {
@@ -62,10 +63,9 @@ func (s capabilities) String() string {
 	return strings.ReplaceAll(strings.Join(s.names(), ", "), "CAP_", "")
 }
 
-// capabilities returns a container's effective and bounding sets. A smaller bounding set also reduces the default
-// effective set. A request for capabilities that the node does not allow, or that this process does not hold, is
-// rejected.
-// Mesos: src/slave/containerizer/mesos/isolators/linux/capabilities.cpp.
+// capabilities returns a container's effective and bounding capability sets. If the container requests only a bounding
+// set, the default effective set is reduced to fit. It is an error to request a capability that the node does not allow
+// or that this process does not hold. Mesos: src/slave/containerizer/mesos/isolators/linux/capabilities.cpp.
 func (r *rights) capabilities(linux *mesos.LinuxInfo, withheld capabilities) (effective, bounding capabilities, err error) {
 	field, wanted := "effective_capabilities", linux.GetEffectiveCapabilities()
 	if old := linux.GetCapabilityInfo(); old != nil {
@@ -114,8 +114,8 @@ func (r *rights) checkRequested(field string, info *mesos.CapabilityInfo, withhe
 	return set, nil
 }
 
-// privileged returns the capabilities and devices of a privileged container: the requested capabilities that this
-// process holds, and all host devices.
+// privileged returns the capabilities and devices of a privileged container. It gets all host devices, and those of the
+// requested capabilities that this process holds.
 func (r *rights) privileged(linux *mesos.LinuxInfo) (capabilities, []state.Device, error) {
 	set, err := parseCapabilities("effective_capabilities", linux.GetEffectiveCapabilities())
 	if err != nil {

@@ -47,9 +47,9 @@ func (d *Driver) remove(ctx context.Context, id isolate.ID) error {
 	return nil
 }
 
-// discard removes a directory that Destroy has renamed. A privileged container or a failing disk can leave files that
-// cannot be removed. Errors are only logged, so that such files do not prevent the container's resources from being
-// released or the next daemon from starting.
+// discard removes a container directory that Destroy has renamed. Some files may be impossible to remove, for example
+// after a privileged container or on a failing disk. discard only logs such errors, so that the container's resources
+// are still released and the next daemon can still start.
 func (d *Driver) discard(aside string) {
 	if err := beneath.Remove(aside, aside); err != nil {
 		d.log.Warn("failed to clean up container; will retry at the next start", "directory", aside, "err", err)
@@ -122,8 +122,8 @@ func (d *Driver) killCgroup(ctx context.Context, cgroup string, deadline time.Ti
 	}
 }
 
-// killNested kills the containers that are nested in a dead container. Their exit statuses are kept until they are
-// destroyed themselves.
+// killNested kills the containers that are nested in an exited container. The exit status of each nested container
+// stays available until that container is destroyed.
 func (d *Driver) killNested(ctx context.Context, id isolate.ID) error {
 	nested, err := d.dir(id).Nested()
 	if err != nil {
@@ -143,8 +143,8 @@ func (d *Driver) killOne(ctx context.Context, id isolate.ID) error {
 	return d.kill(ctx, id, task)
 }
 
-// unblockShim lets the shim of an exited debug container exit, by briefly attaching to its output. Such a shim waits
-// for a first reader before it exits. The shim of a container without streams does not wait.
+// unblockShim briefly attaches to the output of an exited debug container. The shim of such a container does not exit
+// until a first client has attached. This is not needed for a container without streams.
 func (d *Driver) unblockShim(id isolate.ID) {
 	conn, err := d.dir(id).Dial()
 	if err != nil {

@@ -99,8 +99,8 @@ func allowedDevices(list *mesos.DeviceWhitelist) ([]state.Device, error) {
 	return out, nil
 }
 
-// gpus holds the GPU device files. Each GPU belongs to one container at a time. The assignment is stored in each
-// container's task.json, so it survives a daemon restart.
+// gpus holds the device files of the node's GPUs. Each GPU is assigned to one container at a time. The assignment is
+// stored in the container's task.json, so it survives a daemon restart.
 type gpus struct {
 	mu         sync.Mutex // held from choosing GPUs until task.json is written
 	all        []state.Device
@@ -136,8 +136,8 @@ func gpuDevices(paths []string, must bool) ([]state.Device, error) {
 var errGPUsTaken = errors.New("GPUs are in use")
 
 // awaitGPUs is like assignGPUs, but waits up to Config.GPUWait for GPUs to become free. An executor keeps its GPUs
-// until it exits, which can be seconds after its last task. The GPUs may already have been offered to other frameworks
-// in that time.
+// until it exits, which can be seconds after its last task has ended. In the meantime, those GPUs may already have been
+// offered to another framework and used to launch a task.
 func (d *Driver) awaitGPUs(ctx context.Context, task *state.Task, spec isolate.Spec) (written func(), err error) {
 	for until := time.Now().Add(d.cfg.GPUWait); ; {
 		written, err = d.assignGPUs(task, spec)
@@ -152,9 +152,9 @@ func (d *Driver) awaitGPUs(ctx context.Context, task *state.Task, spec isolate.S
 	}
 }
 
-// assignGPUs assigns the number of GPUs that spec requests to task. The caller must call the returned function,
-// written, once task.json is stored. A nested container chooses from its parent's GPUs, and shares all of them if it
-// has no resources of its own. A pause container gets no GPUs itself.
+// assignGPUs assigns the requested number of GPUs to task. The caller must call the returned function once it has
+// written task.json. A nested container gets some of its parent's GPUs, or shares all of them if it has no resources of
+// its own. A pause container does not use any GPUs itself.
 func (d *Driver) assignGPUs(task *state.Task, spec isolate.Spec) (written func(), err error) {
 	g, n := &d.rights.gpus, int(spec.Resources.Scalar("gpus")/resource.Milli)
 	switch {
@@ -272,7 +272,8 @@ func (d *Driver) freeGPUs(task *state.Task) ([]state.Device, error) {
 	return slices.DeleteFunc(slices.Clone(d.rights.gpus.all), barred), nil
 }
 
-// gpusInUse returns the paths of the GPUs assigned to containers that have not exited, ignoring the ancestors of inner.
+// gpusInUse returns the device paths of the GPUs that are assigned to running containers. It ignores the ancestors of
+// the given container, because a nested container may use their GPUs.
 func (d *Driver) gpusInUse(inner *state.Task) (map[string]bool, error) {
 	ids, err := d.List()
 	if err != nil {

@@ -53,7 +53,7 @@ func TestDiskQuotaCoversImageWrites(t *testing.T) {
 	}
 }
 
-// A terminal's output is written to the log file again once a full disk has free space.
+// After a full disk has free space again, the output of a terminal is written to the log file again.
 func TestOutputOfATerminalIsKeptAfterAFullDisk(t *testing.T) {
 	b := newBench(t)
 	isolatetest.SmallDisk(t, b.sandbox, "size=1m")

@@ -30,7 +30,7 @@ import (
 type Config struct {
 	Dir     string      // holds one subdirectory per container; owned by the driver
 	Hidden  []string    // host directories and files to hide from containers; Dir is always hidden
-	Program io.ReaderAt // the shim's binary; nil means this process's own, which must call shim.Main first
+	Program io.ReaderAt // the shim binary; if nil, this process's binary is used and must call shim.Main
 	Cgroup  string      // parent of the containers' cgroups ["muster"]
 	CPUs    []int       // CPUs that containers run on [all]
 	Mems    []int       // NUMA nodes whose memory containers use [all]
@@ -52,7 +52,7 @@ type Driver struct {
 	noSwap  bool
 	log     *slog.Logger
 	locks   locks
-	changes locks // serializes resizing, throttling and freezing, independently of Destroy
+	changes locks // serializes resizing, throttling and freezing; not held by Destroy
 }
 
 var _ isolate.Driver = (*Driver)(nil)
@@ -124,7 +124,8 @@ func (d *Driver) Close() error {
 	return errors.Join(d.program.close(), state.Leave(d.parent()))
 }
 
-// Detach moves a child of the daemon into the shims' cgroup, where it survives the daemon's service.
+// Detach moves a child process of the daemon into the shims' cgroup, so that it keeps running when the daemon's service
+// is stopped.
 func (d *Driver) Detach(pid int) error {
 	joined, err := state.Join(d.parent(), d.cpus())
 	defer joined()
@@ -132,16 +133,16 @@ func (d *Driver) Detach(pid int) error {
 	return state.MoveToShimCgroup(d.parent(), pid)
 }
 
-// warnOfParentCgroup logs a failure to set the CPU weight or process limit of the shared parent cgroup. Containers
-// still run after such a failure. However, all of them together may get only as much CPU time as one sibling cgroup,
-// and their total number of processes is not limited.
+// warnOfParentCgroup logs a failure to set the CPU weight or process limit of the containers' parent cgroup. Containers
+// still run after such a failure. However, all containers together may get only as much CPU time as a single other
+// cgroup, and their total number of processes is not limited.
 func (d *Driver) warnOfParentCgroup(err error) {
 	if err != nil {
 		d.log.Warn("failed to set the weight or limit of the parent cgroup of all containers", "cgroup", d.parent(), "err", err)
 	}
 }
 
-// trashPrefix starts the names of directories that Destroy has renamed for removal.
+// trashPrefix is the name prefix of container directories that Destroy has renamed for removal.
 const trashPrefix = ".gone-"
 
 // emptyTrash removes the directories that Destroy has renamed but not removed.
@@ -159,8 +160,8 @@ func (d *Driver) dir(id isolate.ID) state.Dir {
 	return state.Dir(filepath.Join(d.cfg.Dir, string(id)))
 }
 
-// stage returns the empty directory on which shims build the root file systems of containers. Shims can share it,
-// because each has its own mount namespace.
+// stage returns the empty directory on which shims build the root file systems of containers. All shims can use the
+// same directory, because each shim has its own mount namespace.
 func (d *Driver) stage() string { return filepath.Join(d.cfg.Dir, ".stage") }
 
 // parent returns the cgroup that all containers share.
@@ -217,7 +218,7 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 }
 
 // awaitStart waits for the result of a container start, which an earlier daemon may have begun. It returns nil if the
-// command never ran and no shim is left to run it.
+// command never ran and the container has no shim that could still run it.
 func (d *Driver) awaitStart(ctx context.Context, id isolate.ID) (*state.Started, error) {
 	dir := d.dir(id)
 	for {
@@ -234,7 +235,8 @@ func (d *Driver) awaitStart(ctx context.Context, id isolate.ID) (*state.Started,
 			closeShim(shim)
 			return started, err
 		}
-		// Rare: a daemon died while the shim was starting the container, which takes milliseconds.
+		// This case is rare. An earlier daemon died during the few milliseconds in which the shim was starting the
+		// container.
 		err = waitForShim(ctx, shim, 2*time.Millisecond)
 		shim.File.Close()
 		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -274,7 +276,7 @@ func (d *Driver) status(id isolate.ID, s *state.Started) (isolate.Status, error)
 	return status(task, s)
 }
 
-// status builds a Status from the start record and the networks stored in task.
+// status builds a container's Status from its start record and from the networks that are stored in its task.json.
 func status(task *state.Task, s *state.Started) (isolate.Status, error) {
 	var networks mesos.ContainerStatus
 	if err := proto.Unmarshal(task.Networks, &networks); err != nil {

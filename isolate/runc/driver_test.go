@@ -34,7 +34,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// bench is the driver for one test, with its own parent cgroup.
+// bench is a test fixture that holds a driver with its own parent cgroup.
 type bench struct {
 	*runc.Driver
 	t       testing.TB
@@ -61,7 +61,7 @@ func newBench(t testing.TB) *bench {
 	return b
 }
 
-// open returns a new driver for the same containers, as after a restart.
+// open returns a new driver for the same containers, to simulate a daemon restart.
 func (b *bench) open() *runc.Driver {
 	b.t.Helper()
 	d, err := runc.New(b.cfg, nil)
@@ -162,7 +162,7 @@ func (b *bench) output(spec isolate.Spec) string {
 	return string(out)
 }
 
-// Starters must reap their children, so that no zombies accumulate.
+// The processes that start containers must reap their children, so that no zombies accumulate.
 func TestDestroyLeavesNoZombies(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("exec sleep 1000")

@@ -80,8 +80,10 @@ func TestSeccompOnlyOperationsSucceedWhenUnconfined(t *testing.T) {
 	_, out := b.run(spec)
 	got := outcomes(out)
 	for name, want := range map[string]string{
-		"keyctl": "done", "disable randomising": "done", "user namespace": "done", // only seccomp prevents these
-		"unshare mounts": "EPERM", "mount": "EPERM", "set the clock": "EPERM", "sniff": "EPERM", "write core_pattern": "EROFS", // these are also prevented by other means
+		// Only seccomp blocks these operations.
+		"keyctl": "done", "disable randomising": "done", "user namespace": "done",
+		// These operations are blocked even without seccomp.
+		"unshare mounts": "EPERM", "mount": "EPERM", "set the clock": "EPERM", "sniff": "EPERM", "write core_pattern": "EROFS",
 	} {
 		if got[name] != want {
 			t.Errorf("result of %s without seccomp = %s, want %s", name, got[name], want)
@@ -111,7 +113,7 @@ func TestOtherProcessesAreInaccessible(t *testing.T) {
 			}
 		}
 		_, out := b.run(b.hostile(user, "$look against 1; grep -E '^(Seccomp|NoNewPrivs):' /proc/1/status"))
-		// The list of open files may be visible, because it includes no host files.
+		// The task may be able to list these open files. That is harmless, because none of them is a host file.
 		own := []string{"signal", "its limits", "its files"}
 		for name, how := range outcomes(out) {
 			if how == "done" && !slices.Contains(own, name) {
@@ -127,7 +129,7 @@ func TestOtherProcessesAreInaccessible(t *testing.T) {
 	}
 }
 
-// Other containers still start while the fork bomb is at its limit.
+// Other containers can still start while a fork bomb is running at its process limit.
 func TestForkBombStopsAtPIDsLimit(t *testing.T) {
 	b := newBench(t)
 	b.cfg.Pids = 50
@@ -221,8 +223,8 @@ func TestHostSetuidBinariesGrantNoPrivileges(t *testing.T) {
 	}
 }
 
-// Files that are in the sandbox before the start, for example from a fetched archive, can neither redirect the output
-// to host files nor block the start.
+// Files that exist in the sandbox before the container starts, for example from a fetched archive, must not be able to
+// redirect the output to host files or block the start.
 func TestOutputGoesOnlyToRegularSandboxFiles(t *testing.T) {
 	b := newBench(t)
 	for name, plant := range map[string]func(path, victim string) error{
@@ -248,7 +250,7 @@ func TestOutputGoesOnlyToRegularSandboxFiles(t *testing.T) {
 	}
 }
 
-// A nested container's sandbox is inside its parent's, where a task can replace it with a symlink.
+// A nested container's sandbox lies inside its parent's sandbox, so a task can replace it with a symlink.
 func TestNestedSandboxCannotBeASymlink(t *testing.T) {
 	b := newBench(t)
 	parent := b.shell("exec sleep 1000")
@@ -398,8 +400,8 @@ func TestRawSocketsAreOnlyForOwnNetworks(t *testing.T) {
 	}
 }
 
-// The containers' combined process limit leaves PIDs for the host. Otherwise many fork bombs, each within its own
-// limit, could use up all PIDs.
+// The process limit for all containers together leaves some PIDs for the host. Otherwise many fork bombs, each within
+// its container's limit, could use up all PIDs.
 func TestSharedCgroupReservesPIDsForHost(t *testing.T) {
 	b := newBench(t)
 	most, err := os.ReadFile("/proc/sys/kernel/pid_max")

@@ -19,7 +19,7 @@ func newHostRoot(hidden []string) (*hostRoot, error) {
 	return &hostRoot{hidden: real}, err
 }
 
-// resolveSymlinks returns the real paths of those paths that exist.
+// resolveSymlinks returns the given paths with their symlinks resolved. It omits paths that do not exist.
 func resolveSymlinks(paths []string) ([]string, error) {
 	var out []string
 	for _, path := range paths {
@@ -45,7 +45,7 @@ func (h *hostRoot) addMounts(t *state.Task) error {
 	if err := h.entries(t, "/", privateDirs); err != nil {
 		return err
 	}
-	// The sandbox is mounted below /mnt, so the entries of /mnt are added one by one.
+	// Add the entries of /mnt individually instead of the whole directory, because the sandbox is mounted below /mnt.
 	if err := h.entries(t, "/mnt", map[string]bool{"mesos": true}); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}

@@ -76,8 +76,8 @@ func TestRootIsBuiltFromImageLayers(t *testing.T) {
 	}
 }
 
-// An image's symlinks can redirect a mount point into the sandbox, where another task can swap entries concurrently.
-// Even then, no mount point may be created on the host.
+// A symlink in an image can redirect a mount point into the sandbox, where another task can replace files concurrently.
+// Even then, the shim must never create a mount point on the host.
 func TestImageMountPointsAreNeverCreatedOnHost(t *testing.T) {
 	b := newBench(t)
 	outside, links := t.TempDir(), layer(t, map[string]string{"etc": "->/mnt/mesos/sandbox/a", "srv": "->/mnt/mesos/sandbox/a"})

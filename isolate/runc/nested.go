@@ -43,8 +43,9 @@ func (d *Driver) parentOf(spec isolate.Spec) (*state.Parent, *state.Task, error)
 	return &state.Parent{ID: string(spec.Parent), Started: *started}, task, nil
 }
 
-// nest makes task a child of the running container spec.Parent. It first registers the child in the parent's directory.
-// If the parent is destroyed concurrently, then either Destroy sees the child or nest sees that the parent is gone.
+// nest makes task a child of the running container spec.Parent. It registers the child in the parent's directory before
+// it checks that the parent is running. If the parent is destroyed concurrently, either Destroy sees the child, or nest
+// sees that the parent is gone.
 func (d *Driver) nest(task *state.Task, spec isolate.Spec) error {
 	if err := d.dir(spec.Parent).Nest(string(spec.ID)); err != nil {
 		if isGone(err) {
@@ -65,8 +66,8 @@ func (d *Driver) nest(task *state.Task, spec isolate.Spec) error {
 	return nil
 }
 
-// inHostNetwork reports whether a container uses the host's network, directly or through its parent. The result does
-// not matter if the parent is gone.
+// inHostNetwork reports whether a container uses the host's network, either directly or through its parent. The result
+// is unspecified if the parent no longer exists.
 func (d *Driver) inHostNetwork(spec isolate.Spec) bool {
 	if spec.Network != nil && spec.Network.Namespace != "" {
 		return false
@@ -87,8 +88,8 @@ func shareNetwork(task, above *state.Task) {
 	}
 }
 
-// resolveDebug builds the task of a debug container, which joins its parent. Settings that spec does not override are
-// inherited from the parent.
+// resolveDebug builds the task description for a debug container, which runs inside its parent. Any setting that spec
+// does not define is inherited from the parent.
 func (d *Driver) resolveDebug(spec isolate.Spec) (*state.Task, error) {
 	if err := checkDebugSpec(spec); err != nil {
 		return nil, err

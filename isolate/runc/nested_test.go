@@ -240,9 +240,9 @@ func TestDebugContainerLeavesNoProcess(t *testing.T) {
 	}
 }
 
-// Killing a debug container must leave no orphaned processes. They could be adopted by a process that never reaps them,
-// such as a daemon that is itself PID 1 of a container. The zombies would then keep the parent container's PID
-// namespace from exiting.
+// Killing a debug container must leave no orphaned processes. Orphans could be reparented to a process that never reaps
+// them, such as a daemon that runs as PID 1 of a container. They would then stay zombies, which keeps the parent
+// container's PID namespace from exiting.
 func TestKilledDebugContainerLeavesNothingToReap(t *testing.T) {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		t.Fatal(err)

@@ -25,7 +25,8 @@ import (
 	"muster/offers/resource"
 )
 
-// starter describes a container for a child process to start before that process is killed.
+// starter describes a container that a child process of the test starts. The test then kills the child to simulate a
+// daemon crash.
 type starter struct {
 	Config  runc.Config // driver configuration, without Program
 	Program string      // path of the shim's binary
@@ -70,8 +71,8 @@ func runStarter(text string) error {
 	select {}
 }
 
-// daemon starts spec in a child process and kills that process after the given time. If after is 0, it kills it as soon
-// as the container is running.
+// daemon simulates a daemon crash. It starts a container from a child process, and kills the child after the given
+// delay. If the delay is 0, it kills the child as soon as the container is running.
 func (b *bench) daemon(spec isolate.Spec, after time.Duration) (pid int) {
 	b.t.Helper()
 	s := starter{b.cfg, filepath.Join(b.sandbox, "shim"), spec.ID, spec.Sandbox, spec.Command.GetValue(), spec.Parent, spec.Debug}
@@ -249,7 +250,8 @@ func TestTruncatedStateAfterPowerFailureIsRemoved(t *testing.T) {
 	}
 }
 
-// The mount simulates anything that cannot be removed, such as files that a privileged container made immutable.
+// The test uses a mount point as an example of something that cannot be removed. Files that a privileged container has
+// made immutable are another example.
 func TestUnremovableFilesDoNotBlockDestroy(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("true")
@@ -349,8 +351,9 @@ func TestDeadStarterLosesNoContainer(t *testing.T) {
 	}
 }
 
-// After a failed start, the starter process must not hold the container's lock. The caller destroys the container
-// immediately, which kills the lock's holder, and the starter may already be starting other containers.
+// After a failed start, the starter process must no longer hold the container's lock. The caller destroys the container
+// immediately, and Destroy kills whichever process holds the lock. By then, the starter may be starting other
+// containers.
 func TestFailedStartReleasesLock(t *testing.T) {
 	b := newBench(t)
 	for range 10 {
@@ -422,7 +425,7 @@ func TestShimIsSmallAndDetached(t *testing.T) {
 	})
 }
 
-// private returns the private memory of a process in KB. That excludes the binary, which all shims share.
+// private returns the private memory of a process in KB. This excludes the pages of the binary, which all shims share.
 func private(t *testing.T, pid int) (kb int) {
 	t.Helper()
 	body, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))

@@ -16,9 +16,9 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// Remount changes the volumes in a running container's sandbox. It creates the mount points on the host, where the
-// sandbox is the same directory. It then clones the mounts and attaches them, by file descriptor, inside the
-// container's mount namespace.
+// Remount changes the volumes in a running container's sandbox. It creates the mount points through the sandbox's path
+// on the host. It then clones each volume's mount and attaches the clone, by file descriptor, inside the container's
+// mount namespace.
 func (d *Driver) Remount(id isolate.ID, old, now []isolate.Volume, own []string) error {
 	defer d.locks.lock(id)() // prevents Destroy while we are in the container's namespace
 	return d.change(id, func(s *state.Started) error {
@@ -66,7 +66,7 @@ type remount struct {
 type newMount struct {
 	target string
 	source unix.Stat_t
-	trees  [2]int // detached clones of the mount, one for each of the two sandbox paths
+	trees  [2]int // detached clones of the mount, for the two paths at which the sandbox appears
 }
 
 func (r *remount) close() {
@@ -121,9 +121,9 @@ func (r *remount) run() error {
 	return onDisposableThread(func() error { return r.applyInNamespace(&sandbox) })
 }
 
-// onDisposableThread runs do on an OS thread that exits afterwards, so do may change the thread's state. The main
-// thread cannot exit. A goroutine that finds itself on the main thread therefore keeps it locked, and starts another
-// goroutine to do the work.
+// onDisposableThread runs a function on an OS thread that exits afterwards, so the function may change the thread's
+// state. The main thread cannot be used, because it never exits. If the new goroutine happens to run on the main
+// thread, it keeps that thread locked and starts another goroutine to do the work.
 func onDisposableThread(do func() error) error {
 	done := make(chan error)
 	go func() {
@@ -174,7 +174,8 @@ func (r *remount) applyInNamespace(sandbox *unix.Stat_t) error {
 	return nil
 }
 
-// apply changes the mounts in the sandbox. n selects which of the container's two paths to the sandbox was opened.
+// apply changes the mounts in the sandbox. The container sees its sandbox at two paths, and n is the index of the path
+// that was opened.
 func (r *remount) apply(sandbox, n int) error {
 	for _, target := range r.removed {
 		if err := detach(sandbox, target); err != nil && !isGone(err) {
@@ -189,8 +190,8 @@ func (r *remount) apply(sandbox, n int) error {
 	return nil
 }
 
-// attach mounts the volume, unless a daemon that crashed has already done so. Any other mount at the target is removed
-// first.
+// attach mounts a volume, unless an earlier daemon already mounted it before crashing. Any other mount at the target is
+// removed first.
 func (a *newMount) attach(sandbox, n int) error {
 	on, err := openBelow(sandbox, a.target)
 	if err != nil {
@@ -211,8 +212,8 @@ func (a *newMount) attach(sandbox, n int) error {
 	return unix.MoveMount(a.trees[n], "", on, "", unix.MOVE_MOUNT_F_EMPTY_PATH|unix.MOVE_MOUNT_T_EMPTY_PATH)
 }
 
-// detach unmounts target if it is a mount point. The container can rename the directories leading to it, but not the
-// mount point itself, so detach unmounts it relative to its open parent directory.
+// detach unmounts target if it is a mount point. The container can rename the parent directories of a mount point, but
+// not the mount point itself. detach therefore opens the parent directory and unmounts relative to it.
 func detach(sandbox int, target string) error {
 	holder, err := openBelow(sandbox, filepath.Dir(target))
 	if err != nil {
@@ -230,8 +231,8 @@ func detach(sandbox int, target string) error {
 	return err
 }
 
-// cover mounts an empty directory over target if it is a mount point. In a container with a user namespace, the initial
-// mounts are locked and cannot be unmounted.
+// cover hides the mount at target by mounting an empty directory over it. This is used in a container with a user
+// namespace, whose initial mounts are locked and cannot be unmounted.
 func cover(sandbox int, target string) error {
 	on, err := openBelow(sandbox, target)
 	if err != nil {

@@ -14,9 +14,9 @@ import (
 // Rights configures the privileges that containers get by default, and the most that they may request in LinuxInfo and
 // RLimitInfo.
 type Rights struct {
-	// Effective is the capability set of a container that requests none. Bounding is the set that a container may
-	// request. Both default to Docker's set without MKNOD, and also without NET_RAW in the host's network. Capabilities
-	// that this process does not hold are never granted.
+	// Effective is the capability set of a container that requests no capabilities. Bounding is the largest set that a
+	// container may request. Both default to Docker's set without MKNOD. On the host network, the default also omits
+	// NET_RAW. Capabilities that this process does not hold are never granted.
 	Effective, Bounding *mesos.CapabilityInfo
 
 	SeccompDir     string // directory of seccomp profiles in Docker's format; "" if there is none
@@ -29,7 +29,7 @@ type Rights struct {
 	Shm int64 // default size of a container's /dev/shm in bytes [64 MB]
 
 	Devices  *mesos.DeviceWhitelist // additional devices for every container
-	GPUs     [][]string             // device files of each GPU, assigned together; the first identifies it
+	GPUs     [][]string             // the device files of each GPU; the first file identifies the GPU
 	GPUAll   []string               // additional device files for every container with GPUs; missing files are skipped
 	GPUEdits map[string]*gpu.Edits  // CDI edits for the container of a GPU, by the GPU's first device file
 }
@@ -95,9 +95,9 @@ func newRights(cfg Rights) (*rights, error) {
 	return r, nil
 }
 
-// withheld returns the capabilities that are denied to a container in the host's network, unless the node's settings
-// list them explicitly. There, NET_RAW would let it sniff and spoof the traffic of all other processes, including
-// loopback traffic.
+// withheld returns the capabilities that a container on the host network does not get, unless the node's settings list
+// them explicitly. On the host network, NET_RAW would let a container sniff and spoof the traffic of all other
+// processes, including loopback traffic.
 func (r *rights) withheld(hostNet bool) capabilities {
 	if !hostNet || r.Rights.Effective != nil && r.effective.has(unix.CAP_NET_RAW) || r.Rights.Bounding != nil && r.bounding.has(unix.CAP_NET_RAW) {
 		return 0
@@ -105,8 +105,9 @@ func (r *rights) withheld(hostNet bool) capabilities {
 	return 1 << unix.CAP_NET_RAW
 }
 
-// forSpec returns a container's privileges, and whether it gets a seccomp filter. Namespace sharing refers to the
-// parent for a nested container, and to the host otherwise. Errors wrap ErrStart and name the offending field.
+// forSpec returns a container's privileges, and whether it gets a seccomp filter. If the container asks to share a
+// namespace, a nested container shares it with its parent, and any other container with the host. Errors wrap ErrStart
+// and name the offending field.
 func (r *rights) forSpec(spec *isolate.Spec, root, hostNet bool) (state.Rights, bool, error) {
 	c, linux, nested := spec.Container, spec.Container.GetLinuxInfo(), spec.Parent != ""
 	out := state.Rights{Devices: r.devices, Privileged: spec.Privileged}

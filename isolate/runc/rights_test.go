@@ -23,7 +23,7 @@ import (
 	"muster/offers/resource"
 )
 
-// containerWith returns a ContainerInfo that requests l.
+// containerWith returns a ContainerInfo with the given LinuxInfo.
 func containerWith(l *mesos.LinuxInfo) *mesos.ContainerInfo {
 	return &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), LinuxInfo: l}
 }
@@ -32,7 +32,7 @@ func caps(all ...mesos.CapabilityInfo_Capability) *mesos.CapabilityInfo {
 	return &mesos.CapabilityInfo{Capabilities: all}
 }
 
-// with returns a Spec that requests l and runs line.
+// with returns a Spec that runs a shell command line with the given LinuxInfo.
 func (b *bench) with(l *mesos.LinuxInfo, line string) isolate.Spec {
 	spec := b.shell(line)
 	spec.Container = containerWith(l)
@@ -381,7 +381,8 @@ func TestContainerGetsTheEditsOfItsOwnGPU(t *testing.T) {
 	}
 }
 
-// A pod's pause container has no GPU, and each of its tasks has one. Containers nested in a task use that task's GPUs.
+// In a pod, the pause container has no GPU and each task has its own GPU. A container that is nested in a task uses
+// that task's GPU.
 func TestGPUsOfNestedContainers(t *testing.T) {
 	b := newBench(t)
 	b.cfg.Rights.GPUs = [][]string{{node(t, "gpu0", 0)}, {node(t, "gpu1", 1)}, {node(t, "gpu2", 2)}}
@@ -403,7 +404,7 @@ func TestGPUsOfNestedContainers(t *testing.T) {
 		}
 		return spec
 	}
-	// there returns the error from opening a fake device that the container may access.
+	// there returns the error that a container gets when it opens a fake GPU device that it is allowed to access.
 	there := func(gpu string) string { return gpu + ": No such device or address\n" }
 	pod := begin("", "cpus:1;mem:256;gpus:3")
 	if err := b.Resize(pod.ID, pod.Resources, nil); err != nil {
@@ -444,7 +445,8 @@ func TestOnlyNamespacedSysctlsCanBeSet(t *testing.T) {
 	}
 }
 
-// The daemon's session keyring may hold keys. If containers inherited it, they would share those keys and each other's.
+// Containers must not inherit the daemon's session keyring. They would otherwise have access to the daemon's keys and
+// to each other's keys.
 func TestContainersDoNotInheritSessionKeyring(t *testing.T) {
 	b := newBench(t)
 	b.cfg.Rights.Unconfined = true

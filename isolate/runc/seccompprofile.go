@@ -12,8 +12,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// selectSeccompFilter sets the container's seccomp filter in out. confined is false if it runs without one.
-// Mesos: src/slave/containerizer/mesos/isolators/linux/seccomp.cpp.
+// selectSeccompFilter chooses the container's seccomp filter and stores it in out. The result confined is false if the
+// container runs without a filter. Mesos: src/slave/containerizer/mesos/isolators/linux/seccomp.cpp.
 func (r *rights) selectSeccompFilter(s *mesos.SeccompInfo, bounding capabilities, out *state.Rights) (confined bool, err error) {
 	name := r.SeccompProfile
 	switch {

@@ -16,14 +16,15 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// program holds the shim's binary in a sealed memfd, and the pool of starters that run it. Without the sealed copy,
-// libcontainer would copy the binary at every start to stop containers from modifying it.
+// program holds the shim's binary in a sealed memfd, and the pool of starter processes that run the binary.
+// libcontainer requires a binary that containers cannot modify. Without the sealed memfd, it would copy the binary at
+// every container start.
 type program struct {
 	file   *os.File
 	source io.ReaderAt // nil means this process's own binary
 
 	loadMu sync.Mutex
-	loaded bool // file is complete and sealed
+	loaded bool // the memfd has been filled and sealed
 
 	mu        sync.Mutex
 	idle      []*starter
@@ -31,8 +32,8 @@ type program struct {
 	busy      map[state.Dir]int // PIDs of starters that are starting a container or acting as its shim
 }
 
-// newProgram creates an empty memfd for source, or for this process's own binary if source is nil. It fails if the
-// machine forbids executable memfds.
+// newProgram creates an empty memfd that will later hold the shim's binary. If source is nil, this process's own binary
+// is used. It fails if the machine forbids executable memfds.
 func newProgram(source io.ReaderAt) (*program, error) {
 	const mfdExec = 0x10 // MFD_EXEC, since Linux 6.3; older kernels reject it
 	fd, err := unix.MemfdCreate(state.Name, unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING|mfdExec)
@@ -45,8 +46,9 @@ func newProgram(source io.ReaderAt) (*program, error) {
 	return &program{file: os.NewFile(uintptr(fd), state.Name), source: source, busy: map[state.Dir]int{}}, nil
 }
 
-// load copies the binary into the memfd and seals it, unless that has been done. It is called only when the shim is
-// first needed, so that a daemon that starts no containers saves the time and memory. A failed call can be repeated.
+// load copies the binary into the memfd and seals it, unless that has already been done. It is not called until the
+// shim is first needed, which saves time and memory in a daemon that starts no containers. A failed call can be
+// repeated.
 func (p *program) load() error {
 	p.loadMu.Lock()
 	defer p.loadMu.Unlock()
@@ -77,9 +79,9 @@ func (p *program) load() error {
 	return nil
 }
 
-// collapseToHugePages tries to back a memfd with huge pages. Executing it then takes a few page faults instead of a
-// hundred, and unmapping it is faster too. Failure only costs performance. It works unless the kernel's huge page
-// setting is "deny". Linux: mm/khugepaged.c, madvise_collapse.
+// collapseToHugePages tries to back a memfd with huge pages. Executing the file then takes a few page faults instead of
+// a hundred, and unmapping it is faster too. A failure only costs performance. The call works unless the kernel's huge
+// page setting is "deny". Linux: mm/khugepaged.c, madvise_collapse.
 func collapseToHugePages(f *os.File) {
 	const huge, collapse = 2 << 20, 25 // MADV_COLLAPSE, since Linux 6.1
 	info, err := f.Stat()
@@ -99,7 +101,7 @@ func collapseToHugePages(f *os.File) {
 	}
 }
 
-// maxSealAttempts is how often seal tries while pages of the file are pinned.
+// maxSealAttempts is how many times sealing the memfd is attempted while some of its pages are pinned.
 const maxSealAttempts = 100
 
 // seal makes a memfd immutable. The kernel waits about 100 ms for pinned pages and then fails with EBUSY. Memory
@@ -115,8 +117,8 @@ func seal(f *os.File) error {
 	}
 }
 
-// lastLogLine returns the last line of the shims' log. A shim logs only its own failures there; it reports a
-// container's failure to the driver.
+// lastLogLine returns the last line of the log that all shims share. That log holds only failures of the shims
+// themselves. A shim reports the failure of a container directly to the driver.
 func lastLogLine(dir state.Dir) string {
 	f, err := os.Open(dir.Log())
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// Signal sends sig to the container's first process, which forwards it to the command. If all is set, it signals every
-// process except the first instead. Signalling a container that has exited has no effect.
+// Signal sends sig to the container's first process, which forwards it to the command. If all is set, Signal instead
+// sends it directly to all other processes in the container. Signalling a container that has exited has no effect.
 func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 	started, err := d.started(id)
 	if err != nil {
@@ -29,8 +29,8 @@ func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 		signal = unix.Signal(task.Stop)
 	}
 	if signal == unix.SIGKILL && (task.Debug || task.Parent != nil && state.FrozenTree(started.Cgroups)) {
-		// Kill the whole cgroup rather than only the first process. A debug container's other processes would survive
-		// that process, and a container whose parent is frozen could not exit.
+		// Kill the whole cgroup rather than only the first process. In a debug container, the other processes would
+		// survive the first process. Killing the cgroup also lets a container exit whose parent is frozen.
 		return wrapSignal(id, state.Kill(task.Cgroup))
 	}
 	if (isTerminating(signal) || int(signal) == task.Stop) && state.Frozen(started.Cgroups) { // a frozen container cannot exit
@@ -66,8 +66,8 @@ func wrapSignal(id isolate.ID, err error) error {
 	return fmt.Errorf("signal container %s: %w", id, err)
 }
 
-// signalProcess sends sig to pid if the callback ours confirms that pid is the intended process. It opens a pidfd
-// before calling ours, which guards against PID reuse.
+// signalProcess sends a signal to a process, after calling ours to confirm that the PID still belongs to the intended
+// process. It opens a pidfd before that check, so the PID cannot be reused between the check and the signal.
 func signalProcess(pid int, sig unix.Signal, ours func() bool) error {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// starterIdleTimeout is how long an idle starter is kept for reuse. A starter uses up to 18 MB, and reusing it saves a
-// fifth of the CPU time of a container start.
+// starterIdleTimeout is how long an idle starter process is kept for reuse. A starter uses up to 18 MB of memory, but
+// reusing it saves a fifth of the CPU time of a container start.
 const starterIdleTimeout = 5 * time.Second
 
 // maxReport is an upper bound on the size of a starter's report, in bytes.
@@ -36,8 +36,8 @@ type starter struct {
 var starterEnv = append([]string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=16MiB"}, crash.Environment()...)
 
 // start asks a starter process to start the container in dir, and returns the starter's report. Canceling ctx does not
-// abort the start. If stays is set, the starter itself becomes the container's shim. Otherwise it spawns a separate
-// shim process.
+// abort the start. If the argument stays is true, the starter itself becomes the container's shim. Otherwise the
+// starter spawns a separate shim process.
 func (p *program) start(ctx context.Context, dir state.Dir, stays bool) (state.Report, error) {
 	lock, err := dir.Lock()
 	if err != nil {
@@ -60,7 +60,7 @@ func (p *program) start(ctx context.Context, dir state.Dir, stays bool) (state.R
 		}
 		p.reap(dir)
 		unread := errors.Is(err, unix.EPIPE) || errors.Is(err, unix.ECONNRESET)
-		// Retry only if a reused starter never read the request, which means that the starter was killed while it was
+		// Retry only if an idle starter was reused and never read the request. Such a starter was killed while it was
 		// idle.
 		if s.used.IsZero() || !unread {
 			return state.Report{}, fmt.Errorf("the shim exited before its container started: %s", lastLogLine(dir))
@@ -87,7 +87,8 @@ func (s *starter) start(ctx context.Context, dir state.Dir, lock *os.File) (repo
 	return report, err
 }
 
-// acquireStarter returns the most recently used idle starter. It launches a new one if none is idle or stays is set.
+// acquireStarter returns the most recently used idle starter process. It launches a new starter if none is idle, or if
+// the starter is to stay on as the container's shim.
 func (p *program) acquireStarter(dir state.Dir, stays bool) (*starter, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -134,9 +135,9 @@ func (p *program) launch(dir state.Dir, stays bool) (*starter, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Use syscall.ForkExec, because an os.Process would hold a descriptor until it is waited for. The binary is
-	// referred to by its descriptor number in the child: any other number could be overwritten while the child
-	// rearranges its descriptors.
+	// Use syscall.ForkExec, because an os.Process would hold a file descriptor until the process is waited for. Refer
+	// to the binary by the descriptor number that it will have in the child. Any other number could be overwritten
+	// while the child rearranges its descriptors.
 	pid, err := syscall.ForkExec("/proc/self/fd/4", args, &syscall.ProcAttr{
 		Dir:   "/",
 		Env:   starterEnv,
@@ -162,8 +163,8 @@ func (p *program) releaseStarter(dir state.Dir, s *starter) {
 	}
 }
 
-// stopIdleStarters stops the starters that have not been used since the given time, and resets the timer for the
-// others.
+// stopIdleStarters stops the starter processes that have not been used since the given time. It restarts the idle timer
+// if any idle starters remain.
 func (p *program) stopIdleStarters(before time.Time) {
 	p.mu.Lock()
 	n := 0 // p.idle is sorted by last use, oldest first
@@ -187,8 +188,8 @@ func (p *program) stopIdleStarters(before time.Time) {
 	}
 }
 
-// reap waits for the shim of dir, which must be about to exit, and reaps it. It does nothing if the shim is not a child
-// of this daemon. Nothing else reaps these children, so the PID cannot have been reused.
+// reap waits for a container's shim, which must be about to exit, and reaps it. It does nothing if the shim is not a
+// child of this daemon. The shim's PID cannot have been reused, because no other code reaps these children.
 func (p *program) reap(dir state.Dir) {
 	p.mu.Lock()
 	pid, ours := p.busy[dir]
@@ -199,8 +200,9 @@ func (p *program) reap(dir state.Dir) {
 	}
 }
 
-// reapInherited reaps the first process and the shim of an exited container. If the starter that created them exited
-// first, they were reparented to PID 1. When the daemon itself runs in a container, PID 1 is this process.
+// reapInherited reaps the first process and the shim of an exited container, if they have become children of this
+// process. That happens when the daemon runs as PID 1 of a container and the starter that created them has exited,
+// because orphans are reparented to PID 1.
 func reapInherited(dir state.Dir) {
 	if os.Getpid() != 1 {
 		return
@@ -219,7 +221,7 @@ func wait(pid int) {
 	}
 }
 
-// close stops the idle starters. Busy ones exit after their current start.
+// close stops the idle starter processes. A busy starter exits after it has finished its current start.
 func (p *program) close() error {
 	p.stopIdleStarters(time.Now())
 	return p.file.Close()

@@ -21,7 +21,7 @@ import (
 // Linux: include/uapi/linux/utsname.h, __NEW_UTS_LEN.
 const maxHostname = 64
 
-// resolve converts a spec to the task that the shim reads.
+// resolve converts a Spec to the fully resolved Task that the shim reads.
 func (d *Driver) resolve(spec isolate.Spec) (*state.Task, error) {
 	make := d.resolveTask
 	if spec.Debug {
@@ -69,7 +69,7 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 	if err := chownSandbox(spec, who); err != nil {
 		return nil, err
 	}
-	if who.Uid != 0 || spec.Parent == "" { // skip the chown for root in a nested container, which can write anyway
+	if who.Uid != 0 || spec.Parent == "" { // root in a nested container can write without owning the sandbox
 		if err := chownDirs(spec.Own, who.Uid, who.Gid); err != nil {
 			return nil, err
 		}
@@ -126,7 +126,7 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 		return nil, err
 	}
 	task.Mounts = append(task.Mounts, state.Mount{Source: tmp, Target: "/tmp", Write: true}, sandbox)
-	// MESOS_DIRECTORY holds the host path of the sandbox, so mount it at that path too.
+	// Also mount the sandbox at its host path, because the variable MESOS_DIRECTORY holds that path.
 	shown := sandbox
 	shown.Target = spec.Sandbox
 	task.Shown = []state.Mount{shown}
@@ -159,7 +159,7 @@ func withHostnameVariable(env []string, hostname string) []string {
 	return append(slices.Clip(env), "HOSTNAME="+hostname)
 }
 
-// joinNetwork configures task to run in the network namespace n, with that network's files in its /etc.
+// joinNetwork configures a task to run in the given network namespace, and to use that network's files in /etc.
 func joinNetwork(task *state.Task, n *isolate.Network) error {
 	if n == nil {
 		return nil
@@ -182,8 +182,8 @@ func root(r *isolate.Root) *state.Root {
 	return &state.Root{Layers: r.Layers, Scratch: r.Scratch, ReadOnly: r.ReadOnly, Writable: r.Writable}
 }
 
-// addHostEtcFiles adds the host's /etc/hostname, /etc/hosts and /etc/resolv.conf to a container with an image, except
-// those that its network provides.
+// addHostEtcFiles adds the host's /etc/hostname, /etc/hosts and /etc/resolv.conf to a container with an image. It skips
+// any file that the container's network already provides.
 func addHostEtcFiles(task *state.Task, n *isolate.Network) error {
 	for _, name := range []string{"hostname", "hosts", "resolv.conf"} {
 		if n != nil && n.Files[name] != "" {
@@ -208,8 +208,8 @@ func (d *Driver) setOutputFiles(task *state.Task, spec isolate.Spec) {
 	}
 }
 
-// addVolumes adds spec's volumes to task. Volumes inside the sandbox are mounted before the sandbox itself is bound, so
-// that they appear under both of its paths. The others are mounted last.
+// addVolumes adds spec's volumes to task. Volumes inside the sandbox are mounted before the sandbox is bind-mounted
+// into the container, so that they appear at both of the sandbox's paths. All other volumes are mounted last.
 func (d *Driver) addVolumes(task *state.Task, spec isolate.Spec) error {
 	hidden, err := resolveSymlinks(spec.Hidden)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 
 var _ isolate.Control = (*Driver)(nil)
 
-// LimitCPU caps the container's CPU usage. +Inf restores its own limit.
+// LimitCPU caps the container's CPU usage. A limit of +Inf restores the limit that the container normally has.
 func (d *Driver) LimitCPU(id isolate.ID, cpus float64) error {
 	return d.change(id, func(s *state.Started) error {
 		task, err := d.dir(id).Task()
@@ -62,9 +62,9 @@ func (d *Driver) Thaw(id isolate.ID) error {
 	return d.change(id, func(s *state.Started) error { return state.Freeze(s.Cgroups, false) })
 }
 
-// change calls how to modify a started container. Changes to one container are serialized. They do not wait for
-// Destroy, which can hang on a process that is stuck in the kernel. If the container is being destroyed, the change
-// either succeeds or finds that the container is gone.
+// change modifies a started container by calling the given function. Changes to the same container are serialized. A
+// change does not wait for Destroy, because Destroy can hang on a process that is stuck in the kernel. If the container
+// is being destroyed, the change either succeeds or finds that the container is gone.
 func (d *Driver) change(id isolate.ID, how func(*state.Started) error) error {
 	defer d.changes.lock(id)()
 	started, err := d.started(id)

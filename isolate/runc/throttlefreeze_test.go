@@ -14,7 +14,7 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// quota returns a container's CPU quota in either cgroup layout.
+// quota returns a container's CPU quota, on cgroup v1 or v2.
 func quota(t *testing.T, s isolate.Status) string {
 	t.Helper()
 	file := filepath.Join(s.Cgroups["cpu"], "cpu.cfs_quota_us")
@@ -159,7 +159,8 @@ func TestFrozenContainerUsesNoCPUUntilThawed(t *testing.T) {
 	}
 }
 
-// Throttling calls must not block on a container that hangs in Destroy, because their caller manages many containers.
+// Throttling a container must not block while Destroy hangs on that container, because the same caller also has to
+// throttle other containers.
 func TestControlDoesNotWaitForDestroy(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("exec sleep 1000")

@@ -84,7 +84,7 @@ func testDataDirectoryIsHidden(t *testing.T, above string) {
 	if out := b.lines("ls -A " + secret + " 2>/dev/null; cat " + secret + "/key 2>/dev/null; echo end"); len(out) != 1 || out[0] != "end" {
 		t.Fatalf("seen: %q", out)
 	}
-	// The exception is the container's own sandbox, which is also visible at its host path.
+	// The only visible part of a hidden directory is the container's own sandbox, which also appears at its host path.
 	spec := b.shell("")
 	spec.Sandbox = filepath.Join(secret, "sandboxes", "one")
 	if err := os.MkdirAll(filepath.Join(secret, "sandboxes", "other"), 0o755); err != nil {
@@ -293,8 +293,8 @@ func TestNamespacesAndPrivileges(t *testing.T) {
 	}
 }
 
-// The shim and the container's setup process disable huge pages and exact timers for themselves. The command must run
-// with both enabled again.
+// The shim and the container's setup process turn off huge pages and precise timers for themselves. The task's command
+// must not inherit those settings.
 func TestCommandHasHugePagesAndExactTimers(t *testing.T) {
 	b := newBench(t)
 	const line = "cat /proc/self/timerslack_ns; grep THP_enabled /proc/self/status | tr -d '\t '"

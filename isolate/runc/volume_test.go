@@ -57,7 +57,8 @@ func TestVolumesAreMountedAtTargets(t *testing.T) {
 	}
 }
 
-// As in Docker, nested volumes work in any order. A symlink cannot redirect the inner volume out of the outer one.
+// As in Docker, volumes can be nested regardless of the order in which they are listed. A symlink cannot redirect the
+// inner volume to a place outside the outer volume.
 func TestVolumesCanBeNested(t *testing.T) {
 	b := newBench(t)
 	outer, inner, led := b.volume("outer"), b.volume("inner"), b.volume("led")
@@ -94,8 +95,8 @@ func TestFIFOAtMountPointDoesNotBlockStart(t *testing.T) {
 	}
 }
 
-// The driver chowns volumes to the container's user. No other component can, because the user may exist only in the
-// image.
+// The driver chowns volumes to the container's user. Other components cannot do that, because the user may be defined
+// only in the image.
 func TestVolumesAreChownedToContainerUser(t *testing.T) {
 	b := newBench(t)
 	data, later, others := b.volume("data"), b.volume("later"), b.volume("others")
@@ -287,8 +288,8 @@ func TestHiddenDirectoriesOfASpecAreNotSeen(t *testing.T) {
 	}
 }
 
-// A volume can be added to and removed from a running container, under both paths of its sandbox. The container cannot
-// redirect it by renaming or with symlinks.
+// A volume can be added to and removed from a running container, and it appears at both paths of the sandbox. The
+// container cannot redirect the mount by renaming directories or creating symlinks.
 func TestRemountChangesVolumesOfRunningContainer(t *testing.T) {
 	b := newBench(t)
 	hidden, err := os.MkdirTemp("/var", "muster-test-") // not in /tmp, which containers do not share with the host

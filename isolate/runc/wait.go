@@ -31,8 +31,8 @@ func (d *Driver) Wait(ctx context.Context, id isolate.ID) (isolate.Exit, error) 
 	}
 }
 
-// exitOrShim returns either the container's exit record or its live shim. It takes the container's lock, so it never
-// sees a container that this process is still starting.
+// exitOrShim returns the container's exit record if there is one, and otherwise its running shim. It takes the
+// container's lock, so it never sees a container that this process is still starting.
 func (d *Driver) exitOrShim(ctx context.Context, id isolate.ID) (*state.Ended, *state.Shim, error) {
 	defer d.locks.lock(id)()
 	dir := d.dir(id)

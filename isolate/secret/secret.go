@@ -14,8 +14,8 @@ import (
 // maxSize is the maximum size of a secret, in bytes.
 const maxSize = 1 << 20
 
-// Dir is a directory of secrets. Each secret is either a file or a directory with one file per key. The empty Dir has
-// no secrets.
+// Dir is a directory of secrets. Each secret is either a file, or a directory with one file per key. If Dir is the
+// empty string, there are no secrets.
 type Dir string
 
 // Value returns the content of a secret that is given by value or by reference. Errors never include the content.
@@ -46,8 +46,8 @@ func (d Dir) Value(s *mesos.Secret) ([]byte, error) {
 	return text, nil
 }
 
-// read reads a secret's file. It follows symlinks within the directory, which secret managers may use, but not out of
-// it.
+// read reads a secret's file. It follows symlinks, which some secret managers use, but only if they stay inside the
+// secrets directory.
 func (d Dir) read(name string) ([]byte, error) {
 	root, err := os.OpenRoot(string(d))
 	if err != nil {

@@ -35,8 +35,8 @@ func parseAllowed(list string) ([]allowedPath, error) {
 	return all, nil
 }
 
-// hostPath returns the volume for a host path. The path keeps its owner and permissions.
-// Mesos: src/slave/containerizer/mesos/isolators/volume/host_path.cpp.
+// hostPath returns the volume for a host path. The owner and permissions of the host path are not changed. Mesos:
+// src/slave/containerizer/mesos/isolators/volume/host_path.cpp.
 func (s *Step) hostPath(p string, mode mesos.Volume_Mode) (isolate.Volume, error) {
 	if !path.IsAbs(p) || strings.ContainsRune(p, 0) {
 		return isolate.Volume{}, fmt.Errorf("path %q in HOST_PATH volume is not absolute", p)
@@ -59,7 +59,7 @@ func (s *Step) hostPath(p string, mode mesos.Volume_Mode) (isolate.Volume, error
 	return isolate.Volume{Source: p, Within: in}, nil
 }
 
-// findAllowed returns the allowed path that contains p and permits mode.
+// findAllowed returns an allowed host path that contains the requested path and permits the requested access mode.
 func (s *Step) findAllowed(p string, mode mesos.Volume_Mode) (string, error) {
 	readOnly := false
 	for _, a := range s.host {

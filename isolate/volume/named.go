@@ -11,8 +11,8 @@ import (
 	"muster/isolate"
 )
 
-// volumeName matches the volume names that Docker allows. maxName is checked separately, because a counted repetition
-// in the pattern would add a millisecond to every start of muster.
+// volumeName matches the volume names that Docker allows. The maximum length is checked separately, because compiling a
+// counted repetition in the pattern would add a millisecond to every start of muster.
 var volumeName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]+$`)
 
 const maxName = 255

@@ -12,9 +12,9 @@ import (
 	"muster/offers/mesos"
 )
 
-// sandboxPath returns the volume for a path in the container's own sandbox or its parent's. A missing path is created
-// as a directory that belongs to the sandbox's owner.
-// Mesos: src/slave/containerizer/mesos/isolators/volume/sandbox_path.cpp.
+// sandboxPath returns the volume for a path in the sandbox of the container or of its parent. If the path does not
+// exist, it is created as a directory with the same owner as the sandbox. Mesos:
+// src/slave/containerizer/mesos/isolators/volume/sandbox_path.cpp.
 func sandboxPath(spec *isolate.Spec, v *mesos.Volume, kind mesos.Volume_Source_SandboxPath_Type, p string) (isolate.Volume, error) {
 	if path.IsAbs(p) {
 		return isolate.Volume{}, fmt.Errorf("path '%s' in SANDBOX_PATH volume is absolute", p)

@@ -68,9 +68,8 @@ func New(cfg Config) (*Step, error) {
 	return s, nil
 }
 
-// parseDefault parses the default ContainerInfo. It may contain only volumes and rlimits, because anything else would
-// have to be known before the container is launched.
-// Mesos: src/slave/flags.cpp, default_container_info.
+// parseDefault parses the node's default ContainerInfo. It may contain only volumes and rlimits, because this step runs
+// too late to apply any other setting. Mesos: src/slave/flags.cpp, default_container_info.
 func parseDefault(text string) (*mesos.ContainerInfo, error) {
 	if text == "" {
 		return nil, nil
@@ -155,7 +154,7 @@ func (s *Step) resolveVolume(spec *isolate.Spec, v *mesos.Volume, n int) (isolat
 	return one, err
 }
 
-// resolveSource resolves the source of v.
+// resolveSource determines the source of a volume on the host.
 func (s *Step) resolveSource(spec *isolate.Spec, v *mesos.Volume, n int) (isolate.Volume, error) {
 	src := v.GetSource()
 	switch {
@@ -187,7 +186,7 @@ func (s *Step) resolveSource(spec *isolate.Spec, v *mesos.Volume, n int) (isolat
 func cleanTarget(to string) (string, error) {
 	clean := path.Clean(to)
 	if below, ok := strings.CutPrefix(clean, isolate.SandboxPath+"/"); ok {
-		clean = below // make the path relative, so that the volume appears under both paths of the sandbox
+		clean = below // use a relative path, so that the volume appears at both paths of the sandbox
 	}
 	switch {
 	case to == "":
@@ -215,7 +214,7 @@ func checkTargetUnused(to string, others []isolate.Volume) error {
 	return nil
 }
 
-// isWithin reports whether p is dir or is inside it.
+// isWithin reports whether a path equals dir or lies below dir.
 func isWithin(p, dir string) bool {
 	return p == dir || strings.HasPrefix(p, strings.TrimSuffix(dir, "/")+"/")
 }

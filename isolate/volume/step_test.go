@@ -59,7 +59,7 @@ func spec(t *testing.T, volumes ...*mesos.Volume) *isolate.Spec {
 	return &isolate.Spec{ID: "c1", Sandbox: t.TempDir(), Container: &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: volumes}}
 }
 
-// prepared runs Prepare for v and returns the resulting volume.
+// prepared runs Prepare for a container with one volume, and returns the resolved volume.
 func prepared(t *testing.T, s *Step, v *mesos.Volume) (isolate.Volume, *isolate.Spec, error) {
 	t.Helper()
 	sp := spec(t, v)

@@ -11,8 +11,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// dockerVolume resolves a DOCKER_VOLUME to a tmpfs, a host path or a named volume. Docker's local driver also creates a
-// tmpfs, with the option type=tmpfs. Other drivers are external plugins and are not supported.
+// dockerVolume resolves a DOCKER_VOLUME to a tmpfs, a host path or a named volume. As in Docker, the local driver
+// creates a tmpfs if it has the option type=tmpfs. Other volume drivers are external plugins and are not supported.
 func (s *Step) dockerVolume(d *mesos.Volume_Source_DockerVolume, mode mesos.Volume_Mode) (isolate.Volume, error) {
 	options, err := tmpfsOptions(d)
 	switch {
@@ -53,7 +53,7 @@ func tmpfsOptions(d *mesos.Volume_Source_DockerVolume) (*string, error) {
 	return new(strings.Join(list, ",")), nil
 }
 
-// memoryOptions maps the tmpfs options that a task may set to the patterns of their values.
+// memoryOptions lists the tmpfs options that a task may set, each with a pattern for its valid values.
 var memoryOptions = map[string]string{
 	"size":      `^[0-9]{1,18}[kmg]?$`,
 	"nr_inodes": `^[0-9]{1,18}[kmg]?$`,
@@ -62,8 +62,8 @@ var memoryOptions = map[string]string{
 	"gid":       `^[0-9]{1,9}$`,
 }
 
-// Memory returns a tmpfs volume with the given options, such as "size=64m,mode=755". It is world-writable unless mode
-// is set, and its content counts towards the container's memory. The caller must set Target.
+// Memory returns a tmpfs volume with the given options, such as "size=64m,mode=755". The volume is world-writable
+// unless the options set a mode. Its content counts towards the container's memory limit. The caller must set Target.
 func Memory(options string) (isolate.Volume, error) {
 	var v isolate.Volume
 	kept := []string{"mode=1777"} // a later mode option overrides this default

@@ -26,7 +26,7 @@ var attempts = map[string]func() error{
 	"unshare mounts": func() error { return unix.Unshare(unix.CLONE_NEWNS) },
 	"unshare net":    func() error { return unix.Unshare(unix.CLONE_NEWNET) },
 	"unshare pids":   func() error { return unix.Unshare(unix.CLONE_NEWPID) },
-	// This call fails with EINVAL if it is permitted at all.
+	// If this call is permitted, it still fails, but with EINVAL.
 	"clone user": func() error { return call(unix.SYS_CLONE, unix.CLONE_NEWUSER|unix.CLONE_FS, 0, 0) },
 	"clone3":     func() error { return call(unix.SYS_CLONE3, 0, 0, 0) },
 	"setns":      func() error { return call(unix.SYS_SETNS, 1, unix.CLONE_NEWNS, 0) },
@@ -224,7 +224,7 @@ func against(args []string) error {
 	return nil
 }
 
-// anyOf tries to open descriptors 0 to 15 in the directory files, and succeeds if any of them opens.
+// anyOf tries to open the entries 0 to 15 of a directory of file descriptors. It succeeds if any of them can be opened.
 func anyOf(files string) error {
 	var last error
 	for n := range 16 {

@@ -70,7 +70,7 @@ func (r *Registry) answered(w http.ResponseWriter, q *http.Request) bool {
 	return r.Meddle != nil && r.Meddle(w, q)
 }
 
-// Guard makes the registry require the credentials account, given as user:password.
+// Guard makes the registry require authentication. account has the form user:password.
 func (r *Registry) Guard(account string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -90,7 +90,7 @@ func (r *Registry) Requests(text string) int {
 	return n
 }
 
-// Push uploads an image as repository, which includes the tag, and returns its full name.
+// Push uploads an image and returns its full name. The repository argument includes the tag.
 func (r *Registry) Push(repository string, img v1.Image) string {
 	r.t.Helper()
 	return r.put(repository, func(ref name.Reference) error { return remote.Write(ref, img, remote.WithTransport(push{})) })
@@ -115,7 +115,7 @@ func (r *Registry) put(repository string, write func(name.Reference) error) stri
 	return full
 }
 
-// push is a transport that marks the requests of Push.
+// push is an HTTP transport that marks the requests made by Push, so that they are not counted.
 type push struct{}
 
 func (push) RoundTrip(q *http.Request) (*http.Response, error) {
@@ -214,7 +214,7 @@ func Look(t testing.TB, config v1.Config, above ...v1.Layer) v1.Image {
 	return Image(t, config, append([]v1.Layer{base}, above...)...)
 }
 
-// Account returns a Docker config with the credentials account, given as user:password, for host.
+// Account returns a Docker config that holds credentials for host. account has the form user:password.
 func Account(host, account string) string {
 	return fmt.Sprintf(`{"auths":{%q:{"auth":%q}}}`, host, base64.StdEncoding.EncodeToString([]byte(account)))
 }

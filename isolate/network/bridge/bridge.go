@@ -22,34 +22,36 @@ type Config struct {
 
 // Lease is a container's address and host ports on the bridge.
 type Lease struct {
-	Address netip.Prefix // includes the subnet's prefix length, which is 32 for a routed container
-	Gateway netip.Addr   `json:",omitzero"` // the node's address in the cluster network; set for a routed container
-	Link    string       // name of the host's end of the veth pair
-	Ports   []Port       // host ports that are mapped to the container
+	Address netip.Prefix // the container's address; the prefix length is 32 in the cluster network
+	// The node's cluster network address; set only if the container is in that network.
+	Gateway netip.Addr `json:",omitzero"`
+	Link    string     // name of the host's end of the veth pair
+	Ports   []Port     // host ports that are mapped to the container
 }
 
-// Routed reports whether the address belongs to the cluster network and not to the bridge's subnet.
+// Routed reports whether the container's address is in the cluster network, rather than in the bridge's private subnet.
 func (l Lease) Routed() bool { return l.Gateway.IsValid() }
 
 var (
 	// ErrPort means that a host port cannot be mapped. The wrapping error gives the port and the reason.
 	ErrPort = errors.New("host port is not free")
-	// ErrLeased is an ErrPort for a port that is leased to another container, which may be about to exit.
+	// ErrLeased means that a host port is leased to another container, which may be about to exit. It wraps ErrPort.
 	ErrLeased = fmt.Errorf("%w", ErrPort)
 	// ErrFull means that no address is free.
 	ErrFull = errors.New("no address is free")
 )
 
-// Bridge allocates leases and connects containers. It is safe for concurrent use. Its lock guards kernel state, so it
-// is held across netlink calls.
+// Bridge allocates addresses and host ports to containers, and connects the containers to the bridge. It is safe for
+// concurrent use. Its mutex also protects the kernel's configuration, so it is held during netlink calls.
 type Bridge struct {
 	cfg Config
 	log *slog.Logger
 
-	mu           sync.Mutex
-	leases       map[string]Lease // by container ID
-	subnet       netip.Prefix     // valid from the first lease in the subnet until the bridge is removed
-	last         netip.Addr       // most recently allocated address in the subnet
+	mu     sync.Mutex
+	leases map[string]Lease // by container ID
+	// The bridge's private subnet; set by the first lease and cleared when the bridge is removed.
+	subnet       netip.Prefix
+	last         netip.Addr // most recently allocated address in the subnet
 	cluster      Cluster
 	lastRouted   netip.Addr // most recently allocated address in the cluster network
 	rulesWritten bool       // this process has written the nftables rules
@@ -82,7 +84,7 @@ func (b *Bridge) Leases() []Lease {
 	return slices.Collect(maps.Values(b.leases))
 }
 
-// Sweep removes the devices and rules that a crashed process left without a lease.
+// Sweep removes devices and rules that belong to no lease. A crash can leave them behind.
 func (b *Bridge) Sweep() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -163,9 +165,9 @@ func (b *Bridge) claimSubnet() error {
 	return err
 }
 
-// nextAddress returns the first free address after last in the networks, wrapping around. Addresses are reused as late
-// as possible, because peers may still associate one with its previous container. Each network's own address, its first
-// host address and its broadcast address are reserved.
+// nextAddress returns the first free address after last in the given networks, wrapping around at the end. This reuses
+// addresses as late as possible, because peers may still associate an address with its previous container. In each
+// network, the network address, the first host address and the broadcast address are never returned.
 func (b *Bridge) nextAddress(networks []netip.Prefix, last netip.Addr) (next netip.Addr, ok bool) {
 	used := make(map[netip.Addr]bool, len(b.leases))
 	for _, l := range b.leases {
@@ -185,7 +187,7 @@ func (b *Bridge) nextAddress(networks []netip.Prefix, last netip.Addr) (next net
 	return next, next.IsValid()
 }
 
-// Gateway returns the address at which the container of a lease reaches the host.
+// Gateway returns the address at which a container can reach the host.
 func Gateway(l Lease) netip.Addr {
 	if l.Routed() {
 		return l.Gateway
@@ -193,8 +195,8 @@ func Gateway(l Lease) netip.Addr {
 	return l.Address.Masked().Addr().Next()
 }
 
-// Connect attaches a container's network namespace to the bridge, naming the interface in it device. The container must
-// have a lease. A repeated call recreates the interface.
+// Connect attaches a container's network namespace to the bridge. device is the name of the new interface inside the
+// container. The container must have a lease. A repeated call recreates the interface.
 func (b *Bridge) Connect(id, namespace, device string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

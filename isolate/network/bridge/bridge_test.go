@@ -74,7 +74,7 @@ func (h *host) clean() {
 	}
 }
 
-// kernel describes the bridge network's current state in the kernel.
+// kernel returns a description of the bridge network as it is currently configured in the kernel.
 func (h *host) kernel() string {
 	h.t.Helper()
 	links, err := netlink.LinkList()
@@ -120,7 +120,7 @@ func (h *host) container(id string, ports ...bridge.Port) string {
 	return ns
 }
 
-// serve runs TCP and UDP servers in a namespace. They reply with who and the client's address.
+// serve runs TCP and UDP servers in a namespace. Each reply contains the given server name and the client's address.
 func (h *host) serve(ns, who string, port uint16) {
 	h.t.Helper()
 	at := fmt.Sprintf("0.0.0.0:%d", port)
@@ -217,7 +217,8 @@ func TestUDPClientReachesAPortThatIsMappedLater(t *testing.T) {
 
 func TestMappedPortIsReachableFromEverywhere(t *testing.T) {
 	h := newHost(t)
-	h.must(os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("0"), 0)) // a new namespace inherits the value from the initial one
+	// A new namespace inherits this setting from the host's namespace.
+	h.must(os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("0"), 0))
 	web := h.container("web", bridge.Port{Protocol: "tcp", Host: 31000, Container: 80}, bridge.Port{Protocol: "udp", Host: 31000, Container: 80})
 	peer := h.container("peer")
 	h.serve(web, "web", 80)
@@ -349,7 +350,7 @@ func TestConflictingHostPortsAreRejected(t *testing.T) {
 
 func TestAddressesAreReusedAsLateAsPossible(t *testing.T) {
 	h := newHost(t)
-	h.cfg.Subnet = netip.MustParsePrefix("10.77.0.0/29") // .2 to .6
+	h.cfg.Subnet = netip.MustParsePrefix("10.77.0.0/29") // leaves five container addresses, .2 to .6
 	h.Bridge = h.open()
 	take := func(id string) string {
 		l, err := h.Lease(id, "musterx"+id, nil)

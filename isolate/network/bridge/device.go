@@ -60,13 +60,15 @@ func (b *Bridge) deleteSubnetAddress() error {
 	return nil
 }
 
-// mac returns the bridge's MAC address. It is fixed, because the bridge would otherwise adopt a container's.
+// mac returns the bridge's MAC address. The address is set explicitly, because the kernel would otherwise give the
+// bridge the address of an attached container device.
 func (b *Bridge) mac() net.HardwareAddr {
 	sum := sha256.Sum256([]byte(b.cfg.Name))
 	return append(net.HardwareAddr{0x02, 0x6d}, sum[:4]...)
 }
 
-// mac returns the container's MAC address. It follows from the IP address, so that ARP caches are never stale.
+// mac returns the container's MAC address. It is derived from the IP address, so that ARP caches stay correct when an
+// IP address is reused.
 func (l Lease) mac() net.HardwareAddr {
 	return append(net.HardwareAddr{0x02, 0x6d}, l.Address.Addr().AsSlice()...)
 }

@@ -6,23 +6,23 @@ import (
 	"muster/isolate/network/nft"
 )
 
-// The sets of the link table.
+// Names of the nftables sets in the table that filters Ethernet frames.
 const (
-	linkSet    = "links"     // the host's ends of the routed containers' veth pairs
-	addressSet = "addresses" // the routed containers' addresses
-	bindingSet = "bindings"  // the link, MAC address and IP address of each routed container
+	linkSet    = "links"     // host-side veth devices of the containers in the cluster network
+	addressSet = "addresses" // addresses of the containers in the cluster network
+	bindingSet = "bindings"  // veth device, MAC address and IP address of each container in the cluster network
 )
 
-// linkTable returns the table that filters Ethernet frames. It binds each routed container to its addresses, and lets
-// it send only to the host, so that the host's rules see all of its traffic.
+// linkTable returns the nftables table that filters Ethernet frames. A container in the cluster network may use only
+// its own MAC and IP address. It may also send only to the host, so that the host's rules see all of its traffic.
 //
-// Isolated bridge ports cannot replace the second part. If br_netfilter is loaded, the kernel bridges a packet whose
-// destination was translated to another container, and would drop it between isolated ports.
+// Isolated bridge ports cannot be used to enforce the second rule. If br_netfilter is loaded, the kernel bridges a
+// packet whose destination was translated to another container, and would drop that packet between isolated ports.
 func (b *Bridge) linkTable() nft.Table {
 	return nft.Table{Family: nftables.TableFamilyBridge, Name: b.cfg.Name}
 }
 
-// linkElements returns the lease's elements in the link table.
+// linkElements returns the set elements that a lease needs in the table that filters Ethernet frames.
 func (l Lease) linkElements() []element {
 	if !l.Routed() {
 		return nil
@@ -35,7 +35,7 @@ func (l Lease) linkElements() []element {
 	}
 }
 
-// writeLinkTable atomically replaces the link table.
+// writeLinkTable atomically replaces the nftables table that filters Ethernet frames.
 func (b *Bridge) writeLinkTable() error {
 	tx := b.linkTable().Replace()
 	tx.AddSet(nft.Set{Name: linkSet, Key: []nftables.SetDatatype{nftables.TypeIFName}})
@@ -52,7 +52,8 @@ func (b *Bridge) writeLinkTable() error {
 		nft.All(ip, bound(nft.Source), nft.DestinationMAC.Is(b.mac()...), nft.Accept),
 		nft.All(arp, bound(nft.ARPSender), nft.Accept),
 		nft.All(nft.In(linkSet, nft.InputDevice), nft.Drop),
-		// Containers in the bridge's subnet may not use a routed container's address, or send to it directly.
+		// Containers in the bridge's private subnet must not impersonate a container in the cluster network, or send
+		// frames directly to such a container.
 		nft.All(ip, nft.In(addressSet, nft.Source), nft.Drop),
 		nft.All(arp, nft.In(addressSet, nft.ARPSender), nft.Drop),
 		nft.All(nft.DestinationMAC.Is(b.mac()...), nft.Accept),

@@ -10,7 +10,7 @@ import (
 	"github.com/google/nftables"
 )
 
-// prefix starts the names of the bridges and nftables tables of all muster nodes.
+// prefix is the common prefix of the names of all bridges and nftables tables that muster nodes create.
 const prefix = "muster-"
 
 // checkPortsFree returns an error if another container or a host process uses one of the ports.
@@ -67,7 +67,7 @@ func (b *Bridge) checkOtherNodes(wanted []Port) error {
 		}
 		elements, err := c.GetSetElements(&nftables.Set{Table: t, Name: portMap})
 		if err != nil {
-			continue // the table was just removed, or does not belong to a node
+			continue // the table was just removed, or is not the table of a muster node
 		}
 		taken := make(map[string]bool, len(elements))
 		for _, e := range elements {

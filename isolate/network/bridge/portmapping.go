@@ -29,8 +29,9 @@ func ProtocolNumber(protocol string) byte {
 // portKey returns the key of a host port in portMap.
 func portKey(p Port) []byte { return nft.Key([]byte{ProtocolNumber(p.Protocol)}, nft.Port(p.Host)) }
 
-// deleteUDPFlows deletes the conntrack entries of a lease's UDP host ports, after they were mapped or unmapped. NAT
-// rules apply only to a flow's first packet, and the entry lasts for as long as the client keeps sending.
+// deleteUDPFlows deletes the conntrack entries for a lease's UDP host ports. It is called when the ports are mapped or
+// unmapped. The kernel applies NAT rules only to the first packet of a flow, so a client that keeps sending would
+// otherwise never see the change.
 func deleteUDPFlows(l Lease) error {
 	for _, p := range l.Ports {
 		if p.Protocol != "udp" {

@@ -14,17 +14,18 @@ import (
 
 // Properties of the cluster network that the bridge depends on.
 const (
-	TunnelDevice = "muster0" // the device that leads to other nodes
+	TunnelDevice = "muster0" // the device that carries traffic to other nodes
 	TunnelMTU    = 1280
-	// RouteProtocol marks the host routes that muster adds for the cluster network. Linux does not assign this value.
+	// RouteProtocol is the routing protocol number that marks the host routes of the cluster network. Linux does not
+	// use this number for anything else.
 	RouteProtocol netlink.RouteProtocol = 109
 )
 
-// Cluster holds the node's addresses in the cluster network. The zero value means that it has none.
+// Cluster holds the node's addresses in the cluster network. The zero value means that the node has no such addresses.
 type Cluster struct {
 	Gateway netip.Addr     // the node's own address
-	Blocks  []netip.Prefix // containers' addresses are taken from these
-	Ranges  []netip.Prefix // the addresses that containers reach through the tunnel
+	Blocks  []netip.Prefix // address blocks from which containers get their addresses
+	Ranges  []netip.Prefix // address ranges that containers reach through the tunnel
 }
 
 // SetCluster sets the addresses for later calls of LeaseRouted. Existing leases are not affected.
@@ -70,13 +71,14 @@ func (b *Bridge) countRouted() (n int) {
 	return n
 }
 
-// hostRoute returns the host's route to a routed container.
+// hostRoute returns the host's route to a container in the cluster network.
 func hostRoute(l Lease) *netlink.Route {
 	return &netlink.Route{Dst: ipNet(l.Address), Scope: netlink.SCOPE_LINK, Protocol: RouteProtocol}
 }
 
-// addHostRoute routes a container's address to the bridge. The bridge gets the gateway address too, although the tunnel
-// device has it, so that the container keeps working if the cluster network is turned off.
+// addHostRoute adds a route to a container's address through the bridge. It also assigns the gateway address to the
+// bridge. The tunnel device has the same address, but the container must keep working if the cluster network is turned
+// off.
 func addHostRoute(bridge netlink.Link, l Lease) error {
 	if err := netlink.AddrReplace(bridge, &netlink.Addr{IPNet: ipNet(netip.PrefixFrom(l.Gateway, 32))}); err != nil {
 		return fmt.Errorf("add address %s: %w", l.Gateway, err)
@@ -100,10 +102,11 @@ func deleteHostRoute(l Lease) error {
 	return nil
 }
 
-// addClusterRoutes adds a routed container's routes to its gateway and to the cluster. It runs in the container's
-// namespace. For ranges that the cluster adds later, the container relies on path MTU discovery.
+// addClusterRoutes adds the routes to the gateway and to the cluster network inside a container's namespace. If the
+// cluster adds an address range later, the container has no specific route for it and relies on path MTU discovery.
 func addClusterRoutes(device netlink.Link, gateway netip.Addr, ranges []netip.Prefix) error {
-	// While the rules are flushed, the host redirects to the direct path between containers, which they later block.
+	// Ignore ICMP redirects. While the nftables rules are missing, the host would redirect containers to talk to each
+	// other directly. The restored rules would then block that traffic.
 	for _, name := range []string{"all", device.Attrs().Name} {
 		if err := sysctl("net/ipv4/conf/"+name+"/accept_redirects", "0"); err != nil {
 			return err

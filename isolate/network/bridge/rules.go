@@ -13,8 +13,8 @@ import (
 // The sets of the bridge's IPv4 table.
 const (
 	portMap = "ports" // maps a protocol and host port to a container's address and port
-	// routedSet holds the address of each routed container twice, so that it can also match packets whose source and
-	// destination are the same container. nftables cannot compare two fields.
+	// routedSet holds the pair (address, address) for each container in the cluster network. The pairs let a rule match
+	// packets whose source and destination are the same container. nftables cannot compare two packet fields directly.
 	routedSet = "routed"
 )
 
@@ -37,7 +37,7 @@ func (b *Bridge) Restore() error {
 	return b.restoreRules()
 }
 
-// restoreRules writes each table once per process, and again if something else has removed it.
+// restoreRules writes each nftables table if this process has not written it yet, or if other software has removed it.
 func (b *Bridge) restoreRules() error {
 	if !b.rulesWritten || !b.table().HasRules(guardChain) {
 		if err := b.writeTable(); err != nil {
@@ -78,7 +78,7 @@ type element struct {
 	key, value []byte
 }
 
-// elements returns the lease's elements in the IPv4 table.
+// elements returns the set elements that a lease needs in the IPv4 table.
 func (l Lease) elements() (out []element) {
 	address := l.Address.Addr().AsSlice()
 	for _, p := range l.Ports {
@@ -96,7 +96,7 @@ func addElements(tx *nft.Transaction, elements []element) {
 	}
 }
 
-// deleteElements deletes those of the elements that exist.
+// deleteElements deletes elements from nftables sets. Elements that do not exist are ignored.
 func deleteElements(t nft.Table, elements []element) error {
 	tx := t.Begin()
 	for _, e := range elements {
@@ -109,7 +109,7 @@ func deleteElements(t nft.Table, elements []element) error {
 	if len(elements) == 1 {
 		return nil
 	}
-	// A missing element has prevented deleting the others.
+	// The whole batch failed because an element does not exist. Delete the elements one at a time.
 	return errors.Join(deleteElements(t, elements[:1]), deleteElements(t, elements[1:]))
 }
 
@@ -134,7 +134,8 @@ func (b *Bridge) writeTable() error {
 func (b *Bridge) chains() []nft.Chain {
 	name, loopback := b.cfg.Name, netip.MustParsePrefix("127.0.0.0/8")
 	toBridge, fromRouted := nft.OutputDevice.Named(name), nft.In(routedSet, nft.Source, nft.Source)
-	// Containers may not reach the host's loopback addresses, or send from an address that is not the bridge's.
+	// Containers must not reach the host's loopback addresses, or use a source address from outside the bridge's
+	// networks.
 	guard := []nft.Rule{
 		nft.All(nft.InputDevice.NotNamed(name), nft.Accept),
 		nft.All(nft.Destination.Within(loopback), nft.Drop),
@@ -143,7 +144,8 @@ func (b *Bridge) chains() []nft.Chain {
 	leaving := []nft.Rule{
 		nft.All(nft.Source.Within(loopback), toBridge, nft.Masquerade),
 		nft.All(fromRouted, nft.OutputDevice.NotNamed(name, TunnelDevice), nft.Masquerade),
-		// A container that reaches itself through a host port or virtual IP must not see its own address as the source.
+		// Masquerade when a container connects to itself through a host port or virtual IP. The connection would fail
+		// if the container saw its own address as the source.
 		nft.All(nft.In(routedSet, nft.Source, nft.Destination), nft.Masquerade),
 	}
 	if b.subnet.IsValid() {
@@ -151,7 +153,8 @@ func (b *Bridge) chains() []nft.Chain {
 		guard = append(guard, nft.All(fromSubnet, nft.Accept))
 		leaving = append(leaving,
 			nft.All(fromSubnet, nft.OutputDevice.NotNamed(name), nft.Masquerade),
-			// From a container to a mapped host port: masquerade, so that the reply returns through the host.
+			// Masquerade connections from a container to a mapped host port, so that the replies go back through the
+			// host.
 			nft.All(fromSubnet, nft.Translated, nft.Masquerade))
 	}
 	mapPorts := nft.All(nft.ToThisHost, nft.DNATFrom(portMap, nft.Protocol, nft.DestinationPort))
@@ -160,10 +163,11 @@ func (b *Bridge) chains() []nft.Chain {
 		nft.NAT("arriving", nftables.ChainHookPrerouting, nft.PriorityDNAT, mapPorts),
 		nft.NAT("local", nftables.ChainHookOutput, nft.PriorityDNAT, mapPorts),
 		nft.NAT("leaving", nftables.ChainHookPostrouting, nft.PrioritySNAT, leaving...),
-		// The host would redirect traffic between its containers to the direct path, which the link table blocks.
+		// Drop ICMP redirects. They would tell the host's containers to talk to each other directly, which the Ethernet
+		// filter blocks.
 		nft.Filter("output", nftables.ChainHookOutput, nft.PriorityFilter,
 			nft.All(toBridge, nft.Protocol.Is(unix.IPPROTO_ICMP), nft.ICMPType.Is(icmpRedirect), nft.Drop)),
-		// From outside the cluster network, allow only replies and mapped ports.
+		// Traffic from outside the cluster network is forwarded only if it is a reply or is addressed to a mapped port.
 		nft.Filter("forward", nftables.ChainHookForward, nft.PriorityFilter,
 			nft.All(nft.Established, nft.Accept),
 			nft.All(nft.Translated, nft.Accept),

@@ -27,8 +27,8 @@ func CheckSubnet(p netip.Prefix) error {
 	return nil
 }
 
-// candidates yields the private subnets to try, each large enough for 4,092 containers. Ranges that other software
-// commonly uses are tried last.
+// candidates yields private subnets that the bridge could use, each with room for 4,092 containers. Ranges that other
+// software commonly uses come last.
 func candidates(yield func(netip.Prefix) bool) {
 	for _, block := range []netip.Prefix{
 		netip.MustParsePrefix("172.30.0.0/16"), netip.MustParsePrefix("10.213.0.0/16"), netip.MustParsePrefix("192.168.192.0/18"),
@@ -44,7 +44,8 @@ func candidates(yield func(netip.Prefix) bool) {
 	}
 }
 
-// chooseSubnet returns wanted if it is set, and otherwise the first free candidate. It fails if wanted is in use.
+// chooseSubnet returns the configured subnet, or the first unused candidate if none is configured. It fails if the
+// configured subnet is already in use.
 func chooseSubnet(wanted netip.Prefix) (netip.Prefix, error) {
 	used, err := subnetsInUse()
 	if err != nil {
@@ -97,7 +98,7 @@ func subnetsInUse() ([]netip.Prefix, error) {
 		}
 		addr, ok := netip.AddrFromSlice(n.IP)
 		ones, _ := n.Mask.Size()
-		if ok && ones > 1 { // VPNs express a default route as 0/1 plus 128/1
+		if ok && ones > 1 { // skip 0.0.0.0/1 and 128.0.0.0/1, which VPNs use as a default route
 			out = append(out, netip.PrefixFrom(addr.Unmap(), ones).Masked())
 		}
 	}

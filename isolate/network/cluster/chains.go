@@ -10,12 +10,13 @@ import (
 	"muster/isolate/network/nft"
 )
 
-// layout holds everything that the table's chains depend on. All other state is in sets.
+// layout holds the parameters from which the nftables chains are generated. All other state is stored in nftables sets.
 type layout struct {
-	address netip.Addr // the node's address
-	machine netip.Addr // where tasks in the host's network listen; the node's address if the machine's is unusable
+	address netip.Addr // the node's address in the cluster network
+	machine netip.Addr // address on which host-network tasks listen; falls back to the node's address
 	bridge  string
-	// cgroupLevel is the depth of the containers' parent cgroup, or 0 if the kernel cannot match sockets.
+	// cgroupLevel is the depth of the containers' parent cgroup in the cgroup hierarchy. It is 0 if the kernel cannot
+	// match sockets by cgroup.
 	cgroupLevel uint32
 }
 
@@ -35,10 +36,12 @@ const (
 	loopback = "lo"
 	dnsPort  = 53
 	icmpEcho = 8
-	// before and after order a NAT chain relative to those with a standard priority, such as the bridge's.
+	// Adding before or after to a standard priority makes a NAT chain run before or after other NAT chains, such as
+	// those of the bridge.
 	before, after = -10, 10
-	// hiddenCgroupLevels is how far the visible cgroup hierarchy may be below the real root, which it is if the daemon
-	// runs in a container. Linux before 6.12 counts levels from the real root.
+	// hiddenCgroupLevels is the maximum number of cgroup levels that may lie above the root that the daemon sees. Such
+	// levels exist if the daemon runs in a container. They matter because Linux before 6.12 counts levels from the real
+	// root.
 	hiddenCgroupLevels = 7
 )
 
@@ -48,24 +51,25 @@ var (
 	endpoint   = []nft.Field{nft.Destination, nft.Protocol, nft.DestinationPort}
 )
 
-// chains returns the table's fixed chains. Each follows the chains that it refers to.
+// chains returns the table's fixed chains. Each chain is listed after the chains that it refers to.
 func (l layout) chains() []nft.Chain { return append(l.natChains(), l.filterChains()...) }
 
 func (l layout) natChains() []nft.Chain {
 	toNode := nft.Destination.Is(l.address.AsSlice()...)
-	// The DNS server listens on the node's address. Every other port is translated, because a task in the host's
-	// network may listen only on the machine's address.
+	// Translate the node's cluster address to the machine's address, because a task on the host network may listen only
+	// on the machine's address. The DNS port is exempt, because the DNS server listens on the cluster address.
 	toMachine := []nft.Rule{
 		nft.All(toNode, nft.Protocol.Is(unix.IPPROTO_UDP), nft.DestinationPort.Is(0, dnsPort), nft.Accept),
 		nft.All(toNode, nft.Protocol.Is(unix.IPPROTO_TCP), nft.DestinationPort.Is(0, dnsPort), nft.Accept),
 		nft.All(toNode, nft.DNAT(l.machine)),
 	}
-	// A UDP server that is bound to all addresses replies from the address that the route to its client selects. After
-	// a translation to the machine's address that must be the machine's address, so the client gets it too.
+	// A UDP server that is bound to all addresses takes the source address of its replies from the route to the client.
+	// If the request's destination was translated to the machine's address, the reply must come from that address.
+	// Translating the client's address to the machine's address as well achieves that.
 	udpToMachine := nft.All(
 		nft.Protocol.Is(unix.IPPROTO_UDP), nft.Translated, nft.Destination.Is(l.machine.AsSlice()...))
 	var arriving, delivered []nft.Rule
-	if l.cgroupLevel > 0 { // avoid both translations where the socket does not need them
+	if l.cgroupLevel > 0 { // skip both address translations if the receiving socket does not need them
 		arriving = []nft.Rule{
 			nft.All(toNode, nft.SocketWildcard.Is(0), nft.Accept),
 			nft.All(toNode, nft.In(rangeSet, nft.Source), nft.SocketWildcard.Is(1), nft.Accept),
@@ -85,17 +89,19 @@ func (l layout) natChains() []nft.Chain {
 		nft.NAT("container_to_vip", nftables.ChainHookPrerouting, nft.PriorityDNAT+before,
 			nft.All(nft.InputDevice.Named(l.bridge), nft.Jump(balanceChain))),
 		nft.NAT("host_to_vip", nftables.ChainHookOutput, nft.PriorityDNAT+before, nft.Jump(balanceChain)),
-		// These two follow the bridge's chains, which translate the host ports of containers.
+		// The next two chains run after the bridge's chains, which translate the host ports of containers.
 		nft.NAT("arriving_at_node", nftables.ChainHookPrerouting, nft.PriorityDNAT+after, arriving...),
 		nft.NAT("host_to_node", nftables.ChainHookOutput, nft.PriorityDNAT+after, toMachine...),
 		nft.NAT("delivered", nftables.ChainHookInput, nft.PrioritySNAT+before, delivered...),
 		nft.NAT("leaving", nftables.ChainHookPostrouting, nft.PrioritySNAT+before,
 			nft.All(udpToMachine, nft.Source.Is(l.address.AsSlice()...), nft.SNAT(l.machine)),
-			// The host and containers without a cluster address use the node's address in the cluster network.
+			// The host, and containers that have no cluster address of their own, send into the tunnel with the node's
+			// cluster address as the source.
 			nft.All(toTunnel, nft.NotIn(blockSet, nft.Source), nft.SNAT(l.address)),
 			nft.All(nft.In(blockSet, nft.Destination), nft.NotIn(blockSet, nft.Source), nft.FromThisHost,
 				nft.SNAT(l.address)),
-			// From the host through a virtual IP to a backend outside the cluster network.
+			// This rule matches connections that the host makes through a virtual IP to a backend outside the cluster
+			// network.
 			nft.All(nft.Source.Is(l.address.AsSlice()...), l.toSite(), nft.Masquerade)),
 	}
 }
@@ -109,7 +115,7 @@ func (l layout) filterChains() []nft.Chain {
 	port := []nft.Field{nft.Protocol, nft.DestinationPort}
 	return []nft.Chain{
 		{Name: refuseChain, Rules: []nft.Rule{nft.All(nft.Invalid, nft.Drop), nft.ResetTCP, nft.Reject}},
-		// A packet that still has a virtual IP as its destination has found no backend.
+		// If a packet still has a virtual IP as its destination at this point, the virtual IP has no backend.
 		{Name: unservedChain, Rules: []nft.Rule{
 			nft.All(nft.In(vipRangeSet, nft.Destination), notSite, nft.Goto(refuseChain)),
 			nft.All(nft.In(unservedSet, endpoint...), nft.Goto(refuseChain)),
@@ -125,7 +131,8 @@ func (l layout) filterChains() []nft.Chain {
 		}},
 		nft.Filter(guardChain, nftables.ChainHookPrerouting, nft.PriorityRaw,
 			nft.All(fromTunnel, nft.NotIn(blockSet, nft.Destination), nft.Drop),
-			// Source addresses identify clients, so the site's network must not be able to forge them.
+			// Access rules identify clients by their source address, so machines on the local network must not be able
+			// to forge a cluster address.
 			nft.All(nft.InputDevice.NotNamed(loopback), nft.In(rangeSet, nft.Source), nft.NotIn(clashSet, nft.Source),
 				nft.FromWrongDevice, nft.Drop)),
 		nft.Filter("input", nftables.ChainHookInput, nft.PriorityFilter,
@@ -138,7 +145,8 @@ func (l layout) filterChains() []nft.Chain {
 		nft.Filter("forward", nftables.ChainHookForward, nft.PriorityFilter,
 			established,
 			nft.Jump(unservedChain),
-			// An invalid packet is not translated, and its receiver would respond by resetting the connection.
+			// Drop packets that connection tracking considers invalid. NAT does not translate them, so their receiver
+			// would reset the connection.
 			nft.All(fromTunnel, nft.Invalid, nft.Drop),
 			nft.All(toTunnel, nft.Invalid, nft.Drop),
 			nft.All(fromTunnel, nft.OutputDevice.NotNamed(l.bridge), nft.Drop),
@@ -150,16 +158,18 @@ func (l layout) filterChains() []nft.Chain {
 		nft.Filter("output", nftables.ChainHookOutput, nft.PriorityFilter,
 			established,
 			nft.Jump(unservedChain),
-			// Only tasks are restricted, because the daemon's health checks must reach every container.
+			// On the host network, restrict only the sockets of tasks. The daemon's health checks must be able to reach
+			// every container.
 			nft.All(nft.In(closedToHostSet, nft.Destination), nft.Jump(hostClientChain)),
 			nft.All(nft.In(remoteClosedSet, endpoint...), nft.Jump(hostClientChain))),
-		// Policy routing, such as a VPN client's, can override the routes.
+		// Keep cluster traffic from leaving the node unencrypted. The routes alone do not ensure that, because policy
+		// routing, such as that of a VPN client, can override them.
 		nft.Filter("no_plaintext", nftables.ChainHookPostrouting, nft.PriorityFilter,
 			nft.All(nft.In(rangeSet, nft.Destination), notSite, l.toSite(), nft.Drop)),
 	}
 }
 
-// cgroupLevels returns the levels at which the kernel may see the containers' parent cgroup.
+// cgroupLevels returns the possible depths of the containers' parent cgroup, as the kernel counts them.
 func (l layout) cgroupLevels() (levels []uint32) {
 	for level := l.cgroupLevel; level > 0 && level <= l.cgroupLevel+hiddenCgroupLevels; level++ {
 		levels = append(levels, level)
@@ -177,7 +187,8 @@ func (l layout) matchTaskSocket(verdict nft.Rule) (rules []nft.Rule) {
 	return rules
 }
 
-// restrictTaskSockets returns the rules that protect all sockets of restricted containers in the host's network.
+// restrictTaskSockets returns the rules for containers on the host network that accept only certain clients. The rules
+// apply to all sockets of such a container.
 func (l layout) restrictTaskSockets() (rules []nft.Rule) {
 	for _, level := range l.cgroupLevels() {
 		container := nft.SocketCgroup(level + 1)
@@ -194,11 +205,11 @@ func canMatchSockets() bool {
 	return unifiedHierarchy() != "" && probe.Supports(chain) == nil
 }
 
-// picker identifies a chain that picks one of a number of backends. All virtual IPs with that number share the chain,
-// so that a change of backends usually changes only set elements.
+// picker identifies an nftables chain that picks a random backend for a virtual IP. All virtual IPs with the same
+// number of backends share one chain. A change of backends therefore usually changes only set elements.
 type picker struct {
 	backends uint32
-	anyPort  bool // it serves VIP.OtherPorts
+	anyPort  bool // the chain handles the backends in VIP.OtherPorts
 }
 
 func (p picker) name() string {

@@ -13,17 +13,18 @@ import (
 	"muster/isolate/network/netns"
 )
 
-// ErrClaimed means that another node in this network namespace has the tunnel device.
+// ErrClaimed means that another node in the same network namespace owns the tunnel device.
 var ErrClaimed = errors.New("another node on this machine uses the cluster network")
 
-// Claim reserves the network namespace's cluster network for the node that owns dir, which must exist. It creates the
-// tunnel device, and records dir as its alias. The claim lasts until Remove, a reboot or the deletion of dir.
+// Claim makes the node with the directory dir the only user of the cluster network in this network namespace. dir must
+// exist. Claim creates the tunnel device and stores dir as the device's alias. The claim lasts until Remove is called,
+// the machine reboots, or dir is deleted.
 func Claim(dir string) error {
 	_, err := claimDevice(dir)
 	return err
 }
 
-// claimDevice returns the tunnel device. A new device is down.
+// claimDevice returns the tunnel device, creating it if necessary. A newly created device is down.
 func claimDevice(dir string) (netlink.Link, error) {
 	link, err := findDevice()
 	if err != nil || link != nil && link.Attrs().Alias == aliasFor(dir) {
@@ -55,7 +56,8 @@ func claimDevice(dir string) (netlink.Link, error) {
 // maxAlias is the length limit of a device's alias in bytes.
 const maxAlias = 255
 
-// aliasFor returns the canonical path of dir, or a hash of it if it is too long.
+// aliasFor returns the device alias for a node directory: its canonical path, or a hash of the path if the path is too
+// long.
 func aliasFor(dir string) string {
 	if abs, err := filepath.Abs(dir); err == nil {
 		dir = abs
@@ -69,7 +71,8 @@ func aliasFor(dir string) string {
 	return dir
 }
 
-// claimedByOther reports whether the device belongs to a directory other than dir that still exists.
+// claimedByOther reports whether another node owns the tunnel device. That is the case if the device's alias names an
+// existing directory other than dir.
 func claimedByOther(link netlink.Link, dir string) bool {
 	alias := link.Attrs().Alias
 	if alias == "" || alias == aliasFor(dir) {
@@ -79,8 +82,9 @@ func claimedByOther(link netlink.Link, dir string) bool {
 	return !filepath.IsAbs(alias) || !errors.Is(err, fs.ErrNotExist)
 }
 
-// Remove removes the tunnel device, the routes and the rules, unless they belong to a node other than the one that owns
-// dir. Running containers keep their addresses, their host ports and their access to the site's network.
+// Remove removes the tunnel device, the routes and the nftables rules of the node with the directory dir. It leaves
+// them alone if they belong to another node. Running containers keep their addresses, their host ports and their access
+// to the local network.
 func Remove(dir string) error {
 	link, err := findDevice()
 	if err != nil || link != nil && claimedByOther(link, dir) {
@@ -98,7 +102,7 @@ func Remove(dir string) error {
 	if link, err = findDevice(); err != nil || link != nil && claimedByOther(link, dir) {
 		return err
 	}
-	// The device goes last, so that a later call finds what this one fails to remove.
+	// Delete the device last. If an earlier step fails, a later call still finds the device and finishes the cleanup.
 	if err := unconfigure(link, m); err != nil || link == nil {
 		return err
 	}

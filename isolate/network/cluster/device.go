@@ -17,7 +17,7 @@ import (
 // Device is the name of the tunnel device and of the nftables table.
 const Device = bridge.TunnelDevice
 
-// The metrics of the routes are high, so that a site's own route to the same network wins.
+// The routes have high metrics, so that a route that the machine already has to the same network takes precedence.
 const (
 	tunnelMetric      = 1 << 20
 	unreachableMetric = tunnelMetric + 1
@@ -51,8 +51,8 @@ func bringUp(link netlink.Link) error {
 	return nil
 }
 
-// unconfigure sets the device down, so that it accepts no packets, and removes its address, the routes and the table.
-// link is nil if the device does not exist.
+// unconfigure brings the tunnel device down, so that it accepts no packets. It also removes the device's address, the
+// routes and the nftables table. link is nil if the device does not exist.
 func unconfigure(link netlink.Link, m machine) error {
 	if link != nil && link.Attrs().Flags&net.FlagUp != 0 {
 		if err := netlink.LinkSetDown(link); err != nil {
@@ -67,7 +67,8 @@ func unconfigure(link netlink.Link, m machine) error {
 	return errors.Join(setRoutes(m.routes, nil), table.Delete())
 }
 
-// createDevice creates a persistent TUN device, whose address and routes remain while no process is attached.
+// createDevice creates a persistent TUN device. The device keeps its address and routes even while no process has it
+// open.
 func createDevice() error {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -82,14 +83,16 @@ func createDevice() error {
 	if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, request); err != nil {
 		return err
 	}
-	// Without an owner, any user who can open /dev/net/tun could attach while the tunnel process is down.
+	// Set an owner. Otherwise any user who can open /dev/net/tun could attach to the device while the tunnel process is
+	// down.
 	if err := unix.IoctlSetInt(fd, unix.TUNSETOWNER, os.Geteuid()); err != nil {
 		return err
 	}
 	return unix.IoctlSetInt(fd, unix.TUNSETPERSIST, 1)
 }
 
-// setAddress makes address the device's only IPv4 address. An invalid address removes all.
+// setAddress makes address the device's only IPv4 address. If address is the zero value, all IPv4 addresses are
+// removed.
 func setAddress(link netlink.Link, address netip.Addr, m machine) error {
 	wanted := netip.PrefixFrom(address, 32)
 	var others []netlink.Addr
@@ -116,12 +119,13 @@ func setAddress(link netlink.Link, address netip.Addr, m machine) error {
 	return nil
 }
 
-// wantedRoutes returns the routes for spec. Each range also has an unreachable route, which keeps its traffic from
-// taking the default route if the device is deleted or down. The node's blocks are unreachable too, except for the
-// containers in them, which have their own routes.
+// wantedRoutes returns the routes that spec requires. Each address range gets a route into the tunnel and a fallback
+// route of type unreachable. The fallback keeps traffic from taking the default route if the tunnel device is deleted
+// or down. The node's own address blocks also get unreachable routes; running containers have more specific routes.
 func wantedRoutes(spec Spec, device int, clashes []netip.Prefix) (routes []netlink.Route) {
 	add := func(to netip.Prefix, r netlink.Route) {
-		// A more specific route of the site wins by itself. A less specific one wins only if there is none here.
+		// Routes to the machine's local networks must take precedence. A more specific local route does so
+		// automatically. If a less specific local route covers the range, the cluster's route has to be omitted.
 		covers := func(site netip.Prefix) bool { return site.Bits() <= to.Bits() && site.Overlaps(to) }
 		if !slices.ContainsFunc(clashes, covers) {
 			r.Dst, r.Protocol = toIPNet(to), bridge.RouteProtocol
@@ -140,8 +144,7 @@ func wantedRoutes(spec Spec, device int, clashes []netip.Prefix) (routes []netli
 	return routes
 }
 
-// setRoutes adds the wanted routes that are not among the existing ones, and deletes the existing ones that are not
-// wanted.
+// setRoutes adds and deletes routes so that exactly the wanted routes exist.
 func setRoutes(existing, wanted []netlink.Route) error {
 	type key struct {
 		to     netip.Prefix
@@ -161,7 +164,7 @@ func setRoutes(existing, wanted []netlink.Route) error {
 		delete(stale, k)
 	}
 	for _, r := range stale {
-		r.Flags = 0 // the kernel reports flags, such as linkdown, that it does not accept
+		r.Flags = 0 // the kernel reports flags, such as linkdown, that it rejects in requests
 		if err := netlink.RouteDel(&r); err != nil && !errors.Is(err, unix.ESRCH) {
 			return fmt.Errorf("remove the route to %s: %w", r.Dst, err)
 		}

@@ -1,7 +1,7 @@
 package cluster
 
-// DisableSocketMatching makes n behave as it does on a kernel without nft_socket.
+// DisableSocketMatching simulates a kernel without the nft_socket module.
 func (n *Network) DisableSocketMatching() { n.canMatchSockets = func() bool { return false } }
 
-// Subscribe exports subscribe.
+// Subscribe makes the function subscribe available to external tests.
 var Subscribe = subscribe

@@ -16,14 +16,14 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// minPrefixBits is the length of the shortest prefix that stands for a network. VPN clients use shorter ones, such as
-// 0.0.0.0/1 and 128.0.0.0/1, to override the default route.
+// minPrefixBits is the shortest prefix length that is treated as a real network. VPN clients use shorter prefixes, such
+// as 0.0.0.0/1 and 128.0.0.0/1, to override the default route.
 const minPrefixBits = 8
 
 // machine is a snapshot of the machine's IPv4 addresses and routes.
 type machine struct {
-	routed    []netip.Prefix  // the networks that it reaches without the cluster network, sorted
-	addresses []netlink.Addr  // all of its addresses
+	routed    []netip.Prefix  // networks in which the machine has an address or a route, sorted; see Routed
+	addresses []netlink.Addr  // all IPv4 addresses of the machine
 	routes    []netlink.Route // the routes that this package has added
 }
 
@@ -36,7 +36,8 @@ func Routed() ([]netip.Prefix, error) {
 
 func inspectMachine() (machine, error) {
 	m, err := listAddressesAndRoutes()
-	// The kernel interrupts a listing when a device changes, as one does whenever a container starts.
+	// Retry if the kernel interrupts the listing. It does so whenever a device changes, for example when a container
+	// starts.
 	for retries := 5; retries > 0 && errors.Is(err, netlink.ErrDumpInterrupted); retries-- {
 		m, err = listAddressesAndRoutes()
 	}
@@ -49,7 +50,7 @@ func listAddressesAndRoutes() (m machine, err error) {
 	}
 	for _, a := range m.addresses {
 		p := toPrefix(a.IPNet)
-		// The node's address is on the tunnel device and on the bridge.
+		// Skip the node's own cluster address, which is assigned to both the tunnel device and the bridge.
 		if own := p.IsSingleIP() && strings.HasPrefix(a.Label, "muster"); !own && !p.Addr().IsLoopback() {
 			m.routed = append(m.routed, p.Masked())
 		}
@@ -58,7 +59,7 @@ func listAddressesAndRoutes() (m machine, err error) {
 	add := func(r netlink.Route) bool {
 		switch {
 		case r.Protocol == bridge.RouteProtocol:
-			if r.Priority >= tunnelMetric { // the others are the bridge's routes to containers
+			if r.Priority >= tunnelMetric { // routes with a lower metric are the bridge's routes to containers
 				m.routes = append(m.routes, r)
 			}
 		case r.Type == unix.RTN_UNICAST && r.Dst != nil:
@@ -97,19 +98,20 @@ func toIPNet(p netip.Prefix) *net.IPNet {
 	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), 32)}
 }
 
-// cgroupIDs identifies the sockets of tasks. An ID is 0 if the cgroup does not exist.
+// cgroupIDs holds the IDs of the cgroups by which the rules recognize the sockets of tasks. An ID is 0 if the cgroup
+// does not exist.
 type cgroupIDs struct {
-	tasks uint64 // the parent of all containers
-	shims uint64 // its child for muster's own processes
+	tasks uint64 // the parent cgroup of all containers
+	shims uint64 // the child cgroup that holds muster's own helper processes
 }
 
-// readCgroupIDs returns the IDs for the given parent of the containers' cgroups.
+// readCgroupIDs returns the ID of the containers' parent cgroup and the ID of its child cgroup for shims.
 func readCgroupIDs(parent string) cgroupIDs {
 	return cgroupIDs{tasks: cgroupID(parent), shims: cgroupID(state.ShimCgroup(parent))}
 }
 
-// cgroupID returns the ID of a cgroup in the unified hierarchy, or 0 if it does not exist. Containers join that
-// hierarchy even if their controllers are in cgroup v1.
+// cgroupID returns the ID of a cgroup in the v2 hierarchy, or 0 if the cgroup does not exist. Containers always join
+// the v2 hierarchy, even if the machine's controllers use cgroup v1.
 func cgroupID(path string) uint64 {
 	var s unix.Stat_t
 	if root := unifiedHierarchy(); root == "" || unix.Stat(filepath.Join(root, path), &s) != nil {
@@ -120,6 +122,6 @@ func cgroupID(path string) uint64 {
 
 // unifiedHierarchy returns the mount point of cgroup v2, or "" if there is none.
 func unifiedHierarchy() string {
-	roots, _ := state.Hierarchies() // without cgroups, Status reports that sockets are not matched
+	roots, _ := state.Hierarchies() // on error, Status reports that task sockets cannot be identified
 	return roots[""]
 }

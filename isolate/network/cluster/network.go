@@ -14,19 +14,19 @@ import (
 	"muster/isolate/network/bridge"
 )
 
-// Network is the kernel's part of the cluster network on this node. It is safe for concurrent use.
+// Network manages this node's kernel configuration for the cluster network. It is safe for concurrent use.
 type Network struct {
 	bridge          *bridge.Bridge
-	dir             string // identifies the node; see Claim
+	dir             string // the node's directory, which identifies the node; see Claim
 	cgroup          string // the parent of the containers' cgroups
 	canMatchSockets func() bool
 
-	// applyMu guards kernel state, so it is held across netlink calls.
+	// applyMu serializes changes to the kernel's configuration, so it is held during netlink calls.
 	applyMu sync.Mutex
 	spec    Spec
-	cgroups cgroupIDs   // as of the last attempt to write the rules
+	cgroups cgroupIDs   // the cgroup IDs that the last attempt to write the rules used
 	rules   *ruleset    // nil if the table's content is unknown
-	udp     udpBackends // those that existing flows lead to; nil if unknown
+	udp     udpBackends // backends that existing UDP flows may be using; nil if unknown
 
 	mu           sync.Mutex
 	status       Status
@@ -36,28 +36,28 @@ type Network struct {
 
 // Status describes the result of the last Apply.
 type Status struct {
-	Address netip.Addr     `json:"address,omitzero"`  // the node's address; invalid unless it is configured
-	Clashes []netip.Prefix `json:"clashes,omitempty"` // the site's own networks that hide cluster addresses
+	Address netip.Addr     `json:"address,omitzero"`  // zero until the node's address is configured
+	Clashes []netip.Prefix `json:"clashes,omitempty"` // local networks that overlap the cluster's
 	VIPs    int            `json:"vips"`
-	// PortsOnly means that the kernel cannot identify the sockets of tasks. Other nodes then reach tasks in the host's
-	// network only at Spec.TaskPorts.
+	// PortsOnly is true if the kernel cannot identify the sockets of tasks. Other nodes can then reach tasks on the
+	// host network only on the ports listed in Spec.TaskPorts.
 	PortsOnly bool   `json:"ports_only,omitempty"`
 	Error     string `json:"error,omitempty"`
 }
 
-// Needs holds what the leader must know to choose the node's addresses.
+// Needs holds the information that the leader uses to assign address blocks to the node.
 type Needs struct {
 	Blocks int            // the number of /24 blocks that the node should have in total
-	Routed []netip.Prefix // see the function Routed
+	Routed []netip.Prefix // networks in which the machine has an address or a route
 }
 
 const (
 	addressesPerBlock = 253
-	spareAddresses    = 64 // another block is needed when fewer addresses are free
+	spareAddresses    = 64 // the node requests another block when fewer addresses than this are free
 )
 
-// New returns the Network of the node that owns dir. Its containers are on b, and their cgroups are below cgroup. New
-// changes nothing on the machine.
+// New returns the Network of the node with the directory dir. The node's containers are attached to the given bridge,
+// and their cgroups are children of the given cgroup. New changes nothing on the machine.
 func New(b *bridge.Bridge, dir, cgroup string) *Network {
 	return &Network{
 		bridge: b, dir: dir, cgroup: filepath.Join("/", cgroup), canMatchSockets: sync.OnceValue(canMatchSockets),
@@ -72,12 +72,12 @@ func (n *Network) Status() Status {
 	return n.status
 }
 
-// Needs returns the node's needs as of the last Apply, and a channel that is closed when they change.
+// Needs returns the node's address requirements as of the last Apply, and a channel that is closed when they change.
 func (n *Network) Needs() (Needs, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.needs.Blocks == 0 {
-		routed, _ := Routed() // Apply repeats this and reports a failure
+		routed, _ := Routed() // Apply makes the same call and reports any error
 		n.needs = Needs{Blocks: 1, Routed: routed}
 	}
 	return n.needs, n.needsChanged
@@ -99,8 +99,8 @@ func (n *Network) updateNeeds(routed []netip.Prefix, leases []bridge.Lease) {
 	}
 }
 
-// Apply makes the kernel match spec, and repairs whatever other software has removed. It changes nothing that is
-// already right. The caller must not modify spec afterwards.
+// Apply makes the kernel's configuration match spec, and restores anything that other software has removed. It leaves
+// correct settings untouched. The caller must not modify spec afterwards.
 func (n *Network) Apply(spec Spec) error {
 	n.applyMu.Lock()
 	defer n.applyMu.Unlock()
@@ -108,8 +108,9 @@ func (n *Network) Apply(spec Spec) error {
 	return n.applyAndRecord()
 }
 
-// RefreshCgroups must be called after a container or a companion process has started. The first one creates the cgroups
-// by which the rules identify the sockets of tasks.
+// RefreshCgroups updates the rules if the cgroups of tasks have changed. Call it after starting a container or a helper
+// process. The rules identify the sockets of tasks by cgroup, and those cgroups do not exist until the first such
+// process starts.
 func (n *Network) RefreshCgroups() error {
 	n.applyMu.Lock()
 	defer n.applyMu.Unlock()
@@ -152,11 +153,11 @@ func (n *Network) apply(status *Status) error {
 	clashes := Clashes(m.routed, spec.ranges())
 	status.Clashes = clashes
 	if i := slices.IndexFunc(clashes, func(p netip.Prefix) bool { return p.Contains(spec.Address) }); i >= 0 {
-		// The address may belong to a machine at the site, such as its router.
+		// Do not use this address, because it may belong to another machine on the local network, such as the router.
 		err := fmt.Errorf("the node's address %s is in %s, which this machine already routes", spec.Address, clashes[i])
 		return errors.Join(err, n.unconfigure(link, m))
 	}
-	// The filters come first, so that the tunnel never runs without them.
+	// Install the packet filters first, so that the tunnel never carries unfiltered traffic.
 	local := newLocalTasks(n.layout(m), leases, n.restrictedCgroups())
 	if err := n.writeRules(local, clashes); err != nil {
 		return err
@@ -187,7 +188,7 @@ func (n *Network) layout(m machine) layout {
 func (n *Network) restrictedCgroups() map[string]uint64 {
 	ids := map[string]uint64{}
 	for _, r := range n.spec.Restrictions {
-		if !filepath.IsLocal(r.Container) { // which includes ""
+		if !filepath.IsLocal(r.Container) { // this also skips an empty container ID
 			continue
 		}
 		if id := cgroupID(filepath.Join(n.cgroup, r.Container)); id != 0 {
@@ -234,7 +235,7 @@ func (n *Network) deleteStaleFlows(local localTasks) error {
 	return nil
 }
 
-// unconfigure takes the node out of the cluster network, but keeps its claim.
+// unconfigure takes the node out of the cluster network. The node keeps ownership of the tunnel device.
 func (n *Network) unconfigure(link netlink.Link, m machine) error {
 	n.rules, n.udp = nil, nil
 	return errors.Join(n.bridge.SetCluster(bridge.Cluster{}), unconfigure(link, m), n.bridge.Restore())

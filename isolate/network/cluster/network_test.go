@@ -106,7 +106,8 @@ func TestWatchReportsChanges(t *testing.T) {
 	}
 }
 
-// An Apply that changed something every time would trigger Watch, and thereby itself, forever.
+// Repeating Apply must change nothing. Any change would trigger Watch, which would call Apply again, in an endless
+// loop.
 func TestRepeatedApplyChangesNothing(t *testing.T) {
 	n := newNode(t, 1)
 	n.spec.VIPs = []cluster.VIP{vip("10.214.0.1", "10.213.2.2:80")}
@@ -123,7 +124,8 @@ func TestRepeatedApplyChangesNothing(t *testing.T) {
 		})
 		n.apply()
 		for _, s := range sockets {
-			// The kernel queues these notifications before it acknowledges a change.
+			// There is no need to wait: the kernel queues the notification of a change before it acknowledges the
+			// change.
 			_, _, err := unix.Recvfrom(int(s.Fd()), make([]byte, 1), unix.MSG_DONTWAIT)
 			if !errors.Is(err, unix.EAGAIN) {
 				t.Errorf("address %v: the kernel reported a change (%v)", n.spec.Address, err)
@@ -139,7 +141,7 @@ func TestClusterTrafficNeverTakesTheDefaultRoute(t *testing.T) {
 	client := n.container("client")
 	n.router.do(func() error { return configure("lo", "10.213.2.2/32") })
 	n.router.serve("10.213.2.2:80")
-	n.expect("10.213.2.2:80", dropped) // no process is attached to the device
+	n.expect("10.213.2.2:80", dropped) // no tunnel process has the device open
 
 	// A VPN client's policy routing overrides the main table.
 	rule := netlink.NewRule()
@@ -305,7 +307,7 @@ func TestBackendChangeDoesNotRewriteTheTable(t *testing.T) {
 	a.spec.VIPs = manyVIPs(1000, "10.213.2.2:80")
 	a.apply()
 	table := &nftables.Table{Family: nftables.TableFamilyIPv4, Name: cluster.Device}
-	a.do(func() error { // this chain disappears if the table is replaced
+	a.do(func() error { // add a marker chain, which disappears if the table is replaced
 		c := &nftables.Conn{}
 		c.AddChain(&nftables.Chain{Table: table, Name: "marker"})
 		return c.Flush()

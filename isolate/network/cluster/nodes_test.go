@@ -46,13 +46,13 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// place is where a test's sockets are created: a network namespace, and optionally a cgroup.
+// place is the context in which a test creates sockets: a network namespace, and optionally a cgroup.
 type place struct {
 	t         testing.TB
 	name      string
 	namespace string
 	cgroup    string // directory in the unified hierarchy
-	bind      string // the local address of its clients; "" lets the kernel choose
+	bind      string // source address of client sockets; "" lets the kernel choose
 }
 
 func newPlace(t testing.TB, name string) place {
@@ -63,7 +63,7 @@ func newPlace(t testing.TB, name string) place {
 	return p
 }
 
-// configure sets a device up, first adding the address cidr unless it is "".
+// configure brings a network device up. If cidr is not empty, it first assigns that address to the device.
 func configure(device, cidr string) error {
 	link, err := netlink.LinkByName(device)
 	if err == nil && cidr != "" {
@@ -80,8 +80,8 @@ func ipNet(cidr string) *net.IPNet {
 	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), 32)}
 }
 
-// do calls f in the place. A socket belongs to the cgroup of the process that creates it, so the whole test process
-// moves to the place's cgroup meanwhile.
+// do calls f in the place's network namespace and cgroup. A socket belongs to the cgroup of the process that creates
+// it, so the whole test process moves to that cgroup for the duration of the call.
 func (p place) do(f func() error) {
 	p.t.Helper()
 	if p.cgroup != "" {
@@ -168,14 +168,14 @@ func (p place) connect(protocol, to string) socket {
 	return s
 }
 
-// The outcomes of an exchange without a reply.
+// The results that exchange returns if it gets no reply.
 const (
-	refused = "refused" // by a reset, an ICMP error or a missing route
+	refused = "refused" // the client got a reset or an ICMP error, or has no route
 	dropped = "dropped"
 )
 
-// exchange sends a message and returns the reply. If want is dropped, it waits only briefly, so that a slow machine
-// can hide a defect but cannot fail the test.
+// exchange sends a message and returns the reply. If the message is expected to be dropped, it waits only briefly. On a
+// slow machine, the test may then miss a late reply, but it never fails spuriously.
 func (s socket) exchange(want string) string {
 	timeout := 30 * time.Second
 	if want == dropped {
@@ -196,7 +196,7 @@ func (s socket) exchange(want string) string {
 		return dropped
 	case errors.Is(err, unix.ECONNREFUSED), errors.Is(err, unix.EHOSTUNREACH):
 		return refused
-	case errors.Is(err, unix.EPERM) && (want == dropped || want == refused): // a UDP packet did not pass a local filter
+	case errors.Is(err, unix.EPERM) && (want == dropped || want == refused): // a local filter dropped the UDP packet
 		return want
 	}
 	return err.Error()
@@ -218,15 +218,15 @@ func (p place) expectOver(protocol, to, want string) {
 	}
 }
 
-// node is a machine at a site of its own. Node N has the block 10.213.N.0/24. At every site, the machine is
-// 192.168.1.10, and its router is 192.168.1.1.
+// node is a simulated machine, each at a separate site. Node N has the address block 10.213.N.0/24. At every site, the
+// machine has the address 192.168.1.10 and its router has 192.168.1.1.
 type node struct {
 	place
 	*cluster.Network
 	router place
 	spec   cluster.Spec
 	dir    string
-	parent string // the parent of its containers' cgroups
+	parent string // parent cgroup of the node's containers
 	bridge *bridge.Bridge
 	leases map[string]bridge.Lease
 }
@@ -252,7 +252,7 @@ func newNode(t testing.TB, number int) *node {
 		pair := netlink.NewVeth(netlink.LinkAttrs{Name: "lan"})
 		pair.PeerName, pair.PeerNamespace = "lan", netlink.NsFd(int(router))
 		return errors.Join(netlink.LinkAdd(pair), configure("lan", machineAddress+"/24"),
-			// The kernel limits ICMP errors to one per second and client.
+			// By default, the kernel sends each client only one ICMP error per second. Lift that limit.
 			os.WriteFile("/proc/sys/net/ipv4/icmp_ratemask", []byte("0"), 0))
 	})
 	n.router.do(func() error { return configure("lan", "192.168.1.1/24") })
@@ -262,7 +262,7 @@ func newNode(t testing.TB, number int) *node {
 	return n
 }
 
-// restart replaces the node's state in memory, as a restart of the daemon does.
+// restart simulates a daemon restart by discarding the node's in-memory state.
 func (n *node) restart() {
 	n.bridge = bridge.New(bridge.Config{Name: "muster-test"}, n.leases, slog.New(slog.DiscardHandler))
 	n.Network = cluster.New(n.bridge, n.dir, n.parent)
@@ -273,7 +273,8 @@ func (n *node) apply() {
 	n.do(func() error { return n.Apply(n.spec) })
 }
 
-// newPair returns two configured nodes. A copier between their tunnel devices stands in for the tunnel.
+// newPair returns two configured nodes. Instead of running a real tunnel, the test copies packets between their tunnel
+// devices.
 func newPair(t testing.TB) (a, b *node) {
 	t.Helper()
 	a, b = newNode(t, 1), newNode(t, 2)
@@ -312,7 +313,8 @@ func (n *node) attach() *os.File {
 	return os.NewFile(uintptr(fd), cluster.Device)
 }
 
-// awaitUp waits until the kernel has processed a device's carrier, before which it discards packets.
+// awaitUp waits until the kernel has noticed that a device has a carrier. Until then, the kernel discards the device's
+// packets.
 func (p place) awaitUp(device string) {
 	p.t.Helper()
 	p.do(func() error {
@@ -331,7 +333,7 @@ func (n *node) container(name string, hostPorts ...uint16) place {
 	return n.start(n.bridge.LeaseRouted, name, hostPorts)
 }
 
-// subnetContainer is like container, but the address is in the bridge's own subnet, as in earlier releases.
+// subnetContainer starts a container whose address is in the bridge's private subnet, as in earlier releases.
 func (n *node) subnetContainer(name string, hostPorts ...uint16) place {
 	n.t.Helper()
 	return n.start(n.bridge.Lease, name, hostPorts)
@@ -371,7 +373,7 @@ func (n *node) hostTask(name string) place {
 	return p
 }
 
-// vip returns a virtual IP whose TCP and UDP port 8000 leads to the backends.
+// vip returns a virtual IP that forwards TCP and UDP port 8000 to the given backends.
 func vip(address string, backends ...string) cluster.VIP {
 	v := cluster.VIP{Address: ip(address)}
 	for _, b := range backends {
@@ -387,8 +389,8 @@ func ports(number uint16) []cluster.Port {
 	return []cluster.Port{{Protocol: "tcp", Number: number}, {Protocol: "udp", Number: number}}
 }
 
-// withAndWithoutBridgeNetfilter runs test for both paths that translated packets can take between containers. Docker
-// and Kubernetes load br_netfilter.
+// withAndWithoutBridgeNetfilter runs a test with and without bridge netfilter (br_netfilter), which Docker and
+// Kubernetes enable. It changes the path that translated packets take between containers.
 func withAndWithoutBridgeNetfilter(t *testing.T, test func(t *testing.T, a, b *node)) {
 	const setting = "/proc/sys/net/bridge/bridge-nf-call-iptables"
 	for _, value := range []string{"0", "1"} {
@@ -397,7 +399,7 @@ func withAndWithoutBridgeNetfilter(t *testing.T, test func(t *testing.T, a, b *n
 			for _, n := range []*node{a, b} {
 				n.do(func() error {
 					if _, err := os.Stat(setting); errors.Is(err, os.ErrNotExist) {
-						return nil // the module is not loaded, so there is only one path
+						return nil // br_netfilter is not loaded, so only one case can be tested
 					}
 					return os.WriteFile(setting, []byte(value), 0)
 				})

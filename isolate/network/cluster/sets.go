@@ -14,31 +14,31 @@ import (
 // The names of the table's sets and maps.
 const (
 	rangeSet    = "ranges"     // all addresses of the cluster network
-	vipRangeSet = "vip_ranges" // those of virtual IPs
-	blockSet    = "blocks"     // those of this node and its containers
-	clashSet    = "clashes"    // the site's own networks that overlap the ranges
+	vipRangeSet = "vip_ranges" // address ranges of the virtual IPs
+	blockSet    = "blocks"     // address blocks of this node and its containers
+	clashSet    = "clashes"    // local networks that overlap the cluster's ranges
 
-	vipPortMap  = "vip_ports"     // virtual IP and port -> picker
+	vipPortMap  = "vip_ports"     // virtual IP and port -> chain that picks a backend
 	backendMap  = "vip_backends"  // virtual IP, port and index -> address and port
-	vipMap      = "vips"          // virtual IP -> picker for its other ports
+	vipMap      = "vips"          // virtual IP -> chain that picks a backend for any other port
 	addressMap  = "vip_addresses" // virtual IP and index -> address
 	unservedSet = "vip_unserved"  // virtual IPs and ports without a backend
 
-	restrictedSet       = "restricted"         // containers that restrict their clients
-	clientSet           = "clients"            // container and allowed source
-	closedToHostSet     = "closed_to_host"     // restricted containers that tasks in the host's network may not reach
-	restrictedPortSet   = "restricted_ports"   // host ports that restrict their clients
-	portClientSet       = "port_clients"       // host port and allowed source
-	restrictedCgroupSet = "restricted_cgroups" // containers in the host's network that restrict their clients
-	cgroupClientSet     = "cgroup_clients"     // cgroup and allowed source
+	restrictedSet       = "restricted"         // addresses of containers that accept only certain clients
+	clientSet           = "clients"            // pairs of a container address and an allowed client address
+	closedToHostSet     = "closed_to_host"     // containers that reject tasks on the host network
+	restrictedPortSet   = "restricted_ports"   // host ports that accept only certain clients
+	portClientSet       = "port_clients"       // pairs of a host port and an allowed client address
+	restrictedCgroupSet = "restricted_cgroups" // cgroups of host-network containers that limit clients
+	cgroupClientSet     = "cgroup_clients"     // pairs of a cgroup and an allowed client address
 
-	remoteSet       = "remote_restricted"     // host ports of other machines that restrict their clients
-	remoteClientSet = "remote_clients"        // such a port and allowed source
-	remoteClosedSet = "remote_closed_to_host" // those that tasks in the host's network may not reach
+	remoteSet       = "remote_restricted"     // ports on other machines that accept only certain clients
+	remoteClientSet = "remote_clients"        // pairs of a remote port and an allowed client address
+	remoteClosedSet = "remote_closed_to_host" // remote ports that reject tasks on the host network
 
 	taskCgroupSet = "task_cgroup"
 	shimCgroupSet = "shim_cgroup"
-	taskPortSet   = "task_ports" // empty if the kernel can match sockets
+	taskPortSet   = "task_ports" // host ports of tasks; used only if sockets cannot be matched
 )
 
 func declareSets(tx *nft.Transaction) {
@@ -78,7 +78,7 @@ func intervals(networks []netip.Prefix) (elements []nftables.SetElement) {
 	for _, p := range outermost(networks) {
 		start := p.Addr().AsSlice()
 		elements = append(elements, nftables.SetElement{Key: start})
-		// The end is exclusive, and is omitted if it would be past the last address.
+		// The end of an interval is exclusive. Omit it if the interval extends to the highest IPv4 address.
 		if end := binary.BigEndian.Uint32(start) + 1<<(32-p.Bits()); end != 0 {
 			key := binary.BigEndian.AppendUint32(nil, end)
 			elements = append(elements, nftables.SetElement{Key: key, IntervalEnd: true})
@@ -87,10 +87,10 @@ func intervals(networks []netip.Prefix) (elements []nftables.SetElement) {
 	return elements
 }
 
-// value is the value of an element. It is zero in a set.
+// value is the value of an element in an nftables map. Elements of a plain set have the zero value.
 type value struct {
 	data   string
-	picker picker // set in a verdict map
+	picker picker // the chain to jump to; used only in verdict maps
 }
 
 // contents holds the elements of the sets that change frequently, by set name and encoded key.
@@ -116,8 +116,8 @@ func indexKey(i int) []byte { return binary.NativeEndian.AppendUint32(nil, uint3
 // localTasks describes how this node's tasks are reached.
 type localTasks struct {
 	layout
-	mapped  map[Port]netip.AddrPort // the container behind each mapped host port
-	subnet  []netip.Addr            // the containers without a cluster address, which count as the node
+	mapped  map[Port]netip.AddrPort // container address and port for each mapped host port
+	subnet  []netip.Addr            // containers without a cluster address; they use the node's address
 	cgroups map[string]uint64       // the cgroup IDs of the existing containers in Spec.Restrictions
 }
 
@@ -134,8 +134,9 @@ func newLocalTasks(l layout, leases []bridge.Lease, cgroups map[string]uint64) l
 	return t
 }
 
-// resolve returns the final destination of a backend. A connection is translated only once, so a virtual IP cannot
-// lead to the node's own address and rely on the translation from there.
+// resolve returns the address and port at which a backend really listens. The kernel translates the destination of a
+// connection only once. A virtual IP must therefore point directly at the container or machine address, not at the
+// node's cluster address, which would need a second translation.
 func (t localTasks) resolve(protocol string, backend netip.AddrPort) netip.AddrPort {
 	if backend.Addr() != t.address {
 		return backend
@@ -172,14 +173,14 @@ func (c contents) addVIP(v VIP, local localTasks) {
 	}
 }
 
-// addRestriction adds the elements for r. The filters see packets after their destination has been translated, so they
-// apply whichever address the client uses.
+// addRestriction adds the set elements that enforce a Restriction. The filters see packets after their destination has
+// been translated, so they apply no matter which address the client connected to.
 func (c contents) addRestriction(r Restriction, local localTasks) {
 	sources, allowsNode := r.Sources, slices.Contains(r.Sources, local.address)
 	if allowsNode {
 		sources = slices.Concat(sources, local.subnet)
 	}
-	// restrict adds key to one set, and key with each source to another.
+	// restrict adds key to the set targets, and adds a pair of key and each allowed source to the set clients.
 	restrict := func(targets, clients string, key []byte) {
 		c.add(targets, key)
 		for _, s := range sources {
@@ -217,7 +218,7 @@ func (c contents) addRestriction(r Restriction, local localTasks) {
 	}
 }
 
-// buildContents returns the elements for spec.
+// buildContents returns the nftables set elements that spec requires.
 func buildContents(spec Spec, local localTasks, cgroups cgroupIDs) contents {
 	c := contents{}
 	for _, v := range spec.VIPs {

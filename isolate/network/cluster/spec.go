@@ -9,16 +9,16 @@ import (
 // Spec is the desired state of the node's cluster network. All addresses are IPv4. The zero value means that the node
 // is not in the network.
 type Spec struct {
-	Address    netip.Addr     // the node's own address
-	Blocks     []netip.Prefix // the addresses of the node and its containers
-	Machine    netip.Addr     // where tasks in the host's network listen; ignored unless the machine has this address
-	TaskRanges []netip.Prefix // contain the blocks of all nodes
-	VIPRanges  []netip.Prefix // contain the virtual IPs, except literal ones
+	Address    netip.Addr     // the node's address in the cluster network
+	Blocks     []netip.Prefix // address blocks for the node and its containers
+	Machine    netip.Addr     // address on which host-network tasks listen; ignored if it is not local
+	TaskRanges []netip.Prefix // ranges that contain the address blocks of all nodes
+	VIPRanges  []netip.Prefix // ranges from which virtual IPs are allocated; explicit IPs may lie outside
 
 	VIPs         []VIP
 	Restrictions []Restriction
-	// TaskPorts lists the host ports of the node's tasks. The tunnel exposes them if the kernel cannot identify the
-	// sockets of tasks.
+	// TaskPorts lists the host ports of the node's tasks. If the kernel cannot identify the sockets of tasks, other
+	// nodes can reach these ports through the tunnel.
 	TaskPorts []Port
 }
 
@@ -28,14 +28,16 @@ type Port struct {
 	Number   uint16
 }
 
-// VIP is a virtual IP address. Each new connection goes to a random one of the backends for its port.
+// VIP is a virtual IP address. Each new connection to one of its ports goes to a random backend of that port.
 type VIP struct {
 	Address netip.Addr
 	Ports   []VIPPort
-	// OtherPorts lists the backends for the ports that are not in Ports. They receive the port unchanged.
+	// OtherPorts lists the backends for connections to any port that is not in Ports. Such a connection keeps its
+	// destination port.
 	OtherPorts []netip.Addr
-	// UDPBackends lists the backends that keep their UDP flows, including those that get no new ones. Port 0 matches
-	// every port. Flows to other backends are deleted, so that they move to a current backend.
+	// UDPBackends lists the backends whose existing UDP flows are kept. It can include backends that no longer get new
+	// flows. Port 0 matches every port. A flow to any other backend is deleted, so that its next packet goes to a
+	// current backend.
 	UDPBackends []netip.AddrPort
 }
 
@@ -45,16 +47,17 @@ type VIPPort struct {
 	Backends []netip.AddrPort
 }
 
-// Restriction limits the clients of a task.
+// Restriction limits which clients may connect to a task.
 type Restriction struct {
-	Address netip.Addr   // the container's own address, or the node's if the task is reached at host ports
-	Ports   []Port       // the host ports; unused for a container's own address
+	Address netip.Addr   // the container's address, or the node's address if the task uses host ports
+	Ports   []Port       // the task's host ports; ignored if Address is the container's address
 	Sources []netip.Addr // the clients that may connect
-	// Container is the ID of the task's outermost container, if the task is reached at host ports. The restriction then
-	// also covers the other ports on which that container listens in the host's network.
+	// Container is the ID of the task's outermost container. It is set if clients reach the task through host ports.
+	// The restriction then also covers any other port on which that container listens on the host network.
 	Container string
-	// Remote means that the task is on another machine at the site, whose address is Address. All of this node's tasks
-	// have the same source address there, so only this node can tell them apart.
+	// Remote means that the task runs on another machine on the local network, and that Address is that machine's
+	// address. That machine sees the same source address for all tasks of this node. Only this node can tell the
+	// clients apart, so it enforces the restriction.
 	Remote bool
 }
 
@@ -78,7 +81,7 @@ func containsAddress(networks []netip.Prefix, a netip.Addr) bool {
 	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// outermost returns the networks that are not inside another one, sorted.
+// outermost returns the given networks in sorted order, omitting any network that is contained in another.
 func outermost(networks []netip.Prefix) (out []netip.Prefix) {
 	byAddress := func(a, b netip.Prefix) int {
 		if c := a.Addr().Compare(b.Addr()); c != 0 {

@@ -18,11 +18,11 @@ type ruleset struct {
 	layout   layout
 	networks map[string][]netip.Prefix // the interval sets, by name
 	contents contents
-	pickers  map[picker]bool // the picker chains in the kernel; unused ones remain until the table is replaced
+	pickers  map[picker]bool // backend-picking chains in the kernel; unused chains stay until the table is replaced
 }
 
-// write makes the kernel's table match r. old is the ruleset that was written last, or nil if that is unknown. If only
-// the contents differ, it sends just the differences.
+// write makes the kernel's nftables table match the ruleset. old is the previously written ruleset, or nil if it is
+// unknown. If the two differ only in set elements, write sends just those differences.
 func (r *ruleset) write(old *ruleset) error {
 	if old != nil && old.layout == r.layout && maps.EqualFunc(old.networks, r.networks, slices.Equal) &&
 		table.HasRules(guardChain) {
@@ -47,7 +47,7 @@ func (r *ruleset) write(old *ruleset) error {
 	return tx.Commit()
 }
 
-// changeContents adds the changes from old to r.contents to tx.
+// changeContents adds operations to the transaction that turn the old set elements into the current elements.
 func (r *ruleset) changeContents(tx *nft.Transaction, old contents) {
 	for set, elements := range old {
 		var removed []nftables.SetElement
@@ -73,7 +73,7 @@ func (r *ruleset) changeContents(tx *nft.Transaction, old contents) {
 	}
 }
 
-// missingFrom returns the elements that other lacks or has with a different value.
+// missingFrom returns the elements that the argument other does not contain, or contains with a different value.
 func missingFrom(other, elements map[string]value) map[string]value {
 	out := map[string]value{}
 	for key, v := range elements {

@@ -25,14 +25,15 @@ func TestContainersKeepTheirAddressesAcrossNodes(t *testing.T) {
 		a.expect("10.213.2.2:80", "db to 10.213.1.1")
 		a.expect("10.213.1.99:80", refused)
 
-		// Host ports work from everywhere.
+		// A mapped host port is reachable from every kind of client.
 		a.router.expect("192.168.1.10:31000", "web to 192.168.1.1")
 		db.expect("10.213.1.1:31000", "web to 10.213.2.2")
 		peer.expect("192.168.1.10:31000", "web to 10.213.1.3")
 		web.expect("192.168.1.10:31000", "web to 172.30.0.1")
 		a.expect("127.0.0.1:31000", "web to 10.213.1.1")
 
-		// A container with an address from the subnet has its node's address on other nodes.
+		// If a container has an address in the bridge's private subnet, other nodes see its connections as coming from
+		// its node's address.
 		old.expect("10.213.2.2:80", "db to 10.213.1.1")
 		old.expect("10.213.1.2:80", "web to 172.30.0.2")
 		db.expect("10.213.1.1:31001", "old to 10.213.2.2")
@@ -54,7 +55,7 @@ func TestTunnelExposesOnlyTasks(t *testing.T) {
 	b.serve(":22")
 	b.serve("10.213.2.1:53")
 	b.router.serve(":80")
-	client.expect("10.213.2.1:22", refused) // before any task has created the parent cgroup
+	client.expect("10.213.2.1:22", refused) // no task has created the parent cgroup yet
 
 	task, shim := b.hostTask("task"), b.hostTask(".shims")
 	task.serve(machineAddress + ":40001")
@@ -73,12 +74,12 @@ func TestTunnelExposesOnlyTasks(t *testing.T) {
 	local.expect("10.213.2.1:53", "host2 to 10.213.2.2")
 	b.expect("10.213.2.1:53", "host2 to 10.213.2.1")
 
-	// A task's own connections have the node's address, even if it binds the machine's.
+	// A task's outgoing connections use the node's cluster address, even if the task binds to the machine's address.
 	task.bind = machineAddress
 	task.expect("10.213.1.2:80", "client to 10.213.2.1")
 	task.expect("10.213.2.2:80", "local to 10.213.2.1")
 
-	// The other site's network stays unreachable even with a route to it.
+	// The local network of the other site stays unreachable, even if a route to it is added.
 	a.do(func() error {
 		link, err := netlink.LinkByName(cluster.Device)
 		if err != nil {
@@ -88,7 +89,7 @@ func TestTunnelExposesOnlyTasks(t *testing.T) {
 	})
 	a.expect("192.168.1.1:80", dropped)
 
-	// Nor can a machine at the site use the node as a router.
+	// A machine on the local network cannot use the node as a router into the cluster network.
 	b.router.route("10.213.0.0/16", machineAddress)
 	b.router.expect("10.213.1.2:80", dropped)
 	b.router.expect("10.213.2.2:80", dropped)
@@ -127,7 +128,8 @@ func TestContainerCannotUseAnotherAddress(t *testing.T) {
 		honest.expectOver("tcp", "10.213.2.2:81", refused) // resolves the gateway's MAC address
 		c.do(func() error { return configure("eth0", "10.213.1.2/32") })
 		forger.expect("10.213.2.2:80", dropped)
-		honest.expectOver("tcp", "10.213.2.2:81", refused) // a round trip after the forged packets
+		// One round trip ensures that the forged packets were processed.
+		honest.expectOver("tcp", "10.213.2.2:81", refused)
 	}
 	b.do(func() error {
 		flows, err := netlink.ConntrackTableList(netlink.ConntrackTable, netlink.FAMILY_V4)
@@ -224,7 +226,8 @@ func TestVIPPortsWithoutBackendsAreRefused(t *testing.T) {
 		from.expectOver("tcp", "10.214.0.3:5432", "task to "+seen)
 		from.expect("10.214.9.9:80", refused)
 		from.expect("192.168.1.1:8000", refused)
-		from.expect("192.168.1.1:80", "router to "+machineAddress) // other ports of a literal address are not virtual
+		// Outside the VIP ranges, only the listed ports are virtual.
+		from.expect("192.168.1.1:80", "router to "+machineAddress)
 	}
 }
 
@@ -266,7 +269,7 @@ func TestBackendChangesAffectOnlyNewConnections(t *testing.T) {
 	expect(tcp, "one")
 	expect(udp, "two")
 
-	// A backend may also leave while the daemon is down.
+	// A backend may also be removed while the daemon is down.
 	a.restart()
 	set(vip("10.214.0.1", one))
 	expect(tcp, "one")
@@ -306,7 +309,7 @@ func TestRestrictionsApplyToEveryAddressOfATask(t *testing.T) {
 			b.router.expectOver("tcp", machineAddress+port, dropped)
 		}
 		task.expectOver("tcp", "10.214.0.1:8000", dropped)
-		b.expect("10.213.2.4:80", "db to 10.213.2.1") // the daemon's health checks
+		b.expect("10.213.2.4:80", "db to 10.213.2.1") // the daemon's health checks are still allowed
 	})
 }
 

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// udpBackends holds the backends to which UDP flows may lead, by the address and port that the client uses. Port 0
-// matches every port, on both sides.
+// udpBackends holds the valid backends for UDP flows, keyed by the virtual IP and port that the client sends to. Port 0
+// matches every port, both in keys and in backends.
 type udpBackends map[netip.AddrPort][]netip.AddrPort
 
 func newUDPBackends(spec Spec, local localTasks) udpBackends {
@@ -26,7 +26,7 @@ func newUDPBackends(spec Spec, local localTasks) udpBackends {
 			}
 			continue
 		}
-		for _, p := range v.Ports { // the other ports of a literal address are not virtual
+		for _, p := range v.Ports { // outside the VIP ranges, only the listed ports are virtual
 			if p.Protocol == "udp" {
 				out[netip.AddrPortFrom(v.Address, p.Number)] = backends
 			}
@@ -35,8 +35,9 @@ func newUDPBackends(spec Spec, local localTasks) udpBackends {
 	return out
 }
 
-// invalidates reports whether flows that were valid with old may now lead to the wrong place. That is so if a backend
-// has left, or if a literal virtual IP has appeared, whose existing flows are not translated.
+// invalidates reports whether the change from the old backends may leave existing UDP flows with a wrong destination.
+// That happens if a backend was removed. It also happens if a virtual IP outside the cluster's ranges was added,
+// because existing flows to that address are not translated.
 func (u udpBackends) invalidates(old udpBackends) bool {
 	for vip, backends := range old {
 		if slices.ContainsFunc(backends, func(b netip.AddrPort) bool { return !slices.Contains(u[vip], b) }) {
@@ -80,8 +81,8 @@ func (s staleFlows) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
 	})
 }
 
-// delete deletes the flows. NAT rules apply only to a flow's first packet, so a client that keeps sending would
-// otherwise never leave a departed backend.
+// delete deletes the stale flows from the connection tracking table. NAT rules apply only to the first packet of a
+// flow, so a client that keeps sending would otherwise stay with a removed backend forever.
 func (s staleFlows) delete() error {
 	if _, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, s); err != nil {
 		return fmt.Errorf("delete the UDP flows of departed backends: %w", err)

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Watch sends to changed, without blocking, whenever the machine's devices, addresses, routes or nftables rules have
-// changed, and once when it has started watching. Calling Apply again then repairs any damage. Watch returns when ctx
-// is done.
+// Watch signals the channel changed whenever the machine's devices, addresses, routes or nftables rules change. It also
+// signals once when it starts watching. It never blocks on the channel. After each signal, the caller should call Apply
+// to repair any damage. Watch returns when ctx is done.
 func (*Network) Watch(ctx context.Context, changed chan<- struct{}) error {
 	routes, err := subscribe(unix.NETLINK_ROUTE, unix.RTMGRP_LINK|unix.RTMGRP_IPV4_IFADDR|unix.RTMGRP_IPV4_ROUTE)
 	if err != nil {
@@ -35,7 +35,8 @@ func (*Network) Watch(ctx context.Context, changed chan<- struct{}) error {
 	for _, socket := range []*os.File{routes, rules} {
 		context.AfterFunc(ctx, func() { socket.Close() })
 		g.Go(func() error {
-			// The content does not matter, and the kernel discards the part of a message that does not fit.
+			// Only the arrival of a message matters, so a one-byte buffer is enough. The kernel discards the rest of
+			// the message.
 			for buffer := make([]byte, 1); ; notify() {
 				_, err := socket.Read(buffer)
 				if ctx.Err() != nil {
@@ -56,7 +57,8 @@ func subscribe(protocol int, groups uint32) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Dropped messages are not an error, because those that filled the buffer are notification enough.
+	// Do not report a buffer overflow as an error. The messages that filled the buffer already signal that something
+	// has changed.
 	err = unix.SetsockoptInt(fd, unix.SOL_NETLINK, unix.NETLINK_NO_ENOBUFS, 1)
 	if err == nil {
 		err = unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: groups})

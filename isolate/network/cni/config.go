@@ -38,9 +38,9 @@ func (n Networks) Check() error {
 // configExtensions lists the extensions of configuration files. Other files, such as editor backups, are ignored.
 var configExtensions = []string{".conf", ".conflist", ".json"}
 
-// Find returns a network's configuration as a plugin list, with info added to each plugin's args as Mesos does. The
-// caller stores the result and uses it to detach, because the file may have changed by then.
-// Mesos: src/slave/containerizer/mesos/isolators/network/cni/cni.cpp, attach.
+// Find returns a network's configuration as a CNI plugin list. Like Mesos, it adds the NetworkInfo to each plugin's
+// args. The caller should store the result and use it to detach the container later, because the configuration file may
+// change in the meantime. Mesos: src/slave/containerizer/mesos/isolators/network/cni/cni.cpp, attach.
 func (n Networks) Find(name string, info *mesos.NetworkInfo) (json.RawMessage, error) {
 	entries, err := os.ReadDir(n.Configs)
 	if err != nil {
@@ -99,7 +99,7 @@ func read(path string) (config, error) {
 	}
 	list, ok := c.whole["plugins"]
 	if !ok {
-		// The single-plugin format, which is the one that Mesos supports.
+		// The file configures a single plugin. This is the only format that Mesos supports.
 		c.plugins = []map[string]any{c.whole}
 		c.whole = map[string]any{"name": c.name}
 		if v, ok := c.plugins[0]["cniVersion"]; ok {

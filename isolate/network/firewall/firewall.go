@@ -15,12 +15,12 @@ import (
 	"github.com/google/nftables/expr"
 )
 
-// ownPrefix starts the names of all of muster's interfaces and tables.
+// ownPrefix is the common prefix of the names of muster's network interfaces and nftables tables.
 const ownPrefix = "muster"
 
-// Blocking returns the names of the IPv4 input and forward chains that drop packets by default. It does not evaluate
-// their rules. Instead it assumes that the operator has made an exception if a chain, or one that it leads to, has a
-// rule for one of muster's interfaces.
+// Blocking returns the names of the IPv4 input and forward chains that drop packets by default. It does not fully
+// evaluate their rules. If a chain, or any chain that it jumps to, has a rule for one of muster's interfaces, Blocking
+// assumes that the operator has made an exception and omits the chain.
 func Blocking(ctx context.Context) ([]string, error) {
 	chains, err := blockingNftables()
 	if err != nil {
@@ -87,7 +87,8 @@ func dropsEverything(r *nftables.Rule) (drops bool) {
 	return drops
 }
 
-// hasException reports whether the rules, or the chains that they lead to, name one of muster's interfaces.
+// hasException reports whether any of the rules mentions one of muster's interfaces. It also searches the chains that
+// the rules jump to.
 func hasException(conn *nftables.Conn, t *nftables.Table, rules []*nftables.Rule, seen map[string]bool) (bool, error) {
 	var next []string
 	for _, r := range rules {
@@ -116,7 +117,8 @@ func hasException(conn *nftables.Conn, t *nftables.Table, rules []*nftables.Rule
 	return false, nil
 }
 
-// blockingLegacy checks the filter table of the older iptables interface, which nftables does not show.
+// blockingLegacy returns the blocking chains in the filter table of legacy iptables, whose rules are not visible
+// through nftables.
 func blockingLegacy(ctx context.Context) ([]string, error) {
 	tables, err := os.ReadFile("/proc/net/ip_tables_names")
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !slices.Contains(strings.Fields(string(tables)), "filter") {
@@ -127,7 +129,7 @@ func blockingLegacy(ctx context.Context) ([]string, error) {
 	}
 	command := "iptables-legacy-save"
 	if _, err := exec.LookPath(command); err != nil {
-		command = "iptables-save" // before iptables 1.8
+		command = "iptables-save" // the command's name before iptables 1.8
 	}
 	saved, err := exec.CommandContext(ctx, command, "-t", "filter").Output()
 	if err != nil {

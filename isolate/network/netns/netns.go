@@ -35,8 +35,8 @@ func Create(path string, setup func() error) error {
 	return nil
 }
 
-// Do calls do, on the calling goroutine, inside the namespace mounted at path. Other goroutines, including those that
-// do starts, stay in the original namespace.
+// Do runs a function inside the network namespace that is mounted at path, on the calling goroutine. Other goroutines
+// stay in the original namespace, even if the function starts them.
 func Do(path string, do func() error) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -49,7 +49,8 @@ func Do(path string, do func() error) error {
 	return nil
 }
 
-// withNamespace calls enter to move this goroutine's thread to another namespace, calls do, and moves the thread back.
+// withNamespace runs a function in another network namespace. It calls enter to move the goroutine's thread there, and
+// moves the thread back afterwards.
 func withNamespace(enter, do func() error) error {
 	runtime.LockOSThread()
 	own, err := os.Open(self)
@@ -91,8 +92,8 @@ func Release(path string) error {
 	return nil
 }
 
-// lockFile is a file that exists separately in each network namespace and that only root can open. It is only locked,
-// never written. A file that tasks can open would not do, because a task could hold the lock forever.
+// lockFile is the file that Lock locks. It exists separately in each network namespace, and is never written. Only root
+// can open it, which keeps tasks from taking the lock and holding it forever.
 const lockFile = "/proc/sys/net/ipv4/route/flush"
 
 // Lock takes an exclusive lock for the current network namespace, so that processes that share the namespace do not

@@ -98,7 +98,7 @@ func TestAloneIsExclusive(t *testing.T) {
 	(<-second)()
 }
 
-// A task in the host's network can open the namespace's file as any user, so that file must not be used as the lock.
+// Any task on the host network can open the network namespace's own file, so that file must not be used as the lock.
 func TestTaskCannotHoldNamespaceLock(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	theirs, err := os.Open("/proc/self/ns/net")

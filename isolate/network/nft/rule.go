@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Rule is a complete rule, or a part of one.
+// Rule is a complete nftables rule, or a fragment that can be combined with All.
 type Rule []expr.Any
 
 // All joins conditions and actions into one rule.
@@ -36,7 +36,7 @@ func meta(key expr.MetaKey, size uint32) Field {
 	return Field{size, func(r uint32) expr.Any { return &expr.Meta{Key: key, Register: r} }}
 }
 
-// The fields of packets.
+// The packet fields that rules can match on.
 var (
 	InputDevice     = meta(expr.MetaKeyIIFNAME, unix.IFNAMSIZ)
 	OutputDevice    = meta(expr.MetaKeyOIFNAME, unix.IFNAMSIZ)
@@ -50,17 +50,18 @@ var (
 	DestinationPort = header(expr.PayloadBaseTransportHeader, 2, 2)
 	ICMPType        = header(expr.PayloadBaseTransportHeader, 0, 1)
 
-	// SocketWildcard is 1 if the packet's socket is bound to all addresses, and 0 if it is bound to one.
+	// SocketWildcard is 1 if the packet's socket is bound to all addresses, and 0 if it is bound to a specific address.
 	SocketWildcard = Field{1, func(r uint32) expr.Any { return &expr.Socket{Key: expr.SocketKeyWildcard, Register: r} }}
 )
 
-// Random is a random number below n, in the machine's byte order.
+// Random is a field whose value is a random number below n, in the machine's byte order.
 func Random(n uint32) Field {
 	return Field{4, func(r uint32) expr.Any { return &expr.Numgen{Register: r, Modulus: n, Type: unix.NFT_NG_RANDOM} }}
 }
 
-// SocketCgroup is the ID of the ancestor at the given level of the cgroup that created the packet's socket. The rule
-// does not match if there is no such socket or ancestor.
+// SocketCgroup is a field that holds a cgroup ID. It starts from the cgroup that created the packet's socket, and takes
+// its ancestor at the given level. A rule with this field does not match if the packet has no socket or there is no
+// such ancestor.
 func SocketCgroup(level uint32) Field {
 	return Field{8, func(r uint32) expr.Any {
 		return &expr.Socket{Key: expr.SocketKeyCgroupv2, Level: level, Register: r}
@@ -77,7 +78,8 @@ func load(fields ...Field) (rule Rule) {
 	return rule
 }
 
-// compare pads value with zeros, as device names require.
+// compare returns a rule that compares a field with value. It pads value with zeros, which is required for device
+// names.
 func (f Field) compare(op expr.CmpOp, value []byte) Rule {
 	padded := make([]byte, f.size)
 	copy(padded, value)
@@ -114,7 +116,7 @@ func In(set string, fields ...Field) Rule {
 	return append(load(fields...), &expr.Lookup{SourceRegister: register, SetName: set})
 }
 
-// NotIn is the opposite of In.
+// NotIn matches packets for which the concatenation of fields is not in the named set.
 func NotIn(set string, fields ...Field) Rule {
 	return append(load(fields...), &expr.Lookup{SourceRegister: register, SetName: set, Invert: true})
 }
@@ -124,19 +126,20 @@ func lookUp(name string, result uint32, fields []Field) Rule {
 	return append(load(fields...), lookup)
 }
 
-// VerdictFrom applies the verdict that the named map has for the concatenation of fields.
+// VerdictFrom looks up the concatenation of fields in the named map, and applies the verdict that it finds.
 func VerdictFrom(name string, fields ...Field) Rule {
 	return lookUp(name, unix.NFT_REG_VERDICT, fields)
 }
 
-// DNATFrom rewrites the destination to the address and port that the named map has for the concatenation of fields.
+// DNATFrom looks up the concatenation of fields in the named map, and rewrites the destination to the address and port
+// that it finds.
 func DNATFrom(name string, fields ...Field) Rule {
 	return append(lookUp(name, register, fields), &expr.NAT{
 		Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: register, RegProtoMin: register + 1,
 	})
 }
 
-// DNATAddressFrom is like DNATFrom for a map of addresses, and keeps the port.
+// DNATAddressFrom is like DNATFrom, but the map holds only addresses, and the destination port stays the same.
 func DNATAddressFrom(name string, fields ...Field) Rule {
 	return append(lookUp(name, register, fields), translate(expr.NATTypeDestNAT))
 }
@@ -189,7 +192,8 @@ var (
 	ToThisHost = isLocal(expr.Fib{FlagDADDR: true})
 	// FromThisHost matches packets whose source is any address of the host.
 	FromThisHost = isLocal(expr.Fib{FlagSADDR: true})
-	// FromWrongDevice matches packets that did not arrive on the device that has the route to their source.
+	// FromWrongDevice matches packets that fail the reverse path check: they arrived on a device other than the one
+	// that routes to their source.
 	FromWrongDevice = Field{4, func(r uint32) expr.Any {
 		return &expr.Fib{Register: r, FlagSADDR: true, FlagIIF: true, ResultOIF: true}
 	}}.Is(0)
@@ -219,7 +223,8 @@ func Filter(name string, hook *nftables.ChainHook, priority nftables.ChainPriori
 	return Chain{name, nftables.ChainTypeFilter, hook, priority, rules}
 }
 
-// NAT returns a chain that translates the connections at a hook. The first NAT chain that translates one wins.
+// NAT returns a chain that translates connections at a hook. Once a chain has translated a connection, later NAT chains
+// at that hook are skipped.
 func NAT(name string, hook *nftables.ChainHook, priority nftables.ChainPriority, rules ...Rule) Chain {
 	return Chain{name, nftables.ChainTypeNAT, hook, priority, rules}
 }

@@ -28,7 +28,8 @@ func (t Table) HasRules(chain string) bool {
 
 // Delete removes the table. A missing table is not an error.
 func (t Table) Delete() error {
-	// Look first, because a transaction that deletes a table waits for an RCU grace period.
+	// Check that the table exists first. A transaction that deletes a table is slow, because it waits for an RCU grace
+	// period.
 	if _, err := (&nftables.Conn{}).ListTableOfFamily(t.Name, t.Family); errors.Is(err, unix.ENOENT) {
 		return nil
 	}
@@ -37,8 +38,8 @@ func (t Table) Delete() error {
 	return tx.Commit()
 }
 
-// Supports returns an error if the kernel does not accept the chain in a table of this family. The table is created
-// and deleted in one transaction, so it must not be one that is in use.
+// Supports tests whether the kernel accepts the given chain, and returns an error if not. For the test, it creates and
+// deletes the table in one transaction, so the table must not be in use.
 func (t Table) Supports(c Chain) error {
 	tx := t.Replace()
 	tx.AddChain(c)
@@ -54,7 +55,7 @@ type Set struct {
 	Interval bool                   // the elements are ranges
 }
 
-// Transaction collects changes to one table, which take effect together or not at all.
+// Transaction collects changes to one nftables table and applies them atomically.
 type Transaction struct {
 	conn     *nftables.Conn
 	table    *nftables.Table
@@ -71,7 +72,7 @@ func (t Table) Begin() *Transaction {
 	return tx
 }
 
-// Replace starts a transaction that replaces the table with an empty one.
+// Replace starts a transaction that first deletes all existing content of the table.
 func (t Table) Replace() *Transaction {
 	tx := t.Begin()
 	tx.deleteTable()
@@ -80,17 +81,18 @@ func (t Table) Replace() *Transaction {
 }
 
 func (tx *Transaction) deleteTable() {
-	tx.conn.AddTable(tx.table) // deleting a missing table would fail
+	tx.conn.AddTable(tx.table) // make sure that the table exists, or deleting it would fail
 	tx.conn.DelTable(tx.table)
 }
 
-// growBuffers makes room for the whole transaction, which must be sent in one call, and for its acknowledgements.
+// growBuffers enlarges the netlink socket's buffers. They must hold the whole transaction, which has to be sent in one
+// call, and all of its acknowledgements.
 func (tx *Transaction) growBuffers(c *netlink.Conn) error {
 	size := 256<<10 + tx.messages*4096 + tx.elements*128
 	return errors.Join(c.SetWriteBuffer(size), c.SetReadBuffer(size))
 }
 
-// AddSet adds an empty set. It must precede the rules that use it.
+// AddSet adds an empty set. Call it before adding rules that use the set.
 func (tx *Transaction) AddSet(s Set) {
 	// Choose the ID here, because the library's own counter is not safe for concurrent use.
 	tx.sets++
@@ -113,7 +115,7 @@ func concatenate(parts []nftables.SetDatatype) nftables.SetDatatype {
 	return nftables.MustConcatSetType(parts...) // panics only for more than five parts
 }
 
-// AddChain adds a chain. It must follow the chains that it refers to.
+// AddChain adds a chain. Any chain that it refers to must be added first.
 func (tx *Transaction) AddChain(c Chain) {
 	chain := &nftables.Chain{Table: tx.table, Name: c.Name}
 	if c.Hook != nil {
@@ -131,12 +133,13 @@ func (tx *Transaction) AddElements(set string, elements ...nftables.SetElement) 
 	tx.changeElements(tx.conn.SetAddElements, set, elements)
 }
 
-// DeleteElements deletes elements from the named set. The transaction fails with ENOENT if one is missing.
+// DeleteElements deletes elements from the named set. The transaction fails with ENOENT if any element does not exist.
 func (tx *Transaction) DeleteElements(set string, elements ...nftables.SetElement) {
 	tx.changeElements(tx.conn.SetDeleteElements, set, elements)
 }
 
-// elementsPerMessage keeps a list of elements below 64 KiB, which is the size limit of a netlink attribute.
+// elementsPerMessage is the maximum number of set elements in one netlink message. It keeps the list below 64 KiB, the
+// size limit of a netlink attribute.
 const elementsPerMessage = 512
 
 func (tx *Transaction) changeElements(
@@ -163,7 +166,8 @@ func (tx *Transaction) Commit() error {
 	if tx.err == nil {
 		return nil
 	}
-	// The library joins the errors of all messages, which mostly follow from the first.
+	// Return only the first error. The library reports an error for every message, but most of those are consequences
+	// of the first.
 	if first, ok := errors.AsType[*netlink.OpError](tx.err); ok {
 		tx.err = first
 	}
@@ -182,7 +186,7 @@ func Key(parts ...[]byte) (key []byte) {
 // Port encodes a port number as a part of a key.
 func Port(port uint16) []byte { return []byte{byte(port >> 8), byte(port)} }
 
-// Device encodes a device name as a key or as a part of one.
+// Device encodes a device name for use in a set key.
 func Device(name string) []byte {
 	padded := make([]byte, unix.IFNAMSIZ)
 	copy(padded, name)

@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Listening returns the listening TCP ports in this process's network namespace, sorted and without duplicates. The key
-// is the inode, in the unified hierarchy, of the cgroup that created the socket. It needs one netlink request per
-// address family, regardless of the number of containers.
+// Listening returns the listening TCP ports in this process's network namespace, grouped by the cgroup that created the
+// socket. The map key is the cgroup's inode number in the v2 hierarchy. Each list of ports is sorted and has no
+// duplicates. Listening needs only one netlink request per address family, regardless of the number of containers.
 func Listening() (map[uint64][]uint16, error) {
 	out := map[uint64][]uint16{}
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {

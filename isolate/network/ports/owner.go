@@ -19,7 +19,7 @@ import (
 // errNoSocket means that the socket no longer exists or was closed by its process.
 var errNoSocket = errors.New("the socket no longer exists")
 
-// Known returns an error if Owner does not work with this kernel and this process's privileges.
+// Known checks that Owner works with this kernel and this process's privileges, and returns an error if it does not.
 func Known() error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -79,7 +79,8 @@ func owner(client, server netip.AddrPort) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if port != client.Port() || messages[0][1] == stateListen { // our socket is gone, and the kernel returned another
+	// The requested socket is gone, and the kernel returned a different socket.
+	if port != client.Port() || messages[0][1] == stateListen {
 		return "", errNoSocket
 	}
 	return cgroupPath(id)

@@ -1,4 +1,5 @@
-// Command bare measures the CPU time, in milliseconds, that libcontainer alone needs for one container. make bench uses
-// it as the lower bound for muster. One warm process creates all containers on a prepared root. They have a task's
-// namespaces, cgroups and /proc, but no sandbox, seccomp filter, shim or persistent state.
+// Command bare measures the CPU time, in milliseconds, that libcontainer alone needs to run one container. `make bench`
+// uses the result as a lower bound for muster. A single process creates all containers, on a root file system that is
+// prepared in advance. The containers have the same namespaces, cgroups and /proc as a task, but no sandbox, seccomp
+// filter, shim or persistent state.
 package main

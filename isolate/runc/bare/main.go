@@ -36,7 +36,8 @@ func main() {
 }
 
 func measure(bundle string) error {
-	if !exeseal.IsSelfExeCloned() { // do as muster does; otherwise libcontainer copies the binary for each container
+	// Run from a sealed copy, as muster does, or libcontainer copies the binary for each container.
+	if !exeseal.IsSelfExeCloned() {
 		sealed, err := exeseal.CloneSelfExe(bundle)
 		if err != nil {
 			return err

@@ -11,7 +11,8 @@ const (
 	architecture32         = unix.AUDIT_ARCH_I386
 )
 
-// multiplexed lists the 32-bit system calls that dispatch to other calls, indexed by their first argument.
+// multiplexed lists the 32-bit system calls, such as socketcall, that dispatch to other calls. Each list of calls is
+// indexed by the value of the first argument.
 var multiplexed = map[string][]string{
 	"socketcall": {1: "socket", "bind", "connect", "listen", "accept", "getsockname", "getpeername", "socketpair", "send", "recv",
 		"sendto", "recvfrom", "shutdown", "setsockopt", "getsockopt", "sendmsg", "recvmsg", "accept4", "recvmmsg", "sendmmsg"},

@@ -66,7 +66,7 @@ func join(parts ...[]step) []step {
 // compileConditions returns code that returns result if all conditions hold, and otherwise falls through.
 func compileConditions(all []condition, result uint32) []unix.SockFilter {
 	var steps []step
-	var ends []int // for each step, the end of its comparison
+	var ends []int // for each step, the index at which its comparison ends
 	for _, c := range all {
 		argument := uint32(firstArg + 8*c.Index)
 		some := operators[c.Op](c, []step{{code: load(argument + 4)}}, []step{{code: load(argument)}})

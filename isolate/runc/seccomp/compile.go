@@ -77,13 +77,13 @@ func (p *profile) program(m machine, table []call) []unix.SockFilter {
 	}
 	later := usual
 	if usual&unix.SECCOMP_RET_ACTION_FULL == unix.SECCOMP_RET_ERRNO {
-		later = absent // like runc, return ENOSYS for calls that are newer than the profile
+		later = absent // like runc, return ENOSYS for system calls that are newer than the profile
 	}
 	return append([]unix.SockFilter{load(numberAt)}, searchSegments(segments(bodies, usual, later))...)
 }
 
-// compileCall returns the code for one system call, or nil if the default action applies. As in runc, a rule with the
-// default action is ignored, so that other rules can make exceptions to it.
+// compileCall returns the filter code for one system call, or nil if the profile's default action applies. As in runc,
+// a rule whose action equals the default action is ignored, so that it cannot override other rules for the same call.
 func (p *profile) compileCall(m machine, name string, usual uint32) []unix.SockFilter {
 	var code []unix.SockFilter
 	for i := range p.Syscalls {
@@ -93,7 +93,8 @@ func (p *profile) compileCall(m machine, name string, usual uint32) []unix.SockF
 			continue
 		}
 		if !r.names(name) {
-			for number, one := range multiplexed[name] { // their arguments are in memory, which a filter cannot read
+			// Multiplexed calls pass arguments in memory, which a filter cannot read.
+			for number, one := range multiplexed[name] {
 				if one != "" && r.names(one) {
 					code = append(code, compileConditions([]condition{{Op: "SCMP_CMP_MASKED_EQ", Value: 0xffff, ValueTwo: uint64(number)}}, answered)...)
 				}
@@ -113,8 +114,8 @@ func (p *profile) compileCall(m machine, name string, usual uint32) []unix.SockF
 	return append(code, answer(usual))
 }
 
-// alternatives groups a rule's conditions as runc and libseccomp do. If two conditions test the same argument, any
-// single condition is enough. Otherwise all of them must hold.
+// alternatives groups a rule's conditions in the same way as runc and libseccomp. If the rule has two conditions on the
+// same argument, it matches when any one condition holds. Otherwise it matches only when all conditions hold.
 func alternatives(args []condition) [][]condition {
 	var seen [6]bool
 	for _, c := range args {
@@ -130,7 +131,8 @@ func alternatives(args []condition) [][]condition {
 	return [][]condition{args}
 }
 
-// segment is a range of system call numbers that share the same code. It ends where the next segment begins.
+// segment is a range of system call numbers that are handled by the same filter code. It ends where the next segment
+// begins.
 type segment struct {
 	first uint32
 	body  []unix.SockFilter

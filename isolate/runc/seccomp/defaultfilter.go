@@ -31,8 +31,8 @@ const (
 const namespaces = unix.CLONE_NEWNS | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC | unix.CLONE_NEWUSER |
 	unix.CLONE_NEWPID | unix.CLONE_NEWNET | unix.CLONE_NEWCGROUP
 
-// lastKnown is the newest system call that was reviewed for the list. Newer ones return ENOSYS, so that programs fall
-// back to older calls.
+// lastKnown is the number of the newest system call that was reviewed for the allow list. Newer system calls return
+// ENOSYS, so that programs fall back to older calls.
 const lastKnown = 471
 
 // Filter returns the built-in filter in the kernel's format: an array of struct sock_filter.
@@ -65,18 +65,18 @@ func program() []unix.SockFilter {
 	p = append(p, jump(unix.BPF_JEQ, unix.SYS_CLONE3, 0, 1), answer(absent))
 	p = append(p, jump(unix.BPF_JEQ, unix.SYS_CLONE, 0, 4),
 		load(firstArg), jump(unix.BPF_JSET, namespaces, 0, 1), answer(deny), answer(allow))
-	// Deny AF_ALG sockets. Bugs in this kernel crypto API have let any user write to read-only files (CVE-2026-31431),
-	// which in a container without an image include the host's files.
+	// Deny AF_ALG sockets. Bugs in this kernel crypto API have let any user write to read-only files (CVE-2026-31431).
+	// In a container without an image, that would include the host's files.
 	p = append(p, jump(unix.BPF_JEQ, unix.SYS_SOCKET, 0, 5),
 		load(firstArg), jump(unix.BPF_JEQ, unix.AF_VSOCK, 1, 0), jump(unix.BPF_JEQ, unix.AF_ALG, 0, 1), answer(deny), answer(allow))
 	p = append(p, personality()...)
 	return append(p, search(ranges())...)
 }
 
-// denyAttributeChanges returns filter code that denies setting file attributes, including the quota project ID. All
-// attribute flags are denied too, because one of them controls project inheritance and the filter cannot see which
-// flags are set. The code also covers 32-bit programs, which a profile may allow. Other system calls fall through to
-// the code that follows.
+// denyAttributeChanges returns filter code that keeps a container from setting file attributes, such as the quota
+// project ID. It also denies setting any attribute flag: one flag controls project inheritance, and the filter cannot
+// see which flags a call sets. The code covers 32-bit programs too, because a profile may allow them. All other system
+// calls fall through to the code that follows.
 func denyAttributeChanges() []unix.SockFilter {
 	const ioctl32, setFlags32 = 54, 0x40046602                 // system call and ioctl numbers on i386 and ARM
 	const setAttributes, fileSetattr = 0x401c5820, uint32(469) // FS_IOC_FSSETXATTR, and the newer equivalent system call
@@ -90,8 +90,8 @@ func denyAttributeChanges() []unix.SockFilter {
 	}
 }
 
-// personality returns code that restricts personality(2). It allows queries and plain Linux, optionally with 32-bit
-// addresses or a 2.6 version number, but nothing that weakens the memory layout.
+// personality returns filter code that restricts personality(2). A process may query its personality, or select plain
+// Linux with optional 32-bit addresses or a 2.6 version number. Flags that weaken the memory layout are denied.
 func personality() []unix.SockFilter {
 	const addr32, uname26, ask = 0x8, 0x20000, 0xffffffff
 	good := []uint32{0, addr32, uname26, addr32 | uname26, ask}

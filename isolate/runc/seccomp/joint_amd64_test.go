@@ -2,7 +2,7 @@ package seccomp
 
 import "testing"
 
-// A rule also applies when its system call is made through socketcall or ipc.
+// A rule for a system call also applies when a 32-bit program makes that call through socketcall or ipc.
 func TestRulesApplyToMultiplexedCalls(t *testing.T) {
 	code := compiled(t, `{"defaultAction":"SCMP_ACT_ALLOW","architectures":["`+nativeName+`","`+otherName+`"],"syscalls":[
 		{"names":["connect","shmat"],"action":"SCMP_ACT_ERRNO"}]}`, machine{})

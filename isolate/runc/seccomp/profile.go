@@ -26,7 +26,7 @@ type profile struct {
 	ListenerMetadata string    `json:"listenerMetadata"`
 }
 
-// remarks holds the fields that are accepted but do not affect the filter.
+// remarks holds the profile fields that are accepted but have no effect on the filter.
 type remarks struct {
 	Comment      any `json:"comment"`
 	Flags        any `json:"flags"`        // flags for installing the filter
@@ -65,7 +65,7 @@ type condition struct {
 	Op       string `json:"op"`
 }
 
-// machine is the environment that a profile is compiled for.
+// machine describes the environment for which a profile is compiled.
 type machine struct {
 	caps   []string // the container's capabilities
 	kernel [2]int
@@ -177,8 +177,8 @@ func version(text string) ([2]int, error) {
 
 func (r *rule) names(call string) bool { return r.Name == call || slices.Contains(r.Names, call) }
 
-// appliesTo reports whether the rule applies to m. As in Docker and Mesos, only the native architecture is matched,
-// even for 32-bit programs.
+// appliesTo reports whether the rule applies in the given environment. As in Docker and Mesos, a rule's architectures
+// are compared only with the native architecture, even for 32-bit programs.
 func (r *rule) appliesTo(m machine) bool {
 	in, out := r.Includes, r.Excludes
 	switch {

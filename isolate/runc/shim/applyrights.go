@@ -61,8 +61,8 @@ func (s *stager) mountShm(task *state.Task) {
 	s.mount("tmpfs", target, unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, fmt.Sprintf("mode=1777,size=%d", r.Shm))
 }
 
-// makeDevice creates a device file below /dev. That is a tmpfs private to the container, so the path cannot lead
-// anywhere else.
+// makeDevice creates a device file below the container's /dev. The path cannot be redirected elsewhere, because /dev is
+// a tmpfs that only this container uses.
 func (s *stager) makeDevice(d state.Device) {
 	if s.err != nil {
 		return

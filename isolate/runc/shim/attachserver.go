@@ -16,7 +16,7 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// accept serves attaching clients until the socket is closed.
+// accept accepts and serves clients that attach to the container, until the socket is closed.
 func (s *streams) accept() {
 	for {
 		conn, err := s.socket.AcceptUnix()
@@ -45,7 +45,8 @@ func (s *streams) serve(conn *net.UnixConn) {
 	}
 }
 
-// serveOutput registers a reader, which receives the output until it disconnects.
+// serveOutput registers a client as a reader of the container's output. The client receives the output until it
+// disconnects.
 func (s *streams) serveOutput(conn *net.UnixConn) {
 	r := &reader{conn: conn}
 	if r.write(state.FrameOK, nil, true) != nil {
@@ -153,7 +154,7 @@ func hungUp(conn *net.UnixConn) bool {
 	return gone || err != nil
 }
 
-// pump copies the output of one source to its log file and to the attached readers.
+// pump copies one output stream of the container to its log file and to the attached readers.
 func (s *streams) pump(from source) {
 	defer s.pumps.Done()
 	if s.debug {
@@ -162,7 +163,8 @@ func (s *streams) pump(from source) {
 	buf, kept := make([]byte, 16<<10), true
 	for late := 0; late <= pipeSize; {
 		n, err := from.file.Read(buf)
-		if errors.Is(err, os.ErrDeadlineExceeded) { // drain's deadline has passed, so read what is left in the pipe
+		// The container has exited and the deadline has passed; read what is left.
+		if errors.Is(err, os.ErrDeadlineExceeded) {
 			n, err = from.readBuffered(buf)
 			late += len(buf)
 		}
@@ -176,7 +178,7 @@ func (s *streams) pump(from source) {
 			}
 			s.publish(from.kind, buf[:n])
 		}
-		if err != nil { // EIO for a terminal that no process has open
+		if err != nil { // a terminal returns EIO once no process has it open
 			return
 		}
 	}
@@ -195,8 +197,8 @@ func (from source) readBuffered(buf []byte) (n int, err error) {
 	return max(n, 0), err
 }
 
-// publish sends data to all attached readers and disconnects those that stall. For a debug container it waits for slow
-// readers instead, like a pipe, because the readers are the only consumers of its output.
+// publish sends data to all attached readers, and disconnects any reader that stalls. For a debug container, it waits
+// for slow readers instead, as a pipe would, because the output is not stored anywhere else.
 func (s *streams) publish(kind byte, data []byte) {
 	s.mu.Lock()
 	list := make([]*reader, 0, len(s.readers))
@@ -255,7 +257,8 @@ func (s *streams) drain() {
 	}
 }
 
-// firstReaderDeadline returns a channel that fires when drain should stop waiting for a first reader.
+// firstReaderDeadline returns a channel that fires when the shim should stop waiting for a first client to read the
+// output.
 func (s *streams) firstReaderDeadline() <-chan time.Time {
 	if !s.debug {
 		return time.After(0)

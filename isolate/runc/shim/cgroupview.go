@@ -15,15 +15,15 @@ import (
 
 const cgroupDir = "/sys/fs/cgroup"
 
-// A hierarchy is a cgroup v1 hierarchy of the host. Controllers that are mounted together, usually "cpu,cpuacct",
-// share one directory and have a symbolic link each.
+// A hierarchy is one of the host's cgroup v1 hierarchies. Controllers that are mounted together, such as "cpu,cpuacct",
+// share one directory. Each of those controllers also has a symlink to the directory.
 type hierarchy struct {
-	dir   string   // name in cgroupDir
+	dir   string   // name of the hierarchy's directory in cgroupDir
 	links []string // names in cgroupDir that are symlinks to dir
 }
 
-// visibleHierarchies returns the cgroup v1 hierarchies in which a container can read its own cgroup. It returns none on
-// a cgroup v2 host. Language runtimes read them to size their heaps and thread pools, and the JVM needs all four
+// visibleHierarchies returns the cgroup v1 hierarchies that are mounted into containers, or nothing on a cgroup v2
+// host. Language runtimes read their own cgroup there to size their heaps and thread pools. The JVM needs all four
 // controllers. Other hierarchies are omitted, because each mount slows down the container's start.
 var visibleHierarchies = sync.OnceValue(func() []hierarchy {
 	if state.Unified() {
@@ -54,8 +54,8 @@ func findHierarchies(root string, controllers ...string) []hierarchy {
 	return found
 }
 
-// makeCgroupMountPoints prepares a read-only /sys/fs/cgroup for visibleHierarchies. libcontainer mounts the
-// container's cgroups there, because they do not exist yet.
+// makeCgroupMountPoints creates a read-only /sys/fs/cgroup with a mount point for each visible hierarchy. The
+// container's cgroups do not exist yet, so libcontainer mounts them later.
 func (s *stager) makeCgroupMountPoints() {
 	hierarchies := visibleHierarchies()
 	if len(hierarchies) == 0 {

@@ -69,8 +69,8 @@ func startDebug(dir state.Dir, task *state.Task) (*container, error) {
 	if err == nil {
 		err = c.conn.send(task.Rights.Limits, seccompFilter(task))
 	}
-	// If the container's first process has failed, it has reported the reason and stopped reading. Return that error,
-	// which is more informative.
+	// If the container's first process has failed, it has reported the reason and stopped reading. Prefer that reason
+	// to the write error, because it is more informative.
 	if failed := c.awaitExec(); failed != nil {
 		return c, failed
 	}
@@ -93,8 +93,8 @@ func shareOOMScore(pid, parent int) error {
 	return nil
 }
 
-// fork starts the first process, which then waits for instructions. It starts with an empty environment, because the
-// command's variables must not influence a binary that runs as the host's root.
+// fork starts the first process of a debug container, which then waits for instructions. The process starts with an
+// empty environment. It still runs as the host's root, so the command's environment variables must not influence it.
 func (c *container) fork(parent *os.File) error {
 	closeFiles, err := c.prepare()
 	defer closeFiles()

@@ -16,8 +16,8 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// hiddenIn returns the hidden paths that mounting source would expose, relative to source. It fails if source is itself
-// inside a hidden directory, unless m.Within is inside that directory too.
+// hiddenIn returns the hidden paths that would become visible by mounting source. The results are relative to source.
+// It is an error if source itself lies inside a hidden directory, unless the mount's Within directory lies there too.
 func hiddenIn(source *os.File, m state.Mount, hidden []string) ([]string, error) {
 	if m.Within == "" {
 		return nil, nil // the source was not chosen by a task

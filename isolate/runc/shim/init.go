@@ -15,8 +15,8 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// initArgs returns the argument vector of the container's first process, which executes its binary through descriptor
-// 3.
+// initArgs returns the command line of the container's first process. The process's binary is referred to by file
+// descriptor 3.
 func initArgs(task *state.Task) []string {
 	verb := "muster-init"
 	switch {

@@ -15,8 +15,9 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// joinParent configures a container to share its parent's namespaces, and prepares the parent's cgroup for child
-// cgroups. The network namespace is joined separately, by path. The returned function closes the namespace files.
+// joinParent configures a nested container to share its parent's namespaces, and prepares the parent's cgroup for child
+// cgroups. The network namespace is not included, because it is joined by path. The returned function closes the
+// namespace files.
 func joinParent(config *configs.Config, task *state.Task) (func(), error) {
 	var open []*os.File
 	release := func() {
@@ -66,8 +67,8 @@ func sameNamespace(a, b string) bool {
 	return err == nil && os.SameFile(first, second)
 }
 
-// mountParentShm mounts the parent's /dev/shm, which is part of sharing its IPC. A mount can be cloned only from inside
-// its own namespace, so a thread has to enter the parent's.
+// mountParentShm mounts the parent container's /dev/shm, for a container that shares its parent's IPC. A mount can be
+// cloned only from inside its own mount namespace, so a thread has to enter the parent's namespace.
 func (s *stager) mountParentShm(parent *state.Parent, target string) {
 	if s.err != nil {
 		return
@@ -112,8 +113,8 @@ func copyMountThere(pid int, path string) (int, error) {
 	return unix.OpenTree(unix.AT_FDCWD, path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_SYMLINK_NOFOLLOW)
 }
 
-// killRemaining kills the processes that remain after a container's first process has exited: those of nested
-// containers, and everything that a debug container started.
+// killRemaining kills the processes that are still running after a container's first process has exited. These can be
+// the processes of nested containers, or processes that a debug container started.
 func (c *container) killRemaining() error {
 	if !c.task.Debug && !c.task.Rights.ParentPIDs && !c.task.Rights.HostPIDs && !state.HasBelow(c.started.Cgroups) {
 		return nil

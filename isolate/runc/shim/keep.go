@@ -40,7 +40,7 @@ func (c *container) handOverToKeeper(lock *os.File) error {
 	return state.Hold(lock, pid)
 }
 
-// end completes the cleanup of a container whose exit keep.c has observed.
+// end finishes the cleanup of a container after the keeper process (keep.c) has seen it exit.
 func end(dir state.Dir, code, signal string) error {
 	task, err := dir.Task()
 	if err != nil {

@@ -18,8 +18,8 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// config translates a task to a libcontainer configuration. root is fully prepared, except for the mounts that must be
-// made inside the container's namespaces.
+// config translates a task to a libcontainer configuration. The root file system at root must be fully prepared, except
+// for the mounts that have to be made inside the container's namespaces.
 func config(task *state.Task, root string) *configs.Config {
 	c := &configs.Config{
 		Rootfs:          root,
@@ -83,8 +83,8 @@ var (
 	readonlyPaths = []string{"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"}
 )
 
-// mounts returns the mounts that libcontainer makes. The shim makes all others itself, because libcontainer needs about
-// 80 system calls per mount to guard against symlinks in the image.
+// mounts returns the few mounts that are left to libcontainer. The shim makes all other mounts itself, because
+// libcontainer needs about 80 system calls per mount to guard against symlinks in the image.
 func mounts(task *state.Task, root string) []*configs.Mount {
 	const safe = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
 	cgroups := safe | unix.MS_RDONLY
@@ -155,7 +155,7 @@ func cgroup(task *state.Task) *cgroups.Cgroup {
 		r.CpuPeriod = 100_000
 	}
 	if task.Parent != nil && !state.Unified() {
-		r.CpuQuota = 0 // the start function sets the quota later
+		r.CpuQuota = 0 // the CPU quota is set later, in the function start
 	}
 	if l.NoSwap {
 		r.MemorySwap = l.Memory
@@ -186,8 +186,8 @@ func hasIdle(cgroup string) bool {
 	return err == nil
 }
 
-// capabilities translates a container's capabilities for libcontainer. A non-root user loses them on exec unless they
-// are ambient.
+// capabilities translates a container's capabilities for libcontainer. A non-root user keeps capabilities across exec
+// only if they are in the ambient set.
 func capabilities(r *state.Rights) *configs.Capabilities {
 	c := &configs.Capabilities{Bounding: r.Bounding, Effective: r.Effective, Permitted: r.Effective}
 	if r.Ambient {

@@ -13,7 +13,7 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// output opens an output file for the command and makes the command's user its owner.
+// output opens the file for one of the command's output streams, and makes the command's user its owner.
 func output(path string, task *state.Task) (*os.File, error) {
 	if path == "" {
 		return os.OpenFile(os.DevNull, os.O_WRONLY, 0)
@@ -29,7 +29,7 @@ func output(path string, task *state.Task) (*os.File, error) {
 	return f, nil
 }
 
-// output opens an output file through the container's ID mapping, so that the container can reopen it as /dev/stdout.
+// output opens an output file through an ID-mapped mount, so that the container can reopen the file as /dev/stdout.
 func (c *container) output(path string) (*os.File, error) {
 	f, err := output(path, c.task)
 	if err != nil || path == "" || c.users == nil {
@@ -44,8 +44,9 @@ func (c *container) output(path string) (*os.File, error) {
 	return os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", tree), os.O_WRONLY|os.O_APPEND, 0)
 }
 
-// openOutput opens a regular file below dir for appending. A fetched archive or another task may have planted something
-// at that path, so it rejects symlinks, which could lead to host files, and FIFOs, which could block.
+// openOutput opens a regular file below dir for appending. A fetched archive or another task may have put something
+// else at that path. A symlink is rejected because it could lead to a host file, and a FIFO because opening it could
+// block.
 func openOutput(path, dir string) (*os.File, error) {
 	below, err := filepath.Rel(dir, path)
 	if err != nil {

@@ -48,8 +48,8 @@ func (s *stager) mountImageRoot(task *state.Task) {
 	}
 }
 
-// addRuntimeFiles creates the files that images expect from the container runtime. Older JVMs find no file systems
-// without /etc/mtab, and scripts detect Docker by /.dockerenv.
+// addRuntimeFiles creates the files that images expect the container runtime to provide. Older JVMs need /etc/mtab to
+// find file systems, and scripts check for /.dockerenv to detect that they run in a container.
 func (s *stager) addRuntimeFiles(task *state.Task) {
 	mtab := filepath.Join(s.mkdir("/etc"), "mtab")
 	if s.err != nil {
@@ -71,8 +71,8 @@ func (s *stager) addRuntimeFiles(task *state.Task) {
 	}
 }
 
-// overlay mounts an image on target. The mount is volatile, because the container's writes are discarded with it and
-// never need to be synced.
+// overlay mounts an image on target. It uses the overlayfs option "volatile", which skips syncs, because the
+// container's writes are discarded when the container is destroyed.
 func (s *stager) overlay(r *state.Root, target string, flags uintptr) {
 	if s.err != nil {
 		return

@@ -72,10 +72,11 @@ func unstage(task *state.Task) error {
 	return nil
 }
 
-// stager builds a container's root. It records the first error in err and skips all later operations.
+// stager builds a container's root file system. After an operation fails, the stager keeps the error in err and skips
+// all later operations.
 type stager struct {
 	root  string
-	outer string // top-level sandbox that contains the container's own; "" if there is none
+	outer string // top-level sandbox that contains this container's sandbox; "" if there is none
 	links bool   // the root is an image, so it may contain arbitrary symlinks
 	err   error
 
@@ -91,8 +92,9 @@ func (s *stager) recordError(err error, format string, args ...any) {
 	}
 }
 
-// mkdir creates path inside the root and returns its host path. It guards against symlinks only if the root is an
-// image. Any other root contains only mounts of the host's own directories.
+// mkdir creates a directory inside the container's root and returns its host path. It guards against symlinks only if
+// the root is an image. A root without an image needs no such guard, because it contains only mounts of the host's own
+// directories.
 func (s *stager) mkdir(path string) string {
 	full := filepath.Join(s.root, path)
 	switch {
@@ -127,7 +129,7 @@ func (s *stager) bind(m state.Mount) {
 	s.bindAt(m, full)
 }
 
-// bindAt bind-mounts m on the host path full.
+// bindAt makes a bind mount at the given host path.
 func (s *stager) bindAt(m state.Mount, full string) {
 	if s.err != nil {
 		return
@@ -146,7 +148,7 @@ func (s *stager) bindAt(m state.Mount, full string) {
 	defer source.Close()
 	users := s.users
 	if !m.Write {
-		users = nil // no ID mapping, so host files belong to nobody in the container
+		users = nil // without an ID mapping, host files appear to be owned by "nobody"
 	}
 	s.recordError(bindFile(source, m, users, full), "mount %s on %s", m.Source, m.Target)
 }
@@ -178,7 +180,7 @@ func (s *stager) mountSysfs(task *state.Task) {
 	}
 }
 
-// inNetns calls do in the network namespace at the path netns.
+// inNetns runs a function in the network namespace at the given path.
 func inNetns(netns string, do func()) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -199,9 +201,9 @@ func inNetns(netns string, do func()) error {
 	return unix.Setns(int(own.Fd()), unix.CLONE_NEWNET)
 }
 
-// addFile places a single file in the root. Symlinks, which are common for /etc/resolv.conf, are resolved within the
-// root. The file is skipped if the target is missing and cannot be created because the host's directories are
-// read-only.
+// addFile places a single file in the container's root. If the target is a symlink, as /etc/resolv.conf often is, the
+// link is resolved within the root. The file is skipped if its target does not exist and would have to be created in a
+// read-only host directory.
 func (s *stager) addFile(m state.Mount) {
 	if s.err != nil {
 		return
@@ -234,8 +236,8 @@ func (s *stager) isOnRootMount(file *os.File) bool {
 		root.Mnt_id == at.Mnt_id && at.Mode&unix.S_IFMT == unix.S_IFREG
 }
 
-// copyOnto copies the file source into the open file on. A container with an image gets a copy rather than a mount,
-// because many entrypoint scripts modify these files.
+// copyOnto copies the content of source into an open file. A container with an image gets a copy of each /etc file
+// rather than a mount, because many entrypoint scripts modify those files.
 func copyOnto(on *os.File, source string) error {
 	body, err := os.ReadFile(source)
 	if err != nil {
@@ -285,8 +287,8 @@ func (s *stager) populateDev(task *state.Task) {
 	} {
 		s.link(l)
 	}
-	// Limit the container's pseudoterminals. All containers share the machine's roughly 3,000, and one container that
-	// used them all would prevent other containers with a terminal from starting.
+	// Limit the number of pseudoterminals in the container. The machine has only about 3,000 for all containers
+	// together. If one container used them all, no other container with a terminal could start.
 	s.mount("devpts", s.mkdir("/dev/pts"), unix.MS_NOSUID|unix.MS_NOEXEC, fmt.Sprintf("newinstance,ptmxmode=0666,mode=0620,gid=%d,max=256", s.rootID+5))
 	s.mountShm(task)
 	for _, d := range task.Rights.Devices {
@@ -294,8 +296,8 @@ func (s *stager) populateDev(task *state.Task) {
 	}
 }
 
-// mask hides path, if it exists in the container, under an empty tmpfs or an empty file. Mounts in shown that lie below
-// path stay visible.
+// mask hides a path in the container by mounting an empty tmpfs or an empty file over it. It does nothing if the path
+// does not exist. The mounts listed in shown stay visible even if they are below the path.
 func (s *stager) mask(path string, shown []state.Mount) {
 	full := filepath.Join(s.root, path)
 	info, err := os.Lstat(full)

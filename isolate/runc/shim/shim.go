@@ -21,8 +21,9 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// Main runs this process as a shim or as a container's setup process if it was started as one, and then never returns.
-// Otherwise it does nothing. A binary that can serve as the shim must call it first.
+// Main checks whether this process was started as a shim or as a container's setup process. If so, Main performs that
+// role and never returns. Otherwise it does nothing. A binary that can serve as the shim must call Main before anything
+// else.
 func Main() {
 	if os.Args[0] != state.Name || len(os.Args) < 2 {
 		return
@@ -71,8 +72,8 @@ func (c *container) finish(ended *state.Ended) error {
 	return state.Remove(c.task.Cgroup, time.Now().Add(10*time.Second))
 }
 
-// recordExit writes exit.json. No other process knows the exit status, so if the write fails, for example on a full
-// disk, the shim retries until the container's directory is removed or the driver kills it.
+// recordExit writes the exit status to exit.json. No other process knows the status, so a failed write is retried, for
+// example on a full disk. The retries stop only when the container's directory is removed or the driver kills the shim.
 func recordExit(dir state.Dir, ended *state.Ended) error {
 	const first = 100 * time.Millisecond
 	for wait := first; ; wait = min(2*wait, 2*time.Second) {
@@ -87,7 +88,7 @@ func recordExit(dir state.Dir, ended *state.Ended) error {
 	}
 }
 
-// claimContainer records this process as the holder of the container's lock, and reads the task.
+// claimContainer records this process as the holder of the container's lock, and reads the container's task.json.
 func claimContainer(r request) (*state.Task, error) {
 	if err := state.Hold(r.lock, os.Getpid()); err != nil {
 		return nil, err
@@ -118,8 +119,8 @@ type container struct {
 	started *state.Started
 }
 
-// start creates the container and returns once its command is running. After an error, the caller must call fail on the
-// returned container to clean up.
+// start creates the container and returns once its command is running. If it returns an error, the caller must clean up
+// by calling the fail method of the returned container.
 func start(dir state.Dir, task *state.Task) (*container, error) {
 	c := &container{task: task, dir: dir}
 	var err error
@@ -180,7 +181,8 @@ func start(dir state.Dir, task *state.Task) (*container, error) {
 			return c, err
 		}
 	}
-	// Check that the parent is still alive. If it is, this container is found and killed when the parent exits.
+	// Check that the parent container is still running. If the parent exits after this check, its cleanup finds and
+	// kills this container.
 	if task.Parent != nil && !task.Parent.Alive() {
 		return c, unix.ESRCH
 	}
@@ -202,8 +204,8 @@ func start(dir state.Dir, task *state.Task) (*container, error) {
 	return c, unstage(task)
 }
 
-// privateDir creates a directory and opens it. libcontainer must reach it by descriptor, because it accesses its files
-// from threads that cannot see this thread's mounts.
+// privateDir creates and opens a directory for libcontainer's files. libcontainer must access the directory through the
+// descriptor, because it uses threads that cannot see this thread's mounts.
 func privateDir(path string) (*os.File, error) {
 	if err := os.Mkdir(path, 0o700); err != nil {
 		return nil, err
@@ -263,8 +265,8 @@ func (c *container) prepare() (func(), error) {
 		Stdout:           stdout,
 		Stderr:           stderr,
 		ExtraFiles:       []*os.File{program, theirs},
-		// Level 4 is logrus's "info", as in this process. Without it, the container setup sends two dozen log lines
-		// that are discarded.
+		// Set the log level to "info" (4 in logrus), as in this process. Otherwise the container's setup process sends
+		// two dozen log lines, which are only discarded.
 		LogLevel: "4",
 	}
 	c.reap = c.process.Wait
@@ -274,7 +276,7 @@ func (c *container) prepare() (func(), error) {
 // awaitExec waits until the first process has executed the command.
 func (c *container) awaitExec() error {
 	switch kind, value, ok := c.conn.next(); {
-	case !ok && c.task.First: // no report arrives, because the reporting process has executed the command itself
+	case !ok && c.task.First: // no report is expected, because the first process has become the command
 		return nil
 	case !ok:
 		return errors.New("the container exited before its command started")

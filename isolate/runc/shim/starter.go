@@ -25,12 +25,13 @@ const (
 	programFD = 4
 )
 
-// starterVerb is the first command-line argument of a starter process. A starter that will remain as a container's shim
-// gets the container's directory as a second argument, only to identify it in the process list.
+// starterVerb is the first command-line argument of a starter process. If the starter will stay on as a container's
+// shim, the container's directory is the second argument. That argument only identifies the container in the process
+// list.
 const starterVerb = "start"
 
-// Lock the main goroutine to the main thread, so that no other goroutine ever runs there. Threads that leave the host's
-// mount namespace must exit afterwards, which the main thread cannot do.
+// Lock the main goroutine to the main thread, so that no other goroutine ever runs on that thread. A thread that leaves
+// the host's mount namespace must exit afterwards, and the main thread cannot exit.
 func init() {
 	if os.Args[0] == state.Name && len(os.Args) > 1 && os.Args[1] == starterVerb {
 		runtime.LockOSThread()
@@ -85,8 +86,8 @@ func (d driver) reply(r state.Report) {
 	}
 }
 
-// serve starts containers until the driver disconnects. This is cheaper than a new process for each start, because the
-// heap and the encoders for libcontainer's messages are already initialized.
+// serve starts containers until the driver disconnects. Reusing this process is cheaper than starting a new process for
+// each container, because the heap and the encoders for libcontainer's messages are already initialized.
 func serve() error {
 	unix.Umask(0o022) // do not inherit the daemon's umask
 	driver, err := newDriver()
@@ -138,8 +139,9 @@ func reap() {
 	}
 }
 
-// handleRequest starts a container and hands it over to a keeper, the minimal shim in keep.c. If the container needs a
-// full shim (see Task.NeedsStarter), this process becomes its shim and exits when the container does.
+// handleRequest starts a container and hands it over to a keeper, the minimal shim in keep.c. Some containers need more
+// than a keeper can do; see Task.NeedsStarter. For such a container, this process stays on as the shim and exits with
+// the container.
 func handleRequest(r request, driver driver) error {
 	defer r.lock.Close()
 	task, err := claimContainer(r)
@@ -167,8 +169,8 @@ func handleRequest(r request, driver driver) error {
 	return nil
 }
 
-// startSupervised returns once the container's command is running and has a shim. After an error, the caller must call
-// fail on the returned container to clean up.
+// startSupervised starts a container, and returns once its command is running and it has a shim. If it returns an
+// error, the caller must clean up by calling the fail method of the returned container.
 func startSupervised(r request, c *container) (_ *container, err error) {
 	crash.At(crash.ShimHolds)
 	if c.task.Debug {
@@ -191,8 +193,8 @@ func startSupervised(r request, c *container) (_ *container, err error) {
 	return c, err
 }
 
-// inPrivateMountNamespace runs do on a thread that has its own copy of the host's mounts. Mounts that do makes are
-// invisible to others and disappear with the thread.
+// inPrivateMountNamespace runs a function on a thread that has its own copy of the host's mounts. Any mount that the
+// function makes is invisible to other threads, and disappears when the thread exits.
 func inPrivateMountNamespace(do func() error) error {
 	done := make(chan error)
 	go func() {

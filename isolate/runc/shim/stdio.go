@@ -35,8 +35,8 @@ type streams struct {
 	stdin   *os.File // nil once it has been closed
 	taken   bool     // a client is attached to the input
 	readers map[*reader]bool
-	begun   bool // first is closed
-	ended   bool // all output has been delivered
+	begun   bool // the channel "first" has been closed
+	ended   bool // all output has been delivered to the readers
 }
 
 // source is one output stream of the container.
@@ -124,7 +124,8 @@ func pollable(fd int, name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// terminal allocates a terminal in the container's own devpts, so that it appears in the container's /dev.
+// terminal allocates a pseudoterminal in the container's own devpts file system, so that the terminal appears in the
+// container's /dev.
 func (s *streams) terminal(task *state.Task) ([]*os.File, error) {
 	root := task.Stage + "/root"
 	if task.Debug {

@@ -17,8 +17,8 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// openUserNamespace opens the user namespace for a container: its parent's, or a new one. It returns nil if the
-// container uses the host's.
+// openUserNamespace opens the user namespace for a container. A nested container uses its parent's namespace, and any
+// other container gets a new namespace. It returns nil if the container runs in the host's user namespace.
 func openUserNamespace(task *state.Task) (*os.File, error) {
 	if task.Users == 0 {
 		return nil, nil
@@ -52,15 +52,15 @@ func openUserNamespace(task *state.Task) (*os.File, error) {
 	return os.Open(fmt.Sprintf("/proc/%d/ns/user", idle))
 }
 
-// configureUserNamespace makes the container run in the user namespace users.
+// configureUserNamespace makes the container run in the given user namespace.
 func configureUserNamespace(config *configs.Config, task *state.Task, users *os.File) {
 	config.Namespaces.Add(configs.NEWUSER, fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), users.Fd()))
 	ids := []configs.IDMap{{HostID: int64(task.Users), Size: state.UserRange}}
 	config.UIDMappings, config.GIDMappings = ids, ids
 }
 
-// publicDir is a directory that every user can access. This process does not need its contents once the container's
-// root is built.
+// publicDir is a directory that every user can access, and that is used as a mount point for the container's root.
+// Hiding its contents is harmless, because this process no longer needs them once the root is built.
 const publicDir = "/run"
 
 // reachableRoot returns a path to the container's root that the container's root user can reach. In a user namespace,
@@ -89,8 +89,8 @@ func (s *stager) shiftOwner(path string) {
 	s.recordError(err, "give %s to the container", path)
 }
 
-// openPorts lets the container listen on ports below 1024 in its own network namespace. That namespace belongs to the
-// host's user namespace, so the container's capabilities do not apply to it.
+// openPorts lets the container listen on ports below 1024 in its own network namespace. The container's capabilities
+// are not enough for that, because the network namespace is owned by the host's user namespace.
 func (s *stager) openPorts(netns string) {
 	if s.err != nil || s.users == nil || netns == "" {
 		return

@@ -19,8 +19,8 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// mountBase is a host directory in which mount points are created. Other tasks that share it may create symlinks there
-// concurrently, but no symlink can redirect a mount out of it.
+// mountBase is a host directory in which mount points are created. Other tasks may share the directory and create
+// symlinks in it concurrently. Such a symlink cannot redirect a mount to a place outside the directory.
 type mountBase struct {
 	dir   string
 	root  bool     // dir is the container's root, so symlinks resolve as they will in the container
@@ -43,9 +43,9 @@ func (s *stager) mountSandboxVolumes(task *state.Task) {
 	}
 }
 
-// mountOtherVolumes mounts the volumes outside the sandbox. If one volume is mounted inside another, its target is
-// resolved within the outer volume, because tasks that share the outer volume could otherwise redirect it with a
-// symlink.
+// mountOtherVolumes mounts the volumes whose targets are outside the sandbox. If a volume is mounted inside another
+// volume, its target path is resolved within the outer volume. Otherwise a task that shares the outer volume could
+// redirect the inner mount with a symlink.
 func (s *stager) mountOtherVolumes(task *state.Task) {
 	root := mountBase{dir: s.root, root: true, users: s.users}
 	for n, m := range task.Last {
@@ -71,8 +71,8 @@ func (s *stager) mountOtherVolumes(task *state.Task) {
 	}
 }
 
-// volume mounts m on its target in p. The mount is built detached and then attached by descriptor, so that no path is
-// resolved twice.
+// volume mounts a volume below a base directory. The mount is created detached and then attached by file descriptor, so
+// that no path is resolved twice.
 func (s *stager) volume(task *state.Task, m state.Mount, p mountBase) {
 	if s.err != nil {
 		return
@@ -133,7 +133,7 @@ func (s *stager) mountedIn(dir string, file *os.File) (bool, error) {
 	return of[0].Mnt_id != of[1].Mnt_id, nil
 }
 
-// source opens the source of m, first creating it if it is an image, a tmpfs or a secret.
+// source opens the source of a mount. If the source is an image, a tmpfs or a secret, it is created first.
 func (s *stager) source(task *state.Task, m state.Mount) (*os.File, error) {
 	path := m.Source
 	switch {
@@ -155,7 +155,7 @@ func (s *stager) source(task *state.Task, m state.Mount) (*os.File, error) {
 	return openPath(unix.AT_FDCWD, path, 0)
 }
 
-// scratch creates a directory that the container cannot see.
+// scratch creates a temporary directory that the container cannot see.
 func (s *stager) scratch() string {
 	s.volumes++
 	dir := filepath.Join(filepath.Dir(s.root), "volume-"+strconv.Itoa(s.volumes))
@@ -220,7 +220,8 @@ func (s *stager) openWithin(dir, path string) (*os.File, error) {
 	return file, err
 }
 
-// openDir opens a host directory. Inside the top-level sandbox it follows no symlinks at all.
+// openDir opens a host directory. If the directory is inside the top-level sandbox, no symlinks below the sandbox are
+// followed.
 func (s *stager) openDir(dir string) (*os.File, error) {
 	if s.outer != "" && isWithin(dir, s.outer) {
 		return beneath.Open(s.outer, dir)
@@ -243,9 +244,9 @@ func (p mountBase) makeMountPoint(target string, dir bool) error {
 	return on.Close()
 }
 
-// mountPoint opens path as a container with the given root would resolve it, creating a directory or an empty file if
-// it is missing. It never follows a symlink out of the root, even if the image links into the sandbox and other tasks
-// create symlinks there concurrently.
+// mountPoint opens a mount point, resolving its path as a container with the given root would. If the mount point is
+// missing, it creates a directory or an empty file. It never follows a symlink out of the root. This holds even if the
+// image has a link into the sandbox, where other tasks can create symlinks concurrently.
 func mountPoint(root, path string, dir bool) (*os.File, error) {
 	full, err := securejoin.SecureJoin(root, path) // also resolves dangling symlinks
 	if err != nil {
@@ -298,7 +299,6 @@ func (p mountBase) makeBeneath(target string, dir bool) error {
 	return f.Close()
 }
 
-// open opens a mount point.
 func (p mountBase) open(target string) (*os.File, error) {
 	root, err := openPath(unix.AT_FDCWD, p.dir, 0)
 	if err != nil {
@@ -312,7 +312,7 @@ func (p mountBase) open(target string) (*os.File, error) {
 	return openPath(int(root.Fd()), target, resolve)
 }
 
-// mount mounts source on target with the options of m.
+// mount mounts source on target, with the options of the given Mount.
 func (p mountBase) mount(source *os.File, m state.Mount, target string) error {
 	on, err := p.open(target)
 	if err != nil {

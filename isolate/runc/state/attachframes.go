@@ -51,7 +51,8 @@ func ReadFrame(r io.Reader) (kind byte, payload []byte, err error) {
 	return head[0], payload, nil
 }
 
-// withSocketAddr calls use with an address for the container's socket that fits the length limit of Unix socket paths.
+// withSocketAddr calls a function with an address for the container's attach socket. The address is short enough for
+// the length limit on Unix socket paths.
 func withSocketAddr[T any](d Dir, use func(*net.UnixAddr) (T, error)) (T, error) {
 	dir, err := os.Open(string(d))
 	if err != nil {

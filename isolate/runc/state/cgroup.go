@@ -131,8 +131,8 @@ func Kill(cgroup string) error {
 	return nil
 }
 
-// frozenByAncestor reports whether, on cgroup v1, the container is still frozen because one of its ancestors is. The
-// container may share that ancestor's cgroup.
+// frozenByAncestor reports whether a container is still frozen because an ancestor container is frozen. It applies only
+// to cgroup v1. The container may be in the same cgroup as that ancestor.
 func frozenByAncestor(root, cgroup string) bool {
 	for at := cgroup; at != "/"; at = filepath.Dir(at) {
 		body, err := os.ReadFile(filepath.Join(root, at, "freezer.state"))
@@ -143,7 +143,8 @@ func frozenByAncestor(root, cgroup string) bool {
 	return false
 }
 
-// thaw moves processes that are about to be killed out of a frozen v1 cgroup. It ignores processes that have exited.
+// thaw moves processes out of a frozen cgroup v1 freezer, so that they can be killed. It ignores processes that have
+// exited.
 func thaw(root string, pids []int) {
 	for _, pid := range pids {
 		_ = os.WriteFile(filepath.Join(root, "cgroup.procs"), []byte(strconv.Itoa(pid)), 0)
@@ -183,11 +184,12 @@ func Removed(cgroup string) (bool, error) {
 	return err == nil, err
 }
 
-// ShimCgroup returns the cgroup for the shims of the containers below parent.
+// ShimCgroup returns the cgroup in which shims run, given the parent cgroup of the containers.
 func ShimCgroup(parent string) string { return filepath.Join(parent, ".shims") }
 
-// MoveToShimCgroup moves this process (pid 0) or a child out of the cgroups that it inherited, whose processes are
-// killed when the daemon's service stops. It does not leave a root cgroup.
+// MoveToShimCgroup moves a process into the shims' cgroup. pid is 0 for this process, or the PID of a child. The move
+// is needed because stopping the daemon's service kills all processes in the daemon's cgroups. A process that is in a
+// root cgroup is not moved.
 func MoveToShimCgroup(parent string, pid int) error {
 	body, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
@@ -218,7 +220,8 @@ func MoveToShimCgroup(parent string, pid int) error {
 	return nil
 }
 
-// Leave removes the containers' shared cgroups, unless containers still use them or are about to.
+// Leave removes the cgroups that all containers share. It does nothing if a container is still running or is being
+// started in them.
 func Leave(parent string) error {
 	roots, err := Hierarchies()
 	if err != nil {
@@ -250,8 +253,8 @@ func Leave(parent string) error {
 	return nil
 }
 
-// removeIdle removes a cgroup that has no live processes. It retries until deadline, because since Linux 6.18 the
-// kernel may briefly still count a process that was reaped.
+// removeIdle removes a cgroup that has no live processes. It retries until deadline, because Linux 6.18 and later may
+// keep counting a process for a moment after it was reaped.
 func removeIdle(dir string, deadline time.Time) (gone bool, err error) {
 	for {
 		err := unix.Rmdir(dir)

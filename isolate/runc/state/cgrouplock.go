@@ -11,9 +11,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cgroupLocks holds reader/writer locks on cgroups that several daemons may share. Starting a container takes a shared
-// lock, and removing the cgroup takes an exclusive one. Each cgroup's lock is one byte of the root cgroup.procs file.
-// An exclusive lock requires write access to that file, so unprivileged users cannot block container starts.
+// cgroupLocks holds reader/writer locks on cgroups that several daemons may share. A daemon takes a shared lock to
+// start a container in a cgroup, and an exclusive lock to remove the cgroup. Each lock is a byte-range lock on one byte
+// of the root cgroup.procs file. Unprivileged users cannot block container starts, because an exclusive lock requires
+// write access to that file.
 type cgroupLocks struct{ *os.File }
 
 func openCgroupLocks(roots map[string]string, mode int) (cgroupLocks, error) {
@@ -24,7 +25,7 @@ func openCgroupLocks(roots map[string]string, mode int) (cgroupLocks, error) {
 	return cgroupLocks{f}, nil
 }
 
-// lockShared prevents the removal of cgroup and its ancestors until c is closed.
+// lockShared prevents other daemons from removing a cgroup and its ancestors until the locks are closed.
 func (c cgroupLocks) lockShared(cgroup string) error {
 	for at := cgroup; at != "/"; at = filepath.Dir(at) {
 		if err := c.lock(at, unix.F_RDLCK, unix.F_OFD_SETLKW); err != nil {
@@ -34,7 +35,8 @@ func (c cgroupLocks) lockShared(cgroup string) error {
 	return nil
 }
 
-// tryLockExclusive reports whether no other daemon is using cgroup. If so, none can use it until c is closed.
+// tryLockExclusive tries to lock a cgroup exclusively. It returns false if another daemon is using the cgroup. After a
+// success, no other daemon can use the cgroup until the locks are closed.
 func (c cgroupLocks) tryLockExclusive(cgroup string) (bool, error) {
 	err := c.lock(cgroup, unix.F_WRLCK, unix.F_OFD_SETLK)
 	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) {

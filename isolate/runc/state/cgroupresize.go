@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Resize replaces a container's current limits, was, with the new limits, want. weight is the cgroup v2 equivalent of
-// want.CPUShares. A revocable container that is being throttled stays throttled.
+// Resize changes a container's cgroup limits. The arguments was and want hold the current and the new limits. weight is
+// the cgroup v2 equivalent of want.CPUShares. A revocable container that is being throttled stays throttled.
 func Resize(cgroups map[string]string, was, want Limits, weight uint64) error {
 	if !was.CPUIdle {
 		if err := setShares(cgroups, want.CPUShares, weight); err != nil {
@@ -45,8 +45,8 @@ func setShares(cgroups map[string]string, shares, weight uint64) error {
 	return writeCgroup(cgroups[""], "cpu.weight", strconv.FormatUint(weight, 10))
 }
 
-// setMemory sets the container's memory protection and limit on cgroup v2. It keeps the old limit if usage exceeds the
-// new one, because the kernel would OOM-kill the container.
+// setMemory sets the container's memory protection and memory limit on cgroup v2. If the container already uses more
+// than the new limit, the old limit is kept, because the kernel would otherwise OOM-kill the container.
 func setMemory(dir string, l Limits) error {
 	if err := writeCgroup(dir, "memory.low", formatBytes(l.MemorySet, "max")); err != nil {
 		return err
@@ -98,7 +98,8 @@ func setMemoryV1(dir string, l Limits) error {
 	return nil
 }
 
-// formatBytes formats a memory limit. It returns none for a negative value, which means unlimited.
+// formatBytes formats a memory limit for a cgroup file. A negative limit means unlimited, and is formatted as the
+// string given in none.
 func formatBytes(bytes int64, none string) string {
 	if bytes < 0 {
 		return none

@@ -26,7 +26,7 @@ func LimitCPU(cgroups map[string]string, quota int64) error {
 	return writeCgroup(cgroups[""], "cpu.max", fmt.Sprintf("%s %d", text, CPUPeriod))
 }
 
-// OwnQuota returns the container's CPU quota while it is not throttled, or -1 if it is unlimited.
+// OwnQuota returns the CPU quota that applies to the container when it is not throttled, or -1 for unlimited.
 func (l Limits) OwnQuota() int64 {
 	if l.CPUQuota > 0 {
 		return l.CPUQuota
@@ -51,8 +51,9 @@ func cpuQuota(cgroups map[string]string) (int64, error) {
 	return strconv.ParseInt(quota, 10, 64)
 }
 
-// limitV1 sets a CPU quota on cgroup v1, which rejects a child quota that is higher than the parent's. In a conflict,
-// the child's quota is removed. That has the same effect, because the parent's lower quota applies.
+// limitV1 sets a CPU quota on cgroup v1, where the kernel rejects a child's quota that is higher than its parent's. If
+// such a conflict arises, limitV1 removes the child's quota. The child is then limited by the parent's lower quota,
+// which would have applied anyway.
 func limitV1(dir, quota string) error {
 	const file, none = "cpu.cfs_quota_us", "-1"
 	err := writeCgroup(dir, file, quota)

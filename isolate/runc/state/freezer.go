@@ -43,7 +43,7 @@ func Freeze(cgroups map[string]string, frozen bool) error {
 	}
 }
 
-// Frozen reports whether the container itself has been frozen. FrozenTree also considers its ancestors.
+// Frozen reports whether the container itself has been frozen. Unlike FrozenTree, it ignores frozen ancestors.
 func Frozen(cgroups map[string]string) bool {
 	dir, file, not := cgroups[""], "cgroup.freeze", "0"
 	if v1, ok := cgroups["freezer"]; ok {

@@ -15,8 +15,8 @@ import (
 // ErrHeld means that another shim holds the container's lock.
 var ErrHeld = errors.New("another shim holds the container's lock")
 
-// Lock locks the container for the shim that is about to start. The lock belongs to the open file, which is passed to
-// the shim, so either the driver or the shim holds it at all times.
+// Lock locks a container before its shim is started. The lock belongs to the open file, which the driver passes to the
+// shim. There is thus no moment at which neither process holds the lock.
 func (d Dir) Lock() (*os.File, error) {
 	f, err := os.OpenFile(d.path("lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -36,8 +36,8 @@ func (d Dir) Lock() (*os.File, error) {
 	return f, nil
 }
 
-// Hold records pid as the container's shim. A concurrent reader sees either the old or the new PID. That process must
-// keep the lock file open for as long as it lives.
+// Hold writes the PID of the container's shim to the lock file. A concurrent reader sees either the old or the new PID.
+// The shim must keep the lock file open for as long as it lives.
 func Hold(lock *os.File, pid int) error {
 	_, err := lock.WriteAt(fmt.Appendf(nil, "%-8d", pid), 0)
 	return err
@@ -62,8 +62,8 @@ type Shim struct {
 	File *os.File // pidfd, which becomes readable when the shim exits
 }
 
-// Shim returns the container's running shim, or nil if there is none. It opens the PID first and then checks that the
-// lock is still held, which proves that the PID has not been reused.
+// Shim returns the container's running shim, or nil if there is none. It opens a pidfd for the recorded PID, and then
+// checks that the lock is still held. That proves that the PID still belongs to the shim.
 func (d Dir) Shim() (*Shim, error) {
 	f, err := os.OpenFile(d.path("lock"), os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -8,8 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// CopyMount returns a detached clone of the mount at the descriptor source, with the restrictions of m. If users is a
-// user namespace, the clone is ID-mapped, so that files have the same owner IDs in the container as on disk.
+// CopyMount returns a detached clone of the mount that the descriptor source refers to. The clone has the restrictions
+// of the given Mount, such as being read-only. If a user namespace is given, the clone is ID-mapped, so that files have
+// the same owner IDs in the container as on disk.
 func CopyMount(source int, m Mount, users *os.File) (tree int, err error) {
 	flags := uint(unix.OPEN_TREE_CLONE | unix.OPEN_TREE_CLOEXEC | unix.AT_EMPTY_PATH)
 	if !m.Write || m.Whole {

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Nest records that container id is about to be nested in d's container. It fails with fs.ErrNotExist if d no longer
-// exists.
+// Nest records that the container with the given ID is about to be nested in this container. It fails with
+// fs.ErrNotExist if this container no longer exists.
 func (d Dir) Nest(id string) error {
 	if err := os.Mkdir(d.path("nested"), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
@@ -27,7 +27,7 @@ func (d Dir) Unnest(id string) error {
 	return ignoreGone(os.Remove(filepath.Join(d.path("nested"), id)))
 }
 
-// Nested returns the IDs of the containers that were nested in d's container and not yet destroyed.
+// Nested returns the IDs of the containers that are nested in this container and have not been destroyed.
 func (d Dir) Nested() ([]string, error) {
 	entries, err := os.ReadDir(d.path("nested"))
 	if err != nil {
@@ -50,9 +50,9 @@ func (s *Started) Alive() bool {
 // start with a dot, so the name cannot collide.
 const leaf = ".leaf"
 
-// EnableChildren prepares a container's cgroup to have child cgroups with their own limits. cgroup v2 forbids processes
-// in such a cgroup, so EnableChildren moves them to a leaf. The container's limits and statistics still cover the whole
-// subtree. On v1, EnableChildren does nothing.
+// EnableChildren prepares a container's cgroup for child cgroups with their own limits. cgroup v2 does not allow
+// processes in a cgroup that has such children, so EnableChildren moves the container's processes to a leaf cgroup. The
+// container's limits and statistics still cover the whole subtree. On cgroup v1, EnableChildren does nothing.
 func EnableChildren(cgroup string) error {
 	if !Unified() {
 		return nil
@@ -100,8 +100,8 @@ func moveToLeaf(dir string) error {
 	return nil
 }
 
-// FrozenTree reports whether a container or one of its ancestors is frozen, in which case a process that joins it would
-// not run.
+// FrozenTree reports whether a container or any of its ancestors is frozen. If so, a process that joins the container
+// would not run.
 func FrozenTree(cgroups map[string]string) bool {
 	if dir, ok := cgroups["freezer"]; ok {
 		body, err := os.ReadFile(filepath.Join(dir, "freezer.state")) // includes the state of the ancestors
@@ -116,8 +116,9 @@ func FrozenTree(cgroups map[string]string) bool {
 	return false
 }
 
-// Track creates one cgroup that is used to find a debug container's processes. In all other hierarchies, those
-// processes join the parent's cgroups. Track returns the new directory, keyed by the name of its hierarchy.
+// Track creates a cgroup in a single hierarchy, by which the processes of a debug container can be found. In all other
+// hierarchies, those processes join the cgroups of the parent container. Track returns the new cgroup's directory,
+// keyed by the name of its hierarchy.
 func Track(cgroup string, parent map[string]string) (map[string]string, error) {
 	for _, name := range []string{"", "freezer", "pids", "cpu"} {
 		dir, ok := parent[name]
@@ -133,7 +134,8 @@ func Track(cgroup string, parent map[string]string) (map[string]string, error) {
 	return nil, fmt.Errorf("cgroup of a debug container: its parent has none: %w", errors.ErrUnsupported)
 }
 
-// Enter moves a process into the cgroups in own, and into the parent's cgroups in all other hierarchies.
+// Enter moves a process into the cgroups listed in own. In all other hierarchies, it moves the process into the parent
+// container's cgroups.
 func Enter(pid int, own, parent map[string]string) error {
 	for name, dir := range parent {
 		if mine, ok := own[name]; ok {
@@ -167,9 +169,8 @@ func EndAll(cgroup string, deadline time.Time) error {
 	}
 }
 
-// HasBelow reports whether a container's cgroups have children. The link count of a cgroup directory is 2 plus the
-// number of its children.
-// Linux: fs/kernfs/inode.c, kernfs_refresh_inode.
+// HasBelow reports whether a container's cgroups have child cgroups. It checks the link count of the directory, which
+// is 2 plus the number of children. Linux: fs/kernfs/inode.c, kernfs_refresh_inode.
 func HasBelow(cgroups map[string]string) bool {
 	for _, dir := range cgroups {
 		var s unix.Stat_t

@@ -8,7 +8,8 @@ func OOM(cgroups map[string]string) (kills, peak uint64) {
 	return readField(killed, "oom_kill"), readField(most, "")
 }
 
-// MemoryFiles returns the files that OOM reads: the one with the "oom_kill" counter, and the one with the peak usage.
+// MemoryFiles returns the paths of two cgroup files: the file with the "oom_kill" counter, and the file with the peak
+// memory usage.
 func MemoryFiles(cgroups map[string]string) (kills, peak string) {
 	if dir, ok := cgroups["memory"]; ok {
 		return filepath.Join(dir, "memory.oom_control"), filepath.Join(dir, "memory.max_usage_in_bytes")

@@ -18,15 +18,15 @@ import (
 // shim.Main first.
 const Name = "muster-shim"
 
-// Version is the version of the files that drivers and shims write. A driver must be able to stop the shims of older
-// releases and, after a downgrade, of newer ones. Therefore fields are only ever added, readers ignore unknown fields,
-// and data that an older reader would misinterpret goes into a new file.
+// Version is the format version of the files that drivers and shims write. A driver must be able to stop the shims of
+// older releases and, after a downgrade, of newer releases. To keep that possible, fields are only ever added, and
+// readers ignore unknown fields. Data that an older reader would misinterpret must go into a new file.
 const Version = 1
 
 // Task holds everything that a shim needs to run a container. It is fully resolved: the shim looks up no users, reads
 // no configuration and knows nothing about Mesos.
 type Task struct {
-	Version int `json:",omitempty"` // format version; 0 is version 1 from before this field existed
+	Version int `json:",omitempty"` // format version; 0 in older files, which also have version 1
 
 	ID       string   // container ID
 	Cgroup   string   // path below each hierarchy's root, such as /muster/<id> or /muster/<parent>/<id>
@@ -43,25 +43,25 @@ type Task struct {
 	Hostname string // "" means the host's name
 	Stop     int    `json:",omitempty"` // stop signal; 0 means SIGTERM
 	Docker   bool   `json:",omitempty"` // provide what Docker images expect: pipes for output, and /.dockerenv
-	First    bool   `json:",omitempty"` // run the command as PID 1 instead of as its child
+	First    bool   `json:",omitempty"` // run the command as PID 1, without an init process
 	Netns    string // path of the network namespace to join; "" shares the host's
 
 	Sysctls  map[string]string `json:",omitempty"` // kernel parameters to set in the container's own namespaces
 	Networks []byte            // networks that Netns is attached to, encoded by the driver
 
 	Sandbox string   // host path of the sandbox
-	Outer   string   // top-level sandbox that contains Sandbox, in which tasks can plant symlinks; "" if there is none
-	Root    *Root    // nil means a root built from Mounts and Links
+	Outer   string   // top-level sandbox that contains Sandbox; tasks can create symlinks in it; may be ""
+	Root    *Root    // the image; if nil, the root is built from Mounts and Links
 	Stage   string   // empty directory at which the shim builds the container's root
 	Mounts  []Mount  // host directories, mounted in this order
 	Links   []Link   // symbolic links
 	Masked  []string // absolute paths to hide inside the container
 	Hidden  []string // host directories that no volume may expose
-	Shown   []Mount  // mounts that stay visible below masked paths
+	Shown   []Mount  // mounts that stay visible although they are below a masked path
 	Inside  []Mount  // volumes relative to the sandbox, mounted before the sandbox itself
 	Files   []Mount  // single files placed in the root, following symlinks within it
 	Last    []Mount  // volumes mounted after everything else; their targets cannot escape the root
-	Stdout  string   // Stdout and Stderr are the files that output is appended to
+	Stdout  string   // path of the file that stdout is appended to; likewise Stderr
 	Stderr  string
 
 	Terminal *Window // if set, stdin, stdout and stderr are a terminal of this size
@@ -72,9 +72,9 @@ type Task struct {
 	Seccomp bool // install a seccomp filter: Rights.Filter, or else the built-in one
 }
 
-// NeedsStarter reports whether the starter must remain as the container's shim instead of handing the container to the
-// minimal shim (keep.c). That is the case if clients can attach, if the container shares a PID namespace, or if the
-// command is PID 1.
+// NeedsStarter reports whether the starter process must stay on as the container's shim, because the minimal shim in
+// keep.c is not sufficient. That is the case if clients can attach to the container, if it shares a PID namespace, or
+// if its command runs as PID 1.
 func (t *Task) NeedsStarter() bool {
 	return t.First || t.Terminal != nil || t.Streams || t.Debug || t.Rights.ParentPIDs || t.Rights.HostPIDs
 }
@@ -93,19 +93,20 @@ type Root struct {
 // Window is the size of a terminal.
 type Window struct{ Rows, Columns uint16 }
 
-// Parent identifies the container that another one is nested in.
+// Parent identifies the enclosing container of a nested container.
 type Parent struct {
 	ID string
 	Started
 }
 
-// Mount is a bind mount of a host directory. A read-only mount includes the submounts of its source.
+// Mount is a bind mount of a host directory. If the mount is read-only, it also includes all mounts below the source
+// directory.
 type Mount struct {
 	Source string
 	Image  *Root  `json:",omitempty"` // if set, this image is mounted instead of Source
 	Target string // absolute path inside the container; created if it does not exist
 	Write  bool   // mount read-write instead of read-only
-	Whole  bool   // include submounts even though Write is set
+	Whole  bool   // include the mounts below Source even though Write is set
 
 	// These fields apply only to volumes; see isolate.Volume.
 	Within string  `json:",omitempty"`
@@ -113,8 +114,8 @@ type Mount struct {
 	Memory *string `json:",omitempty"`
 }
 
-// needsIDMapping reports whether the source of m holds files whose owner IDs are shared with the host and other
-// containers.
+// needsIDMapping reports whether a mount must be ID-mapped in a user namespace. That is the case if the host or other
+// containers also use its files, and must see the same owner IDs.
 func (m *Mount) needsIDMapping() bool { return m.Image == nil && m.Memory == nil && !m.Secret }
 
 // Link is a symbolic link inside the container.
@@ -125,25 +126,25 @@ type Limits struct {
 	CPUShares uint64 // CPU weight in cgroup v1 units: 1024 is one CPU
 	CPUQuota  int64  // microseconds per 100 ms
 	CPUIdle   bool   // run only on CPU time that other containers leave idle
-	Lent      bool   `json:",omitempty"` // uses revocable CPUs or memory, and is OOM-killed first
+	Lent      bool   `json:",omitempty"` // the container uses revocable CPUs or memory, so it is OOM-killed first
 	Memory    int64  // hard limit in bytes
 	MemorySet int64  // soft limit in bytes; usage above it is reclaimed first
 	NoSwap    bool   // disable swap; set only if the kernel can limit it
 	Pids      int64
 	CPUs      string // CPUs to run on, such as "0,1,8"; "" inherits the parent cgroup's
-	Mems      string // NUMA nodes to allocate memory from, in the same format
+	Mems      string // NUMA nodes to allocate memory from, in the same format as CPUs
 }
 
 // Started is the record of a container whose command is about to run.
 type Started struct {
 	PID       int    // host PID of the container's first process
-	StartTime uint64 // start time of that process in clock ticks, to detect PID reuse
+	StartTime uint64 // start time of the first process in clock ticks, to detect PID reuse
 	Cgroups   map[string]string
 	At        time.Time
 }
 
-// Began returns the start time of the container's first process. It is derived from the current wall clock, which may
-// have been adjusted since the start.
+// Began returns the start time of the container's first process. The time is computed relative to the current wall
+// clock, so it stays correct if the clock has been adjusted since the start.
 func (s *Started) Began() time.Time {
 	const tick = time.Second / 100 // unit of StartTime on every kernel
 	var up unix.Timespec
@@ -160,7 +161,7 @@ type Ended struct {
 	OOM     bool
 	PeakMem uint64
 	Failed  string // why the command could not be started, if it never ran
-	Lost    string // why the exit status is unknown, if it is
+	Lost    string // why the exit status is unknown; "" if it is known
 	At      time.Time
 }
 
@@ -184,7 +185,7 @@ func (d Dir) Exists() bool {
 	return err == nil
 }
 
-// WriteTask writes task.json, after which the container exists.
+// WriteTask writes task.json. From then on, the container counts as existing.
 func (d Dir) WriteTask(t *Task) error {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return err
@@ -194,8 +195,8 @@ func (d Dir) WriteTask(t *Task) error {
 	if err != nil {
 		return fmt.Errorf("encode task.json: %w", err)
 	}
-	// The write need not be atomic. If a driver finds a partial file, no shim exists yet, so the driver repeats the
-	// start.
+	// The write need not be atomic. The shim is started only after the write, so a driver that finds a partial file can
+	// simply repeat the start.
 	return os.WriteFile(d.path("task.json"), body, 0o600)
 }
 
@@ -218,8 +219,8 @@ func (d Dir) Task() (*Task, error) {
 // WriteStarted records that the command is about to run.
 func (d Dir) WriteStarted(s *Started) error { return write(d.path("start.json"), s, durable.Swap) }
 
-// Started reads start.json. It returns nil if the command never ran, or if the file is truncated, which happens only
-// when the machine has crashed since.
+// Started reads start.json. It returns nil if the command never ran. It also returns nil if the file is truncated,
+// which can happen only after a machine crash.
 func (d Dir) Started() (*Started, error) {
 	s, err := readOptional[Started](d, "start.json")
 	if half := new(json.SyntaxError); errors.As(err, &half) {
@@ -272,7 +273,7 @@ type Rights struct {
 	HostPIDs   bool  // shares the host's PID namespace
 	HostIPC    bool  // shares the host's System V IPC, message queues and /dev/shm
 	ParentPIDs bool  // shares the parent's PID namespace
-	ParentIPC  bool  // shares the parent's IPC, whether that is private or the host's
+	ParentIPC  bool  // shares the IPC namespace that the parent container uses
 	Shm        int64 // size of a private /dev/shm in bytes
 
 	Devices []Device // devices in addition to the default ones

@@ -10,8 +10,9 @@ import (
 	"strings"
 )
 
-// Join creates and configures the parent cgroup of all containers, like SetParentLimits, unless it already exists.
-// Other daemons cannot remove that cgroup until done is called. By then the caller has started a container in it.
+// Join makes sure that the parent cgroup of all containers exists. If it has to create the cgroup, it configures it as
+// SetParentLimits does. Other daemons cannot remove the cgroup until done is called, so the caller should start its
+// container before calling done.
 func Join(parent string, cpus int) (done func(), err error) {
 	done = func() {}
 	roots, err := Hierarchies()
@@ -32,9 +33,10 @@ func Join(parent string, cpus int) (done func(), err error) {
 	return done, errors.Join(setParentWeight(roots, parent, cpus), setParentPidsLimit(roots, parent))
 }
 
-// SetParentLimits creates the shared cgroup parent if necessary, gives it the CPU weight of cpus CPUs, and limits its
-// number of processes. Without the weight, all containers together would get only as much CPU time as any sibling
-// cgroup or thread. Kubernetes: pkg/kubelet/cm/node_container_manager_linux.go, enforceNodeAllocatableCgroups.
+// SetParentLimits configures the parent cgroup of all containers, creating it if necessary. It sets a CPU weight that
+// corresponds to the given number of CPUs, and limits the number of processes. Without that weight, all containers
+// together would get only as much CPU time as a single sibling cgroup or thread. Kubernetes:
+// pkg/kubelet/cm/node_container_manager_linux.go, enforceNodeAllocatableCgroups.
 func SetParentLimits(parent string, cpus int) error {
 	roots, err := Hierarchies()
 	if err != nil {
@@ -61,8 +63,8 @@ func setParentWeight(roots map[string]string, parent string, cpus int) error {
 	return setCommon(roots, "cpu", parent, file, value)
 }
 
-// setParentPidsLimit reserves a quarter of the machine's processes and threads for everything outside containers.
-// Otherwise enough containers, each within its own limit, could use them all.
+// setParentPidsLimit limits all containers together to three quarters of the machine's processes and threads. Otherwise
+// many containers, each within its own limit, could leave none for the host.
 func setParentPidsLimit(roots map[string]string, parent string) error {
 	most := 0
 	for _, name := range []string{"pid_max", "threads-max"} {

@@ -9,8 +9,8 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// With several daemons on one machine, one may stop and try to remove the shared cgroup just as another is about to
-// start a container in it.
+// If several daemons run on one machine, a stopping daemon may try to remove the shared cgroup just as another daemon
+// is about to start a container in it.
 func TestCgroupStaysWhileAContainerIsAboutToStartInIt(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	parent := fmt.Sprintf("/muster/test-join-%d", os.Getpid())
