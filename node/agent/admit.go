@@ -21,8 +21,9 @@ import (
 	"muster/offers/resource"
 )
 
-// rejection is the reason why a task is not started. The state is TASK_ERROR if the task requests a feature that this
-// agent does not support, and TASK_DROPPED if the task does not fit here but may be retried on another agent.
+// rejection is the reason why the agent does not start a task. The task's state is TASK_ERROR if it requests a feature
+// that this agent does not support. The state is TASK_DROPPED if the task does not fit on this agent but could run on
+// another agent.
 type rejection struct {
 	state   mesos.TaskState
 	reason  mesos.TaskStatus_Reason
@@ -37,8 +38,8 @@ func invalidTask(reason mesos.TaskStatus_Reason, format string, args ...any) *re
 func (a *Agent) runTasks(m *protocol.RunTask) {
 	crash.At(crash.LaunchReceived)
 	for _, t := range a.work.DoneOf(m.GetFramework().GetId().GetValue()) {
-		// Remove the old task with this ID first, so that the journal records the acknowledgement of its terminal
-		// update before the new launch.
+		// First remove the old task that has the same ID. The journal must record the acknowledgement of the old task's
+		// terminal update before it records the new launch.
 		a.removeTask(t)
 	}
 	f := a.work.Framework(m.GetFramework())
@@ -73,8 +74,8 @@ func (a *Agent) runTasks(m *protocol.RunTask) {
 	}
 }
 
-// newTask builds a task that runs under the given executor. If executor is nil, it uses the executor in info. If there
-// is none either, the task is a command task.
+// newTask builds a task that runs under the given executor. If executor is nil, the executor in the TaskInfo is used.
+// If the TaskInfo has no executor either, the task is a command task.
 func (a *Agent) newTask(f *workload.Framework, info *mesos.TaskInfo, executor *mesos.ExecutorInfo) *workload.Task {
 	if executor == nil {
 		executor = info.GetExecutor()
@@ -118,7 +119,8 @@ func (a *Agent) admit(tasks []*workload.Task, m *protocol.RunTask) {
 	a.launch(tasks)
 }
 
-// validateTask returns the reason why t cannot be started on this agent, or nil. It also sets t.Claim.
+// validateTask returns the reason why a task cannot be started on this agent, or nil if it can. It also sets the task's
+// Claim field.
 func (a *Agent) validateTask(t *workload.Task, m *protocol.RunTask) *rejection {
 	info := t.Info()
 	switch {
@@ -144,8 +146,8 @@ func (a *Agent) validateTask(t *workload.Task, m *protocol.RunTask) *rejection {
 	return checkOfflinePolicy(t)
 }
 
-// checkCapacity returns a rejection unless the agent has enough resources for all the tasks, which share one executor.
-// The executor's resources are included if they are not claimed yet.
+// checkCapacity returns a rejection unless the agent has enough resources for all the given tasks. The tasks share one
+// executor, whose resources are counted too unless they are already allocated.
 func (a *Agent) checkCapacity(tasks []*workload.Task) *rejection {
 	e := tasks[0].Executor
 	var needed, revocable resource.Set
@@ -211,7 +213,7 @@ func (a *Agent) rejectTask(t *workload.Task, rejected *rejection) {
 	a.abandonExecutor(t.Executor)
 }
 
-// fits reports whether t's resources are free now and its volumes have been created.
+// fits reports whether the resources that a task needs are free now, and its volumes have been created.
 func (a *Agent) fits(t *workload.Task) bool {
 	if a.operations.Affects(t.Claim.Volumes) || !t.Executor.Claim.Taken() && a.operations.Affects(t.Executor.Claim.Volumes) {
 		return false
@@ -219,9 +221,9 @@ func (a *Agent) fits(t *workload.Task) bool {
 	return a.inventory.Fits(t.Claim, t.Executor.Claim)
 }
 
-// waitingClaims returns the claims of the tasks that are waiting for resources, and of their executors. The resources
-// of a removed framework are offered again immediately, although its tasks may still be in their grace period. A task
-// that needs those resources waits for them, and later tasks must not overtake it.
+// waitingClaims returns the resources needed by the tasks that are waiting to start, including those of their
+// executors. Tasks can have to wait because the resources of a removed framework are offered again immediately, while
+// its tasks may still be in their kill grace period. Later tasks must not take the resources that a waiting task needs.
 func (a *Agent) waitingClaims() []*inventory.Claim {
 	var all []*inventory.Claim
 	for _, t := range a.waiting {
@@ -230,7 +232,7 @@ func (a *Agent) waitingClaims() []*inventory.Claim {
 	return all
 }
 
-// claimResources marks the resources of t and its executor as used.
+// claimResources marks the resources of a task and its executor as used.
 func (a *Agent) claimResources(t *workload.Task) { a.inventory.Take(t.Executor.Claim, t.Claim) }
 
 // releaseClaim frees the resources of a task or an executor.

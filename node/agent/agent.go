@@ -42,9 +42,9 @@ var (
 	ErrStopped = loop.ErrStopped
 )
 
-// Agent runs the tasks of one node. The event loop in Run owns all fields below "Owned by Run". Other goroutines,
-// including timers and finished jobs, post functions to the loop. The loop never blocks: slow work runs as a job in a
-// pool or as a journal write, and its result is posted back to the loop.
+// Agent runs the tasks of one node. Only the event loop in Run may access the fields that follow the comment "Owned by
+// Run". Other goroutines, including timers and background jobs, post functions to the loop instead. The loop never
+// blocks. Slow work runs as a background job or as a journal write, and its result is posted back to the loop.
 type Agent struct {
 	apicontainer.Calls // API calls on containers
 
@@ -63,8 +63,9 @@ type Agent struct {
 
 	frozen checks.Frozen
 
-	// Corrections to the safety margins of usage predictions. localMargins were learned on this node and are sent to
-	// the leader. clusterMargins were learned on all other nodes and come from the leader. Both are nil at first.
+	// These fields hold corrections to the safety margins of usage predictions. localMargins holds the corrections
+	// learned on this node, which are sent to the leader. clusterMargins holds the corrections learned on all other
+	// nodes, which come from the leader. Both are nil at first.
 	localMargins, clusterMargins atomic.Pointer[protocol.Lessons]
 
 	loop       *loop.Loop
@@ -90,7 +91,7 @@ type Agent struct {
 	journalErr    error  // why the journal cannot be written; nil if it can
 	diskDead      bool   // writes keep failing although the disk is not full; see markDiskDead
 	draining      *drain // nil unless the agent is draining
-	purging       bool   // the agent was marked gone and is killing its tasks before discarding its ID
+	purging       bool   // the agent was marked gone; it is killing its tasks and will then discard its ID
 
 	offline         offlineState
 	watchingVolumes bool // whether watchVolumes is running
@@ -141,7 +142,8 @@ func New(cfg Config, driver isolate.Driver, meter supervise.Meter, uplink leader
 	return a, nil
 }
 
-// load opens the journal and builds the components that depend on it. own holds the agent's configured resources.
+// load opens the journal and builds the components that depend on it. The argument own holds the agent's configured
+// resources.
 func (a *Agent) load(own resource.Set) error {
 	journal, saved, err := checkpoint.Open(checkpoint.Config{
 		Dir: filepath.Join(a.cfg.Dir, "checkpoint"), Keep: a.cfg.Completed, Wrap: a.cfg.Wrap,
@@ -191,7 +193,7 @@ func (a *Agent) load(own resource.Set) error {
 			a.admitWaiting()
 		},
 	})
-	a.restore(saved) // recovered executors may call the agent before Run starts
+	a.restore(saved) // restore the state now, because executors may call the agent before Run starts
 	return nil
 }
 
@@ -228,8 +230,9 @@ func (a *Agent) Connected(term uint64) {
 func (a *Agent) Disconnected() { a.loop.Post(a.disconnected) }
 
 // Receive queues a message from the leader. If it returns an error, the caller must close the link. The error is
-// ErrStaleTerm if the agent has seen a newer leader, and ErrStopped if the agent has stopped. A message with a higher
-// term than its link is also rejected, because accepting that term would lock out every leader of a lower term.
+// ErrStaleTerm if the agent has seen a newer leader, and ErrStopped if the agent has stopped. Receive also rejects a
+// message whose term is higher than the term of its link. Accepting such a term would make the agent ignore all
+// legitimate leaders with a lower term.
 func (a *Agent) Receive(m *protocol.MasterToAgent) error {
 	if seen := a.term.Load(); m.GetTerm() > seen {
 		return fmt.Errorf("agent: received a message with term %d, but the current term is %d", m.GetTerm(), seen)

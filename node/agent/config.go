@@ -25,7 +25,7 @@ type Config struct {
 	Name       string            // node name, used in the CLI commands that error messages suggest [Hostname]
 	Hostname   string            // host name in offers [the machine's name]
 	IP         string            // IP address of the agent's HTTP API [127.0.0.1]
-	TaskIP     func() string     // returns the current address of tasks in the host's network; must not block [IP]
+	TaskIP     func() string     // returns the current address of host-network tasks; must not block [IP]
 	Port       int               // port of the agent's HTTP API [5051]
 	TLSOnly    bool              // the HTTP API rejects plain HTTP from other machines
 	Local      string            // ip:port at which local executors reach the HTTP API [IP and Port]
@@ -33,7 +33,7 @@ type Config struct {
 	CPUs       int               // number of CPUs that tasks run on [all CPUs of the machine]
 	Attributes string            // "rack:a;zone:west" or JSON [""]
 	Domain     *mesos.DomainInfo // region and zone [none]
-	Retired    bool              // offer no resources; recovered tasks run until they exit
+	Retired    bool              // the agent offers no resources, but lets its existing tasks finish
 
 	Ports limitation.PortRules // port enforcement for tasks in the host's network
 	GC    sandbox.Collection   // garbage collection of sandboxes
@@ -45,7 +45,7 @@ type Config struct {
 	KillGrace   time.Duration     // default time between SIGTERM and SIGKILL [3s]
 	RetryMin    time.Duration     // initial delay before an unacknowledged update is resent [10s]
 	RetryMax    time.Duration     // maximum delay before an unacknowledged update is resent [10m]
-	Concurrency int               // limit on concurrent container starts, and on destroys [2 × CPUs]
+	Concurrency int               // maximum concurrent container starts, and likewise destroys [2 × CPUs]
 	Completed   int               // number of completed tasks kept as history [200]
 
 	Registration   time.Duration // time a new executor has to subscribe before it is killed [1m]
@@ -111,7 +111,8 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-// lookupUser resolves a user's name. It rejects numbers, because ACLs allow users by name.
+// lookupUser returns the IDs of the user with the given name. It rejects numeric user IDs, because ACLs match users by
+// name.
 func lookupUser(name string) (uid, gid int, err error) {
 	u, err := fsuser.Lookup(name)
 	if err == nil && !fsuser.Known(name) {

@@ -226,8 +226,8 @@ func TestContainerThatCannotBeLaunched(t *testing.T) {
 	})
 }
 
-// The number of nested containers must be limited. Each one uses memory outside its parent's limit, so an executor
-// could otherwise exhaust the node's memory.
+// The number of nested containers must be limited. Each nested container uses some memory that is not charged to its
+// parent, so an executor could otherwise exhaust the node's memory.
 func TestNestedContainerCountIsLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := ready(t, nil)
@@ -362,8 +362,8 @@ func TestSessionDoesNotOutliveTheDaemon(t *testing.T) {
 		}}); err != nil {
 			t.Fatal(err)
 		}
-		// The session inherits the user and all other variables from the parent container, which may have got them from
-		// an image.
+		// The debug session inherits the user and all other variables from the parent container. The parent may have
+		// taken them from an image.
 		spec, _ := r.driver.Spec(apicontainer.DriverID(id))
 		if !spec.Debug || !spec.Streams || spec.Sandbox != "" || spec.User != "" || !slices.Equal(spec.Env, []string{"TERM=vt100"}) {
 			t.Fatalf("container spec = %+v, want a debug container with streams, no sandbox, no user and only TERM "+
@@ -440,7 +440,8 @@ func TestNestedContainerHostnameRequiresOwnNetwork(t *testing.T) {
 	})
 }
 
-// lateWaitDriver delays every Wait but the first until the container may have been destroyed.
+// lateWaitDriver is a Driver that delays every call of Wait except the first, so that the container can be destroyed in
+// the meantime.
 type lateWaitDriver struct {
 	isolate.Driver
 	waiting atomic.Int32

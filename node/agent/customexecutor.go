@@ -18,13 +18,15 @@ import (
 	"muster/offers/mesos"
 )
 
-// customExecutor runs an executor binary supplied by the framework. The executor and its tasks share one container, and
-// the executor starts and kills the tasks itself in response to executor API events. Tasks wait until it has
-// subscribed.
+// customExecutor runs an executor binary that the framework supplies. The executor and its tasks share one container.
+// The executor starts and kills the tasks itself, in response to events from the executor API. Tasks wait until the
+// executor has subscribed.
 //
-// Unlike in Mesos, a disconnected executor does not miss a LAUNCH, and the subscription timeout starts when the
-// container is running, so it excludes the image download. If a later task has a persistent volume, the volume is
-// mounted into the running container before the task is delivered and unmounted after the task terminates.
+// Two things differ from Mesos. A disconnected executor does not miss a LAUNCH event. The subscription timeout starts
+// only when the container is running, so it does not include the image download.
+//
+// If a later task has a persistent volume, the volume is mounted into the running container before the task is
+// delivered, and is unmounted after the task terminates.
 type customExecutor struct {
 	a *Agent
 	e *workload.Executor
@@ -39,19 +41,20 @@ type session int
 
 const (
 	unsubscribed session = iota // the executor has never subscribed
-	subscribing                 // the executor has subscribed and may make calls, but this is not checkpointed yet
+	subscribing                 // the executor may make calls, but its subscription is not checkpointed yet
 	idle                        // subscription is checkpointed; no task was delivered yet
 	serving                     // at least one task was delivered
 	resumable                   // the executor subscribed before the daemon restarted and must resubscribe
 )
 
-// mayCall reports whether the executor has subscribed to this daemon.
+// mayCall reports whether the executor may make API calls, which requires that it has subscribed to this daemon.
 func (s session) mayCall() bool { return s == subscribing || s == idle || s == serving }
 
 // persisted reports whether the subscription has been checkpointed.
 func (s session) persisted() bool { return s >= idle }
 
-// Run starts the executor if t is its first task. Otherwise t is delivered as soon as the executor is ready.
+// Run launches a task on the executor. The first task also starts the executor. A later task is delivered as soon as
+// the executor is ready.
 func (c *customExecutor) Run(t *workload.Task) {
 	switch {
 	case c.e.Exited() || c.e.Stop != nil:
@@ -73,13 +76,14 @@ func (c *customExecutor) Run(t *workload.Task) {
 	}
 }
 
-// groupReady reports whether all other tasks in t's group are also waiting for the executor.
+// groupReady reports whether all other tasks in a task's group are also waiting for the executor.
 func (c *customExecutor) groupReady(t *workload.Task) bool {
 	return !slices.ContainsFunc(c.e.Group(t), func(o *workload.Task) bool { return o.Phase != workload.WaitingForExecutor })
 }
 
-// volumeConflict returns the reason why t's volumes cannot be mounted in the executor's container, or "". A volume must
-// not overlap another one, and a container that has already started can only get new mounts inside its sandbox.
+// volumeConflict returns the reason why a task's volumes cannot be mounted in the executor's container, or "" if they
+// can. Volumes must not overlap each other. Once the container has started, new volumes can be mounted only inside its
+// sandbox.
 func (c *customExecutor) volumeConflict(t *workload.Task) string {
 	others := c.e.VolumesWithout(t)
 	for _, v := range t.Claim.Volumes {
@@ -117,7 +121,7 @@ func (c *customExecutor) start() {
 }
 
 // attached is called once the executor's container is known to have started. If the executor does not subscribe within
-// timeout, it is killed and its tasks get timeoutVerdict.
+// timeout, it is killed, and its tasks get the terminal status in timeoutVerdict.
 func (c *customExecutor) attached(s isolate.Status, measured bool, timeout time.Duration, timeoutVerdict verdict.Verdict) {
 	a, e := c.a, c.e
 	a.executorAttached(e, s, measured)
@@ -151,7 +155,7 @@ func (c *customExecutor) startSubscribeTimer(timeout time.Duration, timeoutVerdi
 	})
 }
 
-// terminate kills the executor immediately. Its tasks get the verdict v.
+// terminate kills the executor immediately. The given verdict becomes the terminal status of its tasks.
 func (c *customExecutor) terminate(v verdict.Verdict) {
 	if c.e.Exited() || c.e.Stop != nil && c.e.Stop.Verdict != nil {
 		return
@@ -166,8 +170,8 @@ func (c *customExecutor) Preempt(why string) { c.terminate(verdict.Preempted(c.e
 // Shutdown asks the executor to exit, and kills it when its grace period expires.
 func (c *customExecutor) Shutdown() { c.stop(c.a.work.GraceOf(c.e), nil) }
 
-// stop shuts the executor down within grace. It queues a journal record first, but stops the executor even if the write
-// fails.
+// stop shuts the executor down within the given grace period. It first queues a journal record of the shutdown, but
+// stops the executor even if that record cannot be written.
 func (c *customExecutor) stop(grace time.Duration, v *verdict.Verdict) {
 	a, e := c.a, c.e
 	if e.Exited() || e.Stop != nil && v == nil {
@@ -199,7 +203,7 @@ func (c *customExecutor) stop(grace time.Duration, v *verdict.Verdict) {
 // killNow kills the executor's container with SIGKILL.
 func (c *customExecutor) killNow() {
 	if !c.e.Running() {
-		return // a container that is still starting is killed once it is attached
+		return // the container is still starting, and is killed as soon as it has started
 	}
 	c.a.supervisor.ForceKill(c.e.Supervised(), c.e.Running, func(t *time.Timer) { c.timer = t }, func(left error) {
 		if left == nil {
@@ -217,8 +221,8 @@ func (c *customExecutor) killNow() {
 	})
 }
 
-// LeftByDaemon reports whether the executor may have exited because the previous daemon did, as executors of frameworks
-// without checkpointing do. Any updates that it had left to send are lost.
+// LeftByDaemon reports whether the executor may have exited because the previous daemon stopped. Executors do so if
+// their framework has checkpointing disabled. Any status updates that the executor had not sent yet are lost.
 func (c *customExecutor) LeftByDaemon() bool {
 	return c.session == resumable && !c.e.Framework.Info.GetCheckpoint()
 }
@@ -272,7 +276,8 @@ func (c *customExecutor) Kill(t *workload.Task) {
 	c.a.finishTask(t, verdict.ByAgent(mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH, "Killed before delivery to the executor"))
 }
 
-// stopIfIdle shuts down an executor that has never received a task and has none waiting. It reports whether it did.
+// stopIfIdle shuts the executor down if it has never received a task and no task is waiting for it. It reports whether
+// it shut the executor down.
 func (c *customExecutor) stopIfIdle() bool {
 	if c.session >= serving || c.e.Live() {
 		return false
@@ -281,8 +286,9 @@ func (c *customExecutor) stopIfIdle() bool {
 	return true
 }
 
-// TaskEnded shrinks the container by the task's resources. If the task's group has not been delivered yet, the other
-// tasks of the group are terminated too, because a group is delivered as a whole or not at all.
+// TaskEnded removes a terminated task's resources from the executor's container. If the task belongs to a group that
+// has not been delivered yet, the other tasks of the group are terminated too, because a group must be delivered as a
+// whole.
 func (c *customExecutor) TaskEnded(t *workload.Task) {
 	s := t.Updates[len(t.Updates)-1].Status
 	for _, o := range c.e.Group(t) {
@@ -297,8 +303,9 @@ func (c *customExecutor) TaskEnded(t *workload.Task) {
 	}
 }
 
-// RecoverExecutor resumes an executor from a previous daemon. An executor that had subscribed must resubscribe before a
-// timeout. One that had not is started again, which reattaches to its container if that exists.
+// RecoverExecutor resumes an executor that a previous daemon launched. If the executor had subscribed, it must
+// resubscribe before a timeout. If it had not, it is started again; the start reattaches to the executor's container if
+// that already exists.
 func (c *customExecutor) RecoverExecutor(rebooted bool) {
 	a, e := c.a, c.e
 	switch {
@@ -325,7 +332,8 @@ func (c *customExecutor) RecoverExecutor(rebooted bool) {
 		} else {
 			c.start()
 		}
-		// The journal does not record which volumes were mounted after the start, so mount them again.
+		// The journal does not record which volumes were added after the container started, so mount those volumes
+		// again.
 		e.Size.Volumes = slices.DeleteFunc(e.Size.Volumes, func(v volume.Volume) bool { return !path.IsAbs(v.Target) })
 		if e.Framework.Shutdown { // the previous daemon may have died before it shut the executor down
 			c.Shutdown()
@@ -333,8 +341,8 @@ func (c *customExecutor) RecoverExecutor(rebooted bool) {
 	}
 }
 
-// RecoverTask handles two cases that RecoverExecutor does not: a task that was killed before delivery, and a group in
-// which one task terminated before delivery.
+// RecoverTask completes the recovery of a task that was not yet delivered to the executor. It handles a task that had
+// been killed, and a task whose group contains a terminated task. RecoverExecutor covers all other cases.
 func (c *customExecutor) RecoverTask(t *workload.Task, _ bool) {
 	if t.Kill != nil && t.Phase == workload.WaitingForExecutor {
 		c.Kill(t)
@@ -350,7 +358,7 @@ func (c *customExecutor) RecoverTask(t *workload.Task, _ bool) {
 func (c *customExecutor) reattach() {
 	a, e := c.a, c.e
 	e.Advance(workload.ExecutorStarting)
-	e.Cancel = func(error) {} // reattaching has no container start to cancel
+	e.Cancel = func(error) {} // there is no start in progress that could be canceled
 	e.Size = e.RequiredSize()
 	a.supervisor.Reattach(e.Supervised(), false, c.reattached)
 }

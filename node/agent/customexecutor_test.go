@@ -31,7 +31,7 @@ type fakeExecutor struct {
 	events *executorstream.Stream
 }
 
-// runOn launches a task on an executor. starts is the leader's LaunchExecutor flag.
+// runOn launches a task on an executor. The argument starts sets the LaunchExecutor flag in the leader's message.
 func (r *rig) runOn(f *mesos.FrameworkInfo, starts bool, t *mesos.TaskInfo) {
 	r.t.Helper()
 	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
@@ -63,7 +63,7 @@ func (p *fakeExecutor) subscribe(holds *executorv1.Call_Subscribe) *fakeExecutor
 	return p
 }
 
-// waitingEvents returns the unread events of s without blocking.
+// waitingEvents returns the unread events of a stream without blocking.
 func waitingEvents(s *executorstream.Stream) []*executorv1.Event {
 	now := make(chan time.Time)
 	close(now)
@@ -262,7 +262,7 @@ func TestExecutorOutlivesItsDaemon(t *testing.T) {
 		if got := r.leader.Registers(); len(got[len(got)-1].GetExecutors()) != 1 {
 			t.Errorf("the agent registered with executors %v, want exactly one", got[len(got)-1].GetExecutors())
 		}
-		// t2 reached the executor and finished while the daemon was down. t3 never arrived.
+		// While the daemon was down, task t2 finished. Task t3 never reached the executor.
 		lost := statusOf("t2", finished)
 		p.subscribe(&executorv1.Call_Subscribe{
 			UnacknowledgedTasks: []*mesos.TaskInfo{command("t2")}, UnacknowledgedUpdates: []*executorv1.Call_Update{{Status: lost}},
@@ -375,8 +375,8 @@ func TestExecutorIsKilledAfterReregistrationTimeout(t *testing.T) {
 	})
 }
 
-// Without checkpointing, an executor exits with the daemon and its last updates are lost. As in Mesos, its tasks become
-// TASK_LOST, so that the framework does not keep waiting for them.
+// If the framework has checkpointing disabled, its executor exits when the daemon stops, and the executor's last
+// updates are lost. As in Mesos, the tasks become TASK_LOST, so that the framework does not keep waiting for them.
 func TestTasksWithoutCheckpointingAreLostOnRestart(t *testing.T) {
 	for checkpoint, want := range map[bool]mesos.TaskState{true: mesos.TaskState_TASK_FAILED, false: lost} {
 		synctest.Test(t, func(t *testing.T) {
@@ -435,8 +435,8 @@ func TestKillReachesTheExecutor(t *testing.T) {
 	})
 }
 
-// Every kill request must be forwarded to the executor, even one with a longer grace period. Frameworks repeat a kill
-// if nothing happens, and the executor decides how to handle the repetition.
+// Every kill request must be forwarded to the executor, even if it has a longer grace period than an earlier request.
+// Frameworks repeat a kill if nothing happens, and the executor decides what a repeated kill means.
 func TestEachKillReachesTheExecutor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
@@ -462,7 +462,7 @@ func TestEachKillReachesTheExecutor(t *testing.T) {
 	})
 }
 
-// The agent's API listens on the loopback address, which only an executor in the host's network can reach.
+// The agent's API listens on the loopback address, so an executor can reach it only from the host's network.
 func TestExecutorThatCannotReachTheAgentIsRejected(t *testing.T) {
 	docker := func(n mesos.ContainerInfo_DockerInfo_Network) *mesos.ContainerInfo {
 		return &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(),
@@ -749,8 +749,8 @@ func TestDroppedGroupReleasesResources(t *testing.T) {
 	})
 }
 
-// The data field of a status update is sent only to the framework. It is dropped if it does not fit in a journal
-// record.
+// The data field of a status update is sent only to the framework. The field is dropped if the update would not fit in
+// a journal record.
 func TestStatusDataIsLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()

@@ -172,7 +172,8 @@ func checkSurvivor(t *testing.T, r *rig, s *survivingExecutor, launched map[stri
 	}
 }
 
-// A task that was killed before delivery must not be delivered after a restart, wherever the agent crashes.
+// A task that was killed before it reached its executor must not be delivered after a restart, no matter at which point
+// the agent crashes.
 func TestKilledTaskIsNotDeliveredAfterRestart(t *testing.T) {
 	seen := false
 	for at, complete := 1, false; !complete && !t.Failed(); at++ {
@@ -208,7 +209,7 @@ func TestKilledTaskIsNotDeliveredAfterRestart(t *testing.T) {
 	}
 }
 
-// An executor that ignores SHUTDOWN must not outlive its framework, wherever the agent crashes.
+// An executor that ignores SHUTDOWN must not outlive its framework, no matter at which point the agent crashes.
 func TestExecutorOfRemovedFrameworkIsKilledAfterRestart(t *testing.T) {
 	for at, complete := 1, false; !complete && !t.Failed(); at++ {
 		synctest.Test(t, func(t *testing.T) {
@@ -243,7 +244,7 @@ func TestExecutorOfRemovedFrameworkIsKilledAfterRestart(t *testing.T) {
 	}
 }
 
-// The checkpoint of the executor's first task fails, and that of its second task succeeds.
+// Checkpointing fails for the executor's first task, but succeeds for its second task.
 func TestExecutorIsCheckpointedWithSecondTask(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
@@ -273,7 +274,7 @@ func TestExecutorIsCheckpointedWithSecondTask(t *testing.T) {
 	})
 }
 
-// The API accepts calls before Run starts, and a rejected executor might not retry.
+// The agent must accept an executor's calls even before Run has started, because a rejected executor might not retry.
 func TestRecoveredExecutorIsKnownBeforeRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()

@@ -10,8 +10,9 @@ import (
 	"muster/node/agent/workload"
 )
 
-// updateDiskHealth records whether the journal can be written. While writes fail, no task can start and the agent's
-// resources are not offered. Otherwise the agent would have the most free resources and would attract new tasks.
+// updateDiskHealth records whether the journal can be written. While writes fail, no task can start, so the agent's
+// resources are withheld from offers. Otherwise the agent would soon have the most free resources, and frameworks would
+// keep sending it tasks that fail.
 func (a *Agent) updateDiskHealth() {
 	before, now := a.journalErr, a.journal.Err()
 	a.journalErr = now
@@ -32,10 +33,11 @@ func (a *Agent) diskUnusable() bool { return a.diskFull || a.journalErr != nil }
 // deadDiskTimeout is how long writes may fail or hang before the disk is considered dead.
 const deadDiskTimeout = 10 * time.Second
 
-// markDiskDead starts sending status updates that have not been checkpointed. Otherwise a task that fails on a dead
-// disk would appear to run forever and would never be replaced. A full disk is not treated as dead, because it can
-// recover and the journal reserves space for terminal updates. A restarted agent has no record of these updates, so it
-// reports the termination of these tasks a second time.
+// markDiskDead makes the agent send status updates even though they cannot be checkpointed. Otherwise a task that fails
+// on a dead disk would appear to run forever and would never be replaced. A restarted agent has no record of these
+// updates, so it reports the termination of such tasks a second time.
+//
+// A full disk is not treated as dead, because it can recover and the journal reserves space for terminal updates.
 func (a *Agent) markDiskDead() {
 	if err := a.journal.Err(); err == nil || isNoSpace(err) || a.diskDead {
 		return
@@ -51,8 +53,9 @@ func (a *Agent) markDiskDead() {
 	}
 }
 
-// advanceWithoutCheckpoint moves on to t's next update although the acknowledgement is not on disk. It does nothing for
-// a terminal update, because the container must be kept until the task's termination has been checkpointed.
+// advanceWithoutCheckpoint moves on to a task's next status update, although the acknowledgement of the previous update
+// is not on disk. It does nothing for a terminal update, because the task's container must be kept until the
+// termination has been checkpointed.
 func (a *Agent) advanceWithoutCheckpoint(t *workload.Task) {
 	if !t.Updates[t.Acked].Status.GetState().Terminal() {
 		a.acknowledged(t)

@@ -10,8 +10,8 @@ import (
 	"muster/isolate"
 )
 
-// An agent with a dead disk must stop offers but still report task exits. Unlike a full disk, a dead one does not
-// recover, so its failed tasks would otherwise never be replaced.
+// An agent with a dead disk must no longer be offered, but must still report task exits. Unlike a full disk, a dead
+// disk does not recover, so failed tasks would otherwise never be replaced.
 func TestDeadDiskStopsOffersButReportsExits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()

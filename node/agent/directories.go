@@ -10,8 +10,8 @@ import (
 	"muster/node/agent/workload"
 )
 
-// volumesToChown returns the volumes that are handed to t's user: t's volumes that no other task uses, and the volumes
-// of its pod that t mounts read-write.
+// volumesToChown returns the volumes whose owner must be set to a task's user. These are the task's own volumes if no
+// other task uses them, and the volumes of its pod that the task mounts read-write.
 func (a *Agent) volumesToChown(t *workload.Task) []volume.Volume {
 	list := t.PodVolumes()
 	for _, v := range t.Claim.Volumes {
@@ -36,8 +36,8 @@ func (a *Agent) applyVolumeQuotas(volumes []volume.Volume) (own []string) {
 	return own
 }
 
-// directories returns the sandboxes of all containers that have not terminated or whose termination has not been
-// acknowledged.
+// directories returns the sandboxes that are still in use. A sandbox is in use until its container has terminated and
+// the framework has acknowledged that.
 func (a *Agent) directories() []string {
 	all := a.containers.Directories()
 	for c := range a.work.Containers() {
@@ -46,7 +46,7 @@ func (a *Agent) directories() []string {
 	return all
 }
 
-// sandboxDir returns the sandbox path for a top-level container of e.
+// sandboxDir returns the sandbox path for an executor's top-level container.
 func (a *Agent) sandboxDir(e *workload.Executor, container string) string {
 	return a.sandboxes.OfExecutor(a.work.AgentID, e.Framework.ID, e.ID, container)
 }

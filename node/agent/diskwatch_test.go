@@ -81,7 +81,7 @@ func TestTaskOverDiskQuotaIsKilled(t *testing.T) {
 	}
 }
 
-// A task's disk usage includes its writes to /tmp and on top of its image.
+// A task's disk usage includes its writes to /tmp and to the writable layer of its image.
 func TestScratchCountsAgainstDiskQuota(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		scratch := t.TempDir()
@@ -120,8 +120,8 @@ func TestTooDeepTreeExceedsQuota(t *testing.T) {
 	})
 }
 
-// On a nearly full disk, the task with the largest excess is killed first, and only one at a time. Tasks with a small
-// excess are not killed.
+// On a nearly full disk, tasks are killed one at a time, starting with the task that exceeds its disk allocation by the
+// most. Tasks that exceed it only slightly are not killed.
 func TestDiskReserveKillsLargestExcessFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
@@ -264,7 +264,7 @@ func TestStartIsRetriedAfterFreeingDiskSpace(t *testing.T) {
 	})
 }
 
-// The leader learns that the disk is full even if the reserve is 0 and no container is killed.
+// The leader learns that the disk is full, even if the disk reserve is set to 0 so that no container is killed.
 func TestAgentWithFullDiskIsNotOffered(t *testing.T) {
 	for _, reserve := range []float64{0, .05} {
 		synctest.Test(t, func(t *testing.T) {
@@ -293,7 +293,8 @@ func TestAgentWithFullDiskIsNotOffered(t *testing.T) {
 	}
 }
 
-// A file system quota rejects writes over the limit. With Kill, the writes succeed and the task is killed.
+// By default, a file system quota rejects writes that exceed the limit. With DiskRules.Kill, the writes succeed and the
+// task is killed.
 func TestFileSystemQuotaEnforcesDiskLimit(t *testing.T) {
 	isolatetest.QuotaDisk(t, "xfs")
 	for name, kill := range map[string]bool{"refuses": false, "ends": true} {
@@ -328,8 +329,8 @@ func TestFileSystemQuotaEnforcesDiskLimit(t *testing.T) {
 	}
 }
 
-// Measuring disk usage is slow. The allocation of a task that starts during a measurement must be counted, because the
-// task may already be using it.
+// Measuring disk usage is slow. If a task starts during a measurement, its allocation must be counted, because the task
+// may already have written data.
 func TestDiskAllocatedDuringMeasurementCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)

@@ -19,16 +19,16 @@ type drain struct {
 	began  time.Time
 }
 
-// spares reports whether a task may keep running for now, because its framework is moving it.
+// spares reports whether the drain lets a task keep running for now, because the task's framework is moving it to
+// another agent.
 func (d *drain) spares(t *workload.Task) bool {
 	return slices.ContainsFunc(d.config.GetSparedFrameworks(), func(id *mesos.FrameworkID) bool {
 		return id.GetValue() == t.Framework.Info.GetId().GetValue()
 	})
 }
 
-// drain kills all tasks and rejects new ones until they are gone. A repeated call applies the new config, which can
-// shorten a task's grace period but not extend it.
-// Mesos: src/slave/slave.cpp, Slave::drain.
+// drain kills all tasks, and rejects new tasks until the drain is complete. A repeated call applies the new config. It
+// can shorten a task's grace period, but not extend it. Mesos: src/slave/slave.cpp, Slave::drain.
 func (a *Agent) drain(config *mesos.DrainConfig) {
 	if len(a.work.Frameworks) == 0 {
 		return
@@ -55,8 +55,8 @@ func (a *Agent) setDrain(d *drain) {
 	a.published.SetDrain(d.config, d.began)
 }
 
-// killTasksForDrain kills all tasks that the drain does not spare, within its maximum grace period. It also shuts down
-// executors that have no tasks.
+// killTasksForDrain kills the agent's tasks, except those that the drain leaves running. Each task's grace period is
+// capped at the drain's maximum. It also shuts down executors that have no tasks.
 func (a *Agent) killTasksForDrain() {
 	for _, t := range a.work.Sorted() {
 		if a.draining.spares(t) {
@@ -73,15 +73,15 @@ func (a *Agent) killTasksForDrain() {
 	}
 }
 
-// shutdownIfEvacuating shuts down e if it has no tasks and the agent is draining or was marked gone.
+// shutdownIfEvacuating shuts down an executor without tasks if the agent is draining or was marked gone.
 func (a *Agent) shutdownIfEvacuating(e *workload.Executor) {
 	if !e.IsCommandTask() && len(e.Tasks) == 0 && (a.draining != nil || a.purging) {
 		e.Control.Shutdown()
 	}
 }
 
-// drainGrace returns t's grace period, capped at the drain's maximum. A task without a grace period of its own gets the
-// maximum.
+// drainGrace returns a task's grace period, capped at the drain's maximum. A task that has no grace period of its own
+// gets the maximum.
 func (a *Agent) drainGrace(t *workload.Task) time.Duration {
 	bound := a.draining.config.GetMaxGracePeriod()
 	if bound == nil {
@@ -94,9 +94,9 @@ func (a *Agent) drainGrace(t *workload.Task) time.Duration {
 	return min(most, a.gracePeriod(t, nil))
 }
 
-// markStatusDrained sets the reason of a KILLING or KILLED status to REASON_AGENT_DRAINING during a drain. Only KILLED
-// can become TASK_GONE_BY_OPERATOR, because a task in KILLING is still running.
-// Mesos: src/slave/slave.cpp, Slave::_statusUpdate.
+// markStatusDrained sets the reason of a KILLING or KILLED status to REASON_AGENT_DRAINING during a drain. If the drain
+// marks the agent as gone and the framework is partition-aware, KILLED also becomes TASK_GONE_BY_OPERATOR. KILLING does
+// not, because the task is still running. Mesos: src/slave/slave.cpp, Slave::_statusUpdate.
 func (a *Agent) markStatusDrained(t *workload.Task, s *mesos.TaskStatus) {
 	if a.draining == nil {
 		return

@@ -133,8 +133,8 @@ func TestContainerThatSurvivesSIGKILLIsDestroyed(t *testing.T) {
 	})
 }
 
-// No signal kills a process that is stuck in the kernel. After a timeout the task is reported as killed, but its
-// resources are not given to other tasks.
+// A process that is stuck in the kernel cannot be killed. After a timeout, its task is reported as killed, but the
+// task's resources are not given to other tasks.
 func TestStuckContainerTimesOutAndKeepsResources(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
@@ -195,7 +195,7 @@ func (r *rig) wantTotal(text string) {
 	}
 }
 
-// withheld returns the reasons for withheld resources from the last registration.
+// withheld returns the reasons that the agent's last registration gave for withholding resources.
 func (r *rig) withheld() (why []string) {
 	r.leader.Lock()
 	defer r.leader.Unlock()
@@ -242,8 +242,8 @@ func TestStuckContainerKeepsOnlyPortsAfterExit(t *testing.T) {
 	})
 }
 
-// A daemon restart does not kill a stuck process, so it must not free the resources. This holds both before and after
-// the kill times out.
+// A stuck process survives a daemon restart, so the restart must not free its resources. This holds both before and
+// after the kill has timed out.
 func TestStuckContainerKeepsResourcesAfterRestart(t *testing.T) {
 	for _, after := range []time.Duration{40 * time.Second, 2 * time.Minute} { // before and after the kill times out
 		synctest.Test(t, func(t *testing.T) {
@@ -330,7 +330,7 @@ func TestInterruptedStartResumesAfterRestart(t *testing.T) {
 	})
 }
 
-// meter records which containers are being measured.
+// meter is a fake Meter that records which containers are being measured.
 type meter struct {
 	mu sync.Mutex
 	on map[string]bool

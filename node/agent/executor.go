@@ -49,8 +49,8 @@ func (a *Agent) executorOf(f *workload.Framework, task *mesos.TaskInfo, info *me
 	})
 }
 
-// checkExecutor returns a rejection if e cannot accept a task or cannot be started.
-// Mesos: src/slave/slave.cpp, Slave::__run.
+// checkExecutor returns a rejection if an executor cannot accept a task or cannot be started. Mesos:
+// src/slave/slave.cpp, Slave::__run.
 func (a *Agent) checkExecutor(e *workload.Executor, m *protocol.RunTask) *rejection {
 	known := e.Framework.Executors[e.ID]
 	terminated := mesos.TaskStatus_REASON_EXECUTOR_TERMINATED
@@ -74,8 +74,9 @@ func (a *Agent) checkExecutor(e *workload.Executor, m *protocol.RunTask) *reject
 	return nil
 }
 
-// resolveExecutorConflict handles a leader that tries to launch e although e already exists. The leader's resource
-// accounting is then wrong, so the agent shuts e down, or reports its exit again if it has already exited.
+// resolveExecutorConflict is called when the leader tries to launch an executor that already exists. The leader's
+// resource accounting must then be wrong. To correct it, the agent shuts the executor down. If the executor has already
+// exited, the agent reports the exit again.
 func (a *Agent) resolveExecutorConflict(e *workload.Executor) {
 	if e.State >= workload.ExecutorExitPersisted {
 		a.sendExited(e)
@@ -84,7 +85,8 @@ func (a *Agent) resolveExecutorConflict(e *workload.Executor) {
 	e.Control.Shutdown()
 }
 
-// checkNewExecutor returns a rejection if e cannot be started on this agent. It also sets e.Claim.
+// checkNewExecutor returns a rejection if a new executor cannot be started on this agent. It also sets the executor's
+// Claim field.
 func (a *Agent) checkNewExecutor(e *workload.Executor) *rejection {
 	info := e.Info()
 	bad := func(format string, args ...any) *rejection {
@@ -114,7 +116,7 @@ func (a *Agent) checkNewExecutor(e *workload.Executor) *rejection {
 	return nil
 }
 
-// addExecutor adds e to the workload and makes its token valid.
+// addExecutor adds an executor to the agent's state, and makes its authentication token valid.
 func (a *Agent) addExecutor(e *workload.Executor) {
 	a.work.AddExecutor(e)
 	a.published.SetToken(e.Launch, true)
@@ -139,8 +141,8 @@ func (a *Agent) removeExecutor(e *workload.Executor) {
 	a.finishPurgeIfDone()
 }
 
-// abandonExecutor discards an executor that was never started and has no live task left. If the executor had been added
-// to the agent, its exit is reported, because the leader may have learned of it from a registration.
+// abandonExecutor discards an executor that was never started and has no live task left. If the executor had already
+// been added to the agent's state, its exit is reported, because a registration may have told the leader about it.
 func (a *Agent) abandonExecutor(e *workload.Executor) {
 	if e.IsCommandTask() || e.State > workload.ExecutorPersisted || e.Live() {
 		return
@@ -153,7 +155,7 @@ func (a *Agent) abandonExecutor(e *workload.Executor) {
 	a.removeExecutorIfDone(e)
 }
 
-// removeExecutorIfDone removes e once its exit has been reported and it has no tasks.
+// removeExecutorIfDone removes an executor once its exit has been reported and it has no tasks.
 func (a *Agent) removeExecutorIfDone(e *workload.Executor) {
 	if e.State == workload.ExecutorExitReported && len(e.Tasks) == 0 {
 		a.removeExecutor(e)

@@ -110,14 +110,14 @@ func (a *Agent) authenticateExecutor(token string, call *executorv1.Call) (*cust
 	return c, err
 }
 
-// Tokens issues and verifies executor tokens. Its key is shared, so other holders of the key can also issue a token
-// that identifies an executor.
+// Tokens issues and verifies the authentication tokens of executors. The signing key is shared, so anyone else who
+// holds the key can also issue a token for an executor.
 type Tokens interface {
 	Make(framework, executor, container string) (string, error)
 	ExecutorOf(token string) (framework, executor, container string, ok bool)
 }
 
-// TokenOwner returns the container ID of the executor on this agent that token identifies.
+// TokenOwner returns the container ID of the local executor that an authentication token belongs to.
 func (a *Agent) TokenOwner(token string) (container string, known bool) {
 	if container, known = a.published.TokenOwner(token); known || a.cfg.Tokens == nil {
 		return container, known
@@ -134,10 +134,10 @@ func (a *Agent) ExecutorIn(container string) (framework, executor string, known 
 	return a.published.ExecutorIn(container)
 }
 
-// newToken returns an authentication token for e.
+// newToken returns an authentication token for an executor.
 func (a *Agent) newToken(e *workload.Executor) string {
 	if a.cfg.Tokens != nil {
-		// If Make fails, fall back to a random token.
+		// If a signed token cannot be created, fall back to a random token.
 		if token, err := a.cfg.Tokens.Make(e.Key().Framework, e.Key().Executor, e.Launch.GetContainerId()); err == nil {
 			return token
 		}
@@ -145,9 +145,8 @@ func (a *Agent) newToken(e *workload.Executor) string {
 	return rand.Text() + rand.Text()
 }
 
-// subscribe opens a new event stream for the executor and closes the previous one. The stream starts with the events
-// that the executor has not received yet or may have missed.
-// Mesos: src/slave/slave.cpp, Slave::subscribe.
+// subscribe opens a new event stream for the executor and closes any previous stream. The new stream starts with the
+// events that the executor has not received yet or may have missed. Mesos: src/slave/slave.cpp, Slave::subscribe.
 func (c *customExecutor) subscribe(call *executorv1.Call_Subscribe) *executorstream.Stream {
 	a, e := c.a, c.e
 	events := executorstream.New()
@@ -207,9 +206,9 @@ func (c *customExecutor) persistSubscription() {
 	}), workload.ChangeRecord(change))
 }
 
-// dropMissed terminates the tasks that were sent to the executor but never arrived. A SUBSCRIBE call lists every task
-// for which the executor has no acknowledged update, so an unlisted task without updates was lost. Sending it again
-// could run it twice.
+// dropMissed terminates the tasks that were sent to the executor but never arrived. An executor's SUBSCRIBE call lists
+// all of its tasks that have no acknowledged update. If a task has no updates and is not listed, it was therefore lost.
+// Such a task is not sent again, because it might then run twice.
 func (c *customExecutor) dropMissed(call *executorv1.Call_Subscribe) {
 	has := make(map[string]bool)
 	for _, t := range call.GetUnacknowledgedTasks() {
@@ -287,8 +286,8 @@ func (c *customExecutor) forward(data []byte) {
 // maxStatus is the maximum size of an executor's status update in bytes. An update must fit in one journal record.
 const maxStatus = 3 << 20
 
-// fillStatus returns a copy of s with the fields that the agent provides. A status larger than maxStatus is reduced to
-// its essential fields.
+// fillStatus returns a copy of an executor's status update, completed with the fields that the agent provides. A status
+// that is larger than maxStatus is reduced to its essential fields.
 func (c *customExecutor) fillStatus(t *workload.Task, s *mesos.TaskStatus) *mesos.TaskStatus {
 	if size := proto.Size(s); size > maxStatus {
 		s = &mesos.TaskStatus{TaskId: s.TaskId, State: s.State, Uuid: s.Uuid, Timestamp: s.Timestamp, Reason: s.Reason, Healthy: s.Healthy,

@@ -11,8 +11,8 @@ import (
 	executorv1 "muster/offers/mesos/executor"
 )
 
-// While its framework is disconnected, an executor must not fill the disk or memory with updates. The terminal update
-// is still accepted.
+// While the framework is disconnected, its executor must not be able to fill the agent's disk or memory with status
+// updates. A terminal update is still accepted.
 func TestUnacknowledgedUpdatesAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()

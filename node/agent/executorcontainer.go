@@ -15,8 +15,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// startExecutor starts e's container in a job and calls started once it is running. If the container already exists, it
-// reattaches to it. own lists the volumes to chown to the executor's user.
+// startExecutor starts an executor's container in a background job, and calls started once the container is running. If
+// the container already exists, startExecutor reattaches to it. own lists the volumes to chown to the executor's user.
 func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started func(s isolate.Status, measured bool)) {
 	restart := e.Down != nil
 	if restart {
@@ -45,7 +45,7 @@ func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started
 	})
 }
 
-// executorAttached records that e's container has started, and waits for its exit in the background.
+// executorAttached records that an executor's container has started, and waits for its exit in the background.
 func (a *Agent) executorAttached(e *workload.Executor, s isolate.Status, measured bool) {
 	e.Advance(workload.ExecutorRunning)
 	e.Container, e.Measured = s, measured
@@ -58,9 +58,9 @@ func (a *Agent) executorAttached(e *workload.Executor, s isolate.Status, measure
 	a.published.PutExecutor(e.Key(), e.View())
 }
 
-// resizeExecutor updates the resources, limits and volumes of e's container and sandbox to match its current tasks. It
-// reports whether a resize is in progress. If it starts a resize, it calls the callback on completion. If the resize
-// fails, the tasks waiting for it are dropped.
+// resizeExecutor adjusts the resources, limits and volumes of an executor's container to match its current tasks. It
+// reports whether a resize is in progress. If this call starts the resize, the callback runs when the resize is
+// complete. If the resize fails, the tasks that were waiting for it are dropped.
 func (a *Agent) resizeExecutor(e *workload.Executor, then func()) bool {
 	want, old := e.RequiredSize(), e.Size
 	if e.Resizing || want.Equal(old) {
@@ -108,19 +108,20 @@ func (a *Agent) dropWaitingTasks(e *workload.Executor, err error) {
 	}
 }
 
-// dropWithUpdateFailure drops a task for which the executor's container cannot be updated.
+// dropWithUpdateFailure drops a task because the executor's container could not be resized for it.
 func (a *Agent) dropWithUpdateFailure(t *workload.Task, why string) {
 	a.finishTask(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_CONTAINER_UPDATE_FAILED,
 		fmt.Sprintf("Failed to update resources for container: %s", why)))
 }
 
-// terminateExecutor marks e as exited and gives all its tasks the verdict v. Its container is destroyed afterwards.
+// terminateExecutor marks an executor as exited, and terminates all its tasks with the given verdict. The executor's
+// container is destroyed afterwards.
 func (a *Agent) terminateExecutor(e *workload.Executor, v verdict.Verdict, exit isolate.Exit) {
 	e.Stop = &workload.ExecutorStop{Verdict: &v}
 	a.executorExited(e, exit)
 }
 
-// executorExited records e's exit and terminates all of its remaining tasks.
+// executorExited records an executor's exit and terminates all of its remaining tasks.
 func (a *Agent) executorExited(e *workload.Executor, exit isolate.Exit) {
 	if e.Exited() {
 		return
@@ -158,16 +159,16 @@ func (a *Agent) executorExited(e *workload.Executor, exit isolate.Exit) {
 	a.log.Info("executor ended", "framework_id", e.Framework.ID, "executor_id", e.ID, "status", e.Status, "message", v.Message)
 }
 
-// executorExitPersisted destroys e's container and reports the exit. It is called after the termination of e and its
-// tasks has been checkpointed.
+// executorExitPersisted destroys an executor's container and reports the exit to the leader. It is called once the
+// termination of the executor and its tasks has been checkpointed.
 func (a *Agent) executorExitPersisted(e *workload.Executor) {
 	e.Advance(workload.ExecutorExitPersisted)
 	a.destroy(e.Supervised(), e.Measured, e.Info().GetResources())
 	a.reportExit(e)
 }
 
-// reportExit reports e's exit to the leader if it has been checkpointed. If the report cannot be sent now, it is sent
-// after the next registration.
+// reportExit reports an executor's exit to the leader, provided that the exit has been checkpointed. If the report
+// cannot be sent now, it is sent after the next registration.
 func (a *Agent) reportExit(e *workload.Executor) {
 	if e.State != workload.ExecutorExitPersisted {
 		return

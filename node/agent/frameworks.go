@@ -7,9 +7,9 @@ import (
 	"muster/offers/protocol"
 )
 
-// updateFramework stores the new FrameworkInfo of a framework that has tasks or operations on this agent. The framework
-// may have been disconnected, so its unacknowledged updates are resent immediately.
-// Mesos: src/slave/slave.cpp, Slave::updateFramework.
+// updateFramework stores the new FrameworkInfo of a framework that has tasks or operations on this agent. It also
+// resends the framework's unacknowledged updates immediately, because the framework may just have reconnected. Mesos:
+// src/slave/slave.cpp, Slave::updateFramework.
 func (a *Agent) updateFramework(info *mesos.FrameworkInfo) {
 	a.operations.Resend(info.GetId().GetValue())
 	f := a.work.Frameworks[info.GetId().GetValue()]

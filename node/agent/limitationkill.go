@@ -15,9 +15,9 @@ import (
 // limitedContainers exposes the agent's running containers to limitation.Watcher.
 type limitedContainers struct{ *Agent }
 
-// End immediately terminates a container that exceeds its allocation: either a command task, or an executor with all
-// its tasks. The verdict is checkpointed before the container is destroyed.
-// Mesos: src/slave/slave.cpp, Slave::executorTerminated, for a ContainerLimitation.
+// End immediately terminates a container that exceeds its allocation. The container belongs either to a command task,
+// or to an executor whose tasks are all terminated with it. The terminal status is checkpointed before the container is
+// destroyed. Mesos: src/slave/slave.cpp, Slave::executorTerminated, for a ContainerLimitation.
 func (a limitedContainers) End(x limitation.Excess) {
 	c, known := a.work.ContainerAt(x.Container)
 	if !known {
@@ -92,8 +92,9 @@ func (a limitedContainers) Ports(container string) ([]resource.Range, bool) {
 // Sweep removes old sandboxes.
 func (a limitedContainers) Sweep(then func()) { a.collector.Sweep(then) }
 
-// SetDiskFull tells the leader to stop or resume offering this agent. An agent with a full disk cannot start tasks, so
-// it would be the emptiest agent, and every framework's tasks would be placed on it and fail.
+// SetDiskFull tells the leader to stop or resume offering this agent's resources. An agent with a full disk cannot
+// start tasks. If it were still offered, it would soon have the most free resources, and frameworks would keep sending
+// it tasks that fail.
 func (a limitedContainers) SetDiskFull(full bool) {
 	if a.diskFull == full {
 		return

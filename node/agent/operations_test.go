@@ -91,8 +91,8 @@ func (r *rig) total() string {
 
 const volumeDir = "volumes/roles/db x/v1"
 
-// Wherever the agent crashes, it must recover a state that matches its reports: a volume reported as created exists,
-// and one reported as destroyed does not.
+// No matter at which point the agent crashes, its recovered state must match what it has reported. A volume that was
+// reported as created must exist, and a volume that was reported as destroyed must not.
 func TestOperationsSurviveAKillAtEveryWrite(t *testing.T) {
 	for at := 1; at < 40; at++ {
 		finished := false
@@ -142,7 +142,8 @@ func TestOperationsSurviveAKillAtEveryWrite(t *testing.T) {
 	t.Fatal("the agent crashed in every run, want one run that completes before its crash point")
 }
 
-// The next agent applies a DESTROY that was waiting for a task, and the operations queued behind it.
+// After a restart, the agent still applies a DESTROY that was waiting for a task, and the operations that were queued
+// behind it.
 func TestOperationsThatWaitSurviveTheDaemon(t *testing.T) {
 	for at := 1; at < 40; at++ {
 		complete := false
@@ -214,7 +215,7 @@ func TestFailedOperationIsNotAppliedAfterRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		first, second := operationNamed("c", createOp(volumeResource(t, "v1"))), operationNamed("d", destroyOp(volumeResource(t, "v1")))
-		// Send both operations together, or the first would fail before the second arrives.
+		// Send both operations together. Otherwise the first operation would fail before the second arrives.
 		r.agent.loop.Post(func() {
 			r.agent.handle(first)
 			r.agent.handle(second)
@@ -383,7 +384,7 @@ func TestSharedVolumeIsUsedByTwoTasks(t *testing.T) {
 	})
 }
 
-// A pod's own container runs no command, so its volume is owned by the user of the task that mounts it.
+// A pod's own container runs no command, so the pod's volume is owned by the user of the task that mounts it.
 func TestPodVolumeIsOwnedByTaskUser(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
@@ -407,7 +408,7 @@ func TestPodVolumeIsOwnedByTaskUser(t *testing.T) {
 	})
 }
 
-// rigWithForeignVolume returns a rig in which the volume's directory already contains other data.
+// rigWithForeignVolume returns a test fixture in which the directory of a new volume already contains unrelated data.
 func rigWithForeignVolume(t *testing.T) *rig {
 	t.Helper()
 	r := newRig(t, nil)

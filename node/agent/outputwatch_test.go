@@ -14,7 +14,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// withVariables sets the environment of t's command from name and value pairs, and returns t.
+// withVariables sets the environment of a task's command from pairs of names and values, and returns the task.
 func withVariables(t *mesos.TaskInfo, pairs ...string) *mesos.TaskInfo {
 	env := &mesos.Environment{}
 	for i := 0; i < len(pairs); i += 2 {

@@ -55,8 +55,8 @@ func (p *pod) deliver() {
 	}
 }
 
-// groupReady reports whether t may start. It returns false if another task in t's group is being checkpointed, is
-// waiting for resources, or has terminated unsuccessfully.
+// groupReady reports whether a task's group is ready to start. It is not ready while another task of the group is being
+// checkpointed or is waiting for resources, or if another task has terminated unsuccessfully.
 func (p *pod) groupReady(t *workload.Task) bool {
 	for _, o := range p.e.Group(t) {
 		if o.Phase == workload.Writing || o.Phase == workload.WaitingForResources || o.Phase == workload.Ended && o.State() != mesos.TaskState_TASK_FINISHED {
@@ -74,9 +74,9 @@ func (p *pod) Kill(t *workload.Task) {
 	commandRunner{p.a}.Kill(t)
 }
 
-// TaskEnded destroys t's container. Unless t reached TASK_FINISHED, the other tasks in its group are killed, as in
-// Mesos's default policy. Each gets its own grace period, whereas Mesos gives them all 3 s. The executor exits with its
-// last task.
+// TaskEnded destroys a terminated task's container. Unless the task reached TASK_FINISHED, the other tasks in its group
+// are killed, as in Mesos's default policy. Each of them gets its own grace period, whereas Mesos gives them all 3 s.
+// The executor exits with its last task.
 func (p *pod) TaskEnded(t *workload.Task) {
 	p.a.destroy(t.Supervised(), t.Measured, t.Info().GetResources())
 	if t.State() != mesos.TaskState_TASK_FINISHED {
@@ -105,15 +105,16 @@ func (p *pod) stopIfIdle() bool {
 	return true
 }
 
-// stop makes the executor reject new tasks.
+// stop marks the executor as stopping, so that it rejects new tasks.
 func (p *pod) stop() {
 	if p.e.Stop == nil {
 		p.e.Stop = &workload.ExecutorStop{}
 	}
 }
 
-// checkParentExit waits briefly for the pod's container to exit, handles the exit if there is one, and invokes the
-// callback. Nested containers die with their parent, and in that case the parent's exit is the reason to report.
+// checkParentExit is called when a task's container has exited. It waits briefly to see whether the pod's container has
+// exited too, handles that exit if so, and then invokes the callback. Nested containers die with their parent, and in
+// that case the parent's exit is the reason that should be reported.
 func (p *pod) checkParentExit(then func()) {
 	const exitTimeout = 2 * time.Second // long enough for a pod and its nested containers to exit on a busy machine
 	a, id := p.a, p.e.ContainerID()
@@ -134,8 +135,8 @@ func (p *pod) Exited() {}
 
 func (p *pod) LeftByDaemon() bool { return false }
 
-// RecoverExecutor resumes an executor from a previous daemon. It starts the container again, which reattaches to it if
-// it exists. The tasks are recovered separately by RecoverTask.
+// RecoverExecutor resumes an executor that a previous daemon launched. It starts the pod's container again; if the
+// container still exists, the start only reattaches to it. The tasks are recovered separately by RecoverTask.
 func (p *pod) RecoverExecutor(rebooted bool) {
 	switch {
 	case p.e.Exited():
@@ -168,7 +169,8 @@ func (p *pod) RecoverTask(t *workload.Task, rebooted bool) {
 	}
 	for _, o := range p.e.Group(t) {
 		if o.Phase == workload.Ended && o.State() != mesos.TaskState_TASK_FINISHED {
-			p.a.kill(t, workload.Kill{Grace: p.a.gracePeriod(t, nil), FailedGroupTask: o.Key.Task}) // the previous daemon died before killing t
+			// The previous daemon died before it killed this task.
+			p.a.kill(t, workload.Kill{Grace: p.a.gracePeriod(t, nil), FailedGroupTask: o.Key.Task})
 			return
 		}
 	}
@@ -184,7 +186,7 @@ func (p *pod) Shutdown() {
 	p.stopIfIdle()
 }
 
-// Preempt kills all tasks. The executor exits with the last one.
+// Preempt kills all tasks of the pod. The executor exits when the last task has terminated.
 func (p *pod) Preempt(why string) {
 	for _, t := range p.e.Sorted() {
 		p.a.kill(t, workload.Kill{Preempted: why})

@@ -23,7 +23,7 @@ import (
 	"muster/offers/resource"
 )
 
-// group launches tasks as a group under the executor e.
+// group launches tasks as a task group under the given executor.
 func (r *rig) group(f *mesos.FrameworkInfo, e *mesos.ExecutorInfo, tasks ...*mesos.TaskInfo) {
 	r.t.Helper()
 	for _, t := range tasks {
@@ -49,7 +49,8 @@ const (
 	tLOST     = mesos.TaskState_TASK_LOST
 )
 
-// A leader that learns about tasks from their agent must report them in the same way as the leader that launched them.
+// A new leader learns about a pod's tasks from their agent. It must then report the tasks exactly as the leader that
+// launched them did.
 func TestCommandTasksHaveNoExecutorID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
@@ -382,7 +383,8 @@ func TestPodSurvivesTheDaemon_Long(t *testing.T) {
 				a, b := r.last("a").GetState(), r.last("b").GetState()
 				want := map[string][2]mesos.TaskState{"finish": {tFINISHED, tFINISHED}, "fail": {tFAILED, tKILLED}, "kill": {tKILLED, tKILLED}}[end]
 				ok := a == want[0] && b == want[1]
-				// Both tasks may have failed while the daemon was down, and the agent can see either failure first.
+				// Both tasks may have failed while the daemon was down, and the agent can notice the two failures in
+				// either order.
 				if end == "fail" && !done {
 					ok = ok || b == tFAILED && (a == tFAILED || a == tKILLED)
 				}

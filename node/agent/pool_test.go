@@ -70,7 +70,8 @@ func TestSlowDownloadsDoNotDelayOtherTasks(t *testing.T) {
 	})
 }
 
-// One framework's image downloads must not delay other frameworks, however many and slow the downloads are.
+// One framework's image downloads must not delay other frameworks, no matter how many downloads there are or how slow
+// they are.
 func TestDownloadsDoNotDelayOtherFrameworks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
@@ -206,8 +207,8 @@ func TestKillDoesNotWaitForASlotToStart(t *testing.T) {
 	})
 }
 
-// A task can suspend any process that enters its container, which makes a start hang. That must not delay the start or
-// kill of other tasks.
+// A task can suspend any process that enters its container, and thereby make the start of a nested container hang. That
+// must not delay starting or killing other tasks.
 func TestHangingStartsDoNotBlockOtherTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hold := make(chan struct{})

@@ -132,8 +132,8 @@ func TestStatusesIncludeContainerNetworks(t *testing.T) {
 	})
 }
 
-// A task may exit and be removed between the query of listening ports and the evaluation of the result. Its ports must
-// still count as allocated.
+// A task may exit and be removed after the agent has queried the listening ports, but before it evaluates the result.
+// The task's ports must still count as allocated.
 func TestPortsOfTaskThatExitsDuringCheckStayAllowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)

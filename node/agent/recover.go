@@ -129,7 +129,7 @@ func (a *Agent) destroyOrphans(ids []isolate.ID) {
 	a.clearVanished(ids)
 	owned := make(map[isolate.ID]bool, len(a.work.Tasks))
 	for _, t := range a.work.Tasks {
-		// Keep a task's container until the exit status has been read from the container and checkpointed.
+		// Do not destroy a task's container until its exit status has been read and checkpointed.
 		if !t.State().Terminal() {
 			owned[t.ContainerID()] = true
 		}
@@ -148,7 +148,7 @@ func (a *Agent) destroyOrphans(ids []isolate.ID) {
 	}
 }
 
-// recoverTask resumes t from its checkpointed state.
+// recoverTask resumes a task from its checkpointed state.
 func (a *Agent) recoverTask(t *workload.Task, rebooted bool) {
 	switch {
 	case t.Phase == workload.Ended:
@@ -191,8 +191,8 @@ func (a *Agent) restart(t *workload.Task) {
 	a.startOrWait(t)
 }
 
-// restartKilled recovers a task that was killed while starting. It looks for the container, which may have been created
-// after the kill was checkpointed.
+// restartKilled recovers a task that was killed while it was starting. It checks whether the task's container exists,
+// because the container may have been created after the kill was checkpointed.
 func (a *Agent) restartKilled(t *workload.Task) {
 	a.claimResources(t)
 	a.reattach(t)
@@ -201,7 +201,7 @@ func (a *Agent) restartKilled(t *workload.Task) {
 // reattach resumes watching a container that a previous agent started.
 func (a *Agent) reattach(t *workload.Task) {
 	t.Enter(workload.Starting)
-	t.Cancel = func(error) {} // reattaching has no container start to cancel
+	t.Cancel = func(error) {} // there is no start in progress that could be canceled
 	a.supervisor.Reattach(t.Supervised(), !t.Executor.IsCommandTask(), func(s isolate.Status, measured bool, err error) { a.reattached(t, s, measured, err) })
 }
 
@@ -221,8 +221,8 @@ func (a *Agent) reattached(t *workload.Task, s isolate.Status, measured bool, er
 	}
 }
 
-// clampToNow converts a checkpointed timestamp to a time no later than now. If the clock was set back, a grace period
-// that starts at the timestamp could otherwise last for hours.
+// clampToNow converts a checkpointed timestamp to a time, and replaces a future time with the current time. If the
+// clock was set back, a grace period that starts at the timestamp could otherwise last for hours.
 func clampToNow(nanoseconds int64) time.Time {
 	at, now := time.Unix(0, nanoseconds), time.Now()
 	if at.After(now) {

@@ -172,7 +172,7 @@ func TestKillProceedsWhenWritesFail(t *testing.T) {
 		r.launch(frameworkInfo(), command("a"), command("b"))
 		r.world.fillDisk(syscall.ENOSPC)
 		r.killTask("a", nil)
-		r.killTask("b", nil) // queued behind the first kill's failing write
+		r.killTask("b", nil) // this kill waits for the failing journal write of the first kill
 		if left := r.driver.Running(); len(left) > 0 {
 			t.Errorf("running containers = %v, want none", left)
 		}

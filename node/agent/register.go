@@ -65,8 +65,8 @@ func (a *Agent) register() {
 		}
 	}
 	for _, t := range a.work.Sorted() {
-		// If a task's terminal update has been acknowledged, list the task as ended. With a dead disk its recorded
-		// state is stale, and no further update would correct it.
+		// List a task as ended if its terminal update has been acknowledged. On a dead disk, the task's checkpointed
+		// state is out of date, and no further update would correct it at the leader.
 		if t.Done() {
 			m.Ended = append(m.Ended, &protocol.Reconcile_Task{FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Info().GetTaskId()})
 			continue
@@ -75,8 +75,8 @@ func (a *Agent) register() {
 		addFramework(t.Framework)
 	}
 	for _, e := range a.work.Executors() {
-		// Also list executors whose exit is not reported yet, because the leader ignores the exit of an unknown
-		// executor.
+		// Also list executors that have exited if the exit has not been reported yet. The leader would ignore the exit
+		// of an executor that it does not know.
 		if e.State != workload.ExecutorExitReported {
 			m.Executors = append(m.Executors, e.Info())
 			addFramework(e.Framework)
@@ -89,11 +89,12 @@ func (a *Agent) register() {
 	a.link.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: m}})
 }
 
-// maxRegister is the maximum size of a registration in bytes. Links limit the message size, and an agent that could not
-// register would lose the tasks of all frameworks.
+// maxRegister is the maximum size of a registration message in bytes. The link to the leader limits the size of
+// messages, and an agent that cannot register would lose the tasks of all frameworks.
 const maxRegister = 32 << 20
 
-// trimRegistration strips nonessential fields from tasks and executors, largest first, until m fits in maxRegister.
+// trimRegistration shrinks a registration message until it fits in maxRegister. It strips nonessential fields from
+// tasks and executors, starting with the largest.
 func trimRegistration(m *protocol.Register) {
 	for most := maxRegister / 16; proto.Size(m) > maxRegister && most > 0; most /= 4 {
 		for i, t := range m.Tasks {
@@ -134,8 +135,8 @@ func Capabilities() []*mesos.AgentInfo_Capability {
 		mesos.AgentInfo_Capability_MULTI_ROLE, mesos.AgentInfo_Capability_HIERARCHICAL_ROLE,
 		mesos.AgentInfo_Capability_RESERVATION_REFINEMENT, mesos.AgentInfo_Capability_TASK_RESOURCE_LIMITS, mesos.AgentInfo_Capability_AGENT_DRAINING,
 		mesos.AgentInfo_Capability_RESIZE_VOLUME, mesos.AgentInfo_Capability_AGENT_OPERATION_FEEDBACK,
-		// Resource providers are not supported, but clients check this capability before they request operation
-		// feedback, as Mesos does.
+		// Resource providers are not supported. The capability is listed anyway, because clients check for it before
+		// they request operation feedback, as Mesos does.
 		mesos.AgentInfo_Capability_RESOURCE_PROVIDER,
 	} {
 		cs = append(cs, &mesos.AgentInfo_Capability{Type: c.Enum()})
@@ -162,8 +163,8 @@ func (a *Agent) handleRegistered(m *protocol.Registered) {
 		a.saveAgent()
 	}
 	if a.draining != nil && len(a.draining.config.GetSparedFrameworks()) > 0 {
-		// Clear the drain. A drain that leaves tasks running ends only when the leader ends it, and the leader may have
-		// dropped it while the agent was unreachable. If the drain still applies, the leader sends it again.
+		// Clear any drain; the leader sends it again if it still applies. A drain that leaves tasks running never ends
+		// by itself, and the leader may have dropped it while the agent was unreachable.
 		a.setDrain(nil)
 		a.saveAgent()
 	}
@@ -198,7 +199,7 @@ func (a *Agent) handleRegistered(m *protocol.Registered) {
 // maxHistory is the maximum size in bytes of the completed tasks that are sent to the leader.
 const maxHistory = 1 << 20
 
-// history returns the most recently completed tasks, at most limit of them.
+// history returns up to limit of the most recently completed tasks.
 func (a *Agent) history(limit int) *protocol.History {
 	h := &protocol.History{}
 	size := 0
@@ -212,8 +213,9 @@ func (a *Agent) history(limit int) *protocol.History {
 	return h
 }
 
-// handleRefused handles a temporary or permanent rejection by the leader. An agent that was marked gone kills its
-// tasks. It registers as a new agent after the last one has terminated, when its resources are really free.
+// handleRefused handles the leader's rejection of a registration, which can be temporary or permanent. An agent that
+// was marked gone kills its tasks. It registers as a new agent only after the last task has terminated, when its
+// resources are really free.
 func (a *Agent) handleRefused(m *protocol.Refused) {
 	a.link.Registered = false
 	a.link.Refused = m.GetMessage()

@@ -225,7 +225,7 @@ func TestRegistrationSizeIsLimited(t *testing.T) {
 	}
 }
 
-// Operations that a gone agent discards must not change its resources.
+// An agent that was marked gone discards its pending operations. Those operations must not change its resources.
 func TestGoneAgentDiscardsPendingOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()

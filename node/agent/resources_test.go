@@ -7,7 +7,7 @@ import (
 	"muster/offers/resource"
 )
 
-// A new kernel may report slightly less memory than was detected and reserved under the previous one.
+// After a kernel upgrade, the machine may report slightly less memory than was detected and reserved before.
 func TestAgentToleratesSmallDropInDetectedResources(t *testing.T) {
 	own, err := resource.Parse("cpus:4;mem:1000;disk:500")
 	if err != nil {

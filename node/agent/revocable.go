@@ -16,7 +16,7 @@ func (a *Agent) AwaitRecovery(ctx context.Context) error {
 	return err
 }
 
-// Frozen returns the record of which containers are frozen.
+// Frozen returns the object that tracks which containers are frozen.
 func (a *Agent) Frozen() *checks.Frozen { return &a.frozen }
 
 // SetMarginOffsets sets the prediction margins learned on this node. They are sent with the next heartbeat.

@@ -135,8 +135,9 @@ func TestRevocableResourcesOfRemovedFrameworkAreFree(t *testing.T) {
 	})
 }
 
-// An executor without CPUs of its own is revocable or not depending on its first tasks. It must not mix the two kinds,
-// because tasks with non-revocable CPUs would get the lowest priority in a revocable container.
+// If an executor has no CPUs of its own, its first tasks determine whether its container is revocable. The executor
+// must not mix revocable and non-revocable tasks, because non-revocable tasks would run at the lowest priority in a
+// revocable container.
 func TestExecutorCannotMixRevocableAndRegularCPUs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
@@ -157,7 +158,7 @@ func TestExecutorCannotMixRevocableAndRegularCPUs(t *testing.T) {
 	})
 }
 
-// A frozen executor cannot subscribe, so the timeout must not run out while it is frozen.
+// A frozen executor cannot subscribe, so its subscription timeout must not expire while it is frozen.
 func TestFrozenExecutorNeedNotSubscribeInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()

@@ -24,8 +24,8 @@ var (
 	defaultExecutor, executorInfo, of = agenttest.DefaultExecutor, agenttest.ExecutorInfo, agenttest.Of
 )
 
-// rig is a test fixture: an agent with a fake driver and a fake leader. These and the work directory survive agent
-// restarts.
+// rig is a test fixture: an agent with a fake driver and a fake leader. The driver, the leader and the work directory
+// survive agent restarts.
 type rig struct {
 	t      *testing.T
 	cfg    Config
@@ -33,7 +33,7 @@ type rig struct {
 	leader *agenttest.Leader
 	agent  *Agent
 	log    *slog.Logger
-	wrap   func(*world) isolate.Driver // returns the driver for each new agent; if nil, the world field is used
+	wrap   func(*world) isolate.Driver // optional; wraps the driver of each new agent
 
 	world *world // intercepts the current agent's side effects to simulate crashes
 	stop  context.CancelFunc
@@ -56,7 +56,8 @@ func newRig(t *testing.T, script func(isolate.Spec) isolatetest.Behaviour) *rig 
 	return r
 }
 
-// start runs a new agent on the same work directory. See world.crashAt for its argument.
+// start runs a new agent on the same work directory. The argument selects the side effect at which the agent crashes;
+// see world.crashAt.
 func (r *rig) start(crashAt int) {
 	r.t.Helper()
 	r.make(crashAt)
@@ -95,7 +96,7 @@ func (r *rig) end() {
 	}
 }
 
-// kill stops the agent like kill -9: none of its later actions has an effect.
+// kill stops the agent as SIGKILL would. Nothing that the agent does afterwards has any effect.
 func (r *rig) kill() {
 	r.world.crash()
 	r.end()
@@ -173,7 +174,7 @@ func (r *rig) exit(task string, e isolate.Exit) {
 	r.settle()
 }
 
-// states returns the states of the task's distinct updates that the leader received.
+// states returns the states of the status updates that the leader received for a task, without counting resent updates.
 func (r *rig) states(task string) []mesos.TaskState {
 	var states []mesos.TaskState
 	for _, s := range r.leader.Statuses(task) {

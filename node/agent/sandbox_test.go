@@ -12,8 +12,8 @@ import (
 	"muster/node/agent/sandbox"
 )
 
-// fakeGC makes garbage collection see the given disk usage. Storing a duration in the result makes all sandboxes appear
-// that much older.
+// fakeGC makes sandbox garbage collection see the given disk usage. It returns a clock offset; setting the offset makes
+// all sandboxes appear that much older.
 func (r *rig) fakeGC(usage float64) *atomic.Int64 {
 	var older atomic.Int64
 	begin := realNow

@@ -8,8 +8,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// Registering again must end a drain that leaves tasks running. Such a drain never ends by itself, and the leader drops
-// its record of the drain when it prunes an unreachable agent.
+// When an agent registers again, it must end any drain that leaves tasks running. Such a drain never ends by itself,
+// and the leader forgets the drain when it prunes an unreachable agent.
 func TestRegistrationEndsDrainThatSparesTasks(t *testing.T) {
 	for name, registerAgain := range map[string]func(*rig){
 		"new leader": func(r *rig) {

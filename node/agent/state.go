@@ -12,7 +12,7 @@ import (
 	"muster/node/agent/state"
 )
 
-// State returns a snapshot of the agent's state. It does not involve the event loop.
+// State returns a snapshot of the agent's state, without waiting for the event loop.
 func (a *Agent) State() *state.Agent {
 	s := a.published.Read()
 	s.Incarnation, s.Started, s.Term, s.Counts, s.Disks = a.incarnation, a.started, a.term.Load(), a.counts.Read(), a.watcher.DiskUses()

@@ -24,8 +24,8 @@ type stepState struct {
 	stuck atomic.Int64                   // number of cleanups that will still fail
 }
 
-// fakeStep is an isolate.Step backed by a stepState. Its Prepare consists of two side effects, so a crash can leave it
-// half done.
+// fakeStep is an isolate.Step that records its effects in a stepState. Its Prepare method has two separate side
+// effects, so that a simulated crash can interrupt it halfway.
 type fakeStep struct {
 	*stepState
 	name   string
@@ -34,7 +34,7 @@ type fakeStep struct {
 	t      *testing.T
 }
 
-// steps makes r's agents prepare a fake image, network and volume for each container.
+// steps makes the fixture's agents prepare a fake image, network and volume for each container.
 func (r *rig) steps() *stepState {
 	s := &stepState{held: map[string]map[isolate.ID]bool{}}
 	r.wrap = func(w *world) isolate.Driver {
@@ -132,8 +132,8 @@ func TestFailedCleanupIsRetried(t *testing.T) {
 	})
 }
 
-// If cleanup fails, a terminated container's port forwarding rules may still exist. The agent must then withhold those
-// ports and tell the leader why, but must free the container's other resources.
+// If the cleanup of a terminated container fails, its port forwarding rules may still exist. The agent must then
+// withhold those ports from offers and tell the leader why. It must still free the container's other resources.
 func TestPortsAreWithheldUntilCleanupSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
@@ -174,7 +174,7 @@ func TestPortsAreWithheldUntilCleanupSucceeds(t *testing.T) {
 	})
 }
 
-// After a reboot, no container is started again and everything that was prepared for them is cleaned up.
+// After a reboot, no container is started again, and everything that was prepared for the old containers is cleaned up.
 func TestRebootCleansUpAllTaskKinds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
@@ -258,7 +258,7 @@ func TestFullDiskLosesNoTerminalUpdate(t *testing.T) {
 		for _, id := range []string{"a", "b", "c"} {
 			r.wantStates(id, starting, runs)
 		}
-		r.kill() // an agent crash does not lose the exits either
+		r.kill() // the exits also survive a crash of the agent
 		r.ready()
 		time.Sleep(time.Minute)
 		r.settle()

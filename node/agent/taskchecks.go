@@ -10,9 +10,9 @@ import (
 	"muster/offers/mesos"
 )
 
-// maxPendingCheckUpdates is the number of unacknowledged updates at which a task stops reporting check results. The
-// latest result is reported when the framework acknowledges again. The limit keeps a flapping task from filling the
-// disk.
+// maxPendingCheckUpdates is the number of unacknowledged status updates at which a task stops reporting check results.
+// The latest result is reported once the framework resumes acknowledging updates. The limit keeps a task with a
+// flapping check from filling the disk.
 const maxPendingCheckUpdates = 16
 
 // maxAckDelay is the age of an unacknowledged update at which the agent suspects that its link has failed.
@@ -73,7 +73,7 @@ func (c *customExecutor) updateChecks(t *workload.Task, resumed bool) {
 	}
 }
 
-// infoForExecutor returns a task without the checks that the agent runs.
+// infoForExecutor returns the TaskInfo to send to a custom executor. It omits the checks that the agent runs itself.
 func infoForExecutor(t *workload.Task) *mesos.TaskInfo {
 	info := t.Info()
 	if info.GetAgentRunsChecks() {
@@ -83,7 +83,8 @@ func infoForExecutor(t *workload.Task) *mesos.TaskInfo {
 	return info
 }
 
-// reportChecks sends a status update with t's check results, or defers it if too many updates are unacknowledged.
+// reportChecks sends a status update with a task's check results. It defers the update if the task has too many
+// unacknowledged updates.
 func (a *Agent) reportChecks(t *workload.Task, reason mesos.TaskStatus_Reason) {
 	if len(t.Updates)-t.Acked >= maxPendingCheckUpdates {
 		t.Checks.Owed = reason.Enum()

@@ -16,7 +16,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// rigWithChecks returns a rig whose check commands exit with the current value of code. If it is negative, they hang.
+// rigWithChecks returns a test fixture whose check commands exit with the current value of code. If code is negative,
+// the commands hang.
 func rigWithChecks(t *testing.T, code *atomic.Int32) *rig {
 	return newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
 		if c := code.Load(); s.Debug && c >= 0 {
@@ -378,7 +379,7 @@ func TestUnhealthyPodTaskKillsItsGroup(t *testing.T) {
 	})
 }
 
-// A frozen task cannot respond to checks, which must not count as a failure.
+// A frozen task cannot respond to checks. That must not count as a check failure.
 func TestFrozenTaskDoesNotFailHealthChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var code atomic.Int32

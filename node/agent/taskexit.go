@@ -13,8 +13,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// finishTask releases t's resources and reports its terminal status. The container is destroyed after the status has
-// been checkpointed.
+// finishTask releases a task's resources and reports its terminal status. The task's container is destroyed after the
+// status has been checkpointed.
 func (a *Agent) finishTask(t *workload.Task, v verdict.Verdict) {
 	if t.Phase == workload.Ended {
 		return
@@ -56,7 +56,7 @@ func (a *Agent) neverStarted(t *workload.Task) {
 		"Task was killed before it started"))
 }
 
-// watch waits in the background, without a timeout, for t's container to exit.
+// watch waits in the background, without a timeout, for a task's container to exit.
 func (a *Agent) watch(t *workload.Task) {
 	a.supervisor.AwaitExit(t.ContainerID(), func(exit isolate.Exit, err error) {
 		if err != nil {
@@ -71,7 +71,7 @@ func (a *Agent) watch(t *workload.Task) {
 	})
 }
 
-// exited finishes t with a status based on how its container exited.
+// exited gives a task its terminal status, based on how its container exited.
 func (a *Agent) exited(t *workload.Task, exit isolate.Exit) {
 	if t.Kill != nil {
 		a.finishTask(t, t.Killed(spec.Describe(exit)))
@@ -103,7 +103,7 @@ func (a *Agent) destroy(c supervise.Container, measured bool, has []*mesos.Resou
 	})
 }
 
-// removeTask deletes a terminated task that has nothing left to report.
+// removeTask deletes a terminated task that has no status updates left to send.
 func (a *Agent) removeTask(t *workload.Task) {
 	if a.work.Tasks[t.Key] != t {
 		return

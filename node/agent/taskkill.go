@@ -17,7 +17,7 @@ import (
 	"muster/offers/protocol"
 )
 
-// killTask handles a kill request. An unknown task is reconciled instead.
+// killTask handles a kill request. If the task is unknown, the agent responds as it would to a reconciliation request.
 func (a *Agent) killTask(m *protocol.KillTask) {
 	key := checkpoint.Key{Framework: m.GetFrameworkId().GetValue(), Task: m.GetTaskId().GetValue()}
 	t := a.work.Tasks[key]
@@ -28,7 +28,7 @@ func (a *Agent) killTask(m *protocol.KillTask) {
 	a.kill(t, workload.Kill{Grace: a.gracePeriod(t, m.GetKillPolicy()), Policy: m.GetKillPolicy(), Operator: m.Operator})
 }
 
-// gracePeriod returns the time between SIGTERM and SIGKILL for t.
+// gracePeriod returns the time between SIGTERM and SIGKILL for a task.
 func (a *Agent) gracePeriod(t *workload.Task, override *mesos.KillPolicy) time.Duration {
 	for _, policy := range []*mesos.KillPolicy{override, t.Info().GetKillPolicy()} {
 		if g := policy.GetGracePeriod(); g != nil {
@@ -50,9 +50,10 @@ func (a *Agent) shutdownDelay(t *workload.Task, k *workload.Kill) time.Duration 
 	return time.Duration(max(own.GetNanoseconds(), requested.GetNanoseconds(), 0))
 }
 
-// kill kills t in any phase. All its processes get SIGTERM, and SIGKILL after the grace period. Ten seconds after
-// SIGKILL the container is destroyed. A minute after SIGKILL the agent stops waiting and withholds the container's
-// resources. A repeated kill can only shorten the grace period, except that a custom executor decides this itself.
+// kill kills a task, whatever phase it is in. All of its processes get SIGTERM, and SIGKILL after the grace period. Ten
+// seconds after SIGKILL, the container is destroyed. A minute after SIGKILL, the agent stops waiting and withholds the
+// container's resources from offers. A repeated kill can only shorten the grace period. A custom executor decides for
+// itself what a repeated kill means.
 func (a *Agent) kill(t *workload.Task, k workload.Kill) {
 	if t.Phase == workload.Ended || a.work.Tasks[t.Key] != t {
 		return
@@ -70,7 +71,7 @@ func (a *Agent) kill(t *workload.Task, k workload.Kill) {
 	a.persistKill(t, a.journal.AppendOrReport)
 }
 
-// persistKill checkpoints t.Kill with the given write function and then carries out the kill.
+// persistKill checkpoints a task's kill request with the given write function, and then carries out the kill.
 func (a *Agent) persistKill(t *workload.Task, write func(func(error), ...*checkpoint.Record)) {
 	k := t.Kill
 	record := &checkpoint.Record{Record: &checkpoint.Record_Kill{Kill: &checkpoint.Kill{
@@ -79,8 +80,8 @@ func (a *Agent) persistKill(t *workload.Task, write func(func(error), ...*checkp
 		CompletionTime: proto.Bool(k.Completion), Preempted: &k.Preempted, Unhealthy: &k.Unhealthy, KillPolicy: k.Policy, Operator: k.Operator,
 		Offline: &k.Offline,
 	}}}
-	// Without the record, a restarted agent would report the task as failed instead of killed. A failing or hanging
-	// disk must not keep a task alive, so the kill proceeds even if the write does not succeed.
+	// The kill is checkpointed so that a restarted agent reports the task as killed rather than failed. However, a
+	// failing or hanging disk must not keep a task alive, so the kill proceeds even if the write does not succeed.
 	proceed := sync.OnceFunc(func() { a.continueKill(t) })
 	writeTimeout := a.loop.After(deadDiskTimeout, proceed)
 	write(func(err error) {
@@ -92,7 +93,7 @@ func (a *Agent) persistKill(t *workload.Task, write func(func(error), ...*checkp
 	}, record)
 }
 
-// continueKill carries out a kill according to t's current phase.
+// continueKill takes the next step in killing a task, depending on the task's current phase.
 func (a *Agent) continueKill(t *workload.Task) {
 	crash.At(crash.KillWritten)
 	switch t.Phase {
@@ -118,7 +119,7 @@ func (a *Agent) beginKill(t *workload.Task) {
 	a.scheduleKill(t)
 }
 
-// scheduleKill sends SIGTERM to t's container after the shutdown delay, and SIGKILL after the grace period.
+// scheduleKill sends SIGTERM to a task's container after the shutdown delay, and SIGKILL after the grace period.
 func (a *Agent) scheduleKill(t *workload.Task) {
 	k := t.Kill
 	k.Stop()
@@ -136,9 +137,9 @@ func (a *Agent) scheduleKill(t *workload.Task) {
 	k.Timer = a.loop.After(max(time.Until(k.At.Add(k.Grace)), 0), func() { a.killNow(t) })
 }
 
-// shortenGrace applies a repeated kill if it has a shorter grace period. A custom executor receives every kill, because
-// it may have missed the first one and it decides what a repeated kill means.
-// Mesos: src/launcher/executor.cpp, CommandExecutor::kill; src/slave/slave.cpp, Slave::killTask.
+// shortenGrace applies a repeated kill request if it has a shorter grace period. A custom executor receives every kill
+// request, because it may have missed the first request and it decides for itself what a repeated kill means. Mesos:
+// src/launcher/executor.cpp, CommandExecutor::kill; src/slave/slave.cpp, Slave::killTask.
 func (a *Agent) shortenGrace(t *workload.Task, k workload.Kill) {
 	if t.Executor.AgentManaged() && k.Grace >= t.Kill.Grace {
 		return
@@ -150,7 +151,7 @@ func (a *Agent) shortenGrace(t *workload.Task, k workload.Kill) {
 	a.persistKill(t, a.journal.Try) // repeated kills must not use up the journal's reserved space
 }
 
-// killNow kills t's container with SIGKILL.
+// killNow kills a task's container with SIGKILL.
 func (a *Agent) killNow(t *workload.Task) {
 	if t.Phase != workload.Running {
 		return

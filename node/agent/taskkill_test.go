@@ -47,7 +47,8 @@ func TestKillingStateNeedsItsCapability(t *testing.T) {
 	})
 }
 
-// Clients stop sending requests to a task when they see TASK_KILLING. The shutdown delay keeps it serving until then.
+// Clients stop sending requests to a task when they see TASK_KILLING. The shutdown delay keeps the task running until
+// they have seen it.
 func TestShutdownDelayPostponesSIGTERM(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, ignoreTerm).ready()

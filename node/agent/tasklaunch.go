@@ -20,16 +20,16 @@ import (
 	"muster/offers/mesos"
 )
 
-// launch checkpoints tasks of one executor in a single write and then starts them. A task never runs twice, because its
-// container ID is on disk before the start and the driver runs each container ID only once.
+// launch checkpoints several tasks of one executor in a single write, and then starts them. A task never runs twice,
+// because its container ID is on disk before the start, and the driver starts each container ID only once.
 func (a *Agent) launch(tasks []*workload.Task) {
 	f, e, now := tasks[0].Framework, tasks[0].Executor, time.Now()
 	records := []*checkpoint.Record{{Record: &checkpoint.Record_Framework{Framework: f.Info}}}
 	if !e.IsCommandTask() && f.Executors[e.ID] != e {
 		a.placeExecutor(e, now)
 	}
-	// Write the executor's launch record with every task until the record is persisted, because an earlier write may
-	// fail.
+	// Include the executor's launch record with every task until that record is known to be on disk, because an earlier
+	// write may still fail.
 	if !e.IsCommandTask() && e.State == workload.ExecutorNew {
 		records = append(records, &checkpoint.Record{Record: &checkpoint.Record_ExecutorLaunch{ExecutorLaunch: e.Launch}})
 	}
@@ -63,7 +63,7 @@ func (a *Agent) placeExecutor(e *workload.Executor, now time.Time) {
 	a.published.PutExecutor(e.Key(), e.View())
 }
 
-// placeTask assigns t its container ID and sandbox. A command task gets a top-level container.
+// placeTask assigns a task its container ID and sandbox. A command task gets a top-level container.
 func (a *Agent) placeTask(t *workload.Task, now time.Time) {
 	t.Launch.TimeNanoseconds = proto.Int64(now.UnixNano())
 	e, id := t.Executor, uuid.NewString()
@@ -78,7 +78,7 @@ func (a *Agent) placeTask(t *workload.Task, now time.Time) {
 	}
 }
 
-// claimOrWait claims t's resources if they are free, and otherwise adds t to the waiting list.
+// claimOrWait claims a task's resources if they are free, and otherwise adds the task to the waiting list.
 func (a *Agent) claimOrWait(t *workload.Task) {
 	if a.fits(t) {
 		a.claimResources(t)
@@ -87,7 +87,7 @@ func (a *Agent) claimOrWait(t *workload.Task) {
 	a.waiting = append(a.waiting, t)
 }
 
-// launched continues t's launch after the journal write, or rejects t if the write failed.
+// launched continues a task's launch after it has been checkpointed. If the journal write failed, it rejects the task.
 func (a *Agent) launched(t *workload.Task, err error) {
 	if t.Phase == workload.Ended { // the task terminated with its executor in the meantime
 		if t.Executor.AgentManaged() { // the task's updates must still begin with STARTING
@@ -111,7 +111,7 @@ func (a *Agent) launched(t *workload.Task, err error) {
 	a.startOrWait(t)
 }
 
-// startOrWait starts t, unless it has been killed or must wait for resources.
+// startOrWait starts a task, unless the task has been killed or must wait for resources.
 func (a *Agent) startOrWait(t *workload.Task) {
 	switch {
 	case t.Kill != nil:
@@ -131,7 +131,7 @@ func (a *Agent) admitWaiting() {
 	waiting := a.waiting
 	a.waiting = nil
 	for _, t := range waiting {
-		// Handling an earlier task in this loop may have terminated t.
+		// Starting or dropping an earlier task in this loop may have terminated this task.
 		if t.Phase == workload.Ended || a.failIfImpossible(t) {
 			continue
 		}
@@ -141,8 +141,8 @@ func (a *Agent) admitWaiting() {
 	}
 }
 
-// failIfImpossible drops a task that is waiting for resources that will never exist, because the operation that should
-// have created them failed. It returns false if the task can still get its resources.
+// failIfImpossible drops a waiting task if its resources will never exist, because the operation that should have
+// created them has failed. It returns false if the task can still get its resources.
 func (a *Agent) failIfImpossible(t *workload.Task) bool {
 	needs := t.Claim.All.Add(t.Executor.Claim.All)
 	switch {
@@ -166,7 +166,7 @@ func (a *Agent) removeWaiting(t *workload.Task) {
 	}
 }
 
-// start starts t's container in a job. If the container already exists, it reattaches to it.
+// start starts a task's container in a background job. If the container already exists, start reattaches to it.
 func (a *Agent) start(t *workload.Task) {
 	t.Enter(workload.Starting)
 	prepare := a.prepare(t.Launch.GetUser(), a.volumesToChown(t))
@@ -197,7 +197,7 @@ func (a *Agent) prepare(user string, own []volume.Volume) func(*isolate.Spec) er
 // frozenPodRetry is the delay before a task's start is retried while its pod is frozen.
 const frozenPodRetry = 5 * time.Second
 
-// startDone handles the result of starting t's container.
+// startDone handles the result of starting a task's container.
 func (a *Agent) startDone(t *workload.Task, s isolate.Status, measured bool, err error) {
 	if t.Phase == workload.Ended { // the task terminated with its executor in the meantime
 		a.destroy(t.Supervised(), measured, t.Info().GetResources())
@@ -225,8 +225,8 @@ func (a *Agent) startDone(t *workload.Task, s isolate.Status, measured bool, err
 	a.attached(t, s, measured)
 }
 
-// attached is called once t's container is known to have started. It reports TASK_RUNNING and starts t's checks, or
-// continues a pending kill.
+// attached is called once a task's container is known to have started. It reports TASK_RUNNING and starts the task's
+// checks. If the task is being killed, it continues the kill instead.
 func (a *Agent) attached(t *workload.Task, s isolate.Status, measured bool) {
 	t.Enter(workload.Running)
 	t.Container, t.Measured = s, measured
@@ -252,7 +252,7 @@ func (a *Agent) attached(t *workload.Task, s isolate.Status, measured bool) {
 	a.reportRestarts(t)
 }
 
-// startCompletionTimer kills t when it has run for max_completion_time.
+// startCompletionTimer kills a task when it has run for max_completion_time.
 func (a *Agent) startCompletionTimer(t *workload.Task) {
 	if t.Info().GetMaxCompletionTime().GetNanoseconds() <= 0 {
 		return // 0 is no limit. Mesos: src/launcher/executor.cpp, CommandExecutor::launch.
@@ -265,8 +265,8 @@ func (a *Agent) startCompletionTimer(t *workload.Task) {
 	t.Limit = a.loop.After(max(left, 0), func() { a.kill(t, workload.Kill{Completion: true}) })
 }
 
-// sandboxOwner returns the user who owns a container's sandbox before the start. It returns "" if the user is unknown
-// on the host and may exist only in the container's image.
+// sandboxOwner returns the user who should own a container's sandbox before the container starts. It returns "" if the
+// host does not know the user, who may exist only in the container's image.
 func (a *Agent) sandboxOwner(c *mesos.ContainerInfo, user string) string {
 	if supervise.HasImage(c) {
 		if _, _, err := a.cfg.lookup(user); err != nil {

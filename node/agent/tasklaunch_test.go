@@ -262,7 +262,8 @@ func TestKnownTaskIsNotRunAgain(t *testing.T) {
 	})
 }
 
-// A framework may reuse a task ID once it has acknowledged the terminal update, even before that is checkpointed.
+// A framework may reuse a task ID as soon as it has acknowledged the terminal update, even if the agent has not
+// checkpointed the acknowledgement yet.
 func TestTaskIDIsReusableAfterTerminalAcknowledgement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()

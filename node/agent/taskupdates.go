@@ -11,12 +11,12 @@ import (
 	"muster/offers/protocol"
 )
 
-// report checkpoints a status update of t and queues it. The update is sent after the acknowledgement of the previous
-// one has been checkpointed, and is resent until it is acknowledged. API readers and the leader see only updates that
-// are on disk, unless the disk is dead.
+// report checkpoints a task's status update and queues it for sending. Updates are sent one at a time. The next update
+// is sent once the acknowledgement of the previous update has been checkpointed, and is resent until it is
+// acknowledged. Unless the disk is dead, API readers and the leader see only updates that are on disk.
 func (a *Agent) report(t *workload.Task, s *mesos.TaskStatus) { a.reportThen(t, s, nil) }
 
-// reportThen is like report, but also calls then, if it is not nil, after s has been checkpointed.
+// reportThen is like report, but also calls an optional callback after the update has been checkpointed.
 func (a *Agent) reportThen(t *workload.Task, s *mesos.TaskStatus, then func()) {
 	a.markStatusDrained(t, s)
 	u := &workload.Update{Status: s, Then: then}
@@ -31,7 +31,7 @@ func (a *Agent) reportThen(t *workload.Task, s *mesos.TaskStatus, then func()) {
 	}
 }
 
-// onUpdatePersisted returns the callback for the journal write of u.
+// onUpdatePersisted returns the function to call when a status update has been written to the journal.
 func (a *Agent) onUpdatePersisted(t *workload.Task, u *workload.Update) func(error) {
 	return func(err error) {
 		if err == nil {
@@ -44,7 +44,8 @@ func (a *Agent) onUpdatePersisted(t *workload.Task, u *workload.Update) func(err
 	}
 }
 
-// updatePersisted marks u as durable, publishes it, and sends it if it is next in the queue.
+// updatePersisted marks a status update as checkpointed and publishes it. If it is the next update in the queue, it is
+// also sent.
 func (a *Agent) updatePersisted(t *workload.Task, u *workload.Update) {
 	u.Durable = true
 	state := u.Status.GetState()
@@ -93,13 +94,14 @@ func (a *Agent) deliver(t *workload.Task) {
 	})
 }
 
-// resend resets the retry backoff and sends t's oldest unacknowledged update.
+// resend resets the retry backoff and sends a task's oldest unacknowledged update.
 func (a *Agent) resend(t *workload.Task) {
 	t.Delivery.Restart()
 	a.deliver(t)
 }
 
-// acknowledge handles the acknowledgement of an update. The next update is sent after it has been checkpointed.
+// acknowledge handles the acknowledgement of a status update. The next update is sent after the acknowledgement has
+// been checkpointed.
 func (a *Agent) acknowledge(m *protocol.Acknowledge) {
 	t := a.work.Tasks[checkpoint.Key{Framework: m.GetFrameworkId().GetValue(), Task: m.GetTaskId().GetValue()}]
 	if t == nil || t.Delivery.Acknowledged || t.Acked == len(t.Updates) {
@@ -132,7 +134,7 @@ func (a *Agent) acknowledge(m *protocol.Acknowledge) {
 	}
 }
 
-// canSend reports whether u may be sent. An update must be checkpointed first, unless the disk is dead.
+// canSend reports whether a status update may be sent. An update must be checkpointed first, unless the disk is dead.
 func (a *Agent) canSend(u *workload.Update) bool { return u.Durable || a.diskDead }
 
 func (a *Agent) acknowledged(t *workload.Task) {
@@ -174,8 +176,8 @@ func (a *Agent) removeIfAbandoned(t *workload.Task) {
 	a.removeTask(t)
 }
 
-// reconcile reports which of the given tasks are unknown to this agent, and resends the pending update of each known
-// one.
+// reconcile tells the leader which of the given tasks this agent does not know. For each known task, it resends the
+// pending status update.
 func (a *Agent) reconcile(tasks []*protocol.Reconcile_Task) {
 	var unknown []*protocol.Reconcile_Task
 	for _, asked := range tasks {

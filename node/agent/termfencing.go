@@ -15,7 +15,8 @@ func (a *Agent) checkTerm(term uint64) error {
 	}
 }
 
-// saveTerm checkpoints the highest term seen. In the journal, the term then precedes the tasks launched in that term.
+// saveTerm checkpoints the highest leader term seen. The term is thus written to the journal before any task that is
+// launched in that term.
 func (a *Agent) saveTerm() {
 	if a.term.Load() > a.savedTerm {
 		a.saveAgent()

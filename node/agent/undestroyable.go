@@ -13,9 +13,9 @@ import (
 	"muster/offers/resource"
 )
 
-// retainResources withholds the resources of a container that cannot be destroyed, until it is destroyed. The record
-// survives an agent restart. For a container that survived SIGKILL, the record is written and the leader is notified
-// before the task's terminal update, so the resources are never offered in between.
+// retainResources withholds a container's resources from offers for as long as the container cannot be destroyed. This
+// is recorded in the journal, so it survives an agent restart. If the container survived SIGKILL, the leader is
+// notified before the task's terminal update is sent, so that the resources are not offered in between.
 func (a *Agent) retainResources(id isolate.ID, resources []*mesos.Resource, why error) {
 	if left, known := a.inventory.Retain(id, resources, why); !known {
 		a.setLeftover(id, left)
@@ -37,7 +37,8 @@ func (a *Agent) setLeftover(id isolate.ID, left inventory.Leftover) {
 	a.admitWaiting()
 }
 
-// offerable returns the agent's resources minus those withheld for leftover containers. A retired agent offers none.
+// offerable returns the agent's resources, minus those held by containers that cannot be destroyed. A retired agent
+// offers no resources.
 func (a *Agent) offerable() resource.Set {
 	if a.cfg.Retired {
 		return resource.Set{}
@@ -75,7 +76,8 @@ func (a *Agent) persistLeftover(id isolate.ID, left inventory.Leftover) {
 }
 
 // restoreLeftovers withholds the resources of containers that a previous agent failed to destroy. If that agent died
-// before it checkpointed a task's termination, the task still claims the resources, and the record is dropped.
+// before it checkpointed a task's termination, the task itself still holds the resources. The separate record for its
+// container is then dropped.
 func (a *Agent) restoreLeftovers(all map[string]*checkpoint.Lingering) {
 	live := make(map[isolate.ID]bool)
 	for _, t := range a.work.Tasks {
@@ -95,7 +97,8 @@ func (a *Agent) restoreLeftovers(all map[string]*checkpoint.Lingering) {
 	}
 }
 
-// clearVanished releases the withheld resources of all leftover containers that are not in exist.
+// clearVanished releases the resources that were withheld for containers that no longer exist. The argument lists the
+// containers that do exist.
 func (a *Agent) clearVanished(exist []isolate.ID) {
 	for _, id := range a.inventory.Leftovers() {
 		if !slices.Contains(exist, id) {

@@ -9,15 +9,16 @@ import (
 	"muster/offers/resource"
 )
 
-// volumeCheckInterval is how often disks and volumes are verified for the metrics. A container's start does not rely
-// on this check: it verifies the container's volumes itself.
+// volumeCheckInterval is how often disks and volumes are verified for the metrics. Starting a container does not depend
+// on this periodic check, because the container's volumes are verified at every start.
 const volumeCheckInterval = time.Minute
 
-// openVolumes opens the volume store. own are the configured resources.
+// openVolumes opens the volume store. The argument own holds the agent's configured resources.
 func (a *Agent) openVolumes(own resource.Set, saved *checkpoint.State) (*volume.Store, error) {
 	resources := slices.Clone(saved.Converted)
 	for _, o := range saved.Operations {
-		if !o.GetLatestStatus().GetState().Terminal() { // an interrupted DESTROY resumes, and verifies its volumes
+		// Include the volumes of an interrupted DESTROY, which is resumed.
+		if !o.GetLatestStatus().GetState().Terminal() {
 			resources = append(resources, o.GetInfo().GetDestroy().GetVolumes()...)
 		}
 	}
@@ -53,7 +54,8 @@ func (a *Agent) watchVolumes() {
 // CheckVolumes verifies all persistent volumes and disks now, and returns those that cannot be used.
 func (a *Agent) CheckVolumes() []volume.Problem { return a.volumes.Check() }
 
-// AcceptVolume declares that the present directory of a volume or disk is the right one. See volume.Store.Accept.
+// AcceptVolume records the directory that is now at the path of a volume or disk as the correct directory. See
+// volume.Store.Accept.
 func (a *Agent) AcceptVolume(name string) (dir string, err error) {
 	if dir, err = a.volumes.Accept(name); err != nil {
 		return "", err

@@ -14,7 +14,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// withVolume creates the volume v1, and returns functions that replace its directory with an empty one and undo that.
+// withVolume creates the volume v1. It returns two functions: the first replaces the volume's directory with an empty
+// directory, and the second restores the original.
 func (r *rig) withVolume() (replace, restore func()) {
 	r.apply("r", reserveOp(reserved(r.t, "disk:10")...))
 	r.apply("c", createOp(volumeResource(r.t, "v1")))

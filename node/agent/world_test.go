@@ -14,8 +14,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// world intercepts all side effects of an agent: on the disk, the containers and the link. After a simulated crash, it
-// discards them.
+// world intercepts all side effects of an agent: disk writes, container operations and messages to the leader. After a
+// simulated crash, it discards all further side effects.
 type world struct {
 	*isolatetest.Driver
 	leader          *agenttest.Leader

@@ -21,7 +21,7 @@ type Leader struct {
 	History  *uint32 // number of completed tasks to request at registration
 	Refuses  string  // if not empty, reject the agent temporarily
 	Received []*protocol.AgentToMaster
-	done     int // number of messages in Received that have been answered
+	done     int // number of messages in Received that the fake leader has answered
 	ids      int
 }
 
@@ -33,8 +33,8 @@ func (l *Leader) Send(m *protocol.AgentToMaster) error {
 	return nil
 }
 
-// PauseAcks stops acknowledgements if its argument is true. If it is false, acknowledgements resume and all recorded
-// messages are answered again.
+// PauseAcks(true) makes the leader stop acknowledging status updates. PauseAcks(false) resumes acknowledgements, and
+// makes the leader answer all recorded messages again.
 func (l *Leader) PauseAcks(on bool) {
 	l.Lock()
 	defer l.Unlock()
@@ -147,7 +147,8 @@ func (l *Leader) Exited() []*protocol.ExecutorExited {
 	return received(l, (*protocol.AgentToMaster).GetExecutorExited)
 }
 
-// Oversubscribed returns the resource names in each revocable total received, in order.
+// Oversubscribed returns, for each report of revocable resources that the agent has sent, the names of the resources in
+// it.
 func (l *Leader) Oversubscribed() []string {
 	var out []string
 	for _, o := range received(l, (*protocol.AgentToMaster).GetOversubscribed) {

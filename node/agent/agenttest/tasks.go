@@ -16,7 +16,7 @@ func FrameworkInfo(capabilities ...mesos.FrameworkInfo_Capability_Type) *mesos.F
 	return f
 }
 
-// Command returns a command task for the first agent that registers with a Leader.
+// Command returns a command task. The task is addressed to the first agent that registers with a fake Leader.
 func Command(id string) *mesos.TaskInfo {
 	set, err := resource.Parse("cpus:0.1;mem:32")
 	if err != nil {
@@ -28,7 +28,7 @@ func Command(id string) *mesos.TaskInfo {
 	}
 }
 
-// Needs replaces t's resources with text, in the format of resource.Parse, and returns t.
+// Needs sets a task's resources and returns the task. text has the format of resource.Parse.
 func Needs(t *mesos.TaskInfo, text string) *mesos.TaskInfo {
 	set, err := resource.Parse(text)
 	if err != nil {
@@ -62,7 +62,7 @@ func ExecutorInfo(id string) *mesos.ExecutorInfo {
 	}
 }
 
-// Of assigns t to the executor e and returns t.
+// Of assigns a task to an executor and returns the task.
 func Of(e *mesos.ExecutorInfo, t *mesos.TaskInfo) *mesos.TaskInfo {
 	t.Command, t.Executor = nil, e
 	return t

@@ -17,7 +17,7 @@ import (
 // Calls implements the container calls of the agent API. Its methods are safe for concurrent use.
 type Calls struct{ s *Containers }
 
-// Calls returns the API calls that operate on s.
+// Calls returns the agent API calls that operate on these containers.
 func (s *Containers) Calls() Calls { return Calls{s} }
 
 // LaunchContainer launches a nested container, or a standalone one if the ID has no parent, and returns when it is
@@ -27,8 +27,8 @@ func (a Calls) LaunchContainer(ctx context.Context, call *agentv1.Call_LaunchCon
 	return a.launchContainer(ctx, call, false)
 }
 
-// LaunchSession launches a container that shares everything with its parent, and whose input and output a client can
-// attach to. The container does not survive a daemon restart.
+// LaunchSession launches a debug container, as for `muster exec`. The container shares its parent's files, processes
+// and limits, and a client can attach to its input and output. It does not survive a daemon restart.
 func (a Calls) LaunchSession(ctx context.Context, call *agentv1.Call_LaunchContainer) (known bool, err error) {
 	return a.launchContainer(ctx, call, true)
 }
@@ -73,8 +73,9 @@ func (s *Containers) wait(ctx context.Context, c *container) (*agentv1.Response_
 	}
 }
 
-// waitFrameworkContainer waits for the container of a task or an executor to exit. The agent may destroy the container
-// before the driver is queried. In that case the result is the exit that the agent recorded, which is passed as seen.
+// waitFrameworkContainer waits for the container of a task or an executor to exit. The agent may have destroyed the
+// container by the time the driver is asked. In that case, the result comes from the argument seen, which holds the
+// exit that the agent recorded.
 func (s *Containers) waitFrameworkContainer(ctx context.Context, id *mesos.ContainerID, p Place, seen *supervise.Exit) (*agentv1.Response_WaitContainer, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -110,7 +111,8 @@ func (a Calls) KillContainer(ctx context.Context, id *mesos.ContainerID, signal 
 			//lint:ignore ST1005 clients expect this exact Mesos message
 			answer(nil, fmt.Errorf("Container '%s' %w (or is already killed)", id.Path(), ErrUnknown))
 		default:
-			// A container dies with its first process, so SIGKILL is sent to all of its processes.
+			// Send SIGKILL to all of the container's processes, because the whole container dies with its first process
+			// anyway.
 			answer(func() error { return a.s.Driver.Signal(p.ID, signal, signal == int(syscall.SIGKILL)) }, nil)
 		}
 	})
@@ -120,8 +122,9 @@ func (a Calls) KillContainer(ctx context.Context, id *mesos.ContainerID, signal 
 	return send()
 }
 
-// RemoveContainer deletes a terminated API container and its sandbox. An unknown container counts as already removed,
-// unless its top-level container is unknown too. Errors: ErrRunning, ErrUnknown, loop.ErrStopped.
+// RemoveContainer deletes a terminated container that was launched through the API, and its sandbox. Removing an
+// unknown container succeeds, unless its top-level container is unknown too. Errors: ErrRunning, ErrUnknown,
+// loop.ErrStopped.
 func (a Calls) RemoveContainer(ctx context.Context, id *mesos.ContainerID) error {
 	remove, err := loop.Query(ctx, a.s.Loop, func(answer func(func() error, error)) {
 		c, err := a.s.remove(id)
@@ -138,8 +141,8 @@ func (a Calls) RemoveContainer(ctx context.Context, id *mesos.ContainerID) error
 	return remove()
 }
 
-// remove deletes the records of a container and of those nested in it. It returns the container whose sandbox must be
-// deleted, or nil.
+// remove deletes the records of a container and of all containers nested in it. It returns the container whose sandbox
+// the caller must delete, or nil if there is none.
 func (s *Containers) remove(id *mesos.ContainerID) (*container, error) {
 	c := s.all[id.Path()]
 	if c == nil {

@@ -37,9 +37,11 @@ var (
 	ErrRunning = errors.New("has not terminated yet")
 )
 
-// Containers tracks the containers launched through the agent API. They are standalone, or nested in the container of a
-// task, an executor or another API call. Only the agent's event loop may use it. A container ID cannot be reused until
-// the container is removed: launching it again has no effect, whether it is running or has terminated.
+// Containers tracks the containers that were launched through the agent API. Such a container is either standalone or
+// nested in another container. Only the agent's event loop may use Containers.
+//
+// A container ID cannot be reused until the container has been removed. Launching the same ID again has no effect,
+// whether the container is running or has terminated.
 type Containers struct {
 	Config
 	ctx   context.Context       // context for jobs
@@ -60,15 +62,15 @@ type Config struct {
 	Logs       outputs.Rules // size limits for container output
 	Host       spec.Host
 	Hidden     []string // host directories that are hidden from containers
-	Remembered int      // number of terminated containers to keep
+	Remembered int      // number of terminated containers whose records are kept
 	Log        *slog.Logger
 
 	// Find returns the container of a task or an executor.
 	Find func(path string) (Place, bool)
 }
 
-// container is a container launched through the API. It terminates with its parent. Its record is kept until it is
-// removed or its top-level container is gone.
+// container is a container that was launched through the API. It terminates when its parent does. Its record is kept
+// until the container is removed or its top-level container is gone.
 type container struct {
 	launch   *checkpoint.Container
 	path     string
@@ -78,7 +80,7 @@ type container struct {
 	measured bool
 	cancel   context.CancelCauseFunc // cancels the start job
 	exit     *agentv1.Response_WaitContainer
-	done     chan struct{} // closed when exit is known
+	done     chan struct{} // closed when the container's exit status is known
 	order    uint64
 }
 
@@ -107,8 +109,8 @@ func New(cfg Config) *Containers {
 	return &Containers{Config: cfg, ctx: cfg.Loop.Context(), all: make(map[string]*container)}
 }
 
-// DriverID returns the ID under which the driver knows a container. It is the container's path if that is a safe and
-// short file name, and otherwise contains a hash of the path.
+// DriverID returns the ID under which the driver knows a container. The ID is the container's path if that path is
+// short and safe to use as a file name. Otherwise the ID contains a hash of the path.
 func DriverID(id *mesos.ContainerID) isolate.ID {
 	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-."
 	path := id.Path()
@@ -130,7 +132,8 @@ func (c *container) supervised() supervise.Container {
 	return supervise.Container{ID: c.id(), Owner: c.launch.GetContainerId().Chain()[0]}
 }
 
-// outermost returns the sandbox of c's top-level container. Processes in that container can modify any path below it.
+// outermost returns the sandbox of the top-level container that contains this container. Processes in the top-level
+// container can modify anything below that directory.
 func (c *container) outermost() string {
 	directory := c.launch.GetDirectory()
 	for range c.launch.GetContainerId().Chain()[1:] {
@@ -139,7 +142,7 @@ func (c *container) outermost() string {
 	return directory
 }
 
-// within reports whether c is nested in the container at path, at any depth.
+// within reports whether this container is nested, at any depth, in the container with the given path.
 func (c *container) within(path string) bool { return strings.HasPrefix(c.path, path+".") }
 
 // find returns the task, executor or API container with the given ID.
@@ -191,11 +194,12 @@ func (s *Containers) launch(call *agentv1.Call_LaunchContainer, session bool, an
 		&checkpoint.Record{Record: &checkpoint.Record_Container{Container: c.launch}})
 }
 
-// MaxNested is the maximum number of running API containers in one top-level container. Each one uses 2 MB of the
-// node's memory outside that container's limit, and tasks themselves can launch them.
+// MaxNested is the maximum number of running containers that can be launched through the API inside one top-level
+// container. The limit is needed because tasks can launch such containers themselves, and each uses 2 MB of memory that
+// is not charged to the task.
 const MaxNested = 512
 
-// admit validates call and returns the container to launch.
+// admit validates a launch call and returns the container to launch.
 func (s *Containers) admit(call *agentv1.Call_LaunchContainer, session bool) (*container, error) {
 	id := call.GetContainerId()
 	c := &container{path: id.Path(), session: session, done: make(chan struct{})}
@@ -233,7 +237,7 @@ func (s *Containers) admit(call *agentv1.Call_LaunchContainer, session bool) (*c
 	return c, nil
 }
 
-// start starts c in a job. If the container is already running, it reattaches to it.
+// start starts a container in a background job. If the container is already running, start reattaches to it.
 func (s *Containers) start(c *container, answer func(error)) {
 	c.phase = starting
 	spec, err := s.spec(c)
@@ -263,7 +267,8 @@ func (s *Containers) failed(c *container, err error, answer func(error)) {
 	answer(fmt.Errorf("%w: %w", ErrLaunch, err))
 }
 
-// attached is called once c is known to have started. It publishes c and waits for its exit in the background.
+// attached is called once a container is known to have started. It makes the container visible to API readers and waits
+// for its exit in the background.
 func (s *Containers) attached(c *container, status isolate.Status, measured bool) {
 	c.phase, c.status, c.measured = running, status, measured
 	s.Outputs.Begun(s.outputs(c))
@@ -276,7 +281,7 @@ func (s *Containers) attached(c *container, status isolate.Status, measured bool
 	s.Supervisor.AwaitExit(c.id(), func(exit isolate.Exit, err error) { s.exited(c, exit, err) })
 }
 
-// exited records c's exit, kills the containers nested in it, and destroys it in the driver.
+// exited records a container's exit, kills the containers nested in it, and destroys it in the driver.
 func (s *Containers) exited(c *container, exit isolate.Exit, err error) {
 	if s.all[c.path] != c || c.phase == ended {
 		return
@@ -296,7 +301,7 @@ func (s *Containers) exited(c *container, exit isolate.Exit, err error) {
 		}
 	}
 	s.EndWithin(c.path)
-	// A session is not checkpointed, but stays in memory so that the client can query the exit status.
+	// A debug session is not checkpointed. Its record stays in memory, so that the client can query the exit status.
 	if c.session {
 		finish()
 		s.evictOldest()
@@ -313,7 +318,7 @@ func (s *Containers) exited(c *container, exit isolate.Exit, err error) {
 	s.evictOldest()
 }
 
-// orphaned reports whether c's top-level container is no longer known.
+// orphaned reports whether the top-level container that contained this container is no longer known.
 func (s *Containers) orphaned(c *container) bool {
 	root := c.launch.GetContainerId().Chain()[0]
 	if root == c.path {
@@ -364,7 +369,7 @@ func removedRecord(id *mesos.ContainerID) *checkpoint.Record {
 	return &checkpoint.Record{Record: &checkpoint.Record_ContainerRemoved{ContainerRemoved: &checkpoint.ContainerRemoved{ContainerId: id}}}
 }
 
-// forget deletes c from memory and from the journal.
+// forget deletes a container's record from memory and from the journal.
 func (s *Containers) forget(c *container) {
 	s.drop(c)
 	if !c.session {
@@ -395,8 +400,7 @@ func (s *Containers) evictOldest() {
 	}
 }
 
-// selectContainers calls the function of for each container that satisfies match, in launch order, and returns the
-// results.
+// selectContainers applies a function to each container that satisfies match, in launch order, and returns the results.
 func selectContainers[T any](s *Containers, match func(*container) bool, of func(*container) T) (all []T) {
 	for _, c := range s.sorted() {
 		if match(c) {
@@ -416,7 +420,7 @@ func (s *Containers) Live() []isolate.ID {
 	return selectContainers(s, func(c *container) bool { return c.phase != ended }, (*container).id)
 }
 
-// Within returns the IDs of the containers nested in the one at path, at any depth.
+// Within returns the IDs of all containers that are nested, at any depth, in the container with the given path.
 func (s *Containers) Within(path string) []isolate.ID {
 	return selectContainers(s, func(c *container) bool { return c.within(path) }, (*container).id)
 }

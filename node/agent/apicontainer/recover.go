@@ -20,8 +20,8 @@ func (s *Containers) Restore(saved []*checkpoint.APIContainer) {
 	}
 }
 
-// Recover reattaches to the containers that had not terminated. An interrupted start is not repeated: the client got no
-// response, and can retry the call.
+// Recover reattaches to the containers that were running under the previous daemon. It does not repeat an interrupted
+// start, because the client got no response and can retry the call.
 func (s *Containers) Recover(rebooted bool) {
 	for _, c := range s.sorted() {
 		switch {
@@ -49,7 +49,7 @@ func (s *Containers) reattach(c *container) {
 	})
 }
 
-// publish makes c visible to API readers while it is running, and removes it otherwise.
+// publish makes a running container visible to API readers, and hides a container that is not running.
 func (s *Containers) publish(c *container) {
 	if c.phase != running || s.all[c.path] != c {
 		s.Published.RemoveContainer(c.path)

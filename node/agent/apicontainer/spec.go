@@ -15,7 +15,7 @@ import (
 	"muster/offers/resource"
 )
 
-// spec returns the specification that c is started with.
+// spec returns the specification with which a container is started.
 func (s *Containers) spec(c *container) (isolate.Spec, error) {
 	id := c.launch.GetContainerId()
 	all, err := resource.FromProto(c.launch.GetResources())
@@ -53,8 +53,8 @@ func (s *Containers) spec(c *container) (isolate.Spec, error) {
 	}
 	r.Parent, r.ParentSandbox, r.Outermost = parent.ID, parent.Directory, c.outermost()
 	if r.Debug {
-		// A session inherits its parent's actual settings, which an image may have changed. Its output goes to the
-		// client.
+		// Leave these fields empty. A debug session inherits the parent's actual settings, which an image may have
+		// changed, and its output goes to the client.
 		r.Sandbox, r.User = "", ""
 		if s.Host.SwitchUser {
 			r.User = c.launch.GetCommand().GetUser()
@@ -68,7 +68,7 @@ func (s *Containers) spec(c *container) (isolate.Spec, error) {
 	return r, nil
 }
 
-// terminated converts an exit to a Mesos WaitContainer response. l is the container's launch record, or nil.
+// terminated converts a container's exit to a Mesos WaitContainer response. The container's launch record may be nil.
 func terminated(l *checkpoint.Container, exit isolate.Exit) *agentv1.Response_WaitContainer {
 	t := &agentv1.Response_WaitContainer{}
 	if !exit.Lost {
@@ -88,7 +88,7 @@ func terminated(l *checkpoint.Container, exit isolate.Exit) *agentv1.Response_Wa
 	return t
 }
 
-// outputs returns the files that receive c's output.
+// outputs returns the files that receive a container's output.
 func (s *Containers) outputs(c *container) []outputs.File {
 	if c.session {
 		return nil

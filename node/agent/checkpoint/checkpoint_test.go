@@ -30,7 +30,7 @@ var update = flag.Bool("update", false, "regenerate testdata/v1.journal")
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// running opens a journal and runs it until stop is called.
+// running opens a journal and runs it until the returned function is called.
 func running(t *testing.T, cfg Config) (j *Journal, s *State, stop func() error) {
 	t.Helper()
 	j, s, err := Open(cfg, nil)
@@ -193,7 +193,8 @@ func TestLingeringContainersAreReplayed(t *testing.T) {
 	}
 }
 
-// TestJournalOfAnOlderVersionIsRead pins the file format. Never regenerate the golden file; add a new one instead.
+// TestJournalOfAnOlderVersionIsRead guards against incompatible changes to the file format. Never regenerate the golden
+// file; add another golden file instead.
 func TestJournalOfAnOlderVersionIsRead(t *testing.T) {
 	golden := filepath.Join("testdata", "v1.journal")
 	if *update {
@@ -341,7 +342,7 @@ func TestManyRecordsShareAnFsync(t *testing.T) {
 	}
 }
 
-// The test makes the directory sync after a compaction fail, as it would if the process ran out of file descriptors.
+// The test makes syncing the directory fail after a compaction, as it would if the process ran out of file descriptors.
 func TestWritesWaitForDirectorySyncAfterCompaction(t *testing.T) {
 	isolatetest.Need(t, unix.CAP_CHOWN, unix.CAP_SETUID, unix.CAP_SETGID)
 	dir := t.TempDir()
@@ -508,7 +509,7 @@ func TestOnlyAppendUsesReservedSpace(t *testing.T) {
 	})
 }
 
-// A daemon that is killed while the disk is full must still have its reserved space after the restart.
+// If a daemon is killed while the disk is full, the journal's preallocated space must still be there after the restart.
 func TestReservedSpaceSurvivesRestart(t *testing.T) {
 	dir := t.TempDir()
 	taken := func() int64 {

@@ -7,7 +7,8 @@ import (
 	"muster/offers/mesos/agent"
 )
 
-// APIContainer is a container launched through the agent API. Values are replaced, never modified.
+// APIContainer is the checkpointed state of a container that was launched through the agent API. An APIContainer is
+// immutable; a change creates a new value.
 type APIContainer struct {
 	Launch *Container
 	End    *agent.Response_WaitContainer // nil if no exit has been recorded

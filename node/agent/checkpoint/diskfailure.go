@@ -17,7 +17,7 @@ func (j *Journal) recordFailure(err error) {
 		j.log.Error("failed to write journal; no tasks will start until it is writable", "path", j.path, "err", err)
 	}
 	j.failing = err
-	// Update the health on every failure, because the cause can change from a full disk to a dead disk.
+	// Record the error on every failure, because the cause can change from a full disk to a dead disk.
 	j.setHealth(0, err)
 }
 
@@ -27,8 +27,8 @@ func (j *Journal) recordRecovery() {
 	j.setHealth(0, nil)
 }
 
-// probe tests whether the disk accepts writes again. It is needed when the queue is empty, because an agent with a
-// failed disk gets no new tasks and so would never write.
+// probe tests whether the disk accepts writes again. An agent with a failed disk gets no new tasks and so has nothing
+// to write. Without the probe, it would never notice that the disk has recovered.
 func (j *Journal) probe() {
 	path := j.path + ".probe"
 	f, err := putFile(path, []byte(magic))
@@ -43,7 +43,7 @@ func (j *Journal) probe() {
 	}
 }
 
-// detectHang calls write, and makes Err return ErrDiskHung while the call exceeds writeTimeout.
+// detectHang calls write. If the call takes longer than writeTimeout, Err returns ErrDiskHung until it has finished.
 func (j *Journal) detectHang(write func() error) error {
 	alarm := time.AfterFunc(writeTimeout, func() { j.addLateWrites(1) })
 	defer func() {

@@ -10,7 +10,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// Executor is the checkpointed state of a custom or default executor. Command tasks have none.
+// Executor is the checkpointed state of a custom or default executor. Command tasks have no Executor.
 type Executor struct {
 	Launch *ExecutorLaunch
 	Change *ExecutorChange // all changes since the launch, merged; nil if there are none
@@ -30,8 +30,8 @@ func (s *State) launchExecutor(l *ExecutorLaunch) {
 	s.Executors[l.Key()] = &Executor{Launch: l, order: s.launches}
 }
 
-// changeExecutor merges the fields that are set in c. It ignores a change for a different container ID, which belongs
-// to another run of an executor with the same ID.
+// changeExecutor applies the fields that are set in an ExecutorChange. It ignores a change with a different container
+// ID, because that change belongs to another run of an executor with the same ID.
 func (s *State) changeExecutor(c *ExecutorChange) {
 	e := s.Executors[ExecutorKey{c.GetFrameworkId().GetValue(), c.GetExecutorId().GetValue()}]
 	if e == nil || e.Launch.GetContainerId() != c.GetContainerId() {
@@ -55,7 +55,7 @@ func (s *State) forgetExecutor(f *ExecutorForgotten) {
 	s.dropFrameworks()
 }
 
-// SortedExecutors returns the executors that are not completed in the order of their launch.
+// SortedExecutors returns all executors that have not completed, sorted by launch order.
 func (s *State) SortedExecutors() []*Executor {
 	return slices.SortedFunc(maps.Values(s.Executors), func(a, b *Executor) int { return cmp.Compare(a.order, b.order) })
 }

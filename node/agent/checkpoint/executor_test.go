@@ -30,7 +30,8 @@ func TestExecutorsAreReplayed(t *testing.T) {
 		changed("f", "e", "c1", func(c *ExecutorChange) { c.ShutdownNanoseconds = proto.Int64(7) }),
 		changed("f", "e", "another", func(c *ExecutorChange) { c.Status = proto.Int32(1) }),
 		frameworkRecord("g"), launched("g", "e", "c2"), forgotten("g", "e", "another"), forgotten("g", "e", "c2"),
-		frameworkRecord("h"), launched("h", "e", "c3"), forgotten("h", "e", "c3"), // evicts g's completed executor
+		// Evicts the completed executor of framework g.
+		frameworkRecord("h"), launched("h", "e", "c3"), forgotten("h", "e", "c3"),
 	} {
 		s.Apply(r)
 	}

@@ -43,8 +43,8 @@ func (f osFile) Reserve(size int64) error {
 	return err
 }
 
-// openFile opens path for writing at offset size. It truncates the file only if it is longer, because truncating frees
-// the preallocated space, which other writers would take on a full disk.
+// openFile opens a file for writing at the offset size. It truncates the file only if the file is longer than that.
+// Truncating would free the preallocated space, and on a full disk other writers would take it.
 func openFile(path string, size int64) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -71,8 +71,8 @@ func replaceFile(path string, b []byte) error {
 	return errors.Join(f.Close(), durable.SyncDir(filepath.Dir(path)))
 }
 
-// putFile is like replaceFile, but returns the new file, open at its end, and does not sync the directory. Until the
-// directory is synced, a crash can restore the old file.
+// putFile is like replaceFile, but does not sync the directory, so a crash can still bring back the old file. It
+// returns the new file, opened for writing at its end.
 func putFile(path string, b []byte) (*os.File, error) {
 	tmp := path + ".tmp"
 	f, err := os.OpenFile(tmp, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
@@ -99,8 +99,8 @@ func ignoreAbsent(err error) error {
 	return err
 }
 
-// lockTimeout is how long to wait for the lock of a killed daemon. A child that was just forked holds the lock until it
-// calls exec.
+// lockTimeout is how long to wait for the directory lock after the previous daemon was killed. If that daemon had just
+// forked, its child holds the lock until it calls exec.
 const lockTimeout = time.Second
 
 // lock takes an exclusive lock that keeps a second daemon out of the directory until the returned file is closed.

@@ -26,7 +26,7 @@ var ErrCorrupt = errors.New("journal is corrupt")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// appendFrame adds r as a frame to b.
+// appendFrame encodes a record as a frame and appends the frame to a buffer.
 func appendFrame(b []byte, r *Record) ([]byte, error) {
 	start := len(b)
 	b = append(b, make([]byte, headSize)...)
@@ -43,8 +43,9 @@ func appendFrame(b []byte, r *Record) ([]byte, error) {
 	return b, nil
 }
 
-// replay applies the frames of the journal b to s and returns the length of the valid prefix. Any remaining bytes are
-// treated as a write that a crash interrupted. If they exceed the size of a single write, replay returns ErrCorrupt.
+// replay applies the records of a journal to a State, and returns the length of the valid part of the journal. It
+// assumes that any bytes after that part come from a write that a crash interrupted. If there are more such bytes than
+// a single write can hold, replay returns ErrCorrupt.
 func replay(b []byte, s *State) (good int, err error) {
 	if len(b) < len(magic) && magic[:len(b)] == string(b) {
 		return 0, nil

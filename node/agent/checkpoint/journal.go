@@ -26,15 +26,15 @@ type Config struct {
 // terminal updates of running tasks.
 const reserve = 1 << 20
 
-// compactAfter sets the compaction threshold. The journal is compacted when it exceeds twice its last compacted size
-// plus this many bytes.
+// compactAfter is part of the compaction threshold. The journal is compacted when its size exceeds twice the size after
+// the last compaction, plus compactAfter bytes.
 const compactAfter = 4 << 20
 
 // ErrClosed means that the journal was closed before the records were written.
 var ErrClosed = errors.New("journal is closed")
 
-// Journal writes records. Append, AppendOrReport and Try may be called by any goroutine; Run's
-// goroutine owns the file.
+// Journal appends records to the journal file. Any goroutine may call Append, AppendOrReport and Try. Only the
+// goroutine that calls Run accesses the file.
 type Journal struct {
 	cfg      Config
 	log      *slog.Logger
@@ -52,7 +52,7 @@ type Journal struct {
 	mu         sync.Mutex
 	queue      []entry
 	closed     bool
-	lateWrites int           // number of writes in progress that exceed writeTimeout
+	lateWrites int           // number of unfinished writes that have taken longer than writeTimeout
 	lastErr    error         // last write error, readable by other goroutines
 	wake       chan struct{} // signaled when entries are added to the queue
 }
@@ -125,7 +125,7 @@ func (j *Journal) load() error {
 	return err
 }
 
-// useFile makes f the journal's file. size is its current length.
+// useFile switches the journal to the given open file. size is the file's current length.
 func (j *Journal) useFile(f *os.File, size int64) {
 	j.file, j.size, j.compacted, j.reserved = j.cfg.Wrap(osFile{f}), size, size, 0
 }
@@ -137,8 +137,9 @@ func (j *Journal) Append(done func(error), records ...*Record) {
 	j.push(entry{records: records, done: done})
 }
 
-// AppendOrReport is like Append, but reports the first failed write to done instead of waiting for success. done is
-// called only once. The records are still retried, ahead of any that are appended later.
+// AppendOrReport is like Append, but calls done with the error as soon as a write fails, instead of waiting for
+// success. done is called only once. The journal still keeps trying to write the records, before any records that are
+// appended later.
 func (j *Journal) AppendOrReport(done func(error), records ...*Record) {
 	j.push(entry{records: records, done: done, urgent: true})
 }
@@ -193,7 +194,8 @@ func (j *Journal) Run(ctx context.Context) error {
 				due = true
 			case <-j.wake:
 				if due = len(rest) == 0; !due {
-					// Writes are failing, so return the error to new Try and AppendOrReport callers immediately.
+					// Writes are failing. Report the error immediately to those callers of Try and AppendOrReport that
+					// have arrived since.
 					rest = append(rest, j.rejectTryEntries(j.notifyUrgent(j.takeQueue()))...)
 				}
 			}

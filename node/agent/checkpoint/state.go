@@ -27,11 +27,11 @@ type State struct {
 	Operations []*mesos.Operation    // pending or unacknowledged operations, oldest first
 	Containers []*APIContainer       // API containers that were not removed, parents first
 	Lingering  map[string]*Lingering // containers that could not be destroyed, by ID
-	keep       int                   // maximum length of Completed and of Ended
+	keep       int                   // maximum number of entries in Completed and in Ended
 	launches   uint64
 }
 
-// Framework is a framework that has running or completed tasks or executors in the State.
+// Framework is the checkpointed state of a framework that has running or completed tasks or executors on the agent.
 type Framework struct {
 	Info     *mesos.FrameworkInfo
 	Shutdown bool // the framework was removed from the cluster
@@ -67,7 +67,7 @@ func NewState(keep int) *State {
 	}
 }
 
-// Apply applies one record to s. Records of an unknown kind, or for an unknown task, are ignored.
+// Apply applies one journal record to the state. Records of an unknown kind, or for an unknown task, are ignored.
 func (s *State) Apply(r *Record) {
 	switch r := r.GetRecord().(type) {
 	case *Record_Agent:
@@ -128,7 +128,7 @@ func (s *State) Apply(r *Record) {
 	}
 }
 
-// operation adds an operation, or replaces the one with the same UUID.
+// operation adds an operation to the state, replacing any operation with the same UUID.
 func (s *State) operation(o *mesos.Operation) {
 	for i, known := range s.Operations {
 		if bytes.Equal(known.GetUuid().GetValue(), o.GetUuid().GetValue()) {
@@ -170,8 +170,8 @@ func (s *State) acknowledge(a *Acknowledged) {
 	t.forgetRepeated()
 }
 
-// forgetRepeated drops the second-to-last acknowledged update if the last one has the same state. Otherwise a task
-// would accumulate one update for every change of its check results.
+// forgetRepeated drops the second-to-last acknowledged update if it has the same state as the last acknowledged update.
+// Otherwise a task would accumulate one update for every change of its check results.
 func (t *Task) forgetRepeated() {
 	if i := t.Acked - 2; i >= 0 && t.Updates[i].GetState() == t.Updates[i+1].GetState() {
 		t.Updates = slices.Concat(t.Updates[:i], t.Updates[i+1:])
@@ -208,12 +208,12 @@ func (s *State) dropFrameworks() {
 	maps.DeleteFunc(s.Frameworks, func(id string, _ *Framework) bool { return !used[id] })
 }
 
-// Sorted returns the tasks that are not completed in the order of their launch.
+// Sorted returns all tasks that have not completed, sorted by launch order.
 func (s *State) Sorted() []*Task {
 	return slices.SortedFunc(maps.Values(s.Tasks), func(a, b *Task) int { return cmp.Compare(a.order, b.order) })
 }
 
-// Clone copies s; the messages are shared.
+// Clone returns a copy of the state. The copy shares the protobuf messages with the original.
 func (s *State) Clone() *State {
 	c := *s
 	c.Frameworks = make(map[string]*Framework, len(s.Frameworks))
@@ -239,7 +239,7 @@ func (s *State) Clone() *State {
 	return &c
 }
 
-// Records returns a compact list of records that reproduces s.
+// Records returns a compact list of journal records that reproduces the state when it is replayed.
 func (s *State) Records() []*Record {
 	rs := []*Record{{Record: &Record_Agent{s.Agent}}}
 	if len(s.Converted) > 0 {
@@ -250,8 +250,8 @@ func (s *State) Records() []*Record {
 	}
 	written := make(map[string]bool)
 	add := func(framework string, records []*Record) {
-		// Write each framework's record just before its first task. If it came earlier, replaying another task's
-		// completion would drop the framework for having no tasks.
+		// Write each framework's record just before the record of its first task. Replaying a task's completion drops
+		// all frameworks that have no tasks, so a framework record that came earlier could be lost.
 		if f := s.Frameworks[framework]; f != nil && f.Info != nil && !written[framework] {
 			rs = append(rs, &Record{Record: &Record_Framework{f.Info}})
 		}

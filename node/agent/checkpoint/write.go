@@ -43,8 +43,8 @@ func batchSize(entries []entry) (size int64) {
 	return size
 }
 
-// reserveSpace preallocates disk space beyond the next batch, which has the given size, and reports whether it
-// succeeded. Records queued by Try are written only if the preallocation succeeds.
+// reserveSpace preallocates disk space for the next batch, which has the given size, plus the reserve. It reports
+// whether it succeeded. Records queued by Try are written only if the preallocation succeeds.
 func (j *Journal) reserveSpace(batch int64) bool {
 	if j.hasReserve(batch) {
 		return true
@@ -61,7 +61,7 @@ func (j *Journal) reserveSpace(batch int64) bool {
 // hasReserve reports whether enough preallocated space is left after a batch of the given size.
 func (j *Journal) hasReserve(batch int64) bool { return j.size+batch+reserve/2 < j.reserved }
 
-// rejectTryEntries fails the entries queued by Try and returns the others.
+// rejectTryEntries fails the entries that were queued by Try, and returns the remaining entries.
 func (j *Journal) rejectTryEntries(entries []entry) []entry {
 	var left []entry
 	for _, e := range entries {
@@ -74,8 +74,8 @@ func (j *Journal) rejectTryEntries(entries []entry) []entry {
 	return left
 }
 
-// notifyUrgent reports the write failure to the callers of AppendOrReport. It returns all entries, because they are
-// retried.
+// notifyUrgent reports a write failure to the callers of AppendOrReport. It returns all entries, because their records
+// must still be written.
 func (j *Journal) notifyUrgent(entries []entry) []entry {
 	for i, e := range entries {
 		if e.urgent {
@@ -86,7 +86,7 @@ func (j *Journal) notifyUrgent(entries []entry) []entry {
 	return entries
 }
 
-// writeBatch writes a prefix of entries with one fsync, and returns its length.
+// writeBatch writes as many entries as fit in one batch, with a single fsync. It returns the number of entries written.
 func (j *Journal) writeBatch(entries []entry) (n int, err error) {
 	var b []byte
 	bad := make(map[int]error) // entries that cannot be encoded
@@ -118,13 +118,13 @@ func (j *Journal) writeBatch(entries []entry) (n int, err error) {
 	return n, nil
 }
 
-// commit durably appends b to the file. On failure it restores the file's previous length.
+// commit appends data to the journal file and syncs it. On failure, it truncates the file to its previous length.
 func (j *Journal) commit(b []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
-	// Sync the directory after a rename. Otherwise a crash could restore the old journal file, which lacks the records
-	// in b.
+	// If the journal file was just replaced, sync the directory too. Otherwise a crash could bring back the old file,
+	// which lacks the new records.
 	if j.renamed {
 		if err := durable.SyncDir(filepath.Dir(j.path)); err != nil {
 			return err

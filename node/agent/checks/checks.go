@@ -14,22 +14,22 @@ import (
 )
 
 // Checks holds the results of a task's checks and health checks. Only the agent's event loop may use it. Each change is
-// reported in a new TASK_RUNNING update that carries the latest results of both kinds.
+// reported in a new TASK_RUNNING update, which carries the latest results of both checks and health checks.
 type Checks struct {
 	Why  string                   // why the task is unhealthy or not yet healthy
 	Owed *mesos.TaskStatus_Reason // reason for a postponed status update; nil if none is pending
 
 	healthy *bool                     // last reported health; nil if none was reported
-	passed  []bool                    // whether each health check passed its last counted run
+	passed  []bool                    // per health check, whether its most recent counted run passed
 	failed  map[int]uint32            // consecutive failures, by the index of the health check
 	verdict check.Verdict             // last reported health verdict
-	status  [2]*mesos.CheckStatusInfo // last reported results of the task's two checks; nil if none
+	status  [2]*mesos.CheckStatusInfo // last reported result of each of the task's (at most two) checks; may be nil
 	stop    context.CancelCauseFunc   // stops the probes; nil if they have not started
 
 	graceReasons []string // failure reasons already reported during the grace period
 }
 
-// End stops probing the container. Results are meaningless while it is being killed.
+// End stops probing the container. It is called when the task is being killed, because results are then meaningless.
 func (c *Checks) End() {
 	if c.stop != nil {
 		c.stop(nil)
@@ -39,14 +39,15 @@ func (c *Checks) End() {
 // Restore loads the results from a status that a previous agent reported.
 func (c *Checks) Restore(s *mesos.TaskStatus) {
 	if s.GetState() == mesos.TaskState_TASK_RUNNING {
-		// The result of the task's second check is not restored. That check reports a new result when it next runs.
+		// If the task has a second check, its result is not restored. That check reports a new result when it next
+		// runs.
 		c.healthy, c.status[0] = s.Healthy, s.CheckStatus
 	}
 }
 
-// Describe adds check results to a task's status. Health and results are included only in TASK_RUNNING. In other states
-// a task with a check gets an empty check status of the right type.
-// Mesos: src/launcher/executor.cpp, CommandExecutor::createTaskStatus.
+// Describe adds check results to a task's status. Only a TASK_RUNNING status gets the health and the check result. In
+// any other state, a task with a check gets an empty result of the check's type. Mesos: src/launcher/executor.cpp,
+// CommandExecutor::createTaskStatus.
 func (c *Checks) Describe(task *mesos.TaskInfo, s *mesos.TaskStatus) {
 	runs := s.GetState() == mesos.TaskState_TASK_RUNNING
 	if asked := task.GetCheck(); asked != nil {
@@ -120,9 +121,9 @@ func (c *Checks) Fatal(task *mesos.TaskInfo) bool {
 	return c.verdict.Fatal && !task.GetHealthCheck().GetLeaveRunning()
 }
 
-// Failures returns the failure counts as status labels, for a framework that kills unhealthy tasks itself. It returns
-// nil for other tasks. The labels mirror the message that Mesos executors send to their agent.
-// Mesos: TaskHealthStatus.
+// Failures returns the failure counts of a task's health checks as status labels. It does so only if the task's
+// framework kills unhealthy tasks itself, and returns nil otherwise. The labels correspond to the TaskHealthStatus
+// message that Mesos executors send to their agent.
 func (c *Checks) Failures(task *mesos.TaskInfo) *mesos.Labels {
 	if c.verdict.Failures == 0 || !task.GetHealthCheck().GetLeaveRunning() {
 		return nil
@@ -137,7 +138,8 @@ func (c *Checks) Failures(task *mesos.TaskInfo) *mesos.Labels {
 	return &mesos.Labels{Labels: labels}
 }
 
-// failuresByCheck lists the consecutive failures of each health check, with "-" for one that has no result yet.
+// failuresByCheck lists the number of consecutive failures of each health check. A check without a result is listed as
+// "-".
 func (c *Checks) failuresByCheck() string {
 	counts := make([]string, len(c.passed))
 	for n, passed := range c.passed {

@@ -7,15 +7,16 @@ import (
 	"time"
 )
 
-// Frozen records which containers are frozen or were frozen recently, so that check failures from that time can be
-// ignored. The oversubscriber writes to it and the check goroutines read it.
+// Frozen records which containers are frozen or were frozen recently, so that check failures during a freeze can be
+// ignored. The oversubscription code updates the record, and the goroutines that run checks read it.
 type Frozen struct {
 	mu     sync.Mutex
 	frozen map[string]bool
 	thawed map[string]time.Time
 }
 
-// thawRetention is how long a thaw is recorded. It is longer than any reasonable check takes.
+// thawRetention is how long a container is remembered after it was thawed. It is longer than any reasonable check
+// takes.
 const thawRetention = time.Hour
 
 // Set records that a container has been frozen or thawed.

@@ -27,8 +27,8 @@ func NewProber(l *loop.Loop, commands int, frozen *Frozen, log *slog.Logger) *Pr
 	return &Prober{l, fair.NewSemaphore(commands), frozen, log}
 }
 
-// Begin probes a task's container until c.End is called. started is the container's start time, and resumed is true if
-// the task was already running under a previous agent. notify is called on the event loop when a result changes, with
+// Begin probes a task's container until Checks.End is called. started is the container's start time. resumed is true if
+// the task was already running under a previous agent. When a result changes, notify is called on the event loop with
 // the reason for the status update.
 func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target check.Target, started time.Time, resumed bool, notify func(mesos.TaskStatus_Reason)) {
 	if task.HealthCheck == nil && task.Check == nil || c.stop != nil {
@@ -124,7 +124,8 @@ func (p *Prober) probe(ctx context.Context, plan check.Plan, turn check.Turn, ta
 	})
 }
 
-// spreadFraction hashes a container ID to a number in [0, 1), to spread resumed checks over time.
+// spreadFraction hashes a container ID to a number in [0, 1). After a restart, this number staggers the first checks of
+// different containers.
 func spreadFraction(id string) float64 {
 	h := fnv.New32a()
 	h.Write([]byte(id))

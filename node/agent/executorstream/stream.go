@@ -13,15 +13,15 @@ import (
 
 const (
 	maxEvents = 4096     // maximum number of queued events per executor
-	maxBytes  = 32 << 20 // maximum size of the queued events, excluding the newest
+	maxBytes  = 32 << 20 // maximum total size of the queued events, not counting the newest event
 )
 
 // ErrEnded means that the stream is closed and has no more events.
 var ErrEnded = errors.New("event stream ended")
 
-// Stream queues the events for one connection of an executor. If the executor stops reading, the stream is closed, and
-// the agent resends the essential events when it subscribes again. A nil Stream stands for a disconnected executor and
-// discards all events.
+// Stream queues the events for one connection of an executor. If the executor stops reading, the stream is closed. The
+// agent resends the essential events when the executor subscribes again. A nil Stream stands for a disconnected
+// executor and discards all events.
 type Stream struct {
 	more  chan struct{} // signaled when events are queued
 	ended chan struct{} // closed when the stream is closed
@@ -86,8 +86,8 @@ func (s *Stream) pop() []*executorv1.Event {
 	return events
 }
 
-// Next blocks until events are queued and returns them. It returns no events if beat fires first. It returns ErrEnded
-// after the last event of a closed stream, and the context's error if ctx is canceled.
+// Next blocks until events are queued and returns them. If the heartbeat channel fires first, it returns no events. It
+// returns ErrEnded after the last event of a closed stream, and the context's error if ctx is canceled.
 func (s *Stream) Next(ctx context.Context, beat <-chan time.Time) ([]*executorv1.Event, error) {
 	for {
 		if events := s.pop(); len(events) > 0 {

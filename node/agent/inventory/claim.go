@@ -8,22 +8,23 @@ import (
 	"muster/offers/resource"
 )
 
-// Claim describes the resources that a task or an executor uses while the claim is taken. The zero value claims
-// nothing.
+// Claim describes the resources that a task or an executor needs. They count as used from Inventory.Take until
+// Inventory.Release. The zero value claims nothing.
 type Claim struct {
-	Resources resource.Set    // exclusive resources, without reservations and volumes
+	Resources resource.Set    // resources that cannot be shared, with reservations removed and without volumes
 	Revocable resource.Set    // revocable resources
 	Volumes   []volume.Volume // persistent volumes
 	All       resource.Set    // all resources as requested, with reservations and allocation info
 
-	// Leaving is true if the framework was removed, so the leader has already offered these resources again.
+	// Leaving is true if the claim's framework was removed. The leader has then already offered these resources to
+	// other frameworks.
 	Leaving bool
 
 	taken bool
 }
 
-// NewClaim returns a claim for the resources rs. work is the agent's work directory. kind is "task" or "executor", and
-// is used in errors.
+// NewClaim returns a claim for the given resources. work is the agent's work directory. kind is "task" or "executor",
+// and is used in error messages.
 func NewClaim(work, kind string, rs []*mesos.Resource) (*Claim, error) {
 	all, err := resource.FromProto(rs)
 	if err != nil {
@@ -36,11 +37,11 @@ func NewClaim(work, kind string, rs []*mesos.Resource) (*Claim, error) {
 // Taken reports whether the claim currently counts as used.
 func (c *Claim) Taken() bool { return c.taken }
 
-// flatten returns the exclusive part of s without its reservations.
+// flatten returns the resources that only one claim can use at a time, with their reservations removed.
 func flatten(s resource.Set) resource.Set { return exclusive(s).StripReservations() }
 
-// exclusive returns the resources in s that only one claim can use at a time. It omits revocable resources, shared
-// resources and persistent volumes.
+// exclusive returns the resources that only one claim can use at a time. It omits revocable resources, shared resources
+// and persistent volumes.
 func exclusive(s resource.Set) resource.Set {
 	s = s.Unallocate().NonRevocable().NonShared()
 	return s.Sub(s.PersistentVolumes())

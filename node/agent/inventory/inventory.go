@@ -13,12 +13,12 @@ import (
 type Inventory struct {
 	Own       resource.Set // configured resources
 	Settled   resource.Set // configured resources with all checkpointed operations applied
-	Total     resource.Set // Settled with all pending operations applied
+	Total     resource.Set // like Settled, but with the pending operations applied too
 	Revocable resource.Set // revocable resources offered in addition to Total
 
-	used          resource.Set // used by claims and leftover containers
+	used          resource.Set // resources used by tasks, executors and containers that cannot be destroyed
 	revocableUsed resource.Set
-	claims        map[*Claim]bool // claims that are taken
+	claims        map[*Claim]bool // the claims whose resources currently count as used
 	leftovers     map[isolate.ID]Leftover
 }
 
@@ -34,8 +34,8 @@ func (i *Inventory) Used() resource.Set { return i.used }
 // RevocableUsed returns the revocable resources that are in use.
 func (i *Inventory) RevocableUsed() resource.Set { return i.revocableUsed }
 
-// Take marks claims as used, skipping those that are already taken. An empty claim, such as that of a command task's
-// executor, is not stored, because it is never released.
+// Take marks the resources of the given claims as used. Claims that are already taken are skipped. An empty claim, such
+// as that of a command task's executor, is not stored, because nothing would ever release it.
 func (i *Inventory) Take(claims ...*Claim) {
 	for _, c := range claims {
 		if c.taken {
@@ -49,7 +49,7 @@ func (i *Inventory) Take(claims ...*Claim) {
 	}
 }
 
-// Release frees the resources of c, and reports whether c was taken.
+// Release frees the resources of a claim, and reports whether the claim had been taken.
 func (i *Inventory) Release(c *Claim) bool {
 	if !c.taken {
 		return false
@@ -60,7 +60,8 @@ func (i *Inventory) Release(c *Claim) bool {
 	return true
 }
 
-// Has reports whether the total contains s with matching reservations and volumes, regardless of current use.
+// Has reports whether the agent's total resources include the given resources, with matching reservations and volumes.
+// It does not consider whether they are in use.
 func (i *Inventory) Has(s resource.Set) bool {
 	s = s.Unallocate().NonRevocable()
 	if !i.Total.Contains(s.NonShared()) {
@@ -74,7 +75,7 @@ func (i *Inventory) Has(s resource.Set) bool {
 	return true
 }
 
-// InUse reports whether a claim other than the given ones uses v.
+// InUse reports whether a volume is used by any claim other than the given claims.
 func (i *Inventory) InUse(v volume.Volume, except ...*Claim) bool {
 	for c := range i.claims {
 		if !slices.Contains(except, c) && slices.ContainsFunc(c.Volumes, func(w volume.Volume) bool { return w.Key == v.Key }) {
@@ -100,8 +101,8 @@ func (i *Inventory) Fits(claims ...*Claim) bool {
 	return flatten(i.Total).Sub(i.used).Contains(needed)
 }
 
-// WillFit reports whether the needed resources will be free once removed frameworks have released theirs. All other
-// taken claims and the waiting claims count as used.
+// WillFit reports whether the needed resources will be free once the tasks of removed frameworks have terminated. The
+// resources of all other tasks count as used, including those of tasks that are waiting to start.
 func (i *Inventory) WillFit(needed resource.Set, waiting []*Claim) bool {
 	used, seen := i.used, make(map[*Claim]bool)
 	for c := range i.claims {
@@ -117,8 +118,8 @@ func (i *Inventory) WillFit(needed resource.Set, waiting []*Claim) bool {
 	return flatten(i.Total).Sub(used).Contains(needed)
 }
 
-// HasRevocable reports whether the needed revocable resources are free. The claims of removed frameworks count as free,
-// and new tasks do not wait for their release.
+// HasRevocable reports whether the needed revocable resources are free. Revocable resources that removed frameworks
+// still use count as free, so new tasks do not wait for them.
 func (i *Inventory) HasRevocable(needed resource.Set) bool {
 	if needed.Empty() {
 		return true

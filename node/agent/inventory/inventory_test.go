@@ -59,8 +59,8 @@ func TestEmptyClaimIsNotStored(t *testing.T) {
 	}
 }
 
-// The leader immediately offers the resources of a removed framework's tasks. A task that gets them waits for their
-// release, and has priority over later tasks.
+// When a framework is removed, the leader immediately offers the resources of its tasks again. A new task that is
+// launched on those resources waits until they are released, and has priority over later tasks.
 func TestLeavingResourcesFitOnlyOneWaitingClaim(t *testing.T) {
 	i := of(t, "cpus:2")
 	old, next, late := claim(t, "cpus:2"), claim(t, "cpus:2"), claim(t, "cpus:1")

@@ -11,14 +11,16 @@ import (
 	"muster/offers/resource"
 )
 
-// Leftover holds the resources of a container that cannot be destroyed. They are neither offered nor given to tasks.
+// Leftover holds the resources of a container that cannot be destroyed. These resources are neither offered nor given
+// to tasks.
 type Leftover struct {
 	Has resource.Set // resources, including their reservations
 	Why string
 }
 
-// Retain returns the resources to withhold for a container whose destruction failed with err. known is true if they are
-// the same as before. If the container has exited and only the cleanup failed, only its ports are withheld.
+// Retain returns the resources to withhold for a container that could not be destroyed because of err. If the container
+// has exited and only the cleanup failed, only its ports are withheld. known is true if exactly these resources are
+// already withheld.
 func (i *Inventory) Retain(id isolate.ID, resources []*mesos.Resource, err error) (left Leftover, known bool) {
 	before, again := i.leftovers[id]
 	has := before.Has
@@ -46,7 +48,8 @@ func (i *Inventory) SetLeftover(id isolate.ID, left Leftover) {
 // Leftovers returns the IDs of the containers for which resources are withheld.
 func (i *Inventory) Leftovers() []isolate.ID { return slices.Sorted(maps.Keys(i.leftovers)) }
 
-// Offerable returns the settled resources minus those withheld for leftover containers.
+// Offerable returns the resources that the agent can offer: its checkpointed resources, minus those held by containers
+// that cannot be destroyed.
 func (i *Inventory) Offerable() resource.Set {
 	total := i.Settled
 	for _, left := range i.leftovers {
@@ -55,7 +58,8 @@ func (i *Inventory) Offerable() resource.Set {
 	return total
 }
 
-// Withheld returns one message per leftover container, with its resources and the reason.
+// Withheld returns one message for each container that cannot be destroyed. The message lists the container's resources
+// and gives the reason.
 func (i *Inventory) Withheld() []string {
 	var texts []string
 	for _, id := range i.Leftovers() {

@@ -10,8 +10,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// Uplink sends messages to the current leader. Send must not block. An error means that the message was not accepted,
-// and the agent sends its content again after the next Connected.
+// Uplink sends messages to the current leader. Send must not block. If Send returns an error, the message was not sent,
+// and the agent sends the same information again after it has reconnected.
 type Uplink interface {
 	Send(m *protocol.AgentToMaster) error
 }
@@ -26,7 +26,7 @@ type Link struct {
 	retryMin, retryMax time.Duration
 	counts             *state.Counters
 	log                *slog.Logger
-	serial             uint64 // connection number; timers of earlier connections are ignored
+	serial             uint64 // number of the current connection; timers from earlier connections are ignored
 }
 
 // New returns a disconnected link. Unacknowledged messages are resent with exponential backoff from retryMin to
@@ -47,8 +47,8 @@ func (l *Link) Disconnect() {
 	l.serial++
 }
 
-// Send passes m to the uplink and reports whether it was accepted. The agent resends lost state after the next
-// registration.
+// Send sends a message to the leader, and reports whether the connection accepted it. If a message is lost, the agent
+// sends the information again after its next registration.
 func (l *Link) Send(m *protocol.AgentToMaster) bool {
 	if !l.Connected {
 		return false
@@ -88,10 +88,11 @@ func (d *Delivery) Stop() {
 // Restart resets the backoff to its minimum.
 func (d *Delivery) Restart() { d.delay = 0 }
 
-// BackedOff reports whether d has been retried so often that the next retry may be minutes away.
+// BackedOff reports whether a message has been retried so often that its next retry may be minutes away.
 func (l *Link) BackedOff(d *Delivery) bool { return d.delay > 2*l.retryMin }
 
-// Repeat schedules send as the next retry of d on this connection, and doubles the backoff.
+// Repeat schedules the next retry of a message and doubles the retry delay. The retry calls send, unless the connection
+// has changed by then.
 func (l *Link) Repeat(d *Delivery, send func()) {
 	if d.delay == 0 {
 		d.delay = l.retryMin

@@ -20,8 +20,9 @@ func (r DiskSpace) Below(share float64) bool {
 	return r.Full() || float64(r.Free) < share*float64(r.Size)
 }
 
-// DiskSpaceOf returns the free space and size of dir's file system. Free space is capped by the fraction of free inodes: if
-// a tenth of the inodes is free, at most a tenth of the disk counts as free.
+// DiskSpaceOf returns the free space and the size of the file system that contains dir. A shortage of inodes also
+// reduces the reported free space. For example, if only a tenth of the inodes is free, at most a tenth of the disk
+// counts as free.
 func DiskSpaceOf(dir string) (DiskSpace, error) {
 	var st unix.Statfs_t
 	err := unix.Statfs(dir, &st)
@@ -41,7 +42,8 @@ func DiskUsage(dir string) (float64, error) {
 	return 1 - float64(r.Free)/float64(r.Size), nil
 }
 
-// FileShare returns the disk size per inode in bytes if at most a tenth of the inodes is free, and 0 otherwise.
+// FileShare returns how many bytes each file should count as when inodes are scarce. If at most a tenth of the inodes
+// is free, that is the disk size divided by the number of inodes. Otherwise it is 0.
 func FileShare(dir string) int64 {
 	var st unix.Statfs_t
 	if unix.Statfs(dir, &st) != nil || st.Files == 0 || st.Ffree > st.Files/10 {
@@ -50,8 +52,8 @@ func FileShare(dir string) int64 {
 	return int64(st.Blocks) * st.Bsize / int64(st.Files)
 }
 
-// Largest returns the container that exceeds its sandbox allocation by the most on a nearly full disk. It returns nil
-// if the excess is under 1 % of the disk, because then tasks are not the cause.
+// Largest selects the container to kill on a nearly full disk: the container whose sandbox exceeds its disk allocation
+// by the most. It returns nil if that excess is under 1 % of the disk, because tasks are then not the cause.
 //
 // Disk limits are not enforced by default, because that would kill the tasks of Mesos frameworks that do not declare
 // their disk use. Such tasks do no harm while there is free space.

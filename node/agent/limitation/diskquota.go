@@ -18,17 +18,18 @@ import (
 // DiskRules configures how disk allocations are enforced on sandboxes and persistent volumes.
 // Mesos: src/slave/containerizer/mesos/isolators/posix/disk.cpp.
 type DiskRules struct {
-	Enforce  bool          // enforce by file system quota, or else by killing the container [off]
+	Enforce  bool          // enforce limits with a file system quota, or else by killing the container [off]
 	Kill     bool          // kill the container even where a file system quota is available [off]
-	Interval time.Duration // time between measurements; if set, usage is measured without Enforce too [15s]
+	Interval time.Duration // time between measurements; setting it enables them even without Enforce [15s]
 
-	// Reserve is the fraction of the work directory's disk to keep free. Below it, the container that exceeds its
-	// allocation by the most is killed. 0 disables this. [.05]
+	// Reserve is the fraction of the work directory's disk to keep free. If less is free, the container that exceeds
+	// its disk allocation by the most is killed. 0 disables this. [.05]
 	Reserve *float64
-	// Scratch returns the directories that a container writes outside its sandbox: /tmp and its image. [none]
+	// Scratch returns the host directories outside the sandbox that a container writes to: its /tmp and the writable
+	// layer of its image. [none]
 	Scratch func(isolate.ID) []string
-	// Spare evicts cached data. It evicts everything if all is true, and otherwise only enough to relieve the disk.
-	// [no-op]
+	// Spare deletes cached data to free disk space. If all is true, it deletes everything. Otherwise it deletes only as
+	// much as necessary. [no-op]
 	Spare func(ctx context.Context, all bool) error
 	// SpareRetained evicts the images of services and jobs until the disk has enough free space. Spare never evicts
 	// those images. [no-op]
@@ -37,7 +38,7 @@ type DiskRules struct {
 	Space func(dir string) (DiskSpace, error) // returns the free space on dir's disk; for tests [DiskSpaceOf]
 }
 
-// WithDefaults returns r with defaults for its unset fields.
+// WithDefaults returns a copy of the rules in which unset fields have their default values.
 func (r DiskRules) WithDefaults() DiskRules {
 	r.Reserve = cmp.Or(r.Reserve, new(.05))
 	if r.Scratch == nil {
@@ -55,13 +56,14 @@ func (r DiskRules) WithDefaults() DiskRules {
 	return r
 }
 
-// tolerance is how far usage may exceed the allocation under a file system quota. It covers the file system's own
-// blocks. With DiskRules.Kill, it lets a container exceed its allocation far enough to be detected.
-// Mesos: src/slave/containerizer/mesos/isolators/xfs/disk.cpp.
+// tolerance is the number of bytes by which usage may exceed the allocation under a file system quota. It leaves room
+// for the file system's own metadata blocks. With DiskRules.Kill, it also lets a container write enough for the excess
+// to be detected. Mesos: src/slave/containerizer/mesos/isolators/xfs/disk.cpp.
 const tolerance = 10 << 20
 
-// SetQuota puts dir under a project quota if the file system supports it. The quota tracks usage, and with Enforce it
-// limits usage to bytes. 0 means no limit. Without quota support, Measure walks the directory instead.
+// SetQuota puts dir under a project quota if the file system supports that. The quota tracks the directory's usage. If
+// Enforce is set, it also limits the usage to the given number of bytes, where 0 means no limit. Without quota support,
+// Measure walks the directory instead.
 func (r DiskRules) SetQuota(dir string, bytes int64) error {
 	limit := int64(0)
 	if r.Enforce && bytes > 0 {
@@ -80,18 +82,18 @@ func (r DiskRules) SetQuota(dir string, bytes int64) error {
 type Allotment struct {
 	Container string            // ID of the top-level container
 	Volume    string            // the volume's path in the container; "" for the sandbox
-	Dirs      []string          // the volume, or the sandbox and the scratch directories
+	Dirs      []string          // the directories to measure: a volume, or a sandbox and its scratch directories
 	Limit     int64             // bytes
 	Resources []*mesos.Resource // allocated disk resources; nil if there are none
 
 	used    int64
 	tooDeep bool // some directories are nested too deeply to measure
-	bounded bool // a file system quota enforces Limit, plus the file system's overhead
+	bounded bool // a file system quota enforces Limit, with some allowance for overhead
 }
 
-// Allotments splits a container's disk resources into one Allotment for the sandbox and one per persistent volume. dirs
-// are the directories that count as the sandbox. It skips MOUNT disks, which are limited by their size, and read-only
-// volumes, which the container cannot fill.
+// Allotments splits a container's disk resources into one Allotment for the sandbox and one for each persistent volume.
+// dirs lists the directories that count as the sandbox. MOUNT disks are skipped because their size already limits them.
+// Read-only volumes are skipped because the container cannot write to them.
 func Allotments(work, container string, dirs []string, resources []*mesos.Resource) []*Allotment {
 	own := &Allotment{Container: container, Dirs: dirs}
 	own.Resources, own.Limit = SandboxDisk(resources)
@@ -117,8 +119,8 @@ func SandboxDisk(resources []*mesos.Resource) (own []*mesos.Resource, bytes int6
 	return own, bytes
 }
 
-// Grow raises the limits of the measured allotments to their current values. An allocation may have grown during the
-// measurement, and the new space may already be in use.
+// Grow updates the limits of the measured allotments if their allocations have grown during the measurement. The
+// container may already be using the additional space.
 func Grow(measured, now []*Allotment) {
 	limits := make(map[string]int64)
 	for _, m := range now {
@@ -129,8 +131,8 @@ func Grow(measured, now []*Allotment) {
 	}
 }
 
-// Exceeding returns an Excess for each allotment that is over its limit. As in Mesos, containers without a disk
-// allocation are exempt.
+// Exceeding returns an Excess for each disk allocation whose usage is over its limit. As in Mesos, containers without a
+// disk allocation are exempt.
 func Exceeding(measured []*Allotment) (all []Excess) {
 	for _, m := range measured {
 		if m.Resources == nil || m.bounded && m.used <= m.Limit+tolerance || m.used <= m.Limit && !m.tooDeep {
@@ -183,7 +185,8 @@ func (m *Allotment) measure(ctx context.Context, least int64, log *slog.Logger) 
 			if !counted[u.Project] {
 				m.used += u.Used
 			}
-			// The file system rounds limits up to whole blocks. With DiskRules.Kill, the quota is higher by tolerance.
+			// Allow for rounding, because the file system rounds limits up to whole blocks. With DiskRules.Kill, the
+			// quota is also higher than the allocation by tolerance.
 			counted[u.Project], m.bounded = true, m.bounded && 0 < u.Limit && u.Limit < m.Limit+tolerance/2
 			continue
 		}

@@ -9,7 +9,8 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// A disk with few free inodes counts as nearly full, and each file counts against the container that created it.
+// A disk with few free inodes counts as nearly full. Each file then counts towards the disk usage of the container that
+// created it, even if the file is empty.
 func TestInodeUsageCountsAsDiskUsage(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=100m,nr_inodes=100")

@@ -13,10 +13,9 @@ const maxDepth = 256
 
 var errTooDeep = fmt.Errorf("directories are nested more than %d levels deep", maxDepth)
 
-// usageOf returns the bytes that the files under dir occupy. It does not follow symbolic links or cross file systems,
-// and counts hard-linked files once. The least parameter is the minimum number of bytes counted per file. On error it
-// returns the partial sum. It misses deleted files that are still open, and files that exist only between two
-// measurements.
+// usageOf returns the number of bytes that the files under dir occupy. Each file counts as at least the given minimum
+// size, and hard-linked files count once. Symbolic links and mount points are not followed. On error, usageOf returns
+// the sum so far. It cannot see deleted files that are still open, or files that exist only between two measurements.
 func usageOf(ctx context.Context, dir string, least int64) (int64, error) {
 	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -68,9 +67,9 @@ func (d *usage) entry(dir *os.File, name string, depth int) error {
 	}
 	size := max(st.Blocks*512, d.least)
 	if st.Mode&unix.S_IFMT != unix.S_IFDIR {
-		// Divide a file's size equally among its hard links. Tracking visited inodes would need unbounded memory,
-		// because a task can create millions. No link can be outside the tree, because a task sees its directories as
-		// separate mounts.
+		// Divide a file's size equally among its hard links, so that the file counts once in total. Tracking visited
+		// inodes instead would need unbounded memory, because a task can create millions of files. All links to a file
+		// are inside this tree, because a task sees its directories as separate mounts and cannot link across them.
 		d.total += size / max(int64(st.Nlink), 1)
 		return nil
 	}

@@ -13,8 +13,8 @@ import (
 	"muster/offers/resource"
 )
 
-// PortRules configures the check for tasks in the host's network that listen on unallocated TCP ports.
-// Mesos: src/slave/containerizer/mesos/isolators/network/ports.cpp.
+// PortRules configures the detection of tasks on the host network that listen on TCP ports that were not allocated to
+// them. Mesos: src/slave/containerizer/mesos/isolators/network/ports.cpp.
 type PortRules struct {
 	Enforce  bool             // kill containers that listen on unallocated ports [off]
 	Interval time.Duration    // time between checks [30s]
@@ -57,8 +57,8 @@ func (r PortRules) Listeners(dirs map[string]string) (map[string][]uint16, error
 	return out, nil
 }
 
-// Check returns an Excess if the container listens on a checked port that is not in allowed, and nil otherwise. own
-// holds the ports that the agent offers.
+// Check returns an Excess if the container listens on a port that is not in allowed, and nil otherwise. It considers
+// only the ports that the rules select. own holds the ports that the agent offers.
 func (r PortRules) Check(container string, listens []uint16, allowed, own []resource.Range) *Excess {
 	checked := r.Range
 	if r.Own {

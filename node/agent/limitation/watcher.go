@@ -24,18 +24,19 @@ type Containers interface {
 
 // Watcher periodically finds containers that exceed their allocation, and asks the agent to kill them.
 type Watcher struct {
-	Dir          string // the agent's work directory
-	Disk         DiskRules
-	Ports        PortRules
-	Offered      []resource.Range // ports that the agent offers
-	KillInterval time.Duration    // minimum time between kills for disk space, so that the last sandbox is deleted first
+	Dir     string // the agent's work directory
+	Disk    DiskRules
+	Ports   PortRules
+	Offered []resource.Range // ports that the agent offers
+	// Minimum time between kills for disk space; lets the last victim's sandbox be deleted.
+	KillInterval time.Duration
 	Containers   Containers
 	Loop         *loop.Loop
 	Log          *slog.Logger
 
 	uses atomic.Pointer[map[string]DiskUse]
 
-	evictRetainedAt time.Time // when retained images may be evicted; zero while the disk has enough space
+	evictRetainedAt time.Time // when images of services and jobs may be evicted; zero while there is enough space
 }
 
 // Run starts the periodic checks and returns immediately. It must be called on the agent's event loop.
@@ -69,8 +70,8 @@ func (w *Watcher) measure(all []*Allotment, least int64) bool {
 	return err == nil
 }
 
-// watchDisks periodically measures the disk allocations. After a slow measurement, it waits ten times as long as the
-// measurement took.
+// watchDisks periodically measures the disk usage of containers. After a slow measurement, it waits ten times as long
+// as the measurement took.
 func (w *Watcher) watchDisks(wait time.Duration) {
 	w.Loop.After(wait, func() {
 		all := w.Containers.Allotments()
@@ -120,7 +121,8 @@ func (w *Watcher) watchPorts() {
 	})
 }
 
-// enforcePorts kills containers that listen on a port that was allocated to them neither before nor after the query.
+// enforcePorts kills containers that listen on a port that is not allocated to them. A port counts as allocated if it
+// was allocated either before or after the kernel was queried.
 func (w *Watcher) enforcePorts(found map[string][]uint16, before map[string][]resource.Range) {
 	for id, listens := range found {
 		allocated, runs := w.Containers.Ports(id)
@@ -138,13 +140,12 @@ func (w *Watcher) enforcePorts(found map[string][]uint16, before map[string][]re
 const reserveInterval = 5 * time.Second
 
 // retainedGrace is how long free disk space must stay below the reserve before the images of services and jobs are
-// evicted. The delay keeps a job's image cached through a brief shortage, or one that is resolved by killing a
-// container.
+// evicted. The delay keeps those images cached if the shortage is brief or is resolved by killing a container.
 const retainedGrace = time.Minute
 
-// watchReserve keeps unallocated usage from filling the work directory's disk, which also holds the journal and the
-// data of other processes. It deletes unused data first: caches (see Spare) and old sandboxes. The next parameter is
-// the earliest time at which it may kill a container.
+// watchReserve keeps containers that exceed their disk allocation from filling the work directory's disk. That disk
+// also holds the journal and the data of other processes. Before killing a container, watchReserve deletes caches (see
+// Spare) and old sandboxes. The argument next is the earliest time at which it may kill a container.
 func (w *Watcher) watchReserve(next time.Time) {
 	w.Loop.After(reserveInterval, func() {
 		lasting := !w.evictRetainedAt.IsZero() && time.Now().After(w.evictRetainedAt)
@@ -195,8 +196,9 @@ func (w *Watcher) killIfStillFull(next time.Time) {
 	})
 }
 
-// killLargest kills the container of x, if there is one, and returns how long to wait before the next kill. The wait is
-// needed because a sandbox is deleted only after the framework has acknowledged the task's termination.
+// killLargest kills the container that the given Excess names, if any, and returns how long to wait before the next
+// kill. The wait is needed because the killed task's sandbox is deleted only after the framework has acknowledged the
+// termination.
 func (w *Watcher) killLargest(x *Excess) time.Duration {
 	if x == nil {
 		// The disk is being filled by something other than tasks, so wait longer before the next expensive measurement.

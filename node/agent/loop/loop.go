@@ -59,7 +59,8 @@ func (l *Loop) Post(f func()) bool {
 	}
 }
 
-// Then returns a completion callback that posts f on success and does nothing on error.
+// Then returns a callback for the completion of an asynchronous operation. On success, the callback posts f to the
+// loop. On error, it does nothing.
 func (l *Loop) Then(f func()) func(error) {
 	return func(err error) {
 		if err == nil {
@@ -68,7 +69,7 @@ func (l *Loop) Then(f func()) func(error) {
 	}
 }
 
-// After posts f when d has passed.
+// After posts f to the loop after the given delay.
 func (l *Loop) After(d time.Duration, f func()) *time.Timer {
 	return time.AfterFunc(d, func() { l.Post(f) })
 }
@@ -76,7 +77,8 @@ func (l *Loop) After(d time.Duration, f func()) *time.Timer {
 // Spawn runs job in a new goroutine. Run waits for it before returning.
 func (l *Loop) Spawn(job func()) { l.jobs.Go(job) }
 
-// Query runs do on the loop and blocks until it calls answer. do must call answer once, either immediately or later.
+// Query runs a function on the loop and waits for its result. The function must call answer exactly once, either
+// immediately or later.
 func Query[T any](ctx context.Context, l *Loop, do func(answer func(T, error))) (T, error) {
 	type result struct {
 		value T

@@ -42,8 +42,8 @@ func TestHangingJobReleasesSlot(t *testing.T) {
 	})
 }
 
-// One owner has queued a hundred jobs of one second each. Another owner gets the next free slot, and from then on the
-// slots are shared.
+// One owner has queued a hundred jobs of one second each. A second owner still gets the next free slot, and from then
+// on the two owners share the slots.
 func TestSlotsAreSharedByOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New()

@@ -17,8 +17,9 @@ type Pool struct {
 	idle        func()
 }
 
-// NewPool returns a pool with the given number of slots. A job that runs longer than slotTimeout continues but releases
-// its slot, because it may be hanging. 0 means no timeout. idle, if not nil, is called when the pool has no jobs left.
+// NewPool returns a pool with the given number of slots. A job that runs longer than slotTimeout may be hanging, so it
+// loses its slot but keeps running. A slotTimeout of 0 means no timeout. The optional callback idle is called when the
+// pool has no jobs left.
 func (l *Loop) NewPool(slots int, slotTimeout time.Duration, idle func()) *Pool {
 	return &Pool{loop: l, slots: fair.NewSlots(slots), slotTimeout: slotTimeout, idle: idle}
 }
@@ -31,8 +32,8 @@ func (p *Pool) Do(owner string, job func()) {
 	})
 }
 
-// DoUntil is like Do, but runs job without waiting for a slot once ctx is canceled. The job must then return
-// immediately.
+// DoUntil is like Do, but stops waiting for a slot when ctx is canceled. It then runs the job without a slot, and the
+// job must return immediately.
 func (p *Pool) DoUntil(ctx context.Context, owner string, job func()) {
 	once := sync.OnceFunc(job)
 	stop := context.AfterFunc(ctx, once)

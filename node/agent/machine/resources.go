@@ -54,8 +54,8 @@ func detectCPUs(n int) func(string) (string, error) {
 
 func detectPorts(string) (string, error) { return "ports:[31000-32000]", nil }
 
-// detectMem leaves 1 GB for the system, or half of the memory if there is less than 2 GB.
-// Mesos: src/slave/containerizer/containerizer.cpp, Containerizer::resources.
+// detectMem returns the memory to offer. It leaves 1 GB for the system, or half of the memory if the machine has less
+// than 2 GB. Mesos: src/slave/containerizer/containerizer.cpp, Containerizer::resources.
 func detectMem(string) (string, error) {
 	var info unix.Sysinfo_t
 	if err := unix.Sysinfo(&info); err != nil {
@@ -65,7 +65,8 @@ func detectMem(string) (string, error) {
 	return fmt.Sprintf("mem:%d", leaveToSystem(total, 1024)), nil
 }
 
-// detectDisk leaves 5 GB for the system, or half of the file system if it is smaller than 10 GB.
+// detectDisk returns the disk space to offer. It leaves 5 GB for the system, or half of the file system if that is
+// smaller than 10 GB.
 func detectDisk(dir string) (string, error) {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {
@@ -115,9 +116,9 @@ func validateConfigured(s resource.Set) error {
 	return nil
 }
 
-// Steady adds back up to 5 % of detected memory or disk if existing reservations and volumes need it. A new kernel or a
-// repaired file system can report slightly less than before. If everything was reserved, the agent would otherwise fail
-// to start.
+// Steady raises the detected amount of memory or disk by up to 5 % if existing reservations and volumes need that much.
+// A new kernel or a repaired file system can report slightly less than before. If all of the resource was reserved, the
+// agent would otherwise fail to start.
 func Steady(own resource.Set, text string, made []*mesos.Resource) resource.Set {
 	given, _ := resource.Parse(text) // cannot fail: the input was validated earlier
 	needed, _ := resource.FromProto(made)
@@ -130,9 +131,9 @@ func Steady(own resource.Set, text string, made []*mesos.Resource) resource.Set 
 	return own
 }
 
-// WithOperations applies the checkpointed reservations and volumes in made to the agent's configured resources. It
-// fails if the configuration no longer contains the resources that they were created from.
-// Mesos: src/slave/slave.cpp, applyCheckpointedResources.
+// WithOperations applies checkpointed reservations and volumes to the agent's configured resources. It fails if the
+// configured resources no longer include those that were reserved or turned into volumes. Mesos: src/slave/slave.cpp,
+// applyCheckpointedResources.
 func WithOperations(own resource.Set, made []*mesos.Resource) (resource.Set, error) {
 	set, err := resource.FromProto(made)
 	if err != nil {

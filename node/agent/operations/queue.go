@@ -27,9 +27,9 @@ import (
 // no task uses the volume, and is checkpointed before it deletes anything. A task waits for all pending operations on
 // its volumes.
 type operation struct {
-	msg         *mesos.Operation // replaced, never modified
+	msg         *mesos.Operation // immutable; a change replaces the message
 	conversions []resource.Conversion
-	volumes     map[string]bool // keys of the volumes that the conversions affect
+	volumes     map[string]bool // keys of the volumes that the operation creates, changes or destroys
 	begun       bool            // the operation's disk work or final journal write has started
 	persisted   bool            // the operation is in the journal
 	applied     bool            // the operation's effect on the resources is in the journal
@@ -109,8 +109,9 @@ func (q *Queue) Apply(m *protocol.ApplyOperation, agentID string, gone bool) {
 	}
 }
 
-// persist checkpoints an operation that must wait for earlier operations or for a task that uses its volume, so that a
-// restarted agent still applies it. Mesos checkpoints every operation on receipt.
+// persist checkpoints an operation that cannot start yet, so that a restarted agent still applies it. An operation may
+// have to wait for earlier operations, or for a task that uses its volume. Mesos, by contrast, checkpoints every
+// operation on receipt.
 func (q *Queue) persist(o *operation) {
 	o.persisted = true
 	q.Journal.Append(nil, record(o.msg))
@@ -120,7 +121,8 @@ func record(msg *mesos.Operation) *checkpoint.Record {
 	return &checkpoint.Record{Record: &checkpoint.Record_Operation{Operation: msg}}
 }
 
-// resolve computes o's conversions and returns total with them applied.
+// resolve computes the resource conversions of an operation, and returns the total resources with those conversions
+// applied.
 func (o *operation) resolve(total resource.Set) (resource.Set, error) {
 	conversions, err := resource.Convert(o.msg.GetInfo())
 	if err != nil {
@@ -137,7 +139,7 @@ func (o *operation) resolve(total resource.Set) (resource.Set, error) {
 	return total.Apply(conversions...)
 }
 
-// setStatus gives o a new status with the given state and message.
+// setStatus gives an operation a new status with the given state and message.
 func (o *operation) setStatus(state mesos.OperationState, message string) {
 	s := &mesos.OperationStatus{OperationId: o.msg.GetInfo().GetId(), State: state.Enum(), AgentId: o.msg.GetAgentId()}
 	if message != "" {
@@ -181,7 +183,8 @@ func (q *Queue) Next() {
 	}
 }
 
-// onVolumes calls do for each volume in a job, stopping at the first error. It then calls done on the event loop.
+// onVolumes calls a function for each volume in a background job, and stops at the first error. It then calls done on
+// the event loop.
 func (q *Queue) onVolumes(o *operation, volumes []*mesos.Resource, do func(volume.Volume) error, done func(error)) {
 	var list []volume.Volume
 	for _, r := range volumes {
@@ -200,9 +203,10 @@ func (q *Queue) onVolumes(o *operation, volumes []*mesos.Resource, do func(volum
 	})
 }
 
-// beginDestroy verifies the volumes and checkpoints the operation before it deletes anything, so that the next daemon
-// can resume after a crash. If a volume fails verification, the operation fails and the volume is kept. Waiting for the
-// volume's disk instead would block all later operations.
+// beginDestroy starts a DESTROY operation. It verifies the volumes and checkpoints the operation before it deletes
+// anything, so that the next daemon can resume after a crash. If a volume fails verification, the operation fails and
+// the volume is kept. The operation does not wait for the volume's disk to come back, because that would block all
+// later operations.
 func (q *Queue) beginDestroy(o *operation) {
 	volumes := o.msg.GetInfo().GetDestroy().GetVolumes()
 	destroy := func() {
@@ -237,8 +241,8 @@ func (q *Queue) forgetVolumes(volumes []*mesos.Resource) {
 	}
 }
 
-// destroyed handles the result of deleting a DESTROY's volumes. A failure is retried, because the operation is already
-// checkpointed and the remaining data has no owner.
+// destroyed handles the result of deleting the volumes of a DESTROY operation. A failed deletion is retried, because
+// the operation is already checkpointed and nothing else would remove the remaining data.
 func (q *Queue) destroyed(o *operation, err error) {
 	if err == nil {
 		q.finish(o)
@@ -289,7 +293,7 @@ func (q *Queue) finished(o *operation) {
 	q.Next()
 }
 
-// fail fails the oldest operation, and all later ones that depend on its result.
+// fail fails the oldest operation, and all later operations that depend on its result.
 func (q *Queue) fail(o *operation, err error) {
 	q.Log.Error("operation failed", "operation", o.msg.GetInfo().GetType().String(), "operation_id", o.msg.GetInfo().GetId().GetValue(), "err", err)
 	q.forgetVolumes(o.msg.GetInfo().GetCreate().GetVolumes())
@@ -305,8 +309,8 @@ func (q *Queue) fail(o *operation, err error) {
 	q.Next()
 }
 
-// enqueue appends o to the queue. If o cannot be applied, it is marked as failed, with a message that starts with the
-// text in why.
+// enqueue appends an operation to the queue. If the operation cannot be applied, it is marked as failed. The argument
+// why is the start of the failure message.
 func (q *Queue) enqueue(o *operation, why string) {
 	total, err := o.resolve(q.Inventory.Total)
 	if err != nil {
@@ -317,9 +321,9 @@ func (q *Queue) enqueue(o *operation, why string) {
 	q.waiting = append(q.waiting, o)
 }
 
-// reportFailure reports that o has failed. If o was checkpointed, the failure is checkpointed first, because a
-// restarted agent would otherwise apply o. Otherwise no record is needed: a restarted agent reports o as unknown, which
-// has the same effect as a failure.
+// reportFailure reports that an operation has failed. If the operation was checkpointed, the failure must be
+// checkpointed first, or a restarted agent would apply the operation. If it was not checkpointed, no record is needed.
+// A restarted agent then reports the operation as unknown, which has the same effect as a failure.
 func (q *Queue) reportFailure(o *operation, message string) {
 	pending := o.msg
 	o.setStatus(mesos.OperationState_OPERATION_FAILED, message)
@@ -336,23 +340,26 @@ func (q *Queue) reportFailure(o *operation, message string) {
 	}), record(failed))
 }
 
-// withApplied returns the settled resources with o applied. o must be the oldest operation.
+// withApplied returns the agent's checkpointed resources with an operation applied. The operation must be the oldest in
+// the queue.
 func (q *Queue) withApplied(o *operation) resource.Set {
 	total, err := q.Inventory.Settled.Apply(o.conversions...)
 	if err != nil {
-		return q.Inventory.Settled // cannot happen: o was resolved against these resources
+		return q.Inventory.Settled // cannot happen: the operation was validated against these resources
 	}
 	return total
 }
 
-// resourcesRecord returns the journal record of all reservations and volumes after o, with msg as o's state.
+// resourcesRecord returns a journal record that holds all reservations and volumes after an operation, and msg as the
+// operation's state.
 func (q *Queue) resourcesRecord(o *operation, msg *mesos.Operation) *checkpoint.Record {
 	return &checkpoint.Record{Record: &checkpoint.Record_Resources{Resources: &checkpoint.Resources{
 		Made: q.withApplied(o).Converted().Proto(), Operation: msg,
 	}}}
 }
 
-// Restore loads the checkpointed operations: unacknowledged terminal ones, an interrupted DESTROY, and waiting ones.
+// Restore loads the checkpointed operations. These can be finished operations whose status was not acknowledged, a
+// DESTROY that was interrupted, and operations that were still waiting.
 func (q *Queue) Restore(list []*mesos.Operation) {
 	for _, msg := range list {
 		o := &operation{msg: msg, persisted: true}
@@ -361,8 +368,8 @@ func (q *Queue) Restore(list []*mesos.Operation) {
 		case o.ended():
 			o.applied = true
 		case len(q.waiting) == 0 && q.isInterruptedDestroy(o):
-			// The journal already includes the operation's effect. Undo that effect in Settled until the operation
-			// finishes.
+			// The resources in the journal already include the operation's effect. Undo that effect in
+			// Inventory.Settled until the operation has finished.
 			o.applied = true
 			for _, c := range o.conversions {
 				q.Inventory.Settled = q.Inventory.Settled.Sub(c.Converted).Add(c.Consumed)
@@ -375,7 +382,8 @@ func (q *Queue) Restore(list []*mesos.Operation) {
 	q.publish()
 }
 
-// isInterruptedDestroy reports whether o is a DESTROY whose volume is already missing from the settled resources.
+// isInterruptedDestroy reports whether an operation is a DESTROY that was interrupted. In that case, its volume is
+// already missing from the checkpointed resources.
 func (q *Queue) isInterruptedDestroy(o *operation) bool {
 	if o.msg.GetInfo().GetType() != mesos.Offer_Operation_DESTROY {
 		return false

@@ -20,9 +20,9 @@ func (q *Queue) drop(id []byte, why string) {
 	}}})
 }
 
-// deliver sends o's terminal status, and resends it until it is acknowledged. Deleting volumes is slow, so a DESTROY
-// also sends an update without a status as soon as it can no longer fail. Any other operation can fail until it
-// finishes, for lack of resources or disk space.
+// deliver sends an operation's terminal status, and resends it until it is acknowledged. Deleting volumes is slow, so
+// for a DESTROY it also sends an early update without a status, as soon as the operation can no longer fail. Other
+// operations get no early update, because they can fail for lack of resources or disk space until they finish.
 func (q *Queue) deliver(o *operation) {
 	if !q.Link.Registered || o.delivery.Acknowledged || q.all[o.uuid()] != o {
 		return
@@ -72,7 +72,7 @@ func (q *Queue) remove(o *operation) {
 	q.publish()
 }
 
-// Reconcile resends the status of each given operation, and reports unknown ones as dropped.
+// Reconcile resends the status of each given operation. An unknown operation is reported as dropped.
 func (q *Queue) Reconcile(ids [][]byte) {
 	for _, id := range ids {
 		if o := q.all[string(id)]; o != nil {
@@ -83,7 +83,7 @@ func (q *Queue) Reconcile(ids [][]byte) {
 	}
 }
 
-// sorted returns the terminal operations, followed by the pending ones in the order received.
+// sorted returns the finished operations, followed by the pending operations in the order in which they were received.
 func (q *Queue) sorted() []*operation {
 	var list []*operation
 	for _, id := range slices.Sorted(maps.Keys(q.all)) {
@@ -104,8 +104,8 @@ func (q *Queue) Messages() []*mesos.Operation {
 
 func (q *Queue) publish() { q.Published.SetOperations(q.Messages()) }
 
-// DiscardPending discards all operations except one that has already started. It is called when the agent has been
-// marked gone. The frameworks need no update, because they already know that the agent is gone.
+// DiscardPending discards all operations, except for an operation that has already started. It is called when the agent
+// has been marked gone. The frameworks need no update, because they already know that the agent is gone.
 func (q *Queue) DiscardPending() {
 	for _, o := range q.sorted() {
 		if o.ended() {

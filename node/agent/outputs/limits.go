@@ -11,7 +11,7 @@ import (
 // Mesos: src/slave/container_loggers/lib_logrotate.cpp.
 type Rules struct{ Stdout, Stderr logs.Limit }
 
-// For returns r with the overrides from a command's CONTAINER_LOGGER_* environment variables.
+// For returns the rules for one command, with the overrides from its CONTAINER_LOGGER_* environment variables applied.
 func (r Rules) For(env map[string]string) (Rules, error) {
 	for kind, limit := range map[string]*logs.Limit{"STDOUT": &r.Stdout, "STDERR": &r.Stderr} {
 		sizeName, optionsName := "CONTAINER_LOGGER_MAX_"+kind+"_SIZE", "CONTAINER_LOGGER_LOGROTATE_"+kind+"_OPTIONS"
@@ -28,7 +28,7 @@ func (r Rules) For(env map[string]string) (Rules, error) {
 
 // File is the stdout or stderr file of a container.
 type File struct {
-	root  string // a parent directory of dir that tasks cannot move or replace
+	root  string // an ancestor of dir that tasks cannot move or replace
 	dir   string
 	name  string // file name within dir
 	limit logs.Limit

@@ -14,14 +14,15 @@ import (
 	"muster/node/agent/loop"
 )
 
-// Polling intervals for output files. A fast-growing file is polled again when it is expected to have used half of its
-// remaining space, but not sooner than minInterval.
+// Polling intervals for output files. A fast-growing file is polled more often. The next poll is due when the file is
+// expected to have used half of the space that is left below its limit, but never sooner than minInterval.
 const (
 	interval    = time.Second
 	minInterval = 100 * time.Millisecond
 )
 
-// Watcher polls output files in a series of jobs for as long as there are any. Only the event loop may use it.
+// Watcher periodically polls output files in background jobs, for as long as there are files to watch. Only the event
+// loop may use it.
 type Watcher struct {
 	loop    *loop.Loop
 	running func() []File // returns the files of all running containers
@@ -86,8 +87,8 @@ type watched struct {
 	seen   bool // the file is part of the current poll
 }
 
-// Poll rotates the files in all that have reached their limit, and returns the delay until the next call. A file that
-// is no longer in all is checked one last time.
+// Poll rotates those of the given files that have reached their size limit, and returns the delay until the next call.
+// A file that was passed to the previous call but not to this call is checked one last time.
 func (w *Watch) Poll(ctx context.Context, all []File) time.Duration {
 	wait := interval
 	for _, o := range all {
@@ -110,8 +111,8 @@ func (w *Watch) Poll(ctx context.Context, all []File) time.Duration {
 	return max(wait, minInterval)
 }
 
-// pollFile rotates f if it has reached its limit. It returns the time in which f would use half of its remaining space
-// at its current growth rate.
+// pollFile rotates a file if it has reached its size limit. It returns how long the file would take, at its current
+// growth rate, to use half of the space that is left below the limit.
 func (w *Watch) pollFile(ctx context.Context, f *watched) time.Duration {
 	if ctx.Err() != nil {
 		return 0
@@ -130,8 +131,9 @@ func (w *Watch) pollFile(ctx context.Context, f *watched) time.Duration {
 	return time.Duration(float64(f.limit.Size-size) / float64(grown) * float64(took) / 2)
 }
 
-// written is like logs.Written, but uses a single system call. A task may have put symbolic links in the path. That is
-// harmless, because Rotate then just finds a different file or none.
+// written is like logs.Written, but uses a single system call. That call follows any symbolic links that a task has put
+// in the parent directories. This is harmless, because Rotate opens the file safely and then just finds a different
+// file or none.
 func written(path string) int64 {
 	var st unix.Stat_t
 	if unix.Lstat(path, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
@@ -140,7 +142,7 @@ func written(path string) int64 {
 	return min(st.Size, st.Blocks*512)
 }
 
-// rotate rotates f. Only the first failure for each file is logged.
+// rotate rotates an output file. Only the first failure for each file is logged.
 func (w *Watch) rotate(f *watched) {
 	dir, err := beneath.Open(f.root, f.dir)
 	if err == nil {

@@ -13,7 +13,7 @@ type Amounts struct {
 
 func (a *Amounts) add(cpus, mem float64) { a.CPUs, a.Mem = a.CPUs+cpus, a.Mem+mem }
 
-// split sums the non-revocable and the revocable resources in rs.
+// split returns the sum of the non-revocable resources and the sum of the revocable resources.
 func split(rs []*mesos.Resource) (nonRevocable, revocable Amounts) {
 	for _, r := range rs {
 		to := &nonRevocable
@@ -30,7 +30,7 @@ func split(rs []*mesos.Resource) (nonRevocable, revocable Amounts) {
 	return nonRevocable, revocable
 }
 
-// revocable converts a to revocable resources.
+// revocable converts the amounts to a set of revocable resources.
 func (a Amounts) revocable() resource.Set {
 	var out []*mesos.Resource
 	add := func(name string, v float64) {

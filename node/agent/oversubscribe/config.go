@@ -14,7 +14,7 @@ import (
 type Config struct {
 	File      string           // file that persists usage history across restarts; required
 	Off       bool             // disable oversubscription and QoS; usage is still recorded
-	Estimator string           // one of estimate.Names [the first of them]
+	Estimator string           // name of the estimator, from estimate.Names [the first name]
 	Estimate  estimate.Config  // the estimator's step, horizon, target and minimum task age
 	Margin    *float64         // fraction of the node's total that is never oversubscribed [.05]
 	MemShare  *float64         // fraction of the predicted unused memory to offer [.5]

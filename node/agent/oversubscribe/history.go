@@ -9,8 +9,8 @@ import (
 	"muster/telemetry"
 )
 
-// setAside renames a history file that could not be read in full, so that it is not overwritten. An operator may repair
-// it, or a newer version of the daemon may have written it.
+// setAside renames a history file that could not be read completely, so that it is not overwritten. The file is worth
+// keeping, because an operator may be able to repair it, or a newer version of the daemon may have written it.
 func (o *Oversubscriber) setAside(err error) {
 	kept := o.cfg.File + ".unread"
 	if rerr := os.Rename(o.cfg.File, kept); rerr != nil {
@@ -25,7 +25,8 @@ type storable interface {
 	encoding.BinaryUnmarshaler
 }
 
-// states returns the state that is saved with the history, by name: the estimator's data and the published report.
+// states returns the additional data that is saved in the history file, keyed by name. It consists of the estimator's
+// state and the published report.
 func (o *Oversubscriber) states() map[string]storable {
 	all := map[string]storable{"node": o.memory, "lent": &o.published}
 	if s, ok := o.estimator.(storable); ok {
@@ -68,10 +69,12 @@ func (o *Oversubscriber) awaitSave() {
 	o.writing = nil
 }
 
-// clock returns the current time based on the monotonic clock, so that no time is lost or counted twice. If the wall
-// clock jumps by a history step or more, clock follows it and shifts the recorded data by the same amount. Tasks do not
-// run while the machine is suspended, so the estimator's data resumes without a gap, but the usage history keeps its
-// timestamps.
+// clock returns the current time. It is derived from the monotonic clock, so that no interval is lost or counted twice.
+// If the wall clock jumps by at least one history interval, clock follows the jump and shifts the recorded data by the
+// same amount.
+//
+// A suspend is treated differently, because tasks do not run during it. The estimator's data continues without a gap,
+// but the usage history keeps its timestamps.
 func (o *Oversubscriber) clock() time.Time {
 	at := o.anchor.Add(time.Since(o.began))
 	if by := o.cfg.Now().Sub(at).Truncate(telemetry.StepLen); by != 0 {

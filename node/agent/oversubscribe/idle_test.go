@@ -10,11 +10,11 @@ import (
 	"muster/telemetry"
 )
 
-// idleMachine is a machine whose only task is idle until busyFrom, and then uses one CPU.
+// idleMachine is a fake machine with one task. The task is idle until the time busyFrom, and then uses one CPU.
 type idleMachine struct {
 	*fakeMachine
 	busyFrom time.Time
-	active   chan struct{} // closed at busyFrom
+	active   chan struct{} // closed when the task becomes busy
 	reads    atomic.Int64
 }
 

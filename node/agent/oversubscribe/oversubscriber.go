@@ -17,8 +17,8 @@ import (
 type Gauge interface {
 	Usage(id string) (telemetry.Usage, bool)
 	ReadCounters(ids []string) (map[string]telemetry.Counters, error)
-	// Idle returns nil if any container is busy. If all are idle, it returns a channel that is closed when one becomes
-	// busy.
+	// Idle returns nil if any container is busy. If all containers are idle, it returns a channel that is closed when
+	// any of them becomes busy.
 	Idle() <-chan struct{}
 }
 
@@ -26,12 +26,12 @@ type Gauge interface {
 const sampleInterval = time.Second
 
 // idleSampleInterval is how often the machine's usage is sampled while there are no tasks. If oversubscription is off,
-// it also applies to tasks while they are all idle.
+// this longer interval is also used while all tasks are idle.
 const idleSampleInterval = 5 * sampleInterval
 
-// Oversubscriber records the usage of an agent's tasks, offers their predicted unused resources as revocable, and
-// reclaims them when non-revocable tasks are slowed down. The goroutine in Run owns its state. Other goroutines may
-// call Report and History.
+// Oversubscriber records the usage of an agent's tasks, and offers the resources that they are predicted not to use as
+// revocable. It reclaims those resources when non-revocable tasks are slowed down. Only the goroutine that calls Run
+// may access its state. Other goroutines may call Report and History.
 type Oversubscriber struct {
 	cfg     Config
 	agent   *agent.Agent
@@ -47,7 +47,7 @@ type Oversubscriber struct {
 	// Owned by Run.
 	began    time.Time     // monotonic reference point
 	anchor   time.Time     // wall-clock time corresponding to began, adjusted for later clock jumps
-	slept    time.Duration // machine's suspend time when anchor was last adjusted
+	slept    time.Duration // total time that the machine had been suspended when anchor was last adjusted
 	sampled  time.Duration // time of the last task sample, relative to began
 	measured time.Duration // time of the last machine sample, relative to began
 	slowed   bool          // samples have been skipped because all tasks were idle
@@ -57,9 +57,9 @@ type Oversubscriber struct {
 	now      Sample
 	pool     pool
 	memory   *estimate.Node
-	peak     estimate.Amounts // peak predicted at the end of the latest step
+	peak     estimate.Amounts // peak usage predicted at the end of the latest history interval
 	score    estimate.Score
-	missed   bool // usage exceeded a prediction in the latest step
+	missed   bool // usage exceeded a prediction in the latest history interval
 	protect  protection
 	warned   map[string]bool
 }
@@ -90,8 +90,8 @@ func New(cfg Config, a *agent.Agent, gauge Gauge, control isolate.Control, machi
 	return o, nil
 }
 
-// Run samples usage and protects tasks until ctx is canceled. It first waits for the agent's recovery, because it
-// deletes the history of tasks that the agent does not know.
+// Run samples usage and protects non-revocable tasks until ctx is canceled. It deletes the history of tasks that the
+// agent does not know, so it first waits until the agent has recovered its tasks.
 func (o *Oversubscriber) Run(ctx context.Context) error {
 	if o.agent.AwaitRecovery(ctx) != nil {
 		return nil
@@ -132,14 +132,16 @@ func (o *Oversubscriber) Run(ctx context.Context) error {
 			timer.Reset(delay)
 		case <-active:
 			active = nil
-			// New tasks can be measured right away, because the agent adds a task to the gauge before publishing it.
+			// New tasks can be measured right away, because the agent starts measuring a task before it publishes the
+			// task.
 			timer.Reset(o.cfg.Window)
 		}
 	}
 }
 
 // idle returns nil if usage must be sampled at the full rate. Otherwise it returns a channel that is closed when the
-// tasks change or become busy. Revocable resources always need the full rate, because they are reclaimed immediately.
+// set of tasks changes or a task becomes busy. The full rate is always needed while revocable resources are offered,
+// because they may have to be reclaimed immediately.
 func (o *Oversubscriber) idle() <-chan struct{} {
 	if !o.cfg.Off || o.protecting() || o.now.RevocableAllocated != (Amounts{}) {
 		return nil
@@ -162,7 +164,8 @@ func (o *Oversubscriber) tick() time.Duration {
 	return max(o.cfg.Window, min(9*o.protect.readTime, sampleInterval/2)) // the controller discards data older than a second
 }
 
-// warn logs a warning once, until its key is deleted from o.warned.
+// warn logs a warning, unless a warning with the same key has been logged before. Deleting the key from o.warned
+// enables the warning again.
 func (o *Oversubscriber) warn(what, message string, args ...any) {
 	if !o.warned[what] {
 		o.log.Warn(message, args...)

@@ -20,7 +20,7 @@ import (
 	"muster/telemetry/qos"
 )
 
-// Sub uses monotonic readings if both times have one, which would hide a jump of the wall clock.
+// Time.Sub uses the monotonic clock if both times have a monotonic reading. That would hide a jump of the wall clock.
 func TestDefaultClockHasNoMonotonicReading(t *testing.T) {
 	if now := (Config{}).withDefaults().Now(); now != now.Round(0) {
 		t.Errorf("the default clock returned %v, want a time without a monotonic reading", now)
@@ -57,7 +57,7 @@ func (b *unreadableMachine) ReadCounters(ids []string) (map[string]telemetry.Cou
 	return b.fakeMachine.ReadCounters(ids)
 }
 
-// While the machine's usage cannot be read, the usage outside tasks must not be assumed to be zero.
+// If the machine's usage cannot be read, the Oversubscriber must not assume that non-task processes use no CPU.
 func TestRevocableTotalDoesNotGrowWhileUsageIsUnreadable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
@@ -120,7 +120,8 @@ func TestTaskWithOnlyRevocableMemoryIsEvicted(t *testing.T) {
 	})
 }
 
-// High memory usage does not evict a task whose memory is not revocable, and CPUs are still oversubscribed.
+// A task whose memory is not revocable is not evicted when memory usage is high. CPUs are still oversubscribed in that
+// situation.
 func TestMemoryPressureSparesTaskWithOnlyRevocableCPUs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
@@ -206,7 +207,8 @@ func TestSuspendDoesNotShiftHistory(t *testing.T) {
 	})
 }
 
-// A node whose role no longer runs tasks does not oversubscribe the resources of its remaining tasks.
+// If a node's role is changed to one that runs no tasks, the node does not oversubscribe the resources of its remaining
+// tasks.
 func TestRetiredAgentOffersNoRevocableResources(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
@@ -224,7 +226,7 @@ func TestRetiredAgentOffersNoRevocableResources(t *testing.T) {
 	})
 }
 
-// The allocation of a pod's new tasks is not oversubscribed until their usage is known.
+// When tasks are added to a pod, their resources are not oversubscribed until their usage is known.
 func TestNewTasksOfOldPodAreNotOversubscribed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
@@ -246,7 +248,8 @@ func TestNewTasksOfOldPodAreNotOversubscribed(t *testing.T) {
 	})
 }
 
-// A stale reading is ignored. A task that has not been measured for half an hour may use its full allocation.
+// A stale usage reading is ignored. A task that has not been measured for half an hour is assumed to need its full
+// allocation.
 func TestStaleReadingIsIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
@@ -340,7 +343,7 @@ func TestFrozenTaskIsThawedWhenOversubscriptionIsOff(t *testing.T) {
 	})
 }
 
-// No frozen state is kept for tasks that are gone.
+// The agent does not remember the frozen state of tasks that no longer exist.
 func TestFrozenStateOfRemovedTasksIsCleared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		driver := isolatetest.NewDriver(nil)

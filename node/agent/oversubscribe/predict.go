@@ -11,7 +11,8 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// observe records usage samples. At the end of each step it makes a new prediction from the step's averages.
+// observe records usage samples. At the end of each history interval, it makes a new prediction from the average usage
+// in that interval.
 func (o *Oversubscriber) observe(at time.Time, samples []estimate.Sample) {
 	if o.memory.Close(at) {
 		short := o.score.Short
@@ -22,7 +23,8 @@ func (o *Oversubscriber) observe(at time.Time, samples []estimate.Sample) {
 	o.memory.Observe(at, samples)
 }
 
-// predict returns the predicted peak usage. A learning estimator also exchanges its margin offsets with other nodes.
+// predict returns the predicted peak usage. If the estimator learns its safety margins, predict also exchanges the
+// learned margins with other nodes.
 func (o *Oversubscriber) predict() estimate.Amounts {
 	learned, ok := o.estimator.(*estimate.Learned)
 	if !ok {
@@ -36,8 +38,8 @@ func (o *Oversubscriber) predict() estimate.Amounts {
 	return peak
 }
 
-// predicted returns the current peak estimate for k. Tasks that started after the last prediction count with their full
-// allocation. The result is at least the current usage, and at most limit.
+// predicted returns the current estimate of the peak usage of one resource. Tasks that started after the last
+// prediction count with their full allocation. The result is at least the current usage, and at most limit.
 func (o *Oversubscriber) predicted(k estimate.Kind, limit, used float64) float64 {
 	return max(min(o.peak[k]+o.memory.New(k), limit), min(used, limit))
 }

@@ -39,13 +39,13 @@ func (w *protection) quota() *float64 {
 	return &q
 }
 
-// protecting reports whether QoS windows must be evaluated. This is the case while revocable tasks run, and until all
-// corrections have been undone.
+// protecting reports whether the QoS controller needs to run. It does while revocable tasks are running, and afterwards
+// until all of its corrections have been undone.
 func (o *Oversubscriber) protecting() bool {
 	return o.protect.on && (o.now.RevocableAllocated != Amounts{} || o.protect.last.Level != qos.Calm || o.protect.withhold)
 }
 
-// protectNonRevocable evaluates one QoS window and applies the controller's decision.
+// protectNonRevocable runs the QoS controller on the latest sampling interval, and applies its decision.
 func (o *Oversubscriber) protectNonRevocable() {
 	tasks := o.agent.State().Units()
 	var ids []string
@@ -85,8 +85,8 @@ func (o *Oversubscriber) protectNonRevocable() {
 	o.withhold(d.Withhold)
 }
 
-// withhold caps the revocable total at the amount already allocated, or lifts the cap. The change takes effect
-// immediately instead of at the next sample.
+// withhold stops or resumes offering further revocable resources. While they are withheld, the revocable total is
+// capped at the amount that is already allocated. The change takes effect immediately instead of at the next sample.
 func (o *Oversubscriber) withhold(yes bool) {
 	if yes == o.protect.withhold {
 		return
@@ -97,8 +97,8 @@ func (o *Oversubscriber) withhold(yes bool) {
 	o.now.Revocable = m.Revocable
 }
 
-// window computes the controller's input from the previous and the current reading. It returns false if there is no
-// previous reading.
+// window computes the QoS controller's input from the previous and the current usage reading. It returns false if there
+// is no previous reading.
 func (o *Oversubscriber) window(tasks []*state.Task, pulses map[string]telemetry.Counters, machine telemetry.Machine) (qos.Sample, bool) {
 	w := &o.protect
 	seen := qos.Sample{At: time.Since(o.began), Window: machine.At.Sub(w.machine.At), Capacity: float64(machine.CPUs),
@@ -154,7 +154,7 @@ func (o *Oversubscriber) revocable(t *state.Task, cpus float64) qos.Revocable {
 	return qos.Revocable{ID: t.ContainerID, Order: t.Order, Request: revocable.CPUs, CPUs: cpus, Mem: others, MemOnly: !t.Revocable && revocable.Mem > 0 && nonRevocable.Mem == 0}
 }
 
-// recordDecision stores d and updates the violation counters.
+// recordDecision stores a decision of the QoS controller and updates the violation counters.
 func (w *protection) recordDecision(d qos.Decision) {
 	w.last = d
 	w.violations.Windows++

@@ -15,7 +15,7 @@ type published struct {
 	mu          sync.Mutex
 	now         Sample
 	past        []Sample
-	day         []Sample // samples older than past, at a lower resolution
+	day         []Sample // older samples, at a lower resolution than those in the field past
 	corrections []Correction
 	counts      map[string]uint64 // number of corrections by action
 	violations  Violations
@@ -29,7 +29,7 @@ const (
 	correctionKept = 200
 )
 
-// addSample publishes a new sample and adds it to the history at the appropriate resolution.
+// addSample publishes a new sample, and adds it to the report's history at the appropriate resolution.
 func (b *published) addSample(m Sample, v Violations) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -64,7 +64,8 @@ func (b *published) addCorrection(c Correction) {
 	b.corrections = slices.Delete(b.corrections, 0, max(0, len(b.corrections)-correctionKept))
 }
 
-// savedReport is the part of the report that survives a restart, stored as compressed JSON. Counters restart at zero.
+// savedReport is the part of the report that survives a restart. It is stored as compressed JSON. The counters are not
+// saved, and restart at zero.
 type savedReport struct {
 	Past, Day   []Sample
 	Corrections []Correction
@@ -97,7 +98,7 @@ func (b *published) UnmarshalBinary(text []byte) error {
 	return nil
 }
 
-// Report returns the current and recent state of oversubscription. It does not involve the goroutine in Run.
+// Report returns the current and recent state of oversubscription. It does not wait for the goroutine that calls Run.
 func (o *Oversubscriber) Report() Report {
 	b := &o.published
 	b.mu.Lock()

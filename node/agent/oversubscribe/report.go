@@ -31,9 +31,10 @@ type Sample struct {
 
 // Violations holds QoS and prediction counters since the daemon started.
 type Violations struct {
-	Windows     uint64            `json:"windows"`            // QoS windows evaluated
-	Bad         uint64            `json:"violated_windows"`   // windows in which a non-revocable task had sustained CPU contention
-	Count       uint64            `json:"violations"`         // violations; consecutive bad windows count as one
+	Windows uint64 `json:"windows"`          // number of QoS sampling intervals evaluated
+	Bad     uint64 `json:"violated_windows"` // intervals in which a non-revocable task waited for CPU
+	// Number of violations; consecutive bad intervals count as one.
+	Count       uint64            `json:"violations"`
 	Predictions uint64            `json:"predictions"`        // predictions whose outcome is known
 	Missed      uint64            `json:"predictions_missed"` // predictions that actual usage exceeded
 	Corrections map[string]uint64 `json:"corrections"`        // number of corrections by action
@@ -61,15 +62,15 @@ type Report struct {
 	Violations  Violations   `json:"totals"`
 }
 
-// Since returns a copy of r without the samples and corrections from before t.
+// Since returns a copy of the report without the samples and corrections from before the given time.
 func (r Report) Since(t time.Time) Report {
 	r.Past = slices.DeleteFunc(slices.Clone(r.Past), func(m Sample) bool { return m.At.Before(t) })
 	r.Corrections = slices.DeleteFunc(slices.Clone(r.Corrections), func(c Correction) bool { return c.At.Before(t) })
 	return r
 }
 
-// Downsample returns a copy of r with at most points past samples. It divides the time span into equal intervals and
-// keeps the latest sample of each.
+// Downsample returns a copy of the report in which Past has at most the given number of samples. It divides the time
+// span into equal intervals and keeps the latest sample of each interval.
 func (r Report) Downsample(points int) Report {
 	if len(r.Past) <= points {
 		return r

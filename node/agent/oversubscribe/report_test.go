@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// The report keeps the last hour at a fine resolution, the day before at a coarse one, and nothing older.
+// The report keeps fine-grained samples for the last hour and coarse samples for the day before that. Older samples are
+// dropped.
 func TestReportKeepsOneDay(t *testing.T) {
 	var l Oversubscriber
 	b := &l.published

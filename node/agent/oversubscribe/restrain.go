@@ -13,8 +13,8 @@ import (
 	"muster/telemetry/qos"
 )
 
-// unrestrainAll thaws all revocable tasks and removes their CPU limits. It undoes the corrections of a previous daemon
-// when QoS is now off.
+// unrestrainAll thaws all revocable tasks and removes their CPU limits. It is used when QoS is off, to undo any
+// corrections that a previous daemon made.
 func (o *Oversubscriber) unrestrainAll() {
 	var d qos.Decision
 	for _, t := range o.agent.State().Units() {
@@ -25,9 +25,10 @@ func (o *Oversubscriber) unrestrainAll() {
 	o.restrainAll(d)
 }
 
-// restrainAll applies the decision's target to every revocable task. It handles several tasks concurrently, because
-// freezing a task that is blocked on disk I/O is slow. After a failure the task's state is unknown, since the freeze
-// may still complete, so its whole target is applied again in the next window.
+// restrainAll applies the CPU limit and frozen state that the QoS controller has chosen to every revocable task. It
+// works on several tasks concurrently, because freezing a task that is blocked on disk I/O is slow. After a failure,
+// the task's state is unknown, since the freeze may still complete. Both settings are therefore applied again in the
+// next interval.
 func (o *Oversubscriber) restrainAll(d qos.Decision) {
 	failed := make([]error, len(d.Targets))
 	var all errgroup.Group
@@ -64,7 +65,7 @@ func (o *Oversubscriber) restrainAll(d qos.Decision) {
 	o.protect.done = done
 }
 
-// restrain updates one task's CPU limit and frozen state. It is given the task's current state and the desired state.
+// restrain changes one task's CPU limit and frozen state from the current values to the desired values.
 func (o *Oversubscriber) restrain(was, to qos.Target) error {
 	var errs []error
 	if was.CPUs != to.CPUs {

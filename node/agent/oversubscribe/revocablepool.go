@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// offer computes the revocable total and passes it to the agent if it has changed.
+// offer computes the total amount of revocable resources, and passes it to the agent if it has changed.
 func (o *Oversubscriber) offer(m *Sample) {
 	free := m.free(o.cfg)
 	if o.protect.withhold {
@@ -32,14 +32,16 @@ func (m *Sample) free(c Config) Amounts {
 	f := Amounts{CPUs: m.Allocated.CPUs - m.Predicted.CPUs, Mem: *c.MemShare * (m.Allocated.Mem - m.Predicted.Mem)}
 	// Unallocated CPUs are offered as regular resources, and processes outside tasks also need CPU time.
 	unallocated := max(0, m.Total.CPUs-m.Allocated.CPUs)
-	// Cap at the total, so that a node whose role no longer runs tasks offers no revocable resources either.
+	// Cap the result at the node's total. A node whose role does not run tasks has a total of zero, and must offer no
+	// revocable resources either.
 	f.CPUs = min(f.CPUs, m.Total.CPUs, m.Machine.CPUs-m.System-m.Predicted.CPUs-unallocated)
 	f.Mem = min(f.Mem, m.Total.Mem, c.memoryHigh()*m.Machine.Mem-(m.MachineMemUsed-m.RevocableUsed.Mem))
 	return Amounts{CPUs: max(0, f.CPUs-margin.CPUs), Mem: max(0, f.Mem-margin.Mem)}
 }
 
-// pool holds the total of revocable resources that was last announced. The total shrinks immediately. It grows at most
-// once per Config.Grow, and only to the smallest amount that was free during that period.
+// pool holds the amount of revocable resources that was last announced to the leader. The amount shrinks immediately
+// when less is free. It grows at most once per Config.Grow, and only to the smallest amount that was free during that
+// period.
 type pool struct {
 	announced Amounts
 	leastFree Amounts // minimum free amounts in the current period
@@ -47,13 +49,13 @@ type pool struct {
 	begun     bool
 }
 
-// minChange is the minimum relative change of the pool that is announced.
+// minChange is the smallest relative change in the amount of revocable resources that is announced to the leader.
 const minChange = .05
 
 func (p *pool) next(now, grow time.Duration, free Amounts) (Amounts, bool) {
 	free = Amounts{CPUs: math.Floor(free.CPUs*100) / 100, Mem: math.Floor(free.Mem/(1<<20)) * (1 << 20)}
 	if free.CPUs < .1 {
-		free.CPUs = 0 // too little to offer
+		free.CPUs = 0 // the amount is too small to offer
 	}
 	if free.Mem < 32<<20 {
 		free.Mem = 0

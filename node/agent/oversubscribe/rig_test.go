@@ -103,7 +103,7 @@ func (r *rig) launch(f *mesos.FrameworkInfo, tasks ...*mesos.TaskInfo) {
 	r.settle()
 }
 
-// group launches tasks as a group under the default executor e.
+// group launches tasks as a task group under the given default executor.
 func (r *rig) group(f *mesos.FrameworkInfo, e *mesos.ExecutorInfo, tasks ...*mesos.TaskInfo) {
 	r.t.Helper()
 	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{Framework: f, Tasks: tasks, Executor: e}}})

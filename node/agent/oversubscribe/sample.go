@@ -8,8 +8,9 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// sample measures and records the usage of all tasks, and updates the revocable total. The history and the estimator
-// give each sample the same weight, so a sample is also recorded for each second that was skipped before it.
+// sample measures and records the usage of all tasks, and updates the amount of revocable resources. If sampling was
+// skipped for some seconds, it records a sample for each of those seconds too, because the history and the estimator
+// give every sample the same weight.
 func (o *Oversubscriber) sample() {
 	skipped := 0
 	if o.slowed {
@@ -77,8 +78,8 @@ func (o *Oversubscriber) sample() {
 	o.published.addSample(m, violations)
 }
 
-// count adds a task's allocation and usage to m. If the task has a revocable allocation of a resource, all its usage of
-// that resource counts as revocable.
+// count adds a task's allocation and usage to the node's totals. If any of the task's allocation of a resource is
+// revocable, all of its usage of that resource counts as revocable.
 func (m *Sample) count(use telemetry.Use, nonRevocable, revocable Amounts) {
 	m.Allocated.add(nonRevocable.CPUs, nonRevocable.Mem)
 	m.RevocableAllocated.add(revocable.CPUs, revocable.Mem)
@@ -94,7 +95,8 @@ func (m *Sample) count(use telemetry.Use, nonRevocable, revocable Amounts) {
 	}
 }
 
-// maxReadingAge is the longest interval at which a task is measured. Older readings are ignored.
+// maxReadingAge is the maximum age of a usage reading. Every task is measured at least this often, so older readings
+// are ignored.
 const maxReadingAge = time.Minute
 
 // use returns a task's current usage and allocation, and whether the usage was measured.

@@ -114,8 +114,8 @@ func (r *rig) oversubscribeWith(g Gauge, machine func() (telemetry.Machine, erro
 	}
 }
 
-// The unused allocation of a non-revocable task is oversubscribed. A revocable task is throttled while it causes
-// contention, and released afterwards.
+// The unused part of a non-revocable task's allocation is offered as revocable. A revocable task is throttled while it
+// causes CPU contention, and the throttle is lifted afterwards.
 func TestRevocableTaskIsThrottledReleasedAndEvicted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
@@ -197,7 +197,8 @@ func TestTaskIsThawedAfterFreezeTimeout(t *testing.T) {
 	})
 }
 
-// CPU usage outside tasks reduces the revocable total, unless Config.System overrides it.
+// CPU usage by non-task processes reduces the revocable resources. Config.System can replace that measured usage with a
+// fixed value.
 func TestSystemUsageReducesRevocableTotal(t *testing.T) {
 	none := 0.
 	for _, c := range []struct {
@@ -268,8 +269,9 @@ func TestPredictionsUseStepAverages(t *testing.T) {
 	})
 }
 
-// A node sends its margin offsets in heartbeats, and the offsets of other nodes change its predictions. Nodes with a
-// different prediction formula use another field, so the two kinds do not affect each other.
+// A node sends its learned safety margins in heartbeats, and the margins of other nodes change its predictions. Nodes
+// that use a different prediction formula send their margins in a separate field, so the two formulas do not affect
+// each other.
 func TestNodesLearnFromEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
@@ -326,13 +328,13 @@ func TestPodIsCountedOnce(t *testing.T) {
 	})
 }
 
-// A jump of the wall clock must change only timestamps, and must lose no history. A task's resources must still not be
-// oversubscribed after one minute, and must still be oversubscribed after several hours.
+// A jump of the wall clock must only shift timestamps, and must lose no history. As without the jump, a task's
+// resources must not be oversubscribed after one minute, but must be after several hours.
 func TestOversubscriptionSurvivesClockJumps_Long(t *testing.T) {
 	type state struct {
 		early, late Amounts
 		steps       int
-		dated       bool // the last step's time matches the current clock
+		dated       bool // the timestamp of the last history interval matches the current clock
 	}
 	run := func(jumps ...time.Duration) (s state) {
 		synctest.Test(t, func(t *testing.T) {
@@ -372,8 +374,8 @@ func TestOversubscriptionSurvivesClockJumps_Long(t *testing.T) {
 	}
 }
 
-// The estimator's state and the report survive a restart, even if the previous daemon's clock was ahead. They are not
-// deleted before the next agent has recovered its tasks.
+// The estimator's state and the report survive a restart, even if the previous daemon's clock was ahead. No task's
+// history is deleted before the new agent has recovered its tasks.
 func TestOversubscriptionResumesAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()

@@ -14,7 +14,7 @@ import (
 	"muster/offers/offline"
 )
 
-// Task reports why no agent could start a task or its custom executor.
+// Task returns an error if no agent could start the task or its custom executor.
 func Task(t *mesos.TaskInfo) error {
 	command, container := t.GetCommand(), t.GetContainer()
 	if e := t.GetExecutor(); e.GetCommand() != nil {

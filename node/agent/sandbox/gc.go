@@ -34,7 +34,7 @@ type Collection struct {
 	Usage func(dir string) (float64, error) // fraction of dir's disk that is in use; for tests [limitation.DiskUsage]
 }
 
-// WithDefaults returns c with defaults for its unset fields.
+// WithDefaults returns a copy of the settings in which unset fields have their default values.
 func (c Collection) WithDefaults() Collection {
 	c.Delay = cmp.Or(c.Delay, 7*24*time.Hour)
 	c.Interval = cmp.Or(c.Interval, time.Minute)
@@ -48,7 +48,7 @@ func (c Collection) WithDefaults() Collection {
 	return c
 }
 
-// Age returns the maximum age of sandboxes under dir at the current disk usage.
+// Age returns the age at which sandboxes under dir are deleted, given the current disk usage.
 func (c Collection) Age(dir string) (time.Duration, error) {
 	usage, err := c.Usage(dir)
 	if err != nil {
@@ -63,8 +63,8 @@ type Collected struct {
 	Pending         uint64 // unused sandboxes that are not old enough to delete
 }
 
-// layouts are the path patterns of sandboxes under the work directory. They match every ID that the agent has had.
-// Mesos: src/slave/paths.cpp.
+// layouts are the path patterns of sandboxes under the work directory. They also match sandboxes that were created
+// under earlier agent IDs. Mesos: src/slave/paths.cpp.
 var layouts = [][]string{
 	{"slaves", "*", "frameworks", "*", "executors", "*", "runs", "*"},
 	{"containers", "*"},
@@ -111,7 +111,7 @@ func (s *Sandboxes) Find() ([]Old, error) {
 	return found, bad
 }
 
-// descend calls visit for each directory under dir that matches the pattern rest.
+// descend calls visit for each directory under dir that matches the remaining elements of a path pattern.
 func descend(root *os.Root, dir string, rest []string, visit func(string, fs.FileInfo)) error {
 	info, err := root.Lstat(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -136,8 +136,8 @@ func descend(root *os.Root, dir string, rest []string, visit func(string, fs.Fil
 	return err
 }
 
-// Collect deletes the sandboxes in found that are old enough and not in use. It re-evaluates the maximum age for each
-// sandbox, because that age can drop during the run if the disk fills up or space is needed.
+// Collect deletes those of the given sandboxes that are old enough and not in use. It computes the maximum age again
+// for each sandbox, because the maximum age drops if the disk fills up or space is needed during the collection.
 func (s *Sandboxes) Collect(ctx context.Context, found []Old, inUse func(path string) bool, now time.Time, age func() (time.Duration, error), log *slog.Logger) (c Collected, err error) {
 	root, err := os.OpenRoot(s.work)
 	if err != nil {
@@ -195,8 +195,9 @@ func checkUnmounted(dir string) error {
 	return nil
 }
 
-// removeEmpty deletes a runs directory that holds only a dangling "latest" link, and its empty ancestors. It holds the
-// layout lock so that no sandbox is created in them concurrently.
+// removeEmpty deletes an executor's "runs" directory if it contains only a dangling "latest" link. It also deletes any
+// parent directories that become empty. It holds the layout lock, so that no sandbox is created in those directories
+// concurrently.
 func (s *Sandboxes) removeEmpty(root *os.Root, runs string) error {
 	s.layout.Lock()
 	defer s.layout.Unlock()
@@ -220,8 +221,9 @@ func (s *Sandboxes) removeEmpty(root *os.Root, runs string) error {
 	return nil
 }
 
-// touch resets a sandbox's age, which is measured from its directory's ctime. A task cannot set the ctime back. Using
-// it needs no other record, so the age survives restarts and also covers sandboxes left by a killed daemon.
+// touch resets a sandbox's age. The age is measured from the ctime of the sandbox directory, which a task cannot set
+// back. Because no other record is needed, the age survives restarts and is also known for sandboxes that a killed
+// daemon left behind.
 func (s *Sandboxes) touch(inside string) error {
 	err := unix.UtimesNanoAt(unix.AT_FDCWD, filepath.Join(s.work, inside), nil, unix.AT_SYMLINK_NOFOLLOW)
 	if errors.Is(err, fs.ErrNotExist) {

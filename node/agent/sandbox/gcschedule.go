@@ -14,12 +14,12 @@ type Collector struct {
 	loop      *loop.Loop
 	sandboxes *Sandboxes
 	rules     Collection
-	inUse     func() []string // returns the sandboxes of live or unacknowledged containers
+	inUse     func() []string // returns the sandboxes of containers that are running or whose exit is unacknowledged
 	log       *slog.Logger
 
 	touchPool    *loop.Pool
 	retiring     map[string]bool // sandboxes whose age is about to be reset
-	sweepWaiters []func()        // callbacks of the running sweep; nil if none is running
+	sweepWaiters []func()        // callbacks to run when the current sweep ends; nil if no sweep is running
 	needRoom     atomic.Int32    // number of FreeSpace calls in progress
 
 	removed, failed, pending atomic.Uint64
@@ -35,14 +35,14 @@ func (c *Collector) Collected() Collected {
 	return Collected{Removed: c.removed.Load(), Failed: c.failed.Load(), Pending: c.pending.Load()}
 }
 
-// Schedule starts sweeping periodically.
+// Schedule starts the periodic deletion of old sandboxes.
 func (c *Collector) Schedule() {
 	c.loop.After(c.rules.Interval, func() { c.Sweep(c.Schedule) })
 }
 
-// Sweep deletes old sandboxes and then calls done. A call during a sweep joins that sweep. Sandboxes that are in use
-// before or after the scan are kept. This protects both those whose container exits during the scan and those that are
-// created during it.
+// Sweep deletes old sandboxes and then calls done. If a sweep is already running, the call waits for that sweep
+// instead. A sandbox is kept if it is in use either before or after the directory scan. This protects the sandboxes of
+// containers that start or exit during the scan.
 func (c *Collector) Sweep(done func()) {
 	c.sweepWaiters = append(c.sweepWaiters, done)
 	if len(c.sweepWaiters) > 1 {
@@ -70,7 +70,7 @@ func (c *Collector) Sweep(done func()) {
 	})
 }
 
-// remove deletes the expired sandboxes in found and updates the counters. It runs in a job.
+// remove deletes those of the given sandboxes that have expired, and updates the counters. It runs in a background job.
 func (c *Collector) remove(found []Old, inUse func(path string) bool) {
 	ctx := c.loop.Context()
 	all, err := c.sandboxes.Collect(ctx, found, inUse, c.rules.Now(), c.maxAge, c.log)
@@ -117,7 +117,8 @@ func (c *Collector) used() map[string]bool {
 	return used
 }
 
-// Retire starts the retention period of the sandbox that contains dir. It is called when the owner is removed.
+// Retire starts the retention period of the sandbox that contains dir. It is called when the sandbox's task or executor
+// is removed.
 func (c *Collector) Retire(dir string) {
 	inside := c.sandboxes.Outermost(dir)
 	if inside == "" {

@@ -78,8 +78,8 @@ func (s *Sandboxes) makeOutermost(dir, user string, disk int64) error {
 	return s.populate(root, ".", user)
 }
 
-// makeDir creates a sandbox directory and, for an executor's run, points "latest" at it. It holds the layout lock so
-// that garbage collection does not delete an empty ancestor concurrently.
+// makeDir creates a sandbox directory. For an executor, it also points the "latest" link at the new sandbox. It holds
+// the layout lock, so that garbage collection cannot delete an empty parent directory concurrently.
 func (s *Sandboxes) makeDir(dir string) error {
 	s.layout.Lock()
 	defer s.layout.Unlock()
@@ -108,8 +108,8 @@ func linkLatest(dir string) error {
 	return os.Rename(tmp, latest)
 }
 
-// makeNested creates the sandbox of a nested container. Other containers can write to the parent's sandbox and may have
-// placed symbolic links in the path.
+// makeNested creates the sandbox of a nested container. It must guard against symbolic links in the path, because other
+// containers can write to the parent's sandbox.
 func (s *Sandboxes) makeNested(spec isolate.Spec, user string) error {
 	root, err := spec.OpenSandbox(spec.ParentSandbox)
 	if err != nil {
@@ -126,11 +126,13 @@ func (s *Sandboxes) makeNested(spec isolate.Spec, user string) error {
 	return s.makeShares(spec, user)
 }
 
-// populate creates stdout and stderr in the sandbox dir under root, and makes user the owner of all three.
+// populate creates the files stdout and stderr in a sandbox, and makes the given user the owner of the sandbox and both
+// files.
 func (s *Sandboxes) populate(root *os.Root, dir, user string) error {
 	all := []string{dir}
 	for _, name := range []string{"stdout", "stderr"} {
-		// O_EXCL also skips anything that a running task has put there, such as a link out of the sandbox.
+		// O_EXCL keeps the call from opening anything that a running task has put at this path, such as a link that
+		// leads out of the sandbox.
 		f, err := root.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
 		if err == nil {
 			err = f.Close()
@@ -149,8 +151,8 @@ func (s *Sandboxes) populate(root *os.Root, dir, user string) error {
 	return root.Chmod(dir, 0o750)
 }
 
-// driverSetsOwner reports whether the driver sets a sandbox's owner. It does if user switching is off, or if the user
-// exists only in the image.
+// driverSetsOwner reports whether setting a sandbox's owner is left to the container driver. That is the case if user
+// switching is off, or if the user exists only in the image.
 func (s *Sandboxes) driverSetsOwner(user string) bool { return s.lookup == nil || user == "" }
 
 // chown makes user the owner of paths under root.
@@ -160,7 +162,7 @@ func (s *Sandboxes) chown(root *os.Root, user string, paths ...string) error {
 	}
 	uid, gid, err := s.lookup(user)
 	if err != nil {
-		// Clients of Mesos recognize this failure by the text "No such user 'NAME'".
+		// Keep the text "No such user 'NAME'", because Mesos clients use it to recognize this failure.
 		return fmt.Errorf("prepare sandbox: No such user '%s' on this node: %w", user, err)
 	}
 	for _, p := range paths {
@@ -171,8 +173,8 @@ func (s *Sandboxes) chown(root *os.Root, user string, paths ...string) error {
 	return nil
 }
 
-// LinkTask creates the link tasks/<task ID> in a pod's sandbox, pointing to the task's sandbox. Tools expect it.
-// Mesos: src/launcher/default_executor.cpp.
+// LinkTask creates the link tasks/<task ID> in a pod's sandbox, pointing to the task's sandbox. Tools written for Mesos
+// expect this link. Mesos: src/launcher/default_executor.cpp.
 func LinkTask(spec isolate.Spec, task string) error {
 	root, err := spec.OpenSandbox(spec.ParentSandbox)
 	if err != nil {

@@ -22,7 +22,8 @@ func OfParent(v *mesos.Volume) bool {
 	return s.GetType() == mesos.Volume_Source_SANDBOX_PATH && s.GetSandboxPath().GetType() == mesos.Volume_Source_SandboxPath_PARENT
 }
 
-// ValidateShares validates the volumes that c takes from its parent's sandbox. It returns the first problem, or "".
+// ValidateShares validates the volumes that a container mounts from its parent's sandbox. It returns a description of
+// the first problem, or "" if there is none.
 func ValidateShares(c *mesos.ContainerInfo) string {
 	for _, v := range c.GetVolumes() {
 		if !OfParent(v) {
@@ -42,8 +43,8 @@ func ValidateShares(c *mesos.ContainerInfo) string {
 	return ""
 }
 
-// Share converts the parent-sandbox volumes of a nested container into mounts in s. A path inside one of the parent's
-// persistent volumes resolves to that volume.
+// Share adds mounts to a nested container's Spec for the volumes that come from its parent's sandbox. If such a path
+// lies inside one of the parent's persistent volumes, the mount refers to that volume.
 func Share(s *isolate.Spec, parent string, volumes []volume.Volume) {
 	var rest []*mesos.Volume
 	for _, v := range s.Container.GetVolumes() {
@@ -68,9 +69,9 @@ func Share(s *isolate.Spec, parent string, volumes []volume.Volume) {
 	}
 }
 
-// makeShares creates the missing shared directories, owned by the user of the first container that uses them. It runs
-// in a job. Symbolic links that other containers have created cannot lead out of the parent's sandbox, either here or
-// at mount time.
+// makeShares creates any missing directories that a container shares through its parent's sandbox. Each directory is
+// owned by the user of the first container that uses it. makeShares runs in a background job. Symbolic links that other
+// containers have created cannot lead out of the parent's sandbox, either here or at mount time.
 func (s *Sandboxes) makeShares(spec isolate.Spec, user string) error {
 	var root *os.Root
 	for _, v := range spec.Volumes {
@@ -91,8 +92,8 @@ func (s *Sandboxes) makeShares(spec isolate.Spec, user string) error {
 	return nil
 }
 
-// makeShare creates a shared directory unless the path exists. The directory is world-writable, because images have
-// their own users. Other users of the host cannot reach it.
+// makeShare creates a shared directory unless the path exists. The directory is world-writable, because the containers
+// that share it may run as different users from their images. Other users of the host cannot reach it.
 func (s *Sandboxes) makeShare(root *os.Root, inside, user string) error {
 	_, err := root.Stat(inside)
 	if !errors.Is(err, fs.ErrNotExist) {

@@ -77,8 +77,9 @@ func variable(v *mesos.Environment_Variable) string {
 	return v.GetValue()
 }
 
-// OutputLimits returns the command's variables for outputs.Rules. It translates Docker's log-opt parameters max-size
-// and max-file into CONTAINER_LOGGER_* variables, unless the command sets those itself.
+// OutputLimits returns the environment variables from which outputs.Rules reads a command's log limits. It translates
+// Docker's log-opt parameters max-size and max-file into CONTAINER_LOGGER_* variables, unless the command sets those
+// variables itself.
 func OutputLimits(c *mesos.CommandInfo, in *mesos.ContainerInfo) map[string]string {
 	env := Variables(c)
 	for _, p := range in.GetDocker().GetParameters() {

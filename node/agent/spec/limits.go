@@ -25,8 +25,8 @@ func Limits(limits map[string]*mesos.Value_Scalar) map[string]float64 {
 	return m
 }
 
-// ShareLimits removes a nested container's own limits so that only its parent's apply, unless c opts out.
-// Mesos: ContainerInfo.LinuxInfo.share_cgroups.
+// ShareLimits removes a nested container's own resource limits, so that only its parent's limits apply. A container can
+// opt out by setting share_cgroups to false. Mesos: ContainerInfo.LinuxInfo.share_cgroups.
 func ShareLimits(spec *isolate.Spec, c *mesos.ContainerInfo) {
 	if !SharesLimits(c) {
 		return
@@ -49,8 +49,8 @@ func SharesLimits(c *mesos.ContainerInfo) bool {
 	return l == nil || l.ShareCgroups == nil || l.GetShareCgroups()
 }
 
-// JointLimits returns the combined limits of an executor and its tasks. If any task has a limit for a resource, the
-// executor and the tasks without one contribute their request.
+// JointLimits returns the combined resource limits of an executor and its tasks. A resource is limited if any task has
+// a limit for it. The executor, and any task without such a limit, then contribute their requested amount to the sum.
 // Mesos: src/slave/slave.cpp, computeExecutorLimits.
 func JointLimits(executor []*mesos.Resource, tasks []*mesos.TaskInfo) map[string]float64 {
 	joint := make(map[string]float64)

@@ -14,14 +14,14 @@ type Counts struct {
 	Updates map[mesos.TaskState]uint64
 	// ExecutorsEnded counts terminated executors, including command tasks.
 	ExecutorsEnded uint64
-	// ToExecutors and ToNobody count framework messages to known and unknown executors. InvalidUpdates counts rejected
-	// status updates from executors.
+	// ToExecutors counts framework messages to known executors, and ToNobody counts those to unknown executors.
+	// InvalidUpdates counts the status updates from executors that were rejected.
 	ToExecutors, ToNobody, InvalidUpdates uint64
 	Recovery                              time.Duration // duration of the recovery at startup
 	DiskUnusable                          bool          // the disk is full or failing, so no task can start
 }
 
-// Counters is the atomic form of Counts, which the agent updates.
+// Counters holds the agent's running totals in atomic variables. Counts is a snapshot of them.
 type Counters struct {
 	Launches, LaunchFailures, DestroyFailures, Retries, Operations atomic.Uint64
 	ExecutorsEnded, ToExecutors, ToNobody, InvalidUpdates          atomic.Uint64

@@ -18,14 +18,15 @@ import (
 type Published struct {
 	keep int
 
-	mu         sync.RWMutex
-	link       Link
-	info       *mesos.AgentInfo
-	tasks      map[checkpoint.Key]*Task
-	executors  map[checkpoint.ExecutorKey]*Executor
-	completed  []*Task
-	gone       []*Executor
-	tokens     map[[sha256.Size]byte]string // container IDs by token hash, so that lookups leak nothing about tokens
+	mu        sync.RWMutex
+	link      Link
+	info      *mesos.AgentInfo
+	tasks     map[checkpoint.Key]*Task
+	executors map[checkpoint.ExecutorKey]*Executor
+	completed []*Task
+	gone      []*Executor
+	// Container IDs by token hash; hashing keeps lookup times from revealing tokens.
+	tokens     map[[sha256.Size]byte]string
 	operations []*mesos.Operation
 	containers map[string]*Container // containers by path
 	drain      *mesos.DrainConfig
@@ -39,7 +40,8 @@ type Link struct {
 	Refused    string // the leader's reason for rejecting the agent
 }
 
-// NewPublished returns an empty Published that keeps up to keep completed tasks, and as many executors.
+// NewPublished returns an empty Published. The argument keep is the maximum number of completed tasks, and also of
+// completed executors, that it retains.
 func NewPublished(keep int, info *mesos.AgentInfo) *Published {
 	return &Published{
 		keep: keep, info: info, tasks: make(map[checkpoint.Key]*Task),
@@ -163,7 +165,7 @@ func (b *Published) Sandbox(framework, executor, run string) string {
 	}
 	task := func(t *Task) {
 		if run == "latest" && strings.Contains(t.ContainerID, ".") {
-			return // for a pod, "latest" means the executor's sandbox
+			return // for a pod, "latest" refers to the sandbox of the executor, not of a task
 		}
 		consider(t.Framework, t.ExecutorID, t.ContainerID, t.Directory, t.Launched)
 	}

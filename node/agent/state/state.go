@@ -21,7 +21,7 @@ type Agent struct {
 	Term        uint64
 	Link
 
-	Drain      *mesos.DrainConfig // nil unless it is draining
+	Drain      *mesos.DrainConfig // nil unless the agent is draining
 	DrainStart time.Time
 
 	Frameworks []*mesos.FrameworkInfo // frameworks of the tasks and executors, sorted by ID
@@ -38,13 +38,13 @@ type Agent struct {
 	UnavailableVolumes int // persistent volumes and disks that failed their last check
 }
 
-// Executor is a snapshot of a custom or default executor. Command tasks have none.
+// Executor is a snapshot of a custom or default executor. Command tasks have no Executor.
 type Executor struct {
 	Info        *mesos.ExecutorInfo
 	Framework   *mesos.FrameworkInfo
 	ContainerID string
-	Directory   string // host path of its sandbox
-	PID         int    // 0 until it runs
+	Directory   string // host path of the executor's sandbox
+	PID         int    // host PID of the executor; 0 until it has started
 	Launched    time.Time
 	Running     bool // the container has started and is not known to have exited
 	Over        bool // the container has exited but has not been removed yet
@@ -57,19 +57,19 @@ type Task struct {
 	Info        *mesos.TaskInfo
 	Framework   *mesos.FrameworkInfo
 	ExecutorID  string
-	ContainerID string // "" if it was never launched
-	Directory   string // host path of its sandbox
-	PID         int    // 0 until it runs
+	ContainerID string // "" if the task was never launched
+	Directory   string // host path of the task's sandbox
+	PID         int    // host PID of the task; 0 until it has started
 	Launched    time.Time
 	Running     bool                // the executor or task has started and is not known to have terminated
-	Revocable   bool                // it uses revocable CPUs
+	Revocable   bool                // the task uses revocable CPUs
 	Executor    *mesos.ExecutorInfo // the task's executor; nil for a command task
 	Order       uint64
 }
 
-// Units returns one entry per top-level container: the command tasks and the executors. Limits and metrics of such a
-// container include everything nested in it. An executor is represented as a single task that has the executor's ID and
-// the combined resources of the executor and its tasks.
+// Units returns one entry for each top-level container, that is, for each command task and each executor. The limits
+// and metrics of a top-level container include everything that is nested in it. An executor is represented as a single
+// task, which has the executor's ID and the combined resources of the executor and its tasks.
 func (s *Agent) Units() []*Task {
 	inside := make(map[string][]*mesos.Resource, len(s.Executors)) // task resources by executor container
 	for _, e := range s.Executors {
@@ -95,8 +95,8 @@ func (s *Agent) Units() []*Task {
 	return units
 }
 
-// Parts returns the Units, with each pod followed by its tasks. The usage of these tasks is already included in their
-// pod's.
+// Parts is like Units, but also lists the tasks of each pod, right after the pod. The usage of these tasks is already
+// included in the usage of their pod.
 func (s *Agent) Parts() []*Task {
 	inside := make(map[string][]*Task) // nested tasks by top-level container
 	for _, t := range s.Tasks {
@@ -112,10 +112,10 @@ func (s *Agent) Parts() []*Task {
 	return parts
 }
 
-// Nested reports whether t is a task of a pod, so that its usage is included in the pod's.
+// Nested reports whether the task belongs to a pod. If so, its usage is included in the usage of the pod.
 func (t *Task) Nested() bool { return strings.Contains(t.ContainerID, ".") }
 
-// unit represents e as a single task that also has the resources of its tasks.
+// unit represents an executor as a single task that has the combined resources of the executor and its tasks.
 func (e *Executor) unit(tasks []*mesos.Resource) *Task {
 	state := mesos.TaskState_TASK_STAGING
 	if e.Running {
@@ -147,17 +147,17 @@ func onRevocableCPUs(resources []*mesos.Resource) bool {
 
 // Container is a snapshot of a nested or standalone container launched through the API.
 type Container struct {
-	ID        *mesos.ContainerID // includes its parents
-	User      string             // "" means the parent's user, or root if it is standalone
+	ID        *mesos.ContainerID // the container's ID, including the IDs of its parents
+	User      string             // if "", a nested container uses its parent's user and a standalone one root
 	Driver    string             // the container's ID in the driver and the meter
 	PID       int
-	Directory string // host path of its sandbox
+	Directory string // host path of the container's sandbox
 	Resources []*mesos.Resource
-	Networks  []*mesos.NetworkInfo // set only if it has its own network
+	Networks  []*mesos.NetworkInfo // set only if the container has its own network
 	Order     uint64
 }
 
-// Has reports whether t belongs to this run of e.
+// Has reports whether a task belongs to this run of the executor.
 func (e *Executor) Has(t *Task) bool {
 	return t.ContainerID == e.ContainerID || strings.HasPrefix(t.ContainerID, e.ContainerID+".")
 }

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	forceAfter  = 10 * time.Second // delay between SIGKILL and destroying the container, and between retries
+	forceAfter  = 10 * time.Second // delay from SIGKILL until the container is destroyed, and between retries
 	giveUpAfter = time.Minute      // time after SIGKILL at which a container is assumed to be stuck in the kernel
 )
 
@@ -24,9 +24,9 @@ func (s *Supervisor) Signal(c Container, sig syscall.Signal) {
 	})
 }
 
-// ForceKill sends SIGKILL to a container, and destroys it if it is still alive ten seconds later. setTimer receives the
-// timer of each next attempt. gone is called with nil if the container had to be destroyed, or with the error if that
-// still fails after giveUpAfter.
+// ForceKill sends SIGKILL to a container, and destroys the container if it is still alive ten seconds later. It passes
+// the timer for each upcoming attempt to setTimer. If the container had to be destroyed, gone is called with nil. If
+// destroying it still fails after giveUpAfter, gone is called with the error.
 func (s *Supervisor) ForceKill(c Container, alive func() bool, setTimer func(*time.Timer), gone func(left error)) {
 	until := time.Now().Add(giveUpAfter)
 	s.Signal(c, syscall.SIGKILL)
@@ -38,7 +38,7 @@ func (s *Supervisor) ForceKill(c Container, alive func() bool, setTimer func(*ti
 	}))
 }
 
-// retryDestroy destroys a container that survived SIGKILL, retrying up to the deadline until.
+// retryDestroy destroys a container that survived SIGKILL. It retries until the given deadline.
 func (s *Supervisor) retryDestroy(c Container, until time.Time, alive func() bool, setTimer func(*time.Timer), gone func(left error)) {
 	s.destroys.Do(c.Owner, func() {
 		err := s.driver.Destroy(s.loop.Context(), c.ID)
@@ -72,7 +72,7 @@ func (s *Supervisor) Destroy(c Container, measured bool, tried func(error)) {
 }
 
 // destroy tries once to destroy a container, and schedules a retry if that fails. Retries can continue forever, so an
-// error is logged only if it differs from the one logged last.
+// error is logged only if it differs from the previous error.
 func (s *Supervisor) destroy(c Container, tried func(error), logged string) {
 	err := s.driver.Destroy(s.loop.Context(), c.ID)
 	if s.loop.Context().Err() != nil {

@@ -15,7 +15,8 @@ type Exit struct {
 	Err  error // set if the exit status cannot be determined
 }
 
-// ExitOf returns the pending Exit of a container that is being watched, or nil.
+// ExitOf returns the Exit that will hold the result of a watched container. It returns nil if the container is not
+// being watched.
 func (s *Supervisor) ExitOf(id isolate.ID) *Exit { return s.exits[id] }
 
 // AwaitExit calls ended on the event loop when the container exits. It has no timeout. ended receives an error if the

@@ -23,7 +23,7 @@ type Meter interface {
 	Remove(id string)
 }
 
-// Container identifies a container in the driver. Job slots are shared fairly by Owner.
+// Container identifies a container in the driver. Its Owner field is used to share job slots fairly.
 type Container struct {
 	ID    isolate.ID
 	Owner string
@@ -32,8 +32,8 @@ type Container struct {
 // Supervisor runs driver operations in job pools. Its methods must be called on the event loop, and its result
 // callbacks run there too.
 type Supervisor struct {
-	// VerifyVolumes returns an error if a container must not get these volumes. It runs as part of a job, and must be
-	// set before the first start.
+	// VerifyVolumes returns an error if the given volumes must not be mounted into a container. It is called from a
+	// background job. The field must be set before the first container starts.
 	VerifyVolumes func([]isolate.Volume) error
 
 	loop        *loop.Loop
@@ -45,16 +45,16 @@ type Supervisor struct {
 	log         *slog.Logger
 
 	exits    map[isolate.ID]*Exit  // pending exits of running containers
-	starts   *loop.Pool            // starts of tasks and executors
+	starts   *loop.Pool            // pool for starting tasks and executors
 	calls    *loop.Pool            // pool for starting containers that are launched through the API
-	fetches  map[string]*loop.Pool // starts that may wait for downloads, by owner
+	fetches  map[string]*loop.Pool // pools for starts that may have to wait for downloads, by owner
 	controls *loop.Pool            // short jobs on running containers: signals, limits, status
 	destroys *loop.Pool            // destroys containers
-	retries  *loop.Pool            // retries failed destroys, which may never succeed
+	retries  *loop.Pool            // pool for retrying failed destroys, which may never succeed
 }
 
-// New returns a Supervisor whose pools each run up to concurrency jobs. makeRoom deletes unused data from a full disk.
-// It is called from a job.
+// New returns a Supervisor. Each of its pools runs at most the given number of jobs concurrently. The function makeRoom
+// must delete unused data when the disk is full; it is called from a background job.
 func New(l *loop.Loop, d isolate.Driver, m Meter, concurrency int, makeRoom func(context.Context), counts *state.Counters, log *slog.Logger) *Supervisor {
 	s := &Supervisor{loop: l, driver: d, meter: m, concurrency: concurrency, makeRoom: makeRoom, counts: counts, log: log,
 		exits: make(map[isolate.ID]*Exit), fetches: make(map[string]*loop.Pool)}
@@ -64,9 +64,9 @@ func New(l *loop.Loop, d isolate.Driver, m Meter, concurrency int, makeRoom func
 	return s
 }
 
-// Start starts a container in a job and calls done with the result. If the loop stops first, done is not called, and
-// the next daemon repeats the start and finds the existing container. prepare runs in the job before the start. The
-// returned function cancels the start.
+// Start starts a container in a background job, and calls done with the result. The job first calls prepare. The
+// returned function cancels the start. If the event loop stops first, done is not called; the next daemon then repeats
+// the start and finds the existing container.
 func (s *Supervisor) Start(owner string, spec isolate.Spec, prepare func(*isolate.Spec) error, done func(isolate.Status, bool, error)) context.CancelCauseFunc {
 	spec.Owner = owner
 	return s.startIn(s.starts, spec, done, func(ctx context.Context) (isolate.Status, bool, error) {
@@ -101,8 +101,8 @@ func (s *Supervisor) startIn(usual *loop.Pool, spec isolate.Spec, done func(isol
 	return cancel
 }
 
-// poolFor returns the pool in which to start spec. A container that may need downloads uses its owner's download pool,
-// so that it delays neither ordinary starts nor the downloads of other owners.
+// poolFor returns the job pool in which to start a container. A container that may need downloads uses a separate pool
+// for its owner. That way it delays neither ordinary starts nor the downloads of other owners.
 func (s *Supervisor) poolFor(spec isolate.Spec, usual *loop.Pool) *loop.Pool {
 	if spec.Debug || spec.Restart || len(spec.Command.GetUris()) == 0 && !HasImage(spec.Container) && !slices.ContainsFunc(spec.Container.GetVolumes(),
 		func(v *mesos.Volume) bool { return v.GetImage() != nil }) {
@@ -125,7 +125,8 @@ func (s *Supervisor) start(ctx context.Context, spec isolate.Spec, prepare func(
 		return isolate.Status{}, false, context.Cause(ctx)
 	}
 	if volumes := spec.Volumes; len(volumes) > 0 {
-		// Verify the volumes twice: before their quotas are changed, and again after downloads, which can take minutes.
+		// Verify the volumes twice. The first check comes before their quotas are changed. The second comes after any
+		// downloads, which can take minutes.
 		spec.BeforeStart = func() error { return s.VerifyVolumes(volumes) }
 		if err := spec.BeforeStart(); err != nil {
 			status, statusErr := s.driver.Status(spec.ID)

@@ -10,7 +10,7 @@ import (
 // Executor describes an executor that has exited.
 type Executor struct {
 	Framework *mesos.FrameworkInfo
-	Resources resource.Set // resources of its container
+	Resources resource.Set // resources of the executor's container
 	Ran       bool         // the task's container was started
 	Left      bool         // the executor may have exited because it lost its connection to the daemon
 }

@@ -9,10 +9,9 @@ import (
 	"muster/offers/resource"
 )
 
-// OfExit returns the verdict for a task that exited without being killed by the agent. nested is true if it ran in a
-// pod. An out-of-memory kill is a failure only if the command did not exit cleanly, because a shell can outlive a child
-// that the kernel killed.
-// Mesos: src/launcher/executor.cpp, CommandExecutor::reaped.
+// OfExit returns the terminal status for a task that exited without being killed by the agent. nested is true if the
+// task ran in a pod. An out-of-memory kill counts as a failure only if the command did not exit cleanly, because a
+// shell can outlive a child that the kernel killed. Mesos: src/launcher/executor.cpp, CommandExecutor::reaped.
 func OfExit(task *mesos.TaskInfo, nested bool, exit isolate.Exit) Verdict {
 	clean := exit.Code == 0 && exit.Signal == 0
 	switch {

@@ -14,8 +14,8 @@ import (
 	"muster/isolate/quota"
 )
 
-// makeDirectory creates the directory of a new volume, durably. An existing directory must be empty, unless it is a
-// MOUNT disk. It is idempotent.
+// makeDirectory creates the directory of a new volume and syncs it to disk. If the directory exists, it must be empty,
+// unless it is a MOUNT disk. The call is idempotent.
 func (v Volume) makeDirectory() error {
 	if v.WholeDisk {
 		info, err := os.Stat(v.Dir)

@@ -10,26 +10,28 @@ import (
 	"muster/isolate/durable"
 )
 
-// markerAttributes are the extended attributes that can hold a volume's marker, in order of preference. Tasks can
-// neither read nor change the first, but setting it needs CAP_SYS_ADMIN and a local file system.
+// markerAttributes are the extended attributes that can hold a volume's marker, in order of preference. The first
+// attribute is preferred because tasks can neither read nor change it. However, setting it requires CAP_SYS_ADMIN and a
+// local file system.
 var markerAttributes = []string{"trusted.muster.volume", "user.muster.volume"}
 
-// identity distinguishes a volume's directory from any other that appears at the same path. It contains no device
-// number, because device numbers change between boots.
+// identity distinguishes a volume's directory from any other directory that later appears at the same path. It contains
+// no device number, because device numbers change between boots.
 type identity struct {
 	// Marker is a random value that is also stored in an extended attribute of the directory.
 	Marker string `json:"marker,omitempty"`
-	// Fingerprint replaces Marker where no extended attribute can be set.
+	// Fingerprint identifies the directory instead of Marker if no extended attribute can be set.
 	Fingerprint fingerprint `json:"fingerprint,omitzero"`
 }
 
 type fingerprint struct {
-	FileSystem uint32 `json:"file_system"`       // f_type of statfs(2)
-	Inode      uint64 `json:"inode,omitempty"`   // 0 if the file system has no stable inode numbers
-	Created    int64  `json:"created,omitempty"` // in Unix nanoseconds; 0 if the file system does not report it
+	FileSystem uint32 `json:"file_system"`     // f_type of statfs(2)
+	Inode      uint64 `json:"inode,omitempty"` // 0 if the file system has no stable inode numbers
+	// Creation time in Unix nanoseconds; 0 if the file system does not report it.
+	Created int64 `json:"created,omitempty"`
 }
 
-// stamp gives dir a new identity, durably.
+// stamp gives a directory a new identity and syncs it to disk.
 func stamp(dir string) (identity, error) {
 	marker := rand.Text()
 	for _, name := range markerAttributes {

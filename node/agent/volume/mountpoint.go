@@ -41,8 +41,8 @@ func resolve(path string) string {
 	return path
 }
 
-// ownAncestors returns dir and its ancestors, innermost first. It omits the ancestors that also contain the work
-// directory. A file system mounted at such an ancestor also holds the Store's records, so it cannot be missing.
+// ownAncestors returns dir and its ancestors, innermost first. It omits ancestors that also contain the work directory.
+// They need no check: if a file system mounted there were missing, the Store's own records would be missing too.
 func ownAncestors(dir, work string) []string {
 	var dirs []string
 	work = resolve(work)
@@ -66,7 +66,8 @@ func mountPointOf(dir, work string) (string, error) {
 // fstabEscapes decodes the escapes of fstab(5).
 var fstabEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\134`, `\`)
 
-// configuredMountPoint is like mountPointOf, but returns the mount point that the fstab file configures.
+// configuredMountPoint is like mountPointOf, but returns the mount point that the fstab file specifies, whether or not
+// it is mounted.
 func configuredMountPoint(fstab, dir, work string) string {
 	text, err := os.ReadFile(fstab)
 	if err != nil {

@@ -25,7 +25,7 @@ const RecordsFile = "volumes.json"
 type Config struct {
 	Work      string       // the agent's work directory
 	Node      string       // the node's name, for the commands that error messages suggest
-	Resources resource.Set // the agent's configured resources, which name its disks
+	Resources resource.Set // the agent's configured resources, which include its disks
 	Volumes   []Volume     // the volumes that exist, including those that are being destroyed
 	Fstab     string       // consulted for disks that have no record yet [/etc/fstab]
 	Log       *slog.Logger
@@ -41,13 +41,13 @@ type Store struct {
 	volumes map[string]*entry // volumes by directory
 	disks   map[string]error  // the result of each disk's last check, by directory
 	records records
-	dirty   bool // records differ from RecordsFile
+	dirty   bool // the records in memory have changed since RecordsFile was written
 }
 
 // records is the content of RecordsFile.
 type records struct {
 	Volumes map[string]identity `json:"volumes"` // by Volume.name
-	// Disks holds each disk's mount point, or "" for a plain directory, by the disk's directory.
+	// Disks maps each disk's directory to its mount point. The value is "" if the disk is a plain directory.
 	Disks map[string]string `json:"disks"`
 }
 
@@ -57,8 +57,8 @@ type entry struct {
 	problem error      // the result of the last verification; guarded by Store.mu
 }
 
-// Open loads the records of earlier runs. A volume without a record, created by an earlier release, is adopted when
-// it is first verified.
+// Open returns a Store with the records that earlier daemons saved. A volume that an earlier release created has no
+// record. It gets one when it is first verified.
 func Open(cfg Config) (*Store, error) {
 	cfg.Fstab = cmp.Or(cfg.Fstab, "/etc/fstab")
 	saved, err := readRecords(filepath.Join(cfg.Work, RecordsFile))
@@ -90,8 +90,8 @@ func Open(cfg Config) (*Store, error) {
 }
 
 // checkNewMountDisks returns an error if a newly configured MOUNT disk does not exist, which suggests a typo in the
-// settings. A previously used disk may be missing: that makes its volume unavailable, but must not keep the daemon from
-// starting.
+// settings. A disk that was used before is allowed to be missing. Its volume is then unavailable, but the daemon must
+// still start.
 func (s *Store) checkNewMountDisks(saved records) error {
 	for _, r := range s.cfg.Resources.Proto() {
 		source := r.GetDisk().GetSource()
@@ -158,7 +158,7 @@ func (s *Store) saveOrWarn() {
 	}
 }
 
-// track returns the entry of v, adding it if necessary.
+// track returns the Store's entry for a volume, and adds an entry if there is none.
 func (s *Store) track(v Volume) *entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -171,7 +171,7 @@ func (s *Store) track(v Volume) *entry {
 	return s.volumes[v.Dir]
 }
 
-// DropRecord drops the record of a volume that does not exist: it was destroyed, or its creation failed. It does no I/O.
+// DropRecord drops the record of a volume that was destroyed or whose creation failed. It does no I/O.
 func (s *Store) DropRecord(v Volume) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,7 +181,7 @@ func (s *Store) DropRecord(v Volume) {
 	}
 }
 
-// restamp gives the directory of v a new identity and records it.
+// restamp gives a volume's directory a new identity and records that identity.
 func (s *Store) restamp(v Volume) error {
 	id, err := stamp(v.Dir)
 	if err != nil {
@@ -211,7 +211,7 @@ func (s *Store) Create(v Volume) error {
 	return s.save()
 }
 
-// CheckDestroy returns an error if Destroy would refuse to delete v.
+// CheckDestroy returns an error if Destroy would refuse to delete the volume.
 func (s *Store) CheckDestroy(v Volume) error {
 	e := s.track(v)
 	e.busy.Lock()
@@ -227,7 +227,8 @@ func (s *Store) checkDestroy(e *entry) error {
 	return fmt.Errorf("nothing was deleted: %w", err)
 }
 
-// Destroy deletes the data of v, unless its directory now holds something else. It is idempotent.
+// Destroy deletes a volume's data. It refuses to do so if the directory at the volume's path is no longer the recorded
+// directory. The call is idempotent.
 func (s *Store) Destroy(v Volume) error {
 	e := s.track(v)
 	e.busy.Lock()
@@ -241,8 +242,9 @@ func (s *Store) Destroy(v Volume) error {
 // ErrUnknown is returned by Accept if the agent has no such volume or disk.
 var ErrUnknown = errors.New("no such volume or disk")
 
-// Accept declares that the present directory of a volume or disk is the right one, after an operator has restored or
-// moved it. name is a volume's ID, or the directory of a volume or disk. Accept returns the directory.
+// Accept records the directory that is now at the path of a volume or disk as the correct directory. An operator uses
+// this after restoring or moving the data. name is a volume's ID, or the directory of a volume or disk. Accept returns
+// the directory.
 func (s *Store) Accept(name string) (string, error) {
 	e, disk, err := s.find(name)
 	if err != nil {
@@ -268,7 +270,7 @@ func (s *Store) Accept(name string) (string, error) {
 	return dir, s.save()
 }
 
-// find returns the volume that name refers to and its disk, or only a disk.
+// find looks up a volume or disk by name. For a volume, it also returns the volume's disk.
 func (s *Store) find(name string) (*entry, string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

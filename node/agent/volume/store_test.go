@@ -74,7 +74,7 @@ func (m *machine) volume(id string, source *mesos.Resource_DiskInfo_Source) Volu
 	})
 }
 
-// boot opens a store as a restarted daemon would, with the given volumes from its journal.
+// boot opens a Store as a restarted daemon would. The given volumes stand for those in the daemon's journal.
 func (m *machine) boot(volumes ...Volume) *Store {
 	m.t.Helper()
 	cfg := m.cfg
@@ -225,8 +225,8 @@ func TestVolumesOfEarlierReleasesAreAdopted(t *testing.T) {
 	wantError(t, verify(s, lost), "does not exist")
 	wantError(t, verify(s, whole), "empty and not a mount point")
 
-	// If fstab lists a disk, its mount point must not be mistaken for the mounted disk just because it contains stray
-	// files.
+	// If fstab lists a disk that is not mounted, stray files in the mount point must not make the disk appear to be
+	// mounted.
 	must(t, os.Remove(filepath.Join(m.cfg.Work, RecordsFile)))
 	must(t, os.WriteFile(filepath.Join(at, "stray"), nil, 0o600))
 	line := "# disks\nLABEL=data " + strings.ReplaceAll(at, " ", `\040`) + "/ ext4 nofail 0 2\n"

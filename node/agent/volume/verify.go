@@ -26,7 +26,7 @@ type Problem struct {
 	Advice string `json:"advice"`
 }
 
-// unavailableError is a failed verification together with what the operator can do about it.
+// unavailableError describes why a volume or disk failed verification, and what the operator can do about it.
 type unavailableError struct {
 	cause  error
 	advice string
@@ -44,14 +44,15 @@ func shellQuote(word string) string {
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
-// withAdvice adds the remedy to a failed verification. name is the argument that Accept needs.
+// withAdvice adds advice for the operator to a verification error. name is the name by which Accept identifies the
+// volume or disk.
 func (s *Store) withAdvice(cause error, name string) error {
 	return &unavailableError{cause, fmt.Sprintf("Mount the right disk or restore the directory. "+
 		"If the change is intended, run `muster volume accept %s %s`", shellQuote(s.cfg.Node), shellQuote(name))}
 }
 
-// Verify returns an error if a container would mount a persistent volume, or a path inside one, whose directory no
-// longer matches its recorded identity.
+// Verify checks the persistent volumes that a container is about to mount, including mounts of a path inside a volume.
+// It returns an error if a volume's directory no longer matches its recorded identity.
 func (s *Store) Verify(mounts []isolate.Volume) error {
 	for _, m := range mounts {
 		e := s.containing(m.Source)
@@ -96,7 +97,7 @@ func (s *Store) verify(e *entry) error {
 	return err
 }
 
-// compare returns how the directory of v differs from its record.
+// compare returns an error that describes how a volume's directory differs from its record, or nil if they match.
 func (s *Store) compare(v Volume) error {
 	diskErr := s.checkDisk(v.Disk)
 	s.mu.Lock()
@@ -106,7 +107,8 @@ func (s *Store) compare(v Volume) error {
 	same, err := id.matches(v.Dir)
 	switch {
 	case same && err == nil && id.Marker != "":
-		// The marker moves with the data, so a matching marker identifies the volume regardless of which disk holds it.
+		// The marker is stored with the data. If the marker matches, this is the right volume, even if it has moved to
+		// another disk.
 		return nil
 	case diskErr != nil:
 		return diskErr
@@ -122,14 +124,15 @@ func (s *Store) compare(v Volume) error {
 	return nil
 }
 
-// adopt records the identity of a volume that an earlier release created. The caller has checked its disk.
+// adopt creates the missing identity record for a volume that an earlier release created. The caller must have checked
+// the volume's disk.
 func (s *Store) adopt(v Volume) error {
 	marked, err := s.checkUnclaimed(v)
 	if err != nil {
 		return err
 	}
-	// Only whole-disk volumes need this check: an unmounted MOUNT disk leaves an empty directory behind, whereas other
-	// volumes have a directory only if their disk is present.
+	// Only a volume that is a whole MOUNT disk needs this check, because its directory exists even while the disk is
+	// unmounted. The directory of any other volume exists only if its disk is present.
 	if v.WholeDisk && !marked {
 		mounted, err := isMountPoint(resolve(v.Dir))
 		if err != nil {
@@ -158,8 +161,8 @@ func isEmpty(dir string) (bool, error) {
 	return false, err
 }
 
-// checkUnclaimed returns an error if the directory of v holds another volume of this agent, as happens when two disks
-// are swapped. marked reports whether the directory has any marker.
+// checkUnclaimed returns an error if a volume's directory holds the data of another volume of this agent, as happens
+// when two disks are swapped. The result marked is true if the directory has any marker.
 func (s *Store) checkUnclaimed(v Volume) (marked bool, err error) {
 	marker, err := readMarker(v.Dir)
 	if marker == "" {
@@ -175,7 +178,8 @@ func (s *Store) checkUnclaimed(v Volume) (marked bool, err error) {
 	return true, nil
 }
 
-// checkDisk returns an error if a disk that was mounted before, or that fstab lists, is not mounted now.
+// checkDisk returns an error if a disk should be mounted but is not. A disk should be mounted if it was mounted before
+// or if fstab lists it.
 func (s *Store) checkDisk(disk string) error {
 	err := s.compareDisk(disk)
 	s.mu.Lock()
@@ -222,7 +226,8 @@ func (s *Store) Check() []Problem {
 		_ = s.checkDisk(disk) // Problems reports the result
 	}
 	for _, e := range entries {
-		// Skip a busy volume and keep its last result, because deleting a volume can take a long time.
+		// If a volume is busy, keep its last result instead of waiting. The volume may be being deleted, which can take
+		// a long time.
 		if e.busy.TryLock() {
 			if s.containing(e.Dir) == e { // the volume was not destroyed in the meantime
 				_ = s.verify(e) // Problems reports the result

@@ -13,7 +13,7 @@ import (
 
 // Volume is a persistent volume. It is either a directory named after its role and ID, or a whole disk.
 type Volume struct {
-	Key       string // role and ID: unique on the agent
+	Key       string // the volume's role and ID, which together are unique on the agent
 	Dir       string // host path
 	Disk      string // directory that holds all volumes on this disk; equals Dir if WholeDisk
 	WholeDisk bool   // Dir is the root of a MOUNT disk and is never deleted
@@ -55,7 +55,7 @@ func (v Volume) ID() string {
 	return id
 }
 
-// name returns "role/ID". It is unique because an ID contains no slash.
+// name returns "role/ID". The name is unambiguous because an ID contains no slash.
 func (v Volume) name() string { return strings.Replace(v.Key, "\x00", "/", 1) }
 
 func mountRoot(s *mesos.Resource_DiskInfo_Source) string {
@@ -71,8 +71,8 @@ func pathRoot(work string, s *mesos.Resource_DiskInfo_Source) string {
 	return root
 }
 
-// Disks returns the volume directories of the MOUNT and PATH disks. They are hidden from tasks, which see only their
-// own volumes.
+// Disks returns the directories that hold the volumes of MOUNT and PATH disks. These directories are hidden from tasks,
+// so that each task sees only its own volumes.
 func Disks(work string, own resource.Set) []string {
 	var dirs []string
 	for _, r := range own.Proto() {
@@ -86,7 +86,8 @@ func Disks(work string, own resource.Set) []string {
 	return dirs
 }
 
-// All returns the persistent volumes in rs. It fails if a mount path is invalid or overlaps another.
+// All returns the persistent volumes among the given resources. It fails if a mount path is invalid or overlaps another
+// mount path.
 func All(work string, rs []*mesos.Resource) ([]Volume, error) {
 	var list []Volume
 	for _, r := range rs {
@@ -108,7 +109,7 @@ func All(work string, rs []*mesos.Resource) ([]Volume, error) {
 	return list, nil
 }
 
-// Overlaps reports whether one volume's mount path is equal to or inside the other's.
+// Overlaps reports whether two volumes have the same mount path, or one mount path lies inside the other.
 func (v Volume) Overlaps(o Volume) bool {
 	return Within(v.Target, o.Target) || Within(o.Target, v.Target)
 }

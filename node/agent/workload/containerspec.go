@@ -7,7 +7,7 @@ import (
 	"muster/node/agent/volume"
 )
 
-// Spec returns the specification of t's container.
+// Spec returns the specification of a task's container.
 func (w *Workload) Spec(t *Task) isolate.Spec {
 	info := t.Info()
 	all := t.Claim.All
@@ -40,18 +40,18 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 	return s
 }
 
-// workloadName identifies t's service or job across its tasks and versions. It is "" for other frameworks, whose task
-// names need not be stable.
+// workloadName returns a name for a task's service or job that stays the same across tasks and versions. It returns ""
+// for the tasks of other frameworks, whose task names need not be stable.
 func (t *Task) workloadName() string {
 	framework := t.Framework.Info.GetName()
 	if framework != "marathon" && framework != "metronome" {
 		return ""
 	}
-	// In a pod, the discovery name is the pod's and the task's name is the container's.
+	// For a task in a pod, the discovery name identifies the pod, and the task name identifies the container in it.
 	return framework + "/" + t.Info().GetDiscovery().GetName() + "/" + t.Info().GetName()
 }
 
-// ExecutorSpec returns the specification of e's container.
+// ExecutorSpec returns the specification of an executor's container.
 func (w *Workload) ExecutorSpec(e *Executor) isolate.Spec {
 	info, resources := e.Info(), e.Size.Resources
 	s := isolate.Spec{

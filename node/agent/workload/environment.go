@@ -11,7 +11,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// environment returns the complete environment of t's command.
+// environment returns the complete environment of a task's command.
 func (w *Workload) environment(t *Task, roles []string) []string {
 	env := w.frameworkEnvironment(t.Executor, t.Launch)
 	env["MESOS_TASK_ID"] = t.Key.Task
@@ -42,7 +42,7 @@ func FirstAddress(networks []*mesos.NetworkInfo) string {
 	return ""
 }
 
-// launchRecord is the launch record of a task or an executor.
+// launchRecord provides the fields that the launch records of tasks and executors have in common.
 type launchRecord interface {
 	GetContainerId() string
 	GetDirectory() string
@@ -79,8 +79,8 @@ func (w *Workload) executorEnvironment(e *Executor, roles []string) []string {
 	}
 	setContainerName(env, e.Info().GetContainer(), e.Launch)
 	env["MESOS_HTTP_COMMAND_EXECUTOR"] = "0"
-	// Do not set the variable for a container with an image. The host's library is not in the image, and the variable
-	// would keep Java from finding the image's own copy.
+	// Do not set the variable for a container with an image. The host's libmesos is not available in the image, and the
+	// variable would keep Java from finding the image's own copy.
 	if w.Host.NativeLibrary != "" && !supervise.HasImage(e.Info().GetContainer()) {
 		for _, name := range []string{"MESOS_NATIVE_JAVA_LIBRARY", "MESOS_NATIVE_LIBRARY"} {
 			if _, set := env[name]; !set {
@@ -89,7 +89,8 @@ func (w *Workload) executorEnvironment(e *Executor, roles []string) []string {
 		}
 	}
 	env["LIBPROCESS_PORT"] = "0"
-	env["LIBPROCESS_IP"], _, _ = net.SplitHostPort(w.Host.Endpoint) // the agent's Config.withDefaults sets the endpoint
+	// Cannot fail: the agent's Config.withDefaults sets the endpoint.
+	env["LIBPROCESS_IP"], _, _ = net.SplitHostPort(w.Host.Endpoint)
 	// The token is set even if authentication is off, because it may be turned on while the executor runs.
 	env["MESOS_EXECUTOR_AUTHENTICATION_TOKEN"] = e.Launch.GetToken()
 	return finishEnvironment(env, e.Info().GetCommand(), roles)

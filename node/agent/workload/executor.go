@@ -22,7 +22,8 @@ import (
 type Runner interface {
 	// Run starts a task whose launch has been checkpointed and whose resources have been claimed.
 	Run(t *Task)
-	// Kill kills a starting or running task according to t.Kill. It is called again when the grace period is shortened.
+	// Kill kills a starting or running task as its Kill field specifies. It is called again when the grace period is
+	// shortened.
 	Kill(t *Task)
 	// TaskEnded is called after a task's terminal status has been checkpointed.
 	TaskEnded(t *Task)
@@ -47,13 +48,13 @@ type Controller interface {
 	LeftByDaemon() bool
 }
 
-// Executor is the state of one executor. A command task has a placeholder Executor with the task's ID, and the
-// container belongs to the task.
+// Executor is the state of one executor. A command task has a placeholder Executor with the same ID as the task. The
+// placeholder has no container; the container belongs to the task.
 type Executor struct {
 	ID        string
 	Framework *Framework
 	Runner    Runner                   // runs the executor's tasks
-	Control   Controller               // same value as Runner; nil for a command task
+	Control   Controller               // the same object as Runner, or nil for a command task
 	Tasks     map[checkpoint.Key]*Task // tasks whose terminal update has not been acknowledged
 	order     uint64
 
@@ -66,7 +67,7 @@ type Executor struct {
 	Container isolate.Status
 	Measured  bool
 	Cancel    context.CancelCauseFunc // cancels the job that starts the container
-	Size      Size                    // current size of the container
+	Size      Size                    // current resources, limits and volumes of the container
 	Resizing  bool                    // a job is resizing the container
 	Status    int32                   // wait status after exit; -1 if unknown
 }
@@ -76,7 +77,7 @@ type ExecutorState int
 
 const (
 	ExecutorNew           ExecutorState = iota // the launch is not checkpointed yet
-	ExecutorPersisted                          // checkpointed; starts when one of its tasks has resources
+	ExecutorPersisted                          // the launch is checkpointed; waiting for a task to get its resources
 	ExecutorStarting                           // a job is starting the container
 	ExecutorRunning                            // the container has started
 	ExecutorExited                             // the executor and its tasks have a terminal status
@@ -96,7 +97,7 @@ func (e *Executor) Exited() bool { return e.State >= ExecutorExited }
 // ExecutorStop describes a deliberate shutdown of an executor.
 type ExecutorStop struct {
 	By      time.Time        // deadline after which the executor is killed
-	Verdict *verdict.Verdict // verdict for its remaining tasks; if nil, derived from the exit
+	Verdict *verdict.Verdict // terminal status for the remaining tasks; if nil, derived from the exit
 }
 
 // Info returns the framework's ExecutorInfo, or nil for a command task.
@@ -104,12 +105,12 @@ func (e *Executor) Info() *mesos.ExecutorInfo { return e.Launch.GetInfo() }
 
 func (e *Executor) ContainerID() isolate.ID { return isolate.ID(e.Launch.GetContainerId()) }
 
-// Supervised returns the supervisor's handle for e's container.
+// Supervised returns the handle by which the supervisor knows the executor's container.
 func (e *Executor) Supervised() supervise.Container {
 	return supervise.Container{ID: e.ContainerID(), Owner: e.Framework.ID}
 }
 
-// IsCommandTask reports whether e is the placeholder executor of a command task.
+// IsCommandTask reports whether the executor is only the placeholder for a command task.
 func (e *Executor) IsCommandTask() bool { return e.Launch == nil }
 
 // AgentManaged reports whether the agent acts as the executor, as it does for command tasks and pods. Each task then
@@ -118,12 +119,12 @@ func (e *Executor) AgentManaged() bool {
 	return e.IsCommandTask() || e.Info().GetType() == mesos.ExecutorInfo_DEFAULT
 }
 
-// Sorted returns e's tasks in the order of their launch.
+// Sorted returns the executor's tasks in launch order.
 func (e *Executor) Sorted() []*Task {
 	return slices.SortedFunc(maps.Values(e.Tasks), ByOrder)
 }
 
-// Group returns the other tasks in t's task group.
+// Group returns the other tasks in the same task group as the given task.
 func (e *Executor) Group(t *Task) []*Task {
 	if t.Launch.Group == nil && !e.AgentManaged() {
 		return nil
@@ -131,7 +132,7 @@ func (e *Executor) Group(t *Task) []*Task {
 	return slices.DeleteFunc(e.Sorted(), func(o *Task) bool { return o == t || o.Launch.GetGroup() != t.Launch.GetGroup() })
 }
 
-// Live reports whether e has a task that has not terminated.
+// Live reports whether the executor has a task that has not terminated.
 func (e *Executor) Live() bool {
 	for _, t := range e.Tasks {
 		if t.Phase != Ended {
@@ -145,7 +146,7 @@ func (e *Executor) Key() checkpoint.ExecutorKey {
 	return checkpoint.ExecutorKey{Framework: e.Framework.ID, Executor: e.ID}
 }
 
-// Change returns an ExecutorChange record with only e's IDs filled in.
+// Change returns an ExecutorChange journal record in which only the executor's IDs are filled in.
 func (e *Executor) Change() *checkpoint.ExecutorChange {
 	return &checkpoint.ExecutorChange{
 		FrameworkId: e.Launch.GetFrameworkId(), ExecutorId: e.Info().GetExecutorId(), ContainerId: e.Launch.ContainerId,
@@ -167,8 +168,8 @@ func (s Size) Equal(o Size) bool {
 	return maps.Equal(s.Limits, o.Limits) && s.Resources.Equal(o.Resources) && slices.Equal(s.Volumes, o.Volumes)
 }
 
-// RequiredSize returns the size that the container needs for the executor and all its tasks that have claimed
-// resources.
+// RequiredSize returns the resources, limits and volumes that the executor's container needs. It counts the executor
+// and all of its tasks that have claimed their resources.
 func (e *Executor) RequiredSize() Size {
 	all := e.Claim.All
 	var infos []*mesos.TaskInfo
@@ -197,7 +198,7 @@ func (e *Executor) VolumesWithout(except *Task) []volume.Volume {
 	return list
 }
 
-// Ports returns the ports allocated to e and its tasks.
+// Ports returns the ports allocated to the executor and its tasks.
 func (e *Executor) Ports() []resource.Range {
 	lists := [][]*mesos.Resource{e.Info().GetResources()}
 	for _, t := range e.Tasks { // includes terminated tasks that are not acknowledged yet

@@ -51,7 +51,7 @@ type Task struct {
 	Measured  bool
 	Cancel    context.CancelCauseFunc // cancels the start job
 	Kill      *Kill
-	Limit     *time.Timer // fires at max_completion_time
+	Limit     *time.Timer // timer that kills the task after max_completion_time
 	Checks    checks.Checks
 	Offline   offline.Policy
 	Restart   Restart
@@ -63,12 +63,12 @@ type Task struct {
 	Acked    int       // number of acknowledged entries in Updates
 	Delivery leader.Delivery
 
-	// Replaced holds the UUIDs of updates that DropRepeated dropped. An executor may resend them after it reconnects,
-	// and these stale updates must not reach the framework.
+	// Replaced holds the UUIDs of the updates that DropRepeated has dropped. An executor may resend those updates after
+	// it reconnects. They are out of date and must not reach the framework.
 	Replaced [][]byte
 }
 
-// Enter moves t to phase p, unless t is already in phase Ended.
+// Enter moves the task to the given phase, unless the task has already ended.
 func (t *Task) Enter(p Phase) {
 	if t.Phase != Ended {
 		t.Phase = p
@@ -80,7 +80,7 @@ func (t *Task) Info() *mesos.TaskInfo { return t.Launch.GetTask() }
 
 func (t *Task) ContainerID() isolate.ID { return isolate.ID(t.Launch.GetContainerId()) }
 
-// Supervised returns the supervisor's handle for t's container.
+// Supervised returns the handle by which the supervisor knows the task's container.
 func (t *Task) Supervised() supervise.Container {
 	return supervise.Container{ID: t.ContainerID(), Owner: t.Framework.ID}
 }
@@ -88,7 +88,7 @@ func (t *Task) Supervised() supervise.Container {
 // ContainerPath returns the ID of t's container, prefixed with the IDs of its parents.
 func (t *Task) ContainerPath() string { return t.Launch.GetContainerId() }
 
-// pid returns the host PID of the first process in the container that runs t, or 0 if it has not started.
+// pid returns the host PID of the first process in the task's container, or 0 if the container has not started.
 func (t *Task) pid() int {
 	if t.Executor.AgentManaged() {
 		return t.Container.PID
@@ -96,10 +96,9 @@ func (t *Task) pid() int {
 	return t.Executor.Container.PID
 }
 
-// revocable reports whether t uses revocable CPUs.
 func (t *Task) revocable() bool { return t.Claim.Revocable.Scalar("cpus") > 0 }
 
-// State returns the latest state that has been checkpointed.
+// State returns the task's latest state that has been checkpointed.
 func (t *Task) State() mesos.TaskState {
 	for _, u := range slices.Backward(t.Updates) {
 		if u.Durable {
@@ -127,8 +126,9 @@ type Update struct {
 	bare    *mesos.TaskStatus // cached result of withoutData
 }
 
-// withoutData returns the status without its data field, for every recipient except the framework. The data can be
-// arbitrarily large, and a registration contains all tasks in one message. Mesos also clears it (MESOS-1746).
+// withoutData returns the status without its data field. All recipients except the framework get this version, because
+// the data can be arbitrarily large and a registration has to fit all tasks into one message. Mesos also clears the
+// field (MESOS-1746).
 func (u *Update) withoutData() *mesos.TaskStatus {
 	if u.Status.Data == nil {
 		return u.Status
@@ -146,8 +146,8 @@ func (t *Task) Done() bool {
 	return t.Delivery.Acknowledged && t.Updates[t.Acked].Status.GetState().Terminal()
 }
 
-// DropRepeated drops the second-to-last acknowledged update if the last one has the same state. The checkpointed
-// state does the same.
+// DropRepeated drops the second-to-last acknowledged update if it has the same state as the last acknowledged update.
+// Package checkpoint applies the same rule to the checkpointed state.
 func (t *Task) DropRepeated() {
 	const kept = 64 // maximum length of t.Replaced
 	if i := t.Acked - 2; i >= 0 && t.Updates[i].Status.GetState() == t.Updates[i+1].Status.GetState() {
@@ -157,21 +157,22 @@ func (t *Task) DropRepeated() {
 	}
 }
 
-// UpdateRecord returns the journal record for a status update of t.
+// UpdateRecord returns the journal record for one of the task's status updates.
 func UpdateRecord(t *Task, s *mesos.TaskStatus) *checkpoint.Record {
 	return &checkpoint.Record{Record: &checkpoint.Record_Update{Update: &checkpoint.Update{
 		FrameworkId: t.Launch.GetFrameworkId(), Status: s,
 	}}}
 }
 
-// UpdateMessage returns the message that sends a status update of t to the leader.
+// UpdateMessage returns the message that sends one of the task's status updates to the leader.
 func UpdateMessage(t *Task, s *mesos.TaskStatus, latest mesos.TaskState) *protocol.AgentToMaster {
 	return &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{Update: &protocol.Update{
 		FrameworkId: t.Launch.GetFrameworkId(), Status: s, LatestState: &latest,
 	}}}
 }
 
-// Full reports whether t has so many unacknowledged updates that only a terminal update is still accepted.
+// Full reports whether the task has reached the limit on unacknowledged updates. Only a terminal update is then still
+// accepted.
 func (t *Task) Full() bool {
 	waiting, size := t.Updates[t.Acked:], 0
 	for _, u := range waiting {
@@ -214,20 +215,20 @@ type Kill struct {
 	Offline         string            // how long the agent has had no leader, if that caused the kill
 	FailedGroupTask string            // ID of the task in its group whose failure caused the kill, or ""; not checkpointed
 	Operator        *string           // operator who requested the kill; nil if there was none
-	Policy          *mesos.KillPolicy // policy sent to the executor; nil means the task's own
+	Policy          *mesos.KillPolicy // kill policy sent to the executor; if nil, the task's own policy applies
 	Begun           bool              // the kill has started, and any TASK_KILLING has been reported
 	Signalled       bool              // SIGTERM was sent
 	Timer           *time.Timer
 }
 
-// Stop cancels the pending signal timer. k may be nil.
+// Stop cancels the timer for the next signal. It may be called on a nil Kill.
 func (k *Kill) Stop() {
 	if k != nil && k.Timer != nil {
 		k.Timer.Stop()
 	}
 }
 
-// Killed returns the verdict for a task that terminated because of t.Kill.
+// Killed returns the terminal status for a task that terminated because it was killed.
 func (t *Task) Killed(message string) verdict.Verdict {
 	k := t.Kill
 	if k.Preempted != "" {
@@ -254,8 +255,8 @@ func (t *Task) Killed(message string) verdict.Verdict {
 	return v
 }
 
-// PodVolumes returns the volumes of t's pod that t mounts in full and read-write. They have no other owner, because the
-// pod's own container runs no command.
+// PodVolumes returns the volumes of the task's pod that the task mounts in full and read-write. The task's user becomes
+// their owner, because the pod's own container runs no command.
 func (t *Task) PodVolumes() []volume.Volume {
 	if !t.Executor.AgentManaged() {
 		return nil

@@ -50,14 +50,15 @@ func (w *Workload) containerStatus(t *Task) *mesos.ContainerStatus {
 	return c
 }
 
-// Addresses returns a function, safe for any goroutine, that returns the addresses of a running task.
+// Addresses returns a function that returns the current addresses of a running task. The function may be called from
+// any goroutine.
 func (w *Workload) Addresses(t *Task) func() []netip.Addr {
 	networks := t.Container.Networks
 	if len(networks) == 0 && !t.Executor.IsCommandTask() {
 		networks = t.Executor.Container.Networks
 	}
 	return func() (addresses []netip.Addr) {
-		// The machine's address can change while the task runs.
+		// Look the address up on every call, because the machine's address can change while the task runs.
 		for _, n := range w.networks(nil, isolate.Status{Networks: networks}) {
 			for _, ip := range n.GetIpAddresses() {
 				if address, err := netip.ParseAddr(ip.GetIpAddress()); err == nil {
@@ -69,7 +70,8 @@ func (w *Workload) Addresses(t *Task) func() []netip.Addr {
 	}
 }
 
-// networksOf returns the networks of t's own container, or otherwise those of its executor's container.
+// networksOf returns the networks of a task's container. If the task has no network of its own, it returns those of the
+// executor's container.
 func (w *Workload) networksOf(t *Task) []*mesos.NetworkInfo {
 	if t.Executor.IsCommandTask() || len(t.Container.Networks) > 0 {
 		return w.networks(t.Info().GetContainer(), t.Container)
@@ -77,8 +79,8 @@ func (w *Workload) networksOf(t *Task) []*mesos.NetworkInfo {
 	return w.networks(t.Executor.Info().GetContainer(), t.Executor.Container)
 }
 
-// networks returns a container's networks and addresses. A container with its own network namespace has none until it
-// has started.
+// networks returns a container's networks and addresses. For a container with its own network namespace, the result is
+// empty until the container has started.
 func (w *Workload) networks(requested *mesos.ContainerInfo, s isolate.Status) []*mesos.NetworkInfo {
 	if len(s.Networks) > 0 || isolate.OwnNetwork(requested) {
 		return s.Networks
@@ -102,7 +104,7 @@ func (w *Workload) TaskProto(t *Task) *mesos.Task {
 		Labels: info.GetLabels(), Discovery: info.GetDiscovery(), Container: info.GetContainer().Told(),
 		HealthCheck: info.GetHealthCheck().Told(), KillPolicy: info.GetKillPolicy(), User: proto.String(t.Launch.GetUser()),
 	}
-	if !t.Executor.IsCommandTask() { // matches the leader's record of the task
+	if !t.Executor.IsCommandTask() { // set the executor ID only where the leader's record of the task has it
 		p.ExecutorId = &mesos.ExecutorID{Value: proto.String(t.Executor.ID)}
 	}
 	if p.Name == nil {

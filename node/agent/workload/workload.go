@@ -49,8 +49,8 @@ type Framework struct {
 	Executors map[string]*Executor // executors with their own container, by ID
 }
 
-// Framework updates and returns the existing framework for info. If there is none, it returns a new one without adding
-// it.
+// Framework returns the framework that a FrameworkInfo describes. If the framework is known, its info is updated.
+// Otherwise a new Framework is returned, but is not added to the workload.
 func (w *Workload) Framework(info *mesos.FrameworkInfo) *Framework {
 	id := info.GetId().GetValue()
 	if f := w.Frameworks[id]; f != nil {
@@ -69,7 +69,8 @@ func NewFramework(id string, info *mesos.FrameworkInfo) *Framework {
 	return &Framework{ID: id, Info: info, Executors: make(map[string]*Executor)}
 }
 
-// KnownFramework returns the framework with the given ID from known, adding a placeholder if it is missing.
+// KnownFramework looks up a framework by ID in the given map. If the framework is missing, it adds and returns a
+// placeholder.
 func KnownFramework(known map[string]*Framework, id *mesos.FrameworkID) *Framework {
 	if known[id.GetValue()] == nil {
 		known[id.GetValue()] = NewFramework(id.GetValue(), nil)
@@ -77,7 +78,7 @@ func KnownFramework(known map[string]*Framework, id *mesos.FrameworkID) *Framewo
 	return known[id.GetValue()]
 }
 
-// DropFramework removes f if it has no tasks or executors left.
+// DropFramework removes a framework if it has no tasks or executors left.
 func (w *Workload) DropFramework(f *Framework) {
 	if f.Tasks == 0 && len(f.Executors) == 0 {
 		delete(w.Frameworks, f.ID)
@@ -89,7 +90,7 @@ func (w *Workload) Sorted() []*Task {
 	return slices.SortedFunc(maps.Values(w.Tasks), ByOrder)
 }
 
-// DoneOf returns the framework's tasks for which Done is true, in the order of their launch.
+// DoneOf returns the framework's tasks whose terminal update has been acknowledged, in launch order.
 func (w *Workload) DoneOf(framework string) (done []*Task) {
 	for _, t := range w.Tasks {
 		if t.Done() && t.Framework.ID == framework {
@@ -102,7 +103,7 @@ func (w *Workload) DoneOf(framework string) (done []*Task) {
 
 func ByOrder(x, y *Task) int { return cmp.Compare(x.order, y.order) }
 
-// Add adds a task, and its framework if that is new.
+// Add adds a task to the workload. It also adds the task's framework if that is not known yet.
 func (w *Workload) Add(t *Task) {
 	w.order++
 	t.order = w.order
@@ -124,7 +125,8 @@ func (w *Workload) Executors() []*Executor {
 }
 
 // Container describes the container of an executor or a task. The containers of a pod's tasks are nested in the pod's
-// container. The tasks of a custom executor have none, because they run in the executor's container.
+// container. The tasks of a custom executor have no container of their own, because they run in the executor's
+// container.
 type Container struct {
 	Path      string // container ID, prefixed with the IDs of its parents
 	Directory string // host path of the sandbox
@@ -134,7 +136,7 @@ type Container struct {
 	Status    isolate.Status
 	Running   bool
 	Ended     bool
-	Executor  *Executor // executor that owns the container or its task
+	Executor  *Executor // the executor that runs in the container, or the executor of its task
 	order     uint64
 }
 
@@ -187,7 +189,7 @@ func (w *Workload) AddExecutor(e *Executor) {
 	w.Frameworks[e.Framework.ID] = e.Framework
 }
 
-// GraceOf returns e's shutdown grace period.
+// GraceOf returns an executor's shutdown grace period.
 func (w *Workload) GraceOf(e *Executor) time.Duration {
 	if g := e.Info().GetShutdownGracePeriod(); g != nil {
 		return max(time.Duration(g.GetNanoseconds()), 0)
