@@ -29,6 +29,7 @@ const (
 	taskSocketChain     = "accept_task_socket"
 	hostClientChain     = "drop_task_socket"
 	restrictSocketChain = "restrict_task_socket"
+	timeWaitChain       = "accept_time_wait"
 	fromTunnelChain     = "from_tunnel"
 )
 
@@ -73,6 +74,7 @@ func (l layout) natChains() []nft.Chain {
 		arriving = []nft.Rule{
 			nft.All(toNode, nft.SocketWildcard.Is(0), nft.Accept),
 			nft.All(toNode, nft.In(rangeSet, nft.Source), nft.SocketWildcard.Is(1), nft.Accept),
+			nft.All(toNode, nft.Protocol.Is(unix.IPPROTO_TCP), nft.HasSocket, nft.Accept), // also in TIME_WAIT
 		}
 		delivered = []nft.Rule{nft.All(udpToMachine, nft.SocketWildcard.Is(0), nft.Accept)}
 	}
@@ -123,10 +125,12 @@ func (l layout) filterChains() []nft.Chain {
 		{Name: taskSocketChain, Rules: l.matchTaskSocket(nft.Accept)},
 		{Name: hostClientChain, Rules: l.matchTaskSocket(nft.Drop)},
 		{Name: restrictSocketChain, Rules: l.restrictTaskSockets()},
+		{Name: timeWaitChain, Rules: l.acceptTimeWait()},
 		{Name: fromTunnelChain, Rules: []nft.Rule{
 			nft.All(nft.Protocol.Is(unix.IPPROTO_ICMP), nft.ICMPType.Is(icmpEcho), nft.Accept),
 			nft.Jump(taskSocketChain),
 			nft.All(nft.In(taskPortSet, port...), nft.Accept),
+			nft.Jump(timeWaitChain),
 			nft.Goto(refuseChain),
 		}},
 		nft.Filter(guardChain, nftables.ChainHookPrerouting, nft.PriorityRaw,
@@ -185,6 +189,20 @@ func (l layout) matchTaskSocket(verdict nft.Rule) (rules []nft.Rule) {
 			nft.All(nft.In(taskCgroupSet, nft.SocketCgroup(level)), verdict))
 	}
 	return rules
+}
+
+// acceptTimeWait returns the rules that admit a client that reuses the port of a recent connection. The kernel then
+// finds that connection's TIME_WAIT socket instead of the listener. Such a socket has no cgroup, but it shows that the
+// same client was admitted to the same port.
+func (l layout) acceptTimeWait() []nft.Rule {
+	if l.cgroupLevel == 0 {
+		return nil
+	}
+	return []nft.Rule{
+		nft.All(nft.SocketWildcard.Is(0), nft.Return), // every listener matches one of these two rules
+		nft.All(nft.SocketWildcard.Is(1), nft.Return),
+		nft.All(nft.Protocol.Is(unix.IPPROTO_TCP), nft.HasSocket, nft.Accept),
+	}
 }
 
 // restrictTaskSockets returns the rules for containers on the host network that accept only certain clients. The rules

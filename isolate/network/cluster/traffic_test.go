@@ -3,8 +3,12 @@ package cluster_test
 import (
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/netip"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/vishvananda/netlink"
 
@@ -93,6 +97,47 @@ func TestTunnelExposesOnlyTasks(t *testing.T) {
 	b.router.route("10.213.0.0/16", machineAddress)
 	b.router.expect("10.213.1.2:80", dropped)
 	b.router.expect("10.213.2.2:80", dropped)
+}
+
+// A server that closes first leaves a TIME_WAIT socket, which hides its listener from the rules.
+func TestClientCanReuseItsPortForHostTasks(t *testing.T) {
+	a, b := newPair(t)
+	client, task := a.container("client"), b.hostTask("task")
+	for i, bound := range []string{"", machineAddress, "10.213.2.1"} {
+		port := fmt.Sprint(":", 40001+i)
+		var listener net.Listener
+		task.do(func() (err error) {
+			listener, err = net.Listen("tcp4", bound+port)
+			return err
+		})
+		defer listener.Close()
+		for attempt := range 4 {
+			outgoing, err := client.dialFromPort(20001+i, "10.213.2.1"+port)
+			if err != nil {
+				t.Errorf("connection %d to a task that listens on %s: %v", attempt+1, bound+port, err)
+				break
+			}
+			incoming, err := listener.Accept()
+			must(t, err)
+			must(t, incoming.Close())
+			_, err = io.ReadAll(outgoing)
+			must(t, errors.Join(err, outgoing.Close()))
+		}
+	}
+}
+
+// dialFromPort connects from a fixed local port. It waits until the previous connection has released the port.
+func (p place) dialFromPort(port int, to string) (conn net.Conn, err error) {
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{Port: port}, Timeout: 30 * time.Second}
+	for deadline := time.Now().Add(dialer.Timeout); ; time.Sleep(time.Millisecond) {
+		p.do(func() error {
+			conn, err = dialer.Dial("tcp4", to)
+			return nil
+		})
+		if !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(deadline) {
+			return conn, err
+		}
+	}
 }
 
 func TestTunnelExposesListedPortsIfSocketsCannotBeMatched(t *testing.T) {

@@ -54,6 +54,12 @@ var (
 	SocketWildcard = Field{1, func(r uint32) expr.Any { return &expr.Socket{Key: expr.SocketKeyWildcard, Register: r} }}
 )
 
+// HasSocket matches if the packet has a local socket that is not transparent. Unlike SocketWildcard and SocketCgroup,
+// it also matches the remains of a TCP connection in TIME_WAIT.
+var HasSocket = Field{1, func(r uint32) expr.Any {
+	return &expr.Socket{Key: expr.SocketKeyTransparent, Register: r}
+}}.Is(0)
+
 // Random is a field whose value is a random number below n, in the machine's byte order.
 func Random(n uint32) Field {
 	return Field{4, func(r uint32) expr.Any { return &expr.Numgen{Register: r, Modulus: n, Type: unix.NFT_NG_RANDOM} }}
