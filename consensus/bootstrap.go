@@ -9,8 +9,8 @@ import (
 	"muster/offers/registry"
 )
 
-// Bootstrap creates a single-node cluster with ops as its first operations. Only the node that creates the cluster
-// calls it, once, before Run. A second call returns ErrBootstrapped.
+// Bootstrap creates a single-node cluster with ops as its first operations. Call Bootstrap once, before Run, and only
+// on the node that creates the cluster. A second call returns ErrBootstrapped.
 func (q *Quorum) Bootstrap(ops ...*registry.Op) error {
 	if q.started.Load() {
 		return errors.New("bootstrap: the quorum is already running")

@@ -33,14 +33,14 @@ type network struct {
 	off       map[string]bool
 	killed    map[string]bool // nodes whose process has exited, as opposed to being isolated
 	pipes     map[*pipe]struct{}
-	late      time.Duration            // if set, 1% of delayed packets are lost and then retransmitted
+	late      time.Duration            // if nonzero, 1% of delayed packets are lost and then retransmitted
 	far       map[string]time.Duration // extra one-way delay per pair of nodes, keyed by their sorted names
 	loss      *rand.Rand               // if set, 1% of delayed packets are lost and retransmitted
-	stalled   time.Time                // main connections deliver nothing until this time
+	stalled   time.Time                // time until which the main connections deliver no data
 	jitter    float64                  // maximum random fraction added to each delay; requires loss to be set
 	frozen    map[string]time.Time     // time until which each node's process is suspended
-	traffic   map[string]int           // bytes written to or by each node
-	dropped   bool                     // main connections drop all data
+	traffic   map[string]int           // number of bytes that each node has sent or received
+	dropped   bool                     // whether the main connections drop all data
 }
 
 type pipe struct {
@@ -181,7 +181,7 @@ func (n *network) dialer(node string, side bool) func(context.Context, string) (
 	}
 }
 
-// stall delays the traffic on main connections for d, as a burst of other data would.
+// stall delays the traffic on the main connections for the duration d, to simulate a burst of other traffic.
 func (n *network) stall(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -202,7 +202,7 @@ func (n *network) delay(late time.Duration) {
 	n.late = late
 }
 
-// apart places the nodes at distant sites, with the given round-trip time for each pair.
+// apart sets the round-trip time for each given pair of nodes, to simulate distant sites.
 func (n *network) apart(trips map[string]time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -245,7 +245,7 @@ type cluster struct {
 	nodes map[string]*node
 }
 
-// node is one test node's Quorum, from its start until it stops.
+// node holds the Quorum of one running test node.
 type node struct {
 	*Quorum
 	since   time.Time
@@ -370,7 +370,7 @@ func (c *cluster) all() []*node {
 	return out
 }
 
-// until polls ok in steps of virtual time until it returns true, and returns how long that took.
+// until polls the condition ok, in virtual time, until the condition is true. It returns the elapsed time.
 func (c *cluster) until(limit time.Duration, what string, ok func() bool) time.Duration {
 	c.t.Helper()
 	begin := time.Now()
@@ -386,7 +386,7 @@ func (c *cluster) until(limit time.Duration, what string, ok func() bool) time.D
 	return time.Since(begin)
 }
 
-// leader waits for a leader and returns it. The optional argument names a node that does not count as the leader.
+// leader waits until a node is the leader and returns that node. The optional argument names a node to ignore.
 func (c *cluster) leader(limit time.Duration, but ...string) *node {
 	c.t.Helper()
 	var found *node
@@ -443,7 +443,7 @@ func (c *cluster) lag(st Status) (lag uint64) {
 	return lag
 }
 
-// timing returns a node's current timeouts for its slowest link to a voter.
+// timing returns the timeouts that a node currently uses for the voter with the slowest link.
 func (n *node) timing() Config { return n.delays.timing(votersOf(n.running.Load().raft)...) }
 
 // propose proposes an operation and waits for its result.

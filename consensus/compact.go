@@ -12,8 +12,9 @@ const (
 	trailingFew  = 64       // entries retained after a snapshot that was triggered by largeLog
 )
 
-// compactLoop takes a snapshot and truncates the log after every largeLog bytes. Raft's own threshold only counts
-// entries, which is not enough when a framework keeps overwriting a 1 MB variable.
+// compactLoop takes a snapshot and truncates the log whenever largeLog more bytes have been applied. Raft's own
+// snapshot threshold counts only entries, not bytes. With that threshold alone, the log would grow too large when a
+// framework keeps overwriting a 1 MB variable.
 func (q *Quorum) compactLoop(ctx context.Context, r *raft.Raft, timers *raftTimers) {
 	for {
 		select {

@@ -37,7 +37,7 @@ var (
 type Config struct {
 	Node      string        // this node's peer ID
 	Dir       string        // directory for the log and snapshots; created if missing
-	Heartbeat time.Duration // base of all timeouts; a leader is replaced after 1.5 times this long [500ms]
+	Heartbeat time.Duration // base of all timeouts; an unresponsive leader is replaced after 1.5 × Heartbeat [500ms]
 	DeadAfter time.Duration // time after which an unresponsive member may be replaced [4 × Heartbeat]
 	CalmAfter time.Duration // how long membership must be stable before voters are rebalanced [60 × Heartbeat]
 	Voters    int           // target number of voters; must be odd [3]
@@ -53,16 +53,18 @@ type Config struct {
 	// often in a large cluster. If Nodes is nil, the leader never changes the Raft membership.
 	Nodes func() []elect.Node
 
-	// SupportedKind returns the newest operation kind that a member's version supports, or 0 if that is unknown. Kinds
-	// newer than Common are proposed only if all members support them. If SupportedKind is nil, every member is assumed
-	// to support every kind.
+	// SupportedKind returns the newest operation kind that a member's software version supports, or 0 if the version is
+	// unknown. An operation whose kind is newer than Config.Common is proposed only if all members support that kind.
+	// If SupportedKind is nil, every member is assumed to support every kind.
 	SupportedKind func(node string) int
 	Common        int // newest operation kind that every version supports [registry.CommonKind]
 
 	// OnLead runs in its own goroutine each time this node becomes the leader, after all previously committed entries
-	// have been applied. state is a private copy. ctx is canceled with cause ErrDeposed or ErrStopped when the node
-	// stops leading, and the next OnLead does not start until this one has returned. If OnLead returns while the node
-	// is still the leader, the node transfers leadership or, if it is the only voter, calls OnLead again.
+	// have been applied. The state argument is a private copy.
+	//
+	// When the node stops leading, ctx is canceled with cause ErrDeposed or ErrStopped. Calls of OnLead never overlap.
+	// If OnLead returns while the node is still the leader, the node transfers leadership. If there is no other voter,
+	// the node calls OnLead again instead.
 	OnLead func(ctx context.Context, term uint64, state *registry.State)
 }
 
@@ -113,33 +115,34 @@ func (c Config) scaled(times float64) Config {
 }
 
 // delayFactor returns the factor by which timeouts must grow for the given round-trip time or scheduling delay. The
-// lease must be long enough to send a heartbeat and receive its response despite one retransmitted packet, plus a 50%
-// margin for busy machines.
+// leader's lease must cover a heartbeat and its response, even if one packet has to be retransmitted. A 50% margin is
+// added for busy machines.
 func (c Config) delayFactor(delay time.Duration) float64 {
 	const (
-		resent = 200 * time.Millisecond // TCP retransmits after at least this long plus one round trip
+		resent = 200 * time.Millisecond // TCP waits at least this long, plus one round trip, to retransmit
 		margin = 1.5
 	)
 	answered := c.heartbeatInterval() + 2*delay + min(resent, 10*max(0, delay-nearby))
 	return max(1, float64(answered)*margin/float64(c.lease()))
 }
 
-// heartbeatInterval returns the time between heartbeats to a peer. The rest of the lease is the margin for a late
-// heartbeat.
+// heartbeatInterval returns the time between heartbeats to a peer. The interval is shorter than the leader's lease, so
+// that a heartbeat can be late without the lease expiring.
 func (c Config) heartbeatInterval() time.Duration { return c.Heartbeat / 2 }
 
 // standbyInterval returns the normal time between heartbeats to a standby (non-voter). The leader sends them faster
 // when it needs a fresh response.
 func (c Config) standbyInterval() time.Duration { return 8 * c.Heartbeat }
 
-// lease returns how long a leader keeps leading without contact with a majority.
+// lease returns how long a node remains the leader after losing contact with a majority of the voters.
 func (c Config) lease() time.Duration { return c.Heartbeat * 7 / 5 }
 
 // leaderTimeout returns how long a follower waits for its leader. The timeout is longer than the leader's lease, so a
 // leader that is still alive steps down before its followers time out.
 func (c Config) leaderTimeout() time.Duration { return c.Heartbeat * 3 / 2 }
 
-// standbyLease returns how long a leader keeps contacting standbys without contact with a majority.
+// standbyLease returns how long a leader keeps sending requests to standbys (non-voters) after losing contact with a
+// majority of the voters.
 func (c Config) standbyLease() time.Duration { return 8 * c.Heartbeat }
 
 // rpcTimeout returns the timeout for one RPC to a peer.

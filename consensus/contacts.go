@@ -8,13 +8,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// contact is the leader's record of one other member.
+// contact records the leader's most recent communication with another Raft member.
 type contact struct {
 	at      time.Time     // time of the last response; zero if there has been none in this term
 	match   uint64        // highest index at which the peer's log matches the leader's
 	silence time.Duration // time without a response, counted only while the leader's process runs
 	voter   bool
-	standby bool      // false, like voter, until addSilence has seen the member
+	standby bool      // standby and voter are both false until addSilence has seen the member
 	synced  syncPoint // last replication request that the peer accepted
 }
 
@@ -51,8 +51,8 @@ func (c *raftTransport) longestSilence() (longest time.Duration) {
 	return longest
 }
 
-// addSilence adds the elapsed running time, ran, to the time for which each member has not responded. It also deletes
-// the records of nodes that are no longer members.
+// addSilence adds ran, the time for which this process has just been running, to each member's time without a response.
+// It also deletes the records of nodes that are no longer members.
 func (c *raftTransport) addSilence(members []raft.Server, ran time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,9 +68,11 @@ func (c *raftTransport) addSilence(members []raft.Server, ran time.Duration) {
 
 var errNoMajority = errors.New("request to a non-voter skipped: the leader has lost contact with a majority")
 
-// checkStandbyLease returns an error if the peer is a standby and no majority of the voters has responded within
-// standbyLease. A node that has lost its log relies on this limit (see caughtUpAsStandby), so the limit is measured in
-// wall-clock time and is never scaled.
+// checkStandbyLease returns an error if the peer is a standby (non-voter) and this leader has had no contact with a
+// majority of the voters within standbyLease.
+//
+// A node that has lost its log relies on standbyLease to decide when it may vote again (see caughtUpAsStandby). The
+// limit is therefore measured in wall-clock time and is never scaled.
 func (c *raftTransport) checkStandbyLease(id raft.ServerID) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -12,7 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// lostFile is a marker file. It exists while the node must not vote because it has lost its record of earlier votes.
+// lostFile is the name of a marker file. While the file exists, this node must not vote, because the node has lost its
+// record of earlier votes.
 const lostFile = "lost"
 
 // asideDir is the subdirectory to which MoveLogAside moves a corrupt log and its snapshots.
@@ -21,10 +22,12 @@ const asideDir = "damaged"
 // errLost is returned when Raft tries to store a vote while lostFile exists.
 var errLost = errors.New("this node's Raft log was lost; it will not vote until the leader has demoted it and promoted it again")
 
-// MoveLogAside moves the corrupt log and snapshots of a stopped node to a subdirectory of dir, replacing earlier ones,
-// and returns its path. The node can then rejoin with an empty log, which the leader fills. Because the node no longer
-// knows which votes it cast and which entries it acknowledged, it does not vote until a leader has demoted it to a
-// standby. If MoveLogAside is interrupted by a crash, calling it again completes the move.
+// MoveLogAside moves the corrupt log and snapshots of a stopped node to a subdirectory of dir, and returns the path of
+// that subdirectory. Files from an earlier move are replaced. If MoveLogAside is interrupted by a crash, calling it
+// again completes the move.
+//
+// The node can then rejoin with an empty log, which the leader fills. The node no longer knows which votes it cast and
+// which entries it acknowledged, so it does not vote until a leader has demoted it to a standby.
 func MoveLogAside(dir string) (aside string, err error) {
 	aside = filepath.Join(dir, asideDir)
 	if err := errors.Join(markLost(dir), os.MkdirAll(aside, 0o700)); err != nil {

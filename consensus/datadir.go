@@ -123,9 +123,9 @@ func verify(e *raft.Log) (err error) {
 	return err
 }
 
-// highWaterKey is the key under which the store records a committed index that its log has reached. A log that ends
-// before this index is corrupt. The record is needed because the storage libraries treat unreadable data at the end of
-// the log as a torn write and discard it.
+// highWaterKey is the storage key of the high-water mark, which is a committed index that the log is known to contain.
+// A log that ends before this index is corrupt. The storage libraries cannot detect such corruption, because they treat
+// unreadable data at the end of the log as a torn write and discard the data.
 var highWaterKey = []byte("muster.held")
 
 // recordHighWater records that the store contains all entries up to the given committed index.

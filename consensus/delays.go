@@ -17,9 +17,9 @@ const (
 
 	sampleInterval        = 5 * time.Second        // time between a follower's pings
 	initialSampleInterval = 100 * time.Millisecond // time between the first pings after the voters have changed
-	minSamples            = 3                      // several samples, because the first may include stream setup
+	minSamples            = 3                      // round trips to measure; the first may include stream setup
 
-	nearby = 10 * time.Millisecond // round-trip times up to this value count as the same site
+	nearby = 10 * time.Millisecond // nodes within this round-trip time are considered to be at the same site
 )
 
 // delays tracks the recent scheduling delay of this process and the response delay of each other member, and derives
@@ -28,24 +28,25 @@ type delays struct {
 	base Config // unscaled timeouts
 
 	mu      sync.Mutex
-	local   peakDelay // lateness of this process's timers
+	local   peakDelay // how late this process's timers have fired recently
 	links   map[raft.ServerID]*linkDelay
 	doubled int // number of times that timeouts are doubled; see elect.TimeoutBackoff
 }
 
-// linkDelay describes the link to one member, including the time that the member takes to respond.
+// linkDelay holds the measured delays of the link to one member. They include the member's processing time.
 type linkDelay struct {
 	peak    peakDelay
 	trips   [minSamples]time.Duration // ring buffer of the latest round-trip times
 	samples int                       // total number of round-trip times recorded
 }
 
-// roundTrip returns the shortest of the latest round-trip times, or 0 if there are too few. Longer round trips are
-// caused by load or packet loss, not by distance.
+// roundTrip returns the minimum of the latest round-trip times, or 0 if there are too few samples. The minimum reflects
+// the distance to the member; longer round trips are caused by load or packet loss.
 func (l *linkDelay) roundTrip() time.Duration { return slices.Min(l.trips[:]) }
 
-// peakDelay is a decaying maximum that limits the effect of a single outage. A process that was suspended once, or a
-// link that was down once, is not slow, and must not delay the next failover by as long as the outage lasted.
+// peakDelay tracks the maximum recent delay. The maximum decays over time, and a single outage can raise it only by a
+// limited amount. Otherwise one suspension of the process or one link failure would delay the next failover by the
+// length of that outage.
 type peakDelay struct {
 	lag.Meter
 	raised time.Time // when a delay last exceeded the limit and was capped
@@ -78,7 +79,7 @@ func (d *delays) link(id raft.ServerID) *linkDelay {
 	return d.links[id]
 }
 
-// recordRoundTrip records that a member has just responded to a small request after the given time.
+// recordRoundTrip records the round-trip time of a small request to a member.
 func (d *delays) recordRoundTrip(id raft.ServerID, took time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -94,7 +95,7 @@ func (d *delays) recordLateHeartbeat(leader raft.ServerID, due, arrived time.Tim
 	d.link(leader).peak.observe(due, arrived, d.base.Heartbeat)
 }
 
-// recordWakeup records when a timer of this process was due and when it was handled.
+// recordWakeup records how late a timer of this process has fired, which measures the scheduling delay.
 func (d *delays) recordWakeup(due, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -136,8 +137,8 @@ func (d *delays) timing(peers ...raft.ServerID) Config {
 	return d.base.scaled(min(factor*float64(int(1)<<d.doubled), maxTimeoutScale))
 }
 
-// distant reports whether a member appears to be at another site. That is assumed if its round-trip time is long and
-// exceeds this process's own scheduling delay.
+// distant reports whether a member appears to be at another site. A member is distant if its round-trip time is long
+// and also exceeds this process's own scheduling delay.
 func (d *delays) distant(id raft.ServerID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -112,8 +112,8 @@ func TestVoterWithCorruptLogRecoversFromPeers(t *testing.T) {
 	})
 }
 
-// A node that has lost its log must not vote for a stale candidate, because that could lose an entry that only one
-// surviving voter has.
+// A node that has lost its log must not vote for a candidate whose log is out of date. Electing such a candidate could
+// lose a committed entry that only one other voter still stores.
 func TestNodeWithLostLogDoesNotVote(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
@@ -331,7 +331,7 @@ func fill(t *testing.T, path string) {
 	}
 }
 
-// A leader with a hung disk could keep sending heartbeats while committing nothing.
+// A leader with a hung disk must be replaced. Otherwise it would keep sending heartbeats without committing anything.
 func TestLeaderWithHungDiskIsReplaced(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)

@@ -127,7 +127,7 @@ func TestCommitRequiresMajority(t *testing.T) {
 		if err := propose(rest[0], memberOp("x")); !errors.Is(err, ErrNotLeader) {
 			t.Errorf("got %v", err)
 		}
-		c.run(st.Node) // one returning node restores the majority
+		c.run(st.Node) // restarting one node restores the majority
 		n := c.leader(10 * time.Second)
 		if err := propose(n, memberOp("x")); err != nil {
 			t.Error(err)
@@ -262,8 +262,8 @@ func TestBootstrapRejectsInvalidOperations(t *testing.T) {
 	}
 }
 
-// Raft may restart with new timeouts while the daemon forks. Until the child calls exec, it has all of the daemon's
-// files open, but it must not keep the data directory locked.
+// Raft may restart with new timeouts while the daemon is forking a child process. The child shares all of the daemon's
+// open files until it calls exec. Even so, the child must not keep the data directory locked.
 func TestForkedChildDoesNotKeepDataDirLocked(t *testing.T) {
 	dir := founded(t)
 	for range 2 {

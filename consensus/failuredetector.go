@@ -10,14 +10,16 @@ import (
 	"muster/consensus/elect"
 )
 
-// excludedTimeout is the election timeout of a node that lost its voter status while it was offline. It is long so that
-// the node rarely requests votes that it cannot get.
+// excludedTimeout is the election timeout of a node that was demoted while it was offline. Such a node cannot win an
+// election, so the timeout is long to keep the node from requesting votes often.
 const excludedTimeout = 30 * time.Second
 
 // failureDetector decides when a follower's leader has timed out, and when a leader steps down. It replaces Raft's own
-// timers for two reasons. First, its timeouts adapt immediately to the measured delays. Second, it counts only time in
-// which this process was running: it sleeps in short steps, and a step that ends late counts only for its planned
-// duration. Only the goroutine that calls run accesses a failureDetector.
+// timers for two reasons. First, its timeouts adapt immediately to the measured delays. Second, it does not count time
+// in which this process was suspended. To exclude that time, it sleeps in short steps and counts only the planned
+// duration of each step.
+//
+// Only the goroutine that calls run accesses a failureDetector.
 type failureDetector struct {
 	q      *Quorum
 	raft   *raft.Raft
@@ -29,10 +31,10 @@ type failureDetector struct {
 	tempo    elect.TimeoutBackoff
 	election time.Duration // Raft's current election timeout; 0 while its timers are disabled
 	timedOut bool          // the leader timed out or the lease expired; reset when a leader is seen
-	excluded bool          // a leader announced voters without this node; reset when a leader is seen
+	excluded bool          // a leader's announcement did not list this node as a voter; reset when a leader is seen
 
 	contact leaderContact // this follower's last contact with a leader
-	silence time.Duration // time since that contact, counted only while this process runs
+	silence time.Duration // time since the last contact with a leader, counted only while this process runs
 }
 
 type leaderContact struct {
@@ -128,7 +130,8 @@ func (d *failureDetector) check(ctx context.Context, ran time.Duration) time.Dur
 	}
 }
 
-// updateBackoff lengthens all timeouts while expired timeouts keep causing new terms, and shortens them again later.
+// updateBackoff lengthens all timeouts if they have repeatedly expired and caused elections. It shortens them again
+// once the leader is stable.
 func (d *failureDetector) updateBackoff(term uint64) {
 	now, before := time.Now(), d.tempo.Doubled
 	if term != d.term && d.timedOut {
@@ -140,8 +143,8 @@ func (d *failureDetector) updateBackoff(term uint64) {
 	}
 }
 
-// armTimers enables Raft's timers, so that Raft runs elections and sends heartbeats. Setting the timers postpones a
-// candidate's next attempt, so small changes of the election timeout are ignored.
+// armTimers enables Raft's timers, so that Raft runs elections and sends heartbeats. Changing the timers restarts them,
+// which postpones a candidate's next election. armTimers therefore ignores small changes of the election timeout.
 func (d *failureDetector) armTimers() {
 	election := d.q.delays.timing(votersOf(d.raft)...).Heartbeat
 	if d.excluded {
@@ -202,8 +205,9 @@ func (d *failureDetector) checkLeader(ran time.Duration) time.Duration {
 	return max(overdue-d.silence, min(timeout-d.silence, interval))
 }
 
-// checkLease makes the leader step down unless a majority has responded within the lease. The lease is computed for
-// each voter, from the delay of the same link that determines that voter's own timeout.
+// checkLease makes the leader step down unless a majority of the voters has responded within the lease. The length of
+// the lease differs per voter and depends on the delay of the link to that voter. The voter derives its own timeout
+// from the same link.
 func (d *failureDetector) checkLease(ctx context.Context, ran time.Duration) time.Duration {
 	// Align the next check with the heartbeats to avoid an extra wakeup.
 	next := d.trans.untilNextHeartbeat()

@@ -12,7 +12,7 @@ import (
 	"muster/consensus/elect"
 )
 
-// virtualCluster runs a test in virtual time on n nodes that have just settled on three voters.
+// virtualCluster runs a test in virtual time on a cluster of n nodes, as soon as the cluster has three voters.
 func virtualCluster(t *testing.T, n int, test func(*testing.T, *cluster)) {
 	dir := memTempDir(t)
 	virtual(t, func(t *testing.T) {
@@ -167,8 +167,8 @@ func TestRepeatedElectionsLengthenTimeouts(t *testing.T) {
 	})
 }
 
-// A leader without a majority must stop contacting non-voters, because a node that has lost its log treats prolonged
-// contact as proof that the leader is still valid.
+// A leader without a majority must stop contacting standbys (non-voters). A standby that has lost its log takes
+// prolonged contact as proof that the leader has not been deposed.
 func TestLeaderWithoutMajorityStopsContactingStandbys(t *testing.T) {
 	virtualCluster(t, 4, func(t *testing.T, c *cluster) {
 		leader := c.leader(time.Second)
@@ -228,8 +228,8 @@ func TestDetectorSleepsOnNonMember(t *testing.T) {
 	})
 }
 
-// In this test, the first voter to campaign after the leader exits takes 200 ms to start its election, as on a busy
-// machine.
+// After the leader exits, the voter that is scheduled to campaign first is delayed by 200 ms, as on a busy machine. The
+// delay must not cause a second election.
 func TestSlowFirstCandidateCausesNoSecondElection(t *testing.T) {
 	virtualCluster(t, 3, func(t *testing.T, c *cluster) {
 		leader, before := c.leader(time.Second), c.term()
@@ -244,7 +244,8 @@ func TestSlowFirstCandidateCausesNoSecondElection(t *testing.T) {
 	})
 }
 
-// The first candidate's log is behind, and the other voter cannot confirm that the leader has exited.
+// The first voter to campaign has an outdated log. The other voter must start its own election immediately, although it
+// cannot confirm that the leader has exited.
 func TestVoterWithNewerLogFollowsRejectedCandidateImmediately(t *testing.T) {
 	virtualCluster(t, 3, func(t *testing.T, c *cluster) {
 		leader := c.leader(time.Second)

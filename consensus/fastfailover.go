@@ -9,9 +9,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// fastFailover lets a voter replace a leader whose process has exited without waiting for the leader's lease to expire.
-// That wait makes up most of the failover time, and it grows with the latency between voters. Only failureDetector uses
-// a fastFailover.
+// fastFailover starts an election as soon as the leader's process is known to have exited. Normally a voter first waits
+// for the leader's lease to expire. That wait makes up most of the failover time, and it grows with the latency between
+// voters. Only failureDetector uses a fastFailover.
 type fastFailover struct {
 	q     *Quorum
 	raft  *raft.Raft
@@ -65,8 +65,9 @@ func (s *fastFailover) scheduleElection(dead raft.ServerID) {
 	}
 }
 
-// electionDelay returns how long this voter delays its election to avoid a split vote. Voters go in the order of their
-// IDs, and each one allows enough time for every earlier voter to write its vote to a busy disk and send its requests.
+// electionDelay returns how long this voter delays its election to avoid a split vote. Voters start their elections in
+// the order of their IDs. The delay gives each earlier voter enough time to write its vote to a busy disk and to send
+// its vote requests.
 func (s *fastFailover) electionDelay() time.Duration {
 	voters, before := votersOf(s.raft), 0
 	for _, id := range voters {

@@ -11,8 +11,9 @@ import (
 	"muster/offers/registry"
 )
 
-// replica is the Raft state machine. It holds the replicated state and the committed membership, whose index guards
-// membership changes. Only Raft's goroutine writes to it; any goroutine may read.
+// replica is the Raft state machine. It holds the replicated state and the committed membership. The log index of the
+// membership is used to reject changes that are based on an older membership. Only Raft's goroutine writes to a
+// replica; any goroutine may read.
 type replica struct {
 	configured func(index uint64) // called when a membership change is committed
 	failed     chan error         // receives the error that stopped the replica; capacity 1
@@ -22,7 +23,7 @@ type replica struct {
 	state    *registry.State
 	index    uint64          // index of the last entry applied to state
 	snapshot uint64          // index of the most recently opened snapshot
-	former   *registry.State // previous state; if not nil, readers see it until the log reaches formerAt
+	former   *registry.State // state before Raft restarted, or nil; served until the log reaches formerAt
 	formerAt uint64
 	config   raft.Configuration
 	configs  uint64 // log index of config
@@ -96,8 +97,8 @@ func (f *replica) fail(err error) {
 }
 
 // reset clears the state before Raft is started on the data directory. Raft replays the log only after it has learned
-// the commit index from the leader. Until then readers see the previous state, because an empty state would make them
-// treat cluster members as unknown peers.
+// the commit index from the leader. Until then, readers keep seeing the previous state. With an empty state, they would
+// treat the cluster's members as unknown peers.
 func (f *replica) reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -152,7 +153,7 @@ func (f *replica) clone() *registry.State {
 	return f.visibleState().Clone()
 }
 
-// removed returns the IDs of the given members that have been removed from the cluster.
+// removed returns those of the given member IDs that belong to nodes removed from the cluster.
 func (f *replica) removed(members []elect.Member) map[string]bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

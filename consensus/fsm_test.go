@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Raft is restarted after a storage error, and replays the log only after it has learned the commit index.
+// Raft is restarted after a storage error, and replays its log only after it has learned the commit index. The previous
+// state must remain readable in the meantime.
 func TestStateStaysReadableWhileRaftRestarts(t *testing.T) {
 	virtualCluster(t, 3, func(t *testing.T, c *cluster) {
 		leader := c.leader(time.Second)

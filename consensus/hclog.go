@@ -14,7 +14,7 @@ import (
 // only mean that a peer is not responding, and it rate-limits repeated messages.
 type raftLog struct {
 	log  *slog.Logger
-	last map[string]time.Time // when each message was last logged; stays small because messages are constants
+	last map[string]time.Time // when each message was last logged; bounded, because the messages are constants
 }
 
 const repeatAfter = 10 * time.Second

@@ -61,8 +61,10 @@ func (c *raftTransport) untilNextHeartbeat() time.Duration {
 }
 
 // sendOnBoth sends a heartbeat on both the main and the side connection and returns the first response. A burst of
-// traffic or repeated packet loss can stall one connection, but rarely both. After a heartbeat has timed out on the
-// main connection, responses on the side connection are ignored, because a leader that cannot replicate must step down.
+// traffic or repeated packet loss can stall one connection, but rarely both.
+//
+// Once a heartbeat has timed out on the main connection, responses on the side connection are ignored. Log entries use
+// the main connection, and a leader that cannot replicate them must step down.
 func (c *raftTransport) sendOnBoth(
 	ctx context.Context, to raft.ServerAddress, req raft.AppendEntriesRequest,
 ) (raft.AppendEntriesResponse, time.Duration, error) {

@@ -84,7 +84,7 @@ type faultRun struct {
 	random *rand.Rand
 	stop   chan struct{}
 	did    []string
-	acked  []string          // acknowledged operations; owned by write until it returns
+	acked  []string          // acknowledged operations; only the write method may access them while it runs
 	terms  map[uint64]string // leader of each term
 }
 
@@ -148,7 +148,8 @@ func (h *faultRun) recordTerms(id string) {
 	}
 }
 
-// anyLost reports whether any node has lost its log. A second loss at the same time could destroy a majority.
+// anyLost reports whether any node has lost its log. If a second node lost its log at the same time, a majority of the
+// logs could be gone.
 func (h *faultRun) anyLost() bool {
 	for _, id := range allNodes {
 		if _, err := os.Stat(h.dir(id) + "/" + lostFile); err == nil {

@@ -18,7 +18,7 @@ type Event struct {
 	Time   time.Time
 	Term   uint64
 	What   string // an elect.Action or one of the constants below
-	Node   string // affected node, if it is not this one
+	Node   string // ID of the affected node; empty if the event affects the local node
 	Reason string
 	Err    string // error message if the change failed
 }

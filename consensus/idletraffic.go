@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file keeps an idle leader from sending redundant requests. Raft has no setting for that, so the transport
-// answers them itself.
+// This file keeps an idle leader from sending redundant requests. Raft has no setting to suppress such requests, so the
+// transport intercepts them and returns a response locally.
 
 // localSuccess returns a fake success response for an empty request that the transport does not send. This is safe
 // because Raft uses such a response only to renew its built-in leader lease, which is disabled.
@@ -18,8 +18,9 @@ func localSuccess(req *raft.AppendEntriesRequest) raft.AppendEntriesResponse {
 // syncPoint describes the state of a peer after it has accepted a replication request.
 type syncPoint struct {
 	term, index, commit uint64
-	// dials is the number of attempts to open a stream to the peer, and serves to detect the peer's restart. A
-	// restarted peer needs the commit index again, and the leader must open a new stream to reach it.
+	// dials counts the attempts to open a stream to the peer. A change in the count indicates that the peer may have
+	// restarted, because the leader needs a new stream to reach a restarted peer. The leader must then send the commit
+	// index again.
 	dials uint64
 }
 
@@ -36,8 +37,8 @@ func (c *raftTransport) recordSyncPoint(id raft.ServerID, point syncPoint) {
 	c.peers[id] = p
 }
 
-// skipHeartbeat reports whether a peer is a standby that needs no heartbeat yet. A skipped standby does not count as
-// unresponsive.
+// skipHeartbeat reports whether the peer is a standby (non-voter) whose next heartbeat is not due yet. Skipping a
+// heartbeat does not make the standby count as unresponsive.
 func (c *raftTransport) skipHeartbeat(id raft.ServerID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -44,7 +44,8 @@ func TestLeaderIsStableAcrossDistantSites_Long(t *testing.T) {
 
 const farTrip = 200 * time.Millisecond
 
-// farVoters returns a cluster of three voters that are farTrip apart and have measured that latency.
+// farVoters returns a cluster of three voters with a round-trip time of farTrip between them. It returns after the
+// voters have measured this latency.
 func farVoters(t *testing.T) *cluster {
 	cl := newCluster(t, nil)
 	cl.net.apart(map[string]time.Duration{"n1n2": farTrip, "n1n3": farTrip, "n2n3": farTrip})
@@ -156,8 +157,8 @@ func TestLeaderToleratesCongestedLinks_Long(t *testing.T) {
 	})
 }
 
-// Voters detect the leader's exit at different times, so a voter's scheduled election may come due just after it has
-// voted for another candidate.
+// Voters detect the leader's exit at different times. A voter's own election may therefore become due just after it has
+// voted for another candidate. The voter must not start that election and depose the new leader.
 func TestVoterDoesNotDeposeLeaderItJustElected_Long(t *testing.T) {
 	for late := time.Duration(0); late <= time.Second; late += 50 * time.Millisecond {
 		virtual(t, func(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// slowLinks returns the round-trip time trip for every pair of nodes that includes one of the given nodes.
+// slowLinks returns a table of round-trip times in which every link to one of the given nodes has the time trip.
 func (c *cluster) slowLinks(trip time.Duration, nodes ...string) map[string]time.Duration {
 	trips := map[string]time.Duration{}
 	for _, a := range nodes {
@@ -42,7 +42,7 @@ func TestLatencyJumpCausesAtMostOneElection_Long(t *testing.T) {
 }
 
 func checkLatencyJump(c *cluster, slow string, trip time.Duration) {
-	time.Sleep(5*time.Second + trip/7) // vary the phase relative to the heartbeats
+	time.Sleep(5*time.Second + trip/7) // vary the timing relative to the heartbeats
 	leader := c.leader(time.Second)
 	nodes := map[string][]string{
 		"all": c.others(nil), "leader": {leader.cfg.Node}, "follower": c.others(leader)[:1],

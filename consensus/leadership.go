@@ -8,15 +8,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// leaderMonitor watches Raft's leadership state and creates a leadership for each term in which this node leads. Only
-// the watch goroutine accesses the current field.
+// leaderMonitor watches Raft's state and creates a leadership value for each term in which this node is the leader.
+// Only the goroutine that runs watch accesses the field named current.
 type leaderMonitor struct {
 	q        *Quorum
 	raft     *raft.Raft
 	contacts *raftTransport
 	store    *store
 	current  *leadership             // nil while this node is not the leader
-	backoffs map[string]readdBackoff // nodes removed as unresponsive; used only by manageMembers, across terms
+	backoffs map[string]readdBackoff // re-add delays of removed nodes; only manageMembers uses them
 	calls    sync.WaitGroup          // tracks the goroutines of all leaderships
 	last     chan struct{}           // closed when the most recent OnLead has returned
 }
@@ -32,9 +32,9 @@ type leadership struct {
 	users sync.WaitGroup // callers that are waiting on a Raft future
 }
 
-// enter registers a caller that is about to wait on a Raft future, or returns false if the leadership is over. The
-// caller must call users.Done afterward. Raft must not be shut down until then, because a stopped Raft never completes
-// its futures.
+// enter registers a caller that is about to wait on a Raft future. It returns false if this node is no longer the
+// leader. After waiting, a registered caller must call users.Done. Raft must keep running until all callers are done,
+// because a stopped Raft never completes its futures.
 func (n *leadership) enter() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -54,8 +54,9 @@ func (n *leadership) finish(cause error) {
 	n.users.Wait()
 }
 
-// watch starts and stops leaderships as Raft's state changes, until ctx is done. It reads Raft's current state and term
-// instead of the notification's value, so that losing and quickly regaining leadership is seen as two terms.
+// watch starts and stops leaderships as Raft's state changes, until ctx is done. On each notification it reads Raft's
+// current state and term, and ignores the notification's value. If the node loses leadership and quickly regains it,
+// watch therefore still sees two separate terms.
 func (l *leaderMonitor) watch(ctx context.Context) {
 	defer l.stopLeading(ErrStopped)
 	for {
@@ -156,10 +157,11 @@ func (l *leaderMonitor) run(n *leadership) {
 	}
 }
 
-// catchUp waits until all entries committed before the leadership n have been applied on this node. Those entries are
-// all in the local log, which is often fully applied by the time of the election. A Raft barrier takes two round trips,
-// which is slow between distant voters, so catchUp returns as soon as either the whole log is applied or the barrier
-// completes.
+// catchUp waits until this node has applied all entries that were committed before it became the leader.
+//
+// A Raft barrier guarantees this, but takes two round trips, which is slow between distant voters. The entries are all
+// in the local log, and the log is often fully applied by the time of the election. catchUp therefore returns as soon
+// as either the whole log is applied or the barrier completes.
 func (l *leaderMonitor) catchUp(n *leadership) error {
 	passed := make(chan error, 1)
 	l.calls.Go(func() { passed <- n.await(l.raft.Barrier, 0) })

@@ -22,8 +22,8 @@ const (
 	frameCommit   = 3
 )
 
-// checkSegments verifies the checksums of all commits except the last, which raft-wal does not do. The last commit may
-// legitimately be a torn write from a crash.
+// checkSegments verifies the checksums of the commits in the log's segment files, because raft-wal does not verify
+// them. It skips the last commit, which may be a harmless torn write from a crash.
 func checkSegments(logDir string) error {
 	files, err := os.ReadDir(logDir)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// highWaterInterval is how often the log's high-water mark is recorded. If entries written after the last recorded mark
-// are corrupted, their loss cannot be detected.
+// highWaterInterval is how often the high-water mark (a committed index that the log must contain) is recorded. The
+// loss of entries beyond the last recorded mark cannot be detected.
 const highWaterInterval = time.Second
 
 // highWaterLoop periodically records the log's high-water mark. On a node that has lost its log, it also re-enables
@@ -36,10 +36,12 @@ func (q *Quorum) highWaterLoop(ctx context.Context, r *raft.Raft, s *store) {
 	}
 }
 
-// caughtUpAsStandby reports whether this node has been demoted to a standby since it lost its log. That is the case if
-// it has applied all entries that were committed at its first contact with the leader, and the resulting membership
-// lists it as a standby. A deposed leader may keep contacting standbys for up to standbyLease, so the condition must
-// hold for longer than that before the node votes again.
+// caughtUpAsStandby reports whether this node has been demoted to a standby since it lost its log. Two conditions must
+// hold. The node has applied all entries that were committed when the leader first contacted it, and the resulting
+// membership lists the node as a standby.
+//
+// A deposed leader may keep contacting standbys for up to standbyLease. The conditions must therefore hold for longer
+// than standbyLease before the node votes again.
 func (q *Quorum) caughtUpAsStandby(r *raft.Raft) bool {
 	run := q.running.Load()
 	_, leader := r.LeaderWithID()

@@ -26,9 +26,9 @@ type logStore struct {
 	broken chan error    // receives the first write error; capacity 1
 	lost   *atomic.Bool  // while true, attempts to store a vote fail
 	late   atomic.Int32  // number of in-flight writes that have exceeded diskHangTimeout
-	stuck  chan struct{} // signaled when late changes; capacity 1
+	stuck  chan struct{} // signaled when the number of hanging writes changes; capacity 1
 
-	hangTimeout func() time.Duration // how long a write may take
+	hangTimeout func() time.Duration // returns how long a write may take before the disk counts as hung
 
 	mu       sync.Mutex
 	writeErr error
@@ -71,11 +71,12 @@ var ErrDiskHung = errors.New("the disk is unresponsive")
 // therefore stops sending heartbeats after this timeout, and the other voters elect a new one.
 const diskHangTimeout = 10 * time.Second
 
-// diskHangTimeout returns the constant diskHangTimeout plus a margin for scheduling delay. On an overloaded machine, a
-// write also waits for the CPU once for each of its system calls.
+// diskHangTimeout returns how long a write may take: the constant of the same name, plus a margin for scheduling delay.
+// The margin is needed on an overloaded machine, where each system call of a write has to wait for the CPU.
 func (q *Quorum) diskHangTimeout() time.Duration { return diskHangTimeout + 10*q.delays.longest() }
 
-// watchForHang calls do. While the call runs longer than diskHangTimeout, it is counted as a hanging write in l.late.
+// watchForHang calls the function do. If the call takes longer than diskHangTimeout, l.late counts it as a hanging
+// write until it returns.
 func (l *logStore) watchForHang(do func() error) error {
 	alarm := time.AfterFunc(l.hangTimeout(), func() { l.addLate(1) })
 	defer func() {
@@ -111,9 +112,9 @@ func (l *logStore) Set(key, value []byte) error {
 	return l.write("store "+string(key), func() error { return l.WAL.Set(key, value) })
 }
 
-// SetUint64 stores a value. It hides a failure to store the current term, because Raft would panic on that error. This
-// is safe because all later writes fail too, so the node can neither vote in that term nor acknowledge an entry before
-// Raft is shut down.
+// SetUint64 stores a value. If storing the current term fails, SetUint64 still returns nil, because Raft would panic on
+// the error. Hiding the error is safe because all later writes fail too. The node can therefore neither vote in that
+// term nor acknowledge an entry before Raft is shut down.
 func (l *logStore) SetUint64(key []byte, value uint64) error {
 	if l.lost.Load() && string(key) == lastVoteTermKey {
 		return errLost

@@ -27,12 +27,11 @@ const (
 	readdResetAfter = time.Hour
 	// changeTimeout is how long a membership change waits for the previous one to complete.
 	changeTimeout = time.Second
-	// slowMemberFactor is how many times longer the leader waits for an unresponsive member while the directory still
-	// reports it as alive. Such a member is more likely overloaded than dead.
+	// slowMemberFactor multiplies the timeout for an unresponsive member that the peer directory still reports as
+	// alive. Such a member is more likely overloaded than dead.
 	slowMemberFactor = 5
-	// scanDelayPerNode sets the interval between directory scans while the Raft members are unchanged: the interval is
-	// this value times the number of nodes. Scans therefore take the same share of the leader's time at any cluster
-	// size.
+	// scanDelayPerNode, multiplied by the number of nodes, is the interval between scans of the peer directory while
+	// the Raft members are unchanged. Scans therefore take the same share of the leader's time at any cluster size.
 	scanDelayPerNode = time.Millisecond
 )
 
@@ -81,9 +80,9 @@ func (l *leaderMonitor) manageMembers(n *leadership) {
 	}
 }
 
-// hasUnhealthyMember reports whether the directory lists a Raft member as dead or as having lost its log. Both cases
-// need frequent heartbeats: a death must be confirmed soon, and a member without a log needs steady contact with the
-// leader before it votes again.
+// hasUnhealthyMember reports whether the peer directory lists a Raft member as dead or as having lost its log. The
+// leader must send frequent heartbeats in both cases. It has to confirm quickly that a member is dead, and a member
+// that has lost its log needs steady contact with the leader before it may vote again.
 func hasUnhealthyMember(v elect.View) bool {
 	return slices.ContainsFunc(v.Nodes, func(n elect.Node) bool {
 		return (n.Lost || !n.Alive) && slices.ContainsFunc(v.Members, func(m elect.Member) bool { return m.ID == n.ID })
@@ -93,7 +92,7 @@ func hasUnhealthyMember(v elect.View) bool {
 // directoryScan records the inputs of the last scan of all nodes, to decide when the next scan is needed.
 type directoryScan struct {
 	next     time.Time      // when the next scan is due; zero if it is due immediately
-	members  []elect.Member // member states based on Raft responses only, without the directory
+	members  []elect.Member // member states as derived from Raft responses, ignoring the peer directory
 	releases int            // value of Quorum.releases at the time of the scan
 }
 
@@ -172,8 +171,8 @@ func (l *leaderMonitor) view() elect.View {
 		if b, ok := l.backoffs[node.ID]; ok {
 			node.Alive = node.Alive && now.After(b.until)
 			if b.until.After(node.Since) {
-				// Restart the node's uptime at the end of its backoff, because the node was unreachable before, even
-				// though its process kept running.
+				// Count the node's uptime from the end of its backoff. Its process may have been running for longer,
+				// but the node was unreachable during that time.
 				node.Since = b.until
 			}
 		}
@@ -188,8 +187,9 @@ func (l *leaderMonitor) view() elect.View {
 	return v
 }
 
-// newestCommonKind returns the newest operation kind that all members support, and that may therefore be in the log. A
-// node whose version does not support this kind would skip such operations, so it is not added.
+// newestCommonKind returns the newest operation kind that all members support. The log may contain operations of this
+// kind. A node whose version does not support the kind would skip those operations, so such a node is not added as a
+// member.
 func (q *Quorum) newestCommonKind(members []elect.Member) int {
 	least := registry.NewestKind()
 	for _, m := range members {
@@ -218,12 +218,12 @@ func (q *Quorum) excluded(members []elect.Member, now time.Time) map[string]bool
 // ErrNeededForQuorum means that the responsive voters would not be a majority without the node.
 var ErrNeededForQuorum = errors.New("the quorum cannot do without it")
 
-// Release takes a node out of the Raft membership before it is removed from the cluster. It must be called on the
-// leader. It returns once the node is neither a voter nor a standby, and keeps the node from being added again for
-// minReaddDelay.
+// Release takes a node out of the Raft membership before the node is removed from the cluster. Release must be called
+// on the leader. It returns once the node is neither a voter nor a standby, and keeps the node from being added again
+// for minReaddDelay.
 //
-// The order matters: a voter that was removed from the cluster first would still count toward the quorum size, and the
-// remaining voters might be too few to commit its removal.
+// The order matters. If a voter were removed from the cluster first, it would still count toward the quorum size, and
+// the remaining voters might be too few to commit its removal.
 //
 // If node is the leader itself, Release transfers leadership and returns ErrNotLeader. The caller must then retry on
 // the new leader.
@@ -275,9 +275,11 @@ func (q *Quorum) TransferLeadership(ctx context.Context) error {
 	}
 }
 
-// confirmLive waits up to one heartbeat timeout for the callback enough to return true, and reports whether it did. The
-// callback sees a member as alive only if the member has responded since confirmLive was called, because a member that
-// died a moment ago would otherwise still appear to be alive.
+// confirmLive calls the function enough with the members' states until it returns true, for up to one heartbeat
+// timeout. It returns the last result of enough.
+//
+// A member counts as alive only if it has responded since confirmLive was called. Otherwise a member that died a moment
+// ago would still appear to be alive.
 func (q *Quorum) confirmLive(ctx context.Context, r *raft.Raft, contacts *raftTransport, enough func([]elect.Member) bool) bool {
 	began, cfg := time.Now(), q.delays.timing(votersOf(r)...)
 	contacts.hurry(cfg.Heartbeat + q.cfg.DeadAfter)
@@ -332,8 +334,8 @@ func (l *leaderMonitor) change(n *leadership, c elect.Change, v elect.View) bool
 		}
 		return confirmed
 	}
-	// Confirm the change with fresh responses. Do not remove a member that has responded recently, and do not count on
-	// a member that is not responding now.
+	// Confirm the change with fresh responses from the members. A member that has responded recently must not be
+	// removed, and a member that is not responding now must not count toward the majority.
 	still := func(answering []elect.Member) bool {
 		return same(answering) && same(l.q.membersOf(l.raft, l.contacts, v.Nodes))
 	}

@@ -24,15 +24,15 @@ func TestReleaseKeepsQuorumAvailable(t *testing.T) {
 		if err := l.Release(ctx, victim); err != nil {
 			t.Fatal(err)
 		}
-		c.kill(victim) // simulates that all nodes now reject the released node
+		c.kill(victim) // simulate that all other nodes now reject the released node
 		if err := propose(l, memberOp("x")); err != nil {
 			t.Errorf("proposal after releasing the member failed: %v", err)
 		}
 	})
 }
 
-// A restarted cluster applies its log only after electing a leader. The leader must wait for that before changing
-// members, because the log holds the list of admitted nodes.
+// A restarted cluster applies its log only after electing a leader. The leader must not change the membership until it
+// has applied the log, because the log holds the list of admitted nodes.
 func TestLeaderAppliesLogBeforeChangingMembers(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		var c *cluster
@@ -113,8 +113,9 @@ func TestReleaseRejectsVoterNeededForQuorum(t *testing.T) {
 	})
 }
 
-// A standby that was just partitioned still appears to be alive. It must not justify removing a voter that was
-// partitioned with it, which would shrink the quorum to two voters and then to one.
+// A standby and a voter are partitioned from the leader at the same time. For a moment the standby still appears to be
+// alive, but the leader must not count on it to replace the voter. Otherwise the quorum would shrink to two voters and
+// then to one.
 func TestSimultaneousFailuresDoNotShrinkVoters(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)

@@ -126,7 +126,8 @@ func TestStandbysReplaceTwoPartitionedVoters(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, func(c *Config) { c.Voters = 5 })
 		c.grow(7, 5, 2)
-		// Isolate two of the five voters, twice. In the second round, the nodes that have returned replace them.
+		// Isolate two of the five voters, in two rounds. In the second round, the nodes that were isolated in the first
+		// round serve as the replacements.
 		for range 2 {
 			st := c.leader(5 * time.Second).Status()
 			out := []string{st.Node, other(st.Voters, st.Node)}

@@ -22,7 +22,7 @@ type preVotes struct {
 	delays *delays
 
 	mu       sync.Mutex
-	yields   uint64                      // incremented to abandon all of this node's pending requests
+	yields   uint64                      // incremented to abandon all pending vote and pre-vote requests of this node
 	rivals   map[raft.ServerID]*campaign // this node's latest request to each voter
 	votedFor raft.ServerID
 	votedAt  time.Time
@@ -72,8 +72,8 @@ func (p *preVotes) review(request, response any) {
 		}
 	case *raft.AppendEntriesResponse:
 		// Abandon pending pre-vote requests when a leader makes contact. Raft handles a heartbeat outside its main
-		// loop, so the main loop would still increment the term if a granted pre-vote arrived after the heartbeat had
-		// ended the candidacy.
+		// loop, so the main loop does not notice that the heartbeat has ended the candidacy. If a granted pre-vote
+		// arrived afterward, the main loop would still increment the term.
 		if r.Success {
 			p.yields++
 			p.votedFor = ""
@@ -118,8 +118,8 @@ func (c *raftTransport) RequestPreVote(
 		return nil
 	}
 	campaign := c.incoming.preVotes.begin(id, req)
-	// Wait briefly. The other followers time out at almost the same moment, and deny pre-votes until their own timeout
-	// has expired.
+	// Wait briefly before sending the request. The other followers deny pre-votes until their own leader timeout has
+	// expired, which happens at almost the same moment as on this node.
 	time.Sleep(c.delays.base.Heartbeat / 10)
 	took, err := c.main.timedCall(to, requestPreVote, req, resp)
 	if err == nil {

@@ -16,7 +16,7 @@ func preVoteFrom(id string, lastIndex uint64) *raft.RequestPreVoteRequest {
 	return &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte(id)}, LastLogIndex: lastIndex}
 }
 
-// grants reports whether a pre-vote that Raft has granted is still granted after p.review.
+// grants passes a granted pre-vote through p.review and reports whether it is still granted.
 func (p *preVotes) grants(request *raft.RequestPreVoteRequest) bool {
 	response := &raft.RequestPreVoteResponse{Granted: true}
 	p.review(request, response)

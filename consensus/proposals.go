@@ -162,9 +162,10 @@ func applyError(err error) error {
 // Propose queues an operation to be replicated and applied, batched with other pending operations. It never blocks.
 // Operations are applied in the order in which they were proposed. The caller must not modify op afterward.
 //
-// done is called exactly once, from another goroutine, and must not block. It receives nil if the operation was
-// committed and applied; the registry's error if all replicas rejected it; ErrNotLeader, ErrBusy or registry.ErrTooNew
-// if it was not added to the log; or ErrUncertain.
+// The callback done is called exactly once, from another goroutine, and must not block. Its argument is nil if the
+// operation was committed and applied, and the registry's error if all replicas rejected the operation. ErrNotLeader,
+// ErrBusy and registry.ErrTooNew mean that the operation was not added to the log. ErrUncertain means that the outcome
+// is unknown.
 func (q *Quorum) Propose(op *registry.Op, done func(error)) {
 	q.mu.Lock()
 	open := q.open
@@ -181,9 +182,11 @@ func (q *Quorum) Propose(op *registry.Op, done func(error)) {
 	}
 }
 
-// checkSupported rejects an operation that some member's version would skip. That member would lose the operation
-// permanently with its next snapshot. Downgrading a voter after such an operation is not detected, so the voter has to
-// leave the quorum first (role: worker).
+// checkSupported rejects an operation if some member runs a version that does not support it. Such a member would skip
+// the operation, and would lose it permanently with its next snapshot.
+//
+// The check does not cover a voter that is downgraded after the operation. Before a downgrade, a voter has to leave the
+// quorum (set role: worker).
 func (q *Quorum) checkSupported(op *registry.Op) error {
 	if q.cfg.SupportedKind == nil || op.Kind() <= q.cfg.Common {
 		return nil
@@ -196,10 +199,11 @@ func (q *Quorum) checkSupported(op *registry.Op) error {
 	return nil
 }
 
-// newestKindOf returns the newest operation kind that a member's version supports. The version is unknown if the member
-// has not been seen since it stopped, for example after a power failure. Such a member is assumed to support every kind
-// in the replicated state, because support for a kind is checked both when a member is added and when an operation is
-// proposed.
+// newestKindOf returns the newest operation kind that a member's version supports.
+//
+// The version is unknown if the member has not been seen since it stopped, for example after a power failure. Such a
+// member is assumed to support every kind that the replicated state already contains. The assumption holds because
+// support is checked both when a member is added and when an operation is proposed.
 func (q *Quorum) newestKindOf(member string) int {
 	kind := q.cfg.SupportedKind(member)
 	if kind == 0 {

@@ -30,9 +30,9 @@ type Quorum struct {
 	mu      sync.Mutex
 	open    *proposals    // proposal queue of the current term; nil unless OnLead is running
 	changed chan struct{} // closed at the next change of leader, term or membership
-	fault   error         // why the running node is not participating in Raft; nil if it is
+	fault   error         // reason why this node is not participating in Raft, or nil
 
-	released     map[string]time.Time // nodes passed to Release, and until when they are excluded
+	released     map[string]time.Time // nodes passed to Release, mapped to the end of their exclusion
 	releaseCount int                  // number of changes to released
 }
 
@@ -159,8 +159,9 @@ func (q *Quorum) standForElection(r *raft.Raft, trans *raftTransport) {
 	}
 }
 
-// onStreamBroken is called when a stream opened by peer breaks. Followers also open streams, to measure latency, so the
-// event is ignored if another node is known to be the leader.
+// onStreamBroken is called when a stream opened by peer breaks, which may mean that the leader has exited. Followers
+// also open streams, to measure latency. The event is therefore ignored if a node other than peer is known to be the
+// leader.
 func (q *Quorum) onStreamBroken(peer string) {
 	if run := q.running.Load(); run != nil {
 		if _, leader := run.raft.LeaderWithID(); leader != "" && string(leader) != peer {

@@ -117,7 +117,7 @@ func TestPartitionedLeaderStepsDownBeforeNextIsElected(t *testing.T) {
 			old := c.leader(time.Second)
 			id := old.Status().Node
 			l := <-old.leads
-			for l.term != old.Status().Term { // skip calls from earlier terms
+			for l.term != old.Status().Term { // skip OnLead calls from earlier terms
 				l = <-old.leads
 			}
 			begin := time.Now()

@@ -17,16 +17,17 @@ const never = 24 * time.Hour
 
 // raftTimers changes the configuration of a running Raft instance, and keeps Raft's own leader lease disabled.
 //
-// Raft's API cannot do that. The lease is fixed at startup, and ReloadConfig rejects a heartbeat timeout that is
-// shorter than the lease. raftTimers therefore works like ReloadConfig without that check, on three private fields that
-// are safe for concurrent use. This is the only access to Raft's internals.
+// Raft's API does not allow this: the lease is fixed at startup, and ReloadConfig rejects a heartbeat timeout that is
+// shorter than the lease. raftTimers therefore does the work of ReloadConfig itself, without the check. It accesses
+// three private fields of Raft, which are safe for concurrent use. No other code accesses Raft's internals.
 type raftTimers struct {
 	mu       sync.Mutex       // serializes updates
 	conf     *atomic.Value    // holds a raft.Config, which Raft loads on every use
 	reloaded [2]chan struct{} // signaled to restart the timers of Raft's leader and follower loops
 }
 
-// newRaftTimers fails if Raft does not have the expected fields, so every test detects an incompatible version.
+// newRaftTimers returns an error if Raft lacks the expected private fields. An incompatible version of the Raft library
+// therefore fails every test.
 func newRaftTimers(r *raft.Raft) (*raftTimers, error) {
 	conf, err1 := privateField[atomic.Value](r, "conf")
 	leader, err2 := privateField[chan struct{}](r, "leaderNotifyCh")
@@ -71,12 +72,12 @@ func (t *raftTimers) arm(heartbeat, election time.Duration) {
 	}
 }
 
-// stepDown makes this node a follower if it is still the leader in the given term. Raft has no call for that, but a
-// leader steps down when it receives a heartbeat for its own term. The heartbeat names no sender, so no leader is known
-// afterward.
+// stepDown makes this node a follower if it is still the leader in the given term. Raft has no API for stepping down,
+// but a leader steps down when it receives a heartbeat for its own term. stepDown therefore injects a fake heartbeat.
+// The heartbeat names no sender, so no leader is known afterward.
 func (in *rpcServer) stepDown(ctx context.Context, term uint64) {
-	// Block real heartbeats. Raft would handle them concurrently with the fake one, which could then overwrite a newer
-	// term.
+	// Block real heartbeats while the fake heartbeat is handled. If Raft handled both concurrently, the fake heartbeat
+	// could overwrite a newer term.
 	in.heartbeatMu.Lock()
 	defer in.heartbeatMu.Unlock()
 	done := make(chan raft.RPCResponse, 1)

@@ -10,10 +10,12 @@ import (
 	"muster/offers/registry"
 )
 
-// termsApart is the step size of the Raft term in a recovery: the term is rounded up to the next multiple of this
-// value. The step is large because the old voters may have held elections that this node never saw, and agents reject
-// terms lower than the highest they have seen. The term also grows with the recovery epoch, so a newer epoch has higher
-// terms than an older one that this node never saw.
+// termsApart determines how far a recovery advances the Raft term: the term is rounded up to the next multiple of
+// termsApart. The step is large because the old voters may have held elections that this node never saw, and agents
+// reject terms lower than the highest they have seen.
+//
+// The term also grows with the recovery epoch. A newer epoch therefore has higher terms than any older epoch, including
+// epochs that this node never saw.
 const termsApart = 1_000_000
 
 // ErrNoLog means that the data directory contains no Raft log.
@@ -98,9 +100,9 @@ func (f *replica) replay(l *raft.Log) error {
 	return nil
 }
 
-// Recover makes a stopped node the only voter of a new quorum with the given state. The state comes either from Read,
-// with the recovery recorded in it, or from a backup. Recover replaces the contents of the data directory, but deletes
-// nothing until the new snapshot is on disk.
+// Recover makes a stopped node the only voter of a new quorum that starts with the given state. The caller obtains the
+// state from a backup, or obtains it from Read and records the recovery in it. Recover replaces the contents of the
+// data directory, but deletes nothing until the new snapshot is on disk.
 func Recover(cfg Config, state *registry.State) error {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -143,8 +145,8 @@ func (s *store) recover(cfg *raft.Config, state *registry.State) error {
 	return s.log.SetUint64([]byte(currentTermKey), max(term/termsApart+1, state.Recovery().GetEpoch())*termsApart)
 }
 
-// recovered is a state machine for raft.RecoverCluster. It replays the existing log, but its snapshot contains the
-// given state instead.
+// recovered is a state machine for raft.RecoverCluster. Its snapshot contains the state that was passed to Recover, not
+// the result of replaying the existing log.
 type recovered struct {
 	*replica
 	state *registry.State

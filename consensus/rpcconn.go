@@ -27,7 +27,7 @@ const (
 
 var encoding, decoding = withOldTimes(), &codec.MsgpackHandle{}
 
-// withOldTimes returns a codec handle that encodes times in the older MessagePack format, as Raft does.
+// withOldTimes returns a MessagePack codec handle that encodes time values in the legacy format that Raft uses.
 func withOldTimes() *codec.MsgpackHandle {
 	h := &codec.MsgpackHandle{}
 	h.TimeNotBuiltin = true

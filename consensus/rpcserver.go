@@ -41,9 +41,9 @@ type rpcServer struct {
 	onHeartbeat func(raft.RPC) // Raft's heartbeat handler; nil while Raft is not running
 }
 
-// setHeartbeatHandler replaces the heartbeat handler and waits for running calls of the previous one. The handler runs
-// on a stream's goroutine, which Raft's Shutdown does not wait for, and it panics if it stores a term after the log has
-// been closed.
+// setHeartbeatHandler replaces the heartbeat handler and waits until all calls of the previous handler have returned.
+// The wait is needed because the handler runs on a stream's goroutine, and Raft's Shutdown does not wait for that
+// goroutine. A handler that stored a term after the log was closed would panic.
 func (in *rpcServer) setHeartbeatHandler(f func(raft.RPC)) {
 	in.heartbeatMu.Lock()
 	defer in.heartbeatMu.Unlock()
@@ -118,7 +118,7 @@ func (in *rpcServer) dispatch(rpc raft.RPC) (response raft.RPCResponse, ok bool)
 	case response = <-responses:
 		in.preVotes.review(rpc.Command, response.Response)
 		if r, ok := response.Response.(*raft.AppendEntriesResponse); ok {
-			// The leader does not read these fields, and they make up half of the response's size.
+			// Omit the ID and address. The leader does not read them, and they make up half of the response's size.
 			r.ID, r.Addr = nil, nil
 		}
 		return response, true
@@ -213,7 +213,7 @@ func readSnapshot(b []byte) (*registry.State, error) {
 // limitedStream wraps an incoming stream to limit the size of each request.
 type limitedStream struct {
 	*stream
-	left int64 // remaining byte allowance of the current request
+	left int64 // number of bytes that may still be read for the current request
 }
 
 func (s *limitedStream) Read(b []byte) (int, error) {

@@ -45,7 +45,7 @@ func group(t testing.TB, ops ...*registry.Op) []byte {
 	return b
 }
 
-// sendRaw opens a stream as peer from, writes raw, and reports whether there was a response.
+// sendRaw opens a stream on behalf of the given peer and writes raw bytes to it. It reports whether a response arrived.
 func (c *cluster) sendRaw(from, to string, raw []byte) (answered bool) {
 	c.t.Helper()
 	dialler := c.net.transport(from)

@@ -135,8 +135,8 @@ func (q *Quorum) startRaft(s *store, trans *raftTransport) (r *raft.Raft, err er
 func (q *Quorum) serve(ctx context.Context, lead *leaderMonitor, timers *raftTimers) (err error) {
 	r, store := lead.raft, lead.store
 	var wg sync.WaitGroup
-	// The failure detector outlives ctx, because the pending operations of a partitioned leader fail only when the
-	// detector makes the leader step down.
+	// Keep the failure detector running after ctx is done. On a partitioned leader, pending operations fail only after
+	// the detector has made the leader step down.
 	detecting, stopDetecting := context.WithCancel(context.WithoutCancel(ctx))
 	detector := &failureDetector{q: q, raft: r, trans: lead.contacts, timers: timers}
 	wg.Go(func() { detector.run(detecting) })

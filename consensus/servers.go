@@ -44,8 +44,8 @@ func (q *Quorum) awaitMembership(ctx context.Context, r *raft.Raft) bool {
 	return false
 }
 
-// termAndState returns Raft's current term and its state in that term. Raft steps down before it increments the term,
-// so the two results are consistent if the term is the same before and after reading the state.
+// termAndState returns Raft's current term and state as a consistent pair. It reads the term before and after reading
+// the state. Raft steps down before it increments the term, so the pair is consistent if the term has not changed.
 func termAndState(r *raft.Raft) (uint64, raft.RaftState) {
 	for {
 		term, state := r.CurrentTerm(), r.State()

@@ -60,8 +60,8 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 
 func (s snapshot) Release() {}
 
-// snapshots wraps the snapshot store to report the membership in each opened snapshot, which Raft does not pass to the
-// state machine.
+// snapshots wraps the snapshot store and reports the membership of each snapshot that is opened. Raft itself does not
+// pass this membership to the state machine.
 type snapshots struct {
 	*raft.FileSnapshotStore
 	opened func(*raft.SnapshotMeta)

@@ -21,7 +21,7 @@ type streams struct {
 	in          chan accepted
 	acceptDone  chan struct{} // closed when the accept goroutine has exited
 	onBroken    func(string)  // called with the peer's ID when a stream opened by that peer breaks
-	onCandidate func(uint64)  // optional; called with the last log index of a leadership-transfer candidate
+	onCandidate func(uint64)  // optional; called with a candidate's last log index in a leadership transfer
 
 	mu   sync.Mutex
 	open map[*stream]struct{}
@@ -69,8 +69,8 @@ func (s *streams) next() (*stream, error) {
 	}
 }
 
-// Dial opens a stream to a peer. Dialing this node itself returns an in-memory pipe, which the node uses to make its
-// own Raft instance start an election.
+// Dial opens a stream to a peer. If the peer is this node, Dial returns an in-memory pipe. The node uses such a pipe to
+// make its own Raft instance start an election.
 func (s *streams) Dial(peer raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()

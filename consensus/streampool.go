@@ -30,8 +30,8 @@ func newPool(
 }
 
 // call sends a request to a peer and reads the response, retrying if the stream is broken. After a peer restarts, all
-// pooled streams to it are broken, which must not cause an election or a leadership transfer to fail. All Raft requests
-// are safe to retry.
+// pooled streams to it are broken. Without the retry, an election or a leadership transfer could fail on such a stream.
+// All Raft requests are safe to retry.
 func (p *pool) call(peer raft.ServerAddress, kind byte, request, response any) error {
 	_, err := p.timedCall(peer, kind, request, response)
 	return err
@@ -78,9 +78,9 @@ func TransferTime(size int64) time.Duration {
 	return time.Duration(size) * (time.Second / minBandwidth)
 }
 
-// deadline returns the response deadline for a request that is sent now. It grows with the request's size, because Raft
-// resends a timed-out request from the start, so a large one would otherwise never arrive. A peer that becomes
-// unresponsive in the meantime is still detected, because its connection is closed.
+// deadline returns the response deadline for a request that is sent now. Larger requests get more time. Raft resends a
+// timed-out request from the start, so with a fixed timeout a large request might never arrive. The longer timeout does
+// not hide an unresponsive peer, because the connection to such a peer is closed.
 func (p *pool) deadline(peer raft.ServerAddress, request any) time.Time {
 	var size int64
 	switch r := request.(type) {

@@ -9,9 +9,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftTransport implements raft.Transport. It delivers the requests that rpcServer has validated, and records when each
-// peer last responded and how much of the log it has. Pipelining is disabled so that every response passes through
-// here; group commit makes it unnecessary anyway.
+// raftTransport implements raft.Transport. It delivers the requests that rpcServer has validated. It also records when
+// each peer last responded and how much of the log the peer has replicated.
+//
+// Pipelining is disabled so that raftTransport sees every response. Group commit makes pipelining unnecessary anyway.
 type raftTransport struct {
 	main        *pool
 	side        *pool // for heartbeats to distant members; nil if the Transport has no side connections
@@ -27,7 +28,7 @@ type raftTransport struct {
 	consumed    <-chan raft.RPC // channel returned by Consumer
 
 	mu         sync.Mutex
-	since      time.Time // time of the last reset; only later responses count
+	since      time.Time // time of the last reset; earlier responses are ignored
 	peers      map[raft.ServerID]contact
 	hurryUntil time.Time // until this time, non-voters get heartbeats as often as voters
 }

@@ -2,8 +2,9 @@ package elect
 
 import "fmt"
 
-// dropVoter removes or demotes a voter that is dead, is ineligible or has lost its log. A dead voter that is still
-// needed stays until a standby can replace it: it may come back, and removing it would not improve fault tolerance.
+// dropVoter removes or demotes a voter that is dead, is ineligible or has lost its log. If the target number of voters
+// still requires a dead voter, that voter stays until a standby can replace it. The dead voter may come back, and
+// removing it would not improve fault tolerance.
 func (t *planner) dropVoter() Change {
 	replaceable := len(t.promotable()) > 0
 	for _, dead := range []bool{true, false} {
@@ -28,9 +29,9 @@ func (t *planner) dropVoter() Change {
 	return Change{}
 }
 
-// shrink demotes a live voter when there are more voters than the target. It never demotes a voter that is much better
-// connected than the leader, because a poorly connected leader could otherwise end up as the only voter and keep the
-// leadership.
+// shrink demotes a live voter when there are more voters than the target. It never demotes a voter that reaches many
+// more members than the leader does. Otherwise a poorly connected leader could end up as the only voter and could never
+// be replaced.
 func (t *planner) shrink() Change {
 	if t.voters <= t.target {
 		return Change{}

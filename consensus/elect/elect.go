@@ -10,13 +10,13 @@ import (
 type Node struct {
 	ID       string
 	Alive    bool
-	Eligible bool      // may be a Raft member: not removed, not leaving and not excluded by policy
-	Draining bool      // about to go out of service, so it votes only if no other node can
+	Eligible bool      // whether the node may be a Raft member (not removed, leaving or excluded by policy)
+	Draining bool      // the node is about to go out of service, and votes only if no other node can
 	Since    time.Time // start of the node's current uninterrupted uptime
 	Zone     string    // failure domain; all nodes without a zone count as one domain
-	Relayed  bool      // some nodes can reach it only through a relay
-	Lost     bool      // has lost its log and votes; must be demoted before it votes again
-	Reaches  int       // lower bound on the number of members it can reach; 0 if not reported
+	Relayed  bool      // some peers can reach this node only through a relay
+	Lost     bool      // the node has lost its log and votes, and must be demoted before it votes again
+	Reaches  int       // lower bound on the number of members that the node can reach; 0 if not reported
 	Voters   int       // number of voters in the node's settings (odd); 0 if not reported
 
 	RoundTrip time.Duration // round-trip time from the leader; 0 if not measured
@@ -26,8 +26,8 @@ type Node struct {
 type Member struct {
 	ID       string
 	Voter    bool
-	Alive    bool // responds to the leader
-	CaughtUp bool // has replicated all or nearly all of the leader's log
+	Alive    bool // whether the member responds to the leader
+	CaughtUp bool // whether the member has replicated all or nearly all of the leader's log
 }
 
 // View is the input to Next.
@@ -59,8 +59,8 @@ type Change struct {
 	Reason string
 }
 
-// Next returns the next change to make, or the zero Change if there is none. After any change that it returns, the live
-// voters are still a majority of the voters.
+// Next returns the next membership change to make, or the zero Change if none is needed. Next never returns a change
+// that would leave the quorum without a majority of live voters.
 func Next(v View) Change {
 	t := newPlanner(v)
 	self, ok := t.member(v.Self)
@@ -78,8 +78,8 @@ func Next(v View) Change {
 	return Change{}
 }
 
-// Target returns how many of n usable nodes should vote, given the configured maximum number of voters. The result is
-// odd, because an even number of voters tolerates no more failures than the odd number below it.
+// Target returns the desired number of voters, given n usable nodes and the configured maximum. The result is odd,
+// because an even number of voters tolerates no more failures than the odd number below it.
 func Target(n, voters int) int {
 	n = max(1, min(n, voters))
 	return n - (n+1)%2
@@ -103,7 +103,7 @@ type planner struct {
 	live   int // number of live voters
 	target int
 
-	spreadable bool // the result of canSpread
+	spreadable bool // whether there are enough zones that none needs to hold a majority of the voters
 }
 
 func newPlanner(v View) *planner {
@@ -136,8 +136,8 @@ func newPlanner(v View) *planner {
 	return t
 }
 
-// configuredVoters returns the median of the voter counts configured on the eligible nodes. If the leader used its own
-// setting, every change of leader could resize the quorum.
+// configuredVoters returns the target number of voters, which is the median of the values configured on the eligible
+// nodes. If the leader used its own setting, every change of leader could resize the quorum.
 func (t *planner) configuredVoters() int {
 	var counts []int
 	for _, n := range t.Nodes {

@@ -6,9 +6,13 @@ import (
 	"slices"
 )
 
-// transferLeadership moves leadership to another node in three cases: the leader is ineligible (a leader never removes
-// itself), it is draining, or another node reaches at least twice as many members. In the last case, agents that the
-// leader cannot reach would get no work.
+// transferLeadership moves leadership to another node in three cases:
+//
+//   - The leader is ineligible, because a leader never removes itself.
+//   - The leader is draining.
+//   - Another node reaches at least twice as many members as the leader.
+//
+// The last case matters because agents that the leader cannot reach get no work.
 func (t *planner) transferLeadership() Change {
 	self := t.node(t.Self)
 	barred := !t.eligible(t.Self)
@@ -45,8 +49,8 @@ func (t *planner) betterConnected(n Node) bool {
 	return mine > 0 && n.Reaches >= 2*mine && !n.Draining
 }
 
-// successor returns the best next leader among nodes. If any are better connected than the current leader, it returns
-// the one that reaches the most members.
+// successor returns the node that should become the next leader. If some nodes are better connected than the current
+// leader, successor picks the node that reaches the most members.
 func (t *planner) successor(nodes []Node) Node {
 	return slices.MaxFunc(t.best(nodes), func(a, b Node) int {
 		if !t.betterConnected(a) && !t.betterConnected(b) {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// promote makes the best standby a voter when there are fewer voters than the target. To avoid staying at an even
-// number of voters, it grows from an odd number only when two standbys are ready.
+// promote makes the best standby a voter when there are fewer voters than the target. If the number of voters is odd,
+// promote waits until two standbys are ready, so that the quorum does not stay at an even size.
 func (t *planner) promote() Change {
 	ready := t.promotable()
 	if t.voters >= t.target || len(ready) == 0 || t.voters%2 == 1 && len(ready) < 2 {
@@ -16,8 +16,8 @@ func (t *planner) promote() Change {
 	return Change{Promote, t.best(ready)[0].ID, fmt.Sprintf("there were %d of %d voters", t.voters, t.target)}
 }
 
-// improve promotes a node that would be a better voter than a current one, after which shrink demotes the surplus
-// voter. Promotion comes first because four voters tolerate a failure and two do not.
+// improve promotes a node that would be a better voter than one of the current voters. A later call of shrink then
+// demotes the surplus voter. The promotion comes first because four voters tolerate a failure and two do not.
 func (t *planner) improve() Change {
 	if t.voters != t.target || t.live != t.voters {
 		return Change{}
@@ -28,7 +28,7 @@ func (t *planner) improve() Change {
 		}
 	}
 	if t.hasBetterStandby() {
-		return Change{} // wait for that standby to become ready
+		return Change{} // wait until the better standby is ready for promotion
 	}
 	for _, n := range t.best(t.candidates()) {
 		if why, now := t.improvement(n); now {
@@ -38,9 +38,9 @@ func (t *planner) improve() Change {
 	return Change{}
 }
 
-// improvement returns the reason why n would be a better voter than a current one, or "" if it would not. now reports
-// whether to act on it yet: a draining voter is replaced immediately because it may stop soon, and other improvements
-// wait until the membership is stable.
+// improvement returns the reason why n should replace one of the current voters, or "" if it should not. The result now
+// reports whether the replacement is due. A draining voter is replaced immediately because it may stop soon. Other
+// replacements wait until the membership is stable.
 func (t *planner) improvement(n Node) (why string, now bool) {
 	zones := t.zones()
 	for _, v := range t.pick(func(m Member) bool { return m.Voter && m.Alive && m.ID != t.Self }) {
@@ -63,8 +63,8 @@ func (t *planner) improvement(n Node) (why string, now bool) {
 	return why, t.Stable && why != ""
 }
 
-// mayMove reports whether a voter in one failure domain may be replaced by a closer node in another. The voters must
-// stay as evenly spread as before, and no domain may gain a majority.
+// mayMove reports whether a voter in one zone may be replaced by a node in another zone that is closer to the leader.
+// The replacement must not make the spread of voters less even, and must not give any zone a majority.
 func (t *planner) mayMove(zones map[string]int, from, to string) bool {
 	return from == to || zones[from] > zones[to] && zones[to]+1 < quorum(t.voters)
 }

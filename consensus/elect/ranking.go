@@ -30,14 +30,21 @@ func (t *planner) canSpread() bool {
 	return total >= t.target
 }
 
-// avoidableMajority reports whether a zone with that many voters has a majority although the voters can be spread.
+// avoidableMajority reports whether a zone with the given number of voters holds a majority that could be avoided by
+// spreading the voters across zones.
 func (t *planner) avoidableMajority(voters int) bool {
 	return t.spreadable && voters >= quorum(t.target)
 }
 
-// best sorts nodes in place, best voter candidate first, and returns them. In order of priority, it prefers nodes that
-// are not draining, that give their zone no avoidable majority, that all nodes can dial directly (voters communicate
-// constantly), whose zone has fewer live voters, that are close to the leader, and that have the longest uptime.
+// best sorts nodes in place, with the best candidate for a voter first, and returns them. In order of priority, it
+// prefers a node that:
+//
+//   - is not draining;
+//   - does not give its zone an avoidable majority of the voters;
+//   - can be dialed directly by all nodes, because voters communicate constantly;
+//   - is in a zone with fewer live voters;
+//   - is closer to the leader;
+//   - has the longer uptime.
 func (t *planner) best(nodes []Node) []Node {
 	zones := t.zones()
 	givesMajority := func(n Node) bool {
@@ -66,7 +73,8 @@ const oneSite = 20 * time.Millisecond
 // distance returns the node's round-trip time on a logarithmic scale: 0 below oneSite, plus 1 for each doubling.
 func (n Node) distance() int { return bits.Len64(uint64(n.RoundTrip / oneSite)) }
 
-// muchCloser reports whether n is closer to the leader than the other node by more than jitter can explain.
+// muchCloser reports whether n has a clearly shorter round-trip time to the leader than the other node. Differences
+// that could be caused by jitter are ignored.
 func (n Node) muchCloser(than Node) bool { return n.RoundTrip > 0 && n.distance()+2 <= than.distance() }
 
 // compareBool orders false before true.

@@ -4,17 +4,18 @@ import "time"
 
 // TimeoutBackoff implements exponential backoff for Raft's timeouts.
 //
-// Measured delays do not explain every timeout: a link can fail for a second at a time and be fast otherwise. TimeoutBackoff
-// therefore doubles all timeouts whenever they cause several terms in quick succession, and halves them again after one
-// leader has lasted for a while. All voters observe the same terms and so reach about the same result.
+// Scaling timeouts by the measured delays is not always enough, because a fast link can still fail for a second at a
+// time. TimeoutBackoff therefore doubles all timeouts when expired timeouts cause several new terms in quick
+// succession. It halves the timeouts again after one leader has lasted for a while. All voters observe the same terms,
+// so they arrive at about the same timeouts.
 type TimeoutBackoff struct {
 	Doubled int         // number of times the timeouts are currently doubled
 	terms   []time.Time // start times of recent terms that were caused by a timeout
-	since   time.Time   // time of the last such term, or of the last change to Doubled
+	since   time.Time   // when a timeout last caused a new term, or when Doubled last changed
 }
 
 const (
-	churnTerms   = 5 // this many new terms within churnWindow double the timeouts
+	churnTerms   = 5 // number of new terms within churnWindow at which the timeouts are doubled
 	churnWindow  = time.Minute
 	stablePeriod = 2 * time.Minute
 
