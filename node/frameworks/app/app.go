@@ -57,11 +57,11 @@ type App struct {
 	Version     string      `json:"version,omitempty"`
 	VersionInfo VersionInfo `json:"versionInfo,omitzero"`
 
-	unresolved unresolved // values that are kept between parsing and Resolve
+	unresolved unresolved // parser defaults that Resolve may still replace
 }
 
-// VersionInfo records when an App last changed. Instances run the configuration of LastConfigChange; later changes do
-// not require a restart.
+// VersionInfo records when an App last changed. LastConfigChange is the time of the last change that required
+// restarting the instances. Later changes, such as scaling, do not affect running instances.
 type VersionInfo struct {
 	LastScaling      string `json:"lastScalingAt"`
 	LastConfigChange string `json:"lastConfigChangeAt"`
@@ -83,7 +83,7 @@ type Amounts struct {
 	GPUs float64 `json:"gpus"`
 }
 
-// Limits are the maximum resources that a task may use, which can exceed its request.
+// Limits are the maximum resources that a task may use. They can be higher than the resources that the task requests.
 type Limits struct {
 	CPUs *Limit `json:"cpus,omitempty"`
 	Mem  *Limit `json:"mem,omitempty"`
@@ -156,8 +156,8 @@ func (a *App) Image() string {
 	return a.Container.Docker.Image
 }
 
-// Custom reports whether the App has a custom executor. A definition stored before custom executors were supported
-// has no ExecutorResources and keeps running as a plain command.
+// Custom reports whether the App has a custom executor. It returns false for a definition that was stored before custom
+// executors were supported. Such a definition has no ExecutorResources and keeps running as a plain command.
 func (a *App) Custom() bool { return a.namesExecutor() && a.ExecutorResources != nil }
 
 func (a *App) namesExecutor() bool { return a.Executor != "" && a.Executor != "//cmd" }

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// HealthCheck is a health check of an app. The agents run it, whatever its protocol.
+// HealthCheck is a health check of an app. Health checks of every protocol are run by the agents.
 type HealthCheck struct {
 	Protocol      string   `json:"protocol" enum:"HTTP HTTPS TCP COMMAND MESOS_HTTP MESOS_HTTPS MESOS_TCP"`
 	Path          string   `json:"path,omitempty"`
@@ -38,7 +38,7 @@ type ReadinessCheck struct {
 	PreserveLast bool    `json:"preserveLastResponse"`
 }
 
-// TaskCheck is a check whose result is reported but has no effect on the instance.
+// TaskCheck is an informational check. Its result is reported, but has no effect on the instance.
 type TaskCheck struct {
 	HTTP *struct {
 		PortIndex *int   `json:"portIndex"`
@@ -65,7 +65,8 @@ func (a *App) TaskCheck() (*TaskCheck, error) {
 	return c, json.Unmarshal(a.Check, c)
 }
 
-// Where returns the port that the check connects to or, if that is nil, an index into the app's ports.
+// Where identifies the port that the check connects to. It returns a port number and an index into the app's ports. The
+// index applies only if the port number is nil.
 func (c *TaskCheck) Where() (port *int, index int) {
 	var at *int
 	switch {

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Same reports whether running instances of a can stay up when the definition changes to b. That is the case if a and b
+// Same reports whether running instances can stay up when their definition changes from a to b. They can if a and b
 // differ only in fields that do not affect the tasks. Marathon restarts instances in more cases.
 func (a *App) Same(b *App) bool {
 	return bytes.Equal(encoded(a.taskFields()), encoded(b.taskFields()))
@@ -19,7 +19,7 @@ func (a *App) Equal(b *App) bool {
 	return bytes.Equal(encoded(&x), encoded(&y))
 }
 
-// taskFields returns a copy of the App without the fields that running tasks do not depend on.
+// taskFields returns a copy of the App that contains only the fields that affect running tasks.
 func (a *App) taskFields() *App {
 	t := *a
 	t.Instances, t.Constraints, t.AcceptedResourceRoles, t.Dependencies = 0, nil, nil, nil
@@ -30,8 +30,8 @@ func (a *App) taskFields() *App {
 	t.Expose, t.AllowFrom = nil, nil
 	t.Labels = nil // tasks keep the labels that they were started with
 	t.RequirePorts = t.RequirePorts && t.Mode() == HostNetwork
-	// The agent runs a readiness check as part of the task, but the scheduler evaluates the results, so ignore the
-	// fields that only the scheduler uses.
+	// Clear the readiness check fields that only the scheduler uses. The other fields affect the task, because the
+	// agent runs the check as part of the task.
 	t.ReadinessChecks = slices.Clone(t.ReadinessChecks)
 	for i := range t.ReadinessChecks {
 		r := &t.ReadinessChecks[i]

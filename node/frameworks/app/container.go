@@ -43,7 +43,7 @@ type Parameter struct {
 // PortMapping forwards a host port to a container port.
 type PortMapping struct {
 	ContainerPort int               `json:"containerPort"`
-	HostPort      *int              `json:"hostPort,omitempty"` // nil: not published on the host
+	HostPort      *int              `json:"hostPort,omitempty"` // nil if the port is not published on the host
 	ServicePort   int               `json:"servicePort"`
 	Protocol      string            `json:"protocol" enum:"tcp udp udp,tcp tcp,udp"`
 	Name          string            `json:"name,omitempty"`

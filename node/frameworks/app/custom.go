@@ -1,11 +1,11 @@
 package app
 
-// Schema describes another kind of definition, such as a job, so that its files and requests are checked in the same
-// way as those of services.
+// Schema describes the JSON fields of a definition that is not a service, such as a job. It allows such definitions to
+// be checked for unknown fields in the same way as services.
 type Schema struct{ root *schema }
 
-// SchemaFor derives a Schema from the JSON fields of a struct. The readOnly fields are accepted at the top level but
-// never suggested.
+// SchemaFor derives a Schema from the JSON fields of a struct. The fields named in readOnly are accepted at the top
+// level, but are never suggested as corrections for an unknown field.
 func SchemaFor[T any](readOnly ...string) Schema { return Schema{schemaFor[T]().ignore(readOnly...)} }
 
 // UnknownFields is like the package-level UnknownFields, but uses this schema.

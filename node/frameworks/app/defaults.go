@@ -10,16 +10,17 @@ import (
 const (
 	defaultCPUs = 1
 	defaultMem  = 128
-	// residentRole is the default role of services with persistent volumes. Nothing can be reserved for "*".
+	// residentRole is the default role of services with persistent volumes. Such services cannot use the role "*",
+	// because resources cannot be reserved for it.
 	residentRole = "services"
-	// singleInstanceLabel marks an app that must never run twice, not even during an update.
+	// singleInstanceLabel marks an app that must never have two instances running at once, not even during an update.
 	singleInstanceLabel = "MARATHON_SINGLE_INSTANCE_APP"
 )
 
 var defaultExecutorResources = Amounts{CPUs: 0.1, Mem: 32, Disk: 10}
 
-// defaultApp returns the values of fields that a definition omits. An instance that has data on its node is
-// updated in place, and is not replaced while the node is unreachable.
+// defaultApp returns the default values for fields that a definition omits. By default, an instance with persistent
+// data is updated in place, and is not replaced while its node is unreachable.
 func defaultApp(hasData bool) *App {
 	a := &App{
 		Instances: 1, CPUs: defaultCPUs, Mem: defaultMem,
@@ -32,9 +33,10 @@ func defaultApp(hasData bool) *App {
 	return a
 }
 
-// complete fills in the defaults that depend on other fields. It is idempotent. Merge also applies it to definitions
-// stored by earlier releases. It must not change those in a way that Same detects, or scaling a service would restart
-// its instances.
+// complete fills in the defaults that depend on other fields. It is idempotent.
+//
+// Merge also calls complete on definitions stored by earlier releases. For those definitions, complete must not change
+// any field that Same compares. Otherwise scaling a service would restart its instances.
 func (a *App) complete() {
 	a.ID = Path(a.ID, "/")
 	a.completeDependencies()
@@ -194,8 +196,8 @@ func (a *App) completePod() {
 	a.CPUs, a.Mem, a.Disk, a.GPUs = sum.CPUs, sum.Mem, sum.Disk, sum.GPUs
 }
 
-// plus adds resource amounts with a precision of 0.001, as the master does. Each term is rounded first, so that the sum
-// can be split into the same terms again.
+// plus adds resource amounts with a precision of 0.001, as the master does. Each amount is rounded before it is added,
+// so that subtracting the amounts from the sum leaves no remainder.
 func (a Amounts) plus(b Amounts) Amounts {
 	add := func(x, y float64) float64 { return (math.Round(x*1000) + math.Round(y*1000)) / 1000 }
 	return Amounts{add(a.CPUs, b.CPUs), add(a.Mem, b.Mem), add(a.Disk, b.Disk), add(a.GPUs, b.GPUs)}

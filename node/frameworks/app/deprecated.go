@@ -34,14 +34,15 @@ type deprecatedDockerFields struct {
 // The following methods translate deprecated fields after their types have been checked.
 // Marathon: api/v2/AppNormalization.scala.
 
-// take removes a field from a decoded object and returns it, or the zero value.
+// take removes a field from a decoded object and returns the field's value, or the zero value if it is missing.
 func take[T any](object map[string]any, name string) T {
 	value, _ := object[name].(T)
 	delete(object, name)
 	return value
 }
 
-// translatePorts turns ports into portDefinitions. Older versions returned both, so both may be sent if they agree.
+// translatePorts converts the deprecated "ports" field to "portDefinitions". Older Marathon versions returned both
+// fields, so a request may contain both as long as they agree.
 func (f Fields) translatePorts(v *violations) {
 	ports := take[[]any](f, "ports")
 	if f["portDefinitions"] != nil {
@@ -63,7 +64,7 @@ func (f Fields) translatePorts(v *violations) {
 
 var archiveSuffix = regexp.MustCompile(`\.(tar|tar\.gz|tar\.bz2|tar\.xz|gz|tgz|tbz2|txz|zip)$`)
 
-// translateURIs turns uris into fetch. Only archives are extracted.
+// translateURIs converts the deprecated "uris" field to "fetch". Extraction is enabled only for archives.
 func (f Fields) translateURIs(v *violations) {
 	uris := take[[]any](f, "uris")
 	if len(uris) == 0 {

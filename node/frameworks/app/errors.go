@@ -12,8 +12,8 @@ var ErrSyntax = errors.New("invalid JSON")
 // Errors lists what is wrong with a definition, by field.
 type Errors []FieldError
 
-// FieldError describes an invalid field. Path has Marathon's format, as in "/container/volumes(0)/mode"; "/" is the
-// whole definition.
+// FieldError describes an invalid field. Path has Marathon's format, as in "/container/volumes(0)/mode". The path "/"
+// refers to the whole definition.
 type FieldError struct {
 	Path   string   `json:"path"`
 	Errors []string `json:"errors"`
@@ -27,12 +27,12 @@ func (e Errors) Error() string {
 	return strings.Join(all, "; ")
 }
 
-// maxErrors limits the size of the response to a large, invalid definition.
+// maxErrors is the maximum number of errors reported for one definition. It keeps the response small.
 const maxErrors = 100
 
 type violation struct{ path, message string }
 
-// violations collects the broken rules of a definition.
+// violations collects the validation errors of a definition.
 type violations []violation
 
 func (v *violations) add(path, format string, args ...any) {

@@ -11,14 +11,15 @@ import (
 type Expose struct {
 	Host         string  `json:"host,omitempty"`
 	Path         string  `json:"path,omitempty"`
-	Listen       int     `json:"listen,omitempty"` // a TCP port of the ingress nodes; excludes Host
+	Listen       int     `json:"listen,omitempty"` // TCP port on the ingress nodes; cannot be combined with Host
 	Port         PortRef `json:"port,omitempty"`   // empty for the service's first TCP port
 	Protocol     string  `json:"protocol,omitempty" enum:"http h2c"`
 	Certificate  string  `json:"certificate,omitempty" enum:"auto file acme cluster none"`
 	RedirectHTTP bool    `json:"redirectHttp,omitempty"`
 }
 
-// Address returns the host and path, or the TCP port, that clients connect to. It is unique in the cluster.
+// Address returns the address that clients connect to: either a host and path, or a TCP port. No two services in the
+// cluster have the same address.
 func (e Expose) Address() string {
 	if e.Listen != 0 {
 		return "TCP port " + strconv.Itoa(e.Listen)
@@ -49,9 +50,9 @@ func (p *PortRef) UnmarshalJSON(b []byte) error { return scalarText(b, (*string)
 type TCPPort struct {
 	Name   string
 	Number int // the port that every instance listens on; 0 if it differs between instances
-	Index  int // the position among the service's TCP ports
+	Index  int // index of this port among the service's TCP ports
 
-	declared int // the number in the definition, which can be a service port
+	declared int // port number as written in the definition; may be a service port
 }
 
 // tcpPorts returns the service's TCP ports in the order of the definition.
@@ -87,7 +88,8 @@ func (a *App) tcpPorts() (out []TCPPort) {
 	return out
 }
 
-// TCPPort returns the port that ref selects: by name, else by number, or the first one if ref is empty.
+// TCPPort returns the port that ref refers to. It matches ref against the port names first and then against the port
+// numbers. An empty ref selects the first port.
 func (a *App) TCPPort(ref PortRef) (TCPPort, bool) {
 	ports := a.tcpPorts()
 	at := slices.IndexFunc(ports, func(p TCPPort) bool { return ref == "" || p.Name == string(ref) })
@@ -100,7 +102,7 @@ func (a *App) TCPPort(ref PortRef) (TCPPort, bool) {
 	return ports[at], true
 }
 
-// completeExpose gives hosts and paths their canonical form, so that equal addresses have equal text.
+// completeExpose converts hosts and paths to their canonical form, so that addresses can be compared as strings.
 func (a *App) completeExpose() {
 	for i := range a.Expose {
 		e := &a.Expose[i]
@@ -108,8 +110,9 @@ func (a *App) completeExpose() {
 	}
 }
 
-// DefaultShutdownDelay is the shutdown delay, in seconds, of services behind the ingress or a labeled virtual IP. The
-// nodes stop sending new requests within one second, and the rest of the time is for the requests in progress.
+// DefaultShutdownDelay is the default shutdown delay, in seconds, of services that are behind the ingress or have a
+// virtual IP label. The nodes stop sending new requests to a stopping instance within one second. The remaining time
+// lets requests in progress complete.
 const DefaultShutdownDelay = 5
 
 // EffectiveShutdownDelay returns the seconds between the decision to stop an instance and SIGTERM.

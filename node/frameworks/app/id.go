@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// The IDs of tasks, executors and volumes are derived from the ID of their service, without its leading slash.
-// They become file names, so Mesos limits them to 255 bytes.
+// The IDs of tasks, executors and volumes contain the ID of their service, without the leading slash. Mesos limits
+// these derived IDs to 255 bytes, because they are used as file names.
 const (
 	maxDerivedID = 255
 	uuidLength   = 36
@@ -19,8 +19,8 @@ const (
 	// volumeOverhead is the length of a volume ID, SERVICE#PATH#UUID, without SERVICE and PATH.
 	volumeOverhead = len("##") + uuidLength
 
-	// MaxIDLength is the maximum length of a service ID, not counting its leading slash. Long container names, long
-	// volume paths and a custom executor lower it.
+	// MaxIDLength is the maximum length of a service ID, not counting its leading slash. The limit is lower for a
+	// service with long container names, long volume paths or a custom executor.
 	MaxIDLength = maxDerivedID - instanceOverhead - len("_app")
 	// MaxDepth is the maximum number of segments in a service ID.
 	MaxDepth = 64
@@ -28,7 +28,7 @@ const (
 
 var idSegment = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]*[a-z0-9])?\.)*[a-z0-9]([a-z0-9-]*[a-z0-9])?$`)
 
-// reservedSegments name the sub-resources of /v2/apps/ID.
+// reservedSegments are the names of the sub-resources of /v2/apps/ID, such as "restart".
 var reservedSegments = []string{"restart", "tasks", "versions"}
 
 // Path resolves an ID against a group, which must end with a slash. "." and ".." mean the same as in file paths.
@@ -42,8 +42,8 @@ func Path(id, group string) string {
 // CheckID returns the reason why an absolute service ID is invalid, or "" if it is valid.
 func CheckID(id string) string { return checkID(id, MaxIDLength, MaxDepth) }
 
-// CheckGroupID returns the reason why an absolute group ID is invalid, or "" if it is valid. A group's ID must leave
-// room for a service in it. The root group, "/", is valid.
+// CheckGroupID returns the reason why an absolute group ID is invalid, or "" if it is valid. A group ID must be short
+// enough that a service in the group can still have a valid ID. The root group, "/", is valid.
 func CheckGroupID(id string) string {
 	if id == "/" {
 		return ""

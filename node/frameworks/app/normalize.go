@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// normalizeObject returns a deep copy of raw that conforms to the schema, or Errors for values of the wrong type.
-// In the copy, field names and enum values have their canonical case, and nulls, unknown fields and read-only fields
-// are gone.
+// normalizeObject returns a deep copy of raw that conforms to the schema. In the copy, field names and enum values have
+// their canonical case. Null values, unknown fields and read-only fields are omitted. If a value has the wrong type,
+// normalizeObject returns Errors.
 func (s *schema) normalizeObject(raw map[string]any) (Fields, error) {
 	object := map[string]any{}
 	if err := convert(raw, &object); err != nil {

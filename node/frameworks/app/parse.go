@@ -36,8 +36,8 @@ func decodeExactly(text []byte, into any) error {
 	return d.Decode(into)
 }
 
-// restoreNumbers replaces the numbers in v with their original text, taken from exact, wherever the schema expects a
-// string. v and exact must be decoded from the same JSON.
+// restoreNumbers replaces each number in v with its original text wherever the schema expects a string. The original
+// text comes from the argument exact, which must be decoded from the same JSON as v.
 func restoreNumbers(v, exact any, path []string) any {
 	if len(path) > 2*MaxDepth {
 		return v
@@ -59,7 +59,8 @@ func restoreNumbers(v, exact any, path []string) any {
 	return v
 }
 
-// convert copies a value into another type through JSON. Numbers in untyped values become json.Number.
+// convert converts a value to another type by encoding and decoding it as JSON. Numbers in untyped values become
+// json.Number.
 func convert(from, into any) error {
 	text, err := json.Marshal(from)
 	if err == nil {
@@ -105,8 +106,8 @@ func (f Fields) New() (*App, error) {
 	return a, a.validate().err()
 }
 
-// Stored is like New but only checks the types of the fields. It is for definitions that an earlier release accepted
-// under other rules.
+// Stored is like New, but checks only the types of the fields and skips validation. Use it for stored definitions,
+// which an earlier release may have accepted under different rules.
 func (f Fields) Stored() (*App, error) {
 	f, err := appSchema.normalizeObject(f)
 	if err != nil {
@@ -127,15 +128,17 @@ func (f Fields) build() (*App, error) {
 	return a, nil
 }
 
-// Merge returns a copy of old with the top-level fields in f replaced. It tolerates the violations that old already
-// has, so that a definition stored under the laxer rules of an earlier release can still be scaled and updated.
+// Merge returns a copy of old in which the top-level fields set in f are replaced. It ignores validation errors that
+// old already has. A definition that an earlier release accepted under laxer rules can therefore still be scaled and
+// updated.
 func (f Fields) Merge(old *App) (*App, error) {
 	f, err := appSchema.normalizeObject(f)
 	if err != nil {
 		return nil, err
 	}
 	if n, ok := f["instances"].(float64); ok && (len(f) == 1 || len(f) == 2 && f["id"] == old.ID) {
-		// A scaling request changes only the instance count. Skip the defaults that later releases have added.
+		// A scaling request must change only the instance count, so do not apply defaults that were introduced after
+		// the definition was stored.
 		return old.Scaled(n)
 	}
 	var merged Fields
@@ -153,7 +156,7 @@ func (f Fields) Merge(old *App) (*App, error) {
 	return a, a.validate().without(old.validate()).err()
 }
 
-// supersededFields returns the fields of old that do not carry over when f is merged into it.
+// supersededFields returns the fields of old that must be discarded when f is merged into old.
 func (f Fields) supersededFields(old *App) []string {
 	names := []string{"version", "versionInfo"}
 	if cmd, _ := f["cmd"].(string); cmd != "" {
@@ -178,7 +181,7 @@ func (f Fields) supersededFields(old *App) []string {
 	return names
 }
 
-// Scaled returns a copy of the App with another number of instances, or Errors if that number is not allowed.
+// Scaled returns a copy of the App with the given number of instances, or Errors if that number is not allowed.
 func (a *App) Scaled(instances float64) (*App, error) {
 	var v violations
 	if !whole(instances) {
@@ -210,7 +213,7 @@ func nonEmpty(array any) bool {
 	return len(list) > 0
 }
 
-// hasVolume reports whether a decoded array of volumes has a volume of one of the kinds.
+// hasVolume reports whether a decoded array of volumes contains a volume of any of the given kinds.
 func hasVolume(volumes any, kinds ...string) bool {
 	return slices.ContainsFunc(objectsIn(volumes), func(v map[string]any) bool {
 		return slices.ContainsFunc(kinds, func(kind string) bool { return v[kind] != nil })

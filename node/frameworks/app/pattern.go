@@ -10,10 +10,10 @@ import (
 
 // Pattern is the compiled regular expression of a LIKE or UNLIKE constraint. It is safe for concurrent use.
 //
-// The syntax is that of package regexp plus Java's lookahead and lookbehind, which Marathon's users write to exclude
-// hosts. The backtracking libraries that support those take exponential time and can only be limited by a wall-clock
-// timeout, which would make placement nondeterministic. Pattern instead visits each pair of instruction and position
-// once, and counts its steps.
+// The syntax is that of package regexp plus Java's lookahead and lookbehind, which Marathon users rely on to exclude
+// hosts. Libraries that support lookarounds use backtracking, which can take exponential time. They can be stopped only
+// by a wall-clock timeout, which would make placement nondeterministic. Pattern instead runs each instruction at most
+// once per text position, and limits the number of steps.
 type Pattern struct {
 	prog       *syntax.Prog
 	assertions map[int]assertion // lookarounds, keyed by the index of their placeholder capture group
@@ -26,18 +26,19 @@ type assertion struct {
 }
 
 const (
-	maxPatternSize = 50_000    // instructions; enough for an alternation of 1,000 host names
+	maxPatternSize = 50_000    // in compiled instructions; enough for an alternation of 1,000 host names
 	maxMatchSteps  = 1_000_000 // some milliseconds
 )
 
 // ErrPatternTooSlow is returned by Match when it exceeds its step limit.
 var ErrPatternTooSlow = errors.New("regular expression is too expensive to match")
 
-// lookarounds maps each lookaround operator to the name of the capture group that stands in for it during parsing.
+// lookarounds maps each lookaround operator to a capture group name. Before a pattern is parsed, each operator is
+// replaced by a group with that name.
 var lookarounds = map[string]string{"(?=": "_ahead", "(?!": "_notahead", "(?<=": "_behind", "(?<!": "_notbehind"}
 
-// patternToken matches lookaround operators. It also matches quotations, escapes and character classes, because an
-// operator inside those is plain text.
+// patternToken matches lookaround operators. It also matches quoted text, escapes and character classes, so that an
+// operator inside one of these is skipped as literal text.
 var patternToken = regexp.MustCompile(`(?s)\\Q.*?(\\E|$)|\\.|\[\^?\]?(\[:\^?[a-z]+:\]|\\.|[^\]])*\]|\(\?<?[=!]`)
 
 // CompilePattern compiles a regular expression that must match a whole value.
@@ -126,8 +127,8 @@ type matcher struct {
 	steps int
 }
 
-// run reports whether prog matches a part of the text that starts between minStart and maxStart and ends between
-// minEnd and maxEnd. It advances all threads of the automaton together, one position at a time.
+// run reports whether prog matches a substring of the text. The match must start between minStart and maxStart, and
+// must end between minEnd and maxEnd. All threads of the automaton advance together, one position at a time.
 func (m *matcher) run(prog *syntax.Prog, minStart, maxStart, minEnd, maxEnd int) bool {
 	m.steps += len(prog.Inst) / 8
 	visited := make([]int, len(prog.Inst)) // the last position at which each instruction ran, plus 1

@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// Pod is a set of containers that run together and share a network and volumes. The resources of its App are the sum
-// of the containers' and the executor's.
+// Pod is a set of containers that run together and share a network and volumes. In the App that holds a Pod, each
+// resource amount is the total for all containers plus the executor.
 type Pod struct {
 	Containers []PodContainer `json:"containers"`
 	Volumes    []PodVolume    `json:"volumes,omitempty"`
-	Executor   Amounts        `json:"executorResources"`   // for the parent container, which holds network and volumes
+	Executor   Amounts        `json:"executorResources"`   // resources of the parent container
 	LinuxInfo  *LinuxInfo     `json:"linuxInfo,omitempty"` // applies to the parent container
 	// LegacySharedCgroups is nil in pods stored by releases that did not have the field. See SharesCgroups.
 	LegacySharedCgroups *bool `json:"legacySharedCgroups,omitempty"`
@@ -36,7 +36,7 @@ type PodContainer struct {
 	TTY            bool                `json:"tty,omitempty"`
 }
 
-// Exec is the command of a container or a check. A container without one runs the command of its image.
+// Exec is the command of a container or a check. A container without an Exec runs its image's default command.
 type Exec struct {
 	Command            PodCommand `json:"command"`
 	OverrideEntrypoint *bool      `json:"overrideEntrypoint,omitempty"`
@@ -52,7 +52,7 @@ type PodCommand struct {
 type Endpoint struct {
 	Name          string            `json:"name"`
 	ContainerPort int               `json:"containerPort,omitempty"`
-	HostPort      *int              `json:"hostPort,omitempty"` // nil: not published on the host
+	HostPort      *int              `json:"hostPort,omitempty"` // nil if the port is not published on the host
 	Protocol      []string          `json:"protocol,omitempty"`
 	Labels        map[string]string `json:"labels,omitempty"`
 	NetworkNames  []string          `json:"networkNames,omitempty"`
@@ -77,8 +77,8 @@ type Lifecycle struct {
 	KillGracePeriod *float64 `json:"killGracePeriodSeconds,omitempty"`
 }
 
-// PodVolume is a volume that containers mount by name: a host path, a secret, a persistent volume or, if it is none
-// of these, a directory that is deleted with the instance.
+// PodVolume is a volume that containers mount by name. It is a host path, a secret or a persistent volume. If none of
+// these is set, it is a temporary directory that is deleted with the instance.
 type PodVolume struct {
 	Name       string      `json:"name"`
 	Host       string      `json:"host,omitempty"`
@@ -159,8 +159,9 @@ func (p *Pod) Volume(name string) (PodVolume, bool) {
 	return PodVolume{}, false
 }
 
-// SharesCgroups reports whether the containers share one memory and CPU limit instead of having one each. Pods stored
-// by earlier releases keep sharing unless they set resource limits, so that an upgrade causes no OOM kills.
+// SharesCgroups reports whether all containers share one memory and CPU limit, instead of each having its own. Pods
+// stored by earlier releases keep the shared limit unless they set resource limits. Separate limits could cause OOM
+// kills after an upgrade.
 func (p *Pod) SharesCgroups() bool {
 	if p.LegacySharedCgroups != nil {
 		return *p.LegacySharedCgroups

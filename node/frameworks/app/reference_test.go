@@ -9,9 +9,9 @@ import (
 
 const referencePage = "../../../deploy/docs/service-fields.md"
 
-// documentedFields returns the field paths that the reference page describes. The first column of each table holds
-// paths that are relative to the objects named in the line before the table: "Fields of `a` and `b`:" or "Fields at the
-// top level".
+// documentedFields returns the field paths that the reference page describes. It reads the paths from the first column
+// of each table. The paths are relative to the objects that the line above the table names, as in "Fields of `a` and
+// `b`:" or "Fields at the top level".
 func documentedFields(t *testing.T) map[string]bool {
 	page, err := os.ReadFile(referencePage)
 	if err != nil {

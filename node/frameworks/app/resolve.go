@@ -5,21 +5,21 @@ import (
 	"slices"
 )
 
-// Context is the state of the cluster that a definition is submitted to.
+// Context holds the cluster state that Resolve needs to complete a definition.
 type Context struct {
 	// Previous is the definition that is being replaced, or nil.
 	Previous *App
 	// Exists reports whether a service or group will exist after the change. It may be nil.
 	Exists func(id string) bool
-	// DefaultNetwork is the network of definitions that ask for a container network without naming one.
+	// DefaultNetwork is the network to use when a definition requests a container network without naming it.
 	DefaultNetwork string
 }
 
 // unresolved records the defaults that the parser chose and that Resolve may replace.
 type unresolved struct {
-	role bool // the definition sets no role
-	// dependencies holds, for each entry of App.Dependencies, the path as earlier releases resolved it, or "" if there
-	// is no such alternative.
+	role bool // true if the definition does not set a role
+	// dependencies has one element per entry of App.Dependencies. The element is the path to which earlier releases
+	// would have resolved the entry, or "" if there is no such alternative path.
 	dependencies []string
 }
 
@@ -37,8 +37,8 @@ func (a *App) completeDependencies() {
 	}
 }
 
-// Resolve returns the App with the defaults that depend on the cluster, or Errors. It returns a itself if there is
-// nothing to resolve.
+// Resolve fills in the defaults that depend on the cluster, and returns the resulting App or Errors. If there is
+// nothing to resolve, it returns the receiver unchanged.
 func (a *App) Resolve(c Context) (*App, error) {
 	var v violations
 	a.validateNewVolumes(c.Previous, &v)
@@ -66,9 +66,11 @@ func (a *App) Resolve(c Context) (*App, error) {
 	return &next, v.err()
 }
 
-// resolveDependencies provides backward compatibility for relative dependencies. Earlier releases resolved them against
-// the app instead of its group, so "../db" named a sibling. The old interpretation is used if its target exists, and
-// either Marathon's target does not exist or the previous definition used the old interpretation.
+// resolveDependencies provides backward compatibility for relative dependencies. Marathon resolves them against the
+// app's group. Earlier releases resolved them against the app itself, so "../db" named a sibling.
+//
+// The old rule applies only if the path that it yields exists. In addition, either the path from Marathon's rule must
+// not exist, or the previous definition must have used the old rule.
 func (a *App) resolveDependencies(c Context) []string {
 	if c.Exists == nil {
 		return a.Dependencies
@@ -87,9 +89,9 @@ func (a *App) resolveDependencies(c Context) []string {
 	return out
 }
 
-// validateNewVolumes rejects persistent volumes with absolute paths, as Marathon does. Earlier releases accepted them
-// and they work with an image. A service that already has such a path may keep it, because a volume's path cannot be
-// changed.
+// validateNewVolumes rejects persistent volumes with absolute paths, as Marathon does. Earlier releases accepted such
+// paths, and they work in a container with an image. A service that already has such a path may keep it, because a
+// volume's path cannot be changed.
 func (a *App) validateNewVolumes(previous *App, v *violations) {
 	if a.Container == nil || a.Version != "" { // a rollback restores a definition that was accepted before
 		return

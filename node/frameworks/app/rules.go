@@ -19,7 +19,7 @@ func (v *violations) between(path string, n, least, most float64) {
 
 func (v *violations) seconds(path string, n float64) { v.between(path, n, 0, MaxSeconds) }
 
-// atMost checks the length of an array, and reports whether it is within the limit.
+// atMost reports whether the length of an array is within the limit, and records a violation otherwise.
 func (v *violations) atMost(path string, length, limit int) bool {
 	if length > limit {
 		v.add(path, "has %d entries; the limit is %d", length, limit)
@@ -57,7 +57,7 @@ func count(conditions ...bool) (n int) {
 	return n
 }
 
-// unique checks that a name is not in seen, and adds it.
+// unique records a violation if a name is already in the set seen, and adds the name to the set.
 func (v *violations) unique(path, name string, seen map[string]bool) {
 	if seen[name] {
 		v.add(path, "%s is not unique", quote(name))
@@ -65,7 +65,7 @@ func (v *violations) unique(path, name string, seen map[string]bool) {
 	seen[name] = true
 }
 
-// argument checks a string that is passed to execve.
+// argument validates a string that will be passed to execve.
 func (v *violations) argument(path, value string) {
 	v.noNUL(path, value)
 	if len(value) > maxArgument {
@@ -73,7 +73,7 @@ func (v *violations) argument(path, value string) {
 	}
 }
 
-// arguments checks an argument list. Its first entry names the program unless an image supplies an entrypoint.
+// arguments validates an argument list. The first entry is the program to run, unless an image has an entrypoint.
 func (v *violations) arguments(path string, args []string, namesProgram bool) {
 	if namesProgram && len(args) > 0 && args[0] == "" {
 		v.add(item(path, 0), "must name the program to run")

@@ -32,10 +32,10 @@ type schema struct {
 	enum   []string           // the allowed strings, from the struct tag "enum"; nil allows all
 	fields map[string]*schema // field schemas of an object with fixed keys
 	elem   *schema            // element schema of an array, or of an object with arbitrary keys
-	hidden bool               // deprecated or read-only, so never suggested
+	hidden bool               // the field is deprecated or read-only, and is never suggested as a correction
 }
 
-// opaque is a read-only field whose content is not examined.
+// opaque is the schema of a read-only field whose content is not checked.
 var opaque = &schema{types: jsonAny, hidden: true}
 
 var (
@@ -44,8 +44,8 @@ var (
 	// podStatusSchema describes the entries of "pods" in a group that the API returned.
 	podStatusSchema = (&schema{types: jsonObject, fields: map[string]*schema{"spec": podSchema}}).
 			ignore("id", "status", "statusSince", "message", "instances", "terminationHistory", "lastUpdated", "lastChanged")
-	// groupSchema describes a group. It does not cover the entries of apps, pods and groups, because their schema
-	// depends on the fields of each entry.
+	// groupSchema describes a group. It does not describe the elements of the "apps", "pods" and "groups" arrays,
+	// because the schema of each element depends on which fields the element has.
 	groupSchema = schemaFor[struct {
 		ID           string   `json:"id"`
 		Apps         []any    `json:"apps"`
@@ -92,7 +92,7 @@ func (s *schema) ignore(names ...string) *schema {
 	return s
 }
 
-// deprecate adds the fields of another object as hidden fields.
+// deprecate adds the fields of another schema to this one, and marks them as hidden.
 func (s *schema) deprecate(other *schema) *schema {
 	for name, field := range other.fields {
 		field.hidden = true
@@ -154,8 +154,9 @@ func fieldSchemas(t reflect.Type) map[string]*schema {
 	return fields
 }
 
-// fieldName returns the name of the field that a key of object sets, or "" if the key is ignored. Like encoding/json,
-// it matches keys in any case. If several keys name one field, only the exact one counts.
+// fieldName returns the name of the schema field that corresponds to a key of the object, or "" if the key is ignored.
+// Like encoding/json, it matches keys case-insensitively. If several keys match one field, only the key with the exact
+// case is used.
 func (s *schema) fieldName(key string, object map[string]any) string {
 	if s.fields[key] != nil {
 		return key
@@ -174,7 +175,7 @@ func (s *schema) fieldName(key string, object map[string]any) string {
 	return ""
 }
 
-// lookup returns the schema at a path of object keys, looking through arrays, or nil if there is none.
+// lookup returns the schema at a path of object keys, or nil if there is none. The path omits array indexes.
 func (s *schema) lookup(path []string) *schema {
 	switch {
 	case s == nil:
@@ -189,9 +190,9 @@ func (s *schema) lookup(path []string) *schema {
 	return s.fields[s.fieldName(path[0], nil)].lookup(path[1:])
 }
 
-// ExpectsString reports whether an app, a pod or a group has a string at path. The path consists of object keys;
-// array indexes are left out, so {"args"} stands for each argument. The CLI uses it to keep the text of YAML scalars
-// such as 1.10 and 0755.
+// ExpectsString reports whether the field at path in an app, a pod or a group is a string. The path consists of object
+// keys and omits array indexes, so {"args"} refers to each argument. The CLI uses ExpectsString to preserve the text of
+// YAML scalars such as 1.10 and 0755.
 func ExpectsString(path []string) bool {
 	for len(path) > 0 && (path[0] == "apps" || path[0] == "pods" || path[0] == "groups") {
 		path = path[1:]

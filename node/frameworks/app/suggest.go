@@ -7,8 +7,10 @@ import (
 )
 
 // synonyms maps field names from Compose, Kubernetes and Nomad to muster's fields, for use in suggestions. It also maps
-// app fields to pod fields and vice versa. Keys are normalized by foldKey. The suggestion is the first candidate that
-// exists in the same object as the unknown field or, failing that, at the top level.
+// app fields to pod fields and vice versa. Keys are normalized by foldKey.
+//
+// An entry can list several candidates. The first candidate that exists in the same object as the unknown field is
+// suggested. If none does, the top level of the definition is searched.
 var synonyms = map[string]string{
 	"name":            "id key",
 	"image":           "docker.image container.docker.image containers.image",
@@ -73,8 +75,8 @@ var synonyms = map[string]string{
 	"services":        "apps",
 }
 
-// suggest returns the field that an unknown key probably stands for, or "". parent is the schema of the object that
-// contains the key, and parentPath is that object's path from root.
+// suggest returns the field that the user probably meant by an unknown key, or "". parent is the schema of the object
+// that contains the key, and parentPath is that object's path from root.
 func suggest(key string, parent, root *schema, parentPath []string) string {
 	key = foldKey(key)
 	sibling := func(name string) string { return strings.Join(append(slices.Clone(parentPath), name), ".") }
@@ -134,10 +136,10 @@ func (s *schema) findField(key string) string {
 	return ""
 }
 
-// ClosestName returns the name that key is probably a misspelling of, or "".
+// ClosestName returns the name that the user probably meant by the misspelled key, or "" if no name is similar.
 func ClosestName(key string, names []string) string { return closest(foldKey(key), names) }
 
-// closest returns the name that key is a typo or an abbreviation of, or "".
+// closest returns the name that key probably misspells or abbreviates, or "" if there is none.
 func closest(key string, names []string) string {
 	if len(key) > maxShown {
 		return ""

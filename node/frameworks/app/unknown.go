@@ -12,17 +12,18 @@ import (
 type UnknownField struct {
 	// Path locates the field, as in "apps[0].container.image". It is printable ASCII: unusual keys are quoted.
 	Path string
-	// Suggestion is the field that was probably meant, or "". It is a path from the top of the enclosing app, pod or
-	// group without array indexes, as in "container.docker.image".
+	// Suggestion is the field that was probably meant, or "". It is a path such as "container.docker.image". The path
+	// starts at the enclosing app, pod or group, and has no array indexes.
 	Suggestion string
 }
 
 // maxUnknownFields limits the result of UnknownFields.
 const maxUnknownFields = 100
 
-// UnknownFields returns the fields of an app, a pod or a group that neither muster nor Marathon defines or returns.
-// It detects the kind of definition from its shape and descends into nested objects and group members. The result is
-// in a stable order and has at most 100 entries.
+// UnknownFields returns the unknown fields in an app, a pod or a group. A field is unknown if neither muster nor
+// Marathon accepts it in requests or returns it in responses. UnknownFields infers the kind of definition from the
+// fields that are present, and descends into nested objects and group members. The result is in a stable order and has
+// at most 100 entries.
 func UnknownFields(raw map[string]any) []UnknownField {
 	var f unknownFinder
 	f.definition(raw, schemaByShape(raw), 0)

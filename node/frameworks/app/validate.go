@@ -9,8 +9,8 @@ import (
 	"muster/offers/resource"
 )
 
-// These limits apply to every definition. They are far above real use. They prevent arithmetic overflow and keep task
-// messages small.
+// These limits apply to every definition. They prevent arithmetic overflow and keep task messages small, and are far
+// higher than real definitions need.
 const (
 	// MaxInstances is the maximum number of instances of a service.
 	MaxInstances = 1_000_000

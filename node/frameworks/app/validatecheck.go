@@ -96,7 +96,7 @@ func (v *violations) tolerance(path string, gracePeriod float64, maxFailures int
 	v.between(path+"/maxConsecutiveFailures", float64(maxFailures), 0, math.MaxInt32)
 }
 
-// requestPath rejects paths with which the agent could not send a request.
+// requestPath rejects a check's path if the agent could not use it in an HTTP request.
 func (v *violations) requestPath(path, value string) {
 	if _, err := url.Parse("http://localhost" + RequestPath(value)); err != nil {
 		v.add(path, "%s is not a valid URL path", quote(value))

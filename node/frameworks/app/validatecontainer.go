@@ -46,8 +46,8 @@ func (a *App) validateContainer(v *violations) {
 	a.validateVolumes(v)
 }
 
-// dockerParameter checks a Docker parameter as the master does. Whether the option is supported is decided later, by
-// the agent.
+// dockerParameter applies the master's validation to a Docker parameter. The agent decides later whether it supports
+// the parameter.
 func (v *violations) dockerParameter(field string, p Parameter) {
 	if v.required(field+"/key", p.Key); p.Key == "name" {
 		v.add(field+"/key", `"name" is not allowed: the agent names containers`)
@@ -111,8 +111,8 @@ func (v *violations) absolutePersistentPath(field string, volume Volume) {
 		"to mount it elsewhere, add a second volume with that name as its hostPath", quote(volume.ContainerPath))
 }
 
-// mountPath checks where a volume is mounted: below the container's root, or below the sandbox if the path is
-// relative. seen has the other mount points of the container.
+// mountPath validates a volume's mount point. An absolute path must be below the container's root, and a relative path
+// must be below the sandbox. The set seen holds the container's other mount points.
 func (v *violations) mountPath(field, target string, seen map[string]bool) {
 	v.unique(field, path.Clean(target), seen)
 	if !path.IsAbs(target) {
@@ -122,7 +122,7 @@ func (v *violations) mountPath(field, target string, seen map[string]bool) {
 	}
 }
 
-// relativePath checks a path below the sandbox.
+// relativePath validates a path that is relative to the sandbox.
 func (v *violations) relativePath(field, value string) {
 	v.filePath(field, value)
 	clean := path.Clean(value)

@@ -22,7 +22,7 @@ func (v *violations) name(path, name string) {
 // api/v2/validation/PodsValidation.scala.
 func (a *App) validatePod(v *violations) {
 	p := a.Pod
-	// GET /v2/apps returns a pod as an app with the field "pod", and that form can be sent back.
+	// GET /v2/apps returns a pod as an app that has a "pod" field. Clients may submit a definition in that form.
 	if a.Cmd != "" || a.Executor != "" || a.Container != nil || a.ResourceLimits != nil ||
 		len(a.Args)+len(a.Fetch)+len(a.PortDefinitions)+len(a.HealthChecks)+len(a.ReadinessChecks)+len(a.Check) > 0 {
 		v.add("/pod", "cannot be used together with the command, container, ports or checks of an app")

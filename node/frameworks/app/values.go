@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// MaxSeconds is the limit for every number of seconds in a definition, about 68 years. It is Marathon's limit, and
-// the sum of four such durations still fits into a time.Duration.
+// MaxSeconds is the maximum value of every duration in a definition, about 68 years. Marathon has the same limit. The
+// sum of four such durations still fits into a time.Duration.
 const MaxSeconds = math.MaxInt32
 
 // Duration converts seconds to a duration between 0 and MaxSeconds. Definitions stored by earlier releases may have
@@ -57,7 +57,7 @@ func scalarText(b []byte, into *string) error {
 	return json.Unmarshal(b, into)
 }
 
-// Constraint is a field, an operator, and for most operators a value.
+// Constraint is a placement constraint. It consists of a field, an operator and, for most operators, a value.
 type Constraint []string
 
 // UnmarshalJSON decodes a Constraint. It accepts numbers as well as strings.
@@ -83,7 +83,7 @@ func (c Constraint) Value() string {
 	return c[2]
 }
 
-// Limit is the limit of a resource, or Unlimited.
+// Limit is the maximum amount of a resource that a task may use, or Unlimited.
 type Limit float64
 
 // Unlimited is the Limit that allows any usage. Its JSON form is the string "unlimited".
@@ -106,7 +106,8 @@ func (l *Limit) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*float64)(l))
 }
 
-// Unreachable sets when an instance on an unreachable node is replaced, and when its record is deleted.
+// Unreachable configures how long to wait before an instance on an unreachable node is replaced, and how long before
+// the instance's record is deleted.
 type Unreachable struct {
 	InactiveAfter float64 `json:"inactiveAfterSeconds"`
 	ExpungeAfter  float64 `json:"expungeAfterSeconds"`
@@ -133,16 +134,16 @@ func (u *Unreachable) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*plain)(u))
 }
 
-// The following methods set the defaults of a type before decoding it.
+// Each of the following methods sets its type's default values and then decodes the JSON over them.
 
-// UnmarshalJSON reads a health check.
+// UnmarshalJSON decodes a health check, using defaults for missing fields.
 func (h *HealthCheck) UnmarshalJSON(b []byte) error {
 	type plain HealthCheck
 	*h = HealthCheck{Protocol: "HTTP", GracePeriod: 300, Interval: 60, Timeout: 20, MaxFailures: 3, Delay: 15}
 	return json.Unmarshal(b, (*plain)(h))
 }
 
-// UnmarshalJSON reads a readiness check.
+// UnmarshalJSON decodes a readiness check, using defaults for missing fields.
 func (r *ReadinessCheck) UnmarshalJSON(b []byte) error {
 	type plain ReadinessCheck
 	*r = ReadinessCheck{
@@ -151,28 +152,28 @@ func (r *ReadinessCheck) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*plain)(r))
 }
 
-// UnmarshalJSON reads a file to fetch.
+// UnmarshalJSON decodes a Fetch, using defaults for missing fields.
 func (f *Fetch) UnmarshalJSON(b []byte) error {
 	type plain Fetch
 	*f = Fetch{Extract: true}
 	return json.Unmarshal(b, (*plain)(f))
 }
 
-// UnmarshalJSON reads a port.
+// UnmarshalJSON decodes a port, using defaults for missing fields.
 func (p *Port) UnmarshalJSON(b []byte) error {
 	type plain Port
 	*p = Port{Protocol: "tcp"}
 	return json.Unmarshal(b, (*plain)(p))
 }
 
-// UnmarshalJSON reads a port mapping.
+// UnmarshalJSON decodes a port mapping, using defaults for missing fields.
 func (p *PortMapping) UnmarshalJSON(b []byte) error {
 	type plain PortMapping
 	*p = PortMapping{Protocol: "tcp"}
 	return json.Unmarshal(b, (*plain)(p))
 }
 
-// UnmarshalJSON reads a network.
+// UnmarshalJSON decodes a network, using defaults for missing fields.
 func (n *Network) UnmarshalJSON(b []byte) error {
 	type plain Network
 	*n = Network{Mode: ContainerNetwork}

@@ -50,7 +50,7 @@ func BenchmarkStatusUpdate(b *testing.B) {
 	}
 }
 
-// drain runs all waiting tasks on one CPU, so that each task needs an offer of its own.
+// drain runs all waiting tasks with only one CPU available, so that each task needs a separate offer.
 func (w *world) drain() {
 	for offer := offerOf(w.t, "a", 1); ; {
 		w.sendOffers(offer)

@@ -28,8 +28,8 @@ func (s *Scheduler) Create(now time.Time, def *Job, schedules ...Schedule) error
 	return s.apply(newJob(), def, schedules)
 }
 
-// Replace updates the definition of a job. It also replaces the schedules, unless the new ones are nil. Existing runs
-// keep the definition that they were created with.
+// Replace updates the definition of a job. It also replaces the job's schedules, unless the schedules argument is nil.
+// Existing runs keep the definition that they were created with.
 func (s *Scheduler) Replace(now time.Time, def *Job, schedules []Schedule) error {
 	s.advanceTo(now)
 	defer s.settle()
@@ -73,8 +73,8 @@ func (s *Scheduler) apply(j *job, def *Job, schedules []Schedule) error {
 	s.define(j, t, slices.Clone(schedules), trigger)
 	s.storeJob(j)
 	if rescheduled {
-		// Only move the evaluation time forward, so that a scheduled run is not repeated if the clock was set back a
-		// little.
+		// Never move j.clock.Due backward. Otherwise a scheduled run would be repeated after the wall clock was set
+		// back slightly.
 		if j.clock.Due.Before(s.now) {
 			j.clock.Due = s.now
 		}
@@ -84,7 +84,7 @@ func (s *Scheduler) apply(j *job, def *Job, schedules []Schedule) error {
 	return nil
 }
 
-// define sets a job's definition, and quarantines the job if its template has a problem.
+// define sets a job's definition. If no task can be built from the definition, it quarantines the job.
 func (s *Scheduler) define(j *job, t *template, schedules []Schedule, trigger *trigger) {
 	j.Job, j.template, j.schedules, j.trigger = t.def, t, schedules, trigger
 	s.linkDependencies(j.Job)
@@ -125,7 +125,7 @@ func (s *Scheduler) Delete(now time.Time, id string, stop bool) (*Job, error) {
 		s.abortRun(r, "the job was deleted")
 	}
 	for _, r := range sortedRuns(j.finished) {
-		r.job, r.Stopped = nil, true // a new job with the same ID must not adopt the run
+		r.job, r.Stopped = nil, true // detach the run from any future job with the same ID
 		s.markChanged(r)
 	}
 	for _, r := range j.history.Runs {
@@ -166,7 +166,7 @@ func (s *Scheduler) Stop(now time.Time, id, run string) error {
 	case r.Result == "":
 		s.abortRun(r, "stopped by request")
 	default:
-		r.Stopped = true // a lost task that returns must not reopen the run
+		r.Stopped = true // keep the run failed even if a lost task reports again
 		s.markChanged(r)
 	}
 	return nil

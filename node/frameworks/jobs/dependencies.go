@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// checkDependencies rejects dependencies on unknown jobs, and cycles.
+// checkDependencies returns an error if a job depends on an unknown job or is part of a dependency cycle.
 func (s *Scheduler) checkDependencies(def *Job) error {
 	if old := s.jobs[def.ID]; old != nil && slices.Equal(old.Dependencies, def.Dependencies) {
 		return nil
@@ -57,7 +57,7 @@ func (s *Scheduler) unlinkDependencies(def *Job) {
 	}
 }
 
-// triggerDependents creates runs of the jobs that were waiting for a job that has just succeeded.
+// triggerDependents is called when a job has succeeded. It creates runs of the jobs that were waiting for that job.
 func (s *Scheduler) triggerDependents(parent *job) {
 	ready := map[string]bool{}
 	for id := range s.dependents[parent.ID] {
@@ -72,8 +72,8 @@ func (s *Scheduler) triggerDependents(parent *job) {
 	}
 }
 
-// dependenciesMet reports whether j may start. Every job that j depends on must have no active run, and its last run
-// must have succeeded after j's last run was created.
+// dependenciesMet reports whether job j may start. Each dependency of j must have no active run. In addition, the
+// dependency's last run must have succeeded, and must have finished after j's last run was created.
 func (s *Scheduler) dependenciesMet(j *job) bool {
 	for _, d := range j.Dependencies {
 		parent := s.jobs[d.ID]
@@ -87,9 +87,9 @@ func (s *Scheduler) dependenciesMet(j *job) bool {
 	return true
 }
 
-// awaitsOtherBranch reports whether j must wait for another branch of a diamond-shaped dependency graph. That is the
-// case if a job on a branch other than the finished parent's is running or starting. The last success on that branch is
-// then out of date.
+// awaitsOtherBranch reports whether job j must wait for another branch of a diamond-shaped dependency graph. After one
+// parent of j has finished, a job on another branch may still be running or starting. The last success on that branch
+// is then out of date, so j has to wait.
 func (s *Scheduler) awaitsOtherBranch(j, finished *job, starting map[string]bool) (busy bool) {
 	if len(j.Dependencies) < 2 {
 		return false

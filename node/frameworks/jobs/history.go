@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// historyLimit is the number of successful runs, and of failed runs, that are kept for each job.
+// historyLimit is the number of runs kept per job and result: this many successful runs and this many failed runs.
 const historyLimit = 50
 
 // History summarizes the finished and skipped runs of a job.
 type History struct {
 	Successes   int       `json:"successes"`
 	Failures    int       `json:"failures"`
-	Skipped     int       `json:"skipped,omitempty"` // scheduled runs that were not created
+	Skipped     int       `json:"skipped,omitempty"` // number of scheduled runs that were skipped
 	LastSuccess time.Time `json:"lastSuccess,omitzero"`
 	LastFailure time.Time `json:"lastFailure,omitzero"`
 	LastSkip    time.Time `json:"lastSkip,omitzero"`
@@ -53,8 +53,8 @@ func (s *Scheduler) addToHistory(r *run) {
 	}
 }
 
-// pastRun returns the run at a position of the history. If the run can still change, it returns a copy of the live run,
-// because the history's record is updated only when the run is released.
+// pastRun returns the run at the given index of the history. A finished run can still change until it is released, and
+// its history record is updated only then. Until the release, pastRun returns a copy of the live run.
 func (j *job) pastRun(i int) *Run {
 	if r := j.finished[j.history.Runs[i].ID]; r != nil {
 		return r.snapshot()

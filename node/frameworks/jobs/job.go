@@ -22,7 +22,7 @@ type Job struct {
 	Run          Spec              `json:"run"`
 }
 
-// Dependency names a job that must have succeeded first.
+// Dependency names another job that must succeed before this job runs.
 type Dependency struct {
 	ID string `json:"id"`
 }
@@ -55,8 +55,8 @@ type Spec struct {
 
 func (r Spec) count() int { return min(max(r.Count, 1), maxCount) }
 
-// IgnoresCmd reports whether Args replaces Cmd. Metronome requires cmd for a job without an image, but runs args if
-// the job has both.
+// IgnoresCmd reports whether the tasks run Args and ignore Cmd. Metronome requires cmd for a job without an image, but
+// runs args if the job has both.
 func (r Spec) IgnoresCmd() bool {
 	return r.Cmd != "" && len(r.Args) > 0 && r.Docker == nil && r.UCR == nil
 }
@@ -224,8 +224,8 @@ func (r Spec) check() error {
 	return nil
 }
 
-// checkNew applies stricter validation to new definitions than earlier releases did. Stored jobs that would fail it
-// continue to run.
+// checkNew applies the validation rules that earlier releases did not have. The rules apply only to new definitions, so
+// stored jobs that violate them continue to run.
 func (r Spec) checkNew() error {
 	switch {
 	case r.Restart.ActiveDeadline < 0:

@@ -21,8 +21,9 @@ type waitingRuns struct {
 	nodes   map[string]*placement.Node // all agents that have been offered, by ID
 }
 
-// queue holds waiting runs that fit the same offers, in the order in which they began to wait. If the first run does
-// not fit an offer, the others are skipped, so a long backlog does not slow down offer handling.
+// queue holds waiting runs that have the same requirements for an offer, in the order in which they began to wait. If
+// the first run does not fit an offer, the other runs are not tried. A long backlog therefore does not slow down offer
+// handling.
 type queue struct {
 	key     string
 	runs    list.List // elements are *run
@@ -46,9 +47,9 @@ func (h *queueHeap) Pop() any {
 }
 
 const (
-	// maxFailedAgents is how many task failures a job remembers.
+	// maxFailedAgents is the maximum number of task failures whose agents are recorded per job.
 	maxFailedAgents = 32
-	// avoidPeriod is the maximum time for which a run declines offers from agents on which its job has failed.
+	// avoidPeriod is how long a run declines offers from agents where tasks of its job have failed.
 	avoidPeriod = 10 * time.Second
 )
 
@@ -71,7 +72,7 @@ func (j *job) recordFailure(agent string) {
 	}
 }
 
-// setWaiting adds a run to the queue that it belongs in, or removes it.
+// setWaiting adds a run to the matching queue of runs that wait for offers, or removes the run from its queue.
 func (s *Scheduler) setWaiting(r *run, waiting bool) {
 	if !waiting {
 		s.dequeue(r)
@@ -83,7 +84,8 @@ func (s *Scheduler) setWaiting(r *run, waiting bool) {
 			r.avoidUntil = s.now.Add(avoidPeriod)
 		}
 	}
-	// Give a run its own queue if it may reject offers for individual reasons, so that it does not block other runs.
+	// A run gets a separate queue if it may reject an offer that similar runs would accept. Otherwise it would block
+	// the runs behind it.
 	key := r.template.shape
 	if r.template.spreads {
 		key += " run " + r.ID
@@ -96,8 +98,8 @@ func (s *Scheduler) setWaiting(r *run, waiting bool) {
 	s.dequeue(r)
 	if s.waiting.queues[key] == nil {
 		s.waiting.queues[key] = &queue{key: key}
-		// Revive offers only for a new queue. Offers that were declined for an existing queue do not fit this run
-		// either.
+		// Revive offers only when a queue is created. If the queue already existed, the offers that were declined for
+		// its other runs do not fit this run either.
 		s.driver.Revive()
 	}
 	s.waiting.tickets++
@@ -156,8 +158,9 @@ func (s *Scheduler) handleOffers(offers []*mesos.Offer) {
 	s.driver.Call(batch.Calls()...)
 }
 
-// lostTaskMayReport reports whether a lost task may still send a status update because its agent has reconnected. The
-// agent's offers can arrive before its status updates, and the task may have succeeded.
+// lostTaskMayReport reports whether a status update for a lost task is expected because the task's agent has
+// reconnected. The task may have succeeded in the meantime, and the agent's offers can arrive before its status
+// updates.
 func (r *run) lostTaskMayReport(offered map[string]bool) bool {
 	if !r.awaitUntil.IsZero() {
 		return false

@@ -28,22 +28,24 @@ type Run struct {
 	Completed time.Time `json:"completed,omitzero"`
 	Tasks     []Task    `json:"tasks"` // in launch order; old attempts are trimmed
 
-	StartUntil   time.Time `json:"startUntil,omitzero"`   // the run fails if it has no task by then
-	RestartUntil time.Time `json:"restartUntil,omitzero"` // failed tasks are not restarted after this
+	StartUntil   time.Time `json:"startUntil,omitzero"`   // the run fails if no task is launched by this time
+	RestartUntil time.Time `json:"restartUntil,omitzero"` // deadline for restarting failed tasks
 	RunUntil     time.Time `json:"runUntil,omitzero"`     // the run is stopped at this time
 	Until        time.Time `json:"until,omitzero"`        // the end of the backoff after a failure
 	Delay        float64   `json:"delay,omitempty"`       // the length of the last backoff, in seconds
 
-	// Definition is the job as it was when the run was created. It is set only if the job has been replaced since.
+	// Definition is the job definition with which the run was created. It is set only if the job has been updated since
+	// then.
 	Definition *Job `json:"definition,omitempty"`
 
-	Stopped bool   `json:"stopped,omitempty"` // aborted, regardless of what its tasks report
+	Stopped bool   `json:"stopped,omitempty"` // the run was aborted; task updates cannot change that
 	Result  string `json:"result,omitempty"`  // Success or Failed, once the run has finished
-	Message string `json:"message,omitempty"` // why it failed; in a View, also why it is waiting
-	Order   int64  `json:"order,omitempty"`   // sequence number assigned when it finished; see Scheduler.nextOrder
+	Message string `json:"message,omitempty"` // why the run failed; in a View, also why it is waiting
+	Order   int64  `json:"order,omitempty"`   // sequence number of the completion; see Scheduler.nextOrder
 }
 
-// Status returns the result of a finished run, and otherwise the state of its most advanced task.
+// Status returns the result of a finished run. For an active run, it returns the state of the task that has progressed
+// furthest.
 func (r *Run) Status() string {
 	if r.Result != "" {
 		return r.Result
@@ -60,8 +62,8 @@ func (r *Run) Status() string {
 	return status
 }
 
-// run is the live state of a Run. It exists while the run is active, and after that for as long as some of its tasks
-// are lost or being killed.
+// run is the in-memory state of a Run. It exists while the run is active. After the run has finished, it is retained as
+// long as any of the run's tasks are lost or being killed.
 type run struct {
 	Run // the run, with Tasks set to nil
 	runStorage
@@ -75,11 +77,11 @@ type run struct {
 	ticket     int64     // the run's position among all waiting runs
 	since      time.Time // when the run began to wait
 	avoidUntil time.Time // until this time, the run avoids agents on which the job has failed
-	awaitUntil time.Time // deadline for the status of lost tasks; zero if it has not been requested yet
+	awaitUntil time.Time // deadline for lost tasks to report; zero until their status is requested
 	rejection  string    // why an agent rejected a task since the last launch, or ""
 
 	dirty       bool // the run is listed in Scheduler.dirty
-	tasksKilled bool // KILL has been sent for all tasks left after the run finished
+	tasksKilled bool // the run has finished, and KILL has been sent for its remaining tasks
 }
 
 // snapshot returns a copy of the run with its tasks.
@@ -94,7 +96,7 @@ func (r *run) snapshot() *Run {
 
 func (r *run) hasActiveTasks() bool { return r.tasks.active > 0 }
 
-// createRun adds a run of a job. Its ID begins with the time at which it was due.
+// createRun creates a run of a job. The run's ID begins with the time at which the run was due.
 func (s *Scheduler) createRun(j *job, due time.Time) *run {
 	const alphabet = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 	var id string
@@ -123,8 +125,8 @@ func (r *run) setRestartDeadline() {
 	}
 }
 
-// classifySlots returns two sets of task slot states: those that require launching a task now, and those that make the
-// run fail.
+// classifySlots returns two sets of slot states, where a slot is one of the run's parallel tasks. A slot in the first
+// set needs a new task now. A slot in the second set makes the run fail.
 func (r *run) classifySlots(now time.Time) (missing, fatal slotState) {
 	failed := slotFailed
 	if !now.Before(r.awaitUntil) {
@@ -151,13 +153,13 @@ func (s *Scheduler) advanceRun(r *run) {
 }
 
 func (s *Scheduler) advanceActiveRun(r *run) {
-	// An active run is marked as stopped if an earlier release stored it that way, or if its job is gone.
+	// An active run can have Stopped set if an earlier release stored it that way, or if its job has been deleted.
 	if r.Stopped {
 		s.abortRun(r, "stopped")
 		return
 	}
 	spec := r.template.def.Run
-	// Cap the run's deadlines, because the leader that set them may have had a clock that was ahead.
+	// Cap the run's deadlines. They may have been set by a previous leader whose clock was ahead.
 	if limit := s.now.Add(app.Duration(r.Delay)); r.Until.After(limit) {
 		r.Until = limit
 	}

@@ -13,12 +13,13 @@ import (
 // runRecord is a run as it is stored.
 type runRecord struct {
 	*Run
-	// Base is true if the stored deltas (incremental updates) of the run apply to this record. An earlier release
-	// cannot read deltas, and drops this field when it stores the run, which invalidates them.
+	// Base is true if the run's stored deltas (incremental updates) apply to this record. Earlier releases cannot read
+	// deltas. When such a release stores the run, it drops this field, which marks the deltas as obsolete.
 	Base bool `json:"base,omitempty"`
 }
 
-// delta holds the changes that one batch of inputs made to the tasks of a run, and the fields that depend on them.
+// delta is an incremental update of a stored run. It holds the tasks that one batch of inputs changed, and the fields
+// of the run that depend on the tasks.
 type delta struct {
 	Tasks    []Task    `json:"tasks,omitempty"`   // new or changed
 	Removed  []string  `json:"removed,omitempty"` // task IDs
@@ -33,16 +34,18 @@ func deltaKey(run string, n int) string { return fmt.Sprintf("%s%s/%06d", deltaP
 // runStorage tracks how a run differs from its stored record.
 type runStorage struct {
 	unsaved bool    // in Scheduler.unsaved
-	changes []*task // added, changed or removed since the last Take
+	changes []*task // tasks added, changed or removed since the last call of Take
 	hasBase bool    // the full record is stored, and later changes can be stored as deltas
 
 	deltaKeys  []string
 	deltaTasks int // number of task changes in the stored deltas
 }
 
-// EnableDeltas turns on incremental storage: for a run with at least minTasks tasks, the Scheduler stores only the
-// changed tasks. Earlier releases ignore such deltas and would launch finished tasks again. The callback supported,
-// which Take calls, must therefore report whether every node that can become the leader reads deltas.
+// EnableDeltas turns on incremental storage. For a run with at least minTasks tasks, the Scheduler then stores only the
+// changed tasks (a delta).
+//
+// Earlier releases ignore deltas and would launch finished tasks again. Take therefore first calls the function
+// supported, which must report whether every node that can become the leader reads deltas.
 func (s *Scheduler) EnableDeltas(minTasks int, supported func() bool) {
 	s.useDelta = func(r *run) bool { return r.tasks.len() >= minTasks && supported() }
 }
@@ -67,8 +70,8 @@ func (s *Scheduler) queueForStorage(r *run) {
 	}
 }
 
-// storeRuns writes the changed runs. A run is written whole once its deltas would be as large as its record, so the
-// amortized cost of a change is constant, and the deltas at most double the stored size.
+// storeRuns writes the changed runs. When a run's deltas would become as large as its full record, the full record is
+// written instead. This keeps the amortized cost of a change constant, and deltas at most double the stored size.
 func (s *Scheduler) storeRuns() {
 	for _, r := range s.unsaved {
 		if r.hasBase && r.deltaTasks+len(r.changes) < r.tasks.len() && s.useDelta != nil && s.useDelta(r) {
@@ -114,7 +117,7 @@ func (s *Scheduler) storeWholeRun(r *run) {
 	r.hasBase, r.deltaKeys, r.deltaTasks = true, nil, 0
 }
 
-// storedDeltas holds the deltas of each run while the Scheduler is loaded, by run ID.
+// storedDeltas maps run IDs to their deltas. It is used only while the Scheduler loads its state.
 type storedDeltas map[string]*runDeltas
 
 type runDeltas struct {
@@ -123,7 +126,7 @@ type runDeltas struct {
 	applied bool
 }
 
-// load decodes a delta. It must be called in the order of the keys.
+// load decodes a stored delta. Deltas must be loaded in the order of their keys.
 func (all storedDeltas) load(path string, value []byte) error {
 	var d delta
 	if err := json.Unmarshal(value, &d); err != nil {
@@ -184,8 +187,8 @@ func (r *Run) apply(deltas []delta) {
 	r.Tasks = slices.DeleteFunc(r.Tasks, func(t Task) bool { return removed[t.ID] })
 }
 
-// adoptDeltas assigns the loaded deltas to their runs, and deletes the deltas that belong to no run. A run's deltas are
-// deleted when the run is next stored.
+// adoptDeltas records which of the loaded deltas belong to each run, so that they are deleted when the run is next
+// stored. Deltas that were not applied to any run are deleted immediately.
 func (s *Scheduler) adoptDeltas(all storedDeltas) {
 	for id, own := range all { // writes are sorted later, so the map's order has no effect
 		if r := s.runs[id]; r != nil && own.applied {

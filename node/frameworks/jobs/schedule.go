@@ -37,7 +37,7 @@ func ParseSchedule(body []byte) (Schedule, error) {
 	return s, err
 }
 
-// trigger is a schedule that is ready to be evaluated.
+// trigger is a compiled schedule, which can compute due times.
 type trigger struct {
 	Schedule
 	expression *cron.Schedule
@@ -79,7 +79,8 @@ func compileSchedules(schedules []Schedule) (*trigger, error) {
 
 func (t *trigger) next(after time.Time) time.Time { return t.expression.Next(after, t.zone) }
 
-// maxCountedSkips limits how many missed runs are counted for one gap, which may be years long after a clock step.
+// maxCountedSkips is the maximum number of missed runs that are counted at once. The limit is needed because a jump of
+// the wall clock can skip years.
 const maxCountedSkips = 100
 
 // count returns how many times the schedule is due between two times, up to maxCountedSkips.
@@ -90,16 +91,16 @@ func (t *trigger) count(after, before time.Time) (n int) {
 	return n
 }
 
-// clock records how far a job's schedule has been evaluated, and when its last run was created.
+// clock records the time up to which a job's schedule has been evaluated, and when the job's last run was created.
 type clock struct {
 	Due   time.Time `json:"due"` // the schedule has been evaluated up to this time
 	Last  time.Time `json:"last,omitzero"`
 	Order int64     `json:"order,omitempty"` // sequence number of the last run's creation; see Scheduler.nextOrder
 }
 
-// clockCorrection is the smallest backward step that counts as the correction of a wrong clock. Schedules then follow
-// the new time immediately. After a smaller step they wait, so that nothing runs twice. Debian's cron has the same
-// threshold.
+// clockCorrection is the threshold for backward jumps of the wall clock. A jump of at least this size is treated as the
+// correction of a wrong clock, and schedules follow the new time immediately. After a smaller jump, schedules wait for
+// the clock to catch up, so that nothing runs twice. Debian's cron has the same threshold.
 const clockCorrection = 3 * time.Hour
 
 // armSchedule sets a job's timer to its next due time.
@@ -118,14 +119,15 @@ func (s *Scheduler) armSchedule(j *job) {
 	}
 }
 
-// triggerDueRun creates the run that a job's schedule calls for. If the schedule was due several times, for example
-// while there was no leader, only the latest run is created, and only within its starting deadline.
+// triggerDueRun creates a run if the job's schedule is due. The schedule may have been due several times, for example
+// while there was no leader. In that case only the latest run is created, provided that its starting deadline has not
+// passed.
 func (s *Scheduler) triggerDueRun(j *job) {
 	t, evaluated := j.trigger, j.clock.Due
 	due := t.expression.Last(evaluated, s.now, t.zone)
 	startUntil := due.Add(app.Duration(t.StartingDeadline))
-	// Do not repeat a run that already took place. It can look missed if a leader whose clock was far behind moved
-	// clock.Due back.
+	// Do not repeat a run that has already taken place. Such a run can appear to have been missed if a previous leader
+	// with a slow clock moved clock.Due backward.
 	alreadyRan := !j.clock.Last.Before(due) && s.now.Sub(j.clock.Last) > time.Minute
 	if evaluated.Before(j.clock.Last) {
 		evaluated = j.clock.Last

@@ -25,17 +25,17 @@ type Scheduler struct {
 	timers timers.Queue
 
 	jobs        map[string]*job
-	dependents  map[string]map[string]bool // IDs of the jobs that depend on a job, by its ID
+	dependents  map[string]map[string]bool // maps a job ID to the IDs of the jobs that depend on it
 	quarantined map[string]*job
 	runs        map[string]*run
-	tasks       map[string]*run // runs by the IDs of their active and lost tasks
+	tasks       map[string]*run // maps the ID of each active or lost task to its run
 	waiting     waitingRuns
 
 	now   time.Time // time of the current input, without a monotonic reading
 	last  time.Time // time of the previous input, with its monotonic reading
 	order int64     // the last result of nextOrder
 
-	dirty         []*run // changed runs that settle has yet to process
+	dirty         []*run // changed runs that the settle method has not processed yet
 	unsaved       []*run
 	useDelta      func(*run) bool // nil until EnableDeltas
 	events        []Event
@@ -97,7 +97,7 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 // Framework returns the FrameworkInfo to subscribe with.
 func (s *Scheduler) Framework() *mesos.FrameworkInfo { return s.driver.Framework() }
 
-// Idle reports whether the Scheduler has no work yet and therefore does not need to subscribe as a framework.
+// Idle reports whether the Scheduler has no work yet. An idle Scheduler does not need to subscribe as a framework.
 func (s *Scheduler) Idle() bool {
 	return !s.driver.Subscribed() && len(s.runs) == 0 && !s.mayHaveStrays
 }
@@ -157,12 +157,13 @@ func (s *Scheduler) Take() ([]*registry.Entry, []*scheduler.Call, []Event) {
 	return writes, calls, events
 }
 
-// minClockStep is the smallest change of the wall clock that counts as a step.
+// minClockStep is the smallest jump of the wall clock that the Scheduler reacts to.
 const minClockStep = 2 * time.Second
 
 // advanceTo sets the current time and does the work that is due by then. It is called before every input is handled.
 func (s *Scheduler) advanceTo(now time.Time) {
-	// Schedules follow the wall clock. Comparing monotonic readings instead would hide a step.
+	// Schedules follow the wall clock, so strip the monotonic reading. Comparing monotonic readings would hide a jump
+	// of the wall clock.
 	first, wall := s.last.IsZero(), now.Round(0)
 	step := wall.Sub(s.now) - max(now.Sub(s.last), 0)
 	s.now, s.last = wall, now
@@ -176,8 +177,8 @@ func (s *Scheduler) advanceTo(now time.Time) {
 	s.advanceDirtyRuns()
 }
 
-// resetTimers sets all timers, after loading or after a step of the wall clock. The deadlines of runs measure elapsed
-// time, so they move with the step.
+// resetTimers sets all timers after the state has been loaded or the wall clock has jumped. The deadlines of runs
+// measure elapsed time, so they are shifted by the size of the jump.
 func (s *Scheduler) resetTimers(step time.Duration) {
 	for _, r := range sortedRuns(s.runs) {
 		if step != 0 {
@@ -204,7 +205,8 @@ func (s *Scheduler) settle() {
 	if len(s.waiting.queues) > 0 {
 		roles = []string{role}
 	}
-	// Call EvacuationChanges only to expire evacuations. Runs stay on a draining node until they finish or are killed.
+	// EvacuationChanges is called only to expire old evacuations, and its result is ignored. Runs stay on a draining
+	// node until they finish or are killed.
 	s.driver.EvacuationChanges(s.now)
 	s.driver.Tick(s.now, roles)
 }
@@ -216,14 +218,15 @@ func (s *Scheduler) markDirty(r *run) {
 	}
 }
 
-// markTaskChanged marks a task to be stored and its run to be advanced. It must be called after every change to a task.
+// markTaskChanged records that a task must be stored and that its run must be re-evaluated. Call it after every change
+// to a task.
 func (s *Scheduler) markTaskChanged(r *run, t *task) {
 	r.tasks.recount(t)
 	s.markDirty(r)
 	s.markTaskUnsaved(r, t)
 }
 
-// markChanged marks a run to be advanced and stored in full.
+// markChanged records that a run must be re-evaluated and stored in full.
 func (s *Scheduler) markChanged(r *run) {
 	s.markDirty(r)
 	s.markUnsaved(r)
@@ -240,9 +243,9 @@ func (s *Scheduler) advanceDirtyRuns() {
 	}
 }
 
-// nextOrder returns a number that is larger than all earlier ones, even if the clock stands still or is set back.
-// Dependencies compare these numbers instead of times. They are close to Unix nanoseconds, so they can be compared
-// with the times that earlier releases stored.
+// nextOrder returns a strictly increasing sequence number, even if the clock stands still or is set back. Dependency
+// checks use these numbers instead of times to order runs. The numbers are close to the Unix time in nanoseconds, so
+// they can be compared with the times that earlier releases stored.
 func (s *Scheduler) nextOrder() int64 {
 	s.order = max(s.order+1, s.now.UnixNano())
 	return s.order

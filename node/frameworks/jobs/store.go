@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// Key prefixes of the stored entries. Fields of entries are only ever added.
+// These constants are the key prefixes of the stored entries. For compatibility, fields may be added to an entry but
+// never removed.
 const (
 	jobPrefix   = "job/"   // followed by the job ID; holds the job's record
 	clockPrefix = "clock/" // followed by the job ID; holds the job's schedule clock
@@ -19,8 +20,9 @@ const (
 	pastPrefix  = "past/"  // followed by JOB/RUN; holds a finished Run
 	deltaPrefix = "delta/" // followed by RUN/SEQUENCE; holds changes since the run was stored
 
-	// strayKey is the key of a marker entry that is written when a job with lost tasks is deleted. While it exists,
-	// every leader subscribes the framework, so that it can kill those tasks if their node reconnects.
+	// strayKey is the key of a marker entry that is written when a job with lost tasks is deleted. While the marker
+	// exists, every leader subscribes the jobs framework. The framework can then kill the lost tasks if their node
+	// reconnects.
 	strayKey = "stray"
 )
 

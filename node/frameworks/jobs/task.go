@@ -11,21 +11,21 @@ import (
 	"muster/offers/mesos"
 )
 
-// Task is one attempt to execute a run, or one of its parallel parts.
+// Task is one attempt to execute a run. A run with parallel tasks has separate attempts for each of them.
 type Task struct {
 	ID        string    `json:"id"`
-	Number    int       `json:"number"` // from 0 to the job's count minus 1
+	Number    int       `json:"number"` // index among the run's parallel tasks, starting at 0
 	Agent     string    `json:"agent"`
 	Host      string    `json:"host"`
 	Status    string    `json:"status"`
 	Message   string    `json:"message,omitempty"`
-	Lost      bool      `json:"lost,omitempty"` // counted as Failed, but may change if its node reconnects
+	Lost      bool      `json:"lost,omitempty"` // counts as Failed unless the task's node reconnects
 	Staged    time.Time `json:"staged"`
 	Started   time.Time `json:"started,omitzero"`
 	Completed time.Time `json:"completed,omitzero"`
 	Killed    time.Time `json:"killed,omitzero"` // when the scheduler first sent KILL
 
-	// Attributes holds the agent's values for constraints that spread the tasks of a run. It is never modified.
+	// Attributes holds the agent attributes that constraints use to spread the run's tasks. The map is never modified.
 	Attributes map[string]string `json:"attributes,omitempty"`
 }
 
@@ -35,7 +35,7 @@ const (
 	maxReplacedTasks = 20
 	// maxMessage limits a task's stored message, in bytes.
 	maxMessage = 1024
-	// backoffFactor is the growth of the delay between restarts, which begins at one second.
+	// backoffFactor multiplies the delay between restarts after each failure. The first delay is one second.
 	backoffFactor = 1.15
 )
 
@@ -81,10 +81,12 @@ func isLost(state mesos.TaskState) bool {
 	return state == mesos.TaskState_TASK_UNREACHABLE || state == mesos.TaskState_TASK_UNKNOWN
 }
 
-// neverLaunched reports whether a status shows that a task was never started, because the offer was gone, the ACCEPT
-// call was lost, or the agent rejected the task. It applies to tasks that have not reported running. The result is
-// reliable because an agent retains a task until its final status is acknowledged, which happens only after the
-// scheduler has stored that status.
+// neverLaunched reports whether a status shows that a task was never started. That happens if the offer was no longer
+// valid, the ACCEPT call was lost, or the agent rejected the task. Use neverLaunched only for tasks that have not been
+// reported as running.
+//
+// A task that did run cannot be mistaken for one that never started. The agent retains the task until its final status
+// is acknowledged, and the scheduler stores that status before acknowledging it.
 func neverLaunched(status *mesos.TaskStatus) bool {
 	return status.GetState() == mesos.TaskState_TASK_DROPPED ||
 		status.GetState() == mesos.TaskState_TASK_GONE && status.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION
@@ -171,16 +173,16 @@ func (s *Scheduler) handleLostTaskStatus(r *run, t *task, status *mesos.TaskStat
 	s.markTaskChanged(r, t)
 }
 
-// hasSuccessor reports whether a failed run has been superseded by another run. A run supersedes it if it was created
-// after the failure, or if it is active and the concurrency policy allows only one run.
+// hasSuccessor reports whether another run has superseded a failed run. The other run must either have been created
+// after the failure, or be active while the concurrency policy allows only one run at a time.
 func (r *run) hasSuccessor() bool {
 	j := r.job
 	return j != nil && r.Result != "" &&
 		(j.clock.Order > r.Order || j.trigger != nil && j.trigger.Concurrency == Forbid && len(j.active) > 0)
 }
 
-// awaitLostTasks requests the state of a run's lost tasks, and gives them time to report before they are replaced or
-// fail the run.
+// awaitLostTasks requests the state of a run's lost tasks and sets a deadline for the response. Until the deadline, the
+// lost tasks are not replaced and do not make the run fail.
 func (s *Scheduler) awaitLostTasks(r *run) {
 	r.awaitUntil = s.now.Add(driver.RetryInterval)
 	for number := range r.tasks.numbers(slotAnyLost) {

@@ -14,17 +14,17 @@ type slotState uint8
 const (
 	slotEmpty   slotState = 1 << iota // no task has been launched
 	slotActive                        // starting or running
-	slotKilling                       // active, but KILL has been sent
+	slotKilling                       // the task is active, and KILL has been sent
 	slotSucceeded
 	slotFailed
 	slotLost
-	slotLostKilling // lost, and KILL has been sent because its node has returned
+	slotLostKilling // the task is lost, and KILL was sent when its node returned
 
 	slotAnyLost = slotLost | slotLostKilling
 	slotStates  = 7 // number of slot states
 )
 
-// task is a Task in a taskTable.
+// task is a Task plus the bookkeeping that a taskTable needs.
 type task struct {
 	Task
 	position           *list.Element
@@ -64,7 +64,7 @@ type slot struct {
 	state    slotState
 }
 
-// newTaskTable returns the table of a run that needs count successful tasks.
+// newTaskTable returns an empty table for a run that consists of count parallel tasks.
 func newTaskTable(count int, tasks []Task) *taskTable {
 	table := &taskTable{byID: make(map[string]*task, len(tasks))}
 	table.grow(count)
@@ -86,7 +86,8 @@ func (s slotState) index() int { return bits.TrailingZeros8(uint8(s)) }
 func (table *taskTable) add(launched Task) *task {
 	t := &task{Task: launched}
 	t.position, table.byID[t.ID] = table.launched.PushBack(t), t
-	// Grow the table on demand, because the job definition that a stored run began with may be unknown.
+	// Grow the table on demand. The number of parallel tasks may be unknown, because the original job definition of a
+	// stored run is not always available.
 	table.grow(t.Number + 1)
 	table.slots[t.Number].attempts = append(table.slots[t.Number].attempts, t)
 	table.recount(t)
@@ -125,7 +126,7 @@ func oneIf(condition bool) int {
 
 func (table *taskTable) len() int { return table.launched.Len() }
 
-// all yields the tasks in launch order. The task that was yielded last may be removed.
+// all yields the tasks in launch order. The caller may remove the current task during the iteration.
 func (table *taskTable) all() iter.Seq[*task] {
 	return func(yield func(*task) bool) {
 		for e := table.launched.Front(); e != nil; {

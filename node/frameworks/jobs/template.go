@@ -14,16 +14,17 @@ import (
 // role is the resource role of all job tasks.
 const role = "*"
 
-// template is a definition that is prepared for launching tasks.
+// template is a job definition that has been converted to the form from which tasks are launched.
 type template struct {
 	def     *Job
-	app     *app.App // nil if it cannot be built
+	app     *app.App // the job as a service definition; nil if the conversion failed
 	problem string   // why no task can be launched, or ""
-	shape   string   // templates with the same shape fit the same offers
+	shape   string   // key that is equal for templates that fit the same offers
 	spreads bool     // a constraint depends on the locations of the run's other tasks
 }
 
-// newTemplate prepares a definition. It fails unless the task builder and the leader's validation accept its task.
+// newTemplate converts a job definition to a template. It returns an error if no task can be built from the definition,
+// or if the leader would reject the task.
 func (s *Scheduler) newTemplate(def *Job) (*template, error) {
 	a, err := def.app(app.Fields.Stored) // ParseJob applies stricter rules, which a stored job may predate
 	if err != nil {
@@ -43,7 +44,8 @@ func (s *Scheduler) newTemplate(def *Job) (*template, error) {
 	}, nil
 }
 
-// loadTemplate prepares a stored definition. If that fails, it records the reason in the template's problem field.
+// loadTemplate converts a stored job definition to a template. If the conversion fails, the template's problem field
+// holds the reason.
 func (s *Scheduler) loadTemplate(def *Job) *template {
 	t, err := s.newTemplate(def)
 	if err != nil {

@@ -93,7 +93,7 @@ func (s *Scheduler) Problems() []driver.Problem {
 // Stats are the Scheduler's metrics.
 type Stats struct {
 	Jobs, Quarantined, ActiveRuns       int
-	Started, Succeeded, Failed, Skipped int // runs since the Scheduler was created
+	Started, Succeeded, Failed, Skipped int // counts of runs since the Scheduler was created
 }
 
 // Stats returns the current metrics.
@@ -103,7 +103,7 @@ func (s *Scheduler) Stats() Stats {
 	return stats
 }
 
-// Event reports something that an operator may want to know.
+// Event is a notification from the Scheduler that is of interest to operators.
 type Event struct {
 	Kind     EventKind
 	Job, Run string // job and run IDs, if the event has them

@@ -25,7 +25,7 @@ const (
 	unreachable = mesos.TaskState_TASK_UNREACHABLE
 )
 
-// world is the environment of a Scheduler: a registry, agents that run its tasks, and a clock.
+// world simulates the environment of a Scheduler: the registry, the agents that run tasks, and the clock.
 type world struct {
 	t       testing.TB
 	s       *Scheduler
@@ -38,7 +38,7 @@ type world struct {
 	writtenBytes  int
 
 	agents     []string // agents that are offered; earlier ones have more resources
-	rejecting  string   // the agent that drops every task
+	rejecting  string   // ID of an agent that rejects every task
 	suppressed bool
 	loseCalls  scheduler.Call_Type // calls of this type have no effect
 
@@ -62,8 +62,8 @@ func newWorld(t testing.TB, jobs ...string) *world {
 	return w
 }
 
-// definition returns a job definition for tests. Its argument holds extra fields for "run" and, after a slash, extra
-// top-level fields.
+// definition returns a job definition for tests. The argument has the form "RUN/TOP", where RUN holds extra fields for
+// the "run" object and the optional TOP holds extra top-level fields.
 func definition(id, fields string) string {
 	run, top, _ := strings.Cut(fields, " / ")
 	text := `{"id":"` + id + `","run":{"cmd":"true","cpus":1,"mem":32,"disk":0`

@@ -50,9 +50,8 @@ func acceptDefinition(body []byte, old *app.App) (*app.App, error) {
 	return a.Resolve(app.Context{Previous: old, DefaultNetwork: "default"})
 }
 
-// checkLaunchable checks that an accepted definition survives being stored and loaded, and then produces operations
-// that the leader accepts. A failure means that the schedulers would reject the definition without naming the invalid
-// field.
+// checkLaunchable checks that an accepted definition can be stored, loaded again and launched with operations that the
+// leader accepts. Otherwise a user would get an error from the scheduler that does not name the invalid field.
 func checkLaunchable(t *testing.T, a *app.App, body []byte) {
 	t.Helper()
 	text, err := json.Marshal(a)
@@ -91,8 +90,8 @@ func FuzzAcceptThenLaunchJSON(f *testing.F) {
 func FuzzAcceptThenLaunchApp(f *testing.F) { fuzzMutations(f, false) }
 func FuzzAcceptThenLaunchPod(f *testing.F) { fuzzMutations(f, true) }
 
-// fuzzMutations changes a few values in a sample definition. Half of the time it then updates that definition with
-// some fields of another.
+// fuzzMutations changes a few values in a sample definition. In half of the cases, it then merges some fields of
+// another sample into the result.
 func fuzzMutations(f *testing.F, pods bool) {
 	var samples []map[string]any
 	for _, body := range sampleDefinitions(f) {
@@ -141,7 +140,7 @@ func decodeSample(t testing.TB, body []byte) map[string]any {
 	return raw
 }
 
-// slot is the place of a value in a decoded definition.
+// slot identifies where a value is located in a decoded definition.
 type slot struct {
 	key    string // key of the innermost object
 	value  any
@@ -247,8 +246,8 @@ func (m *mutator) mutate(random *rand.Rand) map[string]any {
 	return raw
 }
 
-// TestSampleDefinitionsSetEveryField fails if no sample definition sets a field, so that the fuzz targets cover newly
-// added fields.
+// TestSampleDefinitionsSetEveryField checks that each field is set by at least one sample definition. This ensures that
+// the fuzz targets cover newly added fields.
 func TestSampleDefinitionsSetEveryField(t *testing.T) {
 	seen := map[reflect.Type]map[string]bool{}
 	var visit func(v any, typ reflect.Type)

@@ -21,11 +21,11 @@ type Batch struct {
 	now      time.Time
 	random   *rand.Rand
 	offers   []*Offer          // in the order received
-	byRoom   []*Offer          // most free CPUs first
-	reserved map[string]*Offer // offers by the IDs of the instances that have reservations in them
+	byRoom   []*Offer          // the same offers, sorted by free CPUs in descending order
+	reserved map[string]*Offer // maps an instance ID to the offer that holds its reservation
 }
 
-// NewBatch prepares offers for placement. random picks host ports.
+// NewBatch returns a Batch for the given offers. The argument random is used to pick host ports.
 func NewBatch(now time.Time, offers []*mesos.Offer, random *rand.Rand) *Batch {
 	b := &Batch{now: now, random: random, reserved: map[string]*Offer{}}
 	for position, received := range offers {
@@ -47,9 +47,9 @@ func compareRoom(o, p *Offer) int {
 	return cmp.Or(cmp.Compare(p.free.Scalar("cpus"), o.free.Scalar("cpus")), cmp.Compare(o.position, p.position))
 }
 
-// Choose returns the best offer for one more instance, or nil if none is suitable. It prefers the agent with the
-// fewest recent failures, then the one with the fewest instances of the definition, then one in the home region,
-// then the one with the most free CPUs.
+// Choose returns the best offer for a new instance, or nil if no offer is suitable. It ranks agents by these criteria,
+// in order: fewest recent failures, fewest instances of the same definition, location in the home region, and most free
+// CPUs.
 func (b *Batch) Choose(r *Request) *Offer {
 	needed := needs(r.App, true)
 	cpus, mem := needed[0].milli, needed[1].milli
@@ -83,8 +83,8 @@ func (b *Batch) Choose(r *Request) *Offer {
 		})
 		return nil
 	}
-	// Remember the best rank only for apps without constraints. With constraints, placing an instance can make other
-	// offers suitable.
+	// Cache the best rank only for apps without constraints. If an app has constraints, placing one instance can make
+	// other offers suitable.
 	if len(r.App.Constraints) == 0 {
 		r.bestPossible = bestRank
 	}
@@ -103,7 +103,7 @@ func (b *Batch) Launch(r *Request, o *Offer, i *Instance) error {
 	return err
 }
 
-// use calls consume, which takes resources from an offer, and keeps byRoom sorted.
+// use runs the function consume, which takes resources from an offer, and then restores the order of b.byRoom.
 func (b *Batch) use(o *Offer, consume func()) {
 	from, _ := slices.BinarySearchFunc(b.byRoom, o, compareRoom)
 	consume()

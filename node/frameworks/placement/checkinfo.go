@@ -17,8 +17,8 @@ import (
 func seconds(s float64) *float64 { return proto.Float64(min(s, app.MaxSeconds)) }
 
 // healthChecks converts an app's health checks to a single message, in which the first check contains the others. The
-// agent runs all of them, including those that Marathon's leader would run, but leaves it to the scheduler to kill an
-// unhealthy task.
+// agent runs all checks, including the kinds that Marathon runs on its leader. The agent does not kill an unhealthy
+// task; the scheduler does.
 func healthChecks(a *app.App, ports []taskPort) *mesos.HealthCheck {
 	var all []*mesos.HealthCheck
 	for _, h := range a.HealthChecks {

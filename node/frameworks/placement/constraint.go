@@ -46,8 +46,8 @@ func (n *Node) value(field string) (string, bool) {
 	return v, ok
 }
 
-// Values returns the node's values for the fields that the constraints name. A scheduler stores them with each
-// instance, because the agent may not be offered again when the next instance is placed.
+// Values returns the node's value for each field that the constraints refer to. A scheduler stores these values with
+// each instance. It needs them to place later instances, when it may have no offer from this agent.
 func (n *Node) Values(constraints []app.Constraint) map[string]string {
 	if len(constraints) == 0 {
 		return nil
@@ -61,8 +61,8 @@ func (n *Node) Values(constraints []app.Constraint) map[string]string {
 	return out
 }
 
-// KnownValues is like Values, but for an agent that has not been seen in an offer. It uses the exported fields of n,
-// and the values stored for an earlier set of constraints.
+// KnownValues is like Values, but for an agent from which no offer has been received. It takes the values from the
+// exported fields of n, and from the values that were stored for an earlier set of constraints.
 func KnownValues(constraints []app.Constraint, n Node, stored map[string]string) map[string]string {
 	n.attributes = stored
 	return n.Values(constraints)
@@ -163,8 +163,8 @@ func (p *patterns) mismatch(c app.Constraint, value string) string {
 	return ""
 }
 
-// smallestGroup returns the lowest number of instances that any value of a field has. It considers the values of
-// all known nodes, and returns 0 if there are fewer values than the constraint expects.
+// smallestGroup groups the instances by their value of a field and returns the size of the smallest group. Each value
+// that a known node has forms a group. The result is 0 if there are fewer groups than the constraint expects.
 func (r *Request) smallestGroup(field, expected string) int {
 	key := field + " " + expected
 	if least, cached := r.smallest[key]; cached {

@@ -50,8 +50,8 @@ func DeclaredVolumes(a *app.App) map[string]app.Persistent {
 // root reports whether the volume is on the disk that holds the sandboxes.
 func (v volume) root() bool { return v.Type == "" || v.Type == "root" }
 
-// disks chooses a disk for each persistent volume, and returns the part of the offer that they use. If there is no
-// suitable disk, it describes the shortage.
+// disks chooses a disk for each persistent volume, and returns the offered disk resources that the volumes use. If a
+// volume has no suitable disk, disks returns a description of what is missing.
 func disks(free resource.Set, a *app.App) (chosen []*mesos.Resource, used resource.Set, short string) {
 	for _, v := range persistent(a) {
 		var r *mesos.Resource

@@ -1,6 +1,6 @@
-// Package placement turns an offer and a definition into the operations that launch a task, or into the reason why
-// the offer is unsuitable. All built-in schedulers use it, both to launch tasks and to check that a definition can be
-// launched before they accept it.
+// Package placement matches a service or job definition against an offer. The result is either the operations that
+// launch a task, or the reason why the offer is unsuitable. All built-in schedulers use the package to launch tasks,
+// and to check that a submitted definition can be launched.
 //
-// It does no I/O, starts no goroutine and reads no clock.
+// The package does no I/O, starts no goroutine and reads no clock.
 package placement

@@ -15,8 +15,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// maxLabelVariable is the length at which a label's name or value is too long to become an environment variable, as in
-// Marathon.
+// maxLabelVariable limits which labels become environment variables. As in Marathon, a label is omitted if its name or
+// value has this length or more.
 const maxLabelVariable = 512
 
 var notInVariableName = regexp.MustCompile(`[^A-Z0-9_]`)
@@ -118,7 +118,8 @@ func withUserVariables(a *app.App, env map[string]string, overrides ...map[strin
 	return out
 }
 
-// secret refers to a secret on the agent. Its source is NAME or NAME/KEY; DC/OS definitions add a leading slash.
+// secret returns a reference to a secret on the agent. The source has the form NAME or NAME/KEY. In DC/OS definitions
+// it also has a leading slash.
 func secret(a *app.App, name string) *mesos.Secret {
 	file, key, _ := strings.Cut(strings.TrimPrefix(a.Secrets[name].Source, "/"), "/")
 	return &mesos.Secret{

@@ -13,8 +13,8 @@ import (
 // ExecutorOf returns the ID of a task's custom executor.
 func ExecutorOf(task string) string { return "marathon-" + task }
 
-// giveExecutor moves a task's command and container to the app's custom executor, which receives the command as its
-// arguments. Marathon: mesos/TaskBuilder.scala.
+// giveExecutor makes a task use the app's custom executor. The task's container moves to the executor, and the task's
+// command becomes the executor's arguments. Marathon: mesos/TaskBuilder.scala.
 func giveExecutor(a *app.App, t *mesos.TaskInfo) {
 	path := "'" + a.Executor + "'"
 	arguments := cmp.Or(a.Cmd, strings.Join(a.Args, " "))

@@ -7,8 +7,9 @@ import (
 	"muster/node/frameworks/app"
 )
 
-// IDs have Marathon's form. The instance shop_db.instance-UUID of /shop/db runs the task
-// shop_db.instance-UUID._app.N, where N is the incarnation: 1 for its first task, 2 for the next, and so on.
+// Instance and task IDs have Marathon's format. For the service /shop/db, an instance ID is shop_db.instance-UUID and a
+// task ID is shop_db.instance-UUID._app.N. N is the incarnation, which is 1 for the instance's first task, 2 for the
+// next, and so on.
 const (
 	instanceInfix = ".instance-"
 	taskInfix     = "._app."
@@ -29,7 +30,7 @@ func ServiceOf(id string) string {
 	return "/" + strings.ReplaceAll(id[:at], "_", "/")
 }
 
-// InstanceOfTask returns the ID of the instance that a task of an app, or of a pod's container, belongs to.
+// InstanceOfTask returns the instance ID for a task ID. The task may belong to an app or to a container of a pod.
 func InstanceOfTask(task string) string {
 	if instance, _, found := strings.Cut(task, taskInfix); found {
 		return instance

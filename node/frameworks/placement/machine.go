@@ -20,7 +20,7 @@ type Machine struct {
 	reservations []Reservation
 }
 
-// Reservation is what a built-in scheduler has reserved on an agent for one instance.
+// Reservation holds the resources that a built-in scheduler has reserved on an agent for one instance.
 type Reservation struct {
 	Instance string
 	Role     string
@@ -30,7 +30,8 @@ type Reservation struct {
 	Volumes  []Volume
 }
 
-// MachineOf describes an agent. total is its resources after all dynamic reservations, if they are known.
+// MachineOf returns the Machine for an agent. If known, total holds the agent's resources with all dynamic reservations
+// applied.
 func MachineOf(a *mesos.AgentInfo, total ...*mesos.Resource) Machine {
 	all, err := resource.FromProto(a.GetResources())
 	if err != nil {
@@ -94,8 +95,9 @@ func (m Machine) Never(a *app.App) Refusal {
 	return Refusal{}
 }
 
-// Explain adds the permanent reasons why machines cannot run a definition to the refusals collected from offers. A
-// permanent reason replaces the same agent's refusal. New entries are timestamped with the parameter `since`.
+// Explain extends the refusals that were collected from offers. It adds an entry for each machine that can never run
+// the definition, replacing any existing refusal for the same agent. New entries get the timestamp given in the
+// parameter since.
 func Explain(a *app.App, refusals []Refusal, machines []Machine, since time.Time) []Refusal {
 	var never []Refusal
 	for _, m := range machines {

@@ -13,18 +13,19 @@ import (
 	"muster/offers/resource"
 )
 
-// Instance identifies one launch of a definition. The scheduler sets the first group of fields, and Launch the second.
+// Instance identifies one launch of a definition. The scheduler sets the first group of fields, and Launch sets the
+// second group.
 type Instance struct {
-	ID       string            // labels the reservations of an instance with persistent volumes
+	ID       string            // instance ID; also used to label the reservations for persistent volumes
 	Task     string            // task ID
 	Members  []string          // task IDs of a pod's containers
 	Executor string            // executor ID of a pod
-	Env      map[string]string // additional variables; the definition's own take precedence
+	Env      map[string]string // additional variables; those in the definition take precedence
 	Labels   map[string]string // additional task labels
 
 	Agent   string
 	Host    string
-	Ports   []uint64 // host port for each declared port; 0 if it has none
+	Ports   []uint64 // host port for each declared port; 0 for a port that is not published
 	Volumes []Volume
 }
 
@@ -37,7 +38,7 @@ type Offer struct {
 	position    int // index of the offer in its OFFERS event
 	maintenance driver.Window
 	lastPort    uint64                       // the dynamic port that was assigned last; 0 if none was
-	free        resource.Set                 // unused, and not reserved for an instance
+	free        resource.Set                 // resources that are neither used nor reserved for an instance
 	reserved    map[string][]*mesos.Resource // reserved resources by instance ID
 	operations  []*mesos.Offer_Operation     // applied before the tasks are launched
 	tasks       []*mesos.TaskInfo
@@ -117,8 +118,8 @@ func (o *Offer) launch(a *app.App, i *Instance, random *rand.Rand) (err error) {
 
 var errBuilderPanic = errors.New("failed to build the task")
 
-// undoOnPanic returns a function to defer. It turns a panic in the task builder into an error and restores the
-// offer, so that one bad definition cannot stop the scheduler.
+// undoOnPanic returns a function for the caller to defer. If building a task panics, that function restores the offer
+// and reports an error. One bad definition therefore cannot crash the scheduler.
 func (o *Offer) undoOnPanic(err *error) func() {
 	before := *o
 	return func() {

@@ -10,8 +10,8 @@ import (
 	"muster/offers/resource"
 )
 
-// podLaunch launches a pod's instance as a task group. Its containers are nested in that of the default executor,
-// which holds the network and the persistent volumes. Marathon: mesos/TaskGroupBuilder.scala.
+// podLaunch launches an instance of a pod as a task group. The pod's containers are nested in the default executor's
+// container, which holds the network and the persistent volumes. Marathon: mesos/TaskGroupBuilder.scala.
 func podLaunch(a *app.App, i *Instance, held []*mesos.Resource, hostPorts resource.Set) *mesos.Offer_Operation {
 	group, ports, first := &mesos.TaskGroupInfo{}, taskPorts(a, i), 0
 	for n, c := range a.Pod.Containers {
@@ -38,7 +38,8 @@ func podLaunch(a *app.App, i *Instance, held []*mesos.Resource, hostPorts resour
 	}
 }
 
-// memberInfo builds the task of a pod's n-th container, without resources and discovery. ports are those of the pod.
+// memberInfo builds the task for the n-th container of a pod, without resources and discovery information. The argument
+// ports holds the ports of the whole pod.
 func memberInfo(a *app.App, i *Instance, n int, ports []taskPort) *mesos.TaskInfo {
 	c := a.Pod.Containers[n]
 	t := &mesos.TaskInfo{

@@ -56,9 +56,11 @@ func containsPort(ranges []resource.Range, port uint64) bool {
 	return slices.ContainsFunc(ranges, func(r resource.Range) bool { return r.Begin <= port && port <= r.End })
 }
 
-// pickPorts chooses an instance's host ports, or describes the shortage. For anyPort it keeps the previous port at
-// the same position if that is free. Otherwise it picks at random, so that a port that was just released is unlikely
-// to be reused immediately. With a nil random it only checks that there are enough ports.
+// pickPorts chooses an instance's host ports, or returns a description of the missing ports.
+//
+// For anyPort, it reuses the instance's previous port at the same position if that port is free. Otherwise it picks a
+// port at random, so that a port that was just released is unlikely to be reused immediately. If random is nil,
+// pickPorts only checks that there are enough ports.
 func pickPorts(free []resource.Range, want []int, previous []uint64, random *rand.Rand) ([]uint64, string) {
 	out, used := make([]uint64, len(want)), map[uint64]bool{}
 	var available, needed uint64
@@ -103,8 +105,8 @@ func pickPorts(free []resource.Range, want []int, previous []uint64, random *ran
 	return out, ""
 }
 
-// dynamicPorts returns the free ports that are preferred for random assignment, and their number. It leaves out ports
-// below 10000 and the first 100 of the default range, so that services with fixed ports find them free.
+// dynamicPorts returns the free ports that are preferred for random assignment, and how many there are. It excludes
+// ports below 10000 and the first 100 ports of the default range, to keep them free for services with fixed ports.
 func dynamicPorts(free []resource.Range) (pool []resource.Range, size uint64) {
 	for _, r := range free {
 		for _, allowed := range []resource.Range{{Begin: 10000, End: 30999}, {Begin: 31100, End: math.MaxUint16}} {
@@ -116,8 +118,9 @@ func dynamicPorts(free []resource.Range) (pool []resource.Range, size uint64) {
 	return pool, size
 }
 
-// portsAfter returns up to n dynamic ports after the port `last`, or none if `last` is 0. The tasks on one offer get
-// consecutive ports. Random ones would fragment the free ranges, and each launch would cost more than the previous one.
+// portsAfter returns up to n dynamic ports that follow the port given as last, or none if last is 0. It is used to give
+// the tasks on one offer consecutive ports. Random ports would fragment the free ranges, which would make each launch
+// slower than the previous one.
 func portsAfter(last uint64, n int) (out []uint64) {
 	if last == 0 || n == 0 {
 		return nil

@@ -9,7 +9,7 @@ type Refusal struct {
 	Reason string // one of Reasons
 	Text   string
 	Time   time.Time
-	Never  bool // no agent in the cluster is suitable, even when empty
+	Never  bool // no agent in the cluster could run the instance, even if it were idle
 }
 
 // Reasons for a Refusal, as Marathon names them.

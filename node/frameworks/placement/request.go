@@ -8,28 +8,28 @@ import (
 	"muster/node/frameworks/app"
 )
 
-// Request describes a definition whose instances are being placed on one Batch. Only App is required. Call Add for
-// each existing instance before the first Choose.
+// Request holds the parameters for placing the instances of one definition on a Batch of offers. Only App is required.
+// Call Add for each existing instance before the first call of Choose.
 type Request struct {
 	App      *app.App
-	Nodes    map[string]*Node // all agents that were offered before, by agent ID
+	Nodes    map[string]*Node // all agents from which offers have been received, by agent ID
 	Failures Failures         // recent failures of this definition's tasks
 	Since    time.Time        // when the definition began to wait for offers
 
-	HomeRegion string // preferred among otherwise equal agents; "" for none
+	HomeRegion string // region to prefer among otherwise equal agents; "" for none
 
 	Refusals    map[string]Refusal // receives the reasons for skipping offers, by agent ID
 	MaxRefusals int                // maximum number of refusals that one call of Choose may add
 
-	perAgent     map[string]int            // instances by agent ID
-	perValue     map[string]map[string]int // instances by constraint field and value
+	perAgent     map[string]int            // number of instances by agent ID
+	perValue     map[string]map[string]int // number of instances by constraint field and value
 	smallest     map[string]int            // cached results of smallestGroup
 	patterns     patterns
 	bestPossible rank // lower bound on the rank of any suitable offer
 }
 
-// Add records an existing instance on an agent. values are the agent's values for the constraint fields; pass nil for
-// an instance that is being replaced, so that constraints allow its replacement next to it.
+// Add records an existing instance on an agent. The argument values holds the agent's value for each constraint field.
+// Pass nil for an instance that is being replaced, so that constraints allow the replacement to run on the same agent.
 func (r *Request) Add(agent string, values map[string]string) {
 	if r.perAgent == nil {
 		r.perAgent, r.perValue = map[string]int{}, map[string]map[string]int{}
@@ -44,8 +44,8 @@ func (r *Request) Add(agent string, values map[string]string) {
 	}
 }
 
-// refuse records why an agent was skipped, and reports whether the reason was recorded. Each agent is offered to each
-// role in turn, so a role mismatch does not overwrite a more useful reason.
+// refuse records why an agent was skipped, and reports whether the reason was recorded. A role mismatch does not
+// overwrite an existing reason. Mismatches are routine, because each agent is offered to each role in turn.
 func (r *Request) refuse(now time.Time, n *Node, refusal Refusal) bool {
 	if _, known := r.Refusals[n.Agent]; r.Refusals == nil || known && refusal.Reason == UnfulfilledRole {
 		return false
@@ -58,7 +58,7 @@ func (r *Request) refuse(now time.Time, n *Node, refusal Refusal) bool {
 // rank orders suitable agents; lower is better.
 type rank struct {
 	failures, instances int
-	remote              int // 1 outside the home region
+	remote              int // 1 if the agent is outside the home region, otherwise 0
 }
 
 func (a rank) compare(b rank) int {
@@ -85,8 +85,8 @@ func (r *Request) rank(now time.Time, n *Node) rank {
 // that every agent with free resources is offered again in that time.
 const betterAgentWait = (declineSeconds + 2) * time.Second
 
-// awaitsBetterAgent reports whether to skip an agent on which tasks failed repeatedly, because a known agent with
-// clearly fewer failures is missing from this batch.
+// awaitsBetterAgent reports whether placement should skip an agent and wait for a better offer. It waits if tasks have
+// failed repeatedly on this agent, and another known agent has clearly fewer failures but no offer in this batch.
 func (r *Request) awaitsBetterAgent(now time.Time, failures int) bool {
 	if waited := now.Sub(r.Since); failures < 2 || waited < 0 || waited >= betterAgentWait {
 		return false

@@ -18,14 +18,14 @@ import (
 // An instance with persistent volumes has all its resources reserved on one agent: CPUs, memory, disk, ports and the
 // volumes. Each of its tasks runs on that reservation.
 
-// instanceLabel is the reservation label that holds the instance ID. Marathon uses the same one.
+// instanceLabel is the reservation label that holds the instance ID. Marathon uses the same label.
 const instanceLabel = "marathon_task_id"
 
 // Volume is a persistent volume of an instance.
 type Volume struct {
 	Path string  `json:"path"` // mount path in the sandbox
 	ID   string  `json:"id"`
-	Size float64 `json:"size,omitempty"` // in MiB; 0 if an earlier release stored it
+	Size float64 `json:"size,omitempty"` // in MiB; 0 in records stored by an earlier release
 }
 
 func volumeOf(r *mesos.Resource) Volume {
@@ -65,7 +65,8 @@ func (o *Offer) reservationFor(instance string) []*mesos.Resource_ReservationInf
 	}}
 }
 
-// reserve plans to reserve unreserved resources for an instance, and returns the result.
+// reserve plans a RESERVE operation that reserves unreserved resources for an instance. It returns the reserved
+// resources.
 func (o *Offer) reserve(instance string, unreserved resource.Set) resource.Set {
 	reserved := unreserved.Proto()
 	if len(reserved) == 0 {
@@ -147,9 +148,10 @@ func (b *Batch) Holding(instance, agent string) *Offer {
 	return found
 }
 
-// Relaunch plans the next task of an instance on the offer that Holding returned. i.Volumes and i.Ports must be
-// those of its last task. The reservation is resized if the definition has changed. A non-zero Refusal means that no
-// task was planned; an error means that none can be built from the definition.
+// Relaunch plans the next task of an instance on the offer that Holding returned. i.Volumes and i.Ports must be the
+// volumes and ports of the instance's last task. The reservation is resized if the definition has changed.
+//
+// A non-zero Refusal means that no task was planned. An error means that no task can be built from the definition.
 func (b *Batch) Relaunch(a *app.App, o *Offer, i *Instance) (refusal Refusal, err error) {
 	b.use(o, func() { refusal, err = o.relaunch(a, i, b.random) })
 	return refusal, err
@@ -198,8 +200,8 @@ func (o *Offer) relaunch(a *app.App, i *Instance, random *rand.Rand) (_ Refusal,
 	return Refusal{}, nil
 }
 
-// growVolume plans to grow the first volume that is smaller than the definition requires. If it does, it returns a
-// Refusal, because the resized volume can only be used in the next offer.
+// growVolume plans an operation that grows the first volume that is smaller than the definition requires. If there is
+// such a volume, growVolume returns a Refusal, because the resized volume can be used only in the next offer.
 func (o *Offer) growVolume(a *app.App, instance string, volumes []*mesos.Resource) Refusal {
 	for _, want := range persistent(a) {
 		at := slices.IndexFunc(volumes, func(r *mesos.Resource) bool { return volumeOf(r).Path == want.path })

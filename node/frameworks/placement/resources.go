@@ -14,12 +14,12 @@ import (
 // need is the amount of one scalar resource that an instance uses.
 type need struct {
 	name   string
-	reason string // reason in the Refusal if the offer has too little
+	reason string // Refusal reason to report if an offer has too little of the resource
 	milli  int64
 }
 
-// needs returns what one instance uses: CPUs, memory, disk and GPUs, in this order. With withVolumes, disk includes
-// the persistent volumes on the root disk.
+// needs returns the resources that one instance uses: CPUs, memory, disk and GPUs, in this order. If withVolumes is
+// set, the disk amount includes the persistent volumes on the root disk.
 func needs(a *app.App, withVolumes bool) []need {
 	cpus, mem, disk := milli(a.CPUs), milli(a.Mem), milli(a.Disk)
 	if r := a.ExecutorResources; a.Custom() {
@@ -36,8 +36,9 @@ func needs(a *app.App, withVolumes bool) []need {
 	}
 }
 
-// usable returns the parts of an offer that a definition may use, those reserved for its role first. A definition
-// with persistent volumes uses only unreserved resources, because it has to reserve them itself.
+// usable returns the offered resources that a definition may use. Resources that are reserved for the definition's role
+// come first. A definition with persistent volumes may use only unreserved resources, because the scheduler has to
+// reserve them for the instance.
 func usable(free resource.Set, a *app.App) []resource.Set {
 	if a.Resident() {
 		return []resource.Set{free.Unreserved()}

@@ -13,7 +13,7 @@ import (
 	"muster/offers/resource"
 )
 
-// taskName reverses a service's ID into a host name: /shop/api becomes api.shop.
+// taskName converts a service ID to a host name by reversing its segments: /shop/api becomes api.shop.
 func taskName(service string) string {
 	parts := strings.Split(strings.Trim(service, "/"), "/")
 	slices.Reverse(parts)

@@ -86,7 +86,7 @@ func TestPodFieldsReachTheTasks(t *testing.T) {
 func TestPodContainersHaveTheirOwnLimits(t *testing.T) {
 	for _, c := range []struct {
 		id             string
-		legacy, shared bool // legacy: stored by an earlier release
+		legacy, shared bool // legacy is true for a pod stored by an earlier release
 	}{{"/pair", false, false}, {"/pair", true, false}, {"/single", false, false}, {"/single", true, true}} {
 		a, _ := launchSample(t, c.id)
 		if c.legacy {

@@ -10,8 +10,9 @@ import (
 	"muster/offers/mesos"
 )
 
-// container returns the ContainerInfo of an app's task, or nil if it needs none. Persistent volumes are not in it:
-// they are part of the task's resources. The parser has verified that the raw JSON fields decode.
+// container returns the ContainerInfo of an app's task, or nil if the task needs no container. The ContainerInfo omits
+// persistent volumes, which are part of the task's resources. Decoding the raw JSON fields cannot fail, because the
+// parser has checked them.
 func container(a *app.App, ports []taskPort) *mesos.ContainerInfo {
 	if a.Container == nil && !a.TTY {
 		return nil

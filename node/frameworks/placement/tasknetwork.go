@@ -14,10 +14,11 @@ import (
 // bridgeName is the name under which the agent knows its bridge network (isolate/network.Name).
 const bridgeName = "muster"
 
-// firstAssignedContainerPort is the first number assigned to ports that have neither a container port nor a host port.
+// firstAssignedContainerPort is the first port number that is assigned automatically. A number is assigned to each port
+// for which the instance has neither a container port nor a host port.
 const firstAssignedContainerPort = 31000
 
-// taskPort is a port definition, port mapping or pod endpoint with the numbers that it has in one instance.
+// taskPort holds the actual port numbers of a port definition, port mapping or pod endpoint in one instance.
 type taskPort struct {
 	name      string
 	declared  int    // the port or containerPort of the definition; 0 for any
@@ -61,8 +62,8 @@ func taskPorts(a *app.App, i *Instance) []taskPort {
 		}
 		used[p.listen] = true
 	}
-	// Assign numbers to the remaining ports. They occur only in an instance with its own network namespace, so the
-	// numbers cannot conflict with other tasks.
+	// Assign numbers to the ports that still have none. Such ports exist only in an instance with its own network
+	// namespace, so the numbers cannot conflict with other tasks.
 	next := uint32(firstAssignedContainerPort)
 	for n := range ports {
 		for ; ports[n].listen == 0; next++ {

@@ -23,7 +23,7 @@ import (
 type Policy struct {
 	Roles      []string // allowed roles, from the "roles" setting; empty allows all
 	NoRoot     bool     // the setting no_root_submissions
-	NamedUsers bool     // ACLs restrict run_tasks, so a numeric user ID cannot be authorized
+	NamedUsers bool     // ACLs restrict run_tasks, so users must be given by name, not by numeric ID
 
 	DefaultNetwork string // the setting default_network_name; see app.Context
 	HomeRegion     string // the cluster's home region; see Request

@@ -15,7 +15,7 @@ import (
 	"muster/offers/registry"
 )
 
-// framework is the Core's subscription. It starts when the Core first needs one.
+// framework manages the Core's subscription to the scheduler API. It subscribes when the Core first has work.
 type framework[C Core[E], E any] struct {
 	r       *Runner[C, E]
 	id      string
@@ -61,8 +61,9 @@ func (f *framework[C, E]) begin(ctx context.Context, info *mesos.FrameworkInfo) 
 	})
 }
 
-// removed reports whether an operator has torn the framework down, or its failover timeout has expired. The ERROR
-// event has no code, so the whole message is compared with the one that Mesos defines.
+// removed reports whether an ERROR event means that the framework was removed, either by an operator or because its
+// failover timeout expired. The event has no error code, so removed compares the message with the text that Mesos
+// defines.
 func removed(err error) bool {
 	refusal, ok := errors.AsType[*client.Refusal](err)
 	return ok && mesos.Error(refusal.Message) == registry.ErrFrameworkRemoved
@@ -98,12 +99,12 @@ func (f *framework[C, E]) handle(ctx context.Context, s *client.Session, e *sche
 	return nil
 }
 
-// call sends one of the Core's calls. A failed call is not retried here: the driver reconciles tasks and repeats its
-// requests for offers.
+// call sends one of the Core's calls to the leader. It does not retry a failed call, because the driver recovers by
+// reconciling tasks and repeating its requests for offers.
 func (f *framework[C, E]) call(ctx context.Context, c *scheduler.Call) {
 	s := f.session.Load()
 	if s == nil {
-		return // without a session there were no offers and no tasks
+		return // without a session, there are no offers or tasks for the call to act on
 	}
 	if c.GetUpdateFramework() != nil {
 		c.UpdateFramework.FrameworkInfo.Id = s.FrameworkID()

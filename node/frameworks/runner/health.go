@@ -9,13 +9,13 @@ import (
 	"muster/node/frameworks/runner/driver"
 )
 
-// recentFailure is how long a scheduler is reported as failing after a restart caused by a crash.
+// recentFailure is how long a scheduler is reported as failing after it has crashed and restarted.
 const recentFailure = 5 * time.Minute
 
 // Health describes a scheduler on the leader. It is available even while the scheduler cannot serve requests.
 type Health struct {
 	Name           string           `json:"name"`                     // name of the scheduler's store in the registry
-	SubscribeError string           `json:"subscribeError,omitempty"` // why it has no subscription
+	SubscribeError string           `json:"subscribeError,omitempty"` // why subscribing has failed
 	Crashes        int              `json:"crashes"`                  // panics and failed starts in this leader's term
 	LastCrash      string           `json:"lastCrash,omitempty"`
 	LastCrashAt    time.Time        `json:"lastCrashAt,omitzero"`
@@ -26,7 +26,7 @@ type Health struct {
 // errCrashed marks a panic of the Core, or a failure to create it.
 var errCrashed = errors.New("the scheduler crashed")
 
-// Health returns the scheduler's current health. It is empty unless this node leads.
+// Health returns the scheduler's current health. The result is empty unless this node is the leader.
 func (r *Runner[C, E]) Health() Health {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -46,7 +46,7 @@ func (r *Runner[C, E]) recordCrash(err error) {
 	r.updateHealth(func(h *Health) { h.Crashes, h.LastCrash, h.LastCrashAt = h.Crashes+1, err.Error(), time.Now() })
 }
 
-// recordProblems stores the Core's quarantined definitions, and logs the new ones.
+// recordProblems stores the Core's quarantined definitions, and logs each newly quarantined definition.
 func (r *Runner[C, E]) recordProblems(problems []driver.Problem) {
 	var before []driver.Problem
 	r.updateHealth(func(h *Health) { before, h.Quarantined = h.Quarantined, problems })

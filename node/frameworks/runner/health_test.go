@@ -22,7 +22,7 @@ import (
 	"muster/offers/registry"
 )
 
-// busy is a Core that needs a framework and has a quarantined definition.
+// busy is a fake Core that is never idle and reports one quarantined definition.
 type busy struct {
 	counter
 	lost int
@@ -37,7 +37,7 @@ func (c *busy) Problems() []driver.Problem {
 	return []driver.Problem{{ID: "/bad", Reason: "invalid role"}}
 }
 
-// rejecter is a fake node that rejects every subscription, using its own value as the error message.
+// rejecter is a fake node that rejects every subscription. The string value is the error message.
 type rejecter string
 
 func (message rejecter) RoundTrip(*http.Request) (*http.Response, error) {

@@ -36,14 +36,14 @@ func (o *outbox) take() (calls []*scheduler.Call) {
 	return calls
 }
 
-// headStart is how long the outbox waits for a call whose response depends on an agent, before it sends the next call.
-// The leader is this node, so it has received the call by then. The response can take much longer if the agent is
-// distant, unresponsive, or busy deleting a volume.
+// headStart is how long the outbox waits for the response to a call that involves an agent, before it sends the next
+// call anyway. The leader runs on this node, so it has received the call by then and the order is preserved. The
+// response can take much longer if the agent is distant, unresponsive, or busy deleting a volume.
 const headStart = 100 * time.Millisecond
 
 // deliver sends the calls until ctx is cancelled.
 func (o *outbox) deliver(ctx context.Context, call func(context.Context, *scheduler.Call)) {
-	// launching tracks the concurrent calls that launch tasks, and unanswered tracks the other concurrent calls.
+	// Two wait groups track the calls in flight: launching for calls that launch tasks, and unanswered for all others.
 	var unanswered, launching sync.WaitGroup
 	defer unanswered.Wait()
 	defer launching.Wait()
@@ -57,7 +57,8 @@ func (o *outbox) deliver(ctx context.Context, call func(context.Context, *schedu
 		for n, c := range calls {
 			calls[n] = nil // release the call's memory early; thousands of launches may be queued
 			if c.GetKill() != nil || c.GetReconcile() != nil {
-				// Wait for pending launches, or the leader might not yet know the tasks to kill or reconcile.
+				// Wait for pending launches first. Otherwise the leader might not yet know the tasks that this call
+				// kills or reconciles.
 				launching.Wait()
 			}
 			operations, group := c.GetAccept().GetOperations(), &unanswered
@@ -78,8 +79,8 @@ func (o *outbox) deliver(ctx context.Context, call func(context.Context, *schedu
 	}
 }
 
-// converts reports whether an operation changes its agent's resources. The leader responds to such a call only after
-// the agent has responded.
+// converts reports whether an operation changes the resources of an agent. The leader responds to a call with such an
+// operation only after the agent has responded.
 func converts(op *mesos.Offer_Operation) bool { return !launches(op) }
 
 func launches(op *mesos.Offer_Operation) bool {

@@ -17,14 +17,15 @@ import (
 	"muster/offers/registry"
 )
 
-// Core is a scheduler without I/O. After each batch of inputs, the runner takes its registry writes, its calls and its
-// events of type E. The writes are committed before the calls are sent, so the next leader knows about every task.
+// Core is the logic of a built-in scheduler. It does no I/O. After each batch of inputs, the runner collects the Core's
+// registry writes, scheduler calls and events (of type E). The runner commits the writes before it sends the calls, so
+// that the next leader knows about every task.
 type Core[E any] interface {
 	Framework() *mesos.FrameworkInfo // returns the FrameworkInfo to subscribe with
 	Idle() bool                      // reports whether the scheduler does not need a framework yet
 	Handle(now time.Time, e *scheduler.Event)
 	Lost(now time.Time)  // called when the framework was removed, together with all its tasks
-	Tick(now time.Time)  // acts on the preceding inputs and on passed deadlines
+	Tick(now time.Time)  // processes the preceding inputs and any expired deadlines
 	Deadline() time.Time // time of the next Tick; zero if none is due
 	Take() ([]*registry.Entry, []*scheduler.Call, []E)
 	Problems() []driver.Problem // returns the quarantined definitions
@@ -38,7 +39,7 @@ type Config[C Core[E], E any] struct {
 	Propose func(op *registry.Op, done func(err error)) // commits an operation
 	Newer   func(e *registry.Entry) bool                // whether an earlier release would misread an entry [never]
 	Network func(e *registry.Entry) bool                // whether an entry needs the cluster network [never]
-	Node    *client.Client                              // the node to subscribe at
+	Node    *client.Client                              // client of the node at which the framework subscribes
 	Publish func([]E)                                   // receives the Core's events; must not block
 	Log     *slog.Logger
 }
@@ -65,7 +66,7 @@ type Runner[C Core[E], E any] struct {
 	cfg Config[C, E]
 	id  atomic.Value // the stored framework ID, a string
 
-	storing chan struct{} // lock held during a commit; a second write would discard staged parts
+	storing chan struct{} // serializes commits; a concurrent write would discard the staged parts of a commit
 
 	mu     sync.Mutex
 	open   bool // Lead is running
@@ -74,7 +75,8 @@ type Runner[C Core[E], E any] struct {
 	wake   chan struct{}
 }
 
-// job is a function to run on the Core. done is called after its writes are committed.
+// job is a function that runs with access to the Core. The done callback is called after the function's writes are
+// committed.
 type job[C any] struct {
 	do   func(core C, now time.Time) error
 	done func(error)
@@ -88,8 +90,8 @@ func New[C Core[E], E any](cfg Config[C, E]) *Runner[C, E] {
 	return &Runner[C, E]{cfg: cfg, storing: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
 }
 
-// Lead runs the Core until ctx is cancelled. If the Core panics or its writes cannot be committed, it is restored from
-// the stored entries.
+// Lead runs the Core until ctx is cancelled. If the Core panics or its writes cannot be committed, Lead creates a new
+// Core from the stored entries.
 func (r *Runner[C, E]) Lead(ctx context.Context) {
 	r.setOpen(true)
 	defer r.setOpen(false)
@@ -161,8 +163,8 @@ func (r *Runner[C, E]) take() []job[C] {
 	return jobs
 }
 
-// Do runs f with exclusive access to the Core, and returns after its changes are committed. f must be quick, and must
-// not keep anything that the Core modifies later.
+// Do runs f with exclusive access to the Core, and returns after the changes made by f are committed. The function f
+// must return quickly, and must not retain references to data that the Core modifies later.
 func (r *Runner[C, E]) Do(ctx context.Context, f func(core C, now time.Time) error) error {
 	done := make(chan error, 1)
 	r.put(job[C]{f, func(err error) { done <- err }})
@@ -191,7 +193,7 @@ func (r *Runner[C, E]) run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
-		if id != "" || !core.Idle() { // an existing framework may have tasks left to kill
+		if id != "" || !core.Idle() { // an existing framework may still have tasks that must be killed
 			f.begin(ctx, core.Framework())
 		}
 		select {
@@ -210,8 +212,8 @@ func (r *Runner[C, E]) run(ctx context.Context) error {
 	}
 }
 
-// restore creates the Core. If that fails, it fails the queued requests immediately, so that they do not wait for their
-// timeout.
+// restore creates the Core from the stored entries. On failure, restore fails the queued requests immediately, so that
+// they do not have to wait for their timeout.
 func (r *Runner[C, E]) restore(stored map[string][]byte) (core C, err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -34,7 +34,8 @@ func (c *counter) Take() ([]*registry.Entry, []*scheduler.Call, []string) {
 	return []*registry.Entry{{Store: proto.String("counts"), Key: proto.String("n"), Value: []byte{c.n}}}, nil, []string{"counted"}
 }
 
-// A change that cannot be stored has no effect: the caller gets an error, and the next Core does not see the change.
+// A change that cannot be stored has no effect. The caller gets an error, and the restored Core does not contain the
+// change.
 func TestUnstoredChangeHasNoEffect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		full := errors.New("the disk is full")
@@ -109,7 +110,7 @@ func (c *wide) Take() (out []*registry.Entry, _ []*scheduler.Call, _ []string) {
 
 // A large change must be stored atomically, even if the leader crashes between any two of its operations.
 func TestLargeChangeIsStoredAtomically(t *testing.T) {
-	for _, old := range []bool{false, true} { // if old is true, a member does not support staged writes
+	for _, old := range []bool{false, true} { // old simulates a member that does not support staged writes
 		for lives := range 5 {
 			synctest.Test(t, func(t *testing.T) {
 				stored, left := registry.NewState(), lives

@@ -11,11 +11,12 @@ import (
 	"muster/offers/registry"
 )
 
-// maxStored is the maximum size of one registry operation, in bytes. It limits memory use, because the Raft log keeps a
-// buffer per file that is as large as the largest entry written.
+// maxStored is the maximum size of one registry operation, in bytes. The limit saves memory: for each of its files, the
+// Raft log keeps a buffer as large as the largest entry written.
 const maxStored = 1 << 19
 
-// store commits all writes atomically. A large set of writes is staged in several parts.
+// store commits all writes atomically. A large set of writes is split into parts, which take effect only when the last
+// part is committed.
 func (r *Runner[C, E]) store(ctx context.Context, writes []*registry.Entry) error {
 	// Acquire the commit lock. The wait needs no cancellation, because the lock's holder also returns when the
 	// leadership ends.
@@ -23,7 +24,8 @@ func (r *Runner[C, E]) store(ctx context.Context, writes []*registry.Entry) erro
 	defer func() { <-r.storing }()
 	parts := split(writes)
 	if len(parts) > 1 && r.needsNetwork(writes) {
-		// Releases without the cluster network support staging. An empty update fails if a voter runs one of them.
+		// Propose an empty network update first. It fails if a voter runs a release without the cluster network.
+		// Staging alone would not detect such a voter, because those releases support staging.
 		if err := r.propose(ctx, networkUpdate(&registry.UpdateEntries{})); err != nil {
 			return err
 		}
@@ -77,8 +79,8 @@ func (r *Runner[C, E]) propose(ctx context.Context, op *registry.Op) error {
 	}
 }
 
-// update returns the registry operation for the given writes. If an earlier release would misread one of the writes, it
-// uses an operation kind that the quorum accepts only after all its members have been upgraded.
+// update returns the registry operation for the given writes. If an earlier release would misread one of the writes,
+// update uses a newer operation kind. The quorum accepts that kind only after all members have been upgraded.
 func (r *Runner[C, E]) update(writes []*registry.Entry) *registry.Op {
 	update := &registry.UpdateEntries{Entries: writes}
 	if r.needsNetwork(writes) {

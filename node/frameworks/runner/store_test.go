@@ -19,7 +19,7 @@ func TestNetworkEntriesNeedUpgradedVoters(t *testing.T) {
 			done(nil)
 		},
 	})
-	for _, size := range []int{1, maxStored} { // one operation, and staged parts
+	for _, size := range []int{1, maxStored} { // sizes that need one operation, and several staged parts
 		for key, want := range map[string]error{"plain": nil, "exposed": registry.ErrTooNew} {
 			writes := []*registry.Entry{{Key: new("a"), Value: make([]byte, size)}, {Key: &key}}
 			if err := r.store(t.Context(), writes); !errors.Is(err, want) {

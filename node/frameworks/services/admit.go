@@ -10,9 +10,11 @@ import (
 	"muster/node/frameworks/app"
 )
 
-// admit validates a change and returns an error if it must be rejected. Both Deploy and Plan call it. c holds the
-// requested services with their versions and service ports; for an unchanged service it holds the current definition.
-// The groups already reflect the change. admit must not modify the Scheduler.
+// admit validates a change and returns an error if the change must be rejected. Both Deploy and Plan call admit, so it
+// must not modify the Scheduler.
+//
+// The argument c holds the requested services with their versions and service ports. For an unchanged service, c holds
+// the current definition. The Scheduler's groups already reflect the change.
 func (s *Scheduler) admit(c Change, force bool) error {
 	if err := s.checkServiceCycles(c); err != nil {
 		return err
@@ -28,8 +30,8 @@ func (s *Scheduler) admit(c Change, force bool) error {
 	return s.checkExposeConflicts(c)
 }
 
-// admitService checks one new definition. sv is nil for a new service. An existing service can always be left as it
-// is, scaled down or deleted, even if its definition would no longer be accepted.
+// admitService validates one new definition. The argument sv is the existing service, or nil for a new service. An
+// existing service can always be left unchanged, scaled down or deleted, even if its definition is no longer valid.
 func (s *Scheduler) admitService(sv *Service, next *app.App, force bool) error {
 	if next == nil {
 		return nil
@@ -52,8 +54,8 @@ func invalid(path, format string, args ...any) error {
 	return app.Errors{{Path: path, Errors: []string{fmt.Sprintf(format, args...)}}}
 }
 
-// withGroupRole returns a definition with the role that its top-level group enforces. A service that existed before the
-// group enforced its role may keep its own role. Marathon: util/RoleSettings.scala.
+// withGroupRole returns the definition with its role set to the role that its top-level group enforces. A service that
+// existed before the group began to enforce a role may keep its own role. Marathon: util/RoleSettings.scala.
 func (s *Scheduler) withGroupRole(next *app.App) (*app.App, error) {
 	top, _, nested := strings.Cut(strings.TrimPrefix(next.ID, "/"), "/")
 	if !nested || !s.groups["/"+top].EnforceRole || next.Role == top {

@@ -19,7 +19,7 @@ const (
 	Orphaned = "orphaned" // the volume exists on an agent, but no instance owns it
 )
 
-// VolumeSet is the persistent volumes of one instance, with its reservation.
+// VolumeSet describes the persistent volumes and the reservation of one instance.
 type VolumeSet struct {
 	placement.Reservation
 	Service string
@@ -42,10 +42,10 @@ func volumeSetOf(i *Instance) VolumeSet {
 	return v
 }
 
-// Volumes returns all persistent volumes of services, sorted by service and index. Orphaned ones are found among the
-// reservations of the given machines.
+// Volumes returns the persistent volumes of all services, sorted by service and index. It finds orphaned volumes by
+// searching the reservations of the given machines.
 func (s *Scheduler) Volumes(machines []placement.Machine) (out []VolumeSet) {
-	owned := map[string]int{} // position in out, by instance ID
+	owned := map[string]int{} // maps an instance ID to its index in out
 	add := func(i *Instance) {
 		owned[i.ID()], out = len(out), append(out, volumeSetOf(i))
 	}
@@ -79,8 +79,8 @@ func (s *Scheduler) Volumes(machines []placement.Machine) (out []VolumeSet) {
 	return out
 }
 
-// findVolumes returns the instance that owns a volume set. For orphaned volumes, it returns a new instance that has no
-// task and belongs to no service yet.
+// findVolumes returns the instance that owns a volume set. If the volumes are orphaned, it creates an instance for
+// them. That instance has no task and belongs to no service yet.
 func (s *Scheduler) findVolumes(id string, machines []placement.Machine) (i *Instance, orphaned bool, err error) {
 	if i := s.instance(id); i != nil && i.resident() {
 		return i, false, nil
@@ -104,8 +104,9 @@ func (s *Scheduler) findVolumes(id string, machines []placement.Machine) (i *Ins
 	return nil, false, fmt.Errorf("volume '%s' %w", id, ErrUnknown)
 }
 
-// Attach assigns spare or orphaned volumes to the given index of a service. The volumes are identified by the ID of the
-// instance that used to own them. The instance that currently has the index is stopped, and its volumes become spare.
+// Attach gives spare or orphaned volumes to the instance of a service that has the given index. The volumes are
+// identified by the ID of the instance that used to own them. The instance that currently has the index is stopped, and
+// its volumes become spare.
 func (s *Scheduler) Attach(now time.Time, id string, index int, machines []placement.Machine) error {
 	i, orphaned, err := s.findVolumes(id, machines)
 	if err != nil {

@@ -9,14 +9,14 @@ import (
 	"muster/node/frameworks/runner/driver"
 )
 
-// slot holds the instances that share an index. A slot usually holds one instance. While an instance without volumes is
-// being replaced, the slot also holds the replacement.
+// slot holds the instances of a service that have the same instance index. Usually there is only one. While an instance
+// without volumes is being replaced, the slot holds both the old instance and its replacement.
 type slot struct {
 	index   int
 	all     []*Instance
 	current *Instance // up-to-date instance that is not being replaced, or nil
-	dormant *Instance // instance without a task, or nil; one with volumes is preferred
-	alive   int       // number of instances that may have a task, except inactive ones
+	dormant *Instance // instance without a task, or nil; an instance with volumes is preferred
+	alive   int       // number of instances that may have a task, not counting inactive instances
 }
 
 // census groups a service's instances by the action that they need. Spare instances are not assigned to a slot.
@@ -118,8 +118,8 @@ func (sv *Service) availability(i *Instance) int {
 	return 4
 }
 
-// compareValue orders instances by kill priority, first to kill first. It compares availability, then whether the agent
-// is being evacuated, then the service's killSelection setting, and finally the index (highest first).
+// compareValue sorts instances so that the best instance to kill comes first. It compares, in order: availability,
+// whether the agent is being evacuated, the service's killSelection setting, and the instance index (highest first).
 func (sv *Service) compareValue(a, b *Instance) int {
 	age := b.Staged.Compare(a.Staged)
 	if sv.Active.KillSelection == app.OldestFirst {
@@ -131,8 +131,8 @@ func (sv *Service) compareValue(a, b *Instance) int {
 	)
 }
 
-// firstToKill returns the n instances whose loss affects availability least. Among equal ones it prefers those that
-// have a replacement, so that every index keeps an instance for as long as possible.
+// firstToKill returns the n instances whose loss affects availability least. On a tie it prefers instances that already
+// have a replacement, so that every instance index stays in service for as long as possible.
 func (c *census) firstToKill(sv *Service, from []*Instance, n int) []*Instance {
 	if n <= 0 {
 		return nil

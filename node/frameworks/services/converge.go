@@ -12,8 +12,8 @@ import (
 )
 
 // converge reconciles a service with its active definition. It kills the instances that can be stopped now, and
-// determines which instance indexes need a new task. It keeps no record of progress, so it continues correctly after
-// any event.
+// determines which instance indexes need a new task. It works only from the current state and keeps no record of
+// progress, so it can be called after any event.
 func (s *Scheduler) converge(now time.Time, sv *Service) {
 	defer s.quarantineOnPanic(sv)
 	sv.open, sv.missing, sv.steady, sv.deferred = nil, 0, false, 0
@@ -49,8 +49,8 @@ func (s *Scheduler) converge(now time.Time, sv *Service) {
 	s.armTimer(now, sv)
 }
 
-// expire handles everything that depends only on time: kills that must be retried, and unreachable instances that time
-// out. It also corrects stored times that lie in the future, which happens when the clock is set back.
+// expire handles a service's timeouts: it retries kills, and times out unreachable instances. It also corrects stored
+// times that lie in the future because the clock was set back.
 func (s *Scheduler) expire(now time.Time, sv *Service) {
 	if latest := now.Add(max(sv.Delay, minLaunchInterval)); sv.Until.After(latest) {
 		sv.Until = latest
@@ -106,8 +106,8 @@ func bounds(a *app.App) (floor, ceiling int) {
 	return floor, max(ceiling, floor+1)
 }
 
-// killReplaced kills outdated, departing and unhealthy instances, as far as the minimum number of ready instances
-// allows. It reports whether it killed any.
+// killReplaced kills instances that are outdated, unhealthy or moving to another agent. It stops at the minimum number
+// of ready instances, and reports whether it killed any instance.
 func (s *Scheduler) killReplaced(now time.Time, sv *Service, c *census) (killed bool) {
 	floor, _ := bounds(sv.Active)
 	keep := max(floor-sv.countReady(c.current, c.leaving), 0)
@@ -141,9 +141,11 @@ func (s *Scheduler) killReplaced(now time.Time, sv *Service, c *census) (killed 
 	return killed
 }
 
-// mayLeave reports whether an instance that is being moved can be killed, ignoring the minimum number of ready
-// instances. Such an instance normally waits for its replacement. It does not wait if the two cannot run together, or
-// if a drain finds no capacity for the replacement.
+// mayLeave reports whether an instance that is moving to another agent can be killed. It does not consider the minimum
+// number of ready instances.
+//
+// A moving instance normally keeps running until its replacement is ready. It is killed earlier if it cannot run
+// together with the replacement, or if its agent is being drained and there is no capacity for the replacement.
 func (c *census) mayLeave(now time.Time, sv *Service, i *Instance) bool {
 	if replacement := c.byIndex[i.Index].current; replacement != nil {
 		return sv.ready(replacement) || !sv.ready(i)
@@ -190,10 +192,11 @@ func (c *census) openSlots(sv *Service) (open []*slot, missing int) {
 	return open[:max(min(len(open), room-missing), 0)], missing
 }
 
-// blocksSlot reports whether an instance's task must terminate before another task may start with the same index.
+// blocksSlot reports whether an instance's task must terminate before a new task with the same instance index may
+// start.
 func (i *Instance) blocksSlot() bool { return !i.Dormant && (i.resident() || i.Restart) }
 
-// starts returns how many tasks the service wants to start, now or after its backoff.
+// starts returns how many tasks the service needs to start, including tasks that are delayed by its backoff.
 func (sv *Service) starts() int { return len(sv.open) + sv.missing }
 
 // updateWaiting adds a service to the set of services that wait for offers, or removes it from that set.
@@ -234,8 +237,9 @@ func (s *Scheduler) armTimer(now time.Time, sv *Service) {
 	}
 }
 
-// settled reports whether a service matches its active definition: every index has a ready, up-to-date instance, and
-// there are no other instances. An instance that is only waiting to move to another agent counts as up to date.
+// settled reports whether a service matches its active definition. It does if every instance index has a ready,
+// up-to-date instance, and there are no other instances. An instance that is only waiting to move to another agent
+// counts as up to date.
 func (sv *Service) settled(now time.Time) bool {
 	if sv.Active == nil || len(sv.Instances) < sv.Active.Instances {
 		return false

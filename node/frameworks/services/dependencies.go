@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// dependencyGraph is the dependency graph as it would be after a change. Groups have vertices of their own, so a
-// dependency between two groups is one edge and not one for each pair of their members. Edges are computed on
-// demand, which makes a search cost only as much as the part of the graph that it reaches.
+// dependencyGraph is the graph of dependencies between services, as it would be after a change. Groups have their own
+// vertices. A dependency between two groups is therefore a single edge, instead of an edge for each pair of members.
+// Edges are computed on demand, so a search pays only for the part of the graph that it visits.
 type dependencyGraph struct {
 	s      *Scheduler
 	change Change
@@ -86,8 +86,8 @@ func (g *dependencyGraph) checkCycles(from []vertex) error {
 	return nil
 }
 
-// cycleError returns an error that names the services in a dependency cycle. Every cycle contains a service, because a
-// group's members can be reached only through services.
+// cycleError returns an error that names the services in a dependency cycle. Every cycle contains at least one service,
+// because the search reaches a group's members only through a service.
 func cycleError(cycle []vertex) error {
 	const maxNames = 20
 	var names []string
@@ -126,8 +126,8 @@ func (s *Scheduler) checkGroupCycles(c Change, groups GroupChange) error {
 	return s.dependencyGraph(c).checkCycles(from)
 }
 
-// levels returns the dependency depth of each given service, which is the length of the longest chain of other given
-// services that it depends on. Indirect dependencies through services outside the set count too.
+// levels returns the dependency depth of each of the given services. The depth is the length of the longest chain of
+// dependencies, counting only the given services. A chain may pass through services that are not in the given set.
 func (g *dependencyGraph) levels(ids []string) map[string]int {
 	out := make(map[string]int, len(ids))
 	for _, id := range ids {
@@ -143,7 +143,7 @@ func (g *dependencyGraph) levels(ids []string) map[string]int {
 		if seen {
 			return h
 		}
-		heights[v] = 0 // stops the search at a cycle, which earlier releases could store
+		heights[v] = 0 // stop at a cycle; earlier releases could store cyclic dependencies
 		for _, next := range g.successors(v) {
 			h = max(h, height(next))
 		}

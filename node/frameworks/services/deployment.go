@@ -13,8 +13,8 @@ import (
 	"muster/offers/timers"
 )
 
-// Deployment carries out an update step by step, with the steps that Marathon would show. Its steps and maps are
-// never modified, so copies may share them.
+// Deployment applies an update in steps, which are the same steps as in Marathon. The steps and maps of a Deployment
+// are never modified, so copies may share them.
 type Deployment struct {
 	ID             string              `json:"id"`
 	Version        string              `json:"version"`
@@ -26,10 +26,10 @@ type Deployment struct {
 	UndoError      string              `json:"undoError,omitempty"` // why the automatic rollback was rejected
 
 	timer   *timers.Timer
-	waiting int // index of the first action in the current step that may be unfinished
+	waiting int // index of the first possibly unfinished action in the current step
 }
 
-// Step is a set of actions that run concurrently. The next step waits for all of them.
+// Step is a set of actions that run concurrently. The next step starts when all of these actions have finished.
 type Step struct {
 	Actions []Action `json:"actions"`
 }
@@ -84,8 +84,8 @@ func (s *Scheduler) Apply(now time.Time, c Change, force bool) (*Deployment, err
 	return s.Deploy(now, Update{Services: c, Force: force})
 }
 
-// Deploy starts a deployment for an update. With Force, it replaces the deployments that are changing the same
-// services and takes over their unfinished work. If it returns an error, nothing has changed.
+// Deploy starts a deployment for an update. If Force is set, the new deployment replaces any deployments that are
+// changing the same services, and takes over their unfinished work. If Deploy returns an error, nothing has changed.
 func (s *Scheduler) Deploy(now time.Time, u Update) (*Deployment, error) {
 	p, err := s.propose(now, u)
 	if err != nil {
@@ -197,8 +197,8 @@ func (s *Scheduler) advance(now time.Time) {
 	}
 }
 
-// stepDone reports whether all actions of the current step are finished. It starts at the action that was unfinished
-// last time, so a step costs linear time in total although it is checked after every status update.
+// stepDone reports whether all actions of the current step are finished. It is called after every status update, so it
+// resumes at the action that was unfinished in the previous call. This keeps the total cost of a step linear.
 func (s *Scheduler) stepDone(now time.Time, d *Deployment) bool {
 	actions := d.Steps[d.Current].Actions
 	for range actions {
@@ -242,8 +242,8 @@ func (s *Scheduler) endDeployment(d *Deployment, event, reason string) {
 	s.emitDeployment(event, d, reason)
 }
 
-// removeEnded removes a deleted service if no deployment is waiting for it, and reports whether the service was
-// removed.
+// removeEnded removes the record of a deleted service, unless a deployment is still waiting for the service. It reports
+// whether the record was removed.
 func (s *Scheduler) removeEnded(sv *Service) bool {
 	if !sv.deleted() || sv.deployment != nil {
 		return false
@@ -261,7 +261,8 @@ func (s *Scheduler) removeEnded(sv *Service) bool {
 	return true
 }
 
-// adopt resumes a stored deployment. progress is the value of its progress entry, or nil.
+// adopt resumes a deployment that was loaded from the store. The argument progress holds the stored index of the
+// current step, or is nil.
 func (s *Scheduler) adopt(d *Deployment, progress []byte) error {
 	if slices.ContainsFunc(d.Apps(), func(id string) bool { return s.services[id] == nil }) {
 		// The leader died after storing only a part of the deployment.

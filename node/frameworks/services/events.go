@@ -8,14 +8,14 @@ import (
 	"muster/offers/mesos"
 )
 
-// Event reports a change to the clients of the API. The values that it points to are never modified.
+// Event reports a change to the clients of the API. The values that an Event points to are never modified.
 type Event struct {
 	Type       string // Marathon's name for the event
 	Message    string
 	Instance   *Instance
 	Deployment *Deployment
 	Service    string   // service ID, set for events about a whole service
-	App        *app.App // for health check events, the service definition that they refer to
+	App        *app.App // for health check events, the definition of the checked service
 }
 
 const deploymentFailed = "deployment_failed"
@@ -50,8 +50,8 @@ func (s *Scheduler) emitHealthChecks(before, next *app.App) {
 	}
 }
 
-// InstanceInactive is the type of the event for an unreachable instance that is now to be replaced. Marathon sends it
-// as an instance_changed_event with the condition UnreachableInactive.
+// InstanceInactive is the event type for an instance that has been unreachable for so long that it will be replaced.
+// Marathon sends this event as an instance_changed_event with the condition UnreachableInactive.
 const InstanceInactive = "instance_inactive"
 
 // reportInactive emits InstanceInactive when an instance has been unreachable for long enough to be replaced. The event

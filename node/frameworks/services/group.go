@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// Group holds the properties of a group. Its members are the services and groups whose IDs lie below its own.
-// Earlier releases stored only groups with properties, so a group also exists whenever it has members.
+// Group holds the properties of a group. The members of a group are the services and groups whose IDs start with the
+// group's ID. A group that has members exists even without a stored Group, because earlier releases stored only groups
+// with properties.
 type Group struct {
 	Dependencies []string `json:"dependencies,omitempty"` // inherited by all members
 	EnforceRole  bool     `json:"enforceRole,omitempty"`  // members must use the resource role named after the group
@@ -59,7 +60,7 @@ func (s *Scheduler) indexGroup(id string, g *Group) {
 	s.indexID(id)
 }
 
-// swapGroups applies a change in memory and returns the change that reverts it.
+// swapGroups applies a group change in memory, and returns the inverse change.
 func (s *Scheduler) swapGroups(c GroupChange) GroupChange {
 	previous := GroupChange{}
 	for id, g := range c {
@@ -72,7 +73,7 @@ func (s *Scheduler) swapGroups(c GroupChange) GroupChange {
 	return previous
 }
 
-// defined reports whether a service exists after a change.
+// defined reports whether a service will exist after a change has been applied.
 func (s *Scheduler) defined(c Change, id string) bool {
 	if next, changed := c[id]; changed {
 		return next != nil
@@ -80,9 +81,9 @@ func (s *Scheduler) defined(c Change, id string) bool {
 	return s.App(id) != nil
 }
 
-// groupChanges returns how an update changes the stored groups. Besides the groups that the update names, it creates
-// the missing parent groups of all affected IDs, so that a group still exists after its last member is deleted. As in
-// Marathon, a new service replaces a group of the same name that has no services.
+// groupChanges returns the changes that an update makes to the stored groups. These include creating the missing parent
+// groups of all affected IDs, so that a group still exists after its last member is deleted. As in Marathon, a new
+// service replaces a group with the same ID if that group contains no services.
 func (s *Scheduler) groupChanges(u Update) (GroupChange, error) {
 	c := GroupChange{}
 	maps.Copy(c, u.Groups)
@@ -125,7 +126,7 @@ func (s *Scheduler) groupChanges(u Update) (GroupChange, error) {
 	return c, nil
 }
 
-// checkAncestors rejects a new service or group below a service.
+// checkAncestors returns an error if a new service or group would be nested under the ID of a service.
 func (s *Scheduler) checkAncestors(c Change, id string) error {
 	for id = Parent(id); id != "/"; id = Parent(id) {
 		if s.defined(c, id) {
@@ -139,8 +140,8 @@ func nameConflict(id string) error {
 	return invalid("/id", "Groups and Applications may not have the same identifier: %s would be both", id)
 }
 
-// ancestors returns the groups that contain any of the IDs, except for "/". It skips overlong IDs, for which no groups
-// are stored.
+// ancestors returns the groups that contain any of the given IDs, except for the root group. It skips IDs that exceed
+// the length limit, because no groups are stored for such IDs.
 func ancestors(lists ...[]string) map[string]bool {
 	out := map[string]bool{}
 	for _, id := range slices.Concat(lists...) {
@@ -172,7 +173,7 @@ func (s *Scheduler) storeGroups(d *Deployment) {
 // GroupStatus is a group with all its members. It shares no mutable state with the Scheduler.
 type GroupStatus struct {
 	Services []Status         // sorted by ID
-	Groups   map[string]Group // groups by ID, including this one; implicit groups may be missing
+	Groups   map[string]Group // this group and its subgroups, by ID; groups that are not stored may be missing
 }
 
 // GroupStatus returns a group with all its members, and whether it exists.

@@ -9,24 +9,25 @@ import (
 	"muster/offers/mesos"
 )
 
-// Agents report instances that have failed too many health checks, but leave them running. The scheduler replaces them
-// a few at a time, and keeps the same minimum of instances as during an update. The reason is that when all instances
-// fail at once, the cause is usually outside the service.
+// Agents report instances that have failed too many health checks, but leave them running. The scheduler replaces these
+// instances a few at a time, and keeps the same minimum number of instances as during an update. It does not kill them
+// all at once, because the cause is usually outside the service when all instances fail together.
 
-// capacityWait is how long a replacement waits for an offer before an instance is killed to make room for it. The
-// cluster may be full, or both may need the same host port.
+// capacityWait is how long a replacement waits for an offer before the scheduler kills an instance to free resources. A
+// replacement may get no suitable offer because the cluster is full, or because the old instance holds a host port that
+// the replacement needs.
 const capacityWait = time.Minute
 
-// These constants limit how long an unhealthy instance is kept while its replacements fail too. It is killed once both
-// the number of failed replacements and the time limit are reached. It may be the cause of their failures, for example
-// if it hangs while holding a lock.
+// These constants limit how long an unhealthy instance keeps running while its replacements also fail. The instance is
+// killed once both limits are reached: the number of failed replacements and the time limit. The old instance may be
+// causing the failures, for example if it hangs while holding a lock.
 const (
 	maxFailedSubstitutes = 3
 	substituteWait       = time.Minute
 )
 
-// originalOf returns the unhealthy instance that the given unhealthy instance was started to replace, or nil if there
-// is none.
+// originalOf takes an unhealthy instance that may itself be a replacement. It returns the older unhealthy instance that
+// was to be replaced, or nil if there is none.
 func (c *census) originalOf(substitute *Instance) *Instance {
 	for _, i := range c.failing {
 		if i.Index == substitute.Index && i.Staged.Before(substitute.Staged) && i.Killed.IsZero() {
@@ -51,8 +52,8 @@ func (sv *Service) awaitsSubstitute(i *Instance) bool {
 	return i.Failing && i.Unreachable.IsZero() && i.Config == sv.Active.VersionInfo.LastConfigChange
 }
 
-// substitutesAllowed returns how many more replacements may start while the unhealthy instances are still running. This
-// is needed only if killing them first would leave too few instances.
+// substitutesAllowed returns how many more replacements may start while the unhealthy instances are still running.
+// Replacements start early only if killing the unhealthy instances first would leave too few instances.
 func (c *census) substitutesAllowed(sv *Service) int {
 	n := sv.Active.Instances
 	if floor, _ := bounds(sv.Active); floor < n || len(c.failing) == 0 {
@@ -93,8 +94,8 @@ func (c *census) unhealthyToKill(now time.Time, sv *Service) int {
 	return max(allowed, replaced)
 }
 
-// capacityDeadline returns the time after which the cluster is assumed to have no capacity for a waiting service. It
-// returns the zero time if there is no such deadline.
+// capacityDeadline returns the time at which the scheduler concludes that the cluster has no capacity for a waiting
+// service. It returns the zero time if there is no such deadline.
 func (sv *Service) capacityDeadline() time.Time {
 	switch {
 	case sv.since.IsZero() || sv.steady:
@@ -157,7 +158,7 @@ func (s *Scheduler) applyHealth(now time.Time, i *Instance, status *mesos.TaskSt
 	}
 }
 
-// Unhealthy describes a service's failing instances for users. It returns "" if there are none.
+// Unhealthy returns a user-facing description of a service's failing instances, or "" if there are none.
 func Unhealthy(failing, instances int, cause string) string {
 	if failing == 0 {
 		return ""

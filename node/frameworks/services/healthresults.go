@@ -9,8 +9,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// HealthResult is the history of one health check of an instance. Agents report every counted failure, but only the
-// first success in a series of successes.
+// HealthResult holds the recent results of one health check of an instance. Agents report every failure that counts
+// toward the limit, but only the first of several consecutive successes.
 type HealthResult struct {
 	FirstSuccess time.Time `json:"firstSuccess,omitzero"`
 	LastSuccess  time.Time `json:"lastSuccess,omitzero"` // time of the last success that the agent reported
@@ -22,7 +22,7 @@ type HealthResult struct {
 // noResult is the failure count of a health check that has no result yet.
 const noResult = -1
 
-// recordHealth updates the results of an instance's health checks from a status that has the field Healthy.
+// recordHealth updates an instance's health check results from a task status whose Healthy field is set.
 func (i *Instance) recordHealth(now time.Time, status *mesos.TaskStatus, checks int) {
 	if !status.GetHealthy() && status.Labels == nil && slices.ContainsFunc(i.Health, HealthResult.failing) {
 		return // a reconciliation update only repeats a known status, with less detail
@@ -31,7 +31,7 @@ func (i *Instance) recordHealth(now time.Time, status *mesos.TaskStatus, checks 
 	if failures == nil {
 		failures = slices.Repeat([]int{jointFailures(status)}, checks)
 	}
-	results := make([]HealthResult, len(failures)) // readers may hold the previous slice
+	results := make([]HealthResult, len(failures)) // allocate a new slice, because readers may hold the old one
 	copy(results, i.Health)
 	for n, count := range failures {
 		switch r := &results[n]; {
@@ -48,8 +48,8 @@ func (i *Instance) recordHealth(now time.Time, status *mesos.TaskStatus, checks 
 
 func (r HealthResult) failing() bool { return r.Failures > 0 }
 
-// failuresByCheck returns the consecutive failures of each health check. It returns nil if the status does not list
-// them, which agents do only for an unhealthy task with several checks.
+// failuresByCheck returns the number of consecutive failures of each health check, or nil if the status does not
+// contain these numbers. Agents include the numbers only for an unhealthy task with several checks.
 func failuresByCheck(status *mesos.TaskStatus) (out []int) {
 	for _, l := range status.GetLabels().GetLabels() {
 		if l.GetKey() != "failures_by_check" {

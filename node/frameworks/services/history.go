@@ -7,7 +7,7 @@ import (
 	"muster/node/frameworks/app"
 )
 
-// past records what a deployment replaced, so that a group can be rolled back to an earlier version.
+// past records the definitions that a deployment replaced, so that a group can be rolled back to an earlier version.
 type past struct {
 	Version  string              `json:"version"`
 	Previous map[string]*app.App `json:"previous"`
@@ -49,8 +49,8 @@ func (s *Scheduler) GroupVersions(group string) (out []string) {
 	return out
 }
 
-// changesSince returns the previous state of everything in a group that changed after a version. It returns false
-// if the history does not hold that version.
+// changesSince finds the members of a group that changed after the given version, and returns their state at that
+// version. It returns false if the version is not in the history.
 func (s *Scheduler) changesSince(group, version string) (Update, bool) {
 	known := slices.ContainsFunc(s.past, func(p past) bool { return p.Version == version })
 	if g, _ := s.Group(group); !known && (version == "" || version != g.Version) {
@@ -110,8 +110,8 @@ func (s *Scheduler) GroupAt(group, version string) (GroupStatus, bool) {
 	return out, existed
 }
 
-// RollbackUpdate returns the update that rolls a group back to a version. It returns false in the same cases as
-// GroupAt, so a rollback to a version from before the group was created cannot delete the group.
+// RollbackUpdate returns the update that rolls a group back to a version. It returns false if the version is not in the
+// history, or if the group did not exist at that version. A rollback therefore never deletes the group.
 func (s *Scheduler) RollbackUpdate(group, version string) (Update, bool) {
 	if _, existed := s.GroupAt(group, version); !existed {
 		return Update{}, false

@@ -12,8 +12,8 @@ import (
 // shorter, but earlier releases stored IDs of any length.
 const maxGroupPath = 255
 
-// Parent returns the ID of the group that contains a service or group. The parent of "/" is "/".
-// An overlong ID belongs to its deepest ancestor of at most maxGroupPath bytes.
+// Parent returns the ID of the group that contains a service or group. The parent of "/" is "/". For a very long ID,
+// Parent returns the deepest ancestor whose ID has at most maxGroupPath bytes.
 func Parent(id string) string {
 	at := strings.LastIndex(id[:min(len(id), maxGroupPath+1)], "/")
 	if at <= 0 {
@@ -22,7 +22,7 @@ func Parent(id string) string {
 	return id[:at]
 }
 
-// Within reports whether id is the given group or service, or lies below it.
+// Within reports whether id is equal to the given group or service ID, or is nested under it.
 func Within(id, group string) bool {
 	rest, ok := strings.CutPrefix(id, group)
 	return ok && (group == "/" || rest == "" || rest[0] == '/')
@@ -44,7 +44,8 @@ func (t *idTree) add(id string) {
 	}
 }
 
-// prune removes an ID and then its ancestors, until it reaches one that has children or is in use.
+// prune removes an ID from the tree. It then removes the ID's ancestors, stopping at the first ancestor that still has
+// children or is in use.
 func (t *idTree) prune(id string, inUse func(id string) bool) {
 	for ; id != "/" && t.children[id] == nil && !inUse(id); id = Parent(id) {
 		if delete(t.children[Parent(id)], id); len(t.children[Parent(id)]) == 0 {
@@ -73,7 +74,7 @@ func (s *Scheduler) addedBy(c Change) (added idTree) {
 	return added
 }
 
-// define sets the definition of a service; nil deletes it.
+// define sets the definition of a service. A nil definition deletes the service's definition.
 func (s *Scheduler) define(sv *Service, a *app.App) {
 	s.servicePorts.replace(sv.id, sv.App, a)
 	sv.App = a

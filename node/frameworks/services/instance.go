@@ -13,10 +13,10 @@ import (
 // IndexVariable is the environment variable, and the task label, that holds an instance's index.
 const IndexVariable = "MUSTER_INSTANCE"
 
-// Instance is one replica of a service together with its latest task, as it is stored. Readers get copies.
+// Instance is the stored record of one replica of a service and of the replica's latest task. Readers get copies.
 type Instance struct {
 	Service string `json:"service"`
-	Index   int    `json:"index"` // stable across restarts and updates; the first instance has 0
+	Index   int    `json:"index"` // instance index, starting at 0; stable across restarts and updates
 	Task    string `json:"task"`  // task ID; a placeholder for a pod, whose real tasks are in Members
 	Version string `json:"version"`
 	Config  string `json:"config"` // the LastConfigChange of the definition that the task runs
@@ -26,7 +26,7 @@ type Instance struct {
 	Region    string             `json:"region,omitempty"`
 	Zone      string             `json:"zone,omitempty"`
 	Role      string             `json:"role"`
-	At        map[string]string  `json:"at,omitempty"` // the agent's values for the fields that constraints name
+	At        map[string]string  `json:"at,omitempty"` // the agent's value for each constraint field
 	Ports     []uint64           `json:"ports,omitempty"`
 	Addresses []string           `json:"addresses,omitempty"`
 	Volumes   []placement.Volume `json:"volumes,omitempty"`
@@ -35,14 +35,14 @@ type Instance struct {
 	State       string    `json:"state"` // task state; TASK_STAGING until the first status update
 	Staged      time.Time `json:"staged"`
 	Started     time.Time `json:"started,omitzero"`
-	Unreachable time.Time `json:"unreachable,omitzero"` // when its agent was marked unreachable
+	Unreachable time.Time `json:"unreachable,omitzero"` // when the agent was marked unreachable
 	Killed      time.Time `json:"killed,omitzero"`      // when the last KILL was sent; the task may still be running
 
 	Restarts int `json:"restarts,omitempty"` // restarts of an app's task by its agent while that had no leader
 
 	Healthy  *bool       `json:"healthy,omitempty"`  // nil until the first health check result
 	Since    time.Time   `json:"since,omitzero"`     // when Healthy last changed
-	Failing  bool        `json:"failing,omitempty"`  // health checks failed too often, so it is to be replaced
+	Failing  bool        `json:"failing,omitempty"`  // too many health checks failed; replacement is due
 	Failures int         `json:"-"`                  // consecutive health check failures
 	Cause    string      `json:"-"`                  // cause of the last health check failure
 	Answered int         `json:"answered,omitempty"` // the last HTTP status of the readiness check
@@ -51,25 +51,26 @@ type Instance struct {
 
 	Health []HealthResult `json:"health,omitempty"` // one result for each health check of an app
 
-	Dormant bool `json:"dormant,omitempty"` // has no task, but keeps its index and volumes
-	Spare   bool `json:"spare,omitempty"`   // scaled down; its volumes are kept for reuse
+	Dormant bool `json:"dormant,omitempty"` // no task exists, but the index and volumes are kept
+	Spare   bool `json:"spare,omitempty"`   // removed by scaling down; volumes are kept for reuse
 	Restart bool `json:"restart,omitempty"` // killed by a user; restarts once its task exits
 	Wipe    bool `json:"wipe,omitempty"`    // the instance's volumes are to be destroyed
 
-	KillPending bool `json:"killPending,omitempty"` // kill its old task if the agent reconnects
+	KillPending bool `json:"killPending,omitempty"` // kill the old task if its agent reconnects
 
-	// Provisional is true from the time that the instance's volumes are requested until a task may have run on them.
+	// Provisional is true while the instance's volumes are known to hold no data. It is set when the volumes are
+	// requested, and cleared as soon as a task may have run on them.
 	Provisional bool `json:"provisional,omitempty"`
-	// Unverified is set if the framework was torn down while the reservation was Provisional. Its volumes may hold data
-	// or may never have been created. Only an offer shows which is the case.
+	// Unverified is set if the framework was torn down while the instance was Provisional. The instance's volumes may
+	// then hold data, or may never have been created. The scheduler finds out from the agent's next offers.
 	Unverified  bool      `json:"unverified,omitempty"`
-	absentSince time.Time // when its agent was first offered without the unverified volumes
+	absentSince time.Time // time of the agent's first offer that lacked the unverified volumes
 
-	evacuation   driver.Evacuation // evacuation state of its agent
+	evacuation   driver.Evacuation // evacuation state of the instance's agent
 	agentMissing bool              // the instance has no task, and its agent is unreachable or unknown
 	inactive     bool              // value of Inactive when the service was last reconciled
 
-	failedSubstitutes int // failed replacements since it was last healthy; reset by a failover
+	failedSubstitutes int // replacements that failed since this instance was last healthy; reset by a failover
 }
 
 // ID returns the instance ID, which is a prefix of the task ID.
@@ -82,8 +83,8 @@ func (i *Instance) vacant() bool { return i.Dormant && !i.resident() }
 
 func (i *Instance) running() bool { return i.State == mesos.TaskState_TASK_RUNNING.String() }
 
-// Inactive reports whether the instance's agent has been unreachable for so long that the instance is replaced. That
-// never happens to an instance with volumes.
+// Inactive reports whether the instance must be replaced because its agent has been unreachable for too long. An
+// instance with volumes is never inactive.
 func (i *Instance) Inactive(now time.Time, a *app.App) bool {
 	return i.expires(a) && !now.Before(i.Unreachable.Add(replaceAfter(a)))
 }
@@ -125,7 +126,8 @@ func (sv *Service) definitionOf(i *Instance) *app.App {
 	return sv.App
 }
 
-// ready reports whether an instance is serving: it runs, and has passed the checks of its own definition.
+// ready reports whether an instance can serve requests. The instance must be running and must have passed the checks of
+// the definition that it was started with.
 func (sv *Service) ready(i *Instance) bool {
 	if !i.running() || i.Dormant || !i.Killed.IsZero() {
 		return false
@@ -205,7 +207,8 @@ func (s *Scheduler) suspend(sv *Service, i *Instance) {
 	s.changed[sv.id] = true
 }
 
-// keepIndex adds a placeholder instance with a new ID in place of a removed instance, so that the index is reused.
+// keepIndex replaces a removed instance with a placeholder that has a new ID. The placeholder ensures that the removed
+// instance's index is reused.
 func (s *Scheduler) keepIndex(sv *Service, removed *Instance) {
 	if removed.Spare {
 		return
@@ -216,7 +219,8 @@ func (s *Scheduler) keepIndex(sv *Service, removed *Instance) {
 	s.storeInstance(i)
 }
 
-// kill requests that an instance's tasks be killed. converge repeats the request until they have terminated.
+// kill requests that an instance's tasks be killed. The converge method repeats the request until the tasks have
+// terminated.
 func (s *Scheduler) kill(now time.Time, i *Instance) {
 	i.Killed = now
 	s.storeInstance(i)

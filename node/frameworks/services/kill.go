@@ -6,9 +6,12 @@ import (
 	"time"
 )
 
-// Kill kills instances by their instance IDs or task IDs, and returns them. Unknown IDs are ignored. By default, each
-// instance restarts with the same index and volumes. If shrink is set, a deployment scales the services down instead.
-// If wipe is set, their volumes are destroyed and new instances take their indexes immediately.
+// Kill kills the instances with the given instance IDs or task IDs, and returns the killed instances. Unknown IDs are
+// ignored.
+//
+// By default, each instance restarts with the same index and volumes. If shrink is set, a deployment scales the
+// services down instead. If wipe is set, the instances' volumes are destroyed, and new instances take over the indexes
+// immediately.
 func (s *Scheduler) Kill(now time.Time, ids []string, shrink, wipe, force bool) ([]Instance, *Deployment, error) {
 	byTask := map[string]*Instance{}
 	for _, id := range ids {
@@ -76,8 +79,8 @@ func (s *Scheduler) shrink(now time.Time, named []*Instance, force bool) (*Deplo
 	return s.Deploy(now, u)
 }
 
-// ResetBackoff resets a service's backoff, so that it starts instances immediately. It reports whether the service was
-// waiting to start any.
+// ResetBackoff resets a service's backoff, so that the service starts instances immediately. It reports whether the
+// service had instances waiting to start.
 func (s *Scheduler) ResetBackoff(now time.Time, id string) bool {
 	sv := s.services[id]
 	if sv == nil || sv.App == nil || !now.Before(sv.Until) && sv.starts() == 0 {

@@ -12,8 +12,8 @@ import (
 	"muster/node/frameworks/placement"
 )
 
-// load restores the state from the stored entries. An entry that cannot be read is left in the store and reported by
-// Problems; it does not affect the others.
+// load restores the state from the stored entries. An unreadable entry is left in the store and reported by Problems.
+// The other entries are loaded normally.
 func (s *Scheduler) load(entries map[string][]byte) {
 	keys := slices.Sorted(maps.Keys(entries)) // sorting the keys also sorts the versions by time
 	for _, key := range keys {
@@ -44,8 +44,8 @@ func (s *Scheduler) loadService(id string, value []byte) {
 	sv := &Service{id: id, Instances: map[string]*Instance{}}
 	s.services[id] = sv
 	if err != nil {
-		// Give the service a placeholder and no active definition, so that it is still listed and its instances keep
-		// running.
+		// Give the service a placeholder definition and no active definition. The service is then still listed, and its
+		// instances keep running.
 		sv.placeholder = &app.App{ID: id, Role: "*", Labels: map[string]string{}}
 		s.define(sv, sv.placeholder)
 		s.quarantine(sv, fmt.Errorf("failed to read the stored definition: %w", err))
@@ -95,8 +95,8 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 func (s *Scheduler) loadInstance(key string, value []byte) error {
 	i := &Instance{Index: noIndex}
 	if err := json.Unmarshal(value, i); err != nil {
-		// A replacement for the unreadable instance could start on an empty volume, so quarantine a service with
-		// volumes.
+		// If the unreadable instance belongs to a service with volumes, quarantine the service. Otherwise a replacement
+		// instance could start on an empty volume.
 		if sv := s.services[placement.ServiceOf(key[strings.Index(key, "/")+1:])]; sv != nil && sv.App != nil && sv.App.Resident() {
 			s.quarantine(sv, fmt.Errorf("failed to read the stored instance %s: %w", key, err))
 		}

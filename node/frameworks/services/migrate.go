@@ -9,12 +9,14 @@ import (
 	"muster/node/frameworks/app"
 )
 
-// noIndex marks a stored instance from a release that had no indexes, until assignIndexes gives it one.
+// noIndex is the temporary index of an instance that was stored by a release without instance indexes. assignIndexes
+// replaces it with a real index.
 const noIndex = -1
 
-// assignIndexes gives an index to each of a service's instances that has none, without restarting it. Running instances
-// come first, the oldest with the lowest index. Instances without a task follow, most recently used first, so that a
-// long-unused volume never replaces one that was in use.
+// assignIndexes assigns an index to each instance of a service that has no index yet. The instances are not restarted.
+//
+// Running instances get the lowest indexes, oldest first. Instances without a task follow, most recently used first.
+// This order ensures that a long-unused volume never replaces a volume that was in use.
 func (s *Scheduler) assignIndexes(sv *Service) {
 	type key struct {
 		outgoing bool // the instance is being replaced; without volumes, it may share an index
@@ -43,8 +45,8 @@ func (s *Scheduler) assignIndexes(sv *Service) {
 		}
 		i.Index, used[key{false, next[false]}] = next[false], true
 	}
-	// Give the free indexes to outgoing instances first, because an index is free if its instance has not been replaced
-	// yet.
+	// Give the free indexes to the instances that are being replaced. An index is free if the replacement for its
+	// instance has not started yet.
 	wanted, free, shared := 0, []int(nil), []int(nil)
 	if sv.Active != nil {
 		wanted = sv.Active.Instances
@@ -95,8 +97,9 @@ func compareSeniority(a, b *Instance) int {
 	return cmp.Or(cmp.Compare(rank(a), rank(b)), age, cmp.Compare(a.Task, b.Task))
 }
 
-// InstanceIndexes returns the index of each task in the scheduler's stored entries, by task ID. Tasks that an earlier
-// release started have an index only here, and not in their labels.
+// InstanceIndexes reads the scheduler's stored entries and returns the instance index of each task, by task ID. The
+// stored entries are the only source for tasks that an earlier release started, because those tasks have no index
+// label.
 func InstanceIndexes(entries map[string][]byte) map[string]int {
 	out := map[string]int{}
 	for key, value := range entries {

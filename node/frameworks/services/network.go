@@ -15,7 +15,7 @@ import (
 	"muster/offers/registry"
 )
 
-// NetworkDefinition is the part of a service's definition that the cluster network applies.
+// NetworkDefinition holds the fields of a service's definition that configure the cluster network.
 type NetworkDefinition struct {
 	ID        string
 	AllowFrom []string
@@ -29,8 +29,8 @@ type DeclaredPort struct {
 	Port uint16 `json:"port"`
 }
 
-// HostNetworkPort returns the port that the definition declares for a task's port in the host's network, or 0. It
-// selects the port by its name, or by its position if it has none.
+// HostNetworkPort returns the declared port number that corresponds to a port of a task on the host network, or 0. The
+// declared port is found by name, or by position if the task's port has no name.
 func (d NetworkDefinition) HostNetworkPort(name string, position int) uint16 {
 	for i, p := range d.Ports {
 		if p.Name == name && (name != "" || i == position) {
@@ -51,7 +51,8 @@ func NetworkDefinitions(entries map[string][]byte) (out []NetworkDefinition) {
 	return out
 }
 
-// NetworkDefinitionOf is like NetworkDefinitions for one entry. It reports whether the entry is a service.
+// NetworkDefinitionOf is like NetworkDefinitions, but for a single entry. It also reports whether the entry holds a
+// service.
 func NetworkDefinitionOf(key string, value []byte) (NetworkDefinition, bool) {
 	if !strings.HasPrefix(key, serviceKeys+"/") {
 		return NetworkDefinition{}, false
@@ -60,11 +61,11 @@ func NetworkDefinitionOf(key string, value []byte) (NetworkDefinition, bool) {
 	var r serviceRecord
 	switch {
 	case !hasNetworkFields(value):
-	case json.Unmarshal(value, &r) != nil: // the scheduler reports the entry; keep other services out until it is fixed
+	case json.Unmarshal(value, &r) != nil: // unreadable entry: keep other services out until it is fixed
 		d.AllowFrom = []string{d.ID}
 	case r.App != nil:
 		d.AllowFrom, d.Routes = r.App.AllowFrom, routes(r.App)
-	case r.Active != nil: // the service is being deleted, and another one may already use its hosts
+	case r.Active != nil: // the service is being deleted; another service may already use its hosts
 		d.AllowFrom = r.Active.AllowFrom
 	}
 	return d, true
@@ -98,19 +99,21 @@ func routes(a *app.App) (out []route.Route) {
 	return out
 }
 
-// UsesNetwork reports whether an entry is a service with expose or allowFrom. A leader of a release without the cluster
-// network would drop these fields.
+// UsesNetwork reports whether an entry holds a service that sets expose or allowFrom. If a node running a release
+// without the cluster network became the leader, it would drop these fields.
 func UsesNetwork(e *registry.Entry) bool {
 	return strings.HasPrefix(e.GetKey(), serviceKeys+"/") && hasNetworkFields(e.GetValue())
 }
 
-// hasNetworkFields cannot match inside a string, where quotes are escaped, or a label or variable, which is no array.
+// hasNetworkFields finds the network fields in a service's JSON without decoding it. It cannot match inside a string,
+// because quotes are escaped there. It cannot match a label or variable, because their values are never arrays.
 func hasNetworkFields(record []byte) bool {
 	return bytes.Contains(record, []byte(`"expose":[`)) || bytes.Contains(record, []byte(`"allowFrom":[`))
 }
 
-// drainPolicy returns the kill policy that gives an instance of an exposed service the default shutdown delay, or nil.
-// The task's own policy lacks that delay if the service was exposed after the task had started.
+// drainPolicy returns a kill policy that applies the default shutdown delay to an instance of an exposed service, or
+// nil. The policy is needed if the service was exposed after the task had started, because the task's own kill policy
+// then lacks the delay.
 func (s *Scheduler) drainPolicy(i *Instance) *mesos.KillPolicy {
 	a := s.App(i.Service)
 	if a == nil || a.EffectiveShutdownDelay() == a.ShutdownDelay {
@@ -120,8 +123,8 @@ func (s *Scheduler) drainPolicy(i *Instance) *mesos.KillPolicy {
 	return &mesos.KillPolicy{ShutdownDelay: &mesos.DurationInfo{Nanoseconds: &delay}}
 }
 
-// checkExposeConflicts rejects a change after which two services would have the same ingress address, or different
-// certificate sources for one host.
+// checkExposeConflicts rejects a change that would give two services the same ingress address. It also rejects a change
+// that would give one host two different certificate sources.
 func (s *Scheduler) checkExposeConflicts(c Change) error {
 	var changed []*app.App
 	for _, id := range slices.Sorted(maps.Keys(c)) {

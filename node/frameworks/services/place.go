@@ -123,8 +123,9 @@ func (s *Scheduler) request(now time.Time, sv *Service, maxRefusals int, forCutO
 	return r
 }
 
-// constraintValues returns an instance's values for the service's constraints. Constraints can change without a
-// restart, so the values stored at launch are used only for agents that have not been offered yet.
+// constraintValues returns the value of each constraint field on an instance's agent. It prefers the values from the
+// agent's offers, because constraints can change without a restart. The values stored at launch are used only if no
+// offer has been received from the agent yet.
 func (s *Scheduler) constraintValues(sv *Service, i *Instance) map[string]string {
 	if n := s.agents[i.Agent]; n != nil {
 		return n.Values(sv.Active.Constraints)
@@ -132,8 +133,8 @@ func (s *Scheduler) constraintValues(sv *Service, i *Instance) map[string]string
 	return placement.KnownValues(sv.Active.Constraints, placement.Node{Host: i.Host, Region: i.Region, Zone: i.Zone}, i.At)
 }
 
-// relaunch starts a new task for an instance that has none, if the instance's volumes are in an offer. Otherwise it
-// records why the task cannot start.
+// relaunch starts a new task for an instance that has no task, provided that an offer contains the instance's volumes.
+// Otherwise it records why the task cannot start.
 func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placement.Batch) error {
 	o := b.Holding(i.ID(), i.Agent)
 	if o == nil {
@@ -158,8 +159,9 @@ func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placeme
 	return nil
 }
 
-// nextLaunch returns the IDs for the next task with the given index. previous is the stopped instance with that index,
-// or nil. As in Marathon, an instance keeps its ID across restarts, and across updates only if it has volumes.
+// nextLaunch returns the IDs for the next task with the given instance index. The argument previous is the stopped
+// instance with that index, or nil. As in Marathon, an instance keeps its ID across restarts. It keeps its ID across
+// updates only if it has volumes.
 func (s *Scheduler) nextLaunch(sv *Service, index int, previous *Instance) *placement.Instance {
 	var launch *placement.Instance
 	if previous != nil && (previous.resident() || previous.Config == sv.Active.VersionInfo.LastConfigChange) {
@@ -189,7 +191,7 @@ func (s *Scheduler) addInstance(
 		At: o.Node.Values(a.Constraints), Ports: launch.Ports, Volumes: launch.Volumes, State: staging, Staged: now,
 	}
 	i.Provisional = i.resident() && (previous == nil || !previous.resident())
-	i.Unverified = previous != nil && previous.Unverified // the leader also offers volumes that an agent has not confirmed
+	i.Unverified = previous != nil && previous.Unverified // offered volumes may still be unconfirmed by their agent
 	for n, task := range launch.Members {
 		i.Members = append(i.Members, Member{Name: a.Pod.Containers[n].Name, Task: task, State: staging})
 	}

@@ -13,7 +13,7 @@ import (
 // Change holds new definitions for some services. A nil value deletes the service.
 type Change map[string]*app.App
 
-// Update is a request to change services and groups together. The Scheduler never modifies it.
+// Update is a request to change services and groups together. The Scheduler never modifies an Update.
 type Update struct {
 	Services Change
 	Groups   GroupChange
@@ -23,8 +23,8 @@ type Update struct {
 	reason  string      // for a rollback, why the reverted deployment failed
 }
 
-// LockedError is returned if running deployments are already changing a service in the update. It names those
-// deployments.
+// LockedError is returned if a service in an update is already being changed by a running deployment. The error names
+// the conflicting deployments.
 type LockedError struct{ Deployments []string }
 
 func (e *LockedError) Error() string {
@@ -53,7 +53,7 @@ func (s *Scheduler) Preview(now time.Time, u Update) (Change, error) {
 	return p.services, err
 }
 
-// propose validates and plans an update. It leaves the Scheduler as it was.
+// propose validates an update and plans its steps, without modifying the Scheduler.
 func (s *Scheduler) propose(now time.Time, u Update) (proposal, error) {
 	groups, err := s.groupChanges(u)
 	if err != nil {
@@ -122,8 +122,8 @@ func (s *Scheduler) complete(requested Change, version string) (Change, error) {
 	return c, nil
 }
 
-// withVersion assigns a version to the new definition. If nothing has changed, it returns the previous definition. The
-// configuration version stays the same unless the instances need new tasks.
+// withVersion assigns a version to a new definition. If the definition is unchanged, it returns the previous definition
+// instead. The configuration version (LastConfigChange) advances only if the instances have to be restarted.
 func (s *Scheduler) withVersion(before, next *app.App, version string) *app.App {
 	a := *next
 	a.Version, a.VersionInfo = version, app.VersionInfo{LastScaling: version, LastConfigChange: version}
@@ -142,8 +142,8 @@ func (s *Scheduler) withVersion(before, next *app.App, version string) *app.App 
 	return &a
 }
 
-// runningConfig returns the configuration version of live instances whose tasks match a definition, or "" if there
-// are none. A rollback keeps those instances.
+// runningConfig looks for live instances whose tasks already match a definition, and returns their configuration
+// version, or "" if there are none. A rollback reuses that version so that these instances are not restarted.
 func (s *Scheduler) runningConfig(next *app.App) string {
 	sv := s.services[next.ID]
 	if sv == nil {
@@ -182,7 +182,7 @@ func (s *Scheduler) locking(c Change) []*Deployment {
 	return slices.SortedFunc(maps.Keys(found), byVersion)
 }
 
-// mayChange returns a LockedError if a change conflicts with a running deployment and is not forced.
+// mayChange returns a LockedError if a change conflicts with a running deployment, unless the change is forced.
 func (s *Scheduler) mayChange(c Change, force bool) error {
 	if force {
 		return nil
@@ -210,7 +210,8 @@ func (s *Scheduler) unfinished(now time.Time, list []*Deployment) map[string]boo
 	return out
 }
 
-// planSteps orders a change: first the deletions, then the creations, then one step for each level of dependencies.
+// planSteps divides a change into deployment steps. Deletions come first, then creations, and then one step for each
+// level of the dependency graph.
 func (s *Scheduler) planSteps(c Change, unfinished map[string]bool) []Step {
 	steps := make([]Step, len(c)+2)
 	add := func(step int, action, id string) {
@@ -249,7 +250,7 @@ func (s *Scheduler) planSteps(c Change, unfinished map[string]bool) []Step {
 	return slices.Clone(slices.DeleteFunc(steps, func(st Step) bool { return len(st.Actions) == 0 }))
 }
 
-// actedOn returns the services that have an action in one of the steps.
+// actedOn returns the services for which any of the given steps has an action.
 func actedOn(steps []Step) map[string]bool {
 	out := map[string]bool{}
 	for _, st := range steps {

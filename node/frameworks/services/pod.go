@@ -10,8 +10,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// A pod's instance has one task for each container. The rest of the package treats it as a single task, whose state
-// and health are derived from those of the containers.
+// An instance of a pod has one task per container. The rest of the package treats the instance as if it had a single
+// task. This file derives the state and health of that task from the containers.
 
 // Member is one container of a pod's instance.
 type Member struct {
@@ -104,8 +104,8 @@ func (i *Instance) mergedState() mesos.TaskState {
 	return mesos.TaskState_TASK_STAGING
 }
 
-// healthOfMembers reports whether all containers with a health check are healthy. It returns nil until each has a
-// result.
+// healthOfMembers reports whether all containers that have a health check are healthy. It returns nil while any of
+// these containers has no result yet.
 func (i *Instance) healthOfMembers(a *app.App) *bool {
 	if a == nil || a.Pod == nil {
 		return nil

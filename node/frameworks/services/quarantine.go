@@ -8,11 +8,13 @@ import (
 	"muster/node/frameworks/runner/driver"
 )
 
-// A stored definition can be unusable because only an earlier release accepted it, or because the cluster's settings
-// have changed. Its service is then quarantined. No instances are started or replaced, but running instances stay, and
-// the service can be scaled down, corrected or deleted. Other services are not affected.
+// A stored definition can become unusable because validation has become stricter since an earlier release, or because
+// the cluster's settings have changed. The scheduler then quarantines the service: it starts and replaces no instances,
+// but leaves running instances alone. A quarantined service can still be scaled down, corrected or deleted. Other
+// services are not affected.
 
-// checkDefinition validates a service's active definition if it has changed, and updates its quarantine.
+// checkDefinition validates a service's active definition if the definition has changed. It quarantines the service if
+// the definition is invalid, and lifts the quarantine otherwise.
 func (s *Scheduler) checkDefinition(sv *Service) {
 	if sv.App != nil && sv.Active == sv.checked {
 		return
@@ -38,7 +40,7 @@ func (s *Scheduler) liftQuarantine(sv *Service) {
 }
 
 // quarantineOnPanic recovers from a panic and quarantines the service that was being processed, so that other services
-// are not affected. Functions that process one service defer it.
+// are not affected. Defer it in each function that processes a single service.
 func (s *Scheduler) quarantineOnPanic(sv *Service) {
 	if p := recover(); p != nil {
 		s.quarantine(sv, fmt.Errorf("internal error: %v", p))
@@ -48,8 +50,8 @@ func (s *Scheduler) quarantineOnPanic(sv *Service) {
 	}
 }
 
-// maySkip reports whether a deployment may continue without a service, because the service is quarantined and nothing
-// in the later steps depends on it.
+// maySkip reports whether a deployment may continue without waiting for a service. It may if the service is quarantined
+// and no service in a later step depends on it.
 func (s *Scheduler) maySkip(d *Deployment, sv *Service) bool {
 	return sv.problem != "" && sv.checked == sv.Active && !s.neededLater(d, sv)
 }

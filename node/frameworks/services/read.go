@@ -58,22 +58,22 @@ func (s *Scheduler) instance(id string) *Instance {
 	return nil
 }
 
-// Status is a snapshot of a service. It stays valid when the Scheduler changes.
+// Status is a snapshot of a service. Later changes to the Scheduler do not affect the snapshot.
 type Status struct {
 	App         *app.App
 	Instances   []Instance // oldest first
 	Suspended   []Instance // instances that have volumes but no task, sorted by index
-	Deployment  string     // ID of the deployment that is changing it, or ""
-	Ready       int        // instances that run and have passed their checks
-	Problem     string     // why it is quarantined, or ""
+	Deployment  string     // ID of the deployment that is changing the service, or ""
+	Ready       int        // number of running instances that have passed their checks
+	Problem     string     // why the service is quarantined, or ""
 	LastFailure *Failure
-	Waiting     int                 // instances that wait for an offer, or for the end of the backoff
+	Waiting     int                 // number of instances waiting for an offer or for the backoff to end
 	Since       time.Time           // when the instances began to wait for offers
 	Until       time.Time           // the end of the backoff, or the zero time
-	Refusals    []placement.Refusal // one for each agent that was offered, newest first
+	Refusals    []placement.Refusal // why each agent's offer was declined, newest first
 }
 
-// Services returns the services for whose IDs the filter returns true, sorted by ID.
+// Services returns the services whose IDs match the filter, sorted by ID.
 func (s *Scheduler) Services(now time.Time, keep func(id string) bool) []Status {
 	var out []Status
 	for _, id := range slices.Sorted(maps.Keys(s.services)) {
@@ -145,22 +145,24 @@ func (s *Scheduler) Unconfirmed() (n int) {
 	return n
 }
 
-// Summary holds a service's instance counts. Its Refusals map belongs to the Scheduler, and callers must not retain it.
+// Summary holds a service's instance counts. The Refusals map belongs to the Scheduler, and callers must not retain the
+// map.
 type Summary struct {
 	App         *app.App
 	Ready       int    // ready instances of any version
 	Fresh, Old  int    // Fresh counts ready instances of the latest version, and Old all instances of earlier versions
-	Ill         int    // instances that fail their health checks
+	Ill         int    // number of instances that are failing health checks
 	Cause       string // why one of the unhealthy instances fails
 	Waiting     bool   // the service is waiting for an offer or for its backoff to end
 	Delayed     bool
 	Changing    bool   // a deployment is changing the service
-	Problem     string // why it is quarantined, or ""
+	Problem     string // why the service is quarantined, or ""
 	LastFailure *Failure
 	Refusals    map[string]placement.Refusal
 }
 
-// Summaries iterates over all services by ID. The values must be used before the Scheduler changes.
+// Summaries iterates over the summaries of all services, in order of ID. A summary is valid only until the Scheduler
+// changes.
 func (s *Scheduler) Summaries(now time.Time) iter.Seq[Summary] {
 	return func(yield func(Summary) bool) {
 		for _, id := range slices.Sorted(maps.Keys(s.services)) {
@@ -200,7 +202,7 @@ func (sv *Service) summary(now time.Time) Summary {
 	return out
 }
 
-// Explain adds to the service's refusals the permanent reasons why the given machines cannot run the service.
+// Explain adds a refusal to the service's status for each of the given machines that can never run the service.
 func (st *Status) Explain(machines []placement.Machine) {
 	st.Refusals = placement.Explain(st.App, st.Refusals, machines, st.Since)
 }

@@ -11,20 +11,23 @@ import (
 	"muster/offers/mesos"
 )
 
-// absenceProof is how long a reservation must be missing from its agent's offers before it is assumed not to exist. A
-// single offer is not enough, for three reasons: a pod's tasks and executor free their resources separately, the
-// reservation may be in another offer, and the leader applies DESTROY before the agent has confirmed it.
+// absenceProof is how long a reservation must be missing from its agent's offers before the scheduler concludes that
+// the reservation does not exist.
+//
+// A single offer is not enough, for three reasons. A pod's tasks and executor free their resources at different times.
+// The reservation may be in another offer. The leader also applies DESTROY before the agent has confirmed it.
 const absenceProof = time.Minute
 
-// release is a wiped instance whose volumes have yet to be destroyed. It is stored as a dormant instance with Wipe.
+// release tracks a wiped instance whose volumes have not been destroyed yet. It is stored as a dormant instance with
+// the Wipe field set.
 type release struct {
 	*Instance
 	unended     map[string]bool // the instance's tasks that are not known to have terminated
 	wantsOffers bool
 	attempted   time.Time      // when the release of the reservation was last requested
-	destroyed   bool           // the destruction of its volumes has been requested
-	offer       *mesos.OfferID // offer used for the last release request, until it is declined
-	absentSince time.Time      // when its agent was first offered without the reservation
+	destroyed   bool           // DESTROY has been requested for the instance's volumes
+	offer       *mesos.OfferID // offer used for the last release request; nil once that offer is declined
+	absentSince time.Time      // time of the agent's first offer that lacked the reservation
 }
 
 // releases holds the pending releases.
@@ -34,8 +37,8 @@ type releases struct {
 	byAgent map[string]map[*release]bool
 }
 
-// releaseIfDeleted releases the volumes of a deleted service once all its tasks have ended. Until then, the deletion
-// can be rolled back without losing any.
+// releaseIfDeleted releases the volumes of a deleted service after all of the service's tasks have terminated. Until
+// then, the deletion can be rolled back without losing a volume.
 func (s *Scheduler) releaseIfDeleted(sv *Service) {
 	if sv.App != nil {
 		return
@@ -51,15 +54,16 @@ func (s *Scheduler) releaseIfDeleted(sv *Service) {
 	}
 }
 
-// wipe removes an instance and schedules the destruction of its volumes. Its index can be reused immediately.
+// wipe removes an instance and schedules the destruction of its volumes. The instance's index can be reused
+// immediately.
 func (s *Scheduler) wipe(sv *Service, i *Instance) {
 	s.deleteInstance(sv, i)
 	s.keepIndex(sv, i)
 	s.startRelease(i)
 }
 
-// startRelease schedules the release of an instance's resources. When they are next offered, its volumes are destroyed
-// and its resources are unreserved.
+// startRelease schedules the release of an instance's reservation. When the reserved resources are next offered, the
+// scheduler destroys the volumes and unreserves the resources.
 func (s *Scheduler) startRelease(i *Instance) {
 	if i.resident() {
 		i.Dormant, i.Wipe = true, true

@@ -7,7 +7,7 @@ import (
 	"muster/node/frameworks/app"
 )
 
-// resolve fills in the defaults of a change's definitions that depend on the cluster. It modifies c.
+// resolve fills in the cluster-dependent defaults of each definition in c. It modifies c in place.
 func (s *Scheduler) resolve(c Change) error {
 	added := s.addedBy(c)
 	exists := func(id string) bool {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// scale adjusts the number of a service's instance slots to the desired instance count, using existing instances only.
-// It reports whether it changed anything. Any slots that are still missing are created later, by place.
+// scale adjusts a service to the desired instance count by retiring or reusing existing instances. It reports whether
+// it changed anything. It creates no instances; the place method does that later.
 func (s *Scheduler) scale(now time.Time, sv *Service, c *census) (changed bool) {
 	extra := len(c.slots) - sv.Active.Instances
 	if extra > 0 {
@@ -21,7 +21,7 @@ func (s *Scheduler) scale(now time.Time, sv *Service, c *census) (changed bool) 
 	if len(c.spare) == 0 {
 		return false
 	}
-	limit := 0 // scale up into the lowest free indexes, with or without spare volumes
+	limit := 0 // when scaling up, use the lowest free indexes, with or without spare volumes
 	for ; extra < 0; limit++ {
 		if c.byIndex[limit] == nil {
 			extra++
@@ -38,8 +38,8 @@ func (s *Scheduler) scale(now time.Time, sv *Service, c *census) (changed bool) 
 	return changed
 }
 
-// leastValuable orders slots for scaling down. A service with volumes loses its highest index. Any other service loses
-// the instance whose loss affects availability least.
+// leastValuable sorts slots in the order in which a scale-down removes them. For a service with volumes, the highest
+// index goes first. For any other service, the instance whose loss affects availability least goes first.
 func (sv *Service) leastValuable(slots []*slot) []*slot {
 	return slices.SortedFunc(slices.Values(slots), func(a, b *slot) int {
 		if sv.Active.Resident() {
@@ -49,7 +49,7 @@ func (sv *Service) leastValuable(slots []*slot) []*slot {
 	})
 }
 
-// retire stops an instance during a scale-down. Its volumes are kept as spares.
+// retire stops an instance during a scale-down. The instance's volumes are kept for a later scale-up.
 func (s *Scheduler) retire(now time.Time, sv *Service, i *Instance) {
 	i.Spare = true
 	if s.storeInstance(i); !i.Dormant && i.Killed.IsZero() {
@@ -58,8 +58,8 @@ func (s *Scheduler) retire(now time.Time, sv *Service, i *Instance) {
 	s.changed[sv.id] = true
 }
 
-// deleteVacancies deletes the placeholder instances whose index no longer needs to be reserved, and reports whether it
-// deleted any.
+// deleteVacancies deletes the placeholder instances whose indexes no longer need to be reserved. It reports whether it
+// deleted any placeholder.
 func (s *Scheduler) deleteVacancies(sv *Service, c *census) (changed bool) {
 	for _, i := range c.spare {
 		if i.vacant() {
@@ -78,7 +78,7 @@ func (s *Scheduler) deleteVacancies(sv *Service, c *census) (changed bool) {
 	return changed
 }
 
-// unusedIndexes returns the n lowest indexes that none of a service's instances has.
+// unusedIndexes returns the n lowest instance indexes that a service does not use.
 func (sv *Service) unusedIndexes(n int) (out []int) {
 	used := make(map[int]bool, len(sv.Instances))
 	for _, i := range sv.Instances {

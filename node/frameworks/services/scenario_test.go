@@ -431,8 +431,8 @@ func (w *world) take() {
 	}
 }
 
-// launched assigns a short name to a task and records its resources. The parameter `end` is a name suffix that
-// distinguishes the containers of a pod.
+// launched assigns a short name to a launched task and records the task's resources. The parameter end is a suffix for
+// the name, which distinguishes the containers of a pod.
 func (w *world) launched(t *mesos.TaskInfo, end string) {
 	id := t.GetTaskId().GetValue()
 	w.use(t, t.GetResources())
@@ -455,7 +455,7 @@ func (w *world) launched(t *mesos.TaskInfo, end string) {
 	w.printf("launch %s on %s%s", name, strings.TrimPrefix(w.agents[id], "agent-"), details)
 }
 
-// volumeName numbers volumes in the order in which they appear.
+// volumeName returns a short name for a volume. Volumes are numbered in the order in which they first appear.
 func (w *world) volumeName(id string) string {
 	if !slices.Contains(w.volumes, id) {
 		w.volumes = append(w.volumes, id)

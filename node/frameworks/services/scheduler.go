@@ -40,7 +40,7 @@ type Scheduler struct {
 	members  map[string]*Instance // pods' instances, by the task IDs of their containers
 	releases releases
 
-	changed  map[string]bool     // services that need to converge, by ID
+	changed  map[string]bool     // IDs of the services that must be reconciled
 	starting map[string]*Service // services that wait for offers, by ID
 	demand   demand
 	agents   map[string]*placement.Node // agents seen in offers since the Scheduler was created, by ID
@@ -49,7 +49,7 @@ type Scheduler struct {
 // Service is an app or pod with its instances.
 type Service struct {
 	App         *app.App             // the latest definition; nil if the service is being deleted
-	Active      *app.App             // definition in effect, or nil; becomes App during a deployment
+	Active      *app.App             // definition in effect, or nil; a deployment sets it to App
 	Instances   map[string]*Instance // by Instance.Task
 	Delay       time.Duration        // the current backoff
 	Until       time.Time            // end of the launch backoff; no task starts before this time
@@ -59,16 +59,16 @@ type Service struct {
 	versions    []*app.App  // oldest first
 	deployment  *Deployment // the deployment that is changing the service, or nil
 	failures    placement.Failures
-	problem     string   // why it is quarantined, or ""
+	problem     string   // why the service is quarantined, or ""
 	checked     *app.App // the definition that was last validated
-	placeholder *app.App // stands in for a stored definition that cannot be read
+	placeholder *app.App // substitute for a stored definition that cannot be read
 	convergence
 }
 
 // convergence caches the result of the last reconciliation (converge) of a service. It is not persisted.
 type convergence struct {
-	open     []*slot // existing instance slots in which a task may start
-	missing  int     // number of new instance slots in which a task may start
+	open     []*slot // existing instance slots that are ready for a new task
+	missing  int     // number of instance slots that may be created for new tasks
 	steady   bool    // no instance is being replaced or stopped
 	unready  int     // number of reachable slots without a ready instance; valid only if steady is true
 	deferred int     // status updates since the last converge; see convergeSoon
@@ -98,10 +98,11 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 // Framework returns the FrameworkInfo to subscribe with. DNS names are derived from the framework's name.
 func (s *Scheduler) Framework() *mesos.FrameworkInfo { return s.driver.Framework() }
 
-// Idle reports whether the scheduler has no need for a framework.
+// Idle reports whether the scheduler has no work, and therefore does not need to subscribe as a framework.
 func (s *Scheduler) Idle() bool { return len(s.services)+len(s.releases.byID) == 0 }
 
-// Handle applies an event of the framework's subscription. The next Tick acts on all events together.
+// Handle applies an event from the framework's subscription. The scheduler reacts to all accumulated events in the next
+// call of Tick.
 func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 	s.driver.Handle(now, e)
 	switch e.GetType() {
@@ -113,8 +114,8 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 	}
 }
 
-// Lost reports that the framework was removed, and its tasks with it. Reservations belong to a role, not to the
-// framework, so instances keep their volumes.
+// Lost notifies the Scheduler that its framework and all of its tasks have been removed. Instances keep their volumes,
+// because reservations belong to a role and not to the framework.
 func (s *Scheduler) Lost(now time.Time) {
 	for _, i := range s.tasks {
 		// Status updates were lost, so a task may already have written to the instance's new volumes.
@@ -169,7 +170,8 @@ func (s *Scheduler) settle(now time.Time) {
 	}
 }
 
-// applyEvacuations marks the instances on agents whose drain or maintenance has begun or ended.
+// applyEvacuations updates the evacuation state of the instances on each agent whose drain or maintenance has begun or
+// ended.
 func (s *Scheduler) applyEvacuations(now time.Time) {
 	agents := s.driver.EvacuationChanges(now)
 	if len(agents) == 0 {
@@ -182,7 +184,7 @@ func (s *Scheduler) applyEvacuations(now time.Time) {
 	}
 }
 
-// version returns a timestamp that is later than all earlier versions.
+// version returns a new version timestamp, which is later than all previous versions.
 func (s *Scheduler) version(now time.Time) string {
 	if now = now.Truncate(time.Millisecond); !now.After(s.last) {
 		now = s.last.Add(time.Millisecond)

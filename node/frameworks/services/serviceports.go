@@ -7,7 +7,8 @@ import (
 	"muster/node/frameworks/app"
 )
 
-// Service ports identify services to load balancers; nothing binds them. A port of 0 is assigned from this range.
+// A service port identifies a service to load balancers. No process binds to it. A service port of 0 in a definition is
+// replaced with a free port from this range.
 const (
 	FirstServicePort = 10000
 	LastServicePort  = 20000
@@ -48,7 +49,7 @@ func ServicePorts(a *app.App) (out []int) {
 // portUsers records which services use each service port. The zero value is ready to use.
 type portUsers struct {
 	byPort map[int]map[string]bool
-	filled int // this many ports at the start of the range are known to be in use
+	filled int // number of ports at the start of the range that are known to be in use
 }
 
 func (u *portUsers) add(id string, port int) {
@@ -86,8 +87,8 @@ func (u *portUsers) replace(id string, before, next *app.App) {
 	}
 }
 
-// ServicePortPeer returns another service that uses the port, or "" if there is none. If there are several, it returns
-// an arbitrary one.
+// ServicePortPeer returns another service that uses the given service port, or "" if there is none. If several services
+// use the port, the choice among them is arbitrary.
 func (s *Scheduler) ServicePortPeer(id string, port int) string {
 	for other := range s.servicePorts.byPort[port] {
 		if other != id {
@@ -103,12 +104,12 @@ type portAssigner struct {
 	change   Change
 	named    map[int]bool // ports that the change sets explicitly or has restored
 	assigned map[int]bool // ports that the change has assigned
-	next     int          // no port below this is free
+	next     int          // lowest port that may still be free
 }
 
-// assignServicePorts replaces each definition in c by one in which all service ports have numbers. An assigned port
-// is never one that another service uses or that the same change names. Like Marathon, it lets users name one port
-// in several services. Marathon: core/group/impl/AssignDynamicServiceLogic.scala.
+// assignServicePorts replaces each definition in c with a copy in which every service port has a number. It never
+// assigns a port that another service uses or that a definition in c sets explicitly. As in Marathon, users may
+// explicitly set the same port in several services. Marathon: core/group/impl/AssignDynamicServiceLogic.scala.
 func (s *Scheduler) assignServicePorts(c Change) error {
 	p := portAssigner{s, c, map[int]bool{}, map[int]bool{}, FirstServicePort + s.servicePorts.filled}
 	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(c)), func(id string) bool { return c[id] == nil })
@@ -117,7 +118,8 @@ func (s *Scheduler) assignServicePorts(c Change) error {
 		c[id] = withOwnPorts(c[id])
 		held := portSet(s.App(id))
 		for _, port := range servicePorts(c[id]) {
-			// Only a stored definition has a version. Its ports were probably assigned, not chosen by a user.
+			// A definition with a version comes from the store. Its ports were probably assigned automatically, not
+			// chosen by a user.
 			if c[id].Version != "" && !port.fixed && inServicePortRange(*port.number) && !held[*port.number] {
 				restored[id] = append(restored[id], port)
 			} else {
@@ -162,8 +164,9 @@ func withOwnPorts(a *app.App) *app.App {
 	return &out
 }
 
-// keepPorts gives unassigned ports the numbers that they had before, matched by name and then by position. If several
-// services of the change were assigned the same number by an earlier release, only the first one keeps it.
+// keepPorts gives unassigned ports the numbers that they had in the previous definition. Ports are matched by name, and
+// then by position. An earlier release may have assigned the same number to several services in the change. In that
+// case only the first service keeps the number.
 func (p *portAssigner) keepPorts(before, next *app.App) {
 	old, ports, own := servicePorts(before), servicePorts(next), portSet(next)
 	keep := func(port servicePort, number int) {
@@ -214,7 +217,8 @@ func (p *portAssigner) assignFreePorts(before, next *app.App) error {
 			*port.number, p.assigned[p.next] = p.next, true
 			continue
 		}
-		// An earlier release accepted the service without a service port, and the service must remain changeable.
+		// An earlier release accepted this service without assigning a service port. Updates of the service must not
+		// fail because of that.
 		if portSet(before)[0] {
 			return nil
 		}

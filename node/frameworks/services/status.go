@@ -65,8 +65,8 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 	}
 }
 
-// resume reactivates an instance whose task was believed to be gone but is still running. The leader reports a task as
-// unknown or gone when it has lost track of the agent, and the agent can still return.
+// resume reactivates an instance whose task was believed to be gone but is still running. This can happen because the
+// leader reports a task as unknown or gone after losing track of its agent, and the agent may later return.
 func (s *Scheduler) resume(now time.Time, sv *Service, i *Instance) {
 	s.deleteInstance(sv, i) // delete the old entry, because a vacant instance is stored under a different key
 	i.Dormant, i.agentMissing, i.Members = false, false, slices.Clone(i.Members)
@@ -83,8 +83,8 @@ func (s *Scheduler) resume(now time.Time, sv *Service, i *Instance) {
 	}
 }
 
-// handleDormantStatus applies a reconciliation result for the last task of a stopped instance. The result shows whether
-// the agent that holds the instance's volumes is still available.
+// handleDormantStatus applies a reconciliation result for the last task of a stopped instance. The scheduler uses the
+// result to learn whether the agent with the instance's volumes is still available.
 func (s *Scheduler) handleDormantStatus(sv *Service, i *Instance, status *mesos.TaskStatus) {
 	state := status.GetState()
 	switch {
@@ -143,9 +143,9 @@ func (s *Scheduler) noteProgress(now time.Time, sv *Service, before, i *Instance
 	s.convergeSoon(now, sv)
 }
 
-// converge visits all instances of a service, so running it for each status update would make an update of a large
-// service quadratic. These constants batch the updates: converge runs after 5% of the instances have reported, or after
-// a delay that is proportional to the number of instances.
+// These constants control how status updates are batched. The converge method visits all instances of a service, so
+// calling it for every status update would take quadratic time when a large service is updated. Instead, converge runs
+// after 5% of the instances have reported, or after a delay that is proportional to the number of instances.
 const (
 	largeService     = 200
 	delayPerInstance = 50 * time.Microsecond
@@ -216,8 +216,8 @@ func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, statu
 	}
 }
 
-// recordFailure stores a service's last failure, and counts it against the agent so that placement avoids a broken
-// node.
+// recordFailure stores a service's last failure. It also counts the failure against the agent, so that placement avoids
+// broken nodes.
 func (s *Scheduler) recordFailure(now time.Time, sv *Service, i *Instance, state, message string) {
 	sv.LastFailure = &Failure{
 		Task: i.Task, Agent: i.Agent, Host: i.Host, State: state, Message: message, Version: i.Version, Time: now,
@@ -230,16 +230,17 @@ func (s *Scheduler) recordFailure(now time.Time, sv *Service, i *Instance, state
 // minLaunchInterval is the minimum time between two launches when tasks keep exiting on their own.
 const minLaunchInterval = time.Second
 
-// limitLaunchRate prevents a tight restart loop when no backoff applies. That happens if the service has no backoff, or
-// if its executor reports each task as killed. launched is when the task that has just ended was launched.
+// limitLaunchRate prevents a tight restart loop when no backoff applies. No backoff applies if the service has none
+// configured, or if its executor reports each task as killed. The argument launched is the launch time of the task that
+// has just ended.
 func (sv *Service) limitLaunchRate(now, launched time.Time) {
 	if next := launched.Add(minLaunchInterval); next.After(now) && next.After(sv.Until) {
 		sv.Until = next
 	}
 }
 
-// backOff delays the service's next start. The delay is reset once the service has run without a failure for longer
-// than its maximum delay.
+// backOff delays the next launch of a service after a failure. The delay is reset once the service has gone without
+// failures for longer than the maximum delay.
 func (sv *Service) backOff(now time.Time) {
 	a := sv.Active
 	delay := sv.Delay.Seconds() * a.BackoffFactor

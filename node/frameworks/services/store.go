@@ -10,8 +10,8 @@ import (
 	"muster/offers/registry"
 )
 
-// Key prefixes of the stored entries. Each service, instance and deployment has its own entry, so that a change
-// writes little. Fields are only ever added.
+// These constants are the key prefixes of the stored entries. Each service, instance and deployment has its own entry,
+// to keep writes small. For compatibility, fields may be added to an entry but never removed.
 const (
 	serviceKeys    = "service"   // followed by the service ID, which begins with a slash
 	instanceKeys   = "instance/" // followed by the task ID
@@ -32,8 +32,9 @@ type serviceRecord struct {
 	LastFailure *Failure  `json:"lastFailure,omitempty"`
 }
 
-// Newer reports whether a stored entry uses features that the first release with services would misread: pods, custom
-// executors or external volumes. Entries that depend on such a service are never stored before it.
+// Newer reports whether a stored entry uses pods, custom executors or external volumes. The first release that
+// supported services would misread such an entry. Entries that depend on such a service need no check, because they are
+// never stored before the service itself.
 func Newer(e *registry.Entry) bool {
 	fields := []string{`"pod":{`, `"executorResources":{`, `"external":{`}
 	return strings.HasPrefix(e.GetKey(), serviceKeys+"/") && slices.ContainsFunc(fields, func(field string) bool {
@@ -41,8 +42,9 @@ func Newer(e *registry.Entry) bool {
 	})
 }
 
-// instanceKey returns where an instance is stored. Placeholder (vacant) instances have their own prefix, because an
-// earlier release that leads during an upgrade would wait for their volumes.
+// instanceKey returns the key under which an instance is stored. Placeholder (vacant) instances have a separate key
+// prefix, which hides them from earlier releases. If an earlier release became the leader during an upgrade, it would
+// wait for volumes that a placeholder does not have.
 func instanceKey(i *Instance) string {
 	if i.vacant() {
 		return vacancyKeys + i.Task
@@ -65,7 +67,7 @@ func (s *Scheduler) storeService(sv *Service) {
 	s.write(serviceKeys+sv.id, r)
 }
 
-// noteVersion records an existing version timestamp, so that all future versions are later than it.
+// noteVersion records an existing version timestamp, so that every new version gets a later timestamp.
 func (s *Scheduler) noteVersion(version string) {
 	if t, err := time.Parse(time.RFC3339Nano, version); err == nil && t.After(s.last) {
 		s.last = t

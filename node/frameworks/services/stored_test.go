@@ -15,8 +15,8 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// A definition that earlier versions would misread must be detected, so that it is stored only once every potential
-// leader supports it.
+// The scheduler must recognize a definition that earlier versions would misread. Such a definition may be stored only
+// after every node that can become the leader supports it.
 func TestNewerDefinitionsAreDetected(t *testing.T) {
 	for text, want := range map[string]bool{
 		`{"id":"/a","cmd":"x","labels":{"pod":"\"pod\":{"}}`:                                                                                                 false,

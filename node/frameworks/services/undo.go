@@ -23,7 +23,7 @@ func (s *Scheduler) findDeployment(id string) (*Deployment, error) {
 	return s.deployments[at], nil
 }
 
-// Undo returns the update that reverts a running deployment. It changes nothing.
+// Undo returns the update that would revert a running deployment. It does not apply the update.
 func (s *Scheduler) Undo(id string) (Update, error) {
 	d, err := s.findDeployment(id)
 	if err != nil {
@@ -42,8 +42,9 @@ func (s *Scheduler) revert(d *Deployment, reason string) Update {
 	return u
 }
 
-// Cancel ends a deployment without reverting it. Services of the current and earlier steps keep their new definitions.
-// Services of later steps revert to the definitions that they are running, or are scaled to 0 if they are new.
+// Cancel stops a deployment without rolling it back. Services in the current step and in earlier steps keep their new
+// definitions. Services in later steps return to the definitions that they are currently running. New services in later
+// steps are scaled to 0.
 func (s *Scheduler) Cancel(now time.Time, id string) error {
 	d, err := s.findDeployment(id)
 	if err != nil {
@@ -97,8 +98,9 @@ func (s *Scheduler) armUndo(d *Deployment) {
 	}
 }
 
-// undoOverdue rolls back a deployment that has missed its deadline. The rollback can be rejected, for example because
-// it would remove a volume or close a dependency cycle. The deployment then continues and reports the reason.
+// undoOverdue rolls back a deployment that has missed its deadline. The rollback can be rejected, for example if it
+// would remove a volume or create a dependency cycle. In that case the deployment continues, and its status reports why
+// the rollback was rejected.
 func (s *Scheduler) undoOverdue(now time.Time, d *Deployment) {
 	u := s.revert(d, "not finished in time, rolled back")
 	p, err := s.propose(now, u)

@@ -49,14 +49,14 @@ func (sv *Service) checkVolumeChange(next *app.App, force bool) error {
 	return nil
 }
 
-// hadVolumeSize reports whether an earlier version declared this size. A rollback to it is allowed; volumes that have
-// already grown keep their size.
+// hadVolumeSize reports whether an earlier version of the service declared the given volume size. Rolling back to such
+// a size is allowed. Volumes that have already grown are not shrunk.
 func (sv *Service) hadVolumeSize(path string, size float64) bool {
 	return slices.ContainsFunc(sv.versions, func(a *app.App) bool { return placement.DeclaredVolumes(a)[path].Size == size })
 }
 
-// confirmVolumes clears Provisional and Unverified once a status shows that the task may have run. From then on, the
-// volumes may hold data.
+// confirmVolumes clears an instance's Provisional and Unverified flags once a status update shows that its task may
+// have run. From then on, the volumes may hold data.
 func (s *Scheduler) confirmVolumes(i *Instance, status *mesos.TaskStatus) {
 	switch status.GetState() {
 	case mesos.TaskState_TASK_STAGING, mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_UNREACHABLE,
@@ -73,9 +73,9 @@ func (s *Scheduler) confirmVolumes(i *Instance, status *mesos.TaskStatus) {
 	}
 }
 
-// neverRan reports whether a status proves that the first task on an instance's volumes ended without running. The
-// volumes are then empty or were never created. This is the only case in which volumes are destroyed without a user's
-// request.
+// neverRan reports whether a status proves that the first task launched on an instance's volumes never ran. If so, the
+// volumes are empty or were never created. This is the only case in which the scheduler destroys volumes without a
+// request from a user.
 func (i *Instance) neverRan(status *mesos.TaskStatus) bool {
 	switch status.GetState() {
 	case mesos.TaskState_TASK_DROPPED, mesos.TaskState_TASK_ERROR:
@@ -88,8 +88,8 @@ func (i *Instance) neverRan(status *mesos.TaskStatus) bool {
 	return false
 }
 
-// neverCreated reports whether an instance's unverified volumes have been missing from their agent's offers for long
-// enough to conclude that they do not exist. It is called for each offer that lacks the volumes.
+// neverCreated is called for each offer that lacks an instance's unverified volumes. It reports whether the volumes
+// have been missing for long enough to conclude that they were never created.
 func (i *Instance) neverCreated(now time.Time, b *placement.Batch) bool {
 	if !i.Unverified || !slices.ContainsFunc(b.Offers(), func(o *placement.Offer) bool {
 		return o.Node.Agent == i.Agent && o.Role == i.Role
@@ -102,15 +102,16 @@ func (i *Instance) neverCreated(now time.Time, b *placement.Batch) bool {
 	return now.Sub(i.absentSince) >= absenceProof
 }
 
-// abandon removes an instance whose agent was declared gone. Its index gets new volumes on another agent. The old
-// ones are not destroyed, so they can be attached again if the machine returns.
+// abandon removes an instance whose agent was declared gone. A new instance with the same index gets new volumes on
+// another agent. The old volumes are not destroyed, so they can be attached again if the machine returns.
 func (s *Scheduler) abandon(sv *Service, i *Instance) {
 	s.deleteInstance(sv, i)
 	s.keepIndex(sv, i)
 }
 
-// refuseVolume records why an instance with volumes has not been restarted on its agent. A zero refusal means that the
-// volumes have not been offered. It replaces a more specific reason only if the agent is missing.
+// refuseVolume records why an instance with volumes has not been restarted on its agent. A zero refusal stands for the
+// generic reason that the volumes have not been offered. The generic reason overwrites a more specific one only if the
+// agent is missing.
 func (sv *Service) refuseVolume(now time.Time, i *Instance, r placement.Refusal) {
 	if r.Reason == "" {
 		if known := sv.refusals[i.Agent].Reason; known != "" && known != placement.NoReservation && !i.agentMissing {

@@ -19,8 +19,8 @@ import (
 // and of periodic reconciliation.
 const convergenceLimit = 45 * time.Minute
 
-// finish stops injecting faults and checks that every runnable definition converges, even if others cannot run. It then
-// deletes all definitions and checks that nothing is left behind.
+// finish stops injecting faults and checks that every runnable service and job converges, even if other definitions
+// cannot run. It then deletes all definitions and checks that nothing is left behind.
 func (w *world) finish() {
 	w.logf("> faults stop")
 	w.healedAt, w.startDelay, w.failNext = w.now, 0, ""
@@ -49,7 +49,7 @@ func (w *world) finish() {
 	w.await("cleanup", w.deleteEverything)
 }
 
-// await advances the time until pending returns "".
+// await advances the simulated time until the function pending returns "".
 func (w *world) await(invariant string, pending func() string) {
 	start := w.now
 	for pause := time.Second; ; pause = min(2*pause, 61*time.Second) {
@@ -85,7 +85,7 @@ func (w *world) wipeStranded() {
 	}
 }
 
-// probe adds a service or a job that can run, to check that definitions which cannot run do not block it.
+// probe adds a runnable service or job, to check that it is not blocked by definitions that cannot run.
 func (w *world) probe() {
 	if slices.ContainsFunc(w.serviceIDs, w.mayBeStuck) {
 		w.runServices(parseStep(`run {"id":"/probe","cmd":"serve","cpus":0.1,"mem":32,"user":"app"}`))
@@ -98,7 +98,7 @@ func (w *world) probe() {
 	}
 }
 
-// mayBeStuck reports whether a service's own definition may keep it from converging.
+// mayBeStuck reports whether a service may fail to converge because of its own definition.
 func (w *world) mayBeStuck(id string) bool {
 	a := w.scheduler().App(id)
 	return a != nil && (!placeable(a) || !staysUp(a) ||
@@ -149,7 +149,7 @@ func staysUp(a *app.App) bool {
 	return does == "" || does == "linger" || does == "unhealthy" && !services.Checked(a)
 }
 
-// pendingService describes a service that should have converged and has not, or returns "".
+// pendingService returns a description of a service that has failed to converge, or "" if there is none.
 func (w *world) pendingService() string {
 	var exempt []string
 	for _, d := range w.scheduler().Deployments() {
@@ -222,7 +222,7 @@ func alwaysEnds(r jobs.Spec) bool {
 	return r.CPUs <= 2 && r.GPUs == 0 && r.Placement == nil && (ends || limited)
 }
 
-// pendingJob describes a run that should have ended or started and has not, or returns "".
+// pendingJob returns a description of a run that has failed to start or finish, or "" if there is none.
 func (w *world) pendingJob(faultsStopped uint64) string {
 	views := w.jobScheduler().Jobs()
 	active := map[string]bool{}
@@ -264,8 +264,8 @@ func (w *world) pendingJob(faultsStopped uint64) string {
 	return ""
 }
 
-// lateSchedule checks that a schedule which fires every minute is due soon. It allows for a clock that was set back by
-// up to three hours, after which the schedule waits instead of repeating runs.
+// lateSchedule checks that a schedule that fires every minute is due soon. It tolerates a delay of up to three hours
+// after the clock was set back, because the schedule then waits instead of repeating runs.
 func (w *world) lateSchedule(v jobs.View) string {
 	for i, s := range v.Schedules {
 		wait := v.Next[i].Sub(w.wallClock())
@@ -281,7 +281,7 @@ func (w *world) lateSchedule(v jobs.View) string {
 // nothing is.
 func (w *world) deleteEverything() string {
 	for _, v := range w.jobScheduler().Jobs() {
-		// Deleting a job is rejected until the jobs that depend on it are deleted.
+		// A job cannot be deleted until all jobs that depend on it have been deleted.
 		w.deleteJob(step{args: []string{v.ID}})
 	}
 	if slices.ContainsFunc(w.serviceIDs, func(id string) bool { return w.scheduler().App(id) != nil }) {

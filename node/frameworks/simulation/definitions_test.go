@@ -16,7 +16,8 @@ type body map[string]json.RawMessage
 
 func raw(format string, args ...any) json.RawMessage { return fmt.Appendf(nil, format, args...) }
 
-// merge adds the fields of a fragment, which is a JSON object without its braces. It merges objects and appends lists.
+// merge adds the fields of a fragment, which is a JSON object without its braces. Nested objects are merged, and lists
+// are concatenated.
 func (b body) merge(fragment string) {
 	var fields body
 	mustDecode("{"+fragment+"}", &fields)
@@ -51,7 +52,8 @@ func (g *generator) addOptions(b body, options []option, mistakes option) {
 	}
 }
 
-// service returns an app or a pod. A service that exists usually keeps its kind and its volumes.
+// service generates the definition of an app or a pod. If the service already exists, the new definition usually has
+// the same kind and the same volumes.
 func (g *generator) service(id string) body {
 	if !slices.Contains(g.services, id) {
 		g.services = append(g.services, id)

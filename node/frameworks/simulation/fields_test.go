@@ -3,8 +3,8 @@ package simulation
 import "strings"
 
 // These tables hold the JSON fragments from which definitions are generated. Each option is valid on its own, but not
-// in every combination. The mistakes are plausible user errors, which a scheduler may accept only if it can launch the
-// result.
+// in every combination. The fragments listed as mistakes are plausible user errors. A scheduler must either reject a
+// definition with a mistake or be able to launch it.
 
 var appVolumes = option{
 	`"container":{"volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":16}}]}`,

@@ -49,7 +49,7 @@ type framework struct {
 	w       *world
 	store   string
 	load    loadFunc
-	observe func(*batch) // checks a batch once it is stored
+	observe func(*batch) // checks a batch after the batch has been stored
 
 	core       core
 	take       takeFunc
@@ -62,9 +62,9 @@ type framework struct {
 	timer      uint64 // identifies the pending timer event
 
 	stall   time.Duration // how long the next write takes
-	electAt string        // when to kill the leader in the next write: "before-store" or "after-store"
-	breakAt int           // calls left until one is dropped and its session is closed
-	loseAt  int           // calls left until one fails while the session stays open
+	electAt string        // when to kill the leader during the next write: "before-store" or "after-store"
+	breakAt int           // countdown of calls until a call is dropped and the session is closed
+	loseAt  int           // countdown of calls until a call fails without closing the session
 }
 
 // A batch holds the inputs and outputs of one scheduler step.
@@ -180,7 +180,8 @@ func (f *framework) entry(key string, value []byte) *registry.Entry {
 	return &registry.Entry{Store: &f.store, Key: &key, Value: value}
 }
 
-// armTimer wakes the scheduler at its deadline. It waits at most a minute, in case the clock is changed.
+// armTimer schedules a wakeup of the scheduler at the scheduler's deadline. The wakeup is at most a minute away,
+// because the clock may be changed in the meantime.
 func (f *framework) armTimer() {
 	timer := f.w.nextSerial()
 	f.timer = timer
@@ -200,7 +201,8 @@ func (f *framework) frameworkID() *mesos.FrameworkID {
 	return &mesos.FrameworkID{Value: proto.String(f.id)}
 }
 
-// subscribe opens a stream after a random delay, so that it races with the registration of the agents.
+// subscribe opens the framework's stream after a random delay, so that the subscription races with the registration of
+// the agents.
 func (f *framework) subscribe() {
 	session := fmt.Sprint(f.store, f.w.nextSerial())
 	f.session = session
@@ -252,7 +254,7 @@ func (f *framework) receive(e *scheduler.Event) {
 	})
 }
 
-// rejected handles an ERROR event. Only a teardown may end a scheduler's subscription.
+// rejected handles an ERROR event. The only acceptable cause of this event is a teardown of the framework.
 func (f *framework) rejected(message string) {
 	if !f.w.registry.FrameworkRemoved(f.id) {
 		f.w.fail("blocked", "the %s scheduler cannot subscribe: %.300s", f.store, message)

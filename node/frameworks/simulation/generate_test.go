@@ -13,9 +13,9 @@ import (
 type generator struct {
 	*rand.Rand
 	steps    []step
-	services []string        // IDs defined so far
-	jobs     []string        // IDs defined so far
-	base     map[string]body // first definition of each service; later ones are derived from it
+	services []string        // IDs of the services defined so far
+	jobs     []string        // IDs of the jobs defined so far
+	base     map[string]body // first definition of each service, from which its updates are derived
 	rarely   int             // an optional field is set with a probability of 1/rarely
 }
 
@@ -25,8 +25,8 @@ type move struct {
 	do     func(*generator)
 }
 
-// template returns a move that appends the given scenario lines, which are separated by ";". A placeholder gets the
-// same value in every line.
+// template returns a move that appends the given scenario lines, which are separated by ";". If a placeholder occurs in
+// several lines, it gets the same value in all of them.
 func template(weight int, lines string) move {
 	return move{weight, func(g *generator) { g.expand(lines) }}
 }
@@ -105,7 +105,7 @@ var faultMoves = []move{
 }
 
 // generate returns the scenario for a seed. Each scenario uses only a random subset of the step kinds (swarm testing).
-// This makes it far more likely to find bugs that need several steps of the same kind.
+// With fewer kinds, a scenario is far more likely to trigger a bug that needs several steps of the same kind.
 func generate(seed uint64) scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), base: map[string]body{}}
 	g.rarely = pick(g, 4, 12, 40)
@@ -151,7 +151,7 @@ func (g *generator) oneIn(n int) bool { return g.IntN(n) == 0 }
 
 func pick[T any](g *generator, from ...T) T { return from[g.IntN(len(from))] }
 
-// pickID picks a random ID. It favors the first one, so that many requests affect the same service or job.
+// pickID picks a random ID. It is biased toward the first ID, so that many requests affect the same service or job.
 func (g *generator) pickID(ids []string) string {
 	if len(ids) == 0 {
 		return "none"
@@ -262,8 +262,8 @@ func (g *generator) defineJob() {
 	}
 }
 
-// startRound starts each of the first two jobs twice, because other jobs usually depend on them. It sometimes skips a
-// start.
+// startRound appends steps that start each of the first two jobs twice, and randomly omits some of these steps. It uses
+// the first two jobs because the other jobs usually depend on them.
 func (g *generator) startRound() {
 	for range 2 {
 		for _, id := range g.jobs[:min(len(g.jobs), 2)] {

@@ -10,8 +10,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// jobModel is the expected state of a job. Times in jobModel and runModel are batch numbers, so clock changes cannot
-// reorder them.
+// jobModel is the expected state of a job. Points in time in jobModel and runModel are expressed as batch numbers, so
+// that clock changes cannot affect their order.
 type jobModel struct {
 	definition       *jobs.Job // the definition after the last stored batch
 	definedAt        uint64    // when the definition last changed
@@ -23,7 +23,7 @@ type jobModel struct {
 	due              map[string]bool // the times for which the schedule has created a run
 	injected         bool            // the definition simulates an earlier release and may be invalid
 	hadParallelTasks bool
-	mayHang          bool // one of the job's definitions has runs that may never finish
+	mayHang          bool // some definition of this job produces runs that may never finish
 }
 
 type runModel struct {
@@ -33,7 +33,8 @@ type runModel struct {
 	result  string
 }
 
-// newJobScheduler enables deltas for runs of any size, because the generated runs are small.
+// newJobScheduler returns a jobs scheduler that stores deltas even for small runs, because all generated runs are
+// small.
 func newJobScheduler(seed [32]byte, entries map[string][]byte, p placement.Policy) (*jobs.Scheduler, error) {
 	s, err := jobs.New(seed, entries, p)
 	if err == nil {
@@ -126,10 +127,10 @@ func (w *world) clockStepped(by time.Duration) {
 	}
 }
 
-// observeJobs checks a stored batch of the jobs scheduler.
+// observeJobs checks the invariants after the jobs scheduler has stored a batch.
 func (w *world) observeJobs(b *batch) {
-	// finished holds the task attempts that finished in this batch. The scheduler may already have launched a
-	// replacement for them.
+	// Collect the task attempts that finished in this batch. The scheduler may already have launched replacements for
+	// them.
 	finished := map[*attempt]bool{}
 	w.recordUpdates(b, func(a *attempt) {
 		finished[a] = finished[a] || !a.finished && a.reports[0].state == mesos.TaskState_TASK_FINISHED
@@ -231,7 +232,7 @@ func (w *world) checkTrigger(now uint64, r jobs.Run, views []jobs.View) {
 		return
 	}
 	if m.lastAuto = now; m.definedAt == now {
-		return // it is unknown which definition created the run
+		return // the definition that created the run is unknown
 	}
 	if len(m.definition.Dependencies) == 0 {
 		due := r.ID[:len("20060102150405")]
@@ -243,7 +244,8 @@ func (w *world) checkTrigger(now uint64, r jobs.Run, views []jobs.View) {
 		}
 	}
 	for _, d := range m.definition.Dependencies {
-		// Accept a success in the same batch as the previous run, because the order within a batch is unknown.
+		// Accept a dependency that succeeded in the same batch in which the previous run was created, because the order
+		// of events within a batch is unknown.
 		if p := w.jobModel(d.ID); p.succeeded == 0 || p.succeeded < previous {
 			w.fail("dependency", "job %s runs although %s has not succeeded since its last run", r.Job, d.ID)
 		}

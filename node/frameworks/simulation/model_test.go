@@ -36,7 +36,8 @@ func newModel() model {
 	}
 }
 
-// An attempt is a launch that a scheduler has stored: a task, or a pod's task group. It may never reach an agent.
+// An attempt is a launch of a task, or of a pod's task group, that a scheduler has stored. The launch may never reach
+// an agent.
 type attempt struct {
 	id     string // ID of the first task
 	serial uint64 // orders attempts
@@ -58,13 +59,13 @@ type attempt struct {
 	killed      bool     // the scheduler has decided to kill the task
 	killAllowed bool     // a user has requested the kill
 	finished    bool     // the task was reported as successful
-	superseded  bool     // the scheduler has launched another attempt in its place
+	superseded  bool     // the scheduler has launched a replacement for this attempt
 }
 
 type report struct {
 	task           string
 	state          mesos.TaskState
-	healthy, ready bool // each is also true if the task has no such check
+	healthy, ready bool // check results; true if the task has no such check
 }
 
 func (a *attempt) index() string { return a.env["MUSTER_INSTANCE"] }
@@ -128,8 +129,8 @@ func (w *world) recordLaunches(b *batch, ownerVariable string, each func(*attemp
 	}
 }
 
-// These constants limit how often a task may be relaunched. They allow for the few quick launches that user requests
-// and lost offers can cause.
+// These constants limit how often a task may be relaunched. The limits tolerate a few launches in quick succession,
+// which user requests and lost offers can cause.
 const (
 	maxLaunches  = 10
 	launchWindow = 5 * time.Second

@@ -17,8 +17,8 @@ import (
 
 var nodeNames = []string{"n0", "n1", "n2"}
 
-// machines lists the resources of the simulated nodes. They have capacity for every definition that placeable accepts.
-// They have few ports, so that randomly chosen ports collide.
+// machines lists the resources of the simulated nodes. The nodes have enough capacity for every definition that the
+// placeable function accepts. They have few ports, so that randomly chosen ports collide.
 var machines = []resource.Set{
 	must(resource.Parse("cpus:64;mem:65536;disk:65536;ports:[31000-31099];gpus:2")),
 	must(resource.Parse("cpus:64;mem:65536;disk:65536;ports:[31000-31099];cpus(public):2;mem(public):2048")),
@@ -39,18 +39,18 @@ type node struct {
 
 	id          string   // "" until the agent is admitted
 	ids         []string // all agent IDs that this machine was given
-	replaced    []string // agent IDs of replaced machines that are not yet unreachable or gone
+	replaced    []string // IDs of replaced agents that are not yet marked unreachable or gone
 	machine     int      // counts the replacements
 	incarnation int
 	total       resource.Set
 	volumes     map[string]*volume // by persistence ID
-	processes   []*process         // processes, kept until all their updates are acknowledged
+	processes   []*process         // processes whose status updates are not all acknowledged yet, or that still run
 	operations  []*mesos.Operation // operations, kept until they are acknowledged
 	draining    *mesos.DrainConfig
 
 	link        offers.Link // 0 while disconnected
 	registered  bool
-	lastArrival time.Time // keeps messages in order when lag changes
+	lastArrival time.Time // arrival time of the last message; keeps messages in order when the lag changes
 	resending   bool
 	connections int
 
@@ -65,7 +65,7 @@ func newNode(w *world, index int) *node {
 	return &node{w: w, index: index, name: nodeNames[index], total: machines[index], volumes: map[string]*volume{}}
 }
 
-// transmit delivers a message in either direction, unless the link breaks first.
+// transmit delivers a message between the agent and the master, unless the link breaks first.
 func (n *node) transmit(deliver func()) {
 	link := n.link
 	if at := n.w.now.Add(n.lag); at.After(n.lastArrival) {
@@ -146,7 +146,7 @@ func (n *node) receive(m *protocol.MasterToAgent) {
 	case *protocol.MasterToAgent_Registered:
 		n.id, n.registered = m.Registered.GetAgentId().GetValue(), true
 		if len(n.draining.GetSparedFrameworks()) > 0 {
-			n.draining = nil // the leader repeats a drain that is still in force
+			n.draining = nil // the leader sends the drain again if it is still in effect
 		}
 		n.resend()
 	case *protocol.MasterToAgent_Refused:
@@ -277,7 +277,8 @@ func (n *node) sendOperation(o *mesos.Operation) {
 	n.scheduleResend()
 }
 
-// startDraining kills all tasks except those that the leader exempts, and rejects new tasks until the node is empty.
+// startDraining kills all tasks except those that the leader exempts. The node then rejects new tasks until it has no
+// tasks left.
 func (n *node) startDraining(m *protocol.Drain) {
 	if len(n.processes) == 0 {
 		return

@@ -11,7 +11,7 @@ import (
 	"muster/offers/protocol"
 )
 
-// operate sends an operator call. The master may reject it.
+// operate sends a call to the operator API. The master may reject the call.
 func (w *world) operate(c *master.Call) {
 	w.fromGateway(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Operate{
 		Operate: &protocol.Operate{CallId: w.expectReply(nil), Call: c},
@@ -89,8 +89,8 @@ func (n *node) leaving() bool {
 	return n.w.registry.Agent(n.id).GetDrainInfo() != nil || n.w.registry.ScheduledAt(n.name, "") != nil
 }
 
-// restore reverts as many of the operator's requests for a node as it currently can, and reports whether the node is
-// back in service.
+// restore reverts the operator's requests for a node, as far as that is currently possible. It reports whether the node
+// is back in service.
 func (n *node) restore() bool {
 	n.reactivate()
 	if slices.ContainsFunc(n.replaced, n.w.master.MayReturn) {

@@ -56,7 +56,7 @@ const (
 	lingerTime = 40 * time.Second
 )
 
-// injectFailure reports whether a failure was requested for this phase by a "fail-next" step, and clears the request.
+// injectFailure reports whether a "fail-next" step has requested a failure in the given phase, and clears the request.
 func (w *world) injectFailure(phase string) bool {
 	if w.failNext != phase {
 		return false
@@ -261,7 +261,7 @@ func (t *task) acknowledge(uuid []byte) {
 	}
 }
 
-// describe adds the process to its agent's registration.
+// describe adds the process's tasks to the agent's registration message.
 func (p *process) describe(r *protocol.Register) {
 	for _, t := range p.tasks {
 		if t.done() {

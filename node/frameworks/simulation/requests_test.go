@@ -11,7 +11,7 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// request queues a user request for the services scheduler. The scheduler may reject it.
+// request queues a user request for the services scheduler. The scheduler may reject the request.
 func (w *world) request(do func(s *services.Scheduler, now time.Time) error) {
 	w.services.enqueue(func(b *batch) {
 		w.checkRejection(do(w.scheduler(), b.now))
@@ -20,15 +20,16 @@ func (w *world) request(do func(s *services.Scheduler, now time.Time) error) {
 }
 
 // checkRejection fails the test if a request was rejected because the task builder panicked. The schedulers recover
-// from such a panic, but it means that a valid definition cannot run, or that an invalid one gets no proper error
-// message.
+// from such a panic, but the panic still indicates a bug. Either a valid definition cannot run, or an invalid
+// definition gets no proper error message.
 func (w *world) checkRejection(err error) {
 	if err == nil {
 		return
 	}
 	w.logf("rejected: %v", err)
 	injected := slices.ContainsFunc(w.serviceIDs, func(id string) bool { return w.serviceModels[id].injected })
-	// Tolerate the panic if an earlier release stored a possibly invalid definition, which the request may repeat.
+	// Tolerate the panic if the scenario has injected a definition from an earlier release. That definition may be
+	// invalid, and the request may contain it.
 	if !injected && strings.Contains(err.Error(), "runtime error") {
 		w.fail("panic", "%v", err)
 	}
@@ -89,7 +90,7 @@ func (w *world) runServices(st step) {
 	})
 }
 
-// tryServices deploys without force, which fails while another deployment changes one of the services.
+// tryServices deploys services without force. The request fails if another deployment is changing one of the services.
 func (w *world) tryServices(st step) {
 	w.request(func(_ *services.Scheduler, now time.Time) error {
 		_, err := w.define(now, st.definitions(), services.Update{})

@@ -168,8 +168,8 @@ func onNode(do func(*node, step)) func(*world, step) {
 	return func(w *world, s step) { do(w.node(s.args[0]), s) }
 }
 
-// node looks up a node by name. Given the ID of a service or job, it returns the node that ran its oldest process when
-// the scenario first used the ID.
+// node returns the node with the given name. The name may also be the ID of a service or job. In that case the result
+// is the node that was running the oldest process of that service or job when the scenario first used the ID.
 func (w *world) node(name string) *node {
 	if at := slices.Index(nodeNames, name); at >= 0 {
 		return w.nodes[at]

@@ -19,7 +19,7 @@ type serviceModel struct {
 	stored     *app.App   // the definition after the last stored batch
 	inForce    []*app.App // definitions that the scheduler may currently be deploying
 	versions   map[string]*app.App
-	askedPorts []int // service ports that a user has named
+	askedPorts []int // service ports that a user has set explicitly
 	sparse     bool  // the service's indexes may have gaps
 	injected   bool  // a definition simulates an earlier release and may be invalid
 }
@@ -34,7 +34,7 @@ func (w *world) serviceModel(id string) *serviceModel {
 	return w.serviceModels[id]
 }
 
-// runsConfiguration reports whether an attempt needs no restart to comply with a definition.
+// runsConfiguration reports whether a launched task matches a definition without being restarted.
 func (w *world) runsConfiguration(a *attempt, definition *app.App) bool {
 	own := w.serviceModels[a.owner].versions[a.version()]
 	return own != nil && own.VersionInfo.LastConfigChange == definition.VersionInfo.LastConfigChange
@@ -57,7 +57,7 @@ func (w *world) recordDefinitions() {
 	}
 }
 
-// observeServices checks a stored batch of the services scheduler.
+// observeServices checks the invariants after the services scheduler has stored a batch.
 func (w *world) observeServices(b *batch) {
 	if len(b.writes)+len(b.updates)+len(b.calls) == 0 {
 		return
@@ -69,8 +69,8 @@ func (w *world) observeServices(b *batch) {
 			victims = append(victims, a)
 		}
 	}
-	// Record which instances were ready earlier, because the scheduler may have made its decision before it handled all
-	// updates in this batch.
+	// Record which instances were ready before this batch. The scheduler may have made its decision before it handled
+	// all of the batch's updates.
 	wereReady := map[*attempt]bool{}
 	for _, s := range b.updates {
 		if a := w.attempts[s.GetTaskId().GetValue()]; a != nil && a.reportedReady() {
@@ -106,7 +106,7 @@ func (w *world) observeServices(b *batch) {
 	}
 }
 
-// awaitsStep reports whether a deployment has yet to reach a step that changes a service.
+// awaitsStep reports whether a service will be changed by a later step of a running deployment.
 func awaitsStep(deployments []services.Deployment, id string) bool {
 	return slices.ContainsFunc(deployments, func(d services.Deployment) bool {
 		return d.Current < len(d.Steps) && hasAction(d.Steps[d.Current+1:], id)
@@ -131,7 +131,8 @@ func floor(a *app.App) int {
 	return n
 }
 
-// countReady counts the matching instances of a service that are ready, or that the scheduler may consider ready.
+// countReady returns the number of a service's instances that match the filter and are ready. An instance also counts
+// if the scheduler may still consider it ready.
 func (w *world) countReady(service string, wereReady map[*attempt]bool, match func(*attempt) bool) (n int) {
 	for _, a := range w.byOwner[service] {
 		if (a.process.ready() || a.reportedReady() || wereReady[a]) && match(a) {
@@ -149,7 +150,7 @@ func (w *world) checkFloor(victim *attempt, wereReady map[*attempt]bool) {
 		return
 	}
 	if len(victim.mounts) > 0 && (victim.process.node.leaving() || w.scaledAway(victim)) {
-		return // the instance cannot move, and scaling down must remove the highest index even if the others are not ready
+		return // the instance cannot move, and a scale-down must remove the highest index regardless of readiness
 	}
 	least := math.MaxInt
 	for _, a := range m.inForce {
@@ -171,8 +172,8 @@ func (w *world) scaledAway(a *attempt) bool {
 // drainDeadline is how long a drain waits for the built-in schedulers.
 const drainDeadline = 10 * time.Minute
 
-// checkDrainKill checks that a draining agent leaves enough instances ready. At the drain deadline it may leave fewer,
-// but only if a fault or the service's definition has prevented a replacement.
+// checkDrainKill checks that enough instances stay ready when a draining agent kills an instance. Fewer may stay ready
+// at the drain deadline, but only if a fault or the service's definition has prevented a replacement from starting.
 func (w *world) checkDrainKill(p *process) {
 	if w.registry.FrameworkRemoved(p.framework.GetId().GetValue()) {
 		return // the operator's teardown kills the task, whichever message reaches the agent first
@@ -189,7 +190,7 @@ func (w *world) checkDrainKill(p *process) {
 	w.checkFloor(p.attempt, nil)
 }
 
-// checkQuarantine checks that the schedulers never quarantine a definition that they have accepted.
+// checkQuarantine checks that the schedulers never quarantine a definition that passed their own validation.
 func (w *world) checkQuarantine() {
 	for _, p := range w.scheduler().Problems() {
 		if m := w.serviceModels[p.ID]; m == nil || !m.injected {
@@ -281,8 +282,8 @@ func (w *world) checkServicePorts() {
 	}
 }
 
-// checkHostPorts checks that a new process has been allocated the host ports that it uses, and that no other process
-// has them.
+// checkHostPorts checks that the host ports used by a new process were allocated to it, and that no other process uses
+// these ports.
 func (w *world) checkHostPorts(p *process) {
 	for _, other := range p.node.processes {
 		if other != p && other.alive() && !p.ports.Sub(other.ports).Equal(p.ports) {
@@ -302,8 +303,8 @@ func (w *world) checkHostPorts(p *process) {
 	}
 }
 
-// usedHostPorts returns a process's host ports, such as "31000/tcp". They come from its port mappings or, on the host
-// network, from its environment.
+// usedHostPorts returns a process's host ports, such as "31000/tcp". It reads them from the port mappings. For a
+// process on the host network, it reads them from the environment.
 func usedHostPorts(p *process) (ports []string) {
 	c := cmp.Or(p.executor.GetContainer(), p.tasks[0].info.GetContainer())
 	if len(c.GetNetworkInfos()) == 0 && c.GetDocker().GetNetwork() == mesos.ContainerInfo_DockerInfo_HOST {

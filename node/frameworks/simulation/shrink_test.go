@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// shrink minimizes a failing scenario. It removes steps, cluster settings and parts of definitions for as long as the
-// function `fails` still returns true.
+// shrink minimizes a failing scenario. It removes steps, cluster settings and parts of definitions, and keeps each
+// removal for which the function fails still returns true.
 func shrink(sc scenario, fails func(scenario) bool) scenario {
 	for progress := true; progress; {
 		progress = false

@@ -19,11 +19,12 @@ func (s slot) String() string {
 	return fmt.Sprintf("%s of instance %s of %s", s.path, s.index, s.service)
 }
 
-// A volume is a directory on a node. The first process that runs in it marks it as holding that process's data.
+// A volume is a directory on a node. The first process that uses the directory writes a mark, which identifies whose
+// data the directory holds.
 type volume struct {
 	id       string
 	mark     slot   // zero while the directory is empty
-	markedBy uint64 // serial of the attempt that wrote the mark
+	markedBy uint64 // serial number of the attempt that wrote the mark
 }
 
 // A claim records that a scheduler has launched a task on a volume. The agent may not have created the volume yet.
@@ -33,10 +34,10 @@ type claim struct {
 	agent     string   // agent of the latest launch
 	latest    *attempt // latest launch; nil after a user attached the volume to an index
 	directory *volume  // the volume's directory; nil until a process has written to it
-	movedAt   uint64   // when a user last attached it to an index
+	movedAt   uint64   // when a user last attached the volume to an instance index
 
 	wiped     bool
-	abandoned bool // an operator has declared its node gone
+	abandoned bool // an operator has declared the volume's node gone
 	deleted   bool // the volume's service was deleted, and has not used the volume since
 }
 
@@ -85,7 +86,8 @@ func (w *world) recordClaims(a *attempt) {
 	}
 }
 
-// checkReservedPorts checks that an instance with volumes keeps its host ports while it declares the same ports.
+// checkReservedPorts checks that an instance with volumes keeps its host ports as long as its definition declares the
+// same ports.
 func (w *world) checkReservedPorts(previous, next *attempt) {
 	if previous == nil || previous.process == nil || !previous.process.started {
 		return
@@ -124,7 +126,8 @@ func (w *world) agentGone(id string) {
 	}
 }
 
-// mountVolumes checks that a starting process finds its own data, and marks the volumes that are still empty.
+// mountVolumes checks that a starting process finds its own data in its volumes. It writes the process's mark to
+// volumes that are still empty.
 func (w *world) mountVolumes(p *process) {
 	w.checkRunsOnce(p)
 	for _, r := range p.mounts {
@@ -159,10 +162,11 @@ func (w *world) checkDestroy(v *volume) {
 	}
 }
 
-// strandedInstances returns the instances that only a wipe can recover. Their volumes do not exist, and their agent
-// left the registry before an operator could mark it as gone. This happens if the machine was replaced, or if it got a
-// new agent ID before it received the launch. A scheduler cannot distinguish these cases from an unreachable machine
-// that still has the data.
+// strandedInstances returns the instances that can be recovered only by wiping them. Such an instance has no volumes,
+// and its agent left the registry before an operator could mark the agent as gone.
+//
+// This happens if the machine was replaced, or if it got a new agent ID before it received the launch. A scheduler
+// cannot distinguish these cases from an unreachable machine that still has the data.
 func (w *world) strandedInstances() (out []string) {
 	for id, c := range w.claims {
 		neverCreated := slices.ContainsFunc(w.nodes, func(n *node) bool {
@@ -241,8 +245,8 @@ func (w *world) moveData(sets []services.VolumeSet) {
 	}
 }
 
-// wipeOrphans wipes the volumes of machines that were declared gone and came back, as an operator would. No other
-// volumes may be orphaned.
+// wipeOrphans wipes the orphaned volumes of machines that were declared gone and came back, as an operator would. It
+// checks that no other volumes are orphaned.
 func (w *world) wipeOrphans() {
 	for _, v := range w.scheduler().Volumes(w.machines()) {
 		for _, c := range w.claims {

@@ -30,8 +30,8 @@ const (
 	never            = 1000 * time.Hour // disables heartbeats: the simulation reports broken links itself
 )
 
-// maxEvents limits the number of events in one simulation. It is far above normal use, so reaching it indicates a busy
-// loop.
+// maxEvents is the maximum number of events in one simulation. Normal simulations need far fewer, so reaching the limit
+// indicates a busy loop.
 const maxEvents = 200_000
 
 // A world is a simulated cluster: the leader, the nodes, and the event loop that drives them.
@@ -163,7 +163,7 @@ func (w *world) policy() placement.Policy {
 	}
 }
 
-// elect replaces the leader. Only the registry survives.
+// elect replaces the leader. All of the old leader's state is lost, except for the registry.
 func (w *world) elect() {
 	w.term++
 	w.logf("leader %d is elected", w.term)
@@ -255,7 +255,7 @@ func (w *world) fromGateway(m *protocol.GatewayToMaster) {
 	w.input(offers.FromGateway{Link: w.gateway, Message: m})
 }
 
-// expectReply returns a new call ID and registers done, which may be nil, to handle the reply.
+// expectReply returns a new call ID, and registers the optional callback done to handle the reply to that call.
 func (w *world) expectReply(done func(*protocol.Reply)) *uint64 {
 	id := w.nextSerial()
 	if done != nil {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// searchYears is how far Next searches without a year field. 29 February falls on every day of the week within
-// 40 years.
+// searchYears is how many years ahead Next searches if the expression has no year field. Within 40 years, even 29
+// February falls on every day of the week.
 const searchYears = 41
 
 const allHours set = 1<<24 - 1
@@ -61,7 +61,8 @@ type date struct {
 	day   int
 }
 
-// nextInMonth returns the first due time after the given one, between a date and the end of its month.
+// nextInMonth returns the first due time that is later than the given time. It searches from the given date to the end
+// of that month.
 func (s *Schedule) nextInMonth(d date, after time.Time) time.Time {
 	if !s.months.has(int(d.month)) {
 		return time.Time{}
@@ -108,7 +109,8 @@ func (s *Schedule) matchesWeekday(day, length int, weekday time.Weekday) bool {
 		s.nthWeekdays[weekday].has((day-1)/7+1)
 }
 
-// nextOnDay returns the first due time on a date that is after the given time, in that time's zone.
+// nextOnDay returns the first due time on the given date that is later than the given time. The date is interpreted in
+// the zone of the given time.
 func (s *Schedule) nextOnDay(d date, after time.Time) time.Time {
 	if s.hours == allHours { // follow elapsed time, so that a repeated hour is due twice
 		t := d.at(0, 0, after.Location())

@@ -18,20 +18,20 @@ type Schedule struct {
 
 	days            set // days of the month
 	daysBeforeLast  set // offsets from the month's last day: 0 for "L", 3 for "L-3"
-	nearestWeekdays set // 15W is 15, LW is 31
+	nearestWeekdays set // days given with W: 15 for "15W", 31 for "LW"
 
 	weekdays     set    // Sunday is 0
 	lastWeekdays set    // 5L is 5
-	nthWeekdays  [7]set // 1#2 is 2 at index 1
+	nthWeekdays  [7]set // occurrences in the month, by weekday: "1#2" adds 2 at index 1
 }
 
-// set holds numbers from 0 to 63.
+// set is a bit set of the numbers from 0 to 63.
 type set uint64
 
 func (s set) has(n int) bool { return s&(1<<n) != 0 }
 func (s *set) add(n int)     { *s |= 1 << n }
 
-// field describes the values of one position in an expression.
+// field describes the allowed values of one field of a cron expression.
 type field struct {
 	name     string
 	min, max int
@@ -52,7 +52,7 @@ var (
 	}
 )
 
-// Parse parses an expression. It rejects one that matches no date, such as 30 February.
+// Parse parses a cron expression. It rejects an expression that matches no date, such as 30 February.
 func Parse(text string) (*Schedule, error) {
 	if len(text) > maxLength {
 		return nil, fmt.Errorf("cron %.40q...: has %d characters, the limit is %d", text, len(text), maxLength)
@@ -180,7 +180,8 @@ func (f *field) parseSpan(span string, hasStep bool) (from, to int, err error) {
 	case f == weekdayField:
 		return from, to + 7, nil
 	}
-	// Metronome accepts a descending range but uses only its first value, which is never what the user means.
+	// Reject a descending range. Metronome accepts it but uses only its first value, which is never what the user
+	// means.
 	return 0, 0, fmt.Errorf("%s: range %s ends before it starts; write %d-%d,%d-%d",
 		f.name, span, from, f.max, f.min, to)
 }

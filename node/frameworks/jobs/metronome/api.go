@@ -19,16 +19,17 @@ import (
 // Runner runs the job scheduler on the leader.
 type Runner = runner.Runner[*jobs.Scheduler, jobs.Event]
 
-// Scheduler gives exclusive access to the job scheduler, and returns once the changes are stored. Runner implements it.
+// Scheduler provides exclusive access to the job scheduler. A call returns after its changes have been stored. Runner
+// implements this interface.
 type Scheduler interface {
 	Do(ctx context.Context, f func(s *jobs.Scheduler, now time.Time) error) error
 }
 
-// Config of the API. All fields are required.
+// Config configures the API. All fields are required.
 type Config struct {
 	Leader string // this node's API address; only the leader serves requests
-	// Authorize returns an error unless the caller may run tasks as the user. change describes the request for that
-	// error, as in "delete job backup".
+	// Authorize returns an error unless the caller may run tasks as the given user. The argument change describes the
+	// request in the error message, as in "delete job backup".
 	Authorize func(r *http.Request, change, user string) error
 }
 
@@ -102,7 +103,7 @@ func serve(scheduler Scheduler, handle handler, w http.ResponseWriter, r *reques
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), storeTimeout)
 	defer cancel()
-	// After a timeout the function may still run, so its results are read only if Do succeeds.
+	// If Do times out, the callback may still be running. Read the callback's results only if Do succeeds.
 	var code int
 	var response any
 	err = scheduler.Do(ctx, func(s *jobs.Scheduler, now time.Time) (err error) {
@@ -137,7 +138,7 @@ func (r *request) authorize(job *jobs.Job) error {
 	return nil
 }
 
-// verb names the change that a request makes to a job.
+// verb returns the verb that describes a request's change to a job, for use in error messages.
 func (r *request) verb() string {
 	switch {
 	case strings.Contains(r.Pattern, "/schedules"):

@@ -2,8 +2,8 @@ package metronome
 
 import "net/http"
 
-// The release of Metronome whose API is served, and the release of Marathon that it is built on. Clients choose
-// features by these versions.
+// These constants are the Metronome version that this API implements and the Marathon version that Metronome is built
+// on. Clients use the versions to decide which features are available.
 const (
 	metronomeVersion = "0.6.48"
 	marathonVersion  = "1.7.202"
@@ -20,8 +20,8 @@ func showLeader(r *request) (int, any, error) {
 	return http.StatusOK, map[string]string{"leader": r.cfg.Leader}, nil
 }
 
-// showMetrics responds in the JSON format of Dropwizard Metrics. Counters start at zero on each new leader.
-// Metronome's names say "jobs" for runs.
+// showMetrics responds with the metrics in the JSON format of Dropwizard Metrics. Counters start at zero on each new
+// leader. In Metronome's metric names, "jobs" means runs.
 func showMetrics(r *request) (int, any, error) {
 	s := r.scheduler.Stats()
 	count := func(n int) any { return map[string]int{"count": n} }

@@ -11,7 +11,8 @@ import (
 	"muster/node/frameworks/jobs"
 )
 
-// parseJob parses the job in the request's body and authorizes its user. The schedules are nil if the body has none.
+// parseJob parses the job in the request body, and checks that the caller may run tasks as the job's user. The returned
+// schedules are nil if the body has none.
 func (r *request) parseJob() (*jobs.Job, []jobs.Schedule, error) {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(r.body, &fields); err != nil {

@@ -8,7 +8,7 @@ import (
 	"muster/node/frameworks/jobs"
 )
 
-// summary is a job in the list of the web UI. Times are Unix seconds.
+// summary is one entry of the job list in the web UI. Times are Unix seconds.
 type summary struct {
 	ID        string  `json:"id"`
 	State     string  `json:"state"` // one of "runs", "succeeded", "failed", "has not run"

@@ -65,7 +65,7 @@ type runView struct {
 	Created   stamp      `json:"createdAt"`
 	Completed stamp      `json:"completedAt"`
 	Tasks     []taskView `json:"tasks"`
-	Message   string     `json:"message,omitempty"` // why it is waiting, or why it failed
+	Message   string     `json:"message,omitempty"` // why the run is waiting or has failed
 }
 
 type taskView struct {
@@ -97,7 +97,7 @@ func newJobView(v jobs.View, embeds []string) jobView {
 	return out
 }
 
-// newFinishedViews returns the runs with a result, newest first.
+// newFinishedViews returns views of the finished runs that have the given result, newest first.
 func newFinishedViews(all []*jobs.Run, result string) []finishedView {
 	out := []finishedView{}
 	for i := len(all) - 1; i >= 0; i-- {

@@ -32,7 +32,7 @@ type Driver struct {
 	roles      roleSet
 	tasks      taskSet
 	evacuation evacuations
-	writes     map[string]*registry.Entry // pending writes; only the last one per key is kept
+	writes     map[string]*registry.Entry // pending writes; only the last write to each key is kept
 	calls      []*scheduler.Call
 }
 
@@ -53,8 +53,8 @@ func New(name, store string, seed [32]byte) *Driver {
 	}
 }
 
-// Framework returns the FrameworkInfo to subscribe with. It has only the default role, so that no stored definition
-// can make the subscription fail. Tick adds other roles when they are needed.
+// Framework returns the FrameworkInfo to subscribe with. The FrameworkInfo lists only the default role, so that an
+// invalid role in a stored definition cannot make the subscription fail. Tick adds other roles when they are needed.
 func (d *Driver) Framework() *mesos.FrameworkInfo {
 	info := &mesos.FrameworkInfo{
 		User: proto.String("root"), Name: proto.String(d.name), Roles: []string{defaultRole},
@@ -77,7 +77,7 @@ func (d *Driver) Framework() *mesos.FrameworkInfo {
 // Subscribed reports whether the framework has a subscription.
 func (d *Driver) Subscribed() bool { return d.subscribed }
 
-// Lost records that the framework was removed. The runner then subscribes a new one.
+// Lost records that the framework was removed. The runner then subscribes a new framework.
 func (d *Driver) Lost() { d.subscribed = false }
 
 // Handle updates the protocol state from an event. The scheduler handles offers and status updates itself
@@ -108,7 +108,8 @@ func (d *Driver) Handle(now time.Time, e *scheduler.Event) {
 	}
 }
 
-// Tick reconciles tasks if that is due, requests offers for the wanted roles, and suppresses offers for all others.
+// Tick reconciles tasks if a reconciliation is due. It also requests offers for the wanted roles, and suppresses offers
+// for all other roles.
 func (d *Driver) Tick(now time.Time, wantedRoles []string) {
 	if d.evacuation.expire(now); d.subscribed {
 		d.reconcileTasks(now)
@@ -134,8 +135,8 @@ func Earliest(times ...time.Time) (first time.Time) {
 	return first
 }
 
-// due reports whether a deadline has passed. Deadlines are set at most interval ahead, so one that is further away
-// means that the clock was set back, and it is treated as passed too.
+// due reports whether a deadline has passed. A deadline is never set more than interval ahead. If it is further away
+// than that, the clock must have been set back, so due treats the deadline as passed.
 func due(now, deadline time.Time, interval time.Duration) bool {
 	return !now.Before(deadline) || deadline.Sub(now) > interval
 }

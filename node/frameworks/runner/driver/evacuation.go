@@ -11,9 +11,9 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// The leader sends inverse offers for agents that are being drained or have maintenance scheduled, and repeats them for
-// as long as the framework has tasks there. Each inverse offer starts or renews the evacuation of its agent. An
-// evacuation expires unless it is renewed, so it stops when a maintenance window is canceled.
+// The leader sends inverse offers for agents that are being drained or have maintenance scheduled. It repeats them for
+// as long as the framework has tasks on the agent. Each inverse offer starts or renews the evacuation of its agent. An
+// evacuation expires unless it is renewed, so it stops after a maintenance window is canceled.
 const (
 	renewInterval     = 5 * time.Second
 	evacuationTimeout = 30 * time.Second
@@ -24,7 +24,7 @@ type Evacuation int
 
 const (
 	Stay        Evacuation = iota
-	Maintenance            // tasks that can move should move
+	Maintenance            // tasks should move to other agents if they can
 	Drain                  // all tasks have to stop
 )
 
@@ -36,7 +36,7 @@ type evacuation struct {
 type evacuations struct {
 	byAgent    map[string]evacuation
 	nextExpiry time.Time       // earliest time at which an evacuation can expire
-	changed    map[string]bool // IDs of the agents that have changed
+	changed    map[string]bool // IDs of the agents whose Evacuation has changed
 }
 
 // Evacuation returns why tasks should leave an agent, or Stay.

@@ -21,14 +21,15 @@ type taskSet struct {
 	nextFull    time.Time         // time of the next full reconciliation; zero right after subscribing
 	nextPoll    time.Time         // time of the next poll; zero if none is scheduled
 
-	// mayHaveStrays is set if untracked tasks may be running, because this leader or the previous one lost a KILL call.
-	// The next full reconciliation then requests all tasks, so that the scheduler can kill the untracked ones.
+	// mayHaveStrays is set if untracked tasks may be running, because a KILL call was lost on this leader or on the
+	// previous leader. The next full reconciliation then requests the state of all tasks, so that the scheduler can
+	// kill the untracked tasks.
 	mayHaveStrays bool
 }
 
-// Track starts reconciling a task. The task is polled frequently until its next status update arrives, and occasionally
-// after that. This detects a lost launch, and a task that ended unnoticed. To keep polling a task, call Track after
-// each update.
+// Track adds a task to the set of tasks that are reconciled. The task's state is polled frequently until its next
+// status update arrives, and occasionally after that. Polling detects a launch that was lost and a task that terminated
+// without an update. To keep polling a task frequently, call Track after each update.
 func (d *Driver) Track(task, agent string) {
 	d.tasks.agents[task], d.tasks.unconfirmed[task] = agent, true
 }
@@ -48,8 +49,8 @@ func (d *Driver) Untrack(task string) {
 // Unconfirmed reports whether a tracked task has had no status update since Track.
 func (d *Driver) Unconfirmed(task string) bool { return d.tasks.unconfirmed[task] }
 
-// handleAgentFailure reconciles an agent's tasks immediately. This is needed because the leader sends no updates for
-// tasks that have terminated, or whose agent never registered with this leader.
+// handleAgentFailure immediately reconciles the tasks on a failed agent. The leader sends no updates for some of these
+// tasks: tasks that have already terminated, and tasks whose agent never registered with this leader.
 func (t *taskSet) handleAgentFailure(now time.Time, agent string) {
 	for task, on := range t.agents {
 		if on == agent {
@@ -74,7 +75,8 @@ func (d *Driver) reconcileTasks(now time.Time) {
 		if t.mayHaveStrays && !t.nextFull.IsZero() {
 			d.Call(&scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: &scheduler.Call_Reconcile{}})
 		}
-		// After a new subscription, some agents have yet to register, so look for untracked tasks again next time.
+		// Right after a new subscription, some agents have not registered yet. The next full reconciliation must
+		// therefore search for untracked tasks again.
 		t.mayHaveStrays = t.nextFull.IsZero()
 		t.nextFull, t.nextPoll = now.Add(fullReconcileInterval), time.Time{}
 	case !t.nextPoll.IsZero() && due(now, t.nextPoll, pollInterval):

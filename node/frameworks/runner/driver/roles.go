@@ -10,11 +10,11 @@ import (
 
 const defaultRole = "*"
 
-// maxRoles limits the roles that the framework has at one time, so that its FrameworkInfo stays within the leader's
-// limits. If more roles need offers, they take turns.
+// maxRoles is the maximum number of roles that the framework has at one time. It keeps the FrameworkInfo within the
+// leader's limits. If more roles need offers, the framework subscribes to them in rotation.
 const maxRoles = 200
 
-// roleSet tracks the roles that the framework has, and those that receive offers.
+// roleSet tracks which roles the framework has subscribed to, and which of these roles receive offers.
 type roleSet struct {
 	member    map[string]bool // the framework's roles
 	active    map[string]bool // roles whose offers are not suppressed
@@ -24,7 +24,7 @@ type roleSet struct {
 	turn      int             // round-robin position among the wanted roles, if they exceed maxRoles
 }
 
-// reset returns to the state of a new subscription, in which the default role receives offers.
+// reset restores the state of a new subscription, in which the default role receives offers.
 func (r *roleSet) reset() {
 	*r = roleSet{
 		member: map[string]bool{defaultRole: true}, active: map[string]bool{defaultRole: true},
@@ -83,8 +83,8 @@ func (d *Driver) updateRoles(now time.Time, roles []string) {
 	}
 }
 
-// updateFramework adds the active roles to the framework. Inactive roles are kept up to the role limit, because each
-// change is a write to the replicated state.
+// updateFramework adds the active roles to the framework. It keeps inactive roles as long as the total stays within
+// maxRoles, because each change of the roles causes a write to the replicated state.
 func (d *Driver) updateFramework() {
 	r := &d.roles
 	if maps.Copy(r.member, r.active); len(r.member) > maxRoles {

@@ -19,13 +19,13 @@ import (
 // Runner runs the services' scheduler while its node is the leader.
 type Runner = runner.Runner[*services.Scheduler, services.Event]
 
-// Info connects the API to the node that serves it. All functions are optional.
+// Info provides the API with information and callbacks from the node that serves it. All callbacks are optional.
 type Info struct {
 	Leader  string // host:port of the node's API
 	Port    int
 	TLSOnly bool // other machines must use HTTPS
-	// May returns an error unless the caller may run tasks as a user. change describes the request for that error, as
-	// in "scale service /web". Reads do not call May.
+	// May returns an error unless the caller may run tasks as the given user. The argument change describes the request
+	// in the error message, as in "scale service /web". May is not called for read-only requests.
 	May func(r *http.Request, change, user string) error
 	// MayManage returns an error if the caller is not allowed to manage the cluster.
 	MayManage func(r *http.Request) error
@@ -99,7 +99,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a.mux.ServeHTTP(w, r)
 }
 
-// refusal is an error with its HTTP response.
+// refusal is an error that carries the HTTP status and body to respond with.
 type refusal struct {
 	code int
 	body map[string]any
@@ -125,7 +125,8 @@ func (a *API) handle(pattern string, h func(http.ResponseWriter, *http.Request) 
 	})
 }
 
-// refusalOf converts an error to an HTTP response. It uses the messages that Marathon's clients match on.
+// refusalOf converts an error to an HTTP response. The response uses Marathon's messages, because clients match on
+// their text.
 func refusalOf(err error) *refusal {
 	if no, ok := errors.AsType[*refusal](err); ok {
 		return no
@@ -169,8 +170,8 @@ func write(w http.ResponseWriter, code int, v any) error {
 // storeTimeout is how long a request waits for the scheduler and for its change to be stored.
 const storeTimeout = 30 * time.Second
 
-// do runs f on the scheduler's goroutine and waits until its changes are stored. After a timeout f may still run, so
-// it must not use the ResponseWriter.
+// do runs f on the scheduler's goroutine and waits until the changes made by f are stored. The function f must not use
+// the ResponseWriter, because f may still run after do has timed out.
 func (a *API) do(r *http.Request, f func(s *services.Scheduler, now time.Time) error) error {
 	ctx, cancel := context.WithTimeout(r.Context(), storeTimeout)
 	defer cancel()

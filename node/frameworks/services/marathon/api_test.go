@@ -96,7 +96,7 @@ func send(api *API, call, body string, headers ...string) *httptest.ResponseReco
 	return w
 }
 
-// exchange is a request with the expected status and a text that the response must contain.
+// exchange is a test request, together with the expected response status and an expected substring of the body.
 type exchange struct {
 	call, body string
 	code       int

@@ -61,7 +61,8 @@ func (a *API) app(w http.ResponseWriter, r *http.Request) error {
 	return only(w, http.MethodGet, http.MethodPut, http.MethodPatch, http.MethodDelete)
 }
 
-// subResource splits a path of the form OWNER/RESOURCE or OWNER/RESOURCE/NAME. All results are empty if it is neither.
+// subResource splits a path of the form OWNER/RESOURCE or OWNER/RESOURCE/NAME. It returns empty strings if the path has
+// neither form.
 func subResource(path string, resources ...string) (owner, resource, name string) {
 	at := strings.LastIndex(path, "/")
 	for _, resource := range resources {
@@ -198,8 +199,8 @@ func merges(r *http.Request) bool {
 	return r.Method == http.MethodPatch || flag(r, "partialUpdate", true)
 }
 
-// definition returns the service definition that the request body raw describes. The body can name an earlier version
-// or hold a complete definition. If merge is set, its fields are merged into the current definition.
+// definition builds a service definition from the decoded request body raw. The body either names an earlier version or
+// holds a definition. If merge is set, the fields in the body are merged into the current definition.
 func definition(s *services.Scheduler, id string, raw map[string]any, merge bool) (*app.App, error) {
 	old := s.App(id)
 	version, rollsBack := raw["version"].(string)
@@ -287,8 +288,9 @@ func (a *API) updateApps(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
-// rejectImplicitWipe rejects an update that deletes a service with persistent volumes. `muster service run` sends its
-// files to /v2/apps, and a member that is missing from a group's file must not lose its data.
+// rejectImplicitWipe rejects an update that would delete a service with persistent volumes. This protects users of
+// `muster service run`, which sends its files to /v2/apps. Omitting a service from a group's file must not destroy that
+// service's data.
 func rejectImplicitWipe(s *services.Scheduler, u services.Update) error {
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
 		if u.Services[id] == nil && s.App(id).Resident() {

@@ -44,7 +44,7 @@ func launch(t testing.TB, api *API, id string) (task string) {
 	return task
 }
 
-// reportRunning sends TASK_RUNNING with a time in the past. labels are pairs of key and value.
+// reportRunning sends a TASK_RUNNING update with a timestamp in the past. The labels alternate between keys and values.
 func reportRunning(t testing.TB, api *API, task string, ago time.Duration, healthy *bool, labels ...string) {
 	t.Helper()
 	status := &mesos.TaskStatus{

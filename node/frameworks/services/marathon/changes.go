@@ -9,8 +9,8 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// DefinitionChange is a definition before and after a planned update. A dry run with embed=changes lists them;
-// Marathon has no such list.
+// DefinitionChange holds a definition before and after a planned update. A dry run with embed=changes returns a list of
+// these changes. The list is a muster extension.
 type DefinitionChange struct {
 	ID     string `json:"id"`
 	Before any    `json:"before"` // null for a new service

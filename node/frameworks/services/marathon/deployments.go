@@ -18,7 +18,7 @@ type Deployment struct {
 	CurrentActions []CurrentAction `json:"currentActions"`
 	CurrentStep    int             `json:"currentStep"` // 1-based
 	TotalSteps     int             `json:"totalSteps"`
-	UndoError      string          `json:"undoError,omitempty"` // why undoAfterSeconds had no effect; not in Marathon
+	UndoError      string          `json:"undoError,omitempty"` // why the automatic rollback failed; not in Marathon
 }
 
 // Step is a set of actions that run concurrently.
@@ -116,7 +116,8 @@ func (a *API) deleteDeployment(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
-		// Authorize a cancellation like a rollback, because it reverts a subset of the changes that a rollback reverts.
+		// Canceling a deployment requires the same permissions as rolling it back. A cancellation reverts a subset of
+		// the changes that a rollback reverts.
 		u, err := s.Undo(id)
 		if err != nil {
 			return err

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	keptEvents        = 4096             // at least this many events can be replayed
-	heartbeatInterval = 10 * time.Second // an empty line lets clients detect a lost connection
+	keptEvents        = 4096             // minimum number of recent events that can be replayed
+	heartbeatInterval = 10 * time.Second // time between empty lines, which let clients detect a lost connection
 	writeTimeout      = 30 * time.Second // timeout for writing one event
 )
 
@@ -44,7 +44,7 @@ func (s *stream) add(kind string, fields map[string]any) {
 	s.addLazily(kind, func() map[string]any { return fields })
 }
 
-// addLazily appends an event whose fields are only computed if a client wants it.
+// addLazily appends an event whose fields are computed only when the event is sent to a client.
 func (s *stream) addLazily(kind string, compute func() map[string]any) {
 	now := time.Now()
 	data := sync.OnceValues(func() ([]byte, error) {
@@ -68,8 +68,8 @@ func (s *stream) addLazily(kind string, compute func() map[string]any) {
 	s.changed = make(chan struct{})
 }
 
-// after returns the events after an ID, and a channel that is closed when there are more. ok is false if some of
-// those events were evicted.
+// after returns the events that follow the given event ID, and a channel that is closed when another event is added.
+// The result ok is false if some of the requested events have been evicted.
 func (s *stream) after(id int64) (list []event, more <-chan struct{}, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -184,7 +184,8 @@ func (a *API) publishDeployment(e services.Event) {
 			"id": id,
 			"plan": map[string]any{
 				"id": id, "version": version, "steps": stepsOf(steps),
-				// Marathon has dropped "original" and "target", but marathon-python fails without them.
+				// Marathon no longer sends "original" and "target", but the marathon-python client fails without these
+				// fields.
 				"original": root, "target": root,
 			},
 			"currentStep": map[string]any{"actions": currentActionsOf(steps, current)},
@@ -203,7 +204,8 @@ func (a *API) publishRejection(u services.Update, now time.Time, err error) {
 	})
 }
 
-// commonGroup returns the deepest group that contains all changed services, or if there are none, all changed groups.
+// commonGroup returns the deepest group that contains all changed services. If no service has changed, it returns the
+// deepest group that contains all changed groups.
 func commonGroup(c services.Change, groups services.GroupChange) string {
 	ids := slices.Collect(maps.Keys(c))
 	if len(ids) == 0 {
@@ -265,8 +267,8 @@ func (a *API) serveEvents(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// streamEvents sends the events that follow the ID `last`. It returns when the client has gone or fallen too far
-// behind, or when this node is no longer the leader. The client then reconnects.
+// streamEvents sends a client the events that follow the event ID last. It returns when the client disconnects or falls
+// too far behind, or when this node is no longer the leader. The client is expected to reconnect.
 func (a *API) streamEvents(w http.ResponseWriter, r *http.Request, last int64) {
 	rc, kinds := http.NewResponseController(w), r.URL.Query()["event_type"]
 	send := func(format string, args ...any) bool {

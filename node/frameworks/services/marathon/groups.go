@@ -57,7 +57,7 @@ func unknownGroupVersion(id, version string) error {
 	return refuse(http.StatusNotFound, "Group '%s' does not exist in version %s", id, version)
 }
 
-// groupStatus returns a group with its members, as it is now or as it was at a version.
+// groupStatus returns a group and its members, either in their current state or at an earlier version.
 func (a *API) groupStatus(r *http.Request, id, version string) (st services.GroupStatus, err error) {
 	err = a.do(r, func(s *services.Scheduler, now time.Time) error {
 		var exists bool
@@ -121,7 +121,8 @@ func (a *API) deleteGroup(w http.ResponseWriter, r *http.Request, id string) err
 	})
 }
 
-// targetGroup returns the group that a request changes. As in Marathon, the body's id is relative to the URL's.
+// targetGroup returns the ID of the group that a request changes. As in Marathon, the ID in the request body is
+// relative to the ID in the URL.
 func targetGroup(r *http.Request, urlID string, raw map[string]any) (string, error) {
 	if raw["id"] == nil {
 		return urlID, nil

@@ -172,8 +172,8 @@ func TestGroupVersions(t *testing.T) {
 	}...)
 }
 
-// FuzzGroups sends two group definitions in turn. Every accepted definition must be readable, launchable and deletable,
-// and a dry run must have the outcome of the real request.
+// FuzzGroups sends two group definitions, one after the other. It checks that every accepted definition can be read,
+// launched and deleted, and that a dry run has the same outcome as the real request.
 func FuzzGroups(f *testing.F) {
 	seeds := []string{
 		`{"id":"g","dependencies":["/h"],"apps":[{"id":"a","cmd":"x","dependencies":["s"]}],

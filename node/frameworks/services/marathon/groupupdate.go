@@ -14,9 +14,11 @@ import (
 // maxFieldErrors limits how many invalid fields one response reports.
 const maxFieldErrors = 100
 
-// updateBuilder turns definitions of groups and services into one update. Fields that a group's definition omits stay
-// unchanged. If the definition has a list of apps or groups, members missing from that list are deleted. Pods missing
-// from the list of pods are kept, because Marathon ignores that list. Marathon: raml/GroupConversion.scala.
+// updateBuilder combines definitions of groups and services into one update.
+//
+// Fields that a group's definition omits stay unchanged. If the definition has an "apps" or "groups" list, existing
+// members that are not in the list are deleted. Existing pods that are not in the "pods" list are kept, because
+// Marathon ignores that list. Marathon: raml/GroupConversion.scala.
 type updateBuilder struct {
 	s        *services.Scheduler
 	services services.Change
@@ -93,7 +95,8 @@ func (b *updateBuilder) scaleGroup(id string, scaleBy any) {
 	}
 }
 
-// addGroup adds a group with all its members. path is its position in the request, for error messages.
+// addGroup adds a group and all its members to the update. The argument path is the group's position in the request,
+// and is used in error messages.
 func (b *updateBuilder) addGroup(path, id string, raw map[string]any) {
 	if _, exists := b.s.Group(id); !exists {
 		if reason := app.CheckGroupID(id); reason != "" {
@@ -124,7 +127,7 @@ func (b *updateBuilder) addGroup(path, id string, raw map[string]any) {
 	}
 }
 
-// properties returns a group's current properties, overridden by those in raw.
+// properties returns a group's current properties, with the values set in the definition raw applied.
 func (b *updateBuilder) properties(path, id string, raw map[string]any) *services.Group {
 	g, exists := b.s.Group(id)
 	if raw["dependencies"] != nil {
@@ -152,7 +155,7 @@ func (b *updateBuilder) properties(path, id string, raw map[string]any) *service
 	return &g
 }
 
-// changesServices reports whether the definition of a group or of one of its subgroups lists apps.
+// changesServices reports whether a group's definition contains a list of apps, either directly or in a subgroup.
 func changesServices(raw map[string]any) bool {
 	subgroups, _ := raw["groups"].([]any)
 	return raw["apps"] != nil || slices.ContainsFunc(subgroups, func(g any) bool {
@@ -161,7 +164,7 @@ func changesServices(raw map[string]any) bool {
 	})
 }
 
-// list returns a field that must be an array if it is present.
+// list returns the elements of an optional field, which must be an array.
 func (b *updateBuilder) list(path string, raw map[string]any, field string) []any {
 	list, ok := raw[field].([]any)
 	if !ok && raw[field] != nil {

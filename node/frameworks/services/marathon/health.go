@@ -25,8 +25,8 @@ func (t Task) Healthy() bool {
 	return len(t.Health) > 0 && !slices.ContainsFunc(t.Health, func(h Health) bool { return !h.Alive })
 }
 
-// FailingCheck returns the first health check that has counted failures (failures in the grace period do not count), or
-// nil if there is none.
+// FailingCheck returns the first health check that is failing, or nil if there is none. Failures during the grace
+// period are ignored.
 func (t Task) FailingCheck() *Health {
 	if at := slices.IndexFunc(t.Health, func(h Health) bool { return h.Failures > 0 }); at >= 0 {
 		return &t.Health[at]
@@ -34,7 +34,7 @@ func (t Task) FailingCheck() *Health {
 	return nil
 }
 
-// Ready reports whether the task is running and, if the app has health checks, healthy.
+// Ready reports whether the task is running. If the app has health checks, the task must also be healthy.
 func (t Task) Ready(a *app.App) bool {
 	return t.State == "TASK_RUNNING" && (!services.Checked(a) || t.Healthy())
 }
@@ -73,8 +73,8 @@ func healthOf(a *app.App, i *services.Instance, now time.Time) (out []Health) {
 	return out
 }
 
-// lastSuccess estimates when a check last passed. Agents report every failure but no repeated success, so the check is
-// assumed to have passed once per interval until it started failing or its agent became unreachable.
+// lastSuccess estimates when a check last passed. Agents report every failure, but not repeated successes. The estimate
+// therefore assumes that the check passed once per interval, until it started failing or the agent became unreachable.
 func lastSuccess(r services.HealthResult, interval time.Duration, unreachable, now time.Time) time.Time {
 	until := now
 	if !unreachable.IsZero() {
@@ -89,9 +89,9 @@ func lastSuccess(r services.HealthResult, interval time.Duration, unreachable, n
 	return r.LastSuccess.Add(until.Sub(r.LastSuccess).Truncate(max(interval, time.Millisecond)))
 }
 
-// failsInGracePeriod reports whether an instance has not yet passed an HTTP, HTTPS or TCP check that should have run by
-// now. Marathon runs the first such check within 5 seconds, and shows the instance as unhealthy even during the grace
-// period. It does not do so for MESOS_* and COMMAND checks. Marathon: core/health/impl/HealthCheckActor.scala.
+// failsInGracePeriod reports whether an HTTP, HTTPS or TCP check should have run by now but has not passed yet.
+// Marathon runs the first such check within 5 seconds, and shows a failing instance as unhealthy even during the grace
+// period. This does not apply to MESOS_* and COMMAND checks. Marathon: core/health/impl/HealthCheckActor.scala.
 func failsInGracePeriod(a *app.App, i *services.Instance, now time.Time) bool {
 	if a == nil || i.Healthy != nil || i.State != "TASK_RUNNING" || i.Config != a.VersionInfo.LastConfigChange {
 		return false
@@ -118,8 +118,8 @@ type Ready struct {
 	Last   *ReadyResponse `json:"lastResponse,omitempty"`
 }
 
-// ReadyResponse is the last response to a readiness check. Agents report only its status, so the other fields, which
-// Marathon's types require, are empty.
+// ReadyResponse is the last HTTP response to a readiness check. Agents report only the status code. The other fields
+// are always empty, and exist because Marathon's types require them.
 type ReadyResponse struct {
 	Status      int    `json:"status"`
 	ContentType string `json:"contentType"`

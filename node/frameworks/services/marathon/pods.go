@@ -74,8 +74,8 @@ func (a *API) listPods(w http.ResponseWriter, r *http.Request, id string) error 
 	return write(w, http.StatusOK, out)
 }
 
-// podDefinition returns the pod that raw defines: a complete definition, or only the number of instances, as
-// `muster service scale` sends it.
+// podDefinition builds a pod definition from the decoded request body raw. The body holds either a complete definition
+// or only the number of instances. `muster service scale` sends the latter.
 func podDefinition(old *app.App, id string, raw map[string]any) (*app.App, error) {
 	if n, ok := raw["instances"].(float64); ok && old != nil && len(raw) == 1 {
 		return old.Scaled(n)
@@ -157,7 +157,7 @@ func (a *API) podVersions(w http.ResponseWriter, r *http.Request, id, version st
 	return write(w, http.StatusOK, response)
 }
 
-// killPods kills one instance, or those that the body lists.
+// killPods kills a single pod instance, or the instances listed in the request body.
 func (a *API) killPods(w http.ResponseWriter, r *http.Request, id, instance string) error {
 	if err := rejectDryRun(r); err != nil {
 		return err

@@ -67,7 +67,7 @@ type PodContainer struct {
 	LastChanged string           `json:"lastChanged"`
 }
 
-// EndpointStatus is where an endpoint is reached.
+// EndpointStatus describes how to reach an endpoint of a running pod.
 type EndpointStatus struct {
 	Name     string `json:"name"`
 	HostPort uint64 `json:"allocatedHostPort,omitempty"`
@@ -134,7 +134,7 @@ func podInstanceOf(a *app.App, i services.Instance) PodInstance {
 	since, port := i.Staged, 0
 	for n, m := range i.Members {
 		var endpoints []app.Endpoint
-		// A container that does not match by name belongs to an earlier definition of the pod.
+		// If the names differ, the container belongs to an earlier definition of the pod.
 		if n < len(a.Pod.Containers) && a.Pod.Containers[n].Name == m.Name {
 			endpoints = a.Pod.Containers[n].Endpoints
 		}

@@ -43,8 +43,8 @@ type OffersSummary struct {
 	RejectAttempt []RejectReason `json:"rejectSummaryLaunchAttempt"`
 }
 
-// RejectReason counts the offers that were declined for one reason. Offers declined for an earlier reason in the list
-// are not counted again.
+// RejectReason counts the offers that were declined for one reason. Each offer is counted only under the first reason
+// in the list that applies to it.
 type RejectReason struct {
 	Reason    string `json:"reason"`
 	Declined  int    `json:"declined"`
@@ -62,7 +62,7 @@ type UnusedOffer struct {
 	} `json:"offer"`
 	Reason    []string `json:"reason"`
 	Message   string   `json:"message"`         // which resources the node lacks; a muster extension
-	Never     bool     `json:"never,omitempty"` // the instance fits on no node, even if empty; not in Marathon
+	Never     bool     `json:"never,omitempty"` // even an idle cluster has no suitable node; not in Marathon
 	Timestamp string   `json:"timestamp"`
 }
 

@@ -66,8 +66,8 @@ func checkDefinitions(s *services.Scheduler, now time.Time) error {
 	return nil
 }
 
-// FuzzRequestSequences checks that after any changes, rollbacks and cancellations the definitions are consistent, and
-// that dry runs and rejected requests change nothing.
+// FuzzRequestSequences sends random sequences of changes, rollbacks and cancellations. It checks that the definitions
+// stay consistent, and that dry runs and rejected requests change nothing.
 func FuzzRequestSequences(f *testing.F) {
 	for seed := range uint64(3) {
 		f.Add(seed)

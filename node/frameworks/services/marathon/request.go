@@ -85,7 +85,8 @@ func hasOnly(raw map[string]any, fields ...string) bool {
 	return true
 }
 
-// flag reads a boolean query parameter as clients write it: true, True, 1, yes, or only the name.
+// flag parses a boolean query parameter. It is true if the value is "true", "True", "1" or "yes", or if the parameter
+// has no value.
 func flag(r *http.Request, name string, unset bool) bool {
 	q := r.URL.Query()
 	if !q.Has(name) {
@@ -97,8 +98,9 @@ func flag(r *http.Request, name string, unset bool) bool {
 // wantsText reports whether a client prefers plain text to JSON.
 func wantsText(r *http.Request) bool { return strings.HasPrefix(r.Header.Get("Accept"), "text/plain") }
 
-// fromMarathonPython recognizes marathon-python, which fails on response fields that Marathon added after 1.8. It has
-// no User-Agent of its own, but unlike other users of its HTTP library it sends a Content-Type with GET.
+// fromMarathonPython reports whether a request comes from the marathon-python client, which fails on response fields
+// that Marathon added after 1.8. The client has no distinctive User-Agent. It is recognized because it sends a
+// Content-Type header with GET requests, which other users of its HTTP library do not.
 func fromMarathonPython(r *http.Request) bool {
 	return strings.HasPrefix(r.UserAgent(), "python-requests/") && r.Header.Get("Content-Type") != ""
 }

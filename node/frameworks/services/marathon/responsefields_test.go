@@ -8,8 +8,8 @@ import (
 	"muster/node/frameworks/app"
 )
 
-// TestResponseFieldsAreKnown ensures that a response can be used as a definition file. A new field must be added to
-// the schema in package app.
+// TestResponseFieldsAreKnown ensures that a response can be used as a definition file. If the test fails after a
+// response field was added, add the field to the schema in package app.
 func TestResponseFieldsAreKnown(t *testing.T) {
 	responses := []reflect.Type{reflect.TypeFor[App](), reflect.TypeFor[PodStatus](), reflect.TypeFor[Group]()}
 	for _, response := range responses {

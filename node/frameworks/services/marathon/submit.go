@@ -13,12 +13,12 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// builder makes the update that a request asks for. It runs on the scheduler's goroutine and changes nothing.
+// builder builds the update for a request. It runs on the scheduler's goroutine and must not modify the scheduler.
 type builder func(s *services.Scheduler, now time.Time) (services.Update, error)
 
 // accepted describes an update that was deployed and stored.
 type accepted struct {
-	deployment    *services.Deployment // only ID and Version may be read
+	deployment    *services.Deployment // callers may read only the ID and Version fields
 	before, after services.Change      // the requested services
 }
 
@@ -112,8 +112,8 @@ func rejectDryRun(r *http.Request) error {
 	return nil
 }
 
-// authorizeUpdate checks that the caller may run tasks as the users of all services that an update affects. The
-// properties of a group affect all its members.
+// authorizeUpdate checks that the caller may run tasks as the user of each service that an update affects. A change to
+// a group's properties affects all members of the group.
 func (a *API) authorizeUpdate(r *http.Request, s *services.Scheduler, u services.Update) error {
 	if a.info.May == nil {
 		return nil
@@ -137,14 +137,16 @@ func (a *API) authorizeUpdate(r *http.Request, s *services.Scheduler, u services
 			}
 		}
 	}
-	// An update that affects only groups has no service whose user could be checked, so check a placeholder app.
+	// An update that affects only groups has no service whose user could be checked. Authorize it against a placeholder
+	// app instead.
 	if !affectsServices && len(groups) > 0 {
 		return a.may(r, "change group "+groups[0], &app.App{})
 	}
 	return nil
 }
 
-// changeVerb names the change from old to next. A nil definition means that the service does not exist.
+// changeVerb returns the verb that describes the change from old to next. A nil definition means that the service does
+// not exist.
 func changeVerb(old, next *app.App) string {
 	switch {
 	case next == nil:
@@ -157,8 +159,8 @@ func changeVerb(old, next *app.App) string {
 	return "update or restart"
 }
 
-// may checks that the caller may run tasks as the users of the definitions. It skips nil definitions. change describes
-// the request in the error.
+// may checks that the caller may run tasks as the user of each definition. It skips nil definitions. The argument
+// change describes the request in the error message.
 func (a *API) may(r *http.Request, change string, definitions ...*app.App) error {
 	for _, d := range definitions {
 		if d == nil || a.info.May == nil {

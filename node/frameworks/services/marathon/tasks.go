@@ -45,7 +45,8 @@ func wantedState(state string, wanted []string) bool {
 	return false
 }
 
-// taskTable writes the format that HAProxy scripts read: app, service port, and the addresses of its tasks.
+// taskTable writes the tasks in the text format that HAProxy scripts read. Each line has an app, a service port, and
+// the addresses of the app's tasks.
 func taskTable(w http.ResponseWriter, list []services.Status) error {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	for _, st := range list {
@@ -86,7 +87,7 @@ func (a *API) appTasks(w http.ResponseWriter, r *http.Request, id, task string) 
 	anyHost := r.Method == http.MethodGet || host == "" || host == "*"
 	ids, out := []string{}, []Task{}
 	for _, st := range list {
-		// Include suspended instances, because users look in this list for the ID of an instance to wipe.
+		// Include suspended instances, because users need their IDs to wipe their volumes.
 		st.Instances = append(st.Instances, st.Suspended...)
 		for _, t := range tasksOf(st) {
 			if (task == "" || instanceID(t.ID) == task || t.ID == task) && (anyHost || host == t.Host) {
@@ -108,9 +109,10 @@ func (a *API) appTasks(w http.ResponseWriter, r *http.Request, id, task string) 
 	})
 }
 
-// goMarathonAppID corrects the app ID in go-marathon's requests for one task. That client derives the ID from the task
-// ID by cutting at the last dot and replacing underscores, which was right for the task IDs before Marathon 1.8. For
-// shop_web.instance-UUID._app.1 it sends /shop/web.instance-UUID./app. Other IDs are returned unchanged.
+// goMarathonAppID corrects the app ID in requests that the go-marathon client sends for a single task. The client
+// derives the app ID from the task ID by cutting at the last dot and replacing underscores. That worked only for task
+// IDs before Marathon 1.8. For the task shop_web.instance-UUID._app.1, the client sends /shop/web.instance-UUID./app.
+// IDs of any other form are returned unchanged.
 func goMarathonAppID(id, task string) string {
 	at := strings.LastIndex(task, ".")
 	if at > 0 && id == app.Path(strings.ReplaceAll(task[:at], "_", "/"), "/") {

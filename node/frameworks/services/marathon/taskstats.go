@@ -8,7 +8,7 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// TaskCounts counts instances by state. Unreachable ones and those being killed are in none of the counts.
+// TaskCounts counts instances by state. Instances that are unreachable or being killed are not counted.
 type TaskCounts struct {
 	Staged    int `json:"staged"`
 	Running   int `json:"running"`

@@ -28,7 +28,7 @@ type App struct {
 	LastFailure *Failure `json:"lastTaskFailure,omitempty"`
 
 	Stats      map[string]TaskStats `json:"taskStats,omitzero"`
-	Quarantine string               `json:"quarantine,omitempty"` // why its definition cannot be launched; not in Marathon
+	Quarantine string               `json:"quarantine,omitempty"` // why the app cannot be launched; not in Marathon
 	Residency  *Residency           `json:"residency,omitempty"`
 }
 
@@ -105,7 +105,7 @@ type Failure struct {
 // embeds selects the optional parts of an app's view.
 type embeds struct{ tasks, failure, readiness, stats bool }
 
-// embedsOf reads the embed parameters, with or without a prefix such as "apps.". It ignores unknown ones.
+// embedsOf parses the request's embed parameters, which may have a prefix such as "apps.". It ignores unknown values.
 // Marathon: api/v2/InfoEmbedResolver.scala.
 func embedsOf(r *http.Request) (e embeds) {
 	for _, name := range r.URL.Query()["embed"] {
@@ -169,7 +169,7 @@ func viewOf(st services.Status, e embeds) App {
 	return v
 }
 
-// hostPorts returns an instance's ports without the zeros that stand for mappings without a host port.
+// hostPorts returns an instance's host ports. It omits zeros, which represent port mappings without a host port.
 func hostPorts(ports []uint64) []uint64 {
 	return slices.DeleteFunc(append([]uint64{}, ports...), func(p uint64) bool { return p == 0 })
 }

@@ -14,11 +14,11 @@ import (
 
 // The routes below /v2/volumes are a muster extension. Marathon does not have them.
 
-// VolumeSet is the persistent volumes of one instance.
+// VolumeSet describes the persistent volumes of one instance.
 type VolumeSet struct {
 	InstanceID string        `json:"instanceId"`
 	ServiceID  string        `json:"serviceId"`
-	Index      *int          `json:"index,omitempty"` // absent if it is orphaned or being wiped
+	Index      *int          `json:"index,omitempty"` // absent if the volumes are orphaned or being wiped
 	State      string        `json:"state"`
 	Host       string        `json:"host"`
 	AgentID    string        `json:"agentId"`

@@ -47,7 +47,7 @@ func quoteWarning(text string) string {
 	return `"` + b.String() + `"`
 }
 
-// ignoredFields returns a warning for each unknown field of a definition. prefix precedes their paths.
+// ignoredFields returns a warning for each unknown field of a definition. The prefix is prepended to each field's path.
 func ignoredFields(prefix string, raw map[string]any) (texts []string) {
 	for _, f := range app.UnknownFields(raw) {
 		text := "ignored unknown field " + prefix + f.Path
@@ -59,8 +59,8 @@ func ignoredFields(prefix string, raw map[string]any) (texts []string) {
 	return texts
 }
 
-// sharedServicePorts returns a warning for each service of c that shares a service port with another service.
-// Load balancers would mix their traffic.
+// sharedServicePorts returns a warning for each service in the change c that uses the same service port as another
+// service. Load balancers would mix up the traffic of the two services.
 func sharedServicePorts(s *services.Scheduler, c services.Change) (texts []string) {
 	for _, id := range slices.Sorted(maps.Keys(c)) {
 		// Services that require host ports may use the same port numbers, because they then run on different hosts.
@@ -77,8 +77,8 @@ func sharedServicePorts(s *services.Scheduler, c services.Change) (texts []strin
 	return texts
 }
 
-// invalidVIPLabels returns a warning for each port label of c that cannot give a virtual IP. Such a label is not an
-// error, because Marathon and earlier releases accept it.
+// invalidVIPLabels returns a warning for each port label in the change c that is not a valid virtual IP label. Such a
+// label is not an error, because Marathon and earlier releases accept it.
 func invalidVIPLabels(c services.Change) (texts []string) {
 	for _, id := range slices.Sorted(maps.Keys(c)) {
 		if c[id] == nil {
