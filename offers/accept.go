@@ -16,9 +16,9 @@ import (
 	"muster/offers/validate"
 )
 
-// acceptCall handles an ACCEPT call and replies to it. If the call only launches tasks, the reply is sent first, so
-// that it precedes their status updates. If it converts resources, the reply waits until the agent has written the
-// operations to disk.
+// acceptCall handles an ACCEPT call and replies to it. If the call only launches tasks, the reply is sent immediately,
+// so that it arrives before the tasks' status updates. If the call converts resources, the reply is sent after the
+// agent has written the operations to disk.
 func (m *Master) acceptCall(l cluster.Link, id uint64, f *cluster.Framework, call *scheduler.Call_Accept) {
 	reply := &cluster.OperationReply{Link: l, Call: id}
 	if !slices.ContainsFunc(call.GetOperations(), func(op *mesos.Offer_Operation) bool { return !op.Launches() }) {
@@ -54,7 +54,7 @@ func (m *Master) accept(f *cluster.Framework, call *scheduler.Call_Accept, reply
 		x.apply(op)
 	}
 	made, declined := x.left.Left()
-	m.Recover(f.ID, x.agent.ID, made, nil) // converted resources are not filtered, so they can be offered again immediately
+	m.Recover(f.ID, x.agent.ID, made, nil) // no filter, so converted resources can be offered again immediately
 	m.Recover(f.ID, x.agent.ID, declined, cluster.Refusal(call.GetFilters()))
 }
 
@@ -101,8 +101,8 @@ func (m *Master) validateOffers(f *cluster.Framework, ids []*mesos.OfferID) ([]*
 	return out, nil
 }
 
-// acceptFailed handles an ACCEPT with invalid offers. It discards those offers that belong to the framework, and fails
-// every task and operation in the call.
+// acceptFailed handles an ACCEPT call that names invalid offers. It discards any of the named offers that belong to the
+// framework, and fails every task and operation in the call.
 func (m *Master) acceptFailed(f *cluster.Framework, call *scheduler.Call_Accept, why error) {
 	for _, id := range call.GetOfferIds() {
 		if o := f.Offers[id.GetValue()]; o != nil {
@@ -167,7 +167,8 @@ func (x *acceptance) preparer() task.Preparer {
 	return task.Preparer{Framework: x.framework.Info.GetId(), Role: x.role}
 }
 
-// launchTarget returns the state against which the next task is validated. It changes with every launch.
+// launchTarget returns the current agent and framework state for validating the next task. The state changes with every
+// launch.
 func (x *acceptance) launchTarget() *validate.Place {
 	f, a := x.framework, x.agent
 	x.on = validate.Place{
@@ -239,14 +240,14 @@ func (x *acceptance) startExecutor(info *mesos.ExecutorInfo, res resource.Set) b
 
 func (x *acceptance) start(w *task.Prepared) {
 	x.consume(w.Resources)
-	w.Info.AgentId = x.agent.Info.GetId() // replace the ID with an equal value that all tasks share, to save memory
+	w.Info.AgentId = x.agent.Info.GetId() // same value, but shared by all tasks to save memory
 	t := task.Launched(x.framework.Info, w, &x.framework.TaskUse)
 	x.framework.Ends.Launched(t)
 	x.m.AddTask(x.agent, t)
 }
 
-// consume subtracts used from the remaining offered resources. If a shared volume is used more often than it was
-// offered, the additional copies are allocated to the framework.
+// consume subtracts the used resources from the remaining offered resources. If tasks use more copies of a shared
+// volume than were offered, the additional copies are allocated to the framework.
 func (x *acceptance) consume(used resource.Set) {
 	if more := x.left.Use(used); !more.Empty() {
 		x.m.Allocator.UpdateAllocation(x.framework.ID, x.agent.ID, resource.Set{}, more)

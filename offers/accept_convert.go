@@ -8,8 +8,8 @@ import (
 	"muster/offers/validate"
 )
 
-// maxConverted limits the processing cost of one ACCEPT call. The cost of converting a resource is the number of
-// distinct reservations and volumes on the agent.
+// maxConverted limits the work that one ACCEPT call may cause. Each converted resource counts as one unit for every
+// distinct reservation and volume on the agent.
 const maxConverted = 20_000
 
 // convert applies a resource-converting operation of an ACCEPT to the remaining offered resources.
@@ -74,8 +74,8 @@ func (x *acceptance) validateFeedback(id string) error {
 	return nil
 }
 
-// rescindVolumes rescinds every offer that contains one of the volumes. A shared volume can be in offers to several
-// frameworks.
+// rescindVolumes rescinds every offer that contains one of the given volumes. There can be several such offers, because
+// a shared volume can be offered to several frameworks at once.
 func (m *Master) rescindVolumes(a *cluster.Agent, volumes resource.Set) {
 	for _, o := range a.SortedOffers() {
 		for _, v := range volumes.Unallocate().Proto() {

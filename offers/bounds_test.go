@@ -86,8 +86,8 @@ func TestReservationsPerAgentAreLimited(t *testing.T) {
 	if n := s.w.core.Agents["m1-S0"].Total.Parts(); n != validate.MaxParts {
 		t.Errorf("the agent has %d resource parts, want MaxParts", n)
 	}
-	// Unreserving one reservation costs as much as the agent has reservations, so unreserving all of them in one call
-	// exceeds the limit maxConverted.
+	// The cost of unreserving one reservation is proportional to the number of reservations on the agent. Unreserving
+	// all of them in one call therefore exceeds the limit maxConverted.
 	s.w.advance(10 * time.Second)
 	s.heartbeats()
 	s.w.log = nil
@@ -134,8 +134,8 @@ func taskOf(i int, rs ...*mesos.Resource) *mesos.TaskInfo {
 	return &mesos.TaskInfo{Name: proto.String("t"), TaskId: cluster.TaskID(fmt.Sprint("t", i)), AgentId: cluster.AgentID("m1-S0"), Resources: rs, Command: &mesos.CommandInfo{Value: proto.String("x")}}
 }
 
-// TestLargeInvalidCallsAreRejectedQuickly makes large calls that are within all limits but invalid. With quadratic
-// validation they block the leader for 16 seconds.
+// TestLargeInvalidCallsAreRejectedQuickly makes invalid calls that are large but within all size limits. If validation
+// took quadratic time, these calls would block the leader for 16 seconds.
 func TestLargeInvalidCallsAreRejectedQuickly(t *testing.T) {
 	var ports, volumes []*mesos.TaskInfo
 	for i := range 40 {
@@ -174,8 +174,9 @@ func TestLargeInvalidCallsAreRejectedQuickly(t *testing.T) {
 	}
 }
 
-// TestFrameworkInfoToAgentsIsRateLimited resubscribes in a loop with a large FrameworkInfo. The info can be a megabyte
-// and is sent to every agent with a task of the framework, and SUBSCRIBE itself is never rate limited.
+// TestFrameworkInfoToAgentsIsRateLimited resubscribes in a loop with a large FrameworkInfo. A FrameworkInfo can be a
+// megabyte, and is sent to every agent that runs a task of the framework. These sends need their own rate limit,
+// because SUBSCRIBE calls are never rate limited.
 func TestFrameworkInfoToAgentsIsRateLimited(t *testing.T) {
 	s := scenarioWithOffer(t)
 	s.run("launch 1 s1 m1-0000 m1-O0 m1-S0 t1/cpus:1")

@@ -94,8 +94,8 @@ func (s *scenario) register(a args) {
 	s.w.do(FromAgent{a.link(), &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: r}}})
 }
 
-// attribute parses NAME:VALUE. A value that is valid for a resource becomes a scalar, ranges or a set. Any other value
-// is text.
+// attribute parses an agent attribute of the form NAME:VALUE. If the value has the syntax of a resource value, the
+// attribute is a scalar, ranges or a set. Otherwise it is text.
 func attribute(text string) *mesos.Attribute {
 	if set, err := resource.Parse(text); err == nil {
 		r := set.Proto()[0]
@@ -223,7 +223,7 @@ func (s *scenario) update(a args) {
 	s.w.do(FromAgent{a.link(), &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{Update: u}}})
 }
 
-// view formats the contents of the view.
+// view formats the contents of the view as text for a scenario's output.
 func (s *scenario) view() string {
 	var b strings.Builder
 	v := s.w.view
@@ -263,7 +263,7 @@ func (s *scenario) view() string {
 	return b.String()
 }
 
-// registry formats the replicated state.
+// registry formats the replicated state as text for a scenario's output.
 func (s *scenario) registry() string {
 	var b strings.Builder
 	for _, a := range s.w.registry.Agents() {

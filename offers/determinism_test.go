@@ -94,7 +94,8 @@ func TestRedactedRecordingReplays(t *testing.T) {
 	}
 }
 
-// recorder records every leader term of a test cluster in memory, in the format that a daemon writes to a file.
+// recorder records every leader term of a test cluster. It keeps the recordings in memory, in the same format that a
+// daemon writes to a file.
 type recorder struct {
 	t       testing.TB
 	redact  *record.Redactor // nil disables redaction
@@ -181,7 +182,7 @@ func replayed(b []byte) (effects []byte, err error) {
 	return effects, nil
 }
 
-// recorded records a simulated cluster that goes through all kinds of failures.
+// recorded runs a simulated cluster through all kinds of failures and returns the recording.
 func recorded(t *testing.T, seed uint64, rounds int, p *recorder) *recorder {
 	t.Helper()
 	offers.Simulate(t, seed, rounds, p)

@@ -8,13 +8,13 @@ import (
 	"muster/offers/protocol"
 )
 
-// executorExited handles an executor's exit. It notifies the framework even if the executor was already removed
-// together with its last task.
+// executorExited handles an executor's exit. It notifies the framework even if the leader has already removed the
+// executor along with the executor's last task.
 func (m *Master) executorExited(a *cluster.Agent, msg *protocol.ExecutorExited) {
 	fid, id := msg.GetFrameworkId().GetValue(), msg.GetExecutorId().GetValue()
 	if e := a.Executors[fid][id]; e != nil && !e.Started {
-		// An executor that has not started but has a task is a new executor, and the exit refers to its predecessor.
-		// ReleaseExecutor keeps such an executor.
+		// If the executor has a task but has not started, it is a new executor with the same ID, and the exit refers to
+		// the previous executor. ReleaseExecutor keeps the new executor in that case.
 		m.ReleaseExecutor(a, fid, id)
 	} else {
 		m.RemoveExecutor(a, fid, id)
@@ -30,8 +30,8 @@ func (m *Master) executorExited(a *cluster.Agent, msg *protocol.ExecutorExited) 
 	}
 }
 
-// shutdownExecutor handles a SHUTDOWN call. The request is resent whenever the agent registers with the executor still
-// running.
+// shutdownExecutor handles a SHUTDOWN call. The shutdown request is sent again whenever the agent re-registers and
+// still reports the executor.
 func (m *Master) shutdownExecutor(f *cluster.Framework, call *scheduler.Call_Shutdown) {
 	on := cluster.ExecutorOn{Agent: call.GetAgentId().GetValue(), ID: call.GetExecutorId().GetValue()}
 	f.Ends.Executors.Add(on, cluster.EndsKept)

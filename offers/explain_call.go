@@ -18,10 +18,10 @@ import (
 )
 
 // explain replies with the reasons why a framework does not get more offers. It does not change the cluster's state.
-// The Master supplies the reasons that concern the framework, and the allocator those that concern agents.
+// The Master supplies the reasons that concern the framework. The allocator supplies the reasons that concern agents.
 //
-// Only the leader can answer. Answering from the view on any node would need a second implementation of the allocator's
-// checks, and would give wrong results because the view lacks the filters and the allocation order.
+// Only the leader can answer. Other nodes have only the view, which lacks the offer filters and the allocation order.
+// They would also need a second implementation of the allocator's checks.
 func (m *Master) explain(l cluster.Link, msg *protocol.Explain) {
 	refuse := func(code uint32, text string) { m.Reply(l, msg.GetCallId(), code, text) }
 	out := &protocol.Explanation{Agents: proto.Uint32(uint32(len(m.Agents))), AwaitedAgents: proto.Uint32(uint32(len(m.Recovered)))}
@@ -72,8 +72,7 @@ func (m *Master) explain(l cluster.Link, msg *protocol.Explain) {
 	answer()
 }
 
-// findFramework returns the framework whose ID is name. Failing that, it returns the only framework with that name or
-// ID prefix.
+// findFramework looks up a framework by its ID, its name or a prefix of its ID. A name or prefix must be unambiguous.
 func (m *Master) findFramework(name string) (*cluster.Framework, error) {
 	if f := m.Frameworks[name]; f != nil {
 		return f, nil
@@ -91,8 +90,8 @@ func (m *Master) findFramework(name string) (*cluster.Framework, error) {
 	return m.Frameworks[id], err
 }
 
-// findAgent returns the ID of the registered agent whose ID is name. Failing that, it returns the ID of the only agent
-// with that host name or ID prefix.
+// findAgent looks up a registered agent by its ID, its host name or a prefix of its ID, and returns the full ID. A host
+// name or prefix must be unambiguous.
 func (m *Master) findAgent(name string) (string, error) {
 	if m.Agents[name] != nil {
 		return name, nil
@@ -114,7 +113,8 @@ func (m *Master) findAgent(name string) (string, error) {
 	return uniqueMatch(found, name, "agent", "no registered agent has the ID or host name")
 }
 
-// uniqueMatch returns the only element of found, or an error if name matched nothing or is ambiguous.
+// uniqueMatch returns the only element of the slice found. It returns an error that mentions name if the slice is empty
+// or has several elements.
 func uniqueMatch(found []string, name, what, none string) (string, error) {
 	switch len(found) {
 	case 0:

@@ -8,8 +8,8 @@ import (
 	"muster/offers/registry"
 )
 
-// Witness observes every leader term and every step of a test cluster. The recording implementation is in package
-// offers_test, because package replay imports this package.
+// Witness observes every leader term and every step of a test cluster. The implementation that makes recordings needs
+// package replay, which imports this package. To avoid an import cycle, that implementation is in package offers_test.
 type Witness interface {
 	Lead(cluster.Config, *registry.State)
 	Step(time.Time, Input, []cluster.Effect)

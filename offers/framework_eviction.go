@@ -8,9 +8,11 @@ import (
 	"muster/offers/mesos"
 )
 
-// evictIdleFrameworks frees space in the replicated state for a new or updated FrameworkInfo. The space is limited
-// because every node stores all FrameworkInfos and any client may subscribe. Idle frameworks are removed, longest
-// disconnected first. If removing all of them would not be enough, it removes none and returns an error.
+// evictIdleFrameworks removes idle frameworks to make space in the replicated state for a new or updated FrameworkInfo.
+// The space is limited because every node stores all FrameworkInfos and any client may subscribe.
+//
+// The framework that has been disconnected longest is removed first. If removing all idle frameworks would not free
+// enough space, none is removed and an error is returned.
 func (m *Master) evictIdleFrameworks(info *mesos.FrameworkInfo) error {
 	need := cluster.WeightOf(info) - m.Config.FrameworkMemory
 	if f := m.Frameworks[info.GetId().GetValue()]; f != nil && cluster.WeightOf(info) <= f.Weight {
@@ -45,8 +47,9 @@ func (m *Master) evictIdleFrameworks(info *mesos.FrameworkInfo) error {
 	return nil
 }
 
-// evictable reports whether a framework is disconnected and has no tasks, executors or operations, and cannot have any
-// on agents that have yet to re-register.
+// evictable reports whether a framework is idle and may be evicted. The framework must be disconnected and must have no
+// tasks, executors or operations. It must also be certain that the framework has none on agents that have not
+// re-registered yet.
 func (m *Master) evictable(f *cluster.Framework) bool {
 	return f.Admitted() && f.Session == nil && f.State != cluster.FrameworkAwaited && f.Tasks.Len() == 0 && len(f.Unreachable) == 0 &&
 		len(m.Executing[f.ID]) == 0 && len(m.Operations.ByFramework[f.ID]) == 0 && !(f.Recovered() && len(m.Recovered) > 0)

@@ -19,9 +19,11 @@ const minRecoveryWait = time.Minute
 // timeout expires.
 //
 // A leader change must not kill tasks, and a framework may have failed to resubscribe only because there was no leader.
-// Its deadline is therefore extended to ResubscribeTimeout (10 minutes by default) from now. The extension is granted
-// once, or frequent leader changes would keep the framework forever. It is granted again if the deadline passed long
-// ago, which means that the cluster had no leader for a long time.
+// The framework's deadline is therefore extended to ResubscribeTimeout (10 minutes by default) from now.
+//
+// The extension is normally granted only once, because frequent leader changes would otherwise keep the framework alive
+// forever. It is granted again if the deadline passed long ago, which means that the cluster had no leader for a long
+// time.
 func (m *Master) recoverFramework(r *registry.Framework) {
 	f := m.AddFramework(r.GetInfo())
 	f.FromEarlierLeader = true

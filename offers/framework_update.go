@@ -81,9 +81,11 @@ func (m *Master) storeFrameworkInfo(f *cluster.Framework) {
 	}
 }
 
-// sendFrameworkInfo sends a framework's FrameworkInfo to the agents that have its tasks, its executors or its
-// operations with feedback. The agents respond by resending unacknowledged updates. infoRate limits the traffic that a
-// framework can cause by subscribing in a loop.
+// sendFrameworkInfo sends a framework's FrameworkInfo to the agents that the framework uses. These are the agents that
+// have tasks, executors or operations with feedback for the framework. The agents respond by resending unacknowledged
+// updates.
+//
+// The sends are limited to infoRate, so that a framework cannot flood the agents by subscribing in a loop.
 func (m *Master) sendFrameworkInfo(f *cluster.Framework) {
 	if m.Now.Before(f.NextInfoUpdate) {
 		if f.InfoUpdateTimer == nil {
@@ -135,8 +137,8 @@ func (m *Master) updateFramework(f *cluster.Framework, info *mesos.FrameworkInfo
 	m.Dirty.Framework(f)
 }
 
-// preserveImmutable returns info with the immutable fields, user and checkpoint, taken from old.
-// Mesos: src/master/validation.cpp, preserveImmutableFields.
+// preserveImmutable returns info with the immutable fields (user and checkpoint) copied from old. Mesos:
+// src/master/validation.cpp, preserveImmutableFields.
 func preserveImmutable(old, info *mesos.FrameworkInfo) *mesos.FrameworkInfo {
 	if info.GetUser() == old.GetUser() && info.GetCheckpoint() == old.GetCheckpoint() {
 		return info

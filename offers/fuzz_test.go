@@ -15,8 +15,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// chooser derives random choices from the fuzzer's input. When the input runs out, it continues with a generator that
-// is seeded from the input.
+// chooser derives random choices from the fuzzer's input. After the input is used up, it draws from a random number
+// generator that is seeded with the input.
 type chooser struct {
 	data []byte
 	rand *rand.Rand
@@ -39,7 +39,7 @@ func (c *chooser) n(max int) int {
 	return c.rand.IntN(max)
 }
 
-// fill sets random fields of a message. Strings come from pool, so that they often match existing IDs.
+// fill sets random fields of a message. Strings are drawn from the given pool, so that they often match existing IDs.
 func (c *chooser) fill(m protoreflect.Message, pool []string, depth int) {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
@@ -104,7 +104,7 @@ func (c *chooser) scalar(f protoreflect.FieldDescriptor, pool []string) protoref
 	}
 }
 
-// names returns a pool of strings that includes current IDs and some unknown or invalid ones.
+// names returns a pool of strings that contains the cluster's current IDs, plus some unknown and invalid IDs.
 func names(w *world) []string {
 	pool := []string{"", "*", "cpus", "mem", "t1", "t2", "s1", "s2", "e1", "nobody", "..", "a/b", "m1-0000", "m1-S0", "m1-O0"}
 	m := w.core
@@ -203,8 +203,8 @@ func FuzzLaunch(f *testing.F) {
 	})
 }
 
-// FuzzNoise sends the Master arbitrary messages, most of which it rejects. FuzzStep reaches deeper states by mutating
-// single fields in scenarios.
+// FuzzNoise sends the Master arbitrary messages, most of which are rejected. See FuzzStep for a fuzzer that reaches
+// deeper states.
 func FuzzNoise(f *testing.F) {
 	for i := range 20 {
 		f.Add([]byte{byte(i), 1, 5, 4, 3, byte(i * 7)})

@@ -24,8 +24,8 @@ import (
 	"muster/offers/view"
 )
 
-// world is a Master with its environment: a replicated state that applies its proposals, a view, and a log of its
-// effects.
+// world is the test harness around a Master. It has a replicated state that applies the Master's proposals, a view, and
+// a log of the Master's effects.
 type world struct {
 	t              testing.TB
 	core           *Master
@@ -94,13 +94,14 @@ func (w *world) failover() {
 	w.startLeader()
 }
 
-// do passes one input to the Master and processes all its immediate consequences.
+// do passes one input to the Master and processes the resulting effects.
 func (w *world) do(in Input) {
 	w.step(in)
 	w.settle()
 }
 
-// settle processes queued inputs, commits proposals unless they are held, and sends Ticks until none is due.
+// settle runs the Master until it is idle. It processes queued inputs, commits proposals unless they are held, and
+// sends Ticks while one is due.
 func (w *world) settle() {
 	for range 1000 {
 		if len(w.later) > 0 {
@@ -211,7 +212,7 @@ func (w *world) step(in Input) {
 	}
 }
 
-// line formats an effect like package replay, which cannot be used here because it imports this package.
+// line formats an effect in the same way as package replay. Importing that package here would create an import cycle.
 func line(e cluster.Effect) string {
 	text := describe.Messages{Since: epoch}
 	switch e := e.(type) {
@@ -349,7 +350,7 @@ func (m *Master) verify() error {
 	return errors.Join(errs...)
 }
 
-// verifyIndexes rebuilds each index from a full scan and compares it with the Master's.
+// verifyIndexes rebuilds each index from a full scan and compares the result with the Master's index.
 func (m *Master) verifyIndexes() error {
 	executing, operating, lost := cluster.Index[string, *cluster.Agent]{}, cluster.Index[string, *operation.Operation]{}, cluster.Index[string, *task.Task]{}
 	queuedOver, resumable, inMaintenance, maintenanceByFramework := cluster.Index[cluster.Link, *cluster.Framework]{}, cluster.Index[string, *cluster.Framework]{}, map[string]*cluster.Agent{}, cluster.Index[string, *cluster.Agent]{}
@@ -391,7 +392,8 @@ func (m *Master) verifyIndexes() error {
 	return nil
 }
 
-// verifyAllocator checks that the allocator's holdings match the Master's state, and that it has not missed an offer.
+// verifyAllocator checks that the allocator's holdings match the Master's state, and that the allocator has made every
+// offer that is due.
 func (m *Master) verifyAllocator() error {
 	for _, a := range cluster.Sorted(m.Agents) {
 		held := map[string]resource.Set{}

@@ -8,7 +8,7 @@ import (
 )
 
 // makeInverseOffers sends an inverse offer to each active framework that holds resources on an agent with upcoming
-// maintenance. It skips frameworks that have an outstanding inverse offer or a filter for the agent.
+// maintenance. It skips a framework that already has an inverse offer for the agent, or has a filter for the agent.
 // Mesos: src/master/allocator/mesos/hierarchical.cpp, generateInverseOffers.
 func (m *Master) makeInverseOffers() {
 	if len(m.Inverse.Due) == 0 {

@@ -18,8 +18,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// durableCalls are the calls whose effect must survive the leader that replied to them. Each function returns any setup
-// calls, followed by the call under test.
+// durableCalls lists the calls whose effect must survive a failure of the leader after it has replied. Each function
+// returns any setup calls, followed by the call under test.
 var durableCalls = map[string]func(s *steppedCluster) []Input{
 	"RESERVE":       func(s *steppedCluster) []Input { return s.convert("reserve#op|a|cpus:1") },
 	"several":       func(s *steppedCluster) []Input { return s.convert("reserve#op|a|cpus:1;disk:5", "create|a|vol:v:5") },
@@ -70,15 +70,15 @@ var durableCalls = map[string]func(s *steppedCluster) []Input{
 	},
 }
 
-// partialResults lists the partial outcomes that are allowed for a call without a reply, because its operations are
-// applied individually.
+// partialResults lists the partial outcomes that are allowed if a call gets no reply. Such outcomes are possible
+// because the operations of a call are applied one by one.
 var partialResults = map[string][]func(s *steppedCluster) []Input{
 	"several": {func(s *steppedCluster) []Input { return s.convert("reserve#op|a|cpus:1;disk:5") }},
 }
 
 // failure describes what fails during a call, and what happens to the messages and proposals in flight.
 type failure struct {
-	agent     bool // if true, the agents' links fail and lose their messages; otherwise the leader fails
+	agent     bool // true: the agents' links fail and lose messages; false: the leader fails
 	arrives   bool // messages that the leader had sent are still delivered
 	committed bool // operations that the leader had proposed are still committed
 }
@@ -125,16 +125,16 @@ type steppedCluster struct {
 	call     uint64
 	answer   int
 	feedback bool                   // the framework gave its operation an ID
-	reported []mesos.OperationState // states reported to the framework for that operation
+	reported []mesos.OperationState // operation states that were reported to the framework
 }
 
-// pendingStep is an effect in flight, or an agent that has updates to send.
+// pendingStep is one pending delivery: either an effect in flight, or an agent that has updates to send.
 type pendingStep struct {
 	effect cluster.Effect
 	agent  *simAgent
 }
 
-// runWithFailure makes the calls, and runs the last call for at most the given number of steps. If that number is -1,
+// runWithFailure makes the calls, but interrupts the last call after the given number of steps. If the number is -1,
 // the last call is skipped. It then injects the failure and waits for the cluster to settle.
 func runWithFailure(t *testing.T, calls func(*steppedCluster) []Input, most int, how failure) (steps int, found string, s *steppedCluster) {
 	s = &steppedCluster{simulation: newSimulation(t, 1, nil)}

@@ -48,16 +48,19 @@ func New(cfg Config, state *registry.State) *Master {
 	return m
 }
 
-// stallThreshold is the delay after which an overdue Tick indicates that this process or its machine was frozen. The
-// frozen time does not count towards any timeout, because no peer could reach the leader. Otherwise all agents would
-// become unreachable, and disconnected frameworks would be removed together with their tasks.
+// stallThreshold detects that this process or its machine was frozen. A Tick that is overdue by more than this duration
+// indicates a freeze.
+//
+// The frozen time does not count toward any timeout, because no peer could reach the leader. Otherwise all agents would
+// be marked unreachable, and disconnected frameworks would be removed together with their tasks.
 const stallThreshold = 5 * time.Second
 
-// maxEffectBuffer is the largest capacity of the effect buffer that is reused between Steps.
+// maxEffectBuffer is the maximum capacity of an effect buffer that is kept for reuse in the next Step.
 const maxEffectBuffer = 4096
 
-// Step processes one input and returns the effects that the caller must perform, in order. If now is earlier than in a
-// previous Step, the later time is used. No input causes a panic.
+// Step processes one input and returns the effects that the caller must perform, in order. The Master's clock never
+// goes backward: if now is earlier than the time of a previous Step, that previous time is used. No input causes a
+// panic.
 func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 	now = now.Round(0) // strip the monotonic clock reading, which recordings do not contain
 	if due := m.Deadline(); !due.IsZero() && now.Sub(due) > stallThreshold {
@@ -86,8 +89,8 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 	case GatewayDisconnected:
 		m.Unlinked(in.Link)
 	case Committed:
-		// Committed also reports operations that were proposed elsewhere. Of those operations, only member removals
-		// matter here.
+		// A Committed input can also report an operation that this Master did not propose. The Master reacts to such an
+		// operation only if it removes a member.
 		if o := in.Op.GetRemoveMember(); o != nil && in.Err == nil {
 			m.MemberRemoved(o.GetPeerId())
 		} else {
@@ -105,8 +108,8 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 	return out
 }
 
-// Deadline returns the time at which the next Tick is due, which may be in the past, or zero if none is needed. Offers
-// are made only at a Tick, so that the resources freed by a burst of inputs are offered together.
+// Deadline returns the time at which the next Tick is due, or zero if no Tick is needed. The time may be in the past.
+// Offers are made only at a Tick, so that the resources freed by a burst of inputs are offered together.
 func (m *Master) Deadline() time.Time {
 	at := m.Timers.Next()
 	if a := m.Allocator.Next(); !a.IsZero() && (at.IsZero() || a.Before(at)) {
@@ -149,7 +152,7 @@ func (m *Master) start() {
 	for _, a := range known {
 		m.RecoverAgent(a)
 	}
-	for _, a := range known { // the previous leader may have failed before it handled a removal or notified frameworks
+	for _, a := range known { // the previous leader may have failed before completing a removal or notifying frameworks
 		if m.Registry.MemberRemoved(a.GetPeerId()) {
 			m.ShutOut(a.GetInfo().GetId().GetValue())
 		}

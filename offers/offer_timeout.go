@@ -8,15 +8,18 @@ import (
 	"muster/offers/resource"
 )
 
-// expireOffer rescinds an offer that has timed out, and marks its framework as unresponsive.
+// expireOffer rescinds an offer that has timed out, and marks the offer's framework as unresponsive.
 //
-// A framework that holds offers but uses nothing has the smallest share, and would be served first again. It is
-// therefore ranked last until it responds or a penalty period has passed. The period is limited because the framework
-// may only have been slow, while another is unresponsive for longer. It is also offered only one agent at a time until
-// it responds. Otherwise, as the only framework, it would hold the whole cluster when a new framework arrives.
+// A framework that holds offers but uses nothing has the smallest share, so it would get the next offers again. An
+// unresponsive framework is therefore ranked last until it responds or a penalty period has passed. The period is
+// limited because the framework may only have been slow, while another framework stays unresponsive for longer.
+//
+// An unresponsive framework is also offered only one agent at a time until it responds. Otherwise, if it were the only
+// framework, it would hold the whole cluster when a new framework arrives.
 //
 // Two alternatives were rejected. Filtering the expired resources would leave an idle scheduler without an offer when
-// it needs one, even with no competitor. Offering less than a whole agent might never be enough for its tasks.
+// it needs one, even with no competitor. Offering less than a whole agent might never be enough for the scheduler's
+// tasks.
 func (m *Master) expireOffer(o *cluster.Offer) {
 	f := o.Framework
 	m.BeginSilence(f)
@@ -25,8 +28,8 @@ func (m *Master) expireOffer(o *cluster.Offer) {
 	}
 }
 
-// While another framework is waiting for offers, a framework that does not respond may hold its offers for only a tenth
-// of the offer timeout, but at least minOfferHold.
+// These constants shorten the offer timeout while another framework is waiting for offers. A framework that does not
+// respond may then hold its offers for only a tenth of the offer timeout, but for at least minOfferHold.
 const (
 	minOfferHold          = 30 * time.Second
 	hoardingCheckInterval = 5 * time.Second // interval between calls to expireHoarded
@@ -42,9 +45,11 @@ func (m *Master) watchHoarding() {
 	}
 }
 
-// expireHoarded expires all offers of non-responding frameworks early if another framework is waiting. A framework that
-// is already limited to one agent loses that offer too, because that agent may be the only suitable one. The exception
-// is an offer made after the waiting framework asked, because that framework did not want the agent.
+// expireHoarded expires the offers of non-responding frameworks early if another framework is waiting for offers.
+//
+// A framework that is already limited to one offer loses that offer too, because the offered agent may be the only
+// suitable one for the waiting framework. The exception is an offer that was made after the waiting framework asked for
+// offers. The waiting framework evidently did not want that agent.
 func (m *Master) expireHoarded() {
 	asked := m.lastUnmetDemand()
 	if asked.IsZero() {
@@ -64,9 +69,11 @@ func (m *Master) expireHoarded() {
 	}
 }
 
-// lastUnmetDemand returns the latest time at which a waiting framework asked for offers, or zero if none is waiting. A
-// framework is waiting if it has no offers and has not used any since it asked. One that has waited for a whole offer
-// timeout is ignored, because it lacks offers for another reason, such as its quota.
+// lastUnmetDemand returns the latest time at which a waiting framework asked for offers, or zero if no framework is
+// waiting. A framework is waiting if it has no offers and has not used an offer since it asked.
+//
+// A framework that has waited for a whole offer timeout is ignored. Such a framework lacks offers for another reason,
+// such as its quota.
 func (m *Master) lastUnmetDemand() (last time.Time) {
 	for _, f := range m.Frameworks {
 		if f.RequestedOffersAt.After(last) && m.Now.Sub(f.RequestedOffersAt) < m.Config.OfferTimeout && len(f.Offers) == 0 &&

@@ -10,8 +10,8 @@ import (
 	"muster/offers/view"
 )
 
-// offersPerEvent keeps an OFFERS event below the link's message size limit. An offer takes 1 to 2 KB, plus the agent's
-// attributes and reservations.
+// offersPerEvent is the maximum number of offers in one OFFERS event. It keeps the event below the link's message size
+// limit. An offer takes 1 to 2 KB, plus the agent's attributes and reservations.
 const offersPerEvent = 1000
 
 // makeOffers runs the allocator, if a run is due, and sends the resulting offers to the frameworks.
@@ -50,7 +50,8 @@ func (m *Master) addOffer(f *cluster.Framework, a *cluster.Agent, role string, r
 	o := &cluster.Offer{Framework: f, Agent: a, Role: role, Resources: res, Created: m.Now}
 	o.ID, o.Number = m.IDs.Offer()
 	m.Offers[o.ID] = o
-	// Start a new period of ignored offers, unless the framework has been ignoring offers recently.
+	// Start measuring how long the framework leaves its offers unanswered. If it has been ignoring offers recently,
+	// keep the earlier start time.
 	if f.Ignoring.IsZero() || len(f.Offers) == 0 && m.Now.Sub(f.LastHeld) > minOfferHold {
 		f.Ignoring = m.Now
 	}

@@ -14,8 +14,9 @@ import (
 	"muster/offers/resource"
 )
 
-// reserved parses dynamically reserved resources. role is ROLE[@PRINCIPAL], a list of those separated by >, or - for no
-// reservation. text is ordinary resource text, in which a volume is vol:ID:SIZE[:shared][:ro].
+// reserved parses dynamically reserved resources. The argument role is ROLE[@PRINCIPAL], several such entries separated
+// by ">", or "-" for no reservation. The argument text is ordinary resource text, in which a volume is written as
+// vol:ID:SIZE[:shared][:ro].
 func (s *scenario) reserved(role, text string) []*mesos.Resource {
 	var out []*mesos.Resource
 	for one := range strings.SplitSeq(text, ";") {

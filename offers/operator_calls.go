@@ -69,8 +69,8 @@ func (m *Master) teardown(l cluster.Link, id uint64, call *master.Call_Teardown)
 	m.tearDown(f, func() { m.Reply(l, id, cluster.StatusOK, "") })
 }
 
-// killForOperator kills a task on an operator's request. The framework learns about it from the task's status update.
-// The operator needs permission to tear down the framework.
+// killForOperator kills a task on an operator's request. The operator needs permission to tear down the task's
+// framework. The framework learns about the kill from the task's status update.
 func (m *Master) killForOperator(l cluster.Link, msg *protocol.Operate) {
 	k, id := msg.GetKill(), msg.GetCallId()
 	named := k.GetFrameworkId().GetValue()
@@ -91,7 +91,7 @@ func (m *Master) killForOperator(l cluster.Link, msg *protocol.Operate) {
 		m.Reply(l, id, cluster.StatusNotFound, "No task '"+k.GetTaskId().GetValue()+"' of framework "+named+" is known, or its agent has not re-registered yet")
 		return
 	}
-	// Notify the gateway of the kill, so that the gateway can repeat the kill to the next leader.
+	// Notify the gateway of the kill, so that the gateway can resend the kill to the next leader after a failover.
 	if s := f.Session; s != nil && s.Link != nil {
 		m.NotifyGateway(s, &scheduler.Call{Type: scheduler.Call_KILL.Enum(), Kill: &scheduler.Call_Kill{
 			TaskId: k.GetTaskId(), AgentId: cluster.AgentID(t.Agent), KillPolicy: k.GetKillPolicy(),

@@ -11,14 +11,13 @@ import (
 	"muster/offers/validate"
 )
 
-// operatorRefusal is the filter duration for offers that are rescinded for an operator's operation. Without a filter,
-// the operator would lose the race against the next allocation run.
+// operatorRefusal is how long resources are not offered again after their offer was rescinded for an operator's
+// operation. Without this filter, the next allocation run could offer the resources before the operation is applied.
 const operatorRefusal = cluster.DefaultRefusal
 
-// operateResources handles an operator call that converts resources. Unlike in Mesos, a RESERVE that updates
-// reservations leaves static reservations unchanged, and no offers are rescinded for an operation that would fail
-// anyway.
-// Mesos: src/master/http.cpp, Master::Http::_operation.
+// operateResources handles an operator call that converts resources. It differs from Mesos in two ways. A RESERVE that
+// updates reservations leaves static reservations unchanged. No offers are rescinded for an operation that would fail
+// anyway. Mesos: src/master/http.cpp, Master::Http::_operation.
 func (m *Master) operateResources(l cluster.Link, id uint64, principal string, call *master.Call) {
 	on, op := operation.FromCall(call)
 	target := on.GetValue()

@@ -12,7 +12,7 @@ import (
 	"muster/offers/protocol"
 )
 
-// reader is a client whose gateway reports its read progress.
+// reader is a fake framework client. Its gateway reports how many events the client has read.
 type reader struct {
 	s        *scenario
 	received []string // task IDs of the updates received, in order
@@ -112,7 +112,8 @@ func TestReadProgressIsCappedAtSentEvents(t *testing.T) {
 	}
 }
 
-// TestReconciliationUsesStateAtSendTime checks that the outbox queues the tasks to reconcile, and not their statuses.
+// TestReconciliationUsesStateAtSendTime checks that a queued reconciliation reports each task's state at the time of
+// sending, and not at the time of the request.
 func TestReconciliationUsesStateAtSendTime(t *testing.T) {
 	r := paced(t)
 	for _, line := range []string{

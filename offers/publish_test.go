@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// TestFrameworkTotalsArePublishedInBatches checks that the resource totals of a few frameworks are published at every
-// Tick, and those of many frameworks once a second or when the leader is idle.
+// TestFrameworkTotalsArePublishedInBatches checks when the resource totals of frameworks are published. With few
+// frameworks, they are published at every Tick. With many frameworks, they are published once a second or when the
+// leader is idle.
 func TestFrameworkTotalsArePublishedInBatches(t *testing.T) {
 	for _, c := range []struct {
 		frameworks int

@@ -35,8 +35,8 @@ type roles struct {
 // maxQuotaCalls limits the number of queued quota changes.
 const maxQuotaCalls = 64
 
-// quotaCall handles a call that changes quotas. Such calls are processed one at a time, because each is validated
-// against the committed result of the earlier ones.
+// quotaCall handles a call that changes quotas. Such calls are processed one at a time, because each call must be
+// validated against the committed result of the previous calls.
 func (r *roles) quotaCall(l cluster.Link, id uint64, call *master.Call) {
 	if len(r.waiting) >= maxQuotaCalls {
 		r.Reply(l, id, cluster.StatusUnavailable, "Too many quota changes are pending: try again")
@@ -56,7 +56,7 @@ func (r *roles) quotaCall(l cluster.Link, id uint64, call *master.Call) {
 	r.nextQuotaCalls()
 }
 
-// nextQuotaCalls processes queued quota changes until one of them has to wait for a commit.
+// nextQuotaCalls processes the queued quota changes in order. It stops when a change has to wait for a commit.
 func (r *roles) nextQuotaCalls() {
 	for len(r.waiting) > 0 && !r.committing {
 		next := r.waiting[0]

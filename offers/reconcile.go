@@ -53,8 +53,8 @@ func (m *Master) stateNow(f *cluster.Framework, i outbox.Item) *mesos.TaskStatus
 	return m.unknownTaskStatus(id, agent)
 }
 
-// latestStatus returns a status with the last state that was sent to the task's framework, and the task's health, check
-// and container status.
+// latestStatus returns the status with which a known task is reconciled. The status has the last state that was sent to
+// the task's framework. It also has the task's health, check result and container status.
 func (m *Master) latestStatus(t *task.Task) *mesos.TaskStatus {
 	s := m.Status(t.ID, t.Agent, t.ExecutorID, t.LastSent(), mesos.TaskStatus_REASON_RECONCILIATION,
 		"Reconciliation: Latest task state")
@@ -62,9 +62,11 @@ func (m *Master) latestStatus(t *task.Task) *mesos.TaskStatus {
 	return s
 }
 
-// unknownTaskStatus returns the status to report for an unknown task, based on the agent that the framework specified.
-// It returns nil while that agent may still re-register with the task. If no agent is specified, it returns nil while
-// any agent may still re-register.
+// unknownTaskStatus returns the status to report for a task that the leader does not know. The status depends on the
+// agent that the framework specified.
+//
+// It returns nil while that agent may still re-register and report the task. If the framework specified no agent, it
+// returns nil while any agent may still re-register.
 func (m *Master) unknownTaskStatus(task, agent string) *mesos.TaskStatus {
 	say := func(s mesos.TaskState, text string) *mesos.TaskStatus {
 		return m.Status(task, agent, "", s, mesos.TaskStatus_REASON_RECONCILIATION, "Reconciliation: "+text)
@@ -90,7 +92,8 @@ func (m *Master) unknownTaskStatus(task, agent string) *mesos.TaskStatus {
 	return say(mesos.TaskState_TASK_UNKNOWN, "Task is unknown")
 }
 
-// handleReconciled handles an agent's response to task reconciliation, which lists the tasks that it does not know.
+// handleReconciled handles an agent's response to a task reconciliation. The response lists the tasks that the agent
+// does not know.
 func (m *Master) handleReconciled(a *cluster.Agent, msg *protocol.Reconciled) {
 	for _, u := range msg.GetUnknown() {
 		t := a.Tasks.Get(task.Key{Framework: u.GetFrameworkId().GetValue(), Task: u.GetTaskId().GetValue()})
@@ -101,8 +104,8 @@ func (m *Master) handleReconciled(a *cluster.Agent, msg *protocol.Reconciled) {
 	}
 }
 
-// removeUnknownTask removes a task that its agent does not have. The task is TASK_DROPPED if it was still staging, and
-// TASK_GONE otherwise.
+// removeUnknownTask removes a task that the agent does not know. The task is reported as TASK_DROPPED if it was still
+// staging, and as TASK_GONE otherwise.
 func (m *Master) removeUnknownTask(t *task.Task) {
 	state := mesos.TaskState_TASK_GONE
 	if t.Msg.GetState() == mesos.TaskState_TASK_STAGING {

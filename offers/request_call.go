@@ -11,7 +11,8 @@ import (
 // setRequests replaces a framework's resource requests. It ignores an invalid list.
 func (m *Master) setRequests(f *cluster.Framework, list []*mesos.Request) {
 	if validate.Requests(list) != nil {
-		// A gateway can announce requests that an earlier leader accepted but that this leader rejects.
+		// Ignore the list. A gateway may announce requests that an earlier leader accepted but that are invalid for
+		// this leader.
 		return
 	}
 	requests := make([]allocator.Request, len(list))
@@ -22,8 +23,8 @@ func (m *Master) setRequests(f *cluster.Framework, list []*mesos.Request) {
 	m.Allocator.Request(m.Now, f.ID, requests)
 }
 
-// reapplyRequests passes a framework's requests to the allocator again, so that they cover roles that were added or
-// revived since.
+// reapplyRequests passes a framework's resource requests to the allocator again. The requests then also apply to roles
+// that have been added or revived since they were made.
 func (m *Master) reapplyRequests(f *cluster.Framework) {
 	if len(f.Requests) > 0 {
 		m.setRequests(f, f.Requests)

@@ -28,7 +28,8 @@ func TestConfiguredWeightsApplyOnlyInitially(t *testing.T) {
 	}
 }
 
-// verifyRoles checks that the allocator and the view, which compute quota consumption independently, agree.
+// verifyRoles checks that the allocator and the view report the same quota consumption. The two compute it
+// independently.
 func (w *world) verifyRoles() error {
 	var errs []error
 	consumed := w.core.roles.consumed()

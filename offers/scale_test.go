@@ -17,9 +17,11 @@ import (
 	"muster/offers/resource"
 )
 
-// TestClusterWideOperatorCallsScale schedules maintenance for every machine, sets quotas and weights for thousands of
-// roles, and then disconnects the gateway. If the leader scans all machines per framework, or all offers or frameworks
-// per role, this takes 40 times as long as the setup, mostly in the Step for the disconnect.
+// TestClusterWideOperatorCallsScale guards against quadratic work in the leader. It schedules maintenance for every
+// machine, sets quotas and weights for thousands of roles, and then disconnects the gateway.
+//
+// If the leader scanned all machines per framework, or all offers or frameworks per role, these calls would take 40
+// times as long as the setup. Most of that time would be spent handling the disconnect.
 func TestClusterWideOperatorCallsScale(t *testing.T) {
 	const agents, frameworks = 3000, 3000
 	m := New(cluster.Config{MasterID: "m"}, nil)

@@ -66,7 +66,7 @@ func runScenario(t *testing.T, text string) string {
 	return out.String()
 }
 
-// scenario interprets the commands of a scenario.
+// scenario holds the state of a test cluster while the commands of one testdata file are executed against it.
 type scenario struct {
 	t     testing.TB
 	w     *world
@@ -217,7 +217,7 @@ func (s *scenario) run(line string) string {
 	case "free": // free: stop holding proposals and commit them immediately
 		w.hold = false
 		w.settle()
-	case "failover": // failover [after=DURATION] [region=REGION/ZONE] [missed=PEER silent=DURATION]: a new leader starts from the committed state; it last had contact with PEER that long ago
+	case "failover": // failover [after=DURATION] [region=REGION/ZONE] [missed=PEER silent=DURATION]: a new leader starts from the committed state; PEER has been silent for DURATION
 		if gap := a.named["after"]; gap != "" { // time without a leader
 			w.now = w.now.Add(s.duration(gap))
 		}

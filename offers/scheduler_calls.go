@@ -60,7 +60,7 @@ func (m *Master) handleSchedulerCall(l cluster.Link, msg *protocol.Call) {
 
 // dispatchCall executes a scheduler call that has passed the validation, session and rate limit checks.
 func (m *Master) dispatchCall(l cluster.Link, id uint64, f *cluster.Framework, call *scheduler.Call) {
-	// Skip UPDATE_FRAMEWORK, which can still fail. updateCall reports it as applied after the commit.
+	// Do not report UPDATE_FRAMEWORK as applied yet, because it can still fail. updateCall reports it after the commit.
 	if call.GetType() != scheduler.Call_UPDATE_FRAMEWORK {
 		m.callApplied(l, f, call)
 	}

@@ -12,10 +12,11 @@ import (
 	"muster/offers/protocol"
 )
 
-// After a leader change, a stream's gateway announces the stream and its framework's preferences to the new leader. The
-// gateway sees the calls that pass through it. The code in this file informs it about all other calls.
+// After a leader change, the gateway that serves a framework's stream announces the stream and the framework's
+// preferences to the new leader. The gateway therefore has to know about all of the framework's calls. It sees the
+// calls that pass through it, and the code in this file notifies it of calls that arrive through other gateways.
 
-// callApplied notifies a session's gateway of a call that arrived on another link.
+// callApplied notifies the gateway that serves a session about a call that arrived through another gateway.
 func (m *Master) callApplied(l cluster.Link, f *cluster.Framework, call *scheduler.Call) {
 	s := f.Session
 	if s == nil || s.Link == nil || s.Link.ID == l {
@@ -34,8 +35,8 @@ func (m *Master) callApplied(l cluster.Link, f *cluster.Framework, call *schedul
 	m.NotifyGateway(s, call)
 }
 
-// namesOfLaunched reduces operations to the task, agent and executor IDs of their launches, which is all that the
-// gateway needs.
+// namesOfLaunched returns copies of the launch operations that contain only task, agent and executor IDs. The gateway
+// needs no other fields.
 func namesOfLaunched(operations []*mesos.Offer_Operation) (out []*mesos.Offer_Operation) {
 	for _, op := range operations {
 		launch := &mesos.Offer_Operation_Launch{}
@@ -52,8 +53,8 @@ func namesOfLaunched(operations []*mesos.Offer_Operation) (out []*mesos.Offer_Op
 	return out
 }
 
-// reconcileSession compares a gateway's announcement of a known session with the leader's state, and sends the gateway
-// any updates that it missed.
+// reconcileSession handles a gateway's announcement of a session that the leader already knows. It compares the
+// announcement with the leader's state, and sends the gateway any updates that the gateway has missed.
 func (m *Master) reconcileSession(s *cluster.Session, msg *protocol.Subscribe) {
 	f, printed := s.Framework, msg.GetCall().GetSubscribe()
 	same := proto.Equal(printed.GetFrameworkInfo(), f.Info) && proto.Equal(printed.GetOfferConstraints(), f.Constraints) &&

@@ -19,7 +19,7 @@ import (
 // simOperation is an operation that has finished or failed on a simulated agent.
 type simOperation struct {
 	msg    *mesos.Operation
-	update *mesos.OperationStatus // resent until it is acknowledged
+	update *mesos.OperationStatus // status that the agent resends until it is acknowledged
 }
 
 // apply makes an agent apply an operation immediately. Some operations fail at random.
@@ -101,7 +101,7 @@ func (s *simulation) set(text string) resource.Set {
 	return r
 }
 
-// conversion returns a random operation on one of the given resources, or nil if none applies.
+// conversion returns a random operation on one of the given resources, or nil if no operation is applicable.
 func (s *simulation) conversion(some []*mesos.Resource, role string) *mesos.Offer_Operation {
 	if len(some) == 0 {
 		return nil
@@ -218,8 +218,8 @@ func (s *simulation) checkRevived(f *simFramework) {
 	}
 }
 
-// checkQuota checks that an offer of unreserved resources keeps its role and that role's ancestors within their limits.
-// It computes consumption from the agents, independently of the allocator.
+// checkQuota checks that an offer of unreserved resources does not exceed the quota limits of the offer's role or of
+// any ancestor role. It computes the quota consumption from the agents, independently of the allocator.
 func (s *simulation) checkQuota(o *cluster.Offer) {
 	mine := o.Resources.Unreserved().NonRevocable()
 	for _, role := range simRoles {

@@ -74,8 +74,8 @@ func (s *simulation) pickResources(left resource.Set) resource.Set {
 	return used
 }
 
-// convert returns a random chain of operations on an offer, some with feedback, and the resources that remain after
-// them.
+// convert generates a random sequence of operations on an offer. Some of the operations request feedback. It also
+// returns the resources that remain after the operations.
 func (s *simulation) convert(o *mesos.Offer) (ops []*mesos.Offer_Operation, left resource.Set) {
 	left = resource.Of(o.GetResources()...)
 	if s.resting {

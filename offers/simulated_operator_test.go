@@ -52,7 +52,8 @@ func (s *simulation) plan(machines []*mesos.MachineID, start int) {
 		UpdateMaintenanceSchedule: &master.Call_UpdateMaintenanceSchedule{Schedule: schedule}})
 }
 
-// undoOperatorChanges brings machines back up and reactivates agents. It skips those that are not ready for it yet.
+// undoOperatorChanges brings machines back up and reactivates agents. It skips machines and agents for which this is
+// not possible yet.
 func (s *simulation) undoOperatorChanges() {
 	for _, id := range s.w.registry.MachinesDown() {
 		s.operate(&master.Call{Type: master.Call_STOP_MAINTENANCE.Enum(), StopMaintenance: &master.Call_StopMaintenance{Machines: []*mesos.MachineID{id}}})

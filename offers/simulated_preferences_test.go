@@ -174,8 +174,8 @@ func meets(requests []*mesos.Request, agent string, set resource.Set) bool {
 	})
 }
 
-// requestsSatisfiable reports whether one of a framework's requests could be satisfied under a role in an empty
-// cluster.
+// requestsSatisfiable reports whether an idle cluster could satisfy at least one of a framework's requests in the given
+// role.
 func (s *simulation) requestsSatisfiable(f *cluster.Framework, role string) bool {
 	m := s.w.core
 	for _, a := range m.Agents {

@@ -62,8 +62,8 @@ func (s *simulation) checkSharing() {
 	s.checkFair(weights)
 }
 
-// undo terminates an agent's tasks, and removes as many of its revocable resources, volumes and dynamic reservations as
-// it currently can.
+// undo resets an agent as far as currently possible. It terminates the agent's tasks, and removes its revocable
+// resources, volumes and dynamic reservations.
 func (s *simulation) undo(a *simAgent) {
 	for _, key := range cluster.SortedKeys(a.tasks) {
 		s.setTaskState(a, a.tasks[key], mesos.TaskState_TASK_FINISHED)
@@ -107,8 +107,8 @@ func (s *simulation) reoffer() (weights map[string]float64) {
 	return weights
 }
 
-// checkFair checks the DRF bound at every level of the role tree. Before a competitor got its last agent, its weighted
-// share must not have exceeded that of a sibling.
+// checkFair checks DRF fairness at every level of the role tree. Before a role or framework was offered its last agent,
+// its weighted share must not have exceeded the share of any sibling.
 func (s *simulation) checkFair(weights map[string]float64) {
 	under := func(role string) func(*cluster.Offer) bool {
 		return func(o *cluster.Offer) bool { return o.Role == role }
@@ -133,8 +133,8 @@ func (s *simulation) fair(x, y func(*cluster.Offer) bool, xWeight, yWeight float
 	}
 }
 
-// shares returns the dominant share of the resources offered to a role or framework. It also returns a lower bound on
-// that share before the last offer that others competed for.
+// shares returns two values for a role or framework. The first is the dominant share of the resources that it is
+// offered. The second is a lower bound on its share before it received the last offer for which others competed.
 func (s *simulation) shares(matches func(*cluster.Offer) bool) (all, before float64) {
 	total, sum, last := resource.Quantities{}, resource.Quantities{}, 0.0
 	for _, a := range s.w.core.Agents {

@@ -48,7 +48,7 @@ type simFramework struct {
 	alive    map[string]mesos.TaskState // last state received, by task ID
 	sessions int
 	dead     bool // the framework was removed and cannot resubscribe
-	absent   int  // number of rounds until its client resubscribes
+	absent   int  // number of rounds until the framework resubscribes
 	roles    []string
 	lacks    mesos.FrameworkInfo_Capability_Type
 	wants    int             // index in simConstraints

@@ -45,7 +45,7 @@ type simulation struct {
 	reliable   bool // operations never fail
 	calls      uint64
 	leader     *Master // the Master that checkOffers last saw
-	checked    int     // number of that Master's offers that have been checked
+	checked    int     // number of the leader's offers that checkOffers has checked
 }
 
 func newSimulation(t *testing.T, seed uint64, witness Witness) *simulation {
@@ -191,7 +191,7 @@ func (s *simulation) work() {
 		for _, id := range cluster.SortedKeys(f.offers) {
 			o := f.offers[id]
 			if o == nil || s.sharing {
-				continue // already rescinded, or deliberately held
+				continue // the offer was already rescinded, or is being held on purpose
 			}
 			delete(f.offers, id)
 			if s.r.IntN(3) == 0 {

@@ -14,8 +14,9 @@ import (
 	"muster/offers/validate"
 )
 
-// subscribe handles a SUBSCRIBE call, or a gateway's announcement of an existing session. It reports an invalid call
-// with an ERROR event and closes the stream, because the HTTP response has already started.
+// subscribe handles a SUBSCRIBE call, or a gateway's announcement of an existing session. If the call is invalid,
+// subscribe sends an ERROR event and closes the stream. It cannot return an error status, because the HTTP response has
+// already started.
 func (m *Master) subscribe(l *cluster.Connection, msg *protocol.Subscribe) {
 	id := msg.GetSessionId()
 	if id == "" {
@@ -106,7 +107,8 @@ func (m *Master) newFrameworkID() string {
 	}
 }
 
-// admit adds a new framework. The framework receives SUBSCRIBED after it is committed to the replicated state.
+// admit adds a new framework. The framework receives SUBSCRIBED after its admission has been committed to the
+// replicated state.
 func (m *Master) admit(l *cluster.Connection, msg *protocol.Subscribe, info *mesos.FrameworkInfo, w cluster.OfferPreferences) {
 	if err := m.evictIdleFrameworks(info); err != nil {
 		m.RefuseStream(l, msg.GetSessionId(), err.Error())
@@ -118,11 +120,12 @@ func (m *Master) admit(l *cluster.Connection, msg *protocol.Subscribe, info *mes
 	m.proposeAdmission(f, s.ID, true)
 }
 
-// proposeAdmission commits a framework to the replicated state and then establishes its session. The parameter `greet`
-// is false if an earlier leader has already sent SUBSCRIBED on the stream.
+// proposeAdmission commits a framework to the replicated state and then establishes its session. The parameter greet
+// selects whether SUBSCRIBED is sent. It is false if an earlier leader has already sent that event on the stream.
 func (m *Master) proposeAdmission(f *cluster.Framework, session string, greet bool) {
 	m.Propose(cluster.AdmitFramework(f.Info, session), func(err error) {
-		// Keep the framework and retry if agents have since reported its tasks or executors.
+		// If the commit failed but agents have meanwhile reported tasks or executors of the framework, keep the
+		// framework and retry.
 		if err != nil && !cluster.Final(err) && len(m.AgentsOf(f)) > 0 {
 			m.After(cluster.RetryProposal, func() { m.proposeAdmission(f, session, greet) })
 			return
@@ -153,8 +156,8 @@ func (m *Master) proposeAdmission(f *cluster.Framework, session string, greet bo
 	})
 }
 
-// resubscribe connects a known framework to a new stream. It closes the old stream, if any, and discards outstanding
-// offers without sending RESCIND.
+// resubscribe connects a known framework to a new stream. It closes the framework's old stream, if any, and discards
+// the outstanding offers without sending RESCIND.
 func (m *Master) resubscribe(l *cluster.Connection, msg *protocol.Subscribe, f *cluster.Framework, info *mesos.FrameworkInfo, w cluster.OfferPreferences) {
 	session := msg.GetSessionId()
 	info = preserveImmutable(f.Info, info)

@@ -9,14 +9,18 @@ import (
 )
 
 // A stream cannot resume if its framework may have missed events that cannot be reconstructed. The stream is then
-// closed, and the framework subscribes again and reconciles, as all frameworks do after a leader change in Mesos.
-// This happens in three cases:
-//   - The framework missed an event because its gateway was disconnected for too long.
-//   - An agent that an earlier leader knew did not re-register. This leader learns about tasks only from their agents;
-//     see closeInheritedStreams. Gateways could track where tasks run, but that would cost 100 bytes per task in the
-//     cluster to save one reconciliation.
-//   - An agent was marked unreachable or gone just before this leader was elected, so the previous leader may have
-//     failed before it reported that. Deleted agents leave no record in the replicated state and are not detected.
+// closed, and the framework subscribes again and reconciles, as all frameworks do after a leader change in Mesos. This
+// happens in three cases.
+//
+// First, the framework missed an event because its gateway was disconnected for too long.
+//
+// Second, an agent that an earlier leader knew did not re-register. This leader learns about tasks only from their
+// agents, so it cannot report the lost tasks; see closeInheritedStreams. Gateways could track where tasks run, but that
+// would cost 100 bytes per task to save one reconciliation.
+//
+// Third, an agent was marked unreachable or gone just before this leader was elected. The previous leader may have
+// failed before it notified the frameworks. This case is not detected for deleted agents, because they leave no record
+// in the replicated state.
 
 // resume reconnects a framework to an open stream. The stream was accepted by an earlier leader, or by this leader
 // before a link failure.
@@ -113,11 +117,13 @@ func (m *Master) reattachSession(s *cluster.Session, l *cluster.Connection, pace
 	m.activate(s.Framework)
 }
 
-// maxLeaderGap is the longest expected time without a leader while a quorum of voters is available.
+// maxLeaderGap is the longest time for which a cluster is expected to have no leader, provided that a majority of the
+// voters is available.
 const maxLeaderGap = 15 * time.Second
 
-// invalidateInheritedStreams prevents all streams of earlier leaders from resuming. It is used when the previous leader
-// may have failed before it reported a lost agent. The frameworks then subscribe again and reconcile.
+// invalidateInheritedStreams prevents all streams that were opened under earlier leaders from resuming. The frameworks
+// then subscribe again and reconcile. This is needed when the previous leader may have failed before it reported a lost
+// agent.
 func (m *Master) invalidateInheritedStreams() {
 	for _, f := range m.Frameworks {
 		f.BrokenSession = f.ResumableSession

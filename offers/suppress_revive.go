@@ -7,8 +7,8 @@ import (
 	"muster/offers/resource"
 )
 
-// revive handles a REVIVE call. Like SUPPRESS, the whole call is ignored if it names a role that the framework does not
-// have.
+// revive handles a REVIVE call. As with SUPPRESS, the whole call is ignored if it names a role that the framework does
+// not have.
 func (m *Master) revive(f *cluster.Framework, roles []string) {
 	if !f.HasRoles(roles) {
 		return

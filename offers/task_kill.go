@@ -6,9 +6,9 @@ import (
 	"muster/offers/task"
 )
 
-// kill handles a KILL call. The request is resent whenever the agent re-registers with the task still running. An
-// unknown task is reconciled, and is killed if an agent reports it later.
-// Mesos: src/master/master.cpp, Master::kill.
+// kill handles a KILL call. The kill request is sent again whenever the agent re-registers with the task still running.
+// If the task is unknown, the framework gets a reconciliation update, and the task is killed if an agent reports it
+// later. Mesos: src/master/master.cpp, Master::kill.
 func (m *Master) kill(f *cluster.Framework, call *scheduler.Call_Kill) {
 	id := call.GetTaskId().GetValue()
 	t := f.Tasks.Get(id)

@@ -11,8 +11,8 @@ import (
 	"muster/offers/validate"
 )
 
-// handleStatusUpdate forwards an agent's status update to the framework, which acknowledges it, and sets the task to
-// its latest state. If the framework is not subscribed, the update is not forwarded, and the agent retries it.
+// handleStatusUpdate applies an agent's status update to the task and forwards the update to the framework, which must
+// acknowledge it. If the framework is not subscribed, the update is not forwarded, and the agent resends it later.
 // Mesos: src/master/master.cpp, Master::statusUpdate.
 func (m *Master) handleStatusUpdate(a *cluster.Agent, msg *protocol.Update) {
 	s := msg.GetStatus()
@@ -48,9 +48,11 @@ func (m *Master) handleStatusUpdate(a *cluster.Agent, msg *protocol.Update) {
 	}
 }
 
-// applyWithheldUpdate applies and acknowledges a status update without forwarding it to the framework. This is done for
-// the duplicate copy of a task that exists on two agents, and for a task that was already reported as lost. Frameworks
-// such as Spark would count a second terminal update as another failure of the agent.
+// applyWithheldUpdate applies and acknowledges a status update without forwarding it to the framework.
+//
+// Updates are withheld in two cases: the task is the duplicate of a task with the same ID on another agent, or the task
+// was already reported as lost. Frameworks such as Spark would count a second terminal update as another failure of the
+// agent.
 func (m *Master) applyWithheldUpdate(a *cluster.Agent, t *task.Task, s *mesos.TaskStatus, latest mesos.TaskState) {
 	m.SetState(t, s, latest)
 	if len(s.GetUuid()) > 0 {
@@ -64,7 +66,7 @@ func (m *Master) applyWithheldUpdate(a *cluster.Agent, t *task.Task, s *mesos.Ta
 	}
 }
 
-// completeStatus returns s with any required fields that the agent omitted filled in, and without an invalid UUID.
+// completeStatus repairs a status from an agent. It fills in missing required fields and removes an invalid UUID.
 func (m *Master) completeStatus(s *mesos.TaskStatus, a *cluster.Agent, t *task.Task) *mesos.TaskStatus {
 	needExecutor := s.ExecutorId == nil && t != nil && t.ExecutorID != ""
 	badUUID := s.Uuid != nil && validate.UUID(s.Uuid) != nil
@@ -73,7 +75,8 @@ func (m *Master) completeStatus(s *mesos.TaskStatus, a *cluster.Agent, t *task.T
 	}
 	s = task.CopyStatus(s)
 	if badUUID {
-		// Drop an invalid UUID, or the framework would send an acknowledgement that cannot be forwarded.
+		// Drop an invalid UUID. Otherwise the framework would send an acknowledgement that the leader cannot forward to
+		// the agent.
 		s.Uuid = nil
 	}
 	if s.State == nil {

@@ -12,9 +12,8 @@ import (
 	"muster/offers/view"
 )
 
-// updateWeights handles UPDATE_WEIGHTS. If any of the roles is in use, all offers are rescinded, because they were
-// based on the old shares.
-// Mesos: src/master/weights_handler.cpp, WeightsHandler::_updateWeights.
+// updateWeights handles UPDATE_WEIGHTS. If any of the affected roles is in use, all offers are rescinded, because these
+// offers were based on the old weights. Mesos: src/master/weights_handler.cpp, WeightsHandler::_updateWeights.
 func (r *roles) updateWeights(l cluster.Link, id uint64, call *master.Call_UpdateWeights) {
 	weights, err := validate.Weights(call.GetWeightInfos())
 	if err != nil {
@@ -39,7 +38,7 @@ func updateWeights(weights []*mesos.WeightInfo) *registry.Op {
 	return &registry.Op{Op: &registry.Op_UpdateWeights{UpdateWeights: &registry.UpdateWeights{Weights: weights}}}
 }
 
-// applyWeights applies committed weights, and rescinds all offers if any of their roles is in use.
+// applyWeights applies committed role weights. It rescinds all offers if any of the affected roles is in use.
 func (r *roles) applyWeights(weights []*mesos.WeightInfo) {
 	active, inUse := false, r.rolesInUse()
 	for _, w := range weights {
@@ -59,7 +58,8 @@ func (r *roles) applyWeight(w *mesos.WeightInfo) {
 	r.Publish(view.WeightEvent(w))
 }
 
-// rolesInUse returns the roles that frameworks subscribe to or hold resources in, and all their ancestors.
+// rolesInUse returns the roles that frameworks subscribe to or hold resources in, together with all ancestors of these
+// roles.
 func (r *roles) rolesInUse() map[string]bool {
 	inUse := map[string]bool{}
 	for _, f := range r.Frameworks {
@@ -74,8 +74,8 @@ func (r *roles) rolesInUse() map[string]bool {
 	return inUse
 }
 
-// recoverRoles loads the quotas and weights from the replicated state. If it has no weights, recoverRoles commits those
-// from the configuration.
+// recoverRoles loads the quotas and weights from the replicated state. If the replicated state has no weights,
+// recoverRoles commits the weights from the configuration.
 func (r *roles) recoverRoles() {
 	for _, w := range r.Registry.Weights() {
 		r.applyWeight(w)

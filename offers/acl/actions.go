@@ -1,15 +1,15 @@
 package acl
 
-// Services is the principal of the cluster's built-in schedulers. It is allowed every action, because those schedulers
-// authorize each client's request themselves. No client can authenticate as this principal, because an HTTP Basic user
-// name cannot contain a colon.
+// Services is the principal of the cluster's built-in schedulers. This principal may perform every action, because the
+// built-in schedulers authorize each client request themselves. No client can authenticate as this principal, because
+// an HTTP Basic user name cannot contain a colon.
 const Services = "muster:services"
 
 // Action is an operation that ACLs can allow or deny. Its value is the name used in Mesos's ACLs.
 // Mesos: include/mesos/authorizer/acls.proto.
 type Action string
 
-// The leader authorizes these actions. Only the ones that other packages also check are exported.
+// The leader authorizes the following actions. An action is exported only if another package also checks it.
 const (
 	RegisterFrameworks         Action = "register_frameworks"
 	RunTasks                   Action = "run_tasks"
@@ -33,7 +33,7 @@ const (
 	registerAgents Action = "register_agents"
 )
 
-// Each node authorizes these actions itself. They are reads, or affect only that node.
+// Each node authorizes the following actions itself, because they only read state or affect only that node.
 const (
 	GetEndpoints            Action = "get_endpoints"
 	GetQuotas               Action = "get_quotas"
@@ -69,8 +69,8 @@ const (
 	ManageCluster Action = "manage_cluster"
 )
 
-// actions lists the known actions. objects is the name of the object field in the ACL, and text is the phrase used in
-// "not authorized" errors.
+// actions lists the known actions. For each action, the field objects names the ACL's object field, and the field text
+// holds the phrase for "not authorized" errors.
 var actions = map[Action]struct{ objects, text string }{
 	RegisterFrameworks:         {"roles", "use role"},
 	RunTasks:                   {"users", "launch as user"},

@@ -9,7 +9,8 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// AuthorizeTask checks that a framework's principal may run tasks as the task's user and as its executor's user.
+// AuthorizeTask checks that a framework's principal may run tasks as the task's user. If the task has an executor, it
+// also checks the executor's user.
 func (r *Rules) AuthorizeTask(f *mesos.FrameworkInfo, t *mesos.TaskInfo, e *mesos.ExecutorInfo) error {
 	var users []string
 	for _, c := range []*mesos.CommandInfo{t.GetCommand(), e.GetCommand()} {
@@ -45,7 +46,8 @@ func (r *Rules) AuthorizeLaunch(principal string, do Action, user string) error 
 }
 
 // AuthorizeChange checks that a principal may change a service or job whose tasks run as user. The run_tasks ACL
-// controls all such changes, so the error describes the attempted one, such as "scale service /web".
+// controls every kind of change, so the error message also describes the attempted change, such as "scale service
+// /web".
 func (r *Rules) AuthorizeChange(principal, change, user string) error {
 	name, _ := UserName(user)
 	if r.Allows(principal, RunTasks, name) {

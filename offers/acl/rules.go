@@ -16,13 +16,14 @@ import (
 // Mesos: src/authorizer/local/authorizer.cpp.
 type Rules struct {
 	Permissive bool // allow requests that match no rule
-	Whole      bool // a rule uses an action that muster's first release did not support
+	Whole      bool // true if any rule uses an action that was added after muster's first release
 	Of         map[Action][]Rule
 }
 
-// allowsByDefault reports whether an action is allowed when no rule matches. The first release had no ACLs for most
-// reads or for container calls, and allowed them to every authenticated client. For compatibility, they stay allowed as
-// long as the rules use only that release's actions.
+// allowsByDefault reports whether an action is allowed when no rule matches.
+//
+// The first release had no ACLs for most reads or for container calls, and allowed them to every authenticated client.
+// For compatibility, these actions stay allowed as long as the rules use only actions that the first release supported.
 func (r *Rules) allowsByDefault(do Action) bool {
 	return r.Permissive || !r.Whole && !firstReleaseActions[do]
 }
@@ -97,7 +98,8 @@ func (e Entity) valid() bool {
 
 func (e Entity) some() bool { return e.Type == "" || e.Type == "SOME" }
 
-// matches reports whether the entity covers value. An empty value means "any" and matches only ANY and NONE.
+// matches reports whether the entity includes the given value. An empty value is unspecified, and matches only entities
+// of type ANY or NONE.
 func (e Entity) matches(value string) bool {
 	return !e.some() || value != "" && slices.ContainsFunc(e.Values, func(v string) bool {
 		above, below := strings.CutSuffix(v, "/%") // "role/%" matches all descendants of the role
@@ -105,8 +107,8 @@ func (e Entity) matches(value string) bool {
 	})
 }
 
-// Authorize returns an error that names the ACL and the first object on which the principal may not perform the
-// action. If no objects are given, the principal must be allowed the action on any object.
+// Authorize checks that the principal may perform the action on each of the objects. The error names the ACL and the
+// first object that is denied. If no objects are given, the ACLs must allow the action regardless of the object.
 func (r *Rules) Authorize(principal string, do Action, objects ...string) error {
 	if len(objects) == 0 && !r.Allows(principal, do, "") {
 		return mesos.Errorf("Principal '%s' is not authorized to %s (ACL %s)", principal, actions[do].text, do)
@@ -124,8 +126,8 @@ func (r *Rules) Restricts(do Action) bool {
 	return r != nil && (len(r.Of[do]) > 0 || !r.allowsByDefault(do))
 }
 
-// Allows reports whether a principal may perform an action on an object. An empty principal is an anonymous client, and
-// an empty object means any object.
+// Allows reports whether a principal may perform an action on an object. An empty principal is an anonymous client. An
+// empty object is unspecified, and matches only rules whose objects are ANY or NONE.
 func (r *Rules) Allows(principal string, do Action, object string) bool {
 	if r == nil || principal == Services {
 		return true

@@ -8,8 +8,8 @@ import (
 	"muster/offers/view"
 )
 
-// maxHistoryTasks limits how many previously completed tasks a new leader requests from all agents together. With up to
-// 500 agents, this covers every task that the agents store. In larger clusters it caps the cost of a failover.
+// maxHistoryTasks is the total number of completed tasks that a new leader requests from the agents. With up to 500
+// agents, the limit covers every task that the agents store. In larger clusters it caps the cost of a failover.
 const maxHistoryTasks = 100_000
 
 // historyShare returns the number of completed tasks to request from an agent. It returns nil if the agent has already
@@ -22,7 +22,8 @@ func (m *Lifecycle) historyShare(a *cluster.Agent) *uint32 {
 	return proto.Uint32(uint32((maxHistoryTasks + agents - 1) / agents))
 }
 
-// History handles an agent's list of tasks that completed before this leader was elected. Only the view uses it.
+// History handles an agent's list of the tasks that completed before this leader was elected. The list is only
+// published to the view.
 func (m *Lifecycle) History(a *cluster.Agent, h *protocol.History) {
 	a.HistoryReceived = true
 	if len(h.GetTasks()) > 0 {

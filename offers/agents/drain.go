@@ -9,8 +9,8 @@ import (
 	"muster/offers/registry"
 )
 
-// Operators can drain, deactivate and reactivate agents. These settings are in the replicated state, so they survive
-// leader changes and agent disconnections. This file applies their effects.
+// This file implements the operator calls that drain, deactivate and reactivate agents. The resulting agent settings
+// are stored in the replicated state, so they survive leader changes and agent disconnections.
 
 // Active reports whether an agent is connected and has not been deactivated by an operator.
 func (m *Lifecycle) Active(a *cluster.Agent) bool {
@@ -106,8 +106,8 @@ func (m *Lifecycle) MayReturn(agent string) bool {
 	return was != nil && was.GetStatus() != registry.Agent_GONE
 }
 
-// commitAgentChange commits an operator's change to an agent and replies to the call. After the commit it runs the
-// callback `then`, if the agent is registered.
+// commitAgentChange commits an operator's change to an agent and replies to the call. If the agent is registered after
+// the commit, it also runs the given callback.
 func (m *Lifecycle) commitAgentChange(l cluster.Link, id uint64, target string, op *registry.Op, then func(*cluster.Agent)) {
 	switch {
 	case !m.MayReturn(target):
@@ -124,8 +124,8 @@ func (m *Lifecycle) commitAgentChange(l cluster.Link, id uint64, target string, 
 	})
 }
 
-// commitAndReply proposes an operator's change and replies to the call. If the change is committed, it first runs the
-// callback `then`.
+// commitAndReply proposes an operator's change and replies to the call. If the change is committed, it runs the given
+// callback before replying.
 func (m *Lifecycle) commitAndReply(l cluster.Link, id uint64, op *registry.Op, then func()) {
 	m.Propose(op, func(err error) {
 		switch {
@@ -141,9 +141,9 @@ func (m *Lifecycle) commitAndReply(l cluster.Link, id uint64, op *registry.Op, t
 	})
 }
 
-// checkDrained marks a draining agent as drained, or as gone if the drain requested that, once it has no tasks or
-// operations left. Terminal tasks and operations count until they are acknowledged.
-// Mesos: src/master/master.cpp, Master::checkAndTransitionDrainingAgent.
+// checkDrained completes the drain of an agent that has no tasks or operations left. It marks the agent as drained, or
+// as gone if the drain request asked for that. Terminal tasks and operations count as remaining until they are
+// acknowledged. Mesos: src/master/master.cpp, Master::checkAndTransitionDrainingAgent.
 func (m *Lifecycle) checkDrained(a *cluster.Agent) {
 	info := m.Registry.Agent(a.ID).GetDrainInfo()
 	if info == nil || len(a.Tasks) > 0 || len(a.Operations) > 0 || m.Changing[a.ID] != cluster.NoChange {

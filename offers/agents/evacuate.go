@@ -11,16 +11,16 @@ import (
 	"muster/offers/protocol"
 )
 
-// A drain kills the tasks of ordinary frameworks immediately, as in Mesos. The built-in schedulers' tasks are spared
-// until a deadline. The schedulers receive inverse offers in that time, and stop their own tasks once replacements
-// are ready.
+// A drain kills the tasks of ordinary frameworks immediately, as in Mesos. The tasks of the built-in schedulers keep
+// running until a deadline. Until then, these schedulers receive inverse offers, and stop their own tasks once
+// replacements are ready.
 const (
 	defaultDrainDeadline = 10 * time.Minute
-	evacuationReminder   = 2 * time.Second // interval between inverse offers; repeated because a scheduler may subscribe late
+	evacuationReminder   = 2 * time.Second // time between inverse offers; repeated for schedulers that subscribe late
 )
 
-// sendDrain tells an agent to kill its tasks, if it is draining. It is called again whenever the agent registers,
-// because the agent may have missed the message.
+// sendDrain tells a draining agent to kill its tasks, and does nothing for other agents. It is called again whenever
+// the agent registers, because the agent may have missed the earlier message.
 func (m *Lifecycle) sendDrain(a *cluster.Agent) {
 	m.Timers.Stop(a.Evacuation)
 	info := m.Registry.Agent(a.ID).GetDrainInfo()
@@ -40,7 +40,7 @@ func (m *Lifecycle) sendDrain(a *cluster.Agent) {
 	}
 }
 
-// drainDeadline returns when a draining agent kills the built-in schedulers' tasks too.
+// drainDeadline returns the time at which a draining agent also kills the tasks of the built-in schedulers.
 func (m *Lifecycle) drainDeadline(a *cluster.Agent) time.Time {
 	stored := m.Registry.Agent(a.ID)
 	config, limit := stored.GetDrainInfo().GetConfig(), defaultDrainDeadline
@@ -52,8 +52,8 @@ func (m *Lifecycle) drainDeadline(a *cluster.Agent) time.Time {
 	return time.Unix(0, stored.GetDrainStart()).Add(limit)
 }
 
-// sparedFrameworks returns the built-in frameworks whose tasks on a draining agent are not killed yet. It returns none
-// after the drain deadline.
+// sparedFrameworks returns the built-in frameworks whose tasks may keep running on a draining agent. After the drain
+// deadline, the result is empty.
 func (m *Lifecycle) sparedFrameworks(a *cluster.Agent) (spared []*cluster.Framework) {
 	if !m.Now.Before(m.drainDeadline(a)) {
 		return nil
@@ -66,8 +66,9 @@ func (m *Lifecycle) sparedFrameworks(a *cluster.Agent) (spared []*cluster.Framew
 	return spared
 }
 
-// requestEvacuation asks frameworks to leave a draining agent, and repeats that until they have left or the deadline
-// passes. The inverse offers list the agent's resources, which distinguishes them from those for maintenance.
+// requestEvacuation sends inverse offers that ask frameworks to leave a draining agent. It repeats them until the
+// frameworks have left or the deadline has passed. Unlike inverse offers for maintenance, these inverse offers list the
+// agent's resources.
 func (m *Lifecycle) requestEvacuation(a *cluster.Agent, spared []*cluster.Framework) {
 	deadline := m.drainDeadline(a)
 	for _, f := range spared {

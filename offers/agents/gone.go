@@ -8,8 +8,8 @@ import (
 	"muster/offers/task"
 )
 
-// MarkAgentGone handles MARK_AGENT_GONE: it removes an agent permanently. Its tasks are reported as gone even if they
-// are still running.
+// MarkAgentGone handles MARK_AGENT_GONE, which removes an agent permanently. The agent's tasks are reported as gone
+// even if they are still running.
 func (m *Lifecycle) MarkAgentGone(l cluster.Link, id uint64, call *master.Call_MarkAgentGone) {
 	if call == nil {
 		m.Reply(l, id, cluster.StatusBadRequest, "Failed to validate master::Call: Expecting 'mark_agent_gone' to be present")
@@ -50,7 +50,8 @@ func (m *Lifecycle) MemberRemoved(peer string) {
 	}
 }
 
-// ShutOut marks an agent as gone. If the agent is being admitted or removed, ShutOut retries until that has finished.
+// ShutOut marks an agent as gone. If the agent's admission or removal is being committed, ShutOut retries until the
+// commit has finished.
 func (m *Lifecycle) ShutOut(agent string) {
 	if m.Busy(agent) {
 		m.After(cluster.RetryProposal, func() { m.ShutOut(agent) })

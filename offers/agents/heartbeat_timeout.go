@@ -14,8 +14,8 @@ func (m *Lifecycle) RecordContact(a *cluster.Agent) {
 	}
 }
 
-// startHeartbeatTimer starts an agent's heartbeat timeout. The timer is not reset on every message; it is rescheduled
-// when it fires.
+// startHeartbeatTimer starts an agent's heartbeat timeout. Messages from the agent do not reset the timer. Instead,
+// when the timer fires, it is rescheduled if a message has arrived in the meantime.
 func (m *Lifecycle) startHeartbeatTimer(a *cluster.Agent) {
 	m.runIfUnresponsive(a, a.LastContact.Add(m.Config.AgentTimeout), func() {
 		m.runIfUnresponsive(a, m.removals.reserve(m.Now), func() { m.markUnreachable(a, "health check timed out") })
@@ -36,8 +36,8 @@ func (m *Lifecycle) runIfUnresponsive(a *cluster.Agent, at time.Time, do func())
 	})
 }
 
-// agentUnlinked handles the loss of an agent's link. It stops offers for the agent, and marks it unreachable unless it
-// re-registers in time.
+// agentUnlinked handles the loss of the link to an agent. It stops offering the agent's resources, and marks the agent
+// unreachable unless the agent re-registers in time.
 func (m *Lifecycle) agentUnlinked(a *cluster.Agent) {
 	a.Link = nil
 	m.stopOffers(a)

@@ -15,11 +15,11 @@ type Lifecycle struct {
 	*cluster.Cluster
 	Links         map[cluster.Link]*cluster.Connection
 	peers         map[string]string              // agent IDs by peer ID
-	waiting       map[string]*cluster.Connection // registrations that wait for an admission or removal to commit, by agent ID
+	waiting       map[string]*cluster.Connection // registrations deferred until a commit completes, by agent ID
 	removedPeers  map[string]bool                // nodes removed from the cluster during this leader's term
 	Windows       registry.Windows               // the windows of the maintenance schedule
 	removals      removalLimiter
-	MarginOffsets cluster.MarginOffsets // learned prediction corrections, summed over all agents
+	MarginOffsets cluster.MarginOffsets // learned corrections to the usage predictions, summed over all agents
 	uses          []allocator.Use       // reusable buffer for Agent.UsedBy
 }
 
@@ -38,7 +38,8 @@ func New(c *cluster.Cluster) *Lifecycle {
 	return m
 }
 
-// dropAgent removes an agent with its offers, executors and operations. The caller must already have handled its tasks.
+// dropAgent removes an agent with its offers, executors and operations. The caller must already have removed or updated
+// the agent's tasks.
 func (m *Lifecycle) dropAgent(a *cluster.Agent, unreachable bool) {
 	for _, o := range a.SortedOffers() {
 		m.Rescind(o, nil)

@@ -17,10 +17,10 @@ import (
 
 // machineDown is the reason for rejecting an agent whose machine is down for maintenance.
 //
-// Operators schedule maintenance for machines. An agent belongs to every machine whose host name and IP address, where
-// specified, match its own. Unlike in Mesos, a machine may therefore have several agents, and an agent may belong to
-// several machines. A schedule change rescinds offers only for agents whose unavailability changes.
-// Mesos: src/master/http.cpp and src/master/maintenance.cpp.
+// Operators schedule maintenance for machines, which they identify by host name, IP address or both. An agent belongs
+// to every machine whose identifying fields match the agent. Unlike in Mesos, a machine may therefore have several
+// agents, and an agent may belong to several machines. A schedule change rescinds offers only for agents whose
+// unavailability changes. Mesos: src/master/http.cpp and src/master/maintenance.cpp.
 
 const machineDown = "Machine is `DOWN`"
 
@@ -32,7 +32,8 @@ func (m *Lifecycle) UpdateSchedule(l cluster.Link, id uint64, call *master.Call_
 		return
 	}
 	for i, w := range schedule.GetWindows() {
-		// Reject timestamps in seconds or milliseconds. Read as nanoseconds, they fall in 1970.
+		// Reject timestamps that were given in seconds or milliseconds instead of nanoseconds. Such values are
+		// recognizable because, as nanoseconds, they fall in 1970.
 		if at := w.GetUnavailability().GetStart().GetNanoseconds(); at >= 1e9 && at < int64(365*24*time.Hour) {
 			m.Reply(l, id, cluster.StatusBadRequest, fmt.Sprintf("windows[%d].unavailability.start.nanoseconds: %d is in 1970: expected nanoseconds since the Unix epoch, such as 1798093889000000000", i, at))
 			return
@@ -47,7 +48,7 @@ func (m *Lifecycle) UpdateSchedule(l cluster.Link, id uint64, call *master.Call_
 	}}, m.applySchedule)
 }
 
-// StartMaintenance marks machines as down. Their agents are removed, and no agent on them may register.
+// StartMaintenance marks machines as down. The agents on these machines are removed, and no agent on them may register.
 func (m *Lifecycle) StartMaintenance(l cluster.Link, id uint64, machines []*mesos.MachineID) {
 	if err := m.Registry.CheckDown(machines); err != nil {
 		m.Reply(l, id, cluster.StatusBadRequest, err.Error())
@@ -74,12 +75,12 @@ func (m *Lifecycle) StopMaintenance(l cluster.Link, id uint64, machines []*mesos
 	}}, m.applySchedule)
 }
 
-// removeIfMachineDown removes an agent if its machine is down. Its tasks are lost, and the node later registers as a
-// new agent.
+// removeIfMachineDown removes an agent if its machine is down for maintenance. The agent's tasks are reported as lost,
+// and the node later registers as a new agent.
 func (m *Lifecycle) removeIfMachineDown(a *cluster.Agent) {
 	if m.Busy(a.ID) || !m.onDownMachine(a.Info, a.Address) {
-		// If the pending removal commits, the agent's next registration is rejected. Otherwise cancelRemoval repeats
-		// this check.
+		// A removal of the agent is already being committed. If the commit succeeds, the agent's next registration is
+		// rejected. If it fails, cancelRemoval repeats this check.
 		return
 	}
 	m.markLeaving(a.ID)
@@ -103,8 +104,8 @@ func (m *Lifecycle) applySchedule() {
 	m.Dirty.Maintenance = true
 }
 
-// updateUnavailability updates an agent's next maintenance window from the schedule. If the window changed, frameworks
-// receive new offers and inverse offers, and their responses to the old inverse offers are discarded.
+// updateUnavailability updates an agent's next maintenance window from the schedule. If the window has changed,
+// frameworks receive new offers and inverse offers. Their responses to the old inverse offers are discarded.
 func (m *Lifecycle) updateUnavailability(a *cluster.Agent) {
 	next := m.Windows.At(a.Info.GetHostname(), hostOf(a.Address))
 	if proto.Equal(next, a.Maintenance.When()) {

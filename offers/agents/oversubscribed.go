@@ -18,7 +18,8 @@ func (m *Lifecycle) Oversubscribed(a *cluster.Agent, msg *protocol.Oversubscribe
 	m.setRevocable(a, total)
 }
 
-// parseRevocable parses the resources that an agent reports as oversubscribed, and returns the revocable ones.
+// parseRevocable parses the resources that an agent reports as oversubscribed, and returns only the revocable
+// resources.
 func parseRevocable(rs []*mesos.Resource) (resource.Set, error) {
 	total, err := resource.FromProto(rs)
 	return total.Unallocate().Revocable(), err

@@ -25,13 +25,13 @@ func (m *Lifecycle) Register(l *cluster.Connection, reg *protocol.Register) {
 		return
 	}
 	id := info.GetId().GetValue()
-	if m.removedPeers[l.Peer] { // a leader whose own node was removed still has a link to its local agent
+	if m.removedPeers[l.Peer] { // if the leader's own node was removed, its local agent is still linked
 		m.rejectAgent(l, "Node was removed from the cluster", id != "")
 		return
 	}
 	if m.onDownMachine(info, reg.GetHttpAddress()) && !m.MayReturn(id) {
 		if was := m.peers[l.Peer]; id == "" && m.Recovered[was] != nil && !m.Busy(was) {
-			m.replaceAgent(was) // the previous leader told the agent to shut down, but failed before it committed the removal
+			m.replaceAgent(was) // the previous leader shut the agent down but did not commit the removal
 		}
 		m.rejectAgent(l, machineDown, id != "") // the node will later register as a new agent
 		return
@@ -64,8 +64,9 @@ func (m *Lifecycle) rejectAgent(l *cluster.Connection, message string, gone bool
 	m.Disconnect(l.ID, message)
 }
 
-// registerNew admits an agent that has no ID. If the agent only missed the response to an earlier registration, it gets
-// the same ID again. If it lost its state, it replaces the node's previous agent.
+// registerNew admits an agent that registers without an ID. If the agent was already admitted and only missed the
+// response, it gets the same ID again. If the agent has lost its state, it gets a new ID and replaces the node's
+// previous agent.
 func (m *Lifecycle) registerNew(l *cluster.Connection, reg *protocol.Register) {
 	if id := m.peers[l.Peer]; l.Peer != "" && id != "" {
 		if m.Busy(id) {
@@ -169,8 +170,9 @@ func (m *Lifecycle) replaceAgent(id string) {
 	}
 }
 
-// reregister handles a registration from an agent that is already registered with this leader, on a new link or on its
-// current one. It reconciles the leader's and the agent's state in both directions.
+// reregister handles a registration from an agent that is already registered with this leader. The registration may
+// arrive on the agent's current link or on a new link. The leader and the agent each update their state from the
+// other's.
 func (m *Lifecycle) reregister(l *cluster.Connection, a *cluster.Agent, reg *protocol.Register) {
 	if a.Link == l {
 		l.Agent = nil
@@ -207,8 +209,9 @@ func (m *Lifecycle) reregister(l *cluster.Connection, a *cluster.Agent, reg *pro
 	m.checkDrained(a)
 }
 
-// addAgent registers an agent that is in the replicated state but not yet registered with this leader. If returning is
-// true, the agent was unreachable, and frameworks are sent the status of its tasks.
+// addAgent registers an agent that is in the replicated state but not yet registered with this leader. The argument
+// returning is true if the agent was unreachable. In that case, frameworks receive status updates for the agent's
+// tasks.
 func (m *Lifecycle) addAgent(l *cluster.Connection, id string, reg *protocol.Register, returning bool) {
 	if m.Agents[id] != nil {
 		m.reregister(l, m.Agents[id], reg)
@@ -223,7 +226,8 @@ func (m *Lifecycle) addAgent(l *cluster.Connection, id string, reg *protocol.Reg
 	if changed {
 		m.storeAgentInfo(a)
 	}
-	// Ignore the result: the leader knew no operations of this agent, so the registration cannot be missing any.
+	// Ignore the result, which lists the operations that the agent is missing. The list is empty, because the leader
+	// knew no operations of this agent.
 	m.Operations.Merge(a, reg)
 	m.attach(l, a)
 	m.sendRegistered(a)
@@ -276,8 +280,8 @@ func (m *Lifecycle) applyAgentInfo(a *cluster.Agent, l *cluster.Connection, reg 
 	return !sameAgent(m.Registry.Agent(a.ID).GetInfo(), info, a.Total)
 }
 
-// sameAgent reports whether x and y are equal. total must be the resources of y. A fast path avoids the reflection in
-// proto.Equal for most re-registering agents.
+// sameAgent reports whether the agent descriptions x and y are equal. The argument total must hold the resources of y.
+// For most re-registering agents, a fast path avoids the reflection in proto.Equal.
 func sameAgent(x, y *mesos.AgentInfo, total resource.Set) bool {
 	if x == nil || x.Domain != nil || y.Domain != nil || len(x.Attributes)+len(y.Attributes) > 0 ||
 		len(x.ProtoReflect().GetUnknown())+len(y.ProtoReflect().GetUnknown()) > 0 ||

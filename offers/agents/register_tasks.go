@@ -10,15 +10,15 @@ import (
 	"muster/offers/view"
 )
 
-// adoptFrameworks adds the unknown frameworks that a registering agent reports. For known frameworks, it sends the
-// agent the current FrameworkInfo if the agent's copy is out of date.
+// adoptFrameworks adds the frameworks that a registering agent reports and that this leader does not know yet. If the
+// agent has an outdated FrameworkInfo of a known framework, the leader sends it the current FrameworkInfo.
 func (m *Lifecycle) adoptFrameworks(a *cluster.Agent, reg *protocol.Register) {
 	for _, info := range reg.GetFrameworks() {
 		m.adoptOrUpdateFramework(a, info)
 	}
 	for _, t := range reg.GetTasks() {
-		// An agent should list the framework of every task. If it omits one, use a placeholder so that the task is not
-		// lost.
+		// An agent should list the framework of every task. If a framework is missing, use a placeholder so that the
+		// task is not lost.
 		if id := t.GetFrameworkId().GetValue(); id != "" && m.Frameworks[id] == nil {
 			m.adoptOrUpdateFramework(a, &mesos.FrameworkInfo{User: proto.String(t.GetUser()), Name: proto.String(id), Id: t.GetFrameworkId()})
 		}
@@ -36,7 +36,7 @@ func (m *Lifecycle) adoptOrUpdateFramework(a *cluster.Agent, info *mesos.Framewo
 	}
 }
 
-// shutdownRemoved tells a registering agent to shut down those of its frameworks that have been removed.
+// shutdownRemoved tells a registering agent to shut down any framework that has been removed from the cluster.
 func (m *Lifecycle) shutdownRemoved(a *cluster.Agent, reg *protocol.Register) {
 	gone := map[string]bool{}
 	note := func(id *mesos.FrameworkID) {
@@ -88,8 +88,9 @@ func (m *Lifecycle) mergeExecutors(a *cluster.Agent, reg *protocol.Register) {
 	}
 }
 
-// mergeTasks updates an agent's tasks from its registration, and returns the tasks that it listed. It also asks the
-// agent to reconcile the tasks that it did not list, and resends pending kills and executor shutdowns.
+// mergeTasks updates the leader's records of an agent's tasks from the agent's registration, and returns the tasks that
+// the registration lists. It asks the agent for the state of any known task that is not listed. It also resends pending
+// kills and executor shutdowns.
 func (m *Lifecycle) mergeTasks(a *cluster.Agent, reg *protocol.Register) []*task.Task {
 	found := make([]*task.Task, 0, len(reg.GetTasks()))
 	for _, msg := range reg.GetTasks() {
@@ -135,12 +136,12 @@ func (m *Lifecycle) reconcileUnlistedTasks(a *cluster.Agent) {
 	}
 }
 
-// adoptTask adds a task that an agent reports and this leader does not know.
+// adoptTask adds a task that an agent reports but that this leader does not know yet.
 func (m *Lifecycle) adoptTask(a *cluster.Agent, f *cluster.Framework, msg *mesos.Task) *task.Task {
 	t := task.Found(msg, f.Info.GetId(), a.Info.GetId(), f.FirstRole(), &f.TaskUse)
 	if other := f.Tasks.Get(t.ID); other != nil && other.Agent != a.ID {
 		if other.Msg.GetState().Terminal() && !msg.GetState().Terminal() {
-			other.Duplicate = true // the framework could only reuse the ID after it learned that the other task had terminated
+			other.Duplicate = true // the framework reused the ID, so it knows that the other task has terminated
 		} else {
 			t.Duplicate = true
 		}

@@ -8,8 +8,9 @@ import (
 	"muster/offers/registry"
 )
 
-// ScheduleAging starts periodic garbage collection of unreachable and gone agents in the replicated state. The first
-// run is within a minute, because leaders may change more often than once per interval.
+// ScheduleAging starts the periodic garbage collection of unreachable and gone agents in the replicated state. The
+// first collection runs within a minute. Otherwise no collection would run if the leader changed more often than once
+// per interval.
 func (m *Lifecycle) ScheduleAging() {
 	m.scheduleRegistryGC(min(time.Minute, m.Config.RegistryGCInterval))
 }
@@ -28,8 +29,8 @@ func (m *Lifecycle) scheduleRegistryGC(wait time.Duration) {
 	})
 }
 
-// expiredAgents returns the unreachable and gone agents to delete: those older than AgentAge, and the oldest ones in
-// excess of AgentCount.
+// expiredAgents returns the unreachable and gone agents that should be deleted. These are all agents older than
+// AgentAge, plus the oldest remaining agents if there are more than AgentCount.
 func (m *Lifecycle) expiredAgents() []string {
 	var departed []*registry.Agent
 	for _, a := range m.Registry.Agents() {

@@ -21,16 +21,16 @@ func (m *Lifecycle) publishRemoved(agent string, unreachable bool) {
 	m.Publish(view.AgentRemovedEvent(agent, since))
 }
 
-// markLeaving records that an agent's removal is being committed, if the agent is registered or expected to
-// re-register.
+// markLeaving records that an agent's removal is being committed. It applies only to an agent that is registered or is
+// expected to re-register.
 func (m *Lifecycle) markLeaving(id string) {
 	if m.Agents[id] != nil || m.Recovered[id] != nil {
 		m.Changing[id] = cluster.AgentLeaving
 	}
 }
 
-// commitRemoval proposes op, which removes an agent, and retries until it is committed or permanently rejected. It then
-// runs the callback `end` and resumes any registration that was waiting for the removal.
+// commitRemoval proposes op, which removes an agent, and retries until op is committed or permanently rejected. It then
+// runs the given callback and resumes any registration that was waiting for the removal.
 func (m *Lifecycle) commitRemoval(id string, op *registry.Op, end func()) {
 	m.markLeaving(id)
 	m.ProposeSurely(op, func() {
@@ -51,8 +51,8 @@ func (m *Lifecycle) cancelRemoval(id string) {
 	}
 }
 
-// deferRegistration holds a registration until the agent's pending admission or removal is committed. If several links
-// claim the same agent, the newest one wins.
+// deferRegistration postpones a registration until the agent's pending admission or removal is committed. If the same
+// agent registers on several links, only the newest registration is kept.
 func (m *Lifecycle) deferRegistration(l *cluster.Connection, id string, reg *protocol.Register) {
 	if old := m.waiting[id]; old != nil && old != l {
 		m.Disconnect(old.ID, "replaced by a newer connection from the same agent")

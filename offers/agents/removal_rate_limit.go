@@ -10,7 +10,8 @@ type removalLimiter struct {
 	next  time.Time
 }
 
-// reserve returns the earliest time at which another agent may be marked unreachable, and reserves that slot.
+// reserve returns the earliest time at which another agent may be marked unreachable. It reserves that time, so the
+// next call returns a later time.
 func (r *removalLimiter) reserve(now time.Time) time.Time {
 	at := now
 	if r.every > 0 && r.next.After(now) {

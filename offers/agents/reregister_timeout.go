@@ -6,7 +6,7 @@ import (
 	"muster/offers/view"
 )
 
-// RecoverAgent loads an agent that an earlier leader admitted from the replicated state.
+// RecoverAgent loads an agent from the replicated state after a leader change.
 func (m *Lifecycle) RecoverAgent(r *registry.Agent) {
 	id := r.GetInfo().GetId().GetValue()
 	if r.GetStatus() != registry.Agent_ADMITTED {
@@ -28,8 +28,9 @@ func (m *Lifecycle) expectAgent(r *registry.Agent) {
 	m.Publish(view.RecoveredAgentEvent(rec.Info))
 }
 
-// startReregisterTimer marks a recovered agent unreachable unless it re-registers in time. The timeout starts at the
-// node's last contact, even if that was under an earlier leader.
+// startReregisterTimer starts a timer that marks a recovered agent unreachable unless the agent re-registers in time.
+// The timeout counts from the last contact with the agent's node, even if that contact was before this leader was
+// elected.
 func (m *Lifecycle) startReregisterTimer(id string, r *cluster.Recovered) {
 	since := m.Now
 	if received, missed := m.Config.LastHeard[r.Peer]; missed && received.Before(since) {

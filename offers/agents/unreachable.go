@@ -73,8 +73,8 @@ func agentFailure(id string) *scheduler.Event {
 	}
 }
 
-// reportReturnedTasks sends status updates after an unreachable agent has re-registered: for the tasks that it still
-// runs, and for those that it no longer has. The agent sends the updates for terminal tasks itself.
+// reportReturnedTasks sends status updates after an unreachable agent has re-registered. It covers the tasks that are
+// still running and the tasks that the agent no longer has. The agent sends the updates for terminal tasks itself.
 func (m *Lifecycle) reportReturnedTasks(a *cluster.Agent, found []*task.Task) {
 	for _, t := range found {
 		f := m.Frameworks[t.Framework]
@@ -94,8 +94,9 @@ func (m *Lifecycle) reportReturnedTasks(a *cluster.Agent, found []*task.Task) {
 		})
 }
 
-// removeUnreachableTasks completes the unreachable tasks of an agent that has returned without them or is gone. The
-// callback `end` builds each task's final status, and the callback `cares` selects the frameworks that receive it.
+// removeUnreachableTasks moves an agent's unreachable tasks to a terminal state. It is called when the agent is gone,
+// or has returned without these tasks. The function end builds each task's final status. The function cares selects the
+// frameworks that receive the status.
 func (m *Lifecycle) removeUnreachableTasks(agent string, cares func(*cluster.Framework) bool, end func(*task.Task) *mesos.TaskStatus) {
 	affected := map[string]*cluster.Framework{}
 	for t := range m.Lost.On[agent] {
@@ -122,8 +123,7 @@ func (m *Lifecycle) removeUnreachableTasks(agent string, cares func(*cluster.Fra
 	}
 }
 
-// markRecoveredUnreachable marks an agent unreachable that an earlier leader admitted and that did not re-register with
-// this leader in time.
+// markRecoveredUnreachable marks an agent unreachable because it did not re-register in time after a leader change.
 func (m *Lifecycle) markRecoveredUnreachable(id string, r *cluster.Recovered) {
 	if m.Busy(id) || m.Recovered[id] != r {
 		return

@@ -7,10 +7,11 @@ import (
 	"muster/offers/resource"
 )
 
-// Recover takes back resources that a framework was offered or used. All of r must be allocated to roles. Resources
-// that the framework does not hold are ignored. If refuse is not nil, it is the duration for which the framework is not
-// offered r or any subset of it. Zero means until the next periodic allocation, and a negative value selects the
-// default.
+// Recover makes resources available again that were offered to or used by a framework. Every resource in r must be
+// allocated to a role. Resources that the framework does not hold are ignored.
+//
+// If refuse is not nil, the framework is not offered r or any subset of r for that duration. A duration of zero lasts
+// until the next periodic allocation, and a negative duration selects the default.
 func (a *Allocator) Recover(now time.Time, frameworkID, agentID string, r resource.Set, refuse *time.Duration) {
 	a.advanceClock(now)
 	f, ag := a.frameworks[frameworkID], a.agents[agentID]
@@ -31,8 +32,9 @@ func (a *Allocator) Recover(now time.Time, frameworkID, agentID string, r resour
 	a.touch(ag)
 }
 
-// UpdateAllocation applies an operation's conversion: it replaces old with new in the framework's allocation and in the
-// agent's total. It does nothing if the framework does not hold old.
+// UpdateAllocation applies an operation that converts resources. It replaces the old resources with the new resources,
+// both in the framework's allocation and in the agent's total. It does nothing if the framework does not hold the old
+// resources.
 func (a *Allocator) UpdateAllocation(frameworkID, agentID string, old, new resource.Set) {
 	f, ag := a.frameworks[frameworkID], a.agents[agentID]
 	if f == nil || ag == nil || !ag.heldBy(f).Contains(old) {
@@ -59,8 +61,8 @@ func convertShared(have, gone, come resource.Set) resource.Set {
 	return have.Add(come.Sub(gone).Sub(have))
 }
 
-// addUsage records that f holds r on the agent, and updates the agent's available resources. r must be allocated to
-// roles.
+// addUsage records that framework f holds the resources r on the agent, and updates the agent's available resources.
+// Every resource in r must be allocated to a role.
 func (a *Allocator) addUsage(f *framework, ag *agent, r resource.Set) {
 	if r.Empty() {
 		return
@@ -70,7 +72,7 @@ func (a *Allocator) addUsage(f *framework, ag *agent, r resource.Set) {
 	a.setOpen(ag)
 }
 
-// recordHoldings records that f holds r, without updating the agent's available resources.
+// recordHoldings is like addUsage, but does not update the agent's available resources.
 func (a *Allocator) recordHoldings(f *framework, ag *agent, r resource.Set) {
 	for _, role := range r.AllocatedRoles() {
 		c := f.client(a, role)
@@ -79,7 +81,7 @@ func (a *Allocator) recordHoldings(f *framework, ag *agent, r resource.Set) {
 	}
 }
 
-// freeResources removes r from f's holdings on the agent.
+// freeResources removes r from the resources that framework f holds on the agent.
 func (a *Allocator) freeResources(f *framework, ag *agent, r resource.Set) {
 	for _, role := range r.AllocatedRoles() {
 		if c := f.find(role); c != nil {
@@ -90,7 +92,7 @@ func (a *Allocator) freeResources(f *framework, ag *agent, r resource.Set) {
 	a.touch(ag)
 }
 
-// grant adds the resources r to those that the client (a framework in one role) holds on the agent.
+// grant allocates the resources r on the agent to a client, which is a framework in one role.
 func (a *Allocator) grant(c *client, ag *agent, r resource.Set) {
 	i := ag.holdingIndex(c)
 	if i < 0 {
@@ -111,7 +113,8 @@ func (c *client) countAllocation() {
 	}
 }
 
-// reclaim removes the part of r that the client holds, makes it available again, and returns it.
+// reclaim takes the resources r back from a client and makes them available again. It ignores resources that the client
+// does not hold, and returns the resources that it took back.
 func (a *Allocator) reclaim(c *client, ag *agent, r resource.Set) resource.Set {
 	i := ag.holdingIndex(c)
 	if i < 0 {
@@ -137,9 +140,9 @@ func (a *Allocator) reclaim(c *client, ag *agent, r resource.Set) resource.Set {
 	return r
 }
 
-// updateHolding replaces the resources of a holding, and updates the fair shares and quota charges. came and went are
-// the added and removed resources. A shared volume counts only once toward a role, even if several of the role's
-// frameworks hold it.
+// updateHolding replaces the resources of a holding, and updates the fair shares and quota usage. The arguments came
+// and went are the added and the removed resources. A shared volume counts only once toward a role, even if several
+// frameworks in the role hold the volume.
 func (a *Allocator) updateHolding(ag *agent, h *holding, next, came, went resource.Set) {
 	c := h.client
 	if came.Plain() && went.Plain() || came.Shared().Empty() && went.Shared().Empty() {
@@ -197,8 +200,8 @@ func (ag *agent) sharedBelow(it *item) resource.Quantities {
 	return sum.Quantities()
 }
 
-// contributesTo reports whether this framework's allocation counts toward the given item of the role tree, which is
-// true for the framework itself, its role and the role's ancestors.
+// contributesTo reports whether this framework's allocation counts toward the given item of the role tree. An
+// allocation counts toward the framework itself, its role and the role's ancestors.
 func (c *client) contributesTo(it *item) bool {
 	if it == &c.item || it == &c.role.self {
 		return true

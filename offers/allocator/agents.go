@@ -13,7 +13,7 @@ import (
 // agent holds an agent's total, allocated and available resources. The fields that allocation reads come first, for
 // cache locality.
 type agent struct {
-	available       resource.Set // neither offered nor used; always includes shared volumes
+	available       resource.Set // resources that are neither offered nor used, plus all shared volumes
 	holdings        []holding
 	refusals        []*refusal
 	open            int  // index in Allocator.open plus 1, or 0 if the agent is not in that list
@@ -40,14 +40,14 @@ type holding struct {
 	set    resource.Set
 }
 
-// Use is the resources that a framework uses on an agent. They must be allocated to roles.
+// Use holds the resources that a framework uses on an agent. Each resource must be allocated to a role.
 type Use struct {
 	Framework string
 	Resources resource.Set
 }
 
-// AddAgent adds an active agent and the resources that frameworks use on it. Each framework may appear in used only
-// once, and need not have been added yet.
+// AddAgent adds an active agent, together with the resources that frameworks use on the agent. Each framework may
+// appear only once in used. The frameworks need not have been added to the Allocator yet.
 func (a *Allocator) AddAgent(now time.Time, id string, o AgentOptions, used []Use) {
 	a.advanceClock(now)
 	if a.agents[id] != nil {
@@ -68,7 +68,8 @@ func (a *Allocator) AddAgent(now time.Time, id string, o AgentOptions, used []Us
 	a.touch(ag)
 }
 
-// CorrectUse adds the resources in used that are missing from the frameworks' holdings on an agent.
+// CorrectUse compares the resources in used with the recorded allocations on an agent, and records any resources that
+// are missing.
 func (a *Allocator) CorrectUse(now time.Time, id string, used []Use) {
 	a.advanceClock(now)
 	ag := a.agents[id]
@@ -134,8 +135,8 @@ func (a *Allocator) RemoveAgent(now time.Time, id string) {
 	a.chargeReservations(ag.options.Total, resource.Set{})
 }
 
-// UpdateRevocable replaces the revocable part of an agent's total. It returns the revocable resources that are held in
-// excess of the new total. The caller should rescind offers that contain them.
+// UpdateRevocable replaces the revocable part of an agent's total. It returns the revocable resources that frameworks
+// hold in excess of the new total. The caller should rescind offers that contain these excess resources.
 func (a *Allocator) UpdateRevocable(now time.Time, id string, revocable resource.Set) resource.Set {
 	ag := a.agents[id]
 	if ag == nil {
@@ -209,7 +210,8 @@ func (a *Allocator) touch(ag *agent) {
 	}
 }
 
-// setOpen updates the headroom, and the agent's membership in the list of agents that have resources to offer.
+// setOpen adds the agent to the list of agents that have resources to offer, or removes it from the list. It also
+// updates the allocator's headroom.
 func (a *Allocator) setOpen(ag *agent) {
 	a.countHeadroom(ag)
 	open := ag.active && !ag.available.Empty()

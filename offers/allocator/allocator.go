@@ -13,7 +13,7 @@ import (
 
 // Config is the allocation policy. A zero field selects the default that is shown in brackets.
 type Config struct {
-	MinAllocatable      []resource.Quantities // an offer must contain one of these; an empty non-nil slice allows any offer [cpus:0.01 or mem:32]
+	MinAllocatable      []resource.Quantities // minimum offer sizes, of which one must be met; empty but non-nil allows any offer [cpus:0.01 or mem:32]
 	AllocationInterval  time.Duration         // interval between batch runs, which consider all agents [1s]
 	Seed                uint64                // random seed for the order in which agents are visited
 	ExcludeFromFairness []string              // scalar resources that do not count towards shares, such as gpus
@@ -45,8 +45,8 @@ type AgentOptions struct {
 	NoHierarchicalRoles bool // an old agent without the HIERARCHICAL_ROLE capability
 }
 
-// Offer is a set of resources on one agent for one framework and role. The resources count as allocated from when
-// Allocate returns the offer until they are passed to Recover.
+// Offer is a set of resources on one agent for one framework and role. The resources count as allocated until the
+// caller passes them to Recover.
 type Offer struct {
 	Framework, Role, Agent string
 	Resources              resource.Set // allocated to Role
@@ -63,7 +63,7 @@ type Allocator struct {
 	open           []*agent // active agents that have available resources
 	touched        []*agent // agents to consider in the next allocation run
 	fresh          []*client
-	all            bool // the next allocation run is a full pass over the open, non-quiet agents
+	all            bool // the next run considers all open agents, except quiet agents
 	includeQuiet   bool // the next run also rechecks agents that no framework wanted
 	resuming       bool // the last run stopped early and postponed some agents
 	runs           uint64
@@ -71,7 +71,7 @@ type Allocator struct {
 	root           *role
 	roles          map[string]*role
 	slots          slots
-	mutedCount     int // number of frameworks that are served last; see Mute
+	mutedCount     int // number of frameworks that get offers only after all others; see Mute
 	constraintSets constraintSets
 
 	demanding       []*client      // clients that have resource requests
@@ -79,7 +79,7 @@ type Allocator struct {
 	revision        uint64         // incremented when the set of satisfiable requests may have changed
 	searchBudget    int            // request comparisons left until the next batch; see maxSearchBudget
 	nextDemand      int            // index of the next entry of demanding to check
-	viewCount       uint64         // counter that assigns an ID to each computed agent view
+	viewCount       uint64         // source of unique IDs for the computed views of agents
 
 	total     resource.Quantities // sum of the resources of all agents
 	shareBase resource.Quantities // value of total when the shares were last recomputed
@@ -88,8 +88,8 @@ type Allocator struct {
 
 	quotas       int                 // number of roles that have a quota
 	headroom     resource.Quantities // available unreserved non-revocable scalars on active agents
-	minSurplus   resource.Limits     // lowest headroom surplus seen when resources were withheld for quotas
-	eased        []*role             // roles that had reached their quota and can now get more
+	minSurplus   resource.Limits     // smallest headroom surplus at which resources were withheld for quotas
+	eased        []*role             // roles that were at their quota limit and can now be allocated more
 	quotaChanged bool                // a quota has changed since the last run
 
 	origin        time.Time // time of the first event; the zero point of type moment
@@ -144,10 +144,12 @@ func (a *Allocator) advanceClock(now time.Time) {
 	a.now = max(a.now, moment(now.Sub(a.origin)))
 }
 
-// Await delays all offers until RecoveryFactor of the given number of agents have been added, or RecoveryTimeout has
-// passed. Enforcing quotas against a part of the cluster would starve the roles that have no quota. Await does nothing
-// if there are no quotas, so call SetQuota first.
-// Mesos: src/master/allocator/mesos/hierarchical.cpp, recover.
+// Await delays all offers until enough agents have been added, or RecoveryTimeout has passed. The required number is
+// RecoveryFactor times the given number of agents. The delay is needed because enforcing quotas against only a part of
+// the cluster would starve the roles that have no quota.
+//
+// Await does nothing if there are no quotas, so call SetQuota first. Mesos:
+// src/master/allocator/mesos/hierarchical.cpp, recover.
 func (a *Allocator) Await(now time.Time, agents int) {
 	a.advanceClock(now)
 	if a.quotas > 0 {
@@ -194,9 +196,9 @@ func (a *Allocator) Next() time.Time {
 	return a.origin.Add(time.Duration(max(next, a.now)))
 }
 
-// setTotal updates the sum of all agents' resources. Shares continue to use the old sum until the next periodic
-// allocation, unless it has changed by more than an eighth. Otherwise each of 10,000 re-registering agents would cause
-// all shares to be recomputed and sorted.
+// setTotal updates the sum of all agents' resources. Shares are still computed from the old sum until the next periodic
+// allocation, unless the sum has changed by more than an eighth. Without this delay, every agent that re-registers
+// would cause all shares to be recomputed and sorted, which is too slow with 10,000 agents.
 func (a *Allocator) setTotal(total resource.Quantities) {
 	a.total = total
 	if !withinEighth(a.shareBase, total) {
@@ -204,7 +206,8 @@ func (a *Allocator) setTotal(total resource.Quantities) {
 	}
 }
 
-// renewShares invalidates all shares if the total has changed. They are recomputed when they are next needed.
+// renewShares invalidates all DRF shares if the cluster's total resources have changed. The shares are recomputed when
+// they are next needed.
 func (a *Allocator) renewShares() {
 	if a.shareBase.Equal(a.total) {
 		return

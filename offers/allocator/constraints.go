@@ -9,8 +9,9 @@ import (
 	"muster/offers/mesos"
 )
 
-// constraintSet is an offer constraint expression that is in use. Frameworks with equal expressions share one
-// constraintSet. Each agent caches the result of the expression in two bits, until the agent changes.
+// constraintSet is an offer constraint expression that at least one framework uses. Frameworks with equal expressions
+// share one constraintSet. Each agent caches the expression's result in two bits, which stay valid until the agent
+// changes.
 type constraintSet struct {
 	*constraints.Expression
 	number int // position of this expression's result in agent.constraintCache
@@ -80,8 +81,8 @@ func (a *Allocator) removeConstraintSet(s *constraintSet) {
 
 func (s *constraintSet) bits() (word int, shift uint) { return s.number / 32, uint(s.number%32) * 2 }
 
-// excludes reports whether the constraints exclude the agent. work is the cost of the evaluation, which is zero for a
-// cached result.
+// excludes reports whether the constraints exclude the agent. The result work is the cost of the evaluation, and is
+// zero if the outcome was cached.
 func (s *constraintSet) excludes(ag *agent) (excludes bool, work int) {
 	word, shift := s.bits()
 	if word >= len(ag.constraintCache) {

@@ -147,8 +147,8 @@ func TestConstraintCacheMatchesEvaluation(t *testing.T) {
 	})
 }
 
-// TestExpensivePatternsAreSpreadOverRuns checks that one run does not evaluate 1,000 patterns on all agents. That takes
-// 2 ms per agent, and the leader handles no other input during a run.
+// TestExpensivePatternsAreSpreadOverRuns checks that the evaluation of 1,000 patterns on all agents is spread over
+// several allocation runs. The evaluation takes 2 ms per agent, and the leader handles no other input during a run.
 func TestExpensivePatternsAreSpreadOverRuns(t *testing.T) {
 	var patterns []string
 	for i := range 1000 {

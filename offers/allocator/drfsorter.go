@@ -13,10 +13,10 @@ type item struct {
 	name      string
 	allocated resource.Quantities
 	count     uint64  // total number of allocations made to the item
-	weight    float64 // the item's share is divided by this
+	weight    float64 // fair-share weight, by which the item's share is divided
 
-	in      *order // the order that contains the item; nil while it does not compete for offers
-	key     key    // the item's sort key in that order
+	in      *order // DRF order that contains the item; nil while the item does not compete for offers
+	key     key    // the item's current sort key
 	pending bool   // the sort key is out of date and must be recomputed
 
 	client *client // set if the item represents a framework in a role
@@ -24,9 +24,9 @@ type item struct {
 	self   bool    // the item represents the role's own frameworks, not its whole subtree
 }
 
-// key is the DRF sort key. Items are sorted by share, then by allocation count, then by name. They are first grouped by
-// rank, so that the items of one rank can be found without a scan.
-// Mesos: src/master/allocator/mesos/sorter/drf/sorter.hpp, compareDRF.
+// key is the DRF sort key. Items are sorted by quota rank first, so that the items of one rank can be found without a
+// scan. Within a rank, they are sorted by share, then by allocation count, then by name. Mesos:
+// src/master/allocator/mesos/sorter/drf/sorter.hpp, compareDRF.
 type key struct {
 	rank  rank
 	share float64
@@ -60,8 +60,8 @@ func compareItems(a, b *item) int {
 	return a.key.compareFairness(&b.key, a.name, b.name)
 }
 
-// order keeps items sorted by key. Key changes take effect only at refresh, so a caller can allocate to items while
-// iterating over them. Mesos iterates over a copy for the same reason.
+// order is a list of items that is sorted by DRF key. Key changes take effect only when refresh is called, so a caller
+// can allocate to items while iterating over them. Mesos iterates over a copy for the same reason.
 type order struct {
 	items   []*item
 	pending []*item
@@ -123,8 +123,8 @@ func (o *order) insertSorted(it *item) {
 	o.items = slices.Insert(o.items, i, it)
 }
 
-// unlink removes an item that must be in the order. The first item is usually the one that just got an offer, so in a
-// long list it is removed without shifting the others.
+// unlink removes an item, which must be in the order. Removing the first item is the common case, because that item has
+// usually just received an offer. In a long list, this case avoids shifting the other items.
 func (o *order) unlink(it *item) {
 	if o.items[0] == it && len(o.items) > 64 {
 		o.items[0] = nil

@@ -11,14 +11,15 @@ import (
 	"muster/offers/resource"
 )
 
-// Explanation lists the reasons why a framework is not offered more resources for a role, with the affected agents.
+// Explanation lists the reasons why a framework is not offered more resources for a role, and the agents to which each
+// reason applies.
 type Explanation struct {
 	Awaiting int // number of agents that must re-register before any offers are made
 	Findings []Finding
 	Holders  []Holder // the frameworks that hold the unavailable resources, largest share first
 }
 
-// Finding summarizes the agents that are not offered for the same reason.
+// Finding summarizes the agents whose resources are not offered to the framework for the same reason.
 type Finding struct {
 	Reason    Reason
 	Detail    string
@@ -43,14 +44,15 @@ const (
 type cause struct {
 	reason    Reason
 	condition *constraints.Condition // an offer constraint that the agent does not satisfy
-	others    int                    // number of alternative constraint groups, which are also unsatisfied
+	others    int                    // number of other constraint groups, which the agent does not satisfy either
 	text      string
 }
 
-// Explain reports why a framework is not offered each agent's resources for a role. If agentID is set, it covers only
-// that agent. It runs the same checks as Allocate, but does not change any allocation. idle must return the reason why
-// an inactive agent is not offered. The second result is false if the framework is unknown or not subscribed to the
-// role.
+// Explain reports why a framework is not offered each agent's resources for a role. If agentID is set, only that agent
+// is examined. Explain runs the same checks as Allocate, but does not change any allocation.
+//
+// The callback idle must return the reason why an agent is inactive. The second result is false if the framework is
+// unknown or not subscribed to the role.
 func (a *Allocator) Explain(now time.Time, frameworkID, roleName, agentID string, idle func(agent string) string) (Explanation, bool) {
 	f := a.known(frameworkID)
 	if f == nil {
@@ -85,8 +87,8 @@ func (a *Allocator) Explain(now time.Time, frameworkID, roleName, agentID string
 	return out, true
 }
 
-// saveQuotaFlags returns a function that restores the quota.bound flags of r and its ancestors, which applyQuota sets
-// as a side effect.
+// saveQuotaFlags saves the quota.bound flags of role r and its ancestors, and returns a function that restores them.
+// Explain needs this because applyQuota sets the flags as a side effect.
 func (r *role) saveQuotaFlags() (restore func()) {
 	var bound []bool
 	for o := r; o.parent != nil; o = o.parent {
@@ -141,7 +143,7 @@ func (e *explainer) findCause(ag *agent, idle func(string) string) (cause, momen
 	return cause{reason: why}, 0
 }
 
-// whyTooLittle determines why the resources that the client may have are below the minimum offer size.
+// whyTooLittle determines why the resources that can be offered to the client are below the minimum offer size.
 func (e *explainer) whyTooLittle() cause {
 	minimum := e.minimum(e.client)
 	class := classOf(e.client.framework.caps)
@@ -165,7 +167,8 @@ func (e *explainer) whyTooLittle() cause {
 	return cause{reason: HeldForGuarantees}
 }
 
-// missingCapabilities lists the capabilities that the framework needs to reach the minimum offer size.
+// missingCapabilities lists the capabilities that the framework would need in order to be offered enough of the agent's
+// resources to reach the minimum offer size.
 func missingCapabilities(class int, all resource.Set, minimum []resource.Quantities) string {
 	var names []string
 	for i, name := range []string{"SHARED_RESOURCES", "REVOCABLE_RESOURCES", "RESERVATION_REFINEMENT"} {
@@ -179,7 +182,7 @@ func missingCapabilities(class int, all resource.Set, minimum []resource.Quantit
 	return strings.Join(names, ", ")
 }
 
-// refusedUntil returns when the last of the framework's offer filters that block these resources expires.
+// refusedUntil returns the time until which the framework's offer filters block the given resources.
 func (e *explainer) refusedUntil(v *view) moment {
 	until := moment(0)
 	for _, r := range v.refusals {

@@ -9,8 +9,8 @@ import (
 	"muster/offers/resource"
 )
 
-// BenchmarkExplain explains 50,000 agents. A quarter each are in use, filtered, excluded by constraints and about to be
-// offered.
+// BenchmarkExplain measures Explain with 50,000 agents. The agents form four equal groups: in use, filtered, excluded
+// by constraints, and about to be offered.
 func BenchmarkExplain(b *testing.B) {
 	now := time.Unix(0, 0)
 	a := New(Config{})

@@ -12,14 +12,17 @@ const (
 	defaultRefusal = 5 * time.Second
 	maxRefusal     = 365 * 24 * time.Hour
 
-	// maxRefused limits the number of filters that one client has on one agent. A framework that launches tasks of
-	// varying sizes declines a different remainder each time, and its filters may last for days.
+	// maxRefused is the maximum number of offer filters that one client has on one agent. Without a limit, filters
+	// could accumulate. A framework that launches tasks of varying sizes declines a different remainder each time, and
+	// its filters may last for days.
 	maxRefused = 100
 )
 
-// refusal is a set of resources on one agent, together with the frameworks that have declined it. Those frameworks are
-// not offered the set or any subset of it. Frameworks often decline the same offer, so one refusal represents many
-// Mesos offer filters, and checking a framework takes a single bit test.
+// refusal is a set of resources on one agent, together with the frameworks that have declined these resources. The
+// declining frameworks are not offered the set or any subset of it.
+//
+// Many frameworks often decline the same offer, so one refusal replaces many Mesos offer filters. Checking whether a
+// framework has declined takes a single bit test.
 type refusal struct {
 	agent   *agent
 	refused resource.Set // without allocation info
@@ -41,9 +44,9 @@ func (r *refusal) find(slot uint32) (int, bool) {
 	return slices.BinarySearchFunc(r.members, slot, func(m member, slot uint32) int { return cmp.Compare(m.slot, slot) })
 }
 
-// lifetime returns how long a new filter lasts. As in Mesos, it lasts at least one allocation interval. A duration of
-// zero lasts until the next periodic allocation, because the resources would otherwise be offered and declined in a
-// busy loop.
+// lifetime returns how long a new offer filter lasts. As in Mesos, a filter lasts at least one allocation interval. A
+// filter with a duration of zero lasts until the next periodic allocation. Otherwise the resources would be offered and
+// declined in a busy loop.
 func (a *Allocator) lifetime(refuse time.Duration) moment {
 	interval := a.cfg.AllocationInterval
 	switch {
@@ -55,8 +58,8 @@ func (a *Allocator) lifetime(refuse time.Duration) moment {
 	return moment(max(interval, min(refuse, maxRefusal)))
 }
 
-// refuse installs an offer filter. refused must not have allocation info.
-// Mesos: src/master/allocator/mesos/hierarchical.cpp, recoverResources.
+// refuse installs an offer filter for the refused resources, which must not have allocation info. Mesos:
+// src/master/allocator/mesos/hierarchical.cpp, recoverResources.
 func (a *Allocator) refuse(c *client, ag *agent, refused resource.Set, refuse time.Duration) {
 	lifetime := a.lifetime(refuse)
 	if lifetime <= 0 {
@@ -88,8 +91,8 @@ func (a *Allocator) refuse(c *client, ag *agent, refused resource.Set, refuse ti
 	}
 }
 
-// dropFirst enforces the limit maxRefused after a filter has been added. If the framework has too many other filters on
-// the agent, it removes the one that expires first.
+// dropFirst enforces the limit maxRefused after a filter has been added. If the framework has too many filters on the
+// agent, dropFirst removes the existing filter that expires first.
 func (a *Allocator) dropFirst(c *client, latest *refusal) {
 	n, first, ends := 0, (*refusal)(nil), moment(0)
 	for _, r := range latest.agent.refusals {
@@ -134,9 +137,11 @@ func (a *Allocator) drop(r *refusal, slot uint32) {
 	}
 }
 
-// clearFilters cancels all offer filters of a framework in one role. The filters may be spread over all agents, so
-// instead of removing them it assigns a new slot number to the framework. The stale filters of the old slot are removed
-// when they expire, or all together once they outnumber the active ones.
+// clearFilters cancels all offer filters of a framework in one role.
+//
+// The filters may be spread over all agents, so removing them would be slow. Instead, clearFilters assigns a new slot
+// number to the framework, which makes the filters of the old slot stale. Stale filters are removed when they expire,
+// or all at once when they outnumber the active filters.
 func (a *Allocator) clearFilters(c *client) {
 	n := a.slots.filters[c.slot]
 	if n == 0 {

@@ -9,8 +9,8 @@ import (
 	"muster/offers/resource"
 )
 
-// framework is the allocator's state for a framework. It may be created before AddFramework is called, if an agent
-// reports resources that it uses. known is false until then.
+// framework is the allocator's state for a framework. It can exist before AddFramework is called, if an agent reports
+// resources that the framework uses. The field known is false until AddFramework is called.
 type framework struct {
 	id         string
 	known      bool
@@ -23,8 +23,8 @@ type framework struct {
 	offers     int       // temporary counter for run.byFramework
 }
 
-// client is a framework under one role. It exists while the framework is subscribed to the role or holds resources in
-// it.
+// client represents one role of one framework. A client exists while the framework is subscribed to the role or holds
+// resources in that role.
 type client struct {
 	item
 	framework     *framework
@@ -32,7 +32,7 @@ type client struct {
 	slot          uint32 // the client's bit index in refusals; clearFilters assigns a new one
 	subscribed    bool
 	suppressed    bool
-	fresh         bool                  // may be eligible for more resources than in the last allocation run
+	fresh         bool                  // the client may be eligible for more resources than in the last allocation run
 	minimum       []resource.Quantities // minimum offer size; nil selects Config.MinAllocatable
 	constraintSet *constraintSet        // offer constraints; nil if there are none
 	demand        *demand               // resource requests; nil if the client accepts any offer
@@ -40,7 +40,7 @@ type client struct {
 }
 
 // slots assigns small consecutive numbers to clients (frameworks in a role), for use as bit indexes. A released number
-// is reused only after all of its offer filters have been removed.
+// is reused only after all offer filters with that number have been removed.
 type slots struct {
 	clients []*client // by slot; nil if the slot is free or retired
 	filters []int     // number of filters, by slot
@@ -79,7 +79,8 @@ func (s *slots) drop(slot uint32) {
 	}
 }
 
-// AddFramework adds a framework. It keeps any resource usage that agents have already reported for it.
+// AddFramework adds a framework. If agents have already reported resources that the framework uses, these allocations
+// are kept.
 func (a *Allocator) AddFramework(now time.Time, id string, o FrameworkOptions) {
 	a.advanceClock(now)
 	f := a.framework(id)
@@ -87,8 +88,8 @@ func (a *Allocator) AddFramework(now time.Time, id string, o FrameworkOptions) {
 	a.configure(f, o)
 }
 
-// UpdateFramework replaces a framework's options. It removes the filters of roles that the framework has left, and
-// keeps the others.
+// UpdateFramework replaces a framework's options. It removes the offer filters of the roles that the framework has
+// left. The filters of the remaining roles are kept.
 func (a *Allocator) UpdateFramework(now time.Time, id string, o FrameworkOptions) {
 	a.advanceClock(now)
 	if f := a.known(id); f != nil {
@@ -153,7 +154,7 @@ func (a *Allocator) setActive(id string, active bool) {
 	}
 }
 
-// Mute sets whether a framework is served only after all others. It is used for unresponsive frameworks.
+// Mute sets whether a framework gets offers only after all other frameworks. The caller mutes unresponsive frameworks.
 func (a *Allocator) Mute(id string, mute bool) {
 	f := a.known(id)
 	if f == nil || f.mute == mute {
@@ -166,8 +167,8 @@ func (a *Allocator) Mute(id string, mute bool) {
 	}
 }
 
-// Ration sets whether a framework is limited to one offer at a time. After that offer, the framework gets no more until
-// Ration is called again.
+// Ration sets whether a framework is limited to one offer at a time. After one offer, a limited framework gets no
+// further offers until Ration is called again.
 func (a *Allocator) Ration(id string, rations bool) {
 	f := a.known(id)
 	if f == nil {
@@ -179,7 +180,7 @@ func (a *Allocator) Ration(id string, rations bool) {
 	}
 	f.rationUsed = false
 	for _, c := range f.clients {
-		a.markFresh(c) // recheck all agents, because allocation skipped it since its last offer
+		a.markFresh(c) // recheck all agents, because the framework was skipped since its last offer
 	}
 }
 
@@ -268,8 +269,8 @@ func (a *Allocator) setMinimum(c *client, minimum map[string][]resource.Quantiti
 	}
 }
 
-// updateClient adds the client to its role's DRF order or removes it, depending on whether it is entitled to offers. It
-// deletes a client that is not subscribed and holds no resources.
+// updateClient adds the client to its role's DRF order if the client is entitled to offers, and removes it otherwise.
+// It deletes a client that is not subscribed and holds no resources.
 func (a *Allocator) updateClient(c *client) {
 	entitled := c.framework.active && c.subscribed && !c.suppressed
 	switch {
@@ -292,15 +293,15 @@ func (a *Allocator) updateClient(c *client) {
 	a.removeIfUnused(c.framework)
 }
 
-// removeIfUnused deletes a framework that was never added and has no clients left.
+// removeIfUnused deletes a framework that has no clients left and for which AddFramework was never called.
 func (a *Allocator) removeIfUnused(f *framework) {
 	if !f.known && len(f.clients) == 0 {
 		delete(a.frameworks, f.id)
 	}
 }
 
-// markFresh marks a framework's role as newly eligible, so that the next allocation run checks it against every agent
-// with available resources.
+// markFresh marks a client as newly eligible for offers. The next allocation run checks the client against every agent
+// that has available resources.
 func (a *Allocator) markFresh(c *client) {
 	if c.in == nil {
 		return

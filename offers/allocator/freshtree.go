@@ -2,9 +2,11 @@ package allocator
 
 import "slices"
 
-// freshTree is the part of the role tree that contains fresh clients, which are frameworks that may have become
-// eligible for more resources. An unchanged agent that no framework wanted is checked only against these clients,
-// because the result for all others is still valid.
+// freshTree is the part of the role tree that contains fresh clients. A client is fresh if it may have become eligible
+// for more resources since the last run.
+//
+// If an agent has not changed and no framework wanted its resources, the allocator checks it only against the fresh
+// clients. The earlier result still holds for all other clients.
 type freshTree struct {
 	root  freshNode
 	of    map[*item]*freshNode
@@ -87,7 +89,7 @@ func (r *run) visitFreshNode(b *freshNode) bool {
 		}
 		c := x.item.client
 		switch {
-		case x.rank > last || r.guarantees && b == &r.freshTree.root && x.rank != rankOwed: // as in walk and walkOwed
+		case x.rank > last || r.guarantees && b == &r.freshTree.root && x.rank != rankOwed: // same skip rule as in role.walk
 		case c == nil:
 			if !r.visitFreshNode(x) {
 				return false

@@ -7,8 +7,8 @@ import (
 )
 
 // checkExplained calls Explain for every framework and agent after an allocation run, and checks that no offer is still
-// due. It normally skips the second (twin) allocator, so any side effect of Explain shows up as a difference between
-// the two.
+// due. Explain is normally not called on the twin allocator. Any side effect of Explain therefore shows up as a
+// difference between the two allocators.
 func (s *simulation) checkExplained(t *rapid.T) {
 	for _, f := range s.a.frameworks {
 		for _, c := range f.clients {

@@ -10,16 +10,16 @@ type agentVisit struct {
 	agent          *agent
 	under          *role
 	unreserved     resource.Quantities // the agent's available unreserved non-revocable scalars
-	spare          resource.Limits     // the cluster's headroom in excess of what guarantees require
+	spare          resource.Limits     // cluster headroom beyond what quota guarantees require
 	quotaRemaining resource.Limits     // unreserved resources that quotas still allow the role to take
-	cut            bool                // quotaRemaining is less than unreserved, so offers must be trimmed
+	cut            bool                // quotas allow less than the agent has available, so offers must be trimmed
 	views          [8]view             // offerable resources, cached by capability class; see classOf
-	plain          bool                // all roles and capabilities see the same resources, unless cut is set
-	general        bool                // all roles see the same resources, unless cut is set
+	plain          bool                // offerable resources depend on neither role nor capabilities, unless cut is set
+	general        bool                // offerable resources do not depend on the role, unless cut is set
 }
 
-// view is the part of an agent's resources that can be offered to frameworks with a given role and capabilities,
-// together with the offer filters that apply to it.
+// view holds the resources of an agent that can be offered to frameworks with a given role and given capabilities. It
+// also holds the offer filters that apply to these resources.
 type view struct {
 	ready    bool
 	enough   bool // the resources meet the minimum offer size, Config.MinAllocatable
@@ -60,8 +60,8 @@ func (r *run) availableChanged() {
 	}
 }
 
-// lastRank returns the last quota rank that can be offered any of the agent's resources. Roles at their quota limit can
-// only get reserved or revocable resources.
+// lastRank returns the last quota rank whose roles can be offered any of the agent's resources. Roles that are at their
+// quota limit can be offered only reserved or revocable resources.
 func (r *run) lastRank() rank {
 	if r.plain {
 		return rankOrdinary
@@ -94,7 +94,7 @@ func (r *run) view(class int) *view {
 	return v
 }
 
-// allCapabilities is the class of a framework that supports all kinds of resources.
+// allCapabilities is the capability class (see classOf) of a framework that supports all kinds of resources.
 const allCapabilities = 7
 
 // classOf returns a bit mask of a framework's capabilities for shared, revocable and refined resources.

@@ -9,8 +9,10 @@ import (
 )
 
 // Overlooked returns an error if a framework should have been offered resources but was not. It returns nil while
-// allocation work is pending. It is meant for tests: it checks every agent, framework and filter directly, without the
-// allocator's optimizations.
+// allocation work is pending.
+//
+// Overlooked is meant for tests. It checks every agent, framework and filter directly, without the allocator's
+// optimizations.
 func (a *Allocator) Overlooked() error {
 	if a.unsettled() {
 		return nil
@@ -35,8 +37,8 @@ func (a *Allocator) overlooked() error {
 	return nil
 }
 
-// unsettled reports whether allocation work is pending: either a run is due, or quotas allow more than they did at the
-// last periodic allocation.
+// unsettled reports whether allocation work is pending. Work is pending if a run is due, or if quotas now allow more
+// than they did at the last periodic allocation.
 func (a *Allocator) unsettled() bool {
 	next := a.Next()
 	return a.awaiting() || !next.IsZero() && !next.After(a.origin.Add(time.Duration(a.now))) ||
@@ -60,9 +62,9 @@ func (a *Allocator) entitlement(c *client, ag *agent) resource.Set {
 	return set
 }
 
-// covers reports whether the declined resources contain set. It compares only the number of ports, not their values.
-// When quota limits divide an agent, the specific ports depend on the order of allocation, and different ports alone do
-// not cause a new offer.
+// covers reports whether the declined resources contain the given set. For ports, it compares only the count and not
+// the port numbers. When quota limits divide an agent, the port numbers depend on the order of allocation, and a
+// difference in port numbers alone does not cause a new offer.
 func covers(refused, set resource.Set) bool {
 	ports := func(s resource.Set) (n uint64) {
 		for _, r := range s.Ranges("ports") {

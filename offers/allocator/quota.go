@@ -8,11 +8,11 @@ import (
 )
 
 // quota holds the guarantees and limits of a role's subtree, and the resources that count against them. The zero value
-// is a role without a quota.
+// means that the role has no quota.
 //
-// charged includes all reservations in the subtree, whether used or not, and the unreserved non-revocable scalars that
-// the subtree is offered or uses.
-// Mesos: src/master/allocator/mesos/hierarchical.hpp, Role::quotaOfferedOrConsumed.
+// The field charged is the sum of two parts: all reservations in the subtree, whether used or not, and the unreserved
+// non-revocable scalars that are offered to or used by the subtree. Mesos: src/master/allocator/mesos/hierarchical.hpp,
+// Role::quotaOfferedOrConsumed.
 type quota struct {
 	guarantees resource.Quantities
 	limits     resource.Limits
@@ -50,12 +50,12 @@ func (a *Allocator) SetQuota(now time.Time, name string, guarantees resource.Qua
 // set reports whether the role has its own quota.
 func (q *quota) set() bool { return !q.guarantees.Empty() || !q.limits.Empty() }
 
-// claims reports whether the role may use the resources that are withheld for quota guarantees, based only on its own
-// guarantee and not on those of its ancestors.
+// claims reports whether the role's own guarantee entitles it to the resources that are withheld for quota guarantees.
+// It ignores the guarantees of the role's ancestors.
 func (q *quota) claims() bool { return !q.need.Sub(q.owed).Empty() }
 
-// Charged returns the resources that count against a role's quota: its subtree's reservations, and the unreserved
-// non-revocable scalars that the subtree is offered or uses.
+// Charged returns the resources that count against a role's quota. These are the reservations in the role's subtree,
+// plus the unreserved non-revocable scalars that are offered to or used by the subtree.
 func (a *Allocator) Charged(name string) resource.Quantities {
 	if r := a.roles[name]; r != nil {
 		return r.quota.charged
@@ -63,9 +63,11 @@ func (a *Allocator) Charged(name string) resource.Quantities {
 	return resource.Quantities{}
 }
 
-// Excess returns how much of an offer to a role exceeds a limit of that role or an ancestor, or is needed for other
-// roles' guarantees. To restore the quotas, check one offer at a time, and rescind each offer with an excess before
-// checking the next.
+// Excess returns the part of an offer that violates quotas. That part either exceeds a limit of the offer's role or of
+// an ancestor role, or is needed for the guarantees of other roles.
+//
+// To enforce the quotas, check one offer at a time. If an offer has an excess, rescind it before checking the next
+// offer.
 func (a *Allocator) Excess(name string, offered resource.Set) resource.Quantities {
 	role := a.roles[name]
 	if role == nil || a.quotas == 0 {
@@ -85,14 +87,14 @@ func (a *Allocator) Excess(name string, offered resource.Set) resource.Quantitie
 // intersection returns the element-wise minimum of a and b.
 func intersection(a, b resource.Quantities) resource.Quantities { return a.Sub(a.Sub(b)) }
 
-// needAfter returns the headroom that the subtree would need if it released the resources `freed` and its children
-// needed the additional amount `more`.
+// needAfter returns the headroom that the subtree would need after two hypothetical changes: the subtree releases the
+// resources in freed, and its child roles need the additional amount in more.
 func (q *quota) needAfter(freed, more resource.Quantities) resource.Quantities {
 	return q.guarantees.Sub(q.charged.Sub(freed)).Max(q.owed.Add(more))
 }
 
-// chargeable returns the unreserved non-revocable scalars of s. These count against a quota when they are allocated,
-// whereas reservations always count.
+// chargeable returns the unreserved non-revocable scalars of s, which count against a quota only while they are
+// allocated. Reservations are excluded because they are charged even when they are not allocated.
 func chargeable(s *resource.Set) resource.Quantities {
 	if s.Plain() {
 		return s.Quantities()
@@ -100,8 +102,8 @@ func chargeable(s *resource.Set) resource.Quantities {
 	return s.Unreserved().NonRevocable().Quantities()
 }
 
-// charge updates the quota usage of a role and its ancestors by adding `plus` and subtracting `minus`. It also
-// recomputes the headroom that they need.
+// charge adds the quantities in plus to the quota usage of a role and its ancestors, and subtracts the quantities in
+// minus. It also recomputes the headroom that these roles need.
 func (a *Allocator) charge(r *role, plus, minus resource.Quantities) {
 	for ; r.parent != nil; r = r.parent {
 		q := &r.quota
@@ -131,9 +133,11 @@ func (q *quota) renewNeed(parent *role) bool {
 	return !was.Contains(need)
 }
 
-// reconsiderQuotas makes the allocation run recheck frameworks whose quota now allows or guarantees more, and agents
-// whose withheld resources may no longer be needed. It is called only once per allocation interval. Otherwise every
-// release by a role at its limit would cause all agents to be checked again.
+// reconsiderQuotas schedules rechecks for the next allocation run. It covers frameworks whose quota now allows or
+// guarantees more, and agents whose withheld resources may no longer be needed.
+//
+// reconsiderQuotas is called only once per allocation interval. Otherwise all agents would be checked again whenever a
+// role at its limit released resources.
 func (a *Allocator) reconsiderQuotas() {
 	for _, r := range a.eased {
 		r.quota.eased, r.quota.bound = false, false
@@ -152,8 +156,8 @@ func (a *Allocator) reconsiderQuotas() {
 	}
 }
 
-// surplus returns the headroom in excess of what guarantees require. Roles without an unmet guarantee may be offered
-// only this much.
+// surplus returns the headroom in excess of what guarantees require. A role without an unmet guarantee may be offered
+// at most this surplus.
 func (a *Allocator) surplus() resource.Limits {
 	owed := a.root.quota.owed
 	return owed.Bound(a.headroom.Sub(owed))
@@ -182,13 +186,13 @@ func (a *Allocator) rank(r *role) rank {
 	return rankOrdinary
 }
 
-// worthwhile reports whether the remaining quota allows an offer of at least one of the minimum sizes.
+// worthwhile reports whether the remaining quota is large enough for an offer of minimum size.
 func worthwhile(room resource.Limits, minimum []resource.Quantities) bool {
 	return len(minimum) == 0 || slices.ContainsFunc(minimum, room.Contains)
 }
 
-// claim returns how much of the headroom withheld for guarantees the role may use. It is the sum, over the role and its
-// ancestors, of the unmet guarantees that are not needed for their children.
+// claim returns how much of the headroom that is withheld for guarantees the role may use. The role and each of its
+// ancestors contribute their unmet guarantee, minus the amount that their child roles need.
 func (r *role) claim() resource.Quantities {
 	claim := resource.Quantities{}
 	for ; r.parent != nil; r = r.parent {
@@ -220,8 +224,8 @@ func (a *Allocator) countHeadroom(ag *agent) {
 	}
 }
 
-// chargeReservations updates quota charges when an agent's resources change from the set `old` to the set `now`.
-// Reservations count whether or not they are used.
+// chargeReservations updates the quota usage of roles after an agent's resources have changed from old to now.
+// Reservations count against quotas whether or not they are used.
 func (a *Allocator) chargeReservations(old, now resource.Set) {
 	for _, name := range now.ReservedRoles() {
 		r := a.role(name)

@@ -6,7 +6,8 @@ import (
 	"muster/offers/resource"
 )
 
-// quotaState records the quota violations that exist before an allocation run. The run must not increase them.
+// quotaState records the quota violations that exist before an allocation run. The run must not make these violations
+// worse.
 type quotaState struct {
 	charged map[string]resource.Quantities
 	missing resource.Quantities // headroom that is missing for guarantees

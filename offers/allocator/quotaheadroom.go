@@ -1,7 +1,8 @@
 package allocator
 
-// applyQuota computes how much of the current agent the quotas allow the current role to take. If that is less than is
-// available, it marks the agent and the quotas, so that reconsiderQuotas can revisit them.
+// applyQuota computes how much of the current agent's resources the current role may take under the quotas. If the role
+// may not take everything, applyQuota marks the agent and the limiting quotas, so that reconsiderQuotas can check them
+// again later.
 func (r *run) applyQuota() {
 	r.cut = false
 	if r.quotas == 0 {
@@ -25,14 +26,15 @@ func (r *run) applyQuota() {
 	}
 }
 
-// advancesGuarantee reports whether the resources that the current role may take from the agent count towards an unmet
+// advancesGuarantee reports whether offering the current agent to the current role would help to satisfy an unmet quota
 // guarantee.
 func (r *run) advancesGuarantee() bool {
 	return !intersection(r.quotaRemaining.Cap(r.unreserved), r.under.claim()).Empty()
 }
 
-// allWithheld reports whether so much of the agent is withheld for quota guarantees that the rest is too small to
-// offer. The roles with those guarantees were already considered for the agent in the first allocation stage.
+// allWithheld reports whether the agent has too few resources left for an offer after resources are withheld for quota
+// guarantees. The roles that own these guarantees have already been considered for this agent, in the first stage of
+// the run.
 func (r *run) allWithheld() bool {
 	if r.spare.Empty() || !r.plain || r.root.overrides > 0 || len(r.cfg.MinAllocatable) == 0 ||
 		reaches(r.spare.Cap(r.unreserved), r.cfg.MinAllocatable) {

@@ -4,7 +4,7 @@ package allocator
 type Reason int
 
 const (
-	Due               Reason = iota // the resources will be offered in the next run, unless another framework comes first
+	Due               Reason = iota // the next run offers the resources, unless another framework gets them first
 	FullyAllocated                  // all resources that the role may use are allocated
 	Inactive                        // the agent is not offered to any framework
 	Reserved                        // all of the agent's resources are reserved for other roles
@@ -16,7 +16,7 @@ const (
 	Refused                         // the framework has declined the resources, and its filter is still active
 	Constrained                     // the framework's offer constraints exclude the agent
 	Unasked                         // the resources match none of the framework's requests
-	RationUsed                      // the framework has let offers expire, and already has its one allowed offer
+	RationUsed                      // the framework is limited to one offer at a time and already has an offer
 )
 
 // String returns the reason's name in muster's API.

@@ -6,8 +6,8 @@ import (
 	"muster/offers/resource"
 )
 
-// Request describes resources that a framework wants in a single offer, from the given agent or from any agent if Agent
-// is empty. A request with an agent and no resources matches any offer from that agent.
+// Request describes resources that a framework wants to receive in a single offer. If Agent is set, the offer must come
+// from that agent. A request that names an agent and no resources matches any offer from that agent.
 type Request struct {
 	Agent     string
 	Resources resource.Set // reservations are ignored
@@ -22,21 +22,23 @@ type requestList struct {
 	fits     bool   // whether that agent view matched one of the requests
 }
 
-// demand holds the resource requests of a framework in one role. While some agent could satisfy a request, the
-// framework gets only offers that match one. That test assumes that the agent is empty and that the framework has used
-// none of its quota.
+// demand holds the resource requests of a framework in one role. As long as some agent could satisfy one of the
+// requests, the framework gets only offers that match a request. An agent could satisfy a request if the request would
+// fit with the agent idle and the framework's quota unused.
 type demand struct {
 	*requestList
 	place    int    // index in Allocator.demanding
 	met      *agent // an agent that could satisfy a request; if nil, offers are unrestricted
-	revision uint64 // the Allocator.revision for which met is valid
+	revision uint64 // value of Allocator.revision when the field met was computed
 	next     int    // index in Allocator.list at which an interrupted search continues
 	began    uint64 // the Allocator.revision at which the interrupted search began
 }
 
-// maxSearchBudget limits how many times requests are compared with agents in one allocation interval. It is about the
-// number of agents in the largest clusters. Remaining work waits for the next interval. A result that is a second out
-// of date does little harm, and the limit prevents thousands of demands from delaying other frameworks' offers.
+// maxSearchBudget is the maximum number of comparisons between requests and agents in one allocation interval. It is
+// about the number of agents in the largest clusters. The remaining comparisons wait for the next interval.
+//
+// The limit prevents thousands of demands from delaying the offers to other frameworks. Results may be a second out of
+// date, which does little harm.
 const maxSearchBudget = 1 << 16
 
 type request struct {
@@ -45,8 +47,9 @@ type request struct {
 	rest  resource.Set        // the requested non-scalar resources
 }
 
-// Request replaces a framework's requests for all the roles that it currently subscribes to. An empty list removes
-// them. Requests never increase a framework's entitlement. They only leave non-matching resources to other frameworks.
+// Request replaces a framework's resource requests, for all roles that the framework currently subscribes to. An empty
+// list removes the requests. Requests never increase a framework's share. Their only effect is that offers which match
+// no request go to other frameworks.
 func (a *Allocator) Request(now time.Time, id string, requests []Request) {
 	a.advanceClock(now)
 	compiled := make([]request, len(requests))
@@ -91,7 +94,7 @@ func (a *Allocator) clearDemand(c *client) {
 	a.markFresh(c)
 }
 
-// countNamed adjusts the request count of each agent that w names, by the amount `by`.
+// countNamed adds the given amount to the request count of each agent that the requests in w refer to.
 func (a *Allocator) countNamed(w *requestList, by int) {
 	for i := range w.requests {
 		name := w.requests[i].agent
@@ -104,9 +107,9 @@ func (a *Allocator) countNamed(w *requestList, by int) {
 	}
 }
 
-// recheckDemands determines which frameworks' resource requests can be satisfied after a change. It checks them
-// round-robin until the search budget is used up. A framework whose requests can no longer be satisfied gets all offers
-// again.
+// recheckDemands determines again which frameworks have resource requests that some agent could satisfy. It checks the
+// frameworks round-robin until the search budget is used up. If no agent can satisfy a framework's requests any longer,
+// the framework receives unrestricted offers again.
 func (a *Allocator) recheckDemands(batch bool) {
 	if batch {
 		a.searchBudget = maxSearchBudget
@@ -124,8 +127,8 @@ func (a *Allocator) recheckDemands(batch bool) {
 	}
 }
 
-// recheckDemand looks for an agent that could satisfy a client's demand, starting with the previous match. It reports
-// whether the search finished.
+// recheckDemand searches for an agent that could satisfy a client's demand, starting with the agent that matched last
+// time. It reports whether the search finished within the budget.
 func (a *Allocator) recheckDemand(c *client) bool {
 	held := c.demand.met != nil
 	done := a.findMatchingAgent(c)
@@ -184,8 +187,8 @@ func (d *demand) excludes(agent string, set *resource.Set) bool {
 	return d.met != nil && !d.fit(agent, set)
 }
 
-// excludesView is like excludes, but caches the result, because the roles of one framework often see the same resources
-// on an agent.
+// excludesView is like excludes, but caches the result. The cache helps because different roles of one framework are
+// often eligible for the same resources on an agent.
 func (d *demand) excludesView(agent string, v *view) bool {
 	if d.met == nil {
 		return false
@@ -196,7 +199,7 @@ func (d *demand) excludesView(agent string, v *view) bool {
 	return !d.fits
 }
 
-// fit reports whether set, on the given agent, satisfies any of the requests.
+// fit reports whether the given resources on the given agent satisfy any of the requests.
 func (w *requestList) fit(agent string, set *resource.Set) bool {
 	have := set.Quantities()
 	for i := range w.requests {
@@ -209,8 +212,8 @@ func (w *requestList) fit(agent string, set *resource.Set) bool {
 	return false
 }
 
-// namedFirst moves the agents that requests name to the front, so that a framework uses its fair share for the agent
-// that it requested.
+// namedFirst moves the agents that are named in requests to the front of the list. A framework then gets the agent that
+// it requested before it has used up its fair share on other agents.
 func (a *Allocator) namedFirst(agents []*agent) {
 	if len(a.requestedAgents) == 0 || len(agents) < 2 {
 		return

@@ -11,8 +11,8 @@ import (
 	"muster/offers/resource"
 )
 
-// TestRequestsDoNotAffectOtherFrameworks checks that an agent always goes to the first client in DRF order that accepts
-// it. That must be the client that would get it without any requests, unless its own requests exclude the agent.
+// TestRequestsDoNotAffectOtherFrameworks checks that an agent is always offered to the first client in DRF order that
+// accepts it. Requests may change the recipient only if the usual recipient's own requests exclude the agent.
 func TestRequestsDoNotAffectOtherFrameworks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := time.Unix(0, 0)
@@ -62,7 +62,8 @@ func TestRequestsDoNotAffectOtherFrameworks(t *testing.T) {
 	})
 }
 
-// firstOf returns the first client in DRF order that would take the agent, with and without regard to requests.
+// firstOf returns two clients: the first in DRF order that would be offered the agent if requests are respected, and
+// the first if requests are ignored.
 func firstOf(a *Allocator, ag *agent) (taker, unasked *client) {
 	r := run{Allocator: a}
 	r.beginAgent(ag)

@@ -5,13 +5,15 @@ import (
 	"time"
 )
 
-// role is a node of the role tree. The root's children are the roles without a slash in their name. A role's whole
-// subtree competes with its siblings. Within the role, its own frameworks compete as one group with its child roles.
+// role is a node of the role tree. The root's children are the roles without a slash in their name.
+//
+// A role competes for offers with its sibling roles, and its share includes its whole subtree. Within a role, the
+// role's own frameworks form one group, which competes with the child roles.
 type role struct {
 	name     string // full path of the role
 	parent   *role  // nil for the root
 	below    item   // represents the role's subtree in the parent's DRF order
-	self     item   // represents the role's own frameworks in the children order
+	self     item   // represents the role's own frameworks in this role's DRF order (children)
 	children order  // DRF order of the child roles and the role's own frameworks
 	clients  order  // DRF order of the role's own frameworks
 	quota    quota
@@ -50,8 +52,8 @@ func (a *Allocator) releaseRole(r *role) {
 	}
 }
 
-// addCompetitor inserts a client into the role's DRF order, and inserts the role and its ancestors into theirs if they
-// were not competing yet.
+// addCompetitor inserts a client into the DRF order of its role. If the role or any of its ancestors was not competing
+// for offers yet, it is also inserted into the DRF order of its parent.
 func (r *role) addCompetitor(c *client) {
 	r.clients.insert(&c.item)
 	if len(r.clients.items) > 1 {
@@ -75,8 +77,8 @@ func (r *role) removeCompetitor(c *client) {
 	}
 }
 
-// walk calls visit for each role whose frameworks want offers, in DRF order. It skips the quota ranks after `last`. If
-// visit returns false, walk stops and returns false.
+// walk calls visit, in DRF order, for each role that has frameworks that want offers. It skips roles whose quota rank
+// is higher than last. If visit returns false, walk stops and returns false.
 func (r *role) walk(a *Allocator, last rank, visit func(*role) bool) bool {
 	r.children.refresh(a)
 	on := true
@@ -91,7 +93,7 @@ func (r *role) walk(a *Allocator, last rank, visit func(*role) bool) bool {
 	return on
 }
 
-// walkOwed is like walk, but visits only roles that have an unmet guarantee or an ancestor with one.
+// walkOwed is like walk, but visits a role only if the role or one of its ancestors has an unmet quota guarantee.
 func (r *role) walkOwed(a *Allocator, visit func(*role) bool) bool {
 	if r.quota.claims() {
 		return r.walk(a, rankOrdinary, visit)
@@ -132,8 +134,8 @@ func (c *client) path() []*item {
 	return path
 }
 
-// SetWeight sets a role's weight, by which its share is divided when it is compared with its siblings. The default is
-// 1. Weights that are not positive are ignored.
+// SetWeight sets a role's weight. When the role is compared with its siblings, its share is divided by the weight. The
+// default weight is 1. Weights that are not positive are ignored.
 func (a *Allocator) SetWeight(now time.Time, name string, weight float64) {
 	a.advanceClock(now)
 	if !(weight > 0) {

@@ -7,8 +7,8 @@ import (
 	"muster/offers/resource"
 )
 
-// Allocate makes offers for the agents that events have affected since the last call, and for all agents once per
-// AllocationInterval. The offers are grouped by framework, and their resources count as allocated.
+// Allocate returns new offers, grouped by framework. The offered resources count as allocated. Allocate considers the
+// agents that events have affected since the last call. Once per AllocationInterval, it considers all agents.
 func (a *Allocator) Allocate(now time.Time) []Offer {
 	a.advanceClock(now)
 	a.expireFilters()
@@ -48,17 +48,17 @@ func (a *Allocator) Allocate(now time.Time) []Offer {
 }
 
 // scratch holds buffers that are reused between allocation runs. A run can make an offer for every agent, and
-// allocating the memory for that costs more than deciding on the offers.
+// allocating new memory for these offers would take longer than computing them.
 type scratch struct {
 	offers     []Offer
 	candidates []*agent
 }
 
-// maxScratch is the largest capacity of the offer buffer that is reused.
+// maxScratch is the maximum capacity of an offer buffer that is kept for reuse.
 const maxScratch = 1 << 16
 
-// candidates returns the agents to consider in this allocation run. These are the agents that have changed or, in a
-// full run, all agents with available resources that some framework has not been checked against.
+// candidates returns the agents to consider in this allocation run. Normally these are the agents that have changed. A
+// full run also includes each agent with available resources that has not been checked against every framework.
 func (a *Allocator) candidates() []*agent {
 	from, out := a.touched, a.scratch.candidates
 	if a.all {
@@ -90,9 +90,9 @@ func (a *Allocator) takeFresh() []*client {
 	return out
 }
 
-// run is one allocation run. If there are unmet guarantees, it has two stages. The first visits all candidates, but
-// makes only offers that count towards a guarantee.
-// Mesos: src/master/allocator/mesos/hierarchical.cpp, __generateOffers.
+// run holds the state of one allocation run. If there are unmet quota guarantees, the run has two stages. The first
+// stage visits all candidate agents, but makes only offers that count toward a guarantee. The second stage makes the
+// remaining offers. Mesos: src/master/allocator/mesos/hierarchical.cpp, __generateOffers.
 type run struct {
 	*Allocator
 	fresh         []*client
@@ -108,9 +108,11 @@ type run struct {
 	split
 }
 
-// maxChecksPerRun stops an allocation run after about 40 ms. A typical run needs a few checks per agent. The limit
-// applies when thousands of clients can take none of the agents, or when a framework revives a thousand roles. The
-// remaining agents wait for the next run.
+// maxChecksPerRun is the maximum number of framework-agent checks in one allocation run, and corresponds to about 40
+// ms. The remaining agents wait for the next run.
+//
+// A typical run needs only a few checks per agent. The limit is reached when thousands of clients reject every agent,
+// or when a framework revives a thousand roles.
 const maxChecksPerRun = 1 << 20
 
 // visitAll visits the agents in random order.
@@ -136,8 +138,8 @@ func (r *run) visitAll(agents []*agent) {
 	}
 }
 
-// postpone defers agents to the next allocation run, which is due immediately. That run first visits the agents that
-// new events have affected.
+// postpone defers agents to the next allocation run, which is due immediately. The next run visits these agents after
+// the agents that new events have affected.
 func (r *run) postpone(agents []*agent) {
 	for _, ag := range agents {
 		if ag.open > 0 {
@@ -172,9 +174,9 @@ func moveToFront(agents []*agent, are func(*agent) bool) {
 // prefetchBatch is the number of agents that are prefetched together.
 const prefetchBatch = 16
 
-// prefetch loads the fields that visits read first into the CPU cache. The agents are scattered in memory, and
-// independent loads overlap, whereas one cache miss per visit would take half of a run's time. The result only stops
-// the compiler from removing the loads.
+// prefetch loads the most used fields of the given agents into the CPU cache. The agents are scattered in memory, and
+// one cache miss per visit would take half of a run's time. Loading them together lets the misses overlap. The return
+// value exists only to keep the compiler from removing the loads.
 func prefetch(agents []*agent) (n int) {
 	if len(agents) == 1 {
 		return 0
@@ -199,7 +201,7 @@ func prefetch(agents []*agent) (n int) {
 // visit offers an agent's available resources to the clients that accept them, in DRF order.
 func (r *run) visit(ag *agent) {
 	r.beginAgent(ag)
-	wasQuiet := ag.quiet // if so, only newly eligible frameworks need to be checked
+	wasQuiet := ag.quiet // for a quiet agent, only newly eligible frameworks need to be checked
 	if !wasQuiet {
 		ag.withheld = false
 	}
@@ -218,9 +220,11 @@ func (r *run) visit(ag *agent) {
 		return
 	}
 	ag.postponed = false
-	// Mark the agent as quiet: frameworks that did not take it will not take a subset of it either, until something
-	// changes. There are two exceptions. A shared volume can be offered again to another framework, and a framework
-	// that got a part of a split agent was not considered for the rest.
+	// Mark the agent as quiet, so that it is not checked again until something changes. Frameworks that did not take
+	// the agent's resources will not take a subset of them either.
+	//
+	// There are two exceptions. A shared volume can be offered again to another framework. A framework that got one
+	// part of a split agent was not considered for the other parts.
 	ag.quiet = ag.available.Shared().Empty() && !divided
 	if ag.withheld {
 		r.minSurplus = r.minSurplus.Min(r.spare)
@@ -268,7 +272,8 @@ func (r *run) visitRole(role *role) bool {
 	return true
 }
 
-// consider offers the client all resources on the current agent that it may have, and reports whether it made an offer.
+// consider offers the client all resources of the current agent for which the client is eligible. It reports whether it
+// made an offer.
 func (r *run) consider(c *client) bool {
 	if c.framework.rationUsed || r.mutedCount > 0 && c.framework.mute != r.forMute {
 		return false
@@ -288,8 +293,8 @@ func (r *run) consider(c *client) bool {
 	return true
 }
 
-// evaluate returns the resources of the current agent that the framework may have. The returned reason is Due if they
-// can be offered.
+// evaluate returns the resources of the current agent for which the framework is eligible. The returned reason is Due
+// if these resources can be offered.
 func (r *run) evaluate(c *client) (*view, Reason) {
 	if r.agent.restricted && r.agent.incompatibility(c, &r.cfg) != "" {
 		return nil, Incompatible
@@ -340,7 +345,7 @@ func (r *run) offer(c *client, set resource.Set) {
 	r.availableChanged()
 }
 
-// byFramework groups the offers by framework, in the order in which the frameworks got their first offer.
+// byFramework groups the offers by framework. The groups are ordered by each framework's first offer.
 func (r *run) byFramework() {
 	var frameworks []*framework
 	for _, f := range r.to {

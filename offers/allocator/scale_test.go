@@ -11,9 +11,9 @@ import (
 	"muster/offers/resource"
 )
 
-// BenchmarkCrowd measures the cost of one call with 50,000 free agents and 6,000 frameworks whose constraints exclude
-// all of them. It reports the thread's CPU time in total and for the longest run, during which the leader handles no
-// other input.
+// BenchmarkCrowd measures allocation with 50,000 free agents and 6,000 frameworks whose constraints exclude every
+// agent. It reports the thread's total CPU time and the CPU time of the longest run. The longest run matters because
+// the leader handles no other input during a run.
 func BenchmarkCrowd(b *testing.B) {
 	now := time.Unix(0, 0)
 	a := New(Config{})

@@ -277,8 +277,8 @@ func (s *scenario) agentOptions(args map[string]string) AgentOptions {
 	return o
 }
 
-// used parses "ID/role/resources,...". ID names a framework when an agent is added, and an agent when a framework is
-// added.
+// used parses a list of the form "ID/role/resources,...". In a command that adds an agent, ID is a framework ID. In a
+// command that adds a framework, ID is an agent ID.
 func (s *scenario) used(text string) []Use {
 	used := map[string]resource.Set{}
 	for _, one := range list(text) {

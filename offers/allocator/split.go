@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// split holds an allocation run's state for dividing agents among frameworks that have no resources (starving
-// frameworks). Agents are divided only if there are more starving frameworks than agents to visit.
+// split holds an allocation run's state for dividing agents among starving frameworks, which are frameworks that hold
+// no resources. Agents are divided only if there are more starving frameworks than agents to visit.
 type split struct {
 	starving   int          // number of frameworks that compete for offers and hold no resources
 	left       int          // number of agents left to visit, including the current one
-	parts      int          // number of parts into which the rest of the current agent is divided; 0 if it is not divided
+	parts      int          // number of parts of the current agent left to offer; 0 if the agent is not divided
 	recipients []*framework // frameworks that have received a part of the current agent
 }
 
@@ -40,8 +40,9 @@ func (f *framework) isStarving() bool {
 	return competes
 }
 
-// divide chooses the number of parts for the current agent. It aims to give every starving framework a part of some
-// agent. It makes no more parts than there are frameworks that would accept one, and no part smaller than Config.Split.
+// divide chooses into how many parts the current agent is divided. The goal is to give every starving framework a part
+// of some agent. There are never more parts than frameworks that would accept a part, and no part is smaller than
+// Config.Split.
 func (r *run) divide() {
 	r.recipients = r.recipients[:0]
 	most := (r.starving + r.left - 1) / r.left
@@ -88,8 +89,9 @@ func (r *run) acceptsPart(c *client, part resource.Set) bool {
 // hasPart reports whether the client's framework has already received a part of the current agent.
 func (r *run) hasPart(c *client) bool { return slices.Contains(r.recipients, c.framework) }
 
-// part returns the portion of set to offer to the client. A starving framework gets its part of a divided agent. A
-// framework that holds resources but still comes first in DRF order, or that would not accept a part, gets all of set.
+// part returns the portion of the given resources to offer to the client. A starving framework gets one part of a
+// divided agent. The client gets all the resources if its framework already holds resources but still comes first in
+// DRF order, or if it would not accept a part.
 func (r *run) part(c *client, set resource.Set) resource.Set {
 	if !c.framework.isStarving() {
 		return set

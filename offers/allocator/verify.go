@@ -9,8 +9,8 @@ import (
 	"muster/offers/resource"
 )
 
-// Verify recomputes the allocator's incrementally maintained state from scratch, and returns the first difference. Its
-// cost grows with the cluster, so it is only for tests, including those of other packages.
+// Verify recomputes the allocator's incrementally maintained state from scratch, and returns an error for the first
+// difference. It is slow on large clusters and is meant only for tests, including the tests of other packages.
 func (a *Allocator) Verify() error {
 	for _, check := range []func() error{a.verifyAgents, a.verifyTree, a.verifyCharges, a.verifyFilters} {
 		if err := check(); err != nil {
@@ -29,8 +29,8 @@ func (a *Allocator) Held(frameworkID, agentID string) resource.Set {
 	return ag.heldBy(f)
 }
 
-// verifyAgents checks that each agent's available resources are its total minus its holdings, even if the holdings
-// exceed the total.
+// verifyAgents checks that each agent's available resources equal its total minus the resources that frameworks hold.
+// This must be true even for an overcommitted agent.
 func (a *Allocator) verifyAgents() error {
 	sum := resource.Quantities{}
 	for i, ag := range a.list {
@@ -59,8 +59,8 @@ func (a *Allocator) verifyAgents() error {
 	return nil
 }
 
-// verifyTree checks that the allocations of roles and clients match the holdings, and that exactly the entitled clients
-// are in the DRF orders, correctly sorted.
+// verifyTree checks that the allocations of roles and clients match the holdings on the agents. It also checks that the
+// DRF orders are sorted and contain exactly the clients that are entitled to offers.
 func (a *Allocator) verifyTree() error {
 	want := map[*item]resource.Quantities{}
 	for _, ag := range a.list {

@@ -11,8 +11,8 @@ import (
 // The methods in this file downgrade messages for a framework according to its capabilities.
 // Mesos: src/common/resources_utils.cpp, and src/master/master.cpp, Master::offer.
 
-// State returns the task state to report to the framework. The states introduced with PARTITION_AWARE become TASK_LOST
-// for a framework without that capability.
+// State returns the task state to report to the framework. If the framework lacks the PARTITION_AWARE capability, the
+// states that were introduced with that capability are reported as TASK_LOST.
 func (c Set) State(s mesos.TaskState) mesos.TaskState {
 	if c.PartitionAware {
 		return s
@@ -43,7 +43,8 @@ func (c Set) Resources(res resource.Set) []*mesos.Resource {
 	return res.Proto()
 }
 
-// downgradeResources applies Resources to a list reported by an agent. It returns nil if the list is invalid.
+// downgradeResources converts a resource list from an agent in the same way as the Resources method. It returns nil if
+// the list is invalid.
 func (c Set) downgradeResources(rs []*mesos.Resource) []*mesos.Resource {
 	if len(rs) == 0 || c.ReadsAll() {
 		return rs
@@ -80,7 +81,7 @@ func (c Set) OperationStatus(s *mesos.OperationStatus) *mesos.OperationStatus {
 	return s
 }
 
-// Offer returns an offer downgraded for the framework. offered holds the offer's resources.
+// Offer returns an offer in a format that the framework understands. The argument offered holds the offer's resources.
 func (c Set) Offer(o *mesos.Offer, offered resource.Set) *mesos.Offer {
 	if c.ReadsAll() {
 		return o

@@ -37,7 +37,7 @@ func Of(info *mesos.FrameworkInfo) Set {
 	return c
 }
 
-// Roles returns the roles that a framework subscribes to. A framework without MULTI_ROLE has exactly one.
+// Roles returns the roles that a framework subscribes to. A framework without MULTI_ROLE has exactly one role.
 func Roles(info *mesos.FrameworkInfo) []string {
 	if Of(info).MultiRole {
 		return info.GetRoles()

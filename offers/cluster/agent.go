@@ -32,7 +32,7 @@ type Agent struct {
 	Link        *Connection // nil while the agent is disconnected
 	Silence     *timers.Timer
 	Absence     *timers.Timer // re-registration timeout; runs while the agent is disconnected
-	Evacuation  *timers.Timer // runs while a drain spares the built-in schedulers' tasks
+	Evacuation  *timers.Timer // runs while the built-in schedulers' tasks are exempt from a drain
 	LastContact time.Time
 	Maintenance *AgentMaintenance // nil if no maintenance is scheduled for the agent's machine
 	Stale       staleness
@@ -44,8 +44,8 @@ type Agent struct {
 	Offered       resource.Set
 
 	Tasks               task.List
-	completedTaskHashes []uint64                             // hashes of the tasks that had finished when it registered
-	Executors           map[string]map[string]*task.Executor // by framework ID and executor ID; all three maps are created on first use
+	completedTaskHashes []uint64                             // hashes of the tasks that finished before registration
+	Executors           map[string]map[string]*task.Executor // by framework ID and executor ID; allocated lazily
 	Offers              map[string]*Offer
 	Operations          map[string]*operation.Operation // operations by UUID
 
@@ -87,8 +87,8 @@ func (c *Cluster) subtractUsage(a *Agent, f *Framework, r resource.Set) {
 	c.Dirty.Usage(f, a)
 }
 
-// UsedBy returns the resources that each framework uses on the agent, sorted by framework ID. It appends them to used,
-// which must be empty.
+// UsedBy returns the resources that each framework uses on the agent, sorted by framework ID. The result is appended to
+// the buffer used, which must be empty.
 func (a *Agent) UsedBy(used []allocator.Use) []allocator.Use {
 	for _, t := range a.Tasks { // a.Tasks is sorted by framework ID
 		if t.Freed {

@@ -9,7 +9,8 @@ import (
 	"muster/offers/task"
 )
 
-// ToAgent sends msg to an agent, if it is connected. It sets the term in msg, so the caller must own the message.
+// ToAgent sends msg to an agent if the agent is connected. It writes the current term into msg, so msg must not be
+// shared.
 func (c *Cluster) ToAgent(a *Agent, msg *protocol.MasterToAgent) {
 	if a.Link != nil {
 		c.ToLink(a.Link.ID, msg)

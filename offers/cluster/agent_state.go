@@ -49,7 +49,7 @@ const (
 )
 
 // Busy reports whether an agent's admission or removal is being committed. Registrations and other changes to the agent
-// must wait until that has finished.
+// must wait until the commit has finished.
 func (c *Cluster) Busy(id string) bool {
 	return c.Changing[id] == AgentAdmitting || c.Changing[id] == AgentLeaving
 }

@@ -25,7 +25,7 @@ type Cluster struct {
 	Registry            *registry.State          // this leader's copy of the committed replicated state
 	callbacks           map[string][]func(error) // callbacks of pending proposals, by the operation's subject
 	IDs                 idGenerator
-	seed                maphash.Seed           // random; only for hashes that do not affect any ordering
+	seed                maphash.Seed           // random seed; use only for hashes that do not affect any ordering
 	Agents              map[string]*Agent      // agents registered with this leader, whether connected or not
 	Recovered           map[string]*Recovered  // agents in the replicated state that have not yet re-registered
 	RecoveredAgentsLost bool                   // an agent from the previous term was removed before it re-registered
@@ -39,7 +39,7 @@ type Cluster struct {
 	Operations          *operations
 	Lost                unreachableTasks
 	Executing           Index[string, *Agent]      // agents that have executors, by framework ID
-	ResumableSessions   Index[string, *Framework]  // frameworks by the session ID that the replicated state held at election
+	ResumableSessions   Index[string, *Framework]  // frameworks by their stored session ID at election time
 	AwaitingTaskStatus  Index[string, string]      // IDs of frameworks that have a PendingTask, by agent ID
 	LessOn              func(*Agent)               // called after a task or operation is removed from an agent
 	CutLink             func(a *Agent, why string) // closes an agent's link, if it has one
@@ -108,8 +108,8 @@ func (c *Cluster) After(d time.Duration, fire func()) *timers.Timer {
 	return c.Timers.Set(c.Now.Add(d), fire)
 }
 
-// Recover returns resources that a framework was offered or used on an agent to the allocator. If refuse is not nil,
-// they are not offered to that framework again for that long.
+// Recover returns a framework's offered or used resources on an agent to the allocator. If refuse is not nil, the
+// resources are not offered to the same framework again for that duration.
 func (c *Cluster) Recover(framework, agent string, r resource.Set, refuse *time.Duration) {
 	if !r.Empty() {
 		c.Allocator.Recover(c.Now, framework, agent, r, refuse)

@@ -21,7 +21,7 @@ type Config struct {
 	Elected  time.Time         // when this leader was elected
 	Seed     uint64            // random seed for the allocator's shuffles
 
-	MinAllocatable     []resource.Quantities     // an offer must contain one of these, unless the framework overrides them; an empty non-nil slice allows any offer [cpus:0.01 or mem:32]
+	MinAllocatable     []resource.Quantities     // minimum offer sizes, of which one must be met; frameworks can override them; empty but non-nil allows any offer [cpus:0.01 or mem:32]
 	Split              resource.Quantities       // minimum part size when an agent is split among frameworks that have no resources [no splitting]
 	UnfairNames        []string                  // scalar resources excluded from fair sharing, such as gpus [none]
 	GPUsForAll         bool                      // also offer agents with GPUs to frameworks that lack the GPU capability
@@ -38,19 +38,19 @@ type Config struct {
 	ReregisterTimeout  time.Duration // time that an agent has to re-register after a link failure or leader change [AgentTimeout]
 	ResubscribeTimeout time.Duration // minimum time that a framework has to resubscribe after losing its gateway or leader [ReregisterTimeout if set, otherwise 10m]
 
-	// LastHeard holds the time of the last contact with each node that the new leader's mesh cannot reach. It prevents
-	// an unresponsive agent's timeout from restarting at every leader change.
+	// LastHeard holds the time of the last contact with each node that the new leader cannot reach over the mesh.
+	// Without it, the timeout of an unresponsive agent would restart at every leader change.
 	LastHeard map[string]time.Time
 
 	// GatewayGrace is how long the leader waits for a gateway to announce its sessions again after a link failure or
 	// leader change. Gateways normally do so within seconds. [10s]
 	GatewayGrace time.Duration
 
-	// AgentRemovalInterval is the minimum time between marking two agents unreachable. An agent that responds while it
-	// waits for its turn is not marked. [no limit]
+	// AgentRemovalInterval limits the rate at which agents are marked unreachable: at most one agent per interval. An
+	// agent that responds during the resulting delay is not marked. [no limit]
 	AgentRemovalInterval time.Duration
 
-	// FrameworkRate is the call rate limit for each framework whose principal has no limit of its own.
+	// FrameworkRate is the call rate limit of each framework whose principal is not listed in PrincipalRates.
 	// [ratelimit.Default]
 	FrameworkRate ratelimit.Rate
 	// PrincipalRates holds call rate limits by principal. All frameworks of a principal share its limit.
@@ -79,12 +79,14 @@ type Config struct {
 	NoRootSubmissions bool       // reject frameworks whose user is root
 
 	// HomeRegion is the cluster's local region. Agents in other regions are offered only to region-aware frameworks.
-	// Mesos uses the master's region. Here the leader can move between regions, which would switch all other frameworks
-	// to a different set of agents. [the region where the cluster was founded, otherwise this leader's region]
+	//
+	// Mesos uses the master's region instead. In muster, the leader can move to another region, and frameworks that are
+	// not region-aware would then be offered a different set of agents. [the region where the cluster was founded,
+	// otherwise this leader's region]
 	HomeRegion string
 }
 
-// WithDefaults returns c with the default of each field that is not set.
+// WithDefaults returns a copy of c in which every unset field has its default value.
 func (c Config) WithDefaults() Config {
 	c.AllocationInterval = cmp.Or(c.AllocationInterval, time.Second)
 	c.OfferTimeout = cmp.Or(c.OfferTimeout, 5*time.Minute)

@@ -12,11 +12,12 @@ type Connection struct {
 	Sessions     map[string]*Session  // a gateway's open sessions, by ID
 }
 
-// PendingRegistration is an agent registration that must wait for a change to the replicated state.
+// PendingRegistration is an agent registration that is deferred until a change to the replicated state has been
+// committed.
 type PendingRegistration struct {
 	Reg *protocol.Register
 	On  string // ID of the agent whose admission or removal must commit first
 }
 
-// Link identifies a connection. The caller must never reuse a number.
+// Link is the number that identifies a connection. The caller must never reuse a number.
 type Link uint64

@@ -5,8 +5,8 @@ import (
 	"muster/offers/registry"
 )
 
-// Effect is an action that the caller of Step must perform, in the order returned. The core never waits for an effect,
-// and never modifies a message after returning it.
+// Effect is an action that the caller of Step must perform. Effects must be performed in the order in which Step
+// returns them. The master never waits for an effect to complete, and never modifies a message after returning it.
 type Effect interface{ effect() }
 
 type (
@@ -22,8 +22,8 @@ type (
 		Message *protocol.MasterToGateway
 	}
 
-	// Disconnect closes the link of an agent or gateway. The core has already removed the link, so a Disconnected input
-	// for it is unnecessary but harmless.
+	// Disconnect closes the link of an agent or gateway. The master has already forgotten the link, so the caller need
+	// not report a Disconnected input for it. Reporting one is harmless.
 	Disconnect struct {
 		Link   Link
 		Reason string

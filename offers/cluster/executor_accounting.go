@@ -46,8 +46,9 @@ func (c *Cluster) RemoveExecutors(a *Agent, framework string) {
 	}
 }
 
-// ReleaseExecutor removes an executor that has no active tasks left in two cases: it is a pod's default executor, which
-// exits with its last task, or it may never have started.
+// ReleaseExecutor removes an executor that has no active tasks left, without waiting for the agent to report its exit.
+// It does so only for a pod's default executor, which exits with its last task, and for an executor that may never have
+// started.
 func (c *Cluster) ReleaseExecutor(a *Agent, framework, id string) {
 	e := a.Executors[framework][id]
 	if e == nil || e.Started && e.Info.GetType() != mesos.ExecutorInfo_DEFAULT {

@@ -30,7 +30,7 @@ type Framework struct {
 	State             frameworkState // changed only by Enter
 	Session           *Session       // nil while the framework is not connected
 	ResumableSession  string         // ID of the session in the replicated state; if empty, any session may resume
-	BrokenSession     string         // ID of a session that missed events and must not resume
+	BrokenSession     string         // ID of a session that has missed events and therefore must not resume
 	FromEarlierLeader bool           // an earlier leader may have served this framework
 	closedByClient    bool           // the last stream was closed by the client, not by a failure
 	Deadline          *timers.Timer  // grace period or failover timeout; runs while the framework is not connected
@@ -46,12 +46,12 @@ type Framework struct {
 	DuplicateTasks         []*task.Task          // tasks whose ID was found on two agents; see duplicateTasks
 	TaskUse                task.Interner         // deduplicates the resources of the framework's tasks
 	Unreachable            map[string]*task.Task // tasks on unreachable agents, by task ID
-	Lost                   []string              // keys of Unreachable, oldest first
+	Lost                   []string              // keys of the Unreachable map, oldest first
 	Offers                 map[string]*Offer
 	Silence                unresponsiveness
-	Ignoring               time.Time                         // when it stopped accepting or declining offers; other calls and new streams do not reset this
+	Ignoring               time.Time                         // when the framework began to ignore offers; not reset by other calls or new streams
 	LastHeld               time.Time                         // when one of the framework's offers was last removed
-	RequestedOffersAt      time.Time                         // when the framework last asked for offers (SUBSCRIBE, REVIVE, UPDATE_FRAMEWORK); zero once it uses one
+	RequestedOffersAt      time.Time                         // time of the last SUBSCRIBE, REVIVE or UPDATE_FRAMEWORK; zero once an offer is used
 	Operations             map[string][]*operation.Operation // by framework-assigned ID, which may not be unique; see operations.add
 	Ends                   pendingKills
 	Done                   recent.Set[string]                 // IDs of tasks whose terminal status the framework has acknowledged
@@ -73,11 +73,12 @@ type OfferPreferences struct {
 	Compiled    constraints.ByRole
 }
 
-// EndsKept is the minimum number of finished task IDs that are stored for each framework after their terminal status is
-// acknowledged. The same number applies to finished operations and to pending kills.
+// EndsKept is the minimum number of finished tasks whose IDs are retained per framework, after their terminal status
+// has been acknowledged. The same number of finished operations and pending kills is retained.
 const EndsKept = 2000
 
-// AddFramework adds a framework to the cluster. The caller adds it to the allocator once it is admitted.
+// AddFramework adds a framework to the cluster, but not to the allocator. The caller must add the framework to the
+// allocator after its admission has been committed.
 func (c *Cluster) AddFramework(info *mesos.FrameworkInfo) *Framework {
 	f := &Framework{
 		ID:          info.GetId().GetValue(),
@@ -98,11 +99,12 @@ func (f *Framework) Set(info *mesos.FrameworkInfo) {
 	f.Roles = capability.Roles(info)
 }
 
-// Subscribed reports whether the framework has an event stream that is recorded in the replicated state. Its calls are
-// then served, even while the stream's gateway is disconnected.
+// Subscribed reports whether the framework has an event stream that is recorded in the replicated state. The calls of a
+// subscribed framework are served, even while the stream's gateway is disconnected.
 func (f *Framework) Subscribed() bool { return f.Session != nil && f.Session.Established }
 
-// Fact returns the framework's representation in the view. The parameter `ended` is the time of its removal, or zero.
+// Fact returns the framework's representation in the view. The parameter ended is the time at which the framework was
+// removed, or zero.
 func (f *Framework) Fact(ended time.Time) *master.Response_GetFrameworks_Framework {
 	return &master.Response_GetFrameworks_Framework{
 		FrameworkInfo:      f.Info,

@@ -10,9 +10,10 @@ import (
 	"muster/offers/registry"
 )
 
-// Disconnected starts a framework's failover timeout, after which the framework is removed. A framework that lost its
-// gateway or leader, instead of closing its own stream, gets at least ResubscribeTimeout. The reason is that a master
-// restart in Mesos never removes a framework.
+// Disconnected starts a framework's failover timeout, after which the framework is removed.
+//
+// If the framework was disconnected by the loss of its gateway or leader, the timeout is at least ResubscribeTimeout.
+// Frameworks expect this, because a master restart in Mesos never removes a framework.
 func (c *Cluster) Disconnected(f *Framework) {
 	c.deactivate(f)
 	c.Timers.Stop(f.Deadline)
@@ -36,7 +37,8 @@ func (c *Cluster) Disconnected(f *Framework) {
 	c.removeAfter(f, timeout, op)
 }
 
-// ExtendDeadline grants ResubscribeTimeout to a framework that was already disconnected when this leader was elected.
+// ExtendDeadline gives a framework ResubscribeTimeout to resubscribe, if it was already disconnected when this leader
+// was elected.
 func (c *Cluster) ExtendDeadline(f *Framework) {
 	c.removeAfter(f, c.Config.ResubscribeTimeout, &registry.FrameworkDisconnected{Extended: proto.Bool(true)})
 }

@@ -11,8 +11,8 @@ import (
 	"muster/offers/view"
 )
 
-// RemoveFramework removes a framework whose failover timeout has expired or that is being evicted. Its ID cannot be
-// used again.
+// RemoveFramework removes a framework because its failover timeout has expired or because it is being evicted. The
+// framework's ID cannot be used again.
 func (c *Cluster) RemoveFramework(f *Framework) {
 	c.EndFramework(f)
 	c.Removed[f.ID] = true
@@ -87,9 +87,10 @@ func (c *Cluster) AgentsOf(f *Framework) []*Agent {
 	return Sorted(have)
 }
 
-// duplicateTasks returns a framework's tasks that are marked Duplicate and still exist on an agent. Two agents can have
-// the same task ID if the first was partitioned and a new leader did not know about its task. The copy that is found
-// last is killed, and the framework receives updates only for the other one.
+// duplicateTasks returns the tasks of a framework that are marked Duplicate and still exist on an agent.
+//
+// Two agents can run tasks with the same ID if the first agent was partitioned and a new leader did not know about its
+// task. The leader kills the copy that it finds last. The framework receives updates only for the other copy.
 func (c *Cluster) duplicateTasks(f *Framework) []*task.Task {
 	var out []*task.Task
 	for _, t := range f.DuplicateTasks {

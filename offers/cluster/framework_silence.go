@@ -9,16 +9,16 @@ import (
 	"muster/offers/timers"
 )
 
-// A framework that lets an offer expire is ranked behind all others for a penalty period. The first period is
-// initialPenaltyFactor times the offer timeout, which allows for that many frameworks being unresponsive at the same
-// time. Each further period is twice as long, up to maxPenalty.
+// A framework that lets an offer expire is ranked behind all other frameworks for a penalty period. The first period is
+// initialPenaltyFactor times the offer timeout. This is long enough even if initialPenaltyFactor frameworks are
+// unresponsive at the same time. Each further period is twice as long, up to maxPenalty.
 const (
 	initialPenaltyFactor = 16
 	maxPenalty           = 24 * time.Hour
 )
 
-// unresponsiveness is the state of a framework that has let an offer expire. Other frameworks are served first, and it
-// is offered only one agent at a time until it responds.
+// unresponsiveness is the state of a framework that has let an offer expire. Until such a framework responds, it gets
+// offers only after all other frameworks, and for only one agent at a time.
 type unresponsiveness struct {
 	Lasts time.Duration // length of the current or last penalty period; zero once the framework responds
 	Over  *timers.Timer // runs during the penalty period
@@ -41,7 +41,8 @@ func (c *Cluster) BeginSilence(f *Framework) {
 	}
 }
 
-// InheritSilence marks a framework as unresponsive if an earlier leader recorded that for its current session.
+// InheritSilence marks a framework as unresponsive if an earlier leader found it unresponsive during the current
+// session.
 func (c *Cluster) InheritSilence(f *Framework) {
 	if c.storedAsUnresponsive(f) && c.Config.OfferTimeout > 0 {
 		c.BeginSilence(f)
@@ -74,8 +75,9 @@ func (c *Cluster) EndSilence(f *Framework) {
 	c.Allocator.Ration(f.ID, false)
 }
 
-// storeUnresponsive records in the replicated state whether a framework is unresponsive, so that the next leader does
-// not offer it the whole cluster. The write is best-effort: if it fails, the next leader detects the condition itself.
+// storeUnresponsive records in the replicated state whether a framework is unresponsive. The record keeps the next
+// leader from offering the whole cluster to that framework. The write is best-effort. If it fails, the next leader
+// finds out by itself that the framework is unresponsive.
 func (c *Cluster) storeUnresponsive(f *Framework, silent *bool) {
 	// Skip a disconnected or inactive framework, because the FrameworkConnected operation would also mark it as
 	// connected.

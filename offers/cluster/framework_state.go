@@ -13,7 +13,7 @@ type frameworkState uint8
 
 const (
 	frameworkAdmitting frameworkState = iota // being added to the replicated state
-	FrameworkAwaited                         // connected under an earlier leader; its gateway is expected to announce the session soon
+	FrameworkAwaited                         // was connected to an earlier leader; its session should resume soon
 	FrameworkRecovered                       // known from the replicated state or an agent, but has not contacted this leader
 	FrameworkInactive                        // gets no offers because its stream is starting, disconnected or closed
 	FrameworkActive                          // the framework receives offers
@@ -39,8 +39,8 @@ func (f *Framework) Recovered() bool {
 
 func (f *Framework) Active() bool { return f.State == FrameworkActive }
 
-// AdoptFramework adds a framework that is known only from an agent's registration. That FrameworkInfo has not been
-// validated, so invalid roles are removed from it.
+// AdoptFramework adds a framework that is known only from an agent's registration. The agent's copy of the
+// FrameworkInfo has not been validated, so AdoptFramework removes any invalid roles.
 func (c *Cluster) AdoptFramework(info *mesos.FrameworkInfo) *Framework {
 	info = validate.WithPossibleRoles(info)
 	f := c.AddFramework(info)
@@ -59,7 +59,7 @@ func AdmitFramework(info *mesos.FrameworkInfo, session string) *registry.Op {
 	}}}
 }
 
-// deactivate rescinds all of a framework's offers and inverse offers, and stops making new ones.
+// deactivate rescinds all of a framework's offers and inverse offers, and stops making offers to the framework.
 func (c *Cluster) deactivate(f *Framework) {
 	if !f.Active() {
 		return

@@ -1,7 +1,7 @@
 package cluster
 
-// Index maps each key to a set of values. It lets an event find the agents or frameworks that it affects without
-// scanning all of them.
+// Index maps each key to a set of values. It is used to find the agents or frameworks that an event affects, without
+// scanning all agents or frameworks.
 type Index[K, V comparable] map[K]map[V]bool
 
 func (x Index[K, V]) Add(key K, v V) {

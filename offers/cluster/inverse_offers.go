@@ -12,9 +12,11 @@ import (
 	"muster/offers/view"
 )
 
-// inverseOffer asks a framework to release its resources on an agent that is scheduled for maintenance. The response is
-// only information for operators. Inverse offers are made outside the allocator because they allocate nothing, and the
-// Cluster already knows which frameworks use each agent.
+// inverseOffer asks a framework to release its resources on an agent that is scheduled for maintenance. The framework's
+// response has no effect, and is only shown to operators.
+//
+// The Cluster makes inverse offers without the allocator. They allocate nothing, and the Cluster already knows which
+// frameworks use each agent.
 type inverseOffer struct {
 	ID        string
 	number    int
@@ -26,7 +28,7 @@ type inverseOffer struct {
 // AgentMaintenance is the upcoming maintenance of an agent's machine.
 type AgentMaintenance struct {
 	Unavailability *mesos.Unavailability
-	Frameworks     map[string]*FrameworkMaintenance // by framework ID, for frameworks that were seen holding resources on the agent
+	Frameworks     map[string]*FrameworkMaintenance // frameworks that have held resources on the agent, by ID
 }
 
 // FrameworkMaintenance is the inverse offer state of one framework for one agent's maintenance.
@@ -45,7 +47,7 @@ type inverseOffers struct {
 	ByFramework Index[string, *Agent] // agents that have a FrameworkMaintenance, by framework ID
 }
 
-// Of returns a framework's state for an agent's maintenance, and creates it if necessary.
+// Of returns a framework's inverse offer state for an agent's maintenance, and creates the state if necessary.
 func (i *inverseOffers) Of(f *Framework, a *Agent) *FrameworkMaintenance {
 	n := a.Maintenance.Frameworks[f.ID]
 	if n == nil {
@@ -106,7 +108,8 @@ func (o *inverseOffer) Message() *mesos.InverseOffer {
 	}
 }
 
-// Take removes an inverse offer. The framework gets a new one at the next Tick unless the caller prevents that.
+// Take removes an inverse offer. The framework gets a new inverse offer at the next Tick, unless the caller installs a
+// filter.
 func (i *inverseOffers) Take(o *inverseOffer) {
 	i.Timers.Stop(o.expiry)
 	delete(i.Open, o.ID)

@@ -8,18 +8,20 @@ import (
 	"muster/offers/protocol"
 )
 
-// MarginOffsets is the sum of the corrections that one or more agents have learned for their usage predictions. Each
-// agent receives the sum over all other agents, because a whole cluster collects as many samples in an hour as one node
-// does in days.
+// MarginOffsets is the sum of the corrections that one or more agents have learned for their usage predictions. The
+// leader sends each agent the sum over all other agents. This speeds up learning, because a whole cluster collects as
+// many samples in an hour as one node does in days.
 type MarginOffsets struct {
 	nodes     int
 	cpus, mem float64
 }
 
-// maxMarginOffset limits the offsets that an agent may report, and so its influence on other agents.
+// maxMarginOffset is the largest offset that an agent may report. It limits how much one agent can influence the
+// predictions of other agents.
 const maxMarginOffset = 2.5
 
-// Record replaces an agent's offsets in the sum with those in msg. A nil or invalid msg removes them.
+// Record updates the sum with the offsets that an agent reports in msg, replacing the agent's previous offsets. If msg
+// is nil or invalid, the agent's offsets are removed from the sum.
 func (l *MarginOffsets) Record(a *Agent, msg *protocol.Lessons) {
 	l.add(a.MarginOffsets, -1)
 	a.MarginOffsets = MarginOffsets{}

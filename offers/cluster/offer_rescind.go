@@ -7,7 +7,7 @@ import (
 	"muster/offers/view"
 )
 
-// TakeOffer removes an offer. The caller must use its resources or return them to the allocator.
+// TakeOffer removes an offer. The caller must either use the offer's resources or return them to the allocator.
 func (c *Cluster) TakeOffer(o *Offer) {
 	c.Timers.Stop(o.Expiry)
 	delete(c.Offers, o.ID)

@@ -8,20 +8,21 @@ import (
 	"muster/offers/timers"
 )
 
-// The leader replies to a call that converts resources only after the agent has written its operations to disk, just as
-// it replies to other changes only after they are committed. A 202 response therefore survives a leader change. If the
-// client gets no response, the operation was applied either completely or not at all, and the agent reports the outcome
-// when it registers with the next leader.
+// The leader replies to a call that converts resources only after the agent has written the call's operations to disk.
+// The effect of a call that got a 202 response therefore survives a leader change.
+//
+// If the client gets no response, each operation was applied either completely or not at all. The agent reports the
+// outcome when it registers with the next leader.
 
-// operationWriteTimeout is how long a reply waits for the agent to write the operations. Without it, an unresponsive
-// agent would block a client that makes its calls sequentially.
+// operationWriteTimeout is how long the leader delays a reply while it waits for the agent to write the operations.
+// Without the timeout, an unresponsive agent would block a client that makes its calls sequentially.
 const operationWriteTimeout = 5 * time.Second
 
 // OperationReply is the pending reply to a call that sent operations to an agent.
 type OperationReply struct {
 	Link       Link
 	Call       uint64
-	Operator   bool     // the caller is an operator, for whom the reply is the only result
+	Operator   bool     // the caller is an operator, who gets no status updates besides the reply
 	Operations []string // operation UUIDs
 	undecided  int      // number of operations whose outcome is not yet known
 	code       uint32
@@ -47,8 +48,8 @@ func (p *operations) ReplyWhenWritten(r *OperationReply) {
 	})
 }
 
-// recordOutcome records the result of writing an operation, and sends the reply once all results are known. The first
-// failure determines the reply's status.
+// recordOutcome records whether the agent has written one operation, and sends the reply once all outcomes are known.
+// If any operation failed, the first failure determines the status of the reply.
 func (p *operations) recordOutcome(uuid string, code uint32, message string) {
 	r := p.unwritten[uuid]
 	if r == nil {
@@ -64,8 +65,8 @@ func (p *operations) recordOutcome(uuid string, code uint32, message string) {
 	}
 }
 
-// recordTerminalStatus derives the outcome for a pending reply from a terminal status. As in Mesos, a framework learns
-// about a failed operation from a status update and not from the reply.
+// recordTerminalStatus records the outcome of an operation for a pending reply, based on the operation's terminal
+// status. As in Mesos, a framework learns about a failed operation from a status update and not from the reply.
 func (p *operations) recordTerminalStatus(uuid string, s *mesos.OperationStatus) {
 	r := p.unwritten[uuid]
 	switch state := s.GetState(); {

@@ -22,9 +22,11 @@ type operations struct {
 	unwritten   map[string]*OperationReply          // replies that wait for the agent to write an operation, by UUID
 }
 
-// Apply sends a validated operation to an agent and returns its UUID. The conversion takes effect on the leader
-// immediately, because later messages on the agent's link operate on its result. f is nil for an operator's operation.
-// Mesos: src/master/master.cpp, Master::_apply.
+// Apply sends a validated operation to an agent and returns the operation's UUID. The argument f is nil if an operator
+// requested the operation.
+//
+// The leader applies the resource conversion immediately, without waiting for the agent. This is safe because the agent
+// handles later messages on the same link after the operation. Mesos: src/master/master.cpp, Master::_apply.
 func (p *operations) Apply(a *Agent, f *Framework, info *mesos.Offer_Operation, conversions []resource.Conversion) string {
 	uuid := p.IDs.operation()
 	apply := &protocol.ApplyOperation{Info: info, OperationUuid: uuid}
@@ -47,13 +49,13 @@ func (p *operations) Apply(a *Agent, f *Framework, info *mesos.Offer_Operation, 
 	return o.UUID
 }
 
-// add starts tracking an operation. A framework can have several operations with the same ID, if a leader accepted the
-// second before it learned about the first.
+// add starts tracking an operation. A framework can have several operations with the same ID. This happens if a new
+// leader accepts an operation before an agent has reported an earlier operation with that ID.
 func (p *operations) add(a *Agent, o *operation.Operation) {
 	if a.Operations == nil {
 		a.Operations = map[string]*operation.Operation{}
 	}
-	if claimed := a.Operations[o.UUID]; claimed != nil { // the agent reported this UUID before the leader generated it
+	if claimed := a.Operations[o.UUID]; claimed != nil { // an agent has already reported an operation with this UUID
 		p.remove(a, claimed)
 	}
 	a.Operations[o.UUID] = o
@@ -113,9 +115,9 @@ func (p *operations) sendStatus(f *Framework, s *mesos.OperationStatus) {
 	})
 }
 
-// Updated handles an operation status update from an agent. If a framework gave the operation an ID, that framework
-// acknowledges the update. Otherwise the leader does.
-// Mesos: src/master/master.cpp, Master::updateOperationStatus.
+// Updated handles an operation status update from an agent. If the operation has a framework-assigned ID, the framework
+// must acknowledge the update. Otherwise the leader acknowledges it. Mesos: src/master/master.cpp,
+// Master::updateOperationStatus.
 func (p *operations) Updated(a *Agent, msg *protocol.UpdateOperation) {
 	o := a.Operations[string(msg.GetOperationUuid())]
 	s := msg.GetStatus()
@@ -177,8 +179,9 @@ func (p *operations) Acknowledged(f *Framework, call *scheduler.Call_Acknowledge
 	}
 }
 
-// Merge updates an agent's operations from its registration, and applies the pending ones to the agent's total. It
-// returns the operations that the leader knows but the registration does not list.
+// Merge updates the leader's records of an agent's operations from the agent's registration. It applies the pending
+// operations to the agent's total resources. It returns the operations that the leader knows but the registration does
+// not list.
 func (p *operations) Merge(a *Agent, reg *protocol.Register) (missing []*operation.Operation) {
 	named := map[string]bool{}
 	for _, msg := range reg.GetOperations() {
@@ -216,8 +219,8 @@ func (p *operations) Merge(a *Agent, reg *protocol.Register) (missing []*operati
 	return missing
 }
 
-// Lose removes all of an agent's operations, and reports the given state for those that requested feedback.
-// Mesos: src/master/master.cpp, Master::sendBulkOperationFeedback.
+// Lose removes all of an agent's operations. For each operation that requested feedback, it sends the framework a
+// status with the given state. Mesos: src/master/master.cpp, Master::sendBulkOperationFeedback.
 func (p *operations) Lose(a *Agent, state mesos.OperationState, text string) {
 	for _, uuid := range SortedKeys(a.Operations) {
 		o := a.Operations[uuid]

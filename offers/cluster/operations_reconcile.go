@@ -8,8 +8,8 @@ import (
 	"muster/offers/operation"
 )
 
-// Reconcile sends a framework the status of the listed operations, or of all its operations with an ID if ops is empty.
-// Mesos: src/master/master.cpp, Master::reconcileOperations.
+// Reconcile sends a framework the status of each operation in ops. If ops is empty, it sends the status of every
+// operation of the framework that has an ID. Mesos: src/master/master.cpp, Master::reconcileOperations.
 func (p *operations) Reconcile(f *Framework, ops []*scheduler.Call_ReconcileOperations_Operation) {
 	if len(ops) == 0 {
 		for _, same := range Sorted(f.Operations) {
@@ -29,20 +29,24 @@ func (p *operations) Reconcile(f *Framework, ops []*scheduler.Call_ReconcileOper
 	}
 }
 
-// sendLatestStatuses sends a status for each of the operations that share an ID. The agent ID distinguishes them.
+// sendLatestStatuses sends the latest status of each operation that has the given ID. If several operations share the
+// ID, the framework can tell them apart by their agent IDs.
 func (p *operations) sendLatestStatuses(f *Framework, same []*operation.Operation) {
 	for _, o := range same {
 		p.sendStatus(f, o.LastSent())
 	}
 }
 
-// unknownOperationState returns the state and message to report for an unknown operation, based on the agent that the
-// framework specified.
+// unknownOperationState returns the state and message to report for an unknown operation. The result depends on the
+// agent that the framework specified.
 //
-// A registered agent has listed all its operations, so an unknown one either never reached the agent, or completed and
-// was acknowledged. The first case is OPERATION_DROPPED (OPERATION_UNKNOWN in Mesos). Acknowledgements to an earlier
-// leader are not recorded, so for a framework that an earlier leader served the result is OPERATION_UNKNOWN. Reporting
-// a completed operation as dropped would cause it to be applied twice.
+// A registered agent has listed all its operations. An unknown operation therefore either never reached the agent, or
+// has completed and been acknowledged. In the first case the state is OPERATION_DROPPED (Mesos reports
+// OPERATION_UNKNOWN).
+//
+// If an earlier leader served the framework, the two cases cannot be told apart, because acknowledgements are not
+// stored. The state is then OPERATION_UNKNOWN. Reporting a completed operation as dropped would cause it to be applied
+// twice.
 func (p *operations) unknownOperationState(f *Framework, op *scheduler.Call_ReconcileOperations_Operation) (mesos.OperationState, string) {
 	agent := op.GetAgentId().GetValue()
 	if agent == "" {

@@ -7,9 +7,11 @@ import (
 	"muster/offers/task"
 )
 
-// pendingKills holds a framework's kill and shutdown requests that may not have reached an agent. These are kills of
-// tasks that no agent has reported to this leader yet, and executor shutdowns, which are lost if the agent's link fails
-// first. The requests are sent when the agent registers. Launching a task or executor with the same ID cancels the
+// pendingKills holds a framework's kill and shutdown requests that may not have reached an agent. There are two kinds.
+// A kill is pending if no agent has reported the task to this leader yet. An executor shutdown is pending because it is
+// lost if the agent's link fails.
+//
+// Pending requests are sent when the agent registers. Launching a task or executor with the same ID cancels the
 // request.
 type pendingKills struct {
 	Tasks     recent.Map[string, AwaitedKill]
@@ -24,7 +26,8 @@ type AwaitedKill struct {
 // ExecutorOn identifies an executor on an agent. For a command task, ID is the task ID.
 type ExecutorOn struct{ Agent, ID string }
 
-// Adopted removes and returns the pending kill for a task that an agent has reported. It returns nil if there is none.
+// Adopted is called when an agent reports a task. It removes and returns the pending kill for that task, or returns nil
+// if there is none.
 func (e *pendingKills) Adopted(t *task.Task) *task.Kill {
 	k, ok := e.Tasks.Get(t.ID)
 	if !ok || !Matches(t.Agent, k.Agent) {

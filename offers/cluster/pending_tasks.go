@@ -8,10 +8,11 @@ import (
 	"muster/offers/protocol"
 )
 
-// PendingTask is a task that an earlier leader accepted and for which the framework has not received any status.
+// PendingTask is a task that an earlier leader accepted, but for which the framework has not received a status yet.
 type PendingTask struct{ Task, Agent, Executor string }
 
-// AgentSettled resolves the pending tasks of an agent that has just registered or been removed.
+// AgentSettled is called when an agent has registered or been removed. It determines the outcome of the pending tasks
+// on that agent.
 func (c *Cluster) AgentSettled(agent string) {
 	for _, id := range SortedKeys(c.AwaitingTaskStatus[agent]) {
 		if f := c.Frameworks[id]; f != nil {

@@ -10,9 +10,11 @@ import (
 // RetryProposal is the delay before a failed proposal is retried.
 const RetryProposal = time.Second
 
-// If a client is waiting for a proposal, a failure is reported to it. A framework's stream is closed (without an ERROR
-// event, which would terminate the framework), an agent's link is closed, and a call gets status 503. Proposals that
-// must succeed are retried; see ProposeSurely and ProposeWhile.
+// If a proposal fails while a client is waiting for it, the client is notified. A framework's stream is closed, an
+// agent's link is closed, and a call gets status 503. The framework gets no ERROR event, because that event would
+// terminate it.
+//
+// Proposals that must succeed are retried; see ProposeSurely and ProposeWhile.
 
 // Propose submits op to the replicated state and calls done with the result. Operations with the same subject complete
 // in the order in which they were proposed.
@@ -48,14 +50,14 @@ func (c *Cluster) ProposeWhile(stillValid func() bool, op *registry.Op) {
 	})
 }
 
-// Final reports whether err is a permanent rejection of an operation, so that a retry would not help.
+// Final reports whether err means that an operation was rejected permanently and should not be retried.
 func Final(err error) bool {
 	return errors.Is(err, registry.ErrInvalid) || errors.Is(err, registry.ErrExists) ||
 		errors.Is(err, registry.ErrUnknown) || errors.Is(err, registry.ErrRemoved)
 }
 
-// Settle handles the result of a proposal: it applies a committed op and calls the proposal's callback. It ignores
-// operations that this Cluster did not propose.
+// Settle handles the result of a proposal. It applies op if op was committed, and calls the proposal's callback. It
+// ignores operations that this Cluster did not propose.
 func (c *Cluster) Settle(op *registry.Op, err error) {
 	key := op.Subject()
 	waiting := c.callbacks[key]

@@ -21,9 +21,11 @@ type callQueue struct {
 	Over Index[Link, *Framework] // frameworks with queued calls, by the link on which the calls arrived
 }
 
-// Add queues a call whose stream is not yet established on this leader, and reports whether it handled the call. This
-// happens in two cases. The stream's gateway may not have announced the stream yet, because calls and streams can use
-// different gateways. Or the stream may be announced but not yet committed.
+// Add queues a call if the framework's stream is not yet established on this leader. It reports whether it handled the
+// call.
+//
+// A call can arrive early in two cases. The stream's gateway may not have announced the stream yet, because calls and
+// streams can use different gateways. The stream may also have been announced but not yet committed.
 func (q *callQueue) Add(f *Framework, l Link, msg *protocol.Call) bool {
 	if msg.SessionId == nil {
 		return false

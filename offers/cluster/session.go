@@ -13,7 +13,7 @@ import (
 
 // Session is a framework's event stream. It is identified by its Mesos-Stream-Id and served through a gateway.
 //
-// A session survives the failure of the gateway's link for GatewayGrace. During that time the framework counts as
+// If the link to the gateway fails, the session stays open for GatewayGrace. During that time the framework counts as
 // subscribed but gets no offers, and its events are queued. The session resumes when the gateway announces it again.
 type Session struct {
 	ID                string
@@ -47,8 +47,8 @@ func (x *sessions) Add(l *Connection, msg *protocol.Subscribe, f *Framework) *Se
 	return s
 }
 
-// send sends an event to a session. The event is queued until the session is established, its gateway is connected and
-// its client has caught up.
+// send sends an event to a session. The event is queued until the session is established, the gateway is connected, and
+// the client has read the earlier events.
 func (x *sessions) send(s *Session, e *scheduler.Event) { x.Enqueue(s, outbox.Item{Event: e}) }
 
 func (x *sessions) Enqueue(s *Session, i outbox.Item) {
@@ -68,7 +68,8 @@ func (x *sessions) largestBacklog() *Session {
 	return slices.MaxFunc(Sorted(x.Open), func(a, b *Session) int { return cmp.Compare(a.Outbox.Weight(), b.Outbox.Weight()) })
 }
 
-// deliver sends an item to a session. For a reconciliation item it computes the status now, and may send nothing.
+// deliver sends a queued item to a session. For a reconciliation item, it first computes the task's current status, and
+// sends nothing if there is no status to report.
 func (x *sessions) deliver(s *Session, i outbox.Item) {
 	e := i.Event
 	if e == nil {
@@ -90,10 +91,11 @@ func (x *sessions) Progress(l *Connection, msg *protocol.Progress) {
 }
 
 // overflow closes a session that cannot receive all of its events (invariant I6). The framework then subscribes again
-// and reconciles, instead of waiting for events that will never arrive. The session closes at the next Tick, because
-// the caller may be iterating over the framework's tasks. No ERROR event is sent, because that would terminate the
-// framework. The replicated state records, together with the failover deadline, that the session must not resume, so
-// that a later leader does not continue it.
+// and reconciles, instead of waiting for events that will never arrive.
+//
+// The session is closed at the next Tick, because the caller may be iterating over the framework's tasks. No ERROR
+// event is sent, because that would terminate the framework. The replicated state records that the session must not
+// resume, so a later leader does not continue it either. This record is stored together with the failover deadline.
 func (x *sessions) overflow(s *Session) {
 	s.Outbox.Break()
 	x.Timers.Set(x.Now, func() {
@@ -150,9 +152,9 @@ func (c *Cluster) SuspendSession(s *Session) {
 	c.deactivate(s.Framework)
 }
 
-// discardSessionOffers removes a session's offers and inverse offers after its gateway's link has failed. The gateway
-// itself rescinds the ones that it has delivered, as it does after a leader change. Offers that are still queued are
-// dropped, so the client never sees them.
+// discardSessionOffers removes a session's offers and inverse offers after the link to its gateway has failed. It sends
+// no RESCIND events, because the gateway itself rescinds the offers that it has delivered. Offers that are still queued
+// are dropped, so the client never sees them.
 func (c *Cluster) discardSessionOffers(s *Session) {
 	for _, o := range s.Framework.SortedOffers() {
 		c.Discard(o, nil)
@@ -187,9 +189,11 @@ func (x *sessions) disconnect(s *Session) {
 	}
 }
 
-// Event sends an event to a framework. If the framework has no session, the event is lost, so its previous session is
-// prevented from resuming. Executor messages and executor exits are exempt: they are best-effort, and the statuses of
-// the executor's tasks are delivered reliably.
+// Event sends an event to a framework. If the framework has no session, the event is lost, and the framework's previous
+// session may no longer resume.
+//
+// The loss of an executor message or an executor exit does not prevent resumption. These events are best-effort, and
+// the statuses of the executor's tasks are delivered reliably.
 func (c *Cluster) Event(f *Framework, e *scheduler.Event) {
 	switch {
 	case f.Session != nil:

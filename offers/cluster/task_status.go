@@ -29,8 +29,8 @@ func (c *Cluster) Status(task, agent, executor string, s mesos.TaskState, r meso
 	return st
 }
 
-// MaxText limits the message of a task or operation status, in bytes. A message may quote a framework's input, and may
-// be repeated for thousands of tasks.
+// MaxText is the maximum length of the message in a task or operation status, in bytes. The limit is needed because a
+// message may quote a framework's input, and may be repeated for thousands of tasks.
 const MaxText = 4096
 
 func Truncate(text string) string {

@@ -7,13 +7,14 @@ import (
 	"muster/offers/view"
 )
 
-// unreachableTasks indexes the tasks of unreachable agents, which are stored in their frameworks.
+// unreachableTasks is an index of the tasks on unreachable agents. The tasks themselves are stored in their frameworks.
 type unreachableTasks struct {
 	*Cluster
 	On Index[string, *task.Task] // tasks by agent ID
 }
 
-// Add stores a task of an unreachable agent, and evicts the framework's oldest ones beyond MaxUnreachableTasks.
+// Add stores a task of an unreachable agent. If the framework then has more than MaxUnreachableTasks such tasks, the
+// oldest are evicted.
 func (l *unreachableTasks) Add(f *Framework, t *task.Task) {
 	if was := f.Unreachable[t.ID]; was == nil {
 		f.Lost = append(f.Lost, t.ID)
@@ -37,10 +38,11 @@ func (l *unreachableTasks) Remove(f *Framework, id string) {
 	}
 }
 
-// closeInheritedStreams closes the streams that were resumed from an earlier leader, if a recovered agent was removed
-// without re-registering. This leader cannot know which tasks were lost with that agent. It first waits until no
-// recovered agents are left. The frameworks then subscribe again and reconcile, as all frameworks do after a leader
-// change in Mesos.
+// closeInheritedStreams closes the framework streams that were resumed from an earlier leader. It does so only if an
+// agent from the previous term was removed without re-registering, because this leader cannot know which tasks were
+// lost with that agent. It waits until no other agent is expected to re-register.
+//
+// The frameworks then subscribe again and reconcile, as all frameworks do after a leader change in Mesos.
 func (c *Cluster) closeInheritedStreams() {
 	if !c.RecoveredAgentsLost || len(c.Recovered) > 0 {
 		return

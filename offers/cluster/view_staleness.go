@@ -2,17 +2,18 @@ package cluster
 
 import "time"
 
-// staleness is a set of flags for the changes to an agent or framework that are not yet published to the view.
+// staleness is a set of flags that record which changes to an agent or framework have not been published to the view
+// yet.
 type staleness uint8
 
 const (
 	StaleUsage staleness = 1 << iota // the used or offered resources have changed
-	staleFact                        // another field has changed
+	staleFact                        // a field other than the resources has changed
 )
 
-// dirty collects the changes to publish to the view at the end of a Step. Changes that only affect resources wait for
-// the next Tick, so that a burst of inputs is published once. A list entry that is no longer stale has already been
-// published or removed.
+// dirty collects the changes to publish to the view at the end of a Step. Changes that affect only resources are
+// delayed until the next Tick, so that a burst of inputs is published once. A listed agent or framework whose staleness
+// flags are clear has already been published or removed.
 type dirty struct {
 	Frameworks, Used []*Framework
 	Agents, UsedOn   []*Agent
@@ -65,15 +66,18 @@ func (d *dirty) MarkPublished(s *staleness) {
 	*s = 0
 }
 
-// FewFrameworks is the largest number of changed frameworks whose resource totals are published at every Tick.
+// FewFrameworks is the threshold for batching. If at most this many frameworks have changed, their resource totals are
+// published at every Tick.
 const FewFrameworks = 32
 
-// ShouldPublish reports whether to publish the frameworks' resource totals now. When thousands of agents re-register,
-// the totals of all frameworks change between any two Ticks. They are then published once a second, or as soon as the
-// leader is idle. Publishing at every Tick accounted for a tenth of the memory that a failover used.
+// ShouldPublish reports whether to publish the frameworks' resource totals now.
+//
+// When thousands of agents re-register, the totals of all frameworks change between any two Ticks. Publishing them at
+// every Tick would account for a tenth of the memory that a failover uses. In that situation, the totals are published
+// once a second, or as soon as the leader is idle.
 func (d *dirty) ShouldPublish(now time.Time) bool {
 	return d.Idle || len(d.Used) <= FewFrameworks || now.Sub(d.Summed) >= time.Second
 }
 
-// Resources reports whether any changes are waiting for the next Tick.
+// Resources reports whether any resource changes are waiting to be published at the next Tick.
 func (d *dirty) Resources() bool { return d.Waiting > 0 || d.MaintenanceStatus }

@@ -65,8 +65,8 @@ func compileCondition(limits PatternLimits, c *scheduler.AttributeConstraint) (C
 }
 
 // holds reports whether the agent meets the condition. If several attributes have the same name, the first is used. A
-// non-text attribute satisfies every text predicate. A missing attribute satisfies only negated predicates.
-// Mesos: src/master/allocator/mesos/offer_constraints_filter.cpp, AttributeConstraintPredicate.
+// non-text attribute satisfies every text predicate. A missing attribute satisfies only negated predicates. Mesos:
+// src/master/allocator/mesos/offer_constraints_filter.cpp, AttributeConstraintPredicate.
 func (c *Condition) holds(o *Agent) bool {
 	value, there, text := c.value(o)
 	switch {
@@ -82,8 +82,8 @@ func (c *Condition) holds(o *Agent) bool {
 	return c.match.MatchString(value) != c.not
 }
 
-// value returns the agent's value for the condition's attribute, whether the agent has that attribute, and whether it
-// is of type TEXT.
+// value looks up the condition's attribute on the agent. It returns the value, whether the agent has the attribute, and
+// whether the attribute is of type TEXT.
 func (c *Condition) value(o *Agent) (value string, there, text bool) {
 	domain := o.Domain.GetFaultDomain()
 	switch c.pseudo {

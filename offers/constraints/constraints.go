@@ -17,7 +17,7 @@ type ByRole map[string]*Expression
 
 // Expression holds the constraints of one role. An agent is allowed if it meets all conditions of at least one group.
 type Expression struct {
-	Key    string // identical for equal expressions
+	Key    string // identifies the expression; equal expressions have the same key
 	Groups []Group
 	Work   int // cost of evaluating the expression for one agent, in the units of PatternWork
 }
@@ -32,11 +32,12 @@ type Agent struct {
 	Domain     *mesos.DomainInfo
 }
 
-// PatternWork is the cost of one regular expression match, which can take 2 µs. The unit is one allocator check of
-// whether an agent can be offered to a framework.
+// PatternWork is the cost of one regular expression match, which can take 2 µs. A cost of 1 corresponds to one check by
+// the allocator of whether an agent can be offered to a framework.
 const PatternWork = 32
 
-// maxConditions limits the number of conditions per framework, because each may be evaluated for every agent.
+// maxConditions is the maximum number of conditions per framework. The number is limited because each condition may be
+// evaluated for every agent.
 const maxConditions = 1000
 
 // Compile validates constraints and compiles them for evaluation. Its error messages match those of Mesos.

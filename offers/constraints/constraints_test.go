@@ -75,7 +75,7 @@ func TestPredicates(t *testing.T) {
 		{plain, "n", "text_equals", "1", true},
 		{plain, "n", "text_not_equals", "1", true},
 		{plain, "n", "text_matches", "x", true},
-		{plain, "n", "text_not_matches", "x", true}, // a non-text attribute matches, and the framework must filter it
+		{plain, "n", "text_not_matches", "x", true}, // a non-text attribute satisfies every text predicate
 		{plain, "n", "exists", "", true},
 		{plain, "n", "not_exists", "", false},
 		{plain, "empty", "text_equals", "", true},
@@ -136,8 +136,8 @@ func TestInvalidConstraints(t *testing.T) {
 	}
 }
 
-// TestPatternLimits covers the three patterns in Mesos's own test, and oversized patterns that must be rejected before
-// the expensive compilation.
+// TestPatternLimits checks the three patterns from Mesos's own test. It also checks that oversized patterns are
+// rejected before they are compiled, because compilation is expensive.
 func TestPatternLimits(t *testing.T) {
 	for _, test := range []struct {
 		pattern, want string

@@ -9,9 +9,9 @@ import (
 	"regexp/syntax"
 )
 
-// PatternLimits limits the size of regular expressions in constraints. Frameworks choose the patterns, and the leader's
-// single decision goroutine evaluates them. The limits are those of Mesos and use RE2's units, in which an instruction
-// takes 8 bytes.
+// PatternLimits limits the size of regular expressions in constraints. The limits are needed because frameworks supply
+// the patterns, and the leader evaluates them on the single goroutine that makes all decisions. The limits are the same
+// as in Mesos. Sizes are computed as in RE2, where an instruction takes 8 bytes.
 type PatternLimits struct {
 	ProgramSize int // maximum instructions in the compiled program; each range in a class counts as one [100]
 	Memory      int // maximum bytes of the compiled program, and of the pattern text [4096]
@@ -22,8 +22,8 @@ var Unlimited = PatternLimits{ProgramSize: math.MaxInt, Memory: math.MaxInt}
 
 const instructionBytes = 8
 
-// compile compiles a pattern so that it matches whole values only. Go uses RE2's syntax. Its programs operate on runes
-// instead of bytes, so they are never larger than RE2's.
+// compile compiles a pattern so that it matches only whole values. Go's regexp package has the same syntax as RE2. Its
+// programs operate on runes instead of bytes, so they are never larger than RE2's programs.
 func (l PatternLimits) compile(pattern string) (*regexp.Regexp, error) {
 	l = PatternLimits{ProgramSize: cmp.Or(l.ProgramSize, 100), Memory: cmp.Or(l.Memory, 4096)}
 	if len(pattern) > l.Memory {
@@ -36,7 +36,7 @@ func (l PatternLimits) compile(pattern string) (*regexp.Regexp, error) {
 		}
 		return nil, compileError(pattern, err.Error())
 	}
-	// Nested repetitions multiply in size, so check an estimate before they are expanded.
+	// Check the estimated size before compiling, because nested repetitions expand to a very large program.
 	if err := l.checkSize(pattern, instructions(parsed)); err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func (l PatternLimits) compile(pattern string) (*regexp.Regexp, error) {
 	if err := l.checkSize(pattern, size); err != nil {
 		return nil, err
 	}
-	// Wrap the parsed form, because the source text may end in an unterminated \Q.
+	// Add the anchors to the parsed pattern and not to the source text, which may end in an unterminated \Q.
 	whole, err := regexp.Compile(`\A(?:` + parsed.String() + `)\z`)
 	if err != nil {
 		return nil, compileError(pattern, err.Error())

@@ -220,7 +220,7 @@ func (d Messages) offer(o *mesos.Offer) string {
 	return fmt.Sprintf("%s(agent %s role %s %s %s%s)", o.GetId().GetValue(), o.GetAgentId().GetValue(), role, formatOf(o.GetResources()), res, more)
 }
 
-// formatOf returns the name of the reservation format that the resources use: "old" or "stacked".
+// formatOf returns "old" or "stacked", depending on which reservation format the resources use.
 func formatOf(rs []*mesos.Resource) string {
 	for _, r := range rs {
 		if r.Role != nil {
@@ -246,7 +246,7 @@ func Operation(op *mesos.Offer_Operation) string {
 	return out
 }
 
-// ByWhom formats the origin of an operation: a framework, or an operator if id is nil.
+// ByWhom formats who requested an operation: the framework with the given ID, or an operator if id is nil.
 func ByWhom(id *mesos.FrameworkID) string {
 	if id == nil {
 		return " of an operator"

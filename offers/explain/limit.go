@@ -2,11 +2,11 @@ package explain
 
 import "time"
 
-// MaxScans is the number of scans of all agents that explanations may make per second. An explanation needs one scan
-// per role. In a large cluster, each scan blocks the master's decisions for milliseconds.
+// MaxScans limits the cost of explanations to this many scans of all agents per second. An explanation needs one scan
+// per role. In a large cluster, each scan blocks the master for milliseconds.
 const MaxScans = 5
 
-// Limit counts the scans made in the current second.
+// Limit is the rate limiter that enforces MaxScans. It counts the scans made in the current second.
 type Limit struct {
 	second time.Time
 	count  int

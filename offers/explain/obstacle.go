@@ -28,11 +28,12 @@ var inactiveDetails = map[Standing]string{
 	Disconnected: "it has no event stream; offers resume when it subscribes again",
 }
 
-// Situation holds the conditions that affect all offers for one role of a framework, regardless of agent resources.
+// Situation holds the conditions that can block all offers for one role of a framework, regardless of the agents'
+// resources.
 type Situation struct {
 	Standing   Standing
 	Suppressed bool // the framework has suppressed offers for the role
-	Awaiting   int  // agents that must re-register after a leader change before any offers are made
+	Awaiting   int  // number of agents that must re-register with a new leader before offers start
 	Agents     int  // number of registered agents
 }
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// sizes lists the byte units that Mesos uses. "B" comes last because it is a suffix of the others.
-// Mesos: stout, bytes.hpp.
+// sizes lists the byte units that Mesos uses. "B" comes last because it is a suffix of the other units. Mesos: stout,
+// bytes.hpp.
 var sizes = []struct {
 	name  string
 	shift int

@@ -2,8 +2,8 @@ package mesos
 
 import "slices"
 
-// Path returns the container's ID prefixed with those of its parents, as Mesos logs it: root.child.grandchild. The
-// result is unambiguous because a valid ID contains no period.
+// Path returns the container's full ID in the form that Mesos logs, such as root.child.grandchild. The result is
+// unambiguous because the ID of a single container cannot contain a period.
 func (x *ContainerID) Path() string {
 	path := x.GetValue()
 	for p := x.GetParent(); p != nil; p = p.GetParent() {

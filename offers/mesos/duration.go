@@ -46,8 +46,8 @@ func FormatDuration(d time.Duration) string {
 	return strconv.FormatInt(int64(d), 10) + "ns"
 }
 
-// readDuration parses text into v, a pointer to a google.protobuf.Duration. The object form of a duration is handled
-// like any other message.
+// readDuration parses the text form of a duration into v, which is a pointer to a google.protobuf.Duration. It is not
+// used for the object form, which is decoded like any other message.
 func readDuration(text string, v reflect.Value) *fieldError {
 	d, ok := ParseDuration(text)
 	if !ok {

@@ -6,8 +6,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Told returns c without the values of its secrets, for use in API responses. Only the agent needs those values. If
-// there are none, Told returns c itself instead of a copy.
+// Told returns a copy of c without the values of secrets, for use in API responses. Only the agent needs these values.
+// If c contains no secret values, Told returns c itself.
 func (c *ContainerInfo) Told() *ContainerInfo {
 	secret := c.GetMesos().GetImage().GetDocker().GetConfig().GetValue() != nil
 	for _, v := range c.GetVolumes() {

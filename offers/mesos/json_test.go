@@ -217,7 +217,7 @@ func TestUnmarshalLimitsDepthAndChecksRequiredFields(t *testing.T) {
 	if err == nil || err.Error() != "Missing required fields: value" {
 		t.Errorf("empty: %v", err)
 	}
-	// An enum number without a name counts as missing.
+	// A required enum field counts as missing if its number is not defined in the enum.
 	status := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: proto.String("t")}, State: mesos.TaskState(77).Enum()}
 	if err := mesos.CheckRequired(status); err == nil || err.Error() != "Missing required fields: state" {
 		t.Errorf("unknown value of a required enum: unexpected result %v", err)

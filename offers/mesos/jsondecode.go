@@ -15,7 +15,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// SyntaxError is returned for input that is not valid JSON, as opposed to JSON that does not match the message type.
+// SyntaxError is returned for input that is not valid JSON. Valid JSON that does not match the message type causes a
+// different error.
 type SyntaxError struct {
 	Offset  int64 // bytes read before the error
 	Problem string
@@ -33,13 +34,12 @@ type fieldError struct {
 
 func (e *fieldError) Error() string { return "field '" + e.path + "': " + e.problem }
 
-// UnmarshalJSON resets m, decodes b into it and checks its required fields. It is as lenient as Mesos: unknown fields
-// and nulls are skipped, numbers and booleans may be quoted, a single value is accepted for a list, and an unknown name
-// leaves an optional enum unset.
+// UnmarshalJSON resets m, decodes b into m and checks the required fields. It is as lenient as Mesos. Unknown fields
+// and nulls are skipped. Numbers and booleans may be quoted. A single value is accepted in place of a list. An unknown
+// enum name leaves an optional field unset.
 //
 // It returns a *SyntaxError if b is not JSON, and an error that wraps ErrMissingRequired if required fields are
-// missing.
-// Mesos: 3rdparty/stout/include/stout/protobuf.hpp, internal::Parser.
+// missing. Mesos: 3rdparty/stout/include/stout/protobuf.hpp, internal::Parser.
 func UnmarshalJSON(b []byte, m proto.Message) error { return unmarshal(b, m, false) }
 
 // UnmarshalField decodes b as the value of the named field of m. Offsets in errors are relative to the start of b.
@@ -103,8 +103,8 @@ func readMessage(s *scanner, p *plan, v reflect.Value, depth int) *fieldError {
 		name := s.string()
 		s.expect(':')
 		f := p.byName[string(name)]
-		// Reject an unknown field in a duration, such as DurationInfo's "nanoseconds". Skipping the field would yield a
-		// zero duration.
+		// Unknown fields are normally skipped, but in a google.protobuf.Duration they are errors. A client might send
+		// "nanoseconds", which only Mesos's DurationInfo has. Skipping that field would silently yield a zero duration.
 		if f == nil && p.duration {
 			return &fieldError{problem: "not a duration: '" + truncate(string(name)) + "' is not one of its fields, 'seconds' and 'nanos'"}
 		}
@@ -222,7 +222,7 @@ func (f *field) readMap(s *scanner, v reflect.Value, depth int) *fieldError {
 	return nil
 }
 
-// readValue decodes one non-null value into v. present is false if the value should be ignored.
+// readValue decodes one non-null value into v. The result present is false if the value should be ignored.
 func (f *field) readValue(s *scanner, v reflect.Value, depth int) (present bool, problem *fieldError) {
 	switch f.kind {
 	case protoreflect.MessageKind:

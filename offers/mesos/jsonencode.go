@@ -31,8 +31,9 @@ func AppendJSON(dst []byte, m proto.Message) ([]byte, error) {
 	return appendMessage(dst, p, v, nil), nil
 }
 
-// Encoder encodes a sequence of messages of one type. If a message shares a list with the previous one, as tasks often
-// share their resources, the list's JSON is reused. The messages must not be modified while the Encoder is in use.
+// Encoder encodes a sequence of messages of one type. If a message shares a list with the previous message, the Encoder
+// reuses the list's JSON. For example, tasks often share their list of resources. The messages must not be modified
+// while the Encoder is in use.
 type Encoder struct{ lists []encodedList }
 
 // encodedList caches the JSON encoding of a list.
@@ -57,7 +58,7 @@ func (w *encodedList) is(list reflect.Value) bool {
 	return w.list.IsValid() && w.list.Len() == list.Len() && w.list.Pointer() == list.Pointer()
 }
 
-// reflectMessage returns the plan and the struct value of a generated message.
+// reflectMessage returns the encoding plan and the struct value of a generated message.
 func reflectMessage(m proto.Message) (*plan, reflect.Value, error) {
 	v := reflect.ValueOf(m)
 	if v.Kind() != reflect.Pointer || v.Type().Elem().Kind() != reflect.Struct {
@@ -67,8 +68,8 @@ func reflectMessage(m proto.Message) (*plan, reflect.Value, error) {
 	return p, v.Elem(), err
 }
 
-// appendMessage encodes the struct v. An invalid v represents a nil message. If lists is not nil, it caches the
-// encoding of each list field, by field index.
+// appendMessage appends the JSON encoding of the struct v. An invalid v represents a nil message. If the argument lists
+// is not nil, it is used as a cache for the encoded list fields, indexed by field.
 func appendMessage(dst []byte, p *plan, v reflect.Value, lists []encodedList) []byte {
 	dst = append(dst, '{')
 	start := len(dst)
@@ -136,7 +137,8 @@ func (f *field) append(dst []byte, v reflect.Value) []byte {
 	}
 }
 
-// appendValue encodes one value. An enum number without a name is treated as unset, as a C++ client would treat it.
+// appendValue encodes one value. An enum number that is not defined in the enum is treated as unset, as in Mesos's C++
+// clients.
 func (f *field) appendValue(dst []byte, v reflect.Value) []byte {
 	switch f.kind {
 	case protoreflect.StringKind:
@@ -181,8 +183,8 @@ func (f *field) appendList(dst []byte, v reflect.Value) []byte {
 	return append(dst, ']')
 }
 
-// sizeSample is the number of list elements that are encoded before space is reserved for the rest. Without this, the
-// buffer for a large cluster's state would be copied several times as it grows.
+// sizeSample is the number of list elements that are encoded to estimate the size of the whole list. The buffer is then
+// grown once. Otherwise the buffer for a large cluster's state would be copied several times as it grows.
 const sizeSample = 64
 
 func (f *field) appendMap(dst []byte, v reflect.Value) []byte {

@@ -5,8 +5,8 @@ import (
 	"unicode/utf8"
 )
 
-// scanner tokenizes input that has already been validated as JSON. It never fails: at the end of the input, peek
-// returns 0 and every loop terminates.
+// scanner tokenizes input that has already been validated as JSON. The scanner never fails. At the end of the input,
+// peek returns 0 and every loop terminates.
 type scanner struct {
 	text   []byte
 	pos    int

@@ -28,7 +28,7 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// theirs is a mesos-go message.
+// theirs is the interface of messages from the mesos-go library.
 type theirs interface {
 	Marshal() ([]byte, error)
 	Unmarshal([]byte) error
@@ -130,7 +130,8 @@ func (tw twin) roundTrip(r *rand.Rand) error {
 	return nil
 }
 
-// both returns a random mesos-go message, and the same message decoded into muster's type through protobuf.
+// both generates a random mesos-go message. It returns that message and its equivalent in muster's types, converted
+// through protobuf.
 func (tw twin) both(r *rand.Rand) (theirs, proto.Message, error) {
 	original := tw.random(r)
 	wire, err := original.Marshal()
@@ -227,8 +228,8 @@ func messages(m protoreflect.Message, do func(protoreflect.Message)) {
 	})
 }
 
-// normal returns a copy of m with every explicit default filled in, because Mesos's JSON does not distinguish an unset
-// field from one set to its default.
+// normal returns a copy of m with every explicit default filled in. This makes messages comparable, because Mesos's
+// JSON does not distinguish an unset field from a field that is set to its default.
 func normal(m proto.Message) proto.Message {
 	m = proto.Clone(m)
 	fillDefaults(m.ProtoReflect())

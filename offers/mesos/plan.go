@@ -18,16 +18,17 @@ import (
 type shape uint8
 
 const (
-	shapePointer shape = iota // *T of a scalar or enum: nil is unset
-	shapePlain                // T of a proto3 scalar: zero is unset
-	shapeBytes                // []byte: nil is unset
-	shapeMessage              // *Message: nil is unset
+	shapePointer shape = iota // *T for a scalar or enum; nil means unset
+	shapePlain                // T for a proto3 scalar; zero means unset
+	shapeBytes                // []byte; nil means unset
+	shapeMessage              // *Message; nil means unset
 	shapeList                 // []T
 	shapeMap                  // map[string]T
-	shapeOneof                // an interface holding *wrapper{T}
+	shapeOneof                // interface that holds a pointer to a wrapper struct
 )
 
-// plan describes one message type for the encoders and decoders. It is built once, by reflection.
+// plan holds the field metadata that the encoders and decoders need for one message type. It is built once, by
+// reflection.
 type plan struct {
 	fields   []*field          // in declaration order, which is also the output order
 	byName   map[string]*field // fields by proto name
@@ -46,7 +47,7 @@ type field struct {
 	required bool
 	unset    string       // JSON to emit when the field is unset: its explicit default, or ""
 	enum     *enum        // names and numbers, if the field is an enum
-	inner    reflect.Type // struct type, if the field (or its elements or map values) is a message
+	inner    reflect.Type // struct type of the message, if the field holds messages
 	wrapper  reflect.Type // wrapper struct type, if the field is a member of a oneof
 
 	plan atomic.Pointer[plan] // encoding plan for the inner type, built on first use
@@ -61,8 +62,8 @@ type enum struct {
 // plans caches the plans built so far. The map is copied on write, so readers never block.
 var plans atomic.Pointer[map[reflect.Type]*plan]
 
-// planOf returns the plan for a generated struct type. Plans for nested message types are built lazily, because a newly
-// started client uses only about a tenth of the types that a response can contain.
+// planOf returns the encoding plan for a generated struct type. Plans for nested message types are built lazily. This
+// shortens the startup of a client, which uses only about a tenth of the types that a response can contain.
 func planOf(t reflect.Type) (*plan, error) {
 	if known := plans.Load(); known != nil && (*known)[t] != nil {
 		return (*known)[t], nil
@@ -106,8 +107,8 @@ func (f *field) message() *plan {
 	return f.makePlan()
 }
 
-// makePlan builds and caches the plan for the field's message type. It panics if the type has an unsupported field. A
-// test builds the plans of all generated messages to rule that out.
+// makePlan builds and caches the plan for the field's message type. It panics if the type has an unsupported field.
+// This cannot happen in production, because a test builds the plans of all generated messages.
 func (f *field) makePlan() *plan {
 	p, err := planOf(f.inner)
 	if err != nil {
@@ -138,7 +139,8 @@ func newField(t reflect.Type, m protoreflect.Message, fd protoreflect.FieldDescr
 	described := fd
 	switch f.shape {
 	case shapeOneof:
-		// The wrapper type can be found only in a message that has this member set.
+		// Create a sample message with this oneof member set, because that is the only way to obtain the member's
+		// wrapper type.
 		sample := m.New()
 		sample.Set(fd, sample.NewField(fd))
 		f.wrapper = reflect.ValueOf(sample.Interface()).Elem().Field(f.index).Elem().Type().Elem()
@@ -158,7 +160,7 @@ func newField(t reflect.Type, m protoreflect.Message, fd protoreflect.FieldDescr
 	return f, nil
 }
 
-// structField finds the Go field of a proto field, by the tags protoc-gen-go writes.
+// structField finds the Go struct field for a proto field, using the struct tags that protoc-gen-go generates.
 func structField(t reflect.Type, fd protoreflect.FieldDescriptor) (int, error) {
 	oneof := fd.ContainingOneof()
 	for i := range t.NumField() {

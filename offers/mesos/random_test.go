@@ -152,7 +152,7 @@ func checkJSON(t *testing.T, m proto.Message) {
 	if err != nil || !bytes.Equal(text, again) && proto.Equal(m, got) {
 		t.Fatalf("encoding the decoded message gave different JSON (error: %v):\n%s\n%s", err, text, again)
 	}
-	// protojson is an independent decoder and must read the same message.
+	// Cross-check with protojson, an independent decoder, which must produce the same message.
 	if bytes.Contains(text, []byte(`"max_grace_period"`)) || bytes.Contains(text, []byte(`"deadline"`)) {
 		return // protojson accepts durations only as text
 	}

@@ -20,8 +20,8 @@ var ErrMissingRequired = errors.New("Missing required fields")
 const maxMissing = 32
 
 // CheckRequired returns nil if all required fields of m and of its nested messages are set. Otherwise it returns an
-// error that lists their paths, such as "Missing required fields: subscribe.framework_info.user". A required enum whose
-// number has no name counts as missing.
+// error that lists the missing fields, such as "Missing required fields: subscribe.framework_info.user". A required
+// enum field counts as missing if its number is not defined in the enum.
 func CheckRequired(m proto.Message) error {
 	p, v, err := reflectMessage(m)
 	if err != nil {
@@ -30,7 +30,8 @@ func CheckRequired(m proto.Message) error {
 	return check(p, v, false)
 }
 
-// check implements CheckRequired. If clean is true, it also clears optional enums whose numbers have no name.
+// check implements CheckRequired. If clean is true, it also clears each optional enum field whose number is not defined
+// in the enum.
 func check(p *plan, v reflect.Value, clean bool) error {
 	c := missing{clean: clean}
 	c.message(p, v)
@@ -44,8 +45,8 @@ func check(p *plan, v reflect.Value, clean bool) error {
 	return fmt.Errorf("%w: %s", ErrMissingRequired, text)
 }
 
-// missing collects the paths of unset required fields. It lists a message's own fields first, and then those of its
-// nested messages in field number order.
+// missing collects the paths of unset required fields. It lists a message's own fields first. The fields of nested
+// messages follow, in order of field number.
 type missing struct {
 	paths []string
 	clean bool
@@ -105,7 +106,8 @@ func (c *missing) field(f *field, v reflect.Value) {
 	}
 }
 
-// checkNested checks a nested message and returns the index of the first path that it added.
+// checkNested collects the missing fields of a nested message. It returns the index of the first path that it added to
+// the list.
 func (c *missing) checkNested(f *field, v reflect.Value) int {
 	n := len(c.paths)
 	c.message(f.message(), v.Elem())

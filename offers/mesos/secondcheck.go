@@ -2,8 +2,9 @@ package mesos
 
 import "google.golang.org/protobuf/proto"
 
-// secondCheckLabel carries the result of CheckInfo.second, as a CheckStatusInfo in JSON. It is a label because some
-// clients reject statuses with fields that Mesos does not have.
+// secondCheckLabel is the key of a task status label that carries the result of the task's second check
+// (CheckInfo.second). The value is a CheckStatusInfo in JSON. A label is used instead of a new field because some
+// clients reject statuses with fields that Mesos does not define.
 const secondCheckLabel = "second_check"
 
 // SetSecondCheck adds the result of the task's second check to a status.
@@ -16,7 +17,7 @@ func (s *TaskStatus) SetSecondCheck(result *CheckStatusInfo) {
 	s.Labels = &Labels{Labels: append(s.GetLabels().GetLabels(), label)}
 }
 
-// SecondCheck returns the result of the task's second check, or nil if the status has no valid one.
+// SecondCheck returns the result of the task's second check, or nil if the status contains no valid result.
 func (s *TaskStatus) SecondCheck() *CheckStatusInfo {
 	for _, l := range s.GetLabels().GetLabels() {
 		if l.GetKey() != secondCheckLabel {

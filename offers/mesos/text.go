@@ -6,8 +6,8 @@ import (
 	"unicode/utf16"
 )
 
-// Text converts the contents of a text file to UTF-8 without a byte order mark. Some editors add that mark, and
-// PowerShell writes redirected output as UTF-16.
+// Text converts the contents of a text file to UTF-8 without a byte order mark. The conversion is needed because some
+// editors add a byte order mark, and PowerShell writes redirected output as UTF-16.
 func Text(file []byte) []byte {
 	if text, marked := bytes.CutPrefix(file, []byte("\uFEFF")); marked {
 		return text

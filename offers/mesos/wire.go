@@ -12,7 +12,7 @@ const maxDepth = 100
 
 // Unmarshal decodes m from the protobuf wire format and checks its required fields. Unlike proto.Unmarshal, it limits
 // the nesting depth to maxDepth, drops unknown fields and reports each missing field by its path. An optional enum
-// whose number has no name is left unset, as in C++ and in UnmarshalJSON.
+// field with an undefined number is left unset, as in C++ and in UnmarshalJSON.
 func Unmarshal(b []byte, m proto.Message) error {
 	p, v, err := reflectMessage(m)
 	if err != nil {

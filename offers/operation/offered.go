@@ -5,7 +5,8 @@ import (
 	"muster/offers/resource"
 )
 
-// Offered tracks the resources of the offers in an ACCEPT call while its operations convert and consume them in order.
+// Offered tracks the remaining resources of the offers in an ACCEPT call. The call's operations convert and consume
+// these resources in order.
 type Offered struct {
 	first     resource.Set // the resources as originally offered
 	remaining resource.Set
@@ -19,8 +20,8 @@ func Offer(r resource.Set) *Offered { return &Offered{first: r, remaining: r, sh
 // Available returns the resources that the next task may use. Shared volumes remain available after they are used.
 func (o *Offered) Available() resource.Set { return o.remaining.NonShared().Add(o.shared) }
 
-// Use subtracts the resources of a task or executor. It returns the copies of shared volumes that are used in addition
-// to those that were offered.
+// Use subtracts the resources of a task or executor. If more copies of a shared volume are used than were offered, it
+// returns the additional copies.
 func (o *Offered) Use(used resource.Set) (more resource.Set) {
 	more = used.Shared().Sub(o.remaining.Shared())
 	o.remaining = o.remaining.Sub(used)
@@ -51,8 +52,8 @@ func (o *Offered) Convert(op *mesos.Offer_Operation, conversions []resource.Conv
 	return nil
 }
 
-// Left returns the unused resources in two parts: those that operations produced, and those that are unchanged from the
-// offers.
+// Left returns the unused resources in two parts: the resources that operations produced, and the resources that are
+// unchanged from the offers.
 func (o *Offered) Left() (made, declined resource.Set) {
 	left := o.remaining.Add(o.resized)
 	made = left.Sub(o.first)

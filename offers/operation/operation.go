@@ -10,11 +10,11 @@ import (
 
 const uuidSize = 16 // bytes
 
-// maxStatuses limits an operation's status history, regardless of how many updates its agent sends.
+// maxStatuses is the maximum number of statuses that are stored for one operation.
 const maxStatuses = 32
 
-// Operation is a conversion of an agent's resources. The leader tracks it from when it is sent to the agent until its
-// terminal status is acknowledged.
+// Operation is a conversion of an agent's resources. The leader starts tracking an operation when it sends the
+// operation to the agent, and stops when the terminal status is acknowledged.
 type Operation struct {
 	UUID      string // 16 raw bytes that identify the operation between leader and agent
 	Agent     string
@@ -23,7 +23,8 @@ type Operation struct {
 	Counted   bool // the agent's total resources already reflect the operation
 }
 
-// New returns a pending operation that is about to be sent to an agent. f is nil for an operator's operation.
+// New returns a pending operation that is about to be sent to an agent. The framework f is nil if an operator requested
+// the operation.
 func New(uuid []byte, agent *mesos.AgentID, f *mesos.FrameworkID, info *mesos.Offer_Operation) *Operation {
 	return &Operation{UUID: string(uuid), Agent: agent.GetValue(), Framework: f.GetValue(), Counted: true, Msg: &mesos.Operation{
 		FrameworkId: f, AgentId: agent, Info: info, Uuid: &mesos.UUID{Value: uuid},
@@ -57,7 +58,8 @@ func (o *Operation) Complete(s *mesos.OperationStatus) *mesos.OperationStatus {
 		Uuid: s.Uuid, AgentId: o.Msg.GetAgentId(), ResourceProviderId: s.ResourceProviderId,
 	}
 	if len(s.GetUuid().GetValue()) != uuidSize {
-		// Drop an invalid UUID, or the framework would send an acknowledgement that cannot be forwarded.
+		// Drop an invalid UUID. Otherwise the framework would send an acknowledgement that the leader cannot forward to
+		// the agent.
 		c.Uuid = nil
 	}
 	return c

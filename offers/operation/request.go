@@ -65,9 +65,9 @@ func Resources(op *mesos.Offer_Operation) [][]*mesos.Resource {
 	return nil
 }
 
-// Upgrade validates the resources of op and returns a copy that has them in the internal format. Resources without
-// allocation info are allocated to role. Existing volumes get their persistence info from total, the agent's resources.
-// Mesos: src/common/resources_utils.cpp, validateAndUpgradeResources.
+// Upgrade validates the resources of op, and returns a copy of op with the resources in the internal format. Resources
+// without allocation info are allocated to the given role. The persistence info of existing volumes is copied from
+// total, which holds the agent's resources. Mesos: src/common/resources_utils.cpp, validateAndUpgradeResources.
 func Upgrade(op *mesos.Offer_Operation, total resource.Set, role string) (*mesos.Offer_Operation, error) {
 	empty := true
 	for _, list := range Resources(op) {
@@ -99,8 +99,9 @@ func VolumeKey(r *mesos.Resource) [2]string {
 	return [2]string{r.LastReservation().GetRole(), r.GetDisk().GetPersistence().GetId()}
 }
 
-// setVolumeCreators replaces the persistence info of existing volumes with the agent's, which names the creator's
-// principal. The caller's value cannot be trusted: ACLs depend on that principal, and volume comparison ignores it.
+// setVolumeCreators replaces the persistence info of existing volumes with the info that the agent has on record, which
+// names the principal that created the volume. ACLs depend on that principal, so the value from the caller cannot be
+// trusted. A false value would otherwise go unnoticed, because comparisons of volumes ignore the principal.
 func setVolumeCreators(total resource.Set, volumes []*mesos.Resource) {
 	known := map[[2]string]*mesos.Resource_DiskInfo_Persistence{}
 	for _, r := range total.PersistentVolumes().Proto() {

@@ -20,7 +20,8 @@ func (i Item) weight() int {
 	return 1
 }
 
-// isOfferEvent reports whether the item concerns offers. Offers become invalid when the gateway's link closes.
+// isOfferEvent reports whether the item is an event about offers. Such events become invalid when the gateway's link
+// closes.
 func (i Item) isOfferEvent() bool {
 	switch i.Event.GetType() {
 	case scheduler.Event_OFFERS, scheduler.Event_RESCIND, scheduler.Event_INVERSE_OFFERS, scheduler.Event_RESCIND_INVERSE_OFFER:

@@ -7,8 +7,10 @@ const (
 	Window = 4096
 
 	// MaxWeight limits the estimated size of the events queued for one stream whose client is reading. MaxSum limits
-	// the total over all streams. Once MaxSum is reached, a new item for a stream that has at least FairWeight queued
-	// causes the stream with the largest backlog to be closed.
+	// the total size over all streams.
+	//
+	// FairWeight applies once MaxSum is reached. If a stream that has at least FairWeight queued gets another item, the
+	// stream with the largest backlog is closed.
 	MaxWeight  = 1 << 19
 	MaxSum     = 1 << 19
 	FairWeight = 1 << 14
@@ -17,15 +19,16 @@ const (
 // Sum is the total estimated size of the items queued in all outboxes that share it.
 type Sum struct{ weight int }
 
-// Outbox is the queue of one stream. Its methods take a ready argument, which is true if the stream's gateway is
-// connected and the stream is in the replicated state.
+// Outbox is the event queue of one stream. Several methods take an argument named ready. It must be true if the
+// stream's gateway is connected and the stream is in the replicated state.
 type Outbox struct {
 	sum    *Sum
 	items  []Item
 	weight int
 	broken bool
 
-	// paced is true if the gateway reports how many events its client has read. The counters restart on each new link.
+	// paced is true if the gateway reports how many events its client has read. The counts of sent and read events
+	// restart at zero on each new link.
 	paced      bool
 	sent, read uint64
 }
@@ -43,8 +46,8 @@ const (
 	Full                    // the outbox is full, so the caller must close the stream
 )
 
-// Put queues an item, unless it can be sent immediately. limit is the maximum queue length for a stream that is not
-// ready or not paced.
+// Put queues an item, unless the item can be sent immediately. The argument limit is the maximum queue length. It
+// applies only if the stream is not ready or has no flow control.
 func (o *Outbox) Put(i Item, ready bool, limit int) PutResult {
 	switch {
 	case o.broken:
@@ -85,7 +88,7 @@ func (o *Outbox) canSend(ready bool) bool { return ready && (!o.paced || o.sent-
 // Sent records that an event was sent.
 func (o *Outbox) Sent() { o.sent++ }
 
-// Read records how many events the client has read on the current link, and reports whether that number increased.
+// Read records how many events the client has read on the current link. It reports whether the count has increased.
 func (o *Outbox) Read(events uint64) bool {
 	if events <= o.read {
 		return false
@@ -120,7 +123,8 @@ func (o *Outbox) Break() {
 	o.broken = true
 }
 
-// OverFairShare reports whether all outboxes together have reached MaxSum and this one holds at least FairWeight.
+// OverFairShare reports whether the total size of all outboxes has reached MaxSum and this outbox holds at least
+// FairWeight.
 func (o *Outbox) OverFairShare() bool { return o.sum.weight >= MaxSum && o.weight >= FairWeight }
 
 // Weight returns the total estimated size of the queued items.

@@ -8,8 +8,8 @@ type Rate struct {
 	Capacity int     // maximum burst size
 }
 
-// Default is the rate for a framework that has no configured rate. It is high enough for any working scheduler and only
-// stops tight loops. The capacity allows one call per agent in a large cluster.
+// Default is the rate limit for a framework that has no configured limit. It is high enough for any working scheduler,
+// and only stops schedulers that call in a tight loop. The burst capacity allows one call per agent in a large cluster.
 var Default = Rate{QPS: 5000, Capacity: 20_000}
 
 func (r Rate) interval() time.Duration { return time.Duration(float64(time.Second) / r.QPS) }
@@ -26,7 +26,7 @@ func (b *Bucket) waitTime(now time.Time, r Rate) time.Duration {
 	return max(0, b.full.Sub(now)-r.interval()*time.Duration(max(r.Capacity, 1)-1))
 }
 
-// consume removes one token. The caller must have checked that one is available.
+// consume removes one token. The caller must have checked that a token is available.
 func (b *Bucket) consume(now time.Time, r Rate) {
 	if r.QPS <= 0 {
 		return

@@ -17,8 +17,9 @@ type Limiter struct {
 	ofOthers    Bucket
 }
 
-// New returns a Limiter. The parameter `principals` sets the combined rate of all frameworks of each listed principal.
-// For all other frameworks, `framework` is the rate of each one and `others` is their combined rate.
+// New returns a Limiter. The parameter principals sets a rate for each listed principal, which all frameworks of that
+// principal share. The other two rates apply to all remaining frameworks: framework is the rate of each individual
+// framework, and others is the rate of all of them together.
 func New(framework Rate, principals map[string]Rate, others Rate) *Limiter {
 	return &Limiter{framework: framework, principals: principals, others: others, ofPrincipal: map[string]*Bucket{}}
 }
@@ -33,8 +34,8 @@ func Limited(t scheduler.Call_Type) bool {
 	return true
 }
 
-// Take consumes a token from each bucket that applies to a call. own is the framework's own bucket. If a bucket is
-// empty, Take consumes nothing and returns a description of the limit and the time to wait.
+// Take consumes a token from each bucket that applies to a call, including the framework's own bucket, which is passed
+// as own. If any bucket is empty, Take consumes nothing and returns a description of the limit and the time to wait.
 // Mesos: src/master/master.cpp, Master::visit(MessageEvent), which limits only principals and does not apply to HTTP.
 func (l *Limiter) Take(now time.Time, t scheduler.Call_Type, framework, principal string, own *Bucket) (why string, wait time.Duration) {
 	if !Limited(t) {

@@ -5,7 +5,8 @@ import "iter"
 // Map holds the most recently added keys and their values. It evicts old keys in the same way as Set.
 type Map[K comparable, V any] struct{ current, previous map[K]V }
 
-// Put stores a value under key. The map retains between keep and 2*keep of the most recent keys.
+// Put stores a value under key. The argument keep limits the size: the map retains at least the keep most recent keys,
+// and at most twice as many.
 func (m *Map[K, V]) Put(key K, value V, keep int) {
 	if len(m.current) >= keep {
 		m.previous, m.current = m.current, m.previous

@@ -6,7 +6,8 @@ import "iter"
 // evicted, so there is no need to track insertion order. The zero value is an empty set.
 type Set[K comparable] struct{ keys Map[K, struct{}] }
 
-// Add inserts key. The set retains between keep and 2*keep of the most recent keys.
+// Add inserts key. The argument keep limits the size: the set retains at least the keep most recent keys, and at most
+// twice as many.
 func (s *Set[K]) Add(key K, keep int) { s.keys.Put(key, struct{}{}, keep) }
 
 // Has reports whether key is in the set.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Magic is the prefix of every part of a recording.
+// Magic is the text at the start of every part of a recording.
 const Magic = "muster recording\n"
 
 // Format is the version of the recording format. It covers the framing and everything that is needed for a replay.
@@ -53,8 +53,8 @@ func Append(dst []byte, e *Entry) ([]byte, error) {
 	return out, nil
 }
 
-// Next decodes the first entry in b and returns it with its framed length. If the error is ErrTruncated, n is the
-// number of bytes that b must have for decoding to continue.
+// Next decodes the first entry in b. It returns the entry and the number of bytes n that the entry's frame occupies. If
+// the error is ErrTruncated, n is the length that b must have for decoding to continue.
 func Next(b []byte) (e *Entry, n int, err error) {
 	if len(b) < frameHead {
 		return nil, frameHead, ErrTruncated

@@ -9,7 +9,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// secret is the set of fields that may contain secrets. The core only tests these fields for presence and equality.
+// secret is the set of fields that may contain secrets. The master only checks whether these fields are set and whether
+// they are equal, so they can be redacted.
 var secret = map[protoreflect.FullName]bool{
 	"mesos.v1.Secret.Value.data":                      true,
 	"mesos.v1.Credential.secret":                      true,
@@ -33,14 +34,15 @@ var secret = map[protoreflect.FullName]bool{
 	"muster.registry.v1.Variable.value":               true,
 }
 
-// Redactor replaces possible secrets with salted digests. Equal values stay equal and empty values stay empty, so the
-// core makes the same decisions on the redacted input: it tests nothing else about these fields, and no status message
-// quotes them. Labels, names and roles are not redacted, because the core sorts by them.
+// Redactor replaces possible secrets with salted digests. Equal values stay equal, and empty values stay empty. The
+// master therefore makes the same decisions on the redacted input, because it checks nothing else about these fields
+// and never quotes them in a status message. Labels, names and roles are not redacted, because the master sorts by
+// them.
 //
 // A Redactor is not safe for concurrent use.
 type Redactor struct {
 	salt  []byte                                                   // the salt is never written to the recording
-	plans map[protoreflect.FullName][]protoreflect.FieldDescriptor // by message type, the fields that may lead to a secret
+	plans map[protoreflect.FullName][]protoreflect.FieldDescriptor // fields that may contain a secret, by message type
 }
 
 // NewRedactor returns a Redactor whose digests cannot be guessed without the salt.
@@ -90,8 +92,8 @@ func (r *Redactor) redactInPlace(m protoreflect.Message) {
 	}
 }
 
-// digest returns the replacement for a secret value. If the value contains a NUL byte, so does the replacement, because
-// validation rejects secrets with NUL bytes.
+// digest returns the replacement for a secret value. If the value contains a NUL byte, the replacement contains one
+// too. Validation rejects secrets with NUL bytes, and must have the same result in a replay.
 func (r *Redactor) digest(f protoreflect.FieldDescriptor, v protoreflect.Value) protoreflect.Value {
 	text := f.Kind() == protoreflect.StringKind
 	value := []byte(v.String())

@@ -20,7 +20,7 @@ var notSecret = map[protoreflect.FullName]bool{
 	"muster.registry.v1.InitCluster.ca_certificate": true,
 	"muster.registry.v1.AdmitMember.token_id":       true,
 	"muster.registry.v1.Rotation.ca_certificate":    true,
-	"muster.registry.v1.Rotation.handover":          true, // this and the next five are signed documents that all members see
+	"muster.registry.v1.Rotation.handover":          true, // this field and the next five hold signed, public documents
 	"muster.registry.v1.Succession.handover":        true,
 	"muster.registry.v1.Succession.retirement":      true,
 	"muster.registry.v1.RetireAuthority.retirement": true,

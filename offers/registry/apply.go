@@ -236,7 +236,8 @@ func (s *State) frameworkConnected(o *FrameworkConnected) error {
 	})
 }
 
-// changeFramework copies a framework, applies the function `change` to the copy, and stores the copy.
+// changeFramework updates a stored framework without modifying the original message. It applies the given function to a
+// copy, and stores the copy.
 func (s *State) changeFramework(op, id string, change func(*Framework)) error {
 	f := s.frameworks[id]
 	if f == nil {

@@ -46,8 +46,8 @@ func (s *State) beginRotation(o *BeginRotation) error {
 	return nil
 }
 
-// rotationTo returns the rotation in progress if it leads to the CA with the given number. Otherwise the operation is a
-// stale step of another rotation, and rotationTo returns an error.
+// rotationTo returns the CA rotation in progress, provided that the rotation's new CA has the given number. Otherwise
+// it returns an error, because the operation being applied belongs to a different rotation.
 func (s *State) rotationTo(op string, number uint64) (*Rotation, error) {
 	if s.rotation == nil || s.rotation.GetNumber() != number {
 		return nil, fmt.Errorf("%s: rotation to CA %d: %w", op, number, ErrUnknown)

@@ -16,8 +16,8 @@ func copyAgent(a *Agent) *Agent {
 	}
 }
 
-// changeAgent copies an agent, applies the function `change` to the copy, and stores the copy. It fails if the agent is
-// unknown or gone.
+// changeAgent updates a stored agent without modifying the original message. It applies the given function to a copy,
+// and stores the copy. It fails if the agent is unknown or gone.
 func (s *State) changeAgent(op, id string, change func(*Agent) error) error {
 	a, err := s.changeableAgent(op, id)
 	if err != nil {

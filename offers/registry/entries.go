@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// entryKey uniquely identifies an entry. It shares the entry's strings, because a concatenated key would double their
-// memory use.
+// entryKey uniquely identifies an entry. It is a struct that shares the entry's strings, because concatenating them
+// into one key would double their memory use.
 type entryKey struct{ store, key string }
 
 func (k entryKey) compare(l entryKey) int {
@@ -79,8 +79,8 @@ func (s *State) stageEntries(o *StageEntries) error {
 	return nil
 }
 
-// replaceEntries applies entries and discards any staged update of their stores. Each store has a single writer, so a
-// new update means that the staged one was abandoned.
+// replaceEntries applies the given entries, and discards any incomplete multi-part update of the same stores. Each
+// store has a single writer, so a new update means that the writer has abandoned the incomplete update.
 func (s *State) replaceEntries(entries []*Entry) {
 	for _, e := range entries {
 		delete(s.staged, e.GetStore())

@@ -9,7 +9,8 @@ import (
 // The kind of an operation is its field number in Op. An older version skips kinds that it does not know, so a kind
 // must not be proposed until every node that stores the registry supports it.
 
-// ErrTooNew is returned when an operation is rejected because a member's version would skip it.
+// ErrTooNew is returned when an operation is rejected because a member runs an older version that does not support the
+// operation.
 var ErrTooNew = errors.New("some quorum members do not support this operation yet: upgrade them first")
 
 // CommonKind is the newest operation kind that every muster version supports.
@@ -27,7 +28,8 @@ func (x *Op) Kind() int {
 	return 0
 }
 
-// Newest returns the newest operation kind that has been applied. Every node that stores the registry must support it.
+// Newest returns the newest operation kind that has been applied. Every node that stores the registry must support this
+// kind.
 func (s *State) Newest() int { return s.newest }
 
 // NewestKind returns the newest operation kind that this version supports.

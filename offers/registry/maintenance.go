@@ -25,8 +25,8 @@ func canonicalIP(text string) string {
 	return text
 }
 
-// KeysOf returns all machine keys that match a host. A machine matches if each field that it specifies (host name, IP
-// address or both) equals the host's.
+// KeysOf returns all machine keys that could match a host. A machine is identified by a host name, an IP address or
+// both. It matches a host if all of these identifiers are equal to the host's.
 func KeysOf(hostname, ip string) [3]MachineKey {
 	hostname, ip = strings.ToLower(hostname), canonicalIP(ip)
 	return [3]MachineKey{{hostname, ip}, {hostname, ""}, {"", ip}}
@@ -51,7 +51,7 @@ func (s *State) MachinesDown() []*mesos.MachineID {
 // MachineDown reports whether a scheduled machine is down.
 func (s *State) MachineDown(id *mesos.MachineID) bool { return s.down[KeyOf(id)] }
 
-// DownAt reports whether a host is on a machine that is down.
+// DownAt reports whether a host matches a machine that is down for maintenance.
 func (s *State) DownAt(hostname, ip string) bool {
 	if len(s.down) == 0 {
 		return false
@@ -135,8 +135,8 @@ func (s *State) checkMode(ids []*mesos.MachineID, check func(*mesos.MachineID) e
 	return nil
 }
 
-// checkMachines checks that each machine has a host name or a valid IP address and is not in seen. It adds the machines
-// to seen.
+// checkMachines checks that each machine has a host name or a valid IP address, and is not already in the set seen. It
+// then adds the machines to that set.
 func checkMachines(ids []*mesos.MachineID, seen map[MachineKey]bool) error {
 	for _, id := range ids {
 		if id.GetHostname() == "" && id.GetIp() == "" {

@@ -124,7 +124,7 @@ func TestWindowOfAHost(t *testing.T) {
 		hostname, ip, machine string
 		start                 int64
 	}{
-		{"A", "10.0.0.1", "a", 0}, // also matches 10.0.0.1, whose window is later; host names ignore case
+		{"A", "10.0.0.1", "a", 0}, // host names ignore case; the machine 10.0.0.1 also matches, but has a later window
 		{"c", "10.0.0.1", "/10.0.0.1", 1},
 		{"b", "10.0.0.2", "/10.0.0.2", 0},
 		{"b", "10.0.0.9", "", -1}, // b is scheduled with a different IP address

@@ -4,7 +4,7 @@ import (
 	"fmt"
 )
 
-// A node role determines what a member may do in addition to serving clients.
+// These constants are the node roles. Every member serves clients, and its role determines what else it may do.
 const (
 	RoleAny     = "any"     // may vote and run tasks
 	RoleVoter   = "voter"   // may vote but not run tasks
@@ -29,7 +29,8 @@ func (s *State) admitMember(o *AdmitMember) error {
 	if s.MemberRemoved(peer) {
 		return fmt.Errorf("admit member %s: it %w", peer, ErrRemoved)
 	}
-	// A node that missed the response may retry with the same token. The retry does not count as another use.
+	// A node that missed the response may retry its join with the same token. The retry does not count as another use
+	// of the token.
 	again := s.members[peer] != nil && s.members[peer].GetTokenId() == o.GetTokenId()
 	if o.TokenId != nil && !again {
 		if err := s.useToken(o); err != nil {
@@ -55,8 +56,8 @@ func (s *State) RemovedMembers(n int) []string {
 	return all[max(0, len(all)-n):]
 }
 
-// Exclude marks the given peers as removed and returns the names of those that were members. It is used during
-// recovery, so that restoring an older state does not readmit members that were removed later.
+// Exclude marks the given peers as removed, and returns the names of the peers that were members. Recovery uses it so
+// that restoring an older state does not readmit members that were removed later.
 func (s *State) Exclude(removed []string) (names []string) {
 	for _, p := range removed {
 		if m := s.members[p]; m != nil {

@@ -44,7 +44,7 @@ func (s *State) updateQuota(o *UpdateQuota) error {
 	return nil
 }
 
-// Unlimited reports whether a quota is equivalent to no quota: it has no nonzero guarantees and no limits. A limit of 0
+// Unlimited reports whether a quota has no effect, because it has no nonzero guarantees and no limits. A limit of 0
 // counts as a limit.
 func Unlimited(c *quota.QuotaConfig) bool {
 	for _, v := range c.GetGuarantees() {

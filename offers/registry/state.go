@@ -16,9 +16,9 @@ import (
 
 // These constants limit the history that the State retains.
 const (
-	MaxDepartedAgents    = 102400 // unreachable and gone agents combined
-	MaxRemovedFrameworks = 10000  // removed frameworks whose ID is retained
-	MaxEndedFrameworks   = 50     // removed frameworks whose FrameworkInfo is also retained
+	MaxDepartedAgents    = 102400 // maximum number of unreachable and gone agents combined
+	MaxRemovedFrameworks = 10000  // maximum number of removed frameworks whose ID is retained
+	MaxEndedFrameworks   = 50     // maximum number of removed frameworks whose FrameworkInfo is retained
 	MaxRemovedMembers    = 100000
 )
 
@@ -29,12 +29,12 @@ var (
 	ErrRemoved = errors.New("was removed")
 )
 
-// ErrFrameworkRemoved is the message of the ERROR event that a removed framework receives when it subscribes. Mesos
-// defines the text, and schedulers compare it.
+// ErrFrameworkRemoved is the message of the ERROR event that a removed framework receives when it subscribes. The text
+// must not change: Mesos defines it, and schedulers match on it.
 const ErrFrameworkRemoved = mesos.Error("Framework has been removed")
 
-// State is the result of the applied operations. Its messages are replaced instead of modified, so clones can share
-// them. A State is not safe for concurrent use.
+// State is the replicated state that results from the applied operations. The protobuf messages in a State are never
+// modified, only replaced, so clones can share them. A State is not safe for concurrent use.
 type State struct {
 	cluster           *InitCluster
 	members           map[string]*AdmitMember
@@ -134,8 +134,8 @@ func (s *State) FrameworkRemoved(id string) bool { return s.removedFrameworks.ha
 // EndedFrameworks returns the most recently removed frameworks, oldest first. The caller must not modify them.
 func (s *State) EndedFrameworks() []*EndedFramework { return s.endedFrameworks }
 
-// Stored data must always be readable. Both options allow partial messages, so that an unset required field cannot make
-// the registry unreadable.
+// Both the encoder and the decoder allow partial messages. Otherwise one unset required field could make the whole
+// registry unreadable.
 var (
 	marshalOptions   = proto.MarshalOptions{Deterministic: true, AllowPartial: true}
 	unmarshalOptions = proto.UnmarshalOptions{AllowPartial: true}

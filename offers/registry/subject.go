@@ -1,7 +1,7 @@
 package registry
 
-// Subject returns a short description of the operation and its target. It returns "" for operations that the core never
-// proposes.
+// Subject returns a short description of the operation and its target. It returns "" for operations that the master
+// never proposes.
 func (x *Op) Subject() string {
 	switch o := x.GetOp().(type) {
 	case *Op_AdmitAgent:

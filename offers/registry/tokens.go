@@ -12,8 +12,8 @@ import (
 // maxTokens limits the number of usable join tokens.
 const maxTokens = 1000
 
-// Token returns the join token whose secret has the given hash. It returns an error that gives the reason if the token
-// is not usable at time now.
+// Token returns the join token whose secret has the given hash. If the token is not usable at the given time, the error
+// says why.
 func (s *State) Token(secretHash []byte, now time.Time) (*Token, error) {
 	t := s.tokens[TokenID(secretHash)]
 	if s.foundingTokenID() == TokenID(secretHash) && !s.foundingRevoked {
@@ -31,8 +31,8 @@ func (s *State) Token(secretHash []byte, now time.Time) (*Token, error) {
 // joinRetryWindow is how long after its admission a node may retry joining with a token that is used up.
 const joinRetryWindow = 10 * time.Minute
 
-// TokenOf is like Token, but also accepts a token that the given peer itself used up within joinRetryWindow. A node
-// retries the join if it did not receive the response.
+// TokenOf is like Token, but also accepts a token with no uses left if the given peer joined with it within
+// joinRetryWindow. This lets a node retry a join whose response it did not receive.
 func (s *State) TokenOf(peer string, secretHash []byte, now time.Time) (*Token, error) {
 	t, err := s.Token(secretHash, now)
 	m := s.members[peer]
@@ -121,8 +121,9 @@ func (s *State) useToken(o *AdmitMember) error {
 	return nil
 }
 
-// EndTokens updates the tokens from a later state of the same registry. It deletes the tokens that are missing from
-// that state and copies the remaining uses of the others, so that a restore does not revive used or revoked tokens.
+// EndTokens keeps a restore from reviving used or revoked join tokens. It compares the tokens with a later state of the
+// same registry. Tokens that the later state lacks are deleted, and the other tokens get their remaining number of uses
+// from that state.
 func (s *State) EndTokens(later *State) {
 	for id := range s.tokens {
 		if t := later.tokens[id]; t != nil {

@@ -9,8 +9,8 @@ import (
 	"slices"
 )
 
-// These constants limit the variables that frameworks store. Every voter holds all variables in memory and in each
-// snapshot.
+// These constants limit the variables that frameworks store. The limits are needed because every voter holds all
+// variables in memory and in each snapshot.
 const (
 	MaxVariable       = 1 << 20  // bytes per variable, including its names; same limit as ZooKeeper
 	MaxVariables      = 10_000   // variables per principal
@@ -65,8 +65,8 @@ func (s *State) sortedVariables() (out []*Variable) {
 	return out
 }
 
-// DropVariables deletes all variables. Call it on a clone whose user does not need them, so that the clone does not
-// keep old values in memory.
+// DropVariables deletes all variables. Call it on a clone of the State whose owner does not need the variables.
+// Otherwise the clone would keep outdated values in memory.
 func (s *State) DropVariables() {
 	s.variables, s.usageByPrincipal, s.variableBytes = map[VariableKey]*Variable{}, map[string]variableUsage{}, 0
 }
@@ -111,8 +111,8 @@ func (s *State) storeVariable(o *StoreVariable) error {
 	return nil
 }
 
-// checkVariableLimits returns an error if storing v would exceed a limit. The parameter `more` is the size of v minus
-// the size of the variable that it replaces.
+// checkVariableLimits returns an error if storing v would exceed a limit. The parameter more is the growth in bytes:
+// the size of v minus the size of the variable that v replaces.
 func (s *State) checkVariableLimits(key VariableKey, more int, v *Variable) error {
 	now := s.usageByPrincipal[key.Principal]
 	switch {

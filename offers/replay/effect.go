@@ -7,7 +7,7 @@ import (
 	"muster/offers/record"
 )
 
-// RecordEffects converts effects to their recorded form. The result shares their messages.
+// RecordEffects converts effects to their recorded form. The result shares protobuf messages with the effects.
 func RecordEffects(effects []offers.Effect) []*record.Effect {
 	out := make([]*record.Effect, len(effects))
 	for i, e := range effects {
@@ -32,7 +32,8 @@ func recordEffect(e offers.Effect) *record.Effect {
 	return &record.Effect{}
 }
 
-// fromEffect converts a recorded effect back. It returns nil for a type of effect that this version does not know.
+// fromEffect converts a recorded effect to a cluster effect. It returns nil for a type of effect that this version does
+// not know.
 func fromEffect(e *record.Effect) offers.Effect {
 	switch e := e.GetEffect().(type) {
 	case *record.Effect_ToAgent:

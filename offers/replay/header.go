@@ -11,8 +11,8 @@ import (
 	"muster/offers/registry"
 )
 
-// RecordHeader records a core's config and initial registry. It fills in the config's defaults, because the version
-// that replays the recording may have different ones.
+// RecordHeader returns the header of a recording, which holds the master's config and initial registry. It fills in the
+// config's defaults, because the version that replays the recording may have different defaults.
 func RecordHeader(cfg offers.Config, facts *registry.State) (*record.Header, error) {
 	cfg = cfg.WithDefaults()
 	h := &record.Header{

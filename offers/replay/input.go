@@ -12,8 +12,8 @@ import (
 	"muster/offers/registry"
 )
 
-// RecordStep converts an input to its recorded form, which shares the input's messages. The caller sets the step's
-// number and effects.
+// RecordStep converts an input to its recorded form. The result shares protobuf messages with the input. The caller
+// must set the step's number and effects.
 func RecordStep(now time.Time, in offers.Input) *record.Step {
 	s := &record.Step{Now: proto.Int64(now.UnixNano())}
 	connected := func(l offers.Link, peer string) *record.Connected {
@@ -72,7 +72,7 @@ func fromStep(s *record.Step) (time.Time, offers.Input, error) {
 	return now, in, nil
 }
 
-// causes lists the registry errors that the core distinguishes.
+// causes lists the registry errors that the master handles differently from other errors.
 var causes = []struct {
 	code record.Committed_Cause
 	is   error

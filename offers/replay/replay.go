@@ -9,7 +9,7 @@ import (
 	"muster/offers/record"
 )
 
-// Player replays recorded inputs on a new core.
+// Player replays recorded inputs on a new master state machine.
 type Player struct {
 	core  *offers.Master
 	start time.Time
@@ -35,8 +35,8 @@ type Played struct {
 	Now     time.Time
 	Input   offers.Input
 	Effects []offers.Effect
-	Panic   any  // value that the core panicked with, or nil
-	Checked bool // the recording has a hash of the effects, and the replayed effects match it
+	Panic   any  // value of the master's panic, or nil
+	Checked bool // the replayed effects were verified against a recorded hash
 }
 
 // Difference is the error for a replayed effect that does not match the recording.

@@ -5,9 +5,9 @@ import "math/bits"
 // Chop reduces the set's unreserved, non-revocable scalars to fit the limits. Reserved and revocable resources are
 // unchanged. An indivisible disk is either kept whole or dropped.
 //
-// Unreserved, non-revocable ranges and set items are reduced in proportion: they keep the same fraction as the scalar
-// that keeps the largest fraction, rounded up. A framework that receives a small share therefore does not get all the
-// ports, and the remaining resources still have ports to go with them.
+// Unreserved, non-revocable ranges and set items are reduced in proportion. Chop computes the fraction of each scalar
+// that is kept, and keeps the largest such fraction of the ranges and items, rounded up. A framework that receives a
+// small share therefore does not get all the ports, and some ports remain for the rest of the resources.
 func (s Set) Chop(most Limits) Set {
 	loose := s.Unreserved().NonRevocable()
 	whole := loose.Quantities()
@@ -66,7 +66,8 @@ func chopVolumes(volumes []volume, room int64) []volume {
 	return out
 }
 
-// proportion scales down the set's ranges and set items by the ratio between its scalars and the scalars in `whole`.
+// proportion scales down the set's ranges and set items. The scale is the ratio between the set's scalars and the
+// scalars in the argument whole.
 func (s Set) proportion(whole Quantities) Set {
 	kept := s.Quantities()
 	share := func(n uint64) uint64 {

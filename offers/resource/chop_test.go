@@ -14,7 +14,8 @@ func TestChop(t *testing.T) {
 		{"cpus:4;mem:100", "cpus:0;mem:0", ""},
 		{"cpus:4;cpus{REV}:4;cpus(a):4;ports(a):[1-9]", "cpus:1", "cpus:1;cpus{REV}:4;cpus(a):4;ports(a):[1-9]"},
 		{"x:4;y:3", "x:1;y:0", "x:1"},
-		// Ports and set items are scaled by the largest fraction that any scalar keeps, rounded up.
+		// Chop keeps 1/4 of the CPUs and 1/2 of the memory. The larger fraction applies to ports and set items, rounded
+		// up.
 		{"cpus:4;mem:100;ports:[1-8]", "cpus:1;mem:50", "cpus:1;mem:50;ports:[1-4]"},
 		{"cpus:4;ports:[1-3];zones:{a,b,c,d,e}", "cpus:1", "cpus:1;ports:[1-1];zones:{a,b}"},
 		{"cpus:4;mem:100;ports:[1-8]", "cpus:0", "mem:100;ports:[1-8]"},

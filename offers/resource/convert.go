@@ -11,7 +11,7 @@ import (
 // Conversion is the effect of an operation on resources: Consumed is replaced by Converted.
 type Conversion struct {
 	Consumed, Converted Set
-	exclusive           bool // if set, no other copy of the consumed resources may remain
+	exclusive           bool // if set, the conversion fails while another copy of the consumed resources exists
 }
 
 // Convert returns the conversions of a RESERVE, UNRESERVE, CREATE, DESTROY, GROW_VOLUME or SHRINK_VOLUME operation, in
@@ -64,8 +64,8 @@ func convertEach(rs []*mesos.Resource, convert func(*mesos.Resource) (Conversion
 	return out, nil
 }
 
-// convertReserve returns the conversion of a RESERVE. It consumes the operation's source if there is one, and otherwise
-// the resources without their last reservation.
+// convertReserve returns the conversion of a RESERVE operation. If the operation has a source, the conversion consumes
+// the source. Otherwise it consumes the operation's resources with their last reservation removed.
 func convertReserve(op *mesos.Offer_Operation_Reserve) ([]Conversion, error) {
 	reserved, err := FromProto(op.GetResources())
 	if err != nil {
@@ -123,7 +123,7 @@ func (c Conversion) Unallocate() Conversion {
 	return Conversion{Consumed: c.Consumed.Unallocate(), Converted: c.Converted.Unallocate(), exclusive: c.exclusive}
 }
 
-// Apply applies the conversions to s in order. It returns an error if s lacks the resources that one of them consumes.
+// Apply applies the conversions to s in order. It returns an error if s lacks the resources that a conversion consumes.
 // Mesos: src/common/resources.cpp, Resources::apply.
 func (s Set) Apply(conversions ...Conversion) (Set, error) {
 	for _, c := range conversions {
@@ -178,8 +178,8 @@ func (s Set) Original() Set {
 	})
 }
 
-// Upgrade converts a valid resource to the reservations[] format and allocates it to role if it is unallocated. The
-// result is a shallow copy.
+// Upgrade converts a valid resource to the reservations[] format. If the resource has no allocation info, Upgrade
+// allocates it to the given role. The result is a shallow copy.
 func Upgrade(r *mesos.Resource, role string) *mesos.Resource {
 	c := &mesos.Resource{
 		ProviderId: r.ProviderId, Name: r.Name, Type: r.Type, Scalar: r.Scalar, Ranges: r.Ranges, Set: r.Set,

@@ -25,8 +25,9 @@ func (s Set) filter(keep func(*kind) bool) Set {
 	return out
 }
 
-// Plain reports whether the set has a single part that is unreserved, non-revocable and not shared, and has no disk
-// info or resource provider. Filters that select by these properties can then be skipped.
+// Plain reports whether the set consists only of ordinary resources with a single allocation role. Ordinary resources
+// are unreserved, non-revocable and not shared, and have no disk info or resource provider. Callers can skip filtering
+// a plain set by these properties.
 func (s *Set) Plain() bool { return s.tail == nil && s.head.kind == nil }
 
 // Unreserved returns the resources that are not reserved.
@@ -44,8 +45,8 @@ func (s Set) ReservedTo(role string) Set {
 	return s.filter(func(k *kind) bool { return k.role() == role })
 }
 
-// AllocatableTo returns the resources that may be offered to a role: those that are unreserved, or reserved for the
-// role or one of its ancestors.
+// AllocatableTo returns the resources that may be offered to a role. These are the unreserved resources, and the
+// resources that are reserved for the role or for one of its ancestors.
 func (s Set) AllocatableTo(role string) Set {
 	return s.filter(func(k *kind) bool {
 		r := k.role()
@@ -88,7 +89,7 @@ func (s Set) PersistentVolumes() Set {
 	return s.filter(func(k *kind) bool { return k.isPersistent() })
 }
 
-// FromProvider returns the resources of a resource provider; "" selects the agent's own.
+// FromProvider returns the resources of the given resource provider. An empty ID selects the agent's own resources.
 func (s Set) FromProvider(id string) Set {
 	return s.filter(func(k *kind) bool { return k == nil && id == "" || k != nil && k.provider == id })
 }
@@ -163,8 +164,7 @@ func (s Set) project(keep func(name string) bool) Set {
 	return out
 }
 
-// AllocatedRoles returns the roles that parts of the set are allocated to,
-// sorted.
+// AllocatedRoles returns the sorted roles to which the set's resources are allocated.
 func (s Set) AllocatedRoles() []string {
 	var roles []string
 	for i, n := 0, s.len(); i < n; i++ {
@@ -176,7 +176,7 @@ func (s Set) AllocatedRoles() []string {
 	return roles
 }
 
-// ReservedRoles returns the roles that parts of the set are reserved to, sorted.
+// ReservedRoles returns the sorted roles for which the set's resources are reserved.
 func (s Set) ReservedRoles() []string {
 	var roles []string
 	for i, n := 0, s.len(); i < n; i++ {

@@ -8,8 +8,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// kind holds the properties that distinguish resources of the same name, other than amount and allocation role. It is
-// immutable. A nil *kind is a plain resource that has none of these properties.
+// kind holds the metadata of a resource, such as its reservations and disk info. It does not include the name, the
+// amount or the allocation role. A kind is immutable. A nil *kind stands for a plain resource without such metadata.
 type kind struct {
 	key         string                            // identifies the kind and defines its sort order
 	stack       []*mesos.Resource_ReservationInfo // reservations, least refined first
@@ -17,7 +17,7 @@ type kind struct {
 	provider    string
 	revocable   bool
 	shared      bool
-	indivisible bool // the resource is indivisible
+	indivisible bool // the resource can be used only as a whole
 }
 
 func newKind(k kind) *kind {
@@ -58,8 +58,8 @@ func (k *kind) isRevocable() bool  { return k != nil && k.revocable }
 func (k *kind) isShared() bool     { return k != nil && k.shared }
 func (k *kind) isPersistent() bool { return k != nil && k.disk.GetPersistence() != nil }
 
-// encode returns the kind's key. It omits the fields that Mesos ignores in comparisons: a disk's volume and the
-// principal of a persistence. The order of labels does not matter.
+// encode returns the string that identifies the kind. It omits the fields that Mesos ignores in comparisons, which are
+// DiskInfo.volume and Persistence.principal. The order of labels does not affect the result.
 func (k *kind) encode() string {
 	e := encoder(append([]byte(k.role()), 0))
 	e.flag(k.revocable, k.shared, k.disk != nil)

@@ -8,13 +8,12 @@ import (
 	"muster/offers/mesos"
 )
 
-// Limits is an immutable set of upper limits on scalars, by name and in thousandths. A scalar that it does not name is
-// unlimited, so the zero value limits nothing.
-// Mesos: include/mesos/resource_quantities.hpp, ResourceLimits.
+// Limits is an immutable set of upper limits on scalar resources, by name and in thousandths. A scalar without an entry
+// is unlimited, so the zero value limits nothing. Mesos: include/mesos/resource_quantities.hpp, ResourceLimits.
 type Limits struct {
 	bounded [numBase]bool
 	most    [numBase]int64
-	more    []quantity // limits of other names, sorted; zero is a valid limit
+	more    []quantity // limits of custom scalars, sorted by name; zero is a valid limit
 }
 
 // ParseLimits parses limits of the form "cpus:10;mem:0".
@@ -50,7 +49,8 @@ func LimitsOf(scalars map[string]*mesos.Value_Scalar) Limits {
 	return l
 }
 
-// Bound returns Limits for the scalars that are present in q. Each limit is that scalar's amount in `most`.
+// Bound returns Limits with an entry for each scalar that is present in q. The limit of each scalar is taken from the
+// argument most.
 func (q Quantities) Bound(most Quantities) Limits {
 	var l Limits
 	for i, v := range q.base {
@@ -112,7 +112,7 @@ func (l Limits) Add(q Quantities) Limits {
 	return l.mapCustom(func(v quantity) int64 { return saturatingAdd(v.milli, q.Get(v.name)) })
 }
 
-// mapCustom returns l with the limit of each custom scalar replaced by the result of the function `bound`.
+// mapCustom returns a copy of l in which the given function has been applied to the limit of each custom scalar.
 func (l Limits) mapCustom(bound func(quantity) int64) Limits {
 	if len(l.more) > 0 {
 		l.more = slices.Clone(l.more)
@@ -123,7 +123,7 @@ func (l Limits) mapCustom(bound func(quantity) int64) Limits {
 	return l
 }
 
-// Min combines two sets of limits, using the lower limit where both have one.
+// Min combines two sets of limits. If both sets limit a scalar, the lower limit is used.
 func (l Limits) Min(o Limits) Limits {
 	for i, bounded := range o.bounded {
 		if bounded && (!l.bounded[i] || o.most[i] < l.most[i]) {

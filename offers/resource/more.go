@@ -115,8 +115,8 @@ func mergeSorted[T any](a, b []T, compare func(a, b T) int, join func(a, b T) T)
 	return append(out, b[j:]...)
 }
 
-// unionItems, subtractItems and containsItems work on sorted lists of strings
-// without duplicates. The result may be one of the arguments.
+// unionItems, subtractItems and containsItems operate on sorted lists of strings without duplicates. A returned list
+// may alias one of the arguments.
 func unionItems(a, b []string) []string {
 	return mergeSorted(a, b, cmp.Compare[string], func(x, _ string) string { return x })
 }

@@ -34,8 +34,9 @@ func baseIndex(name string) int {
 	return -1
 }
 
-// part holds all resources in a set that have the same label. The label consists of the allocation role (alloc) and the
-// kind, which covers reservations, disk info, provider and revocability. The data that a part points to is immutable.
+// part holds all resources in a set that have the same label. A label consists of the allocation role (alloc) and the
+// kind. The kind covers reservations, disk info, provider and revocability. The data that a part points to is
+// immutable.
 type part struct {
 	alloc string // allocation role, or "" if unallocated
 	kind  *kind  // nil means unreserved, non-revocable, not shared, no disk info and no provider
@@ -58,7 +59,7 @@ const (
 	typeSet
 )
 
-// value is a custom resource.
+// value holds the name and amount of a custom resource.
 type value struct {
 	name   string
 	typ    valueType
@@ -67,8 +68,8 @@ type value struct {
 	items  []string
 }
 
-// volume is an indivisible disk: a persistent volume, a mount disk or a block device. count is the number of copies,
-// which for a shared volume is the number of uses.
+// volume is an indivisible disk: a persistent volume, a mount disk or a block device. The field count is the number of
+// copies. For a shared volume, each use counts as one copy.
 type volume struct {
 	milli int64
 	count int64

@@ -9,8 +9,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// resources generates random valid resource messages. It uses few distinct values, so that labels often coincide and
-// amounts overlap.
+// resources generates random valid resource messages. It draws from only a few distinct values, so that the generated
+// resources often have the same metadata and overlapping amounts.
 func resources(t *rapid.T, label string) []*mesos.Resource {
 	return rapid.SliceOfN(rapid.Custom(drawResource), 0, 8).Draw(t, label)
 }

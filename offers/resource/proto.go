@@ -121,7 +121,7 @@ func (s Set) Proto() []*mesos.Resource {
 	return out
 }
 
-// ProtoLike is like Proto, but returns rs itself if it already equals the result. This avoids allocating a second copy.
+// ProtoLike is like Proto, but returns rs itself if rs already equals the result. This avoids allocating a second copy.
 func (s Set) ProtoLike(rs []*mesos.Resource) []*mesos.Resource {
 	if s.WrittenAs(rs) {
 		return rs
@@ -129,7 +129,8 @@ func (s Set) ProtoLike(rs []*mesos.Resource) []*mesos.Resource {
 	return s.Proto()
 }
 
-// WrittenAs reports whether rs equals the result of Proto. It checks only plain sets and returns false for all others.
+// WrittenAs reports whether rs equals the result of Proto. The comparison is implemented only for plain sets (see
+// Plain). For any other set, the result is false.
 func (s Set) WrittenAs(rs []*mesos.Resource) bool {
 	return s.Plain() && s.head.equalsProto(rs)
 }
@@ -158,8 +159,8 @@ func (p *part) equalsProto(rs []*mesos.Resource) bool {
 		})
 }
 
-// matchesMetadata reports whether r has the given name and type, has p's allocation role, and has no other fields set
-// apart from its value.
+// matchesMetadata reports whether r has the given name and type, and the allocation role of p. Apart from its value, r
+// must have no other fields set.
 func (p *part) matchesMetadata(r *mesos.Resource, name string, typ mesos.Value_Type) bool {
 	a := r.AllocationInfo
 	return r.GetName() == name && r.GetType() == typ && r.Set == nil && r.ProviderId == nil && r.Role == nil &&
@@ -224,14 +225,15 @@ func (p *part) appendProto(out []*mesos.Resource) []*mesos.Resource {
 
 var scalarType, rangesType, setType = mesos.Value_SCALAR.Enum(), mesos.Value_RANGES.Enum(), mesos.Value_SET.Enum()
 
-// label holds the fields that all resource messages of one part of a set have in common.
+// label holds the metadata fields that are common to all resource messages generated from one part of a set.
 type label struct {
 	kind       *kind
 	allocation *mesos.Resource_AllocationInfo
 	provider   *mesos.ResourceProviderID
 }
 
-// defaultAllocation is the shared allocation info for the role "*", which most resources have.
+// defaultAllocation is the allocation info for the role "*". Most resources have this role, so their messages share one
+// copy.
 var defaultAllocation = &mesos.Resource_AllocationInfo{Role: proto.String("*")}
 
 func (p *part) label() label {
@@ -249,8 +251,8 @@ func (p *part) label() label {
 	return l
 }
 
-// scalar builds a scalar resource message in a single allocation. Most messages are scalars, and each agent
-// registration creates about a dozen.
+// scalar builds a scalar resource message with a single memory allocation. Allocations matter here because each agent
+// registration creates about a dozen resource messages, and most of them are scalars.
 func (l *label) scalar(name *string, milli int64) *mesos.Resource {
 	m := &struct {
 		resource mesos.Resource

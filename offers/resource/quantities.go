@@ -88,8 +88,8 @@ func QuantitiesFromProto(scalars map[string]*mesos.Value_Scalar) (Quantities, er
 	return q, nil
 }
 
-// QuantitiesOf converts scalars that have already been validated. It returns the zero value if any is invalid, so that
-// a value accepted by an older leader cannot crash this one.
+// QuantitiesOf converts scalars that have already been validated. If any scalar is invalid nevertheless, it returns the
+// zero value. A value that an older leader accepted therefore cannot crash this leader.
 func QuantitiesOf(scalars map[string]*mesos.Value_Scalar) Quantities {
 	q, _ := QuantitiesFromProto(scalars)
 	return q
@@ -134,7 +134,7 @@ func (q Quantities) Get(name string) int64 {
 // Empty reports whether every quantity is zero.
 func (q Quantities) Empty() bool { return q.base == [numBase]int64{} && len(q.more) == 0 }
 
-// Add returns the sum.
+// Add returns the sum of q and o.
 func (q Quantities) Add(o Quantities) Quantities {
 	for i, v := range o.base {
 		q.base[i] = saturatingAdd(q.base[i], v)
@@ -222,8 +222,8 @@ func (q *Quantities) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// DominantShare returns the largest fraction of total that q has of any one scalar. Dominant Resource Fairness compares
-// roles and frameworks by this value. Scalars that are not in total are ignored.
+// DominantShare divides each scalar in q by the same scalar in total, and returns the largest of these fractions.
+// Dominant Resource Fairness compares roles and frameworks by this value. Scalars that are not in total are ignored.
 func (q *Quantities) DominantShare(total *Quantities) float64 {
 	share := 0.0
 	for i, v := range q.base {

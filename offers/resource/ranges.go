@@ -9,8 +9,8 @@ import (
 // Range is an inclusive range of numbers from Begin to End.
 type Range struct{ Begin, End uint64 }
 
-// Lists of ranges are sorted, disjoint and non-adjacent. They are immutable once built, so results may share memory
-// with arguments.
+// The functions in this file work on lists of ranges that are sorted, disjoint and non-adjacent. A list is immutable
+// once it is built, so results may share memory with arguments.
 
 // touches reports whether b overlaps a or is adjacent to it. b must not begin before a.
 func (a Range) touches(b Range) bool {
@@ -27,7 +27,8 @@ func coalesce(rs []Range) []Range {
 	return out
 }
 
-// appendRange appends r to out, merging it with the last range if they touch. r must not begin before that range.
+// appendRange appends r to out. If r overlaps or is adjacent to the last range in out, the two are merged. r must not
+// begin before that last range.
 func appendRange(out []Range, r Range) []Range {
 	if n := len(out); n > 0 && out[n-1].touches(r) {
 		out[n-1].End = max(out[n-1].End, r.End)
@@ -107,7 +108,7 @@ func containsRanges(a, b []Range) bool {
 	return true
 }
 
-// sameRanges reports whether a and b are the same slice, which allows a fast path.
+// sameRanges reports whether a and b are the same slice in memory. Callers use it to skip comparing the elements.
 func sameRanges(a, b []Range) bool {
 	return len(a) == len(b) && len(a) > 0 && &a[0] == &b[0]
 }
@@ -121,8 +122,9 @@ func countRanges(rs []Range) uint64 {
 	return n
 }
 
-// takeRanges returns n values from rs while keeping fragmentation low. It takes them from the start of the smallest
-// range that is large enough. If there is none, it takes the whole largest range and repeats.
+// takeRanges selects n values from rs while keeping fragmentation low. It takes the values from the start of the
+// smallest range that is large enough. If no range is large enough, it takes the whole largest range and repeats for
+// the remaining values.
 func takeRanges(rs []Range, n uint64) []Range {
 	if n >= countRanges(rs) {
 		return rs

@@ -27,7 +27,7 @@ func (s Set) Allocate(role string) Set {
 // Unallocate returns the same resources without an allocation role.
 func (s Set) Unallocate() Set { return s.Allocate("") }
 
-// relabel changes the label of each part and merges the parts whose labels become equal.
+// relabel changes the label (allocation role and kind) of each part, and merges the parts whose labels become equal.
 func (s Set) relabel(change func(part) part) Set {
 	sets := make([]Set, s.len())
 	for i := range sets {
@@ -36,7 +36,8 @@ func (s Set) relabel(change func(part) part) Set {
 	return Sum(sets...)
 }
 
-// Reserve pushes a reservation onto every resource in the set. The reservation must refine any existing ones.
+// Reserve adds a reservation to every resource in the set. If a resource is already reserved, the new reservation must
+// be for a descendant of the reserved role.
 func (s Set) Reserve(r *mesos.Resource_ReservationInfo) (Set, error) {
 	if err := validateReservation(r); err != nil {
 		return Set{}, fmt.Errorf("%w: %w", ErrReservation, err)

@@ -10,9 +10,9 @@ const Milli = 1000
 
 // Set is an immutable multiset of resources. The zero value is empty.
 //
-// Resources that have the same label (see part) are stored in one part. Almost every set has a single part (unreserved
-// cpus, mem, disk and ports), so the first part is stored inline. Parts are sorted by label and are never empty, so
-// equal sets have equal parts.
+// Resources with the same allocation role and metadata are stored together in one part. Almost every set has a single
+// part (unreserved cpus, mem, disk and ports), so the first part is stored inline. Parts are sorted and are never
+// empty, so equal sets have equal parts.
 type Set struct {
 	head part
 	tail []part
@@ -21,7 +21,7 @@ type Set struct {
 // Empty reports whether there is nothing in the set.
 func (s Set) Empty() bool { return s.head.empty() }
 
-// Parts returns the number of parts: the distinct combinations of reservations, disk info and allocation role.
+// Parts returns the number of distinct combinations of reservations, disk info and allocation role in the set.
 func (s Set) Parts() int { return s.len() }
 
 func (s *Set) len() int {
@@ -38,7 +38,7 @@ func (s *Set) at(i int) *part {
 	return &s.tail[i-1]
 }
 
-// push appends the part p to the set unless p is empty. Its label must sort after those of the existing parts.
+// push appends the part p to the set unless p is empty. The part must sort after all existing parts.
 func (s *Set) push(p part) {
 	switch {
 	case p.empty():
@@ -142,8 +142,8 @@ func (s Set) Contains(o Set) bool {
 	return true
 }
 
-// Equal reports whether both sets hold the same resources. As in Mesos, it ignores a disk's volume field, which
-// describes how the disk is used, and the principal of a persistence, which names its creator.
+// Equal reports whether both sets hold the same resources. As in Mesos, two fields are ignored: DiskInfo.volume, which
+// describes how a disk is mounted, and Persistence.principal, which names the creator of a volume.
 func (s Set) Equal(o Set) bool {
 	n := s.len()
 	if n != o.len() {

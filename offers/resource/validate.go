@@ -14,7 +14,8 @@ import (
 // ErrInvalid is wrapped by every error about malformed resources.
 var ErrInvalid = errors.New("invalid resource")
 
-// maxScalar keeps amounts far enough below the maximum int64 to avoid overflow.
+// maxScalar is the largest valid amount of a scalar resource. It is far enough below the maximum int64 to avoid
+// overflow.
 const maxScalar = 1e12
 
 // Validate checks resources in either wire format. Its error names the invalid resource.
@@ -181,7 +182,7 @@ func validateReservation(r *mesos.Resource_ReservationInfo) error {
 }
 
 // validateStack validates a resource in the reservations[] format. The older role and reservation fields may also be
-// set if there is a single reservation and they agree with it.
+// set, but only if the resource has a single reservation and these fields agree with that reservation.
 func validateStack(r *mesos.Resource) error {
 	for i, reservation := range r.Reservations {
 		if err := validateReservation(reservation); err != nil {
@@ -225,8 +226,8 @@ func sameLabels(a, b *mesos.Labels) bool {
 	return string(x) == string(y)
 }
 
-// These constants limit the length of a role name in bytes. Volumes are stored in directories named after the role, and
-// each component is a node in the role tree.
+// These constants limit the length of a role name, in bytes. The limits are needed because volumes are stored in
+// directories named after the role, and because each component of the name becomes a node in the role tree.
 const (
 	maxRole      = 1024
 	maxComponent = 255

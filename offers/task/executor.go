@@ -9,5 +9,5 @@ import (
 type Executor struct {
 	Info      *mesos.ExecutorInfo // includes the framework ID
 	Resources resource.Set
-	Started   bool // one of the executor's tasks has left TASK_STAGING, or its agent reported it when registering
+	Started   bool // a task of the executor has left TASK_STAGING, or the agent listed the executor when registering
 }

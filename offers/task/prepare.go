@@ -5,8 +5,10 @@ import (
 	"muster/offers/resource"
 )
 
-// Prepared is a task that is about to be launched, in the form that is sent to its agent. Invalid resources are left
-// empty, and their error is stored so that validation can report it after the checks that come earlier.
+// Prepared is a task that is about to be launched, in the form that is sent to its agent.
+//
+// If the task's resources are invalid, they are left empty and the error is stored. Validation reports that error
+// later, so that the checks run in the expected order.
 type Prepared struct {
 	Info         *mesos.TaskInfo
 	Resources    resource.Set // the task's resources, allocated to a role
@@ -94,8 +96,8 @@ func (p Preparer) executor(e *mesos.ExecutorInfo, res resource.Set) *mesos.Execu
 	return c
 }
 
-// inferHealthCheckType returns a copy of h with its type inferred from the fields that are set, if they are
-// unambiguous.
+// inferHealthCheckType returns a copy of h with the type filled in. The type is inferred from the fields that are set,
+// and stays unset if these fields are ambiguous.
 func inferHealthCheckType(h *mesos.HealthCheck) *mesos.HealthCheck {
 	c := &mesos.HealthCheck{
 		DelaySeconds: h.DelaySeconds, IntervalSeconds: h.IntervalSeconds, TimeoutSeconds: h.TimeoutSeconds,

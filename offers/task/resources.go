@@ -7,9 +7,10 @@ import (
 	"muster/offers/resource"
 )
 
-// Interner deduplicates the resources of a framework's tasks, both as a resource.Set and in protobuf form. Most tasks
-// of a framework use identical resources, and either form is larger than the rest of a Task. Tasks that differ in some
-// resources, such as ports, still share the other ones. The zero value is ready to use.
+// Interner deduplicates the resources of a framework's tasks, both as a resource.Set and in protobuf form. This saves
+// memory, because most tasks of a framework use identical resources, and each form is larger than the rest of a Task.
+// Tasks that differ in some resources, such as ports, still share the remaining resources. The zero value is ready to
+// use.
 type Interner struct {
 	set     *resource.Set
 	written []*mesos.Resource
@@ -18,8 +19,8 @@ type Interner struct {
 // Intern returns shared copies of the resource set r and of its protobuf form. Other tasks may use the same copies.
 func (x *Interner) Intern(r resource.Set, written []*mesos.Resource) (*resource.Set, []*mesos.Resource) {
 	last := x.written
-	// Share only plain sets (no reservations or volumes), because other sets can compare equal and still have different
-	// principals.
+	// Share only plain sets, which have no reservations or volumes. Other sets can compare equal even though their
+	// principals differ.
 	if x.set == nil || !x.set.Plain() || !r.Plain() || !x.set.Equal(r) {
 		own := r
 		x.set, x.written = &own, nil
@@ -33,8 +34,8 @@ func (x *Interner) Intern(r resource.Set, written []*mesos.Resource) (*resource.
 	return x.set, written
 }
 
-// shareScalars deduplicates scalar resource messages. It replaces each scalar in rs with the message at the same
-// position in `others`, if the two are equal. Both lists must be the protobuf form of plain sets, so their entries have
+// shareScalars deduplicates scalar resource messages. If a scalar in rs equals the message at the same position in the
+// list others, it is replaced by that message. Both lists must be the protobuf form of plain sets, whose entries have
 // only a name, a value and an allocation role.
 func shareScalars(rs, others []*mesos.Resource) []*mesos.Resource {
 	out := rs
@@ -66,8 +67,8 @@ func (x *Interner) internReported(written []*mesos.Resource, role string) (*reso
 }
 
 // Used parses the resources that an agent reports for a task or executor. Resources without allocation info are
-// allocated to role, in which case complete is false. Invalid resources yield an empty set, because enforcing their use
-// is the agent's responsibility.
+// allocated to the given role, and the result complete is then false. Invalid resources yield an empty set instead of
+// an error, because the agent is responsible for enforcing resource use.
 func Used(rs []*mesos.Resource, role string) (set resource.Set, complete bool) {
 	set, err := resource.FromProto(rs)
 	if err != nil {

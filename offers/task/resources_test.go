@@ -9,8 +9,8 @@ import (
 	"muster/offers/resource"
 )
 
-// Tasks whose resources differ only partly must share the equal resource messages and keep their own values for the
-// rest.
+// If two tasks differ in only some of their resources, they must share the messages of the equal resources and keep
+// separate messages for the rest.
 func TestInternSharesEqualResources(t *testing.T) {
 	var x Interner
 	var last []*mesos.Resource

@@ -6,11 +6,12 @@ import (
 	"strings"
 )
 
-// Table is an open-addressing hash table of a framework's tasks, keyed by task ID. A new leader inserts every task in
-// the cluster. A growing Go map needs 100 bytes per task; Table needs 30 because it does not store the IDs separately.
-// The zero value is an empty table.
+// Table is an open-addressing hash table of a framework's tasks, keyed by task ID. The zero value is an empty table.
+//
+// Table is used instead of a Go map to save memory, because a new leader inserts every task in the cluster. A growing
+// map needs 100 bytes per task. Table needs 30, because it does not store the IDs separately.
 type Table struct {
-	seed  maphash.Seed // random, so callers must sort the tasks when the order is observable
+	seed  maphash.Seed // random hash seed, so the iteration order is not deterministic
 	slots []*Task      // linear probing; the length is a power of two, and at most 3/4 of the slots are used
 	n     int
 }

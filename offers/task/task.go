@@ -7,13 +7,13 @@ import (
 	"muster/offers/resource"
 )
 
-// maxStatuses limits a task's status history, regardless of how many updates its agent sends.
+// maxStatuses is the maximum number of statuses that are stored for one task.
 const maxStatuses = 32
 
 // Kill is a request to kill a task.
 type Kill struct {
 	Policy   *mesos.KillPolicy
-	Operator *string // principal of the operator who requested the kill; nil if the framework did
+	Operator *string // principal of the operator who requested the kill; nil if the framework requested it
 }
 
 // Task is a task that the leader tracks until its terminal status has been acknowledged.
@@ -26,7 +26,7 @@ type Task struct {
 	hash      uint32        // hash of ID, cached for Table
 	Freed     bool          // the task's resources have been released
 	Duplicate bool          // another agent has a task with the same ID, and this copy is being killed
-	SentLost  bool          // TASK_LOST was sent to a non-partition-aware framework, so the real terminal status is withheld
+	SentLost  bool          // the framework was already sent TASK_LOST, so the real terminal status is not forwarded
 	Named     bool          // the agent listed the task in the registration that is being processed
 }
 
@@ -94,8 +94,8 @@ func (t *Task) RecordSent(s *mesos.TaskStatus) {
 	t.Msg = msg
 }
 
-// Update adds s to the status history and sets the task's state to the value of `latest`, which may be newer than s. A
-// terminal state never changes. Update returns the stored status, which omits the data field.
+// Update adds s to the status history and sets the task's state to the argument latest, which may be newer than the
+// state in s. A terminal state never changes. Update returns the stored copy of s, which omits the data field.
 func (t *Task) Update(s *mesos.TaskStatus, latest mesos.TaskState) *mesos.TaskStatus {
 	msg := copyMessage(t.Msg)
 	if !msg.GetState().Terminal() {

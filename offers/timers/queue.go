@@ -8,7 +8,7 @@ import (
 // Timer is a function that is scheduled to run at a given time, unless it is stopped first.
 type Timer struct {
 	at    time.Time
-	seq   uint64 // timers with the same time fire in the order in which they were set
+	seq   uint64 // breaks ties, so that timers with the same time fire in the order of creation
 	index int    // position in the heap; -1 after the timer has fired or was stopped
 	fire  func()
 }
@@ -19,7 +19,7 @@ type Queue struct {
 	seq  uint64
 }
 
-// Set schedules fire to run at the given time.
+// Set schedules the function fire to run at the given time.
 func (q *Queue) Set(at time.Time, fire func()) *Timer {
 	q.seq++
 	t := &Timer{at: at, seq: q.seq, fire: fire}
@@ -41,7 +41,7 @@ func (q *Queue) Postpone(by time.Duration) {
 	}
 }
 
-// Due fires all timers that are due at now, including any that their callbacks set.
+// Due fires all timers that are due at the given time. This includes due timers that the callbacks create.
 func (q *Queue) Due(now time.Time) {
 	for len(q.heap) > 0 && !q.heap[0].at.After(now) {
 		heap.Pop(&q.heap).(*Timer).fire()

@@ -15,8 +15,8 @@ import (
 
 func repeat[T any](n int, v T) []T { return slices.Repeat([]T{v}, n) }
 
-// The test covers calls that could monopolize the master, because their cost is quadratic in their size or because they
-// are stored indefinitely.
+// The test checks that calls which could overload the master are rejected. Such calls either take quadratic time to
+// process, or contain data that is stored indefinitely.
 func TestOversizedCallsAreRejected(t *testing.T) {
 	roles := make([]string, maxRoles+1)
 	for i := range roles {

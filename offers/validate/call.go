@@ -12,9 +12,8 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// Call performs the checks on a scheduler call that need no cluster state. Its error text is the part that follows
-// "Failed to validate scheduler::Call: " in Mesos.
-// Mesos: src/master/validation.cpp, scheduler::call::validate.
+// Call performs the checks on a scheduler call that need no cluster state. The error text matches Mesos's text, without
+// the prefix "Failed to validate scheduler::Call: ". Mesos: src/master/validation.cpp, scheduler::call::validate.
 func Call(call *scheduler.Call) error {
 	if call == nil || call.Type == nil {
 		return mesos.Error("Expecting 'type' to be present")
@@ -58,8 +57,8 @@ func Call(call *scheduler.Call) error {
 	return nil
 }
 
-// payload returns the name of the field that holds the payload for a message's type, which is the type name in lower
-// case, and whether that field is set. If the message has no such field, present is true.
+// payload returns the name of a call's payload field, and whether that field is set. The field is named after the
+// call's type, in lower case. If the type has no payload field, the result present is true.
 func payload(m proto.Message, typ fmt.Stringer) (field string, present bool) {
 	field = strings.ToLower(typ.String())
 	f := m.ProtoReflect().Descriptor().Fields().ByName(protoreflect.Name(field))
@@ -101,8 +100,8 @@ const (
 	maxRoles         = 1000    // roles per framework, and per call
 	maxMinimums      = 100     // min_allocatable_resources entries per role
 	maxFrameworkInfo = 1 << 20 // bytes of FrameworkInfo, which is stored in the replicated state
-	maxAccepted      = 1000    // maximum number of offers per ACCEPT, which all belong to one agent
-	maxDeclined      = 100_000 // maximum number of offers or operations in any other call; allows more than one per agent
+	maxAccepted      = 1000    // maximum number of offers per ACCEPT; all offers must be for one agent
+	maxDeclined      = 100_000 // maximum number of offers or operations in other calls; exceeds the number of agents
 )
 
 func tooMany(field string, n, most int) error {

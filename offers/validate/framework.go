@@ -73,7 +73,7 @@ func validateRoles(info *mesos.FrameworkInfo) error {
 	return nil
 }
 
-// WithPossibleRoles returns info without the roles that would make Framework reject it.
+// WithPossibleRoles returns info with its invalid roles removed, so that the roles pass validation.
 func WithPossibleRoles(info *mesos.FrameworkInfo) *mesos.FrameworkInfo {
 	if validateRoles(info) == nil {
 		return info

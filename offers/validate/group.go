@@ -17,8 +17,8 @@ const (
 	minExecutorMem  = 32 * resource.Milli
 )
 
-// Group validates a task group. If any part of it is invalid, none of its tasks is launched.
-// Mesos: src/master/validation.cpp, task::group::validate.
+// Group validates a task group. If any part of the group is invalid, the whole group is rejected. Mesos:
+// src/master/validation.cpp, task::group::validate.
 func (p *Place) Group(g *task.Group) error {
 	seen := map[string]bool{}
 	for _, w := range g.Tasks {
@@ -96,12 +96,14 @@ func (p *Place) validateGroupExecutor(g *task.Group) error {
 	return nil
 }
 
-// combinedUse returns the total resources that the sets use when they run together. A shared volume counts once.
+// combinedUse returns the total of the given resource sets. A shared volume counts only once, even if several sets
+// contain it.
 func combinedUse(sets []resource.Set) resource.Set {
 	return resource.Sum(sets...).NonShared().Add(sharedOnce(sets))
 }
 
-// sharedOnce returns the shared volumes of the sets. The count of each is its highest count in any one set.
+// sharedOnce returns the shared volumes that the given sets contain. The number of copies of each volume is the maximum
+// over the sets, not the sum.
 func sharedOnce(sets []resource.Set) resource.Set {
 	if len(sets) < 2 {
 		return resource.Sum(sets...).Shared()
@@ -118,13 +120,15 @@ func formatScalar(s resource.Set, name string) string {
 	return "None"
 }
 
-// setsShareCgroups reports whether an executor sets share_cgroups to true, which only tasks may do.
+// setsShareCgroups reports whether an executor sets share_cgroups to true. Only tasks are allowed to set this field to
+// true.
 func setsShareCgroups(e *mesos.ExecutorInfo) bool {
 	l := e.GetContainer().GetLinuxInfo()
 	return l != nil && l.ShareCgroups != nil && l.GetShareCgroups()
 }
 
-// validateSharing checks that either all tasks of an executor share its cgroups or none does.
+// validateSharing checks that the tasks of an executor agree on share_cgroups. Either all tasks share the executor's
+// cgroups, or none does.
 func (p *Place) validateSharing(g *task.Group) error {
 	if setsShareCgroups(g.Executor) {
 		return mesos.Error("The 'share_cgroups' field cannot be set to 'true' on executor containers")

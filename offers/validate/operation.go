@@ -60,7 +60,7 @@ func Operation(op *mesos.Offer_Operation, a *Agent, by Client) error {
 	case mesos.Offer_Operation_SHRINK_VOLUME:
 		return validateShrink(op.GetShrinkVolume(), a)
 	}
-	// CREATE_DISK and DESTROY_DISK are for resource providers, and no agent has one.
+	// CREATE_DISK and DESTROY_DISK require a resource provider, which muster's agents do not have.
 	return mesos.Errorf("'source' is not managed by a resource provider: %s", resource.Of(operation.Resources(op)[0]...))
 }
 

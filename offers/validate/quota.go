@@ -54,8 +54,8 @@ func (c *QuotaCheck) Change(call *master.Call) ([]*quota.QuotaConfig, error) {
 	return configs, prefixed("Invalid QuotaConfig: ", err)
 }
 
-// setQuota handles SET_QUOTA. It sets the guarantee of a role that has no quota, and sets its limit to the same amount.
-// Mesos: src/master/quota_handler.cpp, QuotaHandler::set.
+// setQuota handles SET_QUOTA, which applies only to a role without a quota. It sets both the guarantee and the limit to
+// the requested amount. Mesos: src/master/quota_handler.cpp, QuotaHandler::set.
 func (c *QuotaCheck) setQuota(req *quota.QuotaRequest) ([]*quota.QuotaConfig, error) {
 	config, err := quotaRequest(req)
 	configs := []*quota.QuotaConfig{config}
@@ -91,8 +91,8 @@ func (c *QuotaCheck) has(role string) bool {
 	return slices.ContainsFunc(c.Known, func(q *quota.QuotaConfig) bool { return q.GetRole() == role })
 }
 
-// validateQuotas validates each new quota, and checks that they are consistent with the unchanged quotas.
-// Mesos: src/master/quota.cpp, validate.
+// validateQuotas validates each new quota, and checks that the new quotas are consistent with the quotas of other
+// roles. Mesos: src/master/quota.cpp, validate.
 func (c *QuotaCheck) validateQuotas(configs []*quota.QuotaConfig) error {
 	seen := map[string]bool{}
 	for _, q := range configs {
@@ -148,8 +148,8 @@ func (c *QuotaCheck) guarantees(configs []*quota.QuotaConfig) map[string]resourc
 	return guarantees
 }
 
-// validateTree checks that each role's guarantees cover the sum of its children's guarantees.
-// Mesos: src/master/quota_handler.cpp, QuotaTree.
+// validateTree checks that each role's guarantees are at least the sum of the guarantees of its child roles. Mesos:
+// src/master/quota_handler.cpp, QuotaTree.
 func validateTree(byRole map[string]resource.Quantities) error {
 	children := map[string]resource.Quantities{}
 	for role, guarantees := range byRole {

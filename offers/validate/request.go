@@ -8,14 +8,15 @@ import (
 	"muster/offers/resource"
 )
 
-// These constants limit the size of a REQUEST call. The requests are stored while the framework is subscribed, and are
-// compared with each offer.
+// These constants limit the size of a REQUEST call. The limits are needed because requests are stored for as long as
+// the framework is subscribed, and are compared with each offer.
 const (
 	maxRequests     = 100
 	maxRequestBytes = 1 << 16
 )
 
-// validateRequests validates the size and contents of a REQUEST call. Mesos accepts any request and ignores it.
+// validateRequests validates the size and contents of a REQUEST call. Mesos has no such validation, because it ignores
+// requests.
 func validateRequests(call *scheduler.Call_Request) error {
 	if n := proto.Size(call); n > maxRequestBytes {
 		return mesos.Errorf("'request' has %d bytes; the limit is %d", n, maxRequestBytes)

@@ -12,9 +12,9 @@ import (
 	"muster/offers/resource"
 )
 
-// validateReserve checks that a RESERVE makes dynamic reservations that the agent supports, for a single role, and
-// under the client's own principal.
-// Mesos: src/master/validation.cpp, operation::validate(Reserve).
+// validateReserve validates a RESERVE operation. The reservations must be dynamic, must be supported by the agent, must
+// be for a single role, and must name the client's own principal. Mesos: src/master/validation.cpp,
+// operation::validate(Reserve).
 func validateReserve(op *mesos.Offer_Operation_Reserve, a *Agent, by Client) error {
 	if err := cmp.Or(validateCommon(op.GetResources()), validateSource(op)); err != nil {
 		return err

@@ -24,9 +24,9 @@ type Place struct {
 	Available    resource.Set              // offered resources that the tasks may still use
 }
 
-// Task validates a task of a LAUNCH against its agent and the remaining offered resources. The order of the checks and
-// their messages match Mesos, because frameworks depend on them.
-// Mesos: src/master/validation.cpp, task::validate.
+// Task validates one task of a LAUNCH operation against the agent and the remaining offered resources. The checks run
+// in the same order as in Mesos and produce the same messages, because frameworks depend on this behavior. Mesos:
+// src/master/validation.cpp, task::validate.
 func (p *Place) Task(t *task.Prepared) error {
 	if err := p.validateTask(t); err != nil {
 		return err
@@ -148,7 +148,8 @@ func (p *Place) validateLimits(w *task.Prepared) error {
 	return nil
 }
 
-// validateTaskExecutor validates a task's executor, if it has one, and checks that the available resources cover both.
+// validateTaskExecutor validates a task's executor, if the task has one. It also checks that the available resources
+// are enough for the task and the executor together.
 func (p *Place) validateTaskExecutor(w *task.Prepared) error {
 	t, e := w.Info, w.Info.GetExecutor()
 	if (e != nil) == (t.Command != nil) {

@@ -7,9 +7,8 @@ import (
 	"muster/offers/resource"
 )
 
-// validateCreate checks that a CREATE makes persistent volumes with unique IDs, on resources of a single role, and
-// under the client's own principal.
-// Mesos: src/master/validation.cpp, operation::validate(Create).
+// validateCreate validates a CREATE operation. The persistent volumes must have unique IDs, must use resources of a
+// single role, and must name the client's own principal. Mesos: src/master/validation.cpp, operation::validate(Create).
 func validateCreate(op *mesos.Offer_Operation_Create, a *Agent, by Client) error {
 	if err := validateVolumes(op.GetVolumes()); err != nil {
 		return err
@@ -42,8 +41,9 @@ func validateCreate(op *mesos.Offer_Operation_Create, a *Agent, by Client) error
 	return prefixed("Invalid volume resources: ", oneRole(resource.Of(op.GetVolumes()...)))
 }
 
-// validateNewVolumeIDs checks that the persistence IDs of new volumes differ from each other and from those that exist
-// on the agent. Each pair of role and ID names a directory.
+// validateNewVolumeIDs checks that the persistence ID of each new volume is unique among the new volumes and the
+// agent's existing volumes. IDs must be unique within a role, because the role and the ID determine the volume's
+// directory.
 func validateNewVolumeIDs(total resource.Set, volumes []*mesos.Resource) error {
 	seen := map[[2]string]bool{}
 	for _, r := range total.PersistentVolumes().Proto() {
@@ -77,7 +77,7 @@ func validateDestroy(op *mesos.Offer_Operation_Destroy, a *Agent) error {
 	return nil
 }
 
-// validateGrow checks that the addition is the same kind of disk as the one that underlies the volume.
+// validateGrow checks that the disk space added by GROW_VOLUME is the same kind of disk as the existing volume.
 func validateGrow(op *mesos.Offer_Operation_GrowVolume, a *Agent) error {
 	volume, addition := op.GetVolume(), op.GetAddition()
 	switch err := validatePersistent([]*mesos.Resource{volume}); {

@@ -1,5 +1,6 @@
-// Package view maintains a read-only model of the cluster from the events that the core (the master's state machine)
-// publishes. The leader keeps a view, and so does every peer that is serving reads. The view serves /state, the GET_*
-// calls and event streams, so that reads never reach the goroutine that makes decisions. It never modifies the messages
-// that it holds.
+// Package view maintains a read-only model of the cluster, built from the events that the master publishes. The leader
+// has a view, and so does every peer that is serving reads.
+//
+// The view serves /state, the GET_* calls and event streams, so that reads do not load the master's goroutine. The view
+// never modifies the protobuf messages that it holds.
 package view

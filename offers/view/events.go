@@ -9,8 +9,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// Events returns a snapshot of the view as a list of events: a reset, the view's contents in a deterministic order, and
-// a synced marker. Applying them to another view makes it equal to this one.
+// Events returns a snapshot of the view as a list of events. The list consists of a reset event, the view's contents in
+// a deterministic order, and a synced marker. Applying these events to another view makes that view equal to this one.
 func (v *View) Events() []*protocol.ViewEvent {
 	out := []*protocol.ViewEvent{{Event: &protocol.ViewEvent_Reset_{Reset_: &protocol.Reset{}}}}
 	add := func(e *protocol.ViewEvent) { out = append(out, e) }
@@ -107,9 +107,11 @@ func FrameworkRemovedEvent(id string) *protocol.ViewEvent {
 		FrameworkRemoved: &protocol.ViewEvent_FrameworkRemoved{FrameworkId: &mesos.FrameworkID{Value: &id}}}}
 }
 
-// TaskEvent returns the event for a new or changed task. status is the update that caused the change, or nil.
+// TaskEvent returns the event for a new or changed task. The argument status is the update that caused the change, or
+// nil.
 func TaskEvent(t *mesos.Task, status *mesos.TaskStatus, unreachable bool) *protocol.ViewEvent {
-	// Allocate all parts of the event together, because a re-registering agent creates one event per task.
+	// Use a single memory allocation for all parts of the event, because a re-registering agent causes one event per
+	// task.
 	e := &struct {
 		event protocol.ViewEvent
 		kind  protocol.ViewEvent_Task

@@ -74,13 +74,14 @@ func (v *View) Tasks(frameworks ...string) []*mesos.Task {
 	return concat(v.TaskRuns(frameworks...))
 }
 
-// TaskRuns iterates over the result of Tasks in runs, the non-empty chunks in which the view stores them. The caller
-// must not modify a run. The view does not either, so two runs that start at the same address are identical.
+// TaskRuns iterates over the same tasks as Tasks, in the non-empty chunks (runs) in which the view stores them. The
+// caller must not modify a chunk. The view does not modify chunks either, so two chunks that start at the same address
+// have the same contents.
 func (v *View) TaskRuns(frameworks ...string) iter.Seq[[]*mesos.Task] {
 	return v.runs(frameworks, func(f *framework) iter.Seq[[]*mesos.Task] { return f.tasks.lists })
 }
 
-// runs iterates over the chunks of one task table in each of the selected frameworks.
+// runs iterates over the chunks of a task table, for each of the selected frameworks.
 func (v *View) runs(frameworks []string, of func(*framework) iter.Seq[[]*mesos.Task]) iter.Seq[[]*mesos.Task] {
 	return func(yield func([]*mesos.Task) bool) {
 		for _, f := range v.selectFrameworks(frameworks) {
@@ -139,7 +140,8 @@ func EndOf(t *mesos.Task) (end End, reported bool) {
 // are not counted.
 func (v *View) Ends() map[End]uint64 { return maps.Clone(v.ends) }
 
-// EndedOf is like Ended, but counts only the tasks of one framework. It returns 0 for an unknown or completed one.
+// EndedOf is like Ended, but counts only the tasks of one framework. It returns 0 for an unknown or completed
+// framework.
 func (v *View) EndedOf(framework string, s mesos.TaskState) uint64 {
 	if f, ok := v.frameworks.get(framework); ok {
 		return f.ended[s]
@@ -150,14 +152,14 @@ func (v *View) EndedOf(framework string, s mesos.TaskState) uint64 {
 // AgentMoves counts agent registrations and removals.
 type AgentMoves struct {
 	Registered, Reregistered uint64 // a recovered or unreachable agent counts only as Reregistered
-	Lost, Left               uint64 // agents that became unreachable, and agents removed for other reasons
+	Lost, Left               uint64 // Lost counts agents that became unreachable; Left counts other removals
 	NeverBack                uint64 // agents that became unreachable without re-registering after a leader change
 }
 
 // AgentMoves returns the agent registrations and removals since the view was created or reset.
 func (v *View) AgentMoves() AgentMoves { return v.moves }
 
-// UnreachableTasks returns the tasks on unreachable agents. It selects and orders them as Tasks does.
+// UnreachableTasks is like Tasks, but returns the tasks on unreachable agents.
 func (v *View) UnreachableTasks(frameworks ...string) []*mesos.Task {
 	return concat(v.UnreachableTaskRuns(frameworks...))
 }
@@ -167,8 +169,7 @@ func (v *View) UnreachableTaskRuns(frameworks ...string) iter.Seq[[]*mesos.Task]
 	return v.runs(frameworks, func(f *framework) iter.Seq[[]*mesos.Task] { return f.unreachable.lists })
 }
 
-// CompletedTasks returns the completed tasks. It selects frameworks as Tasks does, and orders each framework's tasks by
-// completion time.
+// CompletedTasks is like Tasks, but returns the completed tasks. Each framework's tasks are ordered by completion time.
 func (v *View) CompletedTasks(frameworks ...string) []*mesos.Task {
 	return concat(v.CompletedTaskRuns(frameworks...))
 }
@@ -211,8 +212,8 @@ func (v *View) InverseOfferRuns() iter.Seq[[]*mesos.InverseOffer] { return v.inv
 // Executors returns all executors except the implicit ones of command tasks.
 func (v *View) Executors() []*master.Response_GetExecutors_Executor { return v.executors.values() }
 
-// selectFrameworks returns the frameworks with the given IDs. If ids is empty, it returns all frameworks, with the
-// completed ones last.
+// selectFrameworks returns the frameworks with the given IDs. If ids is empty, it returns all active frameworks,
+// followed by all completed frameworks.
 func (v *View) selectFrameworks(ids []string) []*framework {
 	if len(ids) == 0 {
 		return append(v.frameworks.values(), v.completed.values()...)

@@ -14,8 +14,8 @@ type Reader interface {
 	Executor(*mesos.FrameworkInfo, *mesos.ExecutorInfo) bool
 }
 
-// SeenBy returns a copy of the view that contains only the objects that r may see. If a framework is hidden, so is
-// everything that belongs to it. v is not modified.
+// SeenBy returns a copy of the view that contains only the objects that r may see. If a framework is hidden, all
+// objects that belong to the framework are hidden too. SeenBy does not modify v.
 func (v *View) SeenBy(r Reader) *View {
 	out := *v
 	out.owner = new(owner)

@@ -5,16 +5,18 @@ import (
 	"slices"
 )
 
-// owner is a token for copy-on-write: a view may modify in place only the data that carries its owner. Cloning gives
-// both the original and the clone a new owner, so neither modifies the data that they share.
+// owner is a token for copy-on-write. A view may modify data in place only if the data is marked with the view's own
+// token. Cloning gives new tokens to both the original view and the clone, so neither modifies the data that they
+// share.
 type owner struct{ _ byte } // nonzero size, so that each owner has a distinct address
 
 // runLength is the maximum number of entries in one chunk (run) of a table. After a clone, the first change to an entry
 // copies its whole chunk.
 const runLength = 64
 
-// table is an ordered, copy-on-write map, stored as runs (chunks) of adjacent keys. Copying the struct clones the
-// table. A later write with a different owner first copies the affected run and the list of runs.
+// table is an ordered, copy-on-write map. It is stored as a list of chunks (runs), each of which holds adjacent keys.
+// Copying the struct clones the table. A later write by a different owner first copies the affected chunk and the list
+// of chunks.
 type table[K cmp.Ordered, V any] struct {
 	runs  []*run[K, V] // never contains an empty run
 	owner *owner       // owner of the runs slice itself
@@ -35,8 +37,8 @@ func (t *table[K, V]) get(k K) (v V, ok bool) {
 	return v, ok
 }
 
-// find returns the index of the run that contains k and the position of k in it. If k is absent, it returns the
-// position at which k would be inserted.
+// find returns the index of the chunk that contains key k, and the position of k within that chunk. If k is absent, it
+// returns the position at which k would be inserted.
 func (t *table[K, V]) find(k K) (i, j int, ok bool) {
 	lo, hi := 0, len(t.runs) // search for the last run that starts at or before k
 	for lo < hi {
@@ -94,7 +96,7 @@ func (t *table[K, V]) delete(o *owner, k K) {
 	}
 }
 
-// join merges run i with the next one if both are short, and reports whether it did.
+// join merges chunk i with the next chunk if both are short. It reports whether it merged them.
 func (t *table[K, V]) join(o *owner, i int) bool {
 	if i < 0 || i+1 >= len(t.runs) || len(t.runs[i].keys)+len(t.runs[i+1].keys) > runLength/2 {
 		return false
@@ -105,7 +107,8 @@ func (t *table[K, V]) join(o *owner, i int) bool {
 	return true
 }
 
-// own returns run i for modification in place. It copies the run first if o does not own it.
+// own returns chunk i so that the caller can modify it in place. If the chunk does not belong to owner o, it is copied
+// first.
 func (t *table[K, V]) own(o *owner, i int) *run[K, V] {
 	r := t.runs[i]
 	if r.owner != o {

@@ -61,7 +61,8 @@ func TestTableBehavesAsOrderedMap(t *testing.T) {
 	}
 }
 
-// After two changes to a table, a clone must still share all chunks with it except the two that changed.
+// After two changes to a table, only the two affected chunks may have been copied. The table must still share all other
+// chunks with its clone.
 func TestChangeAfterCloneCopiesOneRun(t *testing.T) {
 	var tab table[string, int]
 	o := new(owner)

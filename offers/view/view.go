@@ -17,16 +17,16 @@ import (
 // View is the state of the cluster as last published by the leader. The zero value is not usable; call New. A View is
 // not safe for concurrent use, but another goroutine may use a clone.
 type View struct {
-	owner       *owner // marks the data that this view may modify in place
+	owner       *owner // token that marks the data that this view may modify in place
 	synced      bool
-	master      *protocol.ViewEvent_Master // also carries the history limits, which have defaults
+	master      *protocol.ViewEvent_Master // the leader's event, which also carries the history limits
 	agents      table[string, *master.Response_GetAgents_Agent]
 	recovered   table[string, *mesos.AgentInfo]
-	unreachable table[string, *mesos.TimeInfo] // unreachable agents, and when they became unreachable
+	unreachable table[string, *mesos.TimeInfo] // time at which each unreachable agent became unreachable, by agent ID
 	frameworks  table[string, *framework]
 	completed   history[*framework]
-	ended       map[mesos.TaskState]uint64 // completed tasks by state, including evicted ones
-	ends        map[End]uint64             // completed tasks by state, source and reason
+	ended       map[mesos.TaskState]uint64 // number of completed tasks by state, including evicted tasks
+	ends        map[End]uint64             // number of completed tasks by state, source and reason
 	moves       AgentMoves
 	offers      table[string, *mesos.Offer]
 	inverse     table[string, *mesos.InverseOffer]
@@ -45,7 +45,7 @@ type framework struct {
 	unreachable      table[string, *mesos.Task]
 	unreachableOrder []string                   // IDs of the unreachable tasks, oldest first
 	completed        table[string, *mesos.Task] // completed tasks by endKey
-	ended            map[mesos.TaskState]uint64 // completed tasks by state, including evicted ones
+	ended            map[mesos.TaskState]uint64 // number of completed tasks by state, including evicted tasks
 	owner            *owner
 }
 
@@ -258,8 +258,9 @@ func (v *View) applyTaskRemoved(r *protocol.ViewEvent_TaskRemoved) {
 	}
 }
 
-// addCompleted adds a task to the framework's history and evicts the oldest tasks beyond the limit. A task can be
-// reported twice, by its agent and when it terminates. Both reports have the same key, so it is stored once.
+// addCompleted adds a task to the framework's history, and evicts the oldest tasks if the history is full. A task can
+// be reported twice: once when it terminates, and once in its agent's list of completed tasks. Both reports have the
+// same key, so the task is stored only once.
 func (v *View) addCompleted(f *framework, t *mesos.Task) {
 	f.completed.set(f.owner, endKey(t), t)
 	for f.completed.size > int(v.master.GetMaxCompletedTasksPerFramework()) {
@@ -267,7 +268,7 @@ func (v *View) addCompleted(f *framework, t *mesos.Task) {
 	}
 }
 
-// endKey returns a unique key for a completed task that sorts by the timestamp of its last status.
+// endKey returns a unique key for a completed task. Keys sort by the timestamp of the task's last status.
 func endKey(t *mesos.Task) string {
 	ended := 0.
 	if n := len(t.GetStatuses()); n > 0 {
