@@ -11,11 +11,11 @@ import (
 // CSVHeader is the header row that WriteCSV writes. `muster simulate oversubscription` reads this format.
 var CSVHeader = []string{"task", "node", "time", "cpu_used", "cpu_limit", "mem_used", "mem_limit"}
 
-// WriteCSV writes one row per task and step, including the current step. Times are in seconds since the Unix epoch, and
-// amounts are in CPUs and bytes.
+// WriteCSV writes one row for each task and five-minute step, including the current step. Times are in seconds since
+// the Unix epoch, and amounts are in CPUs and bytes. A slow writer does not block Observe.
 //
-// Revocable tasks are omitted because their allocation is capacity that other tasks left unused. Nested tasks are
-// omitted because their parent's usage includes theirs. A slow writer does not block Observe.
+// Revocable tasks are omitted, because they run on resources that are already allocated to other tasks. Nested tasks
+// are omitted, because their usage is included in the usage of their parent.
 func (h *History) WriteCSV(w io.Writer, node string) error {
 	out := csv.NewWriter(w)
 	if err := out.Write(CSVHeader); err != nil {
@@ -41,7 +41,8 @@ func (h *History) WriteCSV(w io.Writer, node string) error {
 	return out.Error()
 }
 
-// escapeCell prevents a spreadsheet from interpreting a name chosen by a framework as a formula.
+// escapeCell escapes a CSV cell so that a spreadsheet does not interpret it as a formula. The cells contain names that
+// frameworks have chosen.
 func escapeCell(name string) string {
 	if strings.ContainsAny(name[:min(1, len(name))], "=+-@\t\r") {
 		return "'" + name

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A History stores CPU and memory usage at two resolutions: 30 means of two seconds (Grain), which cover the last
-// minute, and 288 steps of five minutes (StepLen), which cover the last day.
+// A History stores CPU and memory usage at two resolutions. The last minute is stored as 30 averages over two seconds
+// each (Grain). The last day is stored as 288 steps of five minutes each (StepLen).
 const (
 	Grain   = 2 * time.Second
 	Recent  = time.Minute
@@ -27,7 +27,7 @@ type Use struct {
 	CPUsLimit, MemLimit   float64
 	Framework, Task, Role string // identify the task in output for users
 	Revocable             bool
-	Nested                bool `json:",omitempty"` // runs inside another task, whose usage includes this one's
+	Nested                bool `json:",omitempty"` // the task runs inside another task and is included in its usage
 }
 
 // sanitize replaces negative, infinite and NaN amounts with 0.
@@ -86,7 +86,7 @@ type taskHistory struct {
 	day    ring[Step]
 }
 
-// sums accumulates the readings of one two-second or five-minute interval.
+// sums accumulates the readings within one interval of two seconds or five minutes.
 type sums struct {
 	number int64
 	n      int
@@ -126,8 +126,8 @@ func NewHistory(tasks int, log *slog.Logger) *History {
 	return &History{max: cmp.Or(tasks, 16384), log: log, tasks: map[string]*taskHistory{}}
 }
 
-// Observe records one reading of a task. A timestamp earlier than the task's latest reading is treated as equal to it,
-// so the caller must call Move when the wall clock is stepped.
+// Observe records one reading of a task. If the timestamp is earlier than the task's latest reading, the time of that
+// reading is used instead. The caller must therefore call Move when the wall clock jumps.
 func (h *History) Observe(at time.Time, id string, u Use) {
 	u.sanitize()
 	h.mu.Lock()
@@ -185,8 +185,9 @@ func (p *taskHistory) closeStep(next int64) {
 	p.step, p.sums = next, sums{}
 }
 
-// Keep marks every task that is not in ids as terminated. The daily history of a terminated task is retained while
-// there is space, and is available only through Save and WriteCSV. The history of a nested task is discarded.
+// Keep marks every task that is not in ids as terminated. The daily history of a terminated task is retained until
+// newer tasks evict it, and is available only through Save and WriteCSV. The history of a terminated nested task is
+// discarded.
 func (h *History) Keep(ids map[string]bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -206,7 +207,7 @@ func (h *History) Keep(ids map[string]bool) {
 	h.warnedFull = h.warnedFull && len(h.tasks) >= h.max
 }
 
-// addEnded appends a task to the terminated tasks and evicts the oldest ones if a limit is exceeded.
+// addEnded adds a task to the list of terminated tasks. If the list then exceeds a limit, the oldest tasks are evicted.
 func (h *History) addEnded(e endedTask) {
 	if e.sums.n > 0 {
 		e.closeStep(e.step + 1)
@@ -221,7 +222,7 @@ func (h *History) addEnded(e endedTask) {
 	h.ended = slices.Delete(h.ended, 0, drop)
 }
 
-// Move shifts all stored timestamps after the wall clock was stepped. The shift is truncated to whole steps.
+// Move shifts all stored timestamps by the size of a jump of the wall clock. The shift is truncated to whole steps.
 func (h *History) Move(by time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -277,7 +278,7 @@ func (h *History) Latest(id string) (Use, bool) {
 	return Use{}, false
 }
 
-// Steps returns a task's complete steps of the last day, oldest first, and the start time of the last one.
+// Steps returns a task's complete steps of the last day, oldest first. It also returns the start time of the last step.
 func (h *History) Steps(id string) (last time.Time, day []Step) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -359,7 +360,7 @@ type ring[T any] struct {
 
 func (r *ring[T]) push(v T, size int) {
 	if n := len(r.values); n < size {
-		if n == cap(r.values) { // grow by hand, because append could allocate more than size
+		if n == cap(r.values) { // grow manually, because append could allocate more than the ring's size
 			r.values = append(make([]T, 0, min(max(2*n, 4), size)), r.values...)
 		}
 		r.values = append(r.values, v)

@@ -74,7 +74,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 }
 
-// Stepping the wall clock must not move readings into the past or discard the daily history.
+// A jump of the wall clock must not move readings into the past or discard the daily history.
 func TestHistorySurvivesClockStep(t *testing.T) {
 	h := NewHistory(0, nil)
 	observeSeries(h, "a", noon, 20*time.Minute, func(int) float64 { return 1 })
@@ -138,8 +138,8 @@ func TestHistorySurvivesRestart(t *testing.T) {
 	}
 }
 
-// History files must stay compatible (invariant I9): newer versions must read this version's files, and this version
-// must not misread theirs.
+// The history file format must stay compatible (invariant I9). Newer versions must be able to read files of this
+// version, and this version must not misread files of newer versions.
 func TestHistoryFileOfVersion1(t *testing.T) {
 	h := NewHistory(0, nil)
 	if _, err := h.Load("testdata/history-1.jsonl"); err != nil {

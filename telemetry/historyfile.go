@@ -37,8 +37,9 @@ type savedTask struct {
 // ErrHistoryVersion is returned when the history file was written by a newer version.
 var ErrHistoryVersion = errors.New("usage history was written by a newer version")
 
-// Save atomically writes the daily history of all tasks to a file. It also stores the argument `learned`, which is the
-// state that other components derived from the same samples. Readings after the last complete step are not saved.
+// Save atomically writes the daily history of all tasks to a file. Readings after the last complete step are not saved.
+// The file also stores the argument learned, which holds state that other components have derived from the same
+// readings.
 func (h *History) Save(path string, learned map[string][]byte) error {
 	err := durable.Write(path, 0o600, func(f *os.File) error {
 		out := bufio.NewWriter(f)
@@ -67,8 +68,8 @@ type record struct {
 	ended bool
 }
 
-// all iterates over the daily histories of all tasks: running tasks in ID order, then terminated tasks. It releases the
-// lock between tasks.
+// all iterates over the daily histories of all tasks. Running tasks come first, in order of ID, followed by terminated
+// tasks. The lock is released between tasks.
 func (h *History) all() iter.Seq[record] {
 	return func(yield func(record) bool) {
 		for _, id := range h.IDs() {
@@ -112,8 +113,8 @@ func (r record) toSaved() savedTask {
 	return t
 }
 
-// Load restores the history from a file and returns the learned state that was passed to Save. A missing file is
-// treated as empty. If a line is corrupt, Load keeps the lines before it and returns an error.
+// Load restores the history from a file, and returns the learned state that was passed to Save. A missing file is
+// treated as empty. If a line is corrupt, Load keeps the data from the preceding lines and returns an error.
 func (h *History) Load(path string) (learned map[string][]byte, err error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {

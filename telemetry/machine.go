@@ -25,9 +25,10 @@ type Machine struct {
 	MemAvailable uint64        // bytes available without swapping
 }
 
-// CPUs returns the CPUs that containers may run on: all online CPUs, or those of the daemon's cpuset, for example when
-// the daemon itself runs in a container. The daemon's own CPU affinity is ignored. To find the set, CPUs requests
-// affinity for every CPU and reads back the subset that the kernel granted.
+// CPUs returns the CPUs that containers may run on. These are all online CPUs, unless the daemon is confined to a
+// cpuset, for example because it runs in a container itself. The daemon's own CPU affinity is ignored.
+//
+// To find the set, CPUs requests affinity for every CPU and reads back the subset that the kernel granted.
 func CPUs() ([]int, error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -51,7 +52,7 @@ func CPUs() ([]int, error) {
 }
 
 // ReadMachine reads the machine's usage from /proc. The kernel samples CPU time at clock ticks. If cpus is not empty,
-// only those CPUs are counted, which suits a machine whose tasks are confined to some of its CPUs.
+// only the listed CPUs are counted. Use this on a machine whose tasks are confined to some of its CPUs.
 func ReadMachine(cpus []int) (Machine, error) { return readMachine("/proc", cpus) }
 
 func readMachine(proc string, cpus []int) (Machine, error) {

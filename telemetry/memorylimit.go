@@ -15,9 +15,9 @@ var memoryVersions = []memoryFiles{
 	{"memory", "memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file"},
 }
 
-// WithinCgroup returns m with its memory adjusted to a cgroup's limits. If the limit of the cgroup or of an ancestor
-// leaves less memory available than the machine has, that limit replaces the machine's memory, because the kernel's OOM
-// killer acts at the limit. A cgroup that does not exist has no limit.
+// WithinCgroup returns m with its memory values adjusted to the limits of a cgroup. The cgroup or one of its ancestors
+// may have a limit that leaves less memory available than the machine has. That limit then replaces the machine's
+// memory, because the kernel's OOM killer acts at the limit. A cgroup that does not exist has no limit.
 func (m Machine) WithinCgroup(cgroup string) Machine { return m.withinCgroup("/sys/fs/cgroup", cgroup) }
 
 func (m Machine) withinCgroup(root, cgroup string) Machine {
@@ -36,8 +36,8 @@ func (m Machine) withinCgroup(root, cgroup string) Machine {
 	return m
 }
 
-// read returns a cgroup's memory limit and how much of it is available. ok is false unless the limit is below the
-// machine's physical memory.
+// read returns a cgroup's memory limit and the memory that is still available under the limit. The result ok is true
+// only if the limit is below the machine's physical memory.
 func (f memoryFiles) read(dir string, physical uint64) (limit, available uint64, ok bool) {
 	limit, err := readNumber(filepath.Join(dir, f.limit)) // fails for "max"
 	if err != nil || limit == 0 || limit >= physical {

@@ -40,7 +40,7 @@ type Monitor struct {
 	mu      sync.Mutex // guards the fields below; never held while the source is sampled
 	live    map[string]*window
 	gone    map[string]Usage
-	order   []string // keys of gone, oldest first
+	order   []string // keys of the gone map, oldest first
 	failing bool     // the last poll failed and the error has been logged
 
 	activeAt time.Time     // when a container was last added, removed or found busy
@@ -80,8 +80,8 @@ func (m *Monitor) Run(ctx context.Context) error {
 	return nil
 }
 
-// runIdle polls once per window until the channel `active` is closed or ctx is canceled. It skips a poll if a reader
-// has already triggered one.
+// runIdle polls the source once per window, until the given channel is closed or ctx is canceled. It skips a poll if a
+// reader has recently triggered a poll.
 func (m *Monitor) runIdle(ctx context.Context, active <-chan struct{}) {
 	var due <-chan time.Time
 	if !m.empty() {
@@ -99,11 +99,12 @@ func (m *Monitor) runIdle(ctx context.Context, active <-chan struct{}) {
 	}
 }
 
-// idleCPUs is the share of a core below which a container is idle.
+// idleCPUs is the CPU usage, in cores, below which a container counts as idle.
 const idleCPUs = 0.01
 
 // Idle returns nil if any container was active during the last window. Otherwise it returns a channel that is closed
-// when a container is added or removed, or when a poll finds one that is not idle.
+// when the idle period ends. The period ends when a container is added or removed, or when a poll finds a busy
+// container.
 func (m *Monitor) Idle() <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -119,7 +120,8 @@ func (m *Monitor) markActive() {
 	}
 }
 
-// refresh polls on behalf of a reader while Run is in its slow idle mode, so that readers always get recent samples.
+// refresh polls the source for a reader if the Monitor is idle. Run polls less often while idle, so the reader would
+// otherwise get old samples.
 func (m *Monitor) refresh() {
 	if m.Idle() != nil {
 		m.poll(m.cfg.Interval)
@@ -149,8 +151,8 @@ func (m *Monitor) Add(c Container) error {
 	return nil
 }
 
-// Remove takes a final sample and stops measuring the container. Usage continues to return that sample, with Final set,
-// until Config.Kept more containers have been removed.
+// Remove takes a final sample of a container and stops measuring it. Usage continues to return the final sample, with
+// Final set, until Config.Kept more containers have been removed.
 func (m *Monitor) Remove(id string) {
 	last, ok := m.readOne(id)
 	m.src.Remove(id)
@@ -242,7 +244,8 @@ func (m *Monitor) poll(maxAge time.Duration) {
 	}
 	m.failing = false
 	for id, s := range samples {
-		// Ignore a sample taken before the container was re-added, because it belongs to the previous container.
+		// Ignore a sample that was taken before the container was added. It belongs to an earlier container with the
+		// same ID.
 		if w := m.live[id]; w != nil && !s.At.Before(w.added) {
 			if !w.idleUntil(s) {
 				m.markActive()
@@ -267,8 +270,8 @@ func (m *Monitor) readOne(id string) (Sample, bool) {
 	return s, ok
 }
 
-// retainFinal stores a container's final usage and evicts the oldest entry if the limit is exceeded. An ID that is
-// removed more than once may be evicted early.
+// retainFinal stores a container's final usage, and evicts the oldest entry if there are more than Config.Kept. If the
+// same ID is removed more than once, its entry may be evicted early.
 func (m *Monitor) retainFinal(id string, u Usage) {
 	m.gone[id] = u
 	m.order = append(m.order, id)
@@ -284,8 +287,8 @@ type window struct {
 	samples []Sample
 }
 
-// push appends s and drops samples older than the duration `keep`. It retains the newest sample that is at least that
-// old, so that the window always spans the full period.
+// push appends s and drops the samples that are older than the duration keep. The newest of these old samples is
+// retained, so that the window always spans the full duration.
 func (w *window) push(s Sample, keep time.Duration) {
 	if n := len(w.samples); n > 0 && !s.At.After(w.samples[n-1].At) {
 		return

@@ -11,11 +11,12 @@ var ErrVanished = errors.New("cgroup no longer exists")
 // Container identifies a container that a Source should measure.
 type Container struct {
 	ID      string
-	Cgroups map[string]string // absolute directory by v1 controller; "" is the unified hierarchy
-	Nested  bool              // runs inside another container, whose measurements include this one's
+	Cgroups map[string]string // cgroup directories by v1 controller name; the key "" is cgroup2
+	Nested  bool              // the container runs inside another container and is included in its measurements
 }
 
-// Sample is a snapshot of a container's gauges and of its counters since it was added.
+// Sample holds a container's resource measurements at one point in time. The counters cover the time since the
+// container was added.
 type Sample struct {
 	At                               time.Time
 	CPU                              time.Duration // total CPU time, user and system
@@ -52,13 +53,14 @@ type Source interface {
 	Close() error
 }
 
-// Final is an optional interface for a Source that can sample a single container cheaply. The Source may return a
-// sample even after the cgroup is gone, until Remove is called.
+// Final is an optional interface for a Source that can sample a single container cheaply. Until Remove is called, the
+// Source may return a sample even if the container's cgroup is gone.
 type Final interface {
 	ReadOne(id string) (Sample, bool)
 }
 
-// Counters is a lightweight sample of one container, for high-frequency polling. Its counters mean the same as in Sample.
+// Counters is a lightweight sample of one container, for high-frequency polling. Its fields have the same meaning as
+// the corresponding fields of Sample.
 type Counters struct {
 	At             time.Time
 	CPU, Preempted time.Duration

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// Usage is the resource usage of one container: its latest sample, and the rates over the window that ends with that
-// sample.
+// Usage is the resource usage of one container. It holds the latest sample, and the rates over the window that ends
+// with that sample.
 type Usage struct {
 	Sample
 	Rate   Rates
-	Source string // name of the source that measured it
+	Source string // name of the measurement source
 	Final  bool   // the container was removed, so this is its last sample
 }
 
@@ -18,8 +18,8 @@ type Usage struct {
 type Rates struct {
 	Window     time.Duration // period that the rates cover; 0 if there is only one sample
 	CPUs       float64       // average number of busy CPUs
-	RunQueue   float64       // seconds waited for a CPU, summed over the container's threads
-	Throttled  float64       // seconds throttled by the container's own quota
+	RunQueue   float64       // seconds per second spent waiting for a CPU, summed over all threads
+	Throttled  float64       // seconds per second spent throttled by the container's own quota
 	Switches   float64
 	MinorFlt   float64
 	MajorFlt   float64
@@ -28,8 +28,8 @@ type Rates struct {
 	RxBytes    float64
 	TxBytes    float64
 
-	// WaitP50 and WaitP99 are percentiles of the run-queue waits in the window, rounded up to the upper bound of their
-	// log2 bucket. They are 0 if no waits were recorded.
+	// WaitP50 and WaitP99 are percentiles of the run-queue waits in the window. The waits are counted in power-of-two
+	// buckets, so each percentile is rounded up to a bucket boundary. Both are 0 if no waits were recorded.
 	WaitP50, WaitP99 time.Duration
 }
 

@@ -61,8 +61,8 @@ func BenchmarkCounters(b *testing.B) {
 	}
 }
 
-// BenchmarkRead measures a complete Read, including as many cgroup files as the budget allows. It also reports CPU
-// time, which other load on the machine does not affect.
+// BenchmarkRead measures a complete Read, which reads as many cgroup files as the budget allows. The benchmark also
+// reports CPU time, because CPU time is not affected by other load on the machine.
 func BenchmarkRead(b *testing.B) {
 	for _, n := range []int{10, 100, 1000} {
 		b.Run(strconv.Itoa(n), func(b *testing.B) {
@@ -88,9 +88,11 @@ func cpuTime(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkSwitch measures the overhead that the program adds to a context switch, using two threads that pass a byte
-// back and forth on one CPU. The machine's speed varies, so the result is the median difference between consecutive
-// short runs with and without the program.
+// BenchmarkSwitch measures the overhead that the eBPF program adds to a context switch. Two threads pass a byte back
+// and forth on one CPU.
+//
+// The machine's speed varies over time, so the benchmark alternates short runs with and without the program. It reports
+// the median difference between consecutive runs.
 func BenchmarkSwitch(b *testing.B) {
 	s := openOrSkip(b)
 	box := newTestCgroup(b, "switch")

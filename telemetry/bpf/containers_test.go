@@ -106,7 +106,8 @@ func TestNestedContainerIsPartOfItsOutermost(t *testing.T) {
 	}
 }
 
-// On a hybrid host, cgroup2 may be mounted only for other software, so that containers have no cgroup2 directory.
+// On a host with both cgroup versions, cgroup2 may be mounted only for other software. Containers then have no cgroup2
+// directory, and must be measured from their cgroup files.
 func TestContainerOutsideCgroup2IsMeasuredFromItsFiles(t *testing.T) {
 	s := openOrSkip(t)
 	b := newTestCgroup(t, "old")

@@ -10,16 +10,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxCopies is the number of daemons on one kernel that may attach the programs. Every copy runs on every context
-// switch, so a few hundred daemons, as in a test cluster, would make each switch ten times as slow.
+// maxCopies is the maximum number of daemons on one kernel that may attach the eBPF programs. Each daemon's copy runs
+// on every context switch. A few hundred daemons, as in a test cluster, would make each switch ten times as slow.
 const maxCopies = 32
 
 // ErrCrowded is returned when too many other daemons on this machine have attached the programs.
 var ErrCrowded = errors.New("too many muster daemons on this machine use eBPF")
 
 // checkCopies returns ErrCrowded if more than limit daemons have attached their egress program to a cgroup. Each daemon
-// attaches its own program before it counts, so daemons that start together cannot exceed the limit. attachErr is the
-// result of that attempt.
+// attaches its own program before it counts the programs, so daemons that start together cannot exceed the limit. The
+// argument attachErr is the error from attaching this daemon's program.
 func checkCopies(cgroup string, limit int, attachErr error) error {
 	if errors.Is(attachErr, unix.E2BIG) { // the kernel allows 64 programs per cgroup and direction
 		return fmt.Errorf("%w: %w", ErrCrowded, attachErr)
@@ -36,8 +36,8 @@ func checkCopies(cgroup string, limit int, attachErr error) error {
 	if err != nil {
 		return fmt.Errorf("list the eBPF programs of %s: %w", cgroup, err)
 	}
-	// Count all programs on the root cgroup, including the few that other software attaches. Identifying their owners
-	// would need CAP_SYS_ADMIN.
+	// Count all programs on the root cgroup, including the few that belong to other software. Finding out who attached
+	// a program would require CAP_SYS_ADMIN.
 	if len(attached.Programs) > limit {
 		return fmt.Errorf("%w: the limit is %d", ErrCrowded, limit)
 	}

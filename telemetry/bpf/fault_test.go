@@ -52,8 +52,8 @@ func TestLoadFailureDisablesOnlyItsMetric(t *testing.T) {
 	}
 }
 
-// Containers that do not fit in the map are measured from their cgroup files. Only one warning is logged for all of
-// them.
+// Containers that do not fit in the eBPF map must be measured from their cgroup files. A single warning must be logged,
+// regardless of the number of such containers.
 func TestFullMapMeasuresFromFiles(t *testing.T) {
 	openOrSkip(t)
 	var log bytes.Buffer
@@ -125,8 +125,8 @@ func TestVanishedCgroupIsLeftOutOfEveryReading(t *testing.T) {
 	}
 }
 
-// While file descriptors are exhausted, a container must be omitted instead of reported with zero memory usage.
-// Measuring resumes afterwards.
+// While the process is out of file descriptors, a container must be omitted from the results instead of being reported
+// with zero memory usage. The container must be measured again afterward.
 func TestDescriptorExhaustionIsNotZeroUsage(t *testing.T) {
 	s := openOrSkip(t)
 	early, late := newTestCgroup(t, "early"), newTestCgroup(t, "late")

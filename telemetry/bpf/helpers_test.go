@@ -28,8 +28,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// openOrSkip loads the programs. It skips the test if the machine lacks the required capabilities or BTF, and fails it
-// on any other error.
+// openOrSkip loads the eBPF programs. It skips the test if the machine lacks the required capabilities or BTF. Any
+// other error fails the test.
 func openOrSkip(t testing.TB) *Source {
 	t.Helper()
 	isolatetest.Need(t, unix.CAP_SYS_ADMIN, unix.CAP_BPF, unix.CAP_PERFMON, unix.CAP_NET_ADMIN)
@@ -153,8 +153,8 @@ func (p *process) begin() *process {
 	return p
 }
 
-// line returns the worker's next line of output. It then waits until the worker sleeps, so that all of its usage has
-// been accounted.
+// line returns the worker's next line of output. Before returning, it waits until the worker sleeps, so that the kernel
+// has accounted for all of the worker's usage.
 func (p *process) line() string {
 	p.t.Helper()
 	if !p.out.Scan() {

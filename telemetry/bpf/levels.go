@@ -13,10 +13,11 @@ import (
 	"github.com/cilium/ebpf"
 )
 
-// maxLevels must match LEVELS in usage.bpf.c.
+// maxLevels is the number of cgroup tree depths that the eBPF programs can check. It must match LEVELS in usage.bpf.c.
 const maxLevels = 4
 
-// ErrLevels is returned when containers would be at more distinct depths of the cgroup tree than the programs check.
+// ErrLevels is returned when containers are spread over more depths of the cgroup tree than the eBPF programs can
+// check.
 var ErrLevels = errors.New("containers are at too many different depths of the cgroup tree")
 
 // hierarchy describes the cgroup2 tree as this process sees it.
@@ -26,8 +27,8 @@ type hierarchy struct {
 	above int    // number of cgroup levels above the root of the cgroup namespace
 }
 
-// findHierarchy finds the cgroup2 mount in the mount table. It leaves the above field unset, because computing that
-// requires a loaded eBPF program; see detectNamespaceDepth.
+// findHierarchy finds the cgroup2 mount in the mount table. It does not set hierarchy.above, because computing that
+// field requires a loaded eBPF program; see detectNamespaceDepth.
 func findHierarchy() (hierarchy, error) {
 	text, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
@@ -56,8 +57,9 @@ func parseMounts(text string) (hierarchy, error) {
 	return best, nil
 }
 
-// detectNamespaceDepth determines how many levels of the tree the cgroup namespace hides. It runs an eBPF program that
-// returns the true depth of this thread's cgroup, and subtracts the depth of the cgroup's visible path.
+// detectNamespaceDepth determines how many levels of the cgroup tree are hidden by the cgroup namespace. It runs an
+// eBPF program that returns the true depth of this thread's cgroup. From that depth it subtracts the depth of the path
+// that is visible in the namespace.
 func (h *hierarchy) detectNamespaceDepth(level *ebpf.Program) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -78,7 +80,7 @@ func (h *hierarchy) detectNamespaceDepth(level *ebpf.Program) error {
 	return errors.New("cannot determine the daemon's cgroup2 path")
 }
 
-// level returns the depth in the host's cgroup tree of a directory under the mount point.
+// level takes a directory under the cgroup2 mount point and returns its depth in the host's cgroup tree.
 func (h *hierarchy) level(dir string) (int, error) {
 	rel, err := filepath.Rel(h.mount, dir)
 	if err != nil || rel == ".." || strings.HasPrefix(rel, "../") {
@@ -106,11 +108,11 @@ func depth(path string) int {
 	return n
 }
 
-// levels counts containers by their depth in the tree.
+// levels counts the containers at each depth of the cgroup tree.
 type levels map[int]int
 
-// deepestFirst returns the depths at which the programs look up a thread's container. The deepest comes first, so that
-// a measured inner cgroup takes precedence over the one that contains it.
+// deepestFirst returns the cgroup depths at which the eBPF programs look for a thread's container, deepest first. With
+// this order, a nested container takes precedence over its parent container.
 func (l levels) deepestFirst() (list [maxLevels]uint32, err error) {
 	var all []uint32
 	for level := range l {

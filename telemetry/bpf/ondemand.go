@@ -8,9 +8,11 @@ import (
 	"muster/telemetry/cgroup"
 )
 
-// OnDemand is a source that loads the eBPF programs when they are first needed, and uses cgroup files if that fails.
-// Loading takes tens of milliseconds of CPU time, and the programs slow down every context switch and packet on the
-// machine, so a node that runs no tasks does not load them. It is safe for concurrent use.
+// OnDemand is a source that loads the eBPF programs when they are first needed. If loading fails, it reads cgroup files
+// instead. OnDemand is safe for concurrent use.
+//
+// Loading is deferred so that a node without tasks does not pay for the programs. Loading takes tens of milliseconds of
+// CPU time, and the programs slow down every context switch and packet on the machine.
 type OnDemand struct {
 	log  *slog.Logger
 	open func(*slog.Logger) (*Source, error)
@@ -54,8 +56,8 @@ func (o *OnDemand) current() fullSource {
 	return o.source
 }
 
-// Name returns "ebpf" or "cgroup". It loads the eBPF programs first, because that is the only way to know whether they
-// work.
+// Name returns "ebpf" or "cgroup", depending on which source is in use. It first tries to load the eBPF programs,
+// because there is no other way to know whether they work.
 func (o *OnDemand) Name() string {
 	o.Load()
 	return o.current().Name()

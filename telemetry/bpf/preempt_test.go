@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pin binds all of the worker's threads to the first CPU. Call it before begin.
+// pin binds all of the worker's threads to the first CPU. Call pin before begin.
 func (p *process) pin() *process {
 	p.t.Helper()
 	var first unix.CPUSet
@@ -32,8 +32,8 @@ func (p *process) pin() *process {
 	return p
 }
 
-// contended runs workers on one CPU. It returns the fraction of the container's waits that was attributed to other
-// containers, and the container's share of the CPU during the run.
+// contended runs several workers on one CPU. It returns the fraction of the container's waiting time that was
+// attributed to other containers. It also returns the container's share of the CPU during the run.
 func contended(t *testing.T, s *Source, id string, starts ...func() *process) (others, had float64) {
 	t.Helper()
 	var ps []*process
@@ -55,8 +55,8 @@ func contended(t *testing.T, s *Source, id string, starts ...func() *process) (o
 		(after.CPU - before.CPU).Seconds() / after.At.Sub(before.At).Seconds()
 }
 
-// lowerWeight gives the cgroup a low CPU weight, so that it yields to others. With equal weights, the scheduler could
-// run it first, and it might finish without ever waiting.
+// lowerWeight gives the cgroup a low CPU weight, so that it has to wait for other cgroups. With equal weights, the
+// kernel could run this cgroup first, and its work might finish without any waiting.
 func (b *testCgroup) lowerWeight() {
 	b.t.Helper()
 	file, text := filepath.Join(b.Cgroups["cpu"], "cpu.shares"), "16"
@@ -68,9 +68,9 @@ func (b *testCgroup) lowerWeight() {
 	}
 }
 
-// checkPreemptedShares checks that waits for other containers count as preemption and that waits for the container's
-// own threads do not. The second check is relaxed if unrelated load took much of the CPU, because that load causes real
-// preemption.
+// checkPreemptedShares checks that waiting for other containers counts as preemption, and that waiting for the
+// container's own threads does not. The second check is relaxed if unrelated load took much of the CPU, because such
+// load causes real preemption.
 func checkPreemptedShares(t *testing.T, own, had, foreign float64) {
 	t.Helper()
 	t.Logf("preempted share of wait time: %.2f when alone (at %.2f CPU), %.2f with a competing container",
@@ -95,7 +95,7 @@ func TestPreemptedExcludesOwnThreads(t *testing.T) {
 	checkPreemptedShares(t, own, had, foreign)
 }
 
-// Threads in a cgroup below the container's own belong to the container, so waiting for them is not preemption.
+// Threads in a nested cgroup belong to the container, so waiting for these threads must not count as preemption.
 func TestPreemptedExcludesNestedCgroups(t *testing.T) {
 	s := openOrSkip(t)
 	a, b := newTestCgroup(t, "outer"), newTestCgroup(t, "beside")

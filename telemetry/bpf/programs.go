@@ -17,7 +17,7 @@ import (
 type programs struct {
 	usages, places, threads, globals *ebpf.Map
 	flush, level                     *ebpf.Program
-	cpus                             int // number of CPUs that have counters
+	cpus                             int // number of CPUs for which counters are allocated
 	links                            []link.Link
 	network, oom                     bool // whether network traffic and OOM kills are counted
 
@@ -47,7 +47,7 @@ func load(cgroupRoot string, o options, log *slog.Logger) (_ *programs, err erro
 	if p.spec, err = loadUsage(); err != nil {
 		return nil, err
 	}
-	usages := p.spec.Maps[usageMapUsages] // the spec is sized for one CPU
+	usages := p.spec.Maps[usageMapUsages] // the map's declared size is for a single CPU
 	if p.cpus, err = presentCPUs(); err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// usage holds the counters that the programs maintain for a container.
+// usage holds the counters that the eBPF programs maintain for a container.
 type usage = usageUsage
 
 func (u *usageUsage) add(o *usage) {
@@ -34,8 +34,8 @@ func (u *usageUsage) add(o *usage) {
 	}
 }
 
-// counters gives access to the shared memory in which the programs count. The memory is indexed by CPU and place. A
-// place is the array index assigned to a container.
+// counters gives access to the shared memory in which the eBPF programs keep their counters. The memory is indexed by
+// CPU and by place, which is the slot number assigned to a container.
 type counters struct {
 	cpus, places int // places is the number of counter slots per CPU; slot 0 is unused
 	mem          *ebpf.Memory
@@ -50,8 +50,8 @@ func (p *programs) counters() (*counters, error) {
 	return &counters{p.cpus, int(p.usages.MaxEntries()) / p.cpus, mem, p.flush}, nil
 }
 
-// presentCPUs returns the highest present CPU number plus one. The number of possible CPUs is only a fallback: virtual
-// machines report hundreds of hot-pluggable CPUs that are never added, and each CPU's counters take 0.3 MB.
+// presentCPUs returns the highest present CPU number plus one. It uses the number of possible CPUs only as a fallback.
+// Virtual machines report hundreds of possible CPUs that are never added, and the counters for each CPU take 0.3 MB.
 func presentCPUs() (int, error) {
 	text, err := os.ReadFile("/sys/devices/system/cpu/present")
 	if n := highestCPU(string(text)); err == nil && n >= 0 {
@@ -101,7 +101,7 @@ func (c *counters) reset(place int, from usage) error {
 	return nil
 }
 
-// flush makes every busy CPU add its current task's usage so far to the counters.
+// flush updates the counters with the usage of the tasks that are currently running on the CPUs.
 func (c *counters) flush() error {
 	if c.flusher == nil {
 		return nil

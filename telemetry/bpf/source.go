@@ -20,8 +20,8 @@ import (
 	"muster/telemetry/cgroup"
 )
 
-// filesBudget limits the time that one Read spends on cgroup files. At one Read per second, this keeps the total cost
-// of measuring at about 1 % of a CPU. The least recently read containers are read first.
+// filesBudget limits the time that one Read spends on cgroup files. At one Read per second, the limit keeps the total
+// cost of measuring at about 1 % of a CPU. Each Read starts with the containers whose files were read longest ago.
 const filesBudget = 8 * time.Millisecond
 
 // These errors describe why the eBPF programs cannot measure a container.
@@ -35,16 +35,16 @@ type Source struct {
 	log  *slog.Logger
 	tree hierarchy
 
-	mu              sync.Mutex // serializes changes and reads; the kernel calls made under it return quickly
+	mu              sync.Mutex // serializes changes and reads; held only during kernel calls that return quickly
 	p               *programs
 	counters        *counters
 	all             map[string]*container
 	places          []*container // containers with eBPF counters, by slot index; index 0 is unused
 	levels          levels
-	version         uint32         // version of the container list last published to the programs
+	version         uint32         // version of the container list that the eBPF programs last received
 	warnedFallback  bool           // the warning about falling back to cgroup files has been logged
 	warnedAddedCPUs bool           // the warning about added CPUs has been logged
-	fallback        *cgroup.Source // measures the waits of containers that have no counters
+	fallback        *cgroup.Source // measures the CPU wait times of containers that have no eBPF counters
 }
 
 type container struct {
@@ -105,11 +105,11 @@ func (s *Source) Close() error {
 	return s.p.close()
 }
 
-// Add starts measuring c. The CPU time that its cgroup has already used is added to the counters, so the total stays
-// correct after a daemon restart.
+// Add starts measuring c. The CPU time that the container's cgroup has already used is included in the results, so the
+// total stays correct after a daemon restart.
 //
-// The programs count a nested container as part of its outermost container. Otherwise, processes that wait for each
-// other would appear to be preempted by other containers. The nested container's own usage is read from its cgroup
+// The eBPF programs count a nested container as part of its outermost container. Otherwise, processes that wait for
+// each other would appear to be preempted by other containers. The nested container's own usage is read from its cgroup
 // files.
 func (s *Source) Add(c telemetry.Container) error {
 	group, err := cgroup.Open(c)
@@ -148,7 +148,8 @@ func (s *Source) addWithoutCounters(n *container, c telemetry.Container) error {
 	return nil
 }
 
-// identify finds the cgroup inode and depth by which the programs recognize a container.
+// identify determines the inode and the depth of a container's cgroup. The eBPF programs recognize the container by
+// these two values.
 func (s *Source) identify(n *container) error {
 	dir := n.group.Unified()
 	if dir == "" {
@@ -168,7 +169,7 @@ func (s *Source) identify(n *container) error {
 	return nil
 }
 
-// insert allocates counters for n and records the CPU time that it has already used.
+// insert allocates eBPF counters for the container n, and records the CPU time that the container has already used.
 func (s *Source) insert(n *container) error {
 	if err := s.identify(n); err != nil {
 		return err
@@ -212,10 +213,11 @@ func (s *Source) allocatePlace(n *container) error {
 	return nil
 }
 
-// measurePriorCPU computes the CPU time that n used before counting started, by comparing the kernel's cgroup
-// accounting with the eBPF counters. The two cannot be read atomically: the container may be running, and this thread
-// may be preempted. It therefore tries several times and uses the attempt during which the container used the least
-// CPU. If the cgroup's CPU time cannot be read, counting starts from zero.
+// measurePriorCPU computes the CPU time that the container n used before eBPF counting started. It subtracts the eBPF
+// counters from the kernel's cgroup accounting. If the cgroup's CPU time cannot be read, counting starts from zero.
+//
+// The two values cannot be read atomically, and the container may use CPU time between the two reads. measurePriorCPU
+// therefore tries several times, and uses the attempt during which the container used the least CPU.
 func (s *Source) measurePriorCPU(n *container) error {
 	least := time.Duration(math.MaxInt64)
 	for range 5 {
@@ -245,9 +247,9 @@ func (s *Source) measurePriorCPU(n *container) error {
 	return nil
 }
 
-// publish writes the container depths to the programs and increments the version, which makes them look up each
-// thread's container again. The version is written last, so a program that sees the new version also sees the new
-// depths.
+// publish writes the cgroup depths of the containers to the eBPF programs, and increments the version. A new version
+// makes the programs look up each thread's container again. The version is written last, so a program that sees the new
+// version also sees the new depths.
 func (s *Source) publish() error {
 	list, err := s.levels.deepestFirst()
 	if err != nil {
@@ -423,7 +425,7 @@ func (s *Source) sample(n *container, u *usage, at time.Time) telemetry.Sample {
 	return out
 }
 
-// splitCPUTime divides cpu into user and system time, in the ratio that the kernel last reported.
+// splitCPUTime divides the total CPU time into user and system time, in the ratio that the kernel last reported.
 func splitCPUTime(cpu, user, sys time.Duration) (time.Duration, time.Duration) {
 	if user+sys <= 0 {
 		return 0, 0

@@ -68,8 +68,8 @@ func near(t testing.TB, what string, got, want, tolerance float64) {
 	}
 }
 
-// sameCPU checks that the measured CPU time matches the reference value that the function `account` returns. It reads
-// the reference before and after the measurement, because a sleeping worker may still wake up briefly.
+// sameCPU checks that the measured CPU time matches the reference value from the given function. It reads the reference
+// both before and after the measurement, because a sleeping worker may still wake up briefly.
 func sameCPU(t testing.TB, s *Source, id string, account func() time.Duration) {
 	t.Helper()
 	before := account()
@@ -99,7 +99,8 @@ func TestCPUTimeMatchesKernelAccounting(t *testing.T) {
 			for _, p := range ps {
 				p.done()
 			}
-			// The system time may be 0 if no clock tick found the spinning worker in the kernel.
+			// The system time may be 0, because the kernel samples it at clock ticks and the worker spins mostly in
+			// user space.
 			if got.CPUUser+got.CPUSys != got.CPU || got.CPUUser <= 0 || got.CPUSys < 0 {
 				t.Errorf("user time %v and system time %v do not add up to %v", got.CPUUser, got.CPUSys, got.CPU)
 			}

@@ -75,7 +75,7 @@ func spin(d time.Duration) {
 	}
 }
 
-// pingpong has two threads of this process pass a byte n times over raw pipes.
+// pingpong makes two threads of this process pass a byte back and forth n times over raw pipes.
 func pingpong(n int) error {
 	var a, b [2]int
 	if err := unix.Pipe(a[:]); err != nil {
@@ -111,8 +111,8 @@ func pass(from, to, n int) error {
 	return nil
 }
 
-// timePingpong returns the time per context switch on one CPU. It takes the best of many rounds, each short enough to
-// avoid interference from other processes.
+// timePingpong returns the time per context switch on one CPU. It runs many rounds and uses the fastest. Each round is
+// short, so that some rounds see no interference from other processes.
 func timePingpong(n int) (time.Duration, error) {
 	var one unix.CPUSet
 	one.Set(0)
@@ -134,7 +134,7 @@ func timePingpong(n int) (time.Duration, error) {
 	return best, err
 }
 
-// touch writes to every page of fresh memory.
+// touch allocates memory and writes to each of its pages.
 func touch(size int) error {
 	mem, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 	if err != nil {

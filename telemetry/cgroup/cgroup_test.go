@@ -20,8 +20,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// tree creates fake cgroup files in a temporary directory. The first element of each name is the controller, or "" for
-// cgroup2.
+// tree creates fake cgroup files in a temporary directory. Each file name starts with the name of the controller, which
+// is empty for cgroup2.
 func tree(t *testing.T, files map[string]string) telemetry.Container {
 	t.Helper()
 	root := t.TempDir()
@@ -221,8 +221,8 @@ func TestRealCgroupReportsCPUTimeAndRunQueue(t *testing.T) {
 	cmd.Wait()
 }
 
-// When threads exit, their wait time is lost, but the container's throttled time is kept. That old throttled time must
-// not be subtracted from the wait time of current threads.
+// When threads exit, their wait time disappears from the statistics, but the container's throttled time remains. This
+// leftover throttled time must not be subtracted from the wait time of the remaining threads.
 func TestOldThrottlingHidesNoWaits(t *testing.T) {
 	c := &threads{}
 	const old = 10 * time.Hour

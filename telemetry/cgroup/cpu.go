@@ -14,8 +14,8 @@ func (g *Group) CPU() (time.Duration, error) {
 	return s.CPU, g.checkComplete(&f)
 }
 
-// readCPU sets the CPU times in s and returns the parsed cgroup2 cpu.stat file. That file reports CPU time even if no
-// controller is enabled.
+// readCPU sets the CPU times in s and returns the parsed cgroup2 file cpu.stat. The kernel reports CPU time in that
+// file even if no controller is enabled.
 func (g *Group) readCPU(f *fileReader, s *telemetry.Sample) map[string]uint64 {
 	stat := f.keyed(g.unified, "cpu.stat")
 	if _, ok := stat["usage_usec"]; ok {

@@ -10,14 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// buffers holds read buffers that are large enough for the largest cgroup file, memory.stat.
+// buffers is a pool of read buffers. Each buffer can hold the largest cgroup file, which is memory.stat.
 var buffers = sync.Pool{New: func() any { b := make([]byte, 8<<10); return &b }}
 
 // fileReader reads files and records whether a read failed, so that the caller can distinguish an unknown value from 0.
 type fileReader struct{ err error }
 
-// recordError records err if it means that the daemon or the machine is out of file descriptors or memory. Other errors
-// concern the file itself and are ignored.
+// recordError records err if it means that the daemon or the machine has run out of file descriptors or memory. It
+// ignores all other errors, which concern only the file being read.
 func (f *fileReader) recordError(err error) {
 	for _, e := range []error{unix.EMFILE, unix.ENFILE, unix.ENOMEM} {
 		if errors.Is(err, e) {
@@ -26,9 +26,10 @@ func (f *fileReader) recordError(err error) {
 	}
 }
 
-// read returns the contents of a file, or "" if it does not exist. A file is missing if its controller is disabled or
-// if the cgroup was removed, which Group.Read detects separately. read avoids package os, which would register each
-// file with the runtime's poller.
+// read returns the contents of a file, or "" if the file does not exist. A file can be missing because its controller
+// is disabled, or because the cgroup was removed. Group.Read checks for the second case separately.
+//
+// The method uses raw system calls, because package os would register each file with the runtime's poller.
 func (f *fileReader) read(dir, file string) string {
 	if dir == "" {
 		return ""
@@ -53,20 +54,21 @@ func (f *fileReader) read(dir, file string) string {
 		}
 		text.Write((*buf)[:n])
 		if n < 2<<10 {
-			return text.String() // a short read means end of file: the kernel returns about a page if there is more
+			return text.String() // a short read means EOF, because the kernel otherwise returns about a page
 		}
 	}
 }
 
-// readIDsRecursive returns the IDs listed in the named file in dir and in all of its descendant cgroups.
+// readIDsRecursive returns the process or thread IDs listed in the named cgroup file. It reads that file in dir and in
+// every descendant cgroup.
 func (f *fileReader) readIDsRecursive(dir, file string) []string {
 	ids := strings.Fields(f.read(dir, file))
 	var st unix.Stat_t
 	if dir == "" || unix.Stat(dir, &st) != nil || st.Nlink <= 2 {
-		return ids // no children: the link count is 2 plus the number of child cgroups
+		return ids // no child cgroups: a directory's link count is 2 plus its number of children
 	}
 	entries, err := os.ReadDir(dir)
-	f.recordError(err) // a removed cgroup has no processes, so that error is ignored
+	f.recordError(err) // ignores the error for a removed cgroup, which has no processes
 	for _, e := range entries {
 		if e.IsDir() {
 			ids = append(ids, f.readIDsRecursive(dir+"/"+e.Name(), file)...)

@@ -36,8 +36,8 @@ func (g *Group) readMemory1(f *fileReader, s *telemetry.Sample) {
 	s.OOMKills = f.keyed(g.memory, "memory.oom_control")["oom_kill"]
 }
 
-// unlimited1 is the threshold above which a cgroup v1 memory limit means "no limit". The kernel reports no limit as the
-// largest multiple of the page size, so the exact value depends on the page size.
+// unlimited1 is the threshold above which a cgroup v1 memory limit means "no limit". A threshold is needed because the
+// kernel has no fixed value for "no limit". It reports the largest multiple of the page size instead.
 const unlimited1 = 1 << 62
 
 func saturatingSub(a, b uint64) uint64 {

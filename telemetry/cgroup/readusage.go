@@ -9,13 +9,13 @@ import (
 	"muster/telemetry"
 )
 
-// Group holds the cgroup directories of one container, in every hierarchy that it belongs to.
+// Group holds the cgroup directories of one container, with one directory for each cgroup hierarchy.
 type Group struct {
 	unified string // cgroup2 directory; has controllers only if v2 is true
-	cpu     string // directory with the throttling statistics: v1 cpu, or unified
+	cpu     string // directory with the CPU throttling statistics (v1 cpu or cgroup2)
 	cpuacct string // v1 only
 	memory  string
-	io      string // v1 blkio, or unified
+	io      string // directory with the block I/O statistics (v1 blkio or cgroup2)
 	pids    string
 	v2      bool // the controllers are on cgroup v2
 }
@@ -45,9 +45,9 @@ func Open(c telemetry.Container) (*Group, error) {
 // Unified returns the container's cgroup2 directory, or "" if it has none.
 func (g *Group) Unified() string { return g.unified }
 
-// Read sets the fields of s that cgroup files provide and leaves the others unchanged. The metrics of a missing
-// controller stay 0. Read returns ErrVanished if the container is gone. Any other error is transient and leaves s
-// invalid.
+// Read sets the fields of s that cgroup files provide, and leaves the other fields unchanged. The metrics of a missing
+// controller stay 0. Read returns ErrVanished if the container is gone. Any other error is transient, and the contents
+// of s are then invalid.
 func (g *Group) Read(s *telemetry.Sample) error {
 	var f fileReader
 	g.readCPUAndThrottling(&f, s)

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// threads accumulates the statistics that the kernel keeps only per thread: run-queue delay and the number of times the
-// thread was scheduled. Activity between the last reading and a thread's exit is lost.
+// threads sums two statistics that the kernel keeps only per thread: the run-queue delay and the number of times the
+// thread was scheduled. When a thread exits, its activity since the last reading is lost.
 type threads struct {
 	group *Group
 
@@ -29,8 +29,8 @@ type schedstat struct {
 	switches uint64
 }
 
-// update adds the threads' waits and switches since the previous call and returns the totals. If it fails, it adds
-// nothing and the next call catches up.
+// update adds the threads' wait times and context switches since the previous call to the totals, and returns the
+// totals. After an error the totals are unchanged, and the next call includes the missed interval.
 func (t *threads) update() (waited time.Duration, switches uint64, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -56,12 +56,12 @@ func (t *threads) update() (waited time.Duration, switches uint64, err error) {
 	return t.waited, t.switches, nil
 }
 
-// estimatePreempted estimates how much of the total wait time was caused by other containers, by subtracting the time
-// throttled by the container's own quota. The result never decreases. It includes time spent waiting for the
-// container's own threads, which the files cannot distinguish.
+// estimatePreempted estimates how much of the total wait time was caused by other containers. It subtracts the time for
+// which the container was throttled by its own quota. The result never decreases. It includes time spent waiting for
+// the container's own threads, because the files do not report that time separately.
 //
-// Throttled time appears as wait time only when the thread runs again, so it is carried over to the next reading. If it
-// has not appeared by then, the thread is assumed to have exited.
+// Throttled time appears as wait time only when the thread runs again, so unmatched throttled time is carried over to
+// the next reading. If it has not appeared by then, the thread is assumed to have exited.
 func (t *threads) estimatePreempted(waited, throttled time.Duration) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()

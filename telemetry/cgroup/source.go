@@ -8,8 +8,8 @@ import (
 	"muster/telemetry"
 )
 
-// Source measures containers without eBPF, from their cgroup files. It does not report network traffic or a histogram
-// of run-queue waits. Its counters start at the creation of the cgroup.
+// Source measures containers from their cgroup files, without eBPF. It reports neither network traffic nor a histogram
+// of run-queue waits. Its counters cover the time since the cgroup was created.
 type Source struct {
 	mu     sync.Mutex // guards groups; never held while reading files
 	groups map[string]*threads

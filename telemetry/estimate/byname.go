@@ -10,8 +10,8 @@ import (
 // Names lists the estimator names that Named accepts. The first is the default.
 var Names = []string{"learned", "max", "noop", "share", "sigma", "percentiles", "fixed"}
 
-// Named returns a new estimator for one node. An empty name selects the default. The parameters of the classical
-// estimators are tuned so that, overall, about 1 % of predictions are too low on real traces.
+// Named returns a new estimator with the given name, for use on one node. An empty name selects the default. The
+// parameters of the classical estimators are tuned on real traces, so that about 1 % of all predictions are too low.
 func Named(name string, cfg Config) (Estimator, error) {
 	if name == "" {
 		name = Names[0]
@@ -39,11 +39,11 @@ func Named(name string, cfg Config) (Estimator, error) {
 	return nil, fmt.Errorf("estimator: %q must be one of %s", name, strings.Join(known, ", "))
 }
 
-// An Estimator predicts peak usage from a Node's history. An estimator that learns must be used for only one node and
-// must be called once after each step.
+// An Estimator predicts peak usage from a Node's history. An estimator that learns from its errors must be used for
+// only one node, and must be called once after each step.
 type Estimator interface {
-	// Predict returns the predicted peak of the combined usage of the node's current tasks within the horizon. The
-	// result is at least their current usage and at most their allocation.
+	// Predict returns the highest combined usage that the node's current tasks are expected to reach within
+	// Config.Horizon. The result is at least the tasks' current usage and at most their allocation.
 	Predict(n *Node) Amounts
 }
 

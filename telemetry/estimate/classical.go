@@ -11,7 +11,7 @@ type Noop struct{}
 
 func (Noop) Predict(n *Node) Amounts { return n.predictEach(n.Limit) }
 
-// Fixed always reports the same amount as unused, up to the total allocation.
+// Fixed is an estimator that always reports a constant amount as unused, but never more than the total allocation.
 // Mesos: src/resource_estimators/fixed.cpp.
 type Fixed struct{ Free Amounts }
 
@@ -19,16 +19,16 @@ func (f Fixed) Predict(n *Node) Amounts {
 	return n.predictEach(func(k Kind) float64 { return n.Limit(k) - f.Free[k] })
 }
 
-// Share predicts that tasks use a constant fraction of their allocation. This was Borg's default before it predicted
-// usage.
+// Share predicts that tasks use a constant fraction of their allocation. Google's Borg used this policy by default
+// before it had usage prediction.
 type Share struct{ Of float64 }
 
 func (s Share) Predict(n *Node) Amounts {
 	return n.predictEach(func(k Kind) float64 { return s.Of * n.Limit(k) })
 }
 
-// Sigma predicts the mean of the tasks' combined usage plus N standard deviations. Cold tasks (see Node.Cold) are
-// counted at their limits.
+// Sigma predicts the mean of the tasks' combined usage plus N standard deviations. Tasks with too little history (see
+// Node.Cold) are assumed to use their full limit.
 type Sigma struct {
 	N    float64
 	Over time.Duration // period of history to consider; defaults to 10h
@@ -46,8 +46,9 @@ func (s Sigma) Predict(n *Node) Amounts {
 	})
 }
 
-// Percentiles predicts the sum over all tasks of a percentile of each task's usage, as Resource Central does. Cold
-// tasks (see Node.Cold) are counted at their limits.
+// Percentiles computes a percentile of each task's past usage and predicts the sum of these percentiles. Microsoft's
+// Resource Central uses the same method. Tasks with too little history (see Node.Cold) are assumed to use their full
+// limit.
 type Percentiles struct {
 	Of float64 // percentile as a fraction, such as 0.99
 }

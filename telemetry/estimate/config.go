@@ -6,8 +6,8 @@ import "time"
 type Config struct {
 	Step    time.Duration // interval over which samples are averaged [5m]
 	Horizon time.Duration // how far ahead the peak is predicted [1h]
-	Target  float64       // fraction of predictions that the actual peak may exceed [0.01]
-	Warm    time.Duration // a task measured for less than this is counted at its limit [30m]
+	Target  float64       // acceptable fraction of predictions that are too low [0.01]
+	Warm    time.Duration // a task with less history than this is assumed to use its full limit [30m]
 	Fixed   Amounts       // amount that the "fixed" estimator reports as unused
 }
 

@@ -5,11 +5,12 @@ import (
 	"slices"
 )
 
-// Learned predicts current usage plus a fraction of the distance between each task's current usage and its weekly peak.
-// It learns that fraction, the margin, from its own prediction errors.
+// Learned is an estimator that adds a safety margin to the current usage. The margin is a fraction of the difference
+// between each task's weekly peak and its current usage. Learned adjusts that fraction based on its own prediction
+// errors.
 //
-// A Learned serves one node. Predict may be called at any time, but only the first prediction in each step is used for
-// learning.
+// A Learned must be used for only one node. Predict may be called at any time, but only the first prediction in each
+// step is used for learning.
 type Learned struct {
 	target float64 // desired fraction of predictions that are too low
 	step   int64   // step of the latest prediction
@@ -17,17 +18,18 @@ type Learned struct {
 	peers  Offsets
 }
 
-// These are the constants of the formula. DESIGN.md describes how they were evaluated.
+// These are the constants of Learned's prediction formula. DESIGN.md describes how they were evaluated.
 const (
 	// The base margin is marginScale * target^-marginExponent, so a lower target miss rate gives a wider margin.
 	marginScale, marginExponent = 0.18, 0.25
 	// combinedPeakWeight is the weight of the tasks' combined daily peak, relative to their individual peaks.
 	combinedPeakWeight = 0.5
-	// halfLifeHorizons is the task age at which the assumed peak is halfway between the task's observed peak and its
-	// limit. It is measured in prediction horizons.
+	// halfLifeHorizons controls how quickly the estimator trusts a task's observed peak. When a task is this many
+	// prediction horizons old, its assumed peak is halfway between its observed peak and its limit.
 	halfLifeHorizons = 8
-	// targetFraction is the fraction of the configured miss rate that the estimator aims for. The configured rate is an
-	// upper limit, but aiming far below it would reduce the resources available for oversubscription.
+	// targetFraction scales the configured miss rate (the fraction of predictions that are too low) to the rate that
+	// the estimator aims for. The configured rate is an upper limit, so the estimator stays a little below it. Staying
+	// far below it would leave fewer resources for oversubscription.
 	targetFraction = 0.9
 )
 
@@ -61,9 +63,11 @@ func (l *Learned) margin(k Kind) float64 {
 	return marginScale * math.Pow(l.target, -marginExponent) * math.Exp(l.offset(k))
 }
 
-// potentialRise returns the current usage of the tasks that have enough history, and an estimate of how far it could
-// rise, based on their past peaks. Tasks rarely peak simultaneously, so their individual rises are combined as
-// independent variables (root sum of squares). A second term accounts for their combined peak during the last day.
+// potentialRise returns the current usage of the tasks that have enough history. It also estimates how far that usage
+// could rise, based on the tasks' past peaks.
+//
+// Tasks rarely peak at the same time, so their individual rises are combined as independent variables (root sum of
+// squares). A second term accounts for the peak of their combined usage during the last day.
 func (n *Node) potentialRise(k Kind) (now, rise float64) {
 	known := halfLifeHorizons * float64(n.cfg.steps(n.cfg.Horizon))
 	squares := 0.0
@@ -79,9 +83,11 @@ func (n *Node) potentialRise(k Kind) (now, rise float64) {
 	return now, rise + math.Sqrt(squares)
 }
 
-// assumedPeak returns the highest usage that a task is expected to reach. A peak that has not occurred in n horizons
-// occurs in the next one with probability 1/(n+1), so the assumed peak of a young task is close to its limit. When the
-// task is `known` steps old, the assumed peak is halfway between the observed peak and the limit.
+// assumedPeak returns the highest usage that a task is expected to reach.
+//
+// After n horizons of observation, the next horizon sets a new peak with probability 1/(n+1). The assumed peak
+// therefore starts near the task's limit and approaches the observed peak as the task gets older. The argument known is
+// the age, in steps, at which the assumed peak is halfway between the two.
 func (u *usage) assumedPeak(known float64) float64 {
 	seen := u.week.highest()
 	return seen + max(0, u.limit-seen)*known/(known+float64(u.age))

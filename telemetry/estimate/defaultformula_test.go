@@ -13,7 +13,7 @@ import (
 )
 
 // steady returns a node whose tasks each have a limit of 10. The tasks use the given amounts for the given number of
-// steps, and then half of that for one step. CPU and memory have the same values.
+// steps, and then half of these amounts for one step. CPU and memory have the same values.
 func steady(cfg Config, steps int, used ...float64) *Node {
 	n := NewNode(cfg)
 	for i := range steps + 1 {
@@ -48,7 +48,8 @@ func TestLearnedPredictsByItsFormula(t *testing.T) {
 	}
 }
 
-// The safety margin for unobserved peaks must shrink as a task gets older. An observed peak must count for a week.
+// The safety margin for peaks that have not been observed must shrink as a task gets older. A peak that has been
+// observed must affect the prediction for a week.
 func TestPredictionFallsAsTaskAges(t *testing.T) {
 	const burst = 100
 	n := NewNode(Config{})
@@ -71,8 +72,8 @@ func TestPredictionFallsAsTaskAges(t *testing.T) {
 	}
 }
 
-// For any workload, adding tasks or underpredictions must never lower the prediction, and scaling all usage must scale
-// the prediction equally.
+// The test checks two properties for arbitrary workloads. Adding tasks or past underpredictions must never lower the
+// prediction. Multiplying all usage by a factor must multiply the prediction by the same factor.
 func TestPredictionIsMonotonicAndScaleInvariant(t *testing.T) {
 	r := rand.New(rand.NewPCG(11, 12))
 	cfg := Config{Warm: 10 * time.Minute}
@@ -123,8 +124,8 @@ func TestPredictionsFallWhileTheTargetRises(t *testing.T) {
 	}
 }
 
-// The miss rate must meet its target even if a task's usage jumps at random, much further and more often than the
-// formula assumes.
+// The fraction of predictions that are too low must meet its target even for an erratic task. The task's usage jumps at
+// random, much further and more often than the formula assumes.
 func TestMissRateMeetsTargetForRandomUsage(t *testing.T) {
 	for _, target := range []float64{.01, .05} {
 		r := rand.New(rand.NewPCG(7, 8))
@@ -174,8 +175,8 @@ func TestLaterTasksDoNotCauseMisses(t *testing.T) {
 	}
 }
 
-// Tasks without a quota can exceed their allocation. That must not count as an underprediction if the full allocation
-// was predicted, because no resources were oversubscribed.
+// A task without a quota can use more than its allocation. If the estimator predicted the full allocation, this excess
+// must not count as an underprediction, because no resources were oversubscribed.
 func TestFullAllocationPredictionNeverMisses(t *testing.T) {
 	n, l := NewNode(Config{}), NewLearned(Config{})
 	var score Score
@@ -222,8 +223,9 @@ func TestSetPeersIgnoresImpossibleOffsets(t *testing.T) {
 	}
 }
 
-// Once the combined offset has reached its limit, a node's own offset stops moving in that direction. Otherwise the
-// excess would have to be unlearned before the offset had any effect again.
+// Once the combined margin offset of all nodes has reached its limit, a node's own offset must stop moving in that
+// direction. Otherwise the node would accumulate an excess, and would be slow to react when the errors change
+// direction.
 func TestOffsetStopsAtLimit(t *testing.T) {
 	n, l := NewNode(Config{}), NewLearned(Config{})
 	l.SetPeers(Offsets{Nodes: 99, Sum: Amounts{-30, 0}})
@@ -298,8 +300,8 @@ func restore(t *testing.T, from, to storable) {
 	}
 }
 
-// The files in testdata were written by the release that used the two-forest estimator. Its usage history is still
-// valid, but its margin offsets are not.
+// The files in testdata were written by an earlier release, which used a different prediction formula. The usage
+// history in these files must still be loaded, but their margin offsets must be ignored.
 func TestVersion1StateKeepsHistoryButNotOffsets(t *testing.T) {
 	text, err := os.ReadFile("testdata/node.v1")
 	if err != nil {

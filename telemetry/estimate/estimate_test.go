@@ -11,11 +11,11 @@ import (
 
 var missing = math.NaN()
 
-// start is a whole number of steps after the epoch.
+// start is the start time of the tests. It is aligned to a step boundary.
 var start = time.Unix(1_700_000_100, 0)
 
-// replay returns a node that has observed one row per step. A row holds each task's usage in CPUs, and memory usage is
-// the same number in GB. The last row belongs to the current step.
+// replay returns a node that has observed the given rows, one row per step. A row holds each task's CPU usage, and the
+// same number is used as the task's memory usage in GB. The last row belongs to the current step.
 func replay(cfg Config, limits []float64, rows ...[]float64) *Node {
 	n := NewNode(cfg)
 	for i, row := range rows {
@@ -30,8 +30,8 @@ func replay(cfg Config, limits []float64, rows ...[]float64) *Node {
 	return n
 }
 
-// warmNode returns a node with two tasks, limited to 4 and 6 CPUs, that have been measured for four steps, which
-// completes their warm-up.
+// warmNode returns a node with two tasks, whose limits are 4 and 6 CPUs. Both tasks have been measured for four steps,
+// which completes their warm-up.
 func warmNode() *Node {
 	return replay(Config{Warm: 20 * time.Minute}, []float64{4, 6},
 		[]float64{1, 2}, []float64{2, 2}, []float64{1, 4}, []float64{2, 0}, []float64{1, 1})
@@ -108,8 +108,8 @@ func TestATaskThatIsNotMeasuredBecomesCold(t *testing.T) {
 	}
 }
 
-// A task that is not measured for longer than the warm-up period becomes cold. The gap must not overwrite its earlier
-// history.
+// If a task is not measured for longer than the warm-up period, it must restart its warm-up. The task must keep the
+// history from before the gap.
 func TestALongGapMakesTasksCold(t *testing.T) {
 	cfg := Config{Warm: 15 * time.Minute}
 	row := []Sample{{Task: "a", Used: Amounts{1}, Limit: Amounts{4}}}

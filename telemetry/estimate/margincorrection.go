@@ -15,16 +15,16 @@ type Offsets struct {
 }
 
 const (
-	// learningRate is how far one miss moves the offset. It is small because every increase of the margin reduces the
-	// resources available for oversubscription.
+	// learningRate is how much the margin offset grows after a prediction that was too low. It is small because a
+	// larger margin leaves fewer resources for oversubscription.
 	learningRate = 0.0075
 	// maxOffset is the largest absolute value of an offset.
 	maxOffset = 2.5
 )
 
-// learn adjusts the offset once for each prediction whose outcome is now known. A prediction that was too low raises
-// the offset by a large step, and any other lowers it by a small step. In the long run, the miss rate therefore matches
-// the target for any workload (adaptive conformal inference).
+// learn adjusts the margin offset once for each prediction whose outcome is now known. A prediction that was too low
+// raises the offset by a large step. Any other prediction lowers it by a small step. In the long run, the fraction of
+// low predictions therefore matches the target for any workload (adaptive conformal inference).
 func (l *Learned) learn(n *Node, k Kind) {
 	c := &l.kinds[k]
 	c.pending.resolve(n, k, func(short bool) {
@@ -38,9 +38,11 @@ func (l *Learned) learn(n *Node, k Kind) {
 	})
 }
 
-// offset returns the node's own offset plus a cluster-wide term: the sum of all nodes' offsets divided by the square
-// root of their number. Random noise in the sum grows only with that square root, so a larger cluster adapts faster to
-// an error that all nodes share.
+// offset returns the margin offset to apply, which is the node's own offset plus a cluster-wide term. That term is the
+// sum of all nodes' offsets, divided by the square root of the number of nodes.
+//
+// The division keeps the random noise in the term constant as the cluster grows. An error that all nodes share still
+// adds up, so a larger cluster corrects such an error faster.
 func (l *Learned) offset(k Kind) float64 {
 	own := l.kinds[k].offset
 	all := (own + l.peers.Sum[k]) / math.Sqrt(float64(1+l.peers.Nodes))
@@ -58,8 +60,8 @@ func (l *Learned) Offset() Amounts {
 	return out
 }
 
-// SetPeers sets the current offsets of all other nodes. The call is ignored if a sum is impossible for the given number
-// of nodes.
+// SetPeers sets the current margin offsets of all other nodes. The call is ignored if a sum is outside the range that
+// the given number of nodes can produce.
 func (l *Learned) SetPeers(peers Offsets) {
 	for _, sum := range peers.Sum {
 		if !(math.Abs(sum) <= maxOffset*float64(peers.Nodes)) {
@@ -69,7 +71,7 @@ func (l *Learned) SetPeers(peers Offsets) {
 	l.peers = peers
 }
 
-// ShareOffsets gives each estimator the offsets of all the others.
+// ShareOffsets gives each estimator the margin offsets of all the other estimators.
 func ShareOffsets(nodes []*Learned) {
 	var sum Amounts
 	for _, l := range nodes {

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// These are the versions of the stored state of Node and Learned. To keep the state readable by the next release, only
-// append fields to the end of their record, and increment the version.
+// These are the format versions of the stored state of Node and Learned. To change a format, append fields to the end
+// of the record and increment the version. This keeps stored state readable after an upgrade.
 const (
 	nodeVersion    = 1
 	learnedVersion = 2 // version 1 offsets apply to a different formula
@@ -44,8 +44,8 @@ func (n *Node) MarshalBinary() ([]byte, error) {
 	return w, nil
 }
 
-// UnmarshalBinary decodes the output of MarshalBinary. The node must be configured with the same step length as the one
-// that was encoded. On error, the node is unchanged.
+// UnmarshalBinary decodes the output of MarshalBinary. Both the receiver and the encoded node must have the same
+// Config.Step. On error, the receiver is unchanged.
 func (n *Node) UnmarshalBinary(text []byte) error {
 	r := reader{rest: text}
 	r.header('N', nodeVersion)
@@ -201,8 +201,8 @@ func (r *reader) uint() uint64 {
 	return v
 }
 
-// count reads the length of a list. It fails if the length exceeds most or the number of remaining bytes, because every
-// element takes at least one byte.
+// count reads the length of a list. It fails if the length exceeds the given maximum. It also fails if the length
+// exceeds the number of remaining bytes, because every element takes at least one byte.
 func (r *reader) count(most int) int {
 	n := r.uint()
 	if n > uint64(most) || n > uint64(len(r.rest)) {

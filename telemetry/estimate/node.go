@@ -11,7 +11,7 @@ type Node struct {
 	cfg     Config
 	started bool
 	step    int64            // index of the current step, starting at 1
-	epoch   int64            // index of step 0, counted from the Unix epoch; the only field that Move changes
+	epoch   int64            // start of step 0, in steps since the Unix epoch; Move changes only this field
 	tasks   []*task          // sorted by ID
 	totals  [Kinds][]float64 // cached result of combinedHistory; cleared by Observe and Close
 }
@@ -21,8 +21,8 @@ func NewNode(cfg Config) *Node { return &Node{cfg: cfg.withDefaults()} }
 
 func (n *Node) stepOf(at time.Time) int64 { return at.UnixNano()/int64(n.cfg.Step) - n.epoch }
 
-// Close completes all steps that ended by the given time and reports whether there were any. If so, the caller should
-// predict before it calls Observe again, so that the prediction is based on complete steps.
+// Close completes all steps that have ended by the given time, and reports whether it completed any. If it did, the
+// caller should make its prediction before calling Observe again, so that the prediction is based on complete steps.
 func (n *Node) Close(at time.Time) bool {
 	steps := n.stepOf(at) - n.step
 	if !n.started || steps <= 0 {
@@ -41,12 +41,12 @@ func (n *Node) Close(at time.Time) bool {
 	return true
 }
 
-// Move shifts the history after the wall clock was stepped. The shift is truncated to whole steps.
+// Move shifts the history by the size of a jump of the wall clock. The shift is truncated to whole steps.
 func (n *Node) Move(by time.Duration) { n.epoch += int64(by / n.cfg.Step) }
 
-// Observe records the usage of all of the node's tasks at one point in time. A task that is missing from samples has
-// terminated, and its history is deleted. If a task appears twice, the later sample wins. A timestamp before the
-// current step is treated as part of the current step.
+// Observe records the usage of all of the node's tasks at one point in time. A task that is missing from samples is
+// considered terminated, and its history is deleted. If a task appears twice, the later sample is used. A timestamp
+// before the current step is treated as part of the current step.
 func (n *Node) Observe(at time.Time, samples []Sample) {
 	if !n.started {
 		n.started, n.step, n.epoch = true, 1, at.UnixNano()/int64(n.cfg.Step)-1
@@ -124,7 +124,8 @@ func (n *Node) New(k Kind) float64 {
 	return sum
 }
 
-// Cold returns the total allocation of the cold tasks: those that have been measured for less than Config.Warm.
+// Cold returns the total allocation of the cold tasks. A task is cold if it has been measured for less than
+// Config.Warm.
 func (n *Node) Cold(k Kind) float64 {
 	sum := 0.0
 	for u := range n.usages(k) {
@@ -135,7 +136,8 @@ func (n *Node) Cold(k Kind) float64 {
 	return sum
 }
 
-// lastStepUsage returns the total usage, in the latest complete step, of the tasks that arrived before the given step.
+// lastStepUsage returns the combined usage in the latest complete step. It counts only the tasks that arrived before
+// the given step.
 func (n *Node) lastStepUsage(k Kind, step int64) float64 {
 	sum := 0.0
 	for _, t := range n.tasks {
@@ -157,7 +159,7 @@ func (n *Node) usages(k Kind) func(yield func(*usage) bool) {
 	}
 }
 
-// warm iterates over the histories for resource k of the tasks that have completed their warm-up period.
+// warm iterates over the usage histories for resource k. It skips tasks that have not completed their warm-up period.
 func (n *Node) warm(k Kind) func(yield func(*usage) bool) {
 	steps := n.cfg.steps(n.cfg.Warm)
 	return func(yield func(*usage) bool) {
@@ -169,8 +171,8 @@ func (n *Node) warm(k Kind) func(yield func(*usage) bool) {
 	}
 }
 
-// combinedHistory returns the combined usage of the current warm tasks for each step, newest first. For steps before a
-// task's first, the task's mean usage is substituted.
+// combinedHistory returns the combined usage in each step, newest first. It covers the current tasks that have
+// completed their warm-up. For steps before a task was started, it uses that task's mean usage.
 func (n *Node) combinedHistory(k Kind) []float64 {
 	if n.totals[k] != nil {
 		return n.totals[k]

@@ -5,8 +5,8 @@ import "math"
 // Score counts how often a node's tasks used more than an estimator predicted. It works with any estimator and counts
 // each resource separately.
 type Score struct {
-	Decided uint64 // predictions that were exceeded or whose horizon has passed
-	Short   uint64 // predictions that were exceeded
+	Decided uint64 // number of predictions whose outcome is known
+	Short   uint64 // number of predictions that were too low
 	pending [Kinds]forecasts
 }
 
@@ -26,13 +26,13 @@ func (s *Score) Note(n *Node, predicted Amounts) {
 // forecast is a prediction whose outcome is not yet known.
 type forecast struct {
 	step      int64   // first step that the prediction covers
-	predicted float64 // predicted peak of the tasks that existed at the time
+	predicted float64 // predicted peak usage of the tasks that existed at prediction time
 }
 
 type forecasts []forecast
 
-// add records a prediction that starts at the current step. A prediction of the full allocation frees no resources, so
-// it never counts as too low, even if tasks can exceed their allocation.
+// add records a prediction that starts at the current step. A prediction that equals the full allocation never counts
+// as too low, even if the tasks exceed their allocation, because no resources were oversubscribed.
 func (f *forecasts) add(n *Node, k Kind, predicted float64) {
 	if predicted >= n.Limit(k) {
 		predicted = math.Inf(1)
@@ -40,8 +40,9 @@ func (f *forecasts) add(n *Node, k Kind, predicted float64) {
 	*f = append(*f, forecast{n.step, predicted})
 }
 
-// resolve compares the pending predictions with actual usage and calls report once for each outcome. It reports a
-// prediction as too low as soon as usage exceeds it, and as sufficient once its horizon has passed.
+// resolve compares the pending predictions with the actual usage, and calls report once for each prediction whose
+// outcome is known. A prediction is too low as soon as usage exceeds it. A prediction is sufficient if its horizon
+// passes first.
 func (f *forecasts) resolve(n *Node, k Kind, report func(short bool)) {
 	latest, horizon := n.step-1, int64(n.cfg.steps(n.cfg.Horizon))
 	kept := (*f)[:0]

@@ -12,7 +12,7 @@ type task struct {
 type usage struct {
 	limit      float64
 	past       window // mean usage of each step
-	week       peaks  // peak usage of each group of stepsPerPeak steps
+	week       peaks  // peak usage of the last week, with one value per stepsPerPeak steps
 	age        int    // number of measured steps since the task's warm-up last restarted
 	unmeasured int    // steps since the latest measurement
 
@@ -22,8 +22,8 @@ type usage struct {
 	now   float64 // the latest measurement
 }
 
-// observe records a measurement and reports whether the task's allocation grew. If it grew, the task becomes cold
-// again, because it may now contain new tasks whose usage is unknown.
+// observe records a measurement and reports whether the task's allocation has grown. A larger allocation restarts the
+// task's warm-up, because the container may now run additional tasks whose usage is unknown.
 func (u *usage) observe(used, limit float64) (grown bool) {
 	if !measured(limit) {
 		limit = 0
@@ -40,8 +40,8 @@ func (u *usage) observe(used, limit float64) (grown bool) {
 	return grown
 }
 
-// closeStep completes the current step. A step without measurements repeats the previous value, for at most the length
-// of the warm-up period. After that, the task's warm-up restarts, but it keeps its history.
+// closeStep completes the current step. If the step has no measurements, it gets the value of the previous step. If
+// measurements are missing for longer than the warm-up period, the task's warm-up restarts. The task keeps its history.
 func (u *usage) closeStep(warm int) {
 	switch {
 	case u.count > 0:
@@ -63,7 +63,8 @@ func (u *usage) push(v float64) {
 	u.week.push(v)
 }
 
-// level returns the mean usage so far in the current step, or that of the previous step if there is no measurement yet.
+// level returns the mean usage so far in the current step. If the step has no measurement yet, it returns the mean of
+// the previous step.
 func (u *usage) level() float64 {
 	switch {
 	case u.count > 0:

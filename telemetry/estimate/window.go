@@ -8,7 +8,7 @@ import (
 // window holds the latest values of a series, both in time order and sorted by value.
 type window struct {
 	size   int
-	ring   []float32 // grows to size, then wraps at next
+	ring   []float32 // ring buffer of up to size values; next is the write position
 	next   int
 	sorted []float32
 }
@@ -29,7 +29,7 @@ func (w *window) push(v float64) {
 	w.sorted = slices.Insert(w.sorted, at, x)
 }
 
-// at returns the value from the given number of steps before the latest value.
+// at returns a past value. An argument of 0 selects the latest value, 1 the value before it, and so on.
 func (w *window) at(lag int) float64 {
 	i := w.next - 1 - lag
 	if i < 0 {
@@ -60,7 +60,7 @@ const stepsPerPeak = 3
 // peaks holds the maximum of each group of stepsPerPeak steps in a series. The latest group may be incomplete.
 type peaks struct {
 	size  int
-	ring  []float32 // grows to size, then wraps at next
+	ring  []float32 // ring buffer of up to size values; next is the write position
 	next  int
 	steps int // number of steps in the latest group
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// rule maps the gauges whose path matches a pattern to a conventional Prometheus name, type and labels. This is needed
-// because Mesos's paths have no types, and embed the names of frameworks and roles.
+// rule gives a conventional Prometheus name, type and labels to the gauges whose Mesos path matches a pattern. Rules
+// are needed because Mesos's metrics have no types, and their paths contain the names of frameworks and roles.
 type rule struct {
 	pattern *regexp.Regexp // named groups become labels
 	name    string         // name template for Regexp.Expand; "" if another metric replaces this one
@@ -82,7 +82,8 @@ type series struct {
 	labels, values []string
 }
 
-// rename applies the first rule that matches path. The name is "" if the rule gives none.
+// rename applies the first rule that matches a metric's path. The returned name is "" if the rule does not assign a
+// name.
 func rename(rules []rule, path string) (s series, matched bool) {
 	for _, r := range rules {
 		match := r.pattern.FindStringSubmatchIndex(path)

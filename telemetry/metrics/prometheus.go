@@ -10,9 +10,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Handler serves the Prometheus exposition. "master/tasks_running" becomes muster_master_tasks_running,
-// counters end in _total, and timers are summaries in seconds. A gauge that a rule renames (names.go) is
-// also exported under the name derived from its path, without a type, unless the query has legacy=false.
+// Handler serves the metrics in the Prometheus exposition format. The path "master/tasks_running" becomes the name
+// muster_master_tasks_running. Counters end in _total, and timers are summaries in seconds.
+//
+// The rules in names.go rename some gauges. Each renamed gauge is also exported under the name derived from its path,
+// without a type. The query parameter legacy=false omits these extra series.
 func (s *Set) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		legacy, err := strconv.ParseBool(cmp.Or(r.URL.Query().Get("legacy"), "true"))
@@ -47,8 +49,8 @@ type setCollector struct {
 // Describe sends no descriptors, which marks the collector as unchecked.
 func (setCollector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect sends each series once, and each name with one type and help text. Different paths can map to
-// the same name, and a duplicate would fail the whole scrape.
+// Collect sends the metrics to Prometheus. It skips duplicate series, and uses a single type and help text for each
+// name. Different Mesos paths can map to the same name, and a duplicate would make the whole scrape fail.
 func (c setCollector) Collect(out chan<- prometheus.Metric) {
 	v := c.set.view()
 	helps, sent := map[string]string{}, map[string]bool{}

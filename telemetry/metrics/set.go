@@ -24,10 +24,10 @@ type Set struct {
 	timers   map[string]*Timer
 	groups   []func(emit Emit)
 	prom     *prometheus.Registry
-	rules    func() []rule // compiled at the first scrape
+	rules    func() []rule // returns the renaming rules, which are compiled at the first scrape
 }
 
-// Emit reports the value of one metric of a group.
+// Emit is the callback with which a group of gauges reports the value of each metric.
 type Emit func(name string, value float64)
 
 // New returns an empty Set. Its Prometheus output also includes the Go runtime and process metrics.
@@ -43,8 +43,8 @@ func New() *Set {
 	return s
 }
 
-// Gauge declares a gauge whose value is computed by read whenever the metrics are requested. read may be called from
-// any goroutine and must not block.
+// Gauge declares a gauge whose value is computed by the function read whenever the metrics are requested. The function
+// may be called from any goroutine and must not block.
 func (s *Set) Gauge(name string, read func() float64) {
 	s.declare(name, func() { s.gauges[name] = read })
 }
@@ -80,8 +80,9 @@ func (s *Set) Register(c prometheus.Collector) error {
 	return nil
 }
 
-// Snapshot returns all metrics by name, in Mesos's format. A timer t yields t_ms (its latest duration) and t_ms/count,
-// min, max and p50 to p9999. Durations are in milliseconds.
+// Snapshot returns all metrics by name, in Mesos's format. For a timer named t, the key t_ms holds the latest duration.
+// The keys t_ms/count, t_ms/min, t_ms/max and t_ms/p50 to t_ms/p9999 hold its statistics. Durations are in
+// milliseconds.
 func (s *Set) Snapshot() map[string]float64 {
 	values := map[string]float64{}
 	v := s.view()
@@ -150,8 +151,8 @@ type Timer struct {
 	next   int
 }
 
-// timerSamples is the number of durations that a Timer retains. It is enough for a meaningful 99.9th percentile and
-// takes 8 kB.
+// timerSamples is the number of durations that a Timer retains. This many samples are enough for a meaningful 99.9th
+// percentile, and take 8 kB.
 const timerSamples = 1024
 
 // Observe records one duration.

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// stats is a snapshot of a Timer. count and sum cover all observations, while the percentiles cover only the recent
-// ones.
+// stats is a snapshot of a Timer. The count and the sum cover all observations. The percentiles cover only the recent
+// observations.
 type stats struct {
 	count  uint64
 	sum    time.Duration
@@ -27,8 +27,8 @@ var percentiles = []struct {
 	q    float64
 }{{"p50", .5}, {"p90", .9}, {"p95", .95}, {"p99", .99}, {"p999", .999}, {"p9999", .9999}}
 
-// snapshot adds the keys that Mesos reports for a timer to values. It adds nothing for an unused timer.
-// Mesos: 3rdparty/libprocess/include/process/metrics/timer.hpp.
+// snapshot adds a timer's statistics to the map values, under the keys that Mesos uses. It adds nothing for an unused
+// timer. Mesos: 3rdparty/libprocess/include/process/metrics/timer.hpp.
 func (st stats) snapshot(name string, values map[string]float64) {
 	if st.count == 0 {
 		return

@@ -14,12 +14,13 @@ import (
 	"strings"
 )
 
-// DirVariable is the environment variable that names the directory for the sockets, one per process.
+// DirVariable is the environment variable that names the directory for the profiling sockets. Each process has its own
+// socket in that directory.
 const DirVariable = "PROFILE_SOCKET_DIR"
 
 func socketPath(dir string, pid int) string { return filepath.Join(dir, strconv.Itoa(pid)) }
 
-// Serve serves this process's profiles until it exits. It does nothing if DirVariable is not set.
+// Serve serves profiles of this process until the process exits. It does nothing if DirVariable is not set.
 func Serve() error {
 	dir := os.Getenv(DirVariable)
 	if dir == "" {
@@ -47,7 +48,7 @@ func Serve() error {
 }
 
 // serve handles one profile request. It reads the profile's name, waits until the client has closed its half of the
-// connection, and sends the profile. A CPU profile covers the time spent waiting.
+// connection, and then sends the profile. A CPU profile covers the duration of this wait.
 func serve(conn net.Conn) error {
 	in := bufio.NewReader(conn)
 	line, err := in.ReadString('\n')
@@ -74,10 +75,11 @@ func serve(conn net.Conn) error {
 	return profile.WriteTo(conn, 0)
 }
 
-// Profile is a profile that another process is taking.
+// Profile is a handle for a profile that is being recorded in another process.
 type Profile struct{ conn *net.UnixConn }
 
-// Start requests a profile from the process that serves in dir. name is "cpu", or a name that pprof.Lookup knows.
+// Start requests a profile from the process whose socket is in dir. The name is either "cpu" or a name that
+// pprof.Lookup accepts.
 func Start(dir string, pid int, name string) (*Profile, error) {
 	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: socketPath(dir, pid), Net: "unix"})
 	if err != nil {

@@ -5,8 +5,8 @@ import "time"
 // Config configures a Controller. Zero fields take the defaults shown in brackets.
 type Config struct {
 	Floor   time.Duration // CPU wait per 100 ms that is always acceptable for a non-revocable task [2ms]
-	Factor  float64       // acceptable CPU wait as a multiple of the task's wait when no revocable task runs [3]
-	Of, Bad int           // a QoS violation is at least Bad bad samples among the last Of [Of 5, Bad 3]
+	Factor  float64       // acceptable CPU wait, as a multiple of the task's wait without revocable tasks [3]
+	Of, Bad int           // QoS is violated if the wait was too long in Bad of the last Of windows [Of 5, Bad 3]
 
 	Share        float64       // fraction of all CPUs that may be busy during a violation [.65]
 	TightenAfter time.Duration // time from the first action to the second, if the violation persists [1s]
@@ -14,8 +14,8 @@ type Config struct {
 	EvictAfter   time.Duration // time from the first action until frozen tasks that do not fit are evicted [10s]
 	Cooldown     time.Duration // minimum time between evictions [20s]
 
-	RecoverAfter time.Duration // time without a violation before recovery starts; steps are half this apart [5s]
-	RecoverMax   time.Duration // limit of the recovery delay, which grows when recovery causes a new violation [2m]
+	RecoverAfter time.Duration // time without a violation before recovery starts; later steps wait half of this [5s]
+	RecoverMax   time.Duration // maximum recovery delay; the delay grows when recovery causes a new violation [2m]
 
 	MemoryHigh float64 // fraction of machine memory in use above which revocable tasks are evicted [.70]
 }

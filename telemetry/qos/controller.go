@@ -8,11 +8,12 @@ import (
 	"time"
 )
 
-// actionInterval is the time that an action is given to take effect before the controller repeats or escalates it.
+// actionInterval is how long the controller waits for an action to take effect before it repeats or escalates the
+// action.
 const actionInterval = time.Second
 
-// minTaskQuota is the smallest CPU quota of a task. It prevents rounding from starving the task, because only an
-// explicit freeze should stop it.
+// minTaskQuota is the smallest CPU quota that a revocable task can be given. It keeps the quota from being rounded to
+// zero, because only an explicit freeze should stop a task.
 const minTaskQuota = .01
 
 // Controller decides how to restrict revocable tasks. It is not safe for concurrent use.
@@ -39,10 +40,10 @@ type Controller struct {
 	cause            string        // ID of the non-revocable task that was most recently starved of CPU
 	raised           bool          // the last recovery action raised the quota
 	initialUse       float64       // revocable CPU usage when the controller began restricting tasks
-	ceiling          float64       // revocable CPU usage that last starved a non-revocable task
+	ceiling          float64       // revocable CPU usage at which a non-revocable task was last starved
 	recoveryDelay    time.Duration // how long QoS must be met before a restriction is relaxed
 	use              float64       // smoothed CPU usage of the revocable tasks
-	nonRevocableUse  float64       // smoothed CPU usage of everything else
+	nonRevocableUse  float64       // smoothed CPU usage of non-revocable tasks and the system
 	last             time.Duration
 	started          bool
 }
@@ -83,7 +84,7 @@ func (c *Controller) Step(l Sample) Decision {
 	return d
 }
 
-// ingest replaces impossible values in l and updates the smoothed CPU usage.
+// ingest replaces invalid values in the sample l and updates the smoothed CPU usage.
 func (c *Controller) ingest(l *Sample) {
 	if c.started {
 		l.At = max(l.At, c.last)
@@ -154,10 +155,12 @@ func (c *Controller) escalate(l *Sample, why *violation, d *Decision) {
 	}
 }
 
-// beginViolation records the start of a QoS violation. If it occurs soon after a restriction was relaxed, the recovery
-// delay doubles. The usage that is known to cause violations (c.ceiling) is updated only by the first violation and by
-// one that follows a quota increase. At other times the tasks are still restricted, so their usage does not show which
-// quota is too high.
+// beginViolation records the start of a QoS violation. If the violation occurs soon after a restriction was relaxed,
+// the recovery delay doubles.
+//
+// The field c.ceiling holds the revocable CPU usage that is known to cause violations. It is updated only for the first
+// violation, and for a violation that follows a quota increase. At other times the tasks are still restricted, so their
+// usage does not show which quota is too high.
 func (c *Controller) beginViolation(l *Sample) {
 	if c.lastRecovery > 0 && l.At-c.lastRecovery < 3*c.recoveryDelay {
 		c.recoveryDelay = min(2*c.recoveryDelay, c.cfg.RecoverMax)
@@ -175,9 +178,11 @@ func (c *Controller) beginViolation(l *Sample) {
 	c.level = max(c.level, Limited)
 }
 
-// assignTargets divides the quota among the revocable tasks in proportion to their requests and fills in d.
+// assignTargets divides the CPU quota among the revocable tasks in proportion to their requests, and stores the result
+// in the decision d.
 func (c *Controller) assignTargets(l *Sample, d *Decision) {
-	// Once the limit on total CPU usage is enforced, lower the quota if non-revocable usage has risen.
+	// If the controller is already limiting the machine's total CPU usage, lower the revocable quota when non-revocable
+	// usage rises.
 	if room := max(c.availableCPUs(l), minTaskQuota*float64(len(l.Revocable))); c.level >= Tightened && room < .9*c.quota && l.At-c.lastAdjustment >= actionInterval {
 		c.quota, c.lastAdjustment = room, l.At
 		d.addAction(Action{Kind: Limit, CPUs: room, Reason: fmt.Sprintf("other workloads now use %.2f CPUs; revocable tasks are limited to %.2f", c.nonRevocableUse, room)})
@@ -194,7 +199,8 @@ func (c *Controller) assignTargets(l *Sample, d *Decision) {
 		if !math.IsInf(c.quota, 1) && sum > 0 {
 			t.CPUs = max(c.quota*max(r.Request, minTaskQuota)/sum, minTaskQuota)
 		}
-		// A frozen task keeps its limit, because it resumes when its framework sends it SIGTERM.
+		// Keep the CPU limit of a frozen task. The task is resumed when its framework sends it SIGTERM, and must still
+		// be limited then.
 		if was, ok := c.limits[r.ID]; ok && (t.Frozen || math.Abs(was-t.CPUs) < .05*was) {
 			t.CPUs = was // a change below 5 % is not worth applying
 		}

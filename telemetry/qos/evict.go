@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// evictFrozen evicts the youngest frozen tasks for as long as the tasks' CPU requests exceed the available CPUs, so
-// that they can run on another machine. It evicts nothing if all tasks would fit again, or if freezing them did not
-// help the non-revocable task.
+// evictFrozen evicts frozen tasks, youngest first, until the CPU requests of the remaining tasks fit the available
+// CPUs. The evicted tasks can then run on another machine. Nothing is evicted if all tasks already fit, or if freezing
+// them did not help the non-revocable task.
 func (c *Controller) evictFrozen(l *Sample, d *Decision) {
 	if c.level != Freezing || len(l.NonRevocable) == 0 || l.At-c.violationStart < c.cfg.EvictAfter || l.At-c.lastEviction < c.cfg.Cooldown || c.detector.waitsWhileIdle(c.cause) {
 		return

@@ -14,8 +14,9 @@ type memoryDetector struct {
 	acted   bool
 }
 
-// observe returns the number of bytes by which usage exceeds the threshold, once it has done so for Config.Bad
-// consecutive windows. critical is true if usage is more than halfway from the threshold to the total memory.
+// observe returns the number of bytes by which memory usage exceeds the threshold. It reports an excess only after the
+// threshold has been exceeded for Config.Bad consecutive windows. The result critical is true if usage is more than
+// halfway from the threshold to the total memory.
 func (m *memoryDetector) observe(l *Sample) (excess uint64, critical bool) {
 	if l.MemTotal == 0 {
 		return 0, false
@@ -31,7 +32,8 @@ func (m *memoryDetector) observe(l *Sample) (excess uint64, critical bool) {
 	return l.MemUsed - uint64(m.cfg.MemoryHigh*float64(l.MemTotal)), used > (1+m.cfg.MemoryHigh)/2
 }
 
-// memoryPressure evicts the youngest revocable tasks if memory usage is too high. Freezing them would not free memory.
+// memoryPressure evicts the youngest revocable tasks if memory usage is too high. It does not try freezing first,
+// because freezing frees no memory.
 func (c *Controller) memoryPressure(l *Sample, d *Decision) {
 	excess, critical := c.memory.observe(l)
 	cooldown := c.cfg.Cooldown

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Each recovery step multiplies the CPU quota by growthFactor. The step adds at least minGrowth times the CPU usage
-// before throttling began, so that even a very low quota recovers in a few steps.
+// Each recovery step multiplies the CPU quota by growthFactor. A step also has a minimum size, which is minGrowth times
+// the CPU usage before throttling began. The minimum lets even a very low quota recover in a few steps.
 const growthFactor, minGrowth = 1.25, 1. / 8
 
 // minCeiling is the lower bound of Controller.ceiling, as a fraction of the revocable tasks' CPU usage before
@@ -15,7 +15,7 @@ const growthFactor, minGrowth = 1.25, 1. / 8
 const minCeiling = 1. / 4
 
 // ceilingPause is how long recovery waits before it raises the quota to the level that caused the last QoS violation.
-// It is a multiple of the recovery delay.
+// The value is a multiple of the recovery delay.
 const ceilingPause = 4
 
 // recover gradually undoes the controller's actions, one at a time and in reverse order.
@@ -69,9 +69,11 @@ func (c *Controller) releaseAll(l *Sample, d *Decision) {
 	c.lastRecovery, c.raised = l.At, true
 }
 
-// thaw resumes the oldest frozen tasks, at most one more than the number already running. It stops when the available
-// CPUs would cover less than half of the requests of the running and resumed tasks. The remaining tasks stay frozen and
-// may be evicted. The capacity check is skipped if freezing did not help the non-revocable task.
+// thaw resumes frozen tasks, oldest first. One call resumes at most one more task than the number that is already
+// running.
+//
+// It stops early if the available CPUs would cover less than half of the requests of all running tasks. The remaining
+// tasks stay frozen and may be evicted. This capacity check is skipped if freezing did not help the non-revocable task.
 func (c *Controller) thaw(l *Sample, d *Decision, why string) {
 	running := c.running(l)
 	asked, room := 0., 2*c.availableCPUs(l)
@@ -96,8 +98,8 @@ func (c *Controller) thaw(l *Sample, d *Decision, why string) {
 	c.level = Tightened
 }
 
-// relax raises the CPU quota of the revocable tasks. Just below the usage that caused the last QoS violation, it pauses
-// for ceilingPause times the recovery delay before it tries a higher quota.
+// relax raises the CPU quota of the revocable tasks. When the quota approaches the usage that caused the last QoS
+// violation, relax pauses before it tries a higher quota. The pause lasts ceilingPause times the recovery delay.
 func (c *Controller) relax(l *Sample, d *Decision, why string) {
 	to, rest := max(c.quota*growthFactor, c.quota+max(minGrowth*c.initialUse, .05)), .9*c.ceiling
 	switch {

@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// plant simulates a machine on which revocable tasks delay a server. Measurements are noisy, and decisions take effect
-// one window late.
+// plant simulates a machine on which revocable tasks compete with a non-revocable server for CPUs. Measurements are
+// noisy, and the controller's decisions take effect one window late.
 type plant struct {
 	rand        *rand.Rand
 	capacity    float64
 	load        func(at time.Duration) float64 // CPUs that the server uses
-	harm        float64                        // added wait, in ms per 100 ms, for each CPU of overload
+	harm        float64                        // extra wait of the server per CPU of overload, in ms per 100 ms
 	tasks       []Revocable
 	wants       map[string]float64
 	targets     map[string]Target // targets in effect now
@@ -106,8 +106,8 @@ func TestNoisyPlantSettles(t *testing.T) {
 					t.Errorf("the server had QoS violations in %.1f%% of all windows, want at most 4%% (2%% are noise)",
 						100*share)
 				}
-				// Each attempt to raise the quota too far reverses its direction twice. Such attempts should become
-				// less frequent over time.
+				// Each time the controller raises the quota too far, the quota changes direction twice. This should
+				// happen less often over time.
 				if turns > 12 {
 					t.Errorf("the CPU quota changed direction %d times in 25 minutes, want at most 12", turns)
 				}
@@ -124,8 +124,8 @@ func TestNoisyPlantSettles(t *testing.T) {
 	}
 }
 
-// TestSwingingLoadIsFollowed checks that a server whose load rises and falls every few minutes gets its CPUs within
-// seconds, and that the controller remains stable.
+// TestSwingingLoadIsFollowed uses a server whose load rises and falls every few minutes. It checks that the server gets
+// its CPUs within seconds, and that the controller remains stable.
 func TestSwingingLoadIsFollowed(t *testing.T) {
 	p := newPlant(1, 4, 4, 8, func(at time.Duration) float64 {
 		return 1 + .8*math.Sin(2*math.Pi*at.Seconds()/300)

@@ -26,8 +26,8 @@ func formatPreviousQuota(quota float64) string {
 	return fmt.Sprintf(", %.2f before", quota)
 }
 
-// availableCPUs returns the CPUs left for revocable tasks after subtracting all other usage from Config.Share of the
-// machine.
+// availableCPUs returns the CPUs that revocable tasks may use. The result is the fraction Config.Share of the machine's
+// CPUs, minus the usage of all other processes.
 func (c *Controller) availableCPUs(l *Sample) float64 {
 	return max(c.cfg.Share*l.Capacity-c.nonRevocableUse, 0)
 }

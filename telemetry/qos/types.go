@@ -22,7 +22,7 @@ type NonRevocable struct {
 	ID     string
 	Name   string        // display name [ID]
 	CPUs   float64       // CPUs used during the window
-	Waited time.Duration // time that its threads waited for CPUs held by others; excludes throttling by its own quota
+	Waited time.Duration // time spent waiting for CPUs that other tasks used; excludes the task's own throttling
 }
 
 // Revocable holds the measurements of a task that runs on resources that other tasks leave unused.
@@ -32,14 +32,14 @@ type Revocable struct {
 	Request float64 // CPUs requested at launch
 	CPUs    float64 // CPUs used during the window
 	Mem     uint64  // bytes in use that are not guaranteed to the task
-	MemOnly bool    // only its memory is revocable, so it is never throttled or frozen
+	MemOnly bool    // only the task's memory is revocable, so it is never throttled or frozen
 }
 
 // Level is the controller's escalation level.
 type Level int
 
-// Each level includes the restrictions of the levels before it. At every level, revocable tasks run with the idle CPU
-// weight, which is the first and cheapest restriction.
+// These are the escalation levels. Each level includes the restrictions of the lower levels. At every level, revocable
+// tasks run with the idle CPU weight, which is the mildest restriction.
 const (
 	Calm      Level = iota
 	Limited         // revocable offers are stopped and revocable CPU usage is halved
@@ -54,7 +54,7 @@ func (l Level) String() string {
 // Decision is the desired state of the revocable tasks after a window.
 type Decision struct {
 	Level    Level
-	Withhold bool     // because of CPU contention, offer no revocable resources beyond those in use
+	Withhold bool     // CPUs are contended, so no additional revocable resources may be offered
 	Quota    float64  // combined CPU limit of all revocable tasks; +Inf means no limit
 	Targets  []Target // one per revocable task, in the order of the Sample; MemOnly tasks appear only if evicted
 	Actions  []Action // changes made in this step
@@ -72,7 +72,7 @@ type Target struct {
 // Kind is the type of an Action.
 type Kind string
 
-// The first four kinds restrict revocable tasks, and the others lift restrictions.
+// The first four kinds of action restrict revocable tasks. The remaining kinds lift restrictions.
 const (
 	Withhold Kind = "withhold"
 	Limit    Kind = "limit"
@@ -89,7 +89,7 @@ type Action struct {
 	Kind   Kind
 	Task   string  // affected revocable task, or "" for all of them
 	CPUs   float64 // new combined quota, for Limit and Relax
-	Cause  string  // non-revocable task that had the violation, or "" if there is no specific one
+	Cause  string  // ID of the non-revocable task whose QoS was violated, or "" if there is no specific task
 	Reason string
 }
 
@@ -110,7 +110,7 @@ func (l *Sample) revocableUse() float64 {
 	return sum
 }
 
-// per100 scales a wait to a window of 100 ms.
+// per100 converts a wait time to the equivalent wait per 100 ms.
 func (l *Sample) per100(d time.Duration) time.Duration {
 	if l.Window <= 0 {
 		return 0

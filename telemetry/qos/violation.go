@@ -7,16 +7,17 @@ import (
 	"time"
 )
 
-// idleUse is the fraction of all CPUs below which revocable tasks count as idle. Idle tasks are not blamed for the CPU
-// waits of other tasks.
+// idleUse is a fraction of the machine's CPUs. If the revocable tasks use less than this, they count as idle and are
+// not blamed for the CPU waits of other tasks.
 const idleUse = .02
 
 // maxWindowGap is the longest allowed gap between two measurements. After a longer gap, earlier measurements no longer
 // count toward a QoS violation.
 const maxWindowGap = time.Second
 
-// longWait caps the acceptable wait per 100 ms that is derived from Config.Factor. With the default factor, the cap
-// applies from a baseline of 20 ms. A task may always wait 1.5 times its baseline, even if that exceeds the cap.
+// longWait caps the acceptable wait per 100 ms, which is normally Config.Factor times the task's baseline wait. With
+// the default factor, the cap applies to baselines of 20 ms or more. A wait of 1.5 times the baseline is always
+// acceptable, even if it exceeds the cap.
 const longWait = 60 * time.Millisecond
 
 // violationDetector detects when revocable tasks make non-revocable tasks wait too long for CPUs.
@@ -30,8 +31,8 @@ type violationDetector struct {
 type taskWaits struct {
 	baseline time.Duration // usual wait while revocable tasks are idle
 	windows  []bool        // whether the task waited too long in each recent window, oldest first
-	waited   time.Duration // CPU wait in the last window in which it was too long
-	idleWait time.Duration // smoothed CPU wait since then, measured while revocable tasks were idle
+	waited   time.Duration // the most recent CPU wait that was too long
+	idleWait time.Duration // smoothed CPU wait since the last excessive wait, while revocable tasks were idle
 	seen     time.Duration
 }
 
@@ -86,9 +87,11 @@ func (s *violationDetector) observe(l *Sample) (worst *violation, bad bool) {
 	return worst, bad
 }
 
-// updateBaseline moves the baseline toward the observed wait. It rises faster than it falls, so that revocable tasks
-// soon stop being blamed for waits that they did not cause. It rises only while revocable tasks are idle. It can fall
-// at any time, because revocable tasks never shorten a wait.
+// updateBaseline moves a task's baseline wait toward the observed wait. The baseline rises faster than it falls, so
+// that revocable tasks are not blamed for long for waits that they did not cause.
+//
+// The baseline rises only while revocable tasks are idle. It can fall at any time, because revocable tasks never
+// shorten a wait.
 func (f *taskWaits) updateBaseline(waited time.Duration, idle bool) {
 	switch {
 	case idle && waited > f.baseline:
@@ -105,8 +108,8 @@ func (f *taskWaits) allowed(c Config) time.Duration {
 	return max(min(time.Duration(c.Factor*float64(f.baseline)), longWait), f.baseline*3/2, c.Floor)
 }
 
-// waitsWhileIdle reports whether a task's CPU wait stayed high while all revocable tasks were idle or frozen, which
-// shows that they are not the cause. High means more than half of the last excessive wait.
+// waitsWhileIdle reports whether a task's CPU wait stayed high while all revocable tasks were idle or frozen. If so,
+// the revocable tasks are not the cause. A wait counts as high if it is more than half of the last excessive wait.
 func (s *violationDetector) waitsWhileIdle(task string) bool {
 	f := s.tasks[task]
 	return f != nil && f.idleWait > f.waited/2
@@ -122,7 +125,7 @@ func (f *taskWaits) violated(c Config) bool {
 	return n >= c.Bad
 }
 
-// resetWindows discards the recent windows, because they predate the controller's latest action.
+// resetWindows discards the recent measurement windows, because they were taken before the controller's latest action.
 func (s *violationDetector) resetWindows() {
 	for _, f := range s.tasks {
 		f.windows = f.windows[:0]

@@ -7,7 +7,7 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// candidate is an estimator with its parameter.
+// candidate is an estimator with a specific parameter value, which the replay evaluates.
 type candidate struct {
 	family string // group of candidates that differ only in the tuned parameter; "" if not tuned
 	name   string
@@ -24,8 +24,8 @@ const (
 // families lists the tuned families of classical estimators, in the order in which reports show them.
 var families = []string{"fixed", "share", "sigma 10h", "sigma 24h", "percentiles", "max"}
 
-// candidates returns all estimators to compare. Within a family, they are ordered from the most aggressive parameter to
-// the most conservative.
+// candidates returns all estimators to compare. Within a family, they are ordered from the most aggressive to the most
+// conservative parameter value.
 func candidates(cfg estimate.Config) []candidate {
 	out := []candidate{{name: noop, make: func() estimate.Estimator { return estimate.Noop{} }}}
 	add := func(family, param string, e estimate.Estimator) {
@@ -54,8 +54,8 @@ func candidates(cfg estimate.Config) []candidate {
 	return append(out, candidate{name: learned, make: func() estimate.Estimator { return estimate.NewLearned(cfg) }})
 }
 
-// fixed is an estimator that frees a constant fraction of the machine's highest allocation so far. The allocation
-// stands in for the machine's capacity, which traces do not record.
+// fixed is an estimator that reports a constant fraction of the machine's capacity as unused. Traces do not record
+// capacity, so the machine's highest allocation so far is used instead.
 type fixed struct {
 	of   float64
 	most estimate.Amounts
@@ -72,7 +72,7 @@ func (f *fixed) Predict(n *estimate.Node) estimate.Amounts {
 
 var percentiles = []float64{0.9, 0.95, 0.97, 0.98, 0.985, 0.99, 0.993, 0.996, 1}
 
-// step returns the increment from n to the next value of Sigma.N to try.
+// step returns the difference between n and the next value of Sigma.N that is evaluated.
 func step(n float64) float64 {
 	switch {
 	case n < 6:

@@ -9,19 +9,21 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// Loop is the result of a closed-loop replay, in which revocable tasks fill all capacity that an estimator predicts to
-// be free. The revocable tasks, their durations and their sizes are synthetic.
+// Loop is the result of a closed-loop replay. In such a replay, simulated revocable tasks fill all capacity that an
+// estimator predicts to be free. These tasks are synthetic and do not come from the trace.
 type Loop struct {
 	Trace     string `json:"trace"`
 	Files     []File `json:"files,omitempty"`
 	Estimator string `json:"estimator"`
 	Parameter string `json:"parameter,omitempty"`
-	// Overloads is the fraction of machine steps in which total demand exceeded the allocation, before evictions.
+	// Overloads is the fraction of steps, over all machines, in which total demand exceeded the allocation before
+	// evictions.
 	Overloads Estimate `json:"overloads"`
-	// ExcessP50 and ExcessP99 are percentiles of the excess demand in those steps, as a fraction of the allocation.
+	// ExcessP50 and ExcessP99 are percentiles of the excess demand in overloaded steps, as a fraction of the
+	// allocation.
 	ExcessP50 float64 `json:"excess_p50"`
 	ExcessP99 float64 `json:"excess_p99"`
-	// Evictions is the number of evicted revocable tasks per completed one.
+	// Evictions is the ratio of evicted revocable tasks to completed revocable tasks.
 	Evictions float64 `json:"evictions"`
 	// Goodput is the CPU time of completed revocable tasks, as a fraction of the CPU time allocated to non-revocable
 	// tasks. Lost is the same measure for evicted tasks.
@@ -32,8 +34,8 @@ type Loop struct {
 // Title returns the trace's name followed by its file names.
 func (l *Loop) Title() string { return title(l.Trace, "", l.Files) }
 
-// revocable is the constant usage of a revocable task: one CPU, and 2 GB if the trace includes memory. Such tasks run
-// for 30 minutes on average, and the queue of waiting tasks is never empty.
+// revocable is the constant usage of a simulated revocable task: one CPU, and 2 GB if the trace includes memory. These
+// tasks run for 30 minutes on average, and more of them are always waiting to start.
 var revocable = estimate.Amounts{estimate.CPU: 1, estimate.Mem: 2e9}
 
 const revocableSteps = 6
@@ -41,7 +43,8 @@ const revocableSteps = 6
 // work is a revocable task, with the steps at which it starts and ends.
 type work struct{ begun, end int }
 
-// shop simulates one machine that also runs revocable tasks. The tasks are ordered by start time.
+// shop simulates one machine that runs revocable tasks in addition to the tasks from the trace. The revocable tasks are
+// ordered by start time.
 type shop struct {
 	*machine
 	r     *rand.Rand
@@ -57,9 +60,9 @@ func newShop(w *world, m int, cfg estimate.Config, seed uint64) *shop {
 	return &shop{machine: newMachine(w, m, cfg), r: rand.New(rand.NewPCG(seed, uint64(m)))}
 }
 
-// step advances the machine to step t. It evicts the youngest revocable tasks until usage fits the allocation, then
-// starts new ones in the capacity that e predicts to be free. Statistics are recorded only if the parameter `judged` is
-// true.
+// step advances the machine to step t. It evicts the youngest revocable tasks until usage fits the allocation. It then
+// starts new revocable tasks in the capacity that the estimator e predicts to be free. Statistics are recorded only if
+// the parameter judged is true.
 func (s *shop) step(t int, e estimate.Estimator, judged bool) {
 	s.machine.step(t)
 	worst := s.correct(t, judged)
@@ -111,8 +114,8 @@ func (s *shop) correct(t int, judged bool) (worst float64) {
 	return worst
 }
 
-// over returns the excess of total demand over the allocation, as a fraction of the allocation. It uses the larger of
-// the current allocation and the previous one (`was`), and returns the value for the worst resource.
+// over returns by how much total demand exceeds the allocation, as a fraction of the allocation. The allocation is the
+// larger of the current allocation and the previous allocation (was). The result is the maximum over all resources.
 func (s *shop) over(was estimate.Amounts) float64 {
 	over := 0.0
 	for _, k := range s.w.trace.Kinds {
@@ -152,8 +155,8 @@ func (b byKind) Predict(n *estimate.Node) estimate.Amounts {
 	return out
 }
 
-// closedLoop replays a trace with revocable tasks twice: with the classical estimator that performed best for each
-// resource in the tuning period, and with the learned estimator.
+// closedLoop runs two closed-loop replays of a trace. One uses the learned estimator. The other uses, for each
+// resource, the classical estimator that performed best in the tuning period.
 func closedLoop(ctx context.Context, t *Trace, cfg Config, list []candidate, views []view) ([]Loop, error) {
 	best := make([]int, len(t.Kinds))
 	var names, params []string

@@ -7,8 +7,8 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// When a task finishes, the revocable tasks that used its allocation are evicted, but that is not an overload. A task
-// that starts to use its oversubscribed allocation does cause one.
+// When a task finishes, the revocable tasks that used its allocation are evicted, but this must not count as an
+// overload. An overload occurs only when a task starts to use resources that were oversubscribed.
 func TestFinishedTaskIsNotAnOverload(t *testing.T) {
 	const begins, ends, steps = 20, 10, 30
 	task := func(use func(step int) float32) *Task {

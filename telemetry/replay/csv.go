@@ -25,14 +25,14 @@ const (
 var usedColumns = [estimate.Kinds]string{"cpu_used", "mem_used"}
 var limitColumns = [estimate.Kinds]string{"cpu_limit", "mem_limit"}
 
-// most holds the largest amounts accepted for one task, in CPUs and in bytes of memory. The CPU value is the kernel's
-// maximum. A larger value must be in the wrong unit, and the closed loop would try to fill it with one-CPU revocable
-// tasks.
+// most holds the largest amounts accepted for one task, in CPUs and in bytes of memory. The CPU value is the largest
+// number of CPUs that the kernel supports, so a larger value must be in the wrong unit. Accepting it would make the
+// closed-loop replay start a huge number of revocable tasks.
 var most = estimate.Amounts{estimate.CPU: 8192, estimate.Mem: 1e18}
 
-// csvReader parses a user-supplied CSV file: a header, then one sample per line, with tasks in any order. Samples in
-// the same five-minute slot are averaged. If a task's next sample follows within an hour, the earlier sample fills the
-// gap.
+// csvReader parses a user-supplied CSV file. The file has a header, followed by one sample per line, with tasks in any
+// order. Samples in the same five-minute slot are averaged. If two samples of a task are at most an hour apart, the
+// earlier sample is repeated to fill the gap.
 type csvReader struct {
 	file    *lines
 	rows    *csv.Reader
@@ -48,7 +48,8 @@ type csvReader struct {
 	rare    int // number of long gaps between samples minus the number of short gaps
 }
 
-// csvTask is a task being parsed. sum and count accumulate the samples of its latest slot.
+// csvTask holds the state of a task while it is parsed. The fields sum and count accumulate the samples in the task's
+// latest time slot.
 type csvTask struct {
 	Task
 	start int64 // first slot
@@ -56,7 +57,8 @@ type csvTask struct {
 	count [estimate.Kinds]int
 }
 
-// lines limits the number of bytes read for one line. Otherwise an unclosed quote would consume the whole file.
+// lines is a reader that limits the number of bytes read for one line. Without the limit, an unclosed quote would make
+// the parser read the whole file as one line.
 type lines struct {
 	from io.Reader
 	left int
@@ -180,7 +182,8 @@ func (c *csvReader) sample(f []string) error {
 	return nil
 }
 
-// run returns the task that a row belongs to. A different node, or a long gap between samples, starts a new task.
+// run returns the task that a row belongs to. It starts a new task if the row names a different node, or follows a long
+// gap in the samples.
 func (c *csvReader) run(f []string, slot int64) *csvTask {
 	name, node := f[c.columns["task"]], ""
 	if at, ok := c.columns["node"]; ok && f[at] != "" {
@@ -251,8 +254,9 @@ func (c *csvReader) slot(text string) (int64, error) {
 	return int64(v / csvStep.Seconds()), nil
 }
 
-// plausible rejects files that give CPU usage in percent instead of CPUs. A task may exceed its allocation for a while,
-// but total usage is never several times the total allocation.
+// plausible rejects a file that appears to give CPU usage in percent instead of CPUs. It detects this when total usage
+// is several times the total allocation. A single task may exceed its allocation for a while, but real totals are never
+// that high.
 func (c *csvReader) plausible() error {
 	var used, limit float64
 	for _, t := range c.order {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// timeLayouts are the unambiguous ways in which programs and spreadsheets write a time. A time without
-// a zone is in UTC. 01/02/2026 is left out because it can mean January or February.
+// timeLayouts lists the accepted time formats, which cover the unambiguous formats of common programs and spreadsheets.
+// A time without a zone is in UTC. The format 01/02/2026 is not accepted, because it can mean January or February.
 var timeLayouts = []string{
 	time.RFC3339, time.DateTime, "2006-01-02 15:04", "2006-01-02T15:04:05", "2006-01-02T15:04",
 	"2006-01-02T15:04Z07:00", "2006-01-02 15:04:05Z07:00", "2006-01-02 15:04:05Z07", "2006-01-02T15:04:05Z0700",
@@ -27,7 +27,7 @@ func parseTime(text string) (at time.Time, err error) {
 
 // decimalMarks records how a file writes numbers, to tell decimal commas from thousands separators.
 type decimalMarks struct {
-	point, comma string // sample numbers with a decimal point and with a decimal comma
+	point, comma string // examples of numbers with a decimal point and with a decimal comma
 	unambiguous  bool   // the file has a comma that cannot be a thousands separator
 }
 
@@ -51,7 +51,8 @@ func (m *decimalMarks) normalize(text string) (string, error) {
 	return strings.Replace(text, ",", ".", 1), nil
 }
 
-// check rejects a file in which every comma could be a thousands separator.
+// check returns an error if the file's numbers are ambiguous, because every comma in them could be a thousands
+// separator.
 func (m *decimalMarks) check() error {
 	if m.comma != "" && !m.unambiguous {
 		return fmt.Errorf("%q is ambiguous: use decimal points and no thousands separators", m.comma)
@@ -59,7 +60,7 @@ func (m *decimalMarks) check() error {
 	return nil
 }
 
-// normalizeNumbers rewrites the numeric cells of a row.
+// normalizeNumbers replaces decimal commas with decimal points in the numeric cells of a row.
 func (c *csvReader) normalizeNumbers(row []string) error {
 	var names []string
 	if !c.utc {

@@ -90,8 +90,8 @@ func readFile(name string) (*Trace, error) {
 	return t, nil
 }
 
-// countValues rejects a file with too many values before it is parsed. One megabyte can decompress to hundreds of
-// millions of values.
+// countValues rejects a file that has too many values, before the file is parsed. The file size is no guide, because
+// one compressed megabyte can hold hundreds of millions of values.
 func countValues(f *os.File) error {
 	b, err := unpacked(f)
 	if err != nil {
@@ -158,7 +158,8 @@ func read(r io.Reader) (*Trace, error) {
 	return readSeries(b)
 }
 
-// heads returns the column separator if line is the header of a user-supplied CSV file, and 0 otherwise.
+// heads checks whether line is the header of a user-supplied CSV file. It returns the column separator if so, and 0
+// otherwise.
 func heads(line string) rune {
 	for _, comma := range ",;\t" {
 		names := map[string]bool{}
@@ -297,7 +298,8 @@ func readSeries(r io.Reader) (*Trace, error) {
 	return t, nil
 }
 
-// startOf derives a synthetic start step within the day from the name of a VM's daily series.
+// startOf returns a synthetic start step within the day for a VM's daily series. The step is derived from the name of
+// the series.
 func startOf(name string) int {
 	h := fnv.New64a()
 	h.Write([]byte(name))

@@ -11,7 +11,7 @@ import (
 // Config configures a replay. The zero value selects the defaults.
 type Config struct {
 	Placement Placement
-	Runs      int // number of placements to replay, each with its own seed [1]
+	Runs      int // number of replays, each with a different random placement [1]
 	Estimate  estimate.Config
 	Tuning    float64 // initial fraction of each trace that is used for tuning and learning [1/3]
 	Closed    bool    // also run revocable tasks in the capacity that is predicted to be free
@@ -30,8 +30,9 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// judged holds the open-loop results for one trace. Its tallies are indexed by candidate and resource, and the last
-// candidate is the oracle.
+// judged holds the results of an open-loop replay of one trace, in which predictions do not affect the simulation. Its
+// tallies are indexed by candidate estimator and resource. The last candidate is the oracle, which knows the actual
+// peaks.
 type judged struct {
 	trace   *Trace
 	tallies [][estimate.Kinds]tally
@@ -48,8 +49,8 @@ type Shape struct {
 	Recorded bool `json:"recorded"`
 }
 
-// openLoop has every candidate predict each machine's peak usage at every step, and compares the prediction with the
-// actual peak. The predictions do not affect the simulation.
+// openLoop evaluates every candidate estimator on a trace. At every step, it compares each machine's predicted peak
+// usage with the actual peak. The predictions do not affect the simulation.
 func openLoop(ctx context.Context, t *Trace, cfg Config, list []candidate) (*judged, error) {
 	j := &judged{trace: t, tallies: make([][estimate.Kinds]tally, len(list)+1)}
 	p := cfg.Placement
@@ -71,8 +72,8 @@ func openLoop(ctx context.Context, t *Trace, cfg Config, list []candidate) (*jud
 	return j, nil
 }
 
-// replay runs all candidates on all machines of w in lockstep, so that learned estimators can share their offsets after
-// each step, as the nodes of a cluster do.
+// replay runs all candidate estimators on all machines of w. The machines advance together, one step at a time. The
+// learned estimators can therefore share their margin offsets after each step, as the nodes of a cluster do.
 func (j *judged) replay(ctx context.Context, w *world, cfg Config, list []candidate) error {
 	machines := make([]*machine, len(w.machines))
 	estimators := make([][]estimate.Estimator, len(list)) // indexed by candidate, then machine
@@ -129,8 +130,9 @@ func meet(machines []estimate.Estimator) {
 	estimate.ShareOffsets(nodes)
 }
 
-// tuned returns the index of the candidate in family with the highest savings whose violation rate is within target. If
-// none meets the target, it returns the one with the lowest violation rate.
+// tuned returns the index of the best candidate in a family. Among the candidates whose violation rate is within the
+// target, the best is the one with the highest savings. If no candidate meets the target, the best is the one with the
+// lowest violation rate.
 func tuned(list []candidate, family string, target float64, of func(c int) (savings, violations float64)) int {
 	best, careful, most := -1, -1, -1.0
 	for c := range list {

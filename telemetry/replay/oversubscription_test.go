@@ -374,8 +374,8 @@ func TestRunRejectsOversizedTasks(t *testing.T) {
 	}
 }
 
-// This test checks the learned estimator's savings and violation rate on the trace that may be redistributed with the
-// source. Other traces are checked manually.
+// This test checks the learned estimator's savings and violation rate on the sample trace. Other traces cannot be
+// redistributed with the source, so they are checked manually.
 func TestLearnedEstimatorMeetsTargetOnSampleTrace(t *testing.T) {
 	traces, err := Read([]string{azure})
 	if err != nil {
@@ -442,8 +442,8 @@ func bursts(tasks, steps, at int) *Trace {
 	return t
 }
 
-// No estimator can predict a simultaneous burst of all tasks. The overload must last only one step and not exceed the
-// freed capacity, and no revocable tasks may start during the burst.
+// No estimator can predict that all tasks burst at the same time. The resulting overload must last only one step, and
+// must not exceed the oversubscribed capacity. No revocable tasks may start during the burst.
 func TestSimultaneousBurstOverloadsOneStep(t *testing.T) {
 	const at = 300 // the step of the burst, one day and one hour into the trace
 	trace := bursts(48, 400, at)

@@ -20,7 +20,7 @@ type source struct {
 	comma     string                                      // field separator; "" if a line holds one value
 	width     int                                         // number of fields per line
 	heading   string                                      // prefix of the header line; "" if there is no header
-	row       func(f []string, nth int) (usersRow, error) // converts the nth sample, counting from 0
+	row       func(f []string, nth int) (usersRow, error) // converts the sample with index nth
 	kinds     []estimate.Kind
 	perVM     bool
 	synthetic []string
@@ -39,7 +39,8 @@ var sources = []source{
 		},
 		synthetic: []string{"1 to 8 cores each"},
 	}, {
-		// time;cores;MHz;MHz used;% used;KB;KB used;… The time is in seconds, although the header says ms.
+		// The columns are time;cores;MHz;MHz used;% used;KB;KB used;… The time is in seconds, although the header says
+		// ms.
 		name: bitbrains, comma: ";", width: 11, heading: "Timestamp", kinds: []estimate.Kind{estimate.CPU, estimate.Mem}, perVM: true,
 		row: func(f []string, _ int) (usersRow, error) {
 			cores, err := amount(f[1])
@@ -136,7 +137,7 @@ func (t *Trace) called(file string) {
 	}
 }
 
-// add merges o into t if both are per-VM traces from the same data set, and reports whether it did.
+// add merges trace o into t if both are single-VM traces from the same data set. It reports whether it merged them.
 func (t *Trace) add(o *Trace) bool {
 	if !t.perVM || !o.perVM || t.Name != o.Name {
 		return false

@@ -9,7 +9,7 @@ import (
 // epoch is the time of step 0 of every trace.
 var epoch = time.Unix(0, 0)
 
-// machine replays one machine step by step.
+// machine holds the state of one simulated machine during a replay.
 type machine struct {
 	w       *world
 	runs    []run // task runs that have not started yet
@@ -50,7 +50,8 @@ func (m *machine) step(t int) {
 	m.node.Close(at.Add(m.w.trace.Step))
 }
 
-// peak returns the highest combined usage of the currently running tasks within the prediction horizon after step t.
+// peak returns the highest combined usage that the currently running tasks actually reach within the prediction horizon
+// after step t.
 func (m *machine) peak(k estimate.Kind, t, horizon int) float64 {
 	most := 0.0
 	for s := t + 1; s <= t+horizon; s++ {

@@ -13,7 +13,7 @@ type Report struct {
 	Target float64  `json:"target"`
 	Seeds  []uint64 `json:"seeds"`
 	Groups []Group  `json:"groups"`
-	Pooled Group    `json:"pooled"` // equally weighted mean of all groups, with one parameter per family
+	Pooled Group    `json:"pooled"` // mean over all groups, using one parameter value per estimator family
 	Closed []Loop   `json:"closed_loop,omitempty"`
 }
 
@@ -25,14 +25,16 @@ type Group struct {
 	Synthetic []string `json:"synthetic,omitempty"`
 	Files     []File   `json:"files,omitempty"`
 	Rows      []Row    `json:"rows"`
-	// OverTuned is the learned estimator's gain in savings over the classical estimator that performed best in the
-	// tuning period. OverHindsight is the gain over the one that performed best in the evaluation period.
+	// OverTuned and OverHindsight are the learned estimator's gains in savings over the best classical estimator. For
+	// OverTuned, the best estimator is chosen by its results in the tuning period. For OverHindsight, it is chosen by
+	// its results in the evaluation period.
 	OverTuned     Estimate `json:"over_tuned"`
 	OverHindsight Estimate `json:"over_hindsight"`
 	Curves        []Curve  `json:"curves,omitempty"`
 }
 
-// Title returns the group's name. It includes the file names, to distinguish two months of the same data set.
+// Title returns the group's name. The name includes the file names, so that two months of the same data set can be told
+// apart.
 func (g *Group) Title() string { return title(g.Trace, g.Resource, g.Files) }
 
 func title(trace, resource string, files []File) string {
@@ -54,10 +56,10 @@ type Row struct {
 	Violations  Estimate `json:"violations"`
 	SeverityP50 float64  `json:"severity_p50"` // median shortfall of underestimates, as a fraction of the peak
 	SeverityP99 float64  `json:"severity_p99"`
-	Best        string   `json:"best,omitempty"` // "tuned" or "hindsight" if this is the best classical estimator by that criterion
+	Best        string   `json:"best,omitempty"` // "tuned" or "hindsight" marks the best classical estimator
 }
 
-// Curve shows the trade-off between savings and violations across a family's parameters.
+// Curve shows the trade-off between savings and violations for the parameter values of one estimator family.
 type Curve struct {
 	Estimator string  `json:"estimator"`
 	Points    []Point `json:"points"`
@@ -143,7 +145,7 @@ func (v view) judged(c int) (savings, violations float64) {
 	return v.mean(c, func(t *tally) float64 { return t.total().savings() }), v.mean(c, func(t *tally) float64 { return t.total().violations() })
 }
 
-// chosen returns the best-performing parameter choice of each estimator family in the tuning period.
+// chosen returns, for each estimator family, the candidate that performed best in the tuning period.
 func (v view) chosen() []int {
 	out := make([]int, len(families))
 	for i, family := range families {
@@ -152,8 +154,8 @@ func (v view) chosen() []int {
 	return out
 }
 
-// best returns the candidate with the highest savings whose violation rate is within the target. If none meets the
-// target, it returns the one with the lowest violation rate.
+// best returns the candidate with the highest savings among those whose violation rate is within the target. If no
+// candidate meets the target, it returns the candidate with the lowest violation rate.
 func (v view) best(among []int, of func(int) (float64, float64)) int {
 	target := v.cfg.Estimate.Target
 	return slices.MaxFunc(among, func(a, b int) int {

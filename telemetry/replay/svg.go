@@ -19,7 +19,7 @@ const (
 	leastShown, mostShown   = 1e-4, 0.3 // range of the violations axis
 )
 
-// colours holds one colour per family. They are distinguishable with red-green colour blindness.
+// colours holds one colour per estimator family. The colours are distinguishable with red-green colour blindness.
 var colours = []string{"#d0b300", "#8c8c8c", "#4c78a8", "#72b7b2", "#b279a2", "#9d755d"}
 
 const (
@@ -127,8 +127,8 @@ func curve(b *strings.Builder, c Curve, colour string) {
 	}
 }
 
-// mark draws one estimator's result. The learned estimator and the best classical one are drawn with their confidence
-// intervals, and the oracle is drawn as a line.
+// mark draws one estimator's result. The learned estimator and the best classical estimator are drawn with their
+// confidence intervals. The oracle, which knows the actual peaks, is drawn as a line.
 func mark(b *strings.Builder, row Row) {
 	x, y := right(row.Violations.Value), up(row.Savings.Value)
 	printed := fmt.Sprintf("<title>%s: savings %.3f, violations %.2f%%</title>", html.EscapeString(strings.TrimSpace(row.Estimator+" "+row.Parameter)), row.Savings.Value, 100*row.Violations.Value)

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// block holds the totals for one machine.
+// block holds the prediction totals for one machine.
 type block struct {
 	saved, allocated float64
 	short, steps     float64 // number of underestimates, and of all predictions
@@ -29,7 +29,7 @@ func ratio(a, b float64) float64 {
 	return a / b
 }
 
-// tally holds a candidate's results for one resource of one trace.
+// tally holds the results of one candidate estimator for one resource of one trace.
 type tally struct {
 	tuning   block
 	blocks   []block // totals for the evaluation period, one per machine and seed
@@ -37,7 +37,7 @@ type tally struct {
 	severity []float64
 }
 
-// more appends empty totals for each machine of the next random seed.
+// more starts the replay for another random seed, by appending empty totals for each machine.
 func (t *tally) more(machines int) {
 	t.before = len(t.blocks)
 	t.blocks = append(t.blocks, make([]block, machines)...)
@@ -83,9 +83,11 @@ type Estimate struct {
 // resamples is the number of bootstrap iterations.
 const resamples = 1000
 
-// bootstrap computes a statistic over groups of machines, and estimates its confidence interval by resampling machines
-// with replacement. Each resample draws only as many machines from a group as a single seed has, because all seeds
-// place the same tasks and are therefore not independent.
+// bootstrap computes a statistic over groups of machines. It estimates the confidence interval by resampling machines
+// with replacement.
+//
+// All seeds place the same tasks, so their machines are not independent samples. Each resample therefore draws only as
+// many machines from a group as a single seed has.
 func bootstrap(groups [][][]block, seeds int, figure func(sums [][]block) float64) Estimate {
 	r := rand.New(rand.NewPCG(1, 95))
 	sums := make([][]block, len(groups)) // sums by group, then by candidate

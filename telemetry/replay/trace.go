@@ -15,7 +15,7 @@ type Trace struct {
 	Kinds     []estimate.Kind // resources that the trace covers
 	Tasks     []Task
 	Synthetic []string // descriptions of the properties that are generated rather than measured
-	Files     []File   // source files: one in total, one per entry of Kinds, or one per task
+	Files     []File   // source files: a single file, one file per resource, or one file per task
 
 	perVM bool  // each file holds a single task
 	from  int64 // time slot of the first step; used to align per-VM files
@@ -53,7 +53,8 @@ func (t *Task) Len() int {
 	return n
 }
 
-// hasUsage reports whether any task has both a positive limit and a usage sample for the trace's first resource.
+// hasUsage reports whether any task has usable data for the trace's first resource, which means a positive limit and at
+// least one usage sample.
 func (t *Trace) hasUsage() bool {
 	k := t.Kinds[0]
 	return slices.ContainsFunc(t.Tasks, func(task Task) bool {

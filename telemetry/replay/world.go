@@ -18,7 +18,7 @@ type Placement struct {
 	Machines    int           // number of machines [enough for the peak allocation]
 	Cores       float64       // cores per machine [48]
 	Lasting     float64       // fraction of tasks that run for their whole series [0.5]
-	Lifetime    time.Duration // mean lifetime of the other tasks, whose series then continues as a newly placed task [72h]
+	Lifetime    time.Duration // mean lifetime of the remaining tasks; a series then continues as a new task [72h]
 	Seed        uint64
 }
 
@@ -41,7 +41,8 @@ func (p Placement) withDefaults() Placement {
 	return p
 }
 
-// run is the part of a task's series that runs on one machine. from and to are trace steps, and to is exclusive.
+// run is the part of a task's usage series during which the task runs on one machine. The fields from and to are steps
+// of the trace, and to is exclusive.
 type run struct {
 	id       string
 	task     *Task
@@ -64,7 +65,7 @@ type world struct {
 	unplaced int
 }
 
-// place splits the series of a trace into runs, and assigns each run to a machine with enough unallocated CPUs.
+// place splits each usage series of a trace into runs, and assigns each run to a machine with enough unallocated CPUs.
 func place(t *Trace, p Placement) *world {
 	if t.Placed() && !p.IgnoreNodes {
 		return recorded(t)
