@@ -101,7 +101,7 @@ func TestEndedTasksAreBounded(t *testing.T) {
 		h.Keep(nil)
 	}
 	if h.endedStepCount > maxEndedSteps || h.endedStepCount < maxEndedSteps-steps || h.ended[len(h.ended)-1].id != "long999" {
-		t.Errorf("retained %d steps of %d long tasks, want close to maxEndedSteps, from the newest tasks",
+		t.Errorf("history kept %d steps for %d ended tasks, want about maxEndedSteps steps and the newest task kept",
 			h.endedStepCount, len(h.ended))
 	}
 }

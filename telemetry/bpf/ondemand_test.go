@@ -26,7 +26,8 @@ func TestOnDemandLoadsOnceAndFallsBack(t *testing.T) {
 		t.Errorf("Add() = %v after %d eBPF loads, want ErrVanished after 1", err, loads)
 	}
 	if name := o.Name(); name != "cgroup" || loads != 1 || strings.Count(log.String(), ErrCrowded.Error()) != 1 {
-		t.Errorf("got source %q after %d eBPF loads, want cgroup after 1 and one warning; log: %s", name, loads, &log)
+		t.Errorf("Name() = %q after %d eBPF load attempts, want cgroup, 1 attempt and 1 logged warning; log: %s",
+			name, loads, &log)
 	}
 }
 
