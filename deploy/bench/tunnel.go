@@ -19,6 +19,7 @@ import (
 
 const (
 	tunnelRounds      = 7
+	pingInterval      = 10 * time.Millisecond
 	slowLinkRoundTrip = 100 * time.Millisecond
 )
 
@@ -144,9 +145,14 @@ func (p networkPath) iperf(ctx context.Context, args ...string) (float64, error)
 
 var pingTime = regexp.MustCompile(`time=([\d.]+) ms`)
 
-// ping returns the median round-trip time of count pings, in ms.
-func (p networkPath) ping(ctx context.Context, count int) (float64, error) {
-	out, err := outputOn(ctx, p.from, "ping", "-n", "-W10", "-i0.01", "-c", strconv.Itoa(count), p.to.String())
+// ping returns the median round-trip time of count pings, in ms. With an interval of 0, each response triggers the
+// next ping.
+func (p networkPath) ping(ctx context.Context, count int, interval time.Duration) (float64, error) {
+	pace := fmt.Sprint("-i", interval.Seconds())
+	if interval == 0 {
+		pace = "-Ai0"
+	}
+	out, err := outputOn(ctx, p.from, "ping", "-n", "-W10", pace, "-c", strconv.Itoa(count), p.to.String())
 	if err != nil {
 		return 0, err
 	}
@@ -212,15 +218,23 @@ func tunnelThroughput(ctx context.Context, m *machine) (o outcome, err error) {
 // addedRoundTrip measures how much longer a ping takes between containers on two nodes than between two machines.
 func addedRoundTrip(ctx context.Context, m *machine) (o outcome, err error) {
 	err = withTunnelPaths(ctx, m, func(p tunnelPaths) error {
-		ping := func(p networkPath) (float64, error) { return p.ping(ctx, 25) }
-		r, err := alternate(ping, p.plain, p.containers, p.host, p.upstream)
-		if err != nil {
-			return err
+		for _, pace := range []struct {
+			name     string
+			count    int
+			interval time.Duration
+		}{{"every " + pingInterval.String(), 25, pingInterval}, {"back to back", 200, 0}} {
+			ping := func(p networkPath) (float64, error) { return p.ping(ctx, pace.count, pace.interval) }
+			r, err := alternate(ping, p.plain, p.containers, p.host, p.upstream)
+			if err != nil {
+				return err
+			}
+			added := func(i int) string { return quantity(median(pairwise(r[i], r[0], difference)), "ms") }
+			if pace.interval > 0 {
+				o.samples = pairwise(r[1], r[0], difference)
+			}
+			o.note("pings %s take %s; containers add %s, the host network %s, upstream wireguard-go %s",
+				pace.name, quantity(median(r[0]), "ms"), added(1), added(2), added(3))
 		}
-		added := func(i int) []float64 { return pairwise(r[i], r[0], difference) }
-		o.samples = added(1)
-		o.note("added to %s between containers; the host network adds %s, and upstream wireguard-go %s",
-			quantity(median(r[0]), "ms"), quantity(median(added(2)), "ms"), quantity(median(added(3)), "ms"))
 		return nil
 	})
 	return o, err
@@ -240,8 +254,8 @@ func firstPacket(ctx context.Context, m *machine) (o outcome, err error) {
 				if o.samples, err = pingAllPairs(ctx, b, c); err != nil {
 					return err
 				}
-				link, linkErr := networkPath{upstream.from, siteAddress(nodes + 1)}.ping(ctx, 5)
-				baseline, err := upstream.ping(ctx, 1)
+				link, linkErr := networkPath{upstream.from, siteAddress(nodes + 1)}.ping(ctx, 5, pingInterval)
+				baseline, err := upstream.ping(ctx, 1, pingInterval)
 				o.note("the slowest of %d pairs, median %s; a round trip takes %s; upstream wireguard-go needs %s",
 					len(o.samples), quantity(median(o.samples), "ms"), quantity(link, "ms"), quantity(baseline, "ms"))
 				return errors.Join(linkErr, err)
@@ -262,7 +276,7 @@ func pingAllPairs(ctx context.Context, b testbed, c *cluster.Cluster) (times []f
 	}
 	for from := range addresses {
 		for _, to := range addresses[:from] {
-			took, err := networkPath{b.machines[from], to}.ping(ctx, 1)
+			took, err := networkPath{b.machines[from], to}.ping(ctx, 1, pingInterval)
 			if err != nil {
 				return nil, err
 			}
