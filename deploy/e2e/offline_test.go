@@ -17,12 +17,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
 	"muster/deploy/e2e/hosts"
 	"muster/isolate/isolatetest"
+	"muster/isolate/isolatetest/registry"
 )
 
 // newShopCompany creates a cloud VM, which is the only voter, and a shop with two machines behind one NAT.
-func newShopCompany(t *testing.T) (c *company, till, store *location) {
+func newShopCompany(t *testing.T, shopArgs ...string) (c *company, till, store *location) {
 	t.Helper()
 	const gateway = "192.168.1.1"
 	dir := t.TempDir()
@@ -43,7 +48,7 @@ func newShopCompany(t *testing.T) (c *company, till, store *location) {
 			l.args = []string{"--agent-reregister-timeout", "10s"} // the default would only make the test longer
 		} else {
 			l.runLocal("join", founded.Token)
-			l.args = []string{"--role", "worker"}
+			l.args = append([]string{"--role", "worker"}, shopArgs...)
 		}
 		l.begin(l.args...)
 	}
@@ -69,6 +74,16 @@ func crashPeer(t *testing.T, id string) {
 	}
 }
 
+// awaitInJournal waits until the agent has recorded n restarts with the given cause. A task can respond before that.
+func (l *location) awaitInJournal(cause string, n int) {
+	l.t.Helper()
+	await(l.t, l.name+" to record its restarts", func() bool {
+		journal, err := os.ReadFile(filepath.Join(l.dir, "agent", "checkpoint", "journal"))
+		noError(l.t, err)
+		return strings.Count(string(journal), cause) >= n
+	})
+}
+
 // A shop is cut off, its processes crash, and its machines lose power. It keeps working, and nothing is restarted when
 // the link returns.
 func TestShopKeepsWorkingOffline_Long(t *testing.T) {
@@ -76,7 +91,12 @@ func TestShopKeepsWorkingOffline_Long(t *testing.T) {
 	if isolatetest.InOwnNetwork(t) {
 		return
 	}
-	c, till, store := newShopCompany(t)
+	archives := t.TempDir()
+	archive := filepath.Join(archives, "idle:1.tar")
+	tag, err := name.NewTag("idle:1")
+	noError(t, err)
+	noError(t, tarball.WriteToFile(archive, tag, registry.Look(t, v1.Config{Cmd: []string{"/look", "sleep"}})))
+	c, till, store := newShopCompany(t, "--docker-registry", archives)
 	web, db := till.containerPeer(), store.containerPeer()
 	// The database reports the marker in its volume and the number of its starts as its version.
 	db.fields = object{
@@ -92,7 +112,6 @@ func TestShopKeepsWorkingOffline_Long(t *testing.T) {
 		_, _ = io.WriteString(w, peerProgram) // a failure shows in the task
 	}))
 	noError(t, files.Listener.Close())
-	var err error
 	files.Listener, err = net.Listen("tcp", internetGateway+":0")
 	noError(t, err)
 	files.Start()
@@ -113,6 +132,14 @@ func TestShopKeepsWorkingOffline_Long(t *testing.T) {
 			"constraints": []object{{"fieldName": "hostname", "operator": "IS", "value": store.name}},
 		}},
 	}))
+
+	// This service always pulls its image, whose source is gone when it restarts.
+	idle := peer{name: "idle"}
+	noError(t, c.runService(object{
+		"id": idle.id(), "cpus": 0.05, "mem": 64, "constraints": [][]string{{"hostname", "IS", till.name}},
+		"container": object{"type": "DOCKER", "docker": object{"image": "idle:1", "forcePullImage": true}},
+	}))
+	noError(t, os.Remove(archive))
 
 	first, err := web.reach(db.shortName())
 	noError(t, err)
@@ -158,6 +185,7 @@ func TestShopKeepsWorkingOffline_Long(t *testing.T) {
 	for _, p := range []peer{web, db, pod} {
 		launched[p.name] = tasksOf(p)[0].ID
 	}
+	idleTask := tasksOf(idle)[0].ID
 	awaitStart(1, time.Now())
 
 	shop := []netip.Addr{netip.MustParseAddr("198.18.0.3")}
@@ -166,6 +194,8 @@ func TestShopKeepsWorkingOffline_Long(t *testing.T) {
 		crashPeer(t, id)
 	}
 	awaitStart(2, time.Now())
+	till.awaitInJournal("signal SIGKILL", 1)
+	store.awaitInJournal("signal SIGKILL", 2)
 
 	for _, l := range []*location{till, store} {
 		l.kill()
@@ -177,11 +207,12 @@ func TestShopKeepsWorkingOffline_Long(t *testing.T) {
 		l.startDaemon(l.args...)
 	}
 	awaitStart(3, booted)
-	for _, name := range db.names() {
-		_, err := web.reach(name)
+	for _, target := range db.names() {
+		_, err := web.reach(target)
 		noError(t, err)
 	}
 
+	till.awaitInJournal("shim died", 2)
 	for _, p := range []peer{web, db, pod} {
 		await(t, p.name+" to be unreachable", func() bool {
 			return slices.ContainsFunc(tasksOf(p), func(t task) bool { return t.State == "TASK_UNREACHABLE" })
@@ -193,5 +224,8 @@ func TestShopKeepsWorkingOffline_Long(t *testing.T) {
 		want := []task{{launched[p.name], "TASK_RUNNING", 2}}
 		await(t, fmt.Sprint(p.name, " to have the tasks ", want), func() bool { return slices.Equal(tasksOf(p), want) })
 	}
+	await(t, "the restart of the service with an image", func() bool {
+		return slices.Equal(tasksOf(idle), []task{{idleTask, "TASK_RUNNING", 1}})
+	})
 	awaitStart(3, time.Now())
 }
