@@ -24,6 +24,7 @@ import (
 const (
 	minBuildPause    = 20 * time.Millisecond
 	buildPauseFactor = 4                      // the pause is at least this multiple of the build time
+	maxScaledPause   = 500 * time.Millisecond // limits that multiple, because a starved leader measures long builds
 	pausePerFollower = 250 * time.Microsecond // limits the leader to 4,000 updates per second
 )
 
@@ -133,7 +134,8 @@ func (t *term) run(ctx context.Context) error {
 				return err
 			}
 			t.publish(t.entries, requests)
-			sleep(ctx, max(minBuildPause, buildPauseFactor*took, time.Duration(followers)*pausePerFollower))
+			scaled := min(buildPauseFactor*took, maxScaledPause)
+			sleep(ctx, max(minBuildPause, scaled, time.Duration(followers)*pausePerFollower))
 		} else {
 			t.publish(nil, requests)
 		}
