@@ -165,7 +165,8 @@ func checkNames(c *cobra.Command, nodes *client.Client, force bool, q *quota.Quo
 
 var usualNames = []string{"cpus", "mem", "disk", "gpus"}
 
-// unusualNames returns the sorted names of the custom resources that a quota limits but no agent has.
+// unusualNames returns the sorted names of the custom resources that a quota guarantees or limits, but that no agent
+// has.
 func unusualNames(q *quota.QuotaConfig, agents []*master.Response_GetAgents_Agent) []string {
 	names := map[string]bool{}
 	for _, amounts := range []map[string]*mesos.Value_Scalar{q.GetGuarantees(), q.GetLimits()} {
