@@ -16,7 +16,7 @@ type leaderMonitor struct {
 	contacts *raftTransport
 	store    *store
 	current  *leadership             // nil while this node is not the leader
-	backoffs map[string]readdBackoff // re-add delays of removed nodes; only manageMembers uses them
+	backoffs map[string]readdBackoff // re-add delays of removed nodes; used only by manageMembers, across terms
 	calls    sync.WaitGroup          // tracks the goroutines of all leaderships
 	last     chan struct{}           // closed when the most recent OnLead has returned
 }
