@@ -127,8 +127,8 @@ func (b *bundle) configure(ctx context.Context, mounts []specs.Mount) error {
 	return os.WriteFile(file, text, 0o600)
 }
 
-// sample runs one container with plain libcontainer, and one with runc if it is installed. For each, it records the
-// total CPU time of all processes in ms.
+// sample runs a series of containers with plain libcontainer, and another with runc if it is installed. For each
+// container, it records the total CPU time of all processes in ms.
 func (b *bundle) sample(ctx context.Context, bare, runc *[]float64) error {
 	out, err := exec.CommandContext(ctx, filepath.Join(b.dir, "bare"), b.dir).CombinedOutput()
 	if err != nil {
