@@ -62,7 +62,8 @@ func notifyProgress(ctx context.Context, why string) {
 	}
 }
 
-// RoundTrip sends a request. After a 429 response, it waits for the time in the Retry-After header and tries again.
+// RoundTrip sends a request. After a 429 response, it waits for the time in the Retry-After header and tries again,
+// unless the request has a body or the total wait would exceed maxRateLimitWait.
 func (w *registryTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	began := time.Now()
 	for {

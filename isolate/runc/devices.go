@@ -272,8 +272,9 @@ func (d *Driver) freeGPUs(task *state.Task) ([]state.Device, error) {
 	return slices.DeleteFunc(slices.Clone(d.rights.gpus.all), barred), nil
 }
 
-// gpusInUse returns the device paths of the GPUs that are assigned to running containers. It ignores the ancestors of
-// the given container, because a nested container may use their GPUs.
+// gpusInUse returns the device paths of the GPUs that are assigned to containers that have not exited, including
+// containers that are still starting. It ignores the ancestors of the given container, because a nested container may
+// use their GPUs.
 func (d *Driver) gpusInUse(inner *state.Task) (map[string]bool, error) {
 	ids, err := d.List()
 	if err != nil {

@@ -29,7 +29,7 @@ type Rights struct {
 	Shm int64 // default size of a container's /dev/shm in bytes [64 MB]
 
 	Devices  *mesos.DeviceWhitelist // additional devices for every container
-	GPUs     [][]string             // the device files of each GPU; the first file identifies the GPU
+	GPUs     [][]string             // device files of each GPU, assigned together; the first identifies the GPU
 	GPUAll   []string               // additional device files for every container with GPUs; missing files are skipped
 	GPUEdits map[string]*gpu.Edits  // CDI edits for the container of a GPU, by the GPU's first device file
 }

@@ -67,7 +67,8 @@ func wrapSignal(id isolate.ID, err error) error {
 }
 
 // signalProcess sends a signal to a process, after calling ours to confirm that the PID still belongs to the intended
-// process. It opens a pidfd before that check, so the PID cannot be reused between the check and the signal.
+// process. It opens a pidfd before that check, so the signal cannot reach another process even if the PID is reused
+// after the check.
 func signalProcess(pid int, sig unix.Signal, ours func() bool) error {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {

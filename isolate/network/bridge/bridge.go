@@ -49,7 +49,7 @@ type Bridge struct {
 
 	mu     sync.Mutex
 	leases map[string]Lease // by container ID
-	// The bridge's private subnet; set by the first lease and cleared when the bridge is removed.
+	// The bridge's private subnet; set by the first lease in that subnet and cleared when the bridge is removed.
 	subnet       netip.Prefix
 	last         netip.Addr // most recently allocated address in the subnet
 	cluster      Cluster

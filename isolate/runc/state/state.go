@@ -273,7 +273,7 @@ type Rights struct {
 	HostPIDs   bool  // shares the host's PID namespace
 	HostIPC    bool  // shares the host's System V IPC, message queues and /dev/shm
 	ParentPIDs bool  // shares the parent's PID namespace
-	ParentIPC  bool  // shares the IPC namespace that the parent container uses
+	ParentIPC  bool  // shares the parent's IPC namespace, whether that is private or the host's
 	Shm        int64 // size of a private /dev/shm in bytes
 
 	Devices []Device // devices in addition to the default ones
