@@ -6,9 +6,9 @@ import (
 )
 
 // commandRunner runs command tasks. A command task has no executor process, so the agent itself sends the updates that
-// an executor would send: STARTING, RUNNING, KILLING if the framework supports it, and the terminal status. As in
-// Mesos, these updates have SOURCE_EXECUTOR. Updates that only an agent could send, such as a failed launch or an
-// out-of-memory kill, have SOURCE_AGENT.
+// an executor would send: STARTING and RUNNING (acknowledged separately), KILLING if the framework supports it, and the
+// terminal status. As in Mesos, these updates have SOURCE_EXECUTOR. Updates that only an agent could send, such as a
+// failed launch or an out-of-memory kill, have SOURCE_AGENT.
 type commandRunner struct{ *Agent }
 
 func (c commandRunner) Run(t *workload.Task) { c.start(t) }

@@ -293,8 +293,8 @@ func TestAgentWithFullDiskIsNotOffered(t *testing.T) {
 	}
 }
 
-// By default, a file system quota rejects writes that exceed the limit. With DiskRules.Kill, the writes succeed and the
-// task is killed.
+// With DiskRules.Enforce, a file system quota rejects writes that exceed the limit. If DiskRules.Kill is also set, the
+// writes succeed and the task is killed.
 func TestFileSystemQuotaEnforcesDiskLimit(t *testing.T) {
 	isolatetest.QuotaDisk(t, "xfs")
 	for name, kill := range map[string]bool{"refuses": false, "ends": true} {

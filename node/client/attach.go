@@ -20,8 +20,8 @@ type Output struct {
 	records *recordio.Reader
 }
 
-// Exec runs a command in a new nested container with the given ID. The container shares the environment of its running
-// parent. info can request a terminal. Closing the returned Output kills the command.
+// Exec runs a command in a new nested container with the given ID. The container shares the files, processes and limits
+// of its running parent. info can request a terminal. Closing the returned Output kills the command.
 func (c *Client) Exec(ctx context.Context, id *mesos.ContainerID, command *mesos.CommandInfo, info *mesos.ContainerInfo) (*Output, error) {
 	return c.output(ctx, &agent.Call{
 		Type: agent.Call_LAUNCH_NESTED_CONTAINER_SESSION.Enum(),

@@ -63,8 +63,9 @@ const (
 // cluster rejects it. Run acknowledges each status after Handle has processed it.
 //
 // When the session is lost, Run resubscribes with the same framework ID through the next node. It then requests the
-// status of all unfinished tasks that it has launched. It does the same after a launch call fails with an unknown
-// outcome. Handle receives the responses as status updates, so it may see the same state twice.
+// status of all unfinished tasks that it has launched, and repeats the request until each task has a response. It does
+// the same after a launch call fails with an unknown outcome. Handle receives the responses as status updates, so it
+// may see the same state twice.
 func Run(ctx context.Context, f Framework, nodes ...*Client) error {
 	if len(nodes) == 0 {
 		return errors.New("run framework: no node address given")

@@ -38,7 +38,7 @@ func (c *Client) ReadOutput(ctx context.Context, path string, position, length u
 
 const (
 	chunk             = 64 << 10    // bytes that Follow reads per request
-	agentRetryTimeout = time.Minute // how long Follow retries an unavailable agent, e.g. during an upgrade
+	agentRetryTimeout = time.Minute // how long Follow retries an agent that has responded before, e.g. during an upgrade
 )
 
 // Follow copies a task's output file to out, starting at position, and keeps copying new output across log rotations.

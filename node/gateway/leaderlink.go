@@ -18,7 +18,7 @@ import (
 func (g *Gateway) Connected(term uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.observe(link.Position{Term: term}) // reset the position, because a new leader counts events from zero
+	g.observe(link.Position{Term: term}) // reset the position, because the count of published events may restart
 	same := term == g.term
 	g.connected, g.term = true, term
 	for _, s := range g.sessions {

@@ -16,8 +16,8 @@ const (
 )
 
 // inbox queues incoming messages and passes them to the master fairly. It alternates between agent messages and gateway
-// messages, and serves frameworks in round-robin order. A busy sender therefore cannot delay a framework's call by more
-// than one message per round.
+// messages, and serves frameworks in round-robin order. A call at the front of its queue therefore waits for at most
+// one message from each other queue, and for the agent messages that alternate with them, however much the others send.
 type inbox struct {
 	agentSlots chan struct{}
 	wake       chan struct{} // signaled when an input may be queued

@@ -78,7 +78,7 @@ func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Res
 // nextEpoch returns the minimum epoch for a restored snapshot.
 func (o Others) nextEpoch() uint64 { return max(o.Epoch+1, clockEpoch(time.Now())) }
 
-// clockEpoch derives an epoch number from the current time, so that a later restore gets a higher epoch.
+// clockEpoch derives an epoch number from the current time, so that a restore in a later hour gets a higher epoch.
 //
 // The snapshot's own epoch is not a safe starting point, because the cluster may have been recovered since the snapshot
 // was taken. Surviving members would ignore an epoch below the latest that they know.

@@ -29,7 +29,8 @@ type Checks struct {
 	graceReasons []string // failure reasons already reported during the grace period
 }
 
-// End stops probing the container. It is called when the task is being killed, because results are then meaningless.
+// End stops probing the container. It is called when the task is being killed, has exited or is about to restart,
+// because results are then meaningless.
 func (c *Checks) End() {
 	if c.stop != nil {
 		c.stop(nil)

@@ -32,7 +32,7 @@ type Sample struct {
 // Violations holds QoS and prediction counters since the daemon started.
 type Violations struct {
 	Windows uint64 `json:"windows"`          // number of QoS sampling intervals evaluated
-	Bad     uint64 `json:"violated_windows"` // intervals in which a non-revocable task waited for CPU
+	Bad     uint64 `json:"violated_windows"` // intervals in which a non-revocable task had sustained CPU contention
 	// Number of violations; consecutive bad intervals count as one.
 	Count       uint64            `json:"violations"`
 	Predictions uint64            `json:"predictions"`        // predictions whose outcome is known

@@ -49,7 +49,7 @@ func (h *queueHeap) Pop() any {
 const (
 	// maxFailedAgents is the maximum number of task failures whose agents are recorded per job.
 	maxFailedAgents = 32
-	// avoidPeriod is how long a run declines offers from agents where tasks of its job have failed.
+	// avoidPeriod is the maximum time for which a run declines offers from agents where tasks of its job have failed.
 	avoidPeriod = 10 * time.Second
 )
 

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Group holds the properties of a group. The members of a group are the services and groups whose IDs start with the
-// group's ID. A group that has members exists even without a stored Group, because earlier releases stored only groups
-// with properties.
+// Group holds the properties of a group. The members of a group are the services and groups whose IDs are nested under
+// the group's ID, as /shop/web is under /shop. A group that has members exists even without a stored Group, because
+// earlier releases stored only groups with properties.
 type Group struct {
 	Dependencies []string `json:"dependencies,omitempty"` // inherited by all members
 	EnforceRole  bool     `json:"enforceRole,omitempty"`  // members must use the resource role named after the group

@@ -162,8 +162,8 @@ func (w *world) checkDestroy(v *volume) {
 	}
 }
 
-// strandedInstances returns the instances that can be recovered only by wiping them. Such an instance has no volumes,
-// and its agent left the registry before an operator could mark the agent as gone.
+// strandedInstances returns the instances that can be recovered only by wiping them. The volumes of such an instance do
+// not exist, and its agent left the registry before an operator could mark the agent as gone.
 //
 // This happens if the machine was replaced, or if it got a new agent ID before it received the launch. A scheduler
 // cannot distinguish these cases from an unreachable machine that still has the data.

@@ -19,7 +19,7 @@ import (
 // version on each new connection, and keeps the connection open until it exits. The protocol must stay compatible
 // across releases.
 const (
-	requestFiles = "files" // requests the process's sockets; each is sent in its own message, followed by endOfFiles
+	requestFiles = "files" // the response is one message per socket or device, with its key, then endOfFiles
 	requestExit  = "exit"  // asks the process to exit; no response is sent
 	endOfFiles   = "end"
 
