@@ -11,8 +11,9 @@ import (
 	"muster/offers/validate"
 )
 
-// operatorRefusal is how long resources are not offered again after their offer was rescinded for an operator's
-// operation. Without this filter, the next allocation run could offer the resources before the operation is applied.
+// operatorRefusal is how long resources are not offered again to the same framework after its offer was rescinded for
+// an operator's operation. Without this filter, the next allocation run could offer the resources before the operation
+// is applied.
 const operatorRefusal = cluster.DefaultRefusal
 
 // operateResources handles an operator call that converts resources. It differs from Mesos in two ways. A RESERVE that

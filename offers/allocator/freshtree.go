@@ -89,7 +89,7 @@ func (r *run) visitFreshNode(b *freshNode) bool {
 		}
 		c := x.item.client
 		switch {
-		case x.rank > last || r.guarantees && b == &r.freshTree.root && x.rank != rankOwed: // same skip rule as in role.walk
+		case x.rank > last || r.guarantees && b == &r.freshTree.root && x.rank != rankOwed: // same skip rules as in role.walk and role.walkOwed
 		case c == nil:
 			if !r.visitFreshNode(x) {
 				return false

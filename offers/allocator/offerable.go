@@ -12,7 +12,7 @@ type agentVisit struct {
 	unreserved     resource.Quantities // the agent's available unreserved non-revocable scalars
 	spare          resource.Limits     // cluster headroom beyond what quota guarantees require
 	quotaRemaining resource.Limits     // unreserved resources that quotas still allow the role to take
-	cut            bool                // quotas allow less than the agent has available, so offers must be trimmed
+	cut            bool                // quotas allow less than the agent's unreserved resources, so offers must be trimmed
 	views          [8]view             // offerable resources, cached by capability class; see classOf
 	plain          bool                // offerable resources depend on neither role nor capabilities, unless cut is set
 	general        bool                // offerable resources do not depend on the role, unless cut is set

@@ -29,7 +29,7 @@ type demand struct {
 	*requestList
 	place    int    // index in Allocator.demanding
 	met      *agent // an agent that could satisfy a request; if nil, offers are unrestricted
-	revision uint64 // value of Allocator.revision when the field met was computed
+	revision uint64 // the Allocator.revision for which the field met is valid
 	next     int    // index in Allocator.list at which an interrupted search continues
 	began    uint64 // the Allocator.revision at which the interrupted search began
 }

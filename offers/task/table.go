@@ -11,7 +11,7 @@ import (
 // Table is used instead of a Go map to save memory, because a new leader inserts every task in the cluster. A growing
 // map needs 100 bytes per task. Table needs 30, because it does not store the IDs separately.
 type Table struct {
-	seed  maphash.Seed // random hash seed, so the iteration order is not deterministic
+	seed  maphash.Seed // random, so callers must sort the tasks wherever their order is observable
 	slots []*Task      // linear probing; the length is a power of two, and at most 3/4 of the slots are used
 	n     int
 }

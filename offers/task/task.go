@@ -26,7 +26,7 @@ type Task struct {
 	hash      uint32        // hash of ID, cached for Table
 	Freed     bool          // the task's resources have been released
 	Duplicate bool          // another agent has a task with the same ID, and this copy is being killed
-	SentLost  bool          // the framework was already sent TASK_LOST, so the real terminal status is not forwarded
+	SentLost  bool          // a non-partition-aware framework was sent TASK_LOST, so the real terminal status is withheld
 	Named     bool          // the agent listed the task in the registration that is being processed
 }
 

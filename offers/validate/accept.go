@@ -12,7 +12,7 @@ import (
 const (
 	maxConversions   = 200      // maximum number of operations other than launches
 	maxPieces        = 50_000   // maximum total number of resources, ranges and set items
-	maxLaunched      = 10_000   // maximum number of tasks, so that their messages fit in the agent link's queue
+	maxLaunched      = 10_000   // maximum number of tasks; each gets a status, and their messages must fit in the agent link's queue
 	maxExecutorBytes = 16 << 20 // maximum total size of task group executors; each task counts one copy
 )
 

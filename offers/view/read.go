@@ -212,8 +212,8 @@ func (v *View) InverseOfferRuns() iter.Seq[[]*mesos.InverseOffer] { return v.inv
 // Executors returns all executors except the implicit ones of command tasks.
 func (v *View) Executors() []*master.Response_GetExecutors_Executor { return v.executors.values() }
 
-// selectFrameworks returns the frameworks with the given IDs. If ids is empty, it returns all active frameworks,
-// followed by all completed frameworks.
+// selectFrameworks returns the frameworks with the given IDs. If ids is empty, it returns all frameworks, with the
+// completed frameworks last.
 func (v *View) selectFrameworks(ids []string) []*framework {
 	if len(ids) == 0 {
 		return append(v.frameworks.values(), v.completed.values()...)
