@@ -26,8 +26,9 @@ type gossip struct {
 
 // newGossip joins the cluster's GossipSub topic.
 //
-// GossipSub's own signatures are turned off, because announcements are already signed. The node does not subscribe to
-// the topic, which would add a queue. It applies announcements in the topic's validator instead.
+// GossipSub's own signatures are turned off, because each announcement has its own signature, which lets it be
+// forwarded in a directory exchange too. The node does not subscribe to the topic, which would add a queue. It applies
+// announcements in the topic's validator instead.
 func (m *Mesh) newGossip(ctx context.Context) (*gossip, error) {
 	params := pubsub.DefaultGossipSubParams()
 	// Use a slow GossipSub heartbeat and few mesh neighbors, so that thousands of workers do not keep asking the same

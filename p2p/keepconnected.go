@@ -132,7 +132,7 @@ func (m *Mesh) wanted(now time.Time) map[string]target {
 	want := map[string]target{}
 	voters := m.shuffled(m.directory.LastVoters())
 	if i := slices.Index(voters, m.directory.AdmittedBy()); i > 0 && m.directory.Leader() == "" {
-		voters[0], voters[i] = voters[i], voters[0] // dial this node first, because it is probably still the leader
+		voters[0], voters[i] = voters[i], voters[0] // dial the admitting voter first; it is probably still the leader
 	}
 	anyVoter, rank := slices.ContainsFunc(voters, m.connectedTo), 0
 	for _, p := range voters {

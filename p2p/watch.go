@@ -46,8 +46,8 @@ func (w *watch) renew(now time.Time) (lapsed bool) {
 	return lapsed
 }
 
-// probe returns a channel that is closed when the current check of all members is done. If the result `start` is true,
-// no check is running yet, and the caller must run it.
+// probe returns a channel that is closed when the current probe of the members is done. If the result start is true, no
+// probe has been started yet, and the caller must run it.
 func (w *watch) probe() (done chan struct{}, start bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -106,8 +106,9 @@ func (m *Mesh) probing(now time.Time) bool {
 	return now.Before(m.watch.ends()) && !m.directory.Led(now)
 }
 
-// startProbe connects to all members to check whether they are alive, unless this has been done recently. The returned
-// channel is closed when every member has responded or failed, or after a timeout.
+// startProbe connects to at most maxProbedPeers members to check whether they are alive, unless the current watch has
+// already started a probe. The returned channel is closed when each of those members has responded or failed, or after
+// a timeout.
 func (m *Mesh) startProbe(ctx context.Context) <-chan struct{} {
 	select {
 	case <-m.host.Ready():

@@ -46,8 +46,9 @@ func (d *Directory) Gossiped(p identity.PeerID, now time.Time) {
 	}
 }
 
-// Unresponsive returns the members that have recently stopped responding. The leader announces this list for legacy
-// nodes, which would otherwise take 2.5 record intervals to notice a failure in a large cluster.
+// Unresponsive returns the members that stopped responding most recently, at most maxSilent of them. The leader
+// announces this list for legacy nodes, which would otherwise take 2.5 record intervals to notice a failure in a large
+// cluster.
 func (d *Directory) Unresponsive(now time.Time) (all []identity.PeerID) {
 	within := 3 * d.RecordInterval()
 	d.mu.Lock()

@@ -24,8 +24,9 @@ const (
 	crowdSize, crowdTimeoutEach = 400, 20 * time.Millisecond
 )
 
-// closeTimeout returns how long a peer may be unresponsive before its connections are closed. connected is the number
-// of connected peers, and overdue is how many of them are unresponsive. The caller must hold d.mu.
+// closeTimeout returns how long a peer that already counts as dead may stay unresponsive before its connections are
+// closed. connected is the number of connected peers, and overdue is how many of them are unresponsive. The caller must
+// hold d.mu.
 //
 // The timeout is longer when overload is more likely than a failure, because reconnecting would add a lot of CPU load.
 func (d *Directory) closeTimeout(p identity.PeerID, overdue, connected int, now time.Time) time.Duration {

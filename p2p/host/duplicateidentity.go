@@ -15,7 +15,7 @@ import (
 )
 
 // This file detects cloned machines, which have the same identity as the original. If both were admitted, they would
-// keep replacing each other's connections, and both would vote.
+// keep replacing each other's connections and agent, and both would vote.
 //
 // A clone must be told apart from a restarted daemon. Before a new process is admitted, the handshake therefore probes
 // the peer's existing connections. If the earlier process still responds, one of the two is a clone.

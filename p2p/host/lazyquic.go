@@ -10,7 +10,7 @@ import (
 )
 
 // lazyQUIC defers creating the QUIC transport until it is first used, because creation generates a TLS certificate. A
-// joining node usually never needs QUIC.
+// joining node rarely needs QUIC, because it does not listen and usually connects over TCP.
 type lazyQUIC struct {
 	create func() (transport.Transport, error) // returns the same result on every call
 }

@@ -33,9 +33,10 @@ func (id *Identity) IntroductionFor(wanted []byte) Introduction {
 	return i
 }
 
-// Prove verifies that peer p is a member of the cluster that issued the token. The peer's CA must match the token and
-// must have signed the peer's certificate. A joining node must call Prove before it sends a join request. Prove returns
-// the CAs that the joining node should trust.
+// Prove verifies that peer p is a member of the cluster that issued the token. p must be the peer ID that the
+// connection has authenticated. The peer's CA must match the token and must have signed the peer's certificate. A
+// joining node must call Prove before it sends a join request. Prove returns the CAs that the joining node should
+// trust.
 func (t Token) Prove(p PeerID, i Introduction) (*Trust, error) {
 	switch {
 	case digest(i.CACertificate) == t.Digest:

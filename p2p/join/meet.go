@@ -15,7 +15,7 @@ import (
 
 // Meet finds the current addresses of the cluster's members and saves them for the stopped node in dir. This is needed
 // when all members that the node knew have moved. Meet contacts the addresses in a join token and returns the number of
-// members found. The token may have expired.
+// members found. The token may have expired, because Meet only performs handshakes.
 //
 // Meet returns ErrOtherCluster if the token is for another cluster, and ErrRemoved if the members report that the node
 // was removed.

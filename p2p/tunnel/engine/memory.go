@@ -22,7 +22,7 @@ const (
 	stallTimeout = 5 * time.Millisecond
 
 	releaseDelay   = 5 * time.Second
-	releasePackets = 1024 // memory is released after this many packets, once traffic has subsided
+	releasePackets = 1024 // memory is released after this many packets, once fewer than this arrive in releaseDelay
 )
 
 // window limits the number of packets that WireGuard is processing in one direction.

@@ -25,7 +25,7 @@ const (
 type savedPeer struct {
 	Key      []byte         `json:"key"`
 	Endpoint netip.AddrPort `json:"endpoint,omitzero"`
-	Recent   bool           `json:"recent,omitempty"` // the peer still had a session when the file was written
+	Recent   bool           `json:"recent,omitempty"` // the peer had not been evicted when the file was written
 }
 
 // loadPeers loads the saved endpoints, and returns the peers that may still have a session with the previous process.
