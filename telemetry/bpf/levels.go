@@ -111,8 +111,9 @@ func depth(path string) int {
 // levels counts the containers at each depth of the cgroup tree.
 type levels map[int]int
 
-// deepestFirst returns the cgroup depths at which the eBPF programs look for a thread's container, deepest first. With
-// this order, a nested container takes precedence over its parent container.
+// deepestFirst returns the cgroup depths at which the eBPF programs look for a thread's container, deepest first. If
+// one measured cgroup lies inside another, the inner cgroup therefore takes precedence. This does not apply to nested
+// containers, which have no eBPF counters; see Source.Add.
 func (l levels) deepestFirst() (list [maxLevels]uint32, err error) {
 	var all []uint32
 	for level := range l {

@@ -35,7 +35,7 @@ type Source struct {
 	log  *slog.Logger
 	tree hierarchy
 
-	mu              sync.Mutex // serializes changes and reads; held only during kernel calls that return quickly
+	mu              sync.Mutex // serializes changes and reads; kernel calls made while holding it return quickly
 	p               *programs
 	counters        *counters
 	all             map[string]*container

@@ -6,7 +6,7 @@ import "time"
 type Config struct {
 	Floor   time.Duration // CPU wait per 100 ms that is always acceptable for a non-revocable task [2ms]
 	Factor  float64       // acceptable CPU wait, as a multiple of the task's wait without revocable tasks [3]
-	Of, Bad int           // QoS is violated if the wait was too long in Bad of the last Of windows [Of 5, Bad 3]
+	Of, Bad int           // QoS is violated if the wait was too long in at least Bad of the last Of windows [Of 5, Bad 3]
 
 	Share        float64       // fraction of all CPUs that may be busy during a violation [.65]
 	TightenAfter time.Duration // time from the first action to the second, if the violation persists [1s]
