@@ -160,8 +160,14 @@ func (c *testCluster) join(id string) *Follower {
 	return f
 }
 
-// launch adds a running task with a VIP label to the view.
+// launch adds a task and waits until the map has settled.
 func (c *testCluster) launch(agent, label string) {
+	c.addTask(agent, label)
+	c.settle()
+}
+
+// addTask adds a running task with a VIP label to the view.
+func (c *testCluster) addTask(agent, label string) {
 	port := &mesos.Port{Number: new(uint32(31000)), Labels: &mesos.Labels{
 		Labels: []*mesos.Label{{Key: new("VIP_0"), Value: &label}},
 	}}
@@ -170,7 +176,6 @@ func (c *testCluster) launch(agent, label string) {
 		AgentId: agentInfo(agent).Id, State: mesos.TaskState_TASK_RUNNING.Enum(),
 		Discovery: &mesos.DiscoveryInfo{Ports: &mesos.Ports{Ports: []*mesos.Port{port}}},
 	}, nil, false))
-	c.settle()
 }
 
 func mapOf(f *Follower) *netmap.Map {

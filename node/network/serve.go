@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -142,14 +143,17 @@ func (l *Leader) submit(f *follower, r request) {
 func (l *Leader) sendUpdates(ctx context.Context, conn net.Conn, f *follower, digests []byte) error {
 	var sent *replica.Table
 	var sentProblem string
+	var due <-chan time.Time // fires when an update that was delayed may be sent
+	pace := newPacer()
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-f.wake:
+		case <-due:
 		}
 		l.mu.Lock()
-		table, answered, u := l.table, f.answered, update{Problem: f.problem}
+		table, answered, followers, u := l.table, f.answered, len(l.followers), update{Problem: f.problem}
 		l.mu.Unlock()
 		switch {
 		case table == nil || !answered:
@@ -161,6 +165,11 @@ func (l *Leader) sendUpdates(ctx context.Context, conn net.Conn, f *follower, di
 				sent = table
 				continue
 			}
+		}
+		onlyOtherNodes := u.Problem == sentProblem && u.OnlyAddsNodesOtherThan(f.id)
+		if wait := pace.delay(time.Now(), followers, onlyOtherNodes); wait > 0 {
+			due = time.After(wait)
+			continue
 		}
 		if err := host.WriteFrame(conn, maxUpdate, u); err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"strings"
 
 	"muster/node/network/netmap"
 )
@@ -16,6 +17,16 @@ const (
 	serviceKeys = "s/" // followed by the name; the value has no backends
 	backendKeys = "b/" // followed by the service's name, a slash and the task ID
 )
+
+// OnlyAddsNodesOtherThan reports whether all that the update does is add or change nodes other than self.
+func (u Update) OnlyAddsNodesOtherThan(self netmap.NodeID) bool {
+	for key, value := range u.Entries {
+		if id, isNode := strings.CutPrefix(key, nodeKeys); !isNode || id == string(self) || isDeletion(value) {
+			return false
+		}
+	}
+	return len(u.Reset) == 0
+}
 
 // Diff returns the entries that differ between two versions of a map.
 func Diff(old, next *netmap.Map) (Entries, error) {

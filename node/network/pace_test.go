@@ -1,0 +1,75 @@
+package network
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/network/netmap"
+)
+
+// countVersions counts the versions of a follower's map until the test finishes.
+func countVersions(c *testCluster, f *Follower) (count func() int) {
+	versions := make(chan struct{}, 1000)
+	c.running.Go(func() {
+		for {
+			_, changed := f.Local.Map()
+			select {
+			case <-c.Context().Done():
+				return
+			case <-changed:
+				versions <- struct{}{}
+			}
+		}
+	})
+	return func() int { return len(versions) }
+}
+
+func TestJoinsInALargeClusterAreBatchedButBackendsAreNotDelayed(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		const small, joining = 40, 60
+		start := func(i int) *Follower {
+			c.admit(fmt.Sprint(i))
+			f, _ := c.follow(&netmap.Map{Self: netmap.NodeID(fmt.Sprint(i))}, true)
+			return f
+		}
+		first := start(0)
+		for i := 1; i < small; i++ {
+			start(i)
+		}
+		c.settle()
+		versions := countVersions(c, first)
+		for i := range joining {
+			f := start(small + i)
+			time.Sleep(200 * time.Millisecond)
+			if synctest.Wait(); mapOf(f).Local() == nil {
+				c.Fatalf("node %d has no block 200 ms after it joined", small+i)
+			}
+		}
+		if got := versions(); got > joining/8 {
+			c.Errorf("a node received %d updates for %d joins, want at most %d", got, joining, joining/8)
+		}
+		c.addTask("1", "/web:80")
+		time.Sleep(200 * time.Millisecond)
+		if synctest.Wait(); mapOf(first).Services[vipName] == nil || len(mapOf(first).Nodes) != small+joining {
+			c.Error("200 ms after a task started, the node's map lacks the task or some of the nodes")
+		}
+	})
+}
+
+func TestPacerLimitsASustainedSeriesOfUpdates(t *testing.T) {
+	p, start, sent := newPacer(), time.Unix(1e9, 0), 0
+	for now := start; now.Sub(start) < time.Minute; {
+		wait := p.delay(now, 1000, false)
+		if wait > maxUpdateInterval {
+			t.Fatalf("an update was delayed by %v, want at most %v", wait, maxUpdateInterval)
+		}
+		if now = now.Add(wait); wait == 0 {
+			sent++
+		}
+	}
+	if most := updateBurst + int(time.Minute/maxUpdateInterval); sent > most || sent < most-1 {
+		t.Errorf("sent %d updates in a minute, want about %d", sent, most)
+	}
+}
