@@ -30,6 +30,8 @@ func (n *Node) reports() map[string]http.Handler {
 		"GET " + announcedPath:            peers.Report(func(url.Values) (any, error) { return n.announced(), nil }),
 		"GET " + imagesPath:               peers.Report(func(url.Values) (any, error) { return n.imagesView(), nil }),
 		"POST " + imagesPath + "/prune":   http.HandlerFunc(n.pruneImages),
+		"POST " + imagesPath + "/pull":    n.requireImageStore(n.pullImage),
+		"DELETE " + imagesPath:            n.requireImageStore(n.removeImage),
 		"GET " + disksPath:                peers.Report(func(url.Values) (any, error) { return n.disksView(), nil }),
 		"POST " + disksPath + "/accept":   http.HandlerFunc(n.acceptVolume),
 		"GET " + diagnose.StatusPath:      peers.Report(n.networkStatusView),
@@ -65,6 +67,8 @@ func (n *Node) memberHandler() http.Handler {
 	// No ACLs apply here, because members forward only requests from callers that may view everything.
 	mux.Handle("GET "+browse.Path+"{what}", n.browse(nil))
 	n.peers.HandleGathers(mux, n.reports())
+	wake := func(http.ResponseWriter, *http.Request) { n.images.holder.Wake() }
+	mux.Handle("POST "+wakeHolderPath, n.requireImageStore(wake))
 	mux.HandleFunc("GET "+dnsEntryPath, n.serveDNSEntry)
 	mux.Handle("GET "+clusterMetricsPath, peers.Report(n.clusterMetricsView))
 	return admin.FromMembers(mux)
@@ -82,15 +86,19 @@ func (n *Node) musterHandlers() map[string]http.Handler {
 	for pattern, h := range n.reports() {
 		out[pattern] = n.peers.Anywhere(h)
 	}
-	prune := "POST " + imagesPath + "/prune"
-	out[prune] = n.requireAction(acl.PruneImages, out[prune])
-	for _, pattern := range []string{"POST " + disksPath + "/accept", "POST " + diagnose.ProbePath} {
+	for _, pattern := range []string{"POST " + imagesPath + "/prune", "DELETE " + imagesPath} {
+		out[pattern] = n.requireAction(acl.PruneImages, out[pattern])
+	}
+	for _, pattern := range []string{
+		"POST " + disksPath + "/accept", "POST " + diagnose.ProbePath, "POST " + imagesPath + "/pull",
+	} {
 		out[pattern] = n.requireAction(acl.ManageCluster, out[pattern])
 	}
 	for pattern, h := range n.leader.ForOperators() {
 		out[pattern] = n.requireAction(acl.ManageCluster, h)
 	}
 	maps.Copy(out, n.leader.ForFrameworks())
+	maps.Copy(out, n.imageHandlers())
 	out["POST "+leavePath] = n.requireAction(acl.ManageCluster, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		admin.Answer(w, struct{}{}, n.Leave())
 	}))

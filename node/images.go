@@ -1,6 +1,9 @@
 package node
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"net/http"
 
 	"muster/isolate/image"
@@ -47,4 +50,26 @@ func (n *Node) pruneImages(w http.ResponseWriter, r *http.Request) {
 	}
 	out.ImagesView = n.imagesView()
 	peers.WriteJSON(w, out)
+}
+
+// pullImage serves POST /muster/v1/images/pull?name=NAME. It always resolves the name again.
+func (n *Node) pullImage(w http.ResponseWriter, r *http.Request) {
+	streamImageEvents(w, r, func(ctx context.Context, progress func(done, total int64)) (string, error) {
+		return n.machine.Images.Pull(ctx, image.Request{Name: r.URL.Query().Get("name"), Fresh: true, OnTransfer: progress})
+	})
+}
+
+// removeImage serves DELETE /muster/v1/images?name=NAME.
+func (n *Node) removeImage(w http.ResponseWriter, r *http.Request) {
+	name := r.URL.Query().Get("name")
+	switch found, err := n.machine.Images.Remove(r.Context(), name); {
+	case errors.Is(err, image.ErrInUse):
+		http.Error(w, err.Error(), http.StatusConflict)
+	case err != nil:
+		http.Error(w, err.Error(), http.StatusBadRequest)
+	case !found:
+		http.Error(w, fmt.Sprintf("image %q is not cached on node %s", name, n.cfg.Name), http.StatusNotFound)
+	default:
+		peers.WriteJSON(w, struct{}{})
+	}
 }

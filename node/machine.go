@@ -14,6 +14,7 @@ import (
 	"muster/node/config"
 	"muster/node/dns/nameserver"
 	"muster/node/peers"
+	"muster/node/pushed"
 	"muster/offers/registry"
 	"muster/telemetry"
 )
@@ -52,6 +53,13 @@ type ImageStore interface {
 	List() []image.Listed
 	Run(ctx context.Context) error
 	OnPull(observe func(took time.Duration))
+	Pull(ctx context.Context, r image.Request) (id string, err error)
+	Remove(ctx context.Context, name string) (found bool, err error)
+
+	pushed.Store
+	SetCluster(image.Cluster)
+	Lookup(image.Query) *image.Source
+	MakeRoom(ctx context.Context, size int64) error
 }
 
 func (n *Node) agentConfig() agent.Config {

@@ -14,6 +14,7 @@ import (
 	"muster/node/link"
 	"muster/node/network"
 	"muster/node/peers"
+	"muster/node/transfer"
 	"muster/offers/protocol"
 	"muster/offers/registry"
 	"muster/p2p"
@@ -70,6 +71,9 @@ func (n *Node) registerProtocols() error {
 		n.logStreamClosed(gatewayProtocol, s, link.Serve(ctx, s, string(s.RemotePeer()), port))
 	})
 	n.mesh.Handle(network.Protocol, n.serveNetworkMap)
+	if n.images.transfers != nil {
+		n.mesh.Handle(transfer.Protocol, n.serveTransfer)
+	}
 	n.mesh.Handle(link.ViewProtocol, func(ctx context.Context, s host.Stream) {
 		n.logStreamClosed(link.ViewProtocol, s, link.ServeView(ctx, s, n.viewForMember(string(s.RemotePeer()))))
 	})
@@ -113,6 +117,9 @@ func (n *Node) record() directory.Record {
 	}
 	r.Labels[peers.RankedLabel] = "yes"
 	r.Labels[jobDeltasLabel] = "yes"
+	if n.machine.Images != nil {
+		r.Labels[imagesLabel] = "yes"
+	}
 	if n.cfg.IngressNode {
 		r.Labels[peers.IngressLabel] = "yes"
 	}

@@ -81,6 +81,7 @@ type Node struct {
 	announcing        sync.WaitGroup
 	names             *dns.Resolver
 	network           *clusterNetwork
+	images            *imageSharing
 	services          *schedulers
 	acls              *acl.Rules
 	taskPolicy        placement.Policy
@@ -183,6 +184,9 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	if n.network, err = n.newClusterNetwork(); err != nil {
 		return nil, err
 	}
+	if n.images, err = n.newImageSharing(); err != nil {
+		return nil, err
+	}
 	n.names = n.newResolver()
 	if m.Names != nil {
 		m.Names.Answer(n.names, n.networkMap)
@@ -274,6 +278,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.agent.Run(ctx) })
 	if n.machine.Images != nil {
 		g.Go(func() error { return n.machine.Images.Run(ctx) })
+		g.Go(func() error { n.images.holder.Run(ctx); return nil })
 	}
 	g.Go(func() error { return n.oversubscriber.Run(ctx) })
 	if n.registers { // an unregistered agent receives no tasks

@@ -277,6 +277,22 @@ func (m *Mesh) DialEarly(ctx context.Context, to identity.PeerID, protocol strin
 	return m.dial(ctx, to, protocol, m.host.DialEarly)
 }
 
+// DialAt is like Dial. If this node has no record of the member, it dials the given host:port addresses instead of
+// fetching the directory.
+func (m *Mesh) DialAt(ctx context.Context, to identity.PeerID, at []string, protocol string) (host.Stream, error) {
+	id, err := to.Decode()
+	if err != nil || len(at) == 0 || m.directory.RecordOf(to) != nil {
+		return m.Dial(ctx, to, protocol)
+	}
+	addresses, err := host.Multiaddrs(at, host.Transports{TCP: true})
+	if err != nil {
+		return nil, err
+	}
+	m.host.NoteAddresses(id, host.Dialable(addresses))
+	defer m.sessions.wake(id)
+	return m.host.Dial(ctx, to, protocol)
+}
+
 type dialFunc func(ctx context.Context, to identity.PeerID, protocol string) (host.Stream, error)
 
 func (m *Mesh) dial(ctx context.Context, to identity.PeerID, protocol string, open dialFunc) (host.Stream, error) {

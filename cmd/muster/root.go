@@ -11,6 +11,7 @@ import (
 	"muster/cmd/muster/complete"
 	"muster/cmd/muster/daemon"
 	"muster/cmd/muster/doctor"
+	"muster/cmd/muster/image"
 	"muster/cmd/muster/job"
 	"muster/cmd/muster/migrate"
 	"muster/cmd/muster/network"
@@ -54,7 +55,7 @@ Run a command:            muster run -- echo hello`,
 		&cobra.Group{ID: "ask", Title: "Inspect a cluster:"},
 	)
 	c.AddCommand(versionCommand(), manualCommand(), ingressProxyCommand())
-	for _, commands := range [][]*cobra.Command{daemon.Commands(), cluster.Commands(), resources.Commands(), tasks.Commands(), service.Commands(), job.Commands(), simulate.Commands(), {doctor.Command(), network.Command(), top.Command(), migrate.Command()}} {
+	for _, commands := range [][]*cobra.Command{daemon.Commands(), cluster.Commands(), resources.Commands(), tasks.Commands(), service.Commands(), job.Commands(), image.Commands(), simulate.Commands(), {doctor.Command(), network.Command(), top.Command(), migrate.Command()}} {
 		c.AddCommand(commands...)
 	}
 	complete.Add(c)

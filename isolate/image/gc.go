@@ -85,7 +85,47 @@ func (s *Store) prune(ctx context.Context, excluded []string, alsoRetained bool)
 		return err
 	}
 	defer unlock()
-	return s.remove(ctx, s.unused(stay, alsoRetained))
+	return errors.Join(s.remove(ctx, s.unused(stay, alsoRetained)), s.sweepBlobs(alsoRetained, 0))
+}
+
+// ErrInUse means that an image cannot be removed because a container uses it.
+var ErrInUse = errors.New("a container is using it")
+
+// Remove removes a name from the cache, and also its image if that has no other name. It reports whether the name was
+// cached.
+func (s *Store) Remove(ctx context.Context, text string) (found bool, err error) {
+	names, err := s.canonicalNames([]string{text})
+	if err != nil {
+		return false, err
+	}
+	unlock, err := s.evictLock.lock(ctx, "")
+	if err != nil {
+		return false, err
+	}
+	defer unlock()
+	var busy bool
+	var unnamed []*Image
+	err = s.updateCatalog(func(c *catalog) {
+		var entry nameEntry
+		entry, found = c.Names[names[0]]
+		if busy = s.imagesInUse()[entry.Image]; !found || busy {
+			return
+		}
+		delete(c.Names, names[0])
+		for _, other := range c.Names {
+			if other.Image == entry.Image {
+				return
+			}
+		}
+		unnamed = append(unnamed, c.Images[entry.Image])
+	})
+	if busy {
+		return true, fmt.Errorf("image %s: %w", text, ErrInUse)
+	}
+	if err != nil || !found {
+		return found, err
+	}
+	return true, errors.Join(s.remove(ctx, unnamed), s.sweepBlobs(true, 0))
 }
 
 // canonicalNames converts image names to the form that the catalog uses.
@@ -240,8 +280,8 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 }
 
-// Collect removes the images that are too old. If the disk is still too full, it also removes the least recently used
-// images, except those that are retained for services and jobs.
+// Collect removes images that are too old. While the disk is too full, it then removes the compressed layers and the
+// least recently used images. It keeps the images that services and jobs used last.
 func (s *Store) Collect(ctx context.Context) error { return s.collect(ctx, false) }
 
 // CollectRetained is like Collect, but as a last resort also evicts the images that are retained for services and jobs.
@@ -258,8 +298,20 @@ func (s *Store) collect(ctx context.Context, alsoRetained bool) error {
 	}
 	defer unlock()
 	if age := s.cfg.GC.Age; age > 0 {
-		old := slices.DeleteFunc(s.unused(stay, true), func(img *Image) bool { return time.Since(img.Used) <= age })
+		old := slices.DeleteFunc(s.unused(stay, false), func(img *Image) bool { return time.Since(img.Used) <= age })
 		if err := s.remove(ctx, old); err != nil {
+			return err
+		}
+	}
+	full, err := s.diskFull()
+	if err != nil {
+		return err
+	}
+	if err := s.sweepBlobs(true, abandonedAfter); err != nil {
+		return err
+	}
+	if full {
+		if err := s.sweepBlobs(false, recentlyWritten); err != nil {
 			return err
 		}
 	}
@@ -291,6 +343,12 @@ func (s *Store) makeRoom(ctx context.Context, size int64) (diskSpace, error) {
 		return left, err
 	}
 	defer unlock()
+	if left, err = s.availableSpace(); err != nil || left.has(size) {
+		return left, err
+	}
+	if err := s.sweepBlobs(false, 0); err != nil { // only other nodes need the compressed layers
+		return left, err
+	}
 	if left, err = s.availableSpace(); err != nil || left.has(size) {
 		return left, err
 	}

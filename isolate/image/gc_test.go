@@ -2,6 +2,7 @@ package image
 
 import (
 	"archive/tar"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"muster/isolate"
+	"muster/isolate/image/blob"
 	"muster/isolate/isolatetest"
 	"muster/isolate/isolatetest/registry"
 )
@@ -179,6 +180,7 @@ func TestImagesOfServicesAndJobsAreEvictedLast(t *testing.T) {
 	previous, current, other := run("job:1", "backup"), run("job:2", "backup"), run("other:1", "")
 	s.Close()
 	s = open(t, cfg)
+	s.cfg.GC.Age = time.Nanosecond
 	order := s.unused(nil, true)
 	if len(order) != 3 || order[0].ID != previous.ID || order[1].ID != other.ID {
 		t.Errorf("wrong eviction order: %v", order)
@@ -282,19 +284,24 @@ func TestFreeSpaceIsRecheckedDuringPull(t *testing.T) {
 		}
 		return err
 	}
-	fetched := countingReader{Reader: strings.NewReader("more"), sum: new(atomic.Int64), read: spaceCheckInterval, checkSpace: func() error {
-		_, err := s.makeRoom(t.Context(), spaceCheckInterval)
-		return err
-	}}
-	if _, err := fetched.Read(make([]byte, 1)); err != nil || unpack(1) != nil {
+	download := func() error {
+		r := blob.Ref{Digest: "sha256:" + strings.Repeat("0", 64), Size: 2 * spaceCheckInterval}
+		return s.blobs.Fetch(t.Context(), r, func(d *blob.Download) error {
+			return d.Append(t.Context(), bytes.NewReader(make([]byte, r.Size)))
+		})
+	}
+	if err := download(); !errors.Is(err, blob.ErrCorrupt) || unpack(1) != nil {
 		t.Fatal("the write failed although there is free space", err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, "fill"), make([]byte, 255<<20), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "fill"), make([]byte, 215<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	fetched.read = spaceCheckInterval
-	if _, err := fetched.Read(make([]byte, 1)); !errors.Is(err, unix.ENOSPC) {
+	if err := download(); !errors.Is(err, unix.ENOSPC) || !strings.Contains(err.Error(), "not enough disk space") {
 		t.Errorf("download on a full disk: got %v, want ENOSPC", err)
+	}
+	more := make([]byte, 40<<20) // replaces the partial download, which could be evicted
+	if err := errors.Join(s.sweepBlobs(false, 0), os.WriteFile(filepath.Join(dir, "more"), more, 0o600)); err != nil {
+		t.Fatal(err)
 	}
 	if err := unpack(100); !errors.Is(err, unix.ENOSPC) {
 		t.Errorf("extraction on a full disk: got %v, want ENOSPC", err)

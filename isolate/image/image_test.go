@@ -200,7 +200,7 @@ func TestLayerWithWrongDigestIsRejected(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	img := registry.Image(t, v1.Config{}, text(t, "a", "good"), text(t, "b", "good"))
 	full := r.Push("bad:1", img)
-	digest, size := blob(t, img, 1)
+	digest, size := layerDigest(t, img, 1)
 	r.Meddle = func(w http.ResponseWriter, q *http.Request) bool {
 		if !strings.HasSuffix(q.URL.Path, digest) {
 			return false
@@ -274,8 +274,8 @@ func TestImplausibleManifestSizesAreRejected(t *testing.T) {
 	}
 }
 
-// blob returns the digest and size of layer n as the registry stores it.
-func blob(t *testing.T, img v1.Image, n int) (digest string, size int) {
+// layerDigest returns the digest and size of layer n as the registry stores it.
+func layerDigest(t *testing.T, img v1.Image, n int) (digest string, size int) {
 	t.Helper()
 	layers, err := img.Layers()
 	if err != nil {
@@ -471,7 +471,7 @@ func TestStalledRegistryTimesOut(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{Stall: time.Second})
 	img := registry.Image(t, v1.Config{}, text(t, "a", strings.Repeat("x", 1<<16)))
 	full := r.Push("slow:1", img)
-	digest, size := blob(t, img, 0)
+	digest, size := layerDigest(t, img, 0)
 	r.Meddle = func(w http.ResponseWriter, q *http.Request) bool {
 		if !strings.HasSuffix(q.URL.Path, digest) {
 			return false

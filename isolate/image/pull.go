@@ -7,9 +7,8 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
+	"net/http"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
@@ -18,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"muster/isolate"
+	"muster/isolate/image/blob"
 )
 
 // Request is a request for an image.
@@ -26,6 +26,21 @@ type Request struct {
 	Fresh    bool              // resolve the name again even if the image is cached
 	Auth     []byte            // Docker config with the task's credentials; if nil, the node's config is used
 	Progress func(line string) // receives progress messages during a long pull; may be nil
+	Workload string            // the service or job that needs the image, as in isolate.Spec; may be empty
+
+	// OnTransfer receives the bytes downloaded so far and in total, several times per second. It may be nil. A request
+	// that has it does not share its pull with other requests, but still shares the downloads.
+	OnTransfer func(done, total int64)
+}
+
+// Pull pulls an image into the cache and returns its ID.
+func (s *Store) Pull(ctx context.Context, r Request) (id string, err error) {
+	img, unpin, err := s.get(ctx, r)
+	if err != nil {
+		return "", err
+	}
+	unpin()
+	return img.ID, nil
 }
 
 // get returns the requested image, pulling it if necessary. The image stays pinned until unpin is called.
@@ -40,19 +55,66 @@ func (s *Store) get(ctx context.Context, r Request) (img *Image, unpin func(), e
 			return nil, nil, fmt.Errorf("%w: docker.config of image %s: %w", isolate.ErrStart, r.Name, err)
 		}
 	}
-	if !r.Fresh {
-		if img, _, unpin := s.cached(ref.Name()); img != nil {
-			return img, unpin, nil
-		}
+	cached, entry, unpinCached := s.cached(ref.Name())
+	if cached != nil && !r.Fresh && s.isCurrent(ctx, r.Name, entry) {
+		return cached, unpinCached, nil
 	}
-	key := fmt.Sprintf("%s %v %x", ref.Name(), r.Fresh, sha256.Sum256(r.Auth))
+	// A service or job keeps running the image that it ran before if its name cannot be resolved.
+	hasFallback := cached != nil && s.isRetained(r.Workload, cached.ID)
+	if !hasFallback {
+		unpinCached()
+		unpinCached = func() {}
+	}
+	p := &pull{store: s, name: r.Name, onTransfer: r.OnTransfer, hasFallback: hasFallback,
+		wasPushed: entry.Source.isPushed(), mayAskSite: !r.Fresh || r.Workload != "" && !hasFallback}
+	img, unpin, err = s.sharePull(ctx, r, ref, own, p)
+	if _, ok := errors.AsType[unavailableError](err); ok && hasFallback {
+		s.log.Warn("using the cached image because its name cannot be resolved", "image", r.Name, "err", err)
+		if r.Progress != nil {
+			r.Progress(fmt.Sprintf("using the cached copy of image %q: %v", r.Name, err))
+		}
+		return cached, unpinCached, nil
+	}
+	unpinCached()
+	return img, unpin, err
+}
+
+// unavailableError means that a name could not be resolved because the image registry or the leader is unavailable.
+type unavailableError struct{ error }
+
+func (e unavailableError) Unwrap() error { return e.error }
+
+// isCurrent reports whether a cached image can be used without a pull. That is always the case, unless it is a pushed
+// image and the leader reports that it has been replaced.
+func (s *Store) isCurrent(ctx context.Context, text string, entry nameEntry) bool {
+	if !entry.Source.isPushed() {
+		return true
+	}
+	latest, err := s.lookupPushed(ctx, text, false)
+	return err != nil || latest == nil || latest.Digest == entry.Manifest
+}
+
+func (s *Store) isRetained(workload, id string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Contains(s.catalog.Retained[workload], id)
+}
+
+// sharePull runs p, or waits for an equivalent pull that is already running, and returns the pinned image.
+func (s *Store) sharePull(
+	ctx context.Context, r Request, ref name.Reference, own credentials, p *pull,
+) (*Image, func(), error) {
+	key := fmt.Sprintf("%s %v %v %v %x", ref.Name(), r.Fresh, p.hasFallback, p.mayAskSite, sha256.Sum256(r.Auth))
+	if r.OnTransfer != nil {
+		key += fmt.Sprintf(" %p", p)
+	}
 	for {
-		err := s.flights.join(ctx, key, r.Progress, func(ctx context.Context, tell func(string)) error {
-			accounts := own
-			if r.Auth == nil && !s.origin.isLocal(r.Name) {
-				accounts = s.credentialsFor(ctx, ref.Context().RegistryStr())
-			}
-			return s.pull(ctx, r.Name, ref, accounts, tell)
+		err := s.flights.join(ctx, key, r.Progress, func(ctx context.Context, progress func(string)) error {
+			attempt := *p
+			attempt.progress = progress
+			ctx, attempt.cancel = context.WithCancelCause(ctx)
+			defer attempt.cancel(nil)
+			return attempt.update(ctx, ref, own)
 		})
 		if err != nil {
 			return nil, nil, err
@@ -64,110 +126,94 @@ func (s *Store) get(ctx context.Context, r Request) (img *Image, unpin func(), e
 	}
 }
 
-// pull resolves an image reference and downloads the image, unless the stored copy is up to date.
-func (s *Store) pull(ctx context.Context, text string, ref name.Reference, accounts credentials, tell func(string)) error {
-	began := time.Now()
-	var f *sourceImage
-	var err error
-	if s.origin.isLocal(text) {
-		f, err = s.origin.open(text, ref)
-	} else {
-		f, err = s.transport.resolve(withProgress(ctx, tell), ref, accounts)
-		if other := s.origin.libraryName(text, ref); errors.Is(err, isolate.ErrStart) && other != nil {
-			if mirrored, no := s.transport.resolve(withProgress(ctx, tell), other, accounts); no == nil {
-				f, err = mirrored, nil
-			}
+// update resolves ref and downloads the image, unless the stored copy is current. own is nil if the task has no
+// credentials of its own.
+func (p *pull) update(ctx context.Context, ref name.Reference, own credentials) (err error) {
+	s, began := p.store, time.Now()
+	if p.source, err = p.locate(ctx, ref, own); err != nil {
+		if !errors.Is(err, isolate.ErrStart) {
+			err = unavailableError{err}
 		}
-	}
-	if err != nil {
 		return err
 	}
-	img, manifest, unpin := s.cached(ref.Name())
+	img, entry, unpin := s.cached(ref.Name())
 	unpin()
-	if img != nil && manifest == f.manifest {
+	isPushed := p.source.scope == blob.PushedScope
+	if img != nil && entry.Manifest == p.source.manifest && entry.Source.isPushed() == isPushed {
 		return nil
 	}
-	p := &pull{store: s, source: f, name: text, progress: tell}
 	if err := p.run(ctx, ref); err != nil {
 		if errors.Is(err, unix.ENOSPC) {
 			err = fmt.Errorf("%w: not enough disk space in %s", err, s.cfg.Dir)
 		}
-		return fmt.Errorf("image %s: %w", text, err)
+		return fmt.Errorf("image %s: %w", p.name, err)
 	}
 	if s.observe != nil {
 		s.observe(time.Since(began))
 	}
-	s.log.Info("image pulled", "image", text, "digest", f.manifest, "layers", len(p.chains), "fetched", p.fetched, "bytes", p.done.Load(),
-		"took", time.Since(began).Round(time.Millisecond))
+	s.log.Info("image pulled", "image", p.name, "digest", p.source.manifest, "layers", len(p.chains),
+		"fetched", len(p.missing), "bytes", p.total, "took", time.Since(began).Round(time.Millisecond))
 	return nil
 }
 
 // pull holds the state of one image pull.
 type pull struct {
-	store    *Store
-	source   *sourceImage
-	name     string
-	progress func(string)
+	store      *Store
+	name       string
+	progress   func(string)
+	onTransfer func(done, total int64) // may be nil
+	cancel     context.CancelCauseFunc
 
+	hasFallback bool // the requester uses the cached image if the name cannot be resolved
+	wasPushed   bool // the cached image with this name is a pushed one
+	mayAskSite  bool // other nodes may resolve the name if the image registry is unavailable
+
+	source  *sourceImage
 	layers  []v1.Layer
+	blobs   []blob.Ref // as returned by BlobsOf; nil unless the source is remote
 	diffs   []v1.Hash
 	chains  []string
-	fetched int          // number of layers that were missing
-	total   int64        // bytes to download
-	done    atomic.Int64 // bytes downloaded so far
+	missing []int // indexes of the layers that were not in the store, lowest first
+	total   int64 // bytes to download
 }
+
+func (p *pull) layerBlob(n int) blob.Ref { return p.blobs[2+n] }
 
 // run downloads the missing layers concurrently and unpacks them in order, lowest first.
 func (p *pull) run(ctx context.Context, ref name.Reference) error {
-	config, err := p.readConfig()
+	config, err := p.readConfig(checkPlatform)
 	if err != nil {
 		return err
 	}
-	unpin := p.store.pin(p.chains...)
-	defer unpin()
-	missing, err := p.missingLayers(ctx)
-	if err != nil {
+	defer p.store.pin(p.chains...)()
+	if err := p.findMissingLayers(); err != nil {
 		return err
 	}
-	stop := p.reportProgress(len(missing))
-	defer stop()
-	g, ctx := errgroup.WithContext(ctx)
-	blobs := make([]chan string, len(p.layers))
-	fetch, fetchCtx := errgroup.WithContext(ctx)
-	fetch.SetLimit(4)
-	defer func() {
-		for _, b := range blobs { // remove the downloads that were never unpacked
-			if b != nil {
-				select {
-				case path := <-b:
-					os.Remove(path) // if this fails, the file is removed with the rest of part/ at the next start
-				default:
-				}
-			}
+	// Each blob is unpinned as soon as it is unpacked, so that it can be evicted to make room for the next layers.
+	fetched, unpin := make([]chan struct{}, len(p.layers)), make([]func(), len(p.layers))
+	needed := int64(0)
+	for _, n := range p.missing {
+		if p.source.remote {
+			fetched[n], unpin[n] = make(chan struct{}), p.store.blobs.Pin(p.layerBlob(n))
+			defer unpin[n]()
+			needed += p.layerBlob(n).Size - p.store.blobs.Stored(p.layerBlob(n))
 		}
-	}()
-	for _, n := range missing {
-		blobs[n] = make(chan string, 1)
+	}
+	if err := p.store.MakeRoom(ctx, needed); err != nil {
+		return err
+	}
+	defer p.reportProgress()()
+	g, groupCtx := errgroup.WithContext(ctx)
+	if p.source.remote {
+		g.Go(func() error { return p.fetchLayers(groupCtx, fetched) })
 	}
 	g.Go(func() error {
-		if !p.source.remote {
-			return nil
-		}
-		for _, n := range missing {
-			fetch.Go(func() error {
-				path, err := p.fetch(fetchCtx, p.layers[n])
-				if err == nil {
-					blobs[n] <- path
-				}
-				return err
-			})
-		}
-		return fetch.Wait()
-	})
-	g.Go(func() error {
-		for _, n := range missing {
-			if err := p.unpack(ctx, n, blobs[n]); err != nil {
+		for _, n := range p.missing {
+			if err := p.unpack(groupCtx, n, fetched[n]); err != nil {
 				return fmt.Errorf("layer %d of %d: %w", n+1, len(p.layers), err)
+			}
+			if p.source.remote {
+				unpin[n]()
 			}
 		}
 		return nil
@@ -175,14 +221,36 @@ func (p *pull) run(ctx context.Context, ref name.Reference) error {
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	return p.addToCatalog(config, ref)
+	return p.addToCatalog(ctx, config, ref)
+}
+
+// fetchLayers downloads the missing layers, and closes each one's channel when it is complete.
+func (p *pull) fetchLayers(ctx context.Context, fetched []chan struct{}) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(4)
+	for _, n := range p.missing {
+		var upstream upstreamFor
+		if p.source.openAt != nil {
+			upstream = func(d *blob.Download) Upstream {
+				return func(throttle func(io.Reader) io.Reader) error { return p.download(ctx, d, p.layers[n], throttle) }
+			}
+		}
+		g.Go(func() error {
+			err := p.store.fetchBlob(ctx, p.layerBlob(n), p.source.holders, upstream)
+			if err == nil {
+				close(fetched[n])
+			}
+			return err
+		})
+	}
+	return g.Wait()
 }
 
 // dockerZstd is Docker's media type for zstd-compressed layers.
 const dockerZstd = "application/vnd.docker.image.rootfs.diff.tar.zstd"
 
 // readConfig reads and validates the image's manifest and configuration.
-func (p *pull) readConfig() (*v1.ConfigFile, error) {
+func (p *pull) readConfig(checkPlatform func(*v1.ConfigFile) error) (*v1.ConfigFile, error) {
 	wrong := func(err error) error {
 		return fmt.Errorf("%w: the image's manifest or configuration: %w", isolate.ErrStart, err)
 	}
@@ -221,6 +289,11 @@ func (p *pull) readConfig() (*v1.ConfigFile, error) {
 			return nil, wrong(fmt.Errorf("layer %d has media type %s, which is not a container file system", n+1, kind))
 		}
 	}
+	if p.source.remote {
+		if p.blobs, err = BlobsOf(p.source, p.source.scope); err != nil {
+			return nil, wrong(err)
+		}
+	}
 	p.chains = chainIDs(p.diffs)
 	return config, nil
 }
@@ -240,38 +313,37 @@ func checkSizes(m *v1.Manifest) error {
 	return nil
 }
 
-// missingLayers returns the indexes of the layers that are not in the store, lowest first, and frees disk space for
-// them.
-func (p *pull) missingLayers(ctx context.Context) ([]int, error) {
-	var out []int
+// findMissingLayers sets p.missing and p.total.
+func (p *pull) findMissingLayers() error {
 	for n, chain := range p.chains {
 		ok, err := p.store.hasLayer(chain)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if ok {
 			continue
 		}
-		out = append(out, n)
+		p.missing = append(p.missing, n)
 		if p.source.remote {
-			size, err := p.layers[n].Size()
-			if err != nil {
-				return nil, err
-			}
-			p.total += size
+			p.total += p.layerBlob(n).Size
 		}
 	}
-	p.fetched = len(out)
-	_, err := p.store.makeRoom(ctx, p.total)
-	return out, err
+	return nil
 }
 
-// fetch downloads a compressed layer to a temporary file and verifies its digest.
-func (p *pull) fetch(ctx context.Context, l v1.Layer) (path string, err error) {
+// download completes the download of a layer from the image registry.
+func (p *pull) download(ctx context.Context, d *blob.Download, l v1.Layer, throttle func(io.Reader) io.Reader) error {
 	for try := 1; ; try++ {
-		path, err = p.fetchOnce(ctx, l)
-		if err == nil || try == 3 || ctx.Err() != nil || !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, unix.ECONNRESET) {
-			return path, err
+		resumed := d.Offset() > 0
+		err := p.downloadOnce(ctx, d, l, throttle)
+		if err != nil && ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if resumed && errors.Is(err, blob.ErrCorrupt) && try < 3 {
+			continue // the earlier part may have been the corrupt one
+		}
+		if try == 3 || !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, unix.ECONNRESET) {
+			return err
 		}
 		select { // the connection broke, so retry after a pause
 		case <-ctx.Done():
@@ -280,76 +352,43 @@ func (p *pull) fetch(ctx context.Context, l v1.Layer) (path string, err error) {
 	}
 }
 
-func (p *pull) fetchOnce(ctx context.Context, l v1.Layer) (path string, err error) {
-	body, err := l.Compressed()
+func (p *pull) downloadOnce(
+	ctx context.Context, d *blob.Download, l v1.Layer, throttle func(io.Reader) io.Reader,
+) error {
+	var body io.ReadCloser = http.NoBody
+	var err error
+	if offset := d.Offset(); offset == 0 {
+		body, err = l.Compressed()
+	} else if offset < d.Ref.Size {
+		rest := byteRange{offset, d.Ref.Size - 1}
+		body, err = p.source.openAt(withRange(withProgress(ctx, p.progress), rest), d.Ref.Digest)
+	}
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer body.Close()
-	stop := context.AfterFunc(ctx, func() { body.Close() })
-	defer stop()
-	f, err := os.CreateTemp(p.store.path("part"), "blob-")
-	if err != nil {
-		return "", err
-	}
-	n, err := io.Copy(f, &countingReader{Reader: body, sum: &p.done, checkSpace: func() error {
-		_, err := p.store.makeRoom(ctx, spaceCheckInterval)
-		return err
-	}})
-	if err = errors.Join(err, f.Close()); err != nil {
-		p.done.Add(-n)
-		err = errors.Join(err, os.Remove(f.Name()))
-		if ctx.Err() != nil {
-			err = context.Cause(ctx)
-		}
-		return "", err
-	}
-	return f.Name(), nil
+	defer context.AfterFunc(ctx, func() { body.Close() })()
+	return d.Append(ctx, throttle(body))
 }
 
-// countingReader adds the number of bytes read to sum. It also rechecks the free space periodically, because concurrent
-// pulls may use it up.
-type countingReader struct {
-	io.Reader
-	sum        *atomic.Int64
-	checkSpace func() error
-	read       int64 // bytes since the last check
-}
-
-func (c *countingReader) Read(b []byte) (int, error) {
-	if c.read >= spaceCheckInterval {
-		if err := c.checkSpace(); err != nil {
-			return 0, err
-		}
-		c.read = 0
-	}
-	n, err := c.Reader.Read(b)
-	c.sum.Add(int64(n))
-	c.read += int64(n)
-	return n, err
-}
-
-// unpack unpacks layer n, unless a concurrent pull has already done so. For an image from a registry, it first waits
-// until the channel blob delivers the downloaded file.
-func (p *pull) unpack(ctx context.Context, n int, blob chan string) error {
+// unpack unpacks layer n, unless a concurrent pull has already done so. For a remote image, it first waits until
+// fetched is closed.
+func (p *pull) unpack(ctx context.Context, n int, fetched <-chan struct{}) error {
 	var tar io.ReadCloser
 	var err error
 	if p.source.remote {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case path := <-blob:
-			f, err := os.Open(path)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			if err := os.Remove(path); err != nil {
-				return err
-			}
-			if tar, err = decompress(f); err != nil {
-				return fmt.Errorf("%w: %w", isolate.ErrStart, err)
-			}
+		case <-fetched:
+		}
+		f, err := p.store.blobs.Open(p.layerBlob(n))
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		if tar, err = decompress(f); err != nil {
+			return fmt.Errorf("%w: %w", isolate.ErrStart, err)
 		}
 	} else if tar, err = p.layers[n].Uncompressed(); err != nil {
 		return err
@@ -369,7 +408,7 @@ func (p *pull) unpack(ctx context.Context, n int, blob chan string) error {
 }
 
 // addToCatalog records the image under its name.
-func (p *pull) addToCatalog(c *v1.ConfigFile, ref name.Reference) error {
+func (p *pull) addToCatalog(ctx context.Context, c *v1.ConfigFile, ref name.Reference) error {
 	id, err := p.source.ConfigName()
 	if err != nil {
 		return err
@@ -385,8 +424,33 @@ func (p *pull) addToCatalog(c *v1.ConfigFile, ref name.Reference) error {
 		}
 		img.Sizes = append(img.Sizes, info.Size)
 	}
+	entry := nameEntry{Image: img.ID, Manifest: p.source.manifest, Access: p.source.access}
+	if p.source.remote {
+		defer p.store.blobs.Pin(p.blobs...)()
+		if err := p.storeMetadata(ctx); err != nil {
+			return err
+		}
+		entry.Source = &Source{Manifest: p.blobs[0], Digest: p.source.manifest, Resolved: p.source.resolved}
+		for _, r := range p.blobs {
+			entry.Blobs = append(entry.Blobs, r.Key())
+		}
+	}
 	return p.store.updateCatalog(func(all *catalog) {
 		all.Images[img.ID] = img
-		all.Names[ref.Name()] = nameEntry{Image: img.ID, Manifest: p.source.manifest}
+		all.Names[ref.Name()] = entry
 	})
+}
+
+// storeMetadata stores the manifest and the configuration, for nodes that cannot reach the image registry.
+func (p *pull) storeMetadata(ctx context.Context) error {
+	for i, read := range []func() ([]byte, error){p.source.RawManifest, p.source.RawConfigFile} {
+		raw, err := read()
+		if err == nil {
+			err = p.store.putBlob(ctx, p.blobs[i], raw)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

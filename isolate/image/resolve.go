@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -29,15 +30,26 @@ import (
 type sourceImage struct {
 	v1.Image
 	manifest string // digest that the name resolved to: a manifest or an index
-	remote   bool   // the image is in a registry, so layers are downloaded concurrently
+	remote   bool   // the layers must be downloaded
+
+	// The following fields are set only for a remote image.
+	scope    string    // scope of the image's blobs
+	resolved time.Time // when the registry or the leader resolved the name
+	access   string    // see accessProof
+	holders  []string  // the nodes that store a pushed image
+	// openAt opens a blob in the registry with the range in ctx. It is nil if only other nodes have the image.
+	openAt func(ctx context.Context, digest string) (io.ReadCloser, error)
 }
 
 var platform = v1.Platform{OS: "linux", Architecture: runtime.GOARCH}
 
 // resolve asks a registry which image a reference currently points to.
 func (w *registryTransport) resolve(ctx context.Context, ref name.Reference, accounts credentials) (*sourceImage, error) {
-	d, err := remote.Get(ref, remote.WithContext(ctx), remote.WithTransport(w), remote.WithPlatform(platform),
-		remote.WithAuthFromKeychain(accounts), remote.WithUserAgent(isolate.UserAgent))
+	options := func(ctx context.Context) []remote.Option {
+		return []remote.Option{remote.WithContext(ctx), remote.WithTransport(w), remote.WithPlatform(platform),
+			remote.WithAuthFromKeychain(accounts), remote.WithUserAgent(isolate.UserAgent)}
+	}
+	d, err := remote.Get(ref, options(ctx)...)
 	if err != nil {
 		return nil, explainRegistryError(ref, accounts, err)
 	}
@@ -57,7 +69,15 @@ func (w *registryTransport) resolve(ctx context.Context, ref name.Reference, acc
 	if err != nil {
 		return nil, fmt.Errorf("%w: image %s: %w", isolate.ErrStart, ref, err)
 	}
-	return &sourceImage{Image: img, manifest: d.Digest.String(), remote: true}, nil
+	openAt := func(ctx context.Context, digest string) (io.ReadCloser, error) {
+		l, err := remote.Layer(ref.Context().Digest(digest), options(ctx)...)
+		if err != nil {
+			return nil, err
+		}
+		return l.Compressed()
+	}
+	return &sourceImage{Image: img, manifest: d.Digest.String(), remote: true,
+		scope: scopeOf(ref.Context(), accounts), resolved: time.Now(), openAt: openAt}, nil
 }
 
 // explainRegistryError converts a registry's error response to a message for the user.

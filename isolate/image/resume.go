@@ -2,6 +2,7 @@ package image
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -35,8 +36,19 @@ type resumingBody struct {
 // sendResumable sends a request. If the response is a complete file, its body resumes after a broken connection.
 func (w *registryTransport) sendResumable(r *http.Request) (*http.Response, error) {
 	ctx, end := context.WithCancel(r.Context())
-	r = r.WithContext(ctx)
+	r = r.Clone(ctx)
+	rest := requestedRange(r)
+	offset := rest.first
+	if offset > 0 {
+		r.Header.Set("Range", rest.String())
+	}
 	response, err := w.sendOnce(r)
+	if err == nil && offset > 0 && response.StatusCode == http.StatusRequestedRangeNotSatisfiable {
+		response.Body.Close()
+		r = r.Clone(ctx)
+		r.Header.Del("Range")
+		response, err = w.sendOnce(r)
+	}
 	if err != nil {
 		end()
 		return nil, err
@@ -46,7 +58,42 @@ func (w *registryTransport) sendResumable(r *http.Request) (*http.Response, erro
 		b.size = response.ContentLength
 	}
 	response.Body = b
+	switch {
+	case offset == 0:
+	case response.StatusCode == http.StatusPartialContent:
+		b.read, b.resumed, b.size = offset, offset, offset+response.ContentLength
+		response.StatusCode = http.StatusOK // go-containerregistry accepts no other status
+	case response.StatusCode == http.StatusOK: // the registry ignores ranges
+		if _, err := io.CopyN(io.Discard, b, offset); err != nil {
+			return nil, errors.Join(err, b.Close())
+		}
+	}
 	return response, nil
+}
+
+// byteRange is an inclusive range. It always has an end, because some registries reject open ranges.
+type byteRange struct{ first, last int64 }
+
+func (r byteRange) String() string { return fmt.Sprintf("bytes=%d-%d", r.first, r.last) }
+
+type rangeKey struct{}
+
+// withRange returns a context in which the body of a blob is only its last part. go-containerregistry, which handles
+// authentication and redirects, has no way to request a range. It reports a wrong digest at the end of such a body.
+func withRange(ctx context.Context, rest byteRange) context.Context {
+	return context.WithValue(ctx, rangeKey{}, rest)
+}
+
+// requestedRange returns the range in r's context if r requests a blob, possibly after redirects.
+func requestedRange(r *http.Request) byteRange {
+	rest, _ := r.Context().Value(rangeKey{}).(byteRange)
+	for r.Response != nil && r.Response.Request != nil {
+		r = r.Response.Request
+	}
+	if !strings.Contains(r.URL.Path, "/blobs/sha256:") {
+		return byteRange{}
+	}
+	return rest
 }
 
 func (b *resumingBody) Read(p []byte) (int, error) {
@@ -72,7 +119,7 @@ func (b *resumingBody) resume(why error) bool {
 	}
 	notifyProgress(ctx, fmt.Sprintf("the download from %s was interrupted and will resume when the server responds: %v", b.request.URL.Host, why))
 	r := b.request.Clone(ctx)
-	r.Header.Set("Range", fmt.Sprintf("bytes=%d-", b.read))
+	r.Header.Set("Range", byteRange{b.read, b.size - 1}.String())
 	for began := time.Now(); time.Since(began) < outageStalls*b.transport.stall; {
 		if response, err := b.transport.sendOnce(r); err == nil {
 			return b.continueWith(response)

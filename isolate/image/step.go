@@ -164,6 +164,7 @@ func (p *Step) acquireImages(ctx context.Context, spec *isolate.Spec, requests [
 	var images []*Image
 	var ids []string
 	for _, r := range requests {
+		r.Workload = spec.Workload
 		img, unpin, err := p.store.get(ctx, r)
 		if err != nil {
 			return nil, err

@@ -18,6 +18,7 @@ import (
 	"muster/isolate"
 	"muster/isolate/beneath"
 	"muster/isolate/durable"
+	"muster/isolate/image/blob"
 )
 
 // Image is a stored image. All of its layers are present.
@@ -42,6 +43,11 @@ type Run struct {
 type nameEntry struct {
 	Image    string // image ID
 	Manifest string // digest of the manifest or index
+
+	// These fields let other nodes pull the image from this one. They are empty for an image from a directory.
+	Source *Source    `json:",omitempty"`
+	Blobs  []blob.Key `json:",omitempty"` // some may have been evicted, or never been downloaded
+	Access string     `json:",omitempty"` // see accessProof
 }
 
 // catalog is the store's index, as persisted in catalog.json.
@@ -52,6 +58,7 @@ type catalog struct {
 	// images are evicted last. The service or job needs them for its next start, and the registry may be unreachable by
 	// then.
 	Retained map[string][]string `json:",omitempty"`
+	Held     []blob.Ref          `json:",omitempty"` // see Store.Hold
 }
 
 // use lists the images that one container uses.
@@ -64,11 +71,14 @@ type use struct {
 //
 //	catalog.json     images and names
 //	layers/CHAIN/    layer.json, fs/: either complete or absent
+//	blobs/           compressed layers, manifests and configurations
 //	containers/ID/   use.json, scratch/N/
-//	part/            downloads in progress; emptied at startup
+//	part/            layers being unpacked or removed; emptied at startup
 type Store struct {
 	cfg       Config
 	origin    origin
+	blobs     *blob.Store
+	cluster   Cluster // nil if there are no other nodes to ask
 	accounts  atomic.Pointer[credentials]
 	helpers   atomic.Pointer[helpers]
 	transport *registryTransport
@@ -145,6 +155,10 @@ func (s *Store) load() error {
 			return err
 		}
 	}
+	var err error
+	if s.blobs, err = blob.Open(s.path("blobs"), s.MakeRoom); err != nil {
+		return err
+	}
 	if err := readJSON(s.path("catalog.json"), &s.catalog); err != nil {
 		return err
 	}
@@ -201,7 +215,7 @@ func (s *Store) updateCatalog(how func(*catalog)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old := catalog{Images: maps.Clone(s.catalog.Images), Names: maps.Clone(s.catalog.Names)}
-	old.Retained = maps.Clone(s.catalog.Retained)
+	old.Retained, old.Held = maps.Clone(s.catalog.Retained), s.catalog.Held
 	how(&s.catalog)
 	err := writeJSON(s.path("catalog.json"), s.catalog)
 	if err != nil {
@@ -234,17 +248,16 @@ func (s *Store) pinLocked(ids ...string) (unpin func()) {
 	}
 }
 
-// cached returns the image that a name resolved to at the last pull, and protects it from removal. img is nil if the
-// name is not in the store.
-func (s *Store) cached(key string) (img *Image, manifest string, unpin func()) {
+// cached returns and pins the image that a name last resolved to. img is nil if there is none.
+func (s *Store) cached(key string) (img *Image, entry nameEntry, unpin func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := s.catalog.Names[key]
 	img = s.catalog.Images[n.Image]
 	if img == nil {
-		return nil, "", func() {}
+		return nil, nameEntry{}, func() {}
 	}
-	return img, n.Manifest, s.pinLocked(img.ID)
+	return img, n, s.pinLocked(img.ID)
 }
 
 func readJSON(path string, v any) error {

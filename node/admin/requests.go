@@ -19,6 +19,7 @@ import (
 	"muster/node/ingress/certs"
 	"muster/node/master"
 	"muster/node/peers"
+	"muster/node/pushed"
 	"muster/node/tlscert"
 	"muster/node/variables"
 	"muster/offers/acl"
@@ -39,6 +40,7 @@ type Leader struct {
 
 	tlsAuthorities tlscert.Authorities
 	ingressStore   *certs.Store
+	images         *pushed.Catalog
 }
 
 // New returns a Leader. callers is nil if authentication is disabled.
@@ -130,6 +132,8 @@ func (l *Leader) ForMembers() map[string]http.Handler {
 	})
 	maps.Copy(out, l.ForOperators())
 	maps.Copy(out, l.ForFrameworks())
+	maps.Copy(out, l.ForImages())
+	maps.Copy(out, l.handlers(l.memberImageEndpoints()))
 	return out
 }
 
@@ -269,6 +273,9 @@ func callLeader[T any](ctx context.Context, l *Leader, do func(*http.Request) (a
 	request, err := http.NewRequestWithContext(ctx, method, path, bytes.NewReader(text))
 	if err != nil {
 		return out, err
+	}
+	if header, _ := ctx.Value(authorizationKey{}).(string); header != "" {
+		request.Header.Set("Authorization", header)
 	}
 	soon, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
 	defer cancel()

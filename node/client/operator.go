@@ -103,6 +103,16 @@ func (c *Client) Download(ctx context.Context, path string) (io.ReadCloser, erro
 	return resp.Body, nil
 }
 
+// Send sends a request with a binary body, which may be empty, and returns the body of the response. The caller must
+// close it.
+func (c *Client) Send(ctx context.Context, method, path string, body []byte) (io.ReadCloser, error) {
+	resp, err := c.do(ctx, method, path, bytes.NewReader(body), http.Header{"Content-Type": {"application/octet-stream"}})
+	if err != nil {
+		return nil, err
+	}
+	return resp.Body, nil
+}
+
 // FileInfo is one entry of a directory.
 type FileInfo struct {
 	Path  string  `json:"path"`

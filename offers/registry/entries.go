@@ -28,6 +28,9 @@ func (s *State) Entries(store string) map[string][]byte {
 	return out
 }
 
+// Entry returns the value of one key in a store, or nil if there is none.
+func (s *State) Entry(store, key string) []byte { return s.entries[entryKey{store, key}].GetValue() }
+
 func (s *State) sortedEntries() []*Entry {
 	out := make([]*Entry, 0, len(s.entries))
 	for _, key := range slices.SortedFunc(maps.Keys(s.entries), entryKey.compare) {

@@ -40,6 +40,7 @@ func newRules() []rule {
 		`containerizer/(?:mesos/container_destroy_errors|fetcher/task_fetches_\w+)`,
 		`gateway/(?:calls|calls_throttled|leaders_lost|slow_clients)`,
 		`network/(?:bytes_\w+|tunnel_restarts)`,
+		`images/(?:bytes_\w+|corrupt_transfers)`,
 		`gc/path_removals_(?:succeeded|failed)`,
 		`allocator/mesos/allocation_runs`,
 	}, "|")

@@ -5,7 +5,7 @@ import "github.com/spf13/cobra"
 // Commands returns the commands for nodes, membership and maintenance.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
-		nodesCommand(), agentsCommand(), imagesCommand(), quorumCommand(), eventsCommand(),
+		nodesCommand(), agentsCommand(), quorumCommand(), eventsCommand(),
 		nodeCommand(), tokenCommand(), caCommand(), leaveCommand(),
 		drainCommand(), deactivateCommand(), reactivateCommand(), goneCommand(), maintenanceCommand(),
 	}

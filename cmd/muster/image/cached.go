@@ -1,4 +1,4 @@
-package cluster
+package image
 
 import (
 	"errors"
@@ -12,7 +12,6 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/isolate/image"
 	"muster/node"
 	"muster/node/client"
 )
@@ -37,7 +36,7 @@ func imageRows(views ...node.ImagesView) (rows [][]string) {
 	for _, v := range views {
 		for _, i := range v.Images {
 			rows = append(rows, []string{
-				strings.Join(i.Names, ", "), imageID(i), v.Node, humanize.IBytes(uint64(i.Size)), humanize.IBytes(uint64(i.Shared)),
+				strings.Join(i.Names, ", "), shortID(i.ID), v.Node, humanize.IBytes(uint64(i.Size)), humanize.IBytes(uint64(i.Shared)),
 				fmt.Sprint(i.Layers), humanize.Time(i.Used), fmt.Sprint(len(i.Containers)),
 			})
 		}
@@ -45,9 +44,9 @@ func imageRows(views ...node.ImagesView) (rows [][]string) {
 	return rows
 }
 
-// imageID returns the first 12 hex digits of an image's digest, as Docker shows it.
-func imageID(i image.Listed) string {
-	_, hex, _ := strings.Cut(i.ID, ":")
+// shortID returns the first 12 hex digits of an image's digest, as Docker shows it.
+func shortID(id string) string {
+	_, hex, _ := strings.Cut(id, ":")
 	return hex[:min(12, len(hex))]
 }
 

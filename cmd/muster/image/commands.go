@@ -1,0 +1,209 @@
+package image
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/isolate/image"
+	"muster/node"
+	"muster/node/client"
+	"muster/node/pushed"
+)
+
+const (
+	imagesPath = "/muster/v1/images"
+	pushedPath = imagesPath + "/pushed"
+)
+
+// Commands returns `muster image` and `muster images`.
+func Commands() []*cobra.Command {
+	c := &cobra.Command{Use: "image", Short: "Push, pull, list and remove container images", GroupID: "use"}
+	c.AddCommand(pushCommand(), listCommand(), pullCommand(), removeCommand(), imagesPruneCommand())
+	return []*cobra.Command{c, imagesCommand()}
+}
+
+// listing is the JSON output of `muster image list`.
+type listing struct {
+	Pushed []pushed.Listed   `json:"pushed"`
+	Cached []node.ImagesView `json:"cached"`
+}
+
+func listCommand() *cobra.Command {
+	c := cli.Command("list", "List the pushed images and the images that nodes have cached", cobra.NoArgs,
+		func(c *cobra.Command, nodes *client.Client, _ []string) (err error) {
+			l := listing{Pushed: []pushed.Listed{}}
+			if l.Cached, err = cli.Each[node.ImagesView](c, nodes, "", imagesPath, nil); err != nil {
+				return err
+			}
+			if err := nodes.GetJSON(c.Context(), pushedPath, &l.Pushed); err != nil {
+				output.Notef(c, "muster: cannot list the pushed images: %v", cli.Explain(err, nodes))
+			}
+			return output.Show(c, l, func(out *output.Printer) {
+				out.Table([]string{"IMAGE", "ID", "SIZE", "STORED ON", "CACHED ON"}, l.rows())
+			})
+		})
+	c.Aliases = []string{"ls"}
+	c.Long = "STORED ON lists the nodes that keep a pushed image for the cluster. " +
+		"CACHED ON lists the nodes that can start an image without downloading it. " +
+		"SIZE is the unpacked size, or the compressed size if no node has cached the image."
+	return c
+}
+
+// rows returns one row for each combination of name and ID.
+func (l listing) rows() (rows [][]string) {
+	type summary struct {
+		size   int64
+		stored string
+		cached []string
+	}
+	all := map[[2]string]summary{}
+	for _, p := range l.Pushed {
+		stored := strings.Join(p.Nodes, ", ")
+		if len(p.Nodes) < p.Wanted {
+			stored = strings.TrimSpace(fmt.Sprintf("%s (%d of %d copies)", stored, len(p.Nodes), p.Wanted))
+		}
+		all[[2]string{shortName(p.Name), p.ID}] = summary{size: p.Size, stored: stored}
+	}
+	for _, v := range l.Cached {
+		for _, i := range v.Images {
+			if len(i.Names) == 0 {
+				i.Names = []string{"<none>"}
+			}
+			for _, name := range i.Names {
+				key := [2]string{shortName(name), i.ID}
+				s := all[key]
+				s.size, s.cached = i.Size, append(s.cached, v.Node)
+				all[key] = s
+			}
+		}
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(all), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }) {
+		s := all[key]
+		size := humanize.IBytes(uint64(s.size))
+		rows = append(rows, []string{key[0], shortID(key[1]), size, s.stored, output.Abridge(s.cached, ", ")})
+	}
+	return rows
+}
+
+// shortName omits the default registry, as Docker does.
+func shortName(name string) string {
+	if rest, ok := strings.CutPrefix(name, "index.docker.io/"); ok {
+		return strings.TrimPrefix(rest, "library/")
+	}
+	return name
+}
+
+// pulled is the JSON output of `muster image pull` for one node.
+type pulled struct {
+	Node string `json:"node,omitempty"`
+	ID   string `json:"id"`
+}
+
+func pullCommand() *cobra.Command {
+	c := cli.Command("pull IMAGE [NODE...]", "Download an image to nodes before a task needs it", cobra.MinimumNArgs(1),
+		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			targets := args[1:]
+			if len(targets) == 0 {
+				targets = []string{""}
+			}
+			var all []pulled
+			for _, target := range targets {
+				bar := newProgressBar(c, strings.TrimSpace("pulling "+args[0]+" "+target))
+				path := cli.NodePath(imagesPath+"/pull", target, url.Values{"name": {args[0]}})
+				id, err := followEvents(c.Context(), nodes, path, bar)
+				if err != nil {
+					return err
+				}
+				all = append(all, pulled{target, id})
+			}
+			return output.Show(c, all, func(out *output.Printer) {
+				for _, p := range all {
+					out.Line("%s", strings.TrimPrefix(fmt.Sprintf("%s: pulled %s (%s)", p.Node, args[0], shortID(p.ID)), ": "))
+				}
+			})
+		})
+	c.Long = "Pulls the current version of IMAGE to each NODE in turn (default: the node that --api selects). " +
+		"A private image needs credentials in the node's docker_config."
+	return c
+}
+
+// removal is the JSON output of `muster image rm`.
+type removal struct {
+	Pushed  bool     `json:"pushed"`  // the image was a pushed one
+	Removed []string `json:"removed"` // nodes that have deleted their cached copy
+	InUse   []string `json:"in_use"`  // nodes that keep it for a container
+}
+
+func removeCommand() *cobra.Command {
+	c := cli.Command("rm IMAGE", "Remove a pushed image, and the cached copies that no container uses", cobra.ExactArgs(1),
+		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			r, err := remove(c, nodes, args[0])
+			if err != nil {
+				return err
+			}
+			if !r.Pushed && len(r.Removed) == 0 {
+				if len(r.InUse) > 0 {
+					return fmt.Errorf("image %q is in use on %s", args[0], output.Abridge(r.InUse, ", "))
+				}
+				return fmt.Errorf("image %q is neither pushed nor cached: `muster image list` shows the images", args[0])
+			}
+			return output.Show(c, r, func(out *output.Printer) {
+				out.Line("removed %s", args[0])
+				if len(r.InUse) > 0 {
+					out.Line("containers still use a cached copy on %s", output.Abridge(r.InUse, ", "))
+				}
+			})
+		})
+	c.Long = "Services and jobs that name a removed image can start only on nodes that still have a cached copy."
+	return c
+}
+
+func remove(c *cobra.Command, nodes *client.Client, name string) (removal, error) {
+	r, query := removal{Removed: []string{}, InUse: []string{}}, url.Values{"name": {name}}
+	send := func(path string) (code int, err error) {
+		err = nodes.SendJSON(c.Context(), http.MethodDelete, path, nil, &struct{}{})
+		if status, ok := errors.AsType[*client.StatusError](err); ok &&
+			(status.Code == http.StatusNotFound || status.Code == http.StatusConflict) {
+			return status.Code, nil
+		}
+		return http.StatusOK, err
+	}
+	var all []pushed.Listed
+	if canonical, err := image.PushedName(name); err == nil {
+		if err := nodes.GetJSON(c.Context(), pushedPath, &all); err != nil {
+			return r, err
+		}
+		r.Pushed = slices.ContainsFunc(all, func(p pushed.Listed) bool { return p.Name == canonical })
+	}
+	if r.Pushed {
+		if _, err := send(pushedPath + "?" + query.Encode()); err != nil {
+			return r, err
+		}
+	}
+	views, err := cli.Each[node.ImagesView](c, nodes, "", imagesPath, nil)
+	for _, v := range views {
+		if len(v.Images) == 0 {
+			continue
+		}
+		// Only the node knows the full name, because that depends on its docker_registry.
+		switch code, err := send(cli.NodePath(imagesPath, v.Node, query)); {
+		case err != nil:
+			output.Notef(c, "muster: node %s: %v", v.Node, cli.Explain(err, nodes))
+		case code == http.StatusOK:
+			r.Removed = append(r.Removed, v.Node)
+		case code == http.StatusConflict:
+			r.InUse = append(r.InUse, v.Node)
+		}
+	}
+	return r, err
+}

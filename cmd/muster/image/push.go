@@ -1,0 +1,248 @@
+package image
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/isolate/image"
+	"muster/isolate/image/blob"
+	"muster/node"
+	"muster/node/client"
+	"muster/node/pushed"
+)
+
+// pushResult is the JSON output of `muster image push`.
+type pushResult struct {
+	pushed.Listed
+	Uploaded int64 `json:"uploaded"` // bytes
+}
+
+func pushCommand() *cobra.Command {
+	var name string
+	var timeout time.Duration
+	c := cli.Command("push FILE|IMAGE", "Store an image in the cluster, so that tasks need no image registry",
+		cobra.ExactArgs(1), func(c *cobra.Command, nodes *client.Client, args []string) (err error) {
+			scratch, err := os.MkdirTemp("", "muster-push-")
+			if err != nil {
+				return err
+			}
+			defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
+			img, canonical, err := openImage(c.Context(), args[0], name, scratch)
+			if err != nil {
+				return err
+			}
+			r, err := push(c, nodes, img, canonical, timeout)
+			if err != nil {
+				return err
+			}
+			return output.Show(c, r, func(out *output.Printer) {
+				out.Line("pushed %s (%s): uploaded %s of %s; stored on %s", shortName(r.Name), shortID(r.ID),
+					humanize.IBytes(uint64(r.Uploaded)), humanize.IBytes(uint64(r.Size)), strings.Join(r.Nodes, ", "))
+			})
+		})
+	c.Long = "FILE is a Docker or OCI archive, or an OCI layout directory. " +
+		"If there is no such file, the image is taken from the local Docker or Podman. " +
+		"Only the layers that the cluster lacks are uploaded, and an interrupted push resumes. " +
+		"The cluster keeps the image on three nodes, and any task can use it by name."
+	c.Flags().StringVar(&name, "name", "", "name for the image, such as shop/web:1.4 (default: its name in the archive)")
+	c.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "how long to wait for the copies on other nodes")
+	return c
+}
+
+// openImage opens the image that the user has specified, and returns it with its canonical name.
+func openImage(ctx context.Context, source, name, scratch string) (v1.Image, string, error) {
+	if _, err := image.PushedName(name); name != "" && err != nil {
+		return nil, "", fmt.Errorf("--name: %w", err)
+	}
+	path := source
+	if info, statErr := os.Stat(source); statErr != nil || info.IsDir() && !isLayout(source) {
+		if _, err := image.PushedName(source); err != nil || strings.HasPrefix(source, "-") {
+			return nil, "", fmt.Errorf("%q is neither an archive nor an image name", source)
+		}
+		path, name = filepath.Join(scratch, "saved.tar"), cmp.Or(name, source)
+		if err := saveLocalImage(ctx, source, path); err != nil {
+			return nil, "", err
+		}
+	}
+	img, found, err := image.OpenArchive(path, name, scratch)
+	if err != nil {
+		return nil, "", fmt.Errorf("%s: %w", source, err)
+	}
+	if name == "" && found == "" {
+		return nil, "", fmt.Errorf("%s: the image has no name: set one with --name", source)
+	}
+	name, err = image.PushedName(cmp.Or(name, found))
+	return img, name, err
+}
+
+func isLayout(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "index.json"))
+	return err == nil
+}
+
+// saveLocalImage exports an image from Docker or, failing that, from Podman.
+func saveLocalImage(ctx context.Context, name, path string) error {
+	var problems []string
+	for _, tool := range []string{"docker", "podman"} {
+		out, err := exec.CommandContext(ctx, tool, "save", "-o", path, name).CombinedOutput()
+		switch {
+		case err == nil:
+			return nil
+		case errors.Is(err, exec.ErrNotFound):
+			problems = append(problems, tool+" is not installed")
+		default:
+			problems = append(problems, fmt.Sprintf("%s save: %s", tool, cmp.Or(strings.TrimSpace(string(out)), err.Error())))
+		}
+	}
+	return fmt.Errorf("%q is neither a file nor a local image: %s", name, strings.Join(problems, "; "))
+}
+
+func push(
+	c *cobra.Command, nodes *client.Client, img v1.Image, name string, timeout time.Duration,
+) (pushResult, error) {
+	var r pushResult
+	ctx, bar := c.Context(), newProgressBar(c, "compressing "+shortName(name))
+	defer bar.clear()
+	bar.show(0, 0)
+	refs, err := image.BlobsOf(img, blob.PushedScope)
+	if err != nil {
+		return r, fmt.Errorf("read the image: %w", err)
+	}
+	bar.label = "uploading " + shortName(name)
+	if r.Uploaded, err = uploadMissing(ctx, nodes, img, refs, bar); err != nil {
+		return r, err
+	}
+	bar.label = "verifying " + shortName(name)
+	query := blobQuery(refs[0])
+	query.Set("name", name)
+	if _, err := followEvents(ctx, nodes, imagesPath+"/push?"+query.Encode(), bar); err != nil {
+		return r, err
+	}
+	for began := time.Now(); ; {
+		var all []pushed.Listed
+		if err := nodes.GetJSON(ctx, pushedPath, &all); err != nil {
+			return r, err
+		}
+		i := slices.IndexFunc(all, func(l pushed.Listed) bool { return l.Name == name })
+		if i < 0 {
+			return r, fmt.Errorf("image %s was removed during the push", shortName(name))
+		}
+		if r.Listed = all[i]; len(r.Nodes) >= r.Wanted {
+			return r, nil
+		}
+		if time.Since(began) >= timeout {
+			bar.clear()
+			output.Notef(c, "muster: warning: the image has %d of %d copies; copying continues", len(r.Nodes), r.Wanted)
+			return r, nil
+		}
+		bar.label = fmt.Sprintf("copying %s: %d of %d nodes", shortName(name), len(r.Nodes), r.Wanted)
+		bar.show(0, 0)
+		select {
+		case <-ctx.Done():
+			return r, context.Cause(ctx)
+		case <-time.After(min(100*time.Millisecond+time.Since(began)/10, 2*time.Second)):
+		}
+	}
+}
+
+func blobQuery(r blob.Ref) url.Values {
+	return url.Values{"digest": {r.Digest}, "size": {strconv.FormatInt(r.Size, 10)}}
+}
+
+// uploadMissing uploads the parts of the image's blobs that the cluster lacks, and returns their size.
+func uploadMissing(
+	ctx context.Context, nodes *client.Client, img v1.Image, refs []blob.Ref, bar *progressBar,
+) (total int64, err error) {
+	var present []int64
+	if err := nodes.SendJSON(ctx, http.MethodPost, imagesPath+"/uploads", refs, &present); err != nil {
+		return 0, err
+	}
+	if len(present) != len(refs) {
+		return 0, fmt.Errorf("the node reported %d blobs instead of %d", len(present), len(refs))
+	}
+	for i, r := range refs {
+		if slices.Index(refs, r) < i {
+			present[i] = r.Size // an image may repeat a layer
+		}
+		total += r.Size - present[i]
+	}
+	done := int64(0)
+	for i, r := range refs {
+		if present[i] == r.Size {
+			continue
+		}
+		content, err := openBlob(img, i)
+		if err == nil {
+			err = upload(ctx, nodes, r, content, present[i], func(n int64) { done += n; bar.show(done, total) })
+			err = errors.Join(err, content.Close())
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	return total, nil
+}
+
+// openBlob opens element i of image.BlobsOf.
+func openBlob(img v1.Image, i int) (io.ReadCloser, error) {
+	if i < 2 {
+		raw, err := []func() ([]byte, error){img.RawManifest, img.RawConfigFile}[i]()
+		return io.NopCloser(bytes.NewReader(raw)), err
+	}
+	layers, err := img.Layers()
+	if err != nil {
+		return nil, err
+	}
+	return layers[i-2].Compressed()
+}
+
+// upload sends a blob from offset on. A node waits only a minute for a request's body, so the chunks start small and
+// grow while the link is fast.
+func upload(
+	ctx context.Context, nodes *client.Client, r blob.Ref, content io.Reader, offset int64, sent func(n int64),
+) error {
+	if _, err := io.CopyN(io.Discard, content, offset); err != nil {
+		return fmt.Errorf("read blob %s: %w", r.Digest, err)
+	}
+	for size := int64(128 << 10); offset < r.Size; {
+		chunk := make([]byte, min(size, r.Size-offset))
+		if _, err := io.ReadFull(content, chunk); err != nil {
+			return fmt.Errorf("read blob %s: %w", r.Digest, err)
+		}
+		query, began := blobQuery(r), time.Now()
+		query.Set("offset", strconv.FormatInt(offset, 10))
+		response, err := nodes.Send(ctx, http.MethodPut, imagesPath+"/uploads?"+query.Encode(), chunk)
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(io.Discard, response)
+		if err = errors.Join(err, response.Close()); err != nil {
+			return err
+		}
+		offset += int64(len(chunk))
+		sent(int64(len(chunk)))
+		if time.Since(began) < time.Second {
+			size = min(2*size, node.MaxImageChunk)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,77 @@
+package e2e
+
+import (
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"muster/deploy/e2e/cluster"
+	"muster/isolate/isolatetest/registry"
+	"muster/node/client"
+	"muster/offers/mesos"
+)
+
+// A pushed image runs on a node that does not store it, and a layer from an image registry is downloaded only once.
+func TestImagesArePushedAndShared(t *testing.T) {
+	t.Parallel()
+	c := clusterOf(t, cluster.Config{Nodes: 4, Args: []string{"--cluster-network", "off"}})
+	d := c.settled()
+	image := func(at *daemon, args ...string) []byte {
+		return at.muster(slices.Concat([]string{"image"}, args, []string{"--api", at.API()})...)
+	}
+	push := func(version string) (result struct {
+		Size, Uploaded int64
+		Nodes          []string
+	}) {
+		file := filepath.Join(t.TempDir(), "app.tar")
+		img := registry.Look(t, v1.Config{Entrypoint: []string{"/look", "cat", "/version"}},
+			registry.Layer(t, registry.File{Name: "version", Body: version}))
+		if err := tarball.WriteToFile(file, name.MustParseReference("registry.invalid/app:1"), img); err != nil {
+			t.Fatal(err)
+		}
+		parse(t, image(c.other(d), "push", file, "-o", "json"), &result)
+		return result
+	}
+	if first := push("one\n"); first.Uploaded != first.Size || len(first.Nodes) != 3 {
+		t.Fatalf("first push: %+v, want a complete upload and three copies", first)
+	}
+	second := push("two\n")
+	if second.Uploaded > 4096 || len(second.Nodes) != 3 {
+		t.Fatalf("second push: %+v, want only the changed layer and three copies", second)
+	}
+	f := subscribe(t, d, client.JSON, nil)
+	for _, n := range c.Daemons {
+		o := f.offer(n.IP)
+		f.convert(o, client.Launch(imageTask(o, n.Name, mesosImage("registry.invalid/app:1"))))
+		f.in(mesos.TaskState_TASK_FINISHED, n.Name)
+		c.node(n, nil).awaitOutput(f.id(), n.Name, "stdout", "two\n")
+	}
+	if list := string(image(d, "list")); !strings.Contains(list, strings.Join(second.Nodes, ", ")) {
+		t.Errorf("the list does not show the holders %v:\n%s", second.Nodes, list)
+	}
+	image(d, "rm", "registry.invalid/app:1")
+	var left []any
+	if err := d.JSON(t.Context(), "/muster/v1/images/pushed", &left); err != nil || len(left) != 0 {
+		t.Errorf("pushed images after rm: %v, %v", left, err)
+	}
+
+	r, layer := registry.New(t), registry.Layer(t, registry.File{Name: "a", Body: "shared"})
+	digest, err := layer.Digest()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Meddle = func(w http.ResponseWriter, q *http.Request) bool {
+		again := strings.HasSuffix(q.URL.Path, digest.String()) && r.Requests(digest.String()) > 1
+		if again {
+			http.Error(w, "the layer has already been downloaded", http.StatusGone)
+		}
+		return again
+	}
+	image(d, "pull", r.Push("shared:1", registry.Image(t, v1.Config{}, layer)), "node1", "node2", "node3", "node4")
+}

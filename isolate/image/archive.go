@@ -1,0 +1,173 @@
+package image
+
+import (
+	"archive/tar"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/layout"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+)
+
+// OpenArchive opens an image in a Docker archive, an OCI archive or an OCI layout directory. An archive may be
+// compressed with gzip or zstd. If there are several images, wanted selects one by name. The image reads from files
+// that OpenArchive creates in the directory scratch. found is the image's name in the archive, and may be empty.
+func OpenArchive(path, wanted, scratch string) (img v1.Image, found string, err error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, "", err
+	}
+	if info.IsDir() {
+		return openLayout(path, wanted)
+	}
+	if path, err = seekableTar(path, info, scratch); err != nil {
+		return nil, "", err
+	}
+	opener := func() (io.ReadCloser, error) { return os.Open(path) }
+	if manifests, err := tarball.LoadManifest(opener); err == nil {
+		return openDockerArchive(opener, manifests, wanted)
+	}
+	dir := filepath.Join(scratch, "layout")
+	if err := extractFiles(path, dir); err != nil {
+		return nil, "", fmt.Errorf("not a Docker or OCI archive: %w", err)
+	}
+	return openLayout(dir, wanted)
+}
+
+// seekableTar returns path if it is an uncompressed regular file, and otherwise the path of a decompressed copy.
+func seekableTar(path string, info os.FileInfo, scratch string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	magic := make([]byte, 5)
+	if _, err := f.ReadAt(magic, 257); info.Mode().IsRegular() && err == nil && string(magic) == "ustar" {
+		return path, nil
+	}
+	plain, err := decompress(f)
+	if err != nil {
+		return "", err
+	}
+	defer plain.Close()
+	out, err := os.Create(filepath.Join(scratch, "plain.tar"))
+	if err != nil {
+		return "", err
+	}
+	_, err = io.Copy(out, plain)
+	return out.Name(), errors.Join(err, out.Close())
+}
+
+// extractFiles extracts the regular files of a tar archive into a new directory.
+func extractFiles(path, dir string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	for r := tar.NewReader(f); ; {
+		h, err := r.Next()
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return err
+		case h.Typeflag != tar.TypeReg:
+			continue
+		}
+		if err := root.MkdirAll(filepath.Dir(h.Name), 0o700); err != nil {
+			return err
+		}
+		out, err := root.Create(h.Name)
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(out, r)
+		if err := errors.Join(err, out.Close()); err != nil {
+			return err
+		}
+	}
+}
+
+func openDockerArchive(opener tarball.Opener, manifests tarball.Manifest, wanted string) (v1.Image, string, error) {
+	var names [][]string
+	for _, m := range manifests {
+		names = append(names, m.RepoTags)
+	}
+	_, found, err := selectImage(names, wanted)
+	if err != nil {
+		return nil, "", err
+	}
+	var tag *name.Tag
+	if len(manifests) > 1 {
+		t, err := name.NewTag(found)
+		if err != nil {
+			return nil, "", err
+		}
+		tag = &t
+	}
+	img, err := tarball.Image(opener, tag)
+	return img, found, err
+}
+
+func openLayout(dir, wanted string) (v1.Image, string, error) {
+	index, err := layout.ImageIndexFromPath(dir)
+	if err != nil {
+		return nil, "", errors.New("not a Docker or OCI archive: it has no readable manifest.json or index.json")
+	}
+	top, err := index.IndexManifest()
+	if err != nil {
+		return nil, "", err
+	}
+	names := make([][]string, len(top.Manifests))
+	for i, d := range top.Manifests {
+		// Many tools store only the tag in refAnnotation, which is not enough for a name.
+		n := cmp.Or(d.Annotations["io.containerd.image.name"], d.Annotations[refAnnotation])
+		if strings.ContainsAny(n, ":/") {
+			names[i] = []string{n}
+		}
+	}
+	i, found, err := selectImage(names, wanted)
+	if err != nil {
+		return nil, "", err
+	}
+	img, err := imageFor(index, top.Manifests[i])
+	return img, found, err
+}
+
+// selectImage returns the index of the only image, or else of the wanted one. names lists the names of each image.
+func selectImage(names [][]string, wanted string) (index int, found string, err error) {
+	if want, err := PushedName(wanted); err == nil {
+		for i, all := range names {
+			for _, n := range all {
+				if got, err := PushedName(n); err == nil && got == want {
+					return i, n, nil
+				}
+			}
+		}
+	}
+	if len(names) != 1 {
+		return 0, "", fmt.Errorf("the archive contains %d images, with the names %q: specify one of them",
+			len(names), slices.Concat(names...))
+	}
+	if len(names[0]) > 0 {
+		found = names[0][0]
+	}
+	return 0, found, nil
+}

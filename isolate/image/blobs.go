@@ -1,0 +1,216 @@
+package image
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/partial"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"muster/isolate"
+	"muster/isolate/image/blob"
+)
+
+// maxManifest is the size limit of a manifest in bytes, as in the OCI distribution specification.
+const maxManifest = 4 << 20
+
+// fetchBlob returns once the store has a blob. upstream may be nil.
+func (s *Store) fetchBlob(ctx context.Context, r blob.Ref, holders []string, upstream upstreamFor) error {
+	return s.blobs.Fetch(ctx, r, func(d *blob.Download) error {
+		var from Upstream
+		if upstream != nil {
+			from = upstream(d)
+		}
+		switch {
+		case s.cluster != nil:
+			return s.cluster.Fill(ctx, d, holders, from)
+		case from != nil:
+			return from(func(r io.Reader) io.Reader { return r })
+		}
+		return fmt.Errorf("blob %s is missing", r.Digest)
+	})
+}
+
+type upstreamFor func(*blob.Download) Upstream
+
+// readBlob fetches a small blob from other nodes if necessary, and returns its content.
+func (s *Store) readBlob(ctx context.Context, r blob.Ref, holders []string) ([]byte, error) {
+	defer s.blobs.Pin(r)()
+	if err := s.fetchBlob(ctx, r, holders, nil); err != nil {
+		return nil, err
+	}
+	f, err := s.blobs.Open(r)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(f)
+}
+
+// putBlob stores data that is already in memory.
+func (s *Store) putBlob(ctx context.Context, r blob.Ref, data []byte) error {
+	return s.blobs.Fetch(ctx, r, func(d *blob.Download) error {
+		if err := d.Reset(); err != nil {
+			return err
+		}
+		return d.Append(ctx, bytes.NewReader(data))
+	})
+}
+
+func refOf(scope string, d v1.Descriptor) blob.Ref {
+	return blob.Ref{Scope: scope, Digest: d.Digest.String(), Size: d.Size}
+}
+
+// BlobsOf returns the blobs of an image: its manifest, its configuration and then its layers.
+func BlobsOf(img v1.Image, scope string) ([]blob.Ref, error) {
+	m, err := img.Manifest()
+	if err != nil {
+		return nil, err
+	}
+	raw, err := img.RawManifest()
+	if err != nil {
+		return nil, err
+	}
+	digest, size, err := v1.SHA256(bytes.NewReader(raw))
+	refs := []blob.Ref{{Scope: scope, Digest: digest.String(), Size: size}, refOf(scope, m.Config)}
+	for _, l := range m.Layers {
+		refs = append(refs, refOf(scope, l))
+	}
+	return refs, err
+}
+
+// openSource fetches the manifest and the configuration of an image from other nodes.
+func (s *Store) openSource(ctx context.Context, from *Source) (*sourceImage, error) {
+	if from.Manifest.Size > maxManifest {
+		return nil, fmt.Errorf("%w: the image's manifest is %d bytes, over the limit of %d",
+			isolate.ErrStart, from.Manifest.Size, maxManifest)
+	}
+	var img peerImage
+	var err error
+	if img.rawManifest, err = s.readBlob(ctx, from.Manifest, from.Holders); err != nil {
+		return nil, fmt.Errorf("the image's manifest: %w", err)
+	}
+	if img.manifest, err = v1.ParseManifest(bytes.NewReader(img.rawManifest)); err == nil {
+		err = checkSizes(img.manifest)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: the image's manifest: %w", isolate.ErrStart, err)
+	}
+	if img.rawConfig, err = s.readBlob(ctx, refOf(from.Manifest.Scope, img.manifest.Config), from.Holders); err != nil {
+		return nil, fmt.Errorf("the image's configuration: %w", err)
+	}
+	full, err := partial.CompressedToImage(&img)
+	return &sourceImage{
+		Image: full, manifest: from.Digest, remote: true,
+		scope: from.Manifest.Scope, holders: from.Holders, resolved: from.Resolved,
+	}, err
+}
+
+// peerImage is an image whose layers only other nodes can supply. It implements partial.CompressedImageCore.
+type peerImage struct {
+	rawManifest, rawConfig []byte
+	manifest               *v1.Manifest
+}
+
+func (i *peerImage) RawManifest() ([]byte, error)        { return i.rawManifest, nil }
+func (i *peerImage) RawConfigFile() ([]byte, error)      { return i.rawConfig, nil }
+func (i *peerImage) MediaType() (types.MediaType, error) { return i.manifest.MediaType, nil }
+
+func (i *peerImage) LayerByDigest(h v1.Hash) (partial.CompressedLayer, error) {
+	for _, d := range i.manifest.Layers {
+		if d.Digest == h {
+			return peerLayer{d}, nil
+		}
+	}
+	return nil, fmt.Errorf("the manifest has no layer %s", h)
+}
+
+type peerLayer struct{ d v1.Descriptor }
+
+func (l peerLayer) Digest() (v1.Hash, error)            { return l.d.Digest, nil }
+func (l peerLayer) Size() (int64, error)                { return l.d.Size, nil }
+func (l peerLayer) MediaType() (types.MediaType, error) { return l.d.MediaType, nil }
+func (l peerLayer) Compressed() (io.ReadCloser, error)  { return nil, errors.ErrUnsupported }
+
+// Contents describes an image whose manifest is in the blob store.
+type Contents struct {
+	ID       string     `json:"id"`       // digest of the configuration
+	Platform string     `json:"platform"` // such as linux/amd64
+	Blobs    []blob.Ref `json:"blobs"`    // as returned by BlobsOf
+}
+
+// Inspect validates the manifest and the configuration of an image for any architecture.
+func (s *Store) Inspect(ctx context.Context, from *Source) (Contents, error) {
+	f, err := s.openSource(ctx, from)
+	if err != nil {
+		return Contents{}, err
+	}
+	p := &pull{source: f}
+	config, err := p.readConfig(func(c *v1.ConfigFile) error {
+		if c.OS != "" && c.OS != "linux" {
+			return fmt.Errorf("the image is for %q, but nodes run linux", c.OS)
+		}
+		return nil
+	})
+	if err != nil {
+		return Contents{}, err
+	}
+	return Contents{ID: p.blobs[1].Digest, Platform: "linux/" + config.Architecture, Blobs: p.blobs}, nil
+}
+
+// FetchBlob fetches a blob from the nodes at this site or from holders, unless the store has an intact copy.
+func (s *Store) FetchBlob(ctx context.Context, r blob.Ref, holders []string) error {
+	if err := s.MakeRoom(ctx, r.Size-s.blobs.Stored(r)); err != nil {
+		return err
+	}
+	return s.fetchBlob(ctx, r, holders, nil)
+}
+
+// MakeRoom evicts cached data until size bytes fit on the disk.
+func (s *Store) MakeRoom(ctx context.Context, size int64) error {
+	_, err := s.makeRoom(ctx, size)
+	return err
+}
+
+// Hold sets the blobs that this node stores on behalf of the cluster. They are never evicted.
+func (s *Store) Hold(refs []blob.Ref) error {
+	return s.updateCatalog(func(c *catalog) { c.Held = refs })
+}
+
+// Held returns the argument of the last call to Hold, also after a restart.
+func (s *Store) Held() []blob.Ref {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.catalog.Held
+}
+
+// abandonedAfter is how long an interrupted download or upload can be resumed, unless the disk is short of space.
+const abandonedAfter = 24 * time.Hour
+
+// recentlyWritten is the age up to which a blob survives garbage collection on a nearly full disk, because an upload or
+// another node is probably still using it.
+const recentlyWritten = 10 * time.Minute
+
+// sweepBlobs deletes the blobs that are not held and were written at least age ago. If keepCached is set, it keeps the
+// blobs of cached images for other nodes.
+func (s *Store) sweepBlobs(keepCached bool, age time.Duration) error {
+	s.mu.Lock() // throughout, so that a blob cannot be held or cataloged and then unpinned during the sweep
+	defer s.mu.Unlock()
+	keep := map[blob.Key]bool{}
+	for _, r := range s.catalog.Held {
+		keep[r.Key()] = true
+	}
+	for _, n := range s.catalog.Names {
+		for _, k := range n.Blobs {
+			keep[k] = keep[k] || keepCached
+		}
+	}
+	return s.blobs.Sweep(func(k blob.Key, written time.Time) bool {
+		return keep[k] || age > 0 && time.Since(written) < age
+	})
+}

@@ -1,0 +1,175 @@
+package image
+
+import (
+	"context"
+	"crypto/pbkdf2"
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/name"
+
+	"muster/isolate"
+	"muster/isolate/image/blob"
+)
+
+// Cluster gives a Store access to the other nodes.
+type Cluster interface {
+	// Fill completes a download from the nodes at this site. If none has the blob, it uses holders, and then upstream,
+	// which may be nil.
+	Fill(ctx context.Context, d *blob.Download, holders []string, upstream Upstream) error
+	// LookupPushed returns the image that was pushed under a name in the form of PushedName, or nil if there is none.
+	// If wait is false, it fails immediately while the cluster has no leader.
+	LookupPushed(ctx context.Context, name string, wait bool) (*Source, error)
+	// LookupAtSite returns the newest result of Store.Lookup among the nodes at this site, or nil.
+	LookupAtSite(ctx context.Context, q Query) *Source
+}
+
+// Upstream completes a download from an image registry. It must read through throttle.
+type Upstream func(throttle func(io.Reader) io.Reader) error
+
+// Source describes an image whose blobs can be fetched from other nodes.
+type Source struct {
+	Manifest blob.Ref  `json:"manifest"`
+	Digest   string    `json:"digest"` // what the name resolved to: the manifest, or an index that lists it
+	Resolved time.Time `json:"resolved"`
+	Holders  []string  `json:"holders,omitempty"` // the nodes that store a pushed image
+}
+
+// Query asks another node what a name resolved to when that node pulled it.
+type Query struct {
+	Name         string `json:"name"`
+	Architecture string `json:"architecture"`
+	Access       string `json:"access,omitempty"` // see accessProof
+}
+
+// SetCluster connects the store to the other nodes. It must be called before the first pull.
+func (s *Store) SetCluster(c Cluster) { s.cluster = c }
+
+// Blobs returns the store's compressed layers, manifests and configurations.
+func (s *Store) Blobs() *blob.Store { return s.blobs }
+
+// Lookup answers another node's query. An image that was pulled with credentials is reported only to a node whose task
+// has the same credentials.
+func (s *Store) Lookup(q Query) *Source {
+	s.mu.Lock()
+	n := s.catalog.Names[q.Name]
+	s.mu.Unlock()
+	if n.Source == nil || q.Architecture != runtime.GOARCH || !s.blobs.Has(n.Source.Manifest.Key()) {
+		return nil
+	}
+	if n.Access != "" && subtle.ConstantTimeCompare([]byte(n.Access), []byte(q.Access)) != 1 {
+		return nil
+	}
+	return n.Source
+}
+
+// PushedName returns the canonical name of a pushed image. It does not depend on docker_registry, so it is the same on
+// all nodes.
+func PushedName(text string) (string, error) {
+	ref, err := origin{}.parse(text, nil)
+	if _, isTag := ref.(name.Tag); err != nil || !isTag {
+		return "", fmt.Errorf("image name %q: want [registry/]repository[:tag], in lower case", text)
+	}
+	return ref.Name(), nil
+}
+
+// scopeOf returns the scope of the blobs that are pulled from a repository. Blobs that need no credentials are shared
+// by all repositories of their registry. Other blobs are shared only with tasks that the registry has given a manifest
+// of the same repository.
+func scopeOf(repository name.Repository, accounts credentials) string {
+	if _, ok := accounts.of(repository.Name()); ok {
+		return "repository " + repository.Name()
+	}
+	return "registry " + repository.RegistryStr()
+}
+
+// accessProof returns a value that is equal for equal credentials, or "" if there are none for the repository. It is a
+// slow salted hash, because it is stored and sent to other nodes.
+func accessProof(repository name.Repository, accounts credentials) (string, error) {
+	a, ok := accounts.of(repository.Name())
+	if !ok {
+		return "", nil
+	}
+	const iterations = 100_000
+	secret := fmt.Sprintf("%q %q %q %q", a.Username, a.Password, a.IdentityToken, a.RegistryToken)
+	key, err := pbkdf2.Key(sha256.New, secret, []byte("muster image "+repository.Name()), iterations, sha256.Size)
+	return hex.EncodeToString(key), err
+}
+
+// lookupPushed returns the pushed image with the given name, or nil if there is none.
+func (s *Store) lookupPushed(ctx context.Context, text string, wait bool) (*Source, error) {
+	canonical, err := PushedName(text)
+	if s.cluster == nil || err != nil {
+		return nil, nil // such a name cannot have been pushed
+	}
+	return s.cluster.LookupPushed(ctx, canonical, wait)
+}
+
+// locate finds the image that a name refers to. A pushed image takes precedence over the image registry. If the leader
+// or the image registry is unavailable, the nodes at this site are asked instead.
+func (p *pull) locate(ctx context.Context, ref name.Reference, auth credentials) (*sourceImage, error) {
+	s, query := p.store, Query{Name: ref.Name(), Architecture: runtime.GOARCH}
+	pushed, err := s.lookupPushed(ctx, p.name, !p.hasFallback)
+	if err != nil {
+		if p.wasPushed {
+			return nil, fmt.Errorf("image %s: %w", p.name, err)
+		}
+		if found := s.cluster.LookupAtSite(ctx, query); found.isPushed() {
+			pushed = found
+		} else {
+			p.progress(fmt.Sprintf("cannot check whether image %q was pushed to the cluster: %v", p.name, err))
+		}
+	}
+	if pushed != nil {
+		return s.openSource(ctx, pushed)
+	}
+	if s.origin.isLocal(p.name) {
+		return s.origin.open(p.name, ref)
+	}
+	if auth == nil {
+		auth = s.credentialsFor(ctx, ref.Context().RegistryStr())
+	}
+	if query.Access, err = accessProof(ref.Context(), auth); err != nil {
+		return nil, err
+	}
+	f, err := p.resolveAtRegistry(ctx, ref, auth)
+	// ErrStart means that the registry has responded and rejected the request.
+	if err != nil && !errors.Is(err, isolate.ErrStart) && s.cluster != nil && p.mayAskSite && ctx.Err() == nil {
+		if found := s.cluster.LookupAtSite(ctx, query); found != nil && !found.isPushed() {
+			p.progress(fmt.Sprintf("using the copy of image %q at this site: %v", p.name, err))
+			f, err = s.openSource(ctx, found)
+		}
+	}
+	if err == nil {
+		f.access = query.Access
+	}
+	return f, err
+}
+
+func (s *Source) isPushed() bool { return s != nil && s.Manifest.Scope == blob.PushedScope }
+
+// fallbackTimeout is how long a registry may take to resolve a name if the cached image can be used instead.
+const fallbackTimeout = 20 * time.Second
+
+func (p *pull) resolveAtRegistry(ctx context.Context, ref name.Reference, auth credentials) (*sourceImage, error) {
+	if p.hasFallback {
+		// The image keeps using ctx for its layers, so a context with a deadline would not work.
+		timer := time.AfterFunc(fallbackTimeout, func() { p.cancel(errStalled) })
+		defer timer.Stop()
+	}
+	s := p.store
+	ctx = withProgress(ctx, p.progress)
+	f, err := s.transport.resolve(ctx, ref, auth)
+	if other := s.origin.libraryName(p.name, ref); errors.Is(err, isolate.ErrStart) && other != nil {
+		if mirrored, no := s.transport.resolve(ctx, other, auth); no == nil {
+			return mirrored, nil
+		}
+	}
+	return f, err
+}

@@ -1,0 +1,104 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"muster/isolate/image"
+	"muster/node/pushed"
+)
+
+// PushedImagesPath lists the pushed images, and deletes one.
+const PushedImagesPath = "/muster/v1/images/pushed"
+
+// These paths are served only to members.
+const (
+	pushedLookupPath = PushedImagesPath + "/lookup"
+	pushedSyncPath   = PushedImagesPath + "/sync"
+	maxPushedBody    = 256 << 10
+)
+
+// SetImageCatalog sets the catalog of pushed images. It must be called before any request is served.
+func (l *Leader) SetImageCatalog(c *pushed.Catalog) { l.images = c }
+
+// ForImages returns the handlers that list and delete pushed images. Any node can serve them.
+func (l *Leader) ForImages() map[string]http.Handler {
+	return l.handlers(map[string]endpoint{
+		"GET " + PushedImagesPath:    {may: everyMember, do: l.listImages},
+		"DELETE " + PushedImagesPath: {may: operatorOnly, do: l.deleteImage},
+	})
+}
+
+func (l *Leader) memberImageEndpoints() map[string]endpoint {
+	return map[string]endpoint{
+		"PUT " + PushedImagesPath: {may: operatorOnly, do: l.putImage, limit: maxPushedBody},
+		"GET " + pushedLookupPath: {may: everyMember, do: l.lookupImage},
+		"POST " + pushedSyncPath:  {may: everyMember, do: l.syncImages, limit: maxPushedBody},
+	}
+}
+
+func (l *Leader) requester(r *http.Request) string {
+	return cmp.Or(Forwarder(r.Context()), string(l.mesh.ID()))
+}
+
+// ListImages returns the pushed images.
+func (l *Leader) ListImages(ctx context.Context) ([]pushed.Listed, error) {
+	return callLeader[[]pushed.Listed](ctx, l, l.listImages, http.MethodGet, PushedImagesPath, nil)
+}
+
+func (l *Leader) listImages(*http.Request) (any, error) { return l.images.List(), nil }
+
+// LookupImage returns the pushed image with a canonical name, or nil if there is none.
+func (l *Leader) LookupImage(ctx context.Context, name string) (*image.Source, error) {
+	path := pushedLookupPath + "?" + url.Values{"name": {name}}.Encode()
+	return callLeader[*image.Source](ctx, l, l.lookupImage, http.MethodGet, path, nil)
+}
+
+func (l *Leader) lookupImage(r *http.Request) (any, error) {
+	if img := l.images.Lookup(r.URL.Query().Get("name")); img != nil {
+		return img.Source(), nil
+	}
+	return (*image.Source)(nil), nil
+}
+
+// PutImage records an image that this node holds. authorization is the header of the operator's request, which the
+// leader requires if this node may not vote.
+func (l *Leader) PutImage(ctx context.Context, img pushed.Image, authorization string) error {
+	ctx = context.WithValue(ctx, authorizationKey{}, authorization)
+	_, err := callLeader[struct{}](ctx, l, l.putImage, http.MethodPut, PushedImagesPath, img)
+	return err
+}
+
+type authorizationKey struct{}
+
+func (l *Leader) putImage(r *http.Request) (any, error) {
+	var img pushed.Image
+	if err := decodeRequest(r, &img); err != nil {
+		return nil, err
+	}
+	return struct{}{}, l.images.Put(r.Context(), img, l.requester(r))
+}
+
+func (l *Leader) deleteImage(r *http.Request) (any, error) {
+	name, err := image.PushedName(r.URL.Query().Get("name"))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrRefused, err)
+	}
+	return struct{}{}, l.images.Delete(r.Context(), name)
+}
+
+// SyncImages sends this node's report to the leader, and returns the images that this node must hold.
+func (l *Leader) SyncImages(ctx context.Context, r pushed.Report) ([]pushed.Image, error) {
+	return callLeader[[]pushed.Image](ctx, l, l.syncImages, http.MethodPost, pushedSyncPath, r)
+}
+
+func (l *Leader) syncImages(r *http.Request) (any, error) {
+	var report pushed.Report
+	if err := decodeRequest(r, &report); err != nil {
+		return nil, err
+	}
+	return l.images.Sync(r.Context(), l.requester(r), report)
+}

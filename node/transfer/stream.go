@@ -1,0 +1,174 @@
+package transfer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"muster/isolate/image/blob"
+	"muster/p2p/host"
+)
+
+const (
+	statusInterval = time.Second      // between status frames while the source has no data to send
+	silenceTimeout = 15 * time.Second // for the next frame, unless the stream crosses the uplink
+	stallTimeout   = 2 * time.Minute  // for any progress of the source or the receiver
+	chunkSize      = 32 << 10
+)
+
+// The first byte of each frame in the response to a readRequest.
+const (
+	dataFrame   = 'd'
+	statusFrame = 's' // followed by a status as JSON
+)
+
+type readRequest struct {
+	Blob   blob.Ref `json:"blob"`
+	Offset int64    `json:"offset"`
+}
+
+// status is sent at the start of a response, while the source waits for data, and when it fails.
+type status struct {
+	Via    []string `json:"via,omitempty"` // the nodes from which the source itself is streaming
+	Stored int64    `json:"stored"`        // bytes that the source has
+	Reset  bool     `json:"reset,omitempty"`
+	Error  string   `json:"error,omitempty"`
+}
+
+// serveRead sends a blob, and waits for the parts that this node is still downloading.
+func (t *Transfers) serveRead(ctx context.Context, c net.Conn, r readRequest) error {
+	send := func(frame []byte) error {
+		if err := c.SetWriteDeadline(time.Now().Add(stallTimeout)); err != nil {
+			return err
+		}
+		return host.WriteRaw(c, maxFrame, frame)
+	}
+	sendStatus := func(failure error) error {
+		s := status{Via: t.routeOf(r.Blob.Key()).via, Stored: t.cfg.Blobs.Stored(r.Blob)}
+		if failure != nil {
+			s.Error, s.Reset = failure.Error(), errors.Is(failure, blob.ErrReset)
+		}
+		raw, err := json.Marshal(s)
+		if err == nil {
+			err = send(append([]byte{statusFrame}, raw...))
+		}
+		return errors.Join(failure, err)
+	}
+	f, err := t.cfg.Blobs.Follow(r.Blob)
+	if err != nil {
+		return errors.Join(err, sendStatus(errors.New("it does not have the blob")))
+	}
+	defer f.Close()
+	tick := time.NewTicker(statusInterval)
+	defer tick.Stop()
+	frame := make([]byte, 1+chunkSize)
+	frame[0] = dataFrame
+	for err = sendStatus(nil); err == nil; {
+		n, more, readErr := f.Poll(frame[1:], r.Offset)
+		switch {
+		case errors.Is(readErr, io.EOF):
+			return nil
+		case errors.Is(readErr, io.ErrUnexpectedEOF):
+			_, err := t.cfg.Blobs.Verify(r.Blob) // deletes the truncated file
+			return errors.Join(err, sendStatus(readErr))
+		case readErr != nil:
+			return sendStatus(readErr)
+		case n > 0:
+			r.Offset += int64(n)
+			t.served.Add(int64(n))
+			err = send(frame[:1+n])
+			continue
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-more:
+		case <-tick.C:
+			err = sendStatus(nil)
+		}
+	}
+	return err
+}
+
+// receive continues a download from another node. outside means that the node is at another site.
+func (t *Transfers) receive(ctx context.Context, d *blob.Download, peer string, outside bool) error {
+	key := d.Ref.Key()
+	t.setRoute(key, route{via: []string{peer}, outside: outside})
+	c, closeStream, err := t.open(ctx, peer, request{Read: &readRequest{Blob: d.Ref, Offset: d.Offset()}})
+	if err != nil {
+		return err
+	}
+	defer closeStream()
+	frames := &frameReader{conn: c, timeout: silenceTimeout, progressed: time.Now(), onRoute: func(via []string) error {
+		// Two trackers may have ordered the nodes differently.
+		if slices.Contains(via, t.cfg.Self) || len(via) > maxSources {
+			return errors.New("it is waiting for this node")
+		}
+		t.setRoute(key, route{via: append([]string{peer}, via...), outside: outside})
+		return nil
+	}}
+	if !outside {
+		return d.Append(ctx, countingReader{frames, &t.fromSite})
+	}
+	frames.timeout = stallTimeout
+	defer t.uplink.use()()
+	return d.Append(ctx, t.uplink.throttle(ctx, countingReader{frames, &t.fromOutside}))
+}
+
+// frameReader reads the data in the response to a readRequest.
+type frameReader struct {
+	conn    net.Conn
+	timeout time.Duration // for each frame
+	onRoute func(via []string) error
+
+	pending    []byte
+	stored     int64 // from the last status
+	progressed time.Time
+}
+
+func (r *frameReader) Read(p []byte) (int, error) {
+	for len(r.pending) == 0 {
+		if err := r.conn.SetReadDeadline(time.Now().Add(r.timeout)); err != nil {
+			return 0, err
+		}
+		frame, err := host.ReadRaw(r.conn, maxFrame)
+		switch {
+		case err != nil:
+			return 0, err
+		case len(frame) > 1 && frame[0] == dataFrame:
+			r.pending, r.progressed = frame[1:], time.Now()
+		case len(frame) > 1 && frame[0] == statusFrame:
+			if err := r.handleStatus(frame[1:]); err != nil {
+				return 0, err
+			}
+		default:
+			return 0, errors.New("malformed frame")
+		}
+	}
+	n := copy(p, r.pending)
+	r.pending = r.pending[n:]
+	return n, nil
+}
+
+func (r *frameReader) handleStatus(raw []byte) error {
+	var s status
+	if err := json.Unmarshal(raw, &s); err != nil {
+		return fmt.Errorf("malformed status: %w", err)
+	}
+	switch {
+	case s.Reset:
+		return blob.ErrReset
+	case s.Error != "":
+		return fmt.Errorf("%.200q", s.Error)
+	case s.Stored > r.stored:
+		r.stored, r.progressed = s.Stored, time.Now()
+	case time.Since(r.progressed) > stallTimeout:
+		return fmt.Errorf("its download has made no progress for %v", stallTimeout)
+	}
+	return r.onRoute(s.Via)
+}

@@ -1,0 +1,285 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"muster/isolate/image"
+	"muster/isolate/image/blob"
+	"muster/p2p/host"
+)
+
+// Protocol is the mesh protocol. Each stream carries one request.
+const Protocol = "blob/1"
+
+// Network is the part of the cluster that transfers use. Nodes are identified by peer ID.
+type Network interface {
+	// Dial opens a stream for Protocol.
+	Dial(ctx context.Context, peer string) (net.Conn, error)
+	// Site returns the name of this node's site and the other nodes there, in any order.
+	Site() (name string, peers []string)
+	// Nearest orders other nodes by distance.
+	Nearest(peers []string) []string
+	// Voters returns the last known voters.
+	Voters() []string
+	// Trusted reports whether a connected node may decide which image a name refers to.
+	Trusted(peer string) bool
+}
+
+// Config configures Transfers. All fields but Rate are required.
+type Config struct {
+	Self    string // this node's peer ID
+	Network Network
+	Blobs   *blob.Store
+	Lookup  func(image.Query) *image.Source // answers the name queries of other nodes
+	Rate    int64                           // bytes per second for downloads from outside the site [unlimited]
+	Log     *slog.Logger
+}
+
+// Transfers downloads blobs and serves them to other nodes. It is safe for concurrent use.
+type Transfers struct {
+	cfg     Config
+	tracker tracker
+	uplink  uplink
+
+	fromSite, fromOutside, served, corrupt atomic.Int64
+
+	mu     sync.Mutex
+	routes map[blob.Key]route   // of the downloads in progress
+	down   map[string]time.Time // when the last dial of each unreachable node failed
+}
+
+// route describes where a download currently gets its data.
+type route struct {
+	via     []string // the nodes that the data passes through, nearest first
+	outside bool     // this node is the one that downloads over the uplink
+}
+
+// New returns a Transfers. It starts nothing.
+func New(cfg Config) *Transfers {
+	t := &Transfers{cfg: cfg, routes: map[blob.Key]route{}, down: map[string]time.Time{}}
+	t.uplink.limit, t.uplink.probe = float64(cfg.Rate), t.probeUplink
+	return t
+}
+
+// Stats holds counters since the start of the daemon.
+type Stats struct {
+	FromSite, FromOutside, Served int64 // bytes
+	Corrupt                       int64 // number of downloads from other nodes that failed verification
+}
+
+// Stats returns the current counters.
+func (t *Transfers) Stats() Stats {
+	return Stats{t.fromSite.Load(), t.fromOutside.Load(), t.served.Load(), t.corrupt.Load()}
+}
+
+const (
+	dialTimeout = 10 * time.Second
+	downFor     = 30 * time.Second // how long a node at this site is skipped after a failed dial
+	maxFrame    = 64 << 10         // bytes
+)
+
+// request is the first frame of a stream. Exactly one field is set.
+type request struct {
+	Claim  *claim       `json:"claim,omitempty"`  // response: []string
+	Has    blob.Key     `json:"has,omitempty"`    // response: bool
+	Read   *readRequest `json:"read,omitempty"`   // response: data and status frames
+	Verify *blob.Ref    `json:"verify,omitempty"` // response: bool
+	Lookup *image.Query `json:"lookup,omitempty"` // response: *image.Source
+	Echo   bool         `json:"echo,omitempty"`   // every following byte is sent back
+}
+
+// Serve serves one stream from another member, and closes it.
+func (t *Transfers) Serve(ctx context.Context, c net.Conn, peer string) error {
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { abort(c) })()
+	var r request
+	if err := c.SetDeadline(time.Now().Add(stallTimeout)); err != nil {
+		return err
+	}
+	if err := host.ReadFrame(c, maxFrame, &r); err != nil {
+		return err
+	}
+	switch {
+	case r.Claim != nil:
+		return host.WriteFrame(c, maxFrame, t.serveClaim(ctx, peer, *r.Claim))
+	case r.Has != "":
+		return host.WriteFrame(c, maxFrame, t.canSupply(r.Has))
+	case r.Read != nil:
+		return t.serveRead(ctx, c, *r.Read)
+	case r.Verify != nil:
+		intact, err := t.cfg.Blobs.Verify(*r.Verify)
+		if !intact {
+			t.cfg.Log.Warn("discarded a corrupt image layer", "digest", r.Verify.Digest, "reported_by", peer, "err", err)
+		}
+		return host.WriteFrame(c, maxFrame, intact)
+	case r.Lookup != nil:
+		return host.WriteFrame(c, maxFrame, t.cfg.Lookup(*r.Lookup))
+	case r.Echo:
+		return serveEcho(c)
+	}
+	return errors.New("unknown request")
+}
+
+// abort closes a stream without waiting for the other side.
+func abort(c net.Conn) {
+	if s, ok := c.(host.Stream); ok {
+		_ = s.Reset() // the stream is unusable either way
+	}
+	_ = c.Close()
+}
+
+// open sends a request. The stream is aborted when ctx is done or closeStream is called.
+func (t *Transfers) open(ctx context.Context, peer string, r request) (c net.Conn, closeStream func(), err error) {
+	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	c, err = t.cfg.Network.Dial(dialCtx, peer)
+	t.mu.Lock()
+	if delete(t.down, peer); err != nil && ctx.Err() == nil {
+		t.down[peer] = time.Now()
+	}
+	t.mu.Unlock()
+	if err != nil {
+		return nil, nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { abort(c) })
+	closeStream = func() { stop(); abort(c) }
+	if err := host.WriteFrame(c, maxFrame, r); err != nil {
+		closeStream()
+		return nil, nil, err
+	}
+	return c, closeStream, nil
+}
+
+func (t *Transfers) isDown(peer string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	at, failed := t.down[peer]
+	return failed && time.Since(at) < downFor
+}
+
+// call sends a request and reads its response.
+func (t *Transfers) call(ctx context.Context, peer string, r request, response any) error {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout+silenceTimeout)
+	defer cancel()
+	c, closeStream, err := t.open(ctx, peer, r)
+	if err != nil {
+		return err
+	}
+	defer closeStream()
+	return host.ReadFrame(c, maxFrame, response)
+}
+
+func (t *Transfers) setRoute(k blob.Key, r route) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.routes[k] = r; r.via == nil && !r.outside {
+		delete(t.routes, k)
+	}
+}
+
+func (t *Transfers) routeOf(k blob.Key) route {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.routes[k]
+}
+
+// canSupply reports whether this node has a blob, or is downloading it without help from its site.
+func (t *Transfers) canSupply(k blob.Key) bool { return t.routeOf(k).outside || t.cfg.Blobs.Has(k) }
+
+// LookupAtSite asks the nodes at this site what a name resolved to, and returns the newest answer or nil. A name cannot
+// be verified by digest, so only trusted nodes are believed.
+func (t *Transfers) LookupAtSite(ctx context.Context, q image.Query) (newest *image.Source) {
+	var mu sync.Mutex
+	t.queryCell(ctx, func(ctx context.Context, peer string) {
+		// Connect first, because only then is the node's role known, and the query may contain an access proof.
+		var found *image.Source
+		if t.call(ctx, peer, request{Has: "none"}, new(bool)) != nil || !t.cfg.Network.Trusted(peer) ||
+			t.call(ctx, peer, request{Lookup: &q}, &found) != nil || found == nil {
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if found.Holders = []string{peer}; newest == nil || found.Resolved.After(newest.Resolved) {
+			newest = found
+		}
+	}, dialTimeout)
+	return newest
+}
+
+// maxAttempts limits the streams for one blob that end without progress.
+const maxAttempts = 100
+
+// Fill completes a download. It tries the nodes at this site, then holders, and then upstream, which may be nil. Each
+// source continues where the previous one stopped.
+func (t *Transfers) Fill(ctx context.Context, d *blob.Download, holders []string, upstream image.Upstream) error {
+	key := d.Ref.Key()
+	defer t.setRoute(key, route{})
+	failed := map[string]bool{t.cfg.Self: true}
+	lastErr := errors.New("no node that has it is reachable")
+	for attempt, retry := 0, false; attempt < maxAttempts; retry = true {
+		peer, outside := t.nextSource(ctx, key, retry, holders, failed)
+		if peer == "" {
+			break
+		}
+		before := d.Offset()
+		err := t.receive(ctx, d, peer, outside)
+		t.setRoute(key, route{})
+		if _, local := errors.AsType[blob.StorageError](err); err == nil || local {
+			return err
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		t.cfg.Log.Debug("image layer transfer failed", "digest", d.Ref.Digest, "peer", peer, "err", err)
+		lastErr = fmt.Errorf("node %s: %w", peer, err)
+		if d.Offset() > before {
+			continue // the connection broke, so try the same source again
+		}
+		attempt++
+		switch {
+		case errors.Is(err, blob.ErrReset):
+			// The source has discarded corrupt data, and this node has a copy of that data.
+			if err := d.Reset(); err != nil {
+				return err
+			}
+		case errors.Is(err, blob.ErrCorrupt):
+			t.corrupt.Add(1)
+			if failed[peer] = before == 0; failed[peer] { // otherwise an earlier source may be at fault
+				t.reportCorrupt(ctx, d.Ref, peer)
+			}
+		default:
+			failed[peer] = true
+		}
+	}
+	if upstream == nil {
+		return fmt.Errorf("blob %s: %w", d.Ref.Digest, lastErr)
+	}
+	t.setRoute(key, route{outside: true})
+	defer t.uplink.use()()
+	return upstream(func(r io.Reader) io.Reader { return t.uplink.throttle(ctx, countingReader{r, &t.fromOutside}) })
+}
+
+// reportCorrupt asks a node to verify its copy of a blob, so that it does not serve a damaged file again.
+func (t *Transfers) reportCorrupt(ctx context.Context, r blob.Ref, peer string) {
+	err := t.call(ctx, peer, request{Verify: &r}, new(bool))
+	t.cfg.Log.Warn("received a corrupt image layer; trying another source", "digest", r.Digest, "peer", peer, "err", err)
+}
+
+type countingReader struct {
+	io.Reader
+	sum *atomic.Int64
+}
+
+func (c countingReader) Read(p []byte) (int, error) {
+	n, err := c.Reader.Read(p)
+	c.sum.Add(int64(n))
+	return n, err
+}
