@@ -285,7 +285,7 @@ func TestDeadVoterIsReplaced(t *testing.T) {
 			victim = d
 		}
 	}
-	reported := begin(t, "the event stream to subscribe", "--api", leader.API())
+	reported := begin(t, "events", "--api", leader.API())
 	await(t, "the event stream to subscribe", func() bool { return strings.Contains(reported.out.String(), "4 agents") })
 	victim.Kill()
 	await(t, "a voter to replace the dead one", func() bool {
