@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"sync"
 	"testing"
@@ -38,6 +39,9 @@ func addressOf(i int) netip.Addr {
 
 // inFleet runs test on a settled cluster of the given size. If edit is not nil, it can modify each node's configuration.
 func inFleet(t *testing.T, size int, edit func(i int, cfg *p2p.Config), test func(t *testing.T, f fleet)) {
+	// All timers of a synctest bubble share one context of the race detector (runtime/time.go, unlockAndRun). The race
+	// detector can crash if two threads run such timers concurrently, which is likely with this many nodes.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	synctest.Test(t, func(t *testing.T) {
 		f := fleet{network: &p2ptest.Network{Delay: time.Millisecond}}
 		f.Cluster = p2ptest.New(t, voters, func(cfg *p2p.Config) {
