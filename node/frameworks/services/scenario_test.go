@@ -177,7 +177,7 @@ func (w *world) do(line string) {
 		w.apply(c, slices.Contains(words, "force"), nil)
 	case "offer": // offer HOST[,HOST…] RESOURCES [ATTRIBUTE=VALUE…] [role=ROLE]
 		w.offer(words)
-	case "is": // is TASK… STATE [healthy|unhealthy|failing] [:: MESSAGE]
+	case "is": // is TASK… STATE [healthy|unhealthy|failing|reconciled] [:: MESSAGE]
 		w.status(words[1:], rest)
 	case "report": // report TASK STATE: like "is", but the task keeps its resources
 		uses := maps.Clone(w.uses)
@@ -357,6 +357,10 @@ func (w *world) offered(words []string) (offers []*mesos.Offer) {
 func (w *world) status(words []string, message string) {
 	var healthy *bool
 	var reported *mesos.Labels
+	var reason *mesos.TaskStatus_Reason
+	if words[len(words)-1] == "reconciled" {
+		reason, words = mesos.TaskStatus_REASON_RECONCILIATION.Enum(), words[:len(words)-1]
+	}
 	if last := words[len(words)-1]; strings.HasSuffix(last, "healthy") || last == "failing" {
 		healthy, words = proto.Bool(last == "healthy"), words[:len(words)-1]
 		if last == "failing" {
@@ -380,6 +384,7 @@ func (w *world) status(words []string, message string) {
 		}
 		w.handle(&scheduler.Event{Type: scheduler.Event_UPDATE.Enum(), Update: &scheduler.Event_Update{Status: &mesos.TaskStatus{
 			TaskId: taskID(id), AgentId: &mesos.AgentID{Value: proto.String(w.agents[id])}, State: mesos.TaskState(state).Enum(), Healthy: healthy, Message: &message, Labels: reported,
+			Reason: reason,
 		}}})
 	}
 }

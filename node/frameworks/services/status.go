@@ -191,7 +191,7 @@ func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, statu
 	intended := !i.Killed.IsZero() || state == mesos.TaskState_TASK_KILLED && !unhealthy
 	offerWasGone := status.GetReason() == mesos.TaskStatus_REASON_INVALID_OFFERS &&
 		status.GetSource() != mesos.TaskStatus_SOURCE_AGENT // an agent drops a task whose volume it failed to create
-	if !intended && !offerWasGone && sv.Active != nil {
+	if !intended && !offerWasGone && !launchWasLost(i, status) && sv.Active != nil {
 		s.recordFailure(now, sv, i, i.State, status.GetMessage())
 		declaredGone := state == mesos.TaskState_TASK_GONE_BY_OPERATOR // the operator is waiting for a replacement
 		if !unhealthy && !declaredGone && i.Config == sv.Active.VersionInfo.LastConfigChange {
@@ -214,6 +214,14 @@ func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, statu
 	default:
 		s.suspend(sv, i)
 	}
+}
+
+// launchWasLost reports whether a task's agent never received the launch, as happens when the leader fails. That is not
+// a failure of the service or of the agent. Counting it would let one failover raise the backoff to its maximum.
+func launchWasLost(i *Instance, status *mesos.TaskStatus) bool {
+	state := status.GetState()
+	return i.Started.IsZero() && status.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION &&
+		(state == mesos.TaskState_TASK_GONE || state == mesos.TaskState_TASK_DROPPED)
 }
 
 // recordFailure stores a service's last failure. It also counts the failure against the agent, so that placement avoids
