@@ -11,38 +11,35 @@ import (
 // Every update costs every node some work. In a large cluster the leader therefore slows down a sustained series of
 // changes, such as many nodes joining or a service starting on all of them. Occasional changes are not delayed.
 const (
-	updateBurst         = 8                    // number of updates that a follower is sent without any delay
+	urgentBurst         = 8                    // number of urgent updates that a follower is sent without any delay
 	intervalPerFollower = 8 * time.Millisecond // after the burst, the time between updates grows with the cluster
 	maxUpdateInterval   = 2 * time.Second      // must stay well below the default shutdown delay of exposed services
 
-	// otherNodesFactor multiplies the interval for an update that only adds or changes other nodes. Such nodes have no
-	// backends yet, or their backends have not changed.
-	otherNodesFactor = 8
+	// Updates that can wait have a smaller burst and a longer interval. The burst covers the start of one task.
+	deferrableBurst  = 2
+	deferrableFactor = 8
 )
 
 // pacer decides when one follower is sent its next update.
-type pacer struct {
-	limiter *rate.Limiter
-	last    time.Time // when the last update was sent
-}
+type pacer struct{ urgent, deferrable *rate.Limiter }
 
 func newPacer() *pacer {
-	return &pacer{limiter: rate.NewLimiter(rate.Every(maxUpdateInterval), updateBurst)}
+	every := rate.Every(maxUpdateInterval)
+	return &pacer{rate.NewLimiter(every, urgentBurst), rate.NewLimiter(every, deferrableBurst)}
 }
 
 // delay returns how long an update has to wait. If the result is zero, the update counts as sent.
-func (p *pacer) delay(now time.Time, followers int, onlyOtherNodes bool) time.Duration {
+func (p *pacer) delay(now time.Time, followers int, canWait bool) time.Duration {
 	if followers <= directory.SmallCluster {
 		return 0
 	}
-	interval := min(time.Duration(followers)*intervalPerFollower, maxUpdateInterval)
-	if wait := p.last.Add(otherNodesFactor * interval).Sub(now); onlyOtherNodes && wait > 0 {
-		return wait
+	limiter, interval := p.urgent, min(time.Duration(followers)*intervalPerFollower, maxUpdateInterval)
+	if canWait {
+		limiter, interval = p.deferrable, deferrableFactor*interval
 	}
-	p.limiter.SetLimitAt(now, rate.Every(interval))
-	if !p.limiter.AllowN(now, 1) {
-		return max(time.Millisecond, time.Duration((1-p.limiter.TokensAt(now))*float64(interval)))
+	limiter.SetLimitAt(now, rate.Every(interval))
+	if limiter.AllowN(now, 1) {
+		return 0
 	}
-	p.last = now
-	return 0
+	return max(time.Millisecond, time.Duration((1-limiter.TokensAt(now))*float64(interval)))
 }

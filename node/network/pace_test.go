@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/node/network/netmap"
+	"muster/node/network/replica"
 )
 
 // countVersions counts the versions of a follower's map until the test finishes.
@@ -58,6 +59,18 @@ func TestJoinsInALargeClusterAreBatchedButBackendsAreNotDelayed(t *testing.T) {
 	})
 }
 
+func TestOnlyBackendsInUseAreUrgent(t *testing.T) {
+	backend := func(state netmap.State) replica.Entries {
+		return replica.Entries{"b/web.muster/task": fmt.Appendf(nil, `{"state":%q}`, state)}
+	}
+	for before, want := range map[netmap.State]bool{netmap.Ready: false, netmap.Unready: true, netmap.Draining: true} {
+		sent := new(replica.Table).With(backend(before))
+		if got := sent.CanWait(replica.Update{Entries: backend("changed")}, "self"); got != want {
+			t.Errorf("CanWait() for a change to a backend that is %s = %v, want %v", before, got, want)
+		}
+	}
+}
+
 func TestPacerLimitsASustainedSeriesOfUpdates(t *testing.T) {
 	p, start, sent := newPacer(), time.Unix(1e9, 0), 0
 	for now := start; now.Sub(start) < time.Minute; {
@@ -69,7 +82,7 @@ func TestPacerLimitsASustainedSeriesOfUpdates(t *testing.T) {
 			sent++
 		}
 	}
-	if most := updateBurst + int(time.Minute/maxUpdateInterval); sent > most || sent < most-1 {
+	if most := urgentBurst + int(time.Minute/maxUpdateInterval); sent > most || sent < most-1 {
 		t.Errorf("sent %d updates in a minute, want about %d", sent, most)
 	}
 }

@@ -166,8 +166,8 @@ func (l *Leader) sendUpdates(ctx context.Context, conn net.Conn, f *follower, di
 				continue
 			}
 		}
-		onlyOtherNodes := u.Problem == sentProblem && u.OnlyAddsNodesOtherThan(f.id)
-		if wait := pace.delay(time.Now(), followers, onlyOtherNodes); wait > 0 {
+		canWait := sent != nil && u.Problem == sentProblem && sent.CanWait(u.Update, f.id)
+		if wait := pace.delay(time.Now(), followers, canWait); wait > 0 {
 			due = time.After(wait)
 			continue
 		}

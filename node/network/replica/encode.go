@@ -18,14 +18,22 @@ const (
 	backendKeys = "b/" // followed by the service's name, a slash and the task ID
 )
 
-// OnlyAddsNodesOtherThan reports whether all that the update does is add or change nodes other than self.
-func (u Update) OnlyAddsNodesOtherThan(self netmap.NodeID) bool {
+// CanWait reports whether the node self, which has the table t, suffers no failed connections from receiving an update
+// late. That is the case if the update only adds or changes other nodes, or backends that the node does not use yet.
+func (t *Table) CanWait(u Update, self netmap.NodeID) bool {
 	for key, value := range u.Entries {
-		if id, isNode := strings.CutPrefix(key, nodeKeys); !isNode || id == string(self) || isDeletion(value) {
+		id, isNode := strings.CutPrefix(key, nodeKeys)
+		otherNode := isNode && id != string(self) && !isDeletion(value)
+		if !otherNode && !(strings.HasPrefix(key, backendKeys) && !t.isReadyBackend(key)) {
 			return false
 		}
 	}
 	return len(u.Reset) == 0
+}
+
+func (t *Table) isReadyBackend(key string) bool {
+	var b struct{ State netmap.State }
+	return json.Unmarshal(t.bucket(bucketOf(key)).entries[key], &b) == nil && b.State == netmap.Ready
 }
 
 // Diff returns the entries that differ between two versions of a map.
