@@ -365,7 +365,10 @@ func (n *node) start(lease leaseFunc, name string, hostPorts []uint16) place {
 func (n *node) hostTask(name string) place {
 	n.t.Helper()
 	root := unifiedHierarchy(n.t)
-	isolatetest.SkipUnless(n.t, root != "" && !n.Status().PortsOnly, "cgroup v2 and nft_socket")
+	isolatetest.SkipUnless(n.t, root != "", "cgroup v2")
+	if n.Status().PortsOnly {
+		n.t.Fatal("the node cannot match sockets by cgroup, which needs Linux 5.13 and nft_socket")
+	}
 	p := n.place
 	p.name, p.cgroup = name, filepath.Join(root, n.parent, name)
 	must(n.t, os.MkdirAll(p.cgroup, 0o755))
