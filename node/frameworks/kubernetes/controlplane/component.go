@@ -95,6 +95,7 @@ func (k Component) Service(c spec.Cluster) (*app.App, error) {
 		service["constraints"] = [][]string{{"hostname", "UNIQUE"}}
 		service["upgradeStrategy"] = object{"minimumHealthCapacity": 0.6, "maximumOverCapacity": 0}
 	}
+	docker := object{"image": c.Image}
 	switch k {
 	case Etcd:
 		volumes = append(volumes, object{"containerPath": etcdVolume, "persistent": object{"size": etcdVolumeMiB}})
@@ -106,11 +107,17 @@ func (k Component) Service(c spec.Cluster) (*app.App, error) {
 	case API:
 		// On a busy machine, one slow health check must not cut off all clients.
 		service["failOpen"], service["shutdownDelaySeconds"] = true, 1
+		// The API server has one connection to each member of etcd for each resource type. Without early keepalive
+		// probes, every idle connection to a failed machine would stall a request.
+		docker["parameters"] = []object{
+			{"key": "sysctl", "value": "net.ipv4.tcp_keepalive_time=5"},
+			{"key": "sysctl", "value": "net.ipv4.tcp_keepalive_intvl=2"},
+		}
 		if c.PublishedPort != 0 {
 			service["publish"] = []object{{"port": c.PublishedPort, "targetPort": APIPort}}
 		}
 	}
-	service["container"] = object{"docker": object{"image": c.Image}, "volumes": volumes, "portMappings": []object{}}
+	service["container"] = object{"docker": docker, "volumes": volumes, "portMappings": []object{}}
 	return parseService(service)
 }
 
