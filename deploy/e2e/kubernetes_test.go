@@ -93,6 +93,7 @@ func (k kubernetesTest) checkQuota() {
 	if node := k.run(k.Kubectl, "get", "pod", "large", "-o", "jsonpath={.spec.nodeName}"); node != "" {
 		k.t.Fatalf("a pod that exceeds the quota was bound to %s", node)
 	}
+	k.awaitOutput("quota limit of role kubernetes", k.Muster, "explain", "kubernetes-default")
 	k.run(k.Muster, "quota", "set", "kubernetes", "--limit", "cpus:1", "--force")
 	k.awaitOutput("this is large", k.Kubectl, "logs", "large")
 }

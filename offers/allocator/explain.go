@@ -132,7 +132,7 @@ func (e *explainer) findCause(ag *agent, idle func(string) string) (cause, momen
 	case TooLittle:
 		return e.whyTooLittle(), 0
 	case Refused:
-		return cause{reason: why}, e.refusedUntil(v)
+		return cause{reason: why, text: e.whyReduced()}, e.refusedUntil(v)
 	case Constrained:
 		groups := e.client.constraintSet.Groups
 		if e.details += len(groups[0]) * constraints.PatternWork; e.details > e.maxChecks {
@@ -165,6 +165,20 @@ func (e *explainer) whyTooLittle() cause {
 		}
 	}
 	return cause{reason: HeldForGuarantees}
+}
+
+// whyReduced names the quota that makes the client's offer smaller than the agent's free resources, if there is one. A
+// framework often declines an offer for that reason.
+func (e *explainer) whyReduced() string {
+	if !e.cut {
+		return ""
+	}
+	for r := e.client.role; r.parent != nil; r = r.parent {
+		if left := r.quota.limits.Sub(r.quota.charged); !left.Contains(e.unreserved) {
+			return fmt.Sprintf("the quota limit of role %s leaves only %s", r.name, left)
+		}
+	}
+	return "the offer was reduced for the guarantees of other roles"
 }
 
 // missingCapabilities lists the capabilities that the framework would need in order to be offered enough of the agent's
