@@ -2,6 +2,7 @@ package output
 
 import (
 	"fmt"
+	"math"
 	"strings"
 
 	"muster/offers/mesos"
@@ -19,7 +20,8 @@ func Scalars(list []*mesos.Resource) map[string]float64 {
 	return sums
 }
 
-func Round(v float64) float64 { return float64(int64(v*100+0.5)) / 100 }
+// Round rounds an amount to thousandths, the precision with which resources are allocated.
+func Round(v float64) float64 { return math.Round(v*resource.Milli) / resource.Milli }
 
 // Brief formats resources on one line, listing revocable ones separately. It returns "-" for no resources.
 func Brief(list []*mesos.Resource) string {
@@ -31,7 +33,7 @@ func Brief(list []*mesos.Resource) string {
 	for _, name := range []string{"cpus", "gpus", "mem", "disk"} {
 		for mark, part := range []resource.Set{set.NonRevocable(), set.Revocable()} {
 			if v := part.Scalar(name); v > 0 {
-				parts = append(parts, fmt.Sprintf("%s%s:%g", name, []string{"", "{REV}"}[mark], Round(float64(v)/resource.Milli)))
+				parts = append(parts, fmt.Sprintf("%s%s:%g", name, []string{"", "{REV}"}[mark], float64(v)/resource.Milli))
 			}
 		}
 	}

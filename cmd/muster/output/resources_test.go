@@ -17,6 +17,16 @@ func TestRevocableResourcesAreListedSeparately(t *testing.T) {
 	}
 }
 
+func TestSmallAmountsAreNotRoundedToZero(t *testing.T) {
+	set, err := resource.Parse("cpus:0.001;mem:1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := Brief(set.Proto()); got != "cpus:0.001 mem:1" {
+		t.Error(got)
+	}
+}
+
 func TestUntrustedNamesAreEscaped(t *testing.T) {
 	out := &strings.Builder{}
 	p := &Printer{W: out}
