@@ -119,6 +119,16 @@ func (o *visitor) managesJob() {
 	o.must(o.Sees("Changes from the current version 2"))
 	o.click("Roll back now")
 	o.must(o.Sees("Version 3"))
+
+	o.click("Edit")
+	o.plan(strings.Replace(job, "echo first", `test "$DAY.$TYPE" = monday.pdf`, 1) +
+		"  parameters: {DAY: {}, TYPE: {default: pdf}}\n")
+	o.click("Apply")
+	o.must(o.Sees("version 4"))
+	o.click("Run now")
+	o.must(o.Fill("textarea[name=DAY]", "monday"))
+	o.click("Start the run")
+	o.must(o.Sees("2 succeeded"))
 }
 
 // usesPhone checks that the pages fit a phone's screen.

@@ -78,7 +78,7 @@ export function OneTask({ framework, id }: { framework: string; id: string }) {
             </Fact>
             <Fact name="Role">{row.role && <RoleLink name={row.role} />}</Fact>
             <Fact name="Allocated">
-              {number(row.cpus)} CPUs, {megabytes(row.mem)}
+              {number(row.cpus, 3)} CPUs, {megabytes(row.mem)}
               {!!row.disk && `, ${megabytes(row.disk)} disk`}
               {!!row.gpus && `, ${row.gpus} GPUs`}
               {!!row.revocable_cpus && <span class="dim"> (revocable CPUs)</span>}

@@ -16,7 +16,7 @@ const columns: Column<TaskRow>[] = [
     has: t => !ownerOf(t.id),
     cell: t => <FrameworkLink id={t.framework} name={t.framework_name} />,
   },
-  { title: "CPUs", sort: "cpus", figures: true, minor: true, cell: t => number(t.cpus) },
+  { title: "CPUs", sort: "cpus", figures: true, minor: true, cell: t => number(t.cpus, 3) },
   { title: "Memory", sort: "mem", figures: true, minor: true, cell: t => megabytes(t.mem) },
   { title: "Reason", has: t => t.why, cell: t => <span class="why">{t.why}</span> },
 ];

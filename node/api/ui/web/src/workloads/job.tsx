@@ -11,7 +11,7 @@ import { DefinitionTab, EditTab } from "./editor";
 import { Due } from "./jobs";
 import { job, jobURL } from "./kinds";
 import { Logs, useTasks } from "./logs";
-import type { JobView, PastRun } from "./types";
+import type { Job, JobView, PastRun } from "./types";
 import { Versions } from "./versions";
 
 export function OneJob({ id }: { id: string }) {
@@ -31,7 +31,7 @@ export function OneJob({ id }: { id: string }) {
         <h1>{id}</h1>
         <State of={view.problem ? "quarantined" : view.state} />
         <span class="dim">version {view.version}</span>
-        {view.mayChange && tab !== "edit" && <Actions id={id} />}
+        {view.mayChange && tab !== "edit" && <Actions of={view.job} />}
       </div>
       <Tabs
         path={job.path(id)}
@@ -54,11 +54,36 @@ export function OneJob({ id }: { id: string }) {
   );
 }
 
-function Actions({ id }: { id: string }) {
+/** RunNow starts a run. If the job has parameters, it first asks for their values. */
+function RunNow({ of: { id, run } }: { of: Job }) {
+  const parameters = Object.entries(run.parameters ?? {});
+  const start = (body?: unknown) => send("POST", jobURL(id, "/runs"), body);
+  if (parameters.length === 0) return <Act primary title="Run now" work={() => start()} />;
+  return (
+    <Act
+      primary
+      title="Run now"
+      question={`Parameters of ${id}`}
+      sure="Start the run"
+      work={form => start({ parameters: Object.fromEntries(form) })}
+      fields={parameters.map(([name, p]) => (
+        <label key={name}>
+          <code>{name}</code>
+          <textarea name={name} rows={1} defaultValue={p.default} required={p.default === undefined} />
+        </label>
+      ))}
+    >
+      The values are stored in the run's history, so do not enter secrets.
+    </Act>
+  );
+}
+
+function Actions({ of }: { of: Job }) {
+  const { id } = of;
   const remove = () => send("DELETE", jobURL(id, "?stopCurrentJobRuns=true")).then(() => (location.hash = "#/jobs"));
   return (
     <span class="actions">
-      <Act primary title="Run now" work={() => send("POST", jobURL(id, "/runs"))} />
+      <RunNow of={of} />
       <a class="button" href={to(job.path(id), { tab: "edit" })}>
         Edit
       </a>
@@ -90,7 +115,12 @@ function Summary({ view }: { view: JobView }) {
               {number(r.cpus)} CPUs, {megabytes(r.mem)}
               {!!r.disk && `, ${megabytes(r.disk)} disk`}
               {!!r.gpus && `, ${r.gpus} GPUs`}
+              {r.revocable && ", revocable"}
             </Fact>
+            <Fact name="Tasks per run">{r.count && `${r.count}${r.startTogether ? ", started together" : ""}`}</Fact>
+            <Fact name="Role">{r.role}</Fact>
+            <Fact name="Priority">{r.priority}</Fact>
+            <Fact name="Time limit">{r.maxRunTimeSeconds && span(r.maxRunTimeSeconds)}</Fact>
             <Fact name="On failure">{r.restart.policy === "ON_FAILURE" && "restart"}</Fact>
             <Fact name="User">{r.user}</Fact>
             <Fact name="Command">

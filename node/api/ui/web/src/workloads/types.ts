@@ -131,6 +131,13 @@ export interface Job {
     docker?: { image: string };
     ucr?: { image: { id: string } };
     restart: { policy: string };
+    count?: number;
+    startTogether?: boolean;
+    role?: string;
+    revocable?: boolean;
+    priority?: number;
+    maxRunTimeSeconds?: number;
+    parameters?: Record<string, { default?: string }>;
   };
   activeRuns: { id: string; status: string; createdAt: string; message?: string; tasks: { id: string }[] }[];
   schedules: { id: string; cron: string; timezone: string; enabled: boolean }[];
