@@ -43,11 +43,12 @@ const (
 
 // Controller connects a cluster's scheduler to muster and Kubernetes.
 type Controller struct {
-	cfg     Config
-	api     kubeapi.Client
-	runner  *runner.Runner[*kubernetes.Scheduler, kubernetes.Effect]
-	effects chan kubernetes.Effect
-	replies replies
+	cfg        Config
+	api        kubeapi.Client
+	runner     *runner.Runner[*kubernetes.Scheduler, kubernetes.Effect]
+	effects    chan kubernetes.Effect
+	replies    replies
+	rejections rejections
 
 	restored, updated, deleted chan struct{} // signals to Run
 
@@ -148,6 +149,7 @@ func (c *Controller) runUntilDeleted(ctx context.Context) error {
 	defer running.Wait()
 	defer cancel()
 	running.Go(func() { c.runner.Lead(ctx) })
+	running.Go(func() { c.maintainDefaults(ctx) })
 	for range effectWorkers {
 		running.Go(func() { c.applyEffects(ctx) })
 	}
@@ -179,6 +181,9 @@ func (c *Controller) Workload(ctx context.Context) (spec.Workload, error) {
 		w.Problems = append(w.Problems, "the framework cannot subscribe: "+h.SubscribeError)
 	} else if h.Failing {
 		w.Problems = append(w.Problems, h.LastCrash)
+	}
+	if err := c.rejections.persistent(); err != nil {
+		w.Problems = append(w.Problems, "the API server keeps rejecting a request: "+err.Error())
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

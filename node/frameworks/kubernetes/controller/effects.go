@@ -46,6 +46,7 @@ func (c *Controller) applyEffects(ctx context.Context) {
 			err := c.apply(ctx, e)
 			if err != nil && ctx.Err() == nil && !kubeapi.HasCode(err, http.StatusNotFound, http.StatusConflict) {
 				c.cfg.Log.Warn("failed to update Kubernetes", "store", c.cfg.Store, "err", err)
+				c.rejections.record(err)
 			}
 		}
 	}
@@ -141,7 +142,10 @@ func (c *Controller) createVolume(ctx context.Context, e kubernetes.CreateVolume
 	var class struct {
 		ReclaimPolicy string `json:"reclaimPolicy"`
 	}
-	if err := c.api.Get(ctx, storageClasses+"/"+claim.StorageClassName, &class); err != nil {
+	err := c.api.Get(ctx, storageClasses+"/"+claim.StorageClassName, &class)
+	if kubeapi.HasCode(err, http.StatusNotFound) {
+		return c.warn(ctx, "PersistentVolumeClaim", e.Claim.Ref(), "ProvisioningFailed", errors.Unwrap(err).Error())
+	} else if err != nil {
 		return err
 	}
 	onNode := object.Requirement{Key: "kubernetes.io/hostname", Operator: "In", Values: []string{e.Node}}
