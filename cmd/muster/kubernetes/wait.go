@@ -75,7 +75,7 @@ func (w *waiter) follow(c *cobra.Command, t target) (spec.Status, error) {
 func crashLoop(t target, st spec.Status) error {
 	for _, k := range st.ControlPlane {
 		if k.Failing && k.Image == st.Cluster.Image && !st.Cluster.Deleting {
-			return fmt.Errorf("%s does not start: see `muster service logs --stderr %s/%[1]s`. muster keeps trying; "+
+			return fmt.Errorf("%s does not start: see `muster service show %s/%[1]s`. muster keeps trying; "+
 				"`%[3]s` selects another image", k.Name, st.Cluster.Group(), t.commandLine("upgrade"))
 		}
 	}

@@ -8,6 +8,9 @@ import (
 	"muster/offers/mesos"
 )
 
+// slowDrain is how long a drain may take before it is reported as a problem.
+const slowDrain = 5 * time.Minute
+
 // A node is a Kubernetes node: an executor and its node task, which have the same ID. It is stored before it is
 // launched, and until Kubernetes has deleted its Node object and pods.
 type node struct {
@@ -138,6 +141,8 @@ func (s *Scheduler) observeReadiness(n *node) {
 	case !n.running():
 	case o != nil && o.Ready() && n.readyAt.IsZero():
 		n.readyAt = s.now
+	case o != nil && !o.Ready():
+		s.lasted("not ready", n.ID, startTimeout)
 	case o == nil && (!n.readyAt.IsZero() || s.lasted("unregistered", n.ID, startTimeout)):
 		s.stopNode(n)
 	}
@@ -184,6 +189,7 @@ func (s *Scheduler) drainNode(n *node) {
 		return
 	}
 	s.cordonNode(n)
+	s.lasted("draining", n.ID, slowDrain)
 	for _, p := range sorted(s.podsByNode[n.Name]) {
 		if !p.Daemon() && !p.Terminating() && s.attempt("evict", p.uid) {
 			s.emit(EvictPod{p.Ref()})

@@ -53,6 +53,14 @@ func (p *pass) lasted(name, subject string, d time.Duration) bool {
 	return p.reached(start.Add(d))
 }
 
+// age returns for how long a condition had held in the latest pass, or zero if it did not hold.
+func (p *pass) age(name, subject string) time.Duration {
+	if start, held := p.current[condition{name, subject}]; held {
+		return p.now.Sub(start)
+	}
+	return 0
+}
+
 // attempt records that an action is needed. It returns true the first time, and then once per retryInterval.
 func (p *pass) attempt(action, subject string) bool {
 	last, isNew := p.since(action, subject)

@@ -50,13 +50,31 @@ func (s *Scheduler) problems() (problems []string) {
 			problems = append(problems, fmt.Sprintf("node %s failed: %s", f.host, f.message))
 		}
 	}
+	for _, n := range sorted(s.nodes) {
+		if problem := s.nodeProblem(n); problem != "" {
+			problems = append(problems, "node "+n.Name+" "+problem)
+		}
+	}
 	for _, v := range sorted(s.volumes) {
 		if v.failure.message != "" {
 			problems = append(problems, fmt.Sprintf("the volume of claim %s failed: %s", v.Claim, v.failure.message))
-		} else if since, ok := s.current[condition{"destroying", v.Name}]; ok && s.now.Sub(since) >= provisionTimeout {
+		} else if s.age("destroying", v.Name) >= provisionTimeout {
 			problems = append(problems, fmt.Sprintf(
 				"the volume of claim %s cannot be deleted until node %s is offered again or declared gone", v.Claim, v.Node))
 		}
 	}
 	return problems
+}
+
+func (s *Scheduler) nodeProblem(n *node) string {
+	switch {
+	case n.Stopped || s.cluster.Deleting || !s.synced():
+	case n.state == mesos.TaskState_TASK_UNREACHABLE:
+		return "is unreachable: if its machine will not return, run `muster gone " + n.Agent + "`"
+	case s.nodeState(n) == spec.NodeUnreachable, s.age("not ready", n.ID) >= startTimeout:
+		return "is not ready: see `kubectl describe node " + n.Name + "`"
+	case s.age("draining", n.ID) >= slowDrain:
+		return "is still waiting for its pods to leave: see `kubectl events --all-namespaces --types=Warning`"
+	}
+	return ""
 }

@@ -125,6 +125,16 @@ func (s *Scheduler) FinishPull(now time.Time, pull *Pull, err error) {
 	p.failure, p.failures = err.Error(), p.failures+1
 }
 
+// pullFailed reports whether describePulls describes a failure.
+func (sv *Service) pullFailed() bool {
+	for _, p := range sv.pulls {
+		if sv.needs(p) && !p.retryDue && p.failure != "" {
+			return true
+		}
+	}
+	return false
+}
+
 // describePulls explains which pulls a service is waiting for. It returns "" if there are none.
 func (sv *Service) describePulls() string {
 	var waiting []*pullState

@@ -67,6 +67,7 @@ type Status struct {
 	Ready       int        // number of running instances that have passed their checks
 	Problem     string     // why the service is quarantined, or ""
 	Pulling     string     // the image pulls that an update is waiting for, or ""
+	PullFailed  bool       // Pulling describes a failure
 	LastFailure *Failure
 	Waiting     int                 // number of instances waiting for an offer or for the backoff to end
 	Since       time.Time           // when the instances began to wait for offers
@@ -98,7 +99,8 @@ func (s *Scheduler) Service(now time.Time, id string) (Status, Summary, bool) {
 func (sv *Service) status(now time.Time) Status {
 	out := Status{
 		App: sv.App, Problem: sv.problem, LastFailure: sv.LastFailure, Waiting: sv.starts(), Since: sv.since,
-		Instances: make([]Instance, 0, len(sv.Instances)), ModeStatus: sv.modeStatus(now), Pulling: sv.describePulls(),
+		Instances: make([]Instance, 0, len(sv.Instances)), ModeStatus: sv.modeStatus(now),
+		Pulling: sv.describePulls(), PullFailed: sv.pullFailed(),
 	}
 	for _, i := range sv.Instances {
 		if i.Dormant {

@@ -137,7 +137,8 @@ func componentStatus(s *services.Scheduler, now time.Time, id string, agents []A
 	_, cutOff, host := s.InstancesOn(id, unresponsive)
 	out.Image, out.Instances, out.Ready = service.App.Image(), service.App.Instances, service.Ready-cutOff
 	out.Deploying = summary.Changing
-	out.Failing = summary.Failing && summary.Fresh < out.Instances && summary.LastFailure.Version >= service.App.Version
+	out.Failing = service.PullFailed ||
+		summary.Failing && summary.Fresh < out.Instances && summary.LastFailure.Version >= service.App.Version
 	for _, i := range service.Instances {
 		out.Hosts = append(out.Hosts, i.Host)
 		if !i.Unreachable.IsZero() {
@@ -160,6 +161,8 @@ func explain(service services.Status, failing bool, now time.Time) string {
 	switch {
 	case service.Problem != "":
 		return service.Problem
+	case service.PullFailed:
+		return service.Pulling
 	case failing:
 		last := service.LastFailure
 		return fmt.Sprintf("instances keep failing, last on %s: %s", last.Host, last.Message)

@@ -19,16 +19,21 @@ func (c *cluster) tearDown(ctx context.Context, def spec.Cluster) (done bool, er
 	if !c.workloadRemoved.Load() {
 		return false, nil
 	}
-	var stopped bool
+	agents, err := c.Agents(ctx)
+	if err != nil {
+		return false, err
+	}
+	var removed bool
 	if err := c.Services.Do(ctx, func(s *services.Scheduler, now time.Time) (err error) {
-		stopped, err = removeServices(s, now, def)
+		if removed, err = removeServices(s, now, def); removed {
+			removed, err = wipeVolumes(s, now, controlplane.Etcd.ID(def), agents)
+		}
 		return err
 	}); err != nil {
 		return false, fmt.Errorf("remove the control plane: %w", err)
 	}
-	agents, err := c.Agents(ctx)
-	if err != nil || !stopped || hasReservation(agents, controlplane.Etcd.ID(def)) {
-		return false, err
+	if !removed {
+		return false, nil
 	}
 	for _, secret := range controlplane.Secrets {
 		if _, exists := c.Secrets.Lookup(catalog.Secret, secret.Name(def)); !exists {
@@ -66,15 +71,20 @@ func removeServices(s *services.Scheduler, now time.Time, def spec.Cluster) (don
 	return false, err
 }
 
-// hasReservation reports whether a service has a reservation that can be released now. The service scheduler releases
-// those on other agents when they return.
-func hasReservation(agents []Agent, service string) bool {
+// wipeVolumes destroys the volumes of a deleted service, including orphaned ones. It reports whether none is left that
+// could be released now. The service scheduler releases those on other agents when they return.
+func wipeVolumes(s *services.Scheduler, now time.Time, service string, agents []Agent) (done bool, err error) {
+	done = true
 	for _, a := range agents {
 		for _, r := range a.Machine.Reservations() {
-			if placement.ServiceOf(r.Instance) == service && !a.Unresponsive && a.Machine.Closed() == "" {
-				return true
+			if placement.ServiceOf(r.Instance) != service {
+				continue
 			}
+			if err := s.WipeVolumes(now, r.Instance, []placement.Machine{a.Machine}); err != nil {
+				return false, err
+			}
+			done = done && (a.Unresponsive || a.Machine.Closed() != "")
 		}
 	}
-	return false
+	return done, nil
 }

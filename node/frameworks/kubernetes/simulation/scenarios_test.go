@@ -195,11 +195,25 @@ func TestDrainRespectsTheDisruptionBudget(t *testing.T) {
 		w.drain(m)
 		w.advance(time.Minute)
 		expect(w, "cordon", w.kube.nodes.items[m.name].Annotations.Draining, "drain")
+		expect(w, "problems", len(w.framework.Workload().Problems), 0)
+		w.await("a report", 5*time.Minute, w.reports("node "+m.name+" is still waiting for its pods"))
 		d.minAvailable = 2
 		w.await("the node to leave", 30*time.Second, func() bool {
 			expect(w, "budget kept", len(d.tasks()) >= 2, true)
 			return m.kubelet() == nil && w.kube.nodes.items[m.name] == nil && d.ready()
 		})
+	})
+}
+
+func (w *world) reports(problem string) func() bool {
+	return func() bool { return strings.Contains(strings.Join(w.framework.Workload().Problems, "\n"), problem) }
+}
+
+func TestUnreachableNodeIsAProblem(t *testing.T) {
+	scenario(t, func(w *world) {
+		m := w.run(1, 1).tasks()[0].executor.m
+		m.partition()
+		w.await("a report", 2*time.Minute, w.reports("node "+m.name+" is unreachable"))
 	})
 }
 

@@ -31,7 +31,7 @@ type ComponentStatus struct {
 	Ready     int      `json:"ready"`
 	Hosts     []string `json:"hosts,omitempty"`
 	Deploying bool     `json:"deploying,omitempty"`
-	Failing   bool     `json:"failing,omitempty"` // instances of the current definition have failed repeatedly
+	Failing   bool     `json:"failing,omitempty"` // the image cannot be pulled, or its instances fail repeatedly
 	Problem   string   `json:"problem,omitempty"`
 }
 
