@@ -377,8 +377,11 @@ func (w *world) status(words []string, message string) {
 	var healthy *bool
 	var reported *mesos.Labels
 	var reason *mesos.TaskStatus_Reason
-	if words[len(words)-1] == "reconciled" {
+	switch words[len(words)-1] {
+	case "reconciled":
 		reason, words = mesos.TaskStatus_REASON_RECONCILIATION.Enum(), words[:len(words)-1]
+	case "evicted":
+		reason, words = mesos.TaskStatus_REASON_CONTAINER_PREEMPTED.Enum(), words[:len(words)-1]
 	}
 	if last := words[len(words)-1]; strings.HasSuffix(last, "healthy") || last == "failing" {
 		healthy, words = proto.Bool(last == "healthy"), words[:len(words)-1]

@@ -187,14 +187,15 @@ func addresses(status *mesos.TaskStatus) (out []string) {
 }
 
 // handleTaskEnd suspends an instance whose task has terminated, and records a failure unless the task was killed on
-// request.
+// request or evicted.
 func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, status *mesos.TaskStatus) {
 	state := status.GetState()
 	if i.State = state.String(); len(i.Members) == 0 {
 		s.emit(statusUpdate(i, status))
 	}
 	unhealthy := status.Healthy != nil && !status.GetHealthy()
-	intended := !i.Killed.IsZero() || state == mesos.TaskState_TASK_KILLED && !unhealthy
+	intended := !i.Killed.IsZero() || state == mesos.TaskState_TASK_KILLED && !unhealthy ||
+		status.GetReason() == mesos.TaskStatus_REASON_CONTAINER_PREEMPTED
 	offerWasGone := status.GetReason() == mesos.TaskStatus_REASON_INVALID_OFFERS &&
 		status.GetSource() != mesos.TaskStatus_SOURCE_AGENT // an agent drops a task whose volume it failed to create
 	backoff, alone := Backoff{sv.Delay, sv.Until}, sv.backsOffAlone(i) && !i.neverRan(status)
