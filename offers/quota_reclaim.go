@@ -68,9 +68,7 @@ func (r *roles) checkGuarantees() {
 		var victims []*task.Task
 		if checks := r.unmetChecks[name]; checks == checksBeforeFullEviction {
 			// Only once, or a framework that never uses its offers would cause evictions forever.
-			victims = plan.EvictDespiteFragments(name, func(id string) resource.Quantities {
-				return unusedOn(r.Agents[id])
-			})
+			victims = plan.EvictDespiteFragments(name, r.unusedByAgent())
 		} else {
 			victims = plan.Evict(name, reclaimParts(checks))
 		}
@@ -124,6 +122,16 @@ func (r *roles) unused() (sum resource.Quantities) {
 	return sum
 }
 
+func (r *roles) unusedByAgent() map[string]resource.Quantities {
+	unused := map[string]resource.Quantities{}
+	for _, a := range r.Agents {
+		if r.Offerable(a) {
+			unused[a.ID] = unusedOn(a)
+		}
+	}
+	return unused
+}
+
 func unusedOn(a *cluster.Agent) resource.Quantities {
 	return a.Total.Unreserved().Quantities().Sub(a.Allocated.Unreserved().NonRevocable().Quantities())
 }
@@ -136,15 +144,15 @@ func (r *roles) planReclaim(agents []*cluster.Agent, lookUp func(string) reclaim
 		}
 		for _, s := range tasksByExecutor(a) {
 			for _, t := range s.tasks {
-				if isStopping(t) {
+				if isEvicted(t) {
 					plan.Release(t.Resources.AllocatedRoles()[0], t.Resources.Unreserved().NonRevocable().Quantities())
 				}
 			}
 			for _, t := range s.evictable() {
-				if !isStopping(t) {
+				if !isEvicted(t) {
 					plan.Add(t.Resources.AllocatedRoles()[0], reclaim.Candidate[*task.Task]{
 						Task: t, Agent: a.ID, Resources: t.Resources.Unreserved().NonRevocable().Quantities(),
-						Started: startTime(t), Revocable: !t.Resources.Revocable().Empty(),
+						Started: startTime(t), Revocable: !t.Resources.Revocable().Empty(), Stopping: isStopping(t),
 					})
 				}
 			}

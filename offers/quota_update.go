@@ -97,6 +97,9 @@ func (r *roles) applyQuota(role string) {
 	}
 	r.Allocator.SetQuota(r.Now, role, resource.QuantitiesOf(c.GetGuarantees()), resource.LimitsOf(c.GetLimits()))
 	r.Publish(view.QuotaEvent(c))
+	if r.unmetChecks[role] > checksBeforeFullEviction { // repeat the steps for the new guarantee
+		r.unmetChecks[role] = checksBeforeEviction
+	}
 }
 
 // rescindExcess rescinds, oldest first, the offers that exceed a quota limit or hold resources needed for a guarantee.

@@ -11,7 +11,7 @@ import (
 )
 
 // statefulLabel is "true" on a task with its own cgroup that uses a persistent volume of its executor, such as a
-// Kubernetes pod with a claim.
+// Kubernetes pod with a claim. It is "false" on a task that may be evicted although it writes to a volume.
 const statefulLabel = "muster.stateful"
 
 // taskSet holds the unfinished tasks of one executor.
@@ -67,6 +67,8 @@ func labelValue(t *task.Task, key string) string {
 	return ""
 }
 
+func isEvicted(t *task.Task) bool { return t.Kill != nil && t.Kill.Preempted != nil }
+
 func isStopping(t *task.Task) bool {
 	return t.Kill != nil || t.Msg.GetState() == mesos.TaskState_TASK_KILLING
 }
@@ -74,7 +76,7 @@ func isStopping(t *task.Task) bool {
 // hasState reports whether a task uses a reservation, which includes persistent volumes, or writes to a volume outside
 // its sandbox.
 func hasState(t *task.Task) bool {
-	return !t.Resources.Reserved().Empty() ||
+	return !t.Resources.Reserved().Empty() || labelValue(t, statefulLabel) != "false" &&
 		slices.ContainsFunc(t.Msg.GetContainer().GetVolumes(), func(v *mesos.Volume) bool {
 			source := v.GetSource().GetType()
 			return v.GetMode() == mesos.Volume_RW && v.GetImage() == nil &&

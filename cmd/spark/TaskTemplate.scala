@@ -33,6 +33,7 @@ private class TaskTemplate(sc: SparkContext, settings: Settings, appId: String) 
       ("agent_id" -> ("value" -> offer.agentId)) ~
       ("resources" -> resources) ~
       ("container" -> container) ~
+      ("labels" -> ("labels" -> List(("key" -> "muster.stateful") ~ ("value" -> "false")))) ~ // even with volumes
       ("kill_policy" -> ("shutdown_delay" -> ("nanoseconds" -> ShutdownDelay.toNanos))) ~
       ("command" ->
         ("value" -> script(executorId, offer.hostname)) ~

@@ -32,14 +32,18 @@ type Candidate[T any] struct {
 	Resources resource.Quantities
 	Started   float64 // Unix time in seconds
 	Revocable bool    // the task also uses revocable resources
+	Stopping  bool    // the task is already being killed, so an eviction only limits its grace period
 }
 
-// tier returns 0 for the candidates that are evicted first, and 1 for the others.
+// tier returns a lower number for candidates that are evicted earlier.
 func (c Candidate[T]) tier() int {
-	if c.Revocable {
+	switch {
+	case c.Stopping:
 		return 0
+	case c.Revocable:
+		return 1
 	}
-	return 1
+	return 2
 }
 
 // Plan holds the state of the cluster while victims are chosen.
@@ -67,7 +71,7 @@ func (p *Plan[T]) Add(role string, c Candidate[T]) {
 	p.candidates[role] = append(p.candidates[role], c)
 }
 
-// Release counts the resources of a task that is being killed as free.
+// Release counts the resources of a task that is being evicted as free.
 func (p *Plan[T]) Release(role string, resources resource.Quantities) {
 	p.free = p.free.Add(resources)
 	for ; role != ""; role = resource.ParentRole(role) {
@@ -91,15 +95,23 @@ func (p *Plan[T]) Evict(claimant string, parts int) (victims []T) {
 }
 
 // EvictDespiteFragments is like Evict for the whole shortfall, but does not count fragments as free. The unused
-// resources of an agent are a fragment if they hold neither the shortfall nor another of the agent's tasks.
-func (p *Plan[T]) EvictDespiteFragments(claimant string, unusedOn func(agent string) resource.Quantities) []T {
+// resources of an agent are a fragment if they hold neither the shortfall nor another of the agent's candidates. For an
+// agent without candidates, those of all agents count.
+func (p *Plan[T]) EvictDespiteFragments(claimant string, unusedByAgent map[string]resource.Quantities) []T {
 	need := p.role(claimant).Guarantees.Sub(p.role(claimant).Consumed)
-	usable, full := p.free, map[string]bool{}
+	usable, largest, largestOn := p.free, resource.Quantities{}, map[string]resource.Quantities{}
 	for _, candidates := range p.candidates {
 		for _, c := range candidates {
-			if smaller := need.Sub(need.Sub(c.Resources)); !full[c.Agent] && !unusedOn(c.Agent).Contains(smaller) {
-				usable, full[c.Agent] = usable.Sub(unusedOn(c.Agent)), true
-			}
+			largest, largestOn[c.Agent] = largest.Max(c.Resources), largestOn[c.Agent].Max(c.Resources)
+		}
+	}
+	for agent, unused := range unusedByAgent {
+		size, hasCandidates := largestOn[agent]
+		if !hasCandidates {
+			size = largest
+		}
+		if !unused.Contains(need.Min(size)) {
+			usable = usable.Sub(unused)
 		}
 	}
 	fragments := p.free.Sub(usable)
@@ -109,8 +121,8 @@ func (p *Plan[T]) EvictDespiteFragments(claimant string, unusedOn func(agent str
 	return victims
 }
 
-// chooseVictims takes one task at a time from the role that is furthest above its share. Revocable tasks of all roles
-// come first.
+// chooseVictims takes one task at a time from the role that is furthest above its share. Stopping and revocable tasks
+// of all roles come first.
 func (p *Plan[T]) chooseVictims(claimant string, missing resource.Quantities) (victims []T) {
 	names, skipped := slices.Sorted(maps.Keys(p.candidates)), map[string][]Candidate[T]{}
 	for _, name := range names {

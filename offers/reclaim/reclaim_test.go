@@ -46,7 +46,7 @@ func (c fullCluster) plan(killing []int) *Plan[int] {
 		if slices.Contains(killing, i) {
 			p.Release(t.role, amounts(t.cpus, t.mem))
 		} else {
-			p.Add(t.role, Candidate[int]{i, t.agent, amounts(t.cpus, t.mem), float64(i), false})
+			p.Add(t.role, Candidate[int]{i, t.agent, amounts(t.cpus, t.mem), float64(i), false, false})
 		}
 	}
 	return p
