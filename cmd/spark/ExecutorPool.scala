@@ -97,7 +97,9 @@ private class ExecutorPool(settings: Settings, template: TaskTemplate, driver: E
       startFailures += 1
     }
     remove(id, ExecutorProcessLost(message, causedByApp = failed))
-    if (startFailures >= MaxStartFailures && active.isEmpty)
+    // An executor that is starting on an untried agent may only be slow.
+    val promising = active.exists { case (other, agentId) => driver.isRegistered(other) || !backoff.contains(agentId) }
+    if (startFailures >= MaxStartFailures && !promising)
       throw new SparkException(s"$startFailures executors failed to start; the last was $message")
   }
 
