@@ -3,6 +3,7 @@ package offers
 import (
 	"slices"
 
+	"muster/offers/allocator"
 	"muster/offers/cluster"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
@@ -19,9 +20,13 @@ func (m *Master) makeOffers() {
 	if next := m.Allocator.Next(); next.IsZero() || next.After(m.Now) {
 		return
 	}
+	m.sendOffers(m.Allocator.Allocate(m.Now))
+}
+
+func (m *Master) sendOffers(granted []allocator.Offer) {
 	made := map[string][]*mesos.Offer{}
 	var order []*cluster.Framework
-	for _, g := range m.Allocator.Allocate(m.Now) {
+	for _, g := range granted {
 		f, a := m.Frameworks[g.Framework], m.Agents[g.Agent]
 		res := g.Resources.Allocate(g.Role)
 		if f == nil || !f.Active() || a == nil || !m.Offerable(a) {

@@ -201,6 +201,16 @@ func (s *simulation) makeRandomCall(f *simFramework) {
 	}
 }
 
+// decline declines an offer. Sometimes it requests the offer's CPUs on a random agent in exchange.
+func (s *simulation) decline(o *mesos.Offer) *scheduler.Call_Decline {
+	call := &scheduler.Call_Decline{OfferIds: []*mesos.OfferID{o.GetId()}}
+	cpus, agents := resource.Of(o.GetResources()...).Named("cpus"), cluster.Sorted(s.w.core.Agents)
+	if len(cpus.AllocatedRoles()) == 1 && len(agents) > 0 && s.r.IntN(3) == 0 {
+		call.Exchange = []*mesos.Request{{AgentId: agents[s.r.IntN(len(agents))].Info.GetId(), Resources: cpus.Proto()}}
+	}
+	return call
+}
+
 // checkRevived checks that a framework has no offer filters immediately after REVIVE.
 func (s *simulation) checkRevived(f *simFramework) {
 	known := s.w.core.Frameworks[f.id]

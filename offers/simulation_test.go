@@ -196,7 +196,7 @@ func (s *simulation) work() {
 			}
 			delete(f.offers, id)
 			if s.r.IntN(3) == 0 {
-				s.w.do(s.callOf(f, &scheduler.Call{Type: scheduler.Call_DECLINE.Enum(), Decline: &scheduler.Call_Decline{OfferIds: []*mesos.OfferID{o.GetId()}}}))
+				s.w.do(s.callOf(f, &scheduler.Call{Type: scheduler.Call_DECLINE.Enum(), Decline: s.decline(o)}))
 				continue
 			}
 			s.accept(f, o)

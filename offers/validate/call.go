@@ -40,7 +40,10 @@ func Call(call *scheduler.Call) error {
 	case scheduler.Call_ACCEPT:
 		return validateAccept(call.GetAccept())
 	case scheduler.Call_DECLINE:
-		return tooMany("decline.offer_ids", len(call.GetDecline().GetOfferIds()), maxDeclined)
+		return cmp.Or(
+			tooMany("decline.offer_ids", len(call.GetDecline().GetOfferIds()), maxDeclined),
+			validateExchange(call.GetDecline().GetExchange()),
+		)
 	case scheduler.Call_ACCEPT_INVERSE_OFFERS:
 		return tooMany("accept_inverse_offers.inverse_offer_ids", len(call.GetAcceptInverseOffers().GetInverseOfferIds()), maxDeclined)
 	case scheduler.Call_DECLINE_INVERSE_OFFERS:

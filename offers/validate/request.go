@@ -40,3 +40,24 @@ func Requests(list []*mesos.Request) error {
 	}
 	return nil
 }
+
+// maxExchanged is the maximum number of offers that one DECLINE call may request in exchange.
+const maxExchanged = 10_000
+
+func validateExchange(list []*mesos.Request) error {
+	if err := tooMany("decline.exchange", len(list), maxExchanged); err != nil {
+		return err
+	}
+	for i, r := range list {
+		set, err := resource.FromProto(r.GetResources())
+		switch roles := set.AllocatedRoles(); {
+		case err != nil:
+			return mesos.Errorf("'decline.exchange[%d].resources': %v", i, err)
+		case r.GetAgentId().GetValue() == "":
+			return mesos.Errorf("'decline.exchange[%d]': Expecting 'agent_id' to be present", i)
+		case len(roles) != 1 || !set.AllocatedTo(roles[0]).Contains(set):
+			return mesos.Errorf("'decline.exchange[%d].resources': Expecting the same 'allocation_info' in each", i)
+		}
+	}
+	return nil
+}

@@ -2081,9 +2081,12 @@ func (x *Call_Accept) GetFilters() *mesos.Filters {
 }
 
 type Call_Decline struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	OfferIds      []*mesos.OfferID       `protobuf:"bytes,1,rep,name=offer_ids,json=offerIds" json:"offer_ids,omitempty"`
-	Filters       *mesos.Filters         `protobuf:"bytes,2,opt,name=filters" json:"filters,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	OfferIds []*mesos.OfferID       `protobuf:"bytes,1,rep,name=offer_ids,json=offerIds" json:"offer_ids,omitempty"`
+	Filters  *mesos.Filters         `protobuf:"bytes,2,opt,name=filters" json:"filters,omitempty"`
+	// Free resources on specific agents that the framework wants to be offered in place of the declined offers. They
+	// must be allocated to a role, and have no more CPUs and memory than that role declines. Mesos has no such field.
+	Exchange      []*mesos.Request `protobuf:"bytes,1000,rep,name=exchange" json:"exchange,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2128,6 +2131,13 @@ func (x *Call_Decline) GetOfferIds() []*mesos.OfferID {
 func (x *Call_Decline) GetFilters() *mesos.Filters {
 	if x != nil {
 		return x.Filters
+	}
+	return nil
+}
+
+func (x *Call_Decline) GetExchange() []*mesos.Request {
+	if x != nil {
+		return x.Exchange
 	}
 	return nil
 }
@@ -3050,7 +3060,7 @@ const file_mesos_scheduler_scheduler_proto_rawDesc = "" +
 	"\x15attribute_constraints\x18\x01 \x03(\v2'.mesos.v1.scheduler.AttributeConstraintR\x14attributeConstraints\x1ax\n" +
 	"\x14RoleConstraintsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12J\n" +
-	"\x05value\x18\x02 \x01(\v24.mesos.v1.scheduler.OfferConstraints.RoleConstraintsR\x05value:\x028\x01\"\xd3\x1e\n" +
+	"\x05value\x18\x02 \x01(\v24.mesos.v1.scheduler.OfferConstraints.RoleConstraintsR\x05value:\x028\x01\"\x84\x1f\n" +
 	"\x04Call\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x121\n" +
 	"\x04type\x18\x02 \x01(\x0e2\x1d.mesos.v1.scheduler.Call.TypeR\x04type\x12@\n" +
@@ -3080,10 +3090,11 @@ const file_mesos_scheduler_scheduler_proto_rawDesc = "" +
 	"\n" +
 	"operations\x18\x02 \x03(\v2\x19.mesos.v1.Offer.OperationR\n" +
 	"operations\x12+\n" +
-	"\afilters\x18\x03 \x01(\v2\x11.mesos.v1.FiltersR\afilters\x1af\n" +
+	"\afilters\x18\x03 \x01(\v2\x11.mesos.v1.FiltersR\afilters\x1a\x96\x01\n" +
 	"\aDecline\x12.\n" +
 	"\toffer_ids\x18\x01 \x03(\v2\x11.mesos.v1.OfferIDR\bofferIds\x12+\n" +
-	"\afilters\x18\x02 \x01(\v2\x11.mesos.v1.FiltersR\afilters\x1a\x81\x01\n" +
+	"\afilters\x18\x02 \x01(\v2\x11.mesos.v1.FiltersR\afilters\x12.\n" +
+	"\bexchange\x18\xe8\a \x03(\v2\x11.mesos.v1.RequestR\bexchange\x1a\x81\x01\n" +
 	"\x13AcceptInverseOffers\x12=\n" +
 	"\x11inverse_offer_ids\x18\x01 \x03(\v2\x11.mesos.v1.OfferIDR\x0finverseOfferIds\x12+\n" +
 	"\afilters\x18\x02 \x01(\v2\x11.mesos.v1.FiltersR\afilters\x1a\x82\x01\n" +
@@ -3241,11 +3252,11 @@ var file_mesos_scheduler_scheduler_proto_goTypes = []any{
 	(*mesos.FrameworkInfo)(nil),                          // 59: mesos.v1.FrameworkInfo
 	(*mesos.Offer_Operation)(nil),                        // 60: mesos.v1.Offer.Operation
 	(*mesos.Filters)(nil),                                // 61: mesos.v1.Filters
-	(*mesos.TaskID)(nil),                                 // 62: mesos.v1.TaskID
-	(*mesos.KillPolicy)(nil),                             // 63: mesos.v1.KillPolicy
-	(*mesos.ResourceProviderID)(nil),                     // 64: mesos.v1.ResourceProviderID
-	(*mesos.OperationID)(nil),                            // 65: mesos.v1.OperationID
-	(*mesos.Request)(nil),                                // 66: mesos.v1.Request
+	(*mesos.Request)(nil),                                // 62: mesos.v1.Request
+	(*mesos.TaskID)(nil),                                 // 63: mesos.v1.TaskID
+	(*mesos.KillPolicy)(nil),                             // 64: mesos.v1.KillPolicy
+	(*mesos.ResourceProviderID)(nil),                     // 65: mesos.v1.ResourceProviderID
+	(*mesos.OperationID)(nil),                            // 66: mesos.v1.OperationID
 }
 var file_mesos_scheduler_scheduler_proto_depIdxs = []int32{
 	0,  // 0: mesos.v1.scheduler.Event.type:type_name -> mesos.v1.scheduler.Event.Type
@@ -3313,37 +3324,38 @@ var file_mesos_scheduler_scheduler_proto_depIdxs = []int32{
 	61, // 62: mesos.v1.scheduler.Call.Accept.filters:type_name -> mesos.v1.Filters
 	54, // 63: mesos.v1.scheduler.Call.Decline.offer_ids:type_name -> mesos.v1.OfferID
 	61, // 64: mesos.v1.scheduler.Call.Decline.filters:type_name -> mesos.v1.Filters
-	54, // 65: mesos.v1.scheduler.Call.AcceptInverseOffers.inverse_offer_ids:type_name -> mesos.v1.OfferID
-	61, // 66: mesos.v1.scheduler.Call.AcceptInverseOffers.filters:type_name -> mesos.v1.Filters
-	54, // 67: mesos.v1.scheduler.Call.DeclineInverseOffers.inverse_offer_ids:type_name -> mesos.v1.OfferID
-	61, // 68: mesos.v1.scheduler.Call.DeclineInverseOffers.filters:type_name -> mesos.v1.Filters
-	62, // 69: mesos.v1.scheduler.Call.Kill.task_id:type_name -> mesos.v1.TaskID
-	57, // 70: mesos.v1.scheduler.Call.Kill.agent_id:type_name -> mesos.v1.AgentID
-	63, // 71: mesos.v1.scheduler.Call.Kill.kill_policy:type_name -> mesos.v1.KillPolicy
-	58, // 72: mesos.v1.scheduler.Call.Shutdown.executor_id:type_name -> mesos.v1.ExecutorID
-	57, // 73: mesos.v1.scheduler.Call.Shutdown.agent_id:type_name -> mesos.v1.AgentID
-	57, // 74: mesos.v1.scheduler.Call.Acknowledge.agent_id:type_name -> mesos.v1.AgentID
-	62, // 75: mesos.v1.scheduler.Call.Acknowledge.task_id:type_name -> mesos.v1.TaskID
-	57, // 76: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.agent_id:type_name -> mesos.v1.AgentID
-	64, // 77: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.resource_provider_id:type_name -> mesos.v1.ResourceProviderID
-	65, // 78: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.operation_id:type_name -> mesos.v1.OperationID
-	48, // 79: mesos.v1.scheduler.Call.Reconcile.tasks:type_name -> mesos.v1.scheduler.Call.Reconcile.Task
-	49, // 80: mesos.v1.scheduler.Call.ReconcileOperations.operations:type_name -> mesos.v1.scheduler.Call.ReconcileOperations.Operation
-	57, // 81: mesos.v1.scheduler.Call.Message.agent_id:type_name -> mesos.v1.AgentID
-	58, // 82: mesos.v1.scheduler.Call.Message.executor_id:type_name -> mesos.v1.ExecutorID
-	66, // 83: mesos.v1.scheduler.Call.Request.requests:type_name -> mesos.v1.Request
-	59, // 84: mesos.v1.scheduler.Call.UpdateFramework.framework_info:type_name -> mesos.v1.FrameworkInfo
-	7,  // 85: mesos.v1.scheduler.Call.UpdateFramework.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	62, // 86: mesos.v1.scheduler.Call.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
-	57, // 87: mesos.v1.scheduler.Call.Reconcile.Task.agent_id:type_name -> mesos.v1.AgentID
-	65, // 88: mesos.v1.scheduler.Call.ReconcileOperations.Operation.operation_id:type_name -> mesos.v1.OperationID
-	57, // 89: mesos.v1.scheduler.Call.ReconcileOperations.Operation.agent_id:type_name -> mesos.v1.AgentID
-	64, // 90: mesos.v1.scheduler.Call.ReconcileOperations.Operation.resource_provider_id:type_name -> mesos.v1.ResourceProviderID
-	91, // [91:91] is the sub-list for method output_type
-	91, // [91:91] is the sub-list for method input_type
-	91, // [91:91] is the sub-list for extension type_name
-	91, // [91:91] is the sub-list for extension extendee
-	0,  // [0:91] is the sub-list for field type_name
+	62, // 65: mesos.v1.scheduler.Call.Decline.exchange:type_name -> mesos.v1.Request
+	54, // 66: mesos.v1.scheduler.Call.AcceptInverseOffers.inverse_offer_ids:type_name -> mesos.v1.OfferID
+	61, // 67: mesos.v1.scheduler.Call.AcceptInverseOffers.filters:type_name -> mesos.v1.Filters
+	54, // 68: mesos.v1.scheduler.Call.DeclineInverseOffers.inverse_offer_ids:type_name -> mesos.v1.OfferID
+	61, // 69: mesos.v1.scheduler.Call.DeclineInverseOffers.filters:type_name -> mesos.v1.Filters
+	63, // 70: mesos.v1.scheduler.Call.Kill.task_id:type_name -> mesos.v1.TaskID
+	57, // 71: mesos.v1.scheduler.Call.Kill.agent_id:type_name -> mesos.v1.AgentID
+	64, // 72: mesos.v1.scheduler.Call.Kill.kill_policy:type_name -> mesos.v1.KillPolicy
+	58, // 73: mesos.v1.scheduler.Call.Shutdown.executor_id:type_name -> mesos.v1.ExecutorID
+	57, // 74: mesos.v1.scheduler.Call.Shutdown.agent_id:type_name -> mesos.v1.AgentID
+	57, // 75: mesos.v1.scheduler.Call.Acknowledge.agent_id:type_name -> mesos.v1.AgentID
+	63, // 76: mesos.v1.scheduler.Call.Acknowledge.task_id:type_name -> mesos.v1.TaskID
+	57, // 77: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.agent_id:type_name -> mesos.v1.AgentID
+	65, // 78: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.resource_provider_id:type_name -> mesos.v1.ResourceProviderID
+	66, // 79: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.operation_id:type_name -> mesos.v1.OperationID
+	48, // 80: mesos.v1.scheduler.Call.Reconcile.tasks:type_name -> mesos.v1.scheduler.Call.Reconcile.Task
+	49, // 81: mesos.v1.scheduler.Call.ReconcileOperations.operations:type_name -> mesos.v1.scheduler.Call.ReconcileOperations.Operation
+	57, // 82: mesos.v1.scheduler.Call.Message.agent_id:type_name -> mesos.v1.AgentID
+	58, // 83: mesos.v1.scheduler.Call.Message.executor_id:type_name -> mesos.v1.ExecutorID
+	62, // 84: mesos.v1.scheduler.Call.Request.requests:type_name -> mesos.v1.Request
+	59, // 85: mesos.v1.scheduler.Call.UpdateFramework.framework_info:type_name -> mesos.v1.FrameworkInfo
+	7,  // 86: mesos.v1.scheduler.Call.UpdateFramework.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
+	63, // 87: mesos.v1.scheduler.Call.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
+	57, // 88: mesos.v1.scheduler.Call.Reconcile.Task.agent_id:type_name -> mesos.v1.AgentID
+	66, // 89: mesos.v1.scheduler.Call.ReconcileOperations.Operation.operation_id:type_name -> mesos.v1.OperationID
+	57, // 90: mesos.v1.scheduler.Call.ReconcileOperations.Operation.agent_id:type_name -> mesos.v1.AgentID
+	65, // 91: mesos.v1.scheduler.Call.ReconcileOperations.Operation.resource_provider_id:type_name -> mesos.v1.ResourceProviderID
+	92, // [92:92] is the sub-list for method output_type
+	92, // [92:92] is the sub-list for method input_type
+	92, // [92:92] is the sub-list for extension type_name
+	92, // [92:92] is the sub-list for extension extendee
+	0,  // [0:92] is the sub-list for field type_name
 }
 
 func init() { file_mesos_scheduler_scheduler_proto_init() }
