@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -130,6 +131,20 @@ func (n *Node) machines(ctx context.Context) (out []placement.Machine) {
 	return out
 }
 
+// unofferedMachines implements placement.Policy.Unoffered.
+func (n *Node) unofferedMachines() (out []placement.Machine) {
+	v := n.views.Latest()
+	if v == nil {
+		return nil
+	}
+	for _, a := range v.Agents() {
+		m := placement.MachineOf(a.GetAgentInfo(), a.GetTotalResources()...)
+		taken := slices.Concat(a.GetAllocatedResources(), a.GetOfferedResources())
+		out = append(out, m.InUse(taken, !a.GetActive() || a.GetDeactivated()))
+	}
+	return out
+}
+
 // newRunner returns the runner for a built-in scheduler. While this node is the leader, the runner runs the scheduler
 // with the state persisted in store.
 func newRunner[C runner.Core[E], E any](n *Node, nodes *client.Client, store string, begin func([32]byte, map[string][]byte, placement.Policy) (C, error), newer func(*registry.Entry) bool, publish func([]E)) *runner.Runner[C, E] {
@@ -142,7 +157,7 @@ func newRunner[C runner.Core[E], E any](n *Node, nodes *client.Client, store str
 			var seed [32]byte
 			_, _ = rand.Read(seed[:]) // never fails
 			policy := n.taskPolicy
-			policy.Agents, policy.Outdated = n.storedAgents, n.lacksInitSteps
+			policy.Agents, policy.Unoffered, policy.Outdated = n.storedAgents, n.unofferedMachines, n.lacksInitSteps
 			n.quorum.Read(func(s *registry.State) {
 				policy.HomeRegion = cmp.Or(policy.HomeRegion, s.Cluster().GetHomeRegion())
 			})

@@ -69,6 +69,29 @@ schedules: [{id: nightly, cron: "30 2 * * *", timezone: Europe/Berlin}]
 }
 
 // A run whose tasks start together waits for its role's quota, and then gets its parameters.
+// The first node's offer holds the whole quota, so the scheduler has to exchange it.
+func TestJobStartsTogetherOnSeveralNodesUnderAQuota(t *testing.T) {
+	t.Parallel()
+	leader := newCluster(t, 2).settled()
+	file := filepath.Join(t.TempDir(), "job.yaml")
+	noError(t, os.WriteFile(file, []byte(`
+id: train
+run:
+  cmd: "true"
+  cpus: 0.1
+  mem: 32
+  count: 2
+  startTogether: true
+  role: research
+  placement: {constraints: [{attribute: hostname, operator: UNIQUE}]}
+`), 0o644))
+	muster := func(args ...string) string { return string(leader.muster(append(args, "--api", leader.API())...)) }
+	muster("quota", "set", "research", "--limit", "cpus:0.2,mem:64")
+	muster("job", "run", file)
+	muster("job", "start", "train")
+	await(t, "the run to succeed", func() bool { return strings.Contains(muster("job", "list"), "succeeded") })
+}
+
 func TestJobStartsTogetherWithinItsQuota(t *testing.T) {
 	t.Parallel()
 	leader := newCluster(t, 1).settled()

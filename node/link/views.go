@@ -86,10 +86,13 @@ func (v *Views) Snapshot(ctx context.Context) (*view.View, error) {
 }
 
 // Ready reports whether a view is available without waiting. If not, it starts fetching the view from the leader.
-func (v *Views) Ready() bool {
+func (v *Views) Ready() bool { return v.Latest() != nil }
+
+// Latest is like Snapshot, but returns nil instead of waiting.
+func (v *Views) Latest() *view.View {
 	r, _, done := v.replica()
 	defer done()
-	return r.last() != nil
+	return r.last()
 }
 
 // Awaited returns the tasks of the agents that view s lists as not yet re-registered. The tasks come from the previous

@@ -2,6 +2,8 @@ package jobs
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -10,7 +12,8 @@ import (
 
 // Small runs would starve a large run by taking resources as soon as they become free. In each round, a run that does
 // not fit therefore claims the agents on which it will fit when the role's running job tasks have finished. Later runs
-// do not start on those agents. A run that would not fit even then claims nothing, and blocks no other run.
+// do not start on those agents. If the run is waiting for quota, they do not start at all. A run that would not fit even
+// then claims nothing, and blocks no other run.
 
 // claimGrace is how long a claim lasts without being confirmed. A round can miss resources, for example those of a task
 // that has just finished.
@@ -25,7 +28,11 @@ type claim struct {
 // claims holds the claims of one round.
 type claims struct {
 	byAgent map[string]*run
-	drained *placement.Batch // the round's offers plus the resources of the role's job tasks; nil until needed
+	quota   *run // the run that is waiting for the role's quota, or nil
+
+	// These fields are nil until they are needed.
+	drained   *placement.Batch // the round's offers plus the resources of the role's job tasks
+	unoffered []placement.Machine
 }
 
 // exclusion returns the value of Request.Exclude for a run. Claims do not apply to a run that has tasks on a claimed
@@ -35,11 +42,14 @@ func (c *claims) exclusion(r *run) func(agent string) string {
 		return nil
 	}
 	for t := range r.tasks.all() {
-		if t.active() && c.byAgent[t.Agent].outranks(r) {
+		if t.active() && (c.byAgent[t.Agent].outranks(r) || c.quota.outranks(r)) {
 			return nil
 		}
 	}
 	return func(agent string) string {
+		if c.quota.outranks(r) {
+			return fmt.Sprintf("the role's quota is kept free for run %s, which is ahead in the queue", c.quota.ID)
+		}
 		if owner := c.byAgent[agent]; owner.outranks(r) {
 			return fmt.Sprintf("it is kept free for run %s, which is ahead in the queue", owner.ID)
 		}
@@ -57,16 +67,22 @@ func (s *Scheduler) claimAgents(r *run, batch *placement.Batch, c *claims) {
 	if c.drained == nil {
 		c.drained = batch.After(s.occupants(r.queue.role, nil))
 	}
-	drained, count := c.drained, 1
-	if r.spec().StartTogether {
-		if count = r.missingTasks(s.now); r.hasActiveTasks() {
-			drained = batch.After(s.occupants(r.queue.role, r))
-		}
+	drained, a, count := c.drained, r.template.app, r.tasksAtOnce(s.now)
+	if r.spec().StartTogether && r.hasActiveTasks() {
+		drained = batch.After(s.occupants(r.queue.role, r))
 	}
-	if agents := drained.Plan(s.newRequest(r, c), count); len(agents) == count {
-		r.claim = claim{agents, s.now}
+	var plan placement.Plan
+	if drained.Covers(a, count) { // otherwise the run exceeds the quota or the cluster
+		plan = s.includeUnoffered(r, drained, c).Plan(s.newRequest(r, c), count)
+	}
+	if plan.Instances == count {
+		r.claim = claim{slices.Collect(maps.Keys(plan.ByAgent)), s.now}
 	} else if s.now.Sub(r.claim.confirmed).Abs() > claimGrace {
 		r.claim = claim{}
+	}
+	if len(r.claim.agents) > 0 && (c.quota == nil || r.spec().StartTogether) &&
+		!batch.Covers(a, count) && s.includeUnoffered(r, batch, c).Covers(a, count) {
+		c.quota = r
 	}
 	for _, agent := range r.claim.agents {
 		if c.byAgent[agent] == nil || r.spec().StartTogether {
@@ -75,13 +91,13 @@ func (s *Scheduler) claimAgents(r *run, batch *placement.Batch, c *claims) {
 	}
 }
 
-// occupants returns the active non-revocable tasks of a role, in any order. It omits the tasks of the run except, and
-// those on agents that accept no new tasks.
+// occupants returns the active tasks of a role, in any order. It omits the tasks of the run except, and those on agents
+// that accept no new tasks.
 func (s *Scheduler) occupants(role string, except *run) (all []placement.Occupant) {
 	for id, r := range s.tasks {
 		t, a := r.tasks.byID[id], r.template.app
 		node := s.waiting.nodes[t.Agent]
-		if r != except && t.active() && a != nil && a.Role == role && !a.Revocable && node != nil &&
+		if r != except && t.active() && a != nil && a.Role == role && node != nil &&
 			s.driver.Evacuation(t.Agent) == driver.Stay {
 			all = append(all, placement.Occupant{Node: node, App: a})
 		}

@@ -59,9 +59,13 @@ func (s *Scheduler) placeRuns(batch *placement.Batch, roundRole string) {
 			s.awaitLostTasks(r)
 		}
 		if !s.launchMissingTasks(r, batch, claimed) {
-			if roundRole != "" {
-				s.claimAgents(r, batch, claimed)
+			if roundRole == "" {
+				continue
 			}
+			if s.exchangeOffers(r, batch, claimed) {
+				return
+			}
+			s.claimAgents(r, batch, claimed)
 			continue
 		}
 		if s.setWaiting(r, false); q.runs.Len() > 0 {
@@ -128,7 +132,7 @@ func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch, claimed *
 // allTasksFit reports whether all missing tasks of a run fit the batch. If not, it records the reason.
 func (s *Scheduler) allTasksFit(r *run, batch *placement.Batch, claimed *claims) bool {
 	request, missing := s.newRequest(r, claimed), r.missingTasks(s.now)
-	fit := len(batch.Plan(request, missing))
+	fit := batch.Plan(request, missing).Instances
 	if fit < missing {
 		r.queue.refusal = fmt.Sprintf("waiting until all tasks fit, now %d of %d; %s", fit, missing,
 			cmp.Or(firstRefusal(request), "nothing is offered to the role "+r.queue.role))

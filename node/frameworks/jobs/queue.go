@@ -63,8 +63,10 @@ func (h queueHeap) Len() int      { return len(h) }
 func (h queueHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
 func (h *queueHeap) Push(q any)   { *h = append(*h, q.(*queue)) }
 
-func (h queueHeap) Less(i, j int) bool {
-	return cmp.Or(cmp.Compare(h[j].priority, h[i].priority), cmp.Compare(h[i].first().ticket, h[j].first().ticket)) < 0
+func (h queueHeap) Less(i, j int) bool { return compareQueues(h[i], h[j]) < 0 }
+
+func compareQueues(a, b *queue) int {
+	return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(a.first().ticket, b.first().ticket))
 }
 
 func (h *queueHeap) Pop() any {
@@ -77,7 +79,7 @@ func (h *queueHeap) Pop() any {
 func (s *Scheduler) setWaiting(r *run, waiting bool) {
 	if !waiting {
 		s.dequeue(r)
-		r.avoidUntil, r.claim = time.Time{}, claim{}
+		r.avoidUntil, r.claim, r.exchange = time.Time{}, claim{}, exchange{}
 		return
 	}
 	if r.queue == nil {

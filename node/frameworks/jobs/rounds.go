@@ -22,6 +22,7 @@ const (
 type rounds struct {
 	role       string
 	collecting bool
+	extended   bool      // the round's first offers were exchanged
 	until      time.Time // end of the round or the pause; zero if no role needs a round
 	offers     []*mesos.Offer
 }
@@ -53,9 +54,7 @@ func (s *Scheduler) advanceRounds() {
 		return
 	}
 	if r.collecting {
-		s.placeRuns(placement.NewMergedBatch(s.now, r.offers, s.driver.Rand()), r.role)
-		s.advanceDirtyRuns()
-		r.collecting, r.offers, r.until = false, nil, s.now.Add(roundPause)
+		s.finishRound()
 		return
 	}
 	roles := slices.DeleteFunc(slices.Sorted(maps.Keys(s.waiting.roles)), func(role string) bool {
@@ -68,4 +67,18 @@ func (s *Scheduler) advanceRounds() {
 	next := max(0, slices.IndexFunc(roles, func(role string) bool { return role > r.role }))
 	r.role, r.collecting, r.until = roles[next], true, s.now.Add(roundLength)
 	s.driver.Revive()
+}
+
+// finishRound uses the collected offers. If they are exchanged, the round continues once more.
+func (s *Scheduler) finishRound() {
+	r, wasExtended := &s.rounds, s.rounds.extended
+	s.placeRuns(placement.NewMergedBatch(s.now, r.offers, s.driver.Rand()), r.role)
+	s.advanceDirtyRuns()
+	if r.extended && !wasExtended {
+		r.offers, r.until = nil, s.now.Add(roundLength)
+		return
+	}
+	*r = rounds{role: r.role, until: s.now.Add(roundPause)}
+	s.breakDeadlock()
+	s.advanceDirtyRuns()
 }

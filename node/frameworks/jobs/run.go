@@ -77,6 +77,7 @@ type run struct {
 	queue      *queue // the queue that the run waits in, or nil
 	position   *list.Element
 	claim      claim
+	exchange   exchange
 	ticket     int64     // the run's position among all waiting runs
 	since      time.Time // when the run began to wait
 	avoidUntil time.Time // until this time, the run avoids agents on which the job has failed
@@ -105,6 +106,14 @@ func (r *run) spec() *Spec { return &r.template.def.Run }
 func (r *run) missingTasks(now time.Time) int {
 	missing, _ := r.classifySlots(now)
 	return r.tasks.count(missing)
+}
+
+// tasksAtOnce returns the number of tasks that must fit before a waiting run can launch any.
+func (r *run) tasksAtOnce(now time.Time) int {
+	if r.spec().StartTogether {
+		return max(r.missingTasks(now), 1)
+	}
+	return 1
 }
 
 // createRun creates a run of a job. The run's ID begins with the time at which the run was due.
@@ -191,7 +200,7 @@ func (s *Scheduler) advanceActiveRun(r *run) {
 	case r.tasks.len() == 0 && reached(s.now, r.StartUntil):
 		s.abortRun(r, "did not start within its starting deadline: "+r.waitReason(s.now))
 	default:
-		s.setWaiting(r, needsTasks && !s.now.Before(r.Until))
+		s.setWaiting(r, needsTasks && !s.now.Before(r.Until) && r.tasks.count(slotKilling) == 0)
 		s.armRunTimer(r)
 	}
 }
@@ -260,14 +269,7 @@ func (s *Scheduler) finishRun(r *run, result, reason string) {
 func (s *Scheduler) cleanUpRun(r *run) {
 	if !r.tasksKilled {
 		r.tasksKilled = true
-		for t := range r.tasks.all() {
-			if t.active() && t.Killed.IsZero() {
-				t.Killed = s.now
-				s.killTask(t.ID, t.Agent)
-				r.tasks.recount(t)
-				s.markTaskUnsaved(r, t)
-			}
-		}
+		s.killActiveTasks(r)
 	}
 	if r.hasActiveTasks() || r.tasks.lost > 0 && r.historyIndex() >= 0 {
 		return

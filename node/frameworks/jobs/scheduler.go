@@ -24,13 +24,14 @@ type Scheduler struct {
 	policy placement.Policy
 	timers timers.Queue
 
-	jobs        map[string]*job
-	dependents  map[string]map[string]bool // maps a job ID to the IDs of the jobs that depend on it
-	quarantined map[string]*job
-	runs        map[string]*run
-	tasks       map[string]*run // maps the ID of each active or lost task to its run
-	waiting     waitingRuns
-	rounds      rounds
+	jobs         map[string]*job
+	dependents   map[string]map[string]bool // maps a job ID to the IDs of the jobs that depend on it
+	quarantined  map[string]*job
+	runs         map[string]*run
+	tasks        map[string]*run // maps the ID of each active or lost task to its run
+	waiting      waitingRuns
+	rounds       rounds
+	lastDeadlock time.Time // when breakDeadlock last stopped a run
 
 	now   time.Time // time of the current input, without a monotonic reading
 	last  time.Time // time of the previous input, with its monotonic reading

@@ -76,6 +76,17 @@ func (s *Scheduler) killTask(id, agent string) {
 	s.driver.Track(id, agent)
 }
 
+func (s *Scheduler) killActiveTasks(r *run) {
+	for t := range r.tasks.all() {
+		if t.active() && t.Killed.IsZero() {
+			t.Killed = s.now
+			s.killTask(t.ID, t.Agent)
+			r.tasks.recount(t)
+			s.markTaskUnsaved(r, t)
+		}
+	}
+}
+
 // isLost reports whether a state means that the cluster has no contact with the task's node.
 func isLost(state mesos.TaskState) bool {
 	return state == mesos.TaskState_TASK_UNREACHABLE || state == mesos.TaskState_TASK_UNKNOWN
@@ -117,25 +128,32 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 		s.relaunchTask(r, t)
 	case state.Terminal() && status.GetReason() == mesos.TaskStatus_REASON_CONTAINER_PREEMPTED && r.Result == "":
 		r.rejection = fmt.Sprintf("a task on %s was evicted: %s", t.Host, statusMessage(status))
-		r.backOff(s.now)
-		if !r.StartUntil.IsZero() { // the run has met its starting deadline
-			r.StartUntil = time.Time{}
-			s.markUnsaved(r)
-		}
-		s.relaunchTask(r, t)
+		s.relaunchInterruptedTask(r, t)
 	case state == mesos.TaskState_TASK_FINISHED:
 		s.endTask(r, t, Success, "")
 	case isLost(state):
 		t.Lost, t.Killed, r.awaitUntil = true, time.Time{}, time.Time{} // a KILL cannot have reached the lost task
 		s.endTask(r, t, Failed, "its node is unreachable")
+	case state.Terminal() && !t.Killed.IsZero() && r.Result == "": // see breakDeadlock
+		s.relaunchInterruptedTask(r, t)
 	case state.Terminal():
 		s.endTask(r, t, Failed, failureMessage(status))
-	case r.Result != "":
+	case r.Result != "" || !t.Killed.IsZero():
 		s.killTask(id, t.Agent)
 	case state == mesos.TaskState_TASK_RUNNING && t.Status != Active:
 		t.Status, t.Started = Active, cmp.Or(t.Started, s.now)
 		s.markTaskChanged(r, t)
 	}
+}
+
+// relaunchInterruptedTask replaces a task that muster has stopped to free its resources.
+func (s *Scheduler) relaunchInterruptedTask(r *run, t *task) {
+	r.backOff(s.now)
+	if !r.StartUntil.IsZero() { // the run has met its starting deadline
+		r.StartUntil = time.Time{}
+		s.markUnsaved(r)
+	}
+	s.relaunchTask(r, t)
 }
 
 // relaunchTask removes a task that has not failed, so that the run launches another one in its place.

@@ -32,6 +32,8 @@ type Policy struct {
 	// Agents returns the agents in the replicated state, sorted by ID. It must do no I/O. If it is nil, global services
 	// have no nodes.
 	Agents func() []*registry.Agent
+	// Unoffered returns the agents, with their offered resources counted as in use. It must not block. It may be nil.
+	Unoffered func() []Machine
 	// Outdated reports whether an agent runs a release that would ignore init steps. It must do no I/O. It may be nil.
 	Outdated func(agent string) bool
 	// CheckTask returns an error if no agent could start the task, for example because of an unsupported Docker

@@ -41,9 +41,43 @@ func contentionScenario(seed uint64) scenario {
 	return must(parseScenario(text.String()))
 }
 
-func TestLargeRunsStartTogetherUnderContention(t *testing.T) {
+// quotaScenario starts a run that needs most of its role's quota, behind a backlog of small runs and a run that exceeds
+// the quota.
+func quotaScenario(seed uint64) scenario {
+	random := rand.New(rand.NewPCG(seed, 1))
+	var text strings.Builder
+	line := func(format string, args ...any) { fmt.Fprintf(&text, format+"\n", args...) }
+	const job = `job {"id":%q,"run":{"cmd":"work","role":"team","cpus":%d,"mem":%d,"env":{"DOES":"succeed:%ds"}%s}}`
+	cpus, count := 8<<random.IntN(4), 1+random.IntN(3)
+	spread := []string{"", `,"placement":{"constraints":[{"attribute":"hostname","operator":"UNIQUE"}]}`}[random.IntN(2)]
+	line("cluster %d", seed)
+	line("limit team %d %d", cpus*count+random.IntN(8), 1024*count+random.IntN(1024))
+	line(job, "small", min(64, cpus*count/(2+random.IntN(4))), 128, 11+random.IntN(9), "")
+	line(job, "excessive", 1, 1024, 10, `,"count":4,"startTogether":true,"priority":2`)
+	line(job, "large", cpus, 1024, 10, fmt.Sprintf(`,"count":%d,"startTogether":true,"priority":1%s`, count, spread))
+	line("start-job excessive")
+	for step := range 25 {
+		if line("start-job small"); step == 8 {
+			line("start-job large")
+		}
+		line("wait %dms", 1500+random.IntN(1000))
+	}
+	line("expect large launches %d", count)
+	line("expect large launch-times 1")
+	line("wait 6m")
+	line("expect small launches 25")
+	line("expect excessive launches 0")
+	line("limit team 1000 1000000")
+	return must(parseScenario(text.String()))
+}
+
+func TestLargeRunsStartTogetherUnderContention(t *testing.T) { playSeeds(t, contentionScenario) }
+
+func TestLargeRunsStartTogetherUnderAQuota(t *testing.T) { playSeeds(t, quotaScenario) }
+
+func playSeeds(t *testing.T, generate func(seed uint64) scenario) {
 	for i := range uint64(*histories / 50) {
-		sc := contentionScenario(*firstSeed + i)
+		sc := generate(*firstSeed + i)
 		if v := play(sc, nil); v != nil {
 			t.Fatalf("seed %d: %v\n%v", sc.seed, v, sc)
 		}

@@ -26,6 +26,15 @@ func (w *world) guarantee(s step) {
 	}})
 }
 
+func (w *world) limit(s step) {
+	limits := map[string]*mesos.Value_Scalar{
+		"cpus": {Value: new(float64(s.number(1)))}, "mem": {Value: new(float64(s.number(2)))},
+	}
+	w.operate(&master.Call{Type: master.Call_UPDATE_QUOTA.Enum(), UpdateQuota: &master.Call_UpdateQuota{
+		Force: new(true), QuotaConfigs: []*quota.QuotaConfig{{Role: &s.args[0], Limits: limits}},
+	}})
+}
+
 func (n *node) drain(s step) {
 	if n.id != "" {
 		n.w.operate(&master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: &master.Call_DrainAgent{

@@ -98,6 +98,7 @@ type operation struct {
 var operations = map[string]operation{
 	"wait":      {"DURATION", func(w *world, s step) { w.advance(s.duration(0)) }},
 	"guarantee": {"ROLE CPUS", (*world).guarantee},
+	"limit":     {"ROLE CPUS MEM", (*world).limit},
 
 	// Requests to the services scheduler.
 	"run":        {"", (*world).runServices},

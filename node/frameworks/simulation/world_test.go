@@ -164,8 +164,16 @@ func (w *world) policy() placement.Policy {
 	cfg := w.settings()
 	return placement.Policy{
 		Roles: cfg.Roles, NoRoot: cfg.NoRootSubmissions, NamedUsers: cfg.ACLs.Restricts(acl.RunTasks),
-		Agents: w.registry.Agents,
+		Agents: w.registry.Agents, Unoffered: w.unoffered,
 	}
+}
+
+func (w *world) unoffered() (out []placement.Machine) {
+	for _, a := range w.master.Agents {
+		m := placement.MachineOf(a.Info, a.Total.Proto()...)
+		out = append(out, m.InUse(a.Allocated.Add(a.Offered).Proto(), !w.master.Offerable(a)))
+	}
+	return out
 }
 
 // elect replaces the leader. All of the old leader's state is lost, except for the registry.
