@@ -192,3 +192,27 @@ func TestSplitContainerHasItsOwnCounters(t *testing.T) {
 		t.Errorf("context switches: inner %d, outer %d, outer after removing inner %d", inner, outer, after)
 	}
 }
+
+// A pod's processes usually run before the agent finds its cgroup, and the programs cache each thread's container.
+func TestSplitContainerTakesOverRunningThreads(t *testing.T) {
+	s := openOrSkip(t)
+	b := newTestCgroup(t, "outer")
+	dir := filepath.Join(b.Cgroups[""], "inner")
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.Remove(dir) })
+	add(t, s, b.Container)
+	p := b.start("time 100", dir)
+	for range 3 { // so that all of the worker's threads have run
+		p.begin().line()
+	}
+	add(t, s, telemetry.Container{ID: "inner", Cgroups: map[string]string{"": dir}, SplitFrom: "outer"})
+	before := mustReadOne(t, s, "outer").Switches
+	p.begin().line()
+	p.done()
+	all := mustReadOne(t, s, "outer").Switches - before
+	if inner := mustReadOne(t, s, "inner").Switches; all == 0 || inner < all {
+		t.Errorf("the inner container was charged %d of its %d context switches", inner, all)
+	}
+}

@@ -101,6 +101,17 @@ func (c *counters) reset(place int, from usage) error {
 	return nil
 }
 
+// setVersion changes the version of one container slot, so that the programs look up the container of its threads again.
+func (c *counters) setVersion(place int, version uint64) error {
+	field := int64(unsafe.Offsetof(usage{}.Version))
+	for cpu := range c.cpus {
+		if _, err := c.mem.WriteAt(rawBytes(&version), c.offset(cpu, place)+field); err != nil {
+			return fmt.Errorf("write the version of the counters: %w", err)
+		}
+	}
+	return nil
+}
+
 // flush updates the counters with the usage of the tasks that are currently running on the CPUs.
 func (c *counters) flush() error {
 	if c.flusher == nil {

@@ -126,7 +126,8 @@ func (s *Source) Add(c telemetry.Container) error {
 	if c.Nested {
 		return s.addWithoutCounters(n, c)
 	}
-	err = s.insert(n)
+	outer := s.all[c.SplitFrom]
+	err = s.insert(n, outer)
 	if errors.Is(err, errFull) || errors.Is(err, ErrLevels) || errors.Is(err, errOutside) {
 		if !s.warnedFallback {
 			s.log.Warn("eBPF cannot measure some containers, falling back to cgroup files", "container_id", n.id, "err", err)
@@ -137,7 +138,7 @@ func (s *Source) Add(c telemetry.Container) error {
 	if err != nil {
 		return fmt.Errorf("measure %s: %w", n.id, err)
 	}
-	if outer := s.all[c.SplitFrom]; outer != nil {
+	if outer != nil {
 		outer.addPart(n)
 	}
 	s.all[n.id] = n
@@ -176,7 +177,8 @@ func (s *Source) identify(n *container) error {
 }
 
 // insert allocates eBPF counters for the container n, and records the CPU time that the container has already used.
-func (s *Source) insert(n *container) error {
+// outer is the container that n is split from, or nil.
+func (s *Source) insert(n, outer *container) error {
 	if err := s.identify(n); err != nil {
 		return err
 	}
@@ -185,6 +187,9 @@ func (s *Source) insert(n *container) error {
 	}
 	s.levels[n.level]++
 	err := s.publish()
+	if err == nil && outer != nil && outer.place != 0 {
+		err = s.counters.setVersion(outer.place, uint64(s.version))
+	}
 	if err == nil {
 		err = s.measurePriorCPU(n)
 	}
@@ -254,8 +259,8 @@ func (s *Source) measurePriorCPU(n *container) error {
 }
 
 // publish writes the cgroup depths of the containers to the eBPF programs, and increments the version. A new version
-// makes the programs look up each thread's container again. The version is written last, so a program that sees the new
-// version also sees the new depths.
+// makes the programs look up the threads that have no container again. The version is written last, so a program that
+// sees the new version also sees the new depths.
 func (s *Source) publish() error {
 	list, err := s.levels.deepestFirst()
 	if err != nil {
