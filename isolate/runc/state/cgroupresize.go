@@ -101,7 +101,9 @@ func setMemoryV1(dir string, l Limits) error {
 		}
 	}
 	for _, file := range files {
-		if err := writeCgroup(dir, file, formatBytes(l.Memory, "-1")); err != nil && !errors.Is(err, unix.EBUSY) {
+		if err := writeCgroup(dir, file, formatBytes(l.Memory, "-1")); errors.Is(err, unix.EBUSY) {
+			return nil // the other limit must stay too
+		} else if err != nil {
 			return err
 		}
 	}
