@@ -3,12 +3,13 @@ package nodeimage
 import "fmt"
 
 // Versions of the dependencies. etcd, CoreDNS and the CNI plugins follow build/dependencies.yaml of DefaultVersion.
+// containerd is its current long-term release, and runc follows its script/setup/runc-version.
 const (
 	etcdVersion       = "3.6.5"
 	corednsVersion    = "1.12.1"
 	cniVersion        = "1.7.1"
-	containerdVersion = "1.7.29"
-	runcVersion       = "1.3.4"
+	containerdVersion = "2.3.7"
+	runcVersion       = "1.5.2"
 )
 
 // An artifact is a file of an upstream release: a binary, or a gzipped tar archive of binaries.
