@@ -116,7 +116,8 @@ func oversubscriptionRow(v apitypes.OversubscriptionView) []string {
 func systemLoadHint(v apitypes.OversubscriptionView) string {
 	n := v.Now
 	idle, unallocated := n.Allocated.CPUs-n.Predicted.CPUs, max(0, n.Total.CPUs-n.Allocated.CPUs)
-	if !v.On || n.Revocable.CPUs > 0 || n.Machine.CPUs == 0 || idle <= max(0, n.Machine.CPUs-n.System-n.Predicted.CPUs-unallocated) {
+	if !v.On || n.Revocable.CPUs > 0 || n.Machine.CPUs == 0 || n.System == 0 ||
+		idle <= max(0, n.Machine.CPUs-n.System-n.Predicted.CPUs-unallocated) {
 		return ""
 	}
 	return fmt.Sprintf("%s offers no revocable CPUs: processes outside tasks use %.2f of the machine's %g CPUs. If they may yield to tasks, set oversubscription_system_cpus.", v.Node, n.System, n.Machine.CPUs)
