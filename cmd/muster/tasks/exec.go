@@ -72,6 +72,7 @@ func containerOf(c *cobra.Command, nodes *client.Client, framework, id string) (
 		}
 		return nil, nil, err
 	}
+	noteKubernetesPod(c, t)
 	var container *mesos.ContainerID
 	for _, s := range t.GetStatuses() {
 		if found := s.GetContainerStatus().GetContainerId(); found != nil {

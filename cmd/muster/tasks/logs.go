@@ -74,6 +74,7 @@ func PrintLog(c *cobra.Command, nodes *client.Client, framework, id, name string
 	if err != nil {
 		return err
 	}
+	noteKubernetesPod(c, t)
 	done := make(chan struct{})
 	if !follow || t.GetState().Terminal() {
 		close(done)

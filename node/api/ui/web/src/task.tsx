@@ -46,6 +46,8 @@ export function OneTask({ framework, id }: { framework: string; id: string }) {
   const over = ended.includes(task.state);
   const last = task.statuses?.at(-1);
   const owner = ownerOf(row.id);
+  // The container and the sandbox of a Kubernetes pod's task are those of the whole Kubernetes node.
+  const pod = task.labels?.labels?.some(l => l.key === "muster.cgroup" && l.value?.startsWith("kubepods/"));
   return (
     <>
       <div class="title">
@@ -57,7 +59,7 @@ export function OneTask({ framework, id }: { framework: string; id: string }) {
           {over && " ago"}
         </span>
         <span class="actions">
-          {container && may.exec && <Shell agent={row.agent} container={container} />}
+          {container && may.exec && !pod && <Shell agent={row.agent} container={container} />}
           {!over && may.deploy && may.viewCluster && <Stop task={task} node={row.node} />}
         </span>
       </div>
@@ -105,8 +107,14 @@ export function OneTask({ framework, id }: { framework: string; id: string }) {
           >
             {usage && <Counters of={usage} />}
           </UsageCard>
-          <Output task={task} live={!over} failed={over && task.state !== "TASK_FINISHED"} />
-          {may.readFiles && <Files agent={row.agent} root={sandboxOf(task)} />}
+          {pod ? (
+            <p class="none">
+              This is a Kubernetes pod. Read its logs with <code>kubectl logs -n {row.name.replace("/", " ")}</code>.
+            </p>
+          ) : (
+            <Output task={task} live={!over} failed={over && task.state !== "TASK_FINISHED"} />
+          )}
+          {may.readFiles && !pod && <Files agent={row.agent} root={sandboxOf(task)} />}
         </div>
       </div>
     </>
