@@ -12,9 +12,10 @@ TEST_TAGS     = conformance,csidrivers,kubernetes,sharing,spark,yarn
 PACKAGES      = $(patsubst muster/%,./%,$(shell go list ./...))
 LONG_PACKAGES = $(patsubst %/,%,$(sort $(dir $(shell grep -lE '^func Test\w+_Long\b' $(wildcard $(PACKAGES:=/*_test.go))))))
 
-.PHONY: all build muster install dist cli package package-arm64 clients java test test-long test-vm test-csi test-service \
-	test-kubernetes-scenarios test-kubernetes-vm \
-	test-kubernetes faults simulate faults-data lint demo up down bench generate deps clean
+.PHONY: all build muster install dist cli package package-arm64 clients java spark \
+	test test-long test-vm test-csi test-service test-spark test-yarn test-sharing \
+	test-kubernetes test-kubernetes-scenarios test-kubernetes-vm \
+	faults simulate faults-data lint demo up down bench generate deps clean
 
 all: build
 
@@ -57,25 +58,8 @@ java:
 	@deploy/e2e/java/install.sh
 
 # Builds bin/muster-spark.jar, the cluster manager for the Spark 4 in SPARK_HOME [the installed pyspark].
-.PHONY: spark test-spark test-sharing
 spark:
 	cmd/spark/build.sh bin/muster-spark.jar
-
-# Tests the cluster manager with a release of pyspark (500 MB): make test-spark PYSPARK=4.0.1.
-PYSPARK ?= 4.3.0
-test-spark test-sharing: export SPARK_HOME = $(CURDIR)/bin/spark-$(PYSPARK)/pyspark
-test-spark: muster bin/spark-$(PYSPARK)
-	$(MAKE) spark
-	CGO_ENABLED=0 go test -trimpath -count=1 -timeout=30m -tags spark -run TestSpark4 ./deploy/e2e
-
-# Runs Kubernetes, Spark and YARN together on three simulated machines: weights, a late guarantee and a killed leader.
-test-sharing: muster bin/spark-$(PYSPARK)
-	@deploy/e2e/kubernetes/install.sh && deploy/deps.sh data && deploy/faults/data/install.sh hadoop && $(MAKE) spark
-	CGO_ENABLED=0 go test -trimpath -count=1 -timeout=45m -v -tags sharing -run TestSharingBetween ./deploy/e2e
-
-bin/spark-%:
-	@deploy/deps.sh java
-	python3 -m pip install -q --no-compile --target $@ pyspark==$*
 
 # run-tests tests the packages $(2) with the flags $(1): with the race detector where they use goroutines, and
 # deploy/e2e last, by itself. Build flags match those of make build or make lint, which also runs vet. GORACE disables
@@ -113,12 +97,6 @@ test-kubernetes: muster
 	CGO_ENABLED=0 go test -trimpath -vet=off -count=1 -timeout 0 -v -tags conformance ./deploy/e2e/kubernetes/conformance \
 		-focus '$(or $(FOCUS),.)' $(CONFORMANCE)
 
-# Runs the YARN example on three simulated machines, and scales it up and down during a MapReduce job.
-.PHONY: test-yarn
-test-yarn: muster
-	@deploy/deps.sh java && deploy/deps.sh data && deploy/faults/data/install.sh hadoop
-	CGO_ENABLED=0 go test -trimpath -count=1 -timeout=30m -tags yarn -run '^TestYARN' ./deploy/e2e
-
 # Runs the Kubernetes scenarios that are too slow for make test-long, or one: make test-kubernetes-scenarios RUN=Node.
 test-kubernetes-scenarios: muster
 	@deploy/e2e/kubernetes/install.sh
@@ -127,6 +105,27 @@ test-kubernetes-scenarios: muster
 # Runs Kubernetes pods in a qemu VM that has only cgroup v2.
 test-kubernetes-vm: muster
 	deploy/vm/kubernetes.sh
+
+# Runs the YARN example on three simulated machines, and scales it up and down during a MapReduce job.
+test-yarn: muster
+	@deploy/deps.sh java && deploy/deps.sh data && deploy/faults/data/install.sh hadoop
+	CGO_ENABLED=0 go test -trimpath -count=1 -timeout=30m -tags yarn -run '^TestYARN' ./deploy/e2e
+
+# Tests the cluster manager with a release of pyspark (500 MB): make test-spark PYSPARK=4.0.1.
+PYSPARK ?= 4.3.0
+test-spark test-sharing: export SPARK_HOME = $(CURDIR)/bin/spark-$(PYSPARK)/pyspark
+test-spark: muster bin/spark-$(PYSPARK)
+	$(MAKE) spark
+	CGO_ENABLED=0 go test -trimpath -count=1 -timeout=30m -tags spark -run TestSpark4 ./deploy/e2e
+
+# Runs Kubernetes, Spark and YARN together on three simulated machines: weights, a late guarantee and a killed leader.
+test-sharing: muster bin/spark-$(PYSPARK)
+	@deploy/e2e/kubernetes/install.sh && deploy/deps.sh data && deploy/faults/data/install.sh hadoop && $(MAKE) spark
+	CGO_ENABLED=0 go test -trimpath -count=1 -timeout=45m -v -tags sharing -run TestSharingBetween ./deploy/e2e
+
+bin/spark-%:
+	@deploy/deps.sh java
+	python3 -m pip install -q --no-compile --target $@ pyspark==$*
 
 # Tests the Debian package with systemd in qemu, from installation to removal.
 test-service:
