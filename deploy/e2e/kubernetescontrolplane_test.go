@@ -86,6 +86,30 @@ func (k kubernetesTest) checkControlPlaneUpgrade() {
 	k.awaitOutput("running", k.Kubectl, "logs", "deployment/app")
 }
 
+// The steps are those of kubernetes.md.
+func TestKubernetesControlPlaneIsRestoredFromABackup(t *testing.T) {
+	isolatetest.NeedRoot(t)
+	const group = "/kubernetes/default/"
+	k, backup := startKubernetes(t, 1), filepath.Join(t.TempDir(), "etcd.tar.zst")
+	k.apply(startCounter)
+	k.awaitOutput("1 /data/starts", k.Kubectl, "logs", "db-0")
+	k.run(k.Muster, "volume", "backup", group+"etcd", backup)
+	k.run(k.Kubectl, "delete", "statefulset/db")
+
+	k.run(k.Muster, "service", "scale", group+"controller-manager", "0")
+	k.awaitOutput("holder=.", k.Kubectl, "get", "-n", "kube-system", "lease/kube-controller-manager",
+		"-o", "jsonpath=holder={.spec.holderIdentity}.")
+	k.run(k.Muster, "service", "scale", group+"scheduler", "0")
+	k.run(k.Muster, "service", "scale", group+"api", "0")
+	k.run(k.Muster, "volume", "restore", group+"etcd", backup)
+	k.run(k.Muster, "stop", k.taskID("node.node1"))
+	for _, component := range []string{"api", "controller-manager", "scheduler"} {
+		k.run(k.Muster, "service", "scale", group+component, "1")
+	}
+	k.awaitOutput("2 /data/starts", k.Kubectl, "logs", "db-0")
+	k.run(k.Muster, "kubernetes", "delete", "--yes") // with etcd's previous volume still retained
+}
+
 // The test omits kube-controller-manager and kube-scheduler, because they check their certificates every five minutes.
 func TestKubernetesControlPlaneOutlivesItsCertificates(t *testing.T) {
 	isolatetest.NeedRoot(t)

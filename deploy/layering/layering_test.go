@@ -155,7 +155,7 @@ var mayImport = map[string][]string{
 
 	"node/frameworks/kubernetes/pki":          {"node/frameworks/kubernetes/protocol"},
 	"node/frameworks/kubernetes/extenderlink": {"node/frameworks/kubernetes/pki"},
-	"node/frameworks/kubernetes/controlplane": {"node/frameworks/kubernetes/extenderlink", "node/frameworks/kubernetes/pki", "node/frameworks/kubernetes/spec", "node/frameworks/app", "node/network/netmap"},
+	"node/frameworks/kubernetes/controlplane": {"node/frameworks/kubernetes/extenderlink", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/pki", "node/frameworks/kubernetes/spec", "node/frameworks/app", "node/network/netmap"},
 	"node/frameworks/kubernetes/clusters":     {"node/frameworks", "node/network/netmap", "node/secrets/catalog", "offers"},
 
 	"node/recordio":  {},

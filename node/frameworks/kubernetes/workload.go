@@ -10,6 +10,7 @@ import (
 // Workload returns the state of the cluster's nodes and pods.
 func (s *Scheduler) Workload() spec.Workload {
 	w := spec.Workload{Connected: s.synced(), Nodes: []spec.Node{}, Volumes: len(s.volumes), Problems: s.problems()}
+	w.Upgrading = s.upgrading != nil
 	allocated := map[string]amount{}
 	for _, t := range s.tasks {
 		allocated[t.Node] = allocated[t.Node].plus(t.Amount)

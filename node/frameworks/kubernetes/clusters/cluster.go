@@ -26,6 +26,7 @@ type cluster struct {
 	controller Controller
 	apiServer  *http.Transport
 	wake       chan struct{}
+	started    time.Time
 
 	def             atomic.Pointer[spec.Cluster]
 	reconcileError  lastError
@@ -54,7 +55,7 @@ func (l *lastError) String() string {
 }
 
 func (s *Supervisor) newCluster(def spec.Cluster) *cluster {
-	c := &cluster{Config: s.cfg, supervisor: s, wake: make(chan struct{}, 1)}
+	c := &cluster{Config: s.cfg, supervisor: s, wake: make(chan struct{}, 1), started: time.Now()}
 	c.Log = c.Log.With("cluster", def.Name)
 	c.def.Store(&def)
 	c.hadNodes.Store(new(time.Now()))

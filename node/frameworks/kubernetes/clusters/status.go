@@ -3,6 +3,7 @@ package clusters
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"muster/node/frameworks/kubernetes/controlplane"
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
 )
 
@@ -39,7 +41,9 @@ func (c *cluster) status(ctx context.Context) spec.Status {
 		report("control plane", err)
 	}
 	if !c.workloadRemoved.Load() {
-		if st.Workload, err = c.controller.Workload(ctx); err != nil && !st.Cluster.Deleting {
+		st.Workload, err = c.controller.Workload(ctx)
+		starting := errors.Is(err, runner.ErrNotLeader) && time.Since(c.started) < placementGrace
+		if err != nil && !starting && !st.Cluster.Deleting {
 			report("nodes", err)
 		}
 	}
@@ -97,7 +101,7 @@ func stateOf(st spec.Status) spec.State {
 		return spec.Deleting
 	case len(st.Problems) > 0:
 		return spec.Degraded
-	case outdated:
+	case outdated || st.Workload.Upgrading:
 		return spec.Upgrading
 	case starting || readyNodes < def.MinNodes:
 		return spec.Starting

@@ -85,12 +85,12 @@ func (i *instance) virtualIP(ctx context.Context, k Component) (ip string, err e
 	return ip, err
 }
 
-func (i *instance) newClient(issuer Secret) (*http.Client, error) {
+func (i *instance) newClient(issuer Secret, groups ...string) (*http.Client, error) {
 	ca, err := i.files.loadCA(issuer)
 	if err != nil {
 		return nil, err
 	}
-	config, err := ca.TLSConfig(pki.Identity{User: "muster-control-plane"})
+	config, err := ca.TLSConfig(pki.Identity{User: "muster-control-plane", Groups: groups})
 	if err != nil {
 		return nil, err
 	}

@@ -65,7 +65,13 @@ func (i *instance) run(ctx context.Context, k Component) error {
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = time.Minute
-	if err := cmd.Run(); err != nil {
+	err = cmd.Run()
+	if k == ControllerManager || k == Scheduler {
+		if err := i.releaseLease(ctx, args[0]); err != nil {
+			i.Log.Warn("failed to release the leader lease", "err", err)
+		}
+	}
+	if err != nil {
 		return fmt.Errorf("%s: %w", args[0], err)
 	}
 	return fmt.Errorf("%s exited", args[0])

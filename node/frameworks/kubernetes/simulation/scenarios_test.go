@@ -241,8 +241,9 @@ func TestUpgradeReplacesOneNodeAtATime(t *testing.T) {
 		w.await("the upgrade", 2*time.Minute, func() bool {
 			expect(w, "budget kept", len(d.tasks()) >= 3, true)
 			expect(w, "two nodes run", w.nodesWithImage("node:1")+w.nodesWithImage("node:2") >= 2, true)
-			return w.nodesWithImage("node:2") == 3
+			return !w.framework.Workload().Upgrading
 		})
+		expect(w, "upgraded nodes", w.nodesWithImage("node:2"), 3)
 	})
 }
 

@@ -6,6 +6,7 @@ type Workload struct {
 	Nodes       []Node   `json:"nodes"`
 	PendingPods int      `json:"pendingPods"`
 	Volumes     int      `json:"volumes"`
+	Upgrading   bool     `json:"upgrading,omitempty"` // a node is being replaced, and its successor is not ready yet
 	Problems    []string `json:"problems,omitempty"`
 }
 
