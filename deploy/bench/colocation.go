@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	colocationRounds = 5
+	colocationRounds = 15
 	colocationWindow = 8 * time.Second
 
 	// batchLoop prints one byte for each finished unit of work.
