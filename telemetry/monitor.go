@@ -225,6 +225,14 @@ func (m *Monitor) ReadCounters(ids []string) (map[string]Counters, error) {
 	return counters, err
 }
 
+// MarkRevocable marks containers as revocable, if the source is a RevocableMarker.
+func (m *Monitor) MarkRevocable(ids []string) error {
+	if marker, ok := m.src.(RevocableMarker); ok {
+		return marker.MarkRevocable(ids)
+	}
+	return nil
+}
+
 func (m *Monitor) readSourceCounters(ids []string) (map[string]Counters, error) {
 	if p, ok := m.src.(CounterReader); ok {
 		return p.ReadCounters(ids)
@@ -232,7 +240,7 @@ func (m *Monitor) readSourceCounters(ids []string) (map[string]Counters, error) 
 	pulses := make(map[string]Counters, len(ids))
 	for _, id := range ids {
 		if s, ok := m.readOne(id); ok {
-			pulses[id] = Counters{At: s.At, CPU: s.CPU, Preempted: s.Preempted}
+			pulses[id] = s.counters()
 		}
 	}
 	return pulses, nil

@@ -27,6 +27,7 @@ type Sample struct {
 	CPUSys                           time.Duration
 	RunQueue                         time.Duration // time spent runnable and waiting for a CPU
 	Preempted                        time.Duration // part of RunQueue during which other containers had the CPU; excludes throttling
+	Unrelated                        time.Duration // part of Preempted that is known not to be behind a revocable container
 	Delays                           [24]uint64    // histogram of run-queue waits, bucketed by log2 of microseconds
 	Switches                         uint64        // number of times a thread was switched off a CPU
 	MinorFlt                         uint64
@@ -65,11 +66,23 @@ type Final interface {
 // Counters is a lightweight sample of one container, for high-frequency polling. Its fields have the same meaning as
 // the corresponding fields of Sample.
 type Counters struct {
-	At             time.Time
-	CPU, Preempted time.Duration
+	At                        time.Time
+	CPU, Preempted, Unrelated time.Duration
 }
 
 // CounterReader is an optional interface for a Source that can sample selected containers many times per second.
 type CounterReader interface {
 	ReadCounters(ids []string) (map[string]Counters, error)
+}
+
+// RevocableMarker is an optional interface for a Source that measures Sample.Unrelated.
+type RevocableMarker interface {
+	// MarkRevocable marks containers as revocable until they are removed. It ignores unknown IDs.
+	MarkRevocable(ids []string) error
+}
+
+func (s *Sample) counters() Counters { return Counters{s.At, s.CPU, s.Preempted, s.Unrelated} }
+
+func (c Counters) minus(o Counters) Counters {
+	return Counters{c.At, c.CPU - o.CPU, c.Preempted - o.Preempted, c.Unrelated - o.Unrelated}
 }

@@ -42,14 +42,14 @@ func (s *split) remainder(total Sample) Sample {
 // remainingCounters is like remainder for the result of ReadCounters. current holds the counters that were read along
 // with total.
 func (s *split) remainingCounters(total Counters, current map[string]Counters) Counters {
-	total.CPU, total.Preempted = total.CPU-s.removed.CPU, total.Preempted-s.removed.Preempted
+	total = total.minus(s.removed.counters())
 	for id, part := range s.parts {
 		c, ok := current[id]
 		if !ok {
 			last := part.latest()
-			c = Counters{CPU: last.CPU, Preempted: last.Preempted}
+			c = last.counters()
 		}
-		total.CPU, total.Preempted = total.CPU-c.CPU, total.Preempted-c.Preempted
+		total = total.minus(c)
 	}
 	return total
 }
@@ -75,7 +75,7 @@ func (s *Sample) combineCounters(o *Sample, op func(a, b uint64) uint64) {
 }
 
 func (s *Sample) times() []*time.Duration {
-	return []*time.Duration{&s.CPU, &s.CPUUser, &s.CPUSys, &s.RunQueue, &s.Preempted}
+	return []*time.Duration{&s.CPU, &s.CPUUser, &s.CPUSys, &s.RunQueue, &s.Preempted, &s.Unrelated}
 }
 
 func (s *Sample) counts() []*uint64 {

@@ -83,6 +83,14 @@ func (o *OnDemand) ReadCounters(ids []string) (map[string]telemetry.Counters, er
 	return o.current().ReadCounters(ids)
 }
 
+// MarkRevocable implements telemetry.RevocableMarker.
+func (o *OnDemand) MarkRevocable(ids []string) error {
+	if s, loaded := o.current().(*Source); loaded {
+		return s.MarkRevocable(ids)
+	}
+	return nil
+}
+
 // Close unloads the programs, and prevents them from being loaded later.
 func (o *OnDemand) Close() error {
 	o.mu.Lock()

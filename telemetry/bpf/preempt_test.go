@@ -178,3 +178,25 @@ func TestPreemptedIsReportedWithoutCounters(t *testing.T) {
 		t.Errorf("got preemption time %v (error: %v), want at least 50ms", waited, err)
 	}
 }
+
+func TestWaitBehindARevocableContainerIsNotUnrelated(t *testing.T) {
+	s := openOrSkip(t)
+	a, b := newTestCgroup(t, "a"), newTestCgroup(t, "b")
+	add(t, s, a.Container)
+	add(t, s, b.Container)
+	a.lowerWeight()
+	ours, theirs := func() *process { return a.start("spin 50") }, func() *process { return b.start("spin 500") }
+	related := func() time.Duration {
+		before := mustReadOne(t, s, "a")
+		contended(t, s, "a", theirs, theirs, ours)
+		after := mustReadOne(t, s, "a")
+		return after.Preempted - before.Preempted - (after.Unrelated - before.Unrelated)
+	}
+	unmarked := related()
+	if err := s.MarkRevocable([]string{"b", "unknown"}); err != nil {
+		t.Fatal(err)
+	}
+	if marked := related(); unmarked > time.Millisecond || marked < 10*time.Millisecond {
+		t.Errorf("related waits: %v behind an ordinary container, %v behind a revocable one", unmarked, marked)
+	}
+}

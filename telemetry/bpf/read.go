@@ -19,6 +19,7 @@ func (u *usageUsage) add(o *usage) {
 	u.Cpu += o.Cpu
 	u.RunDelay += o.RunDelay
 	u.Preempted += o.Preempted
+	u.Unrelated += o.Unrelated
 	u.Switches += o.Switches
 	u.MinFlt += o.MinFlt
 	u.MajFlt += o.MajFlt
@@ -71,7 +72,7 @@ func highestCPU(set string) int {
 }
 
 // rawBytes returns the memory of v as a byte slice. Its layout matches that of the eBPF programs.
-func rawBytes[T usage | uint64](v *T) []byte {
+func rawBytes[T usage | uint64 | uint32](v *T) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(v)), unsafe.Sizeof(*v))
 }
 
@@ -101,12 +102,17 @@ func (c *counters) reset(place int, from usage) error {
 	return nil
 }
 
-// setVersion changes the version of one container slot, so that the programs look up the container of its threads again.
-func (c *counters) setVersion(place int, version uint64) error {
-	field := int64(unsafe.Offsetof(usage{}.Version))
+// Offsets of the fields that the daemon changes while a container slot is in use.
+const (
+	versionField   = unsafe.Offsetof(usage{}.Version)
+	revocableField = unsafe.Offsetof(usage{}.Revocable)
+)
+
+// setField sets one field of a container slot on every CPU.
+func (c *counters) setField(place int, field uintptr, value uint32) error {
 	for cpu := range c.cpus {
-		if _, err := c.mem.WriteAt(rawBytes(&version), c.offset(cpu, place)+field); err != nil {
-			return fmt.Errorf("write the version of the counters: %w", err)
+		if _, err := c.mem.WriteAt(rawBytes(&value), c.offset(cpu, place)+int64(field)); err != nil {
+			return fmt.Errorf("write to the counters: %w", err)
 		}
 	}
 	return nil

@@ -48,12 +48,13 @@ type Source struct {
 }
 
 type container struct {
-	id       string
-	key      uint64 // inode of the cgroup2 directory
-	place    int    // index of the container's counters, or 0 if it is measured only from cgroup files
-	level    int
-	group    *cgroup.Group
-	priorCPU time.Duration // CPU time used before the container was added
+	id        string
+	key       uint64 // inode of the cgroup2 directory
+	place     int    // index of the container's counters, or 0 if it is measured only from cgroup files
+	level     int
+	revocable bool
+	group     *cgroup.Group
+	priorCPU  time.Duration // CPU time used before the container was added
 
 	partOf *container // the container that this one is split from, or nil
 	parts  *parts     // nil unless containers have been split from this one
@@ -188,7 +189,8 @@ func (s *Source) insert(n, outer *container) error {
 	s.levels[n.level]++
 	err := s.publish()
 	if err == nil && outer != nil && outer.place != 0 {
-		err = s.counters.setVersion(outer.place, uint64(s.version))
+		// The programs have cached outer as the container of n's threads.
+		err = s.counters.setField(outer.place, versionField, s.version)
 	}
 	if err == nil {
 		err = s.measurePriorCPU(n)
@@ -210,7 +212,7 @@ func (s *Source) allocatePlace(n *container) error {
 	if place == len(s.places) {
 		return errFull
 	}
-	if err := s.counters.reset(place, usage{Version: uint64(s.version + 1), Id: n.key, Level: uint64(n.level)}); err != nil {
+	if err := s.counters.reset(place, usage{Version: s.version + 1, Id: n.key, Level: uint32(n.level)}); err != nil {
 		return err
 	}
 	err := s.p.places.Update(n.key, uint32(place), ebpf.UpdateNoExist)
@@ -360,12 +362,28 @@ func (s *Source) ReadCounters(ids []string) (map[string]telemetry.Counters, erro
 			if err != nil {
 				return nil, err
 			}
-			pulses[id] = telemetry.Counters{At: at, CPU: n.priorCPU + time.Duration(counted.Cpu), Preempted: time.Duration(counted.Preempted)}
+			pulses[id] = telemetry.Counters{
+				At: at, CPU: n.priorCPU + time.Duration(counted.Cpu),
+				Preempted: time.Duration(counted.Preempted), Unrelated: time.Duration(counted.Unrelated),
+			}
 		}
 	}
 	others, err := s.fallback.ReadCounters(rest)
 	maps.Copy(pulses, others)
 	return pulses, err
+}
+
+// MarkRevocable implements telemetry.RevocableMarker.
+func (s *Source) MarkRevocable(ids []string) (err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, id := range ids {
+		if n := s.all[id]; n != nil && n.place != 0 && !n.revocable && err == nil {
+			err = s.counters.setField(n.place, revocableField, 1)
+			n.revocable = err == nil
+		}
+	}
+	return err
 }
 
 // ReadOne samples one container. If its cgroup no longer exists, the sample contains the last values read from the
@@ -429,13 +447,14 @@ func (s *Source) sample(n *container, u *usage, at time.Time) telemetry.Sample {
 	out.CPU = n.priorCPU + time.Duration(u.Cpu)
 	out.CPUUser, out.CPUSys = splitCPUTime(out.CPU, n.files.CPUUser, n.files.CPUSys)
 	out.RunQueue, out.Preempted = time.Duration(u.RunDelay), time.Duration(u.Preempted)
+	out.Unrelated = time.Duration(u.Unrelated)
 	out.Delays = u.Delays
 	out.Switches = u.Switches
 	out.MinorFlt, out.MajorFlt = u.MinFlt, u.MajFlt
 	out.ReadBytes, out.WriteBytes = u.ReadBytes, u.WriteBytes
 	out.RxBytes, out.TxBytes = u.RxBytes, u.TxBytes
 	out.RxPackets, out.TxPackets = u.RxPackets, u.TxPackets
-	out.OOMKills = max(u.OomKills, n.files.OOMKills)
+	out.OOMKills = max(uint64(u.OomKills), n.files.OOMKills)
 	return out
 }
 

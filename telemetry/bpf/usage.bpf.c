@@ -16,20 +16,23 @@
 #define MAX_DEPTH 32
 #define NESTED 4	/* levels of nested cgroups that count as part of a container */
 
-/* Counters of one container on one CPU. They fill five cache lines; a context switch writes the first and one line
- * of the histogram. */
+/* Counters of one container on one CPU. They fill five cache lines; a context switch writes the first two and one
+ * line of the histogram. */
 struct usage {
 	__u64 cpu;	 /* ns on a CPU */
 	__u64 run_delay; /* ns runnable and waiting */
 	__u64 preempted; /* part of run_delay during which other containers had the CPU */
 	__u64 switches;	 /* number of switches away from a CPU */
 	__u64 min_flt, read_bytes, write_bytes;
-	__u64 version; /* value of version when the place was assigned to the container */
+	__u32 version;	 /* the daemon changes it when the container's threads must be looked up again */
+	__u32 revocable; /* set by the daemon */
+	__u64 unrelated; /* part of preempted after a revocable container last had the CPU */
 	__u64 maj_flt;
 	__u64 rx_bytes, tx_bytes;
 	__u64 rx_packets, tx_packets;
-	__u64 oom_kills;
-	__u64 id, level;      /* inode and depth of the container's cgroup */
+	__u32 oom_kills;
+	__u32 level;	      /* depth of the container's cgroup */
+	__u64 id;	      /* inode of the container's cgroup */
 	__u64 delays[DELAYS]; /* waits by log2 of microseconds */
 };
 
@@ -66,6 +69,8 @@ struct slot {
 	__u64 since;  /* value of busy when the current holder got the CPU */
 	__u32 holder; /* place + 1 of the current or last container; 0 if the CPU has idled since */
 	__u32 lent;   /* the previous holder */
+
+	__u64 revocable; /* value of busy when a revocable container last had the CPU; 0 if none has */
 };
 
 /* A task's cumulative usage, from the kernel's counters. Counters other than times are truncated to 32 bits,
@@ -286,10 +291,13 @@ static __always_inline void charge(struct slot *s, struct task_struct *task, str
 		s->since = s->busy;
 	}
 	__u64 streak = s->busy - s->since, ran = t->used.cpu - had.cpu;
+	__u64 since_revocable = s->revocable ? s->busy - s->revocable : ~0ULL;
 
 	s->busy += ran;
 	if (!u)
 		return;
+	if (u->revocable)
+		s->revocable = s->busy;
 	u->cpu += ran;
 	u->min_flt += SINCE(min_flt);
 	if (t->used.maj_flt != had.maj_flt)
@@ -300,9 +308,14 @@ static __always_inline void charge(struct slot *s, struct task_struct *task, str
 	__u64 wait = t->used.run_delay - had.run_delay, foreign = s->busy - u->cpu;
 
 	if (wait) {
+		__u64 preempted = for_others(s, t, wait, foreign, cpu, streak);
+		__u64 behind_revocable = wait > since_revocable ? wait - since_revocable : 0;
+
 		u->run_delay += wait;
 		u->delays[bucket(wait)]++;
-		u->preempted += for_others(s, t, wait, foreign, cpu, streak);
+		u->preempted += preempted;
+		if (preempted > behind_revocable)
+			u->unrelated += preempted - behind_revocable;
 	}
 	t->cpu = cpu;
 	t->left = RUNNABLE;

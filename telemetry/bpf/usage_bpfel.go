@@ -42,15 +42,17 @@ type usageUsage struct {
 	MinFlt     uint64
 	ReadBytes  uint64
 	WriteBytes uint64
-	Version    uint64
+	Version    uint32
+	Revocable  uint32
+	Unrelated  uint64
 	MajFlt     uint64
 	RxBytes    uint64
 	TxBytes    uint64
 	RxPackets  uint64
 	TxPackets  uint64
-	OomKills   uint64
+	OomKills   uint32
+	Level      uint32
 	Id         uint64
-	Level      uint64
 	Delays     [24]uint64
 }
 

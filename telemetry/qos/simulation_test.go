@@ -227,3 +227,28 @@ func TestManyFrozenTasksAreThawedQuickly(t *testing.T) {
 		t.Errorf("the last of %d frozen tasks was thawed after %s, want at most 30s", len(p.tasks), took)
 	}
 }
+
+func TestWaitsBehindOtherTasksCountOnlyIfSustained(t *testing.T) {
+	p, c := newPlant(1, 4, 2, 0, func(time.Duration) float64 { return .5 }), New(Config{})
+	step := func(waited time.Duration) Level {
+		l := p.window()
+		l.NonRevocable[0].Waited, l.NonRevocable[0].Unrelated = waited, waited*95/100
+		d := c.Step(l)
+		p.apply(d)
+		return d.Level
+	}
+	for p.at < 10*time.Minute {
+		var wait time.Duration
+		if p.at%(3*time.Second) < time.Second {
+			wait = 20 * time.Millisecond
+		}
+		if step(wait) != Calm {
+			t.Fatalf("a burst restricted the revocable tasks at %v", p.at)
+		}
+	}
+	for began := p.at; step(20*time.Millisecond) == Calm; {
+		if p.at > began+3*time.Second {
+			t.Fatal("a sustained wait did not restrict the revocable tasks")
+		}
+	}
+}

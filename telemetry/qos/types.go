@@ -19,10 +19,11 @@ type Sample struct {
 
 // NonRevocable holds the measurements of a non-revocable task, whose resources are guaranteed.
 type NonRevocable struct {
-	ID     string
-	Name   string        // display name [ID]
-	CPUs   float64       // CPUs used during the window
-	Waited time.Duration // time spent waiting for CPUs that other tasks used; excludes the task's own throttling
+	ID        string
+	Name      string        // display name [ID]
+	CPUs      float64       // CPUs used during the window
+	Waited    time.Duration // time spent waiting for CPUs that other tasks used; excludes the task's own throttling
+	Unrelated time.Duration // part of Waited that is known not to be behind a revocable task
 }
 
 // Revocable holds the measurements of a task that runs on resources that other tasks leave unused.

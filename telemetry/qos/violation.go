@@ -20,6 +20,10 @@ const maxWindowGap = time.Second
 // acceptable, even if it exceeds the cap.
 const longWait = 60 * time.Millisecond
 
+// sustainedWindows is for how many windows a task must wait too long before revocable tasks are blamed, if it has waited
+// only behind other tasks. Revocable tasks can cause that indirectly, but short bursts happen without them too.
+const sustainedWindows = 20
+
 // violationDetector detects when revocable tasks make non-revocable tasks wait too long for CPUs.
 type violationDetector struct {
 	cfg   Config
@@ -33,6 +37,7 @@ type taskWaits struct {
 	windows  []bool        // whether the task waited too long in each recent window, oldest first
 	waited   time.Duration // the most recent CPU wait that was too long
 	idleWait time.Duration // smoothed CPU wait since the last excessive wait, while revocable tasks were idle
+	excess   int           // see countExcess
 	seen     time.Duration
 }
 
@@ -69,6 +74,8 @@ func (s *violationDetector) observe(l *Sample) (worst *violation, bad bool) {
 		f.updateBaseline(waited, idle)
 		allowed := f.allowed(s.cfg)
 		over := waited > allowed && !idle
+		sustained := f.countExcess(over)
+		over = over && (sustained || waited-l.per100(task.Unrelated) > s.cfg.Floor)
 		if f.windows = append(f.windows, over); len(f.windows) > s.cfg.Of {
 			f.windows = slices.Delete(f.windows, 0, len(f.windows)-s.cfg.Of)
 		}
@@ -102,6 +109,17 @@ func (f *taskWaits) updateBaseline(waited time.Duration, idle bool) {
 	if idle {
 		f.idleWait += (waited - f.idleWait) / 10
 	}
+}
+
+// countExcess records whether a task has waited too long in a window, for any reason. It reports whether that has
+// lasted for sustainedWindows. Each good window cancels three bad ones.
+func (f *taskWaits) countExcess(over bool) (sustained bool) {
+	if over {
+		f.excess = min(f.excess+1, 2*sustainedWindows)
+	} else {
+		f.excess = max(f.excess-3, 0)
+	}
+	return f.excess >= sustainedWindows
 }
 
 func (f *taskWaits) allowed(c Config) time.Duration {

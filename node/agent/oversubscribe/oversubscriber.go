@@ -17,6 +17,7 @@ import (
 type Gauge interface {
 	Usage(id string) (telemetry.Usage, bool)
 	ReadCounters(ids []string) (map[string]telemetry.Counters, error)
+	MarkRevocable(ids []string) error
 	// Idle returns nil if any container is busy. If all containers are idle, it returns a channel that is closed when
 	// any of them becomes busy.
 	Idle() <-chan struct{}

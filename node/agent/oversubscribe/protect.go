@@ -48,17 +48,20 @@ func (o *Oversubscriber) protecting() bool {
 // protectNonRevocable runs the QoS controller on the latest sampling interval, and applies its decision.
 func (o *Oversubscriber) protectNonRevocable() {
 	tasks := o.agent.State().SplitTaskCgroups().Units()
-	var ids []string
+	var ids, revocable []string
 	for _, t := range tasks {
 		if t.Running {
 			ids = append(ids, t.ContainerID)
+		}
+		if t.Running && t.Revocable {
+			revocable = append(revocable, t.ContainerID)
 		}
 	}
 	began := time.Now()
 	pulses, err := o.gauge.ReadCounters(ids)
 	o.protect.readTime = time.Since(began)
 	machine, merr := o.machine()
-	if err = errors.Join(err, merr); err != nil {
+	if err = errors.Join(err, merr, o.gauge.MarkRevocable(revocable)); err != nil {
 		o.warn("pulse", "failed to read resource usage; QoS protection and further oversubscription are paused", "err", err)
 		o.withhold(true)
 		return
@@ -112,7 +115,8 @@ func (o *Oversubscriber) window(tasks []*state.Task, pulses map[string]telemetry
 		if !t.Running {
 			continue
 		}
-		cpus, waited, ok := useBetween(w.counters, pulses, t.ContainerID)
+		use, ok := useBetween(w.counters, pulses, t.ContainerID, seen.Window)
+		cpus := use.CPUs
 		if _, revocable := split(t.Task.GetResources()); !ok && t.Revocable {
 			cpus = revocable.CPUs // assume that a new task uses its allocation; short tasks would otherwise be missed
 		}
@@ -125,8 +129,8 @@ func (o *Oversubscriber) window(tasks []*state.Task, pulses map[string]telemetry
 			seen.Revocable = append(seen.Revocable, o.revocable(t, cpus))
 			continue
 		case ok:
-			seen.NonRevocable = append(seen.NonRevocable, qos.NonRevocable{ID: t.ContainerID, Name: t.Task.GetTaskId().GetValue(), CPUs: cpus,
-				Waited: time.Duration(waited * float64(seen.Window))})
+			use.Name = t.Task.GetTaskId().GetValue()
+			seen.NonRevocable = append(seen.NonRevocable, use)
 		}
 		if r := o.revocable(t, 0); r.MemOnly {
 			seen.Revocable = append(seen.Revocable, r)
@@ -136,16 +140,20 @@ func (o *Oversubscriber) window(tasks []*state.Task, pulses map[string]telemetry
 	return seen, true
 }
 
-// useBetween returns a container's average CPU usage between two readings, and the average number of its threads that
-// were waiting for a CPU.
-func useBetween(before, after map[string]telemetry.Counters, id string) (cpus, waited float64, ok bool) {
+// useBetween returns a container's average CPU usage between two readings, and its waits scaled to the window.
+func useBetween(before, after map[string]telemetry.Counters, id string, window time.Duration) (qos.NonRevocable, bool) {
 	was, known := before[id]
 	now, there := after[id]
 	span := now.At.Sub(was.At).Seconds()
 	if !known || !there || span <= 0 {
-		return 0, 0, false
+		return qos.NonRevocable{}, false
 	}
-	return max(0, (now.CPU-was.CPU).Seconds()/span), max(0, (now.Preempted-was.Preempted).Seconds()/span), true
+	rate := func(d time.Duration) float64 { return max(0, d.Seconds()/span) }
+	return qos.NonRevocable{
+		ID: id, CPUs: rate(now.CPU - was.CPU),
+		Waited:    time.Duration(rate(now.Preempted-was.Preempted) * float64(window)),
+		Unrelated: time.Duration(rate(now.Unrelated-was.Unrelated) * float64(window)),
+	}, true
 }
 
 func (o *Oversubscriber) revocable(t *state.Task, cpus float64) qos.Revocable {

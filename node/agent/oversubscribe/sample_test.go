@@ -51,6 +51,8 @@ func (g *fakeMachine) Usage(id string) (telemetry.Usage, bool) {
 
 func (*fakeMachine) Idle() <-chan struct{} { return nil }
 
+func (g *fakeMachine) MarkRevocable([]string) error { return nil }
+
 func (g *fakeMachine) ReadCounters(ids []string) (map[string]telemetry.Counters, error) {
 	out := map[string]telemetry.Counters{}
 	for _, id := range ids {
