@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"muster/deploy/e2e/cluster"
@@ -15,9 +16,6 @@ import (
 )
 
 const (
-	colocationRounds = 15
-	colocationWindow = 8 * time.Second
-
 	// batchLoop prints one byte for each finished unit of work.
 	batchLoop = "while seq 100000 | gzip >/dev/null; do echo; done"
 
@@ -29,19 +27,34 @@ const (
 )
 
 // colocationRows returns the rows that compare sharing two machines between Kubernetes and batch work with a static
-// split. Both rows come from one run.
+// split.
 func colocationRows() []row {
+	busy := serviceLoad{name: "shared", clients: 16, rounds: 15, window: 8 * time.Second}
+	// The longer windows also show whether QoS throttles the batch work over time.
+	light := serviceLoad{name: "overprovisioned", clients: 4, rounds: 7, window: 25 * time.Second}
+	return append(busy.rows(), light.rows()...)
+}
+
+// serviceLoad is the load on nginx, and how it is measured.
+type serviceLoad struct {
+	name            string
+	clients, rounds int
+	window          time.Duration
+}
+
+// rows returns two rows, which come from one run.
+func (l serviceLoad) rows() []row {
 	var (
 		c   *colocation
 		err error
 	)
 	newRow := func(name string, goal float64, better string, pick func(*colocation) outcome) row {
 		return row{
-			name: "kubernetes/" + name, unit: "×", goal: goal, better: better, root: true,
+			name: "kubernetes/" + l.name + name, unit: "×", goal: goal, better: better, root: true,
 			reference: reference{"static split", 1},
 			measure: func(ctx context.Context, m *machine) (outcome, error) {
 				if c == nil {
-					c = &colocation{muster: m.muster}
+					c = &colocation{muster: m.muster, load: l}
 					err = c.run(ctx, m)
 				}
 				if err != nil {
@@ -52,8 +65,8 @@ func colocationRows() []row {
 		}
 	}
 	return []row{
-		newRow("shared-work", 1.5, higher, (*colocation).work),
-		newRow("shared-p99", 1.2, lower, (*colocation).latency),
+		newRow("-work", 1.5, higher, (*colocation).work),
+		newRow("-p99", 1.2, lower, (*colocation).latency),
 	}
 }
 
@@ -63,9 +76,11 @@ func colocationRows() []row {
 type colocation struct {
 	cluster            *fixture.Cluster
 	muster, dir, podIP string
+	load               serviceLoad
 
-	dedicated float64   // units of work per second on the second machine, without the load generator
-	gains     []float64 // additional units per second in each shared window
+	dedicated   float64   // units of work per second on the second machine, without the load generator
+	gains       []float64 // additional units per second in each shared window
+	serviceCPUs []float64 // used by nginx at the end of each window
 	neighbours
 }
 
@@ -75,8 +90,10 @@ func (c *colocation) work() (o outcome) {
 	for _, gain := range c.gains {
 		o.samples = append(o.samples, 1+gain/c.dedicated)
 	}
-	o.notes = []string{fmt.Sprintf("a dedicated machine finishes %.1f units per second; sharing adds %.1f",
-		c.dedicated, median(c.gains))}
+	o.notes = []string{
+		fmt.Sprintf("a dedicated machine finishes %.1f units per second; sharing adds %.1f", c.dedicated, median(c.gains)),
+		fmt.Sprintf("nginx uses %.2f CPUs and requests 0.4", median(c.serviceCPUs)),
+	}
 	return o
 }
 
@@ -110,8 +127,8 @@ func (c *colocation) run(ctx context.Context, m *machine) (err error) {
 		return err
 	}
 	defer stop()
-	c.dedicated, err = c.workRate(func() error { return cluster.Pause(ctx, colocationWindow) })
-	for round := 0; err == nil && round < colocationRounds; round++ {
+	c.dedicated, err = c.workRate(func() error { return cluster.Pause(ctx, c.load.window) })
+	for round := 0; err == nil && round < c.load.rounds; round++ {
 		err = c.measureRound(ctx, fmt.Sprint("batch", round))
 	}
 	return err
@@ -177,7 +194,7 @@ func (c *colocation) measureRound(ctx context.Context, name string) error {
 
 // measureWindow loads the service, and returns the rate of batch work and the service's p99 latency in ms.
 func (c *colocation) measureWindow(ctx context.Context) (rate, p99 float64, err error) {
-	wrk, err := wrkCommand(ctx, c.dir, c.podIP, colocationWindow)
+	wrk, err := wrkCommand(ctx, c.dir, c.podIP, c.load.clients, c.load.window)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -188,7 +205,23 @@ func (c *colocation) measureWindow(ctx context.Context) (rate, p99 float64, err 
 		}
 		return err
 	})
-	return rate, p99, err
+	return rate, p99, errors.Join(err, c.recordServiceUsage(ctx))
+}
+
+func (c *colocation) recordServiceUsage(ctx context.Context) error {
+	var usage struct {
+		Tasks []struct {
+			ID   string `json:"task_id"`
+			CPUs float64
+		}
+	}
+	err := c.cluster.Client().API.JSON(ctx, "/muster/v1/usage", &usage)
+	for _, t := range usage.Tasks {
+		if strings.HasPrefix(t.ID, "pod.default_web.") {
+			c.serviceCPUs = append(c.serviceCPUs, t.CPUs)
+		}
+	}
+	return err
 }
 
 // workRate returns the units of work per second that both machines finish while during runs.

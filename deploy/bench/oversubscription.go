@@ -192,15 +192,15 @@ type window struct {
 	backgroundLoad float64 // share of the first CPU used by unrelated processes; valid only without batch tasks
 }
 
-// wrkCommand returns a command that loads the server at ip with 16 clients and a mean think time of 2.5 ms. It writes
+// wrkCommand returns a command that loads the server at ip with a mean think time of 2.5 ms per client. It writes
 // a script to dir.
-func wrkCommand(ctx context.Context, dir, ip string, duration time.Duration) (*exec.Cmd, error) {
+func wrkCommand(ctx context.Context, dir, ip string, clients int, duration time.Duration) (*exec.Cmd, error) {
 	think := filepath.Join(dir, "think.lua")
 	if err := os.WriteFile(think, []byte("function delay() return math.random(0, 5) end\n"), 0o644); err != nil {
 		return nil, err
 	}
 	return exec.CommandContext(ctx, "taskset", "-c", "1", "chrt", "-f", "1",
-		"wrk", "-t1", "-c16", "-d", strconv.Itoa(int(duration.Seconds())), "--latency",
+		"wrk", "-t1", "-c", strconv.Itoa(clients), "-d", strconv.Itoa(int(duration.Seconds())), "--latency",
 		"-H", "Accept-Encoding: gzip", "-s", think, "http://"+ip+":8080/page"), nil
 }
 
@@ -211,7 +211,7 @@ func load(ctx context.Context, d *cluster.Daemon, count int) (w window, err erro
 		return w, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	wrk, err := wrkCommand(ctx, dir, d.IP, p99Window)
+	wrk, err := wrkCommand(ctx, dir, d.IP, 16, p99Window)
 	if err != nil {
 		return w, err
 	}
