@@ -54,7 +54,7 @@ func (r *roles) idleGuarantees(lookUp func(string) reclaim.Role, checks int) res
 	if len(all) == 0 {
 		return resource.Quantities{}
 	}
-	return reclaim.Idle(all, r.unused(), func(name string) bool { return r.unmetChecks[name] >= checks })
+	return reclaim.Idle(all, r.unused(), func(name string) bool { return r.unmet[name].checks >= checks })
 }
 
 // offerIdleGuarantees divides the given resources among the agents, as revocable resources.
@@ -110,7 +110,7 @@ func (r *roles) isWaiting(role string) bool {
 	for role != "" && len(r.Registry.Quota(role).GetGuarantees()) == 0 {
 		role = resource.ParentRole(role)
 	}
-	return r.unmetChecks[role] > 0
+	return r.unmet[role].checks > 0
 }
 
 // beyondEstimate returns the revocable resources in use that exceed the agent's oversubscribed resources.

@@ -21,6 +21,20 @@ const (
 	checksBeforeFullEviction = 7
 )
 
+// guaranteeWait is the state of a role that waits for its guarantee.
+type guaranteeWait struct {
+	checks     int                 // consecutive checks at which the role was waiting
+	guarantees resource.Quantities // at the last check
+}
+
+// next counts another check. A raised guarantee repeats the evictions that happen only once.
+func (w guaranteeWait) next(guarantees resource.Quantities) guaranteeWait {
+	if w.checks >= checksBeforeFullEviction && !w.guarantees.Contains(guarantees) {
+		w.checks = checksBeforeEviction
+	}
+	return guaranteeWait{w.checks + 1, guarantees}
+}
+
 // reclaimParts returns into how many parts a role's shortfall is divided after the given number of checks. One part is
 // then reclaimed; 0 means none. The leader does not know how much work is waiting, so it starts with a small part.
 func reclaimParts(checks int) int {
@@ -43,8 +57,8 @@ func (r *roles) checkGuarantees() {
 	for _, a := range agents {
 		r.evictDisplaced(a)
 	}
-	earlier := r.unmetChecks
-	r.unmetChecks = map[string]int{}
+	earlier := r.unmet
+	r.unmet = map[string]guaranteeWait{}
 	if len(r.Recovered) > 0 { // the tasks and free resources of these agents are still unknown
 		r.offerIdleGuarantees(agents, resource.Quantities{})
 		return
@@ -52,8 +66,8 @@ func (r *roles) checkGuarantees() {
 	lookUp := r.quotaUsage()
 	var due []string
 	for _, name := range cluster.SortedKeys(r.rolesWantingOffers()) {
-		if lookUp(name).Entitled() {
-			if r.unmetChecks[name] = earlier[name] + 1; reclaimParts(r.unmetChecks[name]) > 0 {
+		if role := lookUp(name); role.Entitled() {
+			if r.unmet[name] = earlier[name].next(role.Guarantees); reclaimParts(r.unmet[name].checks) > 0 {
 				due = append(due, name)
 			}
 		}
@@ -66,9 +80,9 @@ func (r *roles) checkGuarantees() {
 	plan := r.planReclaim(agents, lookUp)
 	for _, name := range slices.Backward(due) { // descendants first
 		var victims []*task.Task
-		if checks := r.unmetChecks[name]; checks == checksBeforeFullEviction {
+		if checks := r.unmet[name].checks; checks == checksBeforeFullEviction {
 			// Only once, or a framework that never uses its offers would cause evictions forever.
-			victims = plan.EvictDespiteFragments(name, r.unusedByAgent())
+			victims = plan.EvictDespiteFragments(name, r.remainders())
 		} else {
 			victims = plan.Evict(name, reclaimParts(checks))
 		}
@@ -122,10 +136,11 @@ func (r *roles) unused() (sum resource.Quantities) {
 	return sum
 }
 
-func (r *roles) unusedByAgent() map[string]resource.Quantities {
+// remainders returns the unused resources of each agent that is partly in use.
+func (r *roles) remainders() map[string]resource.Quantities {
 	unused := map[string]resource.Quantities{}
 	for _, a := range r.Agents {
-		if r.Offerable(a) {
+		if r.Offerable(a) && !a.Allocated.NonRevocable().Empty() {
 			unused[a.ID] = unusedOn(a)
 		}
 	}
@@ -144,12 +159,12 @@ func (r *roles) planReclaim(agents []*cluster.Agent, lookUp func(string) reclaim
 		}
 		for _, s := range tasksByExecutor(a) {
 			for _, t := range s.tasks {
-				if isEvicted(t) {
+				if s.exitsWithin(t, r.Config.ReclaimGrace) {
 					plan.Release(t.Resources.AllocatedRoles()[0], t.Resources.Unreserved().NonRevocable().Quantities())
 				}
 			}
 			for _, t := range s.evictable() {
-				if !isEvicted(t) {
+				if !s.exitsWithin(t, r.Config.ReclaimGrace) {
 					plan.Add(t.Resources.AllocatedRoles()[0], reclaim.Candidate[*task.Task]{
 						Task: t, Agent: a.ID, Resources: t.Resources.Unreserved().NonRevocable().Quantities(),
 						Started: startTime(t), Revocable: !t.Resources.Revocable().Empty(), Stopping: isStopping(t),

@@ -31,7 +31,7 @@ type roles struct {
 	waiting    []func() // queued quota changes
 	committing bool     // a quota change is being committed
 
-	unmetChecks map[string]int // by role, the number of consecutive checks at which it waited for its guarantee
+	unmet map[string]guaranteeWait // by role
 }
 
 // maxQuotaCalls limits the number of queued quota changes.
@@ -97,9 +97,6 @@ func (r *roles) applyQuota(role string) {
 	}
 	r.Allocator.SetQuota(r.Now, role, resource.QuantitiesOf(c.GetGuarantees()), resource.LimitsOf(c.GetLimits()))
 	r.Publish(view.QuotaEvent(c))
-	if r.unmetChecks[role] > checksBeforeFullEviction { // repeat the steps for the new guarantee
-		r.unmetChecks[role] = checksBeforeEviction
-	}
 }
 
 // rescindExcess rescinds, oldest first, the offers that exceed a quota limit or hold resources needed for a guarantee.

@@ -1,8 +1,10 @@
 package offers
 
 import (
+	"cmp"
 	"math"
 	"slices"
+	"time"
 
 	"muster/offers/cgrouplabel"
 	"muster/offers/cluster"
@@ -67,7 +69,23 @@ func labelValue(t *task.Task, key string) string {
 	return ""
 }
 
-func isEvicted(t *task.Task) bool { return t.Kill != nil && t.Kill.Preempted != nil }
+// exitsWithin reports whether a task has been evicted, or is being killed with at most the given grace period. A custom
+// executor can ignore the grace period of an ordinary kill.
+func (s *taskSet) exitsWithin(t *task.Task, grace time.Duration) bool {
+	switch {
+	case t.Kill == nil:
+		return false
+	case t.Kill.Preempted != nil:
+		return true
+	case s.executor != nil && s.executor.Info.GetType() != mesos.ExecutorInfo_DEFAULT:
+		return false
+	}
+	// Without a kill policy, the agent's default of a few seconds applies.
+	requested, own := t.Kill.Policy, t.Msg.GetKillPolicy()
+	period := cmp.Or(requested.GetGracePeriod(), own.GetGracePeriod()).GetNanoseconds()
+	delay := max(requested.GetShutdownDelay().GetNanoseconds(), own.GetShutdownDelay().GetNanoseconds(), 0)
+	return time.Duration(period) <= grace-time.Duration(delay)
+}
 
 func isStopping(t *task.Task) bool {
 	return t.Kill != nil || t.Msg.GetState() == mesos.TaskState_TASK_KILLING

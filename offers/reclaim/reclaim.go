@@ -94,10 +94,10 @@ func (p *Plan[T]) Evict(claimant string, parts int) (victims []T) {
 	return victims
 }
 
-// EvictDespiteFragments is like Evict for the whole shortfall, but does not count fragments as free. The unused
-// resources of an agent are a fragment if they hold neither the shortfall nor another of the agent's candidates. For an
+// EvictDespiteFragments is like Evict for the whole shortfall, but does not count fragments as free. The remainder
+// of a partly used agent is a fragment if it holds neither the shortfall nor another of the agent's candidates. For an
 // agent without candidates, those of all agents count.
-func (p *Plan[T]) EvictDespiteFragments(claimant string, unusedByAgent map[string]resource.Quantities) []T {
+func (p *Plan[T]) EvictDespiteFragments(claimant string, remainders map[string]resource.Quantities) []T {
 	need := p.role(claimant).Guarantees.Sub(p.role(claimant).Consumed)
 	usable, largest, largestOn := p.free, resource.Quantities{}, map[string]resource.Quantities{}
 	for _, candidates := range p.candidates {
@@ -105,7 +105,7 @@ func (p *Plan[T]) EvictDespiteFragments(claimant string, unusedByAgent map[strin
 			largest, largestOn[c.Agent] = largest.Max(c.Resources), largestOn[c.Agent].Max(c.Resources)
 		}
 	}
-	for agent, unused := range unusedByAgent {
+	for agent, unused := range remainders {
 		size, hasCandidates := largestOn[agent]
 		if !hasCandidates {
 			size = largest
