@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -149,6 +150,16 @@ func (r *rig) killTask(id string, policy *mesos.KillPolicy) {
 	r.t.Helper()
 	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_KillTask{KillTask: &protocol.KillTask{
 		FrameworkId: &mesos.FrameworkID{Value: proto.String("f")}, TaskId: &mesos.TaskID{Value: &id}, KillPolicy: policy,
+	}}})
+	r.settle()
+}
+
+// preemptTask sends the kill request with which the leader reclaims a task's resources.
+func (r *rig) preemptTask(id string, grace time.Duration) {
+	r.t.Helper()
+	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_KillTask{KillTask: &protocol.KillTask{
+		FrameworkId: &mesos.FrameworkID{Value: new("f")}, TaskId: &mesos.TaskID{Value: &id},
+		KillPolicy: policy(grace), Preempted: new("reclaimed"),
 	}}})
 	r.settle()
 }

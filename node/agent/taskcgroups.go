@@ -64,9 +64,6 @@ func cgroupTaskOf(t *workload.Task) taskcgroup.Task {
 
 // evictFromExecutor preempts a task that has its own cgroup. Its executor and the executor's other tasks keep running.
 func (a *Agent) evictFromExecutor(t *workload.Task, why string) {
-	if t.Kill != nil {
-		t.Kill.Preempted = why // the earlier kill has no enforced deadline
-	}
 	grace := min(evictionGrace, a.gracePeriod(t, nil))
 	policy := &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(grace))}}
 	a.kill(t, workload.Kill{Grace: grace, Policy: policy, Preempted: why})

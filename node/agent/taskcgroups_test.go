@@ -68,3 +68,19 @@ func TestEvictionOfTaskWithCgroupSparesExecutor(t *testing.T) {
 		})
 	}
 }
+
+func TestPreemptionOfStoppingTaskWithCgroupIsEnforced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil).ready()
+		defer r.end()
+		p := runRevocableInExecutor(r)
+		r.killTask("pod", nil)
+		r.preemptTask("pod", time.Minute)
+		p.wantReceived("KILL pod", "KILL pod")
+		r.pass(time.Minute)
+		r.wantStates("pod", runs)
+		r.pass(executorKillTime)
+		r.wantStates("pod", runs, taskGone)
+		r.wantStates("node", runs)
+	})
+}

@@ -149,9 +149,15 @@ func (a *Agent) scheduleKill(t *workload.Task) {
 // src/launcher/executor.cpp, CommandExecutor::kill; src/slave/slave.cpp, Slave::killTask.
 func (a *Agent) shortenGrace(t *workload.Task, k workload.Kill) {
 	if t.Executor.AgentManaged() && k.Grace >= t.Kill.Grace {
-		return
+		if k.Preempted == "" {
+			return
+		}
+		k.Grace = t.Kill.Grace // a preemption still ends the shutdown delay
 	}
 	t.Kill.Grace, t.Kill.Policy = k.Grace, k.Policy
+	if k.Preempted != "" && t.Cgroup() != "" {
+		t.Kill.Preempted = k.Preempted // only the grace period of a preemption is enforced against the executor
+	}
 	if now := time.Now(); t.Kill.At.After(now) {
 		t.Kill.At = now
 	}

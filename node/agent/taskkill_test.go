@@ -95,6 +95,22 @@ func TestKillRequestAddsShutdownDelay(t *testing.T) {
 	})
 }
 
+func TestPreemptionEndsShutdownDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, ignoreTerm).ready()
+		defer r.end()
+		r.launch(frameworkInfo(), command("t1"))
+		id := r.container("t1")
+		r.killTask("t1", &mesos.KillPolicy{ShutdownDelay: &mesos.DurationInfo{Nanoseconds: new(int64(time.Hour))}})
+		r.preemptTask("t1", time.Minute)
+		if got := r.driver.Signals(id); !slices.Equal(got, []int{15}) {
+			t.Errorf("signals %v, want SIGTERM", got)
+		}
+		r.pass(r.agent.cfg.KillGrace) // the shorter grace period still applies
+		r.wantStates("t1", starting, runs, wasKilled)
+	})
+}
+
 func TestGracePeriod(t *testing.T) {
 	for _, c := range []struct {
 		name     string
