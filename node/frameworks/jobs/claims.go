@@ -65,11 +65,11 @@ func (r *run) outranks(later *run) bool {
 // claimAgents updates the claim of a run that did not fit the batch.
 func (s *Scheduler) claimAgents(r *run, batch *placement.Batch, c *claims) {
 	if c.drained == nil {
-		c.drained = batch.After(s.occupants(r.queue.role, nil))
+		c.drained = s.afterRuns(r, batch, r.sharesRole)
 	}
 	drained, a, count := c.drained, r.template.app, r.tasksAtOnce(s.now)
 	if r.spec().StartTogether && r.hasActiveTasks() {
-		drained = batch.After(s.occupants(r.queue.role, r))
+		drained = s.afterRuns(r, batch, func(other *run) bool { return other != r && r.sharesRole(other) })
 	}
 	var plan placement.Plan
 	if drained.Covers(a, count) { // otherwise the run exceeds the quota or the cluster
@@ -91,16 +91,18 @@ func (s *Scheduler) claimAgents(r *run, batch *placement.Batch, c *claims) {
 	}
 }
 
-// occupants returns the active tasks of a role, in any order. It omits the tasks of the run except, and those on agents
-// that accept no new tasks.
-func (s *Scheduler) occupants(role string, except *run) (all []placement.Occupant) {
+func (r *run) sharesRole(other *run) bool { return r.spec().role() == other.spec().role() }
+
+// afterRuns returns a copy of a round's batch in which the tasks of the selected runs have released their resources to
+// the waiting run. It omits the tasks on agents that accept no new tasks.
+func (s *Scheduler) afterRuns(waiting *run, batch *placement.Batch, selected func(*run) bool) *placement.Batch {
+	var finished []placement.Occupant
 	for id, r := range s.tasks {
 		t, a := r.tasks.byID[id], r.template.app
 		node := s.waiting.nodes[t.Agent]
-		if r != except && t.active() && a != nil && a.Role == role && node != nil &&
-			s.driver.Evacuation(t.Agent) == driver.Stay {
-			all = append(all, placement.Occupant{Node: node, App: a})
+		if t.active() && a != nil && node != nil && selected(r) && s.driver.Evacuation(t.Agent) == driver.Stay {
+			finished = append(finished, placement.Occupant{Node: node, App: a})
 		}
 	}
-	return all
+	return batch.After(finished, waiting.queue.role)
 }

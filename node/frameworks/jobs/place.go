@@ -51,7 +51,7 @@ func (s *Scheduler) placeRuns(batch *placement.Batch, roundRole string) {
 			queues = append(queues, q) // map order is irrelevant: queues sort by unique tickets
 		}
 	}
-	claimed := &claims{byAgent: map[string]*run{}}
+	claimed, mayDeadlock := &claims{byAgent: map[string]*run{}}, roundRole != "" && s.hasIncompleteRuns()
 	for heap.Init(&queues); len(queues) > 0; {
 		q := heap.Pop(&queues).(*queue)
 		r := q.first()
@@ -66,6 +66,9 @@ func (s *Scheduler) placeRuns(batch *placement.Batch, roundRole string) {
 				return
 			}
 			s.claimAgents(r, batch, claimed)
+			if q.together && mayDeadlock {
+				s.updateOutlook(r, batch, claimed)
+			}
 			continue
 		}
 		if s.setWaiting(r, false); q.runs.Len() > 0 {

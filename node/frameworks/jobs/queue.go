@@ -79,7 +79,7 @@ func (h *queueHeap) Pop() any {
 func (s *Scheduler) setWaiting(r *run, waiting bool) {
 	if !waiting {
 		s.dequeue(r)
-		r.avoidUntil, r.claim, r.exchange = time.Time{}, claim{}, exchange{}
+		r.avoidUntil, r.claim, r.exchange, r.outlook = time.Time{}, claim{}, exchange{}, outlook{}
 		return
 	}
 	if r.queue == nil {

@@ -78,6 +78,7 @@ type run struct {
 	position   *list.Element
 	claim      claim
 	exchange   exchange
+	outlook    outlook
 	ticket     int64     // the run's position among all waiting runs
 	since      time.Time // when the run began to wait
 	avoidUntil time.Time // until this time, the run avoids agents on which the job has failed

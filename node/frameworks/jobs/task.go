@@ -146,14 +146,17 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 	}
 }
 
-// relaunchInterruptedTask replaces a task that muster has stopped to free its resources.
+// relaunchInterruptedTask replaces a task that muster has stopped to free its resources. If it was the run's last
+// active task, the time limit starts again with the next launch.
 func (s *Scheduler) relaunchInterruptedTask(r *run, t *task) {
 	r.backOff(s.now)
 	if !r.StartUntil.IsZero() { // the run has met its starting deadline
 		r.StartUntil = time.Time{}
 		s.markUnsaved(r)
 	}
-	s.relaunchTask(r, t)
+	if s.relaunchTask(r, t); !r.hasActiveTasks() {
+		r.RunUntil = time.Time{}
+	}
 }
 
 // relaunchTask removes a task that has not failed, so that the run launches another one in its place.

@@ -44,12 +44,12 @@ type Occupant struct {
 	App  *app.App
 }
 
-// After returns a copy of a merged batch in which the given instances have released their resources. The copy is only
-// for planning.
-func (b *Batch) After(finished []Occupant) *Batch {
+// After returns a copy of a merged batch in which the given instances have released their resources to a role. The
+// copy is only for planning.
+func (b *Batch) After(finished []Occupant, role string) *Batch {
 	byAgent := b.copyOffers()
 	for _, f := range finished {
-		o := byAgent.on(f.Node, f.App.Role)
+		o := byAgent.on(f.Node, role)
 		for _, n := range needs(f.App, false) {
 			scalar, pool := withAmount(&mesos.Resource{Name: &n.name, Type: mesos.Value_SCALAR.Enum()}, n.milli), &o.free
 			if f.App.Revocable {
@@ -118,7 +118,7 @@ type Plan struct {
 // Plan places up to count instances on a merged batch as Choose would. It leaves the batch unchanged, but adds the
 // instances to r.
 func (b *Batch) Plan(r *Request, count int) Plan {
-	trial, p := b.After(nil), Plan{ByAgent: map[string]resource.Set{}}
+	trial, p := b.After(nil, ""), Plan{ByAgent: map[string]resource.Set{}}
 	for ; p.Instances < count; p.Instances++ {
 		o := trial.Choose(r)
 		if o == nil {
