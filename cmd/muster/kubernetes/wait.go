@@ -38,7 +38,7 @@ func (w *waiter) followAndReport(c *cobra.Command, t target) error {
 	return output.Show(c, st, func(out *output.Printer) { out.Line("Kubernetes cluster %s is %s", t.name, st.State) })
 }
 
-// follow prints the progress until the cluster is ready or deleted. It continues through a leader election.
+// follow prints the progress until the change is complete. It continues through a leader election.
 func (w *waiter) follow(c *cobra.Command, t target) (spec.Status, error) {
 	ctx, cancel := context.WithTimeoutCause(c.Context(), w.timeout, fmt.Errorf("timed out after %v", w.timeout))
 	defer cancel()
@@ -60,7 +60,7 @@ func (w *waiter) follow(c *cobra.Command, t target) (spec.Status, error) {
 			}
 		}
 		shown = lines
-		if err := crashLoop(t, st); err != nil || st.State == spec.Ready {
+		if err := crashLoop(t, st); err != nil || st.State == spec.Ready || st.Deployed {
 			return st, err
 		}
 		select {

@@ -125,21 +125,25 @@ func (s *Scheduler) FinishPull(now time.Time, pull *Pull, err error) {
 	p.failure, p.failures = err.Error(), p.failures+1
 }
 
-// pullFailed reports whether describePulls describes a failure.
-func (sv *Service) pullFailed() bool {
+// pullFailures returns the longest series of failed attempts among the pulls that a service is waiting for.
+func (sv *Service) pullFailures() (most int) {
 	for _, p := range sv.pulls {
-		if sv.needs(p) && !p.retryDue && p.failure != "" {
-			return true
+		if sv.awaits(p) {
+			most = max(most, p.failures)
 		}
 	}
-	return false
+	return most
+}
+
+func (sv *Service) awaits(p *pullState) bool {
+	return sv.needs(p) && !p.retryDue && (p.running != nil || p.failure != "")
 }
 
 // describePulls explains which pulls a service is waiting for. It returns "" if there are none.
 func (sv *Service) describePulls() string {
 	var waiting []*pullState
 	for _, p := range sv.pulls {
-		if sv.needs(p) && !p.retryDue && (p.running != nil || p.failure != "") {
+		if sv.awaits(p) {
 			waiting = append(waiting, p)
 		}
 	}

@@ -60,19 +60,19 @@ func (s *Scheduler) instance(id string) *Instance {
 
 // Status is a snapshot of a service. Later changes to the Scheduler do not affect the snapshot.
 type Status struct {
-	App         *app.App
-	Instances   []Instance // oldest first
-	Suspended   []Instance // instances that have volumes but no task, sorted by index
-	Deployment  string     // ID of the deployment that is changing the service, or ""
-	Ready       int        // number of running instances that have passed their checks
-	Problem     string     // why the service is quarantined, or ""
-	Pulling     string     // the image pulls that an update is waiting for, or ""
-	PullFailed  bool       // Pulling describes a failure
-	LastFailure *Failure
-	Waiting     int                 // number of instances waiting for an offer or for the backoff to end
-	Since       time.Time           // when the instances began to wait for offers
-	Until       time.Time           // the end of the backoff, or the zero time
-	Refusals    []placement.Refusal // why each agent's offer was declined, newest first
+	App          *app.App
+	Instances    []Instance // oldest first
+	Suspended    []Instance // instances that have volumes but no task, sorted by index
+	Deployment   string     // ID of the deployment that is changing the service, or ""
+	Ready        int        // number of running instances that have passed their checks
+	Problem      string     // why the service is quarantined, or ""
+	Pulling      string     // the image pulls that an update is waiting for, or ""
+	PullFailures int        // consecutive failures of the worst of these pulls
+	LastFailure  *Failure
+	Waiting      int                 // number of instances waiting for an offer or for the backoff to end
+	Since        time.Time           // when the instances began to wait for offers
+	Until        time.Time           // the end of the backoff, or the zero time
+	Refusals     []placement.Refusal // why each agent's offer was declined, newest first
 	ModeStatus
 }
 
@@ -100,7 +100,7 @@ func (sv *Service) status(now time.Time) Status {
 	out := Status{
 		App: sv.App, Problem: sv.problem, LastFailure: sv.LastFailure, Waiting: sv.starts(), Since: sv.since,
 		Instances: make([]Instance, 0, len(sv.Instances)), ModeStatus: sv.modeStatus(now),
-		Pulling: sv.describePulls(), PullFailed: sv.pullFailed(),
+		Pulling: sv.describePulls(), PullFailures: sv.pullFailures(),
 	}
 	for _, i := range sv.Instances {
 		if i.Dormant {

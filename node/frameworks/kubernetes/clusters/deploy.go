@@ -82,17 +82,24 @@ func pendingChanges(s *services.Scheduler, def spec.Cluster) (services.Change, e
 		case old == nil || old.Image() == "":
 			change[want.ID] = want
 		case old.Image() != def.Image || !slices.Equal(old.Publish, want.Publish):
-			change[want.ID] = withImage(old, def.Image)
-			change[want.ID].Publish = want.Publish
+			change[want.ID] = updated(old, want)
 		}
 	}
 	return change, nil
 }
 
-func withImage(old *app.App, image string) *app.App {
+// updated returns a copy of old with the managed fields of want. A new image restarts the service anyway, so the copy
+// then also gets the container parameters that an earlier release did not set.
+func updated(old, want *app.App) *app.App {
 	next := *old
+	next.Publish = want.Publish
 	next.Container = new(*old.Container)
 	next.Container.Docker = new(*old.Container.Docker)
-	next.Container.Docker.Image = image
+	if docker := next.Container.Docker; docker.Image != want.Image() {
+		docker.Image = want.Image()
+		if len(docker.Parameters) == 0 {
+			docker.Parameters = want.Container.Docker.Parameters
+		}
+	}
 	return &next
 }

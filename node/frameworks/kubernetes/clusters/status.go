@@ -25,6 +25,9 @@ const (
 	startupGrace   = 2 * time.Minute  // how long a deployment may take before that is a problem
 )
 
+// maxPullFailures is the number of consecutive failed pulls after which a component counts as failing.
+const maxPullFailures = 4
+
 // status returns the current state of the cluster. A part that cannot be determined is reported as a problem.
 func (c *cluster) status(ctx context.Context) spec.Status {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -62,15 +65,16 @@ func (c *cluster) status(ctx context.Context) spec.Status {
 			}
 		}
 	}
-	// Without an API server, the controller's problems are only consequences.
-	if st.Version != "" || st.Cluster.Deleting {
-		st.Problems = append(st.Problems, st.Workload.Problems...)
-	}
 	if c.lacksNodes(st) {
 		report("nodes", fmt.Sprintf("only %d of at least %d could be started: check privileged_roles, the free "+
 			"resources and the quota of the role %s", len(st.Workload.Nodes), st.Cluster.MinNodes, st.Cluster.Role))
 	}
-	if st.State = stateOf(st); st.State == spec.Ready && !c.acceptsPods(ctx) {
+	st.Deployed = isDeployed(st) && c.acceptsPods(ctx)
+	// Without an API server, the controller's problems are only consequences.
+	if st.Version != "" || st.Cluster.Deleting {
+		st.Problems = append(st.Problems, st.Workload.Problems...)
+	}
+	if st.State = stateOf(st); st.State == spec.Ready && !st.Deployed {
 		st.State = spec.Starting
 	}
 	return st
@@ -82,6 +86,17 @@ func (c *cluster) lacksNodes(st spec.Status) bool {
 		c.hadNodes.Store(new(time.Now()))
 	}
 	return time.Since(*c.hadNodes.Load()) > nodeGrace
+}
+
+// isDeployed reports whether the cluster would be ready if its unreachable nodes were ready and up to date.
+func isDeployed(st spec.Status) bool {
+	st.Workload.Nodes = slices.Clone(st.Workload.Nodes)
+	for i, n := range st.Workload.Nodes {
+		if n.State == spec.NodeUnreachable {
+			st.Workload.Nodes[i] = spec.Node{State: spec.NodeReady, Image: st.Cluster.Image}
+		}
+	}
+	return stateOf(st) == spec.Ready
 }
 
 func stateOf(st spec.Status) spec.State {
@@ -141,7 +156,7 @@ func componentStatus(s *services.Scheduler, now time.Time, id string, agents []A
 	_, cutOff, host := s.InstancesOn(id, unresponsive)
 	out.Image, out.Instances, out.Ready = service.App.Image(), service.App.Instances, service.Ready-cutOff
 	out.Deploying = summary.Changing
-	out.Failing = service.PullFailed ||
+	out.Failing = service.PullFailures >= maxPullFailures ||
 		summary.Failing && summary.Fresh < out.Instances && summary.LastFailure.Version >= service.App.Version
 	for _, i := range service.Instances {
 		out.Hosts = append(out.Hosts, i.Host)
@@ -165,7 +180,7 @@ func explain(service services.Status, failing bool, now time.Time) string {
 	switch {
 	case service.Problem != "":
 		return service.Problem
-	case service.PullFailed:
+	case service.PullFailures > 0:
 		return service.Pulling
 	case failing:
 		last := service.LastFailure

@@ -186,6 +186,46 @@ func TestUpgradeKeepsAnAdministratorsChanges(t *testing.T) {
 	})
 }
 
+func TestUpgradeAddsKeepalivesToAnEarlierReleasesAPIServer(t *testing.T) {
+	runTest(t, func(h *harness) {
+		const api = "/kubernetes/default/api"
+		h.create()
+		h.withServices(func(s *services.Scheduler) {
+			earlier := updated(s.App(api), s.App(api))
+			earlier.Container.Docker.Parameters = []app.Parameter{}
+			if _, err := s.Apply(time.Now(), services.Change{api: earlier}, false); err != nil {
+				h.Fatal(err)
+			}
+		})
+		h.request("PATCH", "/default", `{"image": "new"}`, http.StatusOK)
+		h.settle()
+		h.withServices(func(s *services.Scheduler) {
+			if got := s.App(api).Container.Docker.Parameters; len(got) != 2 {
+				h.Errorf("got the parameters %v", got)
+			}
+		})
+	})
+}
+
+func TestUnreachableNodesDoNotDelayADeployment(t *testing.T) {
+	for _, test := range []struct {
+		node spec.Node
+		want bool
+	}{
+		{spec.Node{State: spec.NodeUnreachable, Image: "old", Outdated: true}, true},
+		{spec.Node{State: spec.NodeReady, Image: "old", Outdated: true}, false},
+		{spec.Node{State: spec.NodeStarting, Image: "new"}, false},
+	} {
+		st := spec.Status{
+			Cluster:  spec.Cluster{Image: "new", NodeImage: "new", MinNodes: 2},
+			Workload: spec.Workload{Connected: true, Nodes: []spec.Node{{State: spec.NodeReady, Image: "new"}, test.node}},
+		}
+		if got := isDeployed(st); got != test.want || st.Workload.Nodes[1] != test.node {
+			t.Errorf("%+v: got %v and %+v", test.node, got, st.Workload.Nodes[1])
+		}
+	}
+}
+
 func TestDeletionWaitsForTheWorkloadAndLeavesNothing(t *testing.T) {
 	runTest(t, func(h *harness) {
 		h.create()

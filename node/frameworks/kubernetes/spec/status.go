@@ -9,6 +9,10 @@ type Status struct {
 	ControlPlane []ComponentStatus `json:"controlPlane"`
 	Workload     Workload          `json:"workload"`
 	Problems     []string          `json:"problems,omitempty"` // including those of ControlPlane and Workload
+
+	// Deployed means that the last change is complete, except on unreachable nodes. The cluster can still be degraded by
+	// the problems of Workload.
+	Deployed bool `json:"deployed"`
 }
 
 // State summarizes a Status.
