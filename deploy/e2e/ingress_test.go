@@ -177,13 +177,7 @@ func TestIngressFailsNoRequest_Long(t *testing.T) {
 	if shown := string(all[1].must("service", "show", "/shop/web")); !strings.Contains(shown, "shop.test -> http") {
 		t.Errorf("service show does not list the route:\n%s", shown)
 	}
-	var roots []byte
-	await(t, "the cluster's CA", func() bool {
-		var err error
-		roots, err = all[0].muster("ca", "export")
-		return err == nil
-	})
-	c := ingressClient(t, all[0], roots)
+	c := ingressClient(t, all[0], all[0].must("ca", "export"))
 	awaitEcho(t, c, "http://shop.test:7000", "v1")
 
 	ctx, stop := context.WithCancel(t.Context())

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"strings"
+	"time"
 
 	"muster/node/client"
 )
@@ -17,15 +19,29 @@ func Fingerprint(der []byte) string { return fmt.Sprintf("sha256:%x", sha256.Sum
 
 // ClusterCAs returns the DER-encoded CA certificates that a node serves. There are two during a CA rotation.
 func ClusterCAs(ctx context.Context, nodes *client.Client) (out [][]byte, err error) {
-	body, err := nodes.Download(ctx, "/muster/v1/ca.pem")
-	if err != nil {
-		return nil, err
-	}
-	text, err := io.ReadAll(io.LimitReader(body, 1<<20))
+	text, err := DownloadCAs(ctx, nodes)
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		out = append(out, block.Bytes)
 	}
-	return out, errors.Join(err, body.Close())
+	return out, err
+}
+
+// certificateTimeout is how long to wait for a node that has just started to get its first certificate.
+const certificateTimeout = 5 * time.Second
+
+// DownloadCAs returns the cluster's CA certificates in PEM format.
+func DownloadCAs(ctx context.Context, nodes *client.Client) ([]byte, error) {
+	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		body, err := nodes.Download(ctx, "/muster/v1/ca.pem")
+		if err == nil {
+			text, err := io.ReadAll(io.LimitReader(body, 1<<20))
+			return text, errors.Join(err, body.Close())
+		}
+		status, ok := errors.AsType[*client.StatusError](err)
+		if !ok || status.Code != http.StatusServiceUnavailable || time.Since(began) > certificateTimeout {
+			return nil, err
+		}
+	}
 }
 
 // Fingerprints returns the fingerprints of certificates as a comma-separated list.

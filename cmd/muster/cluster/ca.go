@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"time"
@@ -36,12 +35,11 @@ func caShowCommand() *cobra.Command {
 
 func caExportCommand() *cobra.Command {
 	c := cli.Command("export", "Print the CA certificate that clients need to verify the HTTP APIs", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		pem, err := nodes.Download(c.Context(), "/muster/v1/ca.pem")
+		pem, err := cli.DownloadCAs(c.Context(), nodes)
 		if err != nil {
 			return err
 		}
-		defer pem.Close()
-		_, err = io.Copy(c.OutOrStdout(), pem)
+		_, err = c.OutOrStdout().Write(pem)
 		return err
 	})
 	c.Example = `  muster ca export > ca.pem       # on a node; then anywhere
