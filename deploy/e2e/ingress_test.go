@@ -177,7 +177,8 @@ func TestIngressFailsNoRequest_Long(t *testing.T) {
 	if shown := string(all[1].must("service", "show", "/shop/web")); !strings.Contains(shown, "shop.test -> http") {
 		t.Errorf("service show does not list the route:\n%s", shown)
 	}
-	c := ingressClient(t, all[0], all[0].must("ca", "export"))
+	roots := all[0].must("ca", "export")
+	c := ingressClient(t, all[0], roots)
 	awaitEcho(t, c, "http://shop.test:7000", "v1")
 
 	ctx, stop := context.WithCancel(t.Context())
