@@ -7,8 +7,8 @@ import (
 	"muster/node/frameworks/placement"
 )
 
-// A run with startTogether is incomplete if it has lost some of its tasks and waits to replace them. Its other tasks are
-// probably waiting for the missing ones, so they hold their resources without ever finishing.
+// A run with startTogether is incomplete if it has lost some of its tasks and waits to replace them. Its other tasks
+// are probably waiting for the missing ones, so they hold their resources without ever finishing.
 
 // deadlockTimeout is how long an incomplete run may block another run with startTogether.
 const deadlockTimeout = time.Minute
