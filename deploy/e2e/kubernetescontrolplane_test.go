@@ -41,14 +41,7 @@ func (k kubernetesTest) checkLostEtcdVolume() {
 func (k kubernetesTest) checkLostMember() {
 	lost, err := k.AwaitLeader(k.t.Context())
 	k.check(err)
-	var others []netip.Addr
-	for _, m := range k.Machines {
-		if m != lost {
-			others = append(others, netip.MustParseAddr(m.Address))
-		}
-	}
-	k.check(lost.Cut(others, others))
-	lost.KillDaemon()
+	k.disconnect(lost)
 	began := time.Now()
 	k.apply(webPod("survivor", k.Client().Name, "10m"))
 	k.t.Logf("first write after %v", time.Since(began))
@@ -57,16 +50,40 @@ func (k kubernetesTest) checkLostMember() {
 	k.awaitOutput("degraded", k.Muster, "kubernetes", "list")
 	k.t.Log(k.run(k.Muster, "kubernetes", "status"))
 
-	k.check(lost.Cut(nil, nil))
-	k.check(lost.StartDaemon())
+	k.reconnect(lost)
 	k.awaitOutput("ready", k.Muster, "kubernetes", "list")
+}
+
+// disconnect cuts a machine off from the others and kills its daemon. Its tasks keep running.
+func (k kubernetesTest) disconnect(lost *fixture.Machine) {
+	var others []netip.Addr
+	for _, m := range k.Machines {
+		if m != lost {
+			others = append(others, netip.MustParseAddr(m.Address))
+		}
+	}
+	k.check(lost.Cut(others, others))
+	lost.KillDaemon()
+}
+
+func (k kubernetesTest) reconnect(m *fixture.Machine) {
+	k.check(m.Cut(nil, nil))
+	k.check(m.StartDaemon())
 }
 
 func (k kubernetesTest) checkControlPlaneUpgrade() {
 	k.run(k.Kubectl, "create", "deployment", "app", "--image", fixture.Busybox, "--",
 		"sh", "-c", "trap exit TERM; echo running; sleep 9999 & wait")
 	k.awaitOutput("running", k.Kubectl, "logs", "deployment/app")
+	k.upgrade()
+	if status := k.run(k.Muster, "kubernetes", "status", "-o", "json"); strings.Contains(status, k.oldImage()) {
+		k.t.Errorf("the old image is still in use: %s", status)
+	}
+	k.awaitOutput("running", k.Kubectl, "logs", "deployment/app")
+}
 
+// upgrade upgrades the cluster to a new image, and returns the command's output.
+func (k kubernetesTest) upgrade() string {
 	// The image contains the muster binary that builds it, so a modified copy builds another image.
 	content, err := os.ReadFile(binary)
 	k.check(err)
@@ -75,15 +92,40 @@ func (k kubernetesTest) checkControlPlaneUpgrade() {
 	binaries, err := filepath.Abs(filepath.Join(filepath.Dir(binary), "kubernetes"))
 	k.check(err)
 	m := k.Client()
-	_, err = m.Run(k.t.Context(), m.Command(m.Dir, modified, "kubernetes", "upgrade", "--from", binaries, "--timeout=8m"))
+	cmd := m.Command(m.Dir, modified, "kubernetes", "upgrade", "--from", binaries, "--timeout=8m")
+	out, err := m.Run(k.t.Context(), cmd)
 	k.check(err)
+	return out
+}
 
+func (k kubernetesTest) oldImage() string {
 	old, err := k.PushNodeImage(k.t.Context())
 	k.check(err)
-	if status := k.run(k.Muster, "kubernetes", "status", "-o", "json"); strings.Contains(status, old) {
-		k.t.Errorf("the old image is still in use: %s", status)
-	}
-	k.awaitOutput("running", k.Kubectl, "logs", "deployment/app")
+	return old
+}
+
+func TestKubernetesUpgradeReplacesAnUnreachableNodeLater(t *testing.T) {
+	isolatetest.NeedRoot(t)
+	k := startKubernetesMachines(t, 3)
+	old, remote := k.oldImage(), k.Machines[2]
+	remote.KillDaemon() // keeps the control plane off this machine
+	_, err := k.AwaitLeader(t.Context())
+	k.check(err)
+	k.check(k.Create(t.Context()))
+	k.check(remote.StartDaemon())
+	k.apply(webPod("remote", remote.Name, "10m"))
+	k.awaitOutput("this is remote", k.Kubectl, "logs", "remote")
+
+	k.disconnect(remote)
+	k.awaitOutput("unreachable", k.Muster, "kubernetes", "status")
+	t.Log(k.upgrade())
+	k.awaitOutput(old, k.Muster, "kubernetes", "status", "-o", "json")
+
+	k.reconnect(remote)
+	k.awaitCommand("only the new image", k.Muster, []string{"kubernetes", "status", "-o", "json"},
+		func(status string) bool { return !strings.Contains(status, old) })
+	k.apply(webPod("later", remote.Name, "10m"))
+	k.awaitOutput("this is later", k.Kubectl, "logs", "later")
 }
 
 // The steps are those of kubernetes.md.

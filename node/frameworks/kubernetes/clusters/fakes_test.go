@@ -102,6 +102,7 @@ type fakeMaster struct {
 	offers    int
 	reserved  []*mesos.Resource // of etcd
 	launches  []string          // COMPONENT=IMAGE
+	badPulls  int               // number of image pulls that will fail
 }
 
 var agentID = &mesos.AgentID{Value: new("agent")}
@@ -112,7 +113,12 @@ func (m *fakeMaster) Do(_ context.Context, f func(*services.Scheduler, time.Time
 	m.offer("*", nil)
 	m.offer("services", m.reserved)
 	m.scheduler.Tick(time.Now())
-	_, calls, _ := m.scheduler.Take()
+	_, calls, events := m.scheduler.Take()
+	for _, e := range events {
+		if e.Pull != nil {
+			m.scheduler.FinishPull(time.Now(), e.Pull, m.pull())
+		}
+	}
 	for _, call := range calls {
 		if call.Kill != nil {
 			m.report(call.Kill.TaskId, mesos.TaskState_TASK_KILLED)
@@ -143,6 +149,14 @@ func (m *fakeMaster) offer(role string, reserved []*mesos.Resource) {
 	m.scheduler.Handle(time.Now(), &scheduler.Event{
 		Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{Offers: []*mesos.Offer{o}},
 	})
+}
+
+func (m *fakeMaster) pull() error {
+	if m.badPulls == 0 {
+		return nil
+	}
+	m.badPulls--
+	return errors.New("the registry is down")
 }
 
 func (m *fakeMaster) launch(task *mesos.TaskInfo) {

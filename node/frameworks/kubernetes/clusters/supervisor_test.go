@@ -163,6 +163,27 @@ func TestUpgradeStopsAtAFailingComponentAndCanBeReverted(t *testing.T) {
 	})
 }
 
+func TestOnlyRepeatedPullFailuresFailAnUpgrade(t *testing.T) {
+	for badPulls, want := range map[int]bool{1: false, 3: false, 4: true} {
+		runTest(t, func(h *harness) {
+			h.create()
+			h.withServices(func(s *services.Scheduler) {
+				s.EnablePulls()
+				h.master.badPulls = badPulls
+			})
+			h.request("PATCH", "/default", `{"image": "new"}`, http.StatusOK)
+			failing := false
+			for range 200 {
+				time.Sleep(time.Second)
+				failing = failing || h.status().ControlPlane[0].Failing
+			}
+			if image := h.status().Cluster.NodeImage; failing != want || image != "new" {
+				h.Errorf("after %d failed pulls: failing = %t, and the nodes use %q", badPulls, failing, image)
+			}
+		})
+	}
+}
+
 func TestUpgradeKeepsAnAdministratorsChanges(t *testing.T) {
 	runTest(t, func(h *harness) {
 		const api = "/kubernetes/default/api"
@@ -217,8 +238,10 @@ func TestUnreachableNodesDoNotDelayADeployment(t *testing.T) {
 		{spec.Node{State: spec.NodeStarting, Image: "new"}, false},
 	} {
 		st := spec.Status{
-			Cluster:  spec.Cluster{Image: "new", NodeImage: "new", MinNodes: 2},
-			Workload: spec.Workload{Connected: true, Nodes: []spec.Node{{State: spec.NodeReady, Image: "new"}, test.node}},
+			Cluster: spec.Cluster{Image: "new", NodeImage: "new", MinNodes: 2},
+			Workload: spec.Workload{
+				Connected: true, Nodes: []spec.Node{{State: spec.NodeReady, Image: "new"}, test.node},
+			},
 		}
 		if got := isDeployed(st); got != test.want || st.Workload.Nodes[1] != test.node {
 			t.Errorf("%+v: got %v and %+v", test.node, got, st.Workload.Nodes[1])
