@@ -26,6 +26,13 @@ const (
 		"resources": {"requests": {"cpu": "400m", "memory": "128Mi"}}}]}}`
 )
 
+// colocationArgs confines the daemon's tasks to one CPU, and shortens the default estimator's warm-up. With a step of a
+// few seconds, the control plane's startup would count as a peak that fills the machine.
+var colocationArgs = []string{
+	"--cpuset-cpus", "0", "--oversubscription", "on", "--oversubscription-system-cpus", "0",
+	"--oversubscription-step", "30s", "--oversubscription-warm", "1m",
+}
+
 // colocationRows returns the rows that compare sharing two machines between Kubernetes and batch work with a static
 // split.
 func colocationRows() []row {
@@ -113,7 +120,7 @@ func (c *colocation) run(ctx context.Context, m *machine) (err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(c.dir)) }()
 	c.cluster, err = fixture.Start(ctx, fixture.Config{
 		Bin: filepath.Dir(m.muster), Dir: c.dir, Machines: 1,
-		DaemonArgs: append([]string{"--cpuset-cpus", "0"}, quickOversubscription...),
+		DaemonArgs: colocationArgs,
 	})
 	if err != nil {
 		return err
