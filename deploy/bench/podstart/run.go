@@ -14,7 +14,7 @@ import (
 
 const (
 	singleRounds = 20
-	burstRounds  = 2
+	burstRounds  = 6
 	burstSize    = 100
 
 	stepTimeout = 10 * time.Minute
