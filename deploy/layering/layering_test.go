@@ -31,6 +31,7 @@ var mayImport = map[string][]string{
 	"offers/cluster":     {"offers/acl", "offers/allocator", "offers/capability", "offers/constraints", "offers/mesos", "offers/operation", "offers/outbox", "offers/protocol", "offers/ratelimit", "offers/recent", "offers/registry", "offers/resource", "offers/task", "offers/timers", "offers/validate", "offers/view"},
 	"offers/mesos":       {},
 	"offers/resource":    {"offers/mesos"},
+	"offers/generation":  {"offers/mesos"},
 	"offers/offline":     {"offers/mesos"},
 	"offers/privilege":   {"offers/mesos", "offers/resource"},
 	"offers/cgrouplabel": {"offers/mesos"},
@@ -74,7 +75,7 @@ var mayImport = map[string][]string{
 	"telemetry/estimate": {},
 
 	"node":       {"offers", "consensus", "p2p", "isolate", "telemetry", "node"},
-	"node/agent": {"isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource"},
+	"node/agent": {"isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
 
 	"node/agent/agenttest":      {"offers/mesos", "offers/protocol", "offers/resource"},
 	"node/agent/apicontainer":   {"node/agent/checkpoint", "node/agent/loop", "node/agent/outputs", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/volume", "isolate", "offers/mesos", "offers/resource"},
@@ -96,7 +97,7 @@ var mayImport = map[string][]string{
 	"node/agent/taskcgroup":     {"node/agent/supervise", "isolate", "telemetry"},
 	"node/agent/verdict":        {"node/agent/spec", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/workload":       {"offers/cgrouplabel", "node/agent/checkpoint", "node/agent/checks", "node/agent/inventory", "node/agent/leader", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/verdict", "node/agent/volume", "isolate", "offers/acl", "offers/mesos", "offers/offline", "offers/protocol", "offers/resource"},
-	"node/agent/volume":         {"isolate", "offers/mesos", "offers/resource"},
+	"node/agent/volume":         {"isolate", "offers/mesos", "offers/resource", "offers/generation"},
 
 	"node/snapshot":  {"isolate/durable", "offers/mesos"},
 	"node/config":    {"node/setting", "node/snapshot", "node/tlscert", "node/agent", "p2p/hostaddr", "isolate", "telemetry", "offers"},
@@ -140,7 +141,7 @@ var mayImport = map[string][]string{
 	"node/ingress/certs":         {"node/network/netmap", "node/tlscert", "isolate/durable", "offers/registry"},
 	"node/ingress/proxy":         {"node/ingress/certs", "node/network/companion", "node/network/netmap", "isolate/durable"},
 
-	"node/volumes":         {"node/agent/volume", "isolate"},
+	"node/volumes":         {"node/agent/volume", "isolate", "offers/generation"},
 	"node/volumes/tree":    {},
 	"node/volumes/wire":    {},
 	"node/volumes/s3":      {"isolate"},
@@ -163,10 +164,10 @@ var mayImport = map[string][]string{
 
 	"node/frameworks/app":                   {"node/frameworks/jobs/cron", "offers/resource"},
 	"node/frameworks/document":              {"node/frameworks/app", "offers/mesos"},
-	"node/frameworks/placement":             {"node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/registry", "offers/resource", "offers/task", "offers/validate"},
+	"node/frameworks/placement":             {"node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/generation"},
 	"node/frameworks/runner":                {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":         {"offers/acl", "offers/mesos", "offers/registry"},
-	"node/frameworks/services":              {"node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/network/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers"},
+	"node/frameworks/services":              {"node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/network/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation"},
 	"node/frameworks/services/marathon":     {"node/secrets/catalog", "node/volumes/wire", "node/volumes/worker", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/network/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl"},
 	"node/frameworks/jobs":                  {"node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
 	"node/frameworks/kubernetes":            {"node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/privilege", "offers/registry", "offers/resource"},

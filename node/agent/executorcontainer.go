@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -28,7 +29,8 @@ func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started
 	a.published.PutExecutor(e.Key(), e.View())
 	spec := a.work.ExecutorSpec(e)
 	spec.Restart = restart
-	e.Cancel = a.supervisor.Start(e.Framework.ID, spec, a.prepare(e.Launch.GetUser(), own), func(s isolate.Status, measured bool, err error) {
+	prepare := a.prepare(e.Launch.GetUser(), own, e.Sorted()...)
+	e.Cancel = a.supervisor.Start(e.Framework.ID, spec, prepare, func(s isolate.Status, measured bool, err error) {
 		switch {
 		case e.Exited(): // the executor was declared exited while its container was starting
 			a.destroy(e.Supervised(), measured, e.Info().GetResources())
@@ -69,14 +71,16 @@ func (a *Agent) resizeExecutor(e *workload.Executor, then func()) bool {
 	}
 	e.Resizing = true
 	var own []volume.Volume
+	var waiting []*workload.Task
 	for _, t := range e.Sorted() {
 		if t.Phase == workload.WaitingForExecutor {
-			own = append(own, a.volumesToChown(t)...)
+			own, waiting = append(own, a.volumesToChown(t)...), append(waiting, t)
 		}
 	}
 	added := slices.DeleteFunc(slices.Clone(want.Volumes), func(v volume.Volume) bool {
 		return slices.Contains(old.Volumes, v)
 	})
+	useVolumes := a.useVolumes(waiting...)
 	a.supervisor.Control(e.Framework.ID, func() {
 		_, disk := limitation.SandboxDisk(want.Resources.Proto())
 		a.sandboxes.SetQuota(e.Launch.GetDirectory(), disk)
@@ -85,7 +89,7 @@ func (a *Agent) resizeExecutor(e *workload.Executor, then func()) bool {
 			err = a.driver.ScaleProcessLimit(e.ContainerID(), 1+want.ExtraTasks)
 		}
 		if err == nil && !e.AgentManaged() {
-			err = a.volumes.Verify(volume.Mounts(added))
+			err = errors.Join(a.volumes.Verify(volume.Mounts(added)), useVolumes())
 		}
 		if err == nil && !e.AgentManaged() {
 			err = a.driver.Remount(e.ContainerID(), volume.Mounts(old.Volumes), volume.Mounts(want.Volumes), a.applyVolumeQuotas(own))

@@ -169,7 +169,7 @@ func (a *Agent) removeWaiting(t *workload.Task) {
 // start starts a task's container in a background job. If the container already exists, start reattaches to it.
 func (a *Agent) start(t *workload.Task) {
 	t.Enter(workload.Starting)
-	prepare := a.prepare(t.User(), a.volumesToChown(t))
+	prepare := a.prepare(t.User(), a.volumesToChown(t), t)
 	t.Cancel = a.supervisor.Start(t.Framework.ID, a.work.Spec(t), func(spec *isolate.Spec) error {
 		if err := prepare(spec); err != nil || spec.Parent == "" {
 			return err
@@ -183,8 +183,12 @@ func (a *Agent) start(t *workload.Task) {
 
 // prepare returns the function that the start job runs before it starts a container. The function creates the sandbox
 // and applies volume quotas. own lists the volumes to chown to the container's user.
-func (a *Agent) prepare(user string, own []volume.Volume) func(*isolate.Spec) error {
+func (a *Agent) prepare(user string, own []volume.Volume, tasks ...*workload.Task) func(*isolate.Spec) error {
+	useVolumes := a.useVolumes(tasks...)
 	return func(spec *isolate.Spec) error {
+		if err := useVolumes(); err != nil {
+			return err
+		}
 		if err := a.sandboxes.Make(*spec, a.sandboxOwner(spec.Container, user)); err != nil {
 			return err
 		}

@@ -18,6 +18,14 @@ func (a *Agent) Volume(role, id string) (volume.Volume, error) { return a.volume
 // ApplyVolumeQuota puts a new volume under its quota. That is possible only while the volume is empty.
 func (a *Agent) ApplyVolumeQuota(v volume.Volume) { a.applyVolumeQuotas([]volume.Volume{v}) }
 
+// SetVolumeLineage calls volume.Store.SetLineage.
+func (a *Agent) SetVolumeLineage(v volume.Volume, lineage string) error {
+	return a.volumes.SetLineage(v, lineage)
+}
+
+// AdvanceVolume calls volume.Store.Advance.
+func (a *Agent) AdvanceVolume(v volume.Volume, to uint64) error { return a.volumes.Advance(v, to) }
+
 var errOtherLeader = errors.New("the node is not registered with this leader")
 
 // VolumeUsers returns the containers that have any of the given volumes, sorted by ID. It includes tasks that wait for

@@ -6,6 +6,9 @@ import (
 
 	"muster/node/agent/checkpoint"
 	"muster/node/agent/volume"
+	"muster/node/agent/workload"
+	"muster/offers/generation"
+	"muster/offers/mesos"
 	"muster/offers/resource"
 )
 
@@ -63,4 +66,27 @@ func (a *Agent) AcceptVolume(name string) (dir string, err error) {
 	a.log.Warn("operator accepted the current directory of a volume or disk", "name", name, "dir", dir)
 	a.volumes.Check()
 	return dir, nil
+}
+
+// useVolumes returns the function that a job calls before tasks get their persistent volumes, or their executor's. It
+// fails if a volume is newer than its task expects. See package generation.
+func (a *Agent) useVolumes(tasks ...*workload.Task) func() error {
+	needed := map[*mesos.TaskInfo][]volume.Volume{}
+	for _, t := range tasks {
+		if all := slices.Concat(t.Claim.Volumes, t.Executor.Claim.Volumes); len(all) > 0 && t.Claim.Taken() {
+			needed[t.Info()] = all
+		}
+	}
+	return func() error {
+		for task, volumes := range needed {
+			expected, err := generation.OfTask(task)
+			if err == nil {
+				err = a.volumes.Use(volumes, expected)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 }

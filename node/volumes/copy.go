@@ -30,7 +30,7 @@ func (s *Server) serveExport(ctx context.Context, c *call) error {
 		delete(s.exports, c.Ticket)
 		close(ended)
 	}()
-	if err := c.out.Send(wire.Event{Result: &wire.Result{}}); err != nil {
+	if err := c.out.Send(wire.Event{Result: new(c.describeHistory())}); err != nil {
 		return err
 	}
 	_, err := c.in.Request()
@@ -75,6 +75,9 @@ func (s *Server) serveCopy(ctx context.Context, c *call) error {
 		return err
 	}
 	defer end()
+	if err := s.inheritLineages(c, c.Lineages); err != nil {
+		return err
+	}
 	c.report(func() wire.Progress { return wire.Progress{Step: "comparing"} })
 	var all copies
 	for n, source := range c.Sources {
@@ -101,7 +104,7 @@ func (s *Server) serveCopy(ctx context.Context, c *call) error {
 		}
 		before := all.received()
 		c.report(all.progress("copying", first))
-		if err := errors.Join(s.checkIdle(ctx, c), context.Cause(ctx)); err != nil {
+		if err := errors.Join(s.checkUnused(ctx, c), context.Cause(ctx)); err != nil {
 			return err
 		}
 		if err := all.pass(ctx); err != nil {

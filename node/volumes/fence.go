@@ -31,7 +31,7 @@ func (s *Server) beginWriting(ctx context.Context, c *call) (end func(), err err
 		previous.cancel(errSuperseded)
 		<-previous.done
 	}
-	if err := s.checkIdle(ctx, c); err != nil {
+	if err := s.checkUnused(ctx, c); err != nil {
 		close(w.done)
 		return nil, err
 	}

@@ -17,6 +17,7 @@ import (
 	"muster/node/agent/volume"
 	"muster/node/volumes/tree"
 	"muster/node/volumes/wire"
+	"muster/offers/generation"
 )
 
 // Agent is the agent that owns the volumes.
@@ -28,6 +29,9 @@ type Agent interface {
 	VolumeUsers(ctx context.Context, term uint64, volumes []volume.Volume) ([]volume.User, error)
 	// ApplyVolumeQuota puts an empty volume under its quota.
 	ApplyVolumeQuota(v volume.Volume)
+	// SetVolumeLineage and AdvanceVolume change a volume's history. See volume.Store.
+	SetVolumeLineage(v volume.Volume, lineage string) error
+	AdvanceVolume(v volume.Volume, to uint64) error
 }
 
 // Config configures a Server. All fields are required.
@@ -105,7 +109,8 @@ func (s *Server) Serve(ctx context.Context, conn net.Conn, peer string) error {
 	if err != nil {
 		last = wire.Event{Error: &wire.Error{Message: err.Error()}}
 		if known, ok := errors.AsType[*wire.Error](err); ok {
-			last.Error.Missing, last.Error.Permanent = known.Missing, known.Permanent
+			*last.Error = *known
+			last.Error.Message = err.Error()
 		}
 	}
 	err = errors.Join(err, c.out.Send(last))
@@ -153,12 +158,12 @@ func (s *Server) serveLeader(ctx context.Context, c *call, peer string) (result 
 	}
 	switch c.Operation {
 	case wire.Check:
-		return result, nil
+		return c.describeHistory(), nil
 	case wire.Measure:
 		result.Usage, err = measure(ctx, c.roots)
 		return result, err
 	case wire.Idle:
-		return result, s.awaitIdle(ctx, c)
+		return s.serveIdle(ctx, c)
 	case wire.Export:
 		return result, s.serveExport(ctx, c)
 	case wire.Copy:
@@ -181,6 +186,9 @@ func (s *Server) openVolumes(c *call) error {
 		v, err := s.cfg.Agent.Volume(named.Role, named.ID)
 		if err != nil {
 			return &wire.Error{Message: err.Error(), Missing: errors.Is(err, volume.ErrUnknown)}
+		}
+		if err := generation.Check(named.ID, v.History.Generation, c.Generation); err != nil {
+			return outdated(err)
 		}
 		root, err := openDirectory(v.Dir)
 		if err != nil {

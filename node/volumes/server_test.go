@@ -15,6 +15,7 @@ import (
 	"sync"
 	"testing"
 
+	"muster/isolate/history"
 	"muster/node/agent/volume"
 	"muster/node/volumes/wire"
 )
@@ -38,6 +39,7 @@ func newTestNode(t *testing.T) *testNode {
 	n := &testNode{t: t, dir: t.TempDir(), onFreeze: func(bool) error { return nil }}
 	for _, name := range []string{"old", "new", "backups"} {
 		check(t, os.Mkdir(n.path(name), 0o755))
+		check(t, history.Write(n.path(name), history.New(name)))
 	}
 	n.Server = New(Config{
 		Dir: n.dir, Agent: n, Log: slog.New(slog.DiscardHandler), OpenHostPath: func(path string, _ bool) (*os.Root, error) {
@@ -53,7 +55,18 @@ func newTestNode(t *testing.T) *testNode {
 func (n *testNode) path(name string) string { return filepath.Join(n.dir, name) }
 
 func (n *testNode) Volume(_, id string) (volume.Volume, error) {
-	return volume.Volume{Key: id, Dir: n.path(id), Disk: n.path("volumes"), Size: 1 << 20}, nil
+	h, err := history.Read(n.path(id))
+	return volume.Volume{Key: id, Dir: n.path(id), Disk: n.path("volumes"), Size: 1 << 20, History: h}, err
+}
+
+func (n *testNode) SetVolumeLineage(v volume.Volume, lineage string) error {
+	v.History.Lineage = lineage
+	return history.Write(v.Dir, v.History)
+}
+
+func (n *testNode) AdvanceVolume(v volume.Volume, to uint64) error {
+	v.History.Generation = to
+	return history.Write(v.Dir, v.History)
 }
 
 func (n *testNode) VolumeUsers(_ context.Context, term uint64, volumes []volume.Volume) ([]volume.User, error) {

@@ -226,6 +226,9 @@ func (q *Queue) beginDestroy(o *operation) {
 		destroy()
 	}
 	q.onVolumes(o, volumes, q.Volumes.CheckDestroy, func(err error) {
+		if err == nil {
+			err = q.Volumes.CheckGenerations(volumes)
+		}
 		if err != nil {
 			q.fail(o, err)
 			return

@@ -24,5 +24,7 @@ func (s *Store) Lookup(role, id string) (Volume, error) {
 	}
 	found.busy.Lock()
 	defer found.busy.Unlock()
-	return found.Volume, s.verify(found)
+	v, err := found.Volume, s.verify(found)
+	v.History = s.recordedHistory(v)
+	return v, err
 }

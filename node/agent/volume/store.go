@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"muster/isolate/durable"
+	"muster/isolate/history"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
@@ -46,7 +47,8 @@ type Store struct {
 
 // records is the content of RecordsFile.
 type records struct {
-	Volumes map[string]identity `json:"volumes"` // by Volume.name
+	Volumes   map[string]identity       `json:"volumes"`   // by Volume.name
+	Histories map[string]history.Record `json:"histories"` // by Volume.name
 	// Disks maps each disk's directory to its mount point. The value is "" if the disk is a plain directory.
 	Disks map[string]string `json:"disks"`
 }
@@ -67,12 +69,17 @@ func Open(cfg Config) (*Store, error) {
 	}
 	s := &Store{
 		cfg: cfg, volumes: map[string]*entry{}, disks: map[string]error{},
-		records: records{Volumes: map[string]identity{}, Disks: map[string]string{}},
+		records: records{
+			Volumes: map[string]identity{}, Histories: map[string]history.Record{}, Disks: map[string]string{},
+		},
 	}
 	for _, v := range cfg.Volumes {
 		s.track(v)
 		if id, ok := saved.Volumes[v.name()]; ok {
 			s.records.Volumes[v.name()] = id
+		}
+		if h, ok := saved.Histories[v.name()]; ok {
+			s.records.Histories[v.name()] = h
 		}
 	}
 	if err := s.checkNewMountDisks(saved); err != nil {
@@ -133,7 +140,7 @@ func (s *Store) save() error {
 		s.mu.Unlock()
 		return nil
 	}
-	snapshot := records{Volumes: maps.Clone(s.records.Volumes), Disks: maps.Clone(s.records.Disks)}
+	snapshot := records{maps.Clone(s.records.Volumes), maps.Clone(s.records.Histories), maps.Clone(s.records.Disks)}
 	s.dirty = false
 	s.mu.Unlock()
 
@@ -178,6 +185,7 @@ func (s *Store) DropRecord(v Volume) {
 	if e := s.volumes[v.Dir]; e != nil && e.Key == v.Key {
 		delete(s.volumes, v.Dir)
 		delete(s.records.Volumes, v.name())
+		delete(s.records.Histories, v.name())
 	}
 }
 
@@ -205,6 +213,9 @@ func (s *Store) Create(v Volume) error {
 		return fmt.Errorf("cannot create volume %s: %w", v.ID(), err)
 	}
 	if err := s.restamp(v); err != nil {
+		return fmt.Errorf("cannot create volume %s: %w", v.ID(), err)
+	}
+	if err := s.writeHistory(v, history.New(v.ID())); err != nil {
 		return fmt.Errorf("cannot create volume %s: %w", v.ID(), err)
 	}
 	s.track(v)
@@ -261,6 +272,9 @@ func (s *Store) Accept(name string) (string, error) {
 		dir = e.Dir
 		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 			return "", fmt.Errorf("%s is not a directory: restore it, or create it to start with an empty volume", dir)
+		}
+		if err := s.acceptHistory(e.Volume); err != nil {
+			return "", err
 		}
 		if err := s.restamp(e.Volume); err != nil {
 			return "", err

@@ -81,6 +81,9 @@ func (s *Store) containing(path string) *entry {
 // verify checks one volume and stores the result. The caller holds e.busy.
 func (s *Store) verify(e *entry) error {
 	err := s.compare(e.Volume)
+	if err == nil {
+		err = s.loadHistory(e.Volume)
+	}
 	if err != nil {
 		err = s.withAdvice(fmt.Errorf("persistent volume %s is unavailable: %w", e.ID(), err), e.ID())
 	}

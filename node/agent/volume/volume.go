@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"muster/isolate"
+	"muster/isolate/history"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
@@ -21,6 +22,8 @@ type Volume struct {
 	Shared    bool
 	Target    string // mount path in the container; relative paths are in the sandbox
 	ReadOnly  bool
+
+	History history.Record // set only by Store.Lookup
 }
 
 // Of returns the Volume for a persistent volume resource. Directories follow Mesos's layout, in which slashes in a role

@@ -7,9 +7,9 @@ const Protocol = "volume/1"
 
 // Operations of a Request.
 const (
-	Check   = "check"   // verify that the volumes exist
+	Check   = "check"   // verify that the volumes exist, and report their history
 	Measure = "measure" // report the volumes' disk usage
-	Idle    = "idle"    // verify that no task can write to the volumes
+	Idle    = "idle"    // verify that no task can write to the volumes, and raise them to Generation
 	Export  = "export"  // let Peer read the volumes with Ticket, as long as this stream is open
 	Read    = "read"    // sent by that peer; the stream then carries package mirror's protocol
 	Copy    = "copy"    // mirror Sources from Peer into the volumes; each further Request on the stream runs one pass
@@ -21,15 +21,18 @@ const (
 type Request struct {
 	Operation string   `json:"operation"`
 	Volumes   []Volume `json:"volumes,omitempty"`
+	// Generation is the highest generation that the volumes may have. See package offers/generation.
+	Generation uint64 `json:"generation,omitempty"`
 
 	// A node accepts only the term of its current leader. A request that writes to a volume cancels the one before it,
 	// and is rejected if a request with a higher sequence number has already arrived.
 	Term     uint64 `json:"term,omitempty"`
 	Sequence uint64 `json:"sequence,omitempty"`
 
-	Peer    string   `json:"peer,omitempty"`
-	Ticket  string   `json:"ticket,omitempty"`
-	Sources []Volume `json:"sources,omitempty"` // in the order of Volumes
+	Peer     string   `json:"peer,omitempty"`
+	Ticket   string   `json:"ticket,omitempty"`
+	Sources  []Volume `json:"sources,omitempty"`  // in the order of Volumes
+	Lineages []string `json:"lineages,omitempty"` // of Sources
 
 	Service string `json:"service,omitempty"`
 	Index   int    `json:"index,omitempty"`
@@ -76,6 +79,10 @@ type Result struct {
 	Location string    `json:"location,omitempty"`      // where the archive is stored
 	Time     time.Time `json:"time,omitzero"`           // when the backup was taken
 	Frozen   float64   `json:"frozenSeconds,omitempty"` // how long the instance was frozen for the backup
+
+	Lineages   []string `json:"lineages,omitempty"` // of each volume
+	Generation uint64   `json:"generation,omitempty"`
+	Unfenced   bool     `json:"unfenced,omitempty"` // Idle could not write the generation to disk
 }
 
 // Error is the failure of an operation.
@@ -83,6 +90,7 @@ type Error struct {
 	Message   string `json:"message"`
 	Missing   bool   `json:"missing,omitempty"`   // the node does not have a volume of the request
 	Permanent bool   `json:"permanent,omitempty"` // a retry cannot succeed
+	Outdated  bool   `json:"outdated,omitempty"`  // a volume is newer than the request expects
 }
 
 func (e *Error) Error() string { return e.Message }
