@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -57,7 +58,7 @@ func (a *Agent) register() {
 	if a.cfg.TLSOnly {
 		m.TlsOnly = proto.Bool(true)
 	}
-	m.Operations = a.operations.Messages()
+	m.Operations, m.Volumes = a.operations.Messages(), a.volumeHistories()
 	listed := make(map[string]bool)
 	addFramework := func(f *workload.Framework) {
 		if !listed[f.ID] {
@@ -88,6 +89,15 @@ func (a *Agent) register() {
 	}
 	trimRegistration(m)
 	a.link.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: m}})
+}
+
+func (a *Agent) volumeHistories() (out []*protocol.VolumeHistory) {
+	all := a.volumes.Histories()
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		h := all[name]
+		out = append(out, &protocol.VolumeHistory{Name: &name, Lineage: &h.Lineage, Generation: &h.Generation})
+	}
+	return out
 }
 
 // maxRegister is the maximum size of a registration message in bytes. The link to the leader limits the size of

@@ -560,8 +560,10 @@ type Register struct {
 	TlsOnly *bool `protobuf:"varint,14,opt,name=tls_only,json=tlsOnly" json:"tls_only,omitempty"`
 	// See Oversubscribed.
 	AcceptsIdleGuarantees *bool `protobuf:"varint,15,opt,name=accepts_idle_guarantees,json=acceptsIdleGuarantees" json:"accepts_idle_guarantees,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// The histories of the persistent volumes. Agents of earlier releases report none.
+	Volumes       []*VolumeHistory `protobuf:"bytes,16,rep,name=volumes" json:"volumes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Register) Reset() {
@@ -699,6 +701,75 @@ func (x *Register) GetAcceptsIdleGuarantees() bool {
 	return false
 }
 
+func (x *Register) GetVolumes() []*VolumeHistory {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+// VolumeHistory is the record that is stored with a persistent volume. See package isolate/history.
+type VolumeHistory struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The volume's role and persistence ID, as "role/ID".
+	Name          *string `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	Lineage       *string `protobuf:"bytes,2,opt,name=lineage" json:"lineage,omitempty"`
+	Generation    *uint64 `protobuf:"varint,3,opt,name=generation" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeHistory) Reset() {
+	*x = VolumeHistory{}
+	mi := &file_protocol_protocol_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeHistory) ProtoMessage() {}
+
+func (x *VolumeHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_protocol_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeHistory.ProtoReflect.Descriptor instead.
+func (*VolumeHistory) Descriptor() ([]byte, []int) {
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *VolumeHistory) GetName() string {
+	if x != nil && x.Name != nil {
+		return *x.Name
+	}
+	return ""
+}
+
+func (x *VolumeHistory) GetLineage() string {
+	if x != nil && x.Lineage != nil {
+		return *x.Lineage
+	}
+	return ""
+}
+
+func (x *VolumeHistory) GetGeneration() uint64 {
+	if x != nil && x.Generation != nil {
+		return *x.Generation
+	}
+	return 0
+}
+
 type Registered struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	AgentId *mesos.AgentID         `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
@@ -713,7 +784,7 @@ type Registered struct {
 
 func (x *Registered) Reset() {
 	*x = Registered{}
-	mi := &file_protocol_protocol_proto_msgTypes[3]
+	mi := &file_protocol_protocol_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -725,7 +796,7 @@ func (x *Registered) String() string {
 func (*Registered) ProtoMessage() {}
 
 func (x *Registered) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[3]
+	mi := &file_protocol_protocol_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -738,7 +809,7 @@ func (x *Registered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registered.ProtoReflect.Descriptor instead.
 func (*Registered) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{3}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Registered) GetAgentId() *mesos.AgentID {
@@ -772,7 +843,7 @@ type History struct {
 
 func (x *History) Reset() {
 	*x = History{}
-	mi := &file_protocol_protocol_proto_msgTypes[4]
+	mi := &file_protocol_protocol_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -784,7 +855,7 @@ func (x *History) String() string {
 func (*History) ProtoMessage() {}
 
 func (x *History) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[4]
+	mi := &file_protocol_protocol_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -797,7 +868,7 @@ func (x *History) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use History.ProtoReflect.Descriptor instead.
 func (*History) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{4}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *History) GetTasks() []*mesos.Task {
@@ -819,7 +890,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_protocol_protocol_proto_msgTypes[5]
+	mi := &file_protocol_protocol_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -831,7 +902,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[5]
+	mi := &file_protocol_protocol_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -844,7 +915,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{5}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Refused) GetMessage() string {
@@ -877,7 +948,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_protocol_protocol_proto_msgTypes[6]
+	mi := &file_protocol_protocol_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -889,7 +960,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[6]
+	mi := &file_protocol_protocol_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -902,7 +973,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{6}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Heartbeat) GetLessons() *Lessons {
@@ -939,7 +1010,7 @@ type Lessons struct {
 
 func (x *Lessons) Reset() {
 	*x = Lessons{}
-	mi := &file_protocol_protocol_proto_msgTypes[7]
+	mi := &file_protocol_protocol_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -951,7 +1022,7 @@ func (x *Lessons) String() string {
 func (*Lessons) ProtoMessage() {}
 
 func (x *Lessons) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[7]
+	mi := &file_protocol_protocol_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -964,7 +1035,7 @@ func (x *Lessons) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lessons.ProtoReflect.Descriptor instead.
 func (*Lessons) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{7}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Lessons) GetNodes() uint32 {
@@ -1008,7 +1079,7 @@ type RunTask struct {
 
 func (x *RunTask) Reset() {
 	*x = RunTask{}
-	mi := &file_protocol_protocol_proto_msgTypes[8]
+	mi := &file_protocol_protocol_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1020,7 +1091,7 @@ func (x *RunTask) String() string {
 func (*RunTask) ProtoMessage() {}
 
 func (x *RunTask) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[8]
+	mi := &file_protocol_protocol_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1033,7 +1104,7 @@ func (x *RunTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunTask.ProtoReflect.Descriptor instead.
 func (*RunTask) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{8}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RunTask) GetFramework() *mesos.FrameworkInfo {
@@ -1093,7 +1164,7 @@ type KillTask struct {
 
 func (x *KillTask) Reset() {
 	*x = KillTask{}
-	mi := &file_protocol_protocol_proto_msgTypes[9]
+	mi := &file_protocol_protocol_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1105,7 +1176,7 @@ func (x *KillTask) String() string {
 func (*KillTask) ProtoMessage() {}
 
 func (x *KillTask) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[9]
+	mi := &file_protocol_protocol_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1118,7 +1189,7 @@ func (x *KillTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillTask.ProtoReflect.Descriptor instead.
 func (*KillTask) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{9}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *KillTask) GetFrameworkId() *mesos.FrameworkID {
@@ -1169,7 +1240,7 @@ type Update struct {
 
 func (x *Update) Reset() {
 	*x = Update{}
-	mi := &file_protocol_protocol_proto_msgTypes[10]
+	mi := &file_protocol_protocol_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1181,7 +1252,7 @@ func (x *Update) String() string {
 func (*Update) ProtoMessage() {}
 
 func (x *Update) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[10]
+	mi := &file_protocol_protocol_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1194,7 +1265,7 @@ func (x *Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Update.ProtoReflect.Descriptor instead.
 func (*Update) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{10}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Update) GetFrameworkId() *mesos.FrameworkID {
@@ -1229,7 +1300,7 @@ type Acknowledge struct {
 
 func (x *Acknowledge) Reset() {
 	*x = Acknowledge{}
-	mi := &file_protocol_protocol_proto_msgTypes[11]
+	mi := &file_protocol_protocol_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1241,7 +1312,7 @@ func (x *Acknowledge) String() string {
 func (*Acknowledge) ProtoMessage() {}
 
 func (x *Acknowledge) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[11]
+	mi := &file_protocol_protocol_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1254,7 +1325,7 @@ func (x *Acknowledge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acknowledge.ProtoReflect.Descriptor instead.
 func (*Acknowledge) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{11}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Acknowledge) GetFrameworkId() *mesos.FrameworkID {
@@ -1293,7 +1364,7 @@ type ApplyOperation struct {
 
 func (x *ApplyOperation) Reset() {
 	*x = ApplyOperation{}
-	mi := &file_protocol_protocol_proto_msgTypes[12]
+	mi := &file_protocol_protocol_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1305,7 +1376,7 @@ func (x *ApplyOperation) String() string {
 func (*ApplyOperation) ProtoMessage() {}
 
 func (x *ApplyOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[12]
+	mi := &file_protocol_protocol_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1318,7 +1389,7 @@ func (x *ApplyOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyOperation.ProtoReflect.Descriptor instead.
 func (*ApplyOperation) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{12}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ApplyOperation) GetFrameworkId() *mesos.FrameworkID {
@@ -1358,7 +1429,7 @@ type UpdateOperation struct {
 
 func (x *UpdateOperation) Reset() {
 	*x = UpdateOperation{}
-	mi := &file_protocol_protocol_proto_msgTypes[13]
+	mi := &file_protocol_protocol_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1370,7 +1441,7 @@ func (x *UpdateOperation) String() string {
 func (*UpdateOperation) ProtoMessage() {}
 
 func (x *UpdateOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[13]
+	mi := &file_protocol_protocol_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1383,7 +1454,7 @@ func (x *UpdateOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateOperation.ProtoReflect.Descriptor instead.
 func (*UpdateOperation) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{13}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *UpdateOperation) GetFrameworkId() *mesos.FrameworkID {
@@ -1424,7 +1495,7 @@ type AcknowledgeOperation struct {
 
 func (x *AcknowledgeOperation) Reset() {
 	*x = AcknowledgeOperation{}
-	mi := &file_protocol_protocol_proto_msgTypes[14]
+	mi := &file_protocol_protocol_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1507,7 @@ func (x *AcknowledgeOperation) String() string {
 func (*AcknowledgeOperation) ProtoMessage() {}
 
 func (x *AcknowledgeOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[14]
+	mi := &file_protocol_protocol_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1520,7 @@ func (x *AcknowledgeOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeOperation.ProtoReflect.Descriptor instead.
 func (*AcknowledgeOperation) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{14}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AcknowledgeOperation) GetOperationUuid() []byte {
@@ -1477,7 +1548,7 @@ type ReconcileOperations struct {
 
 func (x *ReconcileOperations) Reset() {
 	*x = ReconcileOperations{}
-	mi := &file_protocol_protocol_proto_msgTypes[15]
+	mi := &file_protocol_protocol_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1489,7 +1560,7 @@ func (x *ReconcileOperations) String() string {
 func (*ReconcileOperations) ProtoMessage() {}
 
 func (x *ReconcileOperations) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[15]
+	mi := &file_protocol_protocol_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1502,7 +1573,7 @@ func (x *ReconcileOperations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileOperations.ProtoReflect.Descriptor instead.
 func (*ReconcileOperations) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{15}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReconcileOperations) GetOperationUuids() [][]byte {
@@ -1523,7 +1594,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_protocol_protocol_proto_msgTypes[16]
+	mi := &file_protocol_protocol_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1535,7 +1606,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[16]
+	mi := &file_protocol_protocol_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1548,7 +1619,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{16}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Drain) GetConfig() *mesos.DrainConfig {
@@ -1567,7 +1638,7 @@ type ShutdownFramework struct {
 
 func (x *ShutdownFramework) Reset() {
 	*x = ShutdownFramework{}
-	mi := &file_protocol_protocol_proto_msgTypes[17]
+	mi := &file_protocol_protocol_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1579,7 +1650,7 @@ func (x *ShutdownFramework) String() string {
 func (*ShutdownFramework) ProtoMessage() {}
 
 func (x *ShutdownFramework) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[17]
+	mi := &file_protocol_protocol_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1592,7 +1663,7 @@ func (x *ShutdownFramework) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownFramework.ProtoReflect.Descriptor instead.
 func (*ShutdownFramework) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{17}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ShutdownFramework) GetFrameworkId() *mesos.FrameworkID {
@@ -1612,7 +1683,7 @@ type ShutdownExecutor struct {
 
 func (x *ShutdownExecutor) Reset() {
 	*x = ShutdownExecutor{}
-	mi := &file_protocol_protocol_proto_msgTypes[18]
+	mi := &file_protocol_protocol_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1624,7 +1695,7 @@ func (x *ShutdownExecutor) String() string {
 func (*ShutdownExecutor) ProtoMessage() {}
 
 func (x *ShutdownExecutor) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[18]
+	mi := &file_protocol_protocol_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1637,7 +1708,7 @@ func (x *ShutdownExecutor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownExecutor.ProtoReflect.Descriptor instead.
 func (*ShutdownExecutor) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{18}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ShutdownExecutor) GetFrameworkId() *mesos.FrameworkID {
@@ -1663,7 +1734,7 @@ type UpdateFramework struct {
 
 func (x *UpdateFramework) Reset() {
 	*x = UpdateFramework{}
-	mi := &file_protocol_protocol_proto_msgTypes[19]
+	mi := &file_protocol_protocol_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1675,7 +1746,7 @@ func (x *UpdateFramework) String() string {
 func (*UpdateFramework) ProtoMessage() {}
 
 func (x *UpdateFramework) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[19]
+	mi := &file_protocol_protocol_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1688,7 +1759,7 @@ func (x *UpdateFramework) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFramework.ProtoReflect.Descriptor instead.
 func (*UpdateFramework) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{19}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *UpdateFramework) GetFramework() *mesos.FrameworkInfo {
@@ -1709,7 +1780,7 @@ type Reconcile struct {
 
 func (x *Reconcile) Reset() {
 	*x = Reconcile{}
-	mi := &file_protocol_protocol_proto_msgTypes[20]
+	mi := &file_protocol_protocol_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1721,7 +1792,7 @@ func (x *Reconcile) String() string {
 func (*Reconcile) ProtoMessage() {}
 
 func (x *Reconcile) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[20]
+	mi := &file_protocol_protocol_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1734,7 +1805,7 @@ func (x *Reconcile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reconcile.ProtoReflect.Descriptor instead.
 func (*Reconcile) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{20}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Reconcile) GetTasks() []*Reconcile_Task {
@@ -1754,7 +1825,7 @@ type Reconciled struct {
 
 func (x *Reconciled) Reset() {
 	*x = Reconciled{}
-	mi := &file_protocol_protocol_proto_msgTypes[21]
+	mi := &file_protocol_protocol_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1766,7 +1837,7 @@ func (x *Reconciled) String() string {
 func (*Reconciled) ProtoMessage() {}
 
 func (x *Reconciled) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[21]
+	mi := &file_protocol_protocol_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1779,7 +1850,7 @@ func (x *Reconciled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reconciled.ProtoReflect.Descriptor instead.
 func (*Reconciled) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{21}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Reconciled) GetUnknown() []*Reconcile_Task {
@@ -1800,7 +1871,7 @@ type FrameworkMessage struct {
 
 func (x *FrameworkMessage) Reset() {
 	*x = FrameworkMessage{}
-	mi := &file_protocol_protocol_proto_msgTypes[22]
+	mi := &file_protocol_protocol_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1812,7 +1883,7 @@ func (x *FrameworkMessage) String() string {
 func (*FrameworkMessage) ProtoMessage() {}
 
 func (x *FrameworkMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[22]
+	mi := &file_protocol_protocol_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1825,7 +1896,7 @@ func (x *FrameworkMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameworkMessage.ProtoReflect.Descriptor instead.
 func (*FrameworkMessage) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{22}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FrameworkMessage) GetFrameworkId() *mesos.FrameworkID {
@@ -1860,7 +1931,7 @@ type ExecutorMessage struct {
 
 func (x *ExecutorMessage) Reset() {
 	*x = ExecutorMessage{}
-	mi := &file_protocol_protocol_proto_msgTypes[23]
+	mi := &file_protocol_protocol_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1872,7 +1943,7 @@ func (x *ExecutorMessage) String() string {
 func (*ExecutorMessage) ProtoMessage() {}
 
 func (x *ExecutorMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[23]
+	mi := &file_protocol_protocol_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1885,7 +1956,7 @@ func (x *ExecutorMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorMessage.ProtoReflect.Descriptor instead.
 func (*ExecutorMessage) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{23}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ExecutorMessage) GetFrameworkId() *mesos.FrameworkID {
@@ -1920,7 +1991,7 @@ type ExecutorExited struct {
 
 func (x *ExecutorExited) Reset() {
 	*x = ExecutorExited{}
-	mi := &file_protocol_protocol_proto_msgTypes[24]
+	mi := &file_protocol_protocol_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1932,7 +2003,7 @@ func (x *ExecutorExited) String() string {
 func (*ExecutorExited) ProtoMessage() {}
 
 func (x *ExecutorExited) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[24]
+	mi := &file_protocol_protocol_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1945,7 +2016,7 @@ func (x *ExecutorExited) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorExited.ProtoReflect.Descriptor instead.
 func (*ExecutorExited) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{24}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ExecutorExited) GetFrameworkId() *mesos.FrameworkID {
@@ -1981,7 +2052,7 @@ type Oversubscribed struct {
 
 func (x *Oversubscribed) Reset() {
 	*x = Oversubscribed{}
-	mi := &file_protocol_protocol_proto_msgTypes[25]
+	mi := &file_protocol_protocol_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1993,7 +2064,7 @@ func (x *Oversubscribed) String() string {
 func (*Oversubscribed) ProtoMessage() {}
 
 func (x *Oversubscribed) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[25]
+	mi := &file_protocol_protocol_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2006,7 +2077,7 @@ func (x *Oversubscribed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Oversubscribed.ProtoReflect.Descriptor instead.
 func (*Oversubscribed) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{25}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Oversubscribed) GetTotal() []*mesos.Resource {
@@ -2044,7 +2115,7 @@ type GatewayToMaster struct {
 
 func (x *GatewayToMaster) Reset() {
 	*x = GatewayToMaster{}
-	mi := &file_protocol_protocol_proto_msgTypes[26]
+	mi := &file_protocol_protocol_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2056,7 +2127,7 @@ func (x *GatewayToMaster) String() string {
 func (*GatewayToMaster) ProtoMessage() {}
 
 func (x *GatewayToMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[26]
+	mi := &file_protocol_protocol_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2069,7 +2140,7 @@ func (x *GatewayToMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GatewayToMaster.ProtoReflect.Descriptor instead.
 func (*GatewayToMaster) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{26}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GatewayToMaster) GetMessage() isGatewayToMaster_Message {
@@ -2224,7 +2295,7 @@ type MasterToGateway struct {
 
 func (x *MasterToGateway) Reset() {
 	*x = MasterToGateway{}
-	mi := &file_protocol_protocol_proto_msgTypes[27]
+	mi := &file_protocol_protocol_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2236,7 +2307,7 @@ func (x *MasterToGateway) String() string {
 func (*MasterToGateway) ProtoMessage() {}
 
 func (x *MasterToGateway) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[27]
+	mi := &file_protocol_protocol_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2249,7 +2320,7 @@ func (x *MasterToGateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterToGateway.ProtoReflect.Descriptor instead.
 func (*MasterToGateway) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{27}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *MasterToGateway) GetTerm() uint64 {
@@ -2372,7 +2443,7 @@ type Subscribe struct {
 
 func (x *Subscribe) Reset() {
 	*x = Subscribe{}
-	mi := &file_protocol_protocol_proto_msgTypes[28]
+	mi := &file_protocol_protocol_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2384,7 +2455,7 @@ func (x *Subscribe) String() string {
 func (*Subscribe) ProtoMessage() {}
 
 func (x *Subscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[28]
+	mi := &file_protocol_protocol_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2397,7 +2468,7 @@ func (x *Subscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribe.ProtoReflect.Descriptor instead.
 func (*Subscribe) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{28}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Subscribe) GetSessionId() string {
@@ -2454,7 +2525,7 @@ type Settled struct {
 
 func (x *Settled) Reset() {
 	*x = Settled{}
-	mi := &file_protocol_protocol_proto_msgTypes[29]
+	mi := &file_protocol_protocol_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2466,7 +2537,7 @@ func (x *Settled) String() string {
 func (*Settled) ProtoMessage() {}
 
 func (x *Settled) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[29]
+	mi := &file_protocol_protocol_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2479,7 +2550,7 @@ func (x *Settled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settled.ProtoReflect.Descriptor instead.
 func (*Settled) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{29}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Settled) GetSessionId() string {
@@ -2508,7 +2579,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_protocol_protocol_proto_msgTypes[30]
+	mi := &file_protocol_protocol_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2520,7 +2591,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[30]
+	mi := &file_protocol_protocol_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2533,7 +2604,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{30}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Progress) GetSessionId() string {
@@ -2569,7 +2640,7 @@ type Call struct {
 
 func (x *Call) Reset() {
 	*x = Call{}
-	mi := &file_protocol_protocol_proto_msgTypes[31]
+	mi := &file_protocol_protocol_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2581,7 +2652,7 @@ func (x *Call) String() string {
 func (*Call) ProtoMessage() {}
 
 func (x *Call) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[31]
+	mi := &file_protocol_protocol_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2594,7 +2665,7 @@ func (x *Call) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call.ProtoReflect.Descriptor instead.
 func (*Call) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{31}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Call) GetCallId() uint64 {
@@ -2654,7 +2725,7 @@ type Operate struct {
 
 func (x *Operate) Reset() {
 	*x = Operate{}
-	mi := &file_protocol_protocol_proto_msgTypes[32]
+	mi := &file_protocol_protocol_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2666,7 +2737,7 @@ func (x *Operate) String() string {
 func (*Operate) ProtoMessage() {}
 
 func (x *Operate) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[32]
+	mi := &file_protocol_protocol_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2679,7 +2750,7 @@ func (x *Operate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operate.ProtoReflect.Descriptor instead.
 func (*Operate) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{32}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Operate) GetCallId() uint64 {
@@ -2722,7 +2793,7 @@ type Pending struct {
 
 func (x *Pending) Reset() {
 	*x = Pending{}
-	mi := &file_protocol_protocol_proto_msgTypes[33]
+	mi := &file_protocol_protocol_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2734,7 +2805,7 @@ func (x *Pending) String() string {
 func (*Pending) ProtoMessage() {}
 
 func (x *Pending) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[33]
+	mi := &file_protocol_protocol_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2747,7 +2818,7 @@ func (x *Pending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pending.ProtoReflect.Descriptor instead.
 func (*Pending) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{33}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Pending) GetFrameworkId() *mesos.FrameworkID {
@@ -2774,7 +2845,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_protocol_protocol_proto_msgTypes[34]
+	mi := &file_protocol_protocol_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2786,7 +2857,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[34]
+	mi := &file_protocol_protocol_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2799,7 +2870,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{34}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Event) GetSessionId() string {
@@ -2835,7 +2906,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_protocol_protocol_proto_msgTypes[35]
+	mi := &file_protocol_protocol_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2847,7 +2918,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[35]
+	mi := &file_protocol_protocol_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2860,7 +2931,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{35}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Reply) GetCallId() uint64 {
@@ -2929,7 +3000,7 @@ type Explain struct {
 
 func (x *Explain) Reset() {
 	*x = Explain{}
-	mi := &file_protocol_protocol_proto_msgTypes[36]
+	mi := &file_protocol_protocol_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2941,7 +3012,7 @@ func (x *Explain) String() string {
 func (*Explain) ProtoMessage() {}
 
 func (x *Explain) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[36]
+	mi := &file_protocol_protocol_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2954,7 +3025,7 @@ func (x *Explain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explain.ProtoReflect.Descriptor instead.
 func (*Explain) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{36}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Explain) GetCallId() uint64 {
@@ -3007,7 +3078,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_protocol_protocol_proto_msgTypes[37]
+	mi := &file_protocol_protocol_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3019,7 +3090,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[37]
+	mi := &file_protocol_protocol_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3032,7 +3103,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{37}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Explanation) GetFrameworks() []*Explanation_Framework {
@@ -3077,7 +3148,7 @@ type Closed struct {
 
 func (x *Closed) Reset() {
 	*x = Closed{}
-	mi := &file_protocol_protocol_proto_msgTypes[38]
+	mi := &file_protocol_protocol_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3089,7 +3160,7 @@ func (x *Closed) String() string {
 func (*Closed) ProtoMessage() {}
 
 func (x *Closed) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[38]
+	mi := &file_protocol_protocol_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3102,7 +3173,7 @@ func (x *Closed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Closed.ProtoReflect.Descriptor instead.
 func (*Closed) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{38}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Closed) GetSessionId() string {
@@ -3154,7 +3225,7 @@ type ViewEvent struct {
 
 func (x *ViewEvent) Reset() {
 	*x = ViewEvent{}
-	mi := &file_protocol_protocol_proto_msgTypes[39]
+	mi := &file_protocol_protocol_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3166,7 +3237,7 @@ func (x *ViewEvent) String() string {
 func (*ViewEvent) ProtoMessage() {}
 
 func (x *ViewEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[39]
+	mi := &file_protocol_protocol_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3179,7 +3250,7 @@ func (x *ViewEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewEvent.ProtoReflect.Descriptor instead.
 func (*ViewEvent) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{39}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ViewEvent) GetEvent() isViewEvent_Event {
@@ -3540,7 +3611,7 @@ type Reset struct {
 
 func (x *Reset) Reset() {
 	*x = Reset{}
-	mi := &file_protocol_protocol_proto_msgTypes[40]
+	mi := &file_protocol_protocol_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3552,7 +3623,7 @@ func (x *Reset) String() string {
 func (*Reset) ProtoMessage() {}
 
 func (x *Reset) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[40]
+	mi := &file_protocol_protocol_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3565,7 +3636,7 @@ func (x *Reset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reset.ProtoReflect.Descriptor instead.
 func (*Reset) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{40}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{41}
 }
 
 // Synced marks the end of the initial state. The view is complete from this event on.
@@ -3579,7 +3650,7 @@ type Synced struct {
 
 func (x *Synced) Reset() {
 	*x = Synced{}
-	mi := &file_protocol_protocol_proto_msgTypes[41]
+	mi := &file_protocol_protocol_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3591,7 +3662,7 @@ func (x *Synced) String() string {
 func (*Synced) ProtoMessage() {}
 
 func (x *Synced) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[41]
+	mi := &file_protocol_protocol_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3604,7 +3675,7 @@ func (x *Synced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Synced.ProtoReflect.Descriptor instead.
 func (*Synced) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{41}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Synced) GetPublished() uint64 {
@@ -3634,7 +3705,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_protocol_protocol_proto_msgTypes[42]
+	mi := &file_protocol_protocol_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3646,7 +3717,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[42]
+	mi := &file_protocol_protocol_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3659,7 +3730,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{42}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Hello) GetTerm() uint64 {
@@ -3713,7 +3784,7 @@ type Seek struct {
 
 func (x *Seek) Reset() {
 	*x = Seek{}
-	mi := &file_protocol_protocol_proto_msgTypes[43]
+	mi := &file_protocol_protocol_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3725,7 +3796,7 @@ func (x *Seek) String() string {
 func (*Seek) ProtoMessage() {}
 
 func (x *Seek) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[43]
+	mi := &file_protocol_protocol_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3738,7 +3809,7 @@ func (x *Seek) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seek.ProtoReflect.Descriptor instead.
 func (*Seek) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{43}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{44}
 }
 
 type Reconcile_Task struct {
@@ -3751,7 +3822,7 @@ type Reconcile_Task struct {
 
 func (x *Reconcile_Task) Reset() {
 	*x = Reconcile_Task{}
-	mi := &file_protocol_protocol_proto_msgTypes[45]
+	mi := &file_protocol_protocol_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3763,7 +3834,7 @@ func (x *Reconcile_Task) String() string {
 func (*Reconcile_Task) ProtoMessage() {}
 
 func (x *Reconcile_Task) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[45]
+	mi := &file_protocol_protocol_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3776,7 +3847,7 @@ func (x *Reconcile_Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reconcile_Task.ProtoReflect.Descriptor instead.
 func (*Reconcile_Task) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{20, 0}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{21, 0}
 }
 
 func (x *Reconcile_Task) GetFrameworkId() *mesos.FrameworkID {
@@ -3804,7 +3875,7 @@ type Pending_Task struct {
 
 func (x *Pending_Task) Reset() {
 	*x = Pending_Task{}
-	mi := &file_protocol_protocol_proto_msgTypes[46]
+	mi := &file_protocol_protocol_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3816,7 +3887,7 @@ func (x *Pending_Task) String() string {
 func (*Pending_Task) ProtoMessage() {}
 
 func (x *Pending_Task) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[46]
+	mi := &file_protocol_protocol_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3829,7 +3900,7 @@ func (x *Pending_Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pending_Task.ProtoReflect.Descriptor instead.
 func (*Pending_Task) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{33, 0}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{34, 0}
 }
 
 func (x *Pending_Task) GetTaskId() *mesos.TaskID {
@@ -3870,7 +3941,7 @@ type Explanation_Framework struct {
 
 func (x *Explanation_Framework) Reset() {
 	*x = Explanation_Framework{}
-	mi := &file_protocol_protocol_proto_msgTypes[47]
+	mi := &file_protocol_protocol_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3882,7 +3953,7 @@ func (x *Explanation_Framework) String() string {
 func (*Explanation_Framework) ProtoMessage() {}
 
 func (x *Explanation_Framework) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[47]
+	mi := &file_protocol_protocol_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3895,7 +3966,7 @@ func (x *Explanation_Framework) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation_Framework.ProtoReflect.Descriptor instead.
 func (*Explanation_Framework) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{37, 0}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{38, 0}
 }
 
 func (x *Explanation_Framework) GetId() string {
@@ -3952,7 +4023,7 @@ type Explanation_Outstanding struct {
 
 func (x *Explanation_Outstanding) Reset() {
 	*x = Explanation_Outstanding{}
-	mi := &file_protocol_protocol_proto_msgTypes[48]
+	mi := &file_protocol_protocol_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3964,7 +4035,7 @@ func (x *Explanation_Outstanding) String() string {
 func (*Explanation_Outstanding) ProtoMessage() {}
 
 func (x *Explanation_Outstanding) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[48]
+	mi := &file_protocol_protocol_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3977,7 +4048,7 @@ func (x *Explanation_Outstanding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation_Outstanding.ProtoReflect.Descriptor instead.
 func (*Explanation_Outstanding) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{37, 1}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{38, 1}
 }
 
 func (x *Explanation_Outstanding) GetOffers() uint32 {
@@ -4012,7 +4083,7 @@ type Explanation_Example struct {
 
 func (x *Explanation_Example) Reset() {
 	*x = Explanation_Example{}
-	mi := &file_protocol_protocol_proto_msgTypes[49]
+	mi := &file_protocol_protocol_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4024,7 +4095,7 @@ func (x *Explanation_Example) String() string {
 func (*Explanation_Example) ProtoMessage() {}
 
 func (x *Explanation_Example) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[49]
+	mi := &file_protocol_protocol_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4037,7 +4108,7 @@ func (x *Explanation_Example) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation_Example.ProtoReflect.Descriptor instead.
 func (*Explanation_Example) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{37, 2}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{38, 2}
 }
 
 func (x *Explanation_Example) GetAgentId() string {
@@ -4077,7 +4148,7 @@ type Explanation_Finding struct {
 
 func (x *Explanation_Finding) Reset() {
 	*x = Explanation_Finding{}
-	mi := &file_protocol_protocol_proto_msgTypes[50]
+	mi := &file_protocol_protocol_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4089,7 +4160,7 @@ func (x *Explanation_Finding) String() string {
 func (*Explanation_Finding) ProtoMessage() {}
 
 func (x *Explanation_Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[50]
+	mi := &file_protocol_protocol_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4102,7 +4173,7 @@ func (x *Explanation_Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation_Finding.ProtoReflect.Descriptor instead.
 func (*Explanation_Finding) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{37, 3}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{38, 3}
 }
 
 func (x *Explanation_Finding) GetReason() string {
@@ -4154,7 +4225,7 @@ type Explanation_Holder struct {
 
 func (x *Explanation_Holder) Reset() {
 	*x = Explanation_Holder{}
-	mi := &file_protocol_protocol_proto_msgTypes[51]
+	mi := &file_protocol_protocol_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4166,7 +4237,7 @@ func (x *Explanation_Holder) String() string {
 func (*Explanation_Holder) ProtoMessage() {}
 
 func (x *Explanation_Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[51]
+	mi := &file_protocol_protocol_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4179,7 +4250,7 @@ func (x *Explanation_Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation_Holder.ProtoReflect.Descriptor instead.
 func (*Explanation_Holder) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{37, 4}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{38, 4}
 }
 
 func (x *Explanation_Holder) GetFrameworkId() string {
@@ -4231,7 +4302,7 @@ type Explanation_Role struct {
 
 func (x *Explanation_Role) Reset() {
 	*x = Explanation_Role{}
-	mi := &file_protocol_protocol_proto_msgTypes[52]
+	mi := &file_protocol_protocol_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4243,7 +4314,7 @@ func (x *Explanation_Role) String() string {
 func (*Explanation_Role) ProtoMessage() {}
 
 func (x *Explanation_Role) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[52]
+	mi := &file_protocol_protocol_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4256,7 +4327,7 @@ func (x *Explanation_Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation_Role.ProtoReflect.Descriptor instead.
 func (*Explanation_Role) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{37, 5}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{38, 5}
 }
 
 func (x *Explanation_Role) GetRole() string {
@@ -4317,7 +4388,7 @@ const (
 
 func (x *ViewEvent_Master) Reset() {
 	*x = ViewEvent_Master{}
-	mi := &file_protocol_protocol_proto_msgTypes[53]
+	mi := &file_protocol_protocol_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4329,7 +4400,7 @@ func (x *ViewEvent_Master) String() string {
 func (*ViewEvent_Master) ProtoMessage() {}
 
 func (x *ViewEvent_Master) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[53]
+	mi := &file_protocol_protocol_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4342,7 +4413,7 @@ func (x *ViewEvent_Master) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewEvent_Master.ProtoReflect.Descriptor instead.
 func (*ViewEvent_Master) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{39, 0}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 0}
 }
 
 func (x *ViewEvent_Master) GetInfo() *mesos.MasterInfo {
@@ -4407,7 +4478,7 @@ type ViewEvent_TaskRemoved struct {
 
 func (x *ViewEvent_TaskRemoved) Reset() {
 	*x = ViewEvent_TaskRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[54]
+	mi := &file_protocol_protocol_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4419,7 +4490,7 @@ func (x *ViewEvent_TaskRemoved) String() string {
 func (*ViewEvent_TaskRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_TaskRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[54]
+	mi := &file_protocol_protocol_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4432,7 +4503,7 @@ func (x *ViewEvent_TaskRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewEvent_TaskRemoved.ProtoReflect.Descriptor instead.
 func (*ViewEvent_TaskRemoved) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{39, 1}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 1}
 }
 
 func (x *ViewEvent_TaskRemoved) GetFrameworkId() *mesos.FrameworkID {
@@ -4469,7 +4540,7 @@ type ViewEvent_TaskUpdated struct {
 
 func (x *ViewEvent_TaskUpdated) Reset() {
 	*x = ViewEvent_TaskUpdated{}
-	mi := &file_protocol_protocol_proto_msgTypes[55]
+	mi := &file_protocol_protocol_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4481,7 +4552,7 @@ func (x *ViewEvent_TaskUpdated) String() string {
 func (*ViewEvent_TaskUpdated) ProtoMessage() {}
 
 func (x *ViewEvent_TaskUpdated) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[55]
+	mi := &file_protocol_protocol_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4494,7 +4565,7 @@ func (x *ViewEvent_TaskUpdated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewEvent_TaskUpdated.ProtoReflect.Descriptor instead.
 func (*ViewEvent_TaskUpdated) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{39, 2}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 2}
 }
 
 func (x *ViewEvent_TaskUpdated) GetTask() *mesos.Task {
@@ -4527,7 +4598,7 @@ type ViewEvent_FrameworkRemoved struct {
 
 func (x *ViewEvent_FrameworkRemoved) Reset() {
 	*x = ViewEvent_FrameworkRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[56]
+	mi := &file_protocol_protocol_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4539,7 +4610,7 @@ func (x *ViewEvent_FrameworkRemoved) String() string {
 func (*ViewEvent_FrameworkRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_FrameworkRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[56]
+	mi := &file_protocol_protocol_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4552,7 +4623,7 @@ func (x *ViewEvent_FrameworkRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewEvent_FrameworkRemoved.ProtoReflect.Descriptor instead.
 func (*ViewEvent_FrameworkRemoved) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{39, 3}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 3}
 }
 
 func (x *ViewEvent_FrameworkRemoved) GetFrameworkId() *mesos.FrameworkID {
@@ -4573,7 +4644,7 @@ type ViewEvent_AgentRemoved struct {
 
 func (x *ViewEvent_AgentRemoved) Reset() {
 	*x = ViewEvent_AgentRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[57]
+	mi := &file_protocol_protocol_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4585,7 +4656,7 @@ func (x *ViewEvent_AgentRemoved) String() string {
 func (*ViewEvent_AgentRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_AgentRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[57]
+	mi := &file_protocol_protocol_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4598,7 +4669,7 @@ func (x *ViewEvent_AgentRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewEvent_AgentRemoved.ProtoReflect.Descriptor instead.
 func (*ViewEvent_AgentRemoved) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{39, 4}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 4}
 }
 
 func (x *ViewEvent_AgentRemoved) GetAgentId() *mesos.AgentID {
@@ -4631,7 +4702,7 @@ type ViewEvent_OfferRemoved struct {
 
 func (x *ViewEvent_OfferRemoved) Reset() {
 	*x = ViewEvent_OfferRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[58]
+	mi := &file_protocol_protocol_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4643,7 +4714,7 @@ func (x *ViewEvent_OfferRemoved) String() string {
 func (*ViewEvent_OfferRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_OfferRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[58]
+	mi := &file_protocol_protocol_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4656,7 +4727,7 @@ func (x *ViewEvent_OfferRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewEvent_OfferRemoved.ProtoReflect.Descriptor instead.
 func (*ViewEvent_OfferRemoved) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{39, 5}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 5}
 }
 
 func (x *ViewEvent_OfferRemoved) GetOfferId() *mesos.OfferID {
@@ -4677,7 +4748,7 @@ type ViewEvent_ExecutorRemoved struct {
 
 func (x *ViewEvent_ExecutorRemoved) Reset() {
 	*x = ViewEvent_ExecutorRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[59]
+	mi := &file_protocol_protocol_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4689,7 +4760,7 @@ func (x *ViewEvent_ExecutorRemoved) String() string {
 func (*ViewEvent_ExecutorRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_ExecutorRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[59]
+	mi := &file_protocol_protocol_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4702,7 +4773,7 @@ func (x *ViewEvent_ExecutorRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewEvent_ExecutorRemoved.ProtoReflect.Descriptor instead.
 func (*ViewEvent_ExecutorRemoved) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{39, 6}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 6}
 }
 
 func (x *ViewEvent_ExecutorRemoved) GetFrameworkId() *mesos.FrameworkID {
@@ -4736,7 +4807,7 @@ type ViewEvent_OperationRemoved struct {
 
 func (x *ViewEvent_OperationRemoved) Reset() {
 	*x = ViewEvent_OperationRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[60]
+	mi := &file_protocol_protocol_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4748,7 +4819,7 @@ func (x *ViewEvent_OperationRemoved) String() string {
 func (*ViewEvent_OperationRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_OperationRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[60]
+	mi := &file_protocol_protocol_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4761,7 +4832,7 @@ func (x *ViewEvent_OperationRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewEvent_OperationRemoved.ProtoReflect.Descriptor instead.
 func (*ViewEvent_OperationRemoved) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{39, 7}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 7}
 }
 
 func (x *ViewEvent_OperationRemoved) GetAgentId() *mesos.AgentID {
@@ -4788,7 +4859,7 @@ type ViewEvent_Maintenance struct {
 
 func (x *ViewEvent_Maintenance) Reset() {
 	*x = ViewEvent_Maintenance{}
-	mi := &file_protocol_protocol_proto_msgTypes[61]
+	mi := &file_protocol_protocol_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4800,7 +4871,7 @@ func (x *ViewEvent_Maintenance) String() string {
 func (*ViewEvent_Maintenance) ProtoMessage() {}
 
 func (x *ViewEvent_Maintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[61]
+	mi := &file_protocol_protocol_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4813,7 +4884,7 @@ func (x *ViewEvent_Maintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewEvent_Maintenance.ProtoReflect.Descriptor instead.
 func (*ViewEvent_Maintenance) Descriptor() ([]byte, []int) {
-	return file_protocol_protocol_proto_rawDescGZIP(), []int{39, 8}
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{40, 8}
 }
 
 func (x *ViewEvent_Maintenance) GetSchedule() *maintenance.Schedule {
@@ -4868,7 +4939,7 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\x15acknowledge_operation\x18\x0e \x01(\v2(.muster.protocol.v1.AcknowledgeOperationH\x00R\x14acknowledgeOperation\x12\\\n" +
 	"\x14reconcile_operations\x18\x0f \x01(\v2'.muster.protocol.v1.ReconcileOperationsH\x00R\x13reconcileOperations\x121\n" +
 	"\x05drain\x18\x10 \x01(\v2\x19.muster.protocol.v1.DrainH\x00R\x05drainB\t\n" +
-	"\amessage\"\xa4\x05\n" +
+	"\amessage\"\xe1\x05\n" +
 	"\bRegister\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12B\n" +
@@ -4889,7 +4960,14 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\bwithheld\x18\f \x03(\tR\bwithheld\x12\x1b\n" +
 	"\tdisk_full\x18\r \x01(\bR\bdiskFull\x12\x19\n" +
 	"\btls_only\x18\x0e \x01(\bR\atlsOnly\x126\n" +
-	"\x17accepts_idle_guarantees\x18\x0f \x01(\bR\x15acceptsIdleGuarantees\"\x92\x01\n" +
+	"\x17accepts_idle_guarantees\x18\x0f \x01(\bR\x15acceptsIdleGuarantees\x12;\n" +
+	"\avolumes\x18\x10 \x03(\v2!.muster.protocol.v1.VolumeHistoryR\avolumes\"]\n" +
+	"\rVolumeHistory\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\alineage\x18\x02 \x01(\tR\alineage\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x03 \x01(\x04R\n" +
+	"generation\"\x92\x01\n" +
 	"\n" +
 	"Registered\x12,\n" +
 	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12<\n" +
@@ -5188,257 +5266,259 @@ func file_protocol_protocol_proto_rawDescGZIP() []byte {
 	return file_protocol_protocol_proto_rawDescData
 }
 
-var file_protocol_protocol_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_protocol_protocol_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
 var file_protocol_protocol_proto_goTypes = []any{
 	(*AgentToMaster)(nil),                           // 0: muster.protocol.v1.AgentToMaster
 	(*MasterToAgent)(nil),                           // 1: muster.protocol.v1.MasterToAgent
 	(*Register)(nil),                                // 2: muster.protocol.v1.Register
-	(*Registered)(nil),                              // 3: muster.protocol.v1.Registered
-	(*History)(nil),                                 // 4: muster.protocol.v1.History
-	(*Refused)(nil),                                 // 5: muster.protocol.v1.Refused
-	(*Heartbeat)(nil),                               // 6: muster.protocol.v1.Heartbeat
-	(*Lessons)(nil),                                 // 7: muster.protocol.v1.Lessons
-	(*RunTask)(nil),                                 // 8: muster.protocol.v1.RunTask
-	(*KillTask)(nil),                                // 9: muster.protocol.v1.KillTask
-	(*Update)(nil),                                  // 10: muster.protocol.v1.Update
-	(*Acknowledge)(nil),                             // 11: muster.protocol.v1.Acknowledge
-	(*ApplyOperation)(nil),                          // 12: muster.protocol.v1.ApplyOperation
-	(*UpdateOperation)(nil),                         // 13: muster.protocol.v1.UpdateOperation
-	(*AcknowledgeOperation)(nil),                    // 14: muster.protocol.v1.AcknowledgeOperation
-	(*ReconcileOperations)(nil),                     // 15: muster.protocol.v1.ReconcileOperations
-	(*Drain)(nil),                                   // 16: muster.protocol.v1.Drain
-	(*ShutdownFramework)(nil),                       // 17: muster.protocol.v1.ShutdownFramework
-	(*ShutdownExecutor)(nil),                        // 18: muster.protocol.v1.ShutdownExecutor
-	(*UpdateFramework)(nil),                         // 19: muster.protocol.v1.UpdateFramework
-	(*Reconcile)(nil),                               // 20: muster.protocol.v1.Reconcile
-	(*Reconciled)(nil),                              // 21: muster.protocol.v1.Reconciled
-	(*FrameworkMessage)(nil),                        // 22: muster.protocol.v1.FrameworkMessage
-	(*ExecutorMessage)(nil),                         // 23: muster.protocol.v1.ExecutorMessage
-	(*ExecutorExited)(nil),                          // 24: muster.protocol.v1.ExecutorExited
-	(*Oversubscribed)(nil),                          // 25: muster.protocol.v1.Oversubscribed
-	(*GatewayToMaster)(nil),                         // 26: muster.protocol.v1.GatewayToMaster
-	(*MasterToGateway)(nil),                         // 27: muster.protocol.v1.MasterToGateway
-	(*Subscribe)(nil),                               // 28: muster.protocol.v1.Subscribe
-	(*Settled)(nil),                                 // 29: muster.protocol.v1.Settled
-	(*Progress)(nil),                                // 30: muster.protocol.v1.Progress
-	(*Call)(nil),                                    // 31: muster.protocol.v1.Call
-	(*Operate)(nil),                                 // 32: muster.protocol.v1.Operate
-	(*Pending)(nil),                                 // 33: muster.protocol.v1.Pending
-	(*Event)(nil),                                   // 34: muster.protocol.v1.Event
-	(*Reply)(nil),                                   // 35: muster.protocol.v1.Reply
-	(*Explain)(nil),                                 // 36: muster.protocol.v1.Explain
-	(*Explanation)(nil),                             // 37: muster.protocol.v1.Explanation
-	(*Closed)(nil),                                  // 38: muster.protocol.v1.Closed
-	(*ViewEvent)(nil),                               // 39: muster.protocol.v1.ViewEvent
-	(*Reset)(nil),                                   // 40: muster.protocol.v1.Reset
-	(*Synced)(nil),                                  // 41: muster.protocol.v1.Synced
-	(*Hello)(nil),                                   // 42: muster.protocol.v1.Hello
-	(*Seek)(nil),                                    // 43: muster.protocol.v1.Seek
-	nil,                                             // 44: muster.protocol.v1.RunTask.SecretGrantsEntry
-	(*Reconcile_Task)(nil),                          // 45: muster.protocol.v1.Reconcile.Task
-	(*Pending_Task)(nil),                            // 46: muster.protocol.v1.Pending.Task
-	(*Explanation_Framework)(nil),                   // 47: muster.protocol.v1.Explanation.Framework
-	(*Explanation_Outstanding)(nil),                 // 48: muster.protocol.v1.Explanation.Outstanding
-	(*Explanation_Example)(nil),                     // 49: muster.protocol.v1.Explanation.Example
-	(*Explanation_Finding)(nil),                     // 50: muster.protocol.v1.Explanation.Finding
-	(*Explanation_Holder)(nil),                      // 51: muster.protocol.v1.Explanation.Holder
-	(*Explanation_Role)(nil),                        // 52: muster.protocol.v1.Explanation.Role
-	(*ViewEvent_Master)(nil),                        // 53: muster.protocol.v1.ViewEvent.Master
-	(*ViewEvent_TaskRemoved)(nil),                   // 54: muster.protocol.v1.ViewEvent.TaskRemoved
-	(*ViewEvent_TaskUpdated)(nil),                   // 55: muster.protocol.v1.ViewEvent.TaskUpdated
-	(*ViewEvent_FrameworkRemoved)(nil),              // 56: muster.protocol.v1.ViewEvent.FrameworkRemoved
-	(*ViewEvent_AgentRemoved)(nil),                  // 57: muster.protocol.v1.ViewEvent.AgentRemoved
-	(*ViewEvent_OfferRemoved)(nil),                  // 58: muster.protocol.v1.ViewEvent.OfferRemoved
-	(*ViewEvent_ExecutorRemoved)(nil),               // 59: muster.protocol.v1.ViewEvent.ExecutorRemoved
-	(*ViewEvent_OperationRemoved)(nil),              // 60: muster.protocol.v1.ViewEvent.OperationRemoved
-	(*ViewEvent_Maintenance)(nil),                   // 61: muster.protocol.v1.ViewEvent.Maintenance
-	(*mesos.AgentInfo)(nil),                         // 62: mesos.v1.AgentInfo
-	(*mesos.AgentInfo_Capability)(nil),              // 63: mesos.v1.AgentInfo.Capability
-	(*mesos.Task)(nil),                              // 64: mesos.v1.Task
-	(*mesos.FrameworkInfo)(nil),                     // 65: mesos.v1.FrameworkInfo
-	(*mesos.ExecutorInfo)(nil),                      // 66: mesos.v1.ExecutorInfo
-	(*mesos.Operation)(nil),                         // 67: mesos.v1.Operation
-	(*mesos.Resource)(nil),                          // 68: mesos.v1.Resource
-	(*mesos.AgentID)(nil),                           // 69: mesos.v1.AgentID
-	(*mesos.TaskInfo)(nil),                          // 70: mesos.v1.TaskInfo
-	(*mesos.FrameworkID)(nil),                       // 71: mesos.v1.FrameworkID
-	(*mesos.TaskID)(nil),                            // 72: mesos.v1.TaskID
-	(*mesos.KillPolicy)(nil),                        // 73: mesos.v1.KillPolicy
-	(*mesos.TaskStatus)(nil),                        // 74: mesos.v1.TaskStatus
-	(mesos.TaskState)(0),                            // 75: mesos.v1.TaskState
-	(*mesos.Offer_Operation)(nil),                   // 76: mesos.v1.Offer.Operation
-	(*mesos.OperationStatus)(nil),                   // 77: mesos.v1.OperationStatus
-	(*mesos.DrainConfig)(nil),                       // 78: mesos.v1.DrainConfig
-	(*mesos.ExecutorID)(nil),                        // 79: mesos.v1.ExecutorID
-	(*scheduler.Call)(nil),                          // 80: mesos.v1.scheduler.Call
-	(*mesos.Request)(nil),                           // 81: mesos.v1.Request
-	(*master.Call)(nil),                             // 82: mesos.v1.master.Call
-	(*scheduler.Event)(nil),                         // 83: mesos.v1.scheduler.Event
-	(*master.Response)(nil),                         // 84: mesos.v1.master.Response
-	(*scheduler.Response)(nil),                      // 85: mesos.v1.scheduler.Response
-	(*master.Response_GetAgents_Agent)(nil),         // 86: mesos.v1.master.Response.GetAgents.Agent
-	(*master.Response_GetFrameworks_Framework)(nil), // 87: mesos.v1.master.Response.GetFrameworks.Framework
-	(*mesos.Offer)(nil),                             // 88: mesos.v1.Offer
-	(*mesos.Role)(nil),                              // 89: mesos.v1.Role
-	(*master.Response_GetExecutors_Executor)(nil),   // 90: mesos.v1.master.Response.GetExecutors.Executor
-	(*mesos.InverseOffer)(nil),                      // 91: mesos.v1.InverseOffer
-	(*quota.QuotaConfig)(nil),                       // 92: mesos.v1.quota.QuotaConfig
-	(*mesos.MasterInfo)(nil),                        // 93: mesos.v1.MasterInfo
-	(*mesos.TimeInfo)(nil),                          // 94: mesos.v1.TimeInfo
-	(*mesos.OfferID)(nil),                           // 95: mesos.v1.OfferID
-	(*maintenance.Schedule)(nil),                    // 96: mesos.v1.maintenance.Schedule
-	(*maintenance.ClusterStatus)(nil),               // 97: mesos.v1.maintenance.ClusterStatus
+	(*VolumeHistory)(nil),                           // 3: muster.protocol.v1.VolumeHistory
+	(*Registered)(nil),                              // 4: muster.protocol.v1.Registered
+	(*History)(nil),                                 // 5: muster.protocol.v1.History
+	(*Refused)(nil),                                 // 6: muster.protocol.v1.Refused
+	(*Heartbeat)(nil),                               // 7: muster.protocol.v1.Heartbeat
+	(*Lessons)(nil),                                 // 8: muster.protocol.v1.Lessons
+	(*RunTask)(nil),                                 // 9: muster.protocol.v1.RunTask
+	(*KillTask)(nil),                                // 10: muster.protocol.v1.KillTask
+	(*Update)(nil),                                  // 11: muster.protocol.v1.Update
+	(*Acknowledge)(nil),                             // 12: muster.protocol.v1.Acknowledge
+	(*ApplyOperation)(nil),                          // 13: muster.protocol.v1.ApplyOperation
+	(*UpdateOperation)(nil),                         // 14: muster.protocol.v1.UpdateOperation
+	(*AcknowledgeOperation)(nil),                    // 15: muster.protocol.v1.AcknowledgeOperation
+	(*ReconcileOperations)(nil),                     // 16: muster.protocol.v1.ReconcileOperations
+	(*Drain)(nil),                                   // 17: muster.protocol.v1.Drain
+	(*ShutdownFramework)(nil),                       // 18: muster.protocol.v1.ShutdownFramework
+	(*ShutdownExecutor)(nil),                        // 19: muster.protocol.v1.ShutdownExecutor
+	(*UpdateFramework)(nil),                         // 20: muster.protocol.v1.UpdateFramework
+	(*Reconcile)(nil),                               // 21: muster.protocol.v1.Reconcile
+	(*Reconciled)(nil),                              // 22: muster.protocol.v1.Reconciled
+	(*FrameworkMessage)(nil),                        // 23: muster.protocol.v1.FrameworkMessage
+	(*ExecutorMessage)(nil),                         // 24: muster.protocol.v1.ExecutorMessage
+	(*ExecutorExited)(nil),                          // 25: muster.protocol.v1.ExecutorExited
+	(*Oversubscribed)(nil),                          // 26: muster.protocol.v1.Oversubscribed
+	(*GatewayToMaster)(nil),                         // 27: muster.protocol.v1.GatewayToMaster
+	(*MasterToGateway)(nil),                         // 28: muster.protocol.v1.MasterToGateway
+	(*Subscribe)(nil),                               // 29: muster.protocol.v1.Subscribe
+	(*Settled)(nil),                                 // 30: muster.protocol.v1.Settled
+	(*Progress)(nil),                                // 31: muster.protocol.v1.Progress
+	(*Call)(nil),                                    // 32: muster.protocol.v1.Call
+	(*Operate)(nil),                                 // 33: muster.protocol.v1.Operate
+	(*Pending)(nil),                                 // 34: muster.protocol.v1.Pending
+	(*Event)(nil),                                   // 35: muster.protocol.v1.Event
+	(*Reply)(nil),                                   // 36: muster.protocol.v1.Reply
+	(*Explain)(nil),                                 // 37: muster.protocol.v1.Explain
+	(*Explanation)(nil),                             // 38: muster.protocol.v1.Explanation
+	(*Closed)(nil),                                  // 39: muster.protocol.v1.Closed
+	(*ViewEvent)(nil),                               // 40: muster.protocol.v1.ViewEvent
+	(*Reset)(nil),                                   // 41: muster.protocol.v1.Reset
+	(*Synced)(nil),                                  // 42: muster.protocol.v1.Synced
+	(*Hello)(nil),                                   // 43: muster.protocol.v1.Hello
+	(*Seek)(nil),                                    // 44: muster.protocol.v1.Seek
+	nil,                                             // 45: muster.protocol.v1.RunTask.SecretGrantsEntry
+	(*Reconcile_Task)(nil),                          // 46: muster.protocol.v1.Reconcile.Task
+	(*Pending_Task)(nil),                            // 47: muster.protocol.v1.Pending.Task
+	(*Explanation_Framework)(nil),                   // 48: muster.protocol.v1.Explanation.Framework
+	(*Explanation_Outstanding)(nil),                 // 49: muster.protocol.v1.Explanation.Outstanding
+	(*Explanation_Example)(nil),                     // 50: muster.protocol.v1.Explanation.Example
+	(*Explanation_Finding)(nil),                     // 51: muster.protocol.v1.Explanation.Finding
+	(*Explanation_Holder)(nil),                      // 52: muster.protocol.v1.Explanation.Holder
+	(*Explanation_Role)(nil),                        // 53: muster.protocol.v1.Explanation.Role
+	(*ViewEvent_Master)(nil),                        // 54: muster.protocol.v1.ViewEvent.Master
+	(*ViewEvent_TaskRemoved)(nil),                   // 55: muster.protocol.v1.ViewEvent.TaskRemoved
+	(*ViewEvent_TaskUpdated)(nil),                   // 56: muster.protocol.v1.ViewEvent.TaskUpdated
+	(*ViewEvent_FrameworkRemoved)(nil),              // 57: muster.protocol.v1.ViewEvent.FrameworkRemoved
+	(*ViewEvent_AgentRemoved)(nil),                  // 58: muster.protocol.v1.ViewEvent.AgentRemoved
+	(*ViewEvent_OfferRemoved)(nil),                  // 59: muster.protocol.v1.ViewEvent.OfferRemoved
+	(*ViewEvent_ExecutorRemoved)(nil),               // 60: muster.protocol.v1.ViewEvent.ExecutorRemoved
+	(*ViewEvent_OperationRemoved)(nil),              // 61: muster.protocol.v1.ViewEvent.OperationRemoved
+	(*ViewEvent_Maintenance)(nil),                   // 62: muster.protocol.v1.ViewEvent.Maintenance
+	(*mesos.AgentInfo)(nil),                         // 63: mesos.v1.AgentInfo
+	(*mesos.AgentInfo_Capability)(nil),              // 64: mesos.v1.AgentInfo.Capability
+	(*mesos.Task)(nil),                              // 65: mesos.v1.Task
+	(*mesos.FrameworkInfo)(nil),                     // 66: mesos.v1.FrameworkInfo
+	(*mesos.ExecutorInfo)(nil),                      // 67: mesos.v1.ExecutorInfo
+	(*mesos.Operation)(nil),                         // 68: mesos.v1.Operation
+	(*mesos.Resource)(nil),                          // 69: mesos.v1.Resource
+	(*mesos.AgentID)(nil),                           // 70: mesos.v1.AgentID
+	(*mesos.TaskInfo)(nil),                          // 71: mesos.v1.TaskInfo
+	(*mesos.FrameworkID)(nil),                       // 72: mesos.v1.FrameworkID
+	(*mesos.TaskID)(nil),                            // 73: mesos.v1.TaskID
+	(*mesos.KillPolicy)(nil),                        // 74: mesos.v1.KillPolicy
+	(*mesos.TaskStatus)(nil),                        // 75: mesos.v1.TaskStatus
+	(mesos.TaskState)(0),                            // 76: mesos.v1.TaskState
+	(*mesos.Offer_Operation)(nil),                   // 77: mesos.v1.Offer.Operation
+	(*mesos.OperationStatus)(nil),                   // 78: mesos.v1.OperationStatus
+	(*mesos.DrainConfig)(nil),                       // 79: mesos.v1.DrainConfig
+	(*mesos.ExecutorID)(nil),                        // 80: mesos.v1.ExecutorID
+	(*scheduler.Call)(nil),                          // 81: mesos.v1.scheduler.Call
+	(*mesos.Request)(nil),                           // 82: mesos.v1.Request
+	(*master.Call)(nil),                             // 83: mesos.v1.master.Call
+	(*scheduler.Event)(nil),                         // 84: mesos.v1.scheduler.Event
+	(*master.Response)(nil),                         // 85: mesos.v1.master.Response
+	(*scheduler.Response)(nil),                      // 86: mesos.v1.scheduler.Response
+	(*master.Response_GetAgents_Agent)(nil),         // 87: mesos.v1.master.Response.GetAgents.Agent
+	(*master.Response_GetFrameworks_Framework)(nil), // 88: mesos.v1.master.Response.GetFrameworks.Framework
+	(*mesos.Offer)(nil),                             // 89: mesos.v1.Offer
+	(*mesos.Role)(nil),                              // 90: mesos.v1.Role
+	(*master.Response_GetExecutors_Executor)(nil),   // 91: mesos.v1.master.Response.GetExecutors.Executor
+	(*mesos.InverseOffer)(nil),                      // 92: mesos.v1.InverseOffer
+	(*quota.QuotaConfig)(nil),                       // 93: mesos.v1.quota.QuotaConfig
+	(*mesos.MasterInfo)(nil),                        // 94: mesos.v1.MasterInfo
+	(*mesos.TimeInfo)(nil),                          // 95: mesos.v1.TimeInfo
+	(*mesos.OfferID)(nil),                           // 96: mesos.v1.OfferID
+	(*maintenance.Schedule)(nil),                    // 97: mesos.v1.maintenance.Schedule
+	(*maintenance.ClusterStatus)(nil),               // 98: mesos.v1.maintenance.ClusterStatus
 }
 var file_protocol_protocol_proto_depIdxs = []int32{
 	2,   // 0: muster.protocol.v1.AgentToMaster.register:type_name -> muster.protocol.v1.Register
-	10,  // 1: muster.protocol.v1.AgentToMaster.update:type_name -> muster.protocol.v1.Update
-	6,   // 2: muster.protocol.v1.AgentToMaster.heartbeat:type_name -> muster.protocol.v1.Heartbeat
-	23,  // 3: muster.protocol.v1.AgentToMaster.executor_message:type_name -> muster.protocol.v1.ExecutorMessage
-	24,  // 4: muster.protocol.v1.AgentToMaster.executor_exited:type_name -> muster.protocol.v1.ExecutorExited
-	25,  // 5: muster.protocol.v1.AgentToMaster.oversubscribed:type_name -> muster.protocol.v1.Oversubscribed
-	21,  // 6: muster.protocol.v1.AgentToMaster.reconciled:type_name -> muster.protocol.v1.Reconciled
-	13,  // 7: muster.protocol.v1.AgentToMaster.update_operation:type_name -> muster.protocol.v1.UpdateOperation
-	4,   // 8: muster.protocol.v1.AgentToMaster.history:type_name -> muster.protocol.v1.History
-	3,   // 9: muster.protocol.v1.MasterToAgent.registered:type_name -> muster.protocol.v1.Registered
-	5,   // 10: muster.protocol.v1.MasterToAgent.refused:type_name -> muster.protocol.v1.Refused
-	8,   // 11: muster.protocol.v1.MasterToAgent.run_task:type_name -> muster.protocol.v1.RunTask
-	9,   // 12: muster.protocol.v1.MasterToAgent.kill_task:type_name -> muster.protocol.v1.KillTask
-	11,  // 13: muster.protocol.v1.MasterToAgent.acknowledge:type_name -> muster.protocol.v1.Acknowledge
-	17,  // 14: muster.protocol.v1.MasterToAgent.shutdown_framework:type_name -> muster.protocol.v1.ShutdownFramework
-	19,  // 15: muster.protocol.v1.MasterToAgent.update_framework:type_name -> muster.protocol.v1.UpdateFramework
-	20,  // 16: muster.protocol.v1.MasterToAgent.reconcile:type_name -> muster.protocol.v1.Reconcile
-	22,  // 17: muster.protocol.v1.MasterToAgent.framework_message:type_name -> muster.protocol.v1.FrameworkMessage
-	6,   // 18: muster.protocol.v1.MasterToAgent.heartbeat:type_name -> muster.protocol.v1.Heartbeat
-	18,  // 19: muster.protocol.v1.MasterToAgent.shutdown_executor:type_name -> muster.protocol.v1.ShutdownExecutor
-	12,  // 20: muster.protocol.v1.MasterToAgent.apply_operation:type_name -> muster.protocol.v1.ApplyOperation
-	14,  // 21: muster.protocol.v1.MasterToAgent.acknowledge_operation:type_name -> muster.protocol.v1.AcknowledgeOperation
-	15,  // 22: muster.protocol.v1.MasterToAgent.reconcile_operations:type_name -> muster.protocol.v1.ReconcileOperations
-	16,  // 23: muster.protocol.v1.MasterToAgent.drain:type_name -> muster.protocol.v1.Drain
-	62,  // 24: muster.protocol.v1.Register.agent:type_name -> mesos.v1.AgentInfo
-	63,  // 25: muster.protocol.v1.Register.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	64,  // 26: muster.protocol.v1.Register.tasks:type_name -> mesos.v1.Task
-	65,  // 27: muster.protocol.v1.Register.frameworks:type_name -> mesos.v1.FrameworkInfo
-	66,  // 28: muster.protocol.v1.Register.executors:type_name -> mesos.v1.ExecutorInfo
-	45,  // 29: muster.protocol.v1.Register.ended:type_name -> muster.protocol.v1.Reconcile.Task
-	67,  // 30: muster.protocol.v1.Register.operations:type_name -> mesos.v1.Operation
-	68,  // 31: muster.protocol.v1.Register.oversubscribed:type_name -> mesos.v1.Resource
-	69,  // 32: muster.protocol.v1.Registered.agent_id:type_name -> mesos.v1.AgentID
-	64,  // 33: muster.protocol.v1.History.tasks:type_name -> mesos.v1.Task
-	7,   // 34: muster.protocol.v1.Heartbeat.lessons:type_name -> muster.protocol.v1.Lessons
-	7,   // 35: muster.protocol.v1.Heartbeat.margin_offsets:type_name -> muster.protocol.v1.Lessons
-	65,  // 36: muster.protocol.v1.RunTask.framework:type_name -> mesos.v1.FrameworkInfo
-	70,  // 37: muster.protocol.v1.RunTask.tasks:type_name -> mesos.v1.TaskInfo
-	66,  // 38: muster.protocol.v1.RunTask.executor:type_name -> mesos.v1.ExecutorInfo
-	44,  // 39: muster.protocol.v1.RunTask.secret_grants:type_name -> muster.protocol.v1.RunTask.SecretGrantsEntry
-	71,  // 40: muster.protocol.v1.KillTask.framework_id:type_name -> mesos.v1.FrameworkID
-	72,  // 41: muster.protocol.v1.KillTask.task_id:type_name -> mesos.v1.TaskID
-	73,  // 42: muster.protocol.v1.KillTask.kill_policy:type_name -> mesos.v1.KillPolicy
-	71,  // 43: muster.protocol.v1.Update.framework_id:type_name -> mesos.v1.FrameworkID
-	74,  // 44: muster.protocol.v1.Update.status:type_name -> mesos.v1.TaskStatus
-	75,  // 45: muster.protocol.v1.Update.latest_state:type_name -> mesos.v1.TaskState
-	71,  // 46: muster.protocol.v1.Acknowledge.framework_id:type_name -> mesos.v1.FrameworkID
-	72,  // 47: muster.protocol.v1.Acknowledge.task_id:type_name -> mesos.v1.TaskID
-	71,  // 48: muster.protocol.v1.ApplyOperation.framework_id:type_name -> mesos.v1.FrameworkID
-	76,  // 49: muster.protocol.v1.ApplyOperation.info:type_name -> mesos.v1.Offer.Operation
-	71,  // 50: muster.protocol.v1.UpdateOperation.framework_id:type_name -> mesos.v1.FrameworkID
-	77,  // 51: muster.protocol.v1.UpdateOperation.status:type_name -> mesos.v1.OperationStatus
-	77,  // 52: muster.protocol.v1.UpdateOperation.latest_status:type_name -> mesos.v1.OperationStatus
-	78,  // 53: muster.protocol.v1.Drain.config:type_name -> mesos.v1.DrainConfig
-	71,  // 54: muster.protocol.v1.ShutdownFramework.framework_id:type_name -> mesos.v1.FrameworkID
-	71,  // 55: muster.protocol.v1.ShutdownExecutor.framework_id:type_name -> mesos.v1.FrameworkID
-	79,  // 56: muster.protocol.v1.ShutdownExecutor.executor_id:type_name -> mesos.v1.ExecutorID
-	65,  // 57: muster.protocol.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
-	45,  // 58: muster.protocol.v1.Reconcile.tasks:type_name -> muster.protocol.v1.Reconcile.Task
-	45,  // 59: muster.protocol.v1.Reconciled.unknown:type_name -> muster.protocol.v1.Reconcile.Task
-	71,  // 60: muster.protocol.v1.FrameworkMessage.framework_id:type_name -> mesos.v1.FrameworkID
-	79,  // 61: muster.protocol.v1.FrameworkMessage.executor_id:type_name -> mesos.v1.ExecutorID
-	71,  // 62: muster.protocol.v1.ExecutorMessage.framework_id:type_name -> mesos.v1.FrameworkID
-	79,  // 63: muster.protocol.v1.ExecutorMessage.executor_id:type_name -> mesos.v1.ExecutorID
-	71,  // 64: muster.protocol.v1.ExecutorExited.framework_id:type_name -> mesos.v1.FrameworkID
-	79,  // 65: muster.protocol.v1.ExecutorExited.executor_id:type_name -> mesos.v1.ExecutorID
-	68,  // 66: muster.protocol.v1.Oversubscribed.total:type_name -> mesos.v1.Resource
-	28,  // 67: muster.protocol.v1.GatewayToMaster.subscribe:type_name -> muster.protocol.v1.Subscribe
-	31,  // 68: muster.protocol.v1.GatewayToMaster.call:type_name -> muster.protocol.v1.Call
-	32,  // 69: muster.protocol.v1.GatewayToMaster.operate:type_name -> muster.protocol.v1.Operate
-	38,  // 70: muster.protocol.v1.GatewayToMaster.closed:type_name -> muster.protocol.v1.Closed
-	6,   // 71: muster.protocol.v1.GatewayToMaster.heartbeat:type_name -> muster.protocol.v1.Heartbeat
-	33,  // 72: muster.protocol.v1.GatewayToMaster.pending:type_name -> muster.protocol.v1.Pending
-	36,  // 73: muster.protocol.v1.GatewayToMaster.explain:type_name -> muster.protocol.v1.Explain
-	30,  // 74: muster.protocol.v1.GatewayToMaster.progress:type_name -> muster.protocol.v1.Progress
-	34,  // 75: muster.protocol.v1.MasterToGateway.event:type_name -> muster.protocol.v1.Event
-	35,  // 76: muster.protocol.v1.MasterToGateway.reply:type_name -> muster.protocol.v1.Reply
-	38,  // 77: muster.protocol.v1.MasterToGateway.closed:type_name -> muster.protocol.v1.Closed
-	6,   // 78: muster.protocol.v1.MasterToGateway.heartbeat:type_name -> muster.protocol.v1.Heartbeat
-	29,  // 79: muster.protocol.v1.MasterToGateway.settled:type_name -> muster.protocol.v1.Settled
-	80,  // 80: muster.protocol.v1.Subscribe.call:type_name -> mesos.v1.scheduler.Call
-	81,  // 81: muster.protocol.v1.Subscribe.requests:type_name -> mesos.v1.Request
-	80,  // 82: muster.protocol.v1.Settled.call:type_name -> mesos.v1.scheduler.Call
-	80,  // 83: muster.protocol.v1.Call.call:type_name -> mesos.v1.scheduler.Call
-	82,  // 84: muster.protocol.v1.Operate.call:type_name -> mesos.v1.master.Call
-	9,   // 85: muster.protocol.v1.Operate.kill:type_name -> muster.protocol.v1.KillTask
-	71,  // 86: muster.protocol.v1.Pending.framework_id:type_name -> mesos.v1.FrameworkID
-	46,  // 87: muster.protocol.v1.Pending.tasks:type_name -> muster.protocol.v1.Pending.Task
-	83,  // 88: muster.protocol.v1.Event.event:type_name -> mesos.v1.scheduler.Event
-	84,  // 89: muster.protocol.v1.Reply.response:type_name -> mesos.v1.master.Response
-	85,  // 90: muster.protocol.v1.Reply.scheduler_response:type_name -> mesos.v1.scheduler.Response
-	37,  // 91: muster.protocol.v1.Reply.explanation:type_name -> muster.protocol.v1.Explanation
-	47,  // 92: muster.protocol.v1.Explanation.frameworks:type_name -> muster.protocol.v1.Explanation.Framework
-	52,  // 93: muster.protocol.v1.Explanation.roles:type_name -> muster.protocol.v1.Explanation.Role
-	40,  // 94: muster.protocol.v1.ViewEvent.reset:type_name -> muster.protocol.v1.Reset
-	41,  // 95: muster.protocol.v1.ViewEvent.synced:type_name -> muster.protocol.v1.Synced
-	53,  // 96: muster.protocol.v1.ViewEvent.master:type_name -> muster.protocol.v1.ViewEvent.Master
-	86,  // 97: muster.protocol.v1.ViewEvent.agent:type_name -> mesos.v1.master.Response.GetAgents.Agent
-	57,  // 98: muster.protocol.v1.ViewEvent.agent_removed:type_name -> muster.protocol.v1.ViewEvent.AgentRemoved
-	87,  // 99: muster.protocol.v1.ViewEvent.framework:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
-	56,  // 100: muster.protocol.v1.ViewEvent.framework_removed:type_name -> muster.protocol.v1.ViewEvent.FrameworkRemoved
-	55,  // 101: muster.protocol.v1.ViewEvent.task:type_name -> muster.protocol.v1.ViewEvent.TaskUpdated
-	54,  // 102: muster.protocol.v1.ViewEvent.task_removed:type_name -> muster.protocol.v1.ViewEvent.TaskRemoved
-	88,  // 103: muster.protocol.v1.ViewEvent.offer:type_name -> mesos.v1.Offer
-	58,  // 104: muster.protocol.v1.ViewEvent.offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
-	62,  // 105: muster.protocol.v1.ViewEvent.recovered_agent:type_name -> mesos.v1.AgentInfo
-	89,  // 106: muster.protocol.v1.ViewEvent.role:type_name -> mesos.v1.Role
-	90,  // 107: muster.protocol.v1.ViewEvent.executor:type_name -> mesos.v1.master.Response.GetExecutors.Executor
-	59,  // 108: muster.protocol.v1.ViewEvent.executor_removed:type_name -> muster.protocol.v1.ViewEvent.ExecutorRemoved
-	67,  // 109: muster.protocol.v1.ViewEvent.operation:type_name -> mesos.v1.Operation
-	60,  // 110: muster.protocol.v1.ViewEvent.operation_removed:type_name -> muster.protocol.v1.ViewEvent.OperationRemoved
-	91,  // 111: muster.protocol.v1.ViewEvent.inverse_offer:type_name -> mesos.v1.InverseOffer
-	58,  // 112: muster.protocol.v1.ViewEvent.inverse_offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
-	61,  // 113: muster.protocol.v1.ViewEvent.maintenance:type_name -> muster.protocol.v1.ViewEvent.Maintenance
-	92,  // 114: muster.protocol.v1.ViewEvent.quota:type_name -> mesos.v1.quota.QuotaConfig
-	4,   // 115: muster.protocol.v1.ViewEvent.history:type_name -> muster.protocol.v1.History
-	71,  // 116: muster.protocol.v1.Reconcile.Task.framework_id:type_name -> mesos.v1.FrameworkID
-	72,  // 117: muster.protocol.v1.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
-	72,  // 118: muster.protocol.v1.Pending.Task.task_id:type_name -> mesos.v1.TaskID
-	69,  // 119: muster.protocol.v1.Pending.Task.agent_id:type_name -> mesos.v1.AgentID
-	79,  // 120: muster.protocol.v1.Pending.Task.executor_id:type_name -> mesos.v1.ExecutorID
-	81,  // 121: muster.protocol.v1.Explanation.Framework.requests:type_name -> mesos.v1.Request
-	68,  // 122: muster.protocol.v1.Explanation.Outstanding.resources:type_name -> mesos.v1.Resource
-	68,  // 123: muster.protocol.v1.Explanation.Example.available:type_name -> mesos.v1.Resource
-	49,  // 124: muster.protocol.v1.Explanation.Finding.examples:type_name -> muster.protocol.v1.Explanation.Example
-	68,  // 125: muster.protocol.v1.Explanation.Holder.resources:type_name -> mesos.v1.Resource
-	48,  // 126: muster.protocol.v1.Explanation.Role.outstanding:type_name -> muster.protocol.v1.Explanation.Outstanding
-	50,  // 127: muster.protocol.v1.Explanation.Role.findings:type_name -> muster.protocol.v1.Explanation.Finding
-	51,  // 128: muster.protocol.v1.Explanation.Role.holders:type_name -> muster.protocol.v1.Explanation.Holder
-	93,  // 129: muster.protocol.v1.ViewEvent.Master.info:type_name -> mesos.v1.MasterInfo
-	71,  // 130: muster.protocol.v1.ViewEvent.TaskRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	72,  // 131: muster.protocol.v1.ViewEvent.TaskRemoved.task_id:type_name -> mesos.v1.TaskID
-	64,  // 132: muster.protocol.v1.ViewEvent.TaskUpdated.task:type_name -> mesos.v1.Task
-	74,  // 133: muster.protocol.v1.ViewEvent.TaskUpdated.status:type_name -> mesos.v1.TaskStatus
-	71,  // 134: muster.protocol.v1.ViewEvent.FrameworkRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	69,  // 135: muster.protocol.v1.ViewEvent.AgentRemoved.agent_id:type_name -> mesos.v1.AgentID
-	94,  // 136: muster.protocol.v1.ViewEvent.AgentRemoved.unreachable_time:type_name -> mesos.v1.TimeInfo
-	95,  // 137: muster.protocol.v1.ViewEvent.OfferRemoved.offer_id:type_name -> mesos.v1.OfferID
-	71,  // 138: muster.protocol.v1.ViewEvent.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	69,  // 139: muster.protocol.v1.ViewEvent.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
-	79,  // 140: muster.protocol.v1.ViewEvent.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
-	69,  // 141: muster.protocol.v1.ViewEvent.OperationRemoved.agent_id:type_name -> mesos.v1.AgentID
-	96,  // 142: muster.protocol.v1.ViewEvent.Maintenance.schedule:type_name -> mesos.v1.maintenance.Schedule
-	97,  // 143: muster.protocol.v1.ViewEvent.Maintenance.status:type_name -> mesos.v1.maintenance.ClusterStatus
-	144, // [144:144] is the sub-list for method output_type
-	144, // [144:144] is the sub-list for method input_type
-	144, // [144:144] is the sub-list for extension type_name
-	144, // [144:144] is the sub-list for extension extendee
-	0,   // [0:144] is the sub-list for field type_name
+	11,  // 1: muster.protocol.v1.AgentToMaster.update:type_name -> muster.protocol.v1.Update
+	7,   // 2: muster.protocol.v1.AgentToMaster.heartbeat:type_name -> muster.protocol.v1.Heartbeat
+	24,  // 3: muster.protocol.v1.AgentToMaster.executor_message:type_name -> muster.protocol.v1.ExecutorMessage
+	25,  // 4: muster.protocol.v1.AgentToMaster.executor_exited:type_name -> muster.protocol.v1.ExecutorExited
+	26,  // 5: muster.protocol.v1.AgentToMaster.oversubscribed:type_name -> muster.protocol.v1.Oversubscribed
+	22,  // 6: muster.protocol.v1.AgentToMaster.reconciled:type_name -> muster.protocol.v1.Reconciled
+	14,  // 7: muster.protocol.v1.AgentToMaster.update_operation:type_name -> muster.protocol.v1.UpdateOperation
+	5,   // 8: muster.protocol.v1.AgentToMaster.history:type_name -> muster.protocol.v1.History
+	4,   // 9: muster.protocol.v1.MasterToAgent.registered:type_name -> muster.protocol.v1.Registered
+	6,   // 10: muster.protocol.v1.MasterToAgent.refused:type_name -> muster.protocol.v1.Refused
+	9,   // 11: muster.protocol.v1.MasterToAgent.run_task:type_name -> muster.protocol.v1.RunTask
+	10,  // 12: muster.protocol.v1.MasterToAgent.kill_task:type_name -> muster.protocol.v1.KillTask
+	12,  // 13: muster.protocol.v1.MasterToAgent.acknowledge:type_name -> muster.protocol.v1.Acknowledge
+	18,  // 14: muster.protocol.v1.MasterToAgent.shutdown_framework:type_name -> muster.protocol.v1.ShutdownFramework
+	20,  // 15: muster.protocol.v1.MasterToAgent.update_framework:type_name -> muster.protocol.v1.UpdateFramework
+	21,  // 16: muster.protocol.v1.MasterToAgent.reconcile:type_name -> muster.protocol.v1.Reconcile
+	23,  // 17: muster.protocol.v1.MasterToAgent.framework_message:type_name -> muster.protocol.v1.FrameworkMessage
+	7,   // 18: muster.protocol.v1.MasterToAgent.heartbeat:type_name -> muster.protocol.v1.Heartbeat
+	19,  // 19: muster.protocol.v1.MasterToAgent.shutdown_executor:type_name -> muster.protocol.v1.ShutdownExecutor
+	13,  // 20: muster.protocol.v1.MasterToAgent.apply_operation:type_name -> muster.protocol.v1.ApplyOperation
+	15,  // 21: muster.protocol.v1.MasterToAgent.acknowledge_operation:type_name -> muster.protocol.v1.AcknowledgeOperation
+	16,  // 22: muster.protocol.v1.MasterToAgent.reconcile_operations:type_name -> muster.protocol.v1.ReconcileOperations
+	17,  // 23: muster.protocol.v1.MasterToAgent.drain:type_name -> muster.protocol.v1.Drain
+	63,  // 24: muster.protocol.v1.Register.agent:type_name -> mesos.v1.AgentInfo
+	64,  // 25: muster.protocol.v1.Register.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	65,  // 26: muster.protocol.v1.Register.tasks:type_name -> mesos.v1.Task
+	66,  // 27: muster.protocol.v1.Register.frameworks:type_name -> mesos.v1.FrameworkInfo
+	67,  // 28: muster.protocol.v1.Register.executors:type_name -> mesos.v1.ExecutorInfo
+	46,  // 29: muster.protocol.v1.Register.ended:type_name -> muster.protocol.v1.Reconcile.Task
+	68,  // 30: muster.protocol.v1.Register.operations:type_name -> mesos.v1.Operation
+	69,  // 31: muster.protocol.v1.Register.oversubscribed:type_name -> mesos.v1.Resource
+	3,   // 32: muster.protocol.v1.Register.volumes:type_name -> muster.protocol.v1.VolumeHistory
+	70,  // 33: muster.protocol.v1.Registered.agent_id:type_name -> mesos.v1.AgentID
+	65,  // 34: muster.protocol.v1.History.tasks:type_name -> mesos.v1.Task
+	8,   // 35: muster.protocol.v1.Heartbeat.lessons:type_name -> muster.protocol.v1.Lessons
+	8,   // 36: muster.protocol.v1.Heartbeat.margin_offsets:type_name -> muster.protocol.v1.Lessons
+	66,  // 37: muster.protocol.v1.RunTask.framework:type_name -> mesos.v1.FrameworkInfo
+	71,  // 38: muster.protocol.v1.RunTask.tasks:type_name -> mesos.v1.TaskInfo
+	67,  // 39: muster.protocol.v1.RunTask.executor:type_name -> mesos.v1.ExecutorInfo
+	45,  // 40: muster.protocol.v1.RunTask.secret_grants:type_name -> muster.protocol.v1.RunTask.SecretGrantsEntry
+	72,  // 41: muster.protocol.v1.KillTask.framework_id:type_name -> mesos.v1.FrameworkID
+	73,  // 42: muster.protocol.v1.KillTask.task_id:type_name -> mesos.v1.TaskID
+	74,  // 43: muster.protocol.v1.KillTask.kill_policy:type_name -> mesos.v1.KillPolicy
+	72,  // 44: muster.protocol.v1.Update.framework_id:type_name -> mesos.v1.FrameworkID
+	75,  // 45: muster.protocol.v1.Update.status:type_name -> mesos.v1.TaskStatus
+	76,  // 46: muster.protocol.v1.Update.latest_state:type_name -> mesos.v1.TaskState
+	72,  // 47: muster.protocol.v1.Acknowledge.framework_id:type_name -> mesos.v1.FrameworkID
+	73,  // 48: muster.protocol.v1.Acknowledge.task_id:type_name -> mesos.v1.TaskID
+	72,  // 49: muster.protocol.v1.ApplyOperation.framework_id:type_name -> mesos.v1.FrameworkID
+	77,  // 50: muster.protocol.v1.ApplyOperation.info:type_name -> mesos.v1.Offer.Operation
+	72,  // 51: muster.protocol.v1.UpdateOperation.framework_id:type_name -> mesos.v1.FrameworkID
+	78,  // 52: muster.protocol.v1.UpdateOperation.status:type_name -> mesos.v1.OperationStatus
+	78,  // 53: muster.protocol.v1.UpdateOperation.latest_status:type_name -> mesos.v1.OperationStatus
+	79,  // 54: muster.protocol.v1.Drain.config:type_name -> mesos.v1.DrainConfig
+	72,  // 55: muster.protocol.v1.ShutdownFramework.framework_id:type_name -> mesos.v1.FrameworkID
+	72,  // 56: muster.protocol.v1.ShutdownExecutor.framework_id:type_name -> mesos.v1.FrameworkID
+	80,  // 57: muster.protocol.v1.ShutdownExecutor.executor_id:type_name -> mesos.v1.ExecutorID
+	66,  // 58: muster.protocol.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
+	46,  // 59: muster.protocol.v1.Reconcile.tasks:type_name -> muster.protocol.v1.Reconcile.Task
+	46,  // 60: muster.protocol.v1.Reconciled.unknown:type_name -> muster.protocol.v1.Reconcile.Task
+	72,  // 61: muster.protocol.v1.FrameworkMessage.framework_id:type_name -> mesos.v1.FrameworkID
+	80,  // 62: muster.protocol.v1.FrameworkMessage.executor_id:type_name -> mesos.v1.ExecutorID
+	72,  // 63: muster.protocol.v1.ExecutorMessage.framework_id:type_name -> mesos.v1.FrameworkID
+	80,  // 64: muster.protocol.v1.ExecutorMessage.executor_id:type_name -> mesos.v1.ExecutorID
+	72,  // 65: muster.protocol.v1.ExecutorExited.framework_id:type_name -> mesos.v1.FrameworkID
+	80,  // 66: muster.protocol.v1.ExecutorExited.executor_id:type_name -> mesos.v1.ExecutorID
+	69,  // 67: muster.protocol.v1.Oversubscribed.total:type_name -> mesos.v1.Resource
+	29,  // 68: muster.protocol.v1.GatewayToMaster.subscribe:type_name -> muster.protocol.v1.Subscribe
+	32,  // 69: muster.protocol.v1.GatewayToMaster.call:type_name -> muster.protocol.v1.Call
+	33,  // 70: muster.protocol.v1.GatewayToMaster.operate:type_name -> muster.protocol.v1.Operate
+	39,  // 71: muster.protocol.v1.GatewayToMaster.closed:type_name -> muster.protocol.v1.Closed
+	7,   // 72: muster.protocol.v1.GatewayToMaster.heartbeat:type_name -> muster.protocol.v1.Heartbeat
+	34,  // 73: muster.protocol.v1.GatewayToMaster.pending:type_name -> muster.protocol.v1.Pending
+	37,  // 74: muster.protocol.v1.GatewayToMaster.explain:type_name -> muster.protocol.v1.Explain
+	31,  // 75: muster.protocol.v1.GatewayToMaster.progress:type_name -> muster.protocol.v1.Progress
+	35,  // 76: muster.protocol.v1.MasterToGateway.event:type_name -> muster.protocol.v1.Event
+	36,  // 77: muster.protocol.v1.MasterToGateway.reply:type_name -> muster.protocol.v1.Reply
+	39,  // 78: muster.protocol.v1.MasterToGateway.closed:type_name -> muster.protocol.v1.Closed
+	7,   // 79: muster.protocol.v1.MasterToGateway.heartbeat:type_name -> muster.protocol.v1.Heartbeat
+	30,  // 80: muster.protocol.v1.MasterToGateway.settled:type_name -> muster.protocol.v1.Settled
+	81,  // 81: muster.protocol.v1.Subscribe.call:type_name -> mesos.v1.scheduler.Call
+	82,  // 82: muster.protocol.v1.Subscribe.requests:type_name -> mesos.v1.Request
+	81,  // 83: muster.protocol.v1.Settled.call:type_name -> mesos.v1.scheduler.Call
+	81,  // 84: muster.protocol.v1.Call.call:type_name -> mesos.v1.scheduler.Call
+	83,  // 85: muster.protocol.v1.Operate.call:type_name -> mesos.v1.master.Call
+	10,  // 86: muster.protocol.v1.Operate.kill:type_name -> muster.protocol.v1.KillTask
+	72,  // 87: muster.protocol.v1.Pending.framework_id:type_name -> mesos.v1.FrameworkID
+	47,  // 88: muster.protocol.v1.Pending.tasks:type_name -> muster.protocol.v1.Pending.Task
+	84,  // 89: muster.protocol.v1.Event.event:type_name -> mesos.v1.scheduler.Event
+	85,  // 90: muster.protocol.v1.Reply.response:type_name -> mesos.v1.master.Response
+	86,  // 91: muster.protocol.v1.Reply.scheduler_response:type_name -> mesos.v1.scheduler.Response
+	38,  // 92: muster.protocol.v1.Reply.explanation:type_name -> muster.protocol.v1.Explanation
+	48,  // 93: muster.protocol.v1.Explanation.frameworks:type_name -> muster.protocol.v1.Explanation.Framework
+	53,  // 94: muster.protocol.v1.Explanation.roles:type_name -> muster.protocol.v1.Explanation.Role
+	41,  // 95: muster.protocol.v1.ViewEvent.reset:type_name -> muster.protocol.v1.Reset
+	42,  // 96: muster.protocol.v1.ViewEvent.synced:type_name -> muster.protocol.v1.Synced
+	54,  // 97: muster.protocol.v1.ViewEvent.master:type_name -> muster.protocol.v1.ViewEvent.Master
+	87,  // 98: muster.protocol.v1.ViewEvent.agent:type_name -> mesos.v1.master.Response.GetAgents.Agent
+	58,  // 99: muster.protocol.v1.ViewEvent.agent_removed:type_name -> muster.protocol.v1.ViewEvent.AgentRemoved
+	88,  // 100: muster.protocol.v1.ViewEvent.framework:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
+	57,  // 101: muster.protocol.v1.ViewEvent.framework_removed:type_name -> muster.protocol.v1.ViewEvent.FrameworkRemoved
+	56,  // 102: muster.protocol.v1.ViewEvent.task:type_name -> muster.protocol.v1.ViewEvent.TaskUpdated
+	55,  // 103: muster.protocol.v1.ViewEvent.task_removed:type_name -> muster.protocol.v1.ViewEvent.TaskRemoved
+	89,  // 104: muster.protocol.v1.ViewEvent.offer:type_name -> mesos.v1.Offer
+	59,  // 105: muster.protocol.v1.ViewEvent.offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
+	63,  // 106: muster.protocol.v1.ViewEvent.recovered_agent:type_name -> mesos.v1.AgentInfo
+	90,  // 107: muster.protocol.v1.ViewEvent.role:type_name -> mesos.v1.Role
+	91,  // 108: muster.protocol.v1.ViewEvent.executor:type_name -> mesos.v1.master.Response.GetExecutors.Executor
+	60,  // 109: muster.protocol.v1.ViewEvent.executor_removed:type_name -> muster.protocol.v1.ViewEvent.ExecutorRemoved
+	68,  // 110: muster.protocol.v1.ViewEvent.operation:type_name -> mesos.v1.Operation
+	61,  // 111: muster.protocol.v1.ViewEvent.operation_removed:type_name -> muster.protocol.v1.ViewEvent.OperationRemoved
+	92,  // 112: muster.protocol.v1.ViewEvent.inverse_offer:type_name -> mesos.v1.InverseOffer
+	59,  // 113: muster.protocol.v1.ViewEvent.inverse_offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
+	62,  // 114: muster.protocol.v1.ViewEvent.maintenance:type_name -> muster.protocol.v1.ViewEvent.Maintenance
+	93,  // 115: muster.protocol.v1.ViewEvent.quota:type_name -> mesos.v1.quota.QuotaConfig
+	5,   // 116: muster.protocol.v1.ViewEvent.history:type_name -> muster.protocol.v1.History
+	72,  // 117: muster.protocol.v1.Reconcile.Task.framework_id:type_name -> mesos.v1.FrameworkID
+	73,  // 118: muster.protocol.v1.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
+	73,  // 119: muster.protocol.v1.Pending.Task.task_id:type_name -> mesos.v1.TaskID
+	70,  // 120: muster.protocol.v1.Pending.Task.agent_id:type_name -> mesos.v1.AgentID
+	80,  // 121: muster.protocol.v1.Pending.Task.executor_id:type_name -> mesos.v1.ExecutorID
+	82,  // 122: muster.protocol.v1.Explanation.Framework.requests:type_name -> mesos.v1.Request
+	69,  // 123: muster.protocol.v1.Explanation.Outstanding.resources:type_name -> mesos.v1.Resource
+	69,  // 124: muster.protocol.v1.Explanation.Example.available:type_name -> mesos.v1.Resource
+	50,  // 125: muster.protocol.v1.Explanation.Finding.examples:type_name -> muster.protocol.v1.Explanation.Example
+	69,  // 126: muster.protocol.v1.Explanation.Holder.resources:type_name -> mesos.v1.Resource
+	49,  // 127: muster.protocol.v1.Explanation.Role.outstanding:type_name -> muster.protocol.v1.Explanation.Outstanding
+	51,  // 128: muster.protocol.v1.Explanation.Role.findings:type_name -> muster.protocol.v1.Explanation.Finding
+	52,  // 129: muster.protocol.v1.Explanation.Role.holders:type_name -> muster.protocol.v1.Explanation.Holder
+	94,  // 130: muster.protocol.v1.ViewEvent.Master.info:type_name -> mesos.v1.MasterInfo
+	72,  // 131: muster.protocol.v1.ViewEvent.TaskRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	73,  // 132: muster.protocol.v1.ViewEvent.TaskRemoved.task_id:type_name -> mesos.v1.TaskID
+	65,  // 133: muster.protocol.v1.ViewEvent.TaskUpdated.task:type_name -> mesos.v1.Task
+	75,  // 134: muster.protocol.v1.ViewEvent.TaskUpdated.status:type_name -> mesos.v1.TaskStatus
+	72,  // 135: muster.protocol.v1.ViewEvent.FrameworkRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	70,  // 136: muster.protocol.v1.ViewEvent.AgentRemoved.agent_id:type_name -> mesos.v1.AgentID
+	95,  // 137: muster.protocol.v1.ViewEvent.AgentRemoved.unreachable_time:type_name -> mesos.v1.TimeInfo
+	96,  // 138: muster.protocol.v1.ViewEvent.OfferRemoved.offer_id:type_name -> mesos.v1.OfferID
+	72,  // 139: muster.protocol.v1.ViewEvent.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	70,  // 140: muster.protocol.v1.ViewEvent.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
+	80,  // 141: muster.protocol.v1.ViewEvent.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
+	70,  // 142: muster.protocol.v1.ViewEvent.OperationRemoved.agent_id:type_name -> mesos.v1.AgentID
+	97,  // 143: muster.protocol.v1.ViewEvent.Maintenance.schedule:type_name -> mesos.v1.maintenance.Schedule
+	98,  // 144: muster.protocol.v1.ViewEvent.Maintenance.status:type_name -> mesos.v1.maintenance.ClusterStatus
+	145, // [145:145] is the sub-list for method output_type
+	145, // [145:145] is the sub-list for method input_type
+	145, // [145:145] is the sub-list for extension type_name
+	145, // [145:145] is the sub-list for extension extendee
+	0,   // [0:145] is the sub-list for field type_name
 }
 
 func init() { file_protocol_protocol_proto_init() }
@@ -5474,7 +5554,7 @@ func file_protocol_protocol_proto_init() {
 		(*MasterToAgent_ReconcileOperations)(nil),
 		(*MasterToAgent_Drain)(nil),
 	}
-	file_protocol_protocol_proto_msgTypes[26].OneofWrappers = []any{
+	file_protocol_protocol_proto_msgTypes[27].OneofWrappers = []any{
 		(*GatewayToMaster_Subscribe)(nil),
 		(*GatewayToMaster_Call)(nil),
 		(*GatewayToMaster_Operate)(nil),
@@ -5484,14 +5564,14 @@ func file_protocol_protocol_proto_init() {
 		(*GatewayToMaster_Explain)(nil),
 		(*GatewayToMaster_Progress)(nil),
 	}
-	file_protocol_protocol_proto_msgTypes[27].OneofWrappers = []any{
+	file_protocol_protocol_proto_msgTypes[28].OneofWrappers = []any{
 		(*MasterToGateway_Event)(nil),
 		(*MasterToGateway_Reply)(nil),
 		(*MasterToGateway_Closed)(nil),
 		(*MasterToGateway_Heartbeat)(nil),
 		(*MasterToGateway_Settled)(nil),
 	}
-	file_protocol_protocol_proto_msgTypes[39].OneofWrappers = []any{
+	file_protocol_protocol_proto_msgTypes[40].OneofWrappers = []any{
 		(*ViewEvent_Reset_)(nil),
 		(*ViewEvent_Synced)(nil),
 		(*ViewEvent_Master_)(nil),
@@ -5521,7 +5601,7 @@ func file_protocol_protocol_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_protocol_proto_rawDesc), len(file_protocol_protocol_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   62,
+			NumMessages:   63,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
