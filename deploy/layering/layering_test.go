@@ -143,6 +143,7 @@ var mayImport = map[string][]string{
 
 	"node/volumes":         {"node/agent/volume", "isolate", "offers/generation"},
 	"node/volumes/tree":    {},
+	"node/volumes/backups": {},
 	"node/volumes/wire":    {},
 	"node/volumes/s3":      {"isolate"},
 	"node/volumes/mirror":  {"node/volumes/tree"},
@@ -209,7 +210,7 @@ var pureFolders = []string{
 	"offers", "telemetry/estimate", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver",
 	"node/frameworks/services", "node/frameworks/jobs", "node/frameworks/jobs/cron", "node/network/netmap/route",
 	"node/secrets/catalog", "node/frameworks/kubernetes", "node/frameworks/kubernetes/object",
-	"node/frameworks/kubernetes/protocol", "node/frameworks/kubernetes/spec",
+	"node/frameworks/kubernetes/protocol", "node/frameworks/kubernetes/spec", "node/volumes/backups",
 }
 
 // pure lists the packages that pureFolders may import. None of them does I/O, reads a clock or starts a goroutine.

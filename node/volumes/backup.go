@@ -1,23 +1,43 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
+	"muster/isolate/history"
 	"muster/node/volumes/archive"
+	"muster/node/volumes/backups"
 	"muster/node/volumes/tree"
 	"muster/node/volumes/wire"
 )
 
 func (c *call) trees(roots []*os.File) (list []archive.Tree) {
 	for n, root := range roots {
-		list = append(list, archive.Tree{Path: c.Volumes[n].Path, Root: root, Limit: c.volumes[n].Size})
+		v := c.volumes[n]
+		list = append(list, archive.Tree{Path: c.Volumes[n].Path, Root: root, Limit: v.Size, Lineage: v.History.Lineage})
 	}
 	return list
+}
+
+// lineage returns the lineage that stands for all of a call's volumes, which are created and restored together.
+func (c *call) lineage() string { return slices.Min(c.describeHistory().Lineages) }
+
+// lineagesIn returns the lineages that a call's volumes inherit from a backup.
+func (c *call) lineagesIn(m archive.Manifest) (list []string, err error) {
+	for _, v := range c.Volumes {
+		lineage := cmp.Or(m.LineageOf(v.Path), history.Inferred(v.ID).Lineage)
+		if history.CheckLineage(lineage) != nil {
+			return nil, permanent(fmt.Errorf("the backup has the malformed lineage %.40q", lineage))
+		}
+		list = append(list, lineage)
+	}
+	return list, nil
 }
 
 func (c *call) reportArchive(step string) *archive.Progress {
@@ -78,7 +98,7 @@ func (s *Server) serveBackup(ctx context.Context, c *call) (result wire.Result, 
 	if err := s.takeSnapshot(ctx, c, p); err != nil {
 		return result, err
 	}
-	result.Time, result.Frozen = p.time, p.frozen.Seconds()
+	result.Time, result.Frozen, result.Lineage = p.time, p.frozen.Seconds(), c.lineage()
 	progress := c.reportArchive("writing the archive")
 	write := func(out io.Writer) error {
 		m := archive.Manifest{Service: c.Service, Index: c.Index, Time: p.time}
@@ -92,12 +112,15 @@ func (s *Server) serveBackup(ctx context.Context, c *call) (result wire.Result, 
 	if err != nil {
 		return result, err
 	}
-	name := to.nameFor(c.Service, c.Index, p.time)
+	b := backups.Backup{
+		Service: c.Service, Index: c.Index, Time: p.time, Lineage: result.Lineage, Node: to.Node, Manual: !to.Scheduled,
+	}
+	name := cmp.Or(to.name, b.Name())
 	if err := to.Put(ctx, name, usage, write); err != nil {
 		return result, fmt.Errorf("write %s: %w", to.locationOf(name), err)
 	}
 	result.Location = to.locationOf(name)
-	if err := to.prune(ctx, c.Service, c.Index, name); err != nil {
+	if err := to.prune(ctx, b); err != nil {
 		return result, fmt.Errorf("wrote %s, but failed to delete old backups: %w", result.Location, err)
 	}
 	return result, nil
@@ -146,6 +169,13 @@ func (s *Server) serveRestore(ctx context.Context, c *call) (result wire.Result,
 		return result, fmt.Errorf("read the archive: %w", errors.Join(source.err, context.Cause(ctx)))
 	case err != nil:
 		return result, permanent(errors.New(strings.ReplaceAll(err.Error(), "\n", ": ")))
+	}
+	lineages, err := c.lineagesIn(m)
+	if err == nil {
+		err = s.inheritLineages(c, lineages)
+	}
+	if err != nil {
+		return result, err
 	}
 	c.report(func() wire.Progress { return wire.Progress{Step: "writing to disk"} })
 	for _, root := range c.roots {

@@ -7,11 +7,9 @@ import (
 	"io"
 	"io/fs"
 	"path"
-	"regexp"
-	"slices"
 	"strings"
-	"time"
 
+	"muster/node/volumes/backups"
 	"muster/node/volumes/s3"
 	"muster/node/volumes/wire"
 )
@@ -60,46 +58,23 @@ func (s *Server) openPlace(store *wire.Store, write bool) (*place, error) {
 
 func (p *place) locationOf(name string) string { return p.directory + "/" + name }
 
-// Backups are named like shop_db-0-20260102T030000Z.tar.zst. Retention skips those with "-manual" after the time.
-func namePrefix(service string, index int) string {
-	return fmt.Sprintf("%s-%d-", strings.ReplaceAll(strings.Trim(service, "/"), "/", "_"), index)
-}
-
-const manualSuffix = "-manual"
-
-func (p *place) nameFor(service string, index int, t time.Time) string {
-	if p.name != "" {
-		return p.name
+// backupsOf returns a service's backups, oldest first.
+func (p *place) backupsOf(ctx context.Context, service string) ([]backups.Backup, error) {
+	names, err := p.List(ctx, backups.Prefix(service))
+	if err != nil {
+		return nil, classify(fmt.Errorf("list %s: %w", p.directory, err))
 	}
-	name := namePrefix(service, index) + t.UTC().Format("20060102T150405Z")
-	if !p.Scheduled {
-		name += manualSuffix
-	}
-	return name + wire.Extension
+	return backups.Of(service, names), nil
 }
 
-// backupsOf returns the names of an instance's backups, oldest first.
-func (p *place) backupsOf(ctx context.Context, service string, index int) ([]string, error) {
-	prefix := namePrefix(service, index)
-	pattern := regexp.MustCompile("^" + regexp.QuoteMeta(prefix) + `\d{8}T\d{6}Z(` + manualSuffix + `)?\.tar\.zst$`)
-	names, err := p.List(ctx, prefix)
-	names = slices.DeleteFunc(names, func(name string) bool { return !pattern.MatchString(name) })
-	slices.Sort(names)
-	return names, err
-}
-
-// prune deletes an instance's oldest scheduled backups. It never deletes the one that was just written, even if the
-// clock was set back.
-func (p *place) prune(ctx context.Context, service string, index int, written string) error {
+// prune deletes the backups that have expired now that another one was written.
+func (p *place) prune(ctx context.Context, written backups.Backup) error {
 	if p.Keep == 0 {
 		return nil
 	}
-	names, err := p.backupsOf(ctx, service, index)
-	names = slices.DeleteFunc(names, func(name string) bool {
-		return name == written || strings.HasSuffix(name, manualSuffix+wire.Extension)
-	})
-	for ; err == nil && len(names) >= p.Keep; names = names[1:] {
-		err = p.Delete(ctx, names[0])
+	all, err := p.backupsOf(ctx, written.Service)
+	for _, b := range backups.Expired(all, written, p.Keep) {
+		err = errors.Join(err, p.Delete(ctx, b.Name()))
 	}
 	return err
 }
@@ -108,15 +83,15 @@ func (p *place) prune(ctx context.Context, service string, index int, written st
 func (p *place) openBackup(ctx context.Context, service string, index int) (io.ReadCloser, string, error) {
 	name := p.name
 	if name == "" {
-		names, err := p.backupsOf(ctx, service, index)
+		all, err := p.backupsOf(ctx, service)
 		if err != nil {
-			return nil, "", classify(fmt.Errorf("list %s: %w", p.directory, err))
+			return nil, "", err
 		}
-		if len(names) == 0 {
-			return nil, "", permanent(fmt.Errorf("%s has no backup of instance %d of %s: give the full name of a backup",
-				p.directory, index, service))
+		latest, err := backups.Latest(all, backups.Query{Index: index, Node: p.Node, Lineage: p.Lineage})
+		if err != nil {
+			return nil, "", permanent(fmt.Errorf("%s: %w: give the full name of a backup", p.directory, err))
 		}
-		name = names[len(names)-1]
+		name = latest.Name()
 	}
 	content, err := p.Get(ctx, name)
 	if err != nil {

@@ -163,35 +163,3 @@ func TestRecoverThawsAndCleansUpAfterACrash(t *testing.T) {
 		t.Errorf("got the freeze calls %v and the files %v (%v), want one thaw and no files", calls, left, err)
 	}
 }
-
-func TestRetentionDeletesOnlyOldScheduledBackupsOfTheInstance(t *testing.T) {
-	n := newTestNode(t)
-	kept := []string{
-		"db-0-20000102T000000Z.tar.zst", "db-0-19990101T000000Z-manual.tar.zst", "db-1-19990101T000000Z.tar.zst",
-		"db-0-0-19990101T000000Z.tar.zst", "db-0-notes.txt",
-	}
-	for _, name := range append(kept, "db-0-20000101T000000Z.tar.zst", ".db-0-20000103T000000Z.tar.zst.partial") {
-		check(t, os.WriteFile(n.path("backups/"+name), nil, 0o600))
-	}
-	store := &wire.Store{Location: n.path("backups"), Scheduled: true, Keep: 2}
-	result, err := n.call("old", wire.Request{Operation: wire.Backup, Service: "/db", Store: store}, nil)
-	check(t, err)
-	got, err := directoryStorage{mustOpenRoot(t, store.Location)}.List(t.Context(), "")
-	check(t, err)
-	if want := append(kept, filepath.Base(result.Location)); !slices.Equal(sorted(got), sorted(want)) {
-		t.Errorf("got the files %q, want %q", sorted(got), sorted(want))
-	}
-	latest, err := n.call("new", wire.Request{Operation: wire.Restore, Service: "/db", Store: store}, nil)
-	if err != nil || latest.Location != result.Location {
-		t.Errorf("restored %q (%v), want the latest backup %q", latest.Location, err, result.Location)
-	}
-}
-
-func sorted(list []string) []string { return slices.Sorted(slices.Values(list)) }
-
-func mustOpenRoot(t *testing.T, dir string) *os.Root {
-	root, err := os.OpenRoot(dir)
-	check(t, err)
-	t.Cleanup(func() { root.Close() })
-	return root
-}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -57,23 +58,25 @@ func (d directoryStorage) Close() { d.root.Close() }
 
 const partialSuffix = ".partial"
 
-func (d directoryStorage) Put(ctx context.Context, name string, _ []int64, write func(io.Writer) error) error {
-	// Delete what interrupted backups of this instance have left. Their names differ only after the last "-2".
-	if at := strings.LastIndex(name, "-2"); at > 0 {
-		left, err := d.List(ctx, "."+name[:at+2])
-		for _, partial := range left {
-			if strings.HasSuffix(partial, partialSuffix) && len(partial) == len("."+name+partialSuffix) {
-				err = errors.Join(err, d.root.Remove(partial))
-			}
-		}
-		if err != nil {
-			return err
+// removePartials deletes the files that interrupted backups of the same volume have left. Their names differ from the
+// given one only in the time.
+func (d directoryStorage) removePartials(ctx context.Context, name string) error {
+	timestamp := regexp.MustCompile(`\d{8}T\d{6}Z`)
+	own := timestamp.ReplaceAllString("."+name+partialSuffix, "/")
+	hidden, err := d.List(ctx, ".")
+	for _, partial := range hidden {
+		if timestamp.ReplaceAllString(partial, "/") == own {
+			err = errors.Join(err, d.root.Remove(partial))
 		}
 	}
-	partial := "." + name + partialSuffix
-	if err := d.root.RemoveAll(partial); err != nil {
+	return err
+}
+
+func (d directoryStorage) Put(ctx context.Context, name string, _ []int64, write func(io.Writer) error) error {
+	if err := d.removePartials(ctx, name); err != nil {
 		return err
 	}
+	partial := "." + name + partialSuffix
 	f, err := d.root.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err

@@ -39,16 +39,28 @@ type Manifest struct {
 
 // Volume is one volume in a backup.
 type Volume struct {
-	Path      string `json:"path"`      // the volume's containerPath
-	Directory string `json:"directory"` // its directory in the archive
-	Bytes     int64  `json:"bytes"`     // disk usage
+	Path      string `json:"path"`              // the volume's containerPath
+	Directory string `json:"directory"`         // its directory in the archive
+	Bytes     int64  `json:"bytes"`             // disk usage
+	Lineage   string `json:"lineage,omitempty"` // "" if an earlier release has written the backup
+}
+
+// LineageOf returns the lineage of the volume that Extract writes to the tree with the given path.
+func (m Manifest) LineageOf(path string) string {
+	for _, v := range m.Volumes {
+		if v.Path == path || len(m.Volumes) == 1 {
+			return v.Lineage
+		}
+	}
+	return ""
 }
 
 // Tree is the open directory of a volume.
 type Tree struct {
-	Path  string // the volume's containerPath
-	Root  *os.File
-	Limit int64 // the most bytes of data that Extract may write
+	Path    string // the volume's containerPath
+	Root    *os.File
+	Limit   int64 // the most bytes of data that Extract may write
+	Lineage string
 }
 
 // Progress counts bytes of file content. It may be read concurrently.
@@ -68,7 +80,7 @@ func Write(ctx context.Context, out io.Writer, m Manifest, trees []Tree, progres
 		for directory == manifestName || slices.ContainsFunc(m.Volumes, taken) {
 			directory += "." + strconv.Itoa(n)
 		}
-		m.Volumes = append(m.Volumes, Volume{t.Path, directory, size})
+		m.Volumes = append(m.Volumes, Volume{t.Path, directory, size, t.Lineage})
 		progress.Total.Add(size)
 	}
 	compressed, err := zstd.NewWriter(out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(2))

@@ -52,7 +52,9 @@ type Store struct {
 	Location    string `json:"location"`
 	Credentials []byte `json:"credentials,omitempty"`
 	Scheduled   bool   `json:"scheduled,omitempty"`
-	Keep        int    `json:"keep,omitempty"` // number of scheduled backups to keep; 0 keeps all
+	Keep        int    `json:"keep,omitempty"`    // number of scheduled backups to keep; 0 keeps all
+	Node        string `json:"node,omitempty"`    // the instance's host name, if the service is global
+	Lineage     string `json:"lineage,omitempty"` // limits the choice of the latest backup
 }
 
 // Extension is the file name extension of a backup.
@@ -76,6 +78,7 @@ type Progress struct {
 type Result struct {
 	Usage    []int64   `json:"usage,omitempty"`         // bytes in each volume
 	Bytes    int64     `json:"bytes,omitempty"`         // size of the archive, or bytes copied
+	Lineage  string    `json:"lineage,omitempty"`       // of the backup
 	Location string    `json:"location,omitempty"`      // where the archive is stored
 	Time     time.Time `json:"time,omitzero"`           // when the backup was taken
 	Frozen   float64   `json:"frozenSeconds,omitempty"` // how long the instance was frozen for the backup

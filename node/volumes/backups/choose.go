@@ -1,0 +1,80 @@
+package backups
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Expired returns the backups that retention deletes after one was written. all is a result of Of. Only scheduled
+// backups of the same instance and lineage expire. The written one never does, even if the clock was set back.
+func Expired(all []Backup, written Backup, keep int) (expired []Backup) {
+	if keep <= 0 || written.Lineage == "" {
+		return nil
+	}
+	kept := 1
+	for _, b := range slices.Backward(all) {
+		switch {
+		case b.Lineage != written.Lineage || b.Index != written.Index || b.Manual || b.Name() == written.Name():
+		case kept >= keep:
+			expired = append(expired, b)
+		default:
+			kept++
+		}
+	}
+	slices.Reverse(expired)
+	return expired
+}
+
+// Query selects the backups of one instance.
+type Query struct {
+	Index int
+	// Node replaces Index for a global service, whose indexes depend on the order in which the nodes have joined.
+	Node string
+	// Lineage is that of the data that is wanted, or "" if it is unknown.
+	Lineage string
+}
+
+// Matches reports whether a backup is among the selected ones.
+func (q Query) Matches(b Backup) bool {
+	switch {
+	case q.Lineage != "" && b.Lineage != q.Lineage:
+		return false
+	case q.Node != "":
+		return safeHost(b.Node) == safeHost(q.Node)
+	}
+	return b.Index == q.Index
+}
+
+// Errors of Latest.
+var (
+	ErrNone      = errors.New("there is no backup of the instance")
+	ErrAmbiguous = errors.New("the instance has backups of different volumes")
+)
+
+// Latest returns an instance's newest backup. all is a result of Of. Latest does not choose between lineages, because
+// the newer one may be the empty replacement of a lost volume.
+func Latest(all []Backup, q Query) (Backup, error) {
+	var heads []Backup // the newest backup of each lineage, newest first
+	for _, b := range slices.Backward(all) {
+		if q.Matches(b) && !slices.ContainsFunc(heads, b.precedes) {
+			heads = append(heads, b)
+		}
+	}
+	switch len(heads) {
+	case 0:
+		return Backup{}, ErrNone
+	case 1:
+		return heads[0], nil
+	}
+	return Backup{}, fmt.Errorf("%w, such as %s and %s", ErrAmbiguous, heads[0].Name(), heads[1].Name())
+}
+
+// inferredPrefix begins the lineage of data that an earlier release has written. See history.Inferred.
+const inferredPrefix = "0"
+
+// precedes reports whether b counts as an earlier state of the data in a newer backup.
+func (b Backup) precedes(newer Backup) bool {
+	return b.Lineage == newer.Lineage || b.Lineage == "" && strings.HasPrefix(newer.Lineage, inferredPrefix)
+}
