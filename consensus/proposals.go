@@ -211,3 +211,14 @@ func (q *Quorum) newestKindOf(member string) int {
 	}
 	return kind
 }
+
+// AcceptedKind returns the newest operation kind that Propose accepts.
+func (q *Quorum) AcceptedKind() int {
+	least := registry.NewestKind()
+	if q.cfg.SupportedKind != nil {
+		for _, member := range q.replica.members() {
+			least = min(least, q.newestKindOf(member))
+		}
+	}
+	return least
+}

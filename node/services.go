@@ -83,8 +83,8 @@ func (n *Node) newServices() (*schedulers, error) {
 		return nil, err
 	}
 	s.client = nodes
-	s.run = newRunner(n, nodes, services.Store, newServiceScheduler, services.Newer, n.publishServiceEvents)
-	s.jobs = newRunner(n, nodes, jobs.Store, n.newJobScheduler, nil, n.jobEventReporter())
+	s.run = newRunner(n, nodes, services.Store, newServiceScheduler, n.publishServiceEvents)
+	s.jobs = newRunner(n, nodes, jobs.Store, n.newJobScheduler, n.jobEventReporter())
 	may := func(r *http.Request, change, user string) error {
 		return n.acls.AuthorizeChange(r.Header.Get(principalHeader), change, user)
 	}
@@ -147,17 +147,16 @@ func (n *Node) unofferedMachines() (out []placement.Machine) {
 
 // newRunner returns the runner for a built-in scheduler. While this node is the leader, the runner runs the scheduler
 // with the state persisted in store.
-func newRunner[C runner.Core[E], E any](n *Node, nodes *client.Client, store string, begin func([32]byte, map[string][]byte, placement.Policy) (C, error), newer func(*registry.Entry) bool, publish func([]E)) *runner.Runner[C, E] {
+func newRunner[C runner.Core[E], E any](n *Node, nodes *client.Client, store string, begin func([32]byte, map[string][]byte, placement.Policy) (C, error), publish func([]E)) *runner.Runner[C, E] {
 	return runner.New(runner.Config[C, E]{
-		Store: store, Node: nodes, Log: n.log, Propose: n.registrar.Propose, Newer: newer, Publish: publish,
-		Network: services.UsesNetwork,
-		Newest:  func(e *registry.Entry) bool { return services.UsesNewestFields(e) || jobs.UsesNewestFields(e) },
+		Store: store, Node: nodes, Log: n.log, Propose: n.registrar.Propose, Publish: publish,
 		Entries: n.storeReader(store),
 		New: func(entries map[string][]byte) (C, error) {
 			var seed [32]byte
 			_, _ = rand.Read(seed[:]) // never fails
 			policy := n.taskPolicy
-			policy.Agents, policy.Unoffered, policy.Outdated = n.storedAgents, n.unofferedMachines, n.lacksInitSteps
+			policy.Agents, policy.Unoffered = n.storedAgents, n.unofferedMachines
+			policy.QuorumFormat, policy.AgentFormat = n.quorumFormat, n.agentFormat
 			n.quorum.Read(func(s *registry.State) {
 				policy.HomeRegion = cmp.Or(policy.HomeRegion, s.Cluster().GetHomeRegion())
 			})

@@ -35,14 +35,6 @@ func (n *Node) storedAgents() (agents []*registry.Agent) {
 	return agents
 }
 
-// initStepsKind is the operation kind that was added in the same release as init steps.
-const initStepsKind = 37
-
-func (n *Node) lacksInitSteps(agent string) bool {
-	peer := n.peerOfAgent(agent)
-	return peer != n.mesh.ID() && n.peers.SupportedKind(string(peer)) < initStepsKind
-}
-
 func (n *Node) peerOfAgent(agent string) (peer identity.PeerID) {
 	n.quorum.Read(func(s *registry.State) { peer = identity.PeerID(s.Agent(agent).GetPeerId()) })
 	return peer

@@ -163,7 +163,7 @@ var mayImport = map[string][]string{
 	"node/recordio":  {},
 	"node/hugepages": {},
 
-	"node/frameworks/app":                   {"node/frameworks/jobs/cron", "offers/resource"},
+	"node/frameworks/app":                   {"node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
 	"node/frameworks/document":              {"node/frameworks/app", "offers/mesos"},
 	"node/frameworks/placement":             {"node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/generation"},
 	"node/frameworks/runner":                {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
@@ -178,7 +178,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/kubernetes/object":     {},
 	"node/frameworks/simulation":            {"node/secrets/catalog", "node/frameworks", "offers"},
 	"node/frameworks/jobs/cron":             {},
-	"node/frameworks/jobs/metronome":        {"node/secrets/catalog", "offers/acl", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing"},
+	"node/frameworks/jobs/metronome":        {"node/secrets/catalog", "offers/acl", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing", "offers/registry"},
 
 	"node/client":    {"node/recordio", "offers/mesos"},
 	"node/variables": {"offers/registry"},

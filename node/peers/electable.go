@@ -7,6 +7,7 @@ import (
 	"muster/consensus/elect"
 	"muster/node/config"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
 )
@@ -48,6 +49,14 @@ func (p *Peers) SupportedKind(peer string) int {
 		return kind
 	}
 	return registry.CommonKind
+}
+
+// Format returns the newest format that a node is known to support.
+func (p *Peers) Format(peer string) gate.Format {
+	if identity.PeerID(peer) == p.mesh.ID() {
+		return gate.Current
+	}
+	return registry.FormatOfKind(p.SupportedKind(peer))
 }
 
 // wantedVoters returns the node's voters setting, or 0 if it is missing or invalid.

@@ -87,6 +87,8 @@ func (s *State) apply(op *Op) error {
 		return s.updateEntries(o.UpdateNetworkEntries)
 	case *Op_UpdateApplicationEntries:
 		return s.updateEntries(o.UpdateApplicationEntries)
+	case *Op_UpdateFormat4Entries:
+		return s.updateEntries(o.UpdateFormat4Entries)
 	case *Op_StageEntries:
 		return s.stageEntries(o.StageEntries)
 	case *Op_StoreVariable:

@@ -131,6 +131,7 @@ type Op struct {
 	//	*Op_StageEntries
 	//	*Op_UpdateNetworkEntries
 	//	*Op_UpdateApplicationEntries
+	//	*Op_UpdateFormat4Entries
 	Op            isOp_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -506,6 +507,15 @@ func (x *Op) GetUpdateApplicationEntries() *UpdateEntries {
 	return nil
 }
 
+func (x *Op) GetUpdateFormat4Entries() *UpdateEntries {
+	if x != nil {
+		if x, ok := x.Op.(*Op_UpdateFormat4Entries); ok {
+			return x.UpdateFormat4Entries
+		}
+	}
+	return nil
+}
+
 type isOp_Op interface {
 	isOp_Op()
 }
@@ -662,6 +672,11 @@ type Op_UpdateApplicationEntries struct {
 	UpdateApplicationEntries *UpdateEntries `protobuf:"bytes,37,opt,name=update_application_entries,json=updateApplicationEntries,oneof"`
 }
 
+type Op_UpdateFormat4Entries struct {
+	// Same as update_newer_entries, for entries of format 4. See package gate.
+	UpdateFormat4Entries *UpdateEntries `protobuf:"bytes,38,opt,name=update_format4_entries,json=updateFormat4Entries,oneof"`
+}
+
 func (*Op_InitCluster) isOp_Op() {}
 
 func (*Op_AdmitMember) isOp_Op() {}
@@ -735,6 +750,8 @@ func (*Op_StageEntries) isOp_Op() {}
 func (*Op_UpdateNetworkEntries) isOp_Op() {}
 
 func (*Op_UpdateApplicationEntries) isOp_Op() {}
+
+func (*Op_UpdateFormat4Entries) isOp_Op() {}
 
 // InitCluster is the first operation of a cluster. It is applied only once.
 type InitCluster struct {
@@ -2822,7 +2839,9 @@ type Entry struct {
 	Store *string `protobuf:"bytes,1,opt,name=store" json:"store,omitempty"`
 	Key   *string `protobuf:"bytes,2,opt,name=key" json:"key,omitempty"`
 	// If unset, the entry is deleted.
-	Value         []byte `protobuf:"bytes,3,opt,name=value" json:"value,omitempty"`
+	Value []byte `protobuf:"bytes,3,opt,name=value" json:"value,omitempty"`
+	// The gate.Format of the value, from which a scheduler's runner chooses the operation kind.
+	Format        *int32 `protobuf:"varint,4,opt,name=format" json:"format,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2876,6 +2895,13 @@ func (x *Entry) GetValue() []byte {
 		return x.Value
 	}
 	return nil
+}
+
+func (x *Entry) GetFormat() int32 {
+	if x != nil && x.Format != nil {
+		return *x.Format
+	}
+	return 0
 }
 
 // UpdateEntries replaces entries atomically.
@@ -3432,7 +3458,7 @@ var File_registry_registry_proto protoreflect.FileDescriptor
 
 const file_registry_registry_proto_rawDesc = "" +
 	"\n" +
-	"\x17registry/registry.proto\x12\x12muster.registry.v1\x1a\x11mesos/agent.proto\x1a\x15mesos/framework.proto\x1a\x0fmesos/ids.proto\x1a#mesos/maintenance/maintenance.proto\x1a\x17mesos/quota/quota.proto\x1a\x14mesos/resource.proto\"\x86\x17\n" +
+	"\x17registry/registry.proto\x12\x12muster.registry.v1\x1a\x11mesos/agent.proto\x1a\x15mesos/framework.proto\x1a\x0fmesos/ids.proto\x1a#mesos/maintenance/maintenance.proto\x1a\x17mesos/quota/quota.proto\x1a\x14mesos/resource.proto\"\xe1\x17\n" +
 	"\x02Op\x12D\n" +
 	"\finit_cluster\x18\x01 \x01(\v2\x1f.muster.registry.v1.InitClusterH\x00R\vinitCluster\x12D\n" +
 	"\fadmit_member\x18\x02 \x01(\v2\x1f.muster.registry.v1.AdmitMemberH\x00R\vadmitMember\x12G\n" +
@@ -3474,7 +3500,8 @@ const file_registry_registry_proto_rawDesc = "" +
 	"\x14update_newer_entries\x18\" \x01(\v2!.muster.registry.v1.UpdateEntriesH\x00R\x12updateNewerEntries\x12G\n" +
 	"\rstage_entries\x18# \x01(\v2 .muster.registry.v1.StageEntriesH\x00R\fstageEntries\x12Y\n" +
 	"\x16update_network_entries\x18$ \x01(\v2!.muster.registry.v1.UpdateEntriesH\x00R\x14updateNetworkEntries\x12a\n" +
-	"\x1aupdate_application_entries\x18% \x01(\v2!.muster.registry.v1.UpdateEntriesH\x00R\x18updateApplicationEntriesB\x04\n" +
+	"\x1aupdate_application_entries\x18% \x01(\v2!.muster.registry.v1.UpdateEntriesH\x00R\x18updateApplicationEntries\x12Y\n" +
+	"\x16update_format4_entries\x18& \x01(\v2!.muster.registry.v1.UpdateEntriesH\x00R\x14updateFormat4EntriesB\x04\n" +
 	"\x02op\"\xc9\x01\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -3625,11 +3652,12 @@ const file_registry_registry_proto_rawDesc = "" +
 	"session_id\x18\x04 \x01(\tR\tsessionId\x12*\n" +
 	"\x11missed_session_id\x18\x05 \x01(\tR\x0fmissedSessionId\x12\x1a\n" +
 	"\bextended\x18\x06 \x01(\bR\bextended\x12*\n" +
-	"\x11silent_session_id\x18\a \x01(\tR\x0fsilentSessionId\"E\n" +
+	"\x11silent_session_id\x18\a \x01(\tR\x0fsilentSessionId\"]\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\tR\x05store\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x03 \x01(\fR\x05value\"D\n" +
+	"\x05value\x18\x03 \x01(\fR\x05value\x12\x16\n" +
+	"\x06format\x18\x04 \x01(\x05R\x06format\"D\n" +
 	"\rUpdateEntries\x123\n" +
 	"\aentries\x18\x01 \x03(\v2\x19.muster.registry.v1.EntryR\aentries\"\x81\x01\n" +
 	"\fStageEntries\x12\x14\n" +
@@ -3788,59 +3816,60 @@ var file_registry_registry_proto_depIdxs = []int32{
 	39, // 34: muster.registry.v1.Op.stage_entries:type_name -> muster.registry.v1.StageEntries
 	38, // 35: muster.registry.v1.Op.update_network_entries:type_name -> muster.registry.v1.UpdateEntries
 	38, // 36: muster.registry.v1.Op.update_application_entries:type_name -> muster.registry.v1.UpdateEntries
-	4,  // 37: muster.registry.v1.AddToken.token:type_name -> muster.registry.v1.Token
-	8,  // 38: muster.registry.v1.BeginRotation.rotation:type_name -> muster.registry.v1.Rotation
-	45, // 39: muster.registry.v1.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
-	46, // 40: muster.registry.v1.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
-	45, // 41: muster.registry.v1.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
-	46, // 42: muster.registry.v1.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
-	46, // 43: muster.registry.v1.RemoveAgent.agent_id:type_name -> mesos.v1.AgentID
-	45, // 44: muster.registry.v1.UpdateAgent.agent:type_name -> mesos.v1.AgentInfo
-	47, // 45: muster.registry.v1.AdmitFramework.framework:type_name -> mesos.v1.FrameworkInfo
-	47, // 46: muster.registry.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
-	48, // 47: muster.registry.v1.FrameworkDisconnected.framework_id:type_name -> mesos.v1.FrameworkID
-	48, // 48: muster.registry.v1.FrameworkConnected.framework_id:type_name -> mesos.v1.FrameworkID
-	48, // 49: muster.registry.v1.RemoveFramework.framework_id:type_name -> mesos.v1.FrameworkID
-	49, // 50: muster.registry.v1.UpdateQuota.configs:type_name -> mesos.v1.quota.QuotaConfig
-	50, // 51: muster.registry.v1.UpdateWeights.weights:type_name -> mesos.v1.WeightInfo
-	51, // 52: muster.registry.v1.UpdateMaintenanceSchedule.schedule:type_name -> mesos.v1.maintenance.Schedule
-	52, // 53: muster.registry.v1.StartMaintenance.machines:type_name -> mesos.v1.MachineID
-	52, // 54: muster.registry.v1.StopMaintenance.machines:type_name -> mesos.v1.MachineID
-	46, // 55: muster.registry.v1.DrainAgent.agent_id:type_name -> mesos.v1.AgentID
-	53, // 56: muster.registry.v1.DrainAgent.config:type_name -> mesos.v1.DrainConfig
-	46, // 57: muster.registry.v1.MarkAgentDrained.agent_id:type_name -> mesos.v1.AgentID
-	46, // 58: muster.registry.v1.DeactivateAgent.agent_id:type_name -> mesos.v1.AgentID
-	46, // 59: muster.registry.v1.ReactivateAgent.agent_id:type_name -> mesos.v1.AgentID
-	45, // 60: muster.registry.v1.Agent.info:type_name -> mesos.v1.AgentInfo
-	0,  // 61: muster.registry.v1.Agent.status:type_name -> muster.registry.v1.Agent.Status
-	54, // 62: muster.registry.v1.Agent.drain_info:type_name -> mesos.v1.DrainInfo
-	47, // 63: muster.registry.v1.Framework.info:type_name -> mesos.v1.FrameworkInfo
-	37, // 64: muster.registry.v1.UpdateEntries.entries:type_name -> muster.registry.v1.Entry
-	37, // 65: muster.registry.v1.StageEntries.entries:type_name -> muster.registry.v1.Entry
-	47, // 66: muster.registry.v1.EndedFramework.info:type_name -> mesos.v1.FrameworkInfo
-	41, // 67: muster.registry.v1.StoreVariable.variable:type_name -> muster.registry.v1.Variable
-	41, // 68: muster.registry.v1.ExpungeVariable.variable:type_name -> muster.registry.v1.Variable
-	2,  // 69: muster.registry.v1.Snapshot.cluster:type_name -> muster.registry.v1.InitCluster
-	3,  // 70: muster.registry.v1.Snapshot.members:type_name -> muster.registry.v1.AdmitMember
-	35, // 71: muster.registry.v1.Snapshot.agents:type_name -> muster.registry.v1.Agent
-	36, // 72: muster.registry.v1.Snapshot.frameworks:type_name -> muster.registry.v1.Framework
-	49, // 73: muster.registry.v1.Snapshot.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	50, // 74: muster.registry.v1.Snapshot.weights:type_name -> mesos.v1.WeightInfo
-	51, // 75: muster.registry.v1.Snapshot.maintenance_schedule:type_name -> mesos.v1.maintenance.Schedule
-	52, // 76: muster.registry.v1.Snapshot.machines_down:type_name -> mesos.v1.MachineID
-	4,  // 77: muster.registry.v1.Snapshot.tokens:type_name -> muster.registry.v1.Token
-	7,  // 78: muster.registry.v1.Snapshot.recovery:type_name -> muster.registry.v1.Recovery
-	8,  // 79: muster.registry.v1.Snapshot.rotation:type_name -> muster.registry.v1.Rotation
-	13, // 80: muster.registry.v1.Snapshot.succession:type_name -> muster.registry.v1.Succession
-	37, // 81: muster.registry.v1.Snapshot.entries:type_name -> muster.registry.v1.Entry
-	40, // 82: muster.registry.v1.Snapshot.ended_frameworks:type_name -> muster.registry.v1.EndedFramework
-	41, // 83: muster.registry.v1.Snapshot.variables:type_name -> muster.registry.v1.Variable
-	39, // 84: muster.registry.v1.Snapshot.staged:type_name -> muster.registry.v1.StageEntries
-	85, // [85:85] is the sub-list for method output_type
-	85, // [85:85] is the sub-list for method input_type
-	85, // [85:85] is the sub-list for extension type_name
-	85, // [85:85] is the sub-list for extension extendee
-	0,  // [0:85] is the sub-list for field type_name
+	38, // 37: muster.registry.v1.Op.update_format4_entries:type_name -> muster.registry.v1.UpdateEntries
+	4,  // 38: muster.registry.v1.AddToken.token:type_name -> muster.registry.v1.Token
+	8,  // 39: muster.registry.v1.BeginRotation.rotation:type_name -> muster.registry.v1.Rotation
+	45, // 40: muster.registry.v1.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
+	46, // 41: muster.registry.v1.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
+	45, // 42: muster.registry.v1.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
+	46, // 43: muster.registry.v1.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
+	46, // 44: muster.registry.v1.RemoveAgent.agent_id:type_name -> mesos.v1.AgentID
+	45, // 45: muster.registry.v1.UpdateAgent.agent:type_name -> mesos.v1.AgentInfo
+	47, // 46: muster.registry.v1.AdmitFramework.framework:type_name -> mesos.v1.FrameworkInfo
+	47, // 47: muster.registry.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
+	48, // 48: muster.registry.v1.FrameworkDisconnected.framework_id:type_name -> mesos.v1.FrameworkID
+	48, // 49: muster.registry.v1.FrameworkConnected.framework_id:type_name -> mesos.v1.FrameworkID
+	48, // 50: muster.registry.v1.RemoveFramework.framework_id:type_name -> mesos.v1.FrameworkID
+	49, // 51: muster.registry.v1.UpdateQuota.configs:type_name -> mesos.v1.quota.QuotaConfig
+	50, // 52: muster.registry.v1.UpdateWeights.weights:type_name -> mesos.v1.WeightInfo
+	51, // 53: muster.registry.v1.UpdateMaintenanceSchedule.schedule:type_name -> mesos.v1.maintenance.Schedule
+	52, // 54: muster.registry.v1.StartMaintenance.machines:type_name -> mesos.v1.MachineID
+	52, // 55: muster.registry.v1.StopMaintenance.machines:type_name -> mesos.v1.MachineID
+	46, // 56: muster.registry.v1.DrainAgent.agent_id:type_name -> mesos.v1.AgentID
+	53, // 57: muster.registry.v1.DrainAgent.config:type_name -> mesos.v1.DrainConfig
+	46, // 58: muster.registry.v1.MarkAgentDrained.agent_id:type_name -> mesos.v1.AgentID
+	46, // 59: muster.registry.v1.DeactivateAgent.agent_id:type_name -> mesos.v1.AgentID
+	46, // 60: muster.registry.v1.ReactivateAgent.agent_id:type_name -> mesos.v1.AgentID
+	45, // 61: muster.registry.v1.Agent.info:type_name -> mesos.v1.AgentInfo
+	0,  // 62: muster.registry.v1.Agent.status:type_name -> muster.registry.v1.Agent.Status
+	54, // 63: muster.registry.v1.Agent.drain_info:type_name -> mesos.v1.DrainInfo
+	47, // 64: muster.registry.v1.Framework.info:type_name -> mesos.v1.FrameworkInfo
+	37, // 65: muster.registry.v1.UpdateEntries.entries:type_name -> muster.registry.v1.Entry
+	37, // 66: muster.registry.v1.StageEntries.entries:type_name -> muster.registry.v1.Entry
+	47, // 67: muster.registry.v1.EndedFramework.info:type_name -> mesos.v1.FrameworkInfo
+	41, // 68: muster.registry.v1.StoreVariable.variable:type_name -> muster.registry.v1.Variable
+	41, // 69: muster.registry.v1.ExpungeVariable.variable:type_name -> muster.registry.v1.Variable
+	2,  // 70: muster.registry.v1.Snapshot.cluster:type_name -> muster.registry.v1.InitCluster
+	3,  // 71: muster.registry.v1.Snapshot.members:type_name -> muster.registry.v1.AdmitMember
+	35, // 72: muster.registry.v1.Snapshot.agents:type_name -> muster.registry.v1.Agent
+	36, // 73: muster.registry.v1.Snapshot.frameworks:type_name -> muster.registry.v1.Framework
+	49, // 74: muster.registry.v1.Snapshot.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	50, // 75: muster.registry.v1.Snapshot.weights:type_name -> mesos.v1.WeightInfo
+	51, // 76: muster.registry.v1.Snapshot.maintenance_schedule:type_name -> mesos.v1.maintenance.Schedule
+	52, // 77: muster.registry.v1.Snapshot.machines_down:type_name -> mesos.v1.MachineID
+	4,  // 78: muster.registry.v1.Snapshot.tokens:type_name -> muster.registry.v1.Token
+	7,  // 79: muster.registry.v1.Snapshot.recovery:type_name -> muster.registry.v1.Recovery
+	8,  // 80: muster.registry.v1.Snapshot.rotation:type_name -> muster.registry.v1.Rotation
+	13, // 81: muster.registry.v1.Snapshot.succession:type_name -> muster.registry.v1.Succession
+	37, // 82: muster.registry.v1.Snapshot.entries:type_name -> muster.registry.v1.Entry
+	40, // 83: muster.registry.v1.Snapshot.ended_frameworks:type_name -> muster.registry.v1.EndedFramework
+	41, // 84: muster.registry.v1.Snapshot.variables:type_name -> muster.registry.v1.Variable
+	39, // 85: muster.registry.v1.Snapshot.staged:type_name -> muster.registry.v1.StageEntries
+	86, // [86:86] is the sub-list for method output_type
+	86, // [86:86] is the sub-list for method input_type
+	86, // [86:86] is the sub-list for extension type_name
+	86, // [86:86] is the sub-list for extension extendee
+	0,  // [0:86] is the sub-list for field type_name
 }
 
 func init() { file_registry_registry_proto_init() }
@@ -3886,6 +3915,7 @@ func file_registry_registry_proto_init() {
 		(*Op_StageEntries)(nil),
 		(*Op_UpdateNetworkEntries)(nil),
 		(*Op_UpdateApplicationEntries)(nil),
+		(*Op_UpdateFormat4Entries)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -17,7 +17,7 @@ type App struct {
 	User                  string              `json:"user,omitempty"`
 	Env                   map[string]Variable `json:"env,omitempty"`
 	Secrets               map[string]Secret   `json:"secrets,omitempty"`
-	Configs               map[string]Secret   `json:"configs,omitempty"` // a muster extension
+	Configs               map[string]Secret   `json:"configs,omitempty" since:"3,agent"` // a muster extension
 	Instances             int                 `json:"instances"`
 	CPUs                  float64             `json:"cpus"`
 	Mem                   float64             `json:"mem"`
@@ -25,7 +25,7 @@ type App struct {
 	GPUs                  float64             `json:"gpus"`
 	ResourceLimits        *Limits             `json:"resourceLimits,omitempty"`
 	Executor              string              `json:"executor"`
-	ExecutorResources     *Amounts            `json:"executorResources,omitempty"` // resources of a custom executor
+	ExecutorResources     *Amounts            `json:"executorResources,omitempty" since:"1"` // of a custom executor
 	Constraints           []Constraint        `json:"constraints,omitempty"`
 	AcceptedResourceRoles []string            `json:"acceptedResourceRoles,omitempty"`
 	Role                  string              `json:"role"`
@@ -34,13 +34,13 @@ type App struct {
 	Networks              []Network           `json:"networks"`
 	PortDefinitions       []Port              `json:"portDefinitions,omitzero"` // host network only
 	RequirePorts          bool                `json:"requirePorts"`
-	Expose                []Expose            `json:"expose,omitempty"`            // a muster extension
-	AllowFrom             []string            `json:"allowFrom,omitempty"`         // a muster extension
-	Publish               []Published         `json:"publish,omitempty"`           // a muster extension
-	Aliases               []string            `json:"aliases,omitempty"`           // a muster extension
-	FailOpen              bool                `json:"failOpen,omitempty"`          // a muster extension
-	Revocable             bool                `json:"revocable,omitempty"`         // a muster extension
-	OmitHostVariables     bool                `json:"omitHostVariables,omitempty"` // a muster extension
+	Expose                []Expose            `json:"expose,omitempty" since:"2"`            // a muster extension
+	AllowFrom             []string            `json:"allowFrom,omitempty" since:"2"`         // a muster extension
+	Publish               []Published         `json:"publish,omitempty" since:"3"`           // a muster extension
+	Aliases               []string            `json:"aliases,omitempty" since:"3"`           // a muster extension
+	FailOpen              bool                `json:"failOpen,omitempty" since:"3"`          // a muster extension
+	Revocable             bool                `json:"revocable,omitempty" since:"3"`         // a muster extension
+	OmitHostVariables     bool                `json:"omitHostVariables,omitempty" since:"3"` // a muster extension
 	HealthChecks          []HealthCheck       `json:"healthChecks,omitempty"`
 	ReadinessChecks       []ReadinessCheck    `json:"readinessChecks,omitempty"`
 	Check                 json.RawMessage     `json:"check,omitempty"` // decoded by TaskCheck
@@ -51,22 +51,22 @@ type App struct {
 	BackoffFactor         float64         `json:"backoffFactor"`
 	MaxLaunchDelaySeconds float64         `json:"maxLaunchDelaySeconds"`
 	KillGracePeriod       *float64        `json:"taskKillGracePeriodSeconds,omitempty"`
-	ShutdownDelay         float64         `json:"shutdownDelaySeconds,omitempty"` // a muster extension; Marathon does not have it
+	ShutdownDelay         float64         `json:"shutdownDelaySeconds,omitempty"` // a muster extension
 	KillSelection         string          `json:"killSelection" enum:"YOUNGEST_FIRST OLDEST_FIRST"`
 	UpgradeStrategy       UpgradeStrategy `json:"upgradeStrategy"`
 	UnreachableStrategy   Unreachable     `json:"unreachableStrategy"`
-	Offline               Offline         `json:"offline,omitzero"`    // a muster extension
-	CSIPlugin             *CSIPlugin      `json:"csiPlugin,omitempty"` // a muster extension
+	Offline               Offline         `json:"offline,omitzero" since:"3"`          // a muster extension
+	CSIPlugin             *CSIPlugin      `json:"csiPlugin,omitempty" since:"3,agent"` // a muster extension
 	TTY                   bool            `json:"tty,omitempty"`
 
 	// These fields are muster extensions. With Global or Autoscale, the scheduler sets Instances.
-	Replication string     `json:"mode,omitempty" enum:"replicated global"`
-	Autoscale   *Autoscale `json:"autoscale,omitempty"`
-	InitSteps   []InitStep `json:"initSteps,omitempty"`
+	Replication string     `json:"mode,omitempty" enum:"replicated global" since:"3=global"`
+	Autoscale   *Autoscale `json:"autoscale,omitempty" since:"3"`
+	InitSteps   []InitStep `json:"initSteps,omitempty" since:"3,agent"`
 
-	Backup *Backup `json:"backup,omitempty"` // a muster extension
+	Backup *Backup `json:"backup,omitempty" since:"3"` // a muster extension
 
-	Pod *Pod `json:"pod,omitempty"` // nil unless the service is a pod
+	Pod *Pod `json:"pod,omitempty" since:"1"` // nil unless the service is a pod
 
 	Version     string      `json:"version,omitempty"`
 	VersionInfo VersionInfo `json:"versionInfo,omitzero"`
@@ -135,8 +135,8 @@ type UpgradeStrategy struct {
 	MaximumOverCapacity   float64 `json:"maximumOverCapacity"`
 
 	// These fields are muster extensions.
-	Canary      int  `json:"canary,omitempty"`      // number of instances that try an update before it is promoted
-	AutoPromote bool `json:"autoPromote,omitempty"` // promote the update when its canaries are ready
+	Canary      int  `json:"canary,omitempty" since:"3"`      // instances that try an update before its promotion
+	AutoPromote bool `json:"autoPromote,omitempty" since:"3"` // promote the update when its canaries are ready
 }
 
 // Kill selections.

@@ -14,7 +14,7 @@ type HealthCheck struct {
 	Port          *int     `json:"port,omitempty"`
 	GracePeriod   float64  `json:"gracePeriodSeconds"`
 	Interval      float64  `json:"intervalSeconds"`
-	StartInterval float64  `json:"startIntervalSeconds,omitempty"` // a muster extension
+	StartInterval float64  `json:"startIntervalSeconds,omitempty" since:"3"` // a muster extension
 	Timeout       float64  `json:"timeoutSeconds"`
 	MaxFailures   int      `json:"maxConsecutiveFailures"`
 	Delay         float64  `json:"delaySeconds"`
@@ -25,7 +25,7 @@ type HealthCheck struct {
 // Command is either a command line for /bin/sh, or a program and its arguments.
 type Command struct {
 	Value string   `json:"value"`
-	Argv  []string `json:"argv,omitempty"` // a muster extension
+	Argv  []string `json:"argv,omitempty" since:"3"` // a muster extension
 }
 
 // ReadinessCheck decides when a new instance counts as ready during a deployment.

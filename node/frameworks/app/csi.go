@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+
+	"muster/offers/registry/gate"
 )
 
 const csiProvider = "csi"
@@ -52,6 +54,14 @@ func (v Volume) AsCSI() *CSIVolume {
 	}
 	x.Capability.AccessMode = cmp.Or(x.Capability.AccessMode, "SINGLE_NODE_WRITER")
 	return x
+}
+
+// FormatNeed implements gate.Opaque.
+func (v Volume) FormatNeed() gate.Need {
+	if v.AsCSI() == nil {
+		return gate.Need{}
+	}
+	return gate.Need{Format: gate.V3, Field: "external.provider"}
 }
 
 // CSIVolumes returns the app's CSI volumes.

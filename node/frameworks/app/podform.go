@@ -9,18 +9,18 @@ type PodForm struct {
 	Environment         map[string]Variable `json:"environment"`
 	Containers          []PodContainer      `json:"containers"`
 	Secrets             map[string]Secret   `json:"secrets"`
-	Configs             map[string]Secret   `json:"configs,omitempty"`
+	Configs             map[string]Secret   `json:"configs,omitempty" since:"3"`
 	Volumes             []PodVolume         `json:"volumes"`
 	Networks            []Network           `json:"networks"`
-	Expose              []Expose            `json:"expose,omitempty"`
-	AllowFrom           []string            `json:"allowFrom,omitempty"`
-	Offline             Offline             `json:"offline,omitzero"`
-	Backup              *Backup             `json:"backup,omitempty"`
+	Expose              []Expose            `json:"expose,omitempty" since:"2"`
+	AllowFrom           []string            `json:"allowFrom,omitempty" since:"2"`
+	Offline             Offline             `json:"offline,omitzero" since:"3"`
+	Backup              *Backup             `json:"backup,omitempty" since:"3"`
 	Scaling             Scaling             `json:"scaling"`
 	Scheduling          Scheduling          `json:"scheduling"`
 	ExecutorResources   Amounts             `json:"executorResources"`
 	Role                string              `json:"role,omitempty"`
-	LinuxInfo           *LinuxInfo          `json:"linuxInfo,omitempty"`
+	LinuxInfo           *LinuxInfo          `json:"linuxInfo,omitempty" since:"3"`
 	LegacySharedCgroups bool                `json:"legacySharedCgroups,omitempty"`
 }
 

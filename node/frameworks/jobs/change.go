@@ -58,6 +58,9 @@ func (s *Scheduler) compile(
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := s.policy.RequireFields(record{def, schedules}); err != nil {
+		return nil, nil, err
+	}
 	if err := s.checkSecrets(t); err != nil {
 		return nil, nil, err
 	}

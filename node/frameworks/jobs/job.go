@@ -38,7 +38,7 @@ type Spec struct {
 	User           string                  `json:"user,omitempty"`
 	Env            map[string]app.Variable `json:"env,omitempty"`
 	Secrets        map[string]app.Secret   `json:"secrets,omitempty"`
-	Configs        map[string]app.Secret   `json:"configs,omitempty"` // a muster extension
+	Configs        map[string]app.Secret   `json:"configs,omitempty" since:"3"` // a muster extension
 	Artifacts      []app.Fetch             `json:"artifacts,omitempty"`
 	Docker         *app.Docker             `json:"docker,omitempty"`
 	UCR            *UCR                    `json:"ucr,omitempty"`
@@ -50,17 +50,17 @@ type Spec struct {
 	KillGrace      *float64                `json:"taskKillGracePeriodSeconds,omitempty"`
 
 	// Metronome does not have these fields.
-	Count      int     `json:"count,omitempty"`             // parallel tasks per run [1]
-	MaxRunTime float64 `json:"maxRunTimeSeconds,omitempty"` // time limit, counted from the launch of the first task [unlimited]
+	Count      int     `json:"count,omitempty"`                       // parallel tasks per run [1]
+	MaxRunTime float64 `json:"maxRunTimeSeconds,omitempty" since:"3"` // counted from the first launch [unlimited]
 
-	Role          string               `json:"role,omitempty"`          // resource role [*]
-	Revocable     bool                 `json:"revocable,omitempty"`     // run on oversubscribed resources
-	Priority      int                  `json:"priority,omitempty"`      // higher priorities start first, within a role
-	StartTogether bool                 `json:"startTogether,omitempty"` // launch no task until all of them fit
-	Parameters    map[string]Parameter `json:"parameters,omitempty"`
+	Role          string               `json:"role,omitempty" since:"3!=*"`       // resource role [*]
+	Revocable     bool                 `json:"revocable,omitempty" since:"3"`     // run on oversubscribed resources
+	Priority      int                  `json:"priority,omitempty" since:"3"`      // highest first, within a role
+	StartTogether bool                 `json:"startTogether,omitempty" since:"3"` // launch no task until all fit
+	Parameters    map[string]Parameter `json:"parameters,omitempty" since:"3"`
 
-	ResourceLimits    *app.Limits `json:"resourceLimits,omitempty"`
-	OmitHostVariables bool        `json:"omitHostVariables,omitempty"`
+	ResourceLimits    *app.Limits `json:"resourceLimits,omitempty" since:"3"`
+	OmitHostVariables bool        `json:"omitHostVariables,omitempty" since:"3"`
 }
 
 func (r Spec) role() string { return cmp.Or(r.Role, "*") }
@@ -80,7 +80,7 @@ type UCR struct {
 		Kind      string `json:"kind,omitempty"`
 		ForcePull bool   `json:"forcePull,omitempty"`
 
-		PullConfig *app.PullConfig `json:"pullConfig,omitempty"` // a muster extension
+		PullConfig *app.PullConfig `json:"pullConfig,omitempty" since:"3"` // a muster extension
 	} `json:"image"`
 	Privileged bool `json:"privileged,omitempty"`
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"muster/offers/mesos"
-	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 func TestRunKeepsItsParametersAcrossFailoverAndUpdate(t *testing.T) {
@@ -32,8 +32,8 @@ func TestOnlyJobsWithNewFieldsNeedAnUpgradedQuorum(t *testing.T) {
 		`"env":{"role":"a"}`: false, `"role":"*"`: false,
 		`"role":"a"`: true, `"priority":-1`: true, `"startTogether":true`: true, `"parameters":{"A":{}}`: true,
 	} {
-		w, key := newWorld(t, definition("a", fields)), jobPrefix+"a"
-		if got := UsesNewestFields(&registry.Entry{Key: &key, Value: w.entries[key]}); got != want {
+		w := newWorld(t, definition("a", fields))
+		if got := gate.OnQuorum(w.s.jobs["a"].Job).Format == gate.V3; got != want {
 			t.Errorf("%s: got %t, want %t", fields, got, want)
 		}
 	}

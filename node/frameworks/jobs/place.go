@@ -41,6 +41,7 @@ func (j *job) recordFailure(agent string) {
 // placeRuns launches the tasks of waiting runs in the order of their queues, and declines the rest of the offers.
 // roundRole is the role whose round has collected the batch, or "" for offers outside a round.
 func (s *Scheduler) placeRuns(batch *placement.Batch, roundRole string) {
+	batch.ExcludeOutdated(s.policy)
 	offered, roles := make(map[string]bool, len(batch.Offers())), map[string]bool{}
 	for _, o := range batch.Offers() {
 		s.waiting.nodes[o.Node.Agent], offered[o.Node.Agent], roles[o.Role] = o.Node, true, true

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"muster/offers/registry"
 )
 
 // These constants are the key prefixes of the stored entries. For compatibility, fields may be added to an entry but
@@ -37,18 +35,6 @@ func pastKey(job, run string) string { return pastPrefix + job + "/" + run }
 type record struct {
 	Job       *Job       `json:"job"`
 	Schedules []Schedule `json:"schedules,omitempty"`
-}
-
-// UsesNewestFields reports whether a stored entry holds a job with fields that the previous release would ignore if it
-// became the leader.
-func UsesNewestFields(e *registry.Entry) bool {
-	var stored record
-	if !strings.HasPrefix(e.GetKey(), jobPrefix) || json.Unmarshal(e.GetValue(), &stored) != nil || stored.Job == nil {
-		return false
-	}
-	r := stored.Job.Run
-	return r.role() != "*" || r.Priority != 0 || r.StartTogether || len(r.Parameters) > 0 ||
-		r.Revocable || r.ResourceLimits != nil || r.OmitHostVariables
 }
 
 func (s *Scheduler) storeJob(j *job)    { s.driver.Write(jobPrefix+j.ID, record{j.Job, j.schedules}) }

@@ -40,13 +40,6 @@ func NewBatch(now time.Time, offers []*mesos.Offer, random *rand.Rand) *Batch {
 	return b
 }
 
-// ExcludeOutdated keeps definitions with init steps off the agents that would ignore them; see Policy.Outdated.
-func (b *Batch) ExcludeOutdated(outdated func(agent string) bool) {
-	for _, o := range b.offers {
-		o.outdated = outdated
-	}
-}
-
 // Offers returns the offers in the order in which they were received.
 func (b *Batch) Offers() []*Offer { return b.offers }
 

@@ -45,7 +45,8 @@ type Offer struct {
 	reserved    map[string][]*mesos.Resource // reserved resources by instance ID
 	operations  []*mesos.Offer_Operation     // applied before the tasks are launched
 	tasks       []*mesos.TaskInfo
-	outdated    func(agent string) bool // see Policy.Outdated; may be nil
+
+	missingFeature func(agent string, a *app.App) string // set by Batch.ExcludeOutdated; may be nil
 }
 
 // ID returns the ID of the offer.
@@ -97,14 +98,6 @@ func (o *Offer) check(now time.Time, r *Request) Refusal {
 	}
 	if _, short := pickPorts(availablePorts(o.free, a), hostPorts(a), nil, nil); short != "" {
 		return Refusal{Reason: InsufficientPorts, Text: short}
-	}
-	return Refusal{}
-}
-
-// checkRelease returns a refusal if the offer's agent is too old for a definition.
-func (o *Offer) checkRelease(a *app.App) Refusal {
-	if len(a.InitSteps) > 0 && o.outdated != nil && o.outdated(o.Node.Agent) {
-		return Refusal{Reason: UnfulfilledConstraint, Text: "its version of muster lacks initSteps: upgrade it"}
 	}
 	return Refusal{}
 }

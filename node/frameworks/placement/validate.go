@@ -16,6 +16,7 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/operation"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 	"muster/offers/resource"
 	"muster/offers/task"
 	"muster/offers/validate"
@@ -34,8 +35,10 @@ type Policy struct {
 	Agents func() []*registry.Agent
 	// Unoffered returns the agents, with their offered resources counted as in use. It must not block. It may be nil.
 	Unoffered func() []Machine
-	// Outdated reports whether an agent runs a release that would ignore init steps. It must do no I/O. It may be nil.
-	Outdated func(agent string) bool
+	// QuorumFormat and AgentFormat return the newest format that the quorum and an agent support. They must do no I/O.
+	// If they are nil, every format is supported.
+	QuorumFormat func() gate.Format
+	AgentFormat  func(agent string) gate.Format
 	// CheckTask returns an error if no agent could start the task, for example because of an unsupported Docker
 	// parameter. It must do no I/O. It may be nil.
 	CheckTask func(*mesos.TaskInfo) error

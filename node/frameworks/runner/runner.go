@@ -31,15 +31,12 @@ type Core[E any] interface {
 	Problems() []driver.Problem // returns the quarantined definitions
 }
 
-// Config configures a Runner. All fields except Newer, Network, Newest and Log are required.
+// Config configures a Runner. All fields except Log are required.
 type Config[C Core[E], E any] struct {
 	Store   string                                      // the registry store that holds the Core's entries
 	New     func(entries map[string][]byte) (C, error)  // restores the Core
 	Entries func() map[string][]byte                    // reads the stored entries
 	Propose func(op *registry.Op, done func(err error)) // commits an operation
-	Newer   func(e *registry.Entry) bool                // whether an earlier release would misread an entry [never]
-	Network func(e *registry.Entry) bool                // whether an entry needs the cluster network [never]
-	Newest  func(e *registry.Entry) bool                // whether an entry needs service modes [never]
 	Node    *client.Client                              // client of the node at which the framework subscribes
 	Publish func([]E)                                   // receives the Core's events; must not block
 	Log     *slog.Logger

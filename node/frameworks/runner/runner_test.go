@@ -50,11 +50,7 @@ func TestUnstoredChangeHasNoEffect(t *testing.T) {
 				}
 				return c, nil
 			},
-			Newer: func(e *registry.Entry) bool { return e.GetKey() == "n" },
 			Propose: func(op *registry.Op, done func(error)) {
-				if op.GetUpdateNewerEntries() == nil {
-					t.Errorf("got operation %v, want UpdateNewerEntries, which earlier versions ignore", op)
-				}
 				if refuse == nil {
 					done(stored.Apply(op))
 					return

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // maxStored is the maximum size of one registry operation, in bytes. The limit saves memory: for each of its files, the
@@ -22,11 +22,11 @@ func (r *Runner[C, E]) store(ctx context.Context, writes []*registry.Entry) erro
 	// leadership ends.
 	r.storing <- struct{}{}
 	defer func() { <-r.storing }()
-	parts := split(writes)
-	if gate := r.gate(writes); len(parts) > 1 && gate != nil {
+	parts, format := split(writes), registry.FormatOfEntries(writes...)
+	if len(parts) > 1 && format > gate.V0 {
 		// Propose an empty update first. It fails if a voter runs a release that would misread the entries. Staging
 		// alone would not detect such a voter, because those releases support staging.
-		if err := r.propose(ctx, gate(&registry.UpdateEntries{})); err != nil {
+		if err := r.propose(ctx, registry.Update(format)); err != nil {
 			return err
 		}
 	}
@@ -45,7 +45,7 @@ func (r *Runner[C, E]) store(ctx context.Context, writes []*registry.Entry) erro
 		}
 	}
 	for _, part := range parts {
-		if err := r.propose(ctx, r.update(part)); err != nil {
+		if err := r.propose(ctx, registry.Update(format, part...)); err != nil {
 			return err
 		}
 	}
@@ -77,37 +77,4 @@ func (r *Runner[C, E]) propose(ctx context.Context, op *registry.Op) error {
 	case <-ctx.Done():
 		return fmt.Errorf("%w: %w", errOutcomeUnknown, context.Cause(ctx))
 	}
-}
-
-// update returns the registry operation for the given writes. If an earlier release would misread one of the writes,
-// update uses a newer operation kind. The quorum accepts that kind only after all members have been upgraded.
-func (r *Runner[C, E]) update(writes []*registry.Entry) *registry.Op {
-	update := &registry.UpdateEntries{Entries: writes}
-	if gate := r.gate(writes); gate != nil {
-		return gate(update)
-	}
-	if r.cfg.Newer != nil && slices.ContainsFunc(writes, r.cfg.Newer) {
-		return &registry.Op{Op: &registry.Op_UpdateNewerEntries{UpdateNewerEntries: update}}
-	}
-	return &registry.Op{Op: &registry.Op_UpdateEntries{UpdateEntries: update}}
-}
-
-// gate returns the constructor of the operation that the writes need, if that is newer than staging. Otherwise it
-// returns nil.
-func (r *Runner[C, E]) gate(writes []*registry.Entry) func(*registry.UpdateEntries) *registry.Op {
-	switch {
-	case r.cfg.Newest != nil && slices.ContainsFunc(writes, r.cfg.Newest):
-		return applicationUpdate
-	case r.cfg.Network != nil && slices.ContainsFunc(writes, r.cfg.Network):
-		return networkUpdate
-	}
-	return nil
-}
-
-func applicationUpdate(update *registry.UpdateEntries) *registry.Op {
-	return &registry.Op{Op: &registry.Op_UpdateApplicationEntries{UpdateApplicationEntries: update}}
-}
-
-func networkUpdate(update *registry.UpdateEntries) *registry.Op {
-	return &registry.Op{Op: &registry.Op_UpdateNetworkEntries{UpdateNetworkEntries: update}}
 }

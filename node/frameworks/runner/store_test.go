@@ -10,7 +10,7 @@ import (
 func TestNetworkEntriesNeedUpgradedVoters(t *testing.T) {
 	const lastKindWithoutNetwork = 35
 	r := New(Config[*counter, string]{
-		Store: "s", Network: func(e *registry.Entry) bool { return e.GetKey() == "exposed" },
+		Store: "s",
 		Propose: func(op *registry.Op, done func(error)) {
 			if op.Kind() > lastKindWithoutNetwork {
 				done(registry.ErrTooNew)
@@ -20,10 +20,10 @@ func TestNetworkEntriesNeedUpgradedVoters(t *testing.T) {
 		},
 	})
 	for _, size := range []int{1, maxStored} { // sizes that need one operation, and several staged parts
-		for key, want := range map[string]error{"plain": nil, "exposed": registry.ErrTooNew} {
-			writes := []*registry.Entry{{Key: new("a"), Value: make([]byte, size)}, {Key: &key}}
+		for format, want := range map[int32]error{1: nil, 2: registry.ErrTooNew} {
+			writes := []*registry.Entry{{Key: new("a"), Value: make([]byte, size)}, {Key: new("b"), Format: &format}}
 			if err := r.store(t.Context(), writes); !errors.Is(err, want) {
-				t.Errorf("%s after %d bytes: got %v, want %v", key, size, err, want)
+				t.Errorf("format %d after %d bytes: got %v, want %v", format, size, err, want)
 			}
 		}
 	}

@@ -46,6 +46,9 @@ func (s *Scheduler) admitService(sv *Service, next *app.App, force bool) error {
 			return nil
 		}
 	}
+	if err := s.policy.RequireFields(next); err != nil {
+		return err
+	}
 	if err := s.policy.Validate(next); err != nil || sv == nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // doMode runs the scenario commands for service modes. It reports whether it knows the command.
@@ -167,7 +168,7 @@ func TestNewFieldsAreGatedDuringAnUpgrade(t *testing.T) {
 	} {
 		w := newWorld(t)
 		w.play(`> run :: {"id":"/a","cmd":"x",` + fields + `}`)
-		if got := UsesNewestFields(&registry.Entry{Key: new("service/a"), Value: w.entries["service/a"]}); got != want {
+		if got := gate.OnQuorum(w.s.App("/a")).Format == gate.V3; got != want {
 			t.Errorf("%s: got %t, want %t", fields, got, want)
 		}
 	}
@@ -175,7 +176,8 @@ func TestNewFieldsAreGatedDuringAnUpgrade(t *testing.T) {
 
 func TestInitStepsAvoidAgentsOfEarlierReleases(t *testing.T) {
 	w := newWorld(t)
-	w.policy = placement.Policy{Outdated: func(agent string) bool { return agent == "agent-old" }}
+	formats := map[string]gate.Format{"agent-old": gate.V2, "agent-new": gate.V3}
+	w.policy = placement.Policy{AgentFormat: func(agent string) gate.Format { return formats[agent] }}
 	got := w.play(`> lead
 > run :: {"id":"/a","cmd":"x","initSteps":[{"name":"a","cmd":"x"}]}
 > offer old cpus:4;mem:4096;ports:[31000-32000]

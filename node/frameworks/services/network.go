@@ -12,7 +12,6 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/network/netmap/route"
 	"muster/offers/mesos"
-	"muster/offers/registry"
 )
 
 // NetworkDefinition holds the fields of a service's definition that configure the cluster network.
@@ -101,12 +100,6 @@ func routes(a *app.App) (out []route.Route) {
 		})
 	}
 	return out
-}
-
-// UsesNetwork reports whether an entry holds a service that configures the cluster network. If a node running a release
-// without the cluster network became the leader, it would drop these fields.
-func UsesNetwork(e *registry.Entry) bool {
-	return strings.HasPrefix(e.GetKey(), serviceKeys+"/") && hasNetworkFields(e.GetValue())
 }
 
 // hasNetworkFields finds the network fields in a service's JSON without decoding it. It cannot match inside a string,

@@ -8,6 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"muster/node/network/netmap/route"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 func applyDefinitions(t *testing.T, w *world, texts ...string) error {
@@ -39,12 +41,13 @@ func TestNetworkDefinitions(t *testing.T) {
 	entries := map[string][]byte{}
 	var guarded []string
 	for _, e := range writes {
-		if entries[e.GetKey()] = e.Value; UsesNetwork(e) {
+		if entries[e.GetKey()] = e.Value; registry.FormatOfEntries(e) == gate.V2 &&
+			strings.HasPrefix(e.GetKey(), serviceKeys) {
 			guarded = append(guarded, e.GetKey())
 		}
 	}
 	if slices.Sort(guarded); !slices.Equal(slices.Compact(guarded), []string{"service/host", "service/pod"}) {
-		t.Errorf("UsesNetwork is true for %v", guarded)
+		t.Errorf("the entries that need the cluster network are %v", guarded)
 	}
 	want := []NetworkDefinition{
 		{ID: "/host", Routes: []route.Route{

@@ -22,7 +22,7 @@ const (
 // place starts tasks on offers, the longest-waiting service first, and declines the remaining offers.
 func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 	b := placement.NewBatch(now, offers, s.driver.Rand())
-	b.ExcludeOutdated(s.policy.Outdated)
+	b.ExcludeOutdated(s.policy)
 	for _, o := range b.Offers() {
 		s.agents[o.Node.Agent] = o.Node
 	}

@@ -1,13 +1,9 @@
 package services
 
 import (
-	"bytes"
-	"slices"
-	"strings"
 	"time"
 
 	"muster/node/frameworks/app"
-	"muster/offers/registry"
 )
 
 // These constants are the key prefixes of the stored entries. Each service, instance and deployment has its own entry,
@@ -31,34 +27,6 @@ type serviceRecord struct {
 	Until       time.Time `json:"until,omitzero"`
 	LastFailure *Failure  `json:"lastFailure,omitempty"`
 	serviceModes
-}
-
-// Newer reports whether a stored entry uses pods, custom executors or external volumes. The first release that
-// supported services would misread such an entry. Entries that depend on such a service need no check, because they are
-// never stored before the service itself.
-func Newer(e *registry.Entry) bool {
-	fields := []string{`"pod":{`, `"executorResources":{`, `"external":{`}
-	return strings.HasPrefix(e.GetKey(), serviceKeys+"/") && slices.ContainsFunc(fields, func(field string) bool {
-		return bytes.Contains(e.GetValue(), []byte(field)) // cannot match inside a string, where quotes are escaped
-	})
-}
-
-// newestFields are the texts by which UsesNewestFields recognizes a field. They cannot match inside a string, where
-// quotes are escaped. A label or variable can look like the first one, which only delays its service during an upgrade.
-var newestFields = []string{
-	`"mode":"global"`, `"autoscale":{"min"`, `"initSteps":[`, `"backup":{"schedule"`,
-	`"canary":1`, `"canary":2`, `"canary":3`, `"canary":4`, `"canary":5`, `"canary":6`, `"canary":7`, `"canary":8`,
-	`"canary":9`, `"csiPlugin":{`, `"provider":"csi"`,
-	`"publish":[`, `"aliases":[`, `"failOpen":true`, `"omitHostVariables":true`, `"groupVolume":"`, `"initialize":"`,
-	`"startIntervalSeconds":`, `"value":"","argv":[`, `"revocable":true`,
-}
-
-// UsesNewestFields reports whether a stored entry holds a service with fields that the previous release would drop if
-// it became the leader.
-func UsesNewestFields(e *registry.Entry) bool {
-	return strings.HasPrefix(e.GetKey(), serviceKeys+"/") && slices.ContainsFunc(newestFields, func(field string) bool {
-		return bytes.Contains(e.GetValue(), []byte(field))
-	})
 }
 
 // instanceKey returns the key under which an instance is stored. Placeholder (vacant) instances have a separate key

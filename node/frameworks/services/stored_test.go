@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -13,6 +12,8 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // The scheduler must recognize a definition that earlier versions would misread. Such a definition may be stored only
@@ -33,8 +34,8 @@ func TestNewerDefinitionsAreDetected(t *testing.T) {
 			t.Fatal(err)
 		}
 		writes, _, _ := w.s.Take()
-		if slices.ContainsFunc(writes, Newer) != want {
-			t.Errorf("%s: Newer = %t", text, !want)
+		if got := registry.FormatOfEntries(writes...); (got == gate.V1) != want {
+			t.Errorf("%s: got format %d", text, got)
 		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner"
 	"muster/offers/acl"
+	"muster/offers/registry"
 )
 
 // Runner runs the job scheduler on the leader.
@@ -235,7 +236,8 @@ func errorResponse(err error) (code int, response any) {
 		return http.StatusNotFound, body
 	case errors.Is(err, jobs.ErrExists), errors.Is(err, jobs.ErrInUse), errors.Is(err, errChanged):
 		return http.StatusConflict, body
-	case errors.Is(err, runner.ErrNotLeader), errors.Is(err, runner.ErrNotStored), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, runner.ErrNotLeader), errors.Is(err, runner.ErrNotStored), errors.Is(err, registry.ErrTooNew),
+		errors.Is(err, context.DeadlineExceeded):
 		return http.StatusServiceUnavailable, body
 	}
 	return http.StatusBadRequest, body

@@ -16,6 +16,7 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/volumes/worker"
 	"muster/offers/acl"
+	"muster/offers/registry"
 )
 
 // Runner runs the services' scheduler while its node is the leader.
@@ -169,7 +170,8 @@ func refusalOf(err error) *refusal {
 		code = http.StatusNotFound
 	case errors.Is(err, services.ErrExists), errors.As(err, new(*services.StateError)):
 		code = http.StatusConflict
-	case errors.Is(err, runner.ErrNotLeader), errors.Is(err, runner.ErrNotStored), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, runner.ErrNotLeader), errors.Is(err, runner.ErrNotStored), errors.Is(err, registry.ErrTooNew),
+		errors.Is(err, context.DeadlineExceeded):
 		code = http.StatusServiceUnavailable
 	}
 	return &refusal{code, body}

@@ -1,0 +1,67 @@
+package placement
+
+import (
+	"fmt"
+
+	"muster/node/frameworks/app"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+// Supports reports whether all voters and standbys support a format. A scheduler must check this before it sets a
+// tagged field of a record, because the quorum would reject the write.
+func (p Policy) Supports(format gate.Format) bool {
+	return format == gate.V0 || p.QuorumFormat == nil || p.QuorumFormat() >= format
+}
+
+// Require returns an error that wraps registry.ErrTooNew unless all voters and standbys support a feature's format.
+func (p Policy) Require(format gate.Format, feature string) error {
+	if p.Supports(format) {
+		return nil
+	}
+	return fmt.Errorf("%s is not available: %w (`muster nodes` shows their versions)", feature, registry.ErrTooNew)
+}
+
+// RequireFields is like Require, for all fields that a definition uses.
+func (p Policy) RequireFields(definition any) error {
+	need := gate.OnQuorum(definition)
+	return p.Require(need.Format, fmt.Sprintf("the field %q", need.Field))
+}
+
+// AgentSupports reports whether an agent is known to support a format.
+func (p Policy) AgentSupports(agent string, format gate.Format) bool {
+	return format == gate.V0 || p.AgentFormat == nil || p.AgentFormat(agent) >= format
+}
+
+// AgentNeed returns the format that an agent must support to run a definition.
+func (p Policy) AgentNeed(a *app.App) gate.Need { return gate.OnAgent(a) }
+
+// ExcludeOutdated keeps each definition off the agents whose release lacks one of its features.
+func (b *Batch) ExcludeOutdated(p Policy) {
+	needs := map[*app.App]gate.Need{}
+	missing := func(agent string, a *app.App) string {
+		need, ok := needs[a]
+		if !ok {
+			need = p.AgentNeed(a)
+			needs[a] = need
+		}
+		if p.AgentSupports(agent, need.Format) {
+			return ""
+		}
+		return need.Field
+	}
+	for _, o := range b.offers {
+		o.missingFeature = missing
+	}
+}
+
+// checkRelease returns a refusal if the offer's agent is too old for a definition.
+func (o *Offer) checkRelease(a *app.App) Refusal {
+	if o.missingFeature == nil {
+		return Refusal{}
+	}
+	if feature := o.missingFeature(o.Node.Agent, a); feature != "" {
+		return Refusal{Reason: UnfulfilledConstraint, Text: "its version of muster lacks " + feature + ": upgrade it"}
+	}
+	return Refusal{}
+}

@@ -1,0 +1,43 @@
+package registry
+
+import (
+	"fmt"
+
+	"muster/offers/registry/gate"
+)
+
+// Update returns the operation that replaces entries of the given format. The quorum accepts the operation only if all
+// voters and standbys support the format. From then on, a node without the format cannot be one of them.
+func Update(format gate.Format, entries ...*Entry) *Op {
+	update := &UpdateEntries{Entries: entries}
+	switch format {
+	case gate.V0:
+		return &Op{Op: &Op_UpdateEntries{update}}
+	case gate.V1:
+		return &Op{Op: &Op_UpdateNewerEntries{update}}
+	case gate.V2:
+		return &Op{Op: &Op_UpdateNetworkEntries{update}}
+	case gate.V3:
+		return &Op{Op: &Op_UpdateApplicationEntries{update}}
+	case gate.V4:
+		return &Op{Op: &Op_UpdateFormat4Entries{update}}
+	}
+	panic(fmt.Sprintf("format %d has no operation kind", format))
+}
+
+// FormatOfKind returns the format of a release whose newest operation kind is kind.
+func FormatOfKind(kind int) gate.Format {
+	format := gate.Current
+	for format > gate.V0 && Update(format).Kind() > kind {
+		format--
+	}
+	return format
+}
+
+// FormatOfEntries returns the newest format among entries.
+func FormatOfEntries(entries ...*Entry) (format gate.Format) {
+	for _, e := range entries {
+		format = max(format, gate.Format(e.GetFormat()))
+	}
+	return format
+}
