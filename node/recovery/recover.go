@@ -122,6 +122,9 @@ func beginEpoch(cfg config.Config, peer identity.PeerID, authority identity.Auth
 	}}}); err != nil {
 		return 0, err
 	}
+	if err := holdOperations(state, time.Now()); err != nil {
+		return 0, fmt.Errorf("hold the stored operations: %w", err)
+	}
 	if err := consensus.Recover(consensus.Config{Node: string(peer), Dir: cfg.QuorumDir()}, state); err != nil {
 		return 0, err
 	}

@@ -70,6 +70,8 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 			return err
 		}
 		s.indexGroup(key[len(groupKeys):], &g)
+	case strings.HasPrefix(key, recoveryKey):
+		return s.loadRecovery(key, value)
 	case strings.HasPrefix(key, moveKeys):
 		return s.loadMove(value)
 	case strings.HasPrefix(key, backupKeys+"/"):

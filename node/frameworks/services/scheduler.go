@@ -44,6 +44,7 @@ type Scheduler struct {
 	releases releases
 	moving   map[string]*Service      // services that have moves, by ID
 	backups  map[string]*backupRecord // by service ID
+	recovery *recovery                // nil unless the state was recently recovered
 
 	changed  map[string]bool     // IDs of the services that must be reconciled
 	starting map[string]*Service // services that wait for offers, by ID

@@ -177,3 +177,5 @@ func (m *fakeMaster) report(task *mesos.TaskID, state mesos.TaskState) {
 		Type: scheduler.Event_UPDATE.Enum(), Update: &scheduler.Event_Update{Status: status},
 	})
 }
+
+func (fakeController) DeleteVolume(context.Context, string) error { return nil }

@@ -192,3 +192,8 @@ func (c *Controller) Workload(ctx context.Context) (spec.Workload, error) {
 	}
 	return w, nil
 }
+
+// DeleteVolume calls kubernetes.Scheduler.ResumeDeletion.
+func (c *Controller) DeleteVolume(ctx context.Context, name string) error {
+	return c.runner.Do(ctx, func(s *kubernetes.Scheduler, _ time.Time) error { return s.ResumeDeletion(name) })
+}
