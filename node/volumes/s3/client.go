@@ -176,7 +176,7 @@ func (w watched) Close() error {
 const maxAttempts = 4
 
 // call sends a request, with retries, and decodes the response into result, which may be nil. It returns the ETag.
-func (b *Bucket) call(ctx context.Context, r request, result any) (etag string, err error) {
+func (b *Bucket) call(ctx context.Context, r request, result document) (etag string, err error) {
 	for attempt := 1; ; attempt++ {
 		etag, err = b.callOnce(ctx, r, result)
 		if failure, ok := errors.AsType[*Error](err); err == nil || ok && failure.Permanent() || attempt == maxAttempts {
@@ -190,7 +190,7 @@ func (b *Bucket) call(ctx context.Context, r request, result any) (etag string, 
 	}
 }
 
-func (b *Bucket) callOnce(ctx context.Context, r request, result any) (string, error) {
+func (b *Bucket) callOnce(ctx context.Context, r request, result document) (string, error) {
 	response, err := b.send(ctx, r)
 	if err != nil {
 		return "", err
@@ -201,7 +201,17 @@ func (b *Bucket) callOnce(ctx context.Context, r request, result any) (string, e
 		return "", failure // CompleteMultipartUpload can fail after it has sent the status 200
 	}
 	if err == nil && result != nil {
-		err = xml.Unmarshal(body, result)
+		if xml.Unmarshal(body, result) != nil || !result.complete() {
+			return "", incomplete(response.StatusCode)
+		}
 	}
-	return response.Header.Get("ETag"), err
+	etag := response.Header.Get("ETag")
+	if err == nil && r.method == http.MethodPut && etag == "" {
+		return "", incomplete(response.StatusCode)
+	}
+	return etag, err
+}
+
+func incomplete(status int) error {
+	return &Error{Status: status, Code: "IncompleteResponse", Message: "the response does not confirm the request"}
 }

@@ -30,11 +30,7 @@ func (b *Bucket) Delete(ctx context.Context, key string) error {
 func (b *Bucket) List(ctx context.Context, prefix string) (keys []string, err error) {
 	query := url.Values{"list-type": {"2"}, "prefix": {prefix}, "delimiter": {"/"}}
 	for range maxPages {
-		var page struct {
-			XMLName               xml.Name `xml:"ListBucketResult"`
-			Keys                  []string `xml:"Contents>Key"`
-			NextContinuationToken string
-		}
+		var page listPage
 		if _, err := b.call(ctx, request{method: http.MethodGet, query: query}, &page); err != nil {
 			return nil, err
 		}
@@ -73,9 +69,7 @@ func (b *Bucket) Put(ctx context.Context, key string, content io.Reader, size in
 		_, err := b.call(ctx, request{method: http.MethodPut, key: key, body: buffer.Bytes()}, nil)
 		return err
 	}
-	var upload struct {
-		ID string `xml:"UploadId"`
-	}
+	var upload createdUpload
 	if _, err := b.call(ctx, request{http.MethodPost, key, url.Values{"uploads": {""}}, nil}, &upload); err != nil {
 		return err
 	}
@@ -104,7 +98,7 @@ func (b *Bucket) Put(ctx context.Context, key string, content io.Reader, size in
 	}
 	body, err := xml.Marshal(all)
 	if err == nil {
-		_, err = b.call(ctx, request{http.MethodPost, key, url.Values{"uploadId": {upload.ID}}, body}, nil)
+		_, err = b.call(ctx, request{http.MethodPost, key, url.Values{"uploadId": {upload.ID}}, body}, &completedUpload{})
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"bytes"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
@@ -31,6 +32,9 @@ func serve(t *testing.T, respond func(request string) (int, string)) (*Bucket, f
 		}
 		requests = append(requests, request)
 		status, body := respond(request)
+		if body == uploadID {
+			w.Header().Set("ETag", "e")
+		}
 		w.WriteHeader(status)
 		fmt.Fprint(w, body)
 	}))
@@ -45,7 +49,7 @@ func serve(t *testing.T, respond func(request string) (int, string)) (*Bucket, f
 	return b, func() []string { mu.Lock(); defer mu.Unlock(); return slices.Clone(requests) }
 }
 
-const uploadID = "<R><UploadId>u</UploadId></R>"
+const uploadID = "<R><UploadId>u</UploadId><ETag>e</ETag></R>"
 
 func TestMultipartUploadRetriesALateError(t *testing.T) {
 	failed := false
@@ -102,6 +106,28 @@ func TestBadSettingsAreNotQuoted(t *testing.T) {
 	} {
 		if _, err := Open("bucket", []byte(settings)); err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: got error %v, want one without the value", settings, err)
+		}
+	}
+}
+
+func TestUploadFailsUnlessTheResponseConfirmsIt(t *testing.T) {
+	for _, c := range []struct {
+		size          int
+		request, body string
+	}{
+		{minPartSize, "?uploadId=u", xml.Header + "  "},
+		{minPartSize, "?uploadId=u", "<CompleteMultipartUploadResult/>"},
+		{minPartSize, "?uploads=", "<html/>"},
+		{1, "PUT", "<html/>"},
+	} {
+		b, _ := serve(t, func(request string) (int, string) {
+			if strings.Contains(request, c.request) {
+				return 200, c.body
+			}
+			return 200, uploadID
+		})
+		if err := b.Put(t.Context(), "k", bytes.NewReader(make([]byte, c.size)), 0); err == nil {
+			t.Errorf("the upload succeeded although %s returned %q", c.request, c.body)
 		}
 	}
 }
