@@ -63,6 +63,8 @@ func (t *csiTerm) Propose(ctx context.Context, op *registry.Op) error {
 	}
 }
 
+func (t *csiTerm) ID() string { return t.n.mesh.ClusterID() }
+
 func (t *csiTerm) Alive(peer string) bool {
 	m, _ := t.n.mesh.Directory().Node(identity.PeerID(peer))
 	return m.Alive || m.Peer == t.n.mesh.ID()

@@ -23,6 +23,8 @@ const (
 
 // Cluster is what a Catalog needs from the leader.
 type Cluster interface {
+	// ID returns the cluster's ID.
+	ID() string
 	// Propose commits an operation. It must fail unless this node still leads in the Catalog's term.
 	Propose(ctx context.Context, op *registry.Op) error
 	// Alive reports whether a member responds.
@@ -52,6 +54,7 @@ type Catalog struct {
 	volumes   map[string]Volume // by key; values are never modified
 	names     map[string]string // volume keys by name
 	damaged   map[string]bool   // keys whose stored record cannot be read
+	kept      map[string]bool   // keys of the volumes that were deregistered with their data
 	problems  map[string]string // why the last controller call failed, by volume key
 	contested map[string]bool   // keys of the volumes that somebody waits for
 	reports   map[string]report // by peer
@@ -64,7 +67,7 @@ func New(cluster Cluster, term uint64, entries map[string][]byte, log *slog.Logg
 	c := &Catalog{
 		cluster: cluster, term: term, log: log, changed: make(chan struct{}, 1),
 		volumes: map[string]Volume{}, names: map[string]string{}, damaged: map[string]bool{},
-		problems: map[string]string{}, contested: map[string]bool{},
+		problems: map[string]string{}, contested: map[string]bool{}, kept: map[string]bool{},
 		reports: map[string]report{}, peers: map[string]string{},
 	}
 	for key, raw := range entries {
@@ -84,6 +87,9 @@ func (v Volume) unused() bool { return v.Name == "" && len(v.Claims) == 0 }
 // cache requires c.mu.
 func (c *Catalog) cache(v Volume) {
 	delete(c.names, c.volumes[v.key()].Name)
+	if delete(c.kept, v.key()); v.Deregistered {
+		c.kept[v.key()] = true
+	}
 	if v.unused() {
 		delete(c.volumes, v.key())
 		delete(c.problems, v.key())
@@ -94,10 +100,11 @@ func (c *Catalog) cache(v Volume) {
 	}
 }
 
-// save stores a volume that the caller has locked. A volume without a name and without claims is deleted.
+// save stores a volume that the caller has locked. A volume without a name and without claims is deleted, unless
+// it was deregistered.
 func (c *Catalog) save(ctx context.Context, v Volume) (err error) {
 	e := &registry.Entry{Store: new(StoreName), Key: new(v.key())}
-	if !v.unused() {
+	if !v.unused() || v.Deregistered {
 		if e.Value, err = json.Marshal(v); err != nil {
 			return err
 		}
@@ -144,6 +151,7 @@ func (c *Catalog) lock(ctx context.Context, plugin, id string) (v Volume, unlock
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	v.Deregistered = c.kept[v.key()]
 	if stored, ok := c.volumes[v.key()]; ok {
 		v = stored
 		v.Claims = slices.Clone(v.Claims)

@@ -138,14 +138,14 @@ func TestCreateRegisterAndDelete(t *testing.T) {
 		expect(t, w.catalog().Delete(w.ctx, "db", false), "")
 		expect(t, w.catalog().Delete(w.ctx, "db", true), "no such CSI volume")
 
-		// A volume that is used by its ID has a record only while it is claimed.
+		// A volume that is used by its ID is listed only while it is claimed.
 		expect(t, w.start("a", "c3", "vol/db", single), "")
 		expect(t, w.start("a", "c4", "vol/db", protocol.MultiNodeMultiWriter), "has the access mode SINGLE_NODE_WRITER")
 		expect(t, w.start("a", "c5", "missing", single), "NOT_FOUND")
 		expect(t, w.stop("a", "c5"), "")
 		expect(t, w.stop("a", "c3"), "")
-		if n := locked(w, func() int { return len(w.entries) }); n != 0 {
-			t.Errorf("%d records remain", n)
+		if n := locked(w, func() int { return len(w.entries) }); n != 1 || len(w.catalog().List().Volumes) > 0 {
+			t.Errorf("%d records remain, want only the unlisted one of the deregistered volume", n)
 		}
 		expect(t, put("again", "vol/db", nil), "")
 		expect(t, w.catalog().Delete(w.ctx, "again", true), "")
@@ -203,5 +203,34 @@ func TestInvalidRecordBlocksOnlyItsVolume(t *testing.T) {
 		w.elect()
 		expect(t, w.start("a", "c1", "vol/db", single), "record of volume vol/db is invalid")
 		expect(t, w.start("a", "c2", "other", single), "")
+	})
+}
+
+func TestCreateIsPrivateToTheClusterAndReportsExistingData(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, protocol.Both)
+		create := func(existed bool, volumes int) {
+			t.Helper()
+			w.elect()
+			time.Sleep(5 * time.Second)
+			got, err := w.catalog().Put(w.ctx, definition("db", single))
+			expect(t, err, "")
+			if n := locked(w, func() int { return len(w.storage.Volumes) }); got.Existed != existed || n != volumes {
+				t.Fatalf("got %+v and %d volumes, want existed=%v and %d volumes", got, n, existed, volumes)
+			}
+		}
+		create(false, 1)
+		expect(t, w.catalog().Delete(w.ctx, "db", false), "")
+		create(true, 1)
+
+		var production map[string][]byte
+		w.do(func() { production, w.entries, w.cluster = w.entries, map[string][]byte{}, "staging" })
+		create(false, 2)
+		expect(t, w.catalog().Delete(w.ctx, "db", true), "")
+
+		// Earlier releases gave the plugin the bare name.
+		w.do(func() { w.entries, w.cluster, w.storage.Volumes["vol/db"].Name = production, "", "db" })
+		create(true, 1)
+		expect(t, w.start("a", "c", "db", single), "")
 	})
 }

@@ -3,6 +3,7 @@ package storage
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -28,8 +29,8 @@ func (d Definition) check() error {
 		return err
 	case d.Size < 0:
 		return fmt.Errorf("size %d is negative", d.Size)
-	case d.Deleting || len(d.Claims) > 0:
-		return errors.New("deleting and claims are read-only")
+	case d.Deleting || d.Deregistered || len(d.Claims) > 0:
+		return errors.New("deleting, deregistered and claims are read-only")
 	case d.ID == "" && len(d.Context) > 0:
 		return errors.New("context is set by the plugin when it creates a volume: use parameters")
 	case d.ID == "":
@@ -40,15 +41,21 @@ func (d Definition) check() error {
 	return protocol.CheckID("id", d.ID)
 }
 
+// Registration is the response of POST /muster/v1/csi/volumes.
+type Registration struct {
+	Volume
+	Existed bool `json:"existed,omitempty"` // the cluster already knew the volume, so it may contain data
+}
+
 // Put creates or registers a volume. Repeating the call has no further effect.
-func (c *Catalog) Put(ctx context.Context, d Definition) (Volume, error) {
+func (c *Catalog) Put(ctx context.Context, d Definition) (Registration, error) {
 	d.Capability.AccessMode = cmp.Or(d.Capability.AccessMode, protocol.SingleNodeWriter)
 	if err := d.check(); err != nil {
-		return Volume{}, protocol.Errorf(0, "%v", err)
+		return Registration{}, protocol.Errorf(0, "%v", err)
 	}
 	unlock, err := c.locks.Lock(ctx, "")
 	if err != nil {
-		return Volume{}, err
+		return Registration{}, err
 	}
 	defer unlock()
 	c.mu.Lock()
@@ -59,33 +66,56 @@ func (c *Catalog) Put(ctx context.Context, d Definition) (Volume, error) {
 	c.mu.Unlock()
 	switch {
 	case exists && (existing.Plugin != d.Plugin || d.ID != "" && d.ID != existing.ID):
-		return Volume{}, protocol.Errorf(0, "the name %s belongs to volume %s of plugin %s", d.Name, existing.ID,
+		return Registration{}, protocol.Errorf(0, "the name %s belongs to volume %s of plugin %s", d.Name, existing.ID,
 			existing.Plugin)
 	case exists && existing.mismatch(d.Capability) != "":
-		return Volume{}, protocol.Errorf(0, "volume %s exists and %s", d.Name, existing.mismatch(d.Capability))
+		return Registration{}, protocol.Errorf(0, "volume %s exists and %s", d.Name, existing.mismatch(d.Capability))
 	case !exists && isID && d.ID != d.Name:
-		return Volume{}, protocol.Errorf(0, "the name %s is the ID of a volume that is registered or in use", d.Name)
+		return Registration{}, protocol.Errorf(0, "the name %s is the ID of a volume that is registered or in use", d.Name)
 	case d.Node != "" && why != "":
-		return Volume{}, protocol.Errorf(0, "node %.100q: the node plugin %s %s", d.Node, d.Plugin, why)
+		return Registration{}, protocol.Errorf(0, "node %.100q: the node plugin %s %s", d.Node, d.Plugin, why)
 	}
 	if len(near.Topology) > 0 {
 		d.Topology = append(d.Topology, near.Topology)
 	} else if exists && len(d.Topology) == 0 {
 		d.Topology = existing.Topology
 	}
-	if d.ID == "" {
-		err = c.create(ctx, &d, near.Node.Peer)
-	} else {
+	switch {
+	case d.ID != "":
 		err = c.validate(ctx, d.Volume, near.Node.Peer)
+	case exists:
+		err = d.reuse(existing)
+	default:
+		err = c.create(ctx, &d, near.Node.Peer)
 	}
 	if err != nil {
-		return Volume{}, err
+		return Registration{}, err
 	}
-	if exists && existing.ID != d.ID {
-		return Volume{}, protocol.Errorf(0, "the name %s belongs to volume %s, but the plugin has created volume %s",
-			d.Name, existing.ID, d.ID)
+	c.mu.Lock()
+	_, known := c.volumes[d.key()]
+	result := Registration{Volume: d.Volume, Existed: known || c.kept[d.key()]}
+	c.mu.Unlock()
+	return result, c.register(ctx, d.Volume)
+}
+
+// reuse completes a repeated request to create a volume. It does not call the plugin, which may know the volume by
+// another name and would then create a second one.
+func (d *Definition) reuse(existing Volume) error {
+	switch {
+	case existing.Size > 0 && d.Size > existing.Size:
+		return protocol.Errorf(0, "size %d: volume %s exists with %d bytes, and cannot be resized", d.Size, d.Name,
+			existing.Size)
+	case len(d.Topology) > 0 && !slices.ContainsFunc(d.Topology, existing.accessibleFrom):
+		return protocol.Errorf(0, "volume %s exists and is accessible only from %s", d.Name, existing.Where())
 	}
-	return d.Volume, c.register(ctx, d.Volume)
+	d.ID, d.Size, d.Context, d.Topology = existing.ID, existing.Size, existing.Context, existing.Topology
+	return nil
+}
+
+// storageName returns a volume's name in the storage system, which other clusters may share. It has at most 40
+// characters, like the names that drivers get from Kubernetes.
+func storageName(cluster, name string) string {
+	return fmt.Sprintf("%.27s-%.6x", name, sha256.Sum256([]byte(cluster+"/"+name)))
 }
 
 // create calls CreateVolume, which returns the same volume if it is repeated with the same name.
@@ -98,7 +128,8 @@ func (c *Catalog) create(ctx context.Context, d *Definition, peer string) error 
 		return protocol.Errorf(0, "plugin %s cannot create volumes: register an existing one", d.Plugin)
 	}
 	request := &rpc.CreateVolumeRequest{
-		Name: d.Name, Parameters: d.Parameters, VolumeCapabilities: []*rpc.VolumeCapability{d.Capability.Proto()},
+		Name: storageName(c.cluster.ID(), d.Name), Parameters: d.Parameters,
+		VolumeCapabilities: []*rpc.VolumeCapability{d.Capability.Proto()},
 	}
 	if d.Size > 0 {
 		request.CapacityRange = &rpc.CreateVolumeRequest_CapacityRange{RequiredBytes: d.Size}
@@ -197,7 +228,7 @@ func (c *Catalog) Delete(ctx context.Context, name string, destroy bool) error {
 			return err
 		}
 	}
-	return c.save(ctx, Volume{Plugin: v.Plugin, ID: v.ID})
+	return c.save(ctx, Volume{Plugin: v.Plugin, ID: v.ID, Deregistered: !destroy})
 }
 
 func (c *Catalog) destroy(ctx context.Context, v Volume) error {

@@ -24,6 +24,9 @@ type Volume struct {
 	// Secrets names the secrets for controller calls, by the key that the plugin expects.
 	Secrets map[string]string `json:"secrets,omitempty"`
 
+	// Deregistered means that the volume lost its name but kept its data, so creating it again does not empty it.
+	Deregistered bool `json:"deregistered,omitempty" since:"0"`
+
 	Deleting bool    `json:"deleting,omitempty"`
 	Claims   []Claim `json:"claims,omitempty"`
 }

@@ -28,6 +28,7 @@ type world struct {
 	running sync.WaitGroup
 
 	mu      sync.Mutex
+	cluster string // the cluster's ID
 	random  *rand.Rand
 	faulty  bool // messages and writes are delayed and lost
 	storage csitest.Storage
@@ -188,6 +189,7 @@ func (t *term) reach(peer string) *daemon {
 	})
 }
 
+func (t *term) ID() string             { return locked(t.w, func() string { return t.w.cluster }) }
 func (t *term) Alive(peer string) bool { return t.reach(peer) != nil }
 func (t *term) Gone(n Node) bool       { return locked(t.w, func() bool { return t.w.gone[n.Agent] }) }
 

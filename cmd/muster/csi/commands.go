@@ -124,11 +124,17 @@ func put(c *cobra.Command, nodes *client.Client, name string, d storage.Definiti
 	d.Name = name
 	d.Capability.AccessMode = protocol.AccessMode(strings.ToUpper(strings.ReplaceAll(string(d.Capability.AccessMode),
 		"-", "_")))
-	var v storage.Volume
+	var v storage.Registration
 	if err := nodes.SendJSON(c.Context(), http.MethodPost, storage.VolumesPath, d, &v); err != nil {
 		return err
 	}
-	return output.Show(c, v, func(out *output.Printer) { out.Line("%s volume %s with ID %s", done, v.Name, v.ID) })
+	return output.Show(c, v, func(out *output.Printer) {
+		if v.Existed && d.ID == "" {
+			out.Line("volume %s already existed with ID %s; it keeps its data and parameters", v.Name, v.ID)
+		} else {
+			out.Line("%s volume %s with ID %s", done, v.Name, v.ID)
+		}
+	})
 }
 
 func removeCommand(verb, short, done, query string) *cobra.Command {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -18,6 +19,7 @@ type Storage struct {
 
 // Volume is a volume's state. Its maps are keyed by node ID.
 type Volume struct {
+	Name      string // from CreateVolume
 	Password  string // if set, attaching, staging and publishing need the secret "password"
 	Zone      string
 	Attached  map[string]bool
@@ -103,15 +105,21 @@ var requests = map[string]proto.Message{
 	rpc.NodePublishVolume: &rpc.NodePublishVolumeRequest{}, rpc.NodeUnpublishVolume: &rpc.NodeUnpublishVolumeRequest{},
 }
 
+// create identifies a volume by its name. To be predictable, the ID omits the name's suffix unless that is ambiguous.
 func (s *Storage) create(r *rpc.CreateVolumeRequest) proto.Message {
 	id := "vol/" + r.Name
+	if dash := strings.LastIndex(id, "-"); dash >= 0 && s.Volumes[id] == nil {
+		if v := s.Volumes[id[:dash]]; v == nil || v.Name == r.Name {
+			id = id[:dash]
+		}
+	}
 	if s.Volumes == nil {
 		s.Volumes = map[string]*Volume{}
 	}
 	if s.Volumes[id] == nil {
 		s.Volumes[id] = &Volume{
 			Password: r.Secrets["password"], Attached: map[string]bool{}, Staged: map[string]string{},
-			Published: map[string]map[string]bool{},
+			Name: r.Name, Published: map[string]map[string]bool{},
 		}
 		for _, t := range r.AccessibilityRequirements.GetRequisite() {
 			s.Volumes[id].Zone = t.Segments["zone"]
