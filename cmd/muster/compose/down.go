@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	composecli "github.com/compose-spec/compose-go/v2/cli"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/compose/translate"
@@ -27,7 +28,13 @@ func downCommand(files *projectFiles) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return down(c, nodes, project, volumes)
+		var external []string
+		if volumes {
+			if external, err = files.externalVolumes(c); err != nil {
+				return err
+			}
+		}
+		return down(c, nodes, project, volumes, external)
 	}
 	c := service.Command("down", "Stop and remove a project", cobra.NoArgs, run)
 	c.Long = `Removes the project's services, jobs, secrets and configs. A service or job that has volumes is only stopped,
@@ -38,7 +45,7 @@ so that "up" finds its data again.`
 	return c
 }
 
-func down(c *cobra.Command, nodes *client.Client, project string, volumes bool) error {
+func down(c *cobra.Command, nodes *client.Client, project string, volumes bool, external []string) error {
 	d, err := fetchDeployed(c.Context(), nodes, project)
 	if err != nil {
 		return err
@@ -55,10 +62,16 @@ func down(c *cobra.Command, nodes *client.Client, project string, volumes bool) 
 		if err := wipeGroupVolumes(c, nodes, project, kept); err != nil {
 			return err
 		}
-		if err := remove(c, nodes, kept, false); err != nil {
+		holders := kept.where(func(_ string, labels map[string]string) bool {
+			return slices.ContainsFunc(external, func(name string) bool {
+				return slices.Contains(translate.SplitLabel(labels[translate.VolumesLabel]), name+"=instance")
+			})
+		})
+		rest := kept.where(func(id string, _ map[string]string) bool { return holders.service(id) == nil })
+		if err := remove(c, nodes, rest, false); err != nil {
 			return err
 		}
-		kept = &deployed{}
+		kept = holders
 	} else if len(kept.summary()) > 0 {
 		output.Notef(c, "the volumes are kept: `muster compose down --volumes` deletes them")
 	}
@@ -199,4 +212,22 @@ func deleteItems(ctx context.Context, nodes *client.Client, project string, d *d
 		}
 	}
 	return nil
+}
+
+// externalVolumes returns the directory names of the volumes that the Compose file marks as external.
+func (p *projectFiles) externalVolumes(c *cobra.Command) (names []string, err error) {
+	if p.name != "" && len(p.files) == 0 {
+		return nil, nil
+	}
+	defer captureWarnings()() // they concern only deployments
+	project, err := p.loadProject(c.Context(), composecli.WithoutEnvironmentResolution)
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range project.Volumes {
+		if v.External {
+			names = append(names, strings.TrimPrefix(v.Name, project.Name+"_"))
+		}
+	}
+	return names, nil
 }

@@ -1,0 +1,79 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"muster/isolate/isolatetest"
+)
+
+// startComposeCluster runs `muster dev` with the image "box" until the test ends. The test needs its own network.
+func startComposeCluster(t *testing.T, nodes string) {
+	t.Helper()
+	dev := begin(t, "dev", "--nodes", nodes, "--dir", t.TempDir())
+	await(t, "the cluster to be ready", func() bool { return strings.Contains(dev.out.String(), "Ctrl-C") })
+	t.Cleanup(func() {
+		noError(t, dev.cmd.Process.Signal(os.Interrupt))
+		<-dev.done
+	})
+	output(t, "image", "push", composeImage(t))
+}
+
+// composeDefaults defines the anchor "box": a service that becomes ready and stops quickly.
+const composeDefaults = `
+x-box: &box
+  image: box
+  command: [sh, -c, 'trap exit TERM; sleep 9999 & wait']
+  restart: always
+  healthcheck: {test: [CMD, sh, -c, ":"], interval: 1m}
+  x-muster: {shutdownDelaySeconds: 0}
+`
+
+// composeProject is the project "shop", whose file a test edits.
+type composeProject struct {
+	t    *testing.T
+	file string
+}
+
+func newComposeProject(t *testing.T) composeProject {
+	return composeProject{t, filepath.Join(t.TempDir(), "compose.yaml")}
+}
+
+func (p composeProject) run(args ...string) string {
+	p.t.Helper()
+	return string(output(p.t, append([]string{"compose", "-f", p.file}, args...)...))
+}
+
+func (p composeProject) up(services, volumes string) {
+	p.t.Helper()
+	text := composeDefaults + "name: shop\nservices: {" + services + "}\nvolumes: {" + volumes + "}\n"
+	noError(p.t, os.WriteFile(p.file, []byte(text), 0o644))
+	p.run("up", "--timeout", "1m")
+}
+
+// expect runs a script in a service's container, and checks its output.
+func (p composeProject) expect(service, script, want string) {
+	p.t.Helper()
+	got := strings.Join(strings.Fields(string(output(p.t, "exec", "shop/"+service, "--", "sh", "-c", script))), " ")
+	if got != want {
+		p.t.Fatalf("%s: %s: got %q, want %q", service, script, got, want)
+	}
+}
+
+func TestComposeDownKeepsVolumeThatBecameExternal_Long(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	startComposeCluster(t, "1")
+	const db, external = `db: {<<: *box, volumes: ["data:/v"]}`, "data: {external: true, name: shop_data}"
+	p := newComposeProject(t)
+	p.up(db, "data: {}")
+	p.expect("db", ">/v/table", "")
+	p.up(db, external)
+	p.run("down", "--volumes")
+	p.up(db, external)
+	p.expect("db", "echo /v/*", "/v/table")
+}
