@@ -60,19 +60,19 @@ func (j *job) withProgress(it item, from content) content {
 	return from
 }
 
-// request sends the HTTP request for an http, https or S3 URI. If adjust is not nil, it can modify the request.
-func (j *job) request(ctx context.Context, it item, adjust func(*http.Request)) (content, error) {
+// request sends the HTTP request for an http, https or S3 URI.
+func (j *job) request(ctx context.Context, it item, p part) (content, error) {
 	if isObject(it.remote) {
-		return j.getObject(ctx, it.remote, adjust)
+		return j.getObject(ctx, it.remote, p)
 	}
-	return j.fetcher.get(ctx, it.remote.String(), adjust)
+	return j.fetcher.get(ctx, it.remote.String(), p)
 }
 
 // openRemote starts a download with the protocol that the URI's scheme names.
 func (j *job) openRemote(ctx context.Context, it item) (content, error) {
 	switch scheme := it.remote.Scheme; {
 	case isObject(it.remote), scheme == "http", scheme == "https":
-		return j.request(ctx, it, nil)
+		return j.request(ctx, it, part{})
 	case scheme == "ftp", scheme == "ftps":
 		return j.fetcher.getFTP(ctx, it.remote)
 	}
@@ -81,8 +81,9 @@ func (j *job) openRemote(ctx context.Context, it item) (content, error) {
 
 // statusError is an HTTP response other than 200.
 type statusError struct {
-	*http.Response
-	code string // code in S3's error document, such as SignatureDoesNotMatch; "" if there is none
+	status int
+	code   string // code in S3's error document, such as SignatureDoesNotMatch; "" if there is none
+	region string // the S3 bucket's region, if the server reported it
 }
 
 // s3ErrorCode matches the error code in an S3 error response. The rest of the response is not reported, because it can
@@ -90,7 +91,7 @@ type statusError struct {
 var s3ErrorCode = regexp.MustCompile(`<Code>([\w.]{1,64})</Code>`)
 
 func newStatusError(r *http.Response) statusError {
-	e := statusError{Response: r}
+	e := statusError{status: r.StatusCode}
 	if strings.Contains(r.Header.Get("Content-Type"), "html") {
 		return e
 	}
@@ -102,10 +103,14 @@ func newStatusError(r *http.Response) statusError {
 }
 
 func (e statusError) Error() string {
+	text := fmt.Sprintf("the server answered %d %s", e.status, http.StatusText(e.status))
 	if e.code != "" {
-		return fmt.Sprintf("the server answered %s (%s)", e.Status, e.code)
+		text += fmt.Sprintf(" (%.64s)", e.code)
 	}
-	return "the server answered " + e.Status
+	if e.region != "" && e.status/100 == 3 {
+		text += fmt.Sprintf("; the bucket is in region %.64s", e.region)
+	}
+	return text
 }
 
 // maxRedirects is the maximum number of redirects to follow. It equals curl's default.
@@ -126,38 +131,61 @@ func checkRedirect(next *http.Request, via []*http.Request) error {
 	return nil
 }
 
-// get sends an HTTP GET request and returns the response body. If adjust is not nil, it can modify the request.
-func (f *Fetcher) get(ctx context.Context, url string, adjust func(*http.Request)) (content, error) {
+// get sends an HTTP request and returns the response body.
+func (f *Fetcher) get(ctx context.Context, url string, p part) (content, error) {
 	return f.withStallTimeout(ctx, func(ctx context.Context) (content, error) {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+		request, err := http.NewRequestWithContext(ctx, p.method(), url, nil)
 		if err != nil {
 			return content{}, errors.New("the URI is not a valid URL")
 		}
 		request.Header.Set("User-Agent", isolate.UserAgent)
-		if adjust != nil {
-			adjust(request)
-		}
+		maps.Copy(request.Header, p.header())
 		response, err := f.client.Do(request)
 		if err != nil {
 			return content{}, err
 		}
-		from := content{
-			ReadCloser: response.Body, size: response.ContentLength, total: response.ContentLength, mode: plainMode,
-			version: cmp.Or(response.Header.Get("ETag"), response.Header.Get("Last-Modified")),
-		}
-		if response.StatusCode == http.StatusPartialContent && request.Header.Get("Range") != "" {
-			var first, last int64
-			_, err := fmt.Sscanf(response.Header.Get("Content-Range"), "bytes %d-%d/%d", &first, &last, &from.total)
-			if err == nil && strings.HasPrefix(request.Header.Get("Range"), fmt.Sprintf("bytes=%d-", first)) {
-				from.size = from.total - first
-				return from, nil
-			}
-		}
-		if response.StatusCode != http.StatusOK {
-			return content{}, errors.Join(newStatusError(response), response.Body.Close())
-		}
-		return from, nil
+		return p.contentOf(response)
 	})
+}
+
+// part selects what to request of a file. The zero value selects all of it.
+type part struct {
+	metadataOnly bool
+	byteRange    string // value of the Range header
+}
+
+func (p part) method() string {
+	if p.metadataOnly {
+		return http.MethodHead
+	}
+	return http.MethodGet
+}
+
+func (p part) header() http.Header {
+	if p.byteRange == "" {
+		return nil
+	}
+	return http.Header{"Range": {p.byteRange}}
+}
+
+// contentOf returns the body of a response that has the requested part or the whole file.
+func (p part) contentOf(response *http.Response) (content, error) {
+	from := content{
+		ReadCloser: response.Body, size: response.ContentLength, total: response.ContentLength, mode: plainMode,
+		version: cmp.Or(response.Header.Get("ETag"), response.Header.Get("Last-Modified")),
+	}
+	if response.StatusCode == http.StatusPartialContent && p.byteRange != "" {
+		var first, last int64
+		_, err := fmt.Sscanf(response.Header.Get("Content-Range"), "bytes %d-%d/%d", &first, &last, &from.total)
+		if err == nil && strings.HasPrefix(p.byteRange, fmt.Sprintf("bytes=%d-", first)) {
+			from.size = from.total - first
+			return from, nil
+		}
+	}
+	if response.StatusCode != http.StatusOK {
+		return content{}, errors.Join(newStatusError(response), response.Body.Close())
+	}
+	return from, nil
 }
 
 // withStallTimeout calls open, and aborts the download if no data arrives for the stall timeout. The context passed to

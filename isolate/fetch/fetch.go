@@ -258,7 +258,7 @@ func (j *job) throughCache(ctx context.Context, it item) (done bool, err error) 
 	}
 	if it.remote != nil && isObject(it.remote) { // only callers with the same credentials share an entry
 		s := j.objectStore(it.remote)
-		it.key += fmt.Sprintf("\x00%q", []string{s.endpoint, s.key, s.secret, s.session})
+		it.key += fmt.Sprintf("\x00%q", []string{s.Endpoint, s.AccessKeyID, s.SecretAccessKey, s.SessionToken})
 	}
 	name := c.name(j.spec.User, it)
 	download := func(ctx context.Context) (content, error) {

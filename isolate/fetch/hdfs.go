@@ -30,7 +30,7 @@ func (j *job) readHDFS(ctx context.Context, u *url.URL) (content, error) {
 	case u.Host == "":
 		return content{}, fmt.Errorf("the URI has no host, and no hadoop client is available to supply a default: %w", err)
 	}
-	return j.fetcher.get(ctx, j.webHDFSAddress(u), nil)
+	return j.fetcher.get(ctx, j.webHDFSAddress(u), part{})
 }
 
 func (j *job) webHDFSAddress(u *url.URL) string {

@@ -64,7 +64,7 @@ func TestS3CredentialsMayBeSecrets(t *testing.T) {
 		{Name: proto.String("AWS_SECRET_ACCESS_KEY"), Type: mesos.Environment_Variable_SECRET.Enum()},
 	}}
 	s.Env = []string{"AWS_SECRET_ACCESS_KEY=resolved"}
-	if got := (&job{spec: s}).objectStore(&url.URL{}); got.key != "id" || got.secret != "resolved" {
+	if got := (&job{spec: s}).objectStore(&url.URL{}); got.AccessKeyID != "id" || got.SecretAccessKey != "resolved" {
 		t.Errorf("credentials = %+v", got)
 	}
 }
@@ -98,13 +98,6 @@ func TestS3ServerErrorsAreRetriedAndCodesReported(t *testing.T) {
 			t.Errorf("fetching %s returned %v after %d requests, want error %s after %d requests",
 				c.key, err, requests.Load(), c.err, c.requests)
 		}
-	}
-}
-
-func TestS3AddressInChina(t *testing.T) {
-	got := objectStore{region: "cn-north-1"}.address(&url.URL{Host: "b", Path: "/k"})
-	if got != "https://b.s3.cn-north-1.amazonaws.com.cn/k" {
-		t.Errorf("address = %s", got)
 	}
 }
 

@@ -112,9 +112,9 @@ func (j *job) openShared(ctx context.Context, it item, cacheName string) (conten
 
 // probe requests a file's metadata. Signed URLs are valid only for GET, so it falls back on requesting the first byte.
 func (j *job) probe(ctx context.Context, it item) (head content, err error) {
-	head, err = j.request(ctx, it, func(r *http.Request) { r.Method = http.MethodHead })
-	if status, ok := errors.AsType[statusError](err); ok && status.StatusCode != http.StatusNotFound {
-		head, err = j.request(ctx, it, func(r *http.Request) { r.Header.Set("Range", "bytes=0-0") })
+	head, err = j.request(ctx, it, part{metadataOnly: true})
+	if status, ok := errors.AsType[statusError](err); ok && status.status != http.StatusNotFound {
+		head, err = j.request(ctx, it, part{byteRange: "bytes=0-0"})
 	}
 	if err != nil {
 		return content{}, err
@@ -187,12 +187,12 @@ func (f *sharedFile) downloadOnce(ctx context.Context, d *blob.Download, throttl
 	if offset == f.ref.Size {
 		return d.Append(ctx, http.NoBody)
 	}
-	from, err := f.job.request(ctx, f.item, func(r *http.Request) {
-		// Without a version or a checksum, the two parts could be from different files.
-		if offset > 0 && (f.version != "" || f.item.sum.kind != "") {
-			r.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
-		}
-	})
+	var rest part
+	// Without a version or a checksum, the two parts could be from different files.
+	if offset > 0 && (f.version != "" || f.item.sum.kind != "") {
+		rest.byteRange = fmt.Sprintf("bytes=%d-", offset)
+	}
+	from, err := f.job.request(ctx, f.item, rest)
 	if err != nil {
 		return err
 	}

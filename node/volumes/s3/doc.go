@@ -1,3 +1,3 @@
-// Package s3 is a small client for the parts of the Amazon S3 API that backups need. It takes its endpoint and
-// credentials only from its caller, and never from the environment or from the machine's metadata service.
+// Package s3 stores backups in a bucket. It adds confirmed multipart uploads, resumed downloads and listings to the
+// requests of package s3client. It takes its settings only from its caller, and never from the environment.
 package s3
