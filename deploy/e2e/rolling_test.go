@@ -1,43 +1,32 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
 
 	"muster/deploy/e2e/cluster"
+	"muster/deploy/release"
 	"muster/isolate/isolatetest"
 	"muster/node/client"
 	"muster/offers/mesos"
 )
 
-const earlierVersion = "v0.0.0-earlier"
-
-// earlierMuster returns an older muster binary. By default it is built from the previous commit. MUSTER_EARLIER can
-// select another version, such as a release.
+// earlierMuster returns the binary of the last release, or the one in MUSTER_EARLIER.
 func earlierMuster(t *testing.T) string {
 	t.Helper()
-	if program := os.Getenv("MUSTER_EARLIER"); program != "" {
-		return program
-	}
-	top, err := filepath.Abs("../..")
+	program, err := release.Binary(t.Context(), "../..")
+	isolatetest.SkipUnless(t, !errors.Is(err, release.ErrNoHistory), "a clone with history")
 	if err != nil {
 		t.Fatal(err)
 	}
-	hasParent := exec.Command("git", "-C", top, "rev-parse", "--verify", "--quiet", "HEAD~1").Run() == nil
-	isolatetest.SkipUnless(t, hasParent, "a clone with history")
-	dir := t.TempDir()
-	script := `git -C "$1" archive HEAD~1 | tar -x -C "$2" && make -s -C "$2" build VERSION=` + earlierVersion
-	if out, err := exec.Command("sh", "-ec", script, "sh", top, dir).CombinedOutput(); err != nil {
-		t.Fatalf("failed to build the earlier version: %v: %s", err, out)
-	}
-	return filepath.Join(dir, "bin/muster")
+	return program
 }
 
-// A cluster is upgraded from the previous version one node at a time. After each step, nodes of both versions must run
+// A cluster is upgraded from the last release one node at a time. After each step, nodes of both versions must run
 // tasks, store an operator's changes and keep the existing state. This must hold whichever version the leader runs.
 func TestRollingUpgradeWithMixedVersions_Long(t *testing.T) {
 	t.Parallel()
