@@ -33,9 +33,9 @@ func (r *Rules) AuthorizeTask(f *mesos.FrameworkInfo, t *mesos.TaskInfo, e *meso
 
 // AuthorizeLaunch checks that a principal may launch a container as the given user through the agent API. If the action
 // has no ACL and would be allowed by default, the run_tasks ACLs apply instead. Otherwise a principal that may run
-// tasks only as "nobody" could use the agent API to become root.
+// tasks only as "nobody" could use the agent API to become root. Users have exactly the actions of their roles.
 func (r *Rules) AuthorizeLaunch(principal string, do Action, user string) error {
-	if r != nil && r.allowsByDefault(do) && len(r.Of[do]) == 0 {
+	if _, isUser := r.Grant(principal); !isUser && r != nil && r.allowsByDefault(do) && len(r.Of[do]) == 0 {
 		do = RunTasks
 	}
 	name, known := UserName(user)

@@ -73,3 +73,20 @@ func TestGroupCoversOnlyItsOwnTasks(t *testing.T) {
 		}
 	}
 }
+
+func TestLaunchesByUsersDoNotFallBackToRunTasks(t *testing.T) {
+	r := (*Rules)(nil).WithUsers(Grants{
+		"admin": {Role: Admin}, "deployer": {Role: Deployer}, "shop": {Role: Deployer, Group: "/shop"},
+	})
+	for do, allowed := range map[Action]map[string]bool{
+		LaunchStandalone: {"admin": true},
+		LaunchNestedAs:   {"admin": true, "deployer": true},
+		LaunchSessionAs:  {"admin": true, "deployer": true, "shop": true},
+	} {
+		for _, user := range []string{"admin", "deployer", "shop", ""} {
+			if err := r.AuthorizeLaunch(user, do, "root"); (err == nil) != allowed[user] {
+				t.Errorf("%s as %q: got %v, want allowed = %t", do, user, err, allowed[user])
+			}
+		}
+	}
+}
