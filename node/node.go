@@ -381,6 +381,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 	}
 	control := &access.Control{Node: n.cfg.Name, Callers: n.auth, Rules: n.acls, Audit: n.audit.Add}
 	cfg.Auth, cfg.Access, cfg.TrustContainers = n.auth, control.Wrap, n.cfg.Secrets == ""
+	cfg.HostNames = n.hostNames()
 	cfg.RootTokenFile = func() string {
 		if !n.auth.AcceptsRoot() {
 			return ""

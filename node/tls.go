@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"muster/node/config"
@@ -213,6 +214,11 @@ func (n *Node) certificateNames(fullName string) []string {
 		names = append(names, a.String())
 	}
 	return tlscert.Names(names)
+}
+
+// hostNames returns a function that lists this node's names. They are resolved on first use.
+func (n *Node) hostNames() func() []string {
+	return sync.OnceValue(func() []string { return n.certificateNames(fullHostname(context.Background())) })
 }
 
 // roots serves the CA certificates that clients need to verify this cluster's nodes.

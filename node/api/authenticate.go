@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"muster/node/auth"
@@ -37,11 +38,16 @@ func WithPrincipal(r *http.Request, who string) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), principalKey{}, who))
 }
 
-// isPublic reports whether a request needs no credentials. The endpoints that load balancers and clients use to find a
-// node, and the CA certificate, are always public. If OpenReads is set, so are GET requests for the Mesos endpoints.
+// isAlwaysPublic reports whether a request is for the CA certificate, or for one of the endpoints that load balancers
+// and clients use to find a node.
+func isAlwaysPublic(r *http.Request) bool {
+	return slices.Contains([]string{"/health", "/version", "/redirect", "/muster/v1/ca.pem"}, r.URL.Path)
+}
+
+// isPublic reports whether a request needs no credentials. If OpenReads is set, that includes GET requests for the
+// Mesos endpoints.
 func (c Config) isPublic(r *http.Request) bool {
-	switch r.URL.Path {
-	case "/health", "/version", "/redirect", "/muster/v1/ca.pem":
+	if isAlwaysPublic(r) {
 		return true
 	}
 	reads := (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.URL.Path != "/logging/toggle"

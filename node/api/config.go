@@ -38,6 +38,8 @@ type Config struct {
 	TrustContainers bool
 	// Access wraps the handlers behind the authentication. It may be nil.
 	Access func(http.Handler) http.Handler
+	// HostNames returns the names by which browsers may address this node without credentials. It may be nil.
+	HostNames func() []string
 	// RootTokenFile returns the file from which local clients can read a token, or "". It may be nil.
 	RootTokenFile func() string
 }

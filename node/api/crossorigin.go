@@ -1,37 +1,57 @@
 package api
 
 import (
-	"fmt"
-	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
+	"slices"
 	"strings"
+
+	"muster/node/auth"
 )
 
-// rejectCrossOrigin rejects state-changing requests that another site's web page makes through an operator's browser,
-// which can reach loopback addresses and attaches stored credentials. A site can also point its own DNS name at such an
-// address (DNS rebinding). Therefore, without authentication, browsers must address the node by IP address or as
-// localhost.
+// rejectCrossOrigin rejects requests that another site's web page makes through an operator's browser, which can reach
+// loopback addresses and attaches stored credentials. The browser hides the responses to cross-origin reads, unless
+// the site points its own DNS name at the node (DNS rebinding). The Host header is therefore checked for every method.
 func rejectCrossOrigin(cfg Config, h http.Handler) http.Handler {
 	others := http.NewCrossOriginProtection()
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		err := others.Check(r)
-		if err == nil && !cfg.Authenticates() && r.Header.Get("Origin") != "" && r.Method != http.MethodGet && !isIPOrLocalhost(r.Host) {
-			err = fmt.Errorf("the request was sent to host '%s': use the node's IP address or localhost", r.Host)
+	return Handler(func(w http.ResponseWriter, r *http.Request) error {
+		if err := others.Check(r); err != nil {
+			return Refuse(http.StatusForbidden, "Cross-origin requests may not make changes: %v", err)
 		}
-		if err != nil {
-			WriteError(w, Refuse(http.StatusForbidden, "Cross-origin requests may not make changes: %v", err))
-			return
+		if needsHostCheck(r) && !cfg.isOwnHost(r.Host) {
+			return Refuse(http.StatusForbidden, "Requests without credentials may not use the host name '%.255s': "+
+				"use the node's IP address or name, add the name to the setting tls_names, or add a user", r.Host)
 		}
 		h.ServeHTTP(w, r)
+		return nil
 	})
 }
 
-// isIPOrLocalhost reports whether a Host header is an IP address or localhost.
-func isIPOrLocalhost(host string) bool {
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
+// needsHostCheck reports whether DNS rebinding could have produced a request. Programs may use any name, such as that
+// of a load balancer. As a second defense they may not do so over loopback for muster's own routes, which serve keys.
+func needsHostCheck(r *http.Request) bool {
+	if Principal(r) != "" || isAlwaysPublic(r) || auth.FromMesh(r) { // a forwarding node checks its own names
+		return false
 	}
-	_, err := netip.ParseAddr(strings.Trim(host, "[]"))
-	return err == nil || host == "localhost"
+	client, err := netip.ParseAddrPort(r.RemoteAddr)
+	loopback := err == nil && client.Addr().IsLoopback()
+	return r.TLS == nil && (fromBrowser(r) || loopback && strings.HasPrefix(r.URL.Path, "/muster/"))
+}
+
+// fromBrowser reports whether a browser sent a request. A same-origin GET over plain HTTP has neither Origin nor
+// Sec-Fetch headers, and a page may replace User-Agent, but the browser adds Accept-Language. Node.js adds that header
+// too, together with Sec-Fetch-Mode, which a page cannot set.
+func fromBrowser(r *http.Request) bool {
+	has := func(name string) bool { return len(r.Header.Values(name)) > 0 }
+	return has("Origin") || strings.Contains(r.UserAgent(), "Gecko") ||
+		has("Accept-Language") && !has("Sec-Fetch-Mode")
+}
+
+// isOwnHost reports whether a Host header is an IP address, localhost or one of the node's names.
+func (c Config) isOwnHost(host string) bool {
+	name := strings.TrimSuffix((&url.URL{Host: host}).Hostname(), ".")
+	matches := func(own string) bool { return strings.EqualFold(name, own) }
+	_, err := netip.ParseAddr(name)
+	return err == nil || matches("localhost") || c.HostNames != nil && slices.ContainsFunc(c.HostNames(), matches)
 }

@@ -279,7 +279,7 @@ func TestJSONP(t *testing.T) {
 		t.Fatalf("%q %s", rec.Header().Get("Content-Type"), rec.Body)
 	}
 	// The Sec-Fetch-Site header reports the origin of the web page that made the request.
-	for site, code := range map[string]int{"same-site": 200, "cross-site": 403} {
+	for site, code := range map[string]int{"same-origin": 200, "same-site": 403, "cross-site": 403} {
 		wantSingle(t, do(w.handler, request("GET /version?jsonp=f", "", "Sec-Fetch-Site: "+site)), code, "")
 	}
 }

@@ -138,8 +138,9 @@ func WriteValue(w http.ResponseWriter, r *http.Request, v any) error {
 func WriteJSON(w http.ResponseWriter, r *http.Request, body ...[]byte) error {
 	media := MediaJSON
 	if callback := r.URL.Query().Get("jsonp"); callback != "" {
-		// Browsers send the Sec-Fetch-Site header to loopback and HTTPS addresses.
-		if r.Header.Get("Sec-Fetch-Site") == "cross-site" {
+		// Browsers send Sec-Fetch-Site only to loopback and HTTPS addresses. Elsewhere they enforce this policy.
+		w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
+		if site := r.Header.Get("Sec-Fetch-Site"); site == "cross-site" || site == "same-site" {
 			return Refuse(http.StatusForbidden, "Cross-origin requests may not use jsonp.")
 		}
 		if len(callback) > 128 || !callbackName.MatchString(callback) {
