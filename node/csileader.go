@@ -47,20 +47,15 @@ func (n *Node) beginCSITerm(term uint64, facts *registry.State) (run func(contex
 // Propose fails after the term has ended. A slow request could otherwise store an outdated record when this node leads
 // again.
 func (t *csiTerm) Propose(ctx context.Context, op *registry.Op) error {
-	done := make(chan error, 1)
-	t.mu.RLock()
-	if t.ended {
-		done <- admin.ErrNotLeading
-	} else {
-		t.n.quorum.Propose(op, func(err error) { done <- err })
-	}
-	t.mu.RUnlock()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return admin.Commit(ctx, func(done func(error)) {
+		t.mu.RLock()
+		defer t.mu.RUnlock()
+		if t.ended {
+			done(admin.ErrNotLeading)
+			return
+		}
+		t.n.quorum.Propose(op, done)
+	})
 }
 
 func (t *csiTerm) ID() string { return t.n.mesh.ClusterID() }

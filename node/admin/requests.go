@@ -167,26 +167,6 @@ func (l *Leader) leads() bool {
 	return term != 0
 }
 
-// Propose commits an operation to the replicated state and waits for the result.
-func (l *Leader) Propose(ctx context.Context, op *registry.Op) error {
-	done := make(chan error, 1)
-	l.quorum.Propose(op, func(err error) {
-		if err == nil && op.GetRemoveMember() != nil {
-			l.master.Committed(op) // removes the member's agent, even if the caller has timed out
-		}
-		if err == nil {
-			l.observeUserCommit(op)
-		}
-		done <- err
-	})
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
 // Read calls f with this node's copy of the replicated state.
 func (l *Leader) Read(f func(*registry.State)) { l.quorum.Read(f) }
 
@@ -217,7 +197,8 @@ func (l *Leader) executeOrForward(o endpoint, body []byte, w http.ResponseWriter
 				return
 			}
 		} else {
-			response, err := l.peers.ForwardToLeader(withBody(r, body))
+			// Wait for the response even if the client leaves, so that the audit log records the real outcome.
+			response, err := l.peers.ForwardToLeader(withBody(r.WithContext(context.WithoutCancel(r.Context())), body))
 			if err != nil {
 				http.Error(w, err.Error(), http.StatusServiceUnavailable)
 				return
