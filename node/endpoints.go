@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"time"
 
+	"muster/node/access"
 	"muster/node/admin"
 	"muster/node/api"
 	"muster/node/api/browse"
@@ -76,7 +77,7 @@ func (n *Node) memberHandler() http.Handler {
 	mux.HandleFunc("POST "+csiCallPath+"{name}", n.serveCSICall)
 	mux.HandleFunc("GET "+dnsEntryPath, n.serveDNSEntry)
 	mux.Handle("GET "+clusterMetricsPath, peers.Report(n.clusterMetricsView))
-	return admin.FromMembers(mux)
+	return admin.FromMembers(access.GuardDryRun(mux))
 }
 
 // serveAgent serves requests to this node's agent API that other members forward.

@@ -267,7 +267,7 @@ func (n *Node) serveSchedulers(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("User '%s' is not authorized (role: %s)", principal, g), http.StatusForbidden)
 		return
 	}
-	n.services.ServeHTTP(w, r)
+	access.GuardDryRun(n.services).ServeHTTP(w, r) // a forwarding node of an earlier release does not check
 }
 
 // serviceCall serves a request on the leader or forwards it there. During an election it waits for the new leader.

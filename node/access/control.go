@@ -31,7 +31,7 @@ type Control struct {
 // Wrap returns a handler that applies the access control to authenticated and anonymous requests, and then calls h.
 func (c *Control) Wrap(h http.Handler) http.Handler {
 	checked := c.checkRole(h)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return GuardDryRun(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		principal, from := api.Principal(r), r.Header.Get(clientHeader)
 		if !auth.FromMesh(r) {
 			from, _, _ = net.SplitHostPort(r.RemoteAddr) // "" if the address has another form
@@ -47,7 +47,7 @@ func (c *Control) Wrap(h http.Handler) http.Handler {
 		}
 		who := audit.Record{User: principal, Token: users.TokenID(auth.APIToken(r)), From: from, Node: c.Node}
 		audit.Observe(w, r, checked, who, c.Audit)
-	})
+	}))
 }
 
 func (c *Control) checkRole(h http.Handler) http.Handler {
