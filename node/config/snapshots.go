@@ -29,6 +29,9 @@ func (c Snapshots) SealingKey() (snapshot.Key, error) {
 		return key, fmt.Errorf("%w: snapshot_interval, snapshots_kept: got %v and %d, but the minimums are 1s and 1", ErrConfig, c.SnapshotInterval, c.SnapshotsKept)
 	}
 	key, err := snapshot.ReadKey(c.SnapshotKey)
+	if key.IsForeign() {
+		err = snapshot.ErrUnsupportedKey
+	}
 	if err == nil && key.IsPassphrase() {
 		err = errors.New("a passphrase cannot be used for automatic snapshots, because each would need 256 MB of memory; create a key with `muster snapshot key`")
 	}

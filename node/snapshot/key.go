@@ -22,6 +22,9 @@ type Key struct {
 	// literal is the key file's first line without any normalization. It is set only if it differs from the passphrase,
 	// and is used to decrypt older snapshots.
 	literal string
+	// foreign is true if the file holds a key in another format. Earlier releases used the first line of such a file as
+	// a passphrase, so it still decrypts.
+	foreign bool
 }
 
 var (
@@ -31,6 +34,9 @@ var (
 	ErrWrongKey = errors.New("the snapshot is encrypted with a different key or passphrase")
 	// ErrPublic means that a public key was given for decryption.
 	ErrPublic = errors.New("a public key cannot decrypt a snapshot: specify the private key file")
+	// ErrUnsupportedKey means that a key in a format other than age's was given for encryption.
+	ErrUnsupportedKey = errors.New("the key file holds neither an age key nor a passphrase (SSH, PEM, PGP and other " +
+		"keys are not supported): create a key with `muster snapshot key`")
 )
 
 const (
@@ -74,6 +80,7 @@ func parse(raw []byte) (k Key, err error) {
 		k, err = public(publicKey.FindString(text))
 	default:
 		k, err = Passphrase(firstLine(text))
+		k.foreign = foreignKey.MatchString(text) || len(lines) > 0 && structuredStart.MatchString(firstLine(text))
 	}
 	if literal := firstLine(string(raw)); !k.slow || literal != firstLine(text) {
 		k.literal = literal
@@ -82,6 +89,19 @@ func parse(raw []byte) (k Key, err error) {
 }
 
 var publicKey = regexp.MustCompile(`\b` + publicPrefix + `[a-z0-9]{58}\b`)
+
+// foreignKey matches key material whose first line is a constant, public, or cut off at an arbitrary byte.
+var foreignKey = regexp.MustCompile(`(?m)` + strings.Join([]string{
+	`----[- ]BEGIN `,         // PEM, OpenSSH, PGP, RFC 4716 and armored age
+	`(ssh|ecdsa)-\S+\s+AAAA`, // SSH public keys and certificates
+	`^(PuTTY-User-Key-File-|untrusted comment:|age-encryption\.org/)`, // PuTTY, minisign and encrypted age identities
+	`(?i:AGE-(PLUGIN|SECRET-KEY)-)`,
+	`"kty"\s*:`,                // JSON Web Key
+	`\A.*[\x00-\x08\x0e-\x1f]`, // binary formats, such as DER
+}, "|"))
+
+// structuredStart matches a first line that is a comment, or that opens a JSON, YAML, INI or XML document.
+var structuredStart = regexp.MustCompile(`^\s*(#.*|[{\[]|---|\[\w+\]|<\?xml.*)\s*$`)
 
 func firstLine(text string) string {
 	line, _, _ := strings.Cut(text, "\n")
@@ -122,6 +142,9 @@ func Passphrase(text string) (Key, error) {
 
 // IsPassphrase reports whether the key is a passphrase.
 func (k Key) IsPassphrase() bool { return k.slow }
+
+// IsForeign reports whether the key file is in an unsupported format. Such a key cannot encrypt.
+func (k Key) IsForeign() bool { return k.foreign }
 
 // NewKey generates a key pair. It writes the secret key to a new file and returns the public key.
 func NewKey(file string) (string, error) {

@@ -12,6 +12,9 @@ import (
 
 // Seal encrypts a snapshot.
 func (k Key) Seal(body []byte) ([]byte, error) {
+	if k.foreign {
+		return nil, ErrUnsupportedKey
+	}
 	var out bytes.Buffer
 	w, err := age.Encrypt(&out, k.seals...)
 	if err != nil {

@@ -188,6 +188,37 @@ func TestKeyIsIndependentOfFileEncoding(t *testing.T) {
 	passes("encrypted with the byte order mark included", literal, key(t, keyFile(t, mark+"correct horse\n")))
 }
 
+func TestForeignKeysOnlyOpenEarlierSnapshots(t *testing.T) {
+	for _, text := range []string{
+		"-----BEGIN OPENSSH PRIVATE KEY-----\nb3Bl\n", "Bag Attributes\n-----BEGIN CERTIFICATE-----\n",
+		"ssh-ed25519 AAAAC3Nz ann@laptop\n", "restrict ecdsa-sha2-nistp256 AAAAE2Vj\n",
+		"---- BEGIN SSH2 PUBLIC KEY ----\n", "PuTTY-User-Key-File-3: ssh-rsa\n", "AGE-PLUGIN-YUBIKEY-1QQ\n",
+		"age-encryption.org/v1\n-> scrypt\n", `{"kty":"OKP"}`, "{\n}\n", "# my passphrase\nhorse\n", "0\x82\x01\n\x02",
+	} {
+		k := key(t, keyFile(t, text))
+		if _, err := k.Seal(nil); !errors.Is(err, ErrUnsupportedKey) {
+			t.Errorf("encrypting with %q: got %v, want ErrUnsupportedKey", text, err)
+		}
+		earlier, err := Passphrase(firstLine(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		earlier.seals[0].(*age.ScryptRecipient).SetWorkFactor(10)
+		sealed, err := earlier.Seal([]byte("state"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if body, err := k.Open(sealed); string(body) != "state" {
+			t.Errorf("decrypting with %q: got %q, %v", text, body, err)
+		}
+	}
+	for _, text := range []string{"#7 correct horse\n", "ssh-is not my key", "{horse}\nnotes\n", "grüne Pferde"} {
+		if key(t, keyFile(t, text)).IsForeign() {
+			t.Errorf("the passphrase %q is rejected", text)
+		}
+	}
+}
+
 // FuzzOpen checks that Open rejects arbitrary files.
 func FuzzOpen(f *testing.F) {
 	secret := filepath.Join(f.TempDir(), "secret")

@@ -179,6 +179,10 @@ func openSnapshot(c *cobra.Command, file string) (*registry.State, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
+	if sealed, _ := snapshot.Sealed(raw); sealed && key.IsForeign() {
+		c.PrintErrln("Warning: this snapshot's passphrase is the first line of the key file, which may not be secret. " +
+			"Treat the snapshot as unencrypted.")
+	}
 	saved, err := consensus.Load(bytes.NewReader(body))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
