@@ -1,11 +1,15 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"path"
 	"strings"
 
@@ -23,6 +27,8 @@ type storage interface {
 	Delete(ctx context.Context, name string) error
 	Close()
 }
+
+type writeFunc = func(io.Writer) error
 
 // place is a directory of backups, or one backup in it.
 type place struct {
@@ -52,7 +58,7 @@ func (s *Server) openPlace(store *wire.Store, write bool) (*place, error) {
 	if err != nil {
 		return nil, permanent(err)
 	}
-	p.storage = directoryStorage{root}
+	p.storage = directoryStorage{root, (*os.File).Sync}
 	return p, nil
 }
 
@@ -67,16 +73,51 @@ func (p *place) backupsOf(ctx context.Context, service string) ([]backups.Backup
 	return backups.Of(service, names), nil
 }
 
-// prune deletes the backups that have expired now that another one was written.
+// put stores a backup, reads it back, and marks it as verified. It returns the backup's location.
+func (p *place) put(ctx context.Context, c *call, b backups.Backup, usage []int64, write writeFunc) (string, error) {
+	name, hash := cmp.Or(p.name, b.Name()), sha256.New()
+	err := p.Put(ctx, name, usage, func(out io.Writer) error { return write(io.MultiWriter(out, hash)) })
+	if err != nil {
+		return "", classify(fmt.Errorf("write %s: %w", p.locationOf(name), err))
+	}
+	sum := hex.EncodeToString(hash.Sum(nil))
+	switch _, err := p.verify(ctx, c, name, sum); {
+	case errors.Is(err, errDamaged):
+		return "", errors.Join(err, p.Delete(ctx, name))
+	case err != nil:
+		return "", fmt.Errorf("the backup does not count, because it could not be read back: %w", err)
+	}
+	if err := p.Put(ctx, name+backups.ChecksumSuffix, nil, func(out io.Writer) error {
+		_, err := fmt.Fprintf(out, "%s  %s\n", sum, name)
+		return err
+	}); err != nil {
+		return "", classify(fmt.Errorf("write the checksum of %s: %w", p.locationOf(name), err))
+	}
+	return p.locationOf(name), nil
+}
+
+// prune deletes the backups that have expired now that another one was written. It also reports the backups of other
+// volumes, which no retention deletes.
 func (p *place) prune(ctx context.Context, written backups.Backup) error {
-	if p.Keep == 0 {
-		return nil
-	}
 	all, err := p.backupsOf(ctx, written.Service)
-	for _, b := range backups.Expired(all, written, p.Keep) {
-		err = errors.Join(err, p.Delete(ctx, b.Name()))
+	if err == nil && !backups.Listed(all, written) {
+		err = fmt.Errorf("the listing of %s lacks the new backup", p.directory)
 	}
-	return err
+	for old := backups.Expired(all, written, p.Keep); len(old) > 0 && err == nil; old = old[1:] {
+		if old[0].Verified { // the checksum goes first, because no later listing would find it without its backup
+			err = p.Delete(ctx, old[0].Name()+backups.ChecksumSuffix)
+		}
+		if err == nil {
+			err = p.Delete(ctx, old[0].Name())
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("failed to delete old backups: %w", err)
+	}
+	if _, err := backups.Latest(all, backups.Query{Index: written.Index, Node: written.Node}); err != nil {
+		return fmt.Errorf("%w: restore the earlier volume, or move its backups out of %s", err, p.directory)
+	}
+	return nil
 }
 
 // openBackup opens the named backup, or else the instance's latest one.

@@ -52,7 +52,8 @@ type Config struct {
 
 // Server serves wire.Protocol. It is safe for concurrent use.
 type Server struct {
-	cfg Config
+	cfg   Config
+	space spaceLedger
 
 	mu      sync.Mutex
 	exports map[string]export  // by ticket
@@ -149,6 +150,9 @@ func (s *Server) serveLeader(ctx context.Context, c *call, peer string) (result 
 	if !s.cfg.MayLead(peer) {
 		return result, errors.New("only the leader may send this request")
 	}
+	if c.Operation == wire.List || c.Operation == wire.Verify { // these change nothing, and need no agent
+		return s.serveStored(ctx, c)
+	}
 	if _, err := s.cfg.Agent.VolumeUsers(ctx, c.Term, nil); err != nil {
 		return result, err
 	}
@@ -218,21 +222,6 @@ func measure(ctx context.Context, roots []*os.File) (usage []int64, err error) {
 		usage = append(usage, bytes)
 	}
 	return usage, nil
-}
-
-// checkSpace returns an error unless the disk of a directory can take the given number of bytes. Filling the reserve
-// would make the agent kill tasks.
-func (s *Server) checkSpace(dir *os.File, bytes int64) error {
-	var st unix.Statfs_t
-	if err := unix.Fstatfs(int(dir.Fd()), &st); err != nil {
-		return err
-	}
-	free := max(int64(float64(st.Bavail)-s.cfg.Reserve*float64(st.Blocks))*int64(st.Bsize), 0)
-	if bytes > free {
-		return permanent(fmt.Errorf("the copy needs %d MiB, but the node's disk has only %d MiB to spare",
-			bytes>>20+1, free>>20))
-	}
-	return nil
 }
 
 // idleTimeout is how long a container may take to release its volumes after its task has terminated.

@@ -37,7 +37,7 @@ type testNode struct {
 
 func newTestNode(t *testing.T) *testNode {
 	n := &testNode{t: t, dir: t.TempDir(), onFreeze: func(bool) error { return nil }}
-	for _, name := range []string{"old", "new", "backups"} {
+	for _, name := range []string{"old", "new", "backups", "volumes"} {
 		check(t, os.Mkdir(n.path(name), 0o755))
 		check(t, history.Write(n.path(name), history.New(name)))
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"os"
@@ -26,6 +27,7 @@ import (
 // volumes are copied while the instance runs. The instance is frozen only while the last changes are copied.
 type snapshot struct {
 	roots  []*os.File
+	space  *reservation
 	time   time.Time
 	frozen time.Duration
 	cancel context.CancelCauseFunc // interrupts the copying
@@ -136,17 +138,16 @@ func (s *Server) takeSnapshot(ctx context.Context, c *call, p *snapshot) error {
 	defer cancel(nil)
 	p.cancel = cancel
 	var all copies
-	var bytes int64
 	for n, root := range c.roots {
 		near, far := net.Pipe()
 		context.AfterFunc(ctx, func() { near.Close() })
 		senders.Go(func() { _ = mirror.Send(ctx, far, root); far.Close() }) // the receiver gets the error
-		r, err := mirror.NewReceiver(ctx, near, p.roots[n])
+		guarded := struct {
+			io.Reader
+			io.Writer
+		}{p.space.guardReads(near), near}
+		r, err := mirror.NewReceiver(ctx, guarded, p.roots[n])
 		if err != nil {
-			return err
-		}
-		bytes += r.Total
-		if err := s.checkSpace(p.roots[n], bytes); err != nil {
 			return err
 		}
 		r.Temporary, all = true, append(all, r)
@@ -214,5 +215,21 @@ func (s *Server) finishSnapshot(ctx context.Context, c *call, p *snapshot, all c
 	if err == nil && !slices.Equal(users, after) {
 		err = errRestarting
 	}
-	return err
+	return cmp.Or(s.checkCurrent(c), err)
+}
+
+// checkCurrent returns an error if one of a call's volumes was deleted or superseded since the call began. Such a
+// volume has no users either, but a copy of it is incomplete or stale.
+func (s *Server) checkCurrent(c *call) error {
+	for n, named := range c.Volumes {
+		v, err := s.cfg.Agent.Volume(named.Role, named.ID)
+		if err != nil {
+			return fmt.Errorf("volume %s has disappeared during the backup: %w", named.Path, err)
+		}
+		before := c.volumes[n].History
+		if v.History.Lineage != before.Lineage || v.History.Generation > max(before.Generation, c.Generation) {
+			return fmt.Errorf("volume %s was moved or replaced during the backup: try again", named.Path)
+		}
+	}
+	return nil
 }

@@ -52,7 +52,10 @@ func (b bucketStorage) List(ctx context.Context, prefix string) ([]string, error
 }
 
 // directoryStorage stores backups in a directory of the node, which tasks may be able to modify.
-type directoryStorage struct{ root *os.Root }
+type directoryStorage struct {
+	root *os.Root
+	sync func(*os.File) error
+}
 
 func (d directoryStorage) Close() { d.root.Close() }
 
@@ -81,7 +84,11 @@ func (d directoryStorage) Put(ctx context.Context, name string, _ []int64, write
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(write(f), f.Sync(), f.Close()); err != nil {
+	if err = write(f); err == nil {
+		err = d.sync(f)
+		_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) // a hint, so that the verification reads the disk
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
 		return errors.Join(err, d.root.Remove(partial))
 	}
 	if err := d.root.Rename(partial, name); err != nil {
@@ -91,7 +98,7 @@ func (d directoryStorage) Put(ctx context.Context, name string, _ []int64, write
 	if err != nil {
 		return err
 	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return errors.Join(d.sync(dir), dir.Close())
 }
 
 func (d directoryStorage) Get(_ context.Context, name string) (io.ReadCloser, error) {

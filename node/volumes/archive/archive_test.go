@@ -1,3 +1,5 @@
+//go:build linux
+
 package archive
 
 import (
@@ -137,6 +139,9 @@ func extractBeside(t *testing.T, plain []byte) error {
 	check(t, errors.Join(os.Mkdir(volume, 0o755), os.Mkdir(other, 0o755), os.WriteFile(other+"/file", nil, 0o644)))
 	before := contents(t, other)
 	_, err := Extract(t.Context(), bytes.NewReader(zstd.EncodeTo(nil, plain)), treeAt(t, volume), &Progress{})
+	if _, rejected := Verify(bytes.NewReader(zstd.EncodeTo(nil, plain))); rejected != nil && err == nil {
+		t.Errorf("Verify rejects an archive that can be extracted: %v", rejected)
+	}
 	if diff := cmp.Diff(before, contents(t, other)); diff != "" {
 		t.Errorf("the archive changed another directory:\n%s", diff)
 	}

@@ -1,9 +1,10 @@
+//go:build linux
+
 package archive
 
 import (
 	"archive/tar"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,23 +14,18 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
 
 	"muster/node/volumes/tree"
 )
 
-const (
-	maxWindow       = 128 << 20 // memory for decompression; the default limit of the zstd command
-	maxManifestSize = 1 << 20
-	holeSize        = 4 << 10 // blocks of zeros of this size become holes
-)
+const holeSize = 4 << 10 // blocks of zeros of this size become holes
 
 // Extract extracts a backup into empty trees, and verifies its checksum. After an error, the trees hold partial data.
 //
 // Volumes are matched by path. A backup of one volume also fits a single tree with another path.
 func Extract(ctx context.Context, in io.Reader, trees []Tree, progress *Progress) (Manifest, error) {
-	plain, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
+	plain, err := decompress(in)
 	if err != nil {
 		return Manifest{}, err
 	}
@@ -38,7 +34,7 @@ func Extract(ctx context.Context, in io.Reader, trees []Tree, progress *Progress
 		tar: tar.NewReader(damageReader{plain}), targets: map[string]*target{}, progress: progress,
 		buffer: make([]byte, 1<<20),
 	}
-	m, err := x.readManifest()
+	m, err := readManifest(x.tar)
 	if err != nil {
 		return m, fmt.Errorf("not a backup of a muster volume: %w", err)
 	}
@@ -57,22 +53,10 @@ func Extract(ctx context.Context, in io.Reader, trees []Tree, progress *Progress
 			return m, err
 		}
 	}
-	// The checksum follows the end of the tar archive, which tar pads to at most a few blocks.
-	if n, err := io.Copy(io.Discard, io.LimitReader(damageReader{plain}, 1<<20)); err != nil || n == 1<<20 {
-		return m, errors.Join(err, errors.New("failed to verify the checksum at the end of the archive"))
+	if err := readChecksum(plain); err != nil {
+		return m, err
 	}
 	return m, x.finishDirectories(m)
-}
-
-// damageReader explains the errors of decompression.
-type damageReader struct{ io.Reader }
-
-func (r damageReader) Read(p []byte) (int, error) {
-	n, err := r.Reader.Read(p)
-	if err != nil && err != io.EOF {
-		err = fmt.Errorf("the archive is damaged or incomplete: %w", err)
-	}
-	return n, err
 }
 
 type extractor struct {
@@ -92,20 +76,6 @@ func (t *target) writer() tree.Writer { return tree.Writer{Root: t.Root} }
 
 func (t *target) tooSmall() error {
 	return fmt.Errorf("the backup does not fit into volume %s of %d MiB: increase the volume's size", t.Path, t.Limit>>20)
-}
-
-func (x *extractor) readManifest() (m Manifest, err error) {
-	h, err := x.tar.Next()
-	if err != nil {
-		return m, err
-	}
-	if h.Name != manifestName {
-		return m, fmt.Errorf("it does not start with %s", manifestName)
-	}
-	if err = json.NewDecoder(io.LimitReader(x.tar, maxManifestSize)).Decode(&m); err == nil && m.Format != 1 {
-		err = fmt.Errorf("format %d is not supported", m.Format)
-	}
-	return m, err
 }
 
 func (x *extractor) matchVolumes(m Manifest, trees []Tree) error {

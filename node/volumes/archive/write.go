@@ -1,3 +1,5 @@
+//go:build linux
+
 package archive
 
 import (
@@ -23,37 +25,7 @@ import (
 	"muster/node/volumes/tree"
 )
 
-const (
-	manifestName = "muster-backup.json"
-	xattrPrefix  = "SCHILY.xattr."
-)
-
-// Manifest describes a backup.
-type Manifest struct {
-	Format  int       `json:"format"` // always 1
-	Service string    `json:"service"`
-	Index   int       `json:"index"`
-	Time    time.Time `json:"time"` // the archive holds the volumes as they were at this time
-	Volumes []Volume  `json:"volumes"`
-}
-
-// Volume is one volume in a backup.
-type Volume struct {
-	Path      string `json:"path"`              // the volume's containerPath
-	Directory string `json:"directory"`         // its directory in the archive
-	Bytes     int64  `json:"bytes"`             // disk usage
-	Lineage   string `json:"lineage,omitempty"` // "" if an earlier release has written the backup
-}
-
-// LineageOf returns the lineage of the volume that Extract writes to the tree with the given path.
-func (m Manifest) LineageOf(path string) string {
-	for _, v := range m.Volumes {
-		if v.Path == path || len(m.Volumes) == 1 {
-			return v.Lineage
-		}
-	}
-	return ""
-}
+const xattrPrefix = "SCHILY.xattr."
 
 // Tree is the open directory of a volume.
 type Tree struct {

@@ -9,8 +9,9 @@ import (
 
 // Expired returns the backups that retention deletes after one was written. all is a result of Of. Only scheduled
 // backups of the same instance and lineage expire. The written one never does, even if the clock was set back.
+// Nothing expires unless it is listed as verified, and only verified backups count toward keep.
 func Expired(all []Backup, written Backup, keep int) (expired []Backup) {
-	if keep <= 0 || written.Lineage == "" {
+	if keep <= 0 || written.Lineage == "" || !Listed(all, written) {
 		return nil
 	}
 	kept := 1
@@ -19,12 +20,17 @@ func Expired(all []Backup, written Backup, keep int) (expired []Backup) {
 		case b.Lineage != written.Lineage || b.Index != written.Index || b.Manual || b.Name() == written.Name():
 		case kept >= keep:
 			expired = append(expired, b)
-		default:
+		case b.Verified:
 			kept++
 		}
 	}
 	slices.Reverse(expired)
 	return expired
+}
+
+// Listed reports whether a backup is in a list, and verified.
+func Listed(all []Backup, written Backup) bool {
+	return slices.ContainsFunc(all, func(b Backup) bool { return b.Verified && b.Name() == written.Name() })
 }
 
 // Query selects the backups of one instance.
@@ -49,16 +55,17 @@ func (q Query) Matches(b Backup) bool {
 
 // Errors of Latest.
 var (
-	ErrNone      = errors.New("there is no backup of the instance")
+	ErrNone      = errors.New("there is no verified backup of the instance")
 	ErrAmbiguous = errors.New("the instance has backups of different volumes")
 )
 
 // Latest returns an instance's newest backup. all is a result of Of. Latest does not choose between lineages, because
-// the newer one may be the empty replacement of a lost volume.
+// the newer one may be the empty replacement of a lost volume. It skips unverified backups, except for those of earlier
+// releases, which verified none.
 func Latest(all []Backup, q Query) (Backup, error) {
 	var heads []Backup // the newest backup of each lineage, newest first
 	for _, b := range slices.Backward(all) {
-		if q.Matches(b) && !slices.ContainsFunc(heads, b.precedes) {
+		if q.Matches(b) && (b.Verified || b.Lineage == "") && !slices.ContainsFunc(heads, b.precedes) {
 			heads = append(heads, b)
 		}
 	}

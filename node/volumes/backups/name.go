@@ -18,7 +18,12 @@ type Backup struct {
 	Lineage string    `json:"lineage,omitempty"` // "" if an earlier release has written the backup
 	Node    string    `json:"node,omitempty"`    // the instance's host name, if the service is global
 	Manual  bool      `json:"manual,omitempty"`
+
+	Verified bool `json:"verified"` // the backup was read back after it was written
 }
+
+// ChecksumSuffix ends the name of the file that marks a backup as verified. It has the format of sha256sum.
+const ChecksumSuffix = ".sha256"
 
 const timeLayout = "20060102T150405Z"
 
@@ -71,6 +76,7 @@ func Of(service string, names []string) (all []Backup) {
 	names = slices.Sorted(slices.Values(names))
 	for _, name := range names {
 		if b, ok := Parse(service, name); ok {
+			_, b.Verified = slices.BinarySearch(names, name+ChecksumSuffix)
 			all = append(all, b)
 		}
 	}

@@ -15,6 +15,8 @@ const (
 	Copy    = "copy"    // mirror Sources from Peer into the volumes; each further Request on the stream runs one pass
 	Backup  = "backup"  // write an archive to Store, or as data frames
 	Restore = "restore" // fill the volumes from an archive in Store, or from data frames
+	List    = "list"    // send the backups of Service in Store as JSON, in data frames; names no volumes
+	Verify  = "verify"  // read and check the backup that Store names; names no volumes
 )
 
 // Request is a request to a node.
@@ -79,6 +81,7 @@ type Result struct {
 	Usage    []int64   `json:"usage,omitempty"`         // bytes in each volume
 	Bytes    int64     `json:"bytes,omitempty"`         // size of the archive, or bytes copied
 	Lineage  string    `json:"lineage,omitempty"`       // of the backup
+	Warning  string    `json:"warning,omitempty"`       // a problem that does not affect the new backup
 	Location string    `json:"location,omitempty"`      // where the archive is stored
 	Time     time.Time `json:"time,omitzero"`           // when the backup was taken
 	Frozen   float64   `json:"frozenSeconds,omitempty"` // how long the instance was frozen for the backup
@@ -93,6 +96,7 @@ type Error struct {
 	Message   string `json:"message"`
 	Missing   bool   `json:"missing,omitempty"`   // the node does not have a volume of the request
 	Permanent bool   `json:"permanent,omitempty"` // a retry cannot succeed
+	Damaged   bool   `json:"damaged,omitempty"`   // the backup was read, and has failed verification
 	Outdated  bool   `json:"outdated,omitempty"`  // a volume is newer than the request expects
 }
 

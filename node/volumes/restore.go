@@ -1,0 +1,129 @@
+package volumes
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"muster/isolate/history"
+	"muster/node/volumes/archive"
+	"muster/node/volumes/tree"
+	"muster/node/volumes/wire"
+)
+
+// serveRestore fills new volumes from an archive. The volumes of the running instance are not involved.
+func (s *Server) serveRestore(ctx context.Context, c *call) (result wire.Result, err error) {
+	end, err := s.beginWriting(ctx, c)
+	if err != nil {
+		return result, err
+	}
+	defer end()
+	source := &sourceReader{Reader: c.in}
+	if c.Store != nil {
+		from, err := s.openPlace(c.Store, false)
+		if err != nil {
+			return result, err
+		}
+		defer from.Close()
+		content, location, err := from.openBackup(ctx, c.Service, c.Index)
+		if err != nil {
+			return result, err
+		}
+		defer content.Close()
+		source.Reader, result.Location = content, location
+	}
+	if err := c.clear(); err != nil { // an earlier attempt may have left data
+		return result, err
+	}
+	m, err := s.extract(ctx, c, source)
+	if errors.Is(err, errReserveReached) {
+		err = errors.Join(err, c.clear())
+	}
+	switch {
+	case source.err != nil || ctx.Err() != nil:
+		return result, fmt.Errorf("read the archive: %w", errors.Join(source.err, context.Cause(ctx)))
+	case err != nil:
+		return result, permanent(errors.New(strings.ReplaceAll(err.Error(), "\n", ": ")))
+	}
+	lineages, err := c.lineagesIn(m)
+	if err == nil {
+		err = s.inheritLineages(c, lineages)
+	}
+	if err != nil {
+		return result, err
+	}
+	c.report(func() wire.Progress { return wire.Progress{Step: "writing to disk"} })
+	for _, root := range c.roots {
+		if err := (tree.Writer{Root: root}).SyncAll(); err != nil {
+			return result, err
+		}
+	}
+	result.Time, result.Bytes = m.Time, source.count
+	return result, nil
+}
+
+// clear empties the volumes of a call that has passed beginWriting, so no task has ever used them.
+func (c *call) clear() (err error) {
+	for _, root := range c.roots {
+		err = errors.Join(err, tree.Writer{Root: root}.Clear())
+	}
+	return err
+}
+
+// extract reserves the space that an archive's manifest states, and extracts the archive into a call's volumes.
+func (s *Server) extract(ctx context.Context, c *call, in io.Reader) (archive.Manifest, error) {
+	var head bytes.Buffer
+	m, err := archive.ReadManifest(io.TeeReader(in, &head))
+	if err != nil {
+		return m, err
+	}
+	var claims []claim
+	for n, v := range c.volumes {
+		if !v.WholeDisk { // no other task uses a whole disk
+			size := min(max(m.VolumeFor(c.Volumes[n].Path).Bytes, 0), v.Size)
+			claims = append(claims, claim{dir: v.Disk, least: size, most: size})
+		}
+	}
+	space, err := s.reserve(ctx, c, claims)
+	if err != nil {
+		return m, err
+	}
+	defer space.release()
+	in = space.guardReads(io.MultiReader(&head, in))
+	m, err = archive.Extract(ctx, in, c.trees(c.roots), c.reportArchive("extracting"))
+	if errors.Is(err, errReserveReached) {
+		err = errReserveReached // the archive is not damaged
+	}
+	return m, err
+}
+
+// lineagesIn returns the lineages that a call's volumes inherit from a backup.
+func (c *call) lineagesIn(m archive.Manifest) (list []string, err error) {
+	for _, v := range c.Volumes {
+		lineage := cmp.Or(m.VolumeFor(v.Path).Lineage, history.Inferred(v.ID).Lineage)
+		if history.CheckLineage(lineage) != nil {
+			return nil, permanent(fmt.Errorf("the backup has the malformed lineage %.40q", lineage))
+		}
+		list = append(list, lineage)
+	}
+	return list, nil
+}
+
+// sourceReader records read errors, to tell a broken connection from a damaged archive.
+type sourceReader struct {
+	io.Reader
+	count int64
+	err   error
+}
+
+func (r *sourceReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if r.count += int64(n); err != nil && err != io.EOF {
+		r.err = err
+	}
+	return n, err
+}

@@ -1,0 +1,162 @@
+package volumes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"muster/node/volumes/wire"
+)
+
+// claim is the number of bytes that a backup or a restore will write to the disk of a directory. least and most differ
+// for an archive, whose compressed size is not known in advance.
+type claim struct {
+	dir         string
+	least, most int64
+}
+
+// spaceLedger holds the reservations of the running backups and restores. The zero value is empty.
+type spaceLedger struct {
+	mu   sync.Mutex
+	held []*reservation
+}
+
+// reservation is disk space that no other backup or restore counts on.
+type reservation struct {
+	server   *Server
+	disks    map[uint64]claim // by device number
+	released chan struct{}
+}
+
+func deviceOf(dir string) (uint64, error) {
+	var st unix.Stat_t
+	if err := unix.Stat(dir, &st); err != nil {
+		return 0, &os.PathError{Op: "stat", Path: dir, Err: err}
+	}
+	return uint64(st.Dev), nil
+}
+
+// sameDisk reports whether two locations are directories in the same file system.
+func sameDisk(a, b string) bool {
+	first, firstErr := deviceOf(a)
+	second, secondErr := deviceOf(b)
+	return firstErr == nil && secondErr == nil && first == second
+}
+
+// spareBytes returns how much a disk can take. Filling the reserve would make the agent kill tasks.
+func (s *Server) spareBytes(st *unix.Statfs_t) int64 {
+	return max(int64(float64(st.Bavail)-s.cfg.Reserve*float64(st.Blocks))*int64(st.Bsize), 0)
+}
+
+func checkFits(bytes, spare int64) error {
+	if bytes > spare {
+		return permanent(fmt.Errorf("the copy needs %d MiB, but the node's disk has only %d MiB to spare",
+			bytes>>20+1, spare>>20))
+	}
+	return nil
+}
+
+// checkSpace returns an error unless the disk of a directory can take the given number of bytes.
+func (s *Server) checkSpace(dir *os.File, bytes int64) error {
+	var st unix.Statfs_t
+	if err := unix.Fstatfs(int(dir.Fd()), &st); err != nil {
+		return err
+	}
+	return checkFits(bytes, s.spareBytes(&st))
+}
+
+// reserve waits until the claims fit alongside the earlier reservations. It fails if they do not fit on their own. A
+// reservation waits only for earlier ones, so none starves or deadlocks.
+func (s *Server) reserve(ctx context.Context, c *call, claims []claim) (*reservation, error) {
+	r := &reservation{server: s, disks: map[uint64]claim{}, released: make(chan struct{})}
+	for _, one := range claims {
+		device, err := deviceOf(one.dir)
+		if err != nil {
+			return nil, err
+		}
+		r.disks[device] = claim{one.dir, one.least + r.disks[device].least, one.most + r.disks[device].most}
+	}
+	s.space.mu.Lock()
+	earlier := slices.Clone(s.space.held)
+	s.space.held = append(s.space.held, r)
+	s.space.mu.Unlock()
+	c.report(func() wire.Progress { return wire.Progress{Step: "waiting for disk space"} })
+	for _, device := range slices.Sorted(maps.Keys(r.disks)) {
+		if err := r.awaitSpace(ctx, device, earlier); err != nil {
+			r.release()
+			return nil, err
+		}
+	}
+	return r, nil
+}
+
+// awaitSpace counts the earlier reservations in full, even if they have written a part. That can only cause a delay.
+func (r *reservation) awaitSpace(ctx context.Context, device uint64, earlier []*reservation) error {
+	own := r.disks[device]
+	earlier = slices.DeleteFunc(slices.Clone(earlier), func(o *reservation) bool { return o.disks[device].dir == "" })
+	for ; ; earlier = earlier[1:] {
+		spare, err := r.spareAt(own.dir)
+		if err != nil {
+			return err
+		}
+		if len(earlier) == 0 {
+			return checkFits(own.least, spare)
+		}
+		for _, other := range earlier {
+			spare -= other.disks[device].most
+		}
+		if own.most <= spare {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-earlier[0].released:
+		}
+	}
+}
+
+func (r *reservation) spareAt(dir string) (int64, error) {
+	var st unix.Statfs_t
+	if err := unix.Statfs(dir, &st); err != nil {
+		return 0, &os.PathError{Op: "statfs", Path: dir, Err: err}
+	}
+	return r.server.spareBytes(&st), nil
+}
+
+func (r *reservation) release() {
+	ledger := &r.server.space
+	ledger.mu.Lock()
+	defer ledger.mu.Unlock()
+	ledger.held = slices.DeleteFunc(ledger.held, func(o *reservation) bool { return o == r })
+	close(r.released)
+}
+
+var errReserveReached = permanent(errors.New("stopped, because the node's free disk space has fallen to disk_reserve"))
+
+// guard fails once one of the disks has no space to spare. Tasks can take the space in spite of the reservation.
+func (r *reservation) guard(data []byte) (int, error) {
+	for _, disk := range r.disks {
+		if spare, err := r.spareAt(disk.dir); err != nil {
+			return 0, err
+		} else if spare == 0 {
+			return 0, errReserveReached
+		}
+	}
+	return len(data), nil
+}
+
+func (r *reservation) guardReads(in io.Reader) io.Reader {
+	return io.TeeReader(in, writerFunc(r.guard))
+}
+
+func (r *reservation) guardWrites(out io.Writer) io.Writer {
+	return io.MultiWriter(writerFunc(r.guard), out)
+}
