@@ -4,6 +4,7 @@ package shim
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -16,8 +17,15 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// initVolumes initializes the empty volumes that ask for it. It must run before any volume is mounted, because a
-// mounted volume hides the image's files.
+// An image's files are copied to a directory inside the volume, whose name records the progress. Only these two
+// directories are ever deleted, so recovery from a crash cannot affect the files of a task.
+const (
+	partialCopy  = ".muster-init-partial"  // may be incomplete, and is discarded after a crash
+	completeCopy = ".muster-init-complete" // is on disk, and its entries are being moved into place
+)
+
+// initVolumes initializes the empty volumes that ask for it. It must run before anything is added to the image's root.
+// A mount would hide the image's files and be copied instead, and the sandbox even contains the volume itself.
 func (s *stager) initVolumes(task *state.Task) {
 	for _, m := range task.Last {
 		if m.Init && s.err == nil {
@@ -56,8 +64,11 @@ func (s *stager) initVolume(task *state.Task, m state.Mount) error {
 		return err
 	}
 	defer dir.Close()
-	if _, err := dir.Readdirnames(1); err != io.EOF {
-		return err // nil if the volume has content
+	if err := errors.Join(discardCopy(volume), publishCopy(volume, dir)); err != nil {
+		return fmt.Errorf("resume an interrupted initialization: %w", err)
+	}
+	if empty, err := isEmpty(volume); !empty {
+		return err
 	}
 	image, err := s.imageDir(task, m)
 	if err != nil {
@@ -67,13 +78,91 @@ func (s *stager) initVolume(task *state.Task, m state.Mount) error {
 		if info, err := dir.Stat(); err != nil || info.Sys().(*syscall.Stat_t).Uid != 0 {
 			return err // keep an owner that another container has set
 		}
-		return dir.Chown(task.UID, task.GID)
+		return errors.Join(dir.Chown(task.UID, task.GID), dir.Sync())
 	}
 	defer image.Close()
-	if err := s.copyTree(volume, image, "."); err != nil {
-		return errors.Join(err, removeContent(volume)) // a partial copy would count as initialized
+	if err := s.stageCopy(volume, dir, image); err != nil {
+		return errors.Join(err, discardCopy(volume))
 	}
-	return nil
+	return publishCopy(volume, dir)
+}
+
+func isEmpty(root *os.Root) (bool, error) {
+	dir, err := root.Open(".")
+	if err != nil {
+		return false, err
+	}
+	defer dir.Close()
+	if _, err := dir.Readdirnames(1); err != io.EOF {
+		return false, err
+	}
+	return true, nil
+}
+
+// stageCopy creates completeCopy. dir is the volume's open directory.
+func (s *stager) stageCopy(volume *os.Root, dir *os.File, image *os.Root) error {
+	if empty, err := isEmpty(image); err != nil {
+		return err
+	} else if empty { // only the owner and mode are needed, which is usual for a database
+		return errors.Join(s.copyTree(volume, image, "."), dir.Sync())
+	}
+	if err := volume.Mkdir(partialCopy, 0o700); err != nil {
+		return err
+	}
+	partial, err := volume.OpenRoot(partialCopy)
+	if err != nil {
+		return err
+	}
+	defer partial.Close()
+	if err := s.copyTree(partial, image, "."); err != nil {
+		return err
+	}
+	if err := unix.Syncfs(int(dir.Fd())); err != nil { // one fsync per file would take minutes for a large tree
+		return os.NewSyscallError("syncfs", err)
+	}
+	return errors.Join(volume.Rename(partialCopy, completeCopy), dir.Sync())
+}
+
+// discardCopy deletes partialCopy, if it exists.
+func discardCopy(volume *os.Root) error {
+	if _, err := volume.Lstat(partialCopy); errors.Is(err, fs.ErrNotExist) {
+		return nil // RemoveAll would fail on a read-only file system
+	}
+	return volume.RemoveAll(partialCopy)
+}
+
+// publishCopy moves the entries of completeCopy, if it exists, to the top of the volume. It replaces nothing, because a
+// task that does not initialize the volume may have written to it.
+func publishCopy(volume *os.Root, dir *os.File) error {
+	info, err := volume.Lstat(completeCopy)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.IsDir() {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	from, err := volume.OpenFile(completeCopy, os.O_RDONLY|unix.O_DIRECTORY, 0)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	names, err := from.Readdirnames(-1)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		err := unix.Renameat2(int(from.Fd()), name, int(dir.Fd()), name, unix.RENAME_NOREPLACE)
+		if errors.Is(err, unix.EINVAL) { // NFS lacks the flag, but the kernel has already checked that the name is free
+			err = unix.Renameat(int(from.Fd()), name, int(dir.Fd()), name)
+		}
+		if err != nil && !errors.Is(err, unix.EEXIST) {
+			return &fs.PathError{Op: "rename", Path: name, Err: err}
+		}
+	}
+	owner := info.Sys().(*syscall.Stat_t)
+	if err := errors.Join(dir.Chown(int(owner.Uid), int(owner.Gid)), dir.Chmod(info.Mode()), dir.Sync()); err != nil {
+		return err
+	}
+	return errors.Join(volume.RemoveAll(completeCopy), dir.Sync())
 }
 
 // imageDir opens the image's directory at a volume's mount point. It returns nil if there is nothing to copy.
@@ -90,14 +179,6 @@ func (s *stager) imageDir(task *state.Task, m state.Mount) (*os.Root, error) {
 	}
 	defer at.Close()
 	return os.OpenRoot(beneath.Name(at))
-}
-
-func removeContent(root *os.Root) error {
-	entries, err := fs.ReadDir(root.FS(), ".")
-	for _, e := range entries {
-		err = errors.Join(err, root.RemoveAll(e.Name()))
-	}
-	return err
 }
 
 // copyTree copies directories, regular files and symbolic links with their owners, modes and modification times.

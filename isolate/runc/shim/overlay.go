@@ -21,6 +21,7 @@ func (s *stager) mountImageRoot(task *state.Task) {
 		flags = 0
 	}
 	s.overlay(task.Root, s.root, flags)
+	s.initVolumes(task)
 	if s.err != nil {
 		return
 	}

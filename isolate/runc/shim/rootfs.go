@@ -31,6 +31,7 @@ func stage(task *state.Task, users *os.File) (root string, err error) {
 		s.mkdir("/")
 		s.mountImageRoot(task)
 	} else {
+		s.initVolumes(task)
 		for _, dir := range []string{"/proc", "/run", "/tmp", "/mnt"} {
 			s.mkdir(dir)
 		}

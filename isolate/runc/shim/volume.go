@@ -47,7 +47,6 @@ func (s *stager) mountSandboxVolumes(task *state.Task) {
 // volume, its target path is resolved within the outer volume. Otherwise a task that shares the outer volume could
 // redirect the inner mount with a symlink.
 func (s *stager) mountOtherVolumes(task *state.Task) {
-	s.initVolumes(task)
 	root := mountBase{dir: s.root, root: true, users: s.users}
 	for n, m := range task.Last {
 		outer := ""

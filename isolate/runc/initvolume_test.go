@@ -1,0 +1,80 @@
+package runc_test
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"muster/isolate"
+	"muster/isolate/durable"
+	"muster/isolate/isolatetest"
+)
+
+// withInitializedVolume returns a Spec that mounts dir/volume at /mnt, where the image has the files a and sub/b.
+func (b *bench) withInitializedVolume(dir, args string) isolate.Spec {
+	spec := b.image(args, layer(b.t, map[string]string{"mnt/a": "image a\n", "mnt/sub/b": "image b\n"}))
+	source := filepath.Join(dir, "volume")
+	if err := os.MkdirAll(source, 0o755); err != nil {
+		b.t.Fatal(err)
+	}
+	spec.WorkDir = "/"
+	spec.Volumes = []isolate.Volume{{Source: source, Within: dir, Target: "/mnt", Init: isolate.InitFromImage}}
+	return spec
+}
+
+func TestVolumeAboveTheSandboxGetsOnlyTheImagesFiles(t *testing.T) {
+	b := newBench(t)
+	b.expectOutput(b.withInitializedVolume(t.TempDir(), "ls /mnt"), "a sub\n")
+}
+
+func TestInterruptedVolumeInitializationResumesAndKeepsTaskData(t *testing.T) {
+	const partial, complete = "volume/.muster-init-partial/", "volume/.muster-init-complete/"
+	b := newBench(t)
+	for want, files := range map[string]map[string]string{
+		"a sub\nimage a\n": {partial + "a": ""},
+		"a\ntask\n":        {partial + "sub/b": "", "volume/a": "task\n"},
+		"a sub\ncopied\n":  {complete + "a": "copied\n", "volume/sub/b": "copied\n"},
+		"a sub\ntask\n":    {complete + "a": "copied\n", complete + "sub/b": "copied\n", "volume/a": "task\n"},
+	} {
+		b.expectOutput(b.withInitializedVolume(layer(t, files), "ls /mnt -- cat /mnt/a"), want)
+	}
+}
+
+func TestInitializedVolumeSurvivesPowerCut(t *testing.T) {
+	isolatetest.NeedRoot(t)
+	_, noMkfs := exec.LookPath("mkfs.ext4")
+	_, noLoop := os.Stat("/dev/loop-control")
+	isolatetest.SkipUnless(t, noMkfs == nil && noLoop == nil, "mkfs.ext4 and loop devices")
+	run := func(name string, args ...string) {
+		t.Helper()
+		if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", name, err, out)
+		}
+	}
+	mount := func(image string) string {
+		dir := t.TempDir()
+		run("mount", "-o", "loop", image, dir)
+		t.Cleanup(func() { run("umount", "-l", dir) })
+		return dir
+	}
+	image := filepath.Join(t.TempDir(), "disk")
+	run("mkfs.ext4", "-q", image, "16M")
+	before := mount(image)
+	b := newBench(t)
+	b.expectOutput(b.withInitializedVolume(before, "ls /mnt"), "a sub\n")
+
+	// Commit the journal, as ext4 does every five seconds. A copy of the device then lacks only the unsynced data.
+	err := os.WriteFile(filepath.Join(before, "unsynced"), []byte("lost"), 0o644)
+	if err := errors.Join(err, durable.SyncDir(before)); err != nil {
+		t.Fatal(err)
+	}
+	run("cp", image, image+".cut")
+	after := mount(image + ".cut")
+	for name, want := range map[string]string{"unsynced": "", "volume/a": "image a\n", "volume/sub/b": "image b\n"} {
+		if got, err := os.ReadFile(filepath.Join(after, name)); string(got) != want || err != nil {
+			t.Errorf("%s after the power cut: got %q, %v, want %q", name, got, err, want)
+		}
+	}
+}
