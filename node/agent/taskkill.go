@@ -53,7 +53,7 @@ func (a *Agent) shutdownDelay(t *workload.Task, k *workload.Kill) time.Duration 
 	return time.Duration(max(own.GetNanoseconds(), requested.GetNanoseconds(), 0))
 }
 
-// kill kills a task, whatever phase it is in. All of its processes get SIGTERM, and SIGKILL after the grace period. Ten
+// kill kills a task, whatever phase it is in. Its processes get SIGTERM, and SIGKILL after the grace period. Ten
 // seconds after SIGKILL, the container is destroyed. A minute after SIGKILL, the agent stops waiting and withholds the
 // container's resources from offers. A repeated kill can only shorten the grace period. A custom executor decides for
 // itself what a repeated kill means.

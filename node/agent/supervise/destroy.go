@@ -14,10 +14,11 @@ const (
 	giveUpAfter = time.Minute      // time after SIGKILL at which a container is assumed to be stuck in the kernel
 )
 
-// Signal sends sig to all processes in a container.
+// Signal sends sig to the processes of a container.
 func (s *Supervisor) Signal(c Container, sig syscall.Signal) {
 	s.controls.Do(c.Owner, func() {
-		if err := s.driver.Signal(c.ID, int(sig), true); err != nil && !errors.Is(err, isolate.ErrUnknownContainer) {
+		all := !c.SignalMainOnly || sig == syscall.SIGKILL
+		if err := s.driver.Signal(c.ID, int(sig), all); err != nil && !errors.Is(err, isolate.ErrUnknownContainer) {
 			s.log.Warn("failed to signal container", "container_id", c.ID, "signal", int(sig), "err", err)
 		}
 		crash.At(crash.Signalled)

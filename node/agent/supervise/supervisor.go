@@ -28,6 +28,8 @@ type Meter interface {
 type Container struct {
 	ID    isolate.ID
 	Owner string
+
+	SignalMainOnly bool // the main process stops its own children, so they get no signal before SIGKILL
 }
 
 // Supervisor runs driver operations in job pools. Its methods must be called on the event loop, and its result

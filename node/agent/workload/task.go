@@ -83,7 +83,17 @@ func (t *Task) ContainerID() isolate.ID { return isolate.ID(t.Launch.GetContaine
 
 // Supervised returns the handle by which the supervisor knows the task's container.
 func (t *Task) Supervised() supervise.Container {
-	return supervise.Container{ID: t.ContainerID(), Owner: t.Framework.ID}
+	return supervise.Container{ID: t.ContainerID(), Owner: t.Framework.ID, SignalMainOnly: t.fromCompose()}
+}
+
+// fromCompose reports whether t belongs to a Compose project, and therefore expects to be stopped as Docker would.
+func (t *Task) fromCompose() bool {
+	for _, l := range t.Info().GetLabels().GetLabels() {
+		if l.GetKey() == "muster.compose.project" {
+			return true
+		}
+	}
+	return false
 }
 
 // ContainerPath returns the ID of t's container, prefixed with the IDs of its parents.
