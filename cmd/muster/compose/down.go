@@ -109,6 +109,15 @@ func stopped(a *marathon.App) *app.App {
 // remove deletes services and jobs, and waits until their containers have exited. If keepVolumes is set, it only stops
 // those that have volumes.
 func remove(c *cobra.Command, nodes *client.Client, d *deployed, keepVolumes bool) error {
+	for _, group := range d.stopOrder() {
+		if err := removeTogether(c, nodes, group, keepVolumes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func removeTogether(c *cobra.Command, nodes *client.Client, d *deployed, keepVolumes bool) error {
 	ctx, deleted, kept := c.Context(), d, &deployed{}
 	if keepVolumes {
 		deleted, kept = d.withVolumes(false), d.withVolumes(true).active()

@@ -63,6 +63,8 @@ func (u *update) plan() (p plan, err error) {
 			if err := u.planJob(unit, &p); err != nil {
 				return p, err
 			}
+		} else if u.reruns(unit) {
+			p.Runs = append(p.Runs, unit.ID)
 		}
 	}
 	for _, id := range sortedKeys(u.obsolete().summary()) {
@@ -129,7 +131,11 @@ func (p plan) print(out *output.Printer) {
 	}
 	service.PrintChanges(out, p.Changes)
 	for _, id := range p.Runs {
-		out.Line("run job %s", id)
+		if id[0] == '/' {
+			out.Line("restart the exited service %s", id)
+		} else {
+			out.Line("run job %s", id)
+		}
 	}
 	if len(p.Items)+len(p.Changes)+len(p.Runs) == 0 {
 		out.Line("no changes")

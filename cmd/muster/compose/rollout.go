@@ -29,7 +29,7 @@ func newRollout(u *update, changes []marathon.DefinitionChange, items []catalog.
 	for _, unit := range u.units {
 		s := &step{Unit: unit, unhealthySince: map[string]time.Time{}}
 		s.redefined = slices.ContainsFunc(changes, func(c marathon.DefinitionChange) bool { return c.ID == unit.ID })
-		s.changed = s.redefined || slices.ContainsFunc(items, func(item catalog.SetResult) bool {
+		s.changed = s.redefined || u.reruns(unit) || slices.ContainsFunc(items, func(item catalog.SetResult) bool {
 			return slices.Contains(item.Restarts, unit.ID)
 		})
 		if a := u.current.service(unit.ID); a != nil && a.LastFailure != nil {
@@ -111,10 +111,13 @@ func (r *rollout) advance(ctx context.Context, s *step, state *deployed, waitRea
 	var status string
 	if a, j := state.service(s.ID), state.job(s.ID); a != nil {
 		if !s.relocated && r.misplaced(a) { // the scheduler applies new constraints only to new instances
-			err := r.nodes.SendJSON(ctx, http.MethodPost, "/v2/apps"+s.ID+"/restart?force=true", nil, nil)
+			err := r.restart(ctx, s)
 			s.changed, s.relocated = true, err == nil
 			r.report(s, "restarting to apply the placement constraints")
 			return err
+		}
+		if r.reruns(s.Unit) && len(a.Exited) > 0 && a.Exited[0].Config == r.current.service(s.ID).Exited[0].Config {
+			return r.restart(ctx, s)
 		}
 		s.heldByCanary = state.heldByCanary(a)
 		status = s.observeService(time.Now(), a, waitReason)
@@ -125,12 +128,23 @@ func (r *rollout) advance(ctx context.Context, s *step, state *deployed, waitRea
 	}
 	r.report(s, status)
 	switch {
-	case s.phase == exited && s.Kind == translate.Service:
+	case s.phase == exited && s.Kind == translate.Service && state.service(s.ID).RestartPolicy == "":
+		// The cluster is not fully upgraded, and would restart the service.
 		return updateService(ctx, r.nodes, s.ID, map[string]any{"instances": 0})
 	case s.phase == failed:
-		return r.handleFailure(ctx, s)
+		return r.handleFailure(ctx, s, state.service(s.ID))
 	}
 	return nil
+}
+
+func (r *rollout) restart(ctx context.Context, s *step) error {
+	return r.nodes.SendJSON(ctx, http.MethodPost, "/v2/apps"+s.ID+"/restart?force=true", nil, nil)
+}
+
+// reruns reports whether a unit is a service with exited containers. As in Docker, up starts such a service again.
+func (u *update) reruns(unit *translate.Unit) bool {
+	a := u.current.service(unit.ID)
+	return a != nil && len(a.Exited) > 0
 }
 
 // unmetNeed returns the name of a dependency that a unit still has to wait for, or "".
@@ -182,7 +196,8 @@ func (r *rollout) report(s *step, status string) {
 }
 
 // handleFailure prints the log of a failed unit. It returns an error unless the unit is only an optional dependency.
-func (r *rollout) handleFailure(ctx context.Context, s *step) error {
+// a is nil for a job.
+func (r *rollout) handleFailure(ctx context.Context, s *step, a *marathon.App) error {
 	printLogTail(r.cmd, r.nodes, s.Name, s.failedTask)
 	err := fmt.Errorf("%s failed: %s", s.Name, s.reason)
 	if s.RollBack && s.deployment != "" && r.current.service(s.ID) != nil {
@@ -205,7 +220,7 @@ func (r *rollout) handleFailure(ctx context.Context, s *step) error {
 		warnf(r.cmd, "%v", err)
 		return nil
 	}
-	if s.Kind == translate.Service {
+	if a != nil && a.Exited.Failure() == nil {
 		return fmt.Errorf("%w\nThe cluster keeps trying to start it; `muster compose down` stops the project", err)
 	}
 	return err

@@ -97,9 +97,17 @@ func (s *step) observeJob(j *job) string {
 
 // observeService updates the phase, and returns the status to print.
 func (s *step) observeService(now time.Time, a *marathon.App, waitReason string) string {
+	if e := a.Exited.Failure(); e != nil {
+		s.fail(fmt.Sprintf("%s (on %s)", e.Message, e.Host), e.Task)
+		return service.State(a)
+	}
+	if len(a.Exited) >= max(a.Instances, 1) && len(a.Deployments) == 0 {
+		s.phase = exited
+		return "exited with status 0"
+	}
 	f := a.LastFailure
 	if f != nil && f.TaskID != s.lastFailure && f.Version >= a.VersionInfo.LastConfigChange {
-		if s.MayFinish && f.State == mesos.TaskState_TASK_FINISHED.String() {
+		if s.MayFinish && a.RestartPolicy == "" && f.State == mesos.TaskState_TASK_FINISHED.String() {
 			s.phase = exited
 			return "exited with status 0"
 		}
@@ -159,7 +167,7 @@ func (s *step) updatePhase(now time.Time, a *marathon.App) {
 	} else {
 		s.runningSince = cmp.Or(s.runningSince, now)
 	}
-	wanted := a.Instances
+	wanted := a.Instances - len(a.Exited)
 	if a.IsGlobal() { // nodes may be offline, so rely on the deployment
 		wanted = min(wanted, 1)
 	}

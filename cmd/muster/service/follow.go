@@ -88,6 +88,8 @@ func outcome(c *cobra.Command, nodes *client.Client, change deployed, apps []str
 			return fmt.Errorf("%s: the deployment did not complete: it was superseded or rolled back", id)
 		case a.Quarantine != "" && a.Version == change.Version && a.Running < a.Instances:
 			return fmt.Errorf("%s is quarantined: %s", id, a.Quarantine)
+		case a.Exited.Failure() != nil && a.VersionInfo.LastConfigChange == change.Version:
+			return fmt.Errorf("%s: %v", id, a.Exited)
 		}
 	}
 	return nil
@@ -154,6 +156,9 @@ func state(a *marathon.App) string {
 	if old > 0 {
 		text += fmt.Sprintf(", %d on an older version", old)
 	}
+	if len(a.Exited) > 0 {
+		text += ", " + a.Exited.String()
+	}
 	if canary := a.CanaryStatus; canary != nil {
 		text = fmt.Sprintf("%s; %d ready on the stable version", canary.Message, canary.StableReady)
 		if canary.Promotable {
@@ -175,7 +180,7 @@ func state(a *marathon.App) string {
 	if starting != "" {
 		text += "; " + starting
 	}
-	if f := a.LastFailure; f != nil && ready < a.Instances && !failureIsResolved(a) {
+	if f := a.LastFailure; f != nil && ready+len(a.Exited) < a.Instances && !failureIsResolved(a) {
 		text += "; last failure on " + f.Host + ": " + f.Message
 	}
 	return text

@@ -65,7 +65,7 @@ type logPrinter struct {
 func (p *logPrinter) printOnce(a *marathon.App) error {
 	var all errgroup.Group
 	var files []logFile
-	for _, t := range *a.Tasks {
+	for _, t := range tasksWithLogs(a) {
 		files = append(files, p.filesOf(a, t)...)
 	}
 	for _, f := range files {
@@ -110,6 +110,14 @@ func (p *logPrinter) printFailure(a *marathon.App) error {
 	return nil
 }
 
+// tasksWithLogs returns the current instances, and those that the restart policy keeps stopped.
+func tasksWithLogs(a *marathon.App) (list []marathon.Task) {
+	for _, e := range a.Exited {
+		list = append(list, marathon.Task{ID: e.Task, SlaveID: e.Agent, Host: e.Host})
+	}
+	return append(list, *a.Tasks...)
+}
+
 // failedTask describes the instance that failed last.
 func failedTask(a *marathon.App) marathon.Task {
 	t := marathon.Task{ID: a.LastFailure.TaskID, SlaveID: a.LastFailure.SlaveID, Host: a.LastFailure.Host}
@@ -140,7 +148,7 @@ func (p *logPrinter) follow(a *marathon.App) error {
 	}
 	for {
 		current := map[string]bool{}
-		for _, t := range *a.Tasks {
+		for _, t := range tasksWithLogs(a) {
 			files := p.filesOf(a, t)
 			key := files[0].dir
 			if current[key] = true; seen[key] || t.State == mesos.TaskState_TASK_STAGING.String() {

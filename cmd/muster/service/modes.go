@@ -87,7 +87,8 @@ func (w canaryWatch) checkFailures(c *cobra.Command, a *marathon.App) error {
 
 // rolledOut reports whether all of a service's reachable instances are ready and up to date.
 func rolledOut(a *marathon.App) bool {
-	return (len(*a.Tasks) >= a.Instances || a.IsGlobal()) && !slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool {
+	launched := len(*a.Tasks)+len(a.Exited) >= a.Instances || a.IsGlobal()
+	return launched && !slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool {
 		return t.State != "TASK_UNREACHABLE" && (t.Version < a.VersionInfo.LastConfigChange || !t.Ready(a.App))
 	})
 }

@@ -54,6 +54,8 @@ func listCommand() *cobra.Command {
 					status = "deploying: " + state(&a)
 				case a.Instances == 0:
 					status = "-"
+				case len(a.Exited) == a.Instances:
+					status = a.Exited.String()
 				case slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool { return t.FailingCheck() != nil }):
 					status = "unhealthy: " + state(&a)
 				case ready < a.Instances:

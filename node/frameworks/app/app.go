@@ -66,6 +66,8 @@ type App struct {
 
 	Backup *Backup `json:"backup,omitempty" since:"3"` // a muster extension
 
+	RestartPolicy string `json:"restartPolicy,omitempty" enum:"always on-failure never" since:"4"` // a muster extension
+
 	Pod *Pod `json:"pod,omitempty" since:"1"` // nil unless the service is a pod
 
 	Version     string      `json:"version,omitempty"`

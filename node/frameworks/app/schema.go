@@ -65,7 +65,7 @@ func newAppSchema() *schema {
 	// Ignore the status fields of responses, because users send back the definitions that they received.
 	s.ignore("versionInfo", "tasksStaged", "tasksRunning", "tasksHealthy", "tasksUnhealthy", "deployments", "tasks",
 		"readinessCheckResults", "lastTaskFailure", "taskStats", "tasksStats", "quarantine", "persistentVolumes")
-	s.ignore("canaryStatus", "autoscaleStatus", "globalStatus", "rebalancing", "usage")
+	s.ignore("canaryStatus", "autoscaleStatus", "globalStatus", "rebalancing", "exited", "usage")
 	s.ignore("pulling")
 	// Ignore fields that Marathon has dropped.
 	s.ignore("residency", "storeUrls")

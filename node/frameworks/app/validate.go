@@ -145,6 +145,7 @@ func (a *App) validateStrategies(v *violations) {
 	v.between(a.fieldPath("/backoffFactor"), a.BackoffFactor, minFactor, MaxSeconds)
 	v.seconds("/shutdownDelaySeconds", a.ShutdownDelay)
 	a.validateOffline(v)
+	a.validateRestartPolicy(v)
 	a.validateBackup(v)
 	if a.KillGracePeriod != nil {
 		v.seconds("/taskKillGracePeriodSeconds", *a.KillGracePeriod)

@@ -146,6 +146,7 @@ func (s *Scheduler) extraCanarySlots(now time.Time, sv *Service, c *census) (ope
 		switch {
 		case i.Dormant && surplus:
 			s.deleteInstance(sv, i)
+		case sv.exited(i):
 		case i.Dormant:
 			open = append(open, &slot{index: i.Index, dormant: i, canary: true})
 		case !i.Killed.IsZero():
@@ -184,7 +185,7 @@ func (sv *Service) opensCanary() bool {
 // readyCanaries returns the number of ready canaries, and when the last one became ready.
 func (sv *Service) readyCanaries() (n int, since time.Time) {
 	for _, i := range sv.Instances {
-		if sv.isCanary(i) && sv.ready(i) {
+		if sv.isCanary(i) && (sv.ready(i) || sv.completed(i)) {
 			n, since = n+1, slices.MaxFunc([]time.Time{since, i.Started, i.Since}, time.Time.Compare)
 		}
 	}

@@ -31,6 +31,7 @@ type census struct {
 	failing  []*Instance // up-to-date instances that failed too many health checks
 	leaving  []*Instance // up-to-date instances that are duplicates, are moved, or whose agent is evacuated
 	stopping []*Instance // instances that are being killed, including spare ones
+	exited   []*Instance // dormant instances that the restart policy keeps stopped
 	canaries []*Instance // canaries that run in addition to the slots; they are in no other list
 }
 
@@ -77,13 +78,16 @@ func (sv *Service) takeCensus(now time.Time) *census {
 		if sl.current != nil {
 			c.current = append(c.current, sl.current)
 		}
+		if sv.exited(sl.dormant) {
+			c.exited = append(c.exited, sl.dormant)
+		}
 	}
 	return c
 }
 
 func (c *census) classify(now time.Time, sv *Service, sl *slot, i *Instance) {
 	if i.Dormant {
-		if sl.dormant == nil || i.resident() {
+		if sl.dormant == nil || i.resident() || sv.exited(i) && !sl.dormant.resident() {
 			sl.dormant = i
 		}
 		return

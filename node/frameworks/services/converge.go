@@ -61,6 +61,9 @@ func (s *Scheduler) convergeReplicated(now time.Time, sv *Service) bool {
 		return false
 	}
 	if sv.problem == "" {
+		if s.killPredecessors(now, sv, c) {
+			c = sv.takeCensus(now)
+		}
 		if s.killReplaced(now, sv, c) {
 			c = sv.takeCensus(now)
 		}
@@ -70,7 +73,7 @@ func (s *Scheduler) convergeReplicated(now time.Time, sv *Service) bool {
 		}
 	}
 	sv.steady = len(c.outdated)+len(c.failing)+len(c.leaving)+len(c.stopping) == 0 && !sv.inCanary()
-	sv.unready = sv.Active.Instances - sv.countReady(c.current) - c.countCutOff()
+	sv.unready = sv.Active.Instances - sv.countReady(c.current) - c.countCutOff() - len(c.exited)
 	if sv.Rebalancing {
 		s.advanceRebalance(now, sv, c)
 	}
@@ -137,7 +140,7 @@ func bounds(a *app.App) (floor, ceiling int) {
 // killReplaced kills instances that are outdated, unhealthy or moving to another agent. It stops at the minimum number
 // of ready instances, and reports whether it killed any instance.
 func (s *Scheduler) killReplaced(now time.Time, sv *Service, c *census) (killed bool) {
-	floor, _ := bounds(sv.Active)
+	floor := c.floor(sv)
 	keep := max(floor-sv.countReady(c.current, c.leaving), 0)
 	for _, i := range s.stoppable(now, sv, c, len(c.outdated)-keep) {
 		s.kill(now, i)
@@ -200,7 +203,7 @@ func (c *census) openSlots(sv *Service) (open []*slot, missing int) {
 	substitutes := c.substitutesAllowed(sv)
 	for _, sl := range c.slots {
 		room -= sl.alive
-		if sl.current != nil || slices.ContainsFunc(sl.all, (*Instance).blocksSlot) {
+		if sl.current != nil || sv.exited(sl.dormant) || slices.ContainsFunc(sl.all, (*Instance).blocksSlot) {
 			continue
 		}
 		if slices.ContainsFunc(sl.all, sv.awaitsSubstitute) {
@@ -279,5 +282,5 @@ func (sv *Service) settled(now time.Time) bool {
 	if len(c.outdated)+len(c.failing)+len(c.stopping) > 0 || len(c.slots) != sv.Active.Instances {
 		return false
 	}
-	return !slices.ContainsFunc(c.slots, func(sl *slot) bool { return !slices.ContainsFunc(sl.all, sv.ready) })
+	return !slices.ContainsFunc(c.slots, func(sl *slot) bool { return !slices.ContainsFunc(sl.all, sv.readyOrExited) })
 }

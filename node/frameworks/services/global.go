@@ -84,7 +84,7 @@ func (s *Scheduler) assignAgents(now time.Time, sv *Service) map[string]*Instanc
 		m, known := s.agentTable.byID[i.Agent]
 		stays := known && byAgent[i.Agent] == nil && !indexes[i.Index] && matches(m.Node)
 		switch {
-		case !stays || m.state == agentActive:
+		case !stays || m.state == agentActive || sv.exited(i):
 		case i.Spare:
 			stays = false
 		case m.state == agentDeactivated:
@@ -135,6 +135,8 @@ func (s *Scheduler) agentsWithReplicas() map[string]bool {
 // node that lacks its instance for another reason does not count, so that it cannot block the update.
 func (sv *Service) downForUpdate(i *Instance) bool {
 	switch {
+	case sv.completed(i):
+		return false
 	case i.Dormant:
 		return !i.agentMissing && (sv.upToDate(i) || i.State == mesos.TaskState_TASK_KILLED.String())
 	case !i.Killed.IsZero():
@@ -200,7 +202,7 @@ func (sv *Service) openGlobalSlots(now time.Time, slots []*slot) {
 		}
 	}
 	for _, sl := range slots {
-		if retiring[sl.agent] {
+		if retiring[sl.agent] || slices.ContainsFunc(sl.all, sv.exited) {
 			continue
 		}
 		sl.canary = sv.canaryIndexes[sl.index]
@@ -238,7 +240,7 @@ func (sv *Service) globalSettled(now time.Time, slots []*slot) bool {
 	updated, deadline := 0, sv.since.Add(fullNodeWait)
 	for _, sl := range slots {
 		switch {
-		case len(sl.all) > 0 && sv.upToDate(sl.all[0]) && sv.ready(sl.all[0]):
+		case len(sl.all) > 0 && sv.upToDate(sl.all[0]) && sv.ready(sl.all[0]), slices.ContainsFunc(sl.all, sv.exited):
 			updated++
 		case sv.global.waiting[sl.agent] == nil || sv.since.IsZero():
 			return false

@@ -73,8 +73,8 @@ func (c *census) unhealthyToKill(now time.Time, sv *Service) int {
 	if len(c.failing) == 0 {
 		return 0
 	}
-	n, limit := sv.Active.Instances, replaceAtOnce(sv.Active.Instances)
-	floor, _ := bounds(sv.Active)
+	n, limit := sv.Active.Instances-len(c.exited), replaceAtOnce(sv.Active.Instances)
+	floor := c.floor(sv)
 	underway, replaced := len(c.stopping), 0
 	for _, i := range c.current {
 		if !i.running() || i.Healthy == nil {

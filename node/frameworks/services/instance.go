@@ -56,6 +56,8 @@ type Instance struct {
 	Restart bool `json:"restart,omitempty"` // killed by a user; restarts once its task exits
 	Wipe    bool `json:"wipe,omitempty"`    // the instance's volumes are to be destroyed
 
+	Exit *Exit `json:"exit,omitempty" since:"4"` // set if the restart policy leaves the instance stopped
+
 	Progress string `json:"-"` // the init step that is running, as the agent describes it
 
 	Backoff Backoff            `json:"backoff,omitzero"`
@@ -223,7 +225,7 @@ func (s *Scheduler) keepIndex(sv *Service, removed *Instance) {
 		return
 	}
 	task := placement.TaskID(placement.InstanceID(sv.id, s.driver.UUID()), 0)
-	i := &Instance{Service: sv.id, Index: removed.Index, Task: task, Dormant: true}
+	i := &Instance{Service: sv.id, Index: removed.Index, Task: task, Dormant: true, Exit: removed.Exit}
 	if sv.Active != nil && sv.Active.IsGlobal() && !removed.cutOff() && sv.downForUpdate(removed) {
 		// The node still counts as down, so that an update does not stop another node in the meantime.
 		i.Agent, i.Host, i.State = removed.Agent, removed.Host, mesos.TaskState_TASK_KILLED.String()

@@ -30,16 +30,17 @@ type serviceModes struct {
 	LastRescale  *Rescale `json:"lastRescale,omitempty"`
 }
 
-// ModeStatus describes a service's canary, autoscaling, global placement and rebalancing.
+// ModeStatus describes a service's canary, autoscaling, global placement, rebalancing and exited instances.
 type ModeStatus struct {
 	CanaryStatus    *CanaryStatus    `json:"canaryStatus,omitempty"`
 	AutoscaleStatus *AutoscaleStatus `json:"autoscaleStatus,omitempty"`
 	GlobalStatus    *GlobalStatus    `json:"globalStatus,omitempty"`
 	Rebalancing     bool             `json:"rebalancing,omitempty"`
+	Exited          Exits            `json:"exited,omitempty"`
 }
 
 func (sv *Service) modeStatus(now time.Time) ModeStatus {
-	return ModeStatus{sv.canaryStatus(), sv.autoscaleStatus(), sv.globalStatus(now), sv.Rebalancing}
+	return ModeStatus{sv.canaryStatus(), sv.autoscaleStatus(), sv.globalStatus(now), sv.Rebalancing, sv.exits()}
 }
 
 // Degraded returns the global services that lack room on a node, and the autoscaled ones that need more than their

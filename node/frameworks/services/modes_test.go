@@ -92,6 +92,9 @@ func (w *world) showModes(id string) {
 	w.printf("%d wanted, %d versions, deploying: %t, rebalancing: %t",
 		st.App.Instances, len(w.s.Versions(id)), st.Deployment != "", st.Rebalancing)
 	w.printf("%s", cmp.Or(strings.Join(instances, ", "), "no instances"))
+	if len(st.Exited) > 0 {
+		w.printf("%v", st.Exited)
+	}
 	if s := st.GlobalStatus; s != nil {
 		w.printf("%s", s.Message)
 	}

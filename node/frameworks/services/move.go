@@ -253,7 +253,7 @@ func (s *Scheduler) obstacleToStop(now time.Time, sv *Service, m *Move, i *Insta
 		return cmp.Or(sv.describePulls(), "pulling the image on "+m.Standby.Host)
 	}
 	others := slices.DeleteFunc(sv.sortedInstances(), func(o *Instance) bool { return o == i || o.Spare })
-	if floor, _ := bounds(sv.Active); sv.countReady(others) < floor {
+	if floor := sv.takeCensus(now).floor(sv); sv.countReady(others) < floor {
 		return fmt.Sprintf("minimumHealthCapacity needs %d other ready instances", floor)
 	}
 	return ""
@@ -292,7 +292,7 @@ func (s *Scheduler) switchVolumes(now time.Time, sv *Service, m *Move, old *Inst
 	next.Index, next.Spare, next.KillPending, next.Failing, next.agentMissing = m.Index, true, false, false, false
 	for _, other := range sv.sortedInstances() {
 		if other.Index == m.Index {
-			next.Spare = next.Spare && other.Spare
+			next.Spare, next.Exit = next.Spare && other.Spare, other.Exit
 			if other == old || other.vacant() {
 				s.deleteInstance(sv, other)
 			}

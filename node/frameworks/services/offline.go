@@ -14,8 +14,8 @@ import (
 // addOfflineLabels adds the task labels that tell an agent what to do with an instance while it has no leader.
 func addOfflineLabels(labels map[string]string, a *app.App) {
 	switch {
-	case !a.RestartsOffline():
-	case a.Pod != nil: // a container that finishes does not end its pod
+	case !a.RestartsOffline(), a.RestartPolicy == app.RestartNever:
+	case a.Pod != nil, a.RestartPolicy == app.RestartOnFailure: // a container that finishes does not end its pod
 		labels[offline.RestartLabel] = offline.RestartOnFailure
 	default:
 		labels[offline.RestartLabel] = offline.RestartAlways
@@ -111,7 +111,7 @@ func (sv *Service) settledExceptCutOff(now time.Time) (updated int, ok bool) {
 	pinned := sv.Active.UnreachableStrategy.Disabled || !deadline.IsZero() && !now.Before(deadline)
 	for _, sl := range c.slots {
 		switch {
-		case sl.current != nil && sv.ready(sl.current):
+		case sl.current != nil && sv.ready(sl.current), sv.exited(sl.dormant):
 			updated++
 		case !pinned || !sl.cutOff(), sl.current != nil && !sl.current.cutOff():
 			return 0, false

@@ -167,6 +167,7 @@ type Summary struct {
 	LastFailure *Failure
 	Refusals    map[string]placement.Refusal
 	Canary      *CanaryStatus // nil unless an update awaits promotion
+	Exited      Exits
 }
 
 // Summaries iterates over the summaries of all services, in order of ID. A summary is valid only until the Scheduler
@@ -185,7 +186,7 @@ func (sv *Service) summary(now time.Time) Summary {
 	out := Summary{
 		App: sv.App, Problem: sv.problem, LastFailure: sv.LastFailure, Changing: sv.deployment != nil,
 		Waiting: sv.starts() > 0, Since: sv.since, Refusals: sv.refusals, Pulling: sv.describePulls(),
-		Canary: sv.canaryStatus(),
+		Canary: sv.canaryStatus(), Exited: sv.exits(),
 	}
 	if f := sv.LastFailure; f != nil && now.Sub(f.Time) < time.Minute {
 		out.Failing = sv.Delay > seconds(sv.App.BackoffSeconds)

@@ -60,7 +60,7 @@ func (sv *Service) leastValuable(slots []*slot) []*slot {
 
 // retire stops an instance during a scale-down. The instance's volumes are kept for a later scale-up.
 func (s *Scheduler) retire(now time.Time, sv *Service, i *Instance) {
-	i.Spare = true
+	i.Spare, i.Exit = true, nil
 	if s.storeInstance(i); !i.Dormant && i.Killed.IsZero() {
 		s.kill(now, i)
 	}
@@ -78,7 +78,7 @@ func (s *Scheduler) deleteVacancies(sv *Service, c *census) (changed bool) {
 	}
 	for _, sl := range c.slots {
 		for _, i := range sl.all {
-			if i.vacant() && (i != sl.dormant || sl.alive > 0) {
+			if i.vacant() && (i != sl.dormant || sl.alive > 0 && !sv.exited(i)) {
 				s.deleteInstance(sv, i)
 				changed = true
 			}

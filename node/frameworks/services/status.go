@@ -40,6 +40,9 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 	}
 	sv := s.services[i.Service]
 	s.confirmVolumes(i, status)
+	if s.recordExit(now, sv, i, status) {
+		return
+	}
 	if i.Dormant && !alive(status.GetState()) {
 		s.handleDormantStatus(sv, i, status)
 		return

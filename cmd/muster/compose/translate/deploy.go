@@ -136,21 +136,30 @@ func (s *service) takeUpdateConfig() {
 	s.fields["upgradeStrategy"] = strategy
 }
 
-// takeRestartPolicy must run before the ports and the health check are taken.
+// DependsOnLabel holds the comma-separated IDs of the services that must keep running until a service has stopped.
+const DependsOnLabel = "muster.compose.depends-on"
+
+// labelDependencies sets DependsOnLabel. A job stands for its own dependencies.
+func (s *service) labelDependencies(needs []Need) {
+	for _, need := range needs {
+		if need.Unit.Kind == Service {
+			s.addToLabel(DependsOnLabel, need.Unit.ID)
+		} else {
+			s.labelDependencies(need.Unit.Needs)
+		}
+	}
+}
+
 func (s *service) takeRestartPolicy() {
 	c := s.config
-	switch policy := s.takeRestart(); policy {
+	switch s.takeRestart() {
 	case "no", "false":
-		s.MayFinish = true
-		s.warnAt("restart", "a failed container is restarted nevertheless; use deploy.mode: replicated-job for a task "+
-			"that runs once")
-	case "on-failure":
-		s.MayFinish = true
-	case "":
-		// Most files omit the policy also for servers, and a server that exits is a failure.
-		s.MayFinish = len(c.Ports)+len(c.Expose) == 0 && c.HealthCheck == nil
+		// An instance on an unreachable node may have exited, so a replacement could be a second run.
+		s.fields["restartPolicy"], s.fields["unreachableStrategy"] = app.RestartNever, "disabled"
+	case "on-failure", "": // most files omit the policy also for servers, which a cluster must restart after a crash
+		s.fields["restartPolicy"] = app.RestartOnFailure
 	}
-	s.MayFinish = s.MayFinish && !s.several()
+	s.MayFinish = s.fields["restartPolicy"] != nil && !s.several()
 	if p := c.Deploy.RestartPolicy; p != nil && p.Delay != nil {
 		s.fields["backoffSeconds"] = seconds(take(&p.Delay), 0)
 	}

@@ -171,6 +171,7 @@ func (s *service) translate() {
 		return
 	}
 	s.takeRestartPolicy()
+	s.labelDependencies(s.Needs)
 	s.takePorts(container)
 	s.takeHealthCheck()
 	s.takeUpdateConfig()

@@ -15,7 +15,7 @@ const (
 	conditionDegraded  = "degraded"  // some instances are not ready, keep failing, or cannot be updated
 	conditionDeploying = "deploying" // a deployment is in progress, and nothing has gone wrong
 	conditionRunning   = "running"
-	conditionStopped   = "stopped" // scaled to 0
+	conditionStopped   = "stopped" // scaled to 0, or all instances have exited with status 0
 )
 
 // conditions is sorted by severity.
@@ -55,14 +55,18 @@ func conditionOf(a assessment, now time.Time) string {
 	unplaced := a.Waiting && !a.Since.IsZero() && now.Sub(a.Since) > placementGrace
 	stuck := unplaced || a.Changing && failed && a.Fresh < a.App.Instances
 	troubled := stuck || a.Problem != "" || a.Failing || a.Ill > 0 || a.cutOff > 0
+	wanted := a.App.Instances
+	if a.Exited.Failure() == nil {
+		wanted -= len(a.Exited)
+	}
 	switch {
-	case a.Changing && !troubled && (a.Fresh != a.App.Instances || a.Old > 0): // otherwise it waits for other services
+	case a.Changing && !troubled && (a.Fresh != wanted || a.Old > 0): // otherwise it waits for other services
 		return conditionDeploying
-	case a.App.Instances == 0 && a.Problem == "":
+	case wanted == 0 && a.Problem == "":
 		return conditionStopped
 	case a.Ready == 0:
 		return conditionDown
-	case troubled || a.Ready < a.App.Instances:
+	case troubled || a.Ready < wanted:
 		return conditionDegraded
 	}
 	return conditionRunning

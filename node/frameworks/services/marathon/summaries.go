@@ -181,6 +181,8 @@ func standing(s services.Summary) string {
 		return "is changed"
 	case s.App.Instances == 0:
 		return "scaled to 0"
+	case len(s.Exited) == s.App.Instances:
+		return "exited"
 	case s.Ready < s.App.Instances:
 		return "not all ready"
 	}
@@ -200,7 +202,7 @@ func summaryOf(scheduler *services.Scheduler, s assessment, machines []placement
 		out.Why = s.Problem
 	case "waits":
 		out.Why = whyWaiting(s.Summary, machines)
-	case "is changed", "not all ready":
+	case "is changed", "not all ready", "exited":
 		out.Why = progress(s.Summary)
 	}
 	out.Why = s.explain(out.Why)
@@ -221,6 +223,9 @@ func progress(s services.Summary) string {
 	}
 	if ill := services.Unhealthy(s.Ill, s.App.Instances, s.Cause); ill != "" {
 		return text + "; " + ill
+	}
+	if len(s.Exited) > 0 {
+		return text + ", " + s.Exited.String()
 	}
 	if f := s.LastFailure; f != nil && s.Fresh < s.App.Instances && f.Version >= s.App.VersionInfo.LastConfigChange {
 		text += "; last failure on " + f.Host + ": " + f.Message
