@@ -218,7 +218,11 @@ func (c *Catalog) Delete(ctx context.Context, name string, destroy bool) error {
 	}
 	defer unlock()
 	if err := c.releaseAbandoned(ctx, &v, true); err != nil {
-		return err
+		inUse := slices.ContainsFunc(v.Claims, func(held Claim) bool { return !held.Releasing })
+		if inUse || !c.isMissing(ctx, v, v.Claims[0].Peer) {
+			return err
+		}
+		v.Claims = nil // a volume that no longer exists cannot be detached
 	}
 	if len(v.Claims) > 0 {
 		return protocol.Errorf(0, "volume %s %s", name, c.describe(v.Claims[0]))

@@ -135,9 +135,18 @@ func (c *Catalog) unpublish(ctx context.Context, v Volume, held Claim) error {
 	}
 	request := &rpc.ControllerUnpublishVolumeRequest{VolumeId: v.ID, NodeId: held.AttachedTo}
 	err = c.call(ctx, controller, v, rpc.ControllerUnpublishVolume, request, &rpc.Empty{})
-	if err != nil && protocol.AsError(err).Code == rpc.NotFound { // the volume or the node no longer exists
-		c.noteProblem(v, nil)
-		return nil
+	// In the specification, NOT_FOUND means that the volume may still be attached. An unregistered volume that does
+	// not exist is usually a mistyped ID, and no command could remove its claim.
+	if isNotFound(err) && (c.cluster.Gone(held.Node) || v.Name == "" && c.isMissing(ctx, v, held.Peer)) {
+		err = nil
 	}
+	c.noteProblem(v, err)
 	return err
+}
+
+func isNotFound(err error) bool { return err != nil && protocol.AsError(err).Code == rpc.NotFound }
+
+// isMissing reports whether a controller confirms that the storage system does not have a volume.
+func (c *Catalog) isMissing(ctx context.Context, v Volume, peer string) bool {
+	return isNotFound(c.validate(ctx, v, peer))
 }

@@ -30,7 +30,8 @@ type world struct {
 	mu      sync.Mutex
 	cluster string // the cluster's ID
 	random  *rand.Rand
-	faulty  bool // messages and writes are delayed and lost
+	faulty  bool                // messages and writes are delayed and lost
+	failing map[string]rpc.Code // methods that the plugin fails
 	storage csitest.Storage
 	entries map[string][]byte
 	leader  *term
@@ -258,7 +259,9 @@ func (n *testNode) dial(d *daemon) rpc.Caller {
 		}
 		var result proto.Message
 		n.w.do(func() {
-			if err = down; d.ctx.Err() == nil {
+			if code := n.w.failing[method]; code != 0 {
+				err = &rpc.Error{Method: method, Code: code}
+			} else if err = down; d.ctx.Err() == nil {
 				decode := func(m proto.Message) error { proto.Merge(m, request); return nil }
 				result, err = n.w.storage.Call(csitest.Instance{Node: n.name, Zone: n.name}, method, decode)
 			}

@@ -199,7 +199,7 @@ func (i *instance) describe(ctx context.Context) error {
 		if err != nil && (i.Serves(protocol.Controller) || rpc.CodeOf(err).Transient()) {
 			return err
 		}
-		i.Attaches = err != nil || controller.Has(rpc.ControllerPublish)
+		i.Attaches = err != nil && !i.NoAttach || controller.Has(rpc.ControllerPublish)
 		i.AttachesReadOnly = controller.Has(rpc.ControllerPublishReadOnly)
 		i.Creates = controller.Has(rpc.ControllerCreateDelete)
 	} else if i.Type == protocol.Controller {

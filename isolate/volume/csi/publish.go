@@ -57,10 +57,18 @@ func runsAsRoot(spec *isolate.Spec) bool {
 
 // retry repeats try until it succeeds, or has failed for longer than its last error allows.
 func retry(ctx context.Context, try func() error) error {
-	began := time.Now()
+	// Time each kind of error separately, so that a slow attach does not shorten the wait for the device.
+	since := map[time.Duration]time.Time{}
 	for delay := retryInterval / 4; ; delay = min(2*delay, 4*retryInterval) {
 		err := try()
-		if err == nil || time.Since(began) >= protocol.AsError(err).Wait {
+		if err == nil {
+			return nil
+		}
+		wait := protocol.AsError(err).Wait
+		if since[wait].IsZero() {
+			since[wait] = time.Now()
+		}
+		if time.Since(since[wait]) >= wait {
 			return err
 		}
 		select {
@@ -85,7 +93,7 @@ func (s *Step) claimAndPublish(ctx context.Context, id isolate.ID, v volumeReque
 	v.NodeID, v.Attaches = plugin.NodeID, plugin.Attaches
 	grant, err := s.cluster.Claim(ctx, v.ClaimRequest)
 	if err != nil {
-		return err
+		return temporaryIf(err, rpc.Internal, rpc.Unknown)
 	}
 	stageSecrets, stageErr := s.resolveSecrets(v.stageSecrets)
 	publishSecrets, publishErr := s.resolveSecrets(v.publishSecrets)
@@ -112,7 +120,7 @@ func (s *Step) claimAndPublish(ctx context.Context, id isolate.ID, v volumeReque
 			VolumeId: grant.ID, PublishContext: grant.PublishContext, StagingTargetPath: staging,
 			VolumeCapability: grant.Capability.Proto(), Secrets: stageSecrets, VolumeContext: grant.Context,
 		}, &rpc.Empty{}); err != nil {
-			return err
+			return temporaryIf(err, rpc.NotFound, rpc.Internal, rpc.Unknown)
 		}
 	}
 	if err := plugin.call(ctx, rpc.NodePublishVolume, &rpc.NodePublishVolumeRequest{
@@ -120,7 +128,7 @@ func (s *Step) claimAndPublish(ctx context.Context, id isolate.ID, v volumeReque
 		TargetPath: path.Join(MountPath, target), VolumeCapability: grant.Capability.Proto(), Readonly: v.ReadOnly,
 		Secrets: publishSecrets, VolumeContext: grant.Context,
 	}, &rpc.Empty{}); err != nil {
-		return err
+		return temporaryIf(err, rpc.NotFound, rpc.Internal, rpc.Unknown)
 	}
 	if dir := s.mountDir(m.Plugin); s.cfg.Dial == nil && !isMountPoint(filepath.Join(dir, target)) {
 		if !isMountPoint(dir) { // the task would write to the node's own disk
@@ -146,6 +154,16 @@ func (s *Step) beginMount(id isolate.ID, m mount) error {
 	err := os.MkdirAll(filepath.Join(dir, path.Dir(m.Target)), 0o755)
 	if stage := filepath.Join(dir, m.Stage); err == nil && !isMountPoint(stage) {
 		err = os.MkdirAll(stage, 0o755)
+	}
+	return err
+}
+
+// temporaryIf makes an error with one of the codes worth retrying. Drivers return these codes while a device has not
+// appeared yet. Failing the task would detach the volume, and the next task would fail in the same way.
+func temporaryIf(err error, codes ...rpc.Code) error {
+	if e := protocol.AsError(err); slices.Contains(codes, e.Code) {
+		e.Wait = protocol.WaitForDevice
+		return e
 	}
 	return err
 }

@@ -80,10 +80,16 @@ func (r *request) addPlugin(v *mesos.Volume) (err error) {
 	source := v.GetSource().GetDockerVolume()
 	r.plugin = &protocol.Plugin{Name: source.GetName()}
 	for _, option := range source.GetDriverOptions().GetParameter() {
-		if option.GetKey() != "type" {
-			return fmt.Errorf("the driver %s has no option %q", PluginDriver, option.GetKey())
+		switch key, value := option.GetKey(), option.GetValue(); {
+		case key == "type":
+			r.plugin.Type = value
+		case key != "attachRequired":
+			return fmt.Errorf("the driver %s has no option %q", PluginDriver, key)
+		case value != "true" && value != "false":
+			return fmt.Errorf("option attachRequired: %q is not true or false", value)
+		default:
+			r.plugin.NoAttach = value == "false"
 		}
-		r.plugin.Type = option.GetValue()
 	}
 	if !r.plugin.Serves(protocol.Node) && !r.plugin.Serves(protocol.Controller) {
 		return fmt.Errorf("plugin type %q is not %s, %s or %s", r.plugin.Type, protocol.Node, protocol.Controller,

@@ -3,6 +3,7 @@ package placement
 import (
 	"muster/node/frameworks/app"
 	"muster/offers/mesos"
+	"strconv"
 )
 
 // VolumeCheck returns why a new task on an agent could not use a CSI volume now, or "" if it could.
@@ -64,8 +65,12 @@ func csiSecrets(a *app.App, names map[string]string) map[string]*mesos.Secret {
 
 // csiPluginVolume returns the volume that marks a container as a CSI plugin. See csi.PluginDriver.
 func csiPluginVolume(p *app.CSIPlugin) *mesos.Volume {
+	options := map[string]string{"driver": "csi-plugin", "type": p.Type}
+	if p.AttachRequired != nil {
+		options["attachRequired"] = strconv.FormatBool(*p.AttachRequired)
+	}
 	return &mesos.Volume{
 		ContainerPath: new("/csi"), Mode: mesos.Volume_RW.Enum(),
-		Source: dockerVolume(&app.External{Name: p.Name, Options: map[string]string{"driver": "csi-plugin", "type": p.Type}}),
+		Source: dockerVolume(&app.External{Name: p.Name, Options: options}),
 	}
 }

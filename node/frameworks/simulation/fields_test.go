@@ -45,7 +45,7 @@ var appOptions = []option{
 		`"configs":{"c":{"source":"/conf","mode":"0440","uid":70,"gid":70}},"env":{"CONF":{"config":"c"}}`,
 		`"secrets":{"s":{"source":"key"}},"container":{"volumes":[{"containerPath":"key","secret":"s"}]}`},
 	{`"disk":10`, `"cpus":0.001,"mem":0`, `"cpus":1.5,"mem":100.5`, `"disk":0.5`, `"gpus":1`, `"cpus":1000`},
-	{`"resourceLimits":{"cpus":"unlimited","mem":4096}`, `"csiPlugin":{"name":"disks","type":"both"}`},
+	{`"resourceLimits":{"cpus":"unlimited","mem":4096}`, `"csiPlugin":{"name":"disks","type":"both","attachRequired":false}`},
 	{`"executor":"//cmd"`, `"executor":"/opt/executor","executorResources":{"cpus":0.1,"mem":32,"disk":1,"gpus":0}`},
 	{`"constraints":[["hostname","UNIQUE"]]`, `"constraints":[["hostname","LIKE","n.*"]]`,
 		`"constraints":[["rack","IS","r0"]]`, `"constraints":[["hostname","UNLIKE","n1"]]`,

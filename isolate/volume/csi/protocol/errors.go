@@ -12,6 +12,7 @@ import (
 const (
 	WaitForRelease = 20 * time.Second // another container has the volume
 	WaitForPlugin  = time.Minute      // a plugin is missing or unhealthy
+	WaitForDevice  = 2 * time.Minute  // a plugin failed to attach or mount the volume, perhaps only for now
 	WaitForStorage = 5 * time.Minute  // an operation is in progress, or the leader cannot be reached
 )
 

@@ -29,6 +29,8 @@ type Grant struct {
 type Plugin struct {
 	Name string `json:"name"`
 	Type string `json:"type"` // Node, Controller or Both
+	// NoAttach means that volumes need no attaching. It applies if the plugin itself cannot tell.
+	NoAttach bool `json:"noAttach,omitempty"`
 }
 
 // The types of plugins.
@@ -55,7 +57,7 @@ type PluginStatus struct {
 	MaxVolumes int64             `json:"maxVolumes,omitempty"` // per node; 0 means no limit
 	Stages     bool              `json:"stages,omitempty"`
 
-	// Attaches means that volumes need ControllerPublishVolume. A node plugin that cannot tell reports true.
+	// Attaches means that volumes need ControllerPublishVolume. A node plugin that cannot tell reports !NoAttach.
 	Attaches         bool `json:"attaches,omitempty"`
 	AttachesReadOnly bool `json:"attachesReadOnly,omitempty"`
 	Creates          bool `json:"creates,omitempty"`
