@@ -31,10 +31,10 @@ func Extract(ctx context.Context, in io.Reader, trees []Tree, progress *Progress
 	}
 	defer plain.Close()
 	x := &extractor{
-		tar: tar.NewReader(damageReader{plain}), targets: map[string]*target{}, progress: progress,
+		tar: newEntryReader(damageReader{plain}), targets: map[string]*target{}, progress: progress,
 		buffer: make([]byte, 1<<20),
 	}
-	m, err := readManifest(x.tar)
+	m, err := readManifest(x.tar.Reader)
 	if err != nil {
 		return m, fmt.Errorf("not a backup of a muster volume: %w", err)
 	}
@@ -60,7 +60,7 @@ func Extract(ctx context.Context, in io.Reader, trees []Tree, progress *Progress
 }
 
 type extractor struct {
-	tar      *tar.Reader
+	tar      *entryReader
 	targets  map[string]*target // by directory in the archive
 	progress *Progress
 	buffer   []byte
@@ -179,9 +179,16 @@ func (x *extractor) writeContent(ctx context.Context, t *target, f *os.File, siz
 	if err := f.Truncate(size); err != nil {
 		return err
 	}
-	for offset := int64(0); offset < size; offset += int64(len(x.buffer)) {
-		data := x.buffer[:min(int64(len(x.buffer)), size-offset)]
-		if _, err := io.ReadFull(x.tar, data); err != nil || ctx.Err() != nil {
+	return x.tar.eachExtent(func(part extent, content io.Reader) error {
+		return x.writeExtent(ctx, t, io.NewOffsetWriter(f, part.offset), &io.LimitedReader{R: content, N: part.length})
+	})
+}
+
+// writeExtent writes a part of a file, except for its blocks of zeros.
+func (x *extractor) writeExtent(ctx context.Context, t *target, f io.WriterAt, content *io.LimitedReader) error {
+	for offset := int64(0); content.N > 0; offset += int64(len(x.buffer)) {
+		data := x.buffer[:min(int64(len(x.buffer)), content.N)]
+		if _, err := io.ReadFull(content, data); err != nil || ctx.Err() != nil {
 			return errors.Join(err, context.Cause(ctx))
 		}
 		isHole := func(at int) bool { return tree.IsZero(data[at:min(at+holeSize, len(data))]) }
